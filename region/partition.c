@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/u128.h"
 
 /* Fraction bits of the logarithm. The smallest logarithm wins, and among 64 candidates it is near 1/64, so 24 bits give
@@ -156,6 +157,7 @@ static uint8_t standby_of(const struct build *build, uint32_t partition, uint8_t
 
 void hr_placement_build(struct hr_placement *map, const struct hr_candidate *candidates, uint32_t count)
 {
+    hr_assert(count <= HR_REGION_NODES_MAX);
     memset(map, HR_CANDIDATE_NONE, sizeof(*map));
     if (count == 0) {
         return;

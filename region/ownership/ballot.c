@@ -1,5 +1,6 @@
 #include "region/ownership/ballot.h"
 
+#include "base/assert.h"
 #include "base/le.h"
 
 #define VOTE_VERSION 1
@@ -16,6 +17,7 @@ size_t hr_vote_encode(const struct hr_vote *vote, uint8_t out[HR_VOTE_BYTES_MAX]
     hr_le_write_u64(&writer, vote->number);
     hr_le_write_u64(&writer, vote->accepted);
     hr_le_write_bytes(&writer, vote->map.at, vote->map.bytes);
+    hr_assert(!writer.failed);
     return writer.used;
 }
 
@@ -82,8 +84,9 @@ bool hr_ballot_accept(struct hr_ballot *ballot, uint64_t number, const struct hr
     if (ballot->accepted == 0) {
         ballot->accepted_at = now;
     }
+    hr_assert(number >= ballot->accepted);
     ballot->accepted = number;
-    hr_partition_map_copy(&ballot->vote, map);
+    ballot->vote = *map;
     return true;
 }
 
@@ -118,7 +121,7 @@ bool hr_ballot_promised(struct hr_ballot *ballot, const struct hr_partition_map 
     if (promise->accepted > ballot->best) {
         ballot->best = promise->accepted;
         ballot->is_adopted = true;
-        hr_partition_map_copy(&ballot->proposal, vote);
+        ballot->proposal = *vote;
     }
     if (!hr_partition_map_is_majority(in_force, ballot->answered, gone)) {
         return false;

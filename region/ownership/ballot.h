@@ -22,7 +22,7 @@
 #include "base/err.h"
 #include "base/span.h"
 #include "base/units.h"
-#include "region/ownership/partition_map.h"
+#include "region/view/partition_map.h"
 
 /* A proposer without a majority gives up after this time, and may try again. */
 #define HR_BALLOT_NS_MAX HR_NS_PER_S
@@ -52,7 +52,6 @@ struct hr_vote {
 #define HR_VOTE_HEAD_BYTES 35
 #define HR_VOTE_BYTES_MAX (HR_VOTE_HEAD_BYTES + HR_PARTITION_MAP_BYTES_MAX)
 
-/* Requires: the partition map's bytes are within HR_PARTITION_MAP_BYTES_MAX. */
 size_t hr_vote_encode(const struct hr_vote *vote, uint8_t out[HR_VOTE_BYTES_MAX]);
 
 /* HR_E_CORRUPT: too short, an unknown kind, or a missing or unexpected map. The map itself is not checked. */

@@ -19,6 +19,8 @@
 #include "base/err.h"
 #include "base/span.h"
 #include "base/units.h"
+#include "region/ownership/ownership.h"
+#include "region/view/view.h"
 
 /* The interval between clock messages to a peer. A peer that has just appeared gets one with each heartbeat. */
 #define HR_CLOCK_TOLD_NS HR_NS_PER_S
@@ -37,5 +39,25 @@ bool hr_clocks_are_near(int64_t ahead_ns, int64_t other_ahead_ns);
 /* Finds the earliest of `count` known clocks that is near more than half of `all` clocks, itself included. The earliest
  * is chosen so that no period begins early. False: there is none. */
 bool hr_clocks_agree(const int64_t *ahead_ns, uint32_t count, uint32_t all, int64_t *ret_ahead_ns);
+
+struct hr_clocks {
+    struct hr_view *view;
+    struct hr_limiter *const *limiters; /* they are given the common wall time */
+    uint32_t worker_count;
+    struct hr_common_wall wall;
+    struct hr_clock_doubt doubt;
+    struct hr_peer_clock {
+        bool is_known;
+        int64_t ahead_ns;
+        hr_ns send_at; /* when the next message to the peer is due */
+    } peers[HR_REGION_NODES_MAX];
+};
+
+/* Updates the common wall time, and sends this node's clock to the peers whose heartbeat is due. Call it just before
+ * sending those, so that a peer knows the time before it gets an ownership lease. `now` is by this node's own clocks.
+ */
+void hr_clocks_tick(struct hr_clocks *clocks, struct hr_now now);
+
+void hr_clocks_receive(struct hr_clocks *clocks, const struct hr_peer *peer, struct hr_span body, struct hr_now now);
 
 #endif

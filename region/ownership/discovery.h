@@ -8,24 +8,22 @@
 #ifndef HR_REGION_OWNERSHIP_DISCOVERY_H
 #define HR_REGION_OWNERSHIP_DISCOVERY_H
 
-#include <stdbool.h>
-
-#include "base/units.h"
-
-struct hr_ownership;
+#include "region/view/view.h"
 
 struct hr_discovery {
+    struct hr_view *view;
     hr_ns found_peer_at;           /* the last new peer, or the start */
     hr_ns extended_at, held_until; /* see hr_ownership_extend_discovery */
     hr_ns wait_from, wait_until;   /* requests wait for an owner during this time, instead of using on_unavailable */
-    bool has_silent_seed;
+    bool has_seeds, has_silent_seed;
     bool is_incomplete; /* there is no map, and a seed or a member has not answered; sent in heartbeats */
 };
 
-void hr_discovery_begin(struct hr_ownership *ownership, hr_ns now);
-void hr_discovery_note_peer(struct hr_ownership *ownership, hr_ns now);
+void hr_discovery_begin(struct hr_discovery *discovery, hr_ns now);
+void hr_discovery_note_peer(struct hr_discovery *discovery, hr_ns now);
+void hr_discovery_extend(struct hr_discovery *discovery, hr_ns now);
 
 /* True if this node must found the region now. */
-bool hr_discovery_tick(struct hr_ownership *ownership, hr_ns now);
+bool hr_discovery_tick(struct hr_discovery *discovery, hr_ns now);
 
 #endif

@@ -1,12 +1,9 @@
 #include "region/ownership/ownership.h"
 
-#include <assert.h>
-#include <string.h>
-
+#include "base/assert.h"
 #include "base/bump.h"
-#include "base/defect.h"
 #include "region/ownership/ownership_state.h"
-#include "region/transfer/replication.h"
+#include "region/ownership/proposer.h"
 
 /* The longest time between ticks, which are aligned to multiples of it. */
 #define TICK_NS (25 * HR_NS_PER_MS)
@@ -22,32 +19,43 @@ static bool is_valid(const struct hr_ownership_config *config)
            config->nodes_max <= HR_REGION_NODES_MAX && has_stream && config->boot != 0;
 }
 
-static struct hr_ownership *lay_out(const struct hr_ownership_config *config, struct hr_peer **ret_peers,
-                                    struct hr_bump *bump)
+static struct hr_ownership *lay_out(const struct hr_ownership_config *config, struct hr_bump *bump)
 {
     uint32_t stream_bytes = config->stream_bytes == 0 ? HR_OWNERSHIP_STREAM_BYTES : config->stream_bytes;
     struct hr_ownership *ownership = hr_bump_take(bump, 1, sizeof(*ownership), 64);
-    struct hr_peer *peers = hr_bump_take(bump, config->nodes_max, sizeof(*peers), 64);
+    struct hr_stream *streams = hr_bump_take(bump, config->nodes_max, sizeof(*streams), 64), unused;
     for (uint32_t i = 0; i < config->nodes_max; i++) {
-        struct hr_stream stream;
-        hr_stream_init(&stream, config->boot, stream_bytes, bump);
-        if (peers != NULL) {
-            peers[i].stream = stream;
-        }
+        hr_stream_init(streams != NULL ? &streams[i] : &unused, config->boot, stream_bytes, bump);
     }
-    *ret_peers = peers;
+    if (ownership != NULL) {
+        ownership->handover.hand.streams = streams;
+    }
     return ownership;
 }
 
 size_t hr_ownership_bytes(const struct hr_ownership_config *config)
 {
     struct hr_bump bump = {0};
-    struct hr_peer *peers;
-    if (!is_valid(config)) {
-        return 0;
+    if (is_valid(config)) {
+        (void)lay_out(config, &bump);
     }
-    (void)lay_out(config, &peers, &bump);
     return bump.taken;
+}
+
+/* Gives each job the ones that it uses. */
+static void connect_jobs(struct hr_ownership *all)
+{
+    struct hr_hand *hand = &all->handover.hand;
+    all->holdings.view = all->grants.view = all->voter.view = all->leader.view = &all->view;
+    hand->view = all->discovery.view = all->clocks.view = all->heartbeats.view = &all->view;
+    hand->changes = all->voter.changes = &all->changes;
+    all->leader.holdings = hand->holdings = all->heartbeats.holdings = &all->holdings;
+    all->voter.grants = all->heartbeats.grants = &all->grants;
+    all->leader.voter = all->heartbeats.voter = &all->voter;
+    all->leader.recovery = &all->handover.recovery;
+    all->heartbeats.handover = &all->handover;
+    all->heartbeats.discovery = &all->discovery;
+    hr_handover_init(&all->handover);
 }
 
 struct hr_ownership *hr_ownership_init(const struct hr_ownership_config *config, hr_ns now, void *memory,
@@ -57,269 +65,100 @@ struct hr_ownership *hr_ownership_init(const struct hr_ownership_config *config,
     if (needed == 0 || memory_bytes < needed) {
         return NULL;
     }
-    struct hr_bump bump = {.at = memory};
-    struct hr_peer *peers;
-    struct hr_ownership *ownership = lay_out(config, &peers, &bump);
-    ownership->config = *config;
-    ownership->config.worker_count = config->worker_count == 0 ? 1 : config->worker_count;
-    ownership->self_id = config->members->all[config->members->self].id;
-    ownership->self = HR_NODE_NONE;
-    ownership->peers = peers;
-    ownership->started_at = ownership->remade_at = ownership->adopted_at = now;
-    ownership->self_granted = INT64_MAX;
-    ownership->lease_until = INT64_MIN;
-    hr_discovery_begin(ownership, now);
+    struct hr_ownership *ownership = lay_out(config, &(struct hr_bump){.at = memory});
+    struct hr_view *view = &ownership->view;
+    connect_jobs(ownership);
+    view->members = config->members;
+    view->outbox = config->outbox;
+    view->self_id = config->members->all[config->members->self].id;
+    view->peers_max = config->nodes_max;
+    view->started_at = view->remade_at = view->adopted_at = now;
+    ownership->changes.has_store = config->saves;
+    ownership->holdings.limiters = ownership->clocks.limiters = config->limiters;
+    ownership->holdings.worker_count = ownership->clocks.worker_count =
+        config->worker_count == 0 ? 1 : config->worker_count;
+    ownership->handover.hand.replies = config->replies;
+    ownership->discovery.has_seeds = config->has_seeds;
+    ownership->grants.boot = config->boot;
+    ownership->grants.self_granted = INT64_MAX;
+    ownership->own_cluster_id = config->cluster_id;
+    hr_discovery_begin(&ownership->discovery, now);
     hr_ownership_members_changed(ownership, now);
     return ownership;
 }
 
-/* The deadline is cached, because the node reads it in every turn. */
-void hr_ownership_set_deadline(struct hr_ownership *ownership)
+/* --- votes --- */
+
+/* Adopts the map that this node's ballot has agreed on, and announces it. */
+static void adopt_proposal(struct hr_ownership *ownership, hr_ns now)
 {
-    hr_ns deadline = ownership->tick_at;
-    for (uint32_t i = 0; i < ownership->peer_count; i++) {
-        const struct hr_peer *peer = &ownership->peers[i];
-        if (peer->id != 0) {
-            hr_ns stream_at = hr_stream_deadline(&peer->stream);
-            deadline = peer->heartbeat_at < deadline ? peer->heartbeat_at : deadline;
-            deadline = peer->resume_at != 0 && peer->resume_at < deadline ? peer->resume_at : deadline;
-            deadline = stream_at < deadline ? stream_at : deadline;
+    hr_ownership_adopt(ownership, &ownership->voter.ballot.proposal, now);
+    for (uint32_t i = 0; i < ownership->view.peer_count; i++) {
+        ownership->view.peers[i].push_at = 0;
+        hr_voter_push_map(&ownership->voter, &ownership->view.peers[i], now);
+    }
+}
+
+void hr_ownership_poll_ballot(struct hr_ownership *ownership, hr_ns now)
+{
+    if (hr_proposer_poll(&ownership->voter, now)) {
+        adopt_proposal(ownership, now);
+    }
+}
+
+/* A message of the ballot on the next map, from a member of the current one. */
+static void take_vote(struct hr_ownership *ownership, uint8_t from, const struct hr_vote *vote, hr_ns now)
+{
+    struct hr_voter *voter = &ownership->voter;
+    bool is_request = vote->kind == HR_VOTE_PREPARE || vote->kind == HR_VOTE_ACCEPT;
+    if (!is_request && hr_proposer_receive(voter, from, vote, &ownership->scratch, now)) {
+        adopt_proposal(ownership, now);
+    } else if (vote->kind == HR_VOTE_PREPARE && hr_voter_may_vote(voter, now)) {
+        (void)hr_voter_promise(voter, from, vote->number);
+    } else if (vote->kind == HR_VOTE_ACCEPT && hr_voter_may_vote(voter, now)) {
+        (void)hr_voter_accept(voter, from, vote->number, &ownership->scratch, vote->is_adopted, now);
+    }
+    hr_ownership_poll_ballot(ownership, now);
+    hr_proposer_ask(voter, now);
+}
+
+/* Decodes a vote, and the map that it carries, if any. */
+static bool decode_vote(struct hr_span body, struct hr_vote *ret_vote, struct hr_partition_map *ret_map)
+{
+    return hr_vote_decode(body, ret_vote) == HR_OK &&
+           (ret_vote->map.bytes == 0 ||
+            (hr_partition_map_decode(ret_vote->map, ret_map) == HR_OK && ret_map->cluster_id == ret_vote->cluster_id &&
+             ret_map->version == ret_vote->version));
+}
+
+static void receive_vote(struct hr_ownership *ownership, struct hr_peer *peer, struct hr_span body, hr_ns now)
+{
+    const struct hr_partition_map *map = &ownership->view.map;
+    struct hr_vote vote;
+    if (!decode_vote(body, &vote, &ownership->scratch)) {
+        ownership->view.malformed++;
+    } else if (vote.kind == HR_VOTE_PARTITION_MAP) {
+        hr_ownership_offer(ownership, &ownership->scratch, now);
+    } else if (vote.cluster_id != map->cluster_id || vote.version <= map->version) {
+        if (hr_partition_map_outranks(map->cluster_id, map->version, vote.cluster_id, vote.version - 1)) {
+            hr_voter_push_map(&ownership->voter, peer, now);
         }
+    } else if (vote.version == map->version + 1 && peer->node != HR_NODE_NONE && ownership->view.self != HR_NODE_NONE) {
+        take_vote(ownership, peer->node, &vote, now);
     }
-    ownership->deadline = deadline;
-}
-
-/* --- peers --- */
-
-static bool is_of_region(const struct hr_ownership *ownership, uint32_t member)
-{
-    const struct hr_members *members = ownership->config.members;
-    return member != members->self && strcmp(members->all[member].region, members->all[members->self].region) == 0;
-}
-
-/* A slot can be reused if its peer is not live and not in the partition map. */
-static bool may_be_replaced(const struct hr_ownership *ownership, const struct hr_peer *peer)
-{
-    return peer->id == 0 || (hr_partition_map_find(&ownership->current, peer->id) == HR_NODE_NONE &&
-                             !hr_member_is_live(&ownership->config.members->all[peer->member]));
-}
-
-static struct hr_peer *slot_for(struct hr_ownership *ownership, uint64_t id)
-{
-    struct hr_peer *slot = NULL;
-    for (uint32_t i = 0; i < ownership->peer_count; i++) {
-        if (ownership->peers[i].id == id) {
-            return &ownership->peers[i];
-        }
-        if (slot == NULL && may_be_replaced(ownership, &ownership->peers[i])) {
-            slot = &ownership->peers[i];
-        }
-    }
-    if (slot == NULL && ownership->peer_count < ownership->config.nodes_max) {
-        slot = &ownership->peers[ownership->peer_count++];
-    }
-    return slot;
-}
-
-static void note_member(struct hr_ownership *ownership, uint32_t member, hr_ns now)
-{
-    const struct hr_member *of = &ownership->config.members->all[member];
-    struct hr_peer *peer = slot_for(ownership, of->id);
-    if (peer == NULL) {
-        return; /* more nodes than slots: the others form the region */
-    }
-    if (peer->id != of->id) {
-        struct hr_stream stream = peer->stream;
-        stream.peer_boot = 0;
-        *peer = (struct hr_peer){
-            .id = of->id, .heard_at = -1, .contact_at = -1, .stamp = -1, .clock = {-1, 0}, .acked = -1};
-        peer->node = HR_NODE_NONE;
-        peer->granted_at = now;
-        hr_replication_skip_batches(peer);
-        peer->stream = stream;
-        hr_discovery_note_peer(ownership, now);
-    }
-    peer->member = member;
-}
-
-/* A node that left is no longer counted in majorities, but only if it cannot have voted for a map unknown here.
- * Otherwise peers could remove this node and then leave, which would make it a majority by itself. */
-static void note_left(const struct hr_ownership *ownership, struct hr_peer *peer, hr_ns now)
-{
-    bool has_left = peer->id != 0 && ownership->config.members->all[peer->member].state == HR_MEMBER_LEFT;
-    if (has_left && !peer->has_left) {
-        peer->is_gone = peer->heard_at >= 0 && now - peer->heard_at <= HR_HEARD_NS &&
-                        peer->cluster_id == ownership->current.cluster_id &&
-                        peer->version <= ownership->current.version;
-    }
-    peer->has_left = has_left;
-    peer->is_gone &= has_left;
-}
-
-void hr_ownership_members_changed(struct hr_ownership *ownership, hr_ns now)
-{
-    const struct hr_members *members = ownership->config.members;
-    for (uint32_t i = 0; i < members->count; i++) {
-        bool is_known = hr_partition_map_find(&ownership->current, members->all[i].id) != HR_NODE_NONE;
-        if (is_of_region(ownership, i) && (hr_member_is_live(&members->all[i]) || is_known)) {
-            note_member(ownership, i, now);
-        }
-    }
-    for (uint32_t i = 0; i < ownership->peer_count; i++) {
-        note_left(ownership, &ownership->peers[i], now);
-    }
-    hr_ownership_locate_peers(ownership);
-    hr_ownership_renew_lease(ownership);
-    hr_ownership_set_deadline(ownership);
-}
-
-static struct hr_peer *peer_of_member(struct hr_ownership *ownership, uint32_t member)
-{
-    uint64_t id = ownership->config.members->all[member].id;
-    for (uint32_t i = 0; i < ownership->peer_count; i++) {
-        if (ownership->peers[i].id == id) {
-            return &ownership->peers[i];
-        }
-    }
-    return NULL;
 }
 
 /* --- events --- */
 
-void hr_ownership_send(struct hr_ownership *ownership, const struct hr_peer *peer, enum hr_peer_message_kind kind,
-                       struct hr_span body)
+/* The deadline is cached, because the node reads it in every turn. */
+void hr_ownership_set_deadline(struct hr_ownership *ownership)
 {
-    hr_outbox_send(ownership->config.outbox, kind, peer->id, body);
-}
-
-static void send_stream(struct hr_ownership *ownership, struct hr_peer *peer, hr_ns now)
-{
-    size_t bytes;
-    while ((bytes = hr_stream_next_packet(&peer->stream, now, ownership->message)) > 0) {
-        hr_ownership_send(ownership, peer, HR_PEER_MESSAGE_STREAM, (struct hr_span){(char *)ownership->message, bytes});
+    hr_ns deadline = hr_handover_deadline(&ownership->handover);
+    for (uint32_t i = 0; i < ownership->view.peer_count; i++) {
+        hr_ns heartbeat_at = ownership->view.peers[i].heartbeat_at;
+        deadline = heartbeat_at < deadline ? heartbeat_at : deadline;
     }
-}
-
-static void send_streams(struct hr_ownership *ownership, hr_ns now)
-{
-    for (uint32_t i = 0; i < ownership->peer_count; i++) {
-        struct hr_peer *peer = &ownership->peers[i];
-        if (peer->id != 0 && hr_stream_deadline(&peer->stream) <= now) {
-            send_stream(ownership, peer, now);
-        }
-    }
-}
-
-static void receive_stream(struct hr_ownership *ownership, struct hr_peer *peer, struct hr_span body, struct hr_now now)
-{
-    uint64_t boot = hr_stream_peer_boot(body);
-    struct hr_stream_packet packet;
-    struct hr_span message;
-    if (hr_stream_open(&peer->stream, boot)) {
-        hr_handover_restart(ownership, peer);
-    }
-    enum hr_err err = hr_stream_receive(&peer->stream, body, now.steady, &packet);
-    ownership->counts.refused += err == HR_E_CORRUPT;
-    while (err == HR_OK && hr_stream_next_message(&packet, &message) &&
-           hr_handover_take(ownership, peer, message, now)) {
-        hr_stream_take(&peer->stream);
-    }
-}
-
-static void found_region(struct hr_ownership *ownership, hr_ns now)
-{
-    hr_partition_map_found(&ownership->scratch, ownership->config.cluster_id, ownership->self_id);
-    hr_ownership_adopt(ownership, &ownership->scratch, now);
-    ownership->counts.founded++;
-    for (uint32_t i = 0; i < ownership->peer_count; i++) {
-        if (hr_ownership_is_in_contact(&ownership->peers[i], now)) {
-            hr_ownership_push_partition_map(ownership, &ownership->peers[i], now);
-        }
-    }
-}
-
-/* True if batches need no longer wait for this standby. Silence does not show which side is cut off. If it is this
- * node, the standby will take over from its copy. So the wait ends only when a majority has answered since, or when the
- * ownership lease has expired and spending has stopped. */
-static bool may_do_without(const struct hr_ownership *ownership, const struct hr_peer *peer, hr_ns now)
-{
-    bool is_renewed = ownership->lease_until > peer->heard_at + HR_HEARD_NS / 2 + HR_LEASE_NS;
-    return now - peer->heard_at > HR_HEARD_NS &&
-           (is_renewed || now >= ownership->lease_until || hr_defect(STANDBY_SPARED));
-}
-
-static void look_for_lost(struct hr_ownership *ownership, hr_ns now)
-{
-    for (uint32_t i = 0; i < ownership->peer_count; i++) {
-        struct hr_peer *peer = &ownership->peers[i];
-        bool is_lost = peer->id != 0 && (peer->heard_at < 0 || may_do_without(ownership, peer, now));
-        if (is_lost && !peer->is_lost) {
-            peer->is_lost = true;
-            hr_ownership_lose_copies(ownership, peer);
-        }
-    }
-}
-
-static void note_lapse(struct hr_ownership *ownership, hr_ns now)
-{
-    bool has_lease = now < ownership->lease_until;
-    ownership->counts.lapses += ownership->had_lease && !has_lease;
-    ownership->had_lease = has_lease;
-}
-
-/* Restoring may take long, so the timers start at the first tick, when the node can receive messages. */
-static void begin_time(struct hr_ownership *ownership, hr_ns now)
-{
-    if (!ownership->has_begun) {
-        ownership->has_begun = true;
-        ownership->started_at = now;
-        hr_discovery_begin(ownership, now);
-    }
-}
-
-void hr_ownership_tick(struct hr_ownership *ownership, struct hr_now now)
-{
-    begin_time(ownership, now.steady);
-    if (hr_discovery_tick(ownership, now.steady)) {
-        found_region(ownership, now.steady);
-    }
-    look_for_lost(ownership, now.steady);
-    note_lapse(ownership, now.steady);
-    hr_ownership_pay_owed(ownership, now.steady);
-    hr_ownership_run_leader(ownership, now.steady);
-    if (now.steady >= ownership->tick_at) {
-        hr_handover_tick(ownership, now);
-    }
-    hr_handover_pump(ownership, now);
-    hr_ownership_weigh_clocks(ownership, now);
-    hr_ownership_tell_clock(ownership, now);
-    hr_ownership_heartbeat(ownership, now.steady);
-    send_streams(ownership, now.steady);
-    ownership->tick_at = hr_next_beat(now.steady, TICK_NS);
-    hr_ownership_set_deadline(ownership);
-}
-
-void hr_ownership_receive(struct hr_ownership *ownership, enum hr_peer_message_kind kind, uint32_t from,
-                          struct hr_span body, struct hr_now now)
-{
-    struct hr_peer *peer = from < ownership->config.members->count && is_of_region(ownership, from)
-                               ? peer_of_member(ownership, from)
-                               : NULL;
-    if (peer == NULL) {
-        return; /* from another region, or not in the table yet: it will be resent */
-    }
-    if (kind == HR_PEER_MESSAGE_HEARTBEAT) {
-        hr_ownership_receive_heartbeat(ownership, peer, body, now.steady);
-    } else if (kind == HR_PEER_MESSAGE_CLOCK) {
-        hr_ownership_receive_clock(ownership, peer, body, now);
-    } else if (kind == HR_PEER_MESSAGE_OWNERSHIP) {
-        hr_ownership_receive_vote(ownership, peer, body, now.steady);
-    } else if (kind == HR_PEER_MESSAGE_STREAM) {
-        receive_stream(ownership, peer, body, now);
-    }
-    hr_handover_pump(ownership, now);
-    send_streams(ownership, now.steady);
-    hr_ownership_set_deadline(ownership);
+    ownership->deadline = ownership->tick_at < deadline ? ownership->tick_at : deadline;
 }
 
 hr_ns hr_ownership_deadline(const struct hr_ownership *ownership)
@@ -327,70 +166,158 @@ hr_ns hr_ownership_deadline(const struct hr_ownership *ownership)
     return ownership->deadline;
 }
 
-/* True if a majority knows the current map, which does not contain this node. */
-static bool is_out(struct hr_ownership *ownership, hr_ns now)
+void hr_ownership_members_changed(struct hr_ownership *ownership, hr_ns now)
 {
-    hr_node_set knowing = 0;
-    for (uint8_t i = 0; i < ownership->current.count; i++) {
-        const struct hr_peer *peer = hr_ownership_peer_of(ownership, i);
-        bool knows = peer != NULL && hr_ownership_is_in_contact(peer, now) &&
-                     peer->cluster_id == ownership->current.cluster_id && peer->version >= ownership->current.version;
-        knowing |= knows ? hr_node_bit(i) : 0;
+    for (uint32_t i = 0; i < ownership->view.members->count; i++) {
+        const struct hr_peer *peer = hr_view_add_peer(&ownership->view, i);
+        if (peer != NULL) {
+            ownership->clocks.peers[peer->slot] = (struct hr_peer_clock){.is_known = false};
+            ownership->grants.peers[peer->slot] = (struct hr_peer_grant){.at = now, .acked = -1};
+            ownership->heartbeats.peers[peer->slot] = hr_stamps_none(0);
+            hr_handover_add_peer(&ownership->handover, peer);
+            hr_discovery_note_peer(&ownership->discovery, now);
+        }
     }
-    return hr_partition_map_is_majority(&ownership->current, knowing, ownership->gone);
+    hr_view_note_left(&ownership->view, now);
+    hr_ownership_locate(ownership);
+    hr_ownership_set_deadline(ownership);
 }
 
-static void begin_to_leave(struct hr_ownership *ownership)
+void hr_ownership_note_seeds(struct hr_ownership *ownership, bool has_silent_seed)
 {
-    for (uint32_t i = 0; i < ownership->peer_count && !ownership->is_leaving; i++) {
-        ownership->peers[i].heartbeat_at = 0; /* announce it at once */
+    ownership->discovery.has_silent_seed = has_silent_seed;
+}
+
+void hr_ownership_extend_discovery(struct hr_ownership *ownership, hr_ns now)
+{
+    hr_discovery_extend(&ownership->discovery, now);
+}
+
+static void found_region(struct hr_ownership *ownership, hr_ns now)
+{
+    struct hr_view *view = &ownership->view;
+    hr_assert(view->map.cluster_id == 0);
+    hr_partition_map_found(&ownership->scratch, ownership->own_cluster_id, view->self_id);
+    hr_ownership_adopt(ownership, &ownership->scratch, now);
+    ownership->founded++;
+    for (uint32_t i = 0; i < view->peer_count; i++) {
+        if (hr_peer_is_in_contact(&view->peers[i], now)) {
+            hr_voter_push_map(&ownership->voter, &view->peers[i], now);
+        }
     }
-    ownership->is_leaving = true;
+}
+
+/* Notices standbys that have fallen silent, and the end of the lease. */
+static void note_losses(struct hr_ownership *ownership, hr_ns now)
+{
+    struct hr_grants *grants = &ownership->grants;
+    for (uint32_t i = 0; i < ownership->view.peer_count; i++) {
+        struct hr_peer *peer = &ownership->view.peers[i];
+        if (!peer->is_lost && hr_grants_may_skip(grants, peer, now)) {
+            peer->is_lost = true;
+            hr_handover_lose_copies(&ownership->handover, peer);
+        }
+    }
+    grants->lapses += grants->had_lease && !hr_grants_has_lease(grants, now);
+    grants->had_lease = hr_grants_has_lease(grants, now);
+}
+
+void hr_ownership_tick(struct hr_ownership *ownership, struct hr_now now)
+{
+    if (!ownership->has_begun) { /* restoring may take long, so the timers start when the node can receive messages */
+        ownership->has_begun = true;
+        ownership->view.started_at = now.steady;
+        hr_discovery_begin(&ownership->discovery, now.steady);
+    }
+    if (hr_discovery_tick(&ownership->discovery, now.steady)) {
+        found_region(ownership, now.steady);
+    }
+    note_losses(ownership, now.steady);
+    hr_ownership_poll_ballot(ownership, now.steady);
+    hr_leader_tick(&ownership->leader, now.steady);
+    if (now.steady >= ownership->tick_at) {
+        hr_handover_tick(&ownership->handover, now);
+    }
+    hr_handover_pump(&ownership->handover, now);
+    hr_clocks_tick(&ownership->clocks, now);
+    hr_heartbeats_send(&ownership->heartbeats, now.steady);
+    hr_handover_send(&ownership->handover, now.steady);
+    ownership->tick_at = hr_next_beat(now.steady, TICK_NS);
     hr_ownership_set_deadline(ownership);
+}
+
+static void run_transfers(struct hr_ownership *ownership, struct hr_now now)
+{
+    hr_handover_pump(&ownership->handover, now);
+    hr_handover_send(&ownership->handover, now.steady);
+    hr_ownership_set_deadline(ownership);
+}
+
+void hr_ownership_receive(struct hr_ownership *ownership, enum hr_peer_message_kind kind, uint32_t from,
+                          struct hr_span body, struct hr_now now)
+{
+    const struct hr_members *members = ownership->view.members;
+    uint8_t slot = from < members->count ? hr_view_find(&ownership->view, members->all[from].id) : HR_PEER_NONE;
+    if (slot == HR_PEER_NONE) {
+        return; /* from another region, or not in the table yet: it will be resent */
+    }
+    struct hr_peer *peer = &ownership->view.peers[slot];
+    if (kind == HR_PEER_MESSAGE_HEARTBEAT) {
+        hr_heartbeats_receive(&ownership->heartbeats, peer, body, now.steady);
+    } else if (kind == HR_PEER_MESSAGE_CLOCK) {
+        hr_clocks_receive(&ownership->clocks, peer, body, now);
+    } else if (kind == HR_PEER_MESSAGE_OWNERSHIP) {
+        receive_vote(ownership, peer, body, now.steady);
+    } else if (kind == HR_PEER_MESSAGE_STREAM) {
+        hr_handover_receive(&ownership->handover, peer, body, now);
+    }
+    run_transfers(ownership, now);
 }
 
 bool hr_ownership_is_last(const struct hr_ownership *ownership)
 {
-    for (uint32_t i = 0; i < ownership->peer_count; i++) {
-        const struct hr_peer *peer = &ownership->peers[i];
-        if (peer->id != 0 && !peer->is_leaving && hr_member_is_live(&ownership->config.members->all[peer->member])) {
+    const struct hr_view *view = &ownership->view;
+    for (uint32_t i = 0; i < view->peer_count; i++) {
+        if (!view->peers[i].is_leaving && hr_member_is_live(hr_view_member(view, &view->peers[i]))) {
             return false;
         }
     }
     return true;
 }
 
+/* True if a majority knows the current map. */
+static bool is_map_known(const struct hr_view *view, hr_ns now)
+{
+    hr_node_set knowing = 0;
+    for (uint32_t i = 0; i < view->peer_count; i++) {
+        const struct hr_peer *peer = &view->peers[i];
+        bool knows = hr_peer_is_in_contact(peer, now) && peer->cluster_id == view->map.cluster_id &&
+                     peer->version >= view->map.version;
+        knowing |= knows ? hr_node_bit(peer->node) : 0;
+    }
+    return hr_view_is_majority(view, knowing);
+}
+
 bool hr_ownership_leave(struct hr_ownership *ownership, hr_ns now)
 {
-    begin_to_leave(ownership);
-    if (ownership->current.cluster_id == 0) {
-        return true;
+    struct hr_view *view = &ownership->view;
+    if (!view->is_leaving) {
+        view->is_leaving = true;
+        hr_view_hurry_heartbeats(view);
     }
-    if (ownership->self != HR_NODE_NONE) {
-        return ownership->current.count == 1;
-    }
-    return is_out(ownership, now);
+    hr_ownership_set_deadline(ownership);
+    return view->map.cluster_id == 0 || (view->self == HR_NODE_NONE ? is_map_known(view, now) : view->map.count == 1);
 }
 
 /* --- request path --- */
 
-static uint32_t member_of(const struct hr_ownership *ownership, uint8_t node)
+/* The index in the member table of a node of the map. */
+static uint32_t member_of(const struct hr_view *view, uint8_t node)
 {
-    if (node == HR_NODE_NONE) {
-        return HR_MEMBER_NONE;
-    }
-    if (node == ownership->self) {
-        return ownership->config.members->self;
-    }
-    uint32_t slot = ownership->peer_of[node];
-    return slot == UINT32_MAX ? HR_MEMBER_NONE : ownership->peers[slot].member;
-}
-
-static inline bool is_reachable(const struct hr_ownership *ownership, uint8_t node, hr_ns now)
-{
-    uint32_t slot = ownership->peer_of[node];
-    return slot != UINT32_MAX && ownership->peers[slot].heard_at >= 0 &&
-           now - ownership->peers[slot].heard_at <= HR_LEASE_NS;
+    const struct hr_peer *peer = hr_view_peer(view, node);
+    return peer != NULL                                 ? peer->member
+           : node != HR_NODE_NONE && node == view->self ? view->members->self
+                                                        : HR_MEMBER_NONE;
 }
 
 /* Requests wait during discovery, instead of failing. */
@@ -399,41 +326,32 @@ static enum hr_standing no_owner(const struct hr_ownership *ownership, hr_ns now
     return now < ownership->discovery.wait_until ? HR_STANDING_MOVING : HR_STANDING_NOBODY;
 }
 
-/* True if the partition is held here and is not being handed over. */
-static inline bool is_free(uint8_t part)
-{
-    return (part & (HR_PART_HOLDS | HR_PART_FROZEN)) == HR_PART_HOLDS;
-}
-
 enum hr_standing hr_ownership_standing(const struct hr_ownership *ownership, uint32_t partition, hr_ns now,
                                        uint32_t *ret_member)
 {
-    uint8_t part = ownership->parts[partition];
-    if (part & HR_PART_HOLDS) {
-        return now >= ownership->lease_until ? no_owner(ownership, now)
-               : is_free(part)               ? HR_STANDING_MINE
-                                             : HR_STANDING_MOVING;
+    const struct hr_holdings *holdings = &ownership->holdings;
+    if (hr_holdings_has(holdings, partition)) {
+        return !hr_grants_has_lease(&ownership->grants, now) ? no_owner(ownership, now)
+               : hr_holdings_is_open(holdings, partition)    ? HR_STANDING_MINE
+                                                             : HR_STANDING_MOVING;
     }
-    if (ownership->current.cluster_id == 0) {
-        return no_owner(ownership, now);
-    }
-    uint8_t holder = ownership->holders[partition];
-    if (holder == ownership->self) {
+    if (holdings->holders[partition] == ownership->view.self) {
         return HR_STANDING_MOVING; /* a standby's copy is in transit to this node, and no node holds the partition */
     }
-    if (!is_reachable(ownership, holder, now)) {
+    const struct hr_peer *holder = hr_view_peer(&ownership->view, holdings->holders[partition]);
+    if (holder == NULL || !hr_peer_is_heard(holder, HR_LEASE_NS, now)) {
         return no_owner(ownership, now);
     }
-    *ret_member = ownership->peers[ownership->peer_of[holder]].member;
+    *ret_member = holder->member;
     return HR_STANDING_AT;
 }
 
 bool hr_ownership_hears_all(const struct hr_ownership *ownership, hr_ns now)
 {
-    for (uint32_t i = 0; i < ownership->peer_count; i++) {
-        const struct hr_peer *peer = &ownership->peers[i];
-        if (peer->id != 0 && (peer->heard_at < 0 || now - peer->heard_at > 2 * HR_HEARTBEAT_NS) &&
-            hr_member_is_live(&ownership->config.members->all[peer->member])) {
+    const struct hr_view *view = &ownership->view;
+    for (uint32_t i = 0; i < view->peer_count; i++) {
+        const struct hr_peer *peer = &view->peers[i];
+        if (!hr_peer_is_heard(peer, 2 * HR_HEARTBEAT_NS, now) && hr_member_is_live(hr_view_member(view, peer))) {
             return false;
         }
     }
@@ -442,94 +360,117 @@ bool hr_ownership_hears_all(const struct hr_ownership *ownership, hr_ns now)
 
 struct hr_heard hr_ownership_heard(const struct hr_ownership *ownership, uint64_t member)
 {
-    for (uint32_t i = 0; i < ownership->peer_count; i++) {
-        if (ownership->peers[i].id == member) {
-            return ownership->peers[i].clock;
-        }
-    }
-    return (struct hr_heard){-1, 0};
+    uint8_t slot = hr_view_find(&ownership->view, member);
+    return slot == HR_PEER_NONE ? (struct hr_heard){-1, 0} : ownership->heartbeats.peers[slot].clock;
 }
 
 void hr_ownership_add_mine(const struct hr_ownership *ownership, hr_ns now, uint8_t counts[HR_PARTITIONS])
 {
-    for (uint32_t p = 0; p < HR_PARTITIONS && now < ownership->lease_until; p++) {
-        counts[p] = (uint8_t)(counts[p] + is_free(ownership->parts[p]));
+    for (uint32_t p = 0; p < HR_PARTITIONS && hr_grants_has_lease(&ownership->grants, now); p++) {
+        counts[p] = (uint8_t)(counts[p] + hr_holdings_is_open(&ownership->holdings, p));
     }
 }
 
 enum hr_holding hr_ownership_holding(const struct hr_ownership *ownership, uint32_t partition)
 {
-    uint8_t part = ownership->parts[partition];
+    uint8_t part = ownership->holdings.parts[partition];
     return !(part & HR_PART_HOLDS) ? HR_HOLDING_NOT : part & HR_PART_FROZEN ? HR_HOLDING_GIVING : HR_HOLDING;
 }
 
 uint32_t hr_ownership_epoch(const struct hr_ownership *ownership, uint32_t partition)
 {
-    return ownership->current.assignments[partition].epoch;
+    return ownership->view.map.assignments[partition].epoch;
 }
 
 uint64_t hr_ownership_cluster_id(const struct hr_ownership *ownership)
 {
-    return ownership->current.cluster_id;
+    return ownership->view.map.cluster_id;
 }
 
 uint32_t hr_ownership_owner(const struct hr_ownership *ownership, uint32_t partition)
 {
-    return ownership->current.cluster_id == 0 ? HR_MEMBER_NONE
-                                              : member_of(ownership, ownership->current.assignments[partition].owner);
+    return member_of(&ownership->view, ownership->view.map.assignments[partition].owner);
 }
 
 uint32_t hr_ownership_standby(const struct hr_ownership *ownership, uint32_t partition)
 {
-    return ownership->current.cluster_id == 0 ? HR_MEMBER_NONE
-                                              : member_of(ownership, ownership->current.assignments[partition].standby);
+    return member_of(&ownership->view, ownership->view.map.assignments[partition].standby);
 }
 
 uint32_t hr_ownership_source(const struct hr_ownership *ownership, uint32_t partition)
 {
-    return ownership->current.cluster_id == 0 ? HR_MEMBER_NONE
-                                              : member_of(ownership, ownership->current.assignments[partition].source);
+    return member_of(&ownership->view, ownership->view.map.assignments[partition].source);
 }
 
 /* --- standby copies --- */
 
 bool hr_ownership_has_copy(const struct hr_ownership *ownership, uint32_t partition)
 {
-    return hr_ownership_holds(ownership, partition) || ownership->has_copy[partition];
+    return hr_holdings_has(&ownership->holdings, partition) || ownership->holdings.has_copy[partition];
 }
 
 uint32_t hr_ownership_copy_member(const struct hr_ownership *ownership, uint32_t partition, hr_ns now)
 {
-    uint8_t holder = hr_ownership_holds(ownership, partition) ? ownership->self : ownership->holders[partition];
-    uint8_t keeper = hr_assignment_keeper(hr_ownership_assignment(ownership, partition), holder);
-    if (ownership->current.cluster_id == 0 || keeper == HR_NODE_NONE) {
-        return HR_MEMBER_NONE;
-    }
-    return keeper == ownership->self || is_reachable(ownership, keeper, now) ? member_of(ownership, keeper)
-                                                                             : HR_MEMBER_NONE;
+    const struct hr_view *view = &ownership->view;
+    uint8_t holder =
+        hr_holdings_has(&ownership->holdings, partition) ? view->self : ownership->holdings.holders[partition];
+    uint8_t keeper = hr_assignment_keeper(&view->map.assignments[partition], holder);
+    const struct hr_peer *peer = hr_view_peer(view, keeper);
+    return peer == NULL || hr_peer_is_heard(peer, HR_LEASE_NS, now) ? member_of(view, keeper) : HR_MEMBER_NONE;
 }
 
 void hr_ownership_copy(struct hr_ownership *ownership, uint32_t worker, const struct hr_store_batch *batch,
                        uint64_t ticket, struct hr_now now)
 {
-    ownership->lent[worker] = (struct hr_lent_batch){batch, ticket};
-    for (uint32_t i = 0; i < ownership->peer_count; i++) {
-        ownership->peers[i].copying[worker] = (struct hr_copying){0, 0};
-    }
-    hr_handover_pump(ownership, now);
-    send_streams(ownership, now.steady);
-    hr_ownership_set_deadline(ownership);
+    hr_replication_begin(&ownership->handover.replication, worker, batch, ticket);
+    run_transfers(ownership, now);
 }
 
 bool hr_ownership_copied(const struct hr_ownership *ownership, uint32_t worker, uint64_t ticket)
 {
-    return ownership->lent[worker].batch == NULL || ownership->lent[worker].ticket != ticket;
+    const struct hr_lent_batch *lent = &ownership->handover.replication.lent[worker];
+    return lent->batch == NULL || lent->ticket != ticket;
+}
+
+/* --- status --- */
+
+bool hr_ownership_has_joined(const struct hr_ownership *ownership, hr_ns now)
+{
+    const struct hr_view *view = &ownership->view;
+    const struct hr_holdings *holdings = &ownership->holdings;
+    hr_node_set contacts = hr_view_contacts(view, now);
+    for (uint32_t i = 0; i < view->peer_count; i++) {
+        const struct hr_peer *peer = &view->peers[i];
+        if (hr_peer_is_in_contact(peer, now) && peer->node == HR_NODE_NONE && !peer->is_leaving) {
+            return false;
+        }
+    }
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        if (!hr_holdings_has(holdings, p) && !(contacts & hr_node_bit(holdings->holders[p]))) {
+            return false;
+        }
+    }
+    return hr_grants_has_lease(&ownership->grants, now) && holdings->held > 0;
+}
+
+struct hr_clock_doubt hr_ownership_clock_doubt(const struct hr_ownership *ownership)
+{
+    return ownership->clocks.doubt;
 }
 
 struct hr_ownership_counts hr_ownership_counts(const struct hr_ownership *ownership, hr_ns now)
 {
-    struct hr_ownership_counts counts = ownership->counts;
-    counts.version = ownership->current.version;
-    counts.has_lease = now < ownership->lease_until;
-    return counts;
+    return (struct hr_ownership_counts){
+        .version = ownership->view.map.version,
+        .founded = ownership->founded,
+        .taken = ownership->holdings.taken,
+        .given = ownership->holdings.given,
+        .inherited = ownership->holdings.inherited,
+        .uncopied = ownership->holdings.uncopied,
+        .lapses = ownership->grants.lapses,
+        .refused = ownership->view.malformed,
+        .left_out = ownership->handover.hand.left_out,
+        .held = ownership->holdings.held,
+        .has_lease = hr_grants_has_lease(&ownership->grants, now),
+    };
 }

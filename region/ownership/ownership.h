@@ -35,6 +35,7 @@
 #include "region/partition.h"
 #include "region/place.h"
 #include "region/slice.h"
+#include "region/transfer/replies.h"
 #include "storage/batch.h"
 
 /* How long a node without a partition map waits for silent seeds or members before it founds a region (discovery.h). */
@@ -51,20 +52,6 @@ enum hr_standing {
      * that message is behind the request */
     HR_STANDING_AT,
     HR_STANDING_NOBODY, /* no node is known to be able to answer: on_unavailable applies */
-};
-
-/* Callbacks for data that moves with a partition, such as the stored replies of idempotent requests. Each may be NULL.
- *   next     yields the next item from *cursor (0 at first), of at most HR_OWNERSHIP_REPLY_BYTES_MAX; false at the end
- *   apply    installs an item on the receiving node
- *   drop     discards the items of a partition that has left this node
- *   is_busy  true while an open hold may still change the frozen partition; the hand-over waits for that */
-#define HR_OWNERSHIP_REPLY_BYTES_MAX 65536U /* the items are defined in core_partition.c */
-struct hr_ownership_replies {
-    bool (*next)(void *user, uint32_t partition, uint64_t *cursor, struct hr_span *ret_reply);
-    void (*apply)(void *user, uint32_t partition, struct hr_span reply, hr_ns now);
-    void (*drop)(void *user, uint32_t partition);
-    bool (*is_busy)(void *user, uint32_t partition);
-    void *user;
 };
 
 struct hr_ownership_config {

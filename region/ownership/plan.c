@@ -29,7 +29,7 @@ static bool may_stand_by(const struct hr_plan *plan, uint8_t node)
 static bool holds(const struct draft *draft, uint8_t node)
 {
     const uint8_t *held = draft->plan->nodes[node].held;
-    return held != NULL && (held[draft->partition / 8] >> (draft->partition % 8) & 1) != 0;
+    return held != NULL && hr_partition_set_has(held, draft->partition);
 }
 
 static bool share_host(const struct hr_plan *plan, uint8_t a, uint8_t b)
@@ -370,10 +370,8 @@ static bool is_stable(const struct hr_plan *plan)
 /* Not cached while a partition moves, because the plan then depends on what the nodes report holding. */
 static void note_stable(struct hr_plan *plan)
 {
-    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        if (plan->current->assignments[p].source != HR_NODE_NONE) {
-            return;
-        }
+    if (hr_partition_map_has_source(plan->current)) {
+        return;
     }
     plan->stable_cluster_id = plan->current->cluster_id;
     plan->stable_version = plan->current->version;
@@ -388,7 +386,7 @@ bool hr_plan_next(struct hr_plan *plan, struct hr_partition_map *ret_next, bool 
     if (is_stable(plan)) {
         return false;
     }
-    hr_partition_map_copy(ret_next, current);
+    *ret_next = *current;
     if (place_eligible(plan) == 0) {
         return false;
     }

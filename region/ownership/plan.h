@@ -11,8 +11,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "region/ownership/partition_map.h"
 #include "region/partition.h"
+#include "region/view/partition_map.h"
 
 /* Partitions that may have a next standby at once; three nodes keep their counters meanwhile. */
 #define HR_PLAN_NEXT_STANDBYS_MAX (HR_PARTITIONS / 16)

@@ -28,18 +28,13 @@
 #include "base/err.h"
 #include "base/span.h"
 #include "base/units.h"
-#include "region/ownership/partition_map.h"
+#include "region/view/view.h"
 
 #define HR_HEARTBEAT_NS (100 * HR_NS_PER_MS)
 #define HR_LEASE_NS HR_NS_PER_S
 
 /* The lease plus 2 x 1000 ppm and a margin. */
 #define HR_LAPSE_NS (HR_LEASE_NS + HR_LEASE_NS / 100)
-
-/* A node counts as silent after this long without a heartbeat. */
-#define HR_HEARD_NS (500 * HR_NS_PER_MS)
-
-#define HR_PARTITION_SET_BYTES (HR_PARTITIONS / 8)
 
 struct hr_heartbeat {
     uint64_t boot;                /* of the sender */

@@ -1,136 +1,171 @@
 #include "region/transfer/handover.h"
 
-#include "region/transfer/migration.h"
-#include "region/transfer/replication.h"
-
 /* Requests wait during background work, so these bound the cells walked and the partitions dropped in one tick. */
 #define CELLS_PER_TICK (16U << 10)
 #define DROPS_MAX 64
 
-void hr_handover_pump(struct hr_ownership *ownership, struct hr_now now)
+void hr_handover_init(struct hr_handover *handover)
 {
-    for (uint32_t i = 0; i < ownership->peer_count; i++) {
-        struct hr_peer *peer = &ownership->peers[i];
-        peer->resume_at = 0;
-        if (peer->id == 0 || peer->node == HR_NODE_NONE || ownership->self == HR_NODE_NONE) {
-            continue;
-        }
-        for (uint32_t worker = 0; worker < ownership->config.worker_count; worker++) {
-            if (ownership->lent[worker].batch != NULL) {
-                hr_replication_pump(ownership, peer, worker);
-            }
-        }
-        hr_migration_pump(ownership, peer, now);
-    }
-    hr_recovery_pump(ownership, now);
-    hr_replication_release_batches(ownership);
+    handover->recovery.hand = handover->migration.hand = handover->replication.hand = &handover->hand;
+    handover->migration.recovery = &handover->recovery;
+    handover->migration.resume_at = INT64_MAX;
+    handover->replication.migration = &handover->migration;
 }
 
-bool hr_handover_take(struct hr_ownership *ownership, struct hr_peer *peer, struct hr_span message, struct hr_now now)
+void hr_handover_add_peer(struct hr_handover *handover, const struct hr_peer *peer)
 {
-    const struct hr_partition_map *current = &ownership->current;
-    struct hr_le_reader reader = hr_le_reader_of(message);
-    struct hr_hand_head head;
-    if (!hr_hand_read_head(&reader, &head)) {
-        ownership->counts.refused++;
+    handover->hand.streams[peer->slot].peer_boot = 0;
+    handover->recovery.peers[peer->slot] = (struct hr_recovery_peer){0};
+    handover->migration.peers[peer->slot] = (struct hr_migration_peer){0};
+    hr_replication_skip_batches(&handover->replication, peer);
+}
+
+void hr_handover_lose_copies(struct hr_handover *handover, const struct hr_peer *peer)
+{
+    hr_migration_lose_copies(&handover->migration, peer);
+    hr_replication_skip_batches(&handover->replication, peer);
+}
+
+void hr_handover_open(struct hr_handover *handover, const struct hr_peer *peer, uint64_t boot)
+{
+    if (hr_stream_open(&handover->hand.streams[peer->slot], boot)) {
+        hr_migration_restart(&handover->migration, peer);
+        hr_recovery_resend(&handover->recovery, peer);
+        hr_handover_lose_copies(handover, peer);
+    }
+}
+
+void hr_handover_review(struct hr_handover *handover)
+{
+    for (uint32_t i = 0; i < handover->hand.view->peer_count; i++) {
+        hr_migration_review(&handover->migration, &handover->hand.view->peers[i]);
+    }
+}
+
+/* --- receiving --- */
+
+/* Applies one message. False: it was sent under a map not yet known here, and must be resent. */
+static bool deliver(struct hr_handover *handover, const struct hr_peer *peer, struct hr_span message, struct hr_now now)
+{
+    struct hr_view *view = handover->hand.view;
+    struct hr_delivery delivery = {&handover->hand, &handover->recovery, peer, {0}, hr_le_reader_of(message), now};
+    uint64_t cluster_id, version;
+    if (!hr_hand_read_head(&delivery.body, &delivery.head, &cluster_id, &version)) {
+        view->malformed++;
         return true;
     }
-    if (hr_partition_map_outranks(head.cluster_id, head.version, current->cluster_id, current->version)) {
+    if (hr_partition_map_outranks(cluster_id, version, view->map.cluster_id, view->map.version)) {
         return false;
     }
-    if (head.cluster_id != current->cluster_id) {
+    if (cluster_id != view->map.cluster_id) {
         return true;
     }
-    switch ((enum hr_hand_kind)head.kind) {
+    switch ((enum hr_hand_kind)delivery.head.kind) {
     case HR_HAND_BEGIN:
     case HR_HAND_SNAPSHOTS:
     case HR_HAND_REPLY:
     case HR_HAND_END:
-        hr_migration_receive(ownership, peer, &head, &reader, now);
+        hr_migration_receive(&handover->migration, &delivery);
         break;
     case HR_HAND_MERGE:
-        hr_recovery_receive(ownership, &head, &reader, now);
+        hr_recovery_receive(&handover->recovery, delivery.head, &delivery.body, now);
         break;
     case HR_HAND_COPY:
     case HR_HAND_CAP:
     case HR_HAND_REPLIES:
-        hr_replication_receive(ownership, peer, &head, &reader, now);
+        hr_replication_receive(&delivery);
         break;
     }
     return true;
 }
 
-void hr_ownership_lose_copies(struct hr_ownership *ownership, struct hr_peer *peer)
+void hr_handover_receive(struct hr_handover *handover, const struct hr_peer *peer, struct hr_span body,
+                         struct hr_now now)
 {
-    for (uint32_t p = 0; p < HR_PARTITIONS && peer->node != HR_NODE_NONE; p++) {
-        ownership->parts[p] &= (uint8_t)~hr_ownership_copy_flag(ownership, peer, p);
+    struct hr_stream *stream = &handover->hand.streams[peer->slot];
+    struct hr_stream_packet packet;
+    struct hr_span message;
+    hr_handover_open(handover, peer, hr_stream_peer_boot(body));
+    enum hr_err err = hr_stream_receive(stream, body, now.steady, &packet);
+    handover->hand.view->malformed += err == HR_E_CORRUPT;
+    while (err == HR_OK && hr_stream_next_message(&packet, &message) && deliver(handover, peer, message, now)) {
+        hr_stream_take(stream);
     }
-    if (peer->out.is_active && !peer->out.is_give) {
-        peer->out.is_active = false;
-    }
-    hr_migration_wake(peer);
-    hr_replication_skip_batches(peer);
 }
 
-void hr_handover_restart(struct hr_ownership *ownership, struct hr_peer *peer)
+/* --- sending --- */
+
+void hr_handover_pump(struct hr_handover *handover, struct hr_now now)
 {
-    hr_migration_abort(ownership, peer);
-    peer->in.is_active = false;
-    hr_recovery_resend(ownership, peer);
-    for (uint32_t p = 0; p < HR_PARTITIONS && peer->node != HR_NODE_NONE; p++) {
-        if (hr_ownership_assignment(ownership, p)->source == ownership->self &&
-            hr_ownership_assignment(ownership, p)->owner == peer->node) {
-            ownership->parts[p] &= (uint8_t)~HR_PART_GIVEN;
+    const struct hr_view *view = handover->hand.view;
+    handover->migration.resume_at = INT64_MAX;
+    for (uint32_t i = 0; i < view->peer_count && view->self != HR_NODE_NONE; i++) {
+        const struct hr_peer *peer = &view->peers[i];
+        if (peer->node == HR_NODE_NONE) {
+            continue;
         }
-        ownership->parts[p] &=
-            (uint8_t) ~(hr_ownership_assignment(ownership, p)->owner == peer->node ? HR_PART_WHOLE : 0);
-    }
-    hr_ownership_lose_copies(ownership, peer);
-}
-
-void hr_handover_review(struct hr_ownership *ownership)
-{
-    for (uint32_t i = 0; i < ownership->peer_count; i++) {
-        struct hr_peer *peer = &ownership->peers[i];
-        if (peer->out.is_active && (peer->node == HR_NODE_NONE || !hr_migration_is_valid(ownership, peer))) {
-            hr_migration_abort(ownership, peer);
+        for (uint32_t worker = 0; worker < handover->hand.holdings->worker_count; worker++) {
+            if (handover->replication.lent[worker].batch != NULL) {
+                hr_replication_pump(&handover->replication, peer, worker);
+            }
         }
-        hr_migration_wake(peer);
+        hr_migration_pump(&handover->migration, peer, now);
+    }
+    hr_recovery_pump(&handover->recovery, now);
+    hr_replication_release_batches(&handover->replication);
+}
+
+void hr_handover_send(struct hr_handover *handover, hr_ns now)
+{
+    struct hr_hand *hand = &handover->hand;
+    for (uint32_t i = 0; i < hand->view->peer_count; i++) {
+        size_t bytes;
+        while ((bytes = hr_stream_next_packet(&hand->streams[i], now, hand->message)) > 0) {
+            hr_view_send(hand->view, &hand->view->peers[i], HR_PEER_MESSAGE_STREAM, hand->message, bytes);
+        }
     }
 }
 
-static uint64_t partitions_per_tick(const struct hr_ownership *ownership)
+hr_ns hr_handover_deadline(const struct hr_handover *handover)
 {
-    uint64_t cells = hr_limiter_cell_count(hr_ownership_limiter_of(ownership, 0)) * ownership->config.worker_count;
+    hr_ns deadline = handover->migration.resume_at;
+    for (uint32_t i = 0; i < handover->hand.view->peer_count; i++) {
+        hr_ns stream_at = hr_stream_deadline(&handover->hand.streams[i]);
+        deadline = stream_at < deadline ? stream_at : deadline;
+    }
+    return deadline;
+}
+
+/* --- background work --- */
+
+static uint64_t partitions_per_tick(const struct hr_holdings *holdings)
+{
+    uint64_t cells = hr_limiter_cell_count(hr_holdings_limiter(holdings, 0)) * holdings->worker_count;
     return 1 + (uint64_t)CELLS_PER_TICK * HR_PARTITIONS / cells;
 }
 
-static void drop_some(struct hr_ownership *ownership, struct hr_now now)
+static void drop_some(struct hr_handover *handover, struct hr_now now)
 {
-    const struct hr_ownership_replies *replies = &ownership->config.replies;
-    uint64_t tries = ownership->dropped_count > 0 ? partitions_per_tick(ownership) : 0;
+    struct hr_holdings *holdings = handover->hand.holdings;
+    const struct hr_ownership_replies *replies = &handover->hand.replies;
+    uint64_t tries = holdings->dropped > 0 ? partitions_per_tick(holdings) : 0;
     tries = tries < DROPS_MAX ? tries : DROPS_MAX;
     for (uint32_t i = 0; i < HR_PARTITIONS && tries > 0; i++) {
-        uint32_t p = ownership->drop_at++ % HR_PARTITIONS;
-        if (!(ownership->parts[p] & HR_PART_DROPPED) || hr_recovery_keeps(&ownership->recovery, p)) {
+        uint32_t p = handover->drop_at++ % HR_PARTITIONS;
+        if (!(holdings->parts[p] & HR_PART_DROPPED) || hr_recovery_keeps(&handover->recovery, p)) {
             continue;
         }
         tries--;
-        if (!hr_limiter_range_drop(hr_ownership_limiter_of(ownership, p), hr_partition_range(p), now)) {
-            continue;
-        }
-        if (replies->drop != NULL) {
+        if (hr_holdings_drop(holdings, p, now) && replies->drop != NULL) {
             replies->drop(replies->user, p);
         }
-        ownership->parts[p] &= (uint8_t)~HR_PART_DROPPED;
-        ownership->dropped_count--;
     }
 }
 
-void hr_handover_tick(struct hr_ownership *ownership, struct hr_now now)
+void hr_handover_tick(struct hr_handover *handover, struct hr_now now)
 {
-    drop_some(ownership, now);
-    if (ownership->recovery.count > 0) {
-        hr_recovery_tick(ownership, partitions_per_tick(ownership), now.steady);
+    drop_some(handover, now);
+    if (handover->recovery.count > 0) {
+        hr_recovery_tick(&handover->recovery, partitions_per_tick(handover->hand.holdings), now.steady);
     }
 }

@@ -26,84 +26,45 @@
 #ifndef HR_REGION_TRANSFER_HANDOVER_H
 #define HR_REGION_TRANSFER_HANDOVER_H
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "region/transfer/replication.h"
 
-#include "base/units.h"
-#include "limiter/persist/range.h"
-#include "storage/format/segment.h"
-
-struct hr_ownership;
-struct hr_peer;
-
-/* On the wire: never renumbered. */
-enum hr_hand_kind {
-    HR_HAND_BEGIN = 1,
-    HR_HAND_SNAPSHOTS = 2,
-    HR_HAND_REPLY = 3,
-    HR_HAND_END = 4,
-    HR_HAND_COPY = 5,
-    HR_HAND_CAP = 6,
-    HR_HAND_REPLIES = 7,
-    HR_HAND_MERGE = 8, /* protocol level 1 */
-};
-enum hr_hand_lease { HR_HAND_LEASE_PUT = 1, HR_HAND_LEASE_END = 2, HR_HAND_LEASE_NONE = 3, HR_HAND_LEASE_PUT_AGED = 4 };
-
-#define HR_HAND_HEAD_BYTES 24
-#define HR_HAND_GIVES 1U /* the partition is handed over; otherwise it is copied */
-#define HR_HAND_EMPTY 2U /* there is nothing to add to what the receiver has */
-
-/* An outgoing transfer. */
-struct hr_departure {
-    bool is_active, is_begun, is_give, is_empty;
-    bool has_snapshots; /* all snapshots are queued */
-    uint32_t partition, epoch;
-    struct hr_range_cursor cursor;
-    struct hr_id128 lease_counter; /* the counter whose slot leases were sent last */
-    uint64_t reply_cursor;
-    size_t bytes;               /* of snapshots queued so far */
-    uint32_t scan;              /* where the search for the next partition starts */
-    bool has_given, has_copied; /* no partition is left to hand over, or to copy */
+struct hr_handover {
+    struct hr_hand hand;
+    struct hr_recovery recovery;
+    struct hr_migration migration;
+    struct hr_replication replication;
+    uint32_t drop_at; /* where the search for partitions to drop continues */
 };
 
-/* An incoming transfer. */
-struct hr_arrival {
-    bool is_active, is_wanted;
-    bool is_short;  /* part of it was dropped for lack of room */
-    bool is_merged; /* merged with the local counters instead of replacing them (recovery.h) */
-    uint8_t flags;
-    uint32_t partition, epoch;
-};
+/* `handover` is zero-filled, but for what its `hand` borrows. */
+void hr_handover_init(struct hr_handover *handover);
 
-/* A stream needs room for this many messages before an operation of a batch is queued. */
-#define HR_COPY_MESSAGES 3
+/* A new peer has taken the slot. */
+void hr_handover_add_peer(struct hr_handover *handover, const struct hr_peer *peer);
 
-/* Buffers for building and reading a message. */
-#define HR_HAND_LEASE_BYTES_MAX (8U << 10)
-struct hr_handover_scratch {
-    struct hr_segment_writer segment;
-    uint8_t memory[HR_SEGMENT_BYTES_MAX];
-    uint8_t leases[HR_HAND_LEASE_BYTES_MAX];
-    size_t lease_bytes;
-    struct hr_counter_snapshot counter;
-    struct hr_lease_snapshot lease;
-    struct hr_segment_reader reader;
-};
+/* Opens the stream to that boot of the peer. If the peer has restarted, transfers to it start again. */
+void hr_handover_open(struct hr_handover *handover, const struct hr_peer *peer, uint64_t boot);
 
-/* Queues whatever is due and fits into the streams. */
-void hr_handover_pump(struct hr_ownership *ownership, struct hr_now now);
-
-/* Applies one message. False: it was sent under a map not yet known here, and must be resent. */
-bool hr_handover_take(struct hr_ownership *ownership, struct hr_peer *peer, struct hr_span message, struct hr_now now);
+/* The peer restarted or was silent for long: its copies of this node's partitions are stale. */
+void hr_handover_lose_copies(struct hr_handover *handover, const struct hr_peer *peer);
 
 /* After a new map: aborts the transfers that it does not call for. */
-void hr_handover_review(struct hr_ownership *ownership);
+void hr_handover_review(struct hr_handover *handover);
 
-/* The peer restarted: transfers to it start again. */
-void hr_handover_restart(struct hr_ownership *ownership, struct hr_peer *peer);
+/* The body of an HR_PEER_MESSAGE_STREAM. */
+void hr_handover_receive(struct hr_handover *handover, const struct hr_peer *peer, struct hr_span body,
+                         struct hr_now now);
 
 /* Background work, once a tick: drops some partitions in which this node has no role, and paces recovery. */
-void hr_handover_tick(struct hr_ownership *ownership, struct hr_now now);
+void hr_handover_tick(struct hr_handover *handover, struct hr_now now);
+
+/* Queues whatever is due and fits into the streams. */
+void hr_handover_pump(struct hr_handover *handover, struct hr_now now);
+
+/* Puts the streams' packets that are due into the outbox. */
+void hr_handover_send(struct hr_handover *handover, hr_ns now);
+
+/* When the pump or a stream next has something to do; INT64_MAX: never. */
+hr_ns hr_handover_deadline(const struct hr_handover *handover);
 
 #endif

@@ -1,59 +1,80 @@
-/* Hand-over messages: builds them, and applies their snapshots to the local counters. handover.h gives the format.
+/* Hand-over messages: builds them and queues them in the peers' streams. handover.h gives the format.
  *
  * Thread: the owner's. Pure. */
 #ifndef HR_REGION_TRANSFER_HANDOVER_MESSAGE_H
 #define HR_REGION_TRANSFER_HANDOVER_MESSAGE_H
 
 #include "base/le.h"
-#include "region/ownership/ownership_state.h"
+#include "region/transfer/replies.h"
+#include "region/transfer/stream.h"
+#include "region/view/holdings.h"
+#include "region/view/save_marks.h"
+#include "storage/format/segment.h"
 
-/* The approximate size of a snapshot message. */
-#define HR_HAND_CHUNK_BYTES (16U << 10)
+/* On the wire: never renumbered. */
+enum hr_hand_kind {
+    HR_HAND_BEGIN = 1,
+    HR_HAND_SNAPSHOTS = 2,
+    HR_HAND_REPLY = 3,
+    HR_HAND_END = 4,
+    HR_HAND_COPY = 5,
+    HR_HAND_CAP = 6,
+    HR_HAND_REPLIES = 7,
+    HR_HAND_MERGE = 8, /* protocol level 1 */
+};
+enum hr_hand_lease { HR_HAND_LEASE_PUT = 1, HR_HAND_LEASE_END = 2, HR_HAND_LEASE_NONE = 3, HR_HAND_LEASE_PUT_AGED = 4 };
 
+#define HR_HAND_HEAD_BYTES 24
+#define HR_HAND_GIVES 1U                /* the partition is handed over; otherwise it is copied */
+#define HR_HAND_EMPTY 2U                /* there is nothing to add to what the receiver has */
+#define HR_HAND_CHUNK_BYTES (16U << 10) /* the approximate size of a snapshot message */
+#define HR_HAND_LEASE_BYTES_MAX (8U << 10)
+
+/* The header, without the sender's map. */
 struct hr_hand_head {
     uint8_t kind, flags;
-    uint64_t cluster_id, version;
     uint32_t partition, epoch;
 };
 
-void hr_hand_write_head(struct hr_le_writer *writer, const struct hr_ownership *ownership, enum hr_hand_kind kind,
-                        const struct hr_departure *out);
+/* What migration, replication and recovery share: the streams, and buffers for one message. */
+struct hr_hand {
+    struct hr_view *view;
+    struct hr_holdings *holdings;
+    struct hr_save_marks *changes;
+    struct hr_ownership_replies replies;
+    struct hr_stream *streams; /* by slot */
+    uint64_t left_out;         /* see hr_ownership_counts */
+    struct hr_counter_snapshot counter;
+    struct hr_lease_snapshot lease;
+    struct hr_segment_reader reader;
+    struct hr_segment_writer segment; /* the counters collected for the next message, in `memory` */
+    uint8_t memory[HR_SEGMENT_BYTES_MAX];
+    uint8_t leases[HR_HAND_LEASE_BYTES_MAX];
+    size_t lease_bytes;
+    uint8_t message[HR_STREAM_PACKET_BYTES_MAX];
+};
 
-/* False: the header is malformed. */
-bool hr_hand_read_head(struct hr_le_reader *reader, struct hr_hand_head *head);
+/* Starts a message under the current map. hr_hand_put queues it, for which there must be room, and returns its number.
+ */
+struct hr_le_writer hr_hand_begin(struct hr_hand *hand, struct hr_hand_head head);
+uint64_t hr_hand_put(struct hr_hand *hand, const struct hr_peer *peer, const struct hr_le_writer *writer);
 
-/* Queues a message in the peer's stream and returns its number. Requires: the stream has room. */
-uint64_t hr_hand_put(struct hr_ownership *ownership, struct hr_peer *peer, const struct hr_le_writer *writer);
-
-/* A writer over the node's one message buffer. */
-struct hr_le_writer hr_hand_begin(struct hr_ownership *ownership);
+/* Reads the header and the sender's map. False: it is malformed. */
+bool hr_hand_read_head(struct hr_le_reader *reader, struct hr_hand_head *ret_head, uint64_t *ret_cluster_id,
+                       uint64_t *ret_version);
 
 /* True if so little is queued that another partition would not wait for room. */
-bool hr_hand_is_queue_short(const struct hr_stream *stream);
+bool hr_hand_is_queue_short(const struct hr_hand *hand, const struct hr_peer *peer);
 
-void hr_hand_clear_snapshots(struct hr_handover_scratch *hand);
+void hr_hand_clear_snapshots(struct hr_hand *hand);
+bool hr_hand_has_lease_room(const struct hr_hand *hand);
+void hr_hand_add_lease_id(struct hr_hand *hand, enum hr_hand_lease kind, struct hr_id128 id);
+void hr_hand_add_lease(struct hr_hand *hand, const struct hr_lease_snapshot *lease);
 
 /* Queues the snapshots collected so far. Returns the number of the message, or 0 if there were none. */
-uint64_t hr_hand_put_snapshots(struct hr_ownership *ownership, struct hr_peer *peer, enum hr_hand_kind kind,
-                               const struct hr_departure *out);
+uint64_t hr_hand_put_snapshots(struct hr_hand *hand, const struct hr_peer *peer, struct hr_hand_head head);
 
-bool hr_hand_has_lease_room(const struct hr_handover_scratch *hand);
-
-void hr_hand_add_lease_id(struct hr_handover_scratch *hand, enum hr_hand_lease kind, struct hr_id128 id);
-
-void hr_hand_add_lease(struct hr_handover_scratch *hand, const struct hr_lease_snapshot *lease);
-
-/* True if the map lets the peer hand over (is_give) or copy this partition to this node. */
-bool hr_hand_is_wanted(const struct hr_ownership *ownership, const struct hr_peer *peer, uint32_t partition,
-                       uint32_t epoch, bool is_give);
-
-/* True if the peer may replicate changes of this partition to this node. */
-bool hr_hand_is_copy_from(const struct hr_ownership *ownership, const struct hr_peer *peer, uint32_t partition);
-
-void hr_hand_apply_snapshots(struct hr_ownership *ownership, struct hr_peer *peer, const struct hr_hand_head *head,
-                             struct hr_le_reader *reader, struct hr_now now);
-
-void hr_hand_apply_reply(struct hr_ownership *ownership, const struct hr_hand_head *head, struct hr_le_reader *reader,
-                         hr_ns now);
+/* Reads the segment of a snapshot message, which may be empty, as a record. `key` is memory for the record. */
+struct hr_record hr_hand_read_segment(struct hr_le_reader *reader, struct hr_store_key *key);
 
 #endif

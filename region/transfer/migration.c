@@ -1,5 +1,6 @@
 #include "region/transfer/migration.h"
 
+#include "base/assert.h"
 #include "base/defect.h"
 
 /* Sent at full speed, a million counters leave neither node any time for requests. So each byte earns a pause of
@@ -8,149 +9,178 @@
 #define PAUSE_NS_PER_BYTE 150
 #define PAUSE_NS_MAX HR_NS_PER_MS
 
-/* --- sending --- */
+/* --- choosing what to send --- */
 
-static void put_bare(struct hr_ownership *ownership, struct hr_peer *peer, enum hr_hand_kind kind)
+static bool is_to_be_given(const struct hr_hand *hand, const struct hr_peer *peer, uint32_t p)
 {
-    struct hr_le_writer writer = hr_hand_begin(ownership);
-    hr_hand_write_head(&writer, ownership, kind, &peer->out);
-    if (kind == HR_HAND_END && hr_ownership_peer_level(ownership, peer) >= 1) {
-        hr_le_write_u32(&writer, ownership->recovery.failed_epochs[peer->out.partition]);
-    }
-    (void)hr_hand_put(ownership, peer, &writer);
-}
-
-static bool is_to_be_given(const struct hr_ownership *ownership, const struct hr_peer *peer, uint32_t p)
-{
-    const struct hr_assignment *assignment = hr_ownership_assignment(ownership, p);
-    return assignment->source == ownership->self && assignment->owner == peer->node &&
-           hr_assignment_is_moving(assignment) && !(ownership->parts[p] & HR_PART_GIVEN);
+    const struct hr_assignment *assignment = &hand->view->map.assignments[p];
+    return assignment->source == hand->view->self && assignment->owner == peer->node &&
+           hr_assignment_is_moving(assignment) && !(hand->holdings->parts[p] & HR_PART_GIVEN);
 }
 
 /* An incoming owner gets no full copy besides the hand-over. */
-static bool may_be_copied(const struct hr_ownership *ownership, const struct hr_peer *peer, uint32_t p)
+static bool may_be_copied(const struct hr_hand *hand, const struct hr_peer *peer, uint32_t p)
 {
-    const struct hr_assignment *assignment = hr_ownership_assignment(ownership, p);
-    return hr_ownership_holds(ownership, p) &&
+    const struct hr_assignment *assignment = &hand->view->map.assignments[p];
+    return hr_holdings_has(hand->holdings, p) &&
            (assignment->standby == peer->node || hr_assignment_next_standby(assignment) == peer->node);
 }
 
-static bool is_to_be_copied(const struct hr_ownership *ownership, const struct hr_peer *peer, uint32_t p)
+static bool is_to_be_copied(const struct hr_hand *hand, const struct hr_peer *peer, uint32_t p)
 {
-    return may_be_copied(ownership, peer, p) && !(ownership->parts[p] & hr_ownership_copy_flag(ownership, peer, p));
+    return may_be_copied(hand, peer, p) && !(hand->holdings->parts[p] & hr_holdings_copy_flag(hand->holdings, peer, p));
 }
 
-static void depart(struct hr_ownership *ownership, struct hr_peer *peer, uint32_t p, bool is_give, hr_ns now)
+/* True if the map still calls for the outgoing transfer. */
+static bool is_valid(const struct hr_hand *hand, const struct hr_peer *peer, const struct hr_departure *out)
 {
-    const struct hr_assignment *assignment = hr_ownership_assignment(ownership, p);
-    peer->out = (struct hr_departure){
-        .is_active = true,
-        .is_give = is_give,
-        .is_empty = is_give && !hr_ownership_holds(ownership, p) && assignment->mode == HR_SOURCE_ASKED,
-        .partition = p,
-        .epoch = assignment->epoch,
-        .scan = p,
-        .has_given = peer->out.has_given,
-        .has_copied = peer->out.has_copied,
-    };
-    if (is_give && !peer->out.is_empty && !hr_ownership_holds(ownership, p)) {
-        ownership->counts.uncopied += !ownership->has_copy[p];
-        hr_limiter_range_take_over(hr_ownership_limiter_of(ownership, p), hr_partition_range(p), now);
+    return peer->node != HR_NODE_NONE && hand->view->map.assignments[out->partition].epoch == out->epoch &&
+           (out->is_give ? is_to_be_given(hand, peer, out->partition) : may_be_copied(hand, peer, out->partition));
+}
+
+static struct hr_departure depart(struct hr_hand *hand, const struct hr_peer *peer, uint32_t p, bool is_give, hr_ns now)
+{
+    struct hr_holdings *holdings = hand->holdings;
+    const struct hr_assignment *assignment = &hand->view->map.assignments[p];
+    struct hr_departure out = {.is_active = true, .is_give = is_give, .partition = p, .epoch = assignment->epoch};
+    if (!is_give) {
+        holdings->parts[p] |= hr_holdings_copy_flag(holdings, peer, p);
+    } else if (hr_holdings_has(holdings, p)) {
+        holdings->parts[p] |= HR_PART_FROZEN;
+    } else if (assignment->mode == HR_SOURCE_ASKED) {
+        out.is_empty = true;
+    } else {
+        holdings->uncopied += !holdings->has_copy[p];
+        hr_limiter_range_take_over(hr_holdings_limiter(holdings, p), hr_partition_range(p), now);
     }
-    hr_range_cursor_init(&peer->out.cursor, hr_partition_range(p));
-    ownership->parts[p] |= is_give && hr_ownership_holds(ownership, p) ? HR_PART_FROZEN : 0;
-    ownership->parts[p] |= is_give ? 0 : hr_ownership_copy_flag(ownership, peer, p);
+    hr_range_cursor_init(&out.cursor, hr_partition_range(p));
+    return out;
 }
 
 /* Starts the next transfer to the peer, searching on from the previous partition. False: there is none. */
-static bool find(struct hr_ownership *ownership, struct hr_peer *peer, bool is_give, hr_ns now)
+static bool find(struct hr_hand *hand, const struct hr_peer *peer, struct hr_departure *out, bool is_give, hr_ns now)
 {
+    hr_assert(!out->is_active);
     for (uint32_t i = 0; i < HR_PARTITIONS; i++) {
-        uint32_t p = (peer->out.scan + i) % HR_PARTITIONS;
-        if (peer->is_recovering && hr_ownership_holds(ownership, p)) {
+        uint32_t p = (out->partition + i) % HR_PARTITIONS;
+        if (peer->is_recovering && hr_holdings_has(hand->holdings, p)) {
             continue; /* it would overwrite what the peer has yet to merge */
         }
-        if (is_give ? is_to_be_given(ownership, peer, p) : is_to_be_copied(ownership, peer, p)) {
-            depart(ownership, peer, p, is_give, now);
+        if (is_give ? is_to_be_given(hand, peer, p) : is_to_be_copied(hand, peer, p)) {
+            *out = depart(hand, peer, p, is_give, now);
             return true;
         }
     }
     return false;
 }
 
-/* A newcomer has no ownership lease until the others have the new map. A partition handed to it earlier would be
- * unavailable. */
-static bool can_answer(const struct hr_ownership *ownership, const struct hr_peer *peer)
+/* A hand-over waits until the map is stored, or a restart would make this node hold the partition again. It also waits
+ * until the peer has an ownership lease under the map, or the partition would be unavailable. */
+static bool may_give(const struct hr_hand *hand, const struct hr_peer *peer)
 {
-    return peer->has_lease && peer->cluster_id == ownership->current.cluster_id &&
-           peer->version == ownership->current.version;
+    return hand->changes->saved >= hand->changes->map && peer->has_lease && hr_view_is_shared(hand->view, peer);
 }
 
-static bool must_pause(struct hr_peer *peer, hr_ns until, hr_ns now)
+static bool must_pause(struct hr_migration *migration, hr_ns until, hr_ns now)
 {
     bool must = until - now > PAUSE_NS_MAX;
-    if (must && (peer->resume_at == 0 || until < peer->resume_at)) {
-        peer->resume_at = until;
+    if (must && until < migration->resume_at) {
+        migration->resume_at = until;
     }
     return must;
 }
 
-/* Hand-overs go before copies. They wait until the map is stored, or a restart would make this node hold the partition
- * again. */
-static bool find_departure(struct hr_ownership *ownership, struct hr_peer *peer, hr_ns now)
+/* Hand-overs go before copies. */
+static bool find_departure(struct hr_migration *migration, const struct hr_peer *peer, hr_ns now)
 {
-    struct hr_departure *out = &peer->out;
-    if (!out->has_given && !must_pause(peer, peer->give_at, now) && ownership->saved_seq >= ownership->map_seq &&
-        can_answer(ownership, peer)) {
-        out->has_given = !find(ownership, peer, true, now);
+    struct hr_migration_peer *to = &migration->peers[peer->slot];
+    if (!to->has_given && !must_pause(migration, to->give_at, now) && may_give(migration->hand, peer)) {
+        to->has_given = !find(migration->hand, peer, &to->out, true, now);
     }
-    if (!out->is_active && !out->has_copied && !must_pause(peer, peer->copy_at, now)) {
-        out->has_copied = !find(ownership, peer, false, now);
+    if (!to->out.is_active && !to->has_copied && !must_pause(migration, to->copy_at, now)) {
+        to->has_copied = !find(migration->hand, peer, &to->out, false, now);
     }
-    return out->is_active;
+    return to->out.is_active;
 }
 
-void hr_migration_wake(struct hr_peer *peer)
+void hr_migration_wake(struct hr_migration *migration, const struct hr_peer *peer)
 {
-    peer->out.has_given = peer->out.has_copied = false;
+    migration->peers[peer->slot].has_given = migration->peers[peer->slot].has_copied = false;
 }
 
-bool hr_migration_is_valid(const struct hr_ownership *ownership, const struct hr_peer *peer)
+/* The transfer starts again if the map still calls for it. */
+static void abort_departure(struct hr_migration *migration, const struct hr_peer *peer)
 {
-    const struct hr_departure *out = &peer->out;
-    const struct hr_assignment *assignment = hr_ownership_assignment(ownership, out->partition);
-    if (assignment->epoch != out->epoch) {
-        return false;
-    }
-    return out->is_give ? is_to_be_given(ownership, peer, out->partition)
-                        : may_be_copied(ownership, peer, out->partition);
-}
-
-void hr_migration_abort(struct hr_ownership *ownership, struct hr_peer *peer)
-{
-    struct hr_departure *out = &peer->out;
-    if (out->is_active) { /* it restarts if the map still calls for it */
-        uint8_t gone =
-            out->is_give ? HR_PART_COPIED | HR_PART_FROZEN : hr_ownership_copy_flag(ownership, peer, out->partition);
-        ownership->parts[out->partition] &= (uint8_t)~gone;
+    struct hr_holdings *holdings = migration->hand->holdings;
+    struct hr_departure *out = &migration->peers[peer->slot].out;
+    if (out->is_active) {
+        uint8_t flags =
+            out->is_give ? HR_PART_COPIED | HR_PART_FROZEN : hr_holdings_copy_flag(holdings, peer, out->partition);
+        holdings->parts[out->partition] &= (uint8_t)~flags;
     }
     out->is_active = false;
-    hr_migration_wake(peer);
+    hr_migration_wake(migration, peer);
 }
 
-static bool is_busy(const struct hr_ownership *ownership, uint32_t partition)
+void hr_migration_review(struct hr_migration *migration, const struct hr_peer *peer)
 {
-    const struct hr_ownership_replies *replies = &ownership->config.replies;
-    return replies->is_busy != NULL && hr_ownership_holds(ownership, partition) &&
-           replies->is_busy(replies->user, partition);
+    if (!is_valid(migration->hand, peer, &migration->peers[peer->slot].out)) {
+        abort_departure(migration, peer);
+    }
+    hr_migration_wake(migration, peer);
+}
+
+void hr_migration_restart(struct hr_migration *migration, const struct hr_peer *peer)
+{
+    const struct hr_hand *hand = migration->hand;
+    abort_departure(migration, peer);
+    migration->peers[peer->slot].in.is_active = false;
+    for (uint32_t p = 0; p < HR_PARTITIONS && peer->node != HR_NODE_NONE; p++) {
+        if (hand->view->map.assignments[p].owner == peer->node) {
+            hand->holdings->parts[p] &= (uint8_t) ~(HR_PART_GIVEN | HR_PART_WHOLE);
+        }
+    }
+}
+
+void hr_migration_lose_copies(struct hr_migration *migration, const struct hr_peer *peer)
+{
+    struct hr_holdings *holdings = migration->hand->holdings;
+    struct hr_departure *out = &migration->peers[peer->slot].out;
+    for (uint32_t p = 0; p < HR_PARTITIONS && peer->node != HR_NODE_NONE; p++) {
+        holdings->parts[p] &= (uint8_t)~hr_holdings_copy_flag(holdings, peer, p);
+    }
+    out->is_active &= out->is_give;
+    hr_migration_wake(migration, peer);
+}
+
+/* --- sending --- */
+
+static struct hr_hand_head head_of(const struct hr_departure *out, enum hr_hand_kind kind)
+{
+    uint8_t flags = (uint8_t)((out->is_give ? HR_HAND_GIVES : 0) | (out->is_empty ? HR_HAND_EMPTY : 0));
+    return (struct hr_hand_head){(uint8_t)kind, flags, out->partition, out->epoch};
+}
+
+/* False: it must wait for room, or for open holds. */
+static bool send_begin(struct hr_hand *hand, const struct hr_peer *peer, struct hr_departure *out)
+{
+    const struct hr_ownership_replies *replies = &hand->replies;
+    bool may_be_busy = out->is_give && replies->is_busy != NULL && hr_holdings_has(hand->holdings, out->partition);
+    if (!hr_hand_is_queue_short(hand, peer) || (may_be_busy && replies->is_busy(replies->user, out->partition))) {
+        return false;
+    }
+    out->is_begun = true;
+    out->has_snapshots = out->is_empty;
+    struct hr_le_writer writer = hr_hand_begin(hand, head_of(out, HR_HAND_BEGIN));
+    (void)hr_hand_put(hand, peer, &writer);
+    return true;
 }
 
 /* Queues one message of snapshots. */
-static void send_snapshots(struct hr_ownership *ownership, struct hr_peer *peer, struct hr_now now)
+static void send_snapshots(struct hr_hand *hand, const struct hr_peer *peer, struct hr_departure *out,
+                           struct hr_now now)
 {
-    struct hr_handover_scratch *hand = &ownership->hand;
-    struct hr_departure *out = &peer->out;
-    struct hr_limiter *limiter = hr_ownership_limiter_of(ownership, out->partition);
+    struct hr_limiter *limiter = hr_holdings_limiter(hand->holdings, out->partition);
     enum hr_range_purpose purpose = out->is_give ? HR_RANGE_EXACT : HR_RANGE_UPPER_BOUND;
     hr_hand_clear_snapshots(hand);
     while (hand->segment.used < HR_HAND_CHUNK_BYTES && hr_hand_has_lease_room(hand)) {
@@ -173,88 +203,74 @@ static void send_snapshots(struct hr_ownership *ownership, struct hr_peer *peer,
         hr_hand_add_lease(hand, &hand->lease);
     }
     out->bytes += hand->segment.used + hand->lease_bytes;
-    (void)hr_hand_put_snapshots(ownership, peer, HR_HAND_SNAPSHOTS, out);
+    (void)hr_hand_put_snapshots(hand, peer, head_of(out, HR_HAND_SNAPSHOTS));
 }
 
-static bool send_reply(struct hr_ownership *ownership, struct hr_peer *peer)
+/* False: there are no more. */
+static bool send_reply(struct hr_hand *hand, const struct hr_peer *peer, struct hr_departure *out)
 {
-    const struct hr_ownership_replies *replies = &ownership->config.replies;
-    struct hr_departure *out = &peer->out;
+    const struct hr_ownership_replies *replies = &hand->replies;
     struct hr_span reply;
     if (replies->next == NULL || !replies->next(replies->user, out->partition, &out->reply_cursor, &reply)) {
         return false;
     }
-    struct hr_le_writer writer = hr_hand_begin(ownership);
-    hr_hand_write_head(&writer, ownership, HR_HAND_REPLY, out);
+    struct hr_le_writer writer = hr_hand_begin(hand, head_of(out, HR_HAND_REPLY));
     hr_le_write_bytes(&writer, reply.at, reply.bytes);
-    (void)hr_hand_put(ownership, peer, &writer);
+    (void)hr_hand_put(hand, peer, &writer);
     return true;
-}
-
-/* END passes the partition on. This node stops holding it before the message can leave. */
-static void end_departure(struct hr_ownership *ownership, struct hr_peer *peer)
-{
-    struct hr_departure *out = &peer->out;
-    if (out->is_give) {
-        ownership->has_copy[out->partition] |= hr_ownership_holds(ownership, out->partition);
-        ownership->counts.held -= hr_ownership_holds(ownership, out->partition);
-        ownership->counts.given += hr_ownership_holds(ownership, out->partition);
-        ownership->parts[out->partition] &= (uint8_t) ~(HR_PART_HOLDS | HR_PART_FROZEN | HR_PART_COPIED);
-        ownership->parts[out->partition] |= HR_PART_GIVEN;
-        hr_ownership_note_change(ownership, false);
-    }
-    put_bare(ownership, peer, HR_HAND_END);
-    out->is_active = false;
 }
 
 /* No pause is earned for a partition whose owner died: it is unavailable until it has arrived. */
-static void earn_pause(const struct hr_ownership *ownership, struct hr_peer *peer, hr_ns now)
+static void earn_pause(const struct hr_holdings *holdings, struct hr_migration_peer *to, hr_ns now)
 {
-    hr_ns *until = peer->out.is_give ? &peer->give_at : &peer->copy_at;
-    hr_ns rest = hr_ownership_holds(ownership, peer->out.partition) ? (hr_ns)peer->out.bytes * PAUSE_NS_PER_BYTE : 0;
-    *until = (*until > now ? *until : now) + (rest < PAUSE_NS_MAX ? rest : PAUSE_NS_MAX);
+    hr_ns *until = to->out.is_give ? &to->give_at : &to->copy_at;
+    hr_ns pause = hr_holdings_has(holdings, to->out.partition) ? (hr_ns)to->out.bytes * PAUSE_NS_PER_BYTE : 0;
+    *until = (*until > now ? *until : now) + (pause < PAUSE_NS_MAX ? pause : PAUSE_NS_MAX);
+}
+
+/* END passes the partition on. This node stops holding it before the message can leave. */
+static void send_end(struct hr_migration *migration, const struct hr_peer *peer, struct hr_departure *out)
+{
+    struct hr_hand *hand = migration->hand;
+    hr_assert(out->has_snapshots);
+    if (out->is_give) {
+        hr_holdings_give(hand->holdings, out->partition);
+        hr_save_marks_note(hand->changes, false);
+    }
+    struct hr_le_writer writer = hr_hand_begin(hand, head_of(out, HR_HAND_END));
+    if (hr_view_level(hand->view, peer) >= 1) {
+        hr_le_write_u32(&writer, migration->recovery->failed_epochs[out->partition]);
+    }
+    (void)hr_hand_put(hand, peer, &writer);
+    out->is_active = false;
 }
 
 /* Queues the next message of the outgoing transfer. False: it must wait. */
-static bool send_next(struct hr_ownership *ownership, struct hr_peer *peer, struct hr_now now)
+static bool send_next(struct hr_migration *migration, const struct hr_peer *peer, struct hr_now now)
 {
-    struct hr_departure *out = &peer->out;
-    if (!hr_migration_is_valid(ownership, peer)) {
-        hr_migration_abort(ownership, peer);
-        return true;
-    }
-    if (!out->is_begun) {
-        if (!hr_hand_is_queue_short(&peer->stream) || (out->is_give && is_busy(ownership, out->partition))) {
-            return false;
-        }
-        out->is_begun = true;
-        out->has_snapshots = out->is_empty;
-        put_bare(ownership, peer, HR_HAND_BEGIN);
-        return true;
-    }
-    if (!out->has_snapshots) {
-        send_snapshots(ownership, peer, now);
-        return true;
-    }
-    if (out->is_empty || !send_reply(ownership, peer)) {
-        earn_pause(ownership, peer, now.steady);
-        end_departure(ownership, peer);
+    struct hr_hand *hand = migration->hand;
+    struct hr_departure *out = &migration->peers[peer->slot].out;
+    if (!is_valid(hand, peer, out)) {
+        abort_departure(migration, peer);
+    } else if (!out->is_begun) {
+        return send_begin(hand, peer, out);
+    } else if (!out->has_snapshots) {
+        send_snapshots(hand, peer, out, now);
+    } else if (out->is_empty || !send_reply(hand, peer, out)) {
+        earn_pause(hand->holdings, &migration->peers[peer->slot], now.steady);
+        send_end(migration, peer, out);
     }
     return true;
 }
 
-/* True if there may be a partition to send to the peer. */
-static bool has_work(const struct hr_peer *peer)
+void hr_migration_pump(struct hr_migration *migration, const struct hr_peer *peer, struct hr_now now)
 {
-    return peer->out.is_active || !(peer->out.has_given && peer->out.has_copied);
-}
-
-void hr_migration_pump(struct hr_ownership *ownership, struct hr_peer *peer, struct hr_now now)
-{
-    while (has_work(peer) && hr_stream_room(&peer->stream) == HR_STREAM_MESSAGE_BYTES_MAX) {
-        bool has_one = peer->out.is_active || (!peer->is_lost && hr_hand_is_queue_short(&peer->stream) &&
-                                               find_departure(ownership, peer, now.steady));
-        if (!has_one || !send_next(ownership, peer, now)) {
+    const struct hr_migration_peer *to = &migration->peers[peer->slot];
+    while ((to->out.is_active || !to->has_given || !to->has_copied) &&
+           hr_stream_room(&migration->hand->streams[peer->slot]) == HR_STREAM_MESSAGE_BYTES_MAX) {
+        bool has_one = to->out.is_active || (!peer->is_lost && hr_hand_is_queue_short(migration->hand, peer) &&
+                                             find_departure(migration, peer, now.steady));
+        if (!has_one || !send_next(migration, peer, now)) {
             return;
         }
     }
@@ -262,90 +278,65 @@ void hr_migration_pump(struct hr_ownership *ownership, struct hr_peer *peer, str
 
 /* --- receiving --- */
 
-static bool is_expected(const struct hr_ownership *ownership, const struct hr_peer *peer,
-                        const struct hr_hand_head *head)
+static void begin_arrival(struct hr_migration *migration, const struct hr_delivery *delivery, struct hr_arrival *in)
 {
-    const struct hr_arrival *in = &peer->in;
-    return in->is_active && in->is_wanted && in->partition == head->partition && in->epoch == head->epoch &&
-           in->flags == head->flags &&
-           hr_hand_is_wanted(ownership, peer, in->partition, in->epoch, in->flags & HR_HAND_GIVES);
-}
-
-static void begin_arrival(struct hr_ownership *ownership, struct hr_peer *peer, const struct hr_hand_head *head)
-{
-    bool is_give = (head->flags & HR_HAND_GIVES) != 0;
-    peer->in = (struct hr_arrival){
-        .is_active = true,
-        .is_wanted = hr_hand_is_wanted(ownership, peer, head->partition, head->epoch, is_give),
-        .is_merged = is_give && ownership->recovery.may_have_held[head->partition],
+    struct hr_holdings *holdings = migration->hand->holdings;
+    const struct hr_hand_head *head = &delivery->head;
+    *in = (struct hr_arrival){
+        .is_active = hr_delivery_is_wanted(delivery),
+        .is_merged = (head->flags & HR_HAND_GIVES) && migration->recovery->may_have_held[head->partition],
         .flags = head->flags,
         .partition = head->partition,
         .epoch = head->epoch,
     };
-    if (peer->in.is_wanted) {
-        ownership->parts[head->partition] &= (uint8_t)~HR_PART_WHOLE;
-        hr_recovery_end(ownership, head->partition);
-    }
-    if (peer->in.is_wanted && !(head->flags & HR_HAND_EMPTY)) {
-        hr_limiter_range_begin(hr_ownership_limiter_of(ownership, head->partition),
-                               hr_partition_range(head->partition));
-    }
-}
-
-/* Starts holding the partition. Its standby then gets a full copy. */
-static void hold(struct hr_ownership *ownership, uint32_t partition, bool is_from_own_copy, hr_ns now)
-{
-    struct hr_limiter *limiter = hr_ownership_limiter_of(ownership, partition);
-    ownership->parts[partition] = HR_PART_HOLDS;
-    ownership->counts.uncopied += is_from_own_copy && !ownership->has_copy[partition];
-    ownership->has_copy[partition] = false;
-    ownership->counts.held++;
-    ownership->counts.taken++;
-    if (is_from_own_copy) {
-        hr_limiter_range_take_over(limiter, hr_partition_range(partition), now);
-    } else {
-        hr_limiter_range_accept(limiter, hr_partition_range(partition), now);
-    }
-    hr_ownership_note_change(ownership, false);
-    for (uint32_t i = 0; i < ownership->peer_count; i++) {
-        hr_migration_wake(&ownership->peers[i]);
-        ownership->peers[i].heartbeat_at = 0; /* inform the leader and the routing nodes at once */
-    }
-}
-
-static void end_arrival(struct hr_ownership *ownership, struct hr_peer *peer, const struct hr_hand_head *head,
-                        struct hr_le_reader *reader, struct hr_now now)
-{
-    struct hr_limiter *limiter = hr_ownership_limiter_of(ownership, head->partition);
-    bool is_done = is_expected(ownership, peer, head);
-    peer->in.is_active = false;
-    if (!is_done) {
+    if (!in->is_active) {
         return;
     }
-    if (!(head->flags & HR_HAND_EMPTY) &&
-        !peer->in.is_merged) { /* a counter that cannot be dropped yet at worst overstates usage */
-        (void)hr_limiter_range_end(limiter, hr_partition_range(head->partition), now);
-    }
-    if (head->flags & HR_HAND_GIVES) {
-        ownership->recovery.failed_epochs[head->partition] = hr_le_read_u32(reader); /* 0 if it is missing */
-        hold(ownership, head->partition, head->flags & HR_HAND_EMPTY, now.steady);
-    } else {
-        hr_limiter_range_own(limiter, hr_partition_range(head->partition));
-        ownership->parts[head->partition] |= peer->in.is_short ? 0 : HR_PART_WHOLE;
-        ownership->has_copy[head->partition] = !peer->in.is_short;
+    holdings->parts[in->partition] &= (uint8_t)~HR_PART_WHOLE;
+    hr_recovery_end(migration->recovery, in->partition);
+    if (!(in->flags & HR_HAND_EMPTY)) {
+        hr_limiter_range_begin(hr_holdings_limiter(holdings, in->partition), hr_partition_range(in->partition));
     }
 }
 
-void hr_migration_receive(struct hr_ownership *ownership, struct hr_peer *peer, const struct hr_hand_head *head,
-                          struct hr_le_reader *reader, struct hr_now now)
+static void end_arrival(struct hr_migration *migration, struct hr_delivery *delivery, const struct hr_arrival *in)
 {
+    struct hr_hand *hand = migration->hand;
+    uint32_t p = in->partition;
+    struct hr_limiter *limiter = hr_holdings_limiter(hand->holdings, p);
+    if (!(in->flags & HR_HAND_EMPTY) && !in->is_merged) {
+        /* a counter that cannot be dropped yet at worst overstates usage */
+        (void)hr_limiter_range_end(limiter, hr_partition_range(p), delivery->now);
+    }
+    if (!(in->flags & HR_HAND_GIVES)) {
+        hr_limiter_range_own(limiter, hr_partition_range(p));
+        hand->holdings->parts[p] |= in->is_short ? 0 : HR_PART_WHOLE;
+        hand->holdings->has_copy[p] = !in->is_short;
+        return;
+    }
+    migration->recovery->failed_epochs[p] = hr_le_read_u32(&delivery->body); /* 0 if it is missing */
+    hr_holdings_take(hand->holdings, p, in->flags & HR_HAND_EMPTY, delivery->now.steady);
+    hr_save_marks_note(hand->changes, false);
+    hr_view_hurry_heartbeats(hand->view); /* for the leader and the routing nodes */
+    for (uint32_t i = 0; i < hand->view->peer_count; i++) {
+        hr_migration_wake(migration, &hand->view->peers[i]); /* its standby needs a full copy */
+    }
+}
+
+void hr_migration_receive(struct hr_migration *migration, struct hr_delivery *delivery)
+{
+    const struct hr_hand_head *head = &delivery->head;
+    struct hr_arrival *in = &migration->peers[delivery->from->slot].in;
+    bool is_expected = in->is_active && in->partition == head->partition && in->epoch == head->epoch &&
+                       in->flags == head->flags && hr_delivery_is_wanted(delivery);
+    in->is_active &= head->kind != HR_HAND_END;
     if (head->kind == HR_HAND_BEGIN) {
-        begin_arrival(ownership, peer, head);
-    } else if (head->kind == HR_HAND_END) {
-        end_arrival(ownership, peer, head, reader, now);
-    } else if (head->kind == HR_HAND_SNAPSHOTS && is_expected(ownership, peer, head)) {
-        hr_hand_apply_snapshots(ownership, peer, head, reader, now);
-    } else if (head->kind == HR_HAND_REPLY && is_expected(ownership, peer, head)) {
-        hr_hand_apply_reply(ownership, head, reader, now.steady);
+        begin_arrival(migration, delivery, in);
+    } else if (is_expected && head->kind == HR_HAND_SNAPSHOTS) {
+        in->is_short |= !hr_delivery_apply_snapshots(delivery, in->is_merged);
+    } else if (is_expected && head->kind == HR_HAND_REPLY) {
+        hr_delivery_apply_reply(delivery);
+    } else if (is_expected) {
+        end_arrival(migration, delivery, in);
     }
 }

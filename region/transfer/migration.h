@@ -4,22 +4,63 @@
 #ifndef HR_REGION_TRANSFER_MIGRATION_H
 #define HR_REGION_TRANSFER_MIGRATION_H
 
-#include "region/transfer/handover_message.h"
+#include "region/transfer/delivery.h"
 
-/* Makes the next pump look again for partitions to send. */
-void hr_migration_wake(struct hr_peer *peer);
+/* An outgoing transfer. */
+struct hr_departure {
+    bool is_active, is_begun, is_give, is_empty;
+    bool has_snapshots; /* all snapshots are queued */
+    uint32_t partition, epoch;
+    struct hr_range_cursor cursor;
+    struct hr_id128 lease_counter; /* the counter whose slot leases were sent last */
+    uint64_t reply_cursor;
+    size_t bytes; /* of snapshots queued so far */
+};
 
-/* True if the partition map still calls for the outgoing transfer. */
-bool hr_migration_is_valid(const struct hr_ownership *ownership, const struct hr_peer *peer);
+/* An incoming transfer that the map called for when it began. */
+struct hr_arrival {
+    bool is_active;
+    bool is_short;  /* part of it was dropped for lack of room */
+    bool is_merged; /* merged with the local counters instead of replacing them (recovery.h) */
+    uint8_t flags;
+    uint32_t partition, epoch;
+};
 
-/* Abandons the outgoing transfer. It starts again if the partition map still calls for it. */
-void hr_migration_abort(struct hr_ownership *ownership, struct hr_peer *peer);
+struct hr_migration {
+    struct hr_hand *hand;
+    struct hr_recovery *recovery;
+    struct hr_migration_peer {
+        struct hr_departure out;
+        struct hr_arrival in;
+        bool has_given, has_copied; /* no partition is left to hand over, or to copy */
+        hr_ns give_at, copy_at;     /* when the pauses earned by hand-overs and by full copies end */
+    } peers[HR_REGION_NODES_MAX];
+    hr_ns resume_at; /* when a paused transfer can continue; set by the pump, INT64_MAX: none is paused */
+};
+
+/* Makes the next pump look again for partitions to send to the peer. */
+void hr_migration_wake(struct hr_migration *migration, const struct hr_peer *peer);
+
+/* After a new map: aborts the outgoing transfer unless the map still calls for it. */
+void hr_migration_review(struct hr_migration *migration, const struct hr_peer *peer);
+
+/* The peer restarted: transfers to and from it start again. Call hr_migration_lose_copies too. */
+void hr_migration_restart(struct hr_migration *migration, const struct hr_peer *peer);
+
+/* The peer's copies of this node's partitions are stale: it will get full ones. */
+void hr_migration_lose_copies(struct hr_migration *migration, const struct hr_peer *peer);
 
 /* Queues as much as the peer's stream and the pacing allow. */
-void hr_migration_pump(struct hr_ownership *ownership, struct hr_peer *peer, struct hr_now now);
+void hr_migration_pump(struct hr_migration *migration, const struct hr_peer *peer, struct hr_now now);
 
 /* A BEGIN, SNAPSHOTS, REPLY or END message. */
-void hr_migration_receive(struct hr_ownership *ownership, struct hr_peer *peer, const struct hr_hand_head *head,
-                          struct hr_le_reader *reader, struct hr_now now);
+void hr_migration_receive(struct hr_migration *migration, struct hr_delivery *delivery);
+
+/* True if the first message of the partition's hand-over to the peer is queued, and the last is not. */
+static inline bool hr_migration_is_giving(const struct hr_migration *migration, const struct hr_peer *peer, uint32_t p)
+{
+    const struct hr_departure *out = &migration->peers[peer->slot].out;
+    return out->is_active && out->is_give && out->is_begun && out->partition == p;
+}
 
 #endif

@@ -12,17 +12,12 @@
 #ifndef HR_REGION_TRANSFER_RECOVERY_H
 #define HR_REGION_TRANSFER_RECOVERY_H
 
-#include "base/le.h"
-#include "limiter/persist/range.h"
-#include "region/ownership/partition_map.h"
-
-struct hr_hand_head;
-struct hr_ownership;
-struct hr_peer;
+#include "region/transfer/handover_message.h"
 
 enum hr_recovery_state { HR_RECOVERY_NONE, HR_RECOVERY_UNSENT, HR_RECOVERY_SENT };
 
 struct hr_recovery {
+    struct hr_hand *hand;
     uint8_t states[HR_PARTITIONS];         /* enum hr_recovery_state */
     uint32_t held_epochs[HR_PARTITIONS];   /* as sender: the epoch in which it lost the partition; 0: unknown */
     uint32_t failed_epochs[HR_PARTITIONS]; /* as receiver: the last epoch known to have ended in a failover; 0: none */
@@ -33,6 +28,10 @@ struct hr_recovery {
     struct hr_range_cursor cursor;
     uint64_t budget; /* partitions that may be sent before the next tick */
     hr_ns progress_at;
+    struct hr_recovery_peer {
+        uint64_t number; /* the last MERGE message queued for it */
+        hr_ns open_at;   /* when that was last seen unacknowledged */
+    } peers[HR_REGION_NODES_MAX];
 };
 
 /* True if the partition's counters must be kept for a merge. */
@@ -41,26 +40,32 @@ static inline bool hr_recovery_keeps(const struct hr_recovery *recovery, uint32_
     return recovery->states[partition] != HR_RECOVERY_NONE;
 }
 
-/* True if the node should be sent nothing yet. False after 5 s without progress, so that it cannot stay out for
- * ever. */
-bool hr_recovery_is_active(const struct hr_ownership *ownership, hr_ns now);
+/* True if the node should be sent nothing yet. False after 5 s without progress, so that it cannot stay out for ever.
+ */
+bool hr_recovery_is_active(const struct hr_recovery *recovery, hr_ns now);
 
-/* For each partition, just before `next` replaces the map in force. will_hold: this node holds it under `next`. */
-void hr_recovery_review(struct hr_ownership *ownership, const struct hr_partition_map *next, uint32_t partition,
+/* At start, after hr_holdings_restore. was_kept: the store marks the partition. */
+void hr_recovery_restore(struct hr_recovery *recovery, uint32_t partition, bool was_kept);
+
+/* Drops all that is known of the partitions, along with the map. */
+void hr_recovery_forget(struct hr_recovery *recovery);
+
+/* For each partition, just before `next` replaces the current map. will_hold: this node holds it under `next`. */
+void hr_recovery_review(struct hr_recovery *recovery, const struct hr_partition_map *next, uint32_t partition,
                         bool will_hold);
 
 /* The partition is merged, or is about to be overwritten. */
-void hr_recovery_end(struct hr_ownership *ownership, uint32_t partition);
+void hr_recovery_end(struct hr_recovery *recovery, uint32_t partition);
 
 /* The peer has restarted, and may have lost what it was sent. */
-void hr_recovery_resend(struct hr_ownership *ownership, struct hr_peer *peer);
+void hr_recovery_resend(struct hr_recovery *recovery, const struct hr_peer *peer);
 
 /* Ends the confirmed merges, and lets the pump send `budget` partitions. */
-void hr_recovery_tick(struct hr_ownership *ownership, uint64_t budget, hr_ns now);
-void hr_recovery_pump(struct hr_ownership *ownership, struct hr_now now);
+void hr_recovery_tick(struct hr_recovery *recovery, uint64_t budget, hr_ns now);
+void hr_recovery_pump(struct hr_recovery *recovery, struct hr_now now);
 
 /* A MERGE message. */
-void hr_recovery_receive(struct hr_ownership *ownership, const struct hr_hand_head *head, struct hr_le_reader *reader,
+void hr_recovery_receive(struct hr_recovery *recovery, struct hr_hand_head head, struct hr_le_reader *body,
                          struct hr_now now);
 
 #endif

@@ -1,213 +1,222 @@
 #include "region/transfer/replication.h"
 
+#include "base/assert.h"
 #include "base/defect.h"
 #include "storage/format/reply_segment.h"
 #include "storage/format/snapshots.h"
 
 /* --- sending --- */
 
-/* Changes do not wait for the full copy, which is paced: the standby may have a copy from the previous holder that they
- * keep current. Snapshots of a partition that is being handed over are newer than any batch built before. */
-static bool goes_to(const struct hr_ownership *ownership, const struct hr_peer *peer, uint32_t p)
-{
-    const struct hr_departure *out = &peer->out;
-    bool is_in_transfer = out->is_active && out->is_give && out->is_begun && out->partition == p;
-    return hr_ownership_holds(ownership, p) && hr_ownership_copy_flag(ownership, peer, p) != 0 && !is_in_transfer &&
-           !hr_defect(COPY_DROPPED);
-}
-
-static void flush_copy(struct hr_ownership *ownership, struct hr_peer *peer)
-{
-    const struct hr_departure none = {.partition = 0};
-    uint64_t number = hr_hand_put_snapshots(ownership, peer, HR_HAND_COPY, &none);
-    peer->copy_number = number != 0 ? number : peer->copy_number;
-}
-
-struct recipient {
-    const struct hr_ownership *ownership;
+/* One batch that is being sent to one peer. */
+struct copy {
+    struct hr_hand *hand;
+    const struct hr_migration *migration;
     const struct hr_peer *peer;
+    struct hr_copying *progress;
 };
 
-static bool counter_goes_to(const void *user, struct hr_id128 counter)
+/* Changes do not wait for the full copy, which is paced: the standby may have a copy from the previous holder that they
+ * keep current. Snapshots of a partition that is being handed over are newer than any batch built before. */
+static bool goes_to(const struct copy *copy, uint32_t p)
 {
-    const struct recipient *to = user;
-    return goes_to(to->ownership, to->peer, hr_partition_of(counter));
+    const struct hr_holdings *holdings = copy->hand->holdings;
+    return hr_holdings_has(holdings, p) && hr_holdings_copy_flag(holdings, copy->peer, p) != 0 &&
+           !hr_migration_is_giving(copy->migration, copy->peer, p) && !hr_defect(COPY_DROPPED);
 }
 
-static void copy_segment(struct hr_ownership *ownership, struct hr_peer *peer, const struct hr_record *record)
+static bool counter_goes_to(const void *copy, struct hr_id128 counter)
 {
-    struct hr_handover_scratch *hand = &ownership->hand;
-    flush_copy(ownership, peer); /* a segment has a single save time, so segments are not mixed */
-    if (hr_segment_open(record, &hand->reader) == HR_OK) {
-        hr_segment_filter(&hand->reader, counter_goes_to, &(struct recipient){ownership, peer}, &hand->segment);
-        flush_copy(ownership, peer);
+    return goes_to(copy, hr_partition_of(counter));
+}
+
+static void flush(const struct copy *copy)
+{
+    uint64_t number = hr_hand_put_snapshots(copy->hand, copy->peer, (struct hr_hand_head){.kind = HR_HAND_COPY});
+    copy->progress->number = number != 0 ? number : copy->progress->number;
+}
+
+static void copy_segment(const struct copy *copy, const struct hr_record *record)
+{
+    flush(copy); /* a segment has a single save time, so segments are not mixed */
+    if (hr_segment_open(record, &copy->hand->reader) == HR_OK) {
+        hr_segment_filter(&copy->hand->reader, counter_goes_to, copy, &copy->hand->segment);
+        flush(copy);
     }
 }
 
-/* A cap record's key is two bytes and the counter's id. Records of that kind with shorter keys are local to the
- * node. */
-static void copy_cap(struct hr_ownership *ownership, struct hr_peer *peer, const struct hr_record *record)
+/* A cap record's key is two bytes and the counter's id. Records of that kind with shorter keys are local to the node.
+ */
+static void copy_cap(const struct copy *copy, const struct hr_record *record)
 {
     struct hr_le_reader reader = hr_le_reader_of(record->key);
     (void)hr_le_read_u16(&reader);
     uint8_t high = hr_le_read_u8(&reader), low = hr_le_read_u8(&reader);
-    const struct hr_departure out = {.partition = (uint32_t)(high << 4 | low >> 4)};
-    if (record->key.bytes < 18 || !goes_to(ownership, peer, out.partition)) {
+    const struct hr_hand_head head = {.kind = HR_HAND_CAP, .partition = (uint32_t)(high << 4 | low >> 4)};
+    if (record->key.bytes < 18 || !goes_to(copy, head.partition)) {
         return;
     }
-    flush_copy(ownership, peer);
-    struct hr_le_writer writer = hr_hand_begin(ownership);
-    hr_hand_write_head(&writer, ownership, HR_HAND_CAP, &out);
+    flush(copy);
+    struct hr_le_writer writer = hr_hand_begin(copy->hand, head);
     hr_le_write_bytes(&writer, record->payload.at, record->payload.bytes);
-    peer->copy_number = hr_hand_put(ownership, peer, &writer);
+    copy->progress->number = hr_hand_put(copy->hand, copy->peer, &writer);
 }
 
-static void copy_replies(struct hr_ownership *ownership, struct hr_peer *peer, const struct hr_record *record)
+static void copy_replies(const struct copy *copy, const struct hr_record *record)
 {
-    const struct hr_departure none = {.partition = 0};
     struct hr_reply_segment segment;
     struct hr_span bytes;
     uint16_t partition;
     if (hr_reply_segment_open(record, &segment) != HR_OK) {
         return;
     }
-    flush_copy(ownership, peer);
-    struct hr_le_writer writer = hr_hand_begin(ownership);
-    hr_hand_write_head(&writer, ownership, HR_HAND_REPLIES, &none);
+    flush(copy);
+    struct hr_le_writer writer = hr_hand_begin(copy->hand, (struct hr_hand_head){.kind = HR_HAND_REPLIES});
     hr_le_write_i64(&writer, segment.saved_at);
     size_t empty = writer.used;
     while (hr_reply_segment_next(&segment, &partition, &bytes) == HR_OK) {
-        if (partition < HR_PARTITIONS && goes_to(ownership, peer, partition)) {
+        if (partition < HR_PARTITIONS && goes_to(copy, partition)) {
             hr_reply_segment_put(&writer, partition, bytes);
         }
     }
     if (writer.used > empty) {
-        peer->copy_number = hr_hand_put(ownership, peer, &writer);
+        copy->progress->number = hr_hand_put(copy->hand, copy->peer, &writer);
     }
 }
 
-static void copy_op(struct hr_ownership *ownership, struct hr_peer *peer, const struct hr_batch_op *op)
+/* `record` is NULL if the slot lease has ended. */
+static void copy_lease(const struct copy *copy, struct hr_id128 id, const struct hr_record *record)
 {
-    struct hr_handover_scratch *hand = &ownership->hand;
+    struct hr_hand *hand = copy->hand;
+    if (record == NULL) {
+        if (counter_goes_to(copy, id)) {
+            hr_hand_add_lease_id(hand, HR_HAND_LEASE_END, id);
+        }
+    } else if (hr_lease_decode(record, &hand->lease) == HR_OK && counter_goes_to(copy, hand->lease.counter)) {
+        hr_hand_add_lease(hand, &hand->lease);
+    }
+    if (!hr_hand_has_lease_room(hand)) {
+        flush(copy);
+    }
+}
+
+static void copy_op(const struct copy *copy, const struct hr_batch_op *op)
+{
     struct hr_record record = {.key = {"", 0}};
     struct hr_id128 id;
     if (op->is_put && hr_record_read(op->key, op->value, &record) != HR_OK) {
         return; /* not a known record */
     }
     if (op->is_put && record.kind == HR_RECORD_COUNTER) {
-        copy_segment(ownership, peer, &record);
-        return;
-    }
-    if (op->is_put && record.kind == HR_RECORD_CAP) {
-        copy_cap(ownership, peer, &record);
-        return;
-    }
-    if (op->is_put && record.kind == HR_RECORD_REPLY) {
-        copy_replies(ownership, peer, &record);
-        return;
-    }
-    if (!hr_batch_op_is_of(op, HR_RECORD_LEASE, &id)) {
-        return;
-    }
-    if (!op->is_put) {
-        if (goes_to(ownership, peer, hr_partition_of(id))) {
-            hr_hand_add_lease_id(hand, HR_HAND_LEASE_END, id);
-        }
-    } else if (hr_lease_decode(&record, &hand->lease) == HR_OK &&
-               goes_to(ownership, peer, hr_partition_of(hand->lease.counter))) {
-        hr_hand_add_lease(hand, &hand->lease);
-    }
-    if (!hr_hand_has_lease_room(hand)) {
-        flush_copy(ownership, peer);
+        copy_segment(copy, &record);
+    } else if (op->is_put && record.kind == HR_RECORD_CAP) {
+        copy_cap(copy, &record);
+    } else if (op->is_put && record.kind == HR_RECORD_REPLY) {
+        copy_replies(copy, &record);
+    } else if (hr_batch_op_is_of(op, HR_RECORD_LEASE, &id)) {
+        copy_lease(copy, id, op->is_put ? &record : NULL);
     }
 }
 
-static bool has_all(const struct hr_ownership *ownership, const struct hr_peer *peer, uint32_t worker)
+void hr_replication_begin(struct hr_replication *replication, uint32_t worker, const struct hr_store_batch *batch,
+                          uint64_t ticket)
 {
-    return peer->id == 0 || peer->node == HR_NODE_NONE || peer->is_lost || peer->stream.peer_boot == 0 ||
-           peer->copying[worker].offset >= ownership->lent[worker].batch->bytes;
+    hr_assert(worker < replication->hand->holdings->worker_count);
+    replication->lent[worker] = (struct hr_lent_batch){batch, ticket};
+    for (uint32_t i = 0; i < replication->hand->view->peer_count; i++) {
+        replication->copying[worker][i] = (struct hr_copying){0, 0};
+    }
+}
+
+static bool is_awaited(const struct hr_peer *peer)
+{
+    return peer->node != HR_NODE_NONE && !peer->is_lost;
+}
+
+static bool has_unsent(const struct hr_replication *replication, const struct hr_peer *peer, uint32_t worker)
+{
+    return replication->hand->streams[peer->slot].peer_boot != 0 &&
+           replication->copying[worker][peer->slot].offset < replication->lent[worker].batch->bytes;
 }
 
 /* One operation may produce a segment, in two messages at worst, with slot leases before and after it. */
 static bool has_copy_room(const struct hr_stream *stream)
 {
-    return hr_stream_room(stream) > 0 &&
-           stream->bytes_max - hr_stream_used(stream) >= HR_COPY_MESSAGES * (size_t)HR_STREAM_MESSAGE_BYTES_MAX &&
+    return stream->bytes_max - hr_stream_used(stream) >= HR_COPY_MESSAGES * (size_t)HR_STREAM_MESSAGE_BYTES_MAX &&
            stream->next - stream->first <= HR_STREAM_MESSAGES_MAX - HR_COPY_MESSAGES - 1;
 }
 
-void hr_replication_pump(struct hr_ownership *ownership, struct hr_peer *peer, uint32_t worker)
+void hr_replication_pump(struct hr_replication *replication, const struct hr_peer *peer, uint32_t worker)
 {
-    struct hr_copying *copying = &peer->copying[worker];
+    const struct copy copy = {replication->hand, replication->migration, peer,
+                              &replication->copying[worker][peer->slot]};
     struct hr_batch_op op;
-    peer->copy_number = copying->number;
-    hr_hand_clear_snapshots(&ownership->hand);
-    while (!has_all(ownership, peer, worker) && has_copy_room(&peer->stream) &&
-           hr_batch_next(ownership->lent[worker].batch, &copying->offset, &op)) {
-        copy_op(ownership, peer, &op);
+    hr_hand_clear_snapshots(copy.hand);
+    while (is_awaited(peer) && has_unsent(replication, peer, worker) &&
+           has_copy_room(&copy.hand->streams[peer->slot]) &&
+           hr_batch_next(replication->lent[worker].batch, &copy.progress->offset, &op)) {
+        copy_op(&copy, &op);
     }
-    flush_copy(ownership, peer);
-    copying->number = peer->copy_number;
+    flush(&copy);
 }
 
 /* True if every standby that is not lost has acknowledged the worker's batch. */
-static bool is_copied(const struct hr_ownership *ownership, uint32_t worker)
+static bool is_copied(const struct hr_replication *replication, uint32_t worker)
 {
-    for (uint32_t i = 0; i < ownership->peer_count; i++) {
-        const struct hr_peer *peer = &ownership->peers[i];
-        uint64_t number = peer->copying[worker].number;
-        bool is_taken = number == 0 || hr_stream_is_taken(&peer->stream, number);
-        bool is_awaited = peer->id != 0 && peer->node != HR_NODE_NONE && !peer->is_lost;
-        if (is_awaited && (!has_all(ownership, peer, worker) || !is_taken)) {
+    const struct hr_hand *hand = replication->hand;
+    for (uint32_t i = 0; i < hand->view->peer_count; i++) {
+        const struct hr_peer *peer = &hand->view->peers[i];
+        uint64_t number = replication->copying[worker][i].number;
+        bool is_taken = number == 0 || hr_stream_is_taken(&hand->streams[i], number);
+        if (is_awaited(peer) && (has_unsent(replication, peer, worker) || !is_taken)) {
             return false;
         }
     }
     return true;
 }
 
-void hr_replication_release_batches(struct hr_ownership *ownership)
+void hr_replication_release_batches(struct hr_replication *replication)
 {
-    for (uint32_t worker = 0; worker < ownership->config.worker_count; worker++) {
-        if (ownership->lent[worker].batch != NULL && is_copied(ownership, worker)) {
-            ownership->lent[worker].batch = NULL;
+    for (uint32_t worker = 0; worker < replication->hand->holdings->worker_count; worker++) {
+        if (replication->lent[worker].batch != NULL && is_copied(replication, worker)) {
+            replication->lent[worker].batch = NULL;
         }
     }
 }
 
-void hr_replication_skip_batches(struct hr_peer *peer)
+void hr_replication_skip_batches(struct hr_replication *replication, const struct hr_peer *peer)
 {
-    for (uint32_t worker = 0; worker < HR_WORKERS_MAX; worker++) {
-        peer->copying[worker] = (struct hr_copying){.offset = SIZE_MAX};
+    for (uint32_t worker = 0; worker < replication->hand->holdings->worker_count; worker++) {
+        replication->copying[worker][peer->slot] = (struct hr_copying){.offset = SIZE_MAX};
     }
 }
 
 /* --- receiving --- */
 
 /* The age of copied replies is ignored: they are kept for their full time from now. */
-static void take_replies(struct hr_ownership *ownership, const struct hr_peer *peer, struct hr_span payload, hr_ns now)
+static void take_replies(struct hr_delivery *delivery)
 {
-    const struct hr_ownership_replies *replies = &ownership->config.replies;
-    const struct hr_record record = {HR_RECORD_REPLY, {"", 0}, payload};
+    const struct hr_ownership_replies *replies = &delivery->hand->replies;
+    struct hr_le_reader *body = &delivery->body;
+    const struct hr_record record = {HR_RECORD_REPLY, {"", 0}, hr_le_read_bytes(body, body->bytes - body->used)};
     struct hr_reply_segment segment;
     struct hr_span bytes;
     uint16_t partition;
     enum hr_err err = hr_reply_segment_open(&record, &segment);
     while (err == HR_OK && (err = hr_reply_segment_next(&segment, &partition, &bytes)) == HR_OK) {
-        if (replies->apply != NULL && partition < HR_PARTITIONS && hr_hand_is_copy_from(ownership, peer, partition)) {
-            replies->apply(replies->user, partition, bytes, now);
+        if (replies->apply != NULL && partition < HR_PARTITIONS && hr_delivery_may_copy(delivery, partition)) {
+            replies->apply(replies->user, partition, bytes, delivery->now.steady);
         }
     }
-    ownership->counts.refused += err == HR_E_CORRUPT;
+    delivery->hand->view->malformed += err == HR_E_CORRUPT;
 }
 
-void hr_replication_receive(struct hr_ownership *ownership, struct hr_peer *peer, const struct hr_hand_head *head,
-                            struct hr_le_reader *reader, struct hr_now now)
+void hr_replication_receive(struct hr_delivery *delivery)
 {
-    if (head->kind == HR_HAND_COPY) {
-        hr_hand_apply_snapshots(ownership, peer, head, reader, now);
-    } else if (head->kind == HR_HAND_REPLIES) {
-        take_replies(ownership, peer, hr_le_read_bytes(reader, reader->bytes - reader->used), now.steady);
-    } else if (hr_hand_is_copy_from(ownership, peer, head->partition)) {
-        hr_hand_apply_reply(ownership, head, reader, now.steady);
+    if (delivery->head.kind == HR_HAND_COPY) {
+        (void)hr_delivery_apply_snapshots(delivery, false);
+    } else if (delivery->head.kind == HR_HAND_REPLIES) {
+        take_replies(delivery);
+    } else if (hr_delivery_may_copy(delivery, delivery->head.partition)) {
+        hr_delivery_apply_reply(delivery);
     }
 }

@@ -4,19 +4,39 @@
 #ifndef HR_REGION_TRANSFER_REPLICATION_H
 #define HR_REGION_TRANSFER_REPLICATION_H
 
-#include "region/transfer/handover_message.h"
+#include "region/transfer/migration.h"
+#include "storage/batch.h"
+
+/* A stream needs room for this many messages before an operation of a batch is queued. */
+#define HR_COPY_MESSAGES 3
+
+struct hr_replication {
+    struct hr_hand *hand;
+    const struct hr_migration *migration;
+    struct hr_lent_batch {
+        const struct hr_store_batch *batch; /* NULL: none is being replicated */
+        uint64_t ticket;
+    } lent[HR_WORKERS_MAX];
+    struct hr_copying {
+        size_t offset;                              /* in the batch */
+        uint64_t number;                            /* the last message queued for it; 0: none */
+    } copying[HR_WORKERS_MAX][HR_REGION_NODES_MAX]; /* by worker and slot */
+};
+
+/* Borrows a worker's batch until every live standby has it, and abandons the previous one. */
+void hr_replication_begin(struct hr_replication *replication, uint32_t worker, const struct hr_store_batch *batch,
+                          uint64_t ticket);
 
 /* Queues as much of the worker's batch as the peer's stream has room for. */
-void hr_replication_pump(struct hr_ownership *ownership, struct hr_peer *peer, uint32_t worker);
+void hr_replication_pump(struct hr_replication *replication, const struct hr_peer *peer, uint32_t worker);
 
 /* Returns to their workers the batches that every live standby has acknowledged. */
-void hr_replication_release_batches(struct hr_ownership *ownership);
+void hr_replication_release_batches(struct hr_replication *replication);
 
-/* The batches in progress are no longer sent to this peer, or awaited from it. */
-void hr_replication_skip_batches(struct hr_peer *peer);
+/* Stops sending the batches in progress to this peer, and awaiting them from it. */
+void hr_replication_skip_batches(struct hr_replication *replication, const struct hr_peer *peer);
 
 /* A COPY, CAP or REPLIES message. */
-void hr_replication_receive(struct hr_ownership *ownership, struct hr_peer *peer, const struct hr_hand_head *head,
-                            struct hr_le_reader *reader, struct hr_now now);
+void hr_replication_receive(struct hr_delivery *delivery);
 
 #endif

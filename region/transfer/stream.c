@@ -2,10 +2,12 @@
 
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/le.h"
 
 void hr_stream_init(struct hr_stream *stream, uint64_t own_boot, size_t bytes_max, struct hr_bump *bump)
 {
+    hr_assert(bytes_max >= HR_STREAM_MESSAGE_BYTES_MAX);
     *stream = (struct hr_stream){.own_boot = own_boot, .bytes_max = bytes_max};
     stream->ring = hr_bump_take(bump, bytes_max, 1, 64);
 }
@@ -45,22 +47,15 @@ size_t hr_stream_room(const struct hr_stream *stream)
     return room < HR_STREAM_MESSAGE_BYTES_MAX ? room : HR_STREAM_MESSAGE_BYTES_MAX;
 }
 
-static void copy_in(struct hr_stream *stream, struct hr_span span)
+uint64_t hr_stream_put(struct hr_stream *stream, struct hr_span message)
 {
-    if (span.bytes == 0) {
-        return;
-    }
+    hr_assert(hr_stream_room(stream) > 0);
+    hr_assert(message.bytes <= hr_stream_room(stream));
     size_t at = (size_t)(stream->end % stream->bytes_max), rest = stream->bytes_max - at;
-    size_t first = span.bytes < rest ? span.bytes : rest;
-    memcpy(stream->ring + at, span.at, first);
-    memcpy(stream->ring, span.at + first, span.bytes - first);
-    stream->end += span.bytes;
-}
-
-uint64_t hr_stream_put(struct hr_stream *stream, struct hr_span head, struct hr_span body)
-{
-    copy_in(stream, head);
-    copy_in(stream, body);
+    size_t first = message.bytes < rest ? message.bytes : rest;
+    memcpy(stream->ring + at, message.at, first);
+    memcpy(stream->ring, message.at + first, message.bytes - first);
+    stream->end += message.bytes;
     *end_of(stream, stream->next) = stream->end;
     return stream->next++;
 }
@@ -83,6 +78,8 @@ static void write_message(struct hr_stream *stream, uint64_t number, struct hr_l
 static size_t write_packet(struct hr_stream *stream, uint8_t *out)
 {
     struct hr_le_writer writer = hr_le_writer_of(out, HR_STREAM_PACKET_BYTES_MAX);
+    hr_assert(stream->first <= stream->unsent);
+    hr_assert(stream->unsent <= stream->next);
     hr_le_write_u64(&writer, stream->own_boot);
     hr_le_write_u64(&writer, stream->peer_boot);
     hr_le_write_u64(&writer, stream->unsent < stream->next ? stream->unsent : 0);
@@ -152,6 +149,7 @@ static void acknowledge(struct hr_stream *stream, uint64_t awaited, hr_ns now)
     stream->repeats = 0;
     stream->begin = *end_of(stream, awaited - 1);
     stream->first = awaited;
+    hr_assert(stream->begin <= stream->end);
     if (stream->unsent < awaited) {
         stream->unsent = awaited; /* the retransmission was unnecessary */
     }
@@ -211,6 +209,7 @@ bool hr_stream_next_message(struct hr_stream_packet *packet, struct hr_span *ret
 
 void hr_stream_take(struct hr_stream *stream)
 {
+    hr_assert(stream->peer_boot != 0);
     stream->awaited++;
     stream->owes_ack = true;
 }

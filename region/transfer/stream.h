@@ -60,8 +60,8 @@ bool hr_stream_open(struct hr_stream *stream, uint64_t peer_boot);
 /* The size of the largest message that fits; 0 if none does, or the stream is not open. */
 size_t hr_stream_room(const struct hr_stream *stream);
 
-/* Queues one message, given in two pieces, and returns its number. Requires: there is room. */
-uint64_t hr_stream_put(struct hr_stream *stream, struct hr_span head, struct hr_span body);
+/* Queues one message, for which there must be room, and returns its number. */
+uint64_t hr_stream_put(struct hr_stream *stream, struct hr_span message);
 
 /* True if the peer has acknowledged that message of this opening. */
 static inline bool hr_stream_is_taken(const struct hr_stream *stream, uint64_t number)

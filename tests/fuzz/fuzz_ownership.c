@@ -78,7 +78,7 @@ static void open_world(struct world *world)
     world->ownership = hr_ownership_init(&config, START_NS, world->ownership_memory, hr_ownership_bytes(&config));
     make_map(&map);
     hr_ownership_adopt(world->ownership, &map, START_NS);
-    (void)hr_stream_open(&world->ownership->peers[0].stream, 6);
+    (void)hr_stream_open(&world->ownership->handover.hand.streams[0], 6);
 }
 
 static void close_world(struct world *world)
@@ -101,8 +101,9 @@ static void feed_message(struct world *world, const uint8_t *message, size_t byt
 {
     static uint8_t packet[HR_STREAM_HEAD_BYTES + 4 + UINT16_MAX];
     const struct hr_ownership *ownership = world->ownership;
-    const uint64_t head[4] = {ownership->peers[0].stream.peer_boot, 3, ownership->peers[0].stream.awaited, 1};
-    const uint64_t map[2] = {ownership->current.cluster_id, ownership->current.version};
+    const uint64_t head[4] = {ownership->handover.hand.streams[0].peer_boot, 3,
+                              ownership->handover.hand.streams[0].awaited, 1};
+    const uint64_t map[2] = {ownership->view.map.cluster_id, ownership->view.map.version};
     uint32_t length = (uint32_t)bytes;
     memcpy(packet, head, sizeof(head));
     memcpy(packet + HR_STREAM_HEAD_BYTES, &length, 4);
@@ -151,14 +152,14 @@ static void check(const struct hr_ownership *ownership)
 {
     uint32_t held = 0;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        const struct hr_assignment *assignment = &ownership->current.assignments[p];
-        bool holds = (ownership->parts[p] & HR_PART_HOLDS) != 0;
+        const struct hr_assignment *assignment = &ownership->view.map.assignments[p];
+        bool holds = (ownership->holdings.parts[p] & HR_PART_HOLDS) != 0;
         held += holds;
-        if (holds && assignment->owner != ownership->self && assignment->source != ownership->self) {
+        if (holds && assignment->owner != ownership->view.self && assignment->source != ownership->view.self) {
             abort();
         }
     }
-    if (held != ownership->counts.held) {
+    if (held != ownership->holdings.held) {
         abort();
     }
 }

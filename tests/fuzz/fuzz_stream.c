@@ -32,8 +32,8 @@ static void receive(struct hr_stream *stream, struct hr_span body, hr_ns now)
             break; /* not ready for it */
         }
         hr_stream_take(stream);
-        if (hr_stream_room(stream) >= message.bytes) {
-            (void)hr_stream_put(stream, message, (struct hr_span){"", 0});
+        if (hr_stream_room(stream) > 0 && hr_stream_room(stream) >= message.bytes) {
+            (void)hr_stream_put(stream, message);
         }
     }
 }

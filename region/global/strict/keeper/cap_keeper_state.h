@@ -37,7 +37,7 @@ struct hr_cap_mark {
     bool is_storing;        /* taken over, and not completely stored on this node yet */
     bool is_origin_pending; /* it is not known yet whether the region is new or has lost its stores */
     bool is_founded;        /* this node is its first owner under this cluster id */
-    uint32_t epoch;         /* OWN: of the partition's assignment (region/ownership/partition_map.h) */
+    uint32_t epoch;         /* OWN: of the partition's assignment (region/view/partition_map.h) */
     uint64_t log;           /* the boot of windows without rows */
     int64_t lost_at_ns;     /* Unix time; usage before it may be lost; 0: none is */
 

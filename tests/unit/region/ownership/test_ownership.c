@@ -587,7 +587,7 @@ static void an_acknowledged_copy_outlives_an_owner_that_dies_while_it_leaves(voi
 
 static bool has_next_standbys(const struct sim *sim, uint32_t node)
 {
-    const struct hr_partition_map *map = &sim->nodes[node].ownership->current;
+    const struct hr_partition_map *map = &sim->nodes[node].ownership->view.map;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         if (hr_assignment_next_standby(&map->assignments[p]) != HR_NODE_NONE) {
             return true;

@@ -215,7 +215,7 @@ static void follow_plan(struct hr_plan *plan)
     bool is_urgent;
     for (uint32_t rounds = 0; hr_plan_next(plan, &other, &is_urgent); rounds++) {
         assert_true(rounds < 30);
-        hr_partition_map_copy(&map, &other);
+        map = other;
     }
 }
 
@@ -266,7 +266,7 @@ static void a_standby_is_replaced_only_by_one_that_has_a_copy(void **state)
             assert_true(after == before || after == hr_assignment_next_standby(&map.assignments[p]));
             assert_int_equal(other.assignments[p].epoch, map.assignments[p].epoch); /* nobody loses a right */
         }
-        hr_partition_map_copy(&map, &other);
+        map = other;
         plan.nodes[2].held = NULL;
         assert_false(hr_plan_next(&plan, &other, &is_urgent));
         plan.nodes[2].held = held;
@@ -292,7 +292,7 @@ static void a_next_standby_without_a_copy_inherits_nothing(void **state)
         take_standbys_from(2);
         assert_true(hr_plan_next(&plan, &other, &is_urgent));
         assert_int_equal(next_standbys_of(&other), HR_PLAN_NEXT_STANDBYS_MAX);
-        hr_partition_map_copy(&map, &other);
+        map = other;
         plan.nodes[2].held = NULL;
         plan.nodes[dead].is_dead = true;
         plan.nodes[dead].is_eligible = false;
@@ -329,7 +329,7 @@ static void a_node_that_comes_gets_its_share_of_copies_and_others_get_none(void 
         make_plan(&plan, count, held);
         follow_plan(&plan);
         assert_false(hr_plan_next(&plan, &other, &is_urgent));
-        hr_partition_map_copy(&before, &map);
+        before = map;
         plan.count++;
         follow_plan(&plan);
         uint32_t share = 2 * HR_PARTITIONS / (count + 1);
@@ -347,13 +347,13 @@ static void a_node_that_goes_leaves_its_share_of_copies_to_be_made(void **state)
     for (uint32_t count = 4; count <= 9; count++) {
         make_plan(&plan, count, held);
         follow_plan(&plan);
-        hr_partition_map_copy(&before, &map);
+        before = map;
         plan.nodes[count - 1].is_gone = true;
         plan.nodes[count - 1].is_eligible = false;
         while (map.count == count) {
             bool is_urgent;
             assert_true(hr_plan_next(&plan, &other, &is_urgent));
-            hr_partition_map_copy(&map, &other);
+            map = other;
         }
         plan.count--;
         follow_plan(&plan);
@@ -749,12 +749,12 @@ static void a_promise_is_not_put_off_by_who_asks_again(void **state)
     const struct hr_vote vote = {.kind = HR_VOTE_PREPARE, .cluster_id = 5, .version = 3, .number = 256};
     const struct hr_span message = {(char *)bytes, hr_vote_encode(&vote, bytes)};
     hr_ownership_receive(one.ownership, HR_PEER_MESSAGE_OWNERSHIP, 0, message, one_now(&one));
-    assert_true(one.ownership->owed.is_owed);
+    assert_true(one.ownership->voter.owed.is_owed);
     hr_batch_init(&batch, memory, sizeof(memory));
     assert_true(hr_ownership_next_record(one.ownership, &batch, &mark));
     hr_ownership_receive(one.ownership, HR_PEER_MESSAGE_OWNERSHIP, 0, message, one_now(&one));
     hr_ownership_saved(one.ownership, mark, true, one.now);
-    assert_false(one.ownership->owed.is_owed);
+    assert_false(one.ownership->voter.owed.is_owed);
     one_close(&one);
 }
 
@@ -782,7 +782,7 @@ static void nothing_is_given_before_the_store_knows_the_map(void **state)
     used += hr_partition_map_encode(&map, bytes + used);
     hr_ownership_receive(one.ownership, HR_PEER_MESSAGE_OWNERSHIP, 0, (struct hr_span){(char *)bytes, used},
                          one_now(&one));
-    one.ownership->peers[one.ownership->peer_of[0]].version =
+    one.ownership->view.peers[one.ownership->view.slot_of[0]].version =
         3; /* as a heartbeat would say: but that would be stored first */
     hr_ownership_tick(one.ownership, one_now(&one));
     assert_int_equal(one_standing(&one, 1), HR_STANDING_MINE);
@@ -820,7 +820,7 @@ static void a_next_standby_answers_for_nothing_that_it_once_held(void **state)
     map.version = 4;
     map.assignments[1].mode = HR_SOURCE_ASKED;
     one_hear(&one, 0, HR_VOTE_PARTITION_MAP, 0, &map);
-    assert_int_equal(hr_assignment_next_standby(&one.ownership->current.assignments[1]), SELF);
+    assert_int_equal(hr_assignment_next_standby(&one.ownership->view.map.assignments[1]), SELF);
     assert_int_equal(one_standing(&one, 1), HR_STANDING_AT);
     one_close(&one);
 }
@@ -835,14 +835,14 @@ static void an_owner_that_was_started_anew_is_given_the_partition_again(void **s
     map.assignments[1] = (struct hr_assignment){.epoch = 3, .owner = 0, .source = SELF, .standby = 2};
     one_hear(&one, 0, HR_VOTE_PARTITION_MAP, 0, &map);
     one_feel(&one, 0);
-    const struct hr_peer *peer = &one.ownership->peers[one.ownership->peer_of[0]];
-    assert_true(one.ownership->parts[1] & HR_PART_GIVEN);
-    uint64_t put = peer->stream.next;
+    const struct hr_stream *stream = &one.ownership->handover.hand.streams[one.ownership->view.slot_of[0]];
+    assert_true(one.ownership->holdings.parts[1] & HR_PART_GIVEN);
+    uint64_t put = stream->next;
     assert_true(put > 2);
     one.boots[0] = 1; /* later than before */
     one_feel(&one, 0);
-    assert_int_equal(peer->stream.peer_boot, 6);
-    assert_int_equal(peer->stream.next, put);
+    assert_int_equal(stream->peer_boot, 6);
+    assert_int_equal(stream->next, put);
     one_close(&one);
 }
 

@@ -50,7 +50,7 @@ static void put_some(struct end *end)
         memset(body, (int)(end->put & 0x7f), sizeof(body));
         memcpy(body, &end->put, sizeof(end->put));
         size_t bytes = length_of(end->put);
-        (void)hr_stream_put(&end->stream, (struct hr_span){body, 5}, (struct hr_span){body + 5, bytes - 5});
+        (void)hr_stream_put(&end->stream, (struct hr_span){body, bytes});
         end->put++;
     }
 }
@@ -167,7 +167,7 @@ static void an_unanswered_packet_is_sent_again_more_and_more_rarely(void **state
     struct end a;
     open_end(&a, 5);
     (void)hr_stream_open(&a.stream, 9);
-    (void)hr_stream_put(&a.stream, HR_SPAN("hello"), HR_SPAN(""));
+    (void)hr_stream_put(&a.stream, HR_SPAN("hello"));
     assert_true(hr_stream_next_packet(&a.stream, 0, packet) > 0);
     hr_ns wait = HR_STREAM_RESEND_NS_MIN, now = 0;
     for (int i = 0; i < 8; i++) {
@@ -190,8 +190,8 @@ static void a_packet_is_these_bytes_and_no_prefix_of_it_brings_more(void **state
     struct hr_span message;
     open_end(&a, 5);
     (void)hr_stream_open(&a.stream, 9);
-    (void)hr_stream_put(&a.stream, HR_SPAN("h"), HR_SPAN("i"));
-    (void)hr_stream_put(&a.stream, HR_SPAN("you"), HR_SPAN(""));
+    (void)hr_stream_put(&a.stream, HR_SPAN("hi"));
+    (void)hr_stream_put(&a.stream, HR_SPAN("you"));
     assert_int_equal(hr_stream_next_packet(&a.stream, 1, packet), sizeof(expected));
     assert_memory_equal(packet, expected, sizeof(expected));
     for (size_t bytes = 0; bytes <= sizeof(expected); bytes++) {

@@ -12,8 +12,8 @@
  * All are indices of `members`, whose order is the same in all maps with the same members.
  *
  * Thread: any. Pure. Memory: the caller's; about 32 KiB. */
-#ifndef HR_REGION_OWNERSHIP_PARTITION_MAP_H
-#define HR_REGION_OWNERSHIP_PARTITION_MAP_H
+#ifndef HR_REGION_VIEW_PARTITION_MAP_H
+#define HR_REGION_VIEW_PARTITION_MAP_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -27,6 +27,19 @@
 
 /* Nodes of a partition map, one bit for each index. */
 typedef uint64_t hr_node_set;
+
+/* A set of partitions, one bit for each. */
+#define HR_PARTITION_SET_BYTES (HR_PARTITIONS / 8)
+
+static inline bool hr_partition_set_has(const uint8_t *set, uint32_t partition)
+{
+    return (set[partition / 8] >> (partition % 8) & 1) != 0;
+}
+
+static inline void hr_partition_set_add(uint8_t *set, uint32_t partition, bool is_member)
+{
+    set[partition / 8] |= (uint8_t)(is_member << (partition % 8));
+}
 
 /* What the source of a partition is known to have. On the wire: never renumbered. */
 enum hr_source_mode {
@@ -58,6 +71,13 @@ static inline uint8_t hr_assignment_next_standby(const struct hr_assignment *ass
 static inline bool hr_assignment_is_moving(const struct hr_assignment *assignment)
 {
     return assignment->source != HR_NODE_NONE && hr_assignment_next_standby(assignment) == HR_NODE_NONE;
+}
+
+/* The node that may hold the partition when the map takes effect: a source that has held it, or else the owner. */
+static inline uint8_t hr_assignment_first_holder(const struct hr_assignment *assignment)
+{
+    return hr_assignment_is_moving(assignment) && assignment->mode != HR_SOURCE_COPY ? assignment->source
+                                                                                     : assignment->owner;
 }
 
 /* The node that keeps a copy for `holder`, which is the owner or the source. */
@@ -101,7 +121,8 @@ bool hr_partition_map_outranks(uint64_t cluster_id, uint64_t version, uint64_t o
 /* The first map of a region: one node owns everything. */
 void hr_partition_map_found(struct hr_partition_map *map, uint64_t cluster_id, uint64_t member);
 
-void hr_partition_map_copy(struct hr_partition_map *to, const struct hr_partition_map *from);
+/* True if a partition is moving or has a next standby. */
+bool hr_partition_map_has_source(const struct hr_partition_map *map);
 
 /* Little-endian: cluster id 8, version 8, evicted 8, has other members 1, count 1, members 8 each, then 4,096
  * assignments of epoch 4, owner 1, source 1, standby 1, mode 1. */

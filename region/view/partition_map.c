@@ -1,6 +1,4 @@
-#include "region/ownership/partition_map.h"
-
-#include <string.h>
+#include "region/view/partition_map.h"
 
 #include "base/defect.h"
 #include "base/le.h"
@@ -63,9 +61,14 @@ void hr_partition_map_found(struct hr_partition_map *map, uint64_t cluster_id, u
     }
 }
 
-void hr_partition_map_copy(struct hr_partition_map *to, const struct hr_partition_map *from)
+bool hr_partition_map_has_source(const struct hr_partition_map *map)
 {
-    memcpy(to, from, sizeof(*to));
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        if (map->assignments[p].source != HR_NODE_NONE) {
+            return true;
+        }
+    }
+    return false;
 }
 
 size_t hr_partition_map_encode(const struct hr_partition_map *map, uint8_t out[HR_PARTITION_MAP_BYTES_MAX])

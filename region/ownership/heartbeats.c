@@ -1,0 +1,143 @@
+#include "region/ownership/heartbeats.h"
+
+#include <string.h>
+
+#define WINDOW_HEARTBEATS 10
+
+/* The stamp with the shortest transit bounds the peer's clock best, but loses precision with age. */
+static struct hr_heard quicker(struct hr_heard old, struct hr_heard new)
+{
+    hr_ns old_took = old.at - old.stamp + (new.at - old.at) / HR_CLOCKS_APART; /* allowing for drift */
+    return old.stamp < 0 || new.at - new.stamp <= old_took ? new : old;
+}
+
+/* A windowed minimum. After a jump of either clock an old stamp may seem impossibly quick, and the peer would drop
+ * every call that is dated by it. */
+static void note_stamp(struct hr_stamps *stamps, hr_ns stamp, hr_ns now)
+{
+    const struct hr_heard heard = {stamp, now};
+    stamps->newest = stamp;
+    stamps->clock = quicker(stamps->clock, heard);
+    stamps->window_clock = stamps->window_count == 0 ? heard : quicker(stamps->window_clock, heard);
+    if (++stamps->window_count == WINDOW_HEARTBEATS) {
+        stamps->clock = stamps->window_clock;
+        stamps->window_count = 0;
+    }
+}
+
+static void note_contact(struct hr_peer *peer, bool hears_this_node, hr_ns now)
+{
+    if (!hr_peer_is_heard(peer, HR_HEARD_NS, now)) {
+        peer->heartbeat_at = 0; /* first contact: answer at once */
+        peer->met_at = now;
+    }
+    peer->heard_at = now;
+    peer->is_lost = false;
+    if (hears_this_node) {
+        peer->contact_since = hr_peer_is_in_contact(peer, now) ? peer->contact_since : now;
+        peer->contact_at = now;
+    }
+}
+
+/* A peer postpones stream messages sent under a newer map than its own, so they are resent when its map changes. */
+static void note_status(struct hr_heartbeats *heartbeats, struct hr_peer *peer, const struct hr_heartbeat *heartbeat)
+{
+    if (peer->cluster_id != heartbeat->cluster_id || peer->version != heartbeat->version) {
+        hr_stream_hurry(&heartbeats->handover->hand.streams[peer->slot]);
+    }
+    if (peer->is_recovering && !heartbeat->is_recovering) {
+        hr_migration_wake(&heartbeats->handover->migration, peer);
+    }
+    peer->is_recovering = heartbeat->is_recovering;
+    peer->is_discovering = heartbeat->is_discovering;
+    peer->cluster_id = heartbeat->cluster_id;
+    peer->version = heartbeat->version;
+    peer->hears = heartbeat->hears;
+    peer->is_leaving = heartbeat->is_leaving;
+    peer->is_stuck = heartbeat->is_stuck;
+    peer->is_mute = heartbeat->is_mute;
+    peer->has_lease = heartbeat->has_lease;
+    peer->has_held = heartbeat->held != NULL;
+    if (heartbeat->held != NULL) {
+        memcpy(peer->held, heartbeat->held, HR_PARTITION_SET_BYTES);
+        hr_holdings_note_report(heartbeats->holdings, peer);
+    }
+}
+
+void hr_heartbeats_receive(struct hr_heartbeats *heartbeats, struct hr_peer *peer, struct hr_span body, hr_ns now)
+{
+    const struct hr_partition_map *map = &heartbeats->view->map;
+    struct hr_stamps *stamps = &heartbeats->peers[peer->slot];
+    struct hr_heartbeat heartbeat;
+    if (hr_heartbeat_decode(body, &heartbeat) != HR_OK) {
+        heartbeats->view->malformed++;
+        return;
+    }
+    if (heartbeat.boot > stamps->boot) { /* a peer that restarted counts as new, however recent its last heartbeat */
+        *stamps = hr_stamps_none(heartbeat.boot);
+        peer->heard_at = -1;
+        hr_handover_open(heartbeats->handover, peer, heartbeat.boot);
+    }
+    if (heartbeat.boot < stamps->boot || heartbeat.stamp <= stamps->newest) {
+        return; /* late or duplicate */
+    }
+    note_stamp(stamps, heartbeat.stamp, now);
+    note_contact(peer, heartbeat.hears_receiver, now);
+    note_status(heartbeats, peer, &heartbeat);
+    hr_grants_receive(heartbeats->grants, peer, &heartbeat, &heartbeats->voter->ballot, now);
+    if (hr_partition_map_outranks(map->cluster_id, map->version, peer->cluster_id, peer->version)) {
+        hr_voter_push_map(heartbeats->voter, peer, now);
+    }
+}
+
+/* The part of a heartbeat that is the same for all peers. `held` is memory for it. */
+static struct hr_heartbeat status_of(const struct hr_heartbeats *heartbeats, uint8_t *held, hr_ns now)
+{
+    const struct hr_view *view = heartbeats->view;
+    return (struct hr_heartbeat){
+        .boot = heartbeats->grants->boot,
+        .stamp = now,
+        .is_leaving = view->is_leaving,
+        .is_stuck = hr_voter_is_stuck(heartbeats->voter, now),
+        .is_mute = !hr_voter_may_vote(heartbeats->voter, now),
+        .has_lease = hr_grants_has_lease(heartbeats->grants, now),
+        .is_recovering = hr_recovery_is_active(&heartbeats->handover->recovery, now),
+        .is_discovering = heartbeats->discovery->is_incomplete,
+        .cluster_id = view->map.cluster_id,
+        .version = view->map.version,
+        .hears = hr_view_contacts(view, now),
+        .held = hr_holdings_report(heartbeats->holdings, held, now) ? held : NULL,
+    };
+}
+
+static void send_to(const struct hr_heartbeats *heartbeats, const struct hr_peer *peer, struct hr_heartbeat heartbeat)
+{
+    uint8_t body[HR_HEARTBEAT_BYTES_MAX];
+    bool has_level_one = hr_view_level(heartbeats->view, peer) >= 1;
+    heartbeat.is_recovering &= has_level_one;
+    heartbeat.is_discovering &= has_level_one;
+    heartbeat.hears_receiver = hr_peer_is_heard(peer, HR_HEARD_NS, heartbeat.stamp);
+    heartbeat.granted_boot = heartbeats->grants->peers[peer->slot].boot;
+    heartbeat.granted = heartbeats->grants->peers[peer->slot].stamp;
+    hr_view_send(heartbeats->view, peer, HR_PEER_MESSAGE_HEARTBEAT, body, hr_heartbeat_encode(&heartbeat, body));
+}
+
+void hr_heartbeats_send(struct hr_heartbeats *heartbeats, hr_ns now)
+{
+    struct hr_view *view = heartbeats->view;
+    struct hr_heartbeat status = {.boot = 0}; /* computed when the first one is due */
+    uint8_t held[HR_PARTITION_SET_BYTES];
+    for (uint32_t i = 0; i < view->peer_count; i++) {
+        struct hr_peer *peer = &view->peers[i];
+        if (now < peer->heartbeat_at) {
+            continue;
+        }
+        if (now < view->silent_until) {
+            peer->heartbeat_at = view->silent_until;
+            continue;
+        }
+        status = status.boot == 0 ? status_of(heartbeats, held, now) : status;
+        peer->heartbeat_at = hr_next_beat(now, HR_HEARTBEAT_NS);
+        send_to(heartbeats, peer, status);
+    }
+}

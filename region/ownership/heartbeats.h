@@ -1,0 +1,40 @@
+/* Heartbeats: sends this node's status to every peer, and records theirs in the view. The stamps that they carry renew
+ * the ownership leases (grants.h) and bound the peers' steady clocks (place.h). quorum.h has the format.
+ *
+ * Thread: the owner's. Pure. */
+#ifndef HR_REGION_OWNERSHIP_HEARTBEATS_H
+#define HR_REGION_OWNERSHIP_HEARTBEATS_H
+
+#include "region/ownership/discovery.h"
+#include "region/ownership/voter.h"
+#include "region/place.h"
+#include "region/transfer/handover.h"
+
+struct hr_heartbeats {
+    struct hr_view *view;
+    struct hr_holdings *holdings;
+    struct hr_grants *grants;
+    struct hr_voter *voter;
+    struct hr_handover *handover;
+    const struct hr_discovery *discovery;
+    struct hr_stamps {
+        uint64_t boot;
+        hr_ns newest;
+        struct hr_heard clock;        /* the quickest stamp of this window of heartbeats and the previous one */
+        struct hr_heard window_clock; /* of this window only */
+        uint32_t window_count;
+    } peers[HR_REGION_NODES_MAX];
+};
+
+/* The stamps of a peer that has not been heard in that boot. */
+static inline struct hr_stamps hr_stamps_none(uint64_t boot)
+{
+    return (struct hr_stamps){.boot = boot, .newest = -1, .clock = {-1, 0}};
+}
+
+void hr_heartbeats_receive(struct hr_heartbeats *heartbeats, struct hr_peer *peer, struct hr_span body, hr_ns now);
+
+/* Sends those that are due. */
+void hr_heartbeats_send(struct hr_heartbeats *heartbeats, hr_ns now);
+
+#endif

@@ -1,0 +1,186 @@
+#include "region/ownership/leader.h"
+
+#include "base/defect.h"
+#include "region/ownership/ownership.h"
+#include "region/ownership/proposer.h"
+
+/* How often the leader plans, and how long it waits after a map before it proposes a change that is not urgent. */
+#define PLAN_NS (100 * HR_NS_PER_MS)
+#define MAP_INTERVAL_NS (250 * HR_NS_PER_MS)
+/* A node that owns nothing becomes eligible after this much uninterrupted contact. */
+#define STEADY_NS HR_NS_PER_S
+/* A node is dead this long after a majority stopped hearing it. By then the grants to it have lapsed. */
+#define DEAD_NS (HR_LAPSE_NS - HR_HEARD_NS + 30 * HR_NS_PER_MS)
+
+/* --- who is heard --- */
+
+void hr_leader_reset(struct hr_leader *leader, hr_ns now)
+{
+    for (uint32_t i = 0; i < HR_REGION_NODES_MAX; i++) {
+        leader->supported_at[i] = leader->supported_since[i] = now;
+    }
+}
+
+/* The nodes that a majority hears. Only reports under the current map count. */
+static hr_node_set list_supported(const struct hr_view *view, hr_ns now)
+{
+    hr_node_set heard[HR_REGION_NODES_MAX], all = hr_partition_map_all(&view->map), by_all = all, supported = 0;
+    for (uint8_t i = 0; i < view->map.count; i++) {
+        const struct hr_peer *peer = hr_view_peer(view, i);
+        bool counts = peer != NULL && hr_view_is_shared(view, peer) && hr_peer_is_in_contact(peer, now);
+        heard[i] = hr_node_bit(i) | (i == view->self ? hr_view_contacts(view, now) : counts ? peer->hears : 0);
+        by_all &= heard[i];
+    }
+    if (by_all == all) {
+        return all; /* the usual case */
+    }
+    for (uint8_t node = 0; node < view->map.count; node++) {
+        hr_node_set hearers = 0;
+        for (uint8_t i = 0; i < view->map.count; i++) {
+            hearers |= (heard[i] >> node & 1) << i;
+        }
+        supported |= hr_view_is_majority(view, hearers) ? hr_node_bit(node) : 0;
+    }
+    return supported;
+}
+
+static bool is_present(const struct hr_leader *leader, uint8_t node, hr_ns now)
+{
+    return now - leader->supported_at[node] <= HR_HEARD_NS;
+}
+
+static void note_support(struct hr_leader *leader, hr_node_set supported, hr_ns now)
+{
+    for (uint8_t i = 0; i < leader->view->map.count; i++) {
+        if (supported & hr_node_bit(i)) {
+            leader->supported_since[i] = is_present(leader, i, now) ? leader->supported_since[i] : now;
+            leader->supported_at[i] = now;
+        }
+    }
+}
+
+static bool is_leader(const struct hr_leader *leader, hr_node_set supported, hr_ns now)
+{
+    const struct hr_view *view = leader->view;
+    for (uint8_t i = 0; i < view->map.count; i++) {
+        const struct hr_peer *peer = hr_view_peer(view, i);
+        if (view->map.members[i] < view->self_id && is_present(leader, i, now) && (peer == NULL || !peer->is_mute)) {
+            return false;
+        }
+    }
+    return (supported & hr_node_bit(view->self)) && hr_voter_may_vote(leader->voter, now);
+}
+
+/* --- planning --- */
+
+static bool owns_any(const struct hr_partition_map *map, uint8_t node)
+{
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        if (map->assignments[p].owner == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* `held` is this node's report (hr_holdings_report), or NULL. */
+static struct hr_plan_node plan_self(const struct hr_leader *leader, const uint8_t *held, hr_ns now)
+{
+    const struct hr_view *view = leader->view;
+    return (struct hr_plan_node){
+        .candidate = hr_partition_candidate(&view->members->all[view->members->self], view->members->self),
+        .is_gone = view->is_leaving,
+        .is_eligible =
+            !view->is_leaving && (!hr_recovery_is_active(leader->recovery, now) || owns_any(&view->map, view->self)),
+        .held = held,
+    };
+}
+
+static struct hr_plan_node plan_other(const struct hr_leader *leader, uint8_t node, hr_ns now)
+{
+    const struct hr_view *view = leader->view;
+    const struct hr_peer *peer = hr_view_peer(view, node);
+    struct hr_plan_node plan = {.candidate = {.id = view->map.members[node]}, .is_silent = true};
+    bool is_ready = is_present(leader, node, now) && now - leader->supported_since[node] >= STEADY_NS;
+    if (peer != NULL) {
+        plan.candidate = hr_partition_candidate(hr_view_member(view, peer), peer->member);
+        plan.is_gone = peer->is_leaving || peer->has_left;
+        plan.is_silent = !hr_peer_is_in_contact(peer, now);
+        plan.held = peer->has_held && hr_view_is_shared(view, peer) ? peer->held : NULL;
+        is_ready &= !peer->is_recovering;
+    }
+    bool is_sought =
+        view->map.count == 2 && (peer == NULL || peer->heard_at < 0) && now - view->started_at < HR_OWNERSHIP_SEEKS_NS;
+    plan.is_dead = !is_sought && now - leader->supported_at[node] > (hr_defect(EVICTS_EARLY) ? 0 : DEAD_NS);
+    plan.is_eligible = !plan.is_dead && !plan.is_gone && (is_ready || owns_any(&view->map, node));
+    return plan;
+}
+
+static void add_newcomers(struct hr_plan *plan, const struct hr_view *view, hr_ns now)
+{
+    for (uint32_t i = 0; i < view->peer_count && plan->count < view->peers_max; i++) {
+        const struct hr_peer *peer = &view->peers[i];
+        const struct hr_member *member = hr_view_member(view, peer);
+        if (peer->node == HR_NODE_NONE && !peer->is_leaving && member->state != HR_MEMBER_LEFT &&
+            hr_peer_is_in_contact(peer, now) && now - peer->contact_since >= HR_HEARD_NS) {
+            plan->nodes[plan->count++] = (struct hr_plan_node){
+                .candidate = hr_partition_candidate(member, peer->member), .is_eligible = !peer->is_recovering};
+        }
+    }
+}
+
+/* True if *ret_next is a change that should be proposed now. */
+static bool make_plan(struct hr_leader *leader, struct hr_partition_map *ret_next, hr_ns now)
+{
+    const struct hr_view *view = leader->view;
+    struct hr_plan *plan = &leader->plan;
+    uint8_t held[HR_PARTITION_SET_BYTES];
+    bool is_urgent, has_held = hr_holdings_report(leader->holdings, held, now);
+    plan->current = &view->map;
+    plan->count = view->map.count;
+    for (uint8_t i = 0; i < view->map.count; i++) {
+        plan->nodes[i] = i == view->self ? plan_self(leader, has_held ? held : NULL, now) : plan_other(leader, i, now);
+    }
+    add_newcomers(plan, view, now);
+    bool is_changed = hr_plan_next(plan, ret_next, &is_urgent);
+    plan->nodes[view->self].held = NULL;
+    return is_changed && (is_urgent || now - view->adopted_at >= MAP_INTERVAL_NS);
+}
+
+static bool is_any_stuck(const struct hr_leader *leader, hr_ns now)
+{
+    bool is_stuck = hr_voter_is_stuck(leader->voter, now);
+    for (uint32_t i = 0; i < leader->view->peer_count; i++) {
+        const struct hr_peer *peer = &leader->view->peers[i];
+        is_stuck |= peer->node != HR_NODE_NONE && peer->is_stuck && hr_peer_is_in_contact(peer, now);
+    }
+    return is_stuck;
+}
+
+void hr_leader_tick(struct hr_leader *leader, hr_ns now)
+{
+    const struct hr_view *view = leader->view;
+    struct hr_partition_map *proposal = &leader->voter->ballot.proposal;
+    if (view->self == HR_NODE_NONE) {
+        return;
+    }
+    hr_node_set supported = list_supported(view, now);
+    note_support(leader, supported, now);
+    hr_proposer_ask(leader->voter, now);
+    if (leader->voter->ballot.phase != HR_BALLOT_IDLE || now < leader->plan_at) {
+        return;
+    }
+    leader->plan_at = now + PLAN_NS + view->self * (PLAN_NS / 8);
+    if (!is_leader(leader, supported, now)) {
+        return;
+    }
+    if (make_plan(leader, proposal, now)) {
+        hr_proposer_begin(leader->voter, now);
+    } else if (is_any_stuck(leader, now)) { /* proposing the map unchanged ends the open ballot */
+        *proposal = view->map;
+        proposal->version++;
+        proposal->evicted = 0;
+        proposal->has_other_members = false;
+        hr_proposer_begin(leader->voter, now);
+    }
+}

@@ -1,0 +1,162 @@
+#include "region/transfer/delivery.h"
+
+#include "base/assert.h"
+#include "limiter/persist/merge.h"
+#include "limiter/persist/save.h"
+#include "storage/format/snapshots.h"
+
+/* Counters that are prefetched together. */
+#define FETCHED_TOGETHER 16U
+
+static bool is_wanted(const struct hr_delivery *delivery, uint32_t partition, bool is_give)
+{
+    const struct hr_assignment *assignment = &delivery->hand->view->map.assignments[partition];
+    uint8_t self = delivery->hand->view->self, from = delivery->from->node;
+    if (self == HR_NODE_NONE || from == HR_NODE_NONE || hr_holdings_has(delivery->hand->holdings, partition)) {
+        return false;
+    }
+    if (is_give) {
+        return assignment->owner == self && assignment->source == from;
+    }
+    bool is_keeper = hr_assignment_keeper(assignment, from) == self || hr_assignment_next_standby(assignment) == self;
+    return is_keeper && (assignment->owner == from || assignment->source == from);
+}
+
+bool hr_delivery_is_wanted(const struct hr_delivery *delivery)
+{
+    const struct hr_hand_head *head = &delivery->head;
+    return delivery->hand->view->map.assignments[head->partition].epoch == head->epoch &&
+           is_wanted(delivery, head->partition, head->flags & HR_HAND_GIVES);
+}
+
+bool hr_delivery_may_copy(const struct hr_delivery *delivery, uint32_t partition)
+{
+    return !hr_recovery_keeps(delivery->recovery, partition) && is_wanted(delivery, partition, false);
+}
+
+/* True if the message may change this id's partition. */
+static bool may_apply(const struct hr_delivery *delivery, struct hr_id128 id)
+{
+    uint32_t p = hr_partition_of(id);
+    bool may = delivery->head.kind == HR_HAND_COPY ? hr_delivery_may_copy(delivery, p) : p == delivery->head.partition;
+    hr_assert(!may || !hr_holdings_has(delivery->hand->holdings, p));
+    return may;
+}
+
+static struct hr_limiter *limiter_of(const struct hr_hand *hand, struct hr_id128 id)
+{
+    return hr_holdings_limiter(hand->holdings, hr_partition_of(id));
+}
+
+static void note_applied(struct hr_hand *hand, enum hr_err err)
+{
+    hand->left_out += err != HR_OK && err != HR_E_NOT_FOUND; /* a counter without a limit is irrelevant */
+}
+
+/* Replicated changes are stored too, so that they survive a restart while the holder is unreachable. Those of a
+ * migration are saved when it ends. */
+static enum hr_err apply_counter(const struct hr_delivery *delivery, const struct hr_counter_snapshot *counter,
+                                 bool is_merged)
+{
+    struct hr_limiter *limiter = limiter_of(delivery->hand, counter->id);
+    if (delivery->head.kind == HR_HAND_COPY) {
+        return hr_limiter_apply_and_save(limiter, counter, delivery->now);
+    }
+    return is_merged ? hr_limiter_merge_or_apply(limiter, counter, delivery->now)
+                     : hr_limiter_apply(limiter, counter, 0, delivery->now);
+}
+
+/* Prefetches the cells of the segment's next counters. */
+static void fetch_counters(const struct hr_hand *hand, struct hr_segment_reader *ahead)
+{
+    struct hr_id128 id;
+    for (uint32_t i = 0; i < FETCHED_TOGETHER && hr_segment_next_id(ahead, &id) == HR_OK; i++) {
+        hr_limiter_prepare_restore(limiter_of(hand, id), id);
+    }
+}
+
+static void apply_counters(struct hr_delivery *delivery, bool is_merged)
+{
+    struct hr_hand *hand = delivery->hand;
+    struct hr_store_key key;
+    const struct hr_record record = hr_hand_read_segment(&delivery->body, &key);
+    bool is_forgotten;
+    if (record.payload.bytes == 0) {
+        return;
+    }
+    enum hr_err err = hr_segment_open(&record, &hand->reader);
+    struct hr_segment_reader ahead = hand->reader;
+    for (uint32_t i = 0; err == HR_OK && (err = hr_segment_next(&hand->reader, &hand->counter, &is_forgotten)) == HR_OK;
+         i++) {
+        if (i % FETCHED_TOGETHER == 0) {
+            fetch_counters(hand, &ahead);
+        }
+        if (!may_apply(delivery, hand->counter.id)) {
+            hand->view->malformed += delivery->head.kind != HR_HAND_COPY;
+        } else if (is_forgotten) {
+            hr_limiter_apply_forgotten(limiter_of(hand, hand->counter.id), hand->counter.id, delivery->now);
+        } else {
+            note_applied(hand, apply_counter(delivery, &hand->counter, is_merged));
+        }
+    }
+    hand->view->malformed += err == HR_E_CORRUPT;
+}
+
+/* False: it is malformed. */
+static bool apply_lease(struct hr_delivery *delivery)
+{
+    struct hr_hand *hand = delivery->hand;
+    struct hr_le_reader *body = &delivery->body;
+    struct hr_lease_snapshot *lease = &hand->lease;
+    uint8_t kind = hr_le_read_u8(body);
+    struct hr_id128 id = hr_le_read_id(body);
+    struct hr_store_key key = hr_store_key_of_id(HR_RECORD_LEASE, id);
+    struct hr_record record = {HR_RECORD_LEASE, hr_store_key_span(&key), {"", 0}};
+    switch (body->failed ? 0 : kind) {
+    case HR_HAND_LEASE_PUT:
+    case HR_HAND_LEASE_PUT_AGED: /* of a limit with max_hold, which needs protocol level 1 */
+        record.payload = hr_le_read_bytes(body, kind == HR_HAND_LEASE_PUT ? HR_LEASE_BYTES : HR_LEASE_BYTES_MAX);
+        if (hr_lease_decode(&record, lease) != HR_OK) {
+            return false;
+        }
+        if (may_apply(delivery, lease->counter)) {
+            note_applied(hand, hr_limiter_apply_lease(limiter_of(hand, lease->counter), lease, 0, delivery->now));
+        }
+        return true;
+    case HR_HAND_LEASE_END:
+        if (may_apply(delivery, id)) {
+            hr_limiter_apply_lease_end(limiter_of(hand, id), id, delivery->now);
+        }
+        return true;
+    case HR_HAND_LEASE_NONE:
+        if (may_apply(delivery, id)) {
+            hr_limiter_apply_forgotten(limiter_of(hand, id), id, delivery->now);
+        }
+        return true;
+    default:
+        return false;
+    }
+}
+
+bool hr_delivery_apply_snapshots(struct hr_delivery *delivery, bool is_merged)
+{
+    struct hr_le_reader *body = &delivery->body;
+    uint64_t left_out = delivery->hand->left_out;
+    apply_counters(delivery, is_merged);
+    while (!body->failed && body->used < body->bytes) {
+        if (!apply_lease(delivery)) {
+            body->failed = true;
+        }
+    }
+    delivery->hand->view->malformed += body->failed;
+    return delivery->hand->left_out == left_out;
+}
+
+void hr_delivery_apply_reply(struct hr_delivery *delivery)
+{
+    const struct hr_ownership_replies *replies = &delivery->hand->replies;
+    if (replies->apply != NULL) {
+        struct hr_span reply = hr_le_read_bytes(&delivery->body, delivery->body.bytes - delivery->body.used);
+        replies->apply(replies->user, delivery->head.partition, reply, delivery->now.steady);
+    }
+}

@@ -1,0 +1,31 @@
+/* Delivery: applies an incoming message of migration or replication to the local counters, as far as the partition map
+ * allows its sender.
+ *
+ * Thread: the owner's. Pure. */
+#ifndef HR_REGION_TRANSFER_DELIVERY_H
+#define HR_REGION_TRANSFER_DELIVERY_H
+
+#include "region/transfer/recovery.h"
+
+/* One message that is being applied. */
+struct hr_delivery {
+    struct hr_hand *hand;
+    const struct hr_recovery *recovery;
+    const struct hr_peer *from;
+    struct hr_hand_head head;
+    struct hr_le_reader body;
+    struct hr_now now;
+};
+
+/* True if the map lets the sender hand over or copy the header's partition, as its flags say, to this node. */
+bool hr_delivery_is_wanted(const struct hr_delivery *delivery);
+
+/* True if the sender may replicate changes of this partition to this node. */
+bool hr_delivery_may_copy(const struct hr_delivery *delivery, uint32_t partition);
+
+/* is_merged: the counters are merged with the local ones, instead of replacing them. False: some found no room. */
+bool hr_delivery_apply_snapshots(struct hr_delivery *delivery, bool is_merged);
+
+void hr_delivery_apply_reply(struct hr_delivery *delivery);
+
+#endif

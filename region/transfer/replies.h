@@ -1,0 +1,26 @@
+/* Callbacks for data besides counters that moves with a partition, such as the stored replies of idempotent requests
+ * (node/core/core_partition.c). Each may be NULL. */
+#ifndef HR_REGION_TRANSFER_REPLIES_H
+#define HR_REGION_TRANSFER_REPLIES_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/span.h"
+#include "base/units.h"
+
+#define HR_OWNERSHIP_REPLY_BYTES_MAX 65536U
+
+struct hr_ownership_replies {
+    /* Yields the next item from *cursor (0 at first), of at most HR_OWNERSHIP_REPLY_BYTES_MAX; false at the end. */
+    bool (*next)(void *user, uint32_t partition, uint64_t *cursor, struct hr_span *ret_reply);
+    /* Installs an item on the receiving node. */
+    void (*apply)(void *user, uint32_t partition, struct hr_span reply, hr_ns now);
+    /* Discards the items of a partition that has left this node. */
+    void (*drop)(void *user, uint32_t partition);
+    /* True while an open hold may still change the frozen partition; the hand-over waits for that. */
+    bool (*is_busy)(void *user, uint32_t partition);
+    void *user;
+};
+
+#endif

@@ -1,0 +1,29 @@
+/* Save marks: numbers the changes to the map, the vote and the holdings, and tracks which of them the store has
+ * (region/ownership/ownership_record.c). Votes and hand-overs wait for their change. Pure. */
+#ifndef HR_REGION_VIEW_SAVE_MARKS_H
+#define HR_REGION_VIEW_SAVE_MARKS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/units.h"
+
+struct hr_save_marks {
+    bool has_store;               /* without one, every change counts as saved at once */
+    uint64_t latest, urgent, map; /* the last change, the last one that is awaited, and the last adoption of a map */
+    uint64_t written, saved;      /* the last one in a batch, and the last one acknowledged */
+    hr_ns write_at;               /* no write before this time: the last one failed */
+};
+
+/* Notes a change that must be stored, and returns its number. */
+static inline uint64_t hr_save_marks_note(struct hr_save_marks *changes, bool is_urgent)
+{
+    changes->latest++;
+    changes->urgent = is_urgent ? changes->latest : changes->urgent;
+    if (!changes->has_store) {
+        changes->written = changes->saved = changes->latest;
+    }
+    return changes->latest;
+}
+
+#endif
