@@ -18,10 +18,10 @@ struct hr_search {
     struct hr_query query;
     int error;
     struct hr_search_step step;
-    struct hr_query_cursor cursor; /* for the next call; zero-filled: there is no more */
+    struct hr_query_cursor cursor; /* where the next call continues; zero-filled: nothing is left */
 };
 
-/* On a thread of the pool. */
+/* Runs on libuv's thread pool. */
 static void run(uv_work_t *work)
 {
     struct hr_search *search = work->data;
@@ -41,7 +41,7 @@ static void run(uv_work_t *work)
 static void on_done(uv_work_t *work, int status)
 {
     struct hr_search *search = work->data;
-    (void)status; /* nobody cancels it */
+    (void)status; /* it is never canceled */
     search->next = search->all->done;
     search->all->done = search;
 }

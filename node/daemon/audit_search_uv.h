@@ -17,11 +17,12 @@ struct hr_searches {
     struct hr_search *done;
 };
 
-/* HR_SERVED_WAITING: hr_searches_turn will answer. Else the answer is packed. */
+/* HR_SERVED_WAITING: hr_searches_turn will answer. Otherwise the answer has been packed. */
 enum hr_served hr_searches_begin(struct hr_searches *searches, const struct hr_control *control, uv_loop_t *loop,
                                  const struct hr_call *call, struct hr_packer *out);
 
-/* In each turn of the worker; with NULL for it once its loop has ended, to free what is left. */
+/* Call in each turn of the worker. After its loop has ended, call it with a NULL worker to free the remaining
+ * searches. */
 void hr_searches_turn(struct hr_searches *searches, struct hr_worker *worker);
 
 #endif

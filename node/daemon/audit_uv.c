@@ -7,8 +7,8 @@
 
 struct hr_audit {
     struct hr_control *control;
-    struct hr_recorder *recorders; /* of each worker, whose number is its queue's */
-    uv_mutex_t lock;               /* of the rest, and of the queue of changes, which is the last */
+    struct hr_recorder *recorders; /* one per worker; the worker's number is also its queue's */
+    uv_mutex_t lock;               /* protects the fields below, and the last queue, which is for changes */
     struct hr_entry_author author;
     struct hr_params params;
     struct hr_staged staged;
@@ -17,7 +17,7 @@ struct hr_audit {
 
 /* --- changes --- */
 
-/* Requires: the lock. The limits change only while all workers are paused, and the caller is one. */
+/* The caller holds the lock. It is a worker, so the limits cannot change meanwhile: that needs all workers paused. */
 static void put_change(struct hr_audit *audit, const struct hr_change *change)
 {
     const struct hr_control *control = audit->control;
@@ -28,7 +28,7 @@ static void put_change(struct hr_audit *audit, const struct hr_change *change)
     hr_writer_put(control->audit_writer, control->worker_count, &out);
 }
 
-/* Of an error only the code is taken: its message may quote a value. */
+/* Records only the code of an error, because its message may quote a value. */
 static void read_answer(const struct hr_door_change *made, struct hr_change *change)
 {
     struct hr_message message;
@@ -95,7 +95,7 @@ void hr_audit_note_reload(struct hr_audit *audit, const char *section, bool is_l
     uv_mutex_unlock(&audit->lock);
 }
 
-/* --- from start to end --- */
+/* --- lifecycle --- */
 
 static struct hr_wall wall_of(void *user)
 {
@@ -132,7 +132,7 @@ bool hr_audit_open(struct hr_control *control, const struct hr_data_folder *data
         warn_of_audited(control);
         return true;
     }
-    (void)signal(SIGXFSZ, SIG_IGN); /* a limit on the size of files is then like a full disk */
+    (void)signal(SIGXFSZ, SIG_IGN); /* a file size limit then acts like a full disk */
     struct hr_audit *audit = calloc(1, sizeof(*audit));
     struct hr_recorder *recorders = calloc(control->worker_count, sizeof(*recorders));
     if (audit == NULL || recorders == NULL || uv_mutex_init(&audit->lock) != 0) {

@@ -39,16 +39,15 @@
 #include "node/worker/worker_pool_uv.h"
 #include "node/worker/worker_uv.h"
 
-/* Of a batch that holds the record of the boot generation alone. */
+/* Size of a batch with only the boot generation's record. */
 #define GENERATION_BYTES 256
 
-/* A store that has failed is well again when it has taken everything for so long: a full disk may take one batch and
- * not the next. */
+/* A failing store counts as recovered after this long without an error, because a full disk may accept some batches. */
 #define STORE_CALM_NS (10 * HR_NS_PER_S)
 
 struct daemon;
 
-/* One worker, and what is its own. The first runs on the thread that runs the daemon. */
+/* One worker and its resources. The first runs on the daemon's own thread. */
 struct worker_thread {
     struct daemon *daemon;
     uint16_t number;
@@ -71,18 +70,18 @@ struct daemon {
     struct hr_log log;
     struct hr_log_fd log_fd;
     struct hr_store_watch watch;
-    bool is_store_failing; /* as the log was told; the store's thread has these two */
-    hr_ns store_failed;    /* when it did last */
+    bool is_store_failing; /* as logged; this and the next are used by the store's thread */
+    hr_ns store_failed;    /* time of the last failure */
     struct hr_core_draft draft;
     uint64_t boot;
     uint32_t thread_count;
-    uint32_t clients_max; /* of each worker */
+    uint32_t clients_max; /* per worker */
     struct worker_thread threads[HR_WORKERS_MAX];
     struct hr_core *core; /* the first worker's */
     struct hr_cluster_view view;
     struct hr_cluster_log cluster_log;
-    bool is_displaced; /* it stops because others say that it must, */
-    bool is_usurped;   /* ... as another node took its name */
+    bool is_displaced; /* it stops because another process has its name */
+    bool is_usurped;   /* that process took the name from this one */
     struct hr_control control;
     struct hr_signals signals;
     struct hr_watches watches;
@@ -92,7 +91,7 @@ struct daemon {
 
 /* --- the store --- */
 
-/* On the store's thread. */
+/* Runs on the store's thread. */
 static void tell_of_store(struct daemon *daemon, enum hr_err err)
 {
     hr_ns now = hr_clock_steady();
@@ -109,7 +108,7 @@ static void tell_of_store(struct daemon *daemon, enum hr_err err)
     daemon->store_failed = err != HR_OK ? now : daemon->store_failed;
 }
 
-/* On the store's thread. */
+/* Runs on the store's thread. */
 static void store_done(void *user, const struct hr_store_result *results, size_t count)
 {
     struct daemon *daemon = user;
@@ -124,14 +123,14 @@ static void store_done(void *user, const struct hr_store_result *results, size_t
     }
 }
 
-/* --- the core --- */
+/* --- the cores --- */
 
 static bool make_core(struct daemon *daemon, struct worker_thread *thread, struct hr_now now,
                       struct hr_problem *problem)
 {
     const struct hr_slice slice = {thread->number, daemon->thread_count};
     struct hr_core_config config = hr_core_slice(&daemon->draft.core, slice);
-    config.first = daemon->threads[0].memory.core; /* NULL: this is it */
+    config.first = daemon->threads[0].memory.core; /* NULL for the first core itself */
     if (daemon->thread_count > 1) {
         config.guard = (struct hr_cap_guard){hr_worker_pool_lock, hr_worker_pool_unlock, daemon->control.pool};
     }
@@ -203,7 +202,6 @@ static bool make_dashboard(struct daemon *daemon, struct hr_problem *problem)
     return daemon->control.dashboard != NULL;
 }
 
-/* Limits, store, core: all that must be there before anybody can be answered. */
 static bool prepare(struct daemon *daemon, struct hr_problem *problem)
 {
     const struct hr_node_config *config = daemon->config;
@@ -248,9 +246,8 @@ static void answer(void *user, const struct hr_call *call, struct hr_now now, st
 {
     const struct worker_thread *thread = user;
     stop_others(thread);
-    now = thread->daemon->control.pool == NULL
-              ? now
-              : hr_clock_now(&thread->daemon->clock); /* the others went on meanwhile */
+    now = thread->daemon->control.pool == NULL ? now
+                                               : hr_clock_now(&thread->daemon->clock); /* the others ran meanwhile */
     hr_control_answer(&thread->daemon->control, call, now, out);
     let_others_go(thread);
 }
@@ -267,7 +264,7 @@ static bool find_page(void *user, struct hr_span path, struct hr_page *ret_page)
     return hr_pages_find(&thread->daemon->control, thread->number, path, &thread->page, ret_page);
 }
 
-/* A node that stops may have saved its counters already. */
+/* A draining node ignores a reload, because it may have saved its counters already. */
 static void take_limits(void *user, struct hr_limits_file *file, const struct hr_problem *problem)
 {
     struct daemon *daemon = user;
@@ -367,7 +364,7 @@ static struct hr_gossip_config gossip_config(const struct daemon *daemon)
     };
 }
 
-/* The first serves the whole node's business as well; all others listen where it does. */
+/* The first worker also does the node-wide work. The others listen on its ports. */
 static bool open_worker(struct daemon *daemon, struct worker_thread *thread, struct hr_problem *problem)
 {
     bool is_first = thread->number == 0;
@@ -405,7 +402,7 @@ static bool open_worker(struct daemon *daemon, struct worker_thread *thread, str
     return true;
 }
 
-/* Those that were opened drain without those that were not. */
+/* After a failure, the workers that did open must be able to drain without the rest. */
 static bool open_workers(struct daemon *daemon, struct hr_problem *problem)
 {
     bool is_open = true;
@@ -429,24 +426,24 @@ static void run_thread(void *user)
     if (worker != NULL) {
         hr_worker_run(worker);
     } else {
-        (void)uv_run(&thread->loop, UV_RUN_DEFAULT); /* it was not opened: there is only to be closed */
+        (void)uv_run(&thread->loop, UV_RUN_DEFAULT); /* it did not open: only its handles have to close */
     }
 }
 
-/* The first loop on this thread, the others on theirs, until all have ended. */
+/* Runs the first loop on this thread and the others on their own, until all have ended. */
 static void run_threads(struct daemon *daemon)
 {
     for (uint32_t i = 1; i < daemon->thread_count; i++) {
         struct worker_thread *thread = &daemon->threads[i];
         if (uv_thread_create(&thread->id, run_thread, thread) != 0) {
             hr_control_log(&daemon->control, HR_LOG_ERROR, "no_thread", HR_LOG_FIELDS(hr_log_uint("worker", i)));
-            _exit(1); /* nobody has been answered yet; the others would wait for this one for ever */
+            _exit(1); /* no request has been answered yet; the others would wait for this worker forever */
         }
     }
     hr_signals_block_reloads(!daemon->signals.is_open);
     run_thread(&daemon->threads[0]);
     for (uint32_t i = 1; i < daemon->thread_count; i++) {
-        (void)uv_thread_join(&daemon->threads[i].id); /* fails only for what is no thread */
+        (void)uv_thread_join(&daemon->threads[i].id); /* fails only for an invalid thread */
     }
 }
 
@@ -561,7 +558,7 @@ static struct daemon *new_daemon(const struct hr_daemon_options *options)
     hr_doors_init(&daemon->control.doors, options->config);
     hr_clock_start(&daemon->clock);
     if (!make_loops(daemon)) {
-        (void)close_loops(daemon); /* they hold nothing */
+        (void)close_loops(daemon); /* they have no handles */
         free(daemon);
         return NULL;
     }

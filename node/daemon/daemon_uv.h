@@ -1,8 +1,7 @@
-/* Daemon: one node, put together: its files, its store, its shard, its listeners and its signals; from start to clean
- * stop.
+/* Daemon: assembles one node from its files, store, cores, listeners and signals, and runs it until it stops.
  *
- * Thread: the one that runs the loop, which is the caller's; the store has its own. Memory: heap, and what the shard is
- * given. */
+ * Thread: the caller's, which also runs the first worker. The other workers and the store have their own. Memory: heap,
+ * and one mapping per core. */
 #ifndef HR_NODE_DAEMON_DAEMON_UV_H
 #define HR_NODE_DAEMON_DAEMON_UV_H
 
@@ -13,17 +12,16 @@
 
 struct hr_daemon_options {
     const struct hr_node_config *config; /* borrowed */
-    bool is_dev; /* prints for a person where it listens and where its data is; a data folder that it made itself is
-                    removed */
+    bool is_dev; /* print the addresses and the data folder; remove a temporary data folder at exit */
 };
 
 enum hr_daemon_end {
-    HR_DAEMON_STOPPED, /* as it was told to */
+    HR_DAEMON_STOPPED, /* on request */
     HR_DAEMON_FAILED,
-    HR_DAEMON_USURPED, /* another node took its name: started again it would take it back, and so on without end */
+    HR_DAEMON_USURPED, /* another node took its name; after a restart the two would take it from each other forever */
 };
 
-/* Runs the node until it stops. *ret_problem says why, where it was not told to. */
+/* Runs the node until it stops. Unless it stopped on request, *ret_problem says why. */
 HR_MUST enum hr_daemon_end hr_daemon_run(const struct hr_daemon_options *options, struct hr_problem *ret_problem);
 
 #endif

@@ -8,7 +8,7 @@ static void on_step(uv_timer_t *timer)
     const struct hr_control *control = shutdown->control;
     hr_ns now = hr_clock_steady();
     if (now < shutdown->doors_close_at && !hr_worker_are_doors_drained(control->workers[0])) {
-        return; /* unless the node was displaced meanwhile, and has stopped by itself */
+        return; /* the doors are drained early only if the node was displaced and has stopped by itself */
     }
     bool are_drained = true;
     hr_worker_close_doors(control->workers[0]);

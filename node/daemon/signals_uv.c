@@ -35,7 +35,7 @@ static void on_signal(uv_signal_t *handle, int number)
         return;
     }
     if (signals->control->is_draining) {
-        _exit(1); /* told twice: at once */
+        _exit(1); /* a second signal stops the node at once */
     }
     hr_control_log(signals->control, HR_LOG_INFO, "draining", HR_LOG_FIELDS(hr_log_int("signal", number)));
     hr_shutdown_begin(&signals->shutdown, signals->control, signals->reload.loop);

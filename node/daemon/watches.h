@@ -7,10 +7,10 @@
 #include "node/config/watch/file_watch.h"
 #include "node/daemon/listeners/door_files.h"
 
-/* Zero-filled before it is opened. Each is NULL without node.watch. */
+/* The files that node.watch reloads automatically; the same that SIGHUP reloads. Each is NULL without node.watch. */
 struct hr_watches {
     struct hr_file_watch *limits;
-    uint64_t limits_digest;                     /* at the start: see hr_watch_limits */
+    uint64_t limits_digest;                     /* at start: see hr_watch_limits */
     struct hr_file_watch *doors[HR_DOOR_PARTS]; /* none for the codecs, which follow their own files */
 };
 

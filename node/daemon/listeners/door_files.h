@@ -1,5 +1,5 @@
-/* Door files: which codec serves which door, and the files that the doors read: tokens, certificates, and what a codec
- * loads. Each part is read by itself, so that a bad certificate does not hold up the revocation of a token.
+/* Door files: assigns a codec to each door, and loads the doors' files: tokens, certificates and the codecs' own. Each
+ * part is loaded separately, so that a bad certificate does not delay the revocation of a token.
  *
  * Thread: any. Memory: heap, freed by hr_doors_free. */
 #ifndef HR_NODE_DAEMON_LISTENERS_DOOR_FILES_H
@@ -10,24 +10,25 @@
 enum hr_door_part { HR_DOOR_PART_TOKENS, HR_DOOR_PART_TLS, HR_DOOR_PART_CODECS };
 #define HR_DOOR_PARTS (HR_DOOR_PART_CODECS + 1)
 
-/* With its codecs, and nothing read yet. `config` is borrowed permanently. */
+/* Sets the codecs and loads nothing. `config` must outlive the doors. */
 void hr_doors_init(struct hr_doors *doors, const struct hr_node_config *config);
 void hr_doors_free(struct hr_doors *doors);
 
 /* The node file's section that names the part's files. NULL: it names none. */
 const char *hr_doors_section(const struct hr_doors *doors, enum hr_door_part part);
 
-/* False: *ret_problem says why; what was read by then is freed with the doors. Requires: it was not read before. */
+/* Loads a part that has not been loaded yet. False: *ret_problem says why; hr_doors_free frees what was loaded by
+ * then. */
 HR_MUST bool hr_doors_load_part(struct hr_doors *doors, enum hr_door_part part, struct hr_problem *ret_problem);
 HR_MUST bool hr_doors_load(struct hr_doors *doors, struct hr_problem *ret_problem);
 
 void hr_doors_swap_part(struct hr_doors *one, struct hr_doors *other, enum hr_door_part part);
 
-/* Changes when the files of a codec do. */
+/* A value that changes when a codec's files change. */
 uint64_t hr_doors_fingerprint(const struct hr_doors *doors);
 
-/* For `headroom config check`, whose user may not be allowed to read secrets: reads what it can. *ret_note says that
- * something was left out, or is NULL. */
+/* For `headroom config check`, whose user may not be allowed to read secrets: checks the readable files. *ret_note says
+ * that some were skipped, or is NULL. */
 HR_MUST bool hr_doors_check(const struct hr_node_config *config, const char **ret_note, struct hr_problem *ret_problem);
 
 #endif

@@ -6,7 +6,7 @@
 #define PART_BIT(part) (1U << (part))
 #define ALL_PARTS (PART_BIT(HR_DOOR_PARTS) - 1)
 
-/* On a thread of the pool. */
+/* Runs on libuv's thread pool. */
 static void read_part(struct hr_door_reload *reload, enum hr_door_part part)
 {
     struct hr_file_watch *watch = reload->watches == NULL ? NULL : reload->watches[part];
@@ -26,7 +26,7 @@ static void read_part(struct hr_door_reload *reload, enum hr_door_part part)
     }
 }
 
-/* On a thread of the pool. */
+/* Runs on libuv's thread pool. */
 static void read_files(uv_work_t *work)
 {
     struct hr_door_reload *reload = work->data;
@@ -40,7 +40,7 @@ static void read_files(uv_work_t *work)
     }
 }
 
-/* While all workers are paused. */
+/* All workers must be paused. */
 static void install(struct hr_door_reload *reload)
 {
     struct hr_control *control = reload->control;
@@ -79,7 +79,7 @@ static void on_read(uv_work_t *work, int status)
 {
     struct hr_door_reload *reload = work->data;
     struct hr_control *control = reload->control;
-    (void)status; /* nobody cancels it */
+    (void)status; /* it is never canceled */
     if (reload->wanted != 0 && !control->is_draining) {
         hr_control_pause_all(control, 0);
         install(reload);

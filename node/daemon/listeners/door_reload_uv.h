@@ -1,8 +1,8 @@
-/* Door reload: reads the doors' files anew (door_files.h) after SIGHUP, and when they change: a codec's always, the
- * others if they are watched. That happens on libuv's pool, so that no request waits for a disk. A part that cannot be
- * read stays as it was, and is logged.
+/* Door reload: reloads the doors' files (door_files.h) after SIGHUP. It also reloads a codec's files when they change,
+ * and the other files if they are watched. It reads on libuv's thread pool, so that no request waits for the disk. A
+ * part that cannot be read keeps its old contents, and the error is logged.
  *
- * Thread: the first worker's, whose loop does not end while files are read. Memory: the struct; the heap. */
+ * Thread: the first worker's, whose loop does not end during a read. Memory: the struct and the heap. */
 #ifndef HR_NODE_DAEMON_LISTENERS_DOOR_RELOAD_UV_H
 #define HR_NODE_DAEMON_LISTENERS_DOOR_RELOAD_UV_H
 
@@ -13,7 +13,7 @@
 #include "node/daemon/listeners/door_files.h"
 
 struct hr_door_reload {
-    /* To be set before; the rest is zero-filled. */
+    /* The caller sets these; the rest is zero-filled. */
     uv_loop_t *loop;
     struct hr_control *control;
     uint64_t fingerprint;                 /* taken before the files were read */
@@ -24,16 +24,16 @@ struct hr_door_reload {
     unsigned failing; /* a bit for each part */
     uv_work_t work;
 
-    /* The pool's while it reads. */
+    /* Owned by the thread pool during a read. */
     unsigned wanted, loaded; /* a bit for each part */
     struct hr_doors fresh;
     struct hr_problem problems[HR_DOOR_PARTS];
 };
 
-/* Reads all. If that is under way already, it is done once more. */
+/* Reloads all parts. If a read is in progress, another follows it. */
 void hr_door_reload_ask(struct hr_door_reload *reload);
 
-/* In each turn of the loop: looks for changes when that is due. */
+/* Call in each turn of the loop. Polls for changes once a second. */
 void hr_door_reload_turn(struct hr_door_reload *reload, hr_ns now);
 
 #endif

@@ -11,7 +11,7 @@ void hr_announce_doubt(const struct hr_control *control, const char *doubt)
     }
 }
 
-/* Each is empty where the door is off. */
+/* An address is empty if its door is off. */
 struct addresses {
     char of[HR_DOOR_COUNT][HR_ADDRESS_TEXT_BYTES];
 };

@@ -6,9 +6,9 @@
 #include "node/admin/self.h"
 #include "node/daemon/start/processors.h"
 
-/* What a shard holds besides what the node file says. */
+/* Shard sizes that the node file does not set. */
 #define WAITING_MAX 16384
-#define REPLY_BYTES 256 /* on average, of those kept */
+#define REPLY_BYTES 256 /* average size of a remembered reply */
 #define REPLIES_BYTES_MIN (UINT64_C(64) << 20)
 #define WORKER_REPLIES_MIN 128000
 #define HOT_KEYS_MAX 256
@@ -19,7 +19,8 @@ static struct hr_shard_config shard_of(const struct hr_node_config *config, cons
 {
     uint64_t replies_bytes = (uint64_t)config->replies_max * REPLY_BYTES;
     replies_bytes = replies_bytes > REPLIES_BYTES_MIN ? replies_bytes : REPLIES_BYTES_MIN;
-    uint32_t times = config->listen.gossip.host[0] == '\0' ? 1 : 2; /* as many for others, in a region */
+    /* in a region, as many again for other nodes' replies */
+    uint32_t times = config->listen.gossip.host[0] == '\0' ? 1 : 2;
     return (struct hr_shard_config){
         .sizes = {.counters_max = config->counters_max,
                   .leases_max = config->leases_max,
@@ -41,7 +42,7 @@ static struct hr_shard_config shard_of(const struct hr_node_config *config, cons
     };
 }
 
-/* In the order of their names, so that every node numbers them alike. */
+/* Sorts the regions by name, so that every node gives them the same numbers. */
 static void fill_regions(struct hr_core_config *core, const struct hr_node_config *config)
 {
     core->region_count = config->region_count;
@@ -87,7 +88,7 @@ bool hr_core_draft_fill(struct hr_core_draft *draft, const struct hr_node_config
     return core->is_alone || fill_cluster(draft, config, boot, ret_problem);
 }
 
-/* Each core has as much of it as any other. */
+/* An equal share for each core, rounded up. */
 static uint32_t part_of(uint32_t whole, uint32_t count)
 {
     return whole / count + (whole % count != 0);
@@ -113,7 +114,7 @@ struct hr_core_config hr_core_slice(const struct hr_core_config *whole, struct h
     core.shard.slice = slice;
     sizes->first_id = hr_partition_first(hr_slice_first(slice));
     sizes->last_id = hr_partition_last(hr_slice_beyond(slice) - 1);
-    /* No two cores ever name a lease, or a request between them, alike. */
+    /* Keeps the ids of slot leases and of messages unique among the cores. */
     core.shard.first_serial ^= (uint64_t)slice.number << 56;
     core.rng_seed ^= (uint64_t)slice.number << 56;
     return core;

@@ -1,7 +1,7 @@
-/* Core config: what a node's core is made from, out of its node file.
+/* Core config: derives the configuration of a node's cores from its node file.
  *
- * Thread: one at a time, before the node serves. Memory: one struct, the caller's; it holds the texts that the core's
- * config points to. */
+ * Thread: one at a time, before the node serves. Memory: the caller's struct, which also holds the texts that the
+ * core's config points to. */
 #ifndef HR_NODE_DAEMON_START_CORE_CONFIG_H
 #define HR_NODE_DAEMON_START_CORE_CONFIG_H
 
@@ -17,25 +17,25 @@
 
 struct hr_core_draft {
     struct hr_core_config core;
-    char listen[HR_MEMBER_ADDRESS_BYTES_MAX + 1]; /* of gossip, as its driver takes it; empty: the node is alone */
+    char listen[HR_MEMBER_ADDRESS_BYTES_MAX + 1]; /* the gossip URL; empty on a standalone node */
     struct hr_seeds seeds;
 };
 
-/* Random numbers of this start. */
+/* Random numbers drawn for this boot. */
 struct hr_core_draws {
     uint64_t serial, seed;
 };
 
-/* The file and the draft are borrowed for as long as the core's config exists. False, with *ret_problem filled in: an
- * address is too long, or a port of a node that joins others is left open. */
+/* `config` and `draft` must outlive the core's config. False, with *ret_problem filled in: an address is too long, or a
+ * clustered node has a port that is not fixed. */
 HR_MUST bool hr_core_draft_fill(struct hr_core_draft *draft, const struct hr_node_config *config,
                                 const struct hr_hash_key *secret, uint64_t boot, struct hr_core_draws draws,
                                 struct hr_problem *ret_problem);
 
-/* How many workers the node is to have. */
+/* The number of workers to start. */
 uint32_t hr_core_worker_count(const struct hr_node_config *config);
 
-/* The config of one of several cores of a node that is alone: its slice of what the whole node may use. */
+/* The config of one of a node's cores: its slice of the whole node's sizes. */
 struct hr_core_config hr_core_slice(const struct hr_core_config *whole, struct hr_slice slice);
 
 #endif

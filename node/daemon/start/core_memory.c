@@ -3,8 +3,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-/* A counter is one miss of the cache, and should not be one of the address cache too. Only the limiter, which stands
- * last: the places of requests that wait are large and mostly empty, and would be filled whole. */
+/* A counter costs one cache miss, and should not cost a TLB miss too. This covers only the limiter, which comes last in
+ * the shard: the pools of waiting requests are large and mostly empty, and huge pages would make them resident. */
 static void advise_limiter(const struct hr_core_config *config, const struct hr_core_memory *memory, int advice)
 {
     size_t page = (size_t)sysconf(_SC_PAGESIZE);
@@ -42,10 +42,11 @@ bool hr_core_memory_open(struct hr_core_memory *memory, const struct hr_core_con
         return false;
     }
     advise_limiter(config, memory, MADV_HUGEPAGE);
-    /* Ids are hashes, so the first few hundred keys would fault in the whole table: longer than peers wait. */
+    /* Ids are hashes, so the first few hundred keys would fault in the whole table, which takes longer than peers
+     * wait. */
     if (!config->is_alone) {
         hr_limiter_prefault(hr_shard_limiter(hr_core_shard(memory->core)), (size_t)sysconf(_SC_PAGESIZE));
-        /* The table keeps its huge pages. For the pools, which grow, a few such faults would be too long as well. */
+        /* The table keeps its huge pages. The pools grow later, and even a few huge page faults would take too long. */
         advise_limiter(config, memory, MADV_NOHUGEPAGE);
     }
     return true;

@@ -1,4 +1,4 @@
-/* Processors: how many this process can keep busy. Thread: any. Reads files. */
+/* Processors: counts the processors that this process can keep busy. Thread: any. Reads files. */
 #ifndef HR_NODE_DAEMON_START_PROCESSORS_H
 #define HR_NODE_DAEMON_START_PROCESSORS_H
 

@@ -2,9 +2,8 @@
 
 #include <sys/resource.h>
 
-/* Descriptors that no client gets: those of the store and of the threads; for each worker, of its listeners and the
- * operator's connections; in a cluster, of the connections to and from each member too, and of each further worker's to
- * and from those of its region. */
+/* Descriptors that clients cannot use. ALONE: the store and the threads. WORKER: each worker's listeners and operator
+ * connections. CLUSTER: connections to and from each member. REGION: each further worker's, within the region. */
 #define DESCRIPTORS_ALONE 60U
 #define DESCRIPTORS_WORKER (12U + HR_OPERATOR_CONNECTIONS_MAX)
 #define DESCRIPTORS_CLUSTER (2U * HR_MEMBERS_MAX)

@@ -13,9 +13,9 @@
 
 #define PATH_BYTES 4096
 #define RANDOM_BYTES 32
-#define TEXT_BYTES (2 * RANDOM_BYTES + 1) /* hex and an end of line */
+#define TEXT_BYTES (2 * RANDOM_BYTES + 1) /* hex digits and a newline */
 
-/* Reading. */
+/* --- reading --- */
 
 static struct hr_span without_line_end(struct hr_span text)
 {
@@ -61,13 +61,13 @@ bool hr_secret_read(const char *path, struct hr_hash_key *ret_key, struct hr_pro
     return is_good;
 }
 
-/* Making. */
+/* --- creating --- */
 
 static bool make_text(char ret_text[TEXT_BYTES])
 {
     static const char digits[] = "0123456789abcdef";
     unsigned char random[RANDOM_BYTES];
-    if (getrandom(random, sizeof(random), 0) != (ssize_t)sizeof(random)) { /* so few bytes come all or not at all */
+    if (getrandom(random, sizeof(random), 0) != (ssize_t)sizeof(random)) { /* a read this small is never partial */
         return false;
     }
     for (size_t i = 0; i < sizeof(random); i++) {
@@ -79,7 +79,7 @@ static bool make_text(char ret_text[TEXT_BYTES])
     return true;
 }
 
-/* Writes the text and has it on disk. Closes fd. */
+/* Writes and syncs a new secret. Closes fd. */
 static bool write_synced(int fd, const char *path, struct hr_problem *ret_problem)
 {
     char text[TEXT_BYTES];
@@ -92,11 +92,11 @@ static bool write_synced(int fd, const char *path, struct hr_problem *ret_proble
         (void)hr_problem_errno(ret_problem, path, "cannot write the secret");
     }
     explicit_bzero(text, sizeof(text));
-    (void)close(fd); /* all that could be lost was synced */
+    (void)close(fd); /* the data has been synced */
     return is_written;
 }
 
-/* A new name is only on disk when its folder is. */
+/* A new file name is durable only after its folder is synced. */
 static bool sync_folder(const char *folder, struct hr_problem *ret_problem)
 {
     int fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -110,12 +110,12 @@ static bool sync_folder(const char *folder, struct hr_problem *ret_problem)
     return is_synced;
 }
 
-/* The file gets its name only when it is whole and on disk, so that a crash leaves a secret or none, never a piece; and
- * link, unlike rename, leaves one that is already there alone. */
+/* The file gets its name only when it is complete and on disk, so a crash never leaves a partial secret. Unlike rename,
+ * link does not replace an existing file. */
 static bool make(const char *folder, const char *path, struct hr_problem *ret_problem)
 {
     char draft[PATH_BYTES];
-    (void)snprintf(draft, sizeof(draft), "%s/secret.XXXXXX", folder); /* as long as path is, which fitted */
+    (void)snprintf(draft, sizeof(draft), "%s/secret.XXXXXX", folder); /* the caller checked the length */
     int fd = mkostemp(draft, O_CLOEXEC);                              /* with O_EXCL, and for its owner only */
     if (fd < 0) {
         return hr_problem_errno(ret_problem, path, "cannot create the secret");
@@ -124,7 +124,7 @@ static bool make(const char *folder, const char *path, struct hr_problem *ret_pr
     if (is_made && link(draft, path) != 0 && errno != EEXIST) {
         is_made = hr_problem_errno(ret_problem, path, "cannot create the secret");
     }
-    (void)unlink(draft); /* what remains after a failure is a file that nothing reads */
+    (void)unlink(draft); /* if this fails, the leftover file is never read */
     return is_made && sync_folder(folder, ret_problem);
 }
 

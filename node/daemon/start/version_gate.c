@@ -3,7 +3,7 @@
 #include "gossip/message/protocol_level.h"
 #include "node/admin/limits/upgrade.h"
 
-/* Limits that were put are left out: they were checked then, and editing the file would not remove them. */
+/* Skips limits that were put at run time: they were checked then, and editing the file would not remove them. */
 static bool allows_file(const struct hr_members *members, const struct hr_catalog *catalog, struct hr_problem *problem)
 {
     const struct hr_limit_set *set = hr_catalog_set(catalog);

@@ -1,5 +1,5 @@
-/* Version gate: holds the limits file against the versions of the other members as they become known. A reload is
- * checked at once (admin/upgrade.h), but a node that starts knows nobody yet.
+/* Version gate: checks the limits file against the other members' versions as they become known. A reload is checked at
+ * once (node/admin/limits/upgrade.h), but a starting node knows no members yet.
  *
  * Thread: the first worker's. Memory: the struct, zero-filled at first. */
 #ifndef HR_NODE_DAEMON_START_VERSION_GATE_H
@@ -9,15 +9,15 @@
 #include "node/admin/limits/reload_uv.h"
 
 struct hr_version_gate {
-    uint64_t view;  /* of the members, when they were last looked at */
-    uint32_t level; /* of the cluster then */
+    uint64_t view;  /* the membership view last checked */
+    uint32_t level; /* the cluster's protocol level in that view */
     bool is_closed; /* the node must not run with its limits file; `problem` says why */
     struct hr_problem problem;
 };
 
-/* In each turn of a node that has peers, before its readiness is decided. False, once: a member is too old for the
- * limits file, and the node, which was never ready, is to stop. One that is ready serves on, and logs an error.
- * When the last old member is upgraded, a watched file that was refused is reloaded. */
+/* Call in each turn of a clustered node, before its readiness is decided. Returns false once if a member is too old for
+ * the limits file and the node has never been ready; it must then stop. A node that has been ready logs an error and
+ * continues. When the last old member is upgraded, a watched file that was refused is reloaded. */
 bool hr_version_gate_turn(struct hr_version_gate *gate, const struct hr_control *control, struct hr_reload *reload);
 
 #endif

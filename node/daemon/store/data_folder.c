@@ -44,7 +44,7 @@ bool hr_data_folder_open_store(const struct hr_data_folder *folder, struct hr_co
     if (hr_store_lmdb_open(&options, &control->store, &store_problem) == HR_OK) {
         return true;
     }
-    size_t prefix = strlen(path) + strlen(": "); /* it begins with the folder, which we say behind it */
+    size_t prefix = strlen(path) + strlen(": "); /* the text starts with the path, which goes into `where` instead */
     bool is_cut = strlen(store_problem.text) > prefix && strncmp(store_problem.text, path, strlen(path)) == 0;
     hr_problem_what(problem, "%s", store_problem.text + (is_cut ? prefix : 0));
     hr_problem_where(problem, "%s", path);
@@ -100,7 +100,7 @@ void hr_data_folder_remove(const struct hr_data_folder *folder)
     char path[sizeof(folder->path) + 32];
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
         (void)snprintf(path, sizeof(path), "%s/%s", folder->path, files[i]);
-        (void)remove(path); /* what is not there need not be removed */
+        (void)remove(path); /* it may not exist */
     }
     (void)snprintf(path, sizeof(path), "%s/" HR_AUDIT_FILE_NAME, folder->path);
     hr_log_file_remove(path);

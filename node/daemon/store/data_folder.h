@@ -1,4 +1,4 @@
-/* Data folder: holds the store and a lone node's secret. Used before and after the node serves. */
+/* Data folder: holds the store and a standalone node's secret. Used before and after the node serves. */
 #ifndef HR_NODE_DAEMON_STORE_DATA_FOLDER_H
 #define HR_NODE_DAEMON_STORE_DATA_FOLDER_H
 
@@ -17,13 +17,13 @@ bool hr_data_folder_open_store(const struct hr_data_folder *folder, struct hr_co
                                void (*done)(void *, const struct hr_store_result *, size_t), void *user,
                                struct hr_problem *problem);
 
-/* A store is of use under the secret alone that it was written under: one made anew would find no counter in it, and
- * start all of them afresh. */
+/* Reads or creates the secret. It never creates one for an existing store: under a new secret no counter would be
+ * found, and all would start from zero. */
 bool hr_data_folder_load_secret(struct hr_data_folder *folder, const struct hr_control *control,
                                 struct hr_problem *problem);
 
-/* A node's own secret never changes by itself: the old one must come back. One that the cluster shares is changed on
- * purpose now and then, and its counters then begin afresh, but not without a word. */
+/* Compares the secret with the store's. A mismatch of the node's own secret is an error, because that never changes. A
+ * cluster's secret may be rotated on purpose, so that only logs a warning that the counters start from zero. */
 bool hr_data_folder_check_secret(const struct hr_data_folder *folder, const struct hr_control *control,
                                  struct hr_problem *problem);
 

@@ -23,7 +23,7 @@ static int64_t since_boot_ns(void)
     return at.tv_sec * HR_NS_PER_S + at.tv_nsec;
 }
 
-/* All zero where the machine does not tell: no two boots are the same then. */
+/* All zero if the machine has no boot id; every start then counts as after a reboot. */
 static void read_boot_id(char ret_id[BOOT_ID_BYTES])
 {
     memset(ret_id, 0, BOOT_ID_BYTES);

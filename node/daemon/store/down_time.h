@@ -1,12 +1,11 @@
-/* Down time: how long a node was away, by a clock that nobody can step.
+/* Down time: measures how long a node was stopped, with a clock that cannot be stepped.
  *
- * Records carry the steady time of the process that wrote them. At its start each process writes down how its steady
- * time relates to the time since the machine's boot, and which boot that is. A later process of the same boot knows
- * from that exactly how much time has passed since any record, whatever was done to the machine's clock meanwhile.
- * After a reboot there is only the machine's clock to go by: then it is believed, but never to say less than the time
- * since boot.
+ * Records carry the steady time of the process that wrote them. At start, each process stores the machine's boot id and
+ * the offset of its steady time from the time since boot. A later process in the same machine boot thus knows the exact
+ * age of any record, whatever happened to the wall clock. After a reboot only the wall clock is left. It is trusted,
+ * except that no record is younger than the time since boot.
  *
- * Thread: one at a time. Reads the machine's clocks, and the store. */
+ * Thread: one at a time. Reads the machine's clocks and the store. */
 #ifndef HR_NODE_DAEMON_STORE_DOWN_TIME_H
 #define HR_NODE_DAEMON_STORE_DOWN_TIME_H
 
@@ -25,16 +24,16 @@ struct hr_down_time {
     int64_t since_boot_ns;
 };
 
-/* What the last process wrote down. Within one boot this one's steady time goes on where that one's would be: the clock
- * is set so, and records of several processes have one time. Before anything else is told the time. Where there is
- * nothing written, its records (there are none) are taken as after a reboot. */
+/* Reads the previous process's record. Within one machine boot it sets `clock` to continue that process's steady time,
+ * so that all records share one timeline. Call it before anything else reads the clock. A missing record counts as a
+ * reboot. */
 bool hr_down_time_read(struct hr_store *store, struct hr_clock *clock, struct hr_down_time *ret_down,
                        struct hr_problem *ret_problem);
 
-/* Puts it into a batch, for the next process. HR_E_FULL: no room there. */
+/* Puts this process's record into a batch. HR_E_FULL: the batch has no room. */
 HR_MUST enum hr_err hr_down_time_put(const struct hr_clock *clock, struct hr_store_batch *batch);
 
-/* How long ago a record of this steady time was written, in nanoseconds, 0 or more. */
+/* The age in nanoseconds, 0 or more, of a record written at this steady time. */
 int64_t hr_down_time_since(const struct hr_down_time *down, hr_ns saved_at);
 
 #endif

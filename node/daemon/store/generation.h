@@ -1,5 +1,4 @@
-/* Generation: the number of this start of the node, as the store keeps it (gossip/message/generation.h says what it is
- * for).
+/* Generation: stores the node's boot generation (gossip/message/generation.h).
  *
  * Thread: one at a time, before the node serves. Reads the store. */
 #ifndef HR_NODE_DAEMON_STORE_GENERATION_H
@@ -11,7 +10,8 @@
 #include "base/units.h"
 #include "storage/storage.h"
 
-/* Greater than any that was put before, and than the wall clock's seconds. Errors: of hr_store_load. */
+/* Returns the next generation: above the stored one, and at least the wall clock's seconds. Errors: of
+ * hr_store_load. */
 HR_MUST enum hr_err hr_generation_read(struct hr_store *store, struct hr_wall now, uint64_t *ret_boot);
 
 /* Adds the record to a batch. It must be durable before another node learns of this boot generation. */

@@ -3,8 +3,8 @@
 #include "base/le.h"
 #include "storage/format/segment.h"
 
-/* How partitions and workers go together (slice.h) is a part of what is kept: this is added to the number of several. A
- * number alone was kept by one that spread partitions otherwise. */
+/* Added to a stored worker count above 1, to mark how partitions map to workers (slice.h). A count without it was
+ * written by a version with another mapping. */
 #define SIDE_BY_SIDE 0x100U
 
 static uint32_t kept_of(uint32_t workers)
@@ -12,7 +12,7 @@ static uint32_t kept_of(uint32_t workers)
     return workers > 1 ? workers + SIDE_BY_SIDE : workers;
 }
 
-/* Whatever it says: another number than ours has everything laid out anew. */
+/* Any value is valid: a count other than the node's causes a relayout. */
 static uint32_t number_of(uint32_t kept)
 {
     return kept > SIDE_BY_SIDE ? kept - SIDE_BY_SIDE : kept == 1;
@@ -44,11 +44,11 @@ enum hr_err hr_layout_read(struct hr_store *store, uint32_t *ret_workers)
     struct hr_store_loaded loaded;
     *ret_workers = 1;
     enum hr_err err = hr_store_load(store, HR_RECORD_META, visit, ret_workers, &loaded);
-    *ret_workers = loaded.bad > 0 ? 0 : *ret_workers; /* it may have been this one that is damaged */
+    *ret_workers = loaded.bad > 0 ? 0 : *ret_workers; /* the damaged record may have been this one */
     return err;
 }
 
-/* --- anew --- */
+/* --- relayout --- */
 
 void hr_relayout_note(struct hr_relayout *relayout, const struct hr_record *segment)
 {
@@ -77,7 +77,7 @@ static enum hr_err put_layout(struct hr_relayout *relayout, uint32_t workers)
     return err == HR_OK ? commit(relayout, &batch) : err;
 }
 
-/* Straight from the shard: a standby has no use for it. */
+/* Bypasses the core, because the standbys do not need these batches. */
 static enum hr_err save(struct hr_relayout *relayout, struct hr_shard *shard, struct hr_now now)
 {
     const struct hr_store_batch *batch;
@@ -98,7 +98,7 @@ static enum hr_err delete_old(struct hr_relayout *relayout)
     hr_batch_init(&batch, memory, sizeof(memory));
     for (uint64_t number = relayout->first; number < relayout->beyond && err == HR_OK; number++) {
         struct hr_store_key key = hr_segment_key(number);
-        if (hr_batch_delete(&batch, &key) != HR_OK) { /* it is full */
+        if (hr_batch_delete(&batch, &key) != HR_OK) { /* the batch is full */
             err = commit(relayout, &batch);
             hr_batch_clear(&batch);
             err = err == HR_OK ? hr_batch_delete(&batch, &key) : err;

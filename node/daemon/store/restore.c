@@ -8,8 +8,7 @@
 #include "storage/format/segment.h"
 #include "storage/format/snapshots.h"
 
-/* Of the memory of what is put right: for the records of the clock, boot generation and secret, which are put in last.
- */
+/* Room kept in `tidy` for the records of the clock, boot generation and secret, which are put in last. */
 #define OWN_BYTES 256
 
 void hr_restore_init(struct hr_restore *restore, struct hr_control *control, const char *data)
@@ -18,13 +17,13 @@ void hr_restore_init(struct hr_restore *restore, struct hr_control *control, con
     hr_batch_init(&restore->tidy, restore->memory, sizeof(restore->memory) - OWN_BYTES);
 }
 
-/* A limit that was deleted, and that the file has no longer either: there is nothing left that it could hide. Where
- * there are other nodes, one of them may have slept through the deletion. */
+/* Drops the tombstone of a limit that the file does not have either. Only a standalone node may do this: in a cluster,
+ * another node may have missed the deletion. */
 static void forget_deleted(struct hr_restore *restore, struct hr_span name)
 {
     struct hr_store_key key = hr_limit_record_key(name);
     enum hr_err err = hr_batch_delete(&restore->tidy, &key);
-    (void)err; /* where there is no room, the next start goes on */
+    (void)err; /* if the batch is full, the next start deletes it */
 }
 
 static enum hr_err visit_limit(void *user, const struct hr_record *record)
@@ -58,7 +57,7 @@ static enum hr_err visit_map_entry(void *user, const struct hr_record *record)
         return HR_E_CORRUPT;
     }
     enum hr_err err = hr_core_restore_map_entry(restore->control->cores[0], change.name, change.json, change.version);
-    return err == HR_E_RANGE ? HR_E_CORRUPT : HR_OK; /* where there is no room, others will tell */
+    return err == HR_E_RANGE ? HR_E_CORRUPT : HR_OK; /* if the map is full, other nodes resend the entry */
 }
 
 static enum hr_err visit_counters(void *user, const struct hr_record *record)
@@ -133,7 +132,7 @@ static enum hr_err visit_live(void *user, const struct hr_record *record)
     return hr_live_store_restore(restore->control, record, restore->now);
 }
 
-/* How many counters were in a damaged segment nobody can tell any more, but how many there was room for. */
+/* The number of counters in a damaged segment is unknown, so the log gives the most that fit in it. */
 static void tell_of_damage(struct hr_control *control, enum hr_record_kind kind, const char *what,
                            const struct hr_store_loaded *loaded)
 {
@@ -204,7 +203,7 @@ static bool lay_out_anew(struct hr_restore *restore, struct hr_problem *problem)
     return false;
 }
 
-/* A store that takes nothing now does not keep the node from serving: it says so in its status. */
+/* A store that fails here does not keep the node from serving; its status shows the failure. */
 static void put_right(struct hr_restore *restore, uint64_t boot, const struct hr_hash_key *secret)
 {
     const struct hr_control *control = restore->control;

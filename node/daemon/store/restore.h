@@ -1,10 +1,9 @@
-/* Restore: what the store kept of earlier boots goes back into the catalog and the cores, when a node starts.
+/* Restore: loads the store's records into the catalog and the cores at start.
  *
- * In two steps, for the cores lie between them: a core is made for the limits that there are, and takes only counters
- * of limits that it has. What is damaged is left out, counted and logged; what is not needed any more is deleted when
- * all has been read.
+ * It has two steps, and the cores are created between them: a core needs the limits first, and accepts only counters of
+ * limits that it has. Damaged records are skipped, counted and logged. Obsolete ones are deleted at the end.
  *
- * Thread: one at a time, before the node serves. Memory: the struct, some 16 KiB. Reads and writes the store. */
+ * Thread: one at a time, before the node serves. Memory: the struct, about 16 KiB. Reads and writes the store. */
 #ifndef HR_NODE_DAEMON_STORE_RESTORE_H
 #define HR_NODE_DAEMON_STORE_RESTORE_H
 
@@ -27,20 +26,19 @@ struct hr_restore {
     bool is_moved; /* the store is laid out for another number of workers */
     struct hr_relayout relayout;
     struct hr_lease_order leases;
-    struct hr_store_batch tidy; /* what is put right in the store when all has been read */
-    uint8_t memory[16384];      /* of that */
+    struct hr_store_batch tidy; /* writes and deletes to commit after everything is read */
+    uint8_t memory[16384];      /* of `tidy` */
 };
 
-/* Both are borrowed: what is restored into, and the path of the data folder, for problems. */
+/* Borrows `control`, and `data`, the data folder's path for error messages. */
 void hr_restore_init(struct hr_restore *restore, struct hr_control *control, const char *data);
 
-/* Requires: the store is open, and the catalog has read the file. Sets the clock by how long the node was away
- * (down_time.h), and puts limits that were changed at run time into the catalog. False: the store cannot be read, or
- * the limits make no set. */
+/* Call when the store is open and the catalog has read the file. Sets the clock (down_time.h), and adds the limits that
+ * were changed at run time to the catalog. False: the store cannot be read, or the limits are not a valid set. */
 bool hr_restore_limits(struct hr_restore *restore, struct hr_problem *ret_problem);
 
-/* Fills the cores, which have their limits, and stores what tells the next boot of this one. False: the store cannot be
- * read, or be laid out for as many workers as there are. */
+/* Fills the cores, which must have their limits, and stores this boot's records. False: the store cannot be read, or
+ * cannot be laid out for this number of workers. */
 bool hr_restore_counters(struct hr_restore *restore, uint64_t boot, const struct hr_hash_key *secret,
                          struct hr_problem *ret_problem);
 

@@ -1,7 +1,7 @@
-/* Secret mark: which secret a store's counters are named under, without a word of it.
+/* Secret mark: a fingerprint of the secret that a store's counter ids derive from.
  *
- * Under another secret no counter would be found again, and all would start afresh without a word. So the store holds a
- * keyed hash of a fixed text: who has the secret can tell that it is the same, and nobody else learns anything.
+ * Under another secret no counter would be found, and all would silently start from zero. So the store holds a keyed
+ * hash of a fixed text. It shows whether a secret is the same, and reveals nothing about it.
  *
  * Thread: any, one at a time for a store. */
 #ifndef HR_NODE_DAEMON_STORE_SECRET_MARK_H
@@ -12,16 +12,16 @@
 #include "storage/storage.h"
 
 enum hr_secret_mark {
-    HR_SECRET_UNMARKED, /* a new store, or one of a version that left no mark */
+    HR_SECRET_UNMARKED, /* a new store, or one from a version that wrote no mark */
     HR_SECRET_SAME,
     HR_SECRET_OTHER,
 };
 
-/* HR_E_CORRUPT: the mark has a wrong length. Else as hr_store_load. */
+/* HR_E_CORRUPT: the mark has the wrong length. Other errors: of hr_store_load. */
 HR_MUST enum hr_err hr_secret_mark_read(struct hr_store *store, const struct hr_hash_key *secret,
                                         enum hr_secret_mark *ret_mark);
 
-/* Puts the mark into a batch. HR_E_FULL: no room there. */
+/* Puts the mark into a batch. HR_E_FULL: the batch has no room. */
 HR_MUST enum hr_err hr_secret_mark_put(const struct hr_hash_key *secret, struct hr_store_batch *batch);
 
 #endif
