@@ -1,3 +1,4 @@
+#include "base/assert.h"
 #include "base/inline.h"
 #include "node/shard/shard_state.h"
 
@@ -62,6 +63,7 @@ const struct hr_prepared *hr_shard_prepared(const struct hr_shard *shard, const 
 
 const struct hr_params *hr_shard_params(const struct hr_shard *shard, const struct hr_call *call)
 {
+    hr_assert(call->prepared != 0);
     return &shard->together[call->prepared - 1].params;
 }
 
@@ -203,6 +205,7 @@ enum hr_served hr_shard_serve(struct hr_shard *shard, const struct hr_call *call
         }
         err = hr_shard_give_up(shard, call, now, &progress, out);
     }
+    hr_assert(!progress.has_claim);
     if (err == HR_OK) {
         hr_shard_note_change(shard, now.steady);
     } else {
