@@ -3,6 +3,7 @@
 #include <signal.h>
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "node/audit/recorder.h"
 
 struct hr_audit {
@@ -179,5 +180,6 @@ void hr_audit_turn(struct hr_audit *audit, uint32_t worker, hr_ns now)
 
 struct hr_hash_key hr_audit_key(const struct hr_audit *audit)
 {
+    hr_assert(audit != NULL);
     return audit->author.key;
 }

@@ -1,358 +1,48 @@
 #include "node/daemon/daemon_uv.h"
 
 #include <stdlib.h>
-#include <sys/random.h>
+#include <sys/resource.h>
 #include <unistd.h>
-#include <uv.h>
 
-#include "node/admin/cluster_log.h"
-#include "node/admin/control.h"
-#include "node/admin/dashboard/dashboard.h"
-#include "node/admin/limits/cap_aliases.h"
-#include "node/admin/limits/envoy_caps.h"
-#include "node/admin/limits/limits_reload.h"
-#include "node/admin/limits/limits_replication.h"
-#include "node/admin/lists/live_status.h"
-#include "node/admin/lists/live_store.h"
-#include "node/admin/log_fd.h"
 #include "node/admin/members_api.h"
-#include "node/admin/pages.h"
-#include "node/admin/preflight.h"
-#include "node/admin/status/memory_status.h"
 #include "node/admin/status/readiness.h"
-#include "node/daemon/audit_search_uv.h"
 #include "node/daemon/audit_uv.h"
-#include "node/daemon/signals_uv.h"
+#include "node/daemon/daemon_state_uv.h"
 #include "node/daemon/start/announce.h"
-#include "node/daemon/start/bootstrap.h"
-#include "node/daemon/start/core_config.h"
-#include "node/daemon/start/core_memory.h"
-#include "node/daemon/start/notify.h"
-#include "node/daemon/start/resources.h"
-#include "node/daemon/start/version_gate.h"
-#include "node/daemon/store/data_folder.h"
-#include "node/daemon/store/generation.h"
-#include "node/daemon/store/restore.h"
-#include "node/daemon/watches.h"
-#include "node/net/clock.h"
-#include "node/shard/shard.h"
-#include "node/worker/worker_pool_uv.h"
-#include "node/worker/worker_uv.h"
 
-/* Size of a batch with only the boot generation's record. */
-#define GENERATION_BYTES 256
+/* Descriptors that clients cannot use. ALONE: the store and the threads. WORKER: each worker's listeners and operator
+ * connections. CLUSTER: connections to and from each member. REGION: each further worker's, within the region. */
+#define DESCRIPTORS_ALONE 60U
+#define DESCRIPTORS_WORKER (12U + HR_OPERATOR_CONNECTIONS_MAX)
+#define DESCRIPTORS_CLUSTER (2U * HR_MEMBERS_MAX)
+#define DESCRIPTORS_REGION (2U * HR_REGION_NODES_MAX)
 
-/* A failing store counts as recovered after this long without an error, because a full disk may accept some batches. */
-#define STORE_CALM_NS (10 * HR_NS_PER_S)
+/* --- opening the workers --- */
 
-struct daemon;
-
-/* One worker and its resources. The first runs on the daemon's own thread. */
-struct worker_thread {
-    struct daemon *daemon;
-    uint16_t number;
-    bool has_loop;
-    uv_loop_t loop;
-    uv_thread_t id;
-    struct hr_core_memory memory;
-    struct hr_memory_log memory_log;
-    struct hr_page_buffer page;
-    struct hr_searches searches;
-    struct hr_worker *_Atomic worker; /* read by the store's thread */
-};
-
-struct daemon {
-    const struct hr_node_config *config;
-    bool is_dev;
-    const char *notify_socket; /* NULL: there is none, or readiness was reported */
-    struct hr_data_folder data;
-    struct hr_clock clock;
-    struct hr_log log;
-    struct hr_log_fd log_fd;
-    struct hr_store_watch watch;
-    bool is_store_failing; /* as logged; this and the next are used by the store's thread */
-    hr_ns store_failed;    /* time of the last failure */
-    struct hr_core_draft draft;
-    uint64_t boot;
-    uint32_t thread_count;
-    uint32_t clients_max; /* per worker */
-    struct worker_thread threads[HR_WORKERS_MAX];
-    struct hr_core *core; /* the first worker's */
-    struct hr_cluster_view view;
-    struct hr_cluster_log cluster_log;
-    bool is_displaced; /* it stops because another process has its name */
-    bool is_usurped;   /* that process took the name from this one */
-    struct hr_control control;
-    struct hr_signals signals;
-    struct hr_watches watches;
-    struct hr_bootstrap bootstrap;
-    struct hr_version_gate gate;
-};
-
-/* --- the store --- */
-
-/* Runs on the store's thread. */
-static void tell_of_store(struct daemon *daemon, enum hr_err err)
+/* The most clients at a time. Raises the descriptor limit, which is usually 1,024. If it stays too low, the node
+ * accepts fewer clients, so that they leave descriptors for the store and the other nodes. */
+static uint32_t clients_max(const struct hr_control *control)
 {
-    hr_ns now = hr_clock_steady();
-    if (err == HR_OK && daemon->is_store_failing && now - daemon->store_failed >= STORE_CALM_NS) {
-        daemon->is_store_failing = false;
-        hr_control_log(&daemon->control, HR_LOG_INFO, "store_recovered", 0, NULL);
+    uint32_t clients = control->config->connections_max, workers = control->worker_count;
+    rlim_t peers = control->cluster == NULL ? 0 : DESCRIPTORS_CLUSTER + DESCRIPTORS_REGION * (workers - 1);
+    rlim_t own = DESCRIPTORS_ALONE + DESCRIPTORS_WORKER * workers + peers, wanted = own + clients;
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < wanted) {
+        limit.rlim_cur = wanted < limit.rlim_max ? wanted : limit.rlim_max;
+        (void)setrlimit(RLIMIT_NOFILE, &limit);
     }
-    if (err != HR_OK && !daemon->is_store_failing) {
-        daemon->is_store_failing = true;
-        hr_control_log(&daemon->control, HR_LOG_ERROR, "store_failing",
-                       HR_LOG_FIELDS(hr_log_text("what", hr_span_of("spending is not being saved")),
-                                     hr_log_text("why", hr_span_of(hr_err_text(err)))));
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= wanted) {
+        return clients;
     }
-    daemon->store_failed = err != HR_OK ? now : daemon->store_failed;
+    rlim_t half = limit.rlim_cur / 2 + 1, fewer = limit.rlim_cur > half + own ? limit.rlim_cur - own : half;
+    clients = fewer < clients ? (uint32_t)fewer : clients;
+    hr_control_log(control, HR_LOG_WARN, "few_descriptors",
+                   HR_LOG_FIELDS(hr_log_uint("descriptors", limit.rlim_cur), hr_log_uint("wanted", wanted),
+                                 hr_log_uint("connections", clients)));
+    return clients;
 }
 
-/* Runs on the store's thread. */
-static void store_done(void *user, const struct hr_store_result *results, size_t count)
-{
-    struct daemon *daemon = user;
-    for (size_t i = 0; i < count; i++) {
-        hr_store_watch_result(&daemon->watch, &results[i]);
-        tell_of_store(daemon, results[i].err);
-        uint16_t number = hr_worker_number_of(results[i].ticket);
-        struct hr_worker *worker = number < daemon->thread_count ? daemon->threads[number].worker : NULL;
-        if (worker != NULL) {
-            hr_worker_persisted(worker, &results[i]);
-        }
-    }
-}
-
-/* --- the cores --- */
-
-static bool make_core(struct daemon *daemon, struct worker_thread *thread, struct hr_now now,
-                      struct hr_problem *problem)
-{
-    const struct hr_slice slice = {thread->number, daemon->thread_count};
-    struct hr_core_config config = hr_core_slice(&daemon->draft.core, slice);
-    config.first = daemon->threads[0].memory.core; /* NULL for the first core itself */
-    if (daemon->thread_count > 1) {
-        config.guard = (struct hr_cap_guard){hr_worker_pool_lock, hr_worker_pool_unlock, daemon->control.pool};
-    }
-    return hr_core_memory_open(&thread->memory, &config, now, problem);
-}
-
-static bool make_pool(struct daemon *daemon, struct hr_problem *problem)
-{
-    if (daemon->thread_count > 1) {
-        daemon->control.pool = hr_worker_pool_new(daemon->thread_count);
-        hr_problem_what(problem, "not enough memory for %u workers", daemon->thread_count);
-        hr_problem_where(problem, "node.workers");
-    }
-    return daemon->control.pool != NULL || daemon->thread_count == 1;
-}
-
-static bool make_cores(struct daemon *daemon, struct hr_problem *problem)
-{
-    struct hr_core_draws draws;
-    struct hr_now now = hr_clock_now(&daemon->clock);
-    hr_problem_what(problem, "cannot draw random numbers, or read the store");
-    hr_problem_where(problem, "%s", daemon->data.path);
-    if (getrandom(&draws, sizeof(draws), 0) != sizeof(draws) ||
-        hr_generation_read(daemon->control.store, now.wall, &daemon->boot) != HR_OK ||
-        !hr_core_draft_fill(&daemon->draft, daemon->config, &daemon->data.secret, daemon->boot, draws, problem) ||
-        !make_pool(daemon, problem)) {
-        return false;
-    }
-    for (uint32_t i = 0; i < daemon->thread_count; i++) {
-        if (!make_core(daemon, &daemon->threads[i], now, problem)) {
-            return false;
-        }
-        daemon->control.cores[i] = daemon->threads[i].memory.core;
-    }
-    daemon->core = daemon->threads[0].memory.core;
-    return true;
-}
-
-static bool preflight(const struct daemon *daemon, struct hr_problem *problem)
-{
-    const struct hr_node_config *config = daemon->config;
-    const struct hr_limit_set *set = hr_catalog_set(daemon->control.catalog);
-    const char *warning = NULL;
-    struct sockaddr_storage http;
-    if (config->listen.http.host[0] != '\0' && !hr_preflight_http(config, &http, problem)) {
-        return false;
-    }
-    hr_problem_where(problem, "%s", config->limits);
-    bool is_good = hr_preflight_limits(set->limits, set->limit_count, config->region_count, problem) &&
-                   hr_preflight_tls(config, &warning, problem);
-    hr_announce_doubt(&daemon->control, warning);
-    return is_good;
-}
-
-static bool load_doors(struct daemon *daemon, struct hr_problem *problem)
-{
-    daemon->signals.door_reload = (struct hr_door_reload){.loop = &daemon->threads[0].loop,
-                                                          .control = &daemon->control,
-                                                          .watches = daemon->watches.doors,
-                                                          .fingerprint = hr_doors_fingerprint(&daemon->control.doors)};
-    return hr_doors_load(&daemon->control.doors, problem) && hr_envoy_caps_start(&daemon->control, problem);
-}
-
-static bool make_dashboard(struct daemon *daemon, struct hr_problem *problem)
-{
-    daemon->control.dashboard = hr_dashboard_new(&daemon->control, &daemon->data.secret);
-    hr_problem_what(problem, "not enough memory");
-    hr_problem_where(problem, "start");
-    return daemon->control.dashboard != NULL;
-}
-
-static bool prepare(struct daemon *daemon, struct hr_problem *problem)
-{
-    const struct hr_node_config *config = daemon->config;
-    struct hr_restore restore;
-    bool has_secret = hr_watches_open(&daemon->watches, config, problem) &&
-                      hr_data_folder_load_secret(&daemon->data, &daemon->control, problem);
-    hr_restore_init(&restore, &daemon->control, daemon->data.path);
-    daemon->control.catalog =
-        has_secret ? hr_catalog_new(config->limits[0] == '\0' ? NULL : config->limits, problem) : NULL;
-    if (daemon->control.catalog == NULL || !preflight(daemon, problem) || !load_doors(daemon, problem) ||
-        !hr_data_folder_open_store(&daemon->data, &daemon->control, store_done, daemon, problem) ||
-        !hr_data_folder_check_secret(&daemon->data, &daemon->control, problem) ||
-        !hr_restore_limits(&restore, problem) || !make_cores(daemon, problem)) {
-        return false;
-    }
-    hr_cap_aliases_restore(&daemon->control);
-    struct hr_now now = hr_clock_now(&daemon->clock);
-    for (uint32_t i = 0; i < daemon->thread_count; i++) {
-        if (hr_core_load(daemon->threads[i].memory.core, hr_catalog_set(daemon->control.catalog), now) != HR_OK) {
-            hr_problem_what(problem, "more limits than a node has room for");
-            hr_problem_where(problem, "%s", config->limits);
-            return false;
-        }
-    }
-    return hr_restore_counters(&restore, daemon->boot, &daemon->data.secret, problem) &&
-           make_dashboard(daemon, problem) && hr_audit_open(&daemon->control, &daemon->data, problem);
-}
-
-/* --- what one worker does for all --- */
-
-static void stop_others(const struct worker_thread *thread)
-{
-    hr_control_pause_all(&thread->daemon->control, thread->number);
-}
-
-static void let_others_go(const struct worker_thread *thread)
-{
-    hr_control_resume_all(&thread->daemon->control, thread->number);
-}
-
-static void answer(void *user, const struct hr_call *call, struct hr_now now, struct hr_packer *out)
-{
-    const struct worker_thread *thread = user;
-    stop_others(thread);
-    now = thread->daemon->control.pool == NULL ? now
-                                               : hr_clock_now(&thread->daemon->clock); /* the others ran meanwhile */
-    hr_control_answer(&thread->daemon->control, call, now, out);
-    let_others_go(thread);
-}
-
-static enum hr_served search(void *user, const struct hr_call *call, struct hr_packer *out)
-{
-    struct worker_thread *thread = user;
-    return hr_searches_begin(&thread->searches, &thread->daemon->control, &thread->loop, call, out);
-}
-
-static bool find_page(void *user, struct hr_span path, struct hr_page *ret_page)
-{
-    struct worker_thread *thread = user;
-    return hr_pages_find(&thread->daemon->control, thread->number, path, &thread->page, ret_page);
-}
-
-/* A draining node ignores a reload, because it may have saved its counters already. */
-static void take_limits(void *user, struct hr_limits_file *file, const struct hr_problem *problem)
-{
-    struct daemon *daemon = user;
-    if (daemon->control.is_draining) {
-        hr_limits_file_free(file);
-        return;
-    }
-    stop_others(&daemon->threads[0]);
-    hr_limits_reload(&daemon->control, file, problem, hr_clock_now(&daemon->clock));
-    hr_audit_note_reload(daemon->control.audit, "limits", !daemon->control.has_reload_fault);
-    let_others_go(&daemon->threads[0]);
-}
-
-static void worker_stopped(void *user)
-{
-    struct daemon *daemon = ((struct worker_thread *)user)->daemon;
-    hr_signals_close(&daemon->signals);
-}
-
-/* --- listeners --- */
-
-/* The next boot generation must be above the one that the other nodes know. */
-static void store_generation(struct daemon *daemon, uint64_t boot)
-{
-    uint8_t memory[GENERATION_BYTES];
-    struct hr_store_batch batch;
-    uint64_t ticket = HR_CONTROL_TICKETS | ++daemon->control.ticket;
-    hr_batch_init(&batch, memory, sizeof(memory));
-    if (hr_generation_put(boot, &batch) != HR_OK ||
-        hr_store_watch_commit(&daemon->watch, daemon->control.store, ticket, &batch) != HR_OK) {
-        hr_control_log(&daemon->control, HR_LOG_ERROR, "store_failing",
-                       HR_LOG_FIELDS(hr_log_text("what", hr_span_of("cannot save the boot generation"))));
-    }
-}
-
-static void turn_of_each(void *user, struct hr_now now)
-{
-    struct worker_thread *thread = user;
-    hr_memory_log_turn(&thread->memory_log, &thread->daemon->control, thread->number, now.steady);
-    hr_audit_turn(thread->daemon->control.audit, thread->number, now.steady);
-    hr_searches_turn(&thread->searches, thread->worker);
-}
-
-static void turn(void *user, struct hr_now now)
-{
-    turn_of_each(user, now);
-    struct daemon *daemon = ((struct worker_thread *)user)->daemon;
-    uint64_t boot = 0;
-    enum hr_cluster_word word = hr_cluster_log_turn(&daemon->cluster_log, daemon->core, &daemon->log, now, &boot);
-    if (word == HR_CLUSTER_OUTLIVED) {
-        store_generation(daemon, boot);
-    }
-    if (word != HR_CLUSTER_FINE) {
-        daemon->is_displaced = true;
-        daemon->control.is_draining = true;
-        daemon->is_usurped |= word == HR_CLUSTER_USURPED;
-        hr_worker_drain(daemon->control.workers[0]);
-    }
-    if (!daemon->draft.core.is_alone) {
-        struct hr_swim *swim = hr_core_swim(daemon->core);
-        hr_ns uptime = now.steady - daemon->control.started.steady;
-        hr_seeds_turn(&daemon->draft.seeds, daemon->config, swim, uptime);
-        if (daemon->draft.seeds.has_unresolved && uptime < HR_SEEDS_LOOKUP_NS_MAX && hr_swim_is_unanswered(swim)) {
-            hr_core_extend_discovery(daemon->core, now.steady);
-        }
-        hr_bootstrap_turn(&daemon->bootstrap, &daemon->control, now.steady);
-        if (!hr_version_gate_turn(&daemon->gate, &daemon->control, &daemon->signals.reload)) {
-            daemon->control.is_draining = true;
-            hr_worker_drain(daemon->control.workers[0]);
-        }
-    }
-    hr_readiness_turn(&daemon->control, now);
-    hr_reload_turn(&daemon->signals.reload, now.steady);
-    hr_door_reload_turn(&daemon->signals.door_reload, now.steady);
-    if (daemon->notify_socket != NULL && hr_is_ready(&daemon->control) && hr_notify_ready(daemon->notify_socket)) {
-        daemon->notify_socket = NULL;
-    }
-    hr_live_log_turn(&daemon->control, now.steady);
-    hr_live_store_turn(&daemon->control, now);
-    hr_dashboard_turn(daemon->control.dashboard, now);
-    if (hr_core_has_map_entry(daemon->core) || hr_cap_aliases_are_due(&daemon->control)) {
-        stop_others(&daemon->threads[0]);
-        hr_limits_receive(&daemon->control, now);
-        let_others_go(&daemon->threads[0]);
-    }
-}
-
-static struct hr_gossip_config gossip_config(const struct daemon *daemon)
+static struct hr_gossip_config gossip_config(const struct hr_daemon *daemon)
 {
     const struct hr_tls_config *tls = &daemon->config->tls;
     bool has_tls = tls->ca[0] != '\0';
@@ -365,12 +55,11 @@ static struct hr_gossip_config gossip_config(const struct daemon *daemon)
 }
 
 /* The first worker also does the node-wide work. The others listen on its ports. */
-static bool open_worker(struct daemon *daemon, struct worker_thread *thread, struct hr_problem *problem)
+static bool open_worker(struct hr_daemon *daemon, struct hr_worker_thread *thread, struct hr_problem *problem)
 {
-    bool is_first = thread->number == 0;
     struct hr_worker_config config = {
         .loop = &thread->loop,
-        .core = thread->memory.core,
+        .core = daemon->control.cores[thread->number],
         .clock = &daemon->clock,
         .store = daemon->control.store,
         .number = thread->number,
@@ -384,15 +73,10 @@ static bool open_worker(struct daemon *daemon, struct worker_thread *thread, str
         .connections_max = daemon->clients_max,
         .session = {.frame_bytes_max = HR_FRAME_BYTES_MAX, .in_flight_max = daemon->config->in_flight_max},
         .partial_bytes_max = daemon->config->partial_bytes_max / daemon->thread_count,
-        .control = answer,
-        .search = search,
-        .page = find_page,
-        .turn = is_first ? turn : turn_of_each,
-        .stopped = is_first ? worker_stopped : NULL,
-        .user = thread,
     };
     struct hr_worker *worker = NULL;
-    if (!is_first) {
+    hr_daemon_set_callbacks(thread, &config);
+    if (thread->number > 0) {
         config.gossip.listen = NULL;
     }
     if (hr_worker_open(&config, &worker, problem) != HR_OK) {
@@ -403,10 +87,10 @@ static bool open_worker(struct daemon *daemon, struct worker_thread *thread, str
 }
 
 /* After a failure, the workers that did open must be able to drain without the rest. */
-static bool open_workers(struct daemon *daemon, struct hr_problem *problem)
+static bool open_workers(struct hr_daemon *daemon, struct hr_problem *problem)
 {
     bool is_open = true;
-    daemon->clients_max = (hr_resources_clients_max(&daemon->control) - 1) / daemon->thread_count + 1;
+    daemon->clients_max = (clients_max(&daemon->control) - 1) / daemon->thread_count + 1;
     for (uint32_t i = 0; i < daemon->thread_count; i++) {
         is_open = is_open && open_worker(daemon, &daemon->threads[i], problem);
         if (!is_open && daemon->control.pool != NULL) {
@@ -417,11 +101,11 @@ static bool open_workers(struct daemon *daemon, struct hr_problem *problem)
     return is_open;
 }
 
-/* --- from start to end --- */
+/* --- lifecycle --- */
 
 static void run_thread(void *user)
 {
-    struct worker_thread *thread = user;
+    struct hr_worker_thread *thread = user;
     struct hr_worker *worker = thread->worker;
     if (worker != NULL) {
         hr_worker_run(worker);
@@ -431,10 +115,10 @@ static void run_thread(void *user)
 }
 
 /* Runs the first loop on this thread and the others on their own, until all have ended. */
-static void run_threads(struct daemon *daemon)
+static void run_threads(struct hr_daemon *daemon)
 {
     for (uint32_t i = 1; i < daemon->thread_count; i++) {
-        struct worker_thread *thread = &daemon->threads[i];
+        struct hr_worker_thread *thread = &daemon->threads[i];
         if (uv_thread_create(&thread->id, run_thread, thread) != 0) {
             hr_control_log(&daemon->control, HR_LOG_ERROR, "no_thread", HR_LOG_FIELDS(hr_log_uint("worker", i)));
             _exit(1); /* no request has been answered yet; the others would wait for this worker forever */
@@ -447,7 +131,7 @@ static void run_threads(struct daemon *daemon)
     }
 }
 
-static bool serve(struct daemon *daemon, struct hr_problem *problem)
+static bool serve(struct hr_daemon *daemon, struct hr_problem *problem)
 {
     struct hr_control *control = &daemon->control;
     control->started = control->reloaded = hr_clock_now(&daemon->clock);
@@ -458,7 +142,7 @@ static bool serve(struct daemon *daemon, struct hr_problem *problem)
     daemon->signals.control = control;
     daemon->signals.reload = (struct hr_reload){.loop = &daemon->threads[0].loop,
                                                 .catalog = control->catalog,
-                                                .done = take_limits,
+                                                .done = hr_daemon_take_limits,
                                                 .user = daemon,
                                                 .watch = daemon->watches.limits,
                                                 .path = daemon->config->limits,
@@ -488,7 +172,7 @@ static bool serve(struct daemon *daemon, struct hr_problem *problem)
     return is_up && !daemon->is_displaced && !daemon->gate.is_closed;
 }
 
-static void close_all(struct daemon *daemon)
+static void close_all(struct hr_daemon *daemon)
 {
     hr_audit_close(daemon->control.audit);
     hr_store_close(daemon->control.store); /* answers all tickets first */
@@ -498,24 +182,18 @@ static void close_all(struct daemon *daemon)
         }
         hr_searches_turn(&daemon->threads[i].searches, NULL);
         free(daemon->threads[i].page.at);
-        hr_core_memory_close(&daemon->threads[i].memory);
     }
-    hr_worker_pool_free(daemon->control.pool);
-    hr_dashboard_free(daemon->control.dashboard);
-    hr_catalog_free(daemon->control.catalog);
-    hr_refused_free(daemon->control.refused);
-    hr_doors_free(&daemon->control.doors);
     hr_reload_close(&daemon->signals.reload);
-    hr_watches_close(&daemon->watches);
+    hr_daemon_unprepare(daemon);
     if (daemon->data.is_temporary) {
         hr_data_folder_remove(&daemon->data);
     }
 }
 
-static bool make_loops(struct daemon *daemon)
+static bool make_loops(struct hr_daemon *daemon)
 {
     for (uint32_t i = 0; i < daemon->thread_count; i++) {
-        struct worker_thread *thread = &daemon->threads[i];
+        struct hr_worker_thread *thread = &daemon->threads[i];
         thread->daemon = daemon;
         thread->number = (uint16_t)i;
         thread->has_loop = uv_loop_init(&thread->loop) == 0;
@@ -527,7 +205,7 @@ static bool make_loops(struct daemon *daemon)
 }
 
 /* False: handles were left open. */
-static bool close_loops(struct daemon *daemon)
+static bool close_loops(struct hr_daemon *daemon)
 {
     bool are_closed = true;
     for (uint32_t i = 0; i < daemon->thread_count && daemon->threads[i].has_loop; i++) {
@@ -536,9 +214,9 @@ static bool close_loops(struct daemon *daemon)
     return are_closed;
 }
 
-static struct daemon *new_daemon(const struct hr_daemon_options *options)
+static struct hr_daemon *new_daemon(const struct hr_daemon_options *options)
 {
-    struct daemon *daemon = calloc(1, sizeof(*daemon));
+    struct hr_daemon *daemon = calloc(1, sizeof(*daemon));
     if (daemon == NULL) {
         return NULL;
     }
@@ -567,15 +245,15 @@ static struct daemon *new_daemon(const struct hr_daemon_options *options)
 
 enum hr_daemon_end hr_daemon_run(const struct hr_daemon_options *options, struct hr_problem *ret_problem)
 {
-    struct daemon *daemon = new_daemon(options);
+    struct hr_daemon *daemon = new_daemon(options);
     if (daemon == NULL) {
         hr_problem_what(ret_problem, "not enough memory");
         hr_problem_where(ret_problem, "start");
         return HR_DAEMON_FAILED;
     }
     bool is_done = uv_mutex_init(&daemon->watch.mutex) == 0 &&
-                   hr_data_folder_make(&daemon->data, &daemon->control, ret_problem) && prepare(daemon, ret_problem) &&
-                   serve(daemon, ret_problem);
+                   hr_data_folder_make(&daemon->data, &daemon->control, ret_problem) &&
+                   hr_daemon_prepare(daemon, ret_problem) && serve(daemon, ret_problem);
     close_all(daemon);
     if (is_done && daemon->watch.last != HR_OK) {
         hr_control_log(&daemon->control, HR_LOG_ERROR, "not_saved",

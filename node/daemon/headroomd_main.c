@@ -6,6 +6,7 @@
 
 #include "limiter/policy/amount_text.h"
 #include "node/daemon/daemon_uv.h"
+#include "node/daemon/signals_uv.h"
 #include "node/text/options.h"
 
 static const struct hr_help help = {
@@ -124,15 +125,6 @@ static bool configure(const struct arguments *arguments, struct hr_node_config *
            set_workers(arguments->workers, config, problem);
 }
 
-/* A reload that is asked for now waits until the daemon listens: the limits file may have been read by then. */
-static void hold_reloads(void)
-{
-    sigset_t hangup;
-    (void)sigemptyset(&hangup); /* none of these can fail */
-    (void)sigaddset(&hangup, SIGHUP);
-    (void)sigprocmask(SIG_BLOCK, &hangup, NULL);
-}
-
 static void exit_by_signal(int number)
 {
     _exit(128 + number);
@@ -155,7 +147,7 @@ int main(int argc, char **argv)
     struct arguments arguments = {0};
     struct hr_problem problem = {"", ""};
     hr_cmd_begin("headroomd");
-    hold_reloads();
+    hr_signals_block_reloads(true); /* an early SIGHUP waits for the daemon, which may have read the limits by then */
     allow_early_stop();
     int status = parse(argc, argv, &arguments);
     if (status != HR_EXIT_DONE) {

@@ -4,12 +4,14 @@
 #include <stdatomic.h>
 #include <unistd.h>
 
-void hr_signals_block_reloads(bool holds)
+#define SHUTDOWN_STEP_MS 5
+
+void hr_signals_block_reloads(bool is_blocked)
 {
     sigset_t hangup;
     (void)sigemptyset(&hangup); /* none of these can fail */
     (void)sigaddset(&hangup, SIGHUP);
-    (void)pthread_sigmask(holds ? SIG_BLOCK : SIG_UNBLOCK, &hangup, NULL);
+    (void)pthread_sigmask(is_blocked ? SIG_BLOCK : SIG_UNBLOCK, &hangup, NULL);
 }
 
 static atomic_int early_stop; /* the signal; 0: none came */
@@ -26,6 +28,37 @@ void hr_signals_defer_stops(void)
     (void)sigaction(SIGINT, &action, NULL);
 }
 
+static void on_shutdown_step(uv_timer_t *timer)
+{
+    struct hr_signals *signals = timer->data;
+    const struct hr_control *control = signals->control;
+    hr_ns now = hr_clock_steady();
+    if (now < signals->doors_close_at && !hr_worker_are_doors_drained(control->workers[0])) {
+        return; /* the doors are drained early only if the node was displaced and has stopped by itself */
+    }
+    bool are_drained = true;
+    hr_worker_close_doors(control->workers[0]);
+    for (uint32_t i = 0; i < control->worker_count; i++) {
+        hr_worker_ask_to_close_doors(control->workers[i]);
+        are_drained &= hr_worker_are_doors_drained(control->workers[i]);
+    }
+    if (are_drained || now >= signals->doors_close_at + HR_DOOR_GRACE_NS) {
+        uv_close((uv_handle_t *)timer, NULL);
+        hr_worker_drain(control->workers[0]);
+    }
+}
+
+/* The timer keeps the loop running until the drain has begun. */
+static void begin_shutdown(struct hr_signals *signals)
+{
+    signals->control->is_draining = true;
+    signals->doors_close_at = hr_clock_steady() + (hr_ns)signals->control->config->shutdown_delay_ns;
+    (void)uv_timer_init(signals->reload.loop, &signals->shutdown_timer); /* neither call can fail */
+    (void)uv_timer_start(&signals->shutdown_timer, on_shutdown_step, SHUTDOWN_STEP_MS, SHUTDOWN_STEP_MS);
+    signals->shutdown_timer.data = signals;
+    on_shutdown_step(&signals->shutdown_timer);
+}
+
 static void on_signal(uv_signal_t *handle, int number)
 {
     struct hr_signals *signals = handle->data;
@@ -38,7 +71,7 @@ static void on_signal(uv_signal_t *handle, int number)
         _exit(1); /* a second signal stops the node at once */
     }
     hr_control_log(signals->control, HR_LOG_INFO, "draining", HR_LOG_FIELDS(hr_log_int("signal", number)));
-    hr_shutdown_begin(&signals->shutdown, signals->control, signals->reload.loop);
+    begin_shutdown(signals);
 }
 
 bool hr_signals_open(struct hr_signals *signals)

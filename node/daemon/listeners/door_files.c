@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "node/door/envoy/grpc/grpc_nghttp2.h"
 #include "node/door/http/codec.h"
 #include "node/door/resp/codec.h"
@@ -59,6 +60,7 @@ static bool load_context(const struct hr_tls_config *files, bool is_server, cons
     if (files->certificate[0] == '\0') {
         return true;
     }
+    hr_assert(*ret_context == NULL);
     *ret_context = hr_tls_context_new(&options, problem);
     return *ret_context != NULL;
 }
@@ -83,6 +85,7 @@ static bool load_codecs(struct hr_doors *doors, struct hr_problem *problem)
         if (codec == NULL || codec->load == NULL) {
             continue;
         }
+        hr_assert(doors->shared[door] == NULL);
         doors->shared[door] = codec->load(doors->config, problem);
         if (doors->shared[door] == NULL) {
             return false;
@@ -96,6 +99,7 @@ static bool load_tokens(struct hr_doors *doors, struct hr_problem *problem)
     if (doors->config->tokens_file[0] == '\0') {
         return true;
     }
+    hr_assert(doors->tokens == NULL);
     doors->tokens = hr_tokens_load(doors->config->tokens_file, problem);
     return doors->tokens != NULL;
 }

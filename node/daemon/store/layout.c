@@ -7,15 +7,15 @@
  * written by a version with another mapping. */
 #define SIDE_BY_SIDE 0x100U
 
-static uint32_t kept_of(uint32_t workers)
+static uint32_t encode_count(uint32_t workers)
 {
     return workers > 1 ? workers + SIDE_BY_SIDE : workers;
 }
 
 /* Any value is valid: a count other than the node's causes a relayout. */
-static uint32_t number_of(uint32_t kept)
+static uint32_t decode_count(uint32_t stored)
 {
-    return kept > SIDE_BY_SIDE ? kept - SIDE_BY_SIDE : kept == 1;
+    return stored > SIDE_BY_SIDE ? stored - SIDE_BY_SIDE : stored == 1;
 }
 
 static struct hr_store_key own_key(void)
@@ -35,7 +35,7 @@ static enum hr_err visit(void *user, const struct hr_record *record)
     if (!hr_le_is_at_end(&reader)) {
         return HR_E_CORRUPT;
     }
-    *workers = number_of((uint32_t)count);
+    *workers = decode_count((uint32_t)count);
     return HR_OK;
 }
 
@@ -72,7 +72,7 @@ static enum hr_err put_layout(struct hr_relayout *relayout, uint32_t workers)
     struct hr_le_writer writer = hr_le_writer_of(payload, sizeof(payload));
     struct hr_store_key key = own_key();
     hr_batch_init(&batch, memory, sizeof(memory));
-    hr_le_write_uint(&writer, kept_of(workers), sizeof(payload));
+    hr_le_write_uint(&writer, encode_count(workers), sizeof(payload));
     enum hr_err err = hr_batch_put(&batch, &key, (struct hr_span){(const char *)payload, writer.used});
     return err == HR_OK ? commit(relayout, &batch) : err;
 }

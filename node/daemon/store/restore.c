@@ -1,5 +1,6 @@
 #include "node/daemon/store/restore.h"
 
+#include "base/assert.h"
 #include "node/admin/limits/limit_record.h"
 #include "node/admin/lists/live_store.h"
 #include "node/daemon/store/generation.h"
@@ -133,8 +134,8 @@ static enum hr_err visit_live(void *user, const struct hr_record *record)
 }
 
 /* The number of counters in a damaged segment is unknown, so the log gives the most that fit in it. */
-static void tell_of_damage(struct hr_control *control, enum hr_record_kind kind, const char *what,
-                           const struct hr_store_loaded *loaded)
+static void log_damage(struct hr_control *control, enum hr_record_kind kind, const char *what,
+                       const struct hr_store_loaded *loaded)
 {
     uint64_t counters = loaded->bad_bytes / HR_SEGMENT_COUNTER_BYTES_MIN;
     control->damaged_records += loaded->bad;
@@ -152,7 +153,7 @@ static bool load_kind(struct hr_restore *restore, enum hr_record_kind kind, hr_s
 {
     struct hr_store_loaded loaded;
     enum hr_err err = hr_store_load(restore->control->store, kind, visit, restore, &loaded);
-    tell_of_damage(restore->control, kind, what, &loaded);
+    log_damage(restore->control, kind, what, &loaded);
     if (err == HR_OK) {
         return true;
     }
@@ -176,6 +177,8 @@ static bool load_leases(struct hr_restore *restore, struct hr_problem *problem)
 bool hr_restore_limits(struct hr_restore *restore, struct hr_problem *ret_problem)
 {
     struct hr_catalog *catalog = restore->control->catalog;
+    hr_assert(catalog != NULL);
+    hr_assert(restore->control->store != NULL);
     if (!hr_down_time_read(restore->control->store, restore->control->clock, &restore->down, ret_problem) ||
         !load_kind(restore, HR_RECORD_LIMIT, visit_limit, "limit", ret_problem) ||
         hr_catalog_prepare_restored(catalog, ret_problem) == NULL) {
@@ -185,7 +188,7 @@ bool hr_restore_limits(struct hr_restore *restore, struct hr_problem *ret_proble
     return true;
 }
 
-static bool lay_out_anew(struct hr_restore *restore, struct hr_problem *problem)
+static bool run_relayout(struct hr_restore *restore, struct hr_problem *problem)
 {
     struct hr_control *control = restore->control;
     struct hr_relayout *relayout = &restore->relayout;
@@ -204,7 +207,7 @@ static bool lay_out_anew(struct hr_restore *restore, struct hr_problem *problem)
 }
 
 /* A store that fails here does not keep the node from serving; its status shows the failure. */
-static void put_right(struct hr_restore *restore, uint64_t boot, const struct hr_hash_key *secret)
+static void commit_tidy(struct hr_restore *restore, uint64_t boot, const struct hr_hash_key *secret)
 {
     const struct hr_control *control = restore->control;
     restore->tidy.bytes_max = sizeof(restore->memory);
@@ -249,9 +252,9 @@ bool hr_restore_counters(struct hr_restore *restore, uint64_t boot, const struct
         !load_kind(restore, HR_RECORD_CAP, visit_cap, "cap", ret_problem)) {
         return false;
     }
-    if (restore->is_moved && !lay_out_anew(restore, ret_problem)) {
+    if (restore->is_moved && !run_relayout(restore, ret_problem)) {
         return false;
     }
-    put_right(restore, boot, secret);
+    commit_tidy(restore, boot, secret);
     return true;
 }

@@ -1,0 +1,246 @@
+#include <sys/mman.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+#include "node/admin/dashboard/dashboard.h"
+#include "node/admin/limits/cap_aliases.h"
+#include "node/admin/limits/envoy_caps.h"
+#include "node/admin/preflight.h"
+#include "node/config/watch/watched_limits.h"
+#include "node/daemon/audit_uv.h"
+#include "node/daemon/daemon_state_uv.h"
+#include "node/daemon/start/announce.h"
+#include "node/daemon/store/generation.h"
+#include "node/daemon/store/restore.h"
+
+/* A failing store counts as recovered after this long without an error, because a full disk may accept some batches. */
+#define STORE_CALM_NS (10 * HR_NS_PER_S)
+
+/* --- the store --- */
+
+/* Runs on the store's thread. */
+static void log_store_health(struct hr_daemon *daemon, enum hr_err err)
+{
+    hr_ns now = hr_clock_steady();
+    if (err == HR_OK && daemon->is_store_failing && now - daemon->store_failed >= STORE_CALM_NS) {
+        daemon->is_store_failing = false;
+        hr_control_log(&daemon->control, HR_LOG_INFO, "store_recovered", 0, NULL);
+    }
+    if (err != HR_OK && !daemon->is_store_failing) {
+        daemon->is_store_failing = true;
+        hr_control_log(&daemon->control, HR_LOG_ERROR, "store_failing",
+                       HR_LOG_FIELDS(hr_log_text("what", hr_span_of("spending is not being saved")),
+                                     hr_log_text("why", hr_span_of(hr_err_text(err)))));
+    }
+    daemon->store_failed = err != HR_OK ? now : daemon->store_failed;
+}
+
+/* Runs on the store's thread. */
+static void store_done(void *user, const struct hr_store_result *results, size_t count)
+{
+    struct hr_daemon *daemon = user;
+    for (size_t i = 0; i < count; i++) {
+        hr_store_watch_result(&daemon->watch, &results[i]);
+        log_store_health(daemon, results[i].err);
+        uint16_t number = hr_worker_number_of(results[i].ticket);
+        struct hr_worker *worker = number < daemon->thread_count ? daemon->threads[number].worker : NULL;
+        if (worker != NULL) {
+            hr_worker_persisted(worker, &results[i]);
+        }
+    }
+}
+
+/* --- the cores --- */
+
+/* A counter costs one cache miss, and should not cost a TLB miss too. This covers only the limiter, which comes last in
+ * the shard: the pools of waiting requests are large and mostly empty, and huge pages would make them resident. */
+static void advise_limiter(const struct hr_core_config *config, struct hr_core *core, int advice)
+{
+    size_t page = (size_t)sysconf(_SC_PAGESIZE);
+    char *begin = (char *)hr_shard_limiter(hr_core_shard(core));
+    char *end = begin + hr_limiter_bytes(&config->shard.sizes);
+    begin += (page - (uintptr_t)begin % page) % page;
+    if (begin < end) {
+        (void)madvise(begin, (size_t)(end - begin), advice);
+    }
+}
+
+static bool map_core_memory(struct hr_worker_thread *thread, size_t bytes, struct hr_problem *problem)
+{
+    void *at = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    if (bytes == 0 || at == MAP_FAILED) {
+        hr_problem_what(problem, "cannot get %zu bytes of memory for the counters", bytes);
+        hr_problem_where(problem, "memory");
+        return false;
+    }
+    thread->core_memory = at;
+    thread->core_bytes = bytes;
+    return true;
+}
+
+static bool make_core(struct hr_daemon *daemon, struct hr_worker_thread *thread, struct hr_now now,
+                      struct hr_problem *problem)
+{
+    const struct hr_slice slice = {thread->number, daemon->thread_count};
+    struct hr_core_config config = hr_core_slice(&daemon->draft.core, slice);
+    config.first = daemon->control.cores[0]; /* NULL for the first core itself */
+    if (daemon->thread_count > 1) {
+        config.guard = (struct hr_cap_guard){hr_worker_pool_lock, hr_worker_pool_unlock, daemon->control.pool};
+    }
+    if (!map_core_memory(thread, hr_core_bytes(&config), problem)) {
+        return false;
+    }
+    struct hr_core *core = hr_core_init(&config, now, thread->core_memory, thread->core_bytes);
+    if (core == NULL) {
+        hr_problem_what(problem, "the node's name, region or addresses cannot be used by other nodes");
+        hr_problem_where(problem, "node %s", daemon->config->name);
+        return false;
+    }
+    daemon->control.cores[thread->number] = core;
+    advise_limiter(&config, core, MADV_HUGEPAGE);
+    /* Ids are hashes, so the first few hundred keys would fault in the whole table, which takes longer than peers wait.
+     * The table keeps its huge pages. The pools grow later, and even a few huge page faults would take too long. */
+    if (!config.is_alone) {
+        hr_limiter_prefault(hr_shard_limiter(hr_core_shard(core)), (size_t)sysconf(_SC_PAGESIZE));
+        advise_limiter(&config, core, MADV_NOHUGEPAGE);
+    }
+    return true;
+}
+
+static bool make_pool(struct hr_daemon *daemon, struct hr_problem *problem)
+{
+    if (daemon->thread_count > 1) {
+        daemon->control.pool = hr_worker_pool_new(daemon->thread_count);
+        hr_problem_what(problem, "not enough memory for %u workers", daemon->thread_count);
+        hr_problem_where(problem, "node.workers");
+    }
+    return daemon->control.pool != NULL || daemon->thread_count == 1;
+}
+
+static bool make_cores(struct hr_daemon *daemon, struct hr_problem *problem)
+{
+    struct hr_core_draws draws;
+    struct hr_now now = hr_clock_now(&daemon->clock);
+    hr_problem_what(problem, "cannot draw random numbers, or read the store");
+    hr_problem_where(problem, "%s", daemon->data.path);
+    if (getrandom(&draws, sizeof(draws), 0) != sizeof(draws) ||
+        hr_generation_read(daemon->control.store, now.wall, &daemon->boot) != HR_OK ||
+        !hr_core_draft_fill(&daemon->draft, daemon->config, &daemon->data.secret, daemon->boot, draws, problem) ||
+        !make_pool(daemon, problem)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < daemon->thread_count; i++) {
+        if (!make_core(daemon, &daemon->threads[i], now, problem)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* --- files --- */
+
+static void add_tls(struct hr_file_watch *watch, const struct hr_tls_config *files)
+{
+    hr_file_watch_add(watch, files->ca);
+    hr_file_watch_add(watch, files->certificate);
+    hr_file_watch_add(watch, files->key);
+}
+
+/* Call before the files are first read, so that no change is missed. */
+static bool open_watches(struct hr_watches *watches, const struct hr_node_config *config,
+                         struct hr_problem *ret_problem)
+{
+    if (!config->watch) {
+        return true;
+    }
+    struct hr_file_watch *tokens = hr_file_watch_new(), *tls = hr_file_watch_new();
+    *watches = (struct hr_watches){.limits = hr_file_watch_new(),
+                                   .doors = {[HR_DOOR_PART_TOKENS] = tokens, [HR_DOOR_PART_TLS] = tls}};
+    if (watches->limits == NULL || tokens == NULL || tls == NULL) {
+        return hr_problem_set(ret_problem, "node.watch", "not enough memory");
+    }
+    watches->limits_digest = hr_watch_limits(watches->limits, config->limits);
+    hr_file_watch_add(tokens, config->tokens_file);
+    add_tls(tls, &config->tls);
+    for (enum hr_door door = 0; door < HR_DOOR_COUNT; door++) {
+        add_tls(tls, &config->door_tls[door]);
+    }
+    return true;
+}
+
+static bool preflight(const struct hr_daemon *daemon, struct hr_problem *problem)
+{
+    const struct hr_node_config *config = daemon->config;
+    const struct hr_limit_set *set = hr_catalog_set(daemon->control.catalog);
+    const char *warning = NULL;
+    struct sockaddr_storage http;
+    if (config->listen.http.host[0] != '\0' && !hr_preflight_http(config, &http, problem)) {
+        return false;
+    }
+    hr_problem_where(problem, "%s", config->limits);
+    bool is_good = hr_preflight_limits(set->limits, set->limit_count, config->region_count, problem) &&
+                   hr_preflight_tls(config, &warning, problem);
+    hr_announce_doubt(&daemon->control, warning);
+    return is_good;
+}
+
+static bool load_doors(struct hr_daemon *daemon, struct hr_problem *problem)
+{
+    daemon->signals.door_reload = (struct hr_door_reload){.loop = &daemon->threads[0].loop,
+                                                          .control = &daemon->control,
+                                                          .watches = daemon->watches.doors,
+                                                          .fingerprint = hr_doors_fingerprint(&daemon->control.doors)};
+    return hr_doors_load(&daemon->control.doors, problem) && hr_envoy_caps_start(&daemon->control, problem);
+}
+
+static bool make_dashboard(struct hr_daemon *daemon, struct hr_problem *problem)
+{
+    daemon->control.dashboard = hr_dashboard_new(&daemon->control, &daemon->data.secret);
+    hr_problem_what(problem, "not enough memory");
+    hr_problem_where(problem, "start");
+    return daemon->control.dashboard != NULL;
+}
+
+bool hr_daemon_prepare(struct hr_daemon *daemon, struct hr_problem *ret_problem)
+{
+    const struct hr_node_config *config = daemon->config;
+    struct hr_restore restore;
+    bool has_secret = open_watches(&daemon->watches, config, ret_problem) &&
+                      hr_data_folder_load_secret(&daemon->data, &daemon->control, ret_problem);
+    hr_restore_init(&restore, &daemon->control, daemon->data.path);
+    daemon->control.catalog =
+        has_secret ? hr_catalog_new(config->limits[0] == '\0' ? NULL : config->limits, ret_problem) : NULL;
+    if (daemon->control.catalog == NULL || !preflight(daemon, ret_problem) || !load_doors(daemon, ret_problem) ||
+        !hr_data_folder_open_store(&daemon->data, &daemon->control, store_done, daemon, ret_problem) ||
+        !hr_data_folder_check_secret(&daemon->data, &daemon->control, ret_problem) ||
+        !hr_restore_limits(&restore, ret_problem) || !make_cores(daemon, ret_problem)) {
+        return false;
+    }
+    hr_cap_aliases_restore(&daemon->control);
+    struct hr_now now = hr_clock_now(&daemon->clock);
+    for (uint32_t i = 0; i < daemon->thread_count; i++) {
+        if (hr_core_load(daemon->control.cores[i], hr_catalog_set(daemon->control.catalog), now) != HR_OK) {
+            hr_problem_what(ret_problem, "more limits than a node has room for");
+            hr_problem_where(ret_problem, "%s", config->limits);
+            return false;
+        }
+    }
+    return hr_restore_counters(&restore, daemon->boot, &daemon->data.secret, ret_problem) &&
+           make_dashboard(daemon, ret_problem) && hr_audit_open(&daemon->control, &daemon->data, ret_problem);
+}
+
+void hr_daemon_unprepare(struct hr_daemon *daemon)
+{
+    for (uint32_t i = 0; i < daemon->thread_count && daemon->threads[i].core_memory != NULL; i++) {
+        (void)munmap(daemon->threads[i].core_memory, daemon->threads[i].core_bytes);
+    }
+    hr_worker_pool_free(daemon->control.pool);
+    hr_dashboard_free(daemon->control.dashboard);
+    hr_catalog_free(daemon->control.catalog);
+    hr_refused_free(daemon->control.refused);
+    hr_doors_free(&daemon->control.doors);
+    hr_file_watch_free(daemon->watches.limits);
+    for (enum hr_door_part part = 0; part < HR_DOOR_PARTS; part++) {
+        hr_file_watch_free(daemon->watches.doors[part]);
+    }
+}
