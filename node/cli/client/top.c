@@ -103,32 +103,37 @@ static enum hr_err read_rows(struct hr_span array, const struct rows *rows, uint
     return err;
 }
 
-#define TEXT(type, member)                                              \
-    {                                                                   \
-#member, offsetof(type, member), sizeof(((type *)NULL)->member) \
+#define TEXT(key, type, member)                                     \
+    {                                                               \
+        key, offsetof(type, member), sizeof(((type *)NULL)->member) \
     }
-#define NUMBER(type, member)               \
-    {                                      \
-#member, offsetof(type, member), 0 \
+#define NUMBER(key, type, member)      \
+    {                                  \
+        key, offsetof(type, member), 0 \
     }
 #define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
 
 /* Of a node that knows no other region there are none. */
 static enum hr_err read_caps(struct hr_span caps, struct hr_top_sample *sample)
 {
-    static const struct field cap_fields[] = {TEXT(struct hr_top_cap, name),      NUMBER(struct hr_top_cap, base_share),
-                                              NUMBER(struct hr_top_cap, hot),     NUMBER(struct hr_top_cap, reserve),
-                                              NUMBER(struct hr_top_cap, lent),    NUMBER(struct hr_top_cap, share),
-                                              NUMBER(struct hr_top_cap, borrowed)};
-    static const struct field region_fields[] = {TEXT(struct hr_top_region, name), NUMBER(struct hr_top_region, up),
-                                                 NUMBER(struct hr_top_region, removed),
-                                                 NUMBER(struct hr_top_region, word_age_ms)};
+    static const struct field cap_fields[] = {
+        TEXT("name", struct hr_top_cap, name),           NUMBER("home", struct hr_top_cap, base_share),
+        NUMBER("hot", struct hr_top_cap, hot),           NUMBER("reserve", struct hr_top_cap, reserve),
+        NUMBER("lent", struct hr_top_cap, lent),         NUMBER("share", struct hr_top_cap, share),
+        NUMBER("borrowed", struct hr_top_cap, borrowed),
+    };
+    static const struct field region_fields[] = {
+        TEXT("name", struct hr_top_region, name),
+        NUMBER("up", struct hr_top_region, up),
+        NUMBER("removed", struct hr_top_region, removed),
+        NUMBER("word_age_ms", struct hr_top_region, contact_age_ms),
+    };
     const struct rows rows = {cap_fields, COUNT_OF(cap_fields), (char *)sample->caps, sizeof(sample->caps[0]),
                               HR_TOP_LIMITS_MAX};
     const struct rows regions = {region_fields, COUNT_OF(region_fields), (char *)sample->regions,
                                  sizeof(sample->regions[0]), HR_TOP_REGIONS_MAX};
     for (uint32_t i = 0; i < HR_TOP_REGIONS_MAX; i++) {
-        sample->regions[i].word_age_ms = UINT64_MAX;
+        sample->regions[i].contact_age_ms = UINT64_MAX;
     }
     enum hr_err err = read_rows(find(caps, HR_SPAN("limits")), &rows, &sample->cap_count);
     return err == HR_OK ? read_rows(find(caps, HR_SPAN("regions")), &regions, &sample->region_count) : err;
@@ -137,15 +142,24 @@ static enum hr_err read_caps(struct hr_span caps, struct hr_top_sample *sample)
 enum hr_err hr_top_read_status(struct hr_span answer, struct hr_top_sample *sample)
 {
     static const struct field fields[] = {
-        TEXT(struct hr_top_sample, node),         TEXT(struct hr_top_sample, region),
-        TEXT(struct hr_top_sample, version),      NUMBER(struct hr_top_sample, uptime_ms),
-        NUMBER(struct hr_top_sample, decisions),  NUMBER(struct hr_top_sample, denied),
-        NUMBER(struct hr_top_sample, counters),   NUMBER(struct hr_top_sample, counters_max),
-        NUMBER(struct hr_top_sample, leases),     NUMBER(struct hr_top_sample, leases_max),
-        NUMBER(struct hr_top_sample, connections)};
-    static const struct field limit_fields[] = {TEXT(struct hr_top_limit, name), TEXT(struct hr_top_limit, mode),
-                                                NUMBER(struct hr_top_limit, admitted),
-                                                NUMBER(struct hr_top_limit, denied)};
+        TEXT("node", struct hr_top_sample, node),
+        TEXT("region", struct hr_top_sample, region),
+        TEXT("version", struct hr_top_sample, version),
+        NUMBER("uptime_ms", struct hr_top_sample, uptime_ms),
+        NUMBER("decisions", struct hr_top_sample, decisions),
+        NUMBER("denied", struct hr_top_sample, denied),
+        NUMBER("counters", struct hr_top_sample, counters),
+        NUMBER("counters_max", struct hr_top_sample, counters_max),
+        NUMBER("leases", struct hr_top_sample, leases),
+        NUMBER("leases_max", struct hr_top_sample, leases_max),
+        NUMBER("connections", struct hr_top_sample, connections),
+    };
+    static const struct field limit_fields[] = {
+        TEXT("name", struct hr_top_limit, name),
+        TEXT("mode", struct hr_top_limit, mode),
+        NUMBER("admitted", struct hr_top_limit, admitted),
+        NUMBER("denied", struct hr_top_limit, denied),
+    };
     const struct rows rows = {limit_fields, COUNT_OF(limit_fields), (char *)sample->limits, sizeof(sample->limits[0]),
                               HR_TOP_LIMITS_MAX};
     enum hr_err err = read_fields(answer, fields, COUNT_OF(fields), sample);
@@ -157,9 +171,11 @@ enum hr_err hr_top_read_status(struct hr_span answer, struct hr_top_sample *samp
 
 enum hr_err hr_top_read_hot_keys(struct hr_span answer, struct hr_top_sample *sample)
 {
-    static const struct field fields[] = {TEXT(struct hr_top_key, counter), TEXT(struct hr_top_key, limit),
-                                          NUMBER(struct hr_top_key, count), NUMBER(struct hr_top_key, error),
-                                          NUMBER(struct hr_top_key, denied)};
+    static const struct field fields[] = {
+        TEXT("counter", struct hr_top_key, counter), TEXT("limit", struct hr_top_key, limit),
+        NUMBER("count", struct hr_top_key, count),   NUMBER("error", struct hr_top_key, error),
+        NUMBER("denied", struct hr_top_key, denied),
+    };
     const struct rows rows = {fields, COUNT_OF(fields), (char *)sample->keys, sizeof(sample->keys[0]), HR_TOP_KEYS_MAX};
     struct hr_pairs pairs;
     enum hr_err err = hr_pairs_begin(&pairs, answer); /* it must at least be a map */
@@ -225,10 +241,10 @@ static void print_limits(FILE *out, const struct hr_top_sample *before, const st
 static void print_region(FILE *out, const struct hr_top_region *region)
 {
     char age[HR_WAIT_TEXT_BYTES];
-    if (region->word_age_ms == UINT64_MAX) {
+    if (region->contact_age_ms == UINT64_MAX) {
         (void)fprintf(out, "   %s never heard", region->name);
     } else {
-        hr_wait_text(region->word_age_ms < INT64_MAX ? (int64_t)region->word_age_ms : INT64_MAX, age);
+        hr_wait_text(region->contact_age_ms < INT64_MAX ? (int64_t)region->contact_age_ms : INT64_MAX, age);
         (void)fprintf(out, "   %s heard %s ago", region->name, age);
     }
     (void)fputs(region->removed != 0 ? ", removed" : region->up == 0 ? ", not in touch" : "", out);

@@ -40,8 +40,8 @@ struct hr_top_cap {
 /* Another region. */
 struct hr_top_region {
     char name[HR_TOP_NAME_BYTES];
-    uint64_t up, removed; /* 0: no */
-    uint64_t word_age_ms; /* since it was heard; UINT64_MAX: it never was */
+    uint64_t up, removed;    /* 0: no */
+    uint64_t contact_age_ms; /* since its last message; UINT64_MAX: none has arrived */
 };
 
 struct hr_top_sample {
