@@ -1,5 +1,6 @@
 #include "chaos/check/fallback_bound.h"
 
+#include "base/minmax.h"
 #include "base/u128.h"
 
 #define HOUR_NS ((uint64_t)(3600 * HR_NS_PER_S))
@@ -38,8 +39,8 @@ uint64_t hr_fallback_bound(const struct hr_rule *rule, const struct hr_outage_te
     if (period_ns_of(rule) <= HOUR_NS) { /* each node may take itself for the last one */
         return times(processes, rule->capacity + refill) + single_requests;
     }
-    uint64_t half = (terms->left + 1) / 2, single = terms->cost_max < terms->left ? terms->cost_max : terms->left;
-    uint64_t by_copies = times(terms->copies, (half > single ? half : single) + refill);
+    uint64_t half = (terms->left + 1) / 2, single = hr_min(terms->cost_max, terms->left);
+    uint64_t by_copies = times(terms->copies, hr_max(half, single) + refill);
     /* A node that has just started may not know of the others, and takes the whole advance. */
     uint64_t advance = rule->capacity / 100 + at_average_rate(rule, terms->lasted_ns);
     return by_copies + times(1 + (uint64_t)terms->restarts, advance) + single_requests;

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/minmax.h"
 #include "chaos/check/model.h"
 #include "chaos/world/place.h"
 #include "region/routing/router.h"
@@ -60,11 +61,6 @@ struct hr_loose_checker {
     enum hr_err err;
     struct counter counters[];
 };
-
-static uint64_t min(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 /* --- models --- */
 
@@ -148,7 +144,7 @@ static void advance_possible(const struct hr_loose_checker *loose, struct counte
     hr_model_advance(&counter->possible, rule, slow_clock(loose->at));
     if (is_bucket(counter)) {
         uint64_t unbooked = counter->recent[IN_TRANSIT].possible +
-                            min(counter->recent[UNREPORTED].possible, rule->capacity / 8) + counter->outage.late;
+                            hr_min(counter->recent[UNREPORTED].possible, rule->capacity / 8) + counter->outage.late;
         struct hr_u128 debt = hr_u128_mul(unbooked * presumption(loose, counter), rule->period_ns);
         if (hr_u128_le(counter->possible.bucket.debt, debt)) {
             counter->possible.bucket.debt = debt;
@@ -311,7 +307,7 @@ static uint64_t overshoot_max(const struct hr_loose_checker *loose, const struct
         uint64_t in_transit = counter->recent[IN_TRANSIT].certain[other];
         uint64_t unreported = counter->recent[UNREPORTED].certain[other] - in_transit;
         if (other != region || is_cut) {
-            sum += in_transit + (is_bucket(counter) ? threshold : min(unreported, threshold));
+            sum += in_transit + (is_bucket(counter) ? threshold : hr_min(unreported, threshold));
         }
     }
     return sum + (is_cut ? loose->regions * counter->cost_max : 0);
@@ -342,7 +338,7 @@ static uint64_t hot_excess(const struct hr_loose_checker *loose, const struct hr
 {
     const struct hr_bounds_hot hot = loose->condition.hot;
     bool may_be_hot = limit->rule.capacity >= HR_BOUNDS_HOT_CAPACITY_MIN && limit->durability != HR_RESERVED;
-    return may_be_hot ? min(hot.issued, limit->rule.capacity / HR_BOUNDS_HOT_PARTS) + hot.lost : 0;
+    return may_be_hot ? hr_min(hot.issued, limit->rule.capacity / HR_BOUNDS_HOT_PARTS) + hot.lost : 0;
 }
 
 /* The region had no room for `units`. */
@@ -380,7 +376,7 @@ static void note_peek(struct hr_loose_checker *loose, const struct hr_bounds_que
     check_serves(loose, query, counter, row->remaining + 1);
     if (loose->condition.links != HR_LOOSE_CUT) {
         check_bounded(loose, query, counter,
-                      row->remaining - min(row->remaining, counter->recent[IN_TRANSIT].certain[query->region]));
+                      row->remaining - hr_min(row->remaining, counter->recent[IN_TRANSIT].certain[query->region]));
     }
 }
 
@@ -422,7 +418,7 @@ enum hr_err hr_loose_checker_note(struct hr_loose_checker *loose, enum hr_loose_
         switch (event) {
         case HR_LOOSE_SENT:
             counter->pending += cost;
-            counter->cost_max = cost > counter->cost_max ? cost : counter->cost_max;
+            counter->cost_max = hr_max(cost, counter->cost_max);
             break;
         case HR_LOOSE_DECIDED:
             counter->pending -= cost;

@@ -1,5 +1,6 @@
 #include <stdio.h>
 
+#include "base/minmax.h"
 #include "chaos/live/run.h"
 
 #define FORGETS_NS (300 * HR_NS_PER_MS) /* a flush interval, the commit's time, and the standby's */
@@ -131,7 +132,7 @@ static uint64_t allowance(const struct hr_run *run, hr_ns before)
             sum += count(run, region, at - FORGETS_NS, at + HR_RUN_SLOT_NS).admitted;
         } else if (fault->deed == HR_DEED_CLOCK && fault->steady_ms > 0) {
             uint64_t jump = refill(run, fault->steady_ms * HR_NS_PER_MS);
-            sum += jump < run->scenario.burst ? jump : run->scenario.burst;
+            sum += hr_min(jump, run->scenario.burst);
         }
     }
     return sum;
@@ -169,7 +170,7 @@ static int64_t greatest_burst(const struct hr_run *run)
     for (hr_ns from = 0, to = HR_RUN_SLOT_NS; from < end; from = to, to += HR_RUN_SLOT_NS) {
         const struct hr_run_slot slot = count(run, run->local.plan.region_count, from, to);
         int64_t ahead = due - (int64_t)(minted(run, from) + allowance(run, from - STRIKES_NS));
-        lowest = ahead < lowest ? ahead : lowest;
+        lowest = hr_min(ahead, lowest);
         due += slot.due_admitted;
         answered += slot.admitted;
         ahead = answered - (int64_t)(minted(run, to) + allowance(run, to + STRIKES_NS));
@@ -198,7 +199,7 @@ static uint64_t forgettable(const struct hr_run *run, uint32_t region)
             continue;
         }
         enum hr_deed deed = run->scenario.faults[run->strikes[i].fault].deed;
-        hr_ns at = run->struck[run->strikes[i].strike].at, since = disk_failed < at ? disk_failed : at;
+        hr_ns at = run->struck[run->strikes[i].strike].at, since = hr_min(disk_failed, at);
         if (deed == HR_DEED_FILL || deed == HR_DEED_SLOW) {
             disk_failed = since;
         } else if (deed == HR_DEED_KILL || deed == HR_DEED_MOVE || deed == HR_DEED_PAUSE || deed == HR_DEED_ABORT ||
@@ -248,9 +249,9 @@ static uint64_t worst_part_ppm(const struct hr_run *run)
             refill(run, phase->to - phase->from) * scenario->reserve_ppm / MILLION / run->local.plan.region_count;
         for (uint32_t region = 0; region < run->local.plan.region_count; region++) {
             const struct hr_run_slot *slot = &phase->regions[region];
-            uint64_t wanted = slot->offered < reserve ? slot->offered : reserve;
+            uint64_t wanted = hr_min(slot->offered, reserve);
             uint64_t part = wanted > 0 ? slot->admitted * MILLION / wanted : MILLION;
-            worst = part < worst ? part : worst;
+            worst = hr_min(part, worst);
         }
     }
     return worst;

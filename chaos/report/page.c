@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "base/minmax.h"
 #include "node/door/web/files.h"
 
 /* A chart, in tenths of a pixel. */
@@ -184,7 +185,7 @@ static uint64_t per_second_milli(const struct hr_page_chart *chart, uint64_t of_
 static int64_t y_of(const struct drawing *drawing, uint64_t milli)
 {
     uint64_t height = milli * HEIGHT / (drawing->top * 1000);
-    return TOP + HEIGHT - (int64_t)(height > HEIGHT ? HEIGHT : height);
+    return TOP + HEIGHT - (int64_t)hr_min(height, HEIGHT);
 }
 
 static int64_t y_of_slot(const struct drawing *drawing, uint64_t of_slot)
@@ -206,7 +207,7 @@ static void put_shade(const struct drawing *drawing)
         struct hr_page_fault fault = time->fault_at(time->of, i);
         hr_ns from = fault.from, until = fault.until;
         while (++i < time->fault_count && (fault = time->fault_at(time->of, i)).from <= until) {
-            until = fault.until > until ? fault.until : until;
+            until = hr_max(fault.until, until);
         }
         put_rect(drawing->out, x_of(drawing, from), TOP, x_of(drawing, until) - x_of(drawing, from), HEIGHT);
         (void)fputs(" fill=\"var(--shade)\" opacity=\".16\"/>", drawing->out);
@@ -219,8 +220,7 @@ static void put_tracks(const struct drawing *drawing)
     for (uint32_t i = 0; i < time->fault_count; i++) {
         const struct hr_page_fault fault = time->fault_at(time->of, i);
         int64_t x = x_of(drawing, fault.from), width = x_of(drawing, fault.until) - x;
-        put_rect(drawing->out, x, TOP + HEIGHT + 60 + (int64_t)fault.track * TRACK, width > 10 ? width : 10,
-                 TRACK - 30);
+        put_rect(drawing->out, x, TOP + HEIGHT + 60 + (int64_t)fault.track * TRACK, hr_max(width, 10), TRACK - 30);
         (void)fprintf(drawing->out, " fill=\"var(--%s)\" opacity=\".75\"><title>%s</title></rect>",
                       tracks[fault.track].colour, fault.title);
     }
@@ -245,16 +245,16 @@ static uint64_t find_top(const struct hr_page_chart *chart)
     for (uint32_t i = 0; i < chart->time->slots; i++) {
         uint64_t admitted = per_second_milli(chart, chart->slots[i].admitted);
         offered += per_second_milli(chart, chart->slots[i].offered);
-        max = admitted > max ? admitted : max;
+        max = hr_max(admitted, max);
     }
     uint64_t usual =
         3 * (offered / chart->time->slots); /* bursts of what was offered may be cut off: nothing else is */
     if (chart->line_milli > 0 && usual > 3 * chart->line_milli) {
         usual = 3 * chart->line_milli; /* lest what is denied flatten what is admitted */
     }
-    max = usual > max ? usual : max;
+    max = hr_max(usual, max);
     if (chart->line_milli < 3 * max) { /* a line far above all that was asked would flatten the rest */
-        max = chart->line_milli > max ? chart->line_milli : max;
+        max = hr_max(chart->line_milli, max);
     }
     return round_up(max / 1000 + 1);
 }
@@ -373,9 +373,9 @@ static void put_figures(const struct hr_page_chart *chart, FILE *out)
         const struct hr_sim_slot *slot = &chart->slots[i];
         uint64_t offered = slot->offered * 1000000, taken = slot->admitted * 1000000;
         debt = debt + taken > refill ? debt + taken - refill : 0;
-        worst = debt > worst ? debt : worst;
+        worst = hr_max(debt, worst);
         room += refill;
-        uint64_t could = offered < room ? offered : room;
+        uint64_t could = hr_min(offered, room);
         possible += could;
         room = room - could < full ? room - could : full;
         admitted += taken;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "chaos/sim/sim_state.h"
 
 #define AUDIT_NS (20 * HR_NS_PER_S) /* of each node */
@@ -26,7 +27,7 @@ struct hr_sim_phases hr_sim_phases(hr_ns lasts_ns)
     hr_ns calm = lasts_ns / 20 > 2 * HR_NS_PER_S ? lasts_ns / 20 : 2 * HR_NS_PER_S;
     hr_ns heals = lasts_ns / 10 > HEALS_NS ? lasts_ns / 10 : HEALS_NS;
     hr_ns max = 10 * 60 * HR_NS_PER_S;
-    return (struct hr_sim_phases){calm < max ? calm : max, lasts_ns - (heals < max ? heals : max)};
+    return (struct hr_sim_phases){hr_min(calm, max), lasts_ns - hr_min(heals, max)};
 }
 
 void hr_sim_put(struct hr_sim *sim, hr_ns at, enum hr_sim_kind kind, uint32_t who, uint64_t what)
@@ -75,8 +76,8 @@ static void count_traffic(struct hr_sim *sim, struct hr_sim_member *member, stru
     struct hr_sim_traffic *traffic = &member->traffic, *busiest = &sim->outcome->busiest;
     traffic->messages++;
     traffic->bytes += packet.bytes;
-    busiest->messages = traffic->messages > busiest->messages ? traffic->messages : busiest->messages;
-    busiest->bytes = traffic->bytes > busiest->bytes ? traffic->bytes : busiest->bytes;
+    busiest->messages = hr_max(traffic->messages, busiest->messages);
+    busiest->bytes = hr_max(traffic->bytes, busiest->bytes);
 }
 
 static void send_packets(struct hr_sim *sim, uint32_t node, struct hr_now now)
@@ -589,8 +590,8 @@ static bool step(struct hr_sim *sim)
     struct hr_sim_packet packet;
     hr_ns packet_at = hr_net_deadline(sim->net);
     hr_ns ask_at = hr_queue_deadline(&sim->asks_later), other_at = hr_queue_deadline(&sim->queue);
-    hr_ns event_at = ask_at <= other_at ? ask_at : other_at;
-    if ((packet_at < event_at ? packet_at : event_at) >= sim->options->lasts_ns) {
+    hr_ns event_at = hr_min(ask_at, other_at);
+    if (hr_min(packet_at, event_at) >= sim->options->lasts_ns) {
         return false;
     }
     if (packet_at <= event_at) {

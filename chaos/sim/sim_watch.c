@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "chaos/sim/sim_state.h"
 #include "gossip/message/generation.h"
 
@@ -83,9 +84,9 @@ void hr_sim_watch_region(struct hr_sim *sim, uint32_t region)
         if (hr_sim_node_is_up(&sim->members[i].node)) {
             condition.founders += hr_ownership_counts(hr_core_ownership(core_of(sim, i)), 0).founded;
         }
-        condition.safe_until = safe < condition.safe_until ? safe : condition.safe_until;
-        condition.wall_min.ns = wall < condition.wall_min.ns ? wall : condition.wall_min.ns;
-        condition.wall_max.ns = wall > condition.wall_max.ns ? wall : condition.wall_max.ns;
+        condition.safe_until = hr_min(safe, condition.safe_until);
+        condition.wall_min.ns = hr_min(wall, condition.wall_min.ns);
+        condition.wall_max.ns = hr_max(wall, condition.wall_max.ns);
     }
     hr_bounds_condition(sim->bounds, region, &condition, sim->at);
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "chaos/world/queue.h"
 
 /* What one link holds at most, as a socket's buffers do: a clogged one must not eat the machine. */
@@ -191,7 +192,7 @@ static hr_ns departure(struct path *path, uint32_t bytes, hr_ns now)
     if (path->link.bytes_per_s == 0) {
         return now;
     }
-    hr_ns begin = path->free_at > now ? path->free_at : now;
+    hr_ns begin = hr_max(path->free_at, now);
     path->free_at = begin + (hr_ns)((uint64_t)bytes * (uint64_t)HR_NS_PER_S / path->link.bytes_per_s);
     return path->free_at;
 }
@@ -213,7 +214,7 @@ static bool draw_arrival(struct hr_net *net, struct path *path, enum hr_peer_cha
         return true;
     }
     at += is_lost ? RETRANSMIT_NS : 0;
-    path->in_order = at > path->in_order ? at : path->in_order;
+    path->in_order = hr_max(at, path->in_order);
     *ret_at = path->in_order;
     return true;
 }
@@ -223,7 +224,7 @@ static struct flight *take_room(struct hr_net *net, size_t bytes)
 {
     struct flight *spare = net->spare;
     if (bytes > SMALL_BYTES || spare == NULL) {
-        return malloc(sizeof(*spare) + (bytes > SMALL_BYTES ? bytes : SMALL_BYTES));
+        return malloc(sizeof(*spare) + hr_max(bytes, SMALL_BYTES));
     }
     net->spare = spare->next;
     return spare;
@@ -403,7 +404,7 @@ void hr_net_widen(struct hr_net *net, uint32_t from, uint32_t to, hr_ns now)
     for (uint32_t i = 0; i < count; i++) {
         hr_ns at = departure(path, late[i]->bytes, now) + draw_delay(net, &path->link);
         if (late[i]->channel != HR_CHANNEL_GOSSIP) {
-            path->in_order = at = at > path->in_order ? at : path->in_order;
+            path->in_order = at = hr_max(at, path->in_order);
         }
         launch(net, late[i], at);
     }

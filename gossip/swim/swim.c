@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/bump.h"
+#include "base/minmax.h"
 #include "gossip/message/generation.h"
 #include "gossip/message/protocol_level.h"
 #include "gossip/swim/swim_state.h"
@@ -179,21 +180,16 @@ struct hr_swim *hr_swim_init(const struct hr_swim_config *config, struct hr_outb
 
 /* --- time --- */
 
-static hr_ns earlier(hr_ns a, hr_ns b)
-{
-    return a < b ? a : b;
-}
-
 static hr_ns next_deadline(const struct hr_swim *swim)
 {
     if (swim->is_usurped) {
         return INT64_MAX;
     }
-    hr_ns deadline = earlier(hr_swim_probes_deadline(swim), earlier(swim->retry_at, swim->exchange_at));
+    hr_ns deadline = hr_min(hr_swim_probes_deadline(swim), hr_min(swim->retry_at, swim->exchange_at));
     uint32_t left = swim->suspect_count;
     for (uint32_t i = 0; i < swim->members.count && left > 0; i++) {
         if (swim->members.all[i].state == HR_MEMBER_SUSPECT) {
-            deadline = earlier(deadline, hr_swim_suspicion_end(swim, i));
+            deadline = hr_min(deadline, hr_swim_suspicion_end(swim, i));
             left--;
         }
     }

@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/defect.h"
+#include "base/minmax.h"
 #include "gossip/message/generation.h"
 #include "gossip/message/protocol_level.h"
 #include "gossip/swim/swim_state.h"
@@ -30,7 +31,7 @@ static void report(struct hr_swim *swim, enum hr_swim_event_kind kind, uint32_t 
 void hr_swim_lower_health(struct hr_swim *swim, uint32_t by)
 {
     uint32_t health = swim->counts.health + by;
-    swim->counts.health = health < HR_SWIM_HEALTH_MAX ? health : HR_SWIM_HEALTH_MAX;
+    swim->counts.health = hr_min(health, HR_SWIM_HEALTH_MAX);
 }
 
 static int compare(const struct hr_rumor *rumor, const struct hr_member *member)
@@ -67,7 +68,7 @@ static bool is_at(const struct hr_rumor *rumor, const struct hr_member *member)
 
 static bool comes_before(struct hr_span a, struct hr_span b)
 {
-    int order = memcmp(a.at, b.at, a.bytes < b.bytes ? a.bytes : b.bytes);
+    int order = memcmp(a.at, b.at, hr_min(a.bytes, b.bytes));
     return order < 0 || (order == 0 && a.bytes < b.bytes);
 }
 
@@ -120,7 +121,7 @@ static void question(struct hr_swim *swim, uint32_t index, hr_ns now)
     if (!is_questioned(swim, index)) {
         return;
     }
-    rotation->question_at = rotation->question_at < next_at ? rotation->question_at : next_at;
+    rotation->question_at = hr_min(rotation->question_at, next_at);
     rotation->urgent = peer->is_mine ? rotation->urgent : index;
     hr_swim_ping(swim, index, 0);
 }

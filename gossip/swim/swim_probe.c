@@ -6,6 +6,7 @@
  *       +------- ack --------+------------ ack -----------+
  */
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "gossip/swim/swim_state.h"
 
 #define WAIT_US_MIN 1000U
@@ -180,8 +181,8 @@ void hr_swim_take_ping_req(struct hr_swim *swim, uint32_t from, const struct hr_
     if (target == HR_MEMBER_NONE || target == swim->members.self || relay == NULL) {
         return;
     }
-    uint32_t wait_us = head->wait_us < WAIT_US_MIN ? WAIT_US_MIN : head->wait_us;
-    wait_us = wait_us > WAIT_US_MAX ? WAIT_US_MAX : wait_us;
+    uint32_t wait_us = hr_max(head->wait_us, WAIT_US_MIN);
+    wait_us = hr_min(wait_us, WAIT_US_MAX);
     *relay = (struct hr_swim_relay){
         .asker = swim->members.all[from].id,
         .asker_seq = head->seq,
@@ -280,23 +281,18 @@ void hr_swim_postpone_probes(struct hr_swim *swim, hr_ns late_ns)
     }
 }
 
-static hr_ns earlier(hr_ns a, hr_ns b)
-{
-    return a < b ? a : b;
-}
-
 static hr_ns rotation_deadline(const struct hr_swim_rotation *rotation)
 {
-    return earlier(rotation->stage == HR_SWIM_DIRECT ? rotation->ask_at : rotation->period_at, rotation->question_at);
+    return hr_min(rotation->stage == HR_SWIM_DIRECT ? rotation->ask_at : rotation->period_at, rotation->question_at);
 }
 
 hr_ns hr_swim_probes_deadline(const struct hr_swim *swim)
 {
-    hr_ns deadline = earlier(rotation_deadline(&swim->near), rotation_deadline(&swim->far));
+    hr_ns deadline = hr_min(rotation_deadline(&swim->near), rotation_deadline(&swim->far));
     for (uint32_t i = 0; i < swim->relay_end; i++) {
         const struct hr_swim_relay *relay = &swim->relays[i];
         if (relay->asker != 0) {
-            deadline = earlier(deadline, relay->is_nacked ? relay->ends_at : relay->nack_at);
+            deadline = hr_min(deadline, relay->is_nacked ? relay->ends_at : relay->nack_at);
         }
     }
     return deadline;

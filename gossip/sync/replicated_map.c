@@ -5,6 +5,7 @@
 #include "base/defect.h"
 #include "base/hash.h"
 #include "base/le.h"
+#include "base/minmax.h"
 
 /* Bodies, little-endian. Each begins with its type.
  *
@@ -172,7 +173,7 @@ static enum hr_err put(struct hr_replicated_map *map, struct hr_span name, struc
                                           .is_changed = is_foreign || entry->is_changed,
                                           .at = map->arena_used};
     map->arena_used += bytes;
-    map->latest = version.time > map->latest ? version.time : map->latest;
+    map->latest = hr_max(version.time, map->latest);
     return HR_OK;
 }
 
@@ -227,7 +228,7 @@ static void send_ranges(struct hr_replicated_map *map, uint64_t to, struct hr_ou
     uint64_t first = 0;
     for (uint32_t from = 0;;) {
         uint32_t left = map->count - from;
-        uint32_t count = left < RANGE_ENTRIES_MAX ? left : RANGE_ENTRIES_MAX;
+        uint32_t count = hr_min(left, RANGE_ENTRIES_MAX);
         bool is_last = count == left;
         uint64_t last = is_last ? UINT64_MAX : map->all[from + count - 1].hash;
         struct hr_le_writer writer = begin(map, RANGE);

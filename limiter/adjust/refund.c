@@ -16,7 +16,7 @@ static int64_t window_at(const struct hr_rule *rule, hr_ns at)
 
 static uint64_t bucket_units(const struct hr_rule *rule, uint64_t cost, hr_ns age_ns)
 {
-    uint64_t most = cost > rule->capacity ? cost : rule->capacity;
+    uint64_t most = hr_max(cost, rule->capacity);
     uint64_t refill = hr_u128_saturate(hr_u128_div(hr_u128_mul((uint64_t)age_ns, rule->rate), rule->period_ns), most);
     return hr_min(cost, most - refill);
 }

@@ -1,6 +1,7 @@
 #include "limiter/calendar/calendar.h"
 
 #include "base/inline.h"
+#include "base/minmax.h"
 #include "base/units.h"
 #include "limiter/calendar/civil.h"
 
@@ -41,7 +42,7 @@ static int64_t first_instant(const struct hr_zone *zone, int64_t local_s)
         struct hr_zone_offset offset = hr_zone_offset_at(zone, at_s);
         int64_t shown_s = local_s - offset.offset_s;
         if (shown_s < offset.until_s) {
-            return shown_s > at_s ? shown_s : at_s; /* at_s if a transition skipped local_s */
+            return hr_max(shown_s, at_s); /* at_s if a transition skipped local_s */
         }
         at_s = offset.until_s;
     }
@@ -77,7 +78,7 @@ static struct hr_period dates_numbered(const struct hr_zone *zone, enum hr_calen
 static int64_t anchor_date(int64_t month, uint8_t anchor)
 {
     int64_t date = first_day(HR_MONTH, month) + anchor - 1, last = first_day(HR_MONTH, month + 1) - 1;
-    return date < last ? date : last;
+    return hr_min(date, last);
 }
 
 int64_t hr_anchored_month(int64_t day, uint8_t anchor)

@@ -1,6 +1,7 @@
 #include "limiter/decide/row.h"
 
 #include "base/inline.h"
+#include "base/minmax.h"
 #include "limiter/decide/model.h"
 #include "limiter/decide/retry_row.h"
 
@@ -33,7 +34,7 @@ static int64_t reduced_retry_ms(const struct hr_touched *touched, int64_t reduce
     if (whole_ms == HR_NEVER_MS) {
         return HR_NEVER_MS;
     }
-    int64_t end_ms = sanction_ms(touched, context), after_ms = whole_ms > end_ms ? whole_ms : end_ms;
+    int64_t end_ms = sanction_ms(touched, context), after_ms = hr_max(whole_ms, end_ms);
     return reduced_ms == HR_NEVER_MS || after_ms < reduced_ms ? after_ms : reduced_ms;
 }
 
@@ -76,7 +77,7 @@ void hr_row_report(const struct hr_touched *touched, struct hr_context *context,
     }
     if (hr_touched_is_barred(touched)) {
         row->remaining = row->elsewhere = 0;
-        row->reset_after_ms = row->retry_after_ms > row->reset_after_ms ? row->retry_after_ms : row->reset_after_ms;
+        row->reset_after_ms = hr_max(row->retry_after_ms, row->reset_after_ms);
     }
 }
 

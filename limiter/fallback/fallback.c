@@ -186,7 +186,7 @@ static enum hr_err decide(struct hr_limiter *limiter, struct hr_resolved *resolv
     struct hr_row *row = &ret_result->row;
     *row = decision.rows[0];
     row->remaining = minus(row->remaining, withheld);
-    row->retry_after_ms = row->retry_after_ms < HR_FALLBACK_RETRY_MS ? row->retry_after_ms : HR_FALLBACK_RETRY_MS;
+    row->retry_after_ms = hr_min(row->retry_after_ms, HR_FALLBACK_RETRY_MS);
     ret_result->delay_ms = decision.delay_ms;
     ret_result->is_taken = taken_count > 0;
     return HR_OK;
@@ -198,7 +198,7 @@ static void show_known(const struct hr_row *known, struct hr_row *row)
     row->has_capacity = known->has_capacity;
     row->capacity = known->capacity;
     row->warning = row->allowed && known->warning;
-    row->reset_after_ms = row->reset_after_ms > known->reset_after_ms ? row->reset_after_ms : known->reset_after_ms;
+    row->reset_after_ms = hr_max(row->reset_after_ms, known->reset_after_ms);
 }
 
 enum hr_err hr_limiter_take_fallback(struct hr_limiter *limiter, const struct hr_request *request,

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "base/u128.h"
 
 static_assert(sizeof(struct hr_cell) == 48, "61 bytes a counter with one cell in five free");
@@ -59,7 +60,7 @@ static inline uint64_t place_of(const struct hr_table *table, uint64_t hi)
     uint64_t last = (table->stripe_span << table->stripe_bits) - 1;
     uint64_t piece = UINT64_C(1) << (RANGE_PART_SHIFT - table->stripe_bits);
     uint64_t stripe = (hi & table->stripes) >> (RANGE_PART_SHIFT - table->stripe_bits);
-    from = from < last ? from : last;
+    from = hr_min(from, last);
     return stripe * table->stripe_span + ((from >> table->stripe_bits & ~(piece - 1)) | (from & (piece - 1)));
 }
 
@@ -266,7 +267,7 @@ static uint64_t next_dirty_block(const struct hr_table *table, uint64_t block)
 static struct hr_cell *dirty_cell_of(const struct hr_table *table, uint64_t block)
 {
     uint64_t cell_count = hr_table_cell_count(table), end = (block + 1) * HR_TABLE_BLOCK_CELLS;
-    end = end < cell_count ? end : cell_count;
+    end = hr_min(end, cell_count);
     for (uint64_t i = block * HR_TABLE_BLOCK_CELLS; i < end; i++) {
         if (table->cells[i].flags & HR_CELL_DIRTY) {
             return &table->cells[i];

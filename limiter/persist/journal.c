@@ -1,11 +1,13 @@
 #include "limiter/persist/journal.h"
 
+#include "base/minmax.h"
+
 static uint32_t entry_count(uint32_t counters_max)
 {
     uint32_t count = counters_max / HR_JOURNAL_COUNTERS_PER_ENTRY;
-    count = count < HR_JOURNAL_ENTRIES_MIN ? HR_JOURNAL_ENTRIES_MIN : count;
-    count = count > HR_JOURNAL_ENTRIES_MAX ? HR_JOURNAL_ENTRIES_MAX : count;
-    return count > counters_max ? counters_max : count;
+    count = hr_max(count, HR_JOURNAL_ENTRIES_MIN);
+    count = hr_min(count, HR_JOURNAL_ENTRIES_MAX);
+    return hr_min(count, counters_max);
 }
 
 void hr_journal_init(struct hr_journal *journal, uint32_t counters_max, struct hr_bump *bump)

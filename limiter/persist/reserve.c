@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/defect.h"
+#include "base/minmax.h"
 #include "limiter/memory/budget.h"
 
 /* The chunk size adapts to the time from one raise's commit to the next raise. It doubles below MIN and halves above
@@ -140,23 +141,18 @@ uint32_t hr_reserve_next_wanted(struct hr_reserve_pool *pool)
     return index;
 }
 
-static uint64_t min_u64(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* Adapts the chunk size to the spending rate, within its bounds. */
 static uint64_t next_chunk(const struct hr_reserve *reserve, uint64_t capacity, hr_ns now)
 {
     uint64_t most = capacity / HR_RESERVE_CHUNKS_PER_CAPACITY + 1;
-    uint64_t floor = reserve->cost > most ? most : min_u64(most, HR_RESERVE_CHUNK_REQUESTS * reserve->cost);
+    uint64_t floor = reserve->cost > most ? most : hr_min(most, HR_RESERVE_CHUNK_REQUESTS * reserve->cost);
     uint64_t chunk = reserve->chunk;
     if (now - reserve->raised_at < (reserve->ran_dry ? CHUNK_LASTS_NS_MAX : CHUNK_LASTS_NS_MIN)) {
-        chunk = min_u64(most, 2 * chunk);
+        chunk = hr_min(most, 2 * chunk);
     } else if (now - reserve->raised_at > CHUNK_LASTS_NS_MAX) {
         chunk /= 2;
     }
-    return chunk < floor ? floor : chunk;
+    return hr_max(chunk, floor);
 }
 
 uint64_t hr_reserve_raise(struct hr_reserve_pool *pool, uint32_t index, uint64_t capacity, hr_ns now)
@@ -166,7 +162,7 @@ uint64_t hr_reserve_raise(struct hr_reserve_pool *pool, uint32_t index, uint64_t
     hr_assert(!reserve->is_copy);
     hr_assert(reserve->asked == 0);
     reserve->chunk = next_chunk(reserve, capacity, now);
-    uint64_t wanted = reserve->chunk < reserve->cost ? reserve->cost : reserve->chunk;
+    uint64_t wanted = hr_max(reserve->chunk, reserve->cost);
     reserve->asked = wanted > reserve->left ? wanted - reserve->left : 1;
     reserve->raised_at = now;
     reserve->ran_dry = false;

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/defect.h"
+#include "base/minmax.h"
 #include "limiter/loose/codec.h"
 #include "limiter/loose/usage.h"
 #include "limiter/memory/room.h"
@@ -103,8 +104,8 @@ void hr_limiter_charge_reserved(struct hr_cell *cell, struct hr_version *version
     /* The former owner cannot have spent more than was left. A bucket may also have had a fraction of a token. */
     uint64_t left = hr_state_remaining(&cell->state, rule, context) + hr_algorithm_is_bucket(rule->algorithm);
     left = version->has_terms ? units : left; /* an override may have allowed more since */
-    hr_usage_note_take(cell, version, units < left ? units : left, context);
-    (void)hr_state_book(&cell->state, rule, units < left ? units : left, context);
+    hr_usage_note_take(cell, version, hr_min(units, left), context);
+    (void)hr_state_book(&cell->state, rule, hr_min(units, left), context);
 }
 
 enum hr_err hr_limiter_check_snapshot(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,

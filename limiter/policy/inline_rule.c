@@ -1,6 +1,7 @@
 /* Versions of inline rules, which are in no limit set: `throttle` rules, a node's shares of limits, and variants. */
 #include <string.h>
 
+#include "base/minmax.h"
 #include "limiter/memory/budget.h"
 #include "limiter/policy/version.h"
 
@@ -22,8 +23,8 @@ static uint16_t *chain_of(const struct hr_versions *versions, const struct hr_ru
 static uint32_t numbers_left(const struct hr_versions *versions)
 {
     uint32_t floor = versions->end + 2 * versions->limit_count;
-    floor = floor > LEFT_TO_LIMITS ? floor : LEFT_TO_LIMITS;
-    floor = floor < versions->limit_versions_max ? floor : versions->limit_versions_max;
+    floor = hr_max(floor, LEFT_TO_LIMITS);
+    floor = hr_min(floor, versions->limit_versions_max);
     return versions->free_inline_count + (versions->inline_first > floor ? versions->inline_first - floor : 0);
 }
 
@@ -200,7 +201,7 @@ void hr_versions_free_idle_inline_rules(struct hr_versions *versions, uint32_t p
         }
     }
     uint32_t most = versions->limit_versions_max;
-    versions->version_count = versions->inline_first < most ? versions->inline_first : most;
+    versions->version_count = hr_min(versions->inline_first, most);
 }
 
 uint32_t hr_versions_inline_count(const struct hr_versions *versions)

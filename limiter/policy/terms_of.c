@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/minmax.h"
 #include "base/u128.h"
 
 #define TOO_LARGE (HR_COST_MAX + 1)
@@ -11,7 +12,7 @@ void hr_request_fault_set(struct hr_request_fault *fault, const struct hr_span *
 {
     size_t used = 0;
     for (uint32_t i = 0; i < count; i++) {
-        size_t room = sizeof(fault->text) - 1 - used, bytes = parts[i].bytes < room ? parts[i].bytes : room;
+        size_t room = sizeof(fault->text) - 1 - used, bytes = hr_min(parts[i].bytes, room);
         memcpy(fault->text + used, parts[i].at, bytes);
         used += bytes;
     }
@@ -33,7 +34,7 @@ static bool read_whole(struct hr_span text, uint64_t *ret_number)
     size_t at = 0;
     for (; at < text.bytes && text.at[at] >= '0' && text.at[at] <= '9'; at++) {
         number = number * 10 + (uint64_t)(text.at[at] - '0');
-        number = number < TOO_LARGE ? number : TOO_LARGE;
+        number = hr_min(number, TOO_LARGE);
     }
     size_t digits = at;
     if (at + 1 < text.bytes && text.at[at] == '.') {

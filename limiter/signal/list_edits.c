@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/le.h"
+#include "base/minmax.h"
 #include "limiter/policy/fold.h"
 
 #define ID_INPUT_BYTES (1 + HR_LIMIT_NAME_BYTES_MAX + 2 + HR_ATTRIBUTE_VALUE_BYTES_MAX)
@@ -15,16 +16,6 @@ void hr_list_edits_init(struct hr_list_edits *edits, struct hr_bump *bump)
     struct hr_list_edit *all =
         hr_bump_take(bump, (size_t)HR_LIST_SEGMENTS * HR_LIST_SEGMENT_EDITS_MAX, sizeof(*all), 64);
     *edits = (struct hr_list_edits){.segments = segments, .all = all};
-}
-
-static int64_t later(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
-
-static int64_t sooner(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
 }
 
 /* --- identity --- */
@@ -146,9 +137,9 @@ static void put(struct hr_list_edits *edits, const struct hr_list_edit *edit)
         memmove(range.at + 1, range.at, (size_t)(range.end - range.at) * sizeof(*range.at));
     }
     *range.at = *edit;
-    segment->keep_until = segment->count == 0 ? edit->keep_until : sooner(segment->keep_until, edit->keep_until);
+    segment->keep_until = segment->count == 0 ? edit->keep_until : hr_min(segment->keep_until, edit->keep_until);
     account(edits, edit, 1);
-    edits->latest = edit->version > edits->latest ? edit->version : edits->latest;
+    edits->latest = hr_max(edit->version, edits->latest);
 }
 
 static void expire_segment(struct hr_list_edits *edits, uint32_t number, struct hr_wall now)
@@ -161,7 +152,7 @@ static void expire_segment(struct hr_list_edits *edits, uint32_t number, struct 
         if (all[i].keep_until <= now.ns) {
             account(edits, &all[i], -1);
         } else {
-            segment->keep_until = sooner(segment->keep_until, all[i].keep_until);
+            segment->keep_until = hr_min(segment->keep_until, all[i].keep_until);
             all[kept++] = all[i];
         }
     }
@@ -276,8 +267,8 @@ static bool has_address(const struct hr_list_edits *edits, struct hr_span list, 
     for (int bits = 8 * address.family_bytes; bits >= 0; bits--) {
         const struct hr_list_edit *edit = find_network(edits, list, address, bits);
         if (is_removed(edit, now)) {
-            removal = edit->version > removal ? edit->version : removal;
-            hidden->longest = bits > hidden->longest ? bits : hidden->longest;
+            removal = hr_max(edit->version, removal);
+            hidden->longest = hr_max(bits, hidden->longest);
         } else if (is_added(edit, now) && edit->version > removal) {
             return true;
         }
@@ -333,11 +324,11 @@ static int64_t covered_until(const struct hr_list_edits *edits, const struct hr_
     int64_t until = 0;
     const struct hr_list_edit key = key_of(list->name, entry);
     for (struct range range = spellings_of(edits, key); range.at < range.end; range.at++) {
-        until = range.at->spelling == key.spelling ? until : later(until, range.at->added_until);
+        until = range.at->spelling == key.spelling ? until : hr_max(until, range.at->added_until);
     }
     for (int bits = 0; network->family_bytes != 0 && bits < network->prefix_bits; bits++) {
         const struct hr_list_edit *wider = find_network(edits, list->name, *network, bits);
-        until = wider == NULL ? until : later(until, wider->added_until);
+        until = wider == NULL ? until : hr_max(until, wider->added_until);
     }
     return until;
 }
@@ -357,12 +348,12 @@ static void apply_one(struct hr_list_edits *edits, const struct hr_list_change *
         edit.removed_until = covered_until(edits, change->list, entry);
     } else {
         edit.added_until = old != NULL && old->added_until > until ? old->added_until : 0;
-        edit.removed_until = old != NULL && edit.added_until == 0 ? later(until, old->removed_until) : until;
+        edit.removed_until = old != NULL && edit.added_until == 0 ? hr_max(until, old->removed_until) : until;
     }
     /* Keep a removal as a tombstone, because the addition that it undoes may still be in flight. */
     int64_t undone_until = old != NULL ? old->keep_until : change->is_removal ? until : 0;
     edit.keep_until =
-        later(later(edit.removed_until, edit.added_until), sooner(undone_until, now + HR_LIST_TOMBSTONE_NS));
+        hr_max(hr_max(edit.removed_until, edit.added_until), hr_min(undone_until, now + HR_LIST_TOMBSTONE_NS));
     put(edits, &edit);
     edits->segments[hr_list_segment_of(edit.id)].is_unsent = edits->has_unsent = true;
 }

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/minmax.h"
 #include "base/u128.h"
 #include "limiter/policy/decimal.h"
 
@@ -135,8 +136,8 @@ struct hr_report_counts hr_signals_counts(const struct hr_signal_states *signals
     const struct hr_signal_state *state = &signals->all[breaker];
     struct hr_report_counts sum = {0};
     int64_t current = bucket_at(state, now);
-    int64_t oldest = (current > state->newest ? current : state->newest) - HR_SIGNAL_BUCKETS + 1;
-    for (int64_t bucket = oldest > 0 ? oldest : 0; bucket <= state->newest; bucket++) {
+    int64_t oldest = hr_max(current, state->newest) - HR_SIGNAL_BUCKETS + 1;
+    for (int64_t bucket = hr_max(oldest, 0); bucket <= state->newest; bucket++) {
         sum.requests += state->buckets[bucket % HR_SIGNAL_BUCKETS].requests;
         sum.errors += state->buckets[bucket % HR_SIGNAL_BUCKETS].errors;
     }
@@ -149,7 +150,7 @@ static void count_report(struct hr_signal_state *state, bool is_error, hr_ns now
     for (int64_t i = 0; i < HR_SIGNAL_BUCKETS && current - i > state->newest; i++) {
         state->buckets[(current - i) % HR_SIGNAL_BUCKETS] = (struct hr_report_counts){0};
     }
-    state->newest = current > state->newest ? current : state->newest;
+    state->newest = hr_max(current, state->newest);
     state->buckets[state->newest % HR_SIGNAL_BUCKETS].requests++;
     state->buckets[state->newest % HR_SIGNAL_BUCKETS].errors += is_error;
     state->reports++;

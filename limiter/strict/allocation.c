@@ -3,6 +3,7 @@
 #include <stddef.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 
 /* The retry time when no better estimate exists. */
 #define RETRY_MS 1000
@@ -241,7 +242,7 @@ uint64_t hr_capped_remaining(const struct hr_capped *capped)
         return left;
     }
     uint64_t own = hr_state_remaining(capped->state, capped->rule, capped->context);
-    return own < left ? own : left;
+    return hr_min(own, left);
 }
 
 /* Estimated units that the other regions hold. */
@@ -256,7 +257,7 @@ static int64_t units_elsewhere(const struct hr_allocation *allocation, const str
         uint64_t here = allocation->escrow.used + hr_escrow_remaining(&allocation->escrow);
         units = (int64_t)rule->capacity - (int64_t)here - allocation->escrow.elsewhere.spent;
     }
-    return units > 0 ? units : 0;
+    return hr_max(units, 0);
 }
 
 uint64_t hr_allocation_elsewhere(const struct hr_allocation *allocation, const struct hr_cap *cap,

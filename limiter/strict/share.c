@@ -1,6 +1,7 @@
 #include "limiter/strict/share.h"
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "base/u128.h"
 
 uint32_t hr_share_shift(uint64_t rate, uint64_t capacity)
@@ -9,7 +10,7 @@ uint32_t hr_share_shift(uint64_t rate, uint64_t capacity)
     hr_assert(rate <= HR_COST_MAX);
     hr_assert(capacity > 0);
     hr_assert(capacity <= HR_COST_MAX);
-    uint64_t largest = rate > capacity ? rate : capacity;
+    uint64_t largest = hr_max(rate, capacity);
     uint32_t shift = HR_SHARE_SHIFT_MAX;
     while (largest > (uint64_t)HR_SHARE_UNITS_MAX >> shift) {
         shift -= 2;
@@ -73,7 +74,7 @@ void hr_share_resize(struct hr_share *share, struct hr_bucket_size size, struct 
 void hr_share_add(struct hr_share *share, int64_t units)
 {
     int64_t room = share->size.cap - share->level;
-    int64_t added = units > room ? room : units;
+    int64_t added = hr_min(units, room);
     share->level = share->level + added < 0 ? 0 : share->level + added;
 }
 
@@ -86,7 +87,7 @@ static int64_t units_of(const struct hr_share_scale *scale, uint64_t cost)
 static void note_asked(struct hr_share *share, int64_t units)
 {
     int64_t room = HR_SHARE_UNITS_MAX - share->asked;
-    share->asked += units < room ? units : room;
+    share->asked += hr_min(units, room);
 }
 
 bool hr_share_has_plenty(const struct hr_share *share, const struct hr_share_scale *scale, uint64_t cost)
@@ -182,7 +183,7 @@ void hr_escrow_enter(struct hr_escrow *escrow, int64_t label)
 void hr_escrow_ask(struct hr_escrow *escrow, uint64_t cost)
 {
     uint64_t room = UINT64_MAX - escrow->asked;
-    escrow->asked += cost < room ? cost : room;
+    escrow->asked += hr_min(cost, room);
     bool fits = hr_escrow_fits(escrow, cost), waits = hr_escrow_waits(escrow, cost);
     escrow->denied = !fits && !waits && cost > escrow->denied ? cost : escrow->denied;
     escrow->waiting = waits && cost > escrow->waiting ? cost : escrow->waiting;

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/defect.h"
 #include "base/le.h"
+#include "base/minmax.h"
 
 #define CHUNK_BYTES 60U
 
@@ -42,7 +43,7 @@ void hr_replies_init(struct hr_replies *replies, const struct hr_replies_sizes *
     };
     /* One spare chunk per answer covers partly filled chunks, and chunk numbers have 32 bits. */
     uint64_t bytes_max = (uint64_t)(HR_SLOT_NONE - sizes->count_max) * CHUNK_BYTES;
-    replies->sizes.bytes_max = sizes->bytes_max < bytes_max ? sizes->bytes_max : bytes_max;
+    replies->sizes.bytes_max = hr_min(sizes->bytes_max, bytes_max);
     uint64_t chunk_count = replies->sizes.bytes_max / CHUNK_BYTES + sizes->count_max;
     replies->slots = hr_bump_take(bump, sizes->count_max, sizeof(struct hr_reply_slot), alignof(struct hr_reply_slot));
     hr_id_index_init(&replies->index, sizes->count_max, bump);
@@ -85,7 +86,7 @@ static void unfile(struct hr_replies *replies, uint32_t slot)
 
 static size_t chunk_bytes(size_t left)
 {
-    return left < CHUNK_BYTES ? left : CHUNK_BYTES;
+    return hr_min(left, CHUNK_BYTES);
 }
 
 /* Returns the first chunk. hr_replies_begin has reserved the room. */

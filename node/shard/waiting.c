@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 
 void hr_waiting_init(struct hr_waiting *waiting, uint32_t count_max, size_t bytes_max, struct hr_bump *bump)
 {
@@ -53,7 +54,7 @@ static struct hr_text keep_text(struct hr_waiting *waiting, struct hr_span span)
     struct hr_text text = {.bytes = (uint32_t)span.bytes};
     uint32_t *link = &text.first;
     while (span.bytes > 0) {
-        size_t bytes = span.bytes < HR_WAITING_BLOCK_BYTES ? span.bytes : HR_WAITING_BLOCK_BYTES;
+        size_t bytes = hr_min(span.bytes, HR_WAITING_BLOCK_BYTES);
         *link = take_block(waiting);
         memcpy(waiting->blocks[*link].bytes, span.at, bytes);
         span = (struct hr_span){span.at + bytes, span.bytes - bytes};
@@ -67,7 +68,7 @@ void hr_waiting_copy(const struct hr_waiting *waiting, struct hr_text text, char
 {
     uint32_t index = text.first;
     for (size_t left = text.bytes; left > 0; index = waiting->blocks[index].next) {
-        size_t bytes = left < HR_WAITING_BLOCK_BYTES ? left : HR_WAITING_BLOCK_BYTES;
+        size_t bytes = hr_min(left, HR_WAITING_BLOCK_BYTES);
         memcpy(ret_bytes, waiting->blocks[index].bytes, bytes);
         ret_bytes += bytes;
         left -= bytes;

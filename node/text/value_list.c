@@ -2,6 +2,7 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "node/text/time_text.h"
 #include "node/text/value_text.h"
 #include "rpc/msgpack/pairs.h"
@@ -105,7 +106,7 @@ static void print_key(FILE *out, struct hr_span key, int indent, int width)
 {
     (void)fprintf(out, "%*s", indent, "");
     cut_text(out, key);
-    for (int i = (int)(key.bytes < CELL_BYTES ? key.bytes : CELL_BYTES); i < width; i++) {
+    for (int i = (int)hr_min(key.bytes, CELL_BYTES); i < width; i++) {
         (void)fputc(' ', out);
     }
 }
@@ -150,7 +151,7 @@ static bool fit_row(struct table *table, struct hr_span map)
             return false;
         }
         make_cell(pair.value, false, &cell);
-        table->widths[column] = cell.width > table->widths[column] ? cell.width : table->widths[column];
+        table->widths[column] = hr_max(cell.width, table->widths[column]);
     }
     return true;
 }

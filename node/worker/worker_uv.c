@@ -1,6 +1,7 @@
 #include <poll.h>
 #include <stdlib.h>
 
+#include "base/minmax.h"
 #include "node/net/listener.h"
 #include "node/worker/worker_state.h"
 
@@ -69,7 +70,7 @@ static void set_timer(struct hr_worker *worker, hr_ns now)
 {
     hr_ns deadline = hr_core_deadline(worker->config.core);
     hr_ns held_until = hr_connections_deadline(worker->connections);
-    deadline = held_until < deadline ? held_until : deadline;
+    deadline = hr_min(held_until, deadline);
     if ((worker->phase != HR_WORKER_SERVING || worker->are_doors_waiting) && deadline > now + HR_DRAIN_STEP_NS) {
         deadline = now + HR_DRAIN_STEP_NS;
     }
@@ -79,7 +80,7 @@ static void set_timer(struct hr_worker *worker, hr_ns now)
     }
     int64_t sleep_ms = deadline > now ? hr_ms_ceil(deadline - now) : 1;
     worker->timer_is_for = deadline;
-    (void)uv_timer_start(&worker->timer, on_timer, (uint64_t)(sleep_ms < SLEEP_MS_MAX ? sleep_ms : SLEEP_MS_MAX), 0);
+    (void)uv_timer_start(&worker->timer, on_timer, (uint64_t)hr_min(sleep_ms, SLEEP_MS_MAX), 0);
 }
 
 static void take_turn(struct hr_worker *worker)

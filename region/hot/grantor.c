@@ -125,7 +125,7 @@ static uint64_t share_of(const struct hr_granted_block *block, uint64_t remainin
     hr_assert(unspent_of(block) <= record->units);
     uint64_t others = record->units - unspent_of(block), all = (remaining + others) / OUTSTANDING_PARTS;
     uint32_t holders = record->holders + (block->state == BLOCK_OPENED);
-    uint64_t share = all / (holders > SHARES_MIN ? holders : SHARES_MIN);
+    uint64_t share = all / hr_max(holders, SHARES_MIN);
     (void)hr_subtract(&all, others);
     return hr_min(share, all);
 }
@@ -191,7 +191,7 @@ static enum hr_hot_verb renew(struct hr_grantor *grantor, struct hr_granted_bloc
     uint64_t share = share_of(block, view.level.remaining);
     grant->is_exhausted = share == 0 || share < report->least || unspent_of(block) > 2 * share;
     if (grant->is_exhausted ? !declare_exhausted(grantor, block, now, &view)
-                            : !top_up(grantor, block, report->wanted < share ? report->wanted : share, now)) {
+                            : !top_up(grantor, block, hr_min(report->wanted, share), now)) {
         return HR_HOT_REFUSE;
     }
     grant->granted = block->granted;

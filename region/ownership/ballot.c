@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/le.h"
+#include "base/minmax.h"
 
 #define VOTE_VERSION 1
 #define NODE_BITS 8 /* the low bits of a ballot number name its proposer */
@@ -58,7 +59,7 @@ void hr_ballot_reset(struct hr_ballot *ballot)
 
 static void see(struct hr_ballot *ballot, uint64_t number)
 {
-    ballot->seen = number > ballot->seen ? number : ballot->seen;
+    ballot->seen = hr_max(number, ballot->seen);
 }
 
 bool hr_ballot_promise(struct hr_ballot *ballot, uint64_t number)
@@ -100,7 +101,7 @@ hr_node_set hr_ballot_denied(const struct hr_ballot *ballot)
 
 void hr_ballot_begin(struct hr_ballot *ballot, uint8_t self, hr_ns now)
 {
-    uint64_t greatest = ballot->seen > ballot->promised ? ballot->seen : ballot->promised;
+    uint64_t greatest = hr_max(ballot->seen, ballot->promised);
     ballot->number = ((greatest >> NODE_BITS) + 1) << NODE_BITS | self;
     ballot->phase = HR_BALLOT_PREPARING;
     ballot->answered = ballot->refused = 0;

@@ -1,6 +1,7 @@
 #include "region/ownership/clocks.h"
 
 #include "base/le.h"
+#include "base/minmax.h"
 #include "limiter/limiter.h"
 #include "region/ownership/quorum.h"
 
@@ -30,8 +31,8 @@ enum hr_err hr_clock_message_decode(struct hr_span body, struct hr_wall *ret_wal
 /* Does not subtract: both values are within HR_TIME_NS_MAX of 0, so their difference could overflow. */
 bool hr_clocks_are_near(int64_t ahead_ns, int64_t other_ahead_ns)
 {
-    int64_t less = ahead_ns < other_ahead_ns ? ahead_ns : other_ahead_ns;
-    int64_t more = ahead_ns < other_ahead_ns ? other_ahead_ns : ahead_ns;
+    int64_t less = hr_min(ahead_ns, other_ahead_ns);
+    int64_t more = hr_max(ahead_ns, other_ahead_ns);
     return more <= less + HR_WALLS_APART_NS;
 }
 
@@ -77,7 +78,7 @@ static int64_t earliest_of(const struct readings *readings)
 {
     int64_t earliest = readings->ahead_ns[0];
     for (uint32_t i = 1; i < readings->known; i++) {
-        earliest = readings->ahead_ns[i] < earliest ? readings->ahead_ns[i] : earliest;
+        earliest = hr_min(readings->ahead_ns[i], earliest);
     }
     return earliest;
 }

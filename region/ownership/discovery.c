@@ -1,5 +1,6 @@
 #include "region/ownership/discovery.h"
 
+#include "base/minmax.h"
 #include "region/ownership/ownership.h"
 
 /* Requests wait this long after the start or a new peer. The router fails a request that has waited for 500 ms
@@ -10,11 +11,6 @@
 #define WAIT_GAP_NS (40 * HR_NS_PER_MS)
 /* After an extension, even a complete group waits this long before founding: longer than the time between turns. */
 #define HOLD_NS (500 * HR_NS_PER_MS)
-
-static hr_ns later(hr_ns a, hr_ns b)
-{
-    return a > b ? a : b;
-}
 
 void hr_discovery_begin(struct hr_discovery *discovery, hr_ns now)
 {
@@ -86,7 +82,7 @@ bool hr_discovery_tick(struct hr_discovery *discovery, hr_ns now)
     if (view->is_leaving || now < view->silent_until || now < discovery->held_until) {
         return false;
     }
-    hr_ns quiet_since = later(later(discovery->found_peer_at, discovery->extended_at), view->silent_until);
+    hr_ns quiet_since = hr_max(hr_max(discovery->found_peer_at, discovery->extended_at), view->silent_until);
     bool is_complete = peers.has_peer && !peers.has_discovering_peer && !is_incomplete;
     return !discovery->has_seeds ||
            (!peers.is_outranked && (is_complete || now - quiet_since >= HR_OWNERSHIP_ALONE_NS));

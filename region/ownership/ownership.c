@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/bump.h"
+#include "base/minmax.h"
 #include "region/ownership/ownership_state.h"
 #include "region/ownership/proposer.h"
 
@@ -156,9 +157,9 @@ void hr_ownership_set_deadline(struct hr_ownership *ownership)
     hr_ns deadline = hr_handover_deadline(&ownership->handover);
     for (uint32_t i = 0; i < ownership->view.peer_count; i++) {
         hr_ns heartbeat_at = ownership->view.peers[i].heartbeat_at;
-        deadline = heartbeat_at < deadline ? heartbeat_at : deadline;
+        deadline = hr_min(heartbeat_at, deadline);
     }
-    ownership->deadline = ownership->tick_at < deadline ? ownership->tick_at : deadline;
+    ownership->deadline = hr_min(ownership->tick_at, deadline);
 }
 
 hr_ns hr_ownership_deadline(const struct hr_ownership *ownership)

@@ -463,7 +463,7 @@ bool hr_router_route(struct hr_router *router, uint64_t id, const struct hr_know
     known = known != NULL ? known : known_before(router, job);
     if (job->deadline == 0) {
         hr_ns wait = hr_router_wait_ns(router, known), again = router->config.deadline_ns + job->extra_wait_ns;
-        job->deadline = now.steady + (wait > again ? wait : again);
+        job->deadline = now.steady + hr_max(wait, again);
         job->defer_until = job->defer_until == 0 ? router->gathers[job->gather].defer_until : job->defer_until;
     }
     if (router->config.hot != NULL && router->slots.count > 1) {

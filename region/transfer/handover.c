@@ -1,5 +1,7 @@
 #include "region/transfer/handover.h"
 
+#include "base/minmax.h"
+
 /* Requests wait during background work, so these bound the cells walked and the partitions dropped in one tick. */
 #define CELLS_PER_TICK (16U << 10)
 #define DROPS_MAX 64
@@ -131,7 +133,7 @@ hr_ns hr_handover_deadline(const struct hr_handover *handover)
     hr_ns deadline = handover->migration.resume_at;
     for (uint32_t i = 0; i < handover->hand.view->peer_count; i++) {
         hr_ns stream_at = hr_stream_deadline(&handover->hand.streams[i]);
-        deadline = stream_at < deadline ? stream_at : deadline;
+        deadline = hr_min(stream_at, deadline);
     }
     return deadline;
 }
@@ -149,7 +151,7 @@ static void drop_some(struct hr_handover *handover, struct hr_now now)
     struct hr_holdings *holdings = handover->hand.holdings;
     const struct hr_ownership_replies *replies = &handover->hand.replies;
     uint64_t tries = holdings->dropped > 0 ? partitions_per_tick(holdings) : 0;
-    tries = tries < DROPS_MAX ? tries : DROPS_MAX;
+    tries = hr_min(tries, DROPS_MAX);
     for (uint32_t i = 0; i < HR_PARTITIONS && tries > 0; i++) {
         uint32_t p = handover->drop_at++ % HR_PARTITIONS;
         if (!(holdings->parts[p] & HR_PART_DROPPED) || hr_recovery_keeps(&handover->recovery, p)) {

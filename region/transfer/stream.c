@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/le.h"
+#include "base/minmax.h"
 
 void hr_stream_init(struct hr_stream *stream, uint64_t own_boot, size_t bytes_max, struct hr_bump *bump)
 {
@@ -44,7 +45,7 @@ size_t hr_stream_room(const struct hr_stream *stream)
         return 0;
     }
     size_t room = stream->bytes_max - hr_stream_used(stream);
-    return room < HR_STREAM_MESSAGE_BYTES_MAX ? room : HR_STREAM_MESSAGE_BYTES_MAX;
+    return hr_min(room, HR_STREAM_MESSAGE_BYTES_MAX);
 }
 
 uint64_t hr_stream_put(struct hr_stream *stream, struct hr_span message)
@@ -52,7 +53,7 @@ uint64_t hr_stream_put(struct hr_stream *stream, struct hr_span message)
     hr_assert(hr_stream_room(stream) > 0);
     hr_assert(message.bytes <= hr_stream_room(stream));
     size_t at = (size_t)(stream->end % stream->bytes_max), rest = stream->bytes_max - at;
-    size_t first = message.bytes < rest ? message.bytes : rest;
+    size_t first = hr_min(message.bytes, rest);
     memcpy(stream->ring + at, message.at, first);
     memcpy(stream->ring, message.at + first, message.bytes - first);
     stream->end += message.bytes;
@@ -68,7 +69,7 @@ static size_t bytes_of(struct hr_stream *stream, uint64_t number)
 static void write_message(struct hr_stream *stream, uint64_t number, struct hr_le_writer *writer)
 {
     size_t bytes = bytes_of(stream, number), at = (size_t)(begin_of(stream, number) % stream->bytes_max);
-    size_t rest = stream->bytes_max - at, first = bytes < rest ? bytes : rest;
+    size_t rest = stream->bytes_max - at, first = hr_min(bytes, rest);
     hr_le_write_u32(writer, (uint32_t)bytes);
     hr_le_write_bytes(writer, stream->ring + at, first);
     hr_le_write_bytes(writer, stream->ring, bytes - first);

@@ -1,6 +1,7 @@
 #include "rpc/api/session.h"
 
 #include "base/inline.h"
+#include "base/minmax.h"
 
 void hr_session_init(struct hr_session *session, const struct hr_session_limits *limits)
 {
@@ -13,7 +14,7 @@ void hr_session_init(struct hr_session *session, const struct hr_session_limits 
 
 void hr_session_answered(struct hr_session *session, uint32_t count)
 {
-    session->in_flight -= count < session->in_flight ? count : session->in_flight;
+    session->in_flight -= hr_min(count, session->in_flight);
 }
 
 /* The words for what hr_frame_scan or hr_message_decode found. */
@@ -38,7 +39,7 @@ static void explain(enum hr_err err, uint32_t frame_bytes_max, struct hr_fault *
 /* Who asked may stand in what was already scanned. Only there, so that pieces cannot change what is found. */
 static void break_up(struct hr_session *session, struct hr_span arrived, struct hr_session_event *event)
 {
-    size_t scanned = session->frame.at < arrived.bytes ? session->frame.at : arrived.bytes;
+    size_t scanned = hr_min(session->frame.at, arrived.bytes);
     event->kind = HR_SESSION_BROKEN;
     event->has_msgid = hr_message_find_msgid((struct hr_span){arrived.at, scanned}, &event->msgid);
     session->is_broken = true;
@@ -129,7 +130,7 @@ HR_FLAT uint32_t hr_session_next_checks(struct hr_session *session, struct hr_sp
     const struct hr_template *template = session->template;
     uint32_t most = template == NULL ? 0 : free_flights(session), count = 0;
     size_t used = 0;
-    for (most = most < max ? most : max; count < most; count++) {
+    for (most = hr_min(most, max); count < most; count++) {
         struct hr_span rest = {arrived.at + used, arrived.bytes - used};
         size_t bytes = hr_message_read_check(rest, template, &ret_checks[count]);
         if (bytes == 0 || bytes > session->limits.frame_bytes_max) {

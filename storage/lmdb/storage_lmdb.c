@@ -15,6 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/minmax.h"
 #include "base/units.h"
 #include "storage/format/identity.h"
 #include "storage/lmdb/check_lmdb.h"
@@ -225,7 +226,7 @@ static bool grow(struct lmdb_store *store, uint64_t ceiling)
         return false;
     }
     uint64_t map_bytes = store->map_bytes * 2;
-    return reopen_env(store, map_bytes < ceiling ? map_bytes : ceiling) == 0;
+    return reopen_env(store, hr_min(map_bytes, ceiling)) == 0;
 }
 
 /* A full disk cuts a write short before it refuses one, and LMDB calls the former EIO. */
@@ -566,7 +567,7 @@ static enum hr_err open_data(struct lmdb_store *store, uint64_t map_bytes_start,
     if (err != HR_OK) {
         return refuse(problem, err, "%s: the store could not be checked for damage", store->dir);
     }
-    int rc = open_env(store, data_bytes > map_bytes_start ? data_bytes : map_bytes_start);
+    int rc = open_env(store, hr_max(data_bytes, map_bytes_start));
     return rc == 0 ? HR_OK : refuse_rc(store, problem, rc);
 }
 

@@ -1,5 +1,6 @@
 #include "node/admin/dashboard/overview.h"
 
+#include "base/minmax.h"
 #include "node/admin/fields.h"
 #include "node/admin/status/memory_status.h"
 #include "node/admin/status/readiness.h"
@@ -56,7 +57,7 @@ static uint32_t fullest_pool_percent(const struct hr_control *control, hr_ns now
         hr_add_pools(control, i, now, pools);
     }
     for (uint32_t i = 0; i < HR_NODE_POOLS; i++) {
-        percent = pools[i].percent > percent ? pools[i].percent : percent;
+        percent = hr_max(pools[i].percent, percent);
     }
     return percent;
 }
@@ -143,7 +144,7 @@ static uint32_t pack_some_limits(const struct hr_limit_set *set, bool notable, u
 
 void hr_overview_pack_limits(const struct hr_limit_set *set, struct hr_packer *out)
 {
-    uint32_t room = set->limit_count < HR_OVERVIEW_LIMITS_MAX ? set->limit_count : HR_OVERVIEW_LIMITS_MAX;
+    uint32_t room = hr_min(set->limit_count, HR_OVERVIEW_LIMITS_MAX);
     hr_pack_array(out, room);
     room = pack_some_limits(set, true, room, out);
     (void)pack_some_limits(set, false, room, out);

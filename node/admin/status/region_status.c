@@ -2,6 +2,8 @@
 
 #include <stdint.h>
 
+#include "base/minmax.h"
+
 #define NUMBER_MAX ((UINT64_C(1) << 53) - 1)
 
 static void pack_refused(const struct hr_core *first, struct hr_packer *out)
@@ -11,7 +13,7 @@ static void pack_refused(const struct hr_core *first, struct hr_packer *out)
         refused += hr_core_refused(first, (enum hr_refusal)reason);
     }
     hr_pack_text(out, HR_SPAN("packets_refused"));
-    hr_pack_whole(out, refused < NUMBER_MAX ? refused : NUMBER_MAX);
+    hr_pack_whole(out, hr_min(refused, NUMBER_MAX));
 }
 
 /* Sums over the cores, of what is told. */
@@ -112,7 +114,7 @@ void hr_pack_region_status(struct hr_core *const *cores, uint32_t core_count, st
     hr_pack_bool(out, ownership.has_lease);
     for (uint32_t i = 0; i < count; i++) {
         hr_pack_text(out, hr_span_of(numbers[i].key));
-        hr_pack_whole(out, numbers[i].number < NUMBER_MAX ? numbers[i].number : NUMBER_MAX);
+        hr_pack_whole(out, hr_min(numbers[i].number, NUMBER_MAX));
     }
     pack_refused(cores[0], out);
 }

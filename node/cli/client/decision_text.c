@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/minmax.h"
 #include "node/cli/replay/answer.h"
 #include "node/text/time_text.h"
 #include "node/text/value_text.h"
@@ -90,7 +91,7 @@ struct widths {
 
 static int wider(int width, int other)
 {
-    return other > width ? other : width;
+    return hr_max(other, width);
 }
 
 static int number_width(uint64_t number)
@@ -112,8 +113,7 @@ static struct widths measure(const struct hr_response_decision *decision)
                             sizeof("reset") - 1};
     for (uint32_t i = 0; i < decision->row_count; i++) {
         const struct hr_response_row *row = &decision->rows[i];
-        widths.name = wider(
-            widths.name, (int)(row->name.bytes < HR_LIMIT_NAME_BYTES_MAX ? row->name.bytes : HR_LIMIT_NAME_BYTES_MAX));
+        widths.name = wider(widths.name, (int)hr_min(row->name.bytes, HR_LIMIT_NAME_BYTES_MAX));
         widths.remaining = wider(widths.remaining, number_width(row->remaining));
         widths.limit = wider(widths.limit, number_width(row->limit));
         widths.retry = wider(widths.retry, wait_width(row->retry_after_ms));

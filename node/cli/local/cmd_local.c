@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "base/units.h"
 #include "limiter/policy/amount_text.h"
 #include "node/cli/commands.h"
@@ -88,9 +89,9 @@ static void print_table(const struct hr_local *local)
     struct texts texts;
     for (uint32_t i = 0; i < local->plan.node_count; i++) {
         int bytes = (int)strlen(local->plan.nodes[i].name);
-        name = bytes > name ? bytes : name;
+        name = hr_max(bytes, name);
         bytes = (int)strlen(local->plan.regions[local->plan.nodes[i].region]);
-        region = bytes > region ? bytes : region;
+        region = hr_max(bytes, region);
     }
     (void)printf("%-*s  %-*s  %-15s  %-22s  %-21s  %s\n", name, "name", region, "region", "rpc", "http", "gossip",
                  "pid");

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/minmax.h"
+
 #define US_PER_S 1000000
 
 struct held {
@@ -79,7 +81,7 @@ bool hr_log_order_put(struct hr_log_order *order, const struct hr_log_entry *ent
     }
     order->heap[at] = held;
     order->bytes += sizeof(*held) + entry->text.bytes;
-    order->newest_us = entry->at_us > order->newest_us ? entry->at_us : order->newest_us;
+    order->newest_us = hr_max(entry->at_us, order->newest_us);
     return true;
 }
 
@@ -116,7 +118,7 @@ static bool is_due(const struct hr_log_order *order, bool has_ended)
 static void start_batch(struct hr_log_order *order)
 {
     int64_t at_us = order->heap[0]->entry.at_us;
-    order->taken_us = at_us > order->taken_us ? at_us : order->taken_us;
+    order->taken_us = hr_max(at_us, order->taken_us);
     order->batch_count = order->batch_taken = 0;
     for (struct held **end = &order->batch; order->count > 0 && order->heap[0]->entry.at_us == at_us;
          end = &(*end)->next) {

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "node/text/time_text.h"
 
 /* The largest valid line is a list of values that fills it. With jansson's nodes and scratch around them, that is below
@@ -47,7 +48,7 @@ static void *take_from_arena(size_t bytes)
     }
     void *at = active->arena + active->used;
     size_t rounded = (bytes + ARENA_ALIGNMENT - 1) / ARENA_ALIGNMENT * ARENA_ALIGNMENT;
-    active->used += rounded < room ? rounded : room;
+    active->used += hr_min(rounded, room);
     return at;
 }
 
@@ -163,7 +164,7 @@ static bool read_attribute(struct reading *r, struct hr_span name, const json_t 
     struct hr_span text;
     if (!hr_attribute_name_is_valid(name)) {
         hr_problem_what(r->problem, "an attribute's name must be 1 to 64 of A-Z, a-z, 0-9, _ . -, not \"%.*s\"",
-                        (int)(name.bytes < 80 ? name.bytes : 80), name.at);
+                        (int)hr_min(name.bytes, 80), name.at);
         return false;
     }
     if (json_is_null(value)) {

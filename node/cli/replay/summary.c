@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/minmax.h"
 #include "node/cli/replay/answer.h"
 #include "node/text/time_text.h"
 
@@ -42,7 +43,7 @@ static int64_t worse(int64_t a_ms, int64_t b_ms)
     if (a_ms == HR_NEVER_MS || b_ms == HR_NEVER_MS) {
         return HR_NEVER_MS;
     }
-    return a_ms > b_ms ? a_ms : b_ms;
+    return hr_max(a_ms, b_ms);
 }
 
 static void add(struct tally *tally, bool is_admitted, bool is_denied, int64_t retry_after_ms)
@@ -85,10 +86,10 @@ static int name_width(const struct hr_summary *summary)
     const struct hr_limits_file *limits = summary->limits;
     size_t width = sizeof("total") - 1;
     for (uint32_t i = 0; i < limits->limit_count; i++) {
-        width = limits->limits[i].name.bytes > width ? limits->limits[i].name.bytes : width;
+        width = hr_max(limits->limits[i].name.bytes, width);
     }
     for (uint32_t i = 0; i < summary->rule_count; i++) {
-        width = limits->policy->rules[i].name.bytes > width ? limits->policy->rules[i].name.bytes : width;
+        width = hr_max(limits->policy->rules[i].name.bytes, width);
     }
     return (int)width;
 }

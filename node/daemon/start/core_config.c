@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/minmax.h"
 #include "node/admin/preflight.h"
 #include "node/admin/self.h"
 #include "node/daemon/start/processors.h"
@@ -18,7 +19,7 @@ static struct hr_shard_config shard_of(const struct hr_node_config *config, cons
                                        uint64_t first_serial)
 {
     uint64_t replies_bytes = (uint64_t)config->replies_max * REPLY_BYTES;
-    replies_bytes = replies_bytes > REPLIES_BYTES_MIN ? replies_bytes : REPLIES_BYTES_MIN;
+    replies_bytes = hr_max(replies_bytes, REPLIES_BYTES_MIN);
     /* in a region, as many again for other nodes' replies */
     uint32_t times = config->listen.gossip.host[0] == '\0' ? 1 : 2;
     return (struct hr_shard_config){
@@ -123,5 +124,5 @@ struct hr_core_config hr_core_slice(const struct hr_core_config *whole, struct h
 uint32_t hr_core_worker_count(const struct hr_node_config *config)
 {
     uint32_t workers = config->workers > 0 ? config->workers : hr_processor_count();
-    return workers < HR_WORKERS_MAX ? workers : HR_WORKERS_MAX;
+    return hr_min(workers, HR_WORKERS_MAX);
 }
