@@ -1,8 +1,10 @@
 #include "base/utf8.h"
 
+#include "base/assert.h"
+
 /* The length of the UTF-8 sequence at `at`, or 0 if it is invalid (RFC 3629, section 4). The first byte narrows the
  * range of the second, which excludes overlong forms, surrogates and anything above U+10FFFF. */
-static size_t sequence_bytes(const unsigned char *at, size_t left)
+static inline size_t sequence_bytes(const unsigned char *at, size_t left)
 {
     unsigned first = at[0], low = 0x80, high = 0xbf;
     if (first < 0x80) {
@@ -35,4 +37,19 @@ bool hr_utf8_is_valid(struct hr_span text)
         i += bytes;
     }
     return true;
+}
+
+struct hr_utf8_character hr_utf8_first(struct hr_span text)
+{
+    hr_assert(text.bytes > 0);
+    const unsigned char *at = (const unsigned char *)text.at;
+    size_t bytes = sequence_bytes(at, text.bytes);
+    if (bytes == 0) {
+        return (struct hr_utf8_character){.code = 0xfffd, .bytes = 1};
+    }
+    uint32_t code = at[0] & (0xffU >> bytes);
+    for (size_t i = 1; i < bytes; i++) {
+        code = code << 6 | (at[i] & 0x3fU);
+    }
+    return (struct hr_utf8_character){code, (uint8_t)bytes, true};
 }

@@ -11,6 +11,21 @@
 /* Rejects overlong forms, surrogates, anything above U+10FFFF, and truncated sequences. NUL is valid. */
 bool hr_utf8_is_valid(struct hr_span text);
 
+struct hr_utf8_character {
+    uint32_t code;
+    uint8_t bytes;
+    bool is_valid; /* if not, it is one byte, and its code is U+FFFD */
+};
+
+/* The first character of a text that is not empty. */
+struct hr_utf8_character hr_utf8_first(struct hr_span text);
+
+/* True for the C0 controls, DEL and the C1 controls. Some terminals obey the C1 controls too. */
+static inline bool hr_utf8_is_control(uint32_t code)
+{
+    return code < 0x20 || (code >= 0x7f && code < 0xa0);
+}
+
 /* True if all eight bytes are ASCII and not NUL. Subtracting 1 sets the top bit of an ASCII byte only if it is 0. The
  * borrow affects higher bytes, but the result is false by then. */
 static inline bool hr_utf8_word_is_plain(uint64_t word)

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "chaos/report/comparison.h"
+#include "node/text/value_text.h"
 
 #define MS(ns) ((ns) / HR_NS_PER_MS)
 
@@ -63,22 +64,6 @@ void hr_sim_print(const struct hr_sim_told *told, FILE *out)
 
 /* --- JSON --- */
 
-static void json_text(const char *text, FILE *out)
-{
-    (void)fputc('"', out);
-    for (; *text != '\0'; text++) {
-        unsigned char c = (unsigned char)*text;
-        if (c == '"' || c == '\\') {
-            (void)fprintf(out, "\\%c", c);
-        } else if (c < 0x20) {
-            (void)fprintf(out, "\\u%04x", c);
-        } else {
-            (void)fputc(c, out);
-        }
-    }
-    (void)fputc('"', out);
-}
-
 static void json_verdicts(const struct hr_sim_outcome *outcome, FILE *out)
 {
     (void)fputs("\"invariants\":[", out);
@@ -88,7 +73,7 @@ static void json_verdicts(const struct hr_sim_outcome *outcome, FILE *out)
                       hr_check_forms[check].name, verdict->checked, verdict->violated);
         if (verdict->violated > 0) {
             (void)fprintf(out, ",\"first_ms\":%" PRId64 ",\"first\":", MS(verdict->first_at));
-            json_text(verdict->first, out);
+            hr_text_print_json(out, hr_span_of(verdict->first));
         }
         (void)fputc('}', out);
     }
@@ -161,9 +146,9 @@ void hr_sim_print_json(const struct hr_sim_told *told, FILE *out)
                   ",\"seconds\":%" PRId64 ",\"rps\":%u,\"limits\":",
                   options->seed, told->outcome->first == HR_CHECK_COUNT ? "true" : "false", told->outcome->trace,
                   options->shape.regions, options->shape.nodes, options->lasts_ns / HR_NS_PER_S, options->rps);
-    json_text(told->limits_name, out);
+    hr_text_print_json(out, hr_span_of(told->limits_name));
     (void)fputs(",\"command\":", out);
-    json_text(told->command, out);
+    hr_text_print_json(out, hr_span_of(told->command));
     (void)fprintf(out,
                   ",\"asked\":%" PRIu64 ",\"admitted\":%" PRIu64 ",\"denied\":%" PRIu64 ",\"refused\":%" PRIu64
                   ",\"lost\":%" PRIu64 ",\"repeated\":%" PRIu64 ",\"waited\":%" PRIu64 ",\"crashes\":%" PRIu64 ",",

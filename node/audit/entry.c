@@ -1,8 +1,8 @@
 #include "node/audit/entry.h"
 
 #include "node/audit/envoy_key.h"
-#include "node/audit/json_out.h"
 #include "rpc/api/hex.h"
+#include "rpc/msgpack/json_out.h"
 
 void hr_entry_begin(struct hr_entry_author *author, struct hr_span event, struct hr_wall at, struct hr_packer *out)
 {

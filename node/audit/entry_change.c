@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "node/audit/entry.h"
-#include "node/audit/json_out.h"
+#include "rpc/msgpack/json_out.h"
 #include "rpc/msgpack/to_json.h"
 
 /* --- a limit, whose conditions hold attribute values --- */

@@ -5,13 +5,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "limiter/policy/limit.h"
+#include "base/json_string.h"
 #include "node/text/time_text.h"
 
 /* Kept free while fields are written, so that any line can still be marked and ended. */
 #define TAIL_BYTES (sizeof(",\"cut\":true}\n") - 1)
 
-#define PIECE_BYTES_MAX 64 /* of a number or an escape */
+#define PIECE_BYTES_MAX 64 /* of a number */
 
 struct line {
     enum hr_log_format format;
@@ -52,50 +52,12 @@ __attribute__((format(printf, 2, 3))) static void put_format(struct line *line, 
 
 /* Texts. */
 
-/* How many bytes the character at the beginning of text has; 0: it is no UTF-8. */
-static size_t character_bytes(struct hr_span text)
+/* As many characters as fit, with `reserved` bytes left free. */
+static void put_characters(struct line *line, struct hr_span text, size_t reserved)
 {
-    unsigned char first = (unsigned char)text.at[0];
-    size_t bytes = first < 0x80 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
-    if (first == '\0') {
-        return 1;
-    }
-    return bytes <= text.bytes && hr_attribute_value_is_valid((struct hr_span){text.at, bytes}) ? bytes : 0;
-}
-
-/* Of U+0080 to U+009F, which some terminals obey as they do an escape; else 0. */
-static unsigned high_control(struct hr_span character)
-{
-    unsigned char second = character.bytes == 2 ? (unsigned char)character.at[1] : 0;
-    return character.bytes == 2 && (unsigned char)character.at[0] == 0xc2 && second < 0xa0 ? second : 0;
-}
-
-static void put_character(struct line *line, struct hr_span character)
-{
-    static const char short_escapes[] = "\"\"\\\\\nn\rr\tt"; /* pairs */
-    unsigned char byte = (unsigned char)character.at[0];
-    for (size_t i = 0; i < sizeof(short_escapes) - 1; i += 2) {
-        if (short_escapes[i] == (char)byte) {
-            put_format(line, "\\%c", short_escapes[i + 1]);
-            return;
-        }
-    }
-    if (byte < 0x20 || byte == 0x7f) {
-        put_format(line, "\\u%04x", (unsigned)byte);
-    } else if (high_control(character) != 0) {
-        put_format(line, "\\u%04x", high_control(character));
-    } else {
-        put(line, character);
-    }
-}
-
-static void put_characters(struct line *line, struct hr_span text)
-{
-    for (size_t i = 0; i < text.bytes && !line->is_cut;) {
-        struct hr_span rest = {text.at + i, text.bytes - i};
-        size_t bytes = character_bytes(rest);
-        put_character(line, bytes == 0 ? HR_SPAN("\xef\xbf\xbd") : (struct hr_span){rest.at, bytes});
-        i += bytes == 0 ? 1 : bytes;
+    if (!line->is_cut) {
+        line->used += hr_json_escape(&text, line->at + line->used, line->room - line->used - reserved);
+        line->is_cut = text.bytes > 0;
     }
 }
 
@@ -118,10 +80,8 @@ static void put_quoted(struct line *line, struct hr_span text)
         line->is_cut = true;
         return;
     }
-    line->room--;
     put(line, HR_SPAN("\""));
-    put_characters(line, text);
-    line->room++;
+    put_characters(line, text, 1);
     put_tail(line, HR_SPAN("\""));
 }
 
@@ -130,7 +90,7 @@ static void put_text(struct line *line, struct hr_span text)
     if (line->format == HR_LOG_JSON || !is_bare(text)) {
         put_quoted(line, text);
     } else {
-        put_characters(line, text);
+        put_characters(line, text, 0);
     }
 }
 

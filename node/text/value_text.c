@@ -5,6 +5,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/json_string.h"
+#include "base/utf8.h"
 #include "rpc/msgpack/pairs.h"
 #include "rpc/msgpack/unpack.h"
 
@@ -12,67 +14,25 @@
 
 /* Text */
 
-/* How many bytes the character at the start of text has (RFC 3629), or 0 where it is none. */
-static size_t character_bytes(struct hr_span text)
-{
-    const unsigned char *at = (const unsigned char *)text.at;
-    size_t bytes = at[0] < 0x80 ? 1 : at[0] >= 0xc2 && at[0] < 0xe0 ? 2 : (at[0] & 0xf0) == 0xe0 ? 3 : 4;
-    if (bytes > text.bytes || (at[0] >= 0x80 && at[0] < 0xc2) || at[0] > 0xf4) {
-        return 0;
-    }
-    for (size_t i = 1; i < bytes; i++) {
-        if ((at[i] & 0xc0) != 0x80) {
-            return 0;
-        }
-    }
-    bool is_overlong = (at[0] == 0xe0 && at[1] < 0xa0) || (at[0] == 0xf0 && at[1] < 0x90);
-    bool is_outside = (at[0] == 0xed && at[1] >= 0xa0) || (at[0] == 0xf4 && at[1] >= 0x90);
-    return is_overlong || is_outside ? 0 : bytes;
-}
-
-/* U+0000 to U+001F, U+007F, and U+0080 to U+009F, which some terminals obey as well. */
-static bool is_control(struct hr_span text)
-{
-    const unsigned char *at = (const unsigned char *)text.at;
-    return at[0] < 0x20 || at[0] == 0x7f || (at[0] == 0xc2 && at[1] < 0xa0);
-}
-
 void hr_text_print(FILE *out, struct hr_span text)
 {
     while (text.bytes > 0) {
-        size_t bytes = character_bytes(text);
-        if (bytes == 0 || is_control(text)) {
+        const struct hr_utf8_character character = hr_utf8_first(text);
+        if (!character.is_valid || hr_utf8_is_control(character.code)) {
             (void)fputc('?', out);
         } else {
-            (void)fwrite(text.at, 1, bytes, out);
+            (void)fwrite(text.at, 1, character.bytes, out);
         }
-        bytes = bytes > 0 ? bytes : 1;
-        text = (struct hr_span){text.at + bytes, text.bytes - bytes};
-    }
-}
-
-static void print_json_character(FILE *out, struct hr_span text, size_t bytes)
-{
-    if (bytes == 0) {
-        (void)fputs("\\ufffd", out);
-    } else if (text.at[0] == '"' || text.at[0] == '\\') {
-        (void)fprintf(out, "\\%c", text.at[0]);
-    } else if (is_control(text)) {
-        unsigned code = bytes == 2 ? (unsigned char)text.at[1] : (unsigned char)text.at[0];
-        (void)fprintf(out, "\\u%04x", code);
-    } else {
-        (void)fwrite(text.at, 1, bytes, out);
+        text = (struct hr_span){text.at + character.bytes, text.bytes - character.bytes};
     }
 }
 
 void hr_text_print_json(FILE *out, struct hr_span text)
 {
+    char piece[256];
     (void)fputc('"', out);
     while (text.bytes > 0) {
-        size_t bytes = character_bytes(text);
-        print_json_character(out, text, bytes);
-        bytes = bytes > 0 ? bytes : 1;
-        text = (struct hr_span){text.at + bytes, text.bytes - bytes};
+        (void)fwrite(piece, 1, hr_json_escape(&text, piece, sizeof(piece)), out);
     }
     (void)fputc('"', out);
 }

@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "base/utf8.h"
-#include "limiter/policy/decimal.h"
 #include "rpc/msgpack/frame.h"
+#include "rpc/msgpack/json_out.h"
 #include "rpc/msgpack/scalar.h"
 #include "rpc/msgpack/unpack.h"
 
@@ -13,59 +13,13 @@ static void write_raw(struct hr_packer *text, const char *string)
     hr_pack_raw(text, string, strlen(string));
 }
 
-static void write_escaped(struct hr_packer *text, uint32_t code)
-{
-    static const char digits[] = "0123456789abcdef";
-    char escape[6] = {'\\', 'u', digits[code >> 12], digits[code >> 8 & 15], digits[code >> 4 & 15], digits[code & 15]};
-    if (code == '"' || code == '\\') {
-        escape[1] = (char)code;
-        hr_pack_raw(text, escape, 2);
-    } else {
-        hr_pack_raw(text, escape, sizeof(escape));
-    }
-}
-
-/* The JSON is read as YAML, which folds U+0085, U+2028 and U+2029 as line breaks and refuses unprintable characters. */
-static bool needs_escape(uint32_t code)
-{
-    return code < 0x20 || code == '"' || code == '\\' || (code >= 0x7f && code < 0xa0) || code == 0x2028 ||
-           code == 0x2029 || code == 0xfeff || code == 0xfffe || code == 0xffff;
-}
-
 static enum hr_err write_string(struct hr_packer *text, struct hr_span string)
 {
     if (!hr_utf8_is_valid(string)) {
         return HR_E_INVALID;
     }
-    hr_pack_raw(text, "\"", 1);
-    for (size_t i = 0; i < string.bytes;) {
-        uint8_t first = (uint8_t)string.at[i];
-        size_t bytes = 1U + (first >= 0xc0) + (first >= 0xe0) + (first >= 0xf0);
-        uint32_t code = first & (0xffU >> bytes);
-        for (size_t k = 1; k < bytes; k++) {
-            code = code << 6 | ((uint8_t)string.at[i + k] & 0x3fU);
-        }
-        if (needs_escape(code)) {
-            write_escaped(text, code);
-        } else {
-            hr_pack_raw(text, &string.at[i], bytes);
-        }
-        i += bytes;
-    }
-    hr_pack_raw(text, "\"", 1);
+    hr_json_text(text, string);
     return HR_OK;
-}
-
-static void write_decimal(struct hr_packer *text, uint64_t number, uint64_t scale)
-{
-    char buffer[HR_DECIMAL_TEXT_BYTES];
-    hr_pack_raw(text, buffer, hr_decimal_text(number, scale, buffer).bytes);
-}
-
-static void write_signed(struct hr_packer *text, int64_t number, uint64_t scale)
-{
-    write_raw(text, number < 0 ? "-" : "");
-    write_decimal(text, number < 0 ? 0 - (uint64_t)number : (uint64_t)number, scale);
 }
 
 static enum hr_err write_number(struct hr_unpacker *in, struct hr_packer *text)
@@ -73,7 +27,8 @@ static enum hr_err write_number(struct hr_unpacker *in, struct hr_packer *text)
     int64_t number;
     enum hr_err err = hr_unpack_signed(in, &number);
     if (err == HR_OK) {
-        write_signed(text, number, 1);
+        write_raw(text, number < 0 ? "-" : "");
+        hr_json_whole(text, number < 0 ? 0 - (uint64_t)number : (uint64_t)number);
     }
     return err;
 }
@@ -84,9 +39,9 @@ static enum hr_err write_real(struct hr_unpacker *in, struct hr_packer *text)
     uint64_t whole;
     int64_t millionths;
     if (hr_unpack_integral(in, &whole) == HR_OK) {
-        write_decimal(text, whole, 1);
+        hr_json_whole(text, whole);
     } else if (hr_unpack_millionths(in, &millionths) == HR_OK) {
-        write_signed(text, millionths, HR_MILLIONTHS);
+        hr_json_millionths(text, millionths);
     } else {
         return HR_E_INVALID;
     }

@@ -7,6 +7,7 @@
 #include "node/cli/replay/answer.h"
 #include "node/cli/replay/cases_yaml.h"
 #include "node/cli/replay/replay.h"
+#include "node/text/value_text.h"
 
 static const struct hr_help help = {
     .before = "usage: headroom test [OPTION...] CASES.yaml...\n"
@@ -70,39 +71,13 @@ static void value_text(const struct run *run, enum hr_want_field field, int64_t 
     }
 }
 
-static void print_json_text(struct hr_span text)
-{
-    (void)putchar('"');
-    for (size_t i = 0; i < text.bytes; i++) {
-        unsigned char byte = (unsigned char)text.at[i];
-        if (byte < 0x20) {
-            (void)printf("\\u%04x", byte);
-            continue;
-        }
-        if (byte == '"' || byte == '\\') {
-            (void)putchar('\\');
-        }
-        (void)putchar(byte);
-    }
-    (void)putchar('"');
-}
-
-/* A name may hold anything, also what moves a terminal's cursor. */
-static void print_clean(struct hr_span text)
-{
-    for (size_t i = 0; i < text.bytes; i++) {
-        unsigned char byte = (unsigned char)text.at[i];
-        (void)putchar(byte < 0x20 || byte == 0x7f ? '?' : byte);
-    }
-}
-
 /* Differences */
 
 static void print_difference(const struct run *run, const struct hr_want *want, const char *wanted, const char *got)
 {
-    print_clean(hr_span_of(run->path));
+    hr_text_print(stdout, hr_span_of(run->path));
     (void)printf(":%" PRIu32 ": ", want->line);
-    print_clean(run->test->name);
+    hr_text_print(stdout, run->test->name);
     (void)printf(", step %" PRIu32 ": ", run->step + 1);
     if (want->limit != NULL) {
         (void)printf("limits.%.*s.", (int)want->limit->name.bytes, want->limit->name.at);
@@ -114,12 +89,12 @@ static void print_difference_json(const struct run *run, const struct hr_want *w
                                   const char *got)
 {
     (void)fputs(run->differences > 0 ? ",{\"file\":" : "{\"file\":", stdout);
-    print_json_text(hr_span_of(run->path));
+    hr_text_print_json(stdout, hr_span_of(run->path));
     (void)printf(",\"line\":%" PRIu32 ",\"test\":", want->line);
-    print_json_text(run->test->name);
+    hr_text_print_json(stdout, run->test->name);
     (void)printf(",\"step\":%" PRIu32 ",\"limit\":", run->step + 1);
     if (want->limit != NULL) {
-        print_json_text(want->limit->name);
+        hr_text_print_json(stdout, want->limit->name);
     } else {
         (void)fputs("null", stdout);
     }
@@ -334,9 +309,9 @@ static void print_counts(const struct run *run, const struct hr_problem *error)
     (void)printf("],\"tests\":%" PRIu32 ",\"passed\":%" PRIu32 ",\"failed\":%" PRIu32, run->tests, passed, run->failed);
     if (error != NULL) {
         (void)fputs(",\"error\":", stdout);
-        print_json_text(hr_span_of(error->what));
+        hr_text_print_json(stdout, hr_span_of(error->what));
         (void)fputs(",\"where\":", stdout);
-        print_json_text(hr_span_of(error->where));
+        hr_text_print_json(stdout, hr_span_of(error->where));
     }
     (void)puts("}");
 }

@@ -1,5 +1,6 @@
 #include "node/door/http/response.h"
 
+#include "rpc/msgpack/json_out.h"
 #include "rpc/msgpack/scalar.h"
 
 struct hr_span hr_http_status_text(unsigned status)
@@ -51,17 +52,6 @@ void hr_http_put_number(struct hr_packer *text, uint64_t number)
     put(text, hr_digits_of(number, &digits));
 }
 
-void hr_http_put_escaped(struct hr_packer *text, struct hr_span bytes)
-{
-    for (size_t i = 0; i < bytes.bytes; i++) {
-        uint8_t byte = (uint8_t)bytes.at[i];
-        if (byte == '"' || byte == '\\') {
-            hr_pack_byte(text, '\\');
-        }
-        hr_pack_byte(text, byte >= ' ' && byte < 0x7f ? byte : (uint8_t)'?');
-    }
-}
-
 void hr_http_write_head(struct hr_packer *text, const struct hr_http_response *response,
                         enum hr_http_persistence persistence)
 {
@@ -98,7 +88,7 @@ void hr_http_begin_problem(struct hr_packer *text, unsigned status)
 void hr_http_write_problem(struct hr_packer *text, unsigned status, const struct hr_fault *fault)
 {
     hr_http_begin_problem(text, status);
-    hr_http_put_escaped(text, hr_fault_text(fault));
+    hr_json_characters(text, hr_fault_text(fault));
     HR_HTTP_PUT(text, "\",\"code\":\"");
     put(text, hr_code_name(fault->code));
     HR_HTTP_PUT(text, "\"}\n");

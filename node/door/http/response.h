@@ -7,7 +7,7 @@
 #include "rpc/msgpack/pack_msgpack.h"
 
 #define HR_HTTP_STATUS_BYTES_MAX 384   /* what hr_http_write_head writes */
-#define HR_HTTP_PROBLEM_BYTES_MAX 1024 /* with a detail of HR_FAULT_BYTES_MAX, all escaped */
+#define HR_HTTP_PROBLEM_BYTES_MAX 2048 /* with a detail of HR_FAULT_BYTES_MAX, all escaped */
 #define HR_HTTP_PROBLEM_TYPE "application/problem+json"
 
 #define HR_HTTP_PUT(text, literal) hr_pack_raw((text), "" literal, sizeof(literal) - 1)
@@ -33,9 +33,6 @@ void hr_http_write_head(struct hr_packer *text, const struct hr_http_response *r
                         enum hr_http_persistence persistence);
 
 void hr_http_put_number(struct hr_packer *text, uint64_t number);
-
-/* Within a quoted string of JSON or of a header. What is not printable ASCII becomes '?'. */
-void hr_http_put_escaped(struct hr_packer *text, struct hr_span bytes);
 
 /* `{"type":...,"title":...,"status":...,"detail":"`: the rest of the detail and of the object come next. */
 void hr_http_begin_problem(struct hr_packer *text, unsigned status);

@@ -75,7 +75,8 @@ void hr_http_respond_fault(struct hr_http_session *session, const struct hr_http
     struct hr_http_response response = {status, HR_HTTP_PROBLEM_TYPE, headers_of_fault(pending, status), {room, 0}};
     if (session->channel->door == HR_DOOR_OPERATOR && pending->form.route == HR_HTTP_ROUTE_PAGE) {
         response.content_type = "text/plain; charset=utf-8";
-        hr_http_put_escaped(&body, hr_http_status_text(status));
+        const struct hr_span title = hr_http_status_text(status);
+        hr_pack_raw(&body, title.at, title.bytes);
         HR_HTTP_PUT(&body, "\n");
     } else {
         hr_http_write_problem(&body, status, fault);

@@ -2,6 +2,7 @@
 
 #include "node/door/common/answer.h"
 #include "rpc/api/hex.h"
+#include "rpc/msgpack/json_out.h"
 
 /* The largest integer of a structured field (RFC 9651, 3.3.1). */
 #define FIELD_INTEGER_MAX UINT64_C(999999999999999)
@@ -61,7 +62,13 @@ static void put_item(struct hr_packer *text, uint32_t place, struct hr_span name
         HR_HTTP_PUT(text, ", ");
     }
     HR_HTTP_PUT(text, "\"");
-    hr_http_put_escaped(text, name);
+    for (size_t i = 0; i < name.bytes; i++) { /* a string of a structured field (RFC 8941): printable ASCII */
+        uint8_t byte = (uint8_t)name.at[i];
+        if (byte == '"' || byte == '\\') {
+            hr_pack_byte(text, '\\');
+        }
+        hr_pack_byte(text, byte >= ' ' && byte < 0x7f ? byte : (uint8_t)'?');
+    }
     HR_HTTP_PUT(text, "\"");
 }
 
@@ -144,13 +151,13 @@ void hr_http_write_denial(struct hr_packer *text, const struct hr_response_decis
 {
     unsigned status = hr_http_verdict_status(decision);
     hr_http_begin_problem(text, status);
-    hr_http_put_escaped(text, status == 403 ? HR_SPAN("denied by the rule ") : HR_SPAN("over the limit "));
-    hr_http_put_escaped(text, decision->decided_by);
+    hr_json_characters(text, status == 403 ? HR_SPAN("denied by the rule ") : HR_SPAN("over the limit "));
+    hr_json_characters(text, decision->decided_by);
     HR_HTTP_PUT(text, "\",\"decided_by\":\"");
-    hr_http_put_escaped(text, decision->decided_by);
+    hr_json_characters(text, decision->decided_by);
     if (decision->reason.bytes > 0) {
         HR_HTTP_PUT(text, "\",\"reason\":\"");
-        hr_http_put_escaped(text, decision->reason);
+        hr_json_characters(text, decision->reason);
     }
     HR_HTTP_PUT(text, "\",\"retry_after_ms\":");
     if (decision->retry_after_ms < 0) {

@@ -170,7 +170,7 @@ class Check(Client):
         self.node({"check": {**ALLOWED, "node": "a\033[2J\u009b\n", "limits": []}})
         self.assertEqual(self.prints("check", "a=1"),
                          "allowed\n  no limit touches this request\nanswered by a?[2J?? in eu\n")
-        self.assertIn('"node":"a\\u001b[2J\\u009b\\u000a"', self.prints("check", "a=1", "--json"))
+        self.assertIn('"node":"a\\u001b[2J\\u009b\\n"', self.prints("check", "a=1", "--json"))
 
     def test_wrong_usage(self):
         for message, *arguments in [

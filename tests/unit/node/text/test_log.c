@@ -61,10 +61,10 @@ static const struct {
     {"\xc2\xa0", "k=\"\xc2\xa0\"\n", "\"k\":\"\xc2\xa0\"}\n"},
     {"\xc3\xa9\xe2\x82\xac\xf0\x9f\x98\x80", "k=\"\xc3\xa9\xe2\x82\xac\xf0\x9f\x98\x80\"\n",
      "\"k\":\"\xc3\xa9\xe2\x82\xac\xf0\x9f\x98\x80\"}\n"},
-    {"a\xff", "k=\"a\xef\xbf\xbd\"\n", "\"k\":\"a\xef\xbf\xbd\"}\n"},
-    {"\xc0\xaf", "k=\"\xef\xbf\xbd\xef\xbf\xbd\"\n", "\"k\":\"\xef\xbf\xbd\xef\xbf\xbd\"}\n"},
-    {"\xe2\x82", "k=\"\xef\xbf\xbd\xef\xbf\xbd\"\n", "\"k\":\"\xef\xbf\xbd\xef\xbf\xbd\"}\n"},
-    {"\xe2\x82z", "k=\"\xef\xbf\xbd\xef\xbf\xbdz\"\n", "\"k\":\"\xef\xbf\xbd\xef\xbf\xbdz\"}\n"},
+    {"a\xff", "k=\"a\\ufffd\"\n", "\"k\":\"a\\ufffd\"}\n"},
+    {"\xc0\xaf", "k=\"\\ufffd\\ufffd\"\n", "\"k\":\"\\ufffd\\ufffd\"}\n"},
+    {"\xe2\x82", "k=\"\\ufffd\\ufffd\"\n", "\"k\":\"\\ufffd\\ufffd\"}\n"},
+    {"\xe2\x82z", "k=\"\\ufffd\\ufffdz\"\n", "\"k\":\"\\ufffd\\ufffdz\"}\n"},
 };
 
 static void texts_are_escaped_as_each_format_wants(void **state)
@@ -178,7 +178,7 @@ static void long_text_is_cut_at_a_whole_character_and_marked(void **state)
         {"\n", "\\n"},
         {"\x1b", "\\u001b"},
         {"\xf0\x9f\x98\x80", "\xf0\x9f\x98\x80"},
-        {"\xff", "\xef\xbf\xbd"},
+        {"\xff", "\\ufffd"},
         {"\"", "\\\""},
     };
     for (size_t i = 0; i < COUNT_OF(rows); i++) {

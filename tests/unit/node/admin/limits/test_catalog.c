@@ -343,7 +343,7 @@ static void values_that_json_or_yaml_would_change_are_refused_or_escaped(void **
         const char *json;
     } rows[] = {
         {"\244a\302\205z", 5, HR_OK, "\"a\\u0085z\""},
-        {"\243\"\\\n", 4, HR_OK, "\"\\\"\\\\\\u000a\""},
+        {"\243\"\\\n", 4, HR_OK, "\"\\\"\\\\\\n\""},
         {"\xa1\xff", 2, HR_E_INVALID, NULL},
         {"\xca\x00\x00\x00\x00", 5, HR_OK, "0"},
         {"\xca\xbf\x40\x00\x00", 5, HR_OK, "-0.75"},

@@ -141,7 +141,7 @@ static void scripts_get_the_fields_in_the_order_of_the_manual(void **state)
                   "\"node\":\"eu-1\",\"region\":\"eu\",\"degraded\":true}\n");
     assert_prints(&delayed, NULL,
                   "{\"allowed\":true,\"action\":\"delay\",\"decided_by\":null,\"retry_after_ms\":0,\"delay_ms\":500,"
-                  "\"limits\":[],\"node\":\"n\\u001b[2J\\u000a\\ufffd\",\"region\":\"r\\\"\\\\\xc3\xa9\"}\n");
+                  "\"limits\":[],\"node\":\"n\\u001b[2J\\n\\ufffd\",\"region\":\"r\\\"\\\\\xc3\xa9\"}\n");
 }
 
 int main(void)

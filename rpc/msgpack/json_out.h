@@ -2,8 +2,8 @@
  * runs on the workers.
  *
  * Thread: any. Pure. */
-#ifndef HR_NODE_AUDIT_JSON_OUT_H
-#define HR_NODE_AUDIT_JSON_OUT_H
+#ifndef HR_RPC_MSGPACK_JSON_OUT_H
+#define HR_RPC_MSGPACK_JSON_OUT_H
 
 #include <stdint.h>
 
@@ -12,7 +12,8 @@
 /* A string literal that is JSON already. */
 #define HR_JSON_PUT(out, literal) hr_pack_raw((out), (literal), sizeof(literal) - 1)
 
-/* In quotes. Requires: it is UTF-8. */
+/* Any bytes as a string (base/json_string.h): without its quotes, and with them. */
+void hr_json_characters(struct hr_packer *out, struct hr_span text);
 void hr_json_text(struct hr_packer *out, struct hr_span text);
 
 /* The same for a text that needs no escapes, such as a name or a hash. */
