@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/assert.h"
+
 /* In front of each operation, then its key and value. Copied in and out, as it stands on any address. */
 struct head {
     uint32_t value_bytes;
@@ -20,19 +22,11 @@ void hr_batch_clear(struct hr_store_batch *batch)
     hr_batch_init(batch, batch->memory, batch->bytes_max);
 }
 
-size_t hr_batch_put_bytes(const struct hr_store_key *key, size_t payload_bytes)
-{
-    return hr_batch_delete_bytes(key) + HR_RECORD_HEAD_BYTES + payload_bytes;
-}
-
-size_t hr_batch_delete_bytes(const struct hr_store_key *key)
-{
-    return sizeof(struct head) + key->bytes;
-}
-
 /* The place for a value of this size, behind a head and key that are in place; NULL where the batch is full. */
 static uint8_t *begin(struct hr_store_batch *batch, const struct hr_store_key *key, struct head head)
 {
+    hr_assert(key->bytes >= 1);
+    hr_assert(key->bytes <= HR_STORE_KEY_BYTES_MAX);
     size_t bytes = sizeof(head) + key->bytes + head.value_bytes;
     if (bytes > batch->bytes_max - batch->bytes) {
         return NULL;

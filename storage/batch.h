@@ -27,10 +27,6 @@ void hr_batch_init(struct hr_store_batch *batch, void *memory, size_t bytes_max)
 /* Makes it empty again. */
 void hr_batch_clear(struct hr_store_batch *batch);
 
-/* What an operation takes up in a batch: a put of this payload, or a delete. */
-size_t hr_batch_put_bytes(const struct hr_store_key *key, size_t payload_bytes);
-size_t hr_batch_delete_bytes(const struct hr_store_key *key);
-
 /* Each adds one operation, or on error nothing. The payload is copied.
  * HR_E_FULL: no room left. HR_E_RANGE: the payload is over HR_RECORD_PAYLOAD_BYTES_MAX. */
 HR_MUST enum hr_err hr_batch_put(struct hr_store_batch *batch, const struct hr_store_key *key, struct hr_span payload);

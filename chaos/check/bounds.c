@@ -1,9 +1,9 @@
 #include "chaos/check/bounds.h"
 
-#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "chaos/check/fallback_bound.h"
 #include "chaos/check/model.h"
 #include "limiter/calendar/calendar.h"
@@ -605,8 +605,7 @@ static void end_outage(struct hr_bounds *bounds, struct region *region, hr_ns at
         if (is_kept && limit->rule.algorithm == HR_QUOTA && count_periods(region, &limit->rule) == 1) {
             const struct hr_rule *low = &bounds->low[bounds->config.universe->counter_limits[i]];
             enum hr_err err = hr_model_charge(&bound->low, low, bound->outage.degraded, steady(fast(at)), NO_LEASE);
-            assert(err == HR_OK); /* only lists allocate */
-            (void)err;
+            hr_assert(err == HR_OK); /* only lists allocate */
         }
     }
 }

@@ -64,7 +64,7 @@ static int write_node_file(const struct hr_run *run, uint32_t node)
     return close_file(out, path);
 }
 
-/* Requires: the run has its own mount namespace. */
+/* Only for a run that has its own mount namespace. */
 static int cover(const struct hr_run *run, const char *system_path, const char *text)
 {
     char path[PATH_BYTES];

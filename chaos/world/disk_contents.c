@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/hash.h"
 
 #define ROOM_MIN 1024
@@ -20,9 +21,10 @@ static uint32_t hash_of(struct hr_span key)
     return (uint32_t)hr_plain_hash(key.at, key.bytes, 0);
 }
 
-/* The place of a key, or the empty one where it would be. Requires: there is an empty one. */
+/* The place of a key, or the empty one where it would be. */
 static struct hr_disk_contents_record *find(const struct hr_disk_contents *platter, struct hr_span key, uint32_t hash)
 {
+    hr_assert(platter->count < platter->room);
     for (uint32_t at = hash & (platter->room - 1);; at = (at + 1) & (platter->room - 1)) {
         struct hr_disk_contents_record *record = &platter->records[at];
         if (record->key_bytes == 0) {

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/assert.h"
+
 void hr_net_send_message(struct hr_net *net, const struct hr_sim_message *message, hr_ns now)
 {
     size_t bytes = sizeof(*message) + message->body.bytes;
@@ -25,6 +27,7 @@ bool hr_net_receive_message(struct hr_net *net, hr_ns now, struct hr_sim_message
     if (!hr_net_receive(net, now, &packet)) {
         return false;
     }
+    hr_assert(packet.bytes.bytes >= sizeof(*ret_message));
     memcpy(ret_message, packet.bytes.at, sizeof(*ret_message));
     ret_message->body.at = packet.bytes.at + sizeof(*ret_message);
     return true;

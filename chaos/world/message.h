@@ -17,7 +17,7 @@ struct hr_sim_message {
 /* As hr_net_send on the gossip channel, so every fault of the link applies. */
 void hr_net_send_message(struct hr_net *net, const struct hr_sim_message *message, hr_ns now);
 
-/* As hr_net_receive. Requires: only messages are sent on this network. */
+/* As hr_net_receive, for a network that carries only messages. */
 bool hr_net_receive_message(struct hr_net *net, hr_ns now, struct hr_sim_message *ret_message);
 
 #endif

@@ -6,6 +6,7 @@
 
 #include <stdint.h>
 
+#include "base/assert.h"
 #include "base/rng.h"
 #include "base/units.h"
 
@@ -25,9 +26,10 @@ static inline hr_ns hr_random_wait(const struct hr_random_waits *waits, struct h
     return (hr_ns)(((uint64_t)mean * quantile) >> 16);
 }
 
-/* Anything from low to high, both included. Requires: low <= high. */
+/* Anything from low to high, both included. */
 static inline int64_t hr_random_between(struct hr_rng *rng, int64_t low, int64_t high)
 {
+    hr_assert(low <= high);
     return low + (int64_t)hr_rng_below(rng, (uint64_t)(high - low) + 1);
 }
 

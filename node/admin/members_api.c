@@ -1,5 +1,6 @@
 #include "node/admin/members_api.h"
 
+#include "base/assert.h"
 #include "node/admin/fields.h"
 #include "node/admin/self.h"
 
@@ -29,6 +30,7 @@ static enum hr_err forget(void *context, uint64_t id)
 
 struct hr_cluster_view hr_members_api_view(struct hr_control *control)
 {
+    hr_assert(hr_core_members(control->cores[0]) != NULL);
     return (struct hr_cluster_view){.members = hr_core_members(control->cores[0]),
                                     .partition_count = HR_PARTITIONS,
                                     .owner = owner_of,

@@ -4,7 +4,7 @@
 
 #include "node/admin/control.h"
 
-/* The view for control->cluster. Requires: the node is not alone. */
+/* The view for control->cluster, of a node that is not alone. */
 struct hr_cluster_view hr_members_api_view(struct hr_control *control);
 
 void hr_members_api_list(struct hr_control *control, const struct hr_params *params, uint64_t msgid,

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "gossip/transport/credentials_mbedtls.h"
 #include "node/admin/self.h"
 #include "region/global/strict/keeper/cap_rules.h"
@@ -26,6 +27,7 @@ bool hr_preflight_limits(const struct hr_limit *limits, uint32_t count, uint32_t
 bool hr_preflight_http(const struct hr_node_config *config, struct sockaddr_storage *ret_address,
                        struct hr_problem *ret_problem)
 {
+    hr_assert(config->listen.http.host[0] != '\0');
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICHOST | AI_NUMERICSERV};
     struct addrinfo *found;
     char text[HR_ADDRESS_TEXT_BYTES], port[8];

@@ -11,7 +11,7 @@
 HR_MUST bool hr_preflight_limits(const struct hr_limit *limits, uint32_t count, uint32_t region_count,
                                  struct hr_problem *ret_problem);
 
-/* Requires: listen.http is set. Sets ret_problem->where in any case. */
+/* listen.http must be set. Sets ret_problem->where in any case. */
 HR_MUST bool hr_preflight_http(const struct hr_node_config *config, struct sockaddr_storage *ret_address,
                                struct hr_problem *ret_problem);
 

@@ -1,6 +1,7 @@
 #include "node/audit/entry.h"
 
-#include "node/audit/envoy_key.h"
+#include <string.h>
+
 #include "rpc/api/hex.h"
 #include "rpc/msgpack/json_out.h"
 
@@ -52,13 +53,76 @@ static bool has_name(const struct hr_attribute *attributes, uint32_t count, stru
     return false;
 }
 
+#define ENVOY_PREFIX "envoy|"
+
+/* The domain and entries of an Envoy descriptor, read back from its counter key, such as envoy|shop|user=ann|route=pay
+ * (node/door/envoy/counter_key.h). Do not copy it: it points into itself. */
+struct envoy_key {
+    uint32_t count;
+    struct hr_attribute entries[HR_ATTRIBUTES_MAX]; /* `domain`, then those that are valid as attributes */
+    char texts[HR_ATTRIBUTE_VALUE_BYTES_MAX];
+};
+
+static int digit_of(char character)
+{
+    return character >= '0' && character <= '9'   ? character - '0'
+           : character >= 'A' && character <= 'F' ? character - 'A' + 10
+                                                  : -1;
+}
+
+/* Undoes %XX, into `room`. */
+static struct hr_span unescape(struct hr_span text, char *room)
+{
+    size_t bytes = 0;
+    for (size_t i = 0; i < text.bytes; i++) {
+        room[bytes] = text.at[i];
+        if (text.at[i] == '%' && i + 2 < text.bytes && digit_of(text.at[i + 1]) >= 0 && digit_of(text.at[i + 2]) >= 0) {
+            room[bytes] = (char)(digit_of(text.at[i + 1]) * 16 + digit_of(text.at[i + 2]));
+            i += 2;
+        }
+        bytes++;
+    }
+    return (struct hr_span){room, bytes};
+}
+
+static void add_envoy_entry(struct envoy_key *key, struct hr_span part, char *room)
+{
+    const char *equals = memchr(part.at, '=', part.bytes);
+    struct hr_attribute entry = {HR_SPAN("domain"), part};
+    if (equals != NULL) {
+        entry.name = (struct hr_span){part.at, (size_t)(equals - part.at)};
+        entry.value = (struct hr_span){equals + 1, part.bytes - entry.name.bytes - 1};
+    }
+    entry.value = unescape(entry.value, room);
+    if (hr_attribute_name_is_valid(entry.name) && hr_attribute_value_is_valid(entry.value)) {
+        key->entries[key->count++] = entry;
+    }
+}
+
+/* False: the text is not such a key. */
+static bool split_envoy_key(struct hr_span text, struct envoy_key *ret_key)
+{
+    size_t at = sizeof(ENVOY_PREFIX) - 1;
+    if (text.bytes < at || text.bytes > sizeof(ret_key->texts) || memcmp(text.at, ENVOY_PREFIX, at) != 0) {
+        return false;
+    }
+    ret_key->count = 0;
+    while (at < text.bytes && ret_key->count < HR_ATTRIBUTES_MAX) {
+        const char *bar = memchr(text.at + at, '|', text.bytes - at);
+        size_t end = bar == NULL ? text.bytes : (size_t)(bar - text.at);
+        add_envoy_entry(ret_key, (struct hr_span){text.at + at, end - at}, ret_key->texts + at);
+        at = end + 1;
+    }
+    return true;
+}
+
 /* The entries of an Envoy descriptor count as attributes, so that a customer is found by them. */
 static void put_descriptor(const struct hr_entry_author *author, const struct hr_attribute *attributes, uint32_t count,
                            struct hr_packer *out)
 {
-    struct hr_envoy_key key;
+    struct envoy_key key;
     uint32_t at = 0;
-    while (at < count && !hr_envoy_key_split(attributes[at].value, &key)) {
+    while (at < count && !split_envoy_key(attributes[at].value, &key)) {
         at++;
     }
     for (uint32_t i = 0; at < count && i < key.count; i++) {

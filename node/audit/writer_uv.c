@@ -182,7 +182,7 @@ static bool flush_queue(struct hr_writer *writer, struct queue *queue)
     return has_more;
 }
 
-/* Requires: the lock. Returns whether more is left. */
+/* The caller holds the lock. Returns whether more is left. */
 static bool flush(struct hr_writer *writer)
 {
     struct hr_wall began = wall_of(writer);

@@ -37,7 +37,7 @@ struct hr_writer_config {
 /* NULL: *ret_problem says why. A full disk is no reason. */
 struct hr_writer *hr_writer_open(const struct hr_writer_config *config, struct hr_problem *ret_problem);
 
-/* Writes what is left. Requires: nobody puts or searches any more. NULL is allowed. */
+/* Writes what is left. All puts and searches must have ended. NULL is allowed. */
 void hr_writer_close(struct hr_writer *writer);
 
 /* Never blocks. Each queue is for one thread at a time. An entry that does not fit its packer counts as lost. */

@@ -1,5 +1,7 @@
 #include "node/metrics/observer.h"
 
+#include "base/assert.h"
+
 static uint32_t higher(uint32_t a, uint32_t b)
 {
     return a > b ? a : b;
@@ -49,6 +51,7 @@ void hr_observers_set_rates(struct hr_observers *observers, uint32_t number, str
 
 uint32_t hr_observers_add(struct hr_observers *observers, const struct hr_observer *observer)
 {
+    hr_assert(observers->count < HR_OBSERVERS_MAX);
     uint32_t number = observers->count++;
     observers->at[number] = *observer;
     hr_observers_set_rates(observers, number, observer->rates);

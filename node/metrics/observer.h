@@ -75,7 +75,7 @@ struct hr_final_decision {
     bool is_degraded;
 };
 
-/* Copies the observer and returns its number. Requires: there are fewer than HR_OBSERVERS_MAX. */
+/* Copies the observer and returns its number. */
 uint32_t hr_observers_add(struct hr_observers *observers, const struct hr_observer *observer);
 
 /* Changes an observer's rates, for example under load. May be called from `observe`. */

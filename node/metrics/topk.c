@@ -2,6 +2,8 @@
 
 #include <stdalign.h>
 
+#include "base/assert.h"
+
 /* Children per heap node. Four give few levels, and siblings are adjacent in memory. */
 #define CHILDREN 4U
 
@@ -33,9 +35,10 @@ static void put_at(struct hr_topk *topk, uint32_t at, struct hr_topk_place place
     topk->entries[place.slot].heap_at = at;
 }
 
-/* The child with the lowest count. Requires: there is one. */
+/* The child with the lowest count. */
 static uint32_t least_child(const struct hr_topk *topk, uint32_t at)
 {
+    hr_assert(CHILDREN * at + 1 < topk->count);
     uint32_t least = CHILDREN * at + 1, end = least + CHILDREN;
     end = end < topk->count ? end : topk->count;
     for (uint32_t child = least + 1; child < end; child++) {
@@ -147,12 +150,6 @@ void hr_topk_tick(struct hr_topk *topk, hr_ns now)
             topk->halved_at = now - (now - topk->halved_at) % HR_TOPK_HALF_LIFE_NS;
         }
     }
-}
-
-const struct hr_topk_entry *hr_topk_find(const struct hr_topk *topk, struct hr_id128 id)
-{
-    uint32_t slot = hr_id_index_find(&topk->index, id);
-    return slot == HR_SLOT_NONE ? NULL : &topk->entries[slot];
 }
 
 static bool is_before(const struct hr_topk_entry *a, const struct hr_topk_entry *b)

@@ -61,9 +61,6 @@ void hr_topk_add(struct hr_topk *topk, struct hr_id128 id, uint32_t limit, bool 
 /* Applies the halvings that are due. Call it periodically, before add or list. */
 void hr_topk_tick(struct hr_topk *topk, hr_ns now);
 
-/* The entry, or NULL. Borrowed until the next change. */
-const struct hr_topk_entry *hr_topk_find(const struct hr_topk *topk, struct hr_id128 id);
-
 /* Merges this sketch's entries into the `listed` sorted entries from other sketches, keeping the top count_max. The
  * order is by descending count, then by id. Returns the new length. */
 uint32_t hr_topk_list(const struct hr_topk *topk, uint32_t count_max, uint32_t listed, struct hr_topk_entry *entries);

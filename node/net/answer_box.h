@@ -31,17 +31,16 @@ struct hr_owed {
     uint32_t first, last;
 };
 
-/* So many bytes, which have just been written behind those in the box, are for this owner. Requires: there is room for
- * another run. O(1). */
+/* Assigns to the owner the bytes that were just written at the end of the box. The box must have a free run. O(1). */
 void hr_answer_box_add(struct hr_answer_box *box, struct hr_owed *owed, void *owner, size_t bytes);
 
-/* Takes out the owner's first run, whose bytes stay until the box is emptied. Requires: there is one. */
+/* Takes out the owner's first run, whose bytes stay until the box is emptied. */
 const struct hr_answer_run *hr_answer_box_take(struct hr_answer_box *box, struct hr_owed *owed);
 
 /* The owner is gone. */
 void hr_answer_box_drop(struct hr_answer_box *box, struct hr_owed *owed);
 
-/* Requires: all has been taken or dropped. */
+/* Every run must have been taken or dropped. */
 void hr_answer_box_empty(struct hr_answer_box *box);
 
 #endif

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/assert.h"
+
 struct hr_early_answer {
     struct hr_early_answer *next;
     uint32_t ticket;
@@ -66,6 +68,7 @@ static void write_due(struct hr_answer_queue *queue, struct hr_channel *channel)
 void hr_answer_queue_put(struct hr_answer_queue *queue, struct hr_channel *channel, uint32_t ticket,
                          const struct hr_span *parts, uint32_t count)
 {
+    hr_assert(ticket - queue->due < queue->next - queue->due);
     if (ticket == queue->due) {
         for (uint32_t i = 0; i < count; i++) {
             hr_channel_write(channel, parts[i]);

@@ -8,6 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/assert.h"
 #include "base/span.h"
 #include "node/net/codec.h"
 
@@ -22,20 +23,16 @@ struct hr_answer_queue {
     struct hr_early_answer *last;
 };
 
-static inline bool hr_answer_queue_is_full(const struct hr_answer_queue *queue)
-{
-    return queue->next - queue->due == HR_ANSWER_QUEUE_MAX;
-}
-
 /* Has every ticket been written? */
 static inline bool hr_answer_queue_is_empty(const struct hr_answer_queue *queue)
 {
     return queue->next == queue->due;
 }
 
-/* The place of the next request's answer. Requires: it is not full. */
+/* The place of the next request's answer. */
 static inline uint32_t hr_answer_queue_take(struct hr_answer_queue *queue)
 {
+    hr_assert(queue->next - queue->due < HR_ANSWER_QUEUE_MAX);
     return queue->next++;
 }
 

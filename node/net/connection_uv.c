@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "node/net/connection_state.h"
 #include "node/net/listener.h"
 
@@ -480,6 +481,7 @@ struct hr_connections *hr_connections_new(const struct hr_connections_config *co
 
 void hr_connections_free(struct hr_connections *connections)
 {
+    hr_assert(hr_connections_are_gone(connections));
     if (connections->outbox.at != NULL) {
         (void)munmap(connections->outbox.at, BUFFERS_BYTES);
     }

@@ -141,7 +141,6 @@ struct hr_connections;
 /* NULL: no memory. */
 HR_MUST struct hr_connections *hr_connections_new(const struct hr_connections_config *config);
 
-/* Requires: hr_connections_are_gone. */
 void hr_connections_free(struct hr_connections *connections);
 
 /* In the connection callback of a listener, with the status that it was called with. */

@@ -23,7 +23,7 @@ struct hr_inbox {
     uint64_t dropped;
 };
 
-/* HR_E_MEMORY. Requires: bytes_max holds the longest packet and 4 bytes more. */
+/* HR_E_MEMORY. bytes_max must hold the longest packet and 4 bytes more. */
 HR_MUST enum hr_err hr_inbox_open(struct hr_inbox *inbox, size_t bytes_max);
 void hr_inbox_close(struct hr_inbox *inbox);
 

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "base/assert.h"
 #include "gossip/transport/resolver.h"
 #include "node/core/peer_wire.h"
 #include "node/text/address_text.h"
@@ -654,6 +655,7 @@ struct hr_peers *hr_peers_new(const struct hr_peers_config *config)
 
 void hr_peers_free(struct hr_peers *peers)
 {
+    hr_assert(hr_peers_are_gone(peers));
     for (uint32_t i = 0; i < peers->config.peers_max; i++) {
         if (peers->all[i] != NULL) {
             free(peers->all[i]->waiting.at);

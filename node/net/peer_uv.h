@@ -68,7 +68,6 @@ struct hr_peers;
 /* NULL: no memory. */
 HR_MUST struct hr_peers *hr_peers_new(const struct hr_peers_config *config);
 
-/* Requires: hr_peers_are_gone. */
 void hr_peers_free(struct hr_peers *peers);
 
 /* Copies one sealed packet for a member, whose rpc address this is: "HOST:PORT". False, and counted: it is dropped. */

@@ -110,7 +110,6 @@ static void put_key(struct line *line, const char *key)
 
 static void put_value(struct line *line, const struct hr_log_field *field)
 {
-    char hex[PIECE_BYTES_MAX];
     switch (field->kind) {
     case HR_LOG_TEXT:
         put_text(line, field->value.text);
@@ -120,13 +119,6 @@ static void put_value(struct line *line, const struct hr_log_field *field)
         return;
     case HR_LOG_UINT:
         put_format(line, "%" PRIu64, field->value.count);
-        return;
-    case HR_LOG_BOOL:
-        put(line, field->value.truth ? HR_SPAN("true") : HR_SPAN("false"));
-        return;
-    case HR_LOG_ID:
-        (void)snprintf(hex, sizeof(hex), "%016" PRIx64 "%016" PRIx64, field->value.id.hi, field->value.id.lo);
-        put_text(line, hr_span_of(hex));
         return;
     }
 }

@@ -4,8 +4,7 @@
  *   {"ts":"2026-01-31T09:30:00.125Z","level":"info","event":"joined","node":"eu-1","members":6}
  *
  * The value of a request's attribute may be a customer's name or a credential, so none is ever logged, nor anything
- * that was made of one, but for the keyed hash that names a counter (hr_log_id): it tells two keys apart and tells
- * nothing about either. Errors quote what they found in files of the operator's, never what came in a request.
+ * derived from one. Errors quote what they found in the operator's files, never what came in a request.
  *
  * A line has at most HR_LOG_LINE_BYTES_MAX bytes with its '\n'. A text that does not fit ends early, at a whole
  * character; what comes after it is left out; and the line says so: cut=true. No byte of a text can end the line or
@@ -20,7 +19,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/hash.h"
 #include "base/span.h"
 #include "base/units.h"
 
@@ -30,7 +28,7 @@ enum hr_log_format { HR_LOG_LOGFMT, HR_LOG_JSON };
 
 enum hr_log_level { HR_LOG_DEBUG, HR_LOG_INFO, HR_LOG_WARN, HR_LOG_ERROR };
 
-enum hr_log_kind { HR_LOG_TEXT, HR_LOG_INT, HR_LOG_UINT, HR_LOG_BOOL, HR_LOG_ID };
+enum hr_log_kind { HR_LOG_TEXT, HR_LOG_INT, HR_LOG_UINT };
 
 struct hr_log_field {
     const char *key; /* [a-z0-9_]+: a literal of the source, never input. Not one of ts, level, event, cut */
@@ -39,8 +37,6 @@ struct hr_log_field {
         struct hr_span text;
         int64_t number;
         uint64_t count;
-        bool truth;
-        struct hr_id128 id;
     } value;
 };
 
@@ -57,17 +53,6 @@ static inline struct hr_log_field hr_log_int(const char *key, int64_t number)
 static inline struct hr_log_field hr_log_uint(const char *key, uint64_t count)
 {
     return (struct hr_log_field){key, HR_LOG_UINT, {.count = count}};
-}
-
-static inline struct hr_log_field hr_log_bool(const char *key, bool truth)
-{
-    return (struct hr_log_field){key, HR_LOG_BOOL, {.truth = truth}};
-}
-
-/* The identity of a counter: 32 hex digits. */
-static inline struct hr_log_field hr_log_id(const char *key, struct hr_id128 id)
-{
-    return (struct hr_log_field){key, HR_LOG_ID, {.id = id}};
 }
 
 struct hr_log_event {

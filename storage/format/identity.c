@@ -1,5 +1,6 @@
 #include "storage/format/identity.h"
 
+#include "base/assert.h"
 #include "base/le.h"
 
 struct hr_store_key hr_saved_identity_key(void)
@@ -19,6 +20,7 @@ size_t hr_saved_identity_encode(const struct hr_saved_identity *identity, uint8_
     hr_le_write_u32(&writer, identity->format);
     write_name(&writer, identity->cluster);
     write_name(&writer, identity->node);
+    hr_assert(!writer.failed);
     return writer.used;
 }
 

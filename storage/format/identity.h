@@ -27,7 +27,7 @@ struct hr_saved_identity {
 
 struct hr_store_key hr_saved_identity_key(void);
 
-/* Returns 6 and the length of both names. Requires: the names are within their bound. */
+/* Returns 6 and the length of both names. The names must be within their bound. */
 size_t hr_saved_identity_encode(const struct hr_saved_identity *identity, uint8_t out[HR_SAVED_IDENTITY_BYTES_MAX]);
 HR_MUST enum hr_err hr_saved_identity_decode(const struct hr_record *record, struct hr_saved_identity *ret_identity);
 

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/le.h"
 
 #define CHECKSUM_AT 4
@@ -65,6 +66,7 @@ static uint64_t checksum(struct hr_span key, const void *head, struct hr_span pa
 
 void hr_record_encode(const struct hr_store_key *key, struct hr_span payload, uint8_t *out)
 {
+    hr_assert(payload.bytes <= HR_RECORD_PAYLOAD_BYTES_MAX);
     struct hr_le_writer writer = hr_le_writer_of(out, HR_RECORD_HEAD_BYTES + payload.bytes);
     hr_le_write_u8(&writer, HR_RECORD_VERSION);
     hr_le_write_u8(&writer, key->at[0]);

@@ -70,7 +70,7 @@ struct hr_record {
 };
 
 /* Writes the value of a record, HR_RECORD_HEAD_BYTES + payload.bytes long, at `out`, which has that room and does not
- * overlap the payload. Requires: payload.bytes is at most HR_RECORD_PAYLOAD_BYTES_MAX. */
+ * overlap the payload. */
 void hr_record_encode(const struct hr_store_key *key, struct hr_span payload, uint8_t *out);
 
 /* Takes a key and its value apart; the record points into both.

@@ -1,5 +1,7 @@
 #include "storage/format/reply_segment.h"
 
+#include "base/assert.h"
+
 struct hr_le_writer hr_reply_segment_begin(uint8_t *memory, hr_ns saved_at)
 {
     struct hr_le_writer writer = hr_le_writer_of(memory, HR_SEGMENT_BYTES_MAX);
@@ -14,6 +16,7 @@ bool hr_reply_segment_has_room(const struct hr_le_writer *writer, size_t bytes)
 
 void hr_reply_segment_put(struct hr_le_writer *writer, uint16_t partition, struct hr_span bytes)
 {
+    hr_assert(hr_reply_segment_has_room(writer, bytes.bytes));
     hr_le_write_u16(writer, partition);
     hr_le_write_u16(writer, (uint16_t)bytes.bytes);
     hr_le_write_bytes(writer, bytes.at, bytes.bytes);

@@ -31,7 +31,6 @@ struct hr_le_writer hr_reply_segment_begin(uint8_t *memory, hr_ns saved_at);
 /* Is there room for an answer of so many bytes, UINT16_MAX at most? */
 bool hr_reply_segment_has_room(const struct hr_le_writer *writer, size_t bytes);
 
-/* Requires: there is room. */
 void hr_reply_segment_put(struct hr_le_writer *writer, uint16_t partition, struct hr_span bytes);
 
 struct hr_reply_segment {

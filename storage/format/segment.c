@@ -4,6 +4,7 @@
 #include <endian.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/load.h"
 #include "base/varint.h"
 
@@ -284,6 +285,7 @@ static void copy_read(struct hr_segment_writer *writer, const struct hr_le_reade
 void hr_segment_filter(struct hr_segment_reader *reader, hr_segment_wants *wants, const void *user,
                        struct hr_segment_writer *writer)
 {
+    hr_assert(writer->used == 0);
     struct hr_le_reader *in = &reader->in;
     size_t end = 0; /* of the last counter that is wanted */
     if (in->bytes > HR_SEGMENT_BYTES_MAX) {

@@ -93,8 +93,8 @@ HR_MUST enum hr_err hr_segment_next(struct hr_segment_reader *reader, struct hr_
 /* The same for the id alone, and quicker. */
 HR_MUST enum hr_err hr_segment_next_id(struct hr_segment_reader *reader, struct hr_id128 *ret_id);
 
-/* Copies the wanted counters of a segment that has just been opened, byte for byte, as far as it makes sense. Requires:
- * the writer is empty, and gets nothing more. It stays empty if none is wanted. */
+/* Copies the wanted counters of a segment that has just been opened, byte for byte, as far as it makes sense.
+ * The writer must be empty, and gets nothing more. It stays empty if none is wanted. */
 typedef bool hr_segment_wants(const void *user, struct hr_id128 counter);
 void hr_segment_filter(struct hr_segment_reader *reader, hr_segment_wants *wants, const void *user,
                        struct hr_segment_writer *writer);

@@ -1,5 +1,6 @@
 #include "storage/format/snapshots.h"
 
+#include "base/assert.h"
 #include "base/le.h"
 
 #define ID_KEY_BYTES 17 /* kind, id */
@@ -70,14 +71,14 @@ void hr_batch_put_lease(struct hr_store_batch *batch, const struct hr_lease_snap
     struct hr_store_key key = hr_store_key_of_id(HR_RECORD_LEASE, snapshot->id);
     struct hr_span span = {(const char *)payload, hr_lease_encode(snapshot, payload)};
     enum hr_err err = hr_batch_put(batch, &key, span);
-    (void)err; /* there is room */
+    hr_assert(err == HR_OK);
 }
 
 void hr_batch_delete_lease(struct hr_store_batch *batch, struct hr_id128 lease)
 {
     struct hr_store_key key = hr_store_key_of_id(HR_RECORD_LEASE, lease);
     enum hr_err err = hr_batch_delete(batch, &key);
-    (void)err; /* there is room */
+    hr_assert(err == HR_OK);
 }
 
 bool hr_batch_op_is_of(const struct hr_batch_op *op, enum hr_record_kind kind, struct hr_id128 *ret_id)

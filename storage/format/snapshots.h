@@ -27,7 +27,7 @@
 size_t hr_lease_encode(const struct hr_lease_snapshot *snapshot, uint8_t out[HR_LEASE_BYTES_MAX]);
 HR_MUST enum hr_err hr_lease_decode(const struct hr_record *record, struct hr_lease_snapshot *ret_snapshot);
 
-/* Add to a batch. Requires: it has HR_SNAPSHOT_BATCH_BYTES_MAX of room, so that nothing can fail. */
+/* Add to a batch that has HR_SNAPSHOT_BATCH_BYTES_MAX of room. */
 void hr_batch_put_lease(struct hr_store_batch *batch, const struct hr_lease_snapshot *snapshot);
 void hr_batch_delete_lease(struct hr_store_batch *batch, struct hr_id128 lease);
 

@@ -2,19 +2,23 @@
 #include <libgen.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "node/admin/preflight.h"
 #include "node/cli/commands.h"
-#include "node/cli/config/envoy_check.h"
 #include "node/config/doc/env_doc.h"
 #include "node/config/limits/limits_notes.h"
 #include "node/config/limits/limits_yaml.h"
 #include "node/config/node/config_yaml.h"
 #include "node/daemon/listeners/door_files.h"
 #include "node/daemon/start/secret.h"
+#include "node/door/envoy/config/config_file.h"
+#include "node/door/envoy/config/folder.h"
+#include "node/door/envoy/config/strict_caps.h"
+#include "node/text/file_bytes.h"
 
 static const struct hr_help help = {
     .before = "usage: headroom config check [--json] FILE\n"
@@ -92,15 +96,89 @@ static int check_limits(const char *path, bool is_json)
     return HR_EXIT_DONE;
 }
 
+struct envoy_counts {
+    uint32_t domains, limits;
+};
+
+/* True for a folder, and for a file of envoyproxy/ratelimit. */
+static bool is_envoy_config(const char *path)
+{
+    struct stat status;
+    struct hr_file_bytes file;
+    struct hr_problem problem;
+    if (stat(path, &status) == 0 && S_ISDIR(status.st_mode)) {
+        return true;
+    }
+    if (!hr_file_read(path, HR_DOC_BYTES_MAX, &file, &problem)) {
+        return false;
+    }
+    bool is_one = hr_envoy_file_is_one((struct hr_span){file.at, file.bytes});
+    free(file.at);
+    return is_one;
+}
+
+/* A note goes into JSON as it is, and a file's name may be anything. */
+static void add_note(struct hr_notes *notes, struct hr_problem note)
+{
+    for (char *at = note.where; *at != '\0'; at++) {
+        if (*at == '"' || *at == '\\' || (unsigned char)*at > '~') {
+            *at = '?';
+        }
+    }
+    hr_notes_add(notes, "%s (%s)", note.what, note.where);
+}
+
+static bool check_caps(const struct hr_envoy_tree *tree, const char *path, uint32_t region_count,
+                       struct hr_notes *notes, struct hr_problem *problem)
+{
+    struct hr_limits_file *caps = hr_envoy_strict_caps(tree, path, problem);
+    if (caps == NULL) {
+        return false;
+    }
+    hr_notes_add_limits(notes, caps, region_count);
+    bool fits = hr_preflight_limits(caps->limits, caps->limit_count, region_count, problem);
+    hr_problem_where(problem, "%s", path);
+    hr_limits_file_free(caps);
+    return fits;
+}
+
+/* region_count 0: it is not known. False: a node would refuse the folder. */
+static bool read_envoy(const struct hr_envoy_config *config, uint32_t region_count, struct hr_notes *notes,
+                       struct envoy_counts *ret_counts, struct hr_problem *ret_problem)
+{
+    struct hr_envoy_tree *tree = hr_envoy_folder_load(config, ret_problem);
+    if (tree == NULL) {
+        return false;
+    }
+    if (config->folder[0] != '\0' && tree->domain_count == 0) {
+        hr_notes_add(notes, "the folder has no files, so it limits nothing");
+    }
+    for (uint32_t i = 0; i < tree->note_count; i++) {
+        add_note(notes, tree->notes[i]);
+    }
+    *ret_counts = (struct envoy_counts){tree->domain_count, tree->limit_count};
+    bool fits = check_caps(tree, config->folder, region_count, notes, ret_problem);
+    hr_envoy_tree_free(tree);
+    return fits;
+}
+
+static void print_envoy(const struct hr_envoy_config *config, struct envoy_counts counts)
+{
+    if (config->folder[0] != '\0') {
+        (void)printf("%s: ok, %" PRIu32 " limit%s in %" PRIu32 " domain%s\n", config->folder, counts.limits,
+                     counts.limits == 1 ? "" : "s", counts.domains, counts.domains == 1 ? "" : "s");
+    }
+}
+
 static int check_envoy(const char *path, bool is_json)
 {
     struct hr_problem problem;
     static struct hr_envoy_config config;
     struct hr_notes notes = {.count = 0};
-    struct hr_envoy_counts counts;
+    struct envoy_counts counts;
     hr_envoy_config_init(&config);
     (void)snprintf(config.folder, sizeof(config.folder), "%s", path);
-    if (!hr_envoy_check(&config, 0, &notes, &counts, &problem)) {
+    if (!read_envoy(&config, 0, &notes, &counts, &problem)) {
         return hr_cmd_fail(&problem);
     }
     if (is_json) {
@@ -108,7 +186,7 @@ static int check_envoy(const char *path, bool is_json)
                      counts.limits);
         end_json(&notes);
     } else {
-        hr_envoy_check_print(&config, counts);
+        print_envoy(&config, counts);
         print_notes(&notes);
     }
     return HR_EXIT_DONE;
@@ -122,13 +200,13 @@ static void print_node_json(const struct hr_node_config *config, uint32_t limit_
 }
 
 static void print_node(const struct hr_node_config *config, const char *path, uint32_t limit_count,
-                       struct hr_envoy_counts envoy, const struct hr_notes *notes)
+                       struct envoy_counts envoy, const struct hr_notes *notes)
 {
     (void)printf("%s: ok, node %s in region %s\n", path, config->name, config->region);
     if (config->limits[0] != '\0') {
         print_limits(config->limits, limit_count);
     }
-    hr_envoy_check_print(&config->envoy, envoy);
+    print_envoy(&config->envoy, envoy);
     print_notes(notes);
 }
 
@@ -193,8 +271,8 @@ static int check_node(const char *path, bool is_json)
     if (config.limits[0] != '\0' && !read_limits(config.limits, config.region_count, &limit_count, &notes, &problem)) {
         return hr_cmd_fail(&problem);
     }
-    struct hr_envoy_counts envoy;
-    if (!hr_envoy_check(&config.envoy, config.region_count, &notes, &envoy, &problem)) {
+    struct envoy_counts envoy;
+    if (!read_envoy(&config.envoy, config.region_count, &notes, &envoy, &problem)) {
         return hr_cmd_fail(&problem);
     }
     if (is_json) {
@@ -208,7 +286,7 @@ static int check_node(const char *path, bool is_json)
 /* The file is read once more by the reader of its kind, which is short work beside a person's reading of the answer. */
 static int check(const char *path, bool is_json)
 {
-    if (hr_envoy_check_applies(path)) {
+    if (is_envoy_config(path)) {
         return check_envoy(path, is_json);
     }
     struct hr_problem problem;

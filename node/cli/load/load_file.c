@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "node/cli/load/loadgen.h"
 #include "rpc/api/message.h"
 
@@ -99,6 +100,7 @@ void hr_load_file_free(struct hr_load_file *file)
 
 size_t hr_load_file_write(struct hr_load_file *file, uint32_t msgid, char *ret_bytes)
 {
+    hr_assert(file->count > 0);
     uint32_t bytes;
     memcpy(&bytes, file->bytes + file->next, sizeof(bytes));
     memcpy(ret_bytes, file->bytes + file->next + sizeof(bytes), bytes);

@@ -24,7 +24,7 @@ HR_MUST bool hr_load_file_read(struct hr_load_file *file, struct hr_input *input
                                struct hr_problem *ret_problem);
 void hr_load_file_free(struct hr_load_file *file);
 
-/* Writes the next request, at most file->longest bytes, and returns how many. Requires: file->count > 0. */
+/* Writes the next request, at most file->longest bytes, and returns how many. */
 size_t hr_load_file_write(struct hr_load_file *file, uint32_t msgid, char *ret_bytes);
 
 #endif

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "rpc/api/response.h"
 #include "rpc/msgpack/pairs.h"
 #include "rpc/msgpack/unpack.h"
@@ -124,6 +125,7 @@ int hr_load_nodes_region(const struct hr_ask *ask, struct hr_load_nodes *ret_nod
 
 void hr_load_nodes_add(struct hr_load_nodes *nodes, struct hr_span name, const char *host, uint16_t port)
 {
+    hr_assert(nodes->count < HR_LOAD_NODES_MAX);
     struct hr_load_node *node = &nodes->all[nodes->count++];
     const struct sockaddr_in at = {.sin_family = AF_INET, .sin_port = htons(port), .sin_addr = {inet_addr(host)}};
     copy(name, sizeof(node->name), node->name);

@@ -36,7 +36,7 @@ HR_MUST int hr_load_nodes_one(const struct hr_ask *ask, struct hr_load_nodes *re
 /* All nodes of its region that are alive. */
 HR_MUST int hr_load_nodes_region(const struct hr_ask *ask, struct hr_load_nodes *ret_nodes);
 
-/* Requires: there is room, and host is an IPv4 address. */
+/* `host` is an IPv4 address. */
 void hr_load_nodes_add(struct hr_load_nodes *nodes, struct hr_span name, const char *host, uint16_t port);
 
 #define HR_LOAD_NO_NODE UINT32_MAX

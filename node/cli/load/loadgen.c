@@ -3,6 +3,7 @@
 #include <math.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "limiter/policy/limit.h"
 #include "rpc/api/message.h"
 
@@ -124,6 +125,7 @@ uint64_t hr_load_due_ns(const struct hr_load_schedule *schedule, uint64_t index)
  */
 uint64_t hr_load_due_count(const struct hr_load_schedule *schedule, uint64_t now_ns)
 {
+    hr_assert(now_ns >= schedule->start_ns);
     uint64_t since_ns = now_ns - schedule->start_ns;
     uint64_t rest = (since_ns % NS_PER_S + 1) * schedule->per_second;
     return since_ns / NS_PER_S * schedule->per_second + rest / NS_PER_S + (rest % NS_PER_S != 0);

@@ -67,7 +67,7 @@ struct hr_load_schedule {
 /* The moment of the index-th request, index from 0. It never drifts: it is counted from the start. */
 uint64_t hr_load_due_ns(const struct hr_load_schedule *schedule, uint64_t index);
 
-/* How many requests are due by now, those sent already included. Requires: now_ns is not before the start. */
+/* How many requests are due by now, those sent already included. */
 uint64_t hr_load_due_count(const struct hr_load_schedule *schedule, uint64_t now_ns);
 
 /* Result */

@@ -7,6 +7,7 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "base/assert.h"
 #include "node/cli/load/load_tls_uv.h"
 
 #define CONTROL_BYTES ((size_t)16 * 1024) /* output room for a handshake and acknowledgements */
@@ -174,9 +175,10 @@ static bool has_room(const struct connection *connection)
            connection->output_bytes + load->plan.codec.request_bytes <= load->window_bytes;
 }
 
-/* Requires: has_room. False: the codec holds it back. */
+/* False: the codec holds it back. */
 static bool put_call(struct connection *connection, struct hr_load_call call)
 {
+    hr_assert(has_room(connection));
     const struct hr_load_codec *codec = &connection->load->plan.codec;
     call.slot = connection->free_slots[connection->free_count - 1];
     char *end = connection->output + connection->output_bytes;

@@ -3,6 +3,8 @@
 #ifndef HR_NODE_CLI_REPLAY_CASES_READER_H
 #define HR_NODE_CLI_REPLAY_CASES_READER_H
 
+#include <stdlib.h>
+
 #include "node/cli/replay/cases_yaml.h"
 #include "node/config/doc/doc_yaml.h"
 
@@ -15,7 +17,14 @@ struct hr_cases_reader {
 };
 
 /* Zero-filled room for `count` items, also for none. */
-void *hr_cases_allocate(struct hr_cases_reader *r, hr_doc_node node, uint32_t count, size_t item_bytes);
+static inline void *hr_cases_allocate(struct hr_cases_reader *r, hr_doc_node node, uint32_t count, size_t item_bytes)
+{
+    void *memory = calloc(count > 0 ? count : 1, item_bytes);
+    if (memory == NULL) {
+        (void)hr_doc_fault(r->doc, node, r->problem, "no memory for %u items", count);
+    }
+    return memory;
+}
 
 bool hr_cases_read_limit_name(struct hr_cases_reader *r, hr_doc_node node, const struct hr_limit **ret_limit);
 

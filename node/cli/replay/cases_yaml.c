@@ -11,15 +11,6 @@
 /* A Monday, and the first instant of a month and a year: calendar periods begin with the test. */
 #define START_DEFAULT_US (INT64_C(1704067200) * 1000000)
 
-void *hr_cases_allocate(struct hr_cases_reader *r, hr_doc_node node, uint32_t count, size_t item_bytes)
-{
-    void *memory = calloc(count > 0 ? count : 1, item_bytes);
-    if (memory == NULL) {
-        (void)hr_doc_fault(r->doc, node, r->problem, "no memory for %u items", count);
-    }
-    return memory;
-}
-
 static bool need(struct hr_cases_reader *r, hr_doc_node map, hr_doc_node value, const char *what, const char *key)
 {
     return value != 0 || hr_doc_fault(r->doc, map, r->problem, "%s needs a %s", what, key);

@@ -255,17 +255,6 @@ static enum hr_err use_counters(struct hr_replay *replay, const struct hr_op *op
     return err;
 }
 
-enum hr_err hr_replay_check(struct hr_replay *replay, const struct hr_request *request, int64_t at_us,
-                            const struct hr_decision **ret_decision, struct hr_problem *ret_problem)
-{
-    const struct hr_op op = {.kind = HR_OP_CHECK, .request = *request};
-    enum hr_err err = use_counters(replay, &op, advance(replay, at_us), ret_problem);
-    if (err == HR_OK) {
-        *ret_decision = &replay->decision;
-    }
-    return err;
-}
-
 const struct hr_staged *hr_replay_stage(struct hr_replay *replay, const struct hr_request *request)
 {
     hr_stage_run(replay->set.policy, request, hr_limiter_live(replay->limiter), advance(replay, 0), &replay->staged);

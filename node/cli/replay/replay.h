@@ -30,20 +30,16 @@ struct hr_replay *hr_replay_open(const struct hr_limits_file *limits, uint32_t c
 /* NULL is allowed. */
 void hr_replay_close(struct hr_replay *replay);
 
-/* Decides a request at that instant of Unix time (0 to HR_TIME_NS_MAX / 1000), or at the latest instant seen where that
- * is later. The decision is borrowed until the next call. On an error ret_problem's what is filled in: HR_E_INVALID,
- * HR_E_TOO_MANY; HR_E_FULL, also where what is live leaves so little room that each request would need a sweep of the
- * whole table. */
-HR_MUST enum hr_err hr_replay_check(struct hr_replay *replay, const struct hr_request *request, int64_t at_us,
-                                    const struct hr_decision **ret_decision, struct hr_problem *ret_problem);
-
 struct hr_replay_outcome {
     const struct hr_decision *decision; /* of a check, borrowed until the next call; else NULL */
     bool is_done;                       /* the answer of any other op */
 };
 
-/* Runs any op; time and errors as above. An op with an id that was seen in the last minute gets the same outcome and
- * changes nothing. HR_E_INVALID is also for a limit, list or signal that the file does not have. */
+/* Runs the op at its instant of Unix time (0 to HR_TIME_NS_MAX / 1000), or at the latest instant seen if that is later.
+ * An op with an id that was seen in the last minute gets the same outcome and changes nothing.
+ *
+ * On an error ret_problem's what is filled in. HR_E_TOO_MANY. HR_E_INVALID, also for a limit, list or signal that the
+ * file does not have. HR_E_FULL, also if so little room is left that each request would need a sweep of the table. */
 HR_MUST enum hr_err hr_replay_run(struct hr_replay *replay, const struct hr_op *op,
                                   struct hr_replay_outcome *ret_outcome, struct hr_problem *ret_problem);
 

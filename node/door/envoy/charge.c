@@ -1,6 +1,6 @@
 #include "node/door/envoy/charge.h"
 
-#include "node/door/common/answer.h"
+#include "node/door/common/seconds.h"
 #include "node/door/envoy/config/strict_caps.h"
 
 #define RATE_BYTES_MAX 48

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "base/bump.h"
 #include "node/door/envoy/charge.h"
 #include "node/door/envoy/config/strict_caps.h"
@@ -316,6 +317,7 @@ static bool is_over(const struct hr_envoy_exchange *exchange)
 const struct hr_fault *hr_envoy_exchange_result(const struct hr_envoy_exchange *exchange,
                                                 struct hr_envoy_response *ret_response)
 {
+    hr_assert(hr_envoy_exchange_is_done(exchange));
     /* Envoy fails open on an error. A denial that is certain therefore stands, whatever became of the other calls. */
     bool is_denied = is_over(exchange);
     if (exchange->has_fault && !is_denied) {

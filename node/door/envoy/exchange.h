@@ -25,7 +25,7 @@ void hr_envoy_exchange_answer(struct hr_envoy_exchange *exchange, const struct h
 
 bool hr_envoy_exchange_is_done(const struct hr_envoy_exchange *exchange);
 
-/* Requires: it is done. Returns why there is no response, or NULL with *ret_response set. Both are borrowed. */
+/* Once it is done: returns why there is no response, or NULL with *ret_response set. Both are borrowed. */
 const struct hr_fault *hr_envoy_exchange_result(const struct hr_envoy_exchange *exchange,
                                                 struct hr_envoy_response *ret_response);
 

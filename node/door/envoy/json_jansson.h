@@ -14,7 +14,7 @@
 struct hr_envoy_exchange *hr_envoy_json_begin(struct hr_channel *channel, struct hr_span body, uint64_t first_tag,
                                               struct hr_page *ret_page);
 
-/* Requires: the exchange is done. 200 or 429 with JSON, or an error in plain text. */
+/* For an exchange that is done: 200 or 429 with JSON, or an error in plain text. */
 struct hr_page hr_envoy_json_page(struct hr_channel *channel, const struct hr_envoy_exchange *exchange);
 
 struct hr_page hr_envoy_healthcheck(struct hr_channel *channel);

@@ -1,8 +1,8 @@
 #include "node/door/envoy/native.h"
 
-#include "node/door/common/answer.h"
 #include "node/door/common/attributes.h"
 #include "node/door/common/path.h"
+#include "node/door/common/seconds.h"
 #include "node/door/common/value.h"
 #include "rpc/api/response.h"
 

@@ -1,6 +1,6 @@
 #include "node/door/http/verdict.h"
 
-#include "node/door/common/answer.h"
+#include "node/door/common/seconds.h"
 #include "rpc/api/hex.h"
 #include "rpc/msgpack/json_out.h"
 

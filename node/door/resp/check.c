@@ -1,6 +1,6 @@
 #include "node/door/resp/check.h"
 
-#include "node/door/common/answer.h"
+#include "node/door/common/seconds.h"
 #include "rpc/api/hex.h"
 
 #define LEASE_REPLY_BYTES (sizeof("$32\r\n\r\n") + HR_LEASE_TEXT_BYTES)

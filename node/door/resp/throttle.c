@@ -1,7 +1,7 @@
 #include "node/door/resp/throttle.h"
 
 #include "base/u128.h"
-#include "node/door/common/answer.h"
+#include "node/door/common/seconds.h"
 #include "node/door/resp/key_sodium.h"
 
 struct numbers {

@@ -45,7 +45,9 @@ static void a_full_batch_refuses_and_stays_as_it_is(void **state)
     uint8_t memory[256], before[256];
     struct hr_store_batch batch;
     struct hr_store_key key = key_of(1);
-    size_t put_bytes = hr_batch_put_bytes(&key, 5), delete_bytes = hr_batch_delete_bytes(&key);
+    hr_batch_init(&batch, memory, sizeof(memory));
+    assert_int_equal(hr_batch_delete(&batch, &key), HR_OK);
+    size_t delete_bytes = batch.bytes, put_bytes = delete_bytes + HR_RECORD_HEAD_BYTES + 5;
     for (size_t room = 0; room < put_bytes; room++) {
         hr_batch_init(&batch, memory, room);
         memset(memory, 0xa5, sizeof(memory));

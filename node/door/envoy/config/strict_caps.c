@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "node/door/envoy/counter_key.h"
 #include "rpc/api/hex.h"
 
@@ -17,9 +18,10 @@ bool hr_envoy_is_strict(const struct hr_envoy_limit *limit)
            limit->rate.unit != HR_ENVOY_NO_UNIT && limit->rate.requests > 0;
 }
 
-/* Appends the letters and digits of a text, and one hyphen after each run of them. Requires: used > 0. */
+/* Appends the letters and digits of a text, and one hyphen after each run of them. */
 static size_t append_words(char *name, size_t used, struct hr_span text)
 {
+    hr_assert(used > 0);
     for (size_t i = 0; i <= text.bytes && used < WORDS_BYTES_MAX; i++) {
         unsigned char byte = i < text.bytes ? (unsigned char)text.at[i] : '-';
         if (byte < 0x80 && isalnum(byte)) {

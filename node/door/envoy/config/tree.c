@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "base/hash.h"
 #include "limiter/policy/match.h"
 
@@ -96,6 +97,7 @@ static struct hr_span copy_text(char **room, struct hr_span text)
 struct hr_envoy_node *hr_envoy_tree_add(struct hr_envoy_tree *tree, struct hr_envoy_node *parent,
                                         struct hr_envoy_entry entry)
 {
+    hr_assert(hr_envoy_tree_find(tree, parent, entry) == NULL);
     if (tree->node_count == tree->bucket_count && !grow_index(tree)) {
         return NULL;
     }

@@ -62,7 +62,7 @@ struct hr_envoy_tree {
 struct hr_envoy_tree *hr_envoy_tree_new(void);
 void hr_envoy_tree_free(struct hr_envoy_tree *tree);
 
-/* Both copy what they are given, and are NULL or false without memory. Requires: hr_envoy_tree_find finds none. */
+/* Both copy what they are given, and are NULL or false without memory. The entry must be new. */
 struct hr_envoy_node *hr_envoy_tree_add(struct hr_envoy_tree *tree, struct hr_envoy_node *parent,
                                         struct hr_envoy_entry entry);
 bool hr_envoy_tree_set_limit(struct hr_envoy_tree *tree, struct hr_envoy_node *node,

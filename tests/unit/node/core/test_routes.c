@@ -159,9 +159,11 @@ static void compare_with_replay(struct cluster *cluster, uint64_t seed, bool has
     for (uint32_t i = 1; i <= 2000; i++) {
         advance(cluster, hr_rng_below(&rng, 20000));
         draw_request(&rng, &params);
-        const struct hr_request request = hr_params_request(&params, i);
-        const struct hr_decision *expected;
-        assert_int_equal(hr_replay_check(replay, &request, cluster->now.steady / 1000, &expected, &problem), HR_OK);
+        const struct hr_op op = {
+            .kind = HR_OP_CHECK, .at_us = cluster->now.steady / 1000, .request = hr_params_request(&params, i)};
+        struct hr_replay_outcome outcome;
+        assert_int_equal(hr_replay_run(replay, &op, &outcome, &problem), HR_OK);
+        const struct hr_decision *expected = outcome.decision;
         ask_any(cluster, HR_METHOD_CHECK, &params);
         expect_decision(cluster, expected, params.detail, i);
         actions[expected->action]++;

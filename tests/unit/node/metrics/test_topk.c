@@ -38,11 +38,17 @@ static struct hr_id128 id_of(uint64_t key)
     return (struct hr_id128){key * UINT64_C(0x9e3779b97f4a7c15), key % 17};
 }
 
+static const struct hr_topk_entry *find(const struct hr_topk *topk, struct hr_id128 id)
+{
+    uint32_t slot = hr_id_index_find(&topk->index, id);
+    return slot == HR_SLOT_NONE ? NULL : &topk->entries[slot];
+}
+
 static void expect_bounds(const struct hr_topk *topk, const struct exact *exact)
 {
     uint64_t listed = 0, total = 0;
     for (uint64_t key = 0; key < KEYS; key++) {
-        const struct hr_topk_entry *entry = hr_topk_find(topk, id_of(key));
+        const struct hr_topk_entry *entry = find(topk, id_of(key));
         if (entry == NULL) {
             assert_true(exact->count[key] <= topk->total / topk->capacity);
             continue;
@@ -125,8 +131,8 @@ static void a_stranger_inherits_the_least_count_as_its_error(void **state)
         hr_topk_add(&opened.topk, id_of(2), 2, true);
     }
     hr_topk_add(&opened.topk, id_of(3), 3, true);
-    assert_null(hr_topk_find(&opened.topk, id_of(2)));
-    const struct hr_topk_entry *entry = hr_topk_find(&opened.topk, id_of(3));
+    assert_null(find(&opened.topk, id_of(2)));
+    const struct hr_topk_entry *entry = find(&opened.topk, id_of(3));
     assert_non_null(entry);
     assert_int_equal(entry->count, 4);
     assert_int_equal(entry->error, 3);
@@ -170,15 +176,15 @@ static void what_is_no_longer_asked_for_is_forgotten(void **state)
     }
     hr_topk_add(&opened.topk, id_of(2), 0, false);
     hr_topk_tick(&opened.topk, START + HR_TOPK_HALF_LIFE_NS - 1);
-    assert_int_equal(hr_topk_find(&opened.topk, id_of(1))->count, 4);
+    assert_int_equal(find(&opened.topk, id_of(1))->count, 4);
     hr_topk_tick(&opened.topk, START + HR_TOPK_HALF_LIFE_NS);
-    assert_int_equal(hr_topk_find(&opened.topk, id_of(1))->count, 2);
-    assert_null(hr_topk_find(&opened.topk, id_of(2)));
+    assert_int_equal(find(&opened.topk, id_of(1))->count, 2);
+    assert_null(find(&opened.topk, id_of(2)));
     hr_topk_tick(&opened.topk, HR_TIME_NS_MAX); /* ends soon, however long it was */
     assert_int_equal(opened.topk.count, 0);
     assert_int_equal(opened.topk.total, 0);
     hr_topk_add(&opened.topk, id_of(2), 0, false);
-    assert_int_equal(hr_topk_find(&opened.topk, id_of(2))->error, 0);
+    assert_int_equal(find(&opened.topk, id_of(2))->error, 0);
     free(opened.memory);
 }
 
@@ -194,7 +200,7 @@ static void a_cleared_sketch_is_empty(void **state)
     hr_topk_clear(&opened.topk);
     assert_int_equal(hr_topk_list(&opened.topk, 2, 0, list), 0);
     for (uint64_t key = 0; key < 7; key++) {
-        assert_null(hr_topk_find(&opened.topk, id_of(key)));
+        assert_null(find(&opened.topk, id_of(key)));
     }
     free(opened.memory);
 }

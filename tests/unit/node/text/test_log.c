@@ -90,15 +90,11 @@ static void every_kind_of_field_is_printed(void **state)
 {
     (void)state;
     const struct hr_log_event event = {AT, HR_LOG_INFO, "joined",
-                                       HR_LOG_FIELDS(hr_log_int("low", INT64_MIN), hr_log_uint("high", UINT64_MAX),
-                                                     hr_log_bool("yes", true), hr_log_bool("no", false),
-                                                     hr_log_id("counter", (struct hr_id128){0xab, UINT64_C(1) << 63}))};
+                                       HR_LOG_FIELDS(hr_log_int("low", INT64_MIN), hr_log_uint("high", UINT64_MAX))};
     assert_string_equal(line_of(&event, HR_LOG_LOGFMT).at,
-                        LOGFMT_HEAD "low=-9223372036854775808 high=18446744073709551615 yes=true no=false "
-                                    "counter=00000000000000ab8000000000000000\n");
+                        LOGFMT_HEAD "low=-9223372036854775808 high=18446744073709551615\n");
     assert_string_equal(line_of(&event, HR_LOG_JSON).at,
-                        JSON_HEAD "\"low\":-9223372036854775808,\"high\":18446744073709551615,\"yes\":true,"
-                                  "\"no\":false,\"counter\":\"00000000000000ab8000000000000000\"}\n");
+                        JSON_HEAD "\"low\":-9223372036854775808,\"high\":18446744073709551615}\n");
 }
 
 static void an_event_needs_no_fields(void **state)

@@ -46,7 +46,11 @@ static enum hr_err check(struct fixture *f, const char *name, const char *value,
 {
     struct hr_attribute attribute = {hr_span_of(name), hr_span_of(value)};
     struct hr_request request = {.attributes = &attribute, .attribute_count = 1, .cost = 1, .serial = ++f->serial};
-    return hr_replay_check(f->replay, &request, at_us, ret_decision, ret_problem);
+    const struct hr_op op = {.kind = HR_OP_CHECK, .at_us = at_us, .request = request};
+    struct hr_replay_outcome outcome = {0};
+    enum hr_err err = hr_replay_run(f->replay, &op, &outcome, ret_problem);
+    *ret_decision = outcome.decision;
+    return err;
 }
 
 static const struct hr_decision *must_check(struct fixture *f, const char *name, const char *value, int64_t at_us)
