@@ -11,18 +11,6 @@
 
 static_assert(HR_STORE_KEY_BYTES_MAX <= UINT8_MAX, "a key's length fits its byte");
 
-enum hr_err hr_store_key_make(enum hr_record_kind kind, struct hr_span which, struct hr_store_key *ret_key)
-{
-    if (which.bytes > HR_STORE_KEY_BYTES_MAX - 1) {
-        return HR_E_RANGE;
-    }
-    *ret_key = (struct hr_store_key){.bytes = (uint8_t)(1 + which.bytes), .at[0] = (uint8_t)kind};
-    if (which.bytes > 0) {
-        memcpy(ret_key->at + 1, which.at, which.bytes);
-    }
-    return HR_OK;
-}
-
 static void put_be64(uint8_t *at, uint64_t value)
 {
     for (unsigned i = 0; i < 8; i++) {

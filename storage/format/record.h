@@ -47,9 +47,6 @@ struct hr_store_key {
     uint8_t at[HR_STORE_KEY_BYTES_MAX]; /* the kind, then which */
 };
 
-/* HR_E_RANGE: more than 63 bytes. */
-HR_MUST enum hr_err hr_store_key_make(enum hr_record_kind kind, struct hr_span which, struct hr_store_key *ret_key);
-
 /* The key of what goes by a 128-bit id. The id is big-endian here, so that keys are ordered as ids are. */
 struct hr_store_key hr_store_key_of_id(enum hr_record_kind kind, struct hr_id128 id);
 

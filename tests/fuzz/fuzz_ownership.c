@@ -116,12 +116,11 @@ static void feed_message(struct world *world, const uint8_t *message, size_t byt
 
 static void feed_record(struct world *world, const char *name, const uint8_t *payload, size_t bytes)
 {
-    struct hr_store_key key;
-    if (hr_store_key_make(HR_RECORD_OWNERSHIP, hr_span_of(name), &key) == HR_OK) {
-        const struct hr_record record = {HR_RECORD_OWNERSHIP, hr_store_key_span(&key), {(const char *)payload, bytes}};
-        enum hr_err err = hr_ownership_restore(world->ownership, &record, world->now.steady);
-        (void)err; /* whatever it says, it has to hold */
-    }
+    struct hr_store_key key = {.bytes = (uint8_t)(1 + strlen(name)), .at = {HR_RECORD_OWNERSHIP}};
+    memcpy(key.at + 1, name, key.bytes - 1U);
+    const struct hr_record record = {HR_RECORD_OWNERSHIP, hr_store_key_span(&key), {(const char *)payload, bytes}};
+    enum hr_err err = hr_ownership_restore(world->ownership, &record, world->now.steady);
+    (void)err; /* whatever it says, it has to hold */
 }
 
 static void feed_part(struct world *world, uint8_t kind, const uint8_t *part, size_t bytes)

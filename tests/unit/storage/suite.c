@@ -264,11 +264,8 @@ static void a_load_visits_one_kind_only(void **state)
 {
     struct rig *rig = *state;
     for (unsigned kind = HR_RECORD_META; kind <= HR_RECORD_REPLY; kind++) {
-        struct hr_store_key longest;
-        char which[HR_STORE_KEY_BYTES_MAX - 1];
-        memset(which, 0xff, sizeof(which));
-        assert_int_equal(hr_store_key_make((enum hr_record_kind)kind, (struct hr_span){which, sizeof(which)}, &longest),
-                         HR_OK);
+        struct hr_store_key longest = {.bytes = HR_STORE_KEY_BYTES_MAX, .at = {(uint8_t)kind}};
+        memset(longest.at + 1, 0xff, sizeof(longest.at) - 1);
         if (kind != HR_RECORD_COUNTER) {
             assert_int_equal(hr_batch_put(&rig->batch, &longest, HR_SPAN("other")), HR_OK);
         }

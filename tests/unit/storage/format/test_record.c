@@ -259,16 +259,10 @@ static void what_a_newer_version_wrote_is_told_from_damage(void **state)
     }
 }
 
-static void keys_are_bounded_and_ordered_as_their_ids(void **state)
+static void keys_are_ordered_as_their_ids(void **state)
 {
     (void)state;
     struct hr_store_key key, after;
-    char which[HR_STORE_KEY_BYTES_MAX] = {0};
-    assert_int_equal(hr_store_key_make(HR_RECORD_META, (struct hr_span){which, 64}, &key), HR_E_RANGE);
-    assert_int_equal(hr_store_key_make(HR_RECORD_META, (struct hr_span){which, 63}, &key), HR_OK);
-    assert_int_equal(key.bytes, HR_STORE_KEY_BYTES_MAX);
-    assert_int_equal(hr_store_key_make(HR_RECORD_META, (struct hr_span){NULL, 0}, &key), HR_OK);
-    assert_int_equal(key.bytes, 1);
     key = hr_store_key_of_id(HR_RECORD_LEASE, (struct hr_id128){0x0102, UINT64_MAX});
     after = hr_store_key_of_id(HR_RECORD_LEASE, (struct hr_id128){0x0201, 0});
     assert_true(memcmp(key.at, after.at, key.bytes) < 0);
@@ -284,7 +278,7 @@ int main(void)
         cmocka_unit_test(every_single_flipped_bit_is_found_in_value_and_key),
         cmocka_unit_test(a_value_under_the_key_of_another_is_corrupt),
         cmocka_unit_test(what_a_newer_version_wrote_is_told_from_damage),
-        cmocka_unit_test(keys_are_bounded_and_ordered_as_their_ids),
+        cmocka_unit_test(keys_are_ordered_as_their_ids),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

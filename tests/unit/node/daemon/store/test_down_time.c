@@ -38,12 +38,11 @@ static void put_clock_record(struct hr_store *store, const char *boot_id, int64_
 {
     uint8_t payload[64] = {0}, memory[512];
     struct hr_le_writer writer = hr_le_writer_of(payload, sizeof(payload));
-    struct hr_store_key key;
+    const struct hr_store_key key = {.bytes = 6, .at = {HR_RECORD_META, 'c', 'l', 'o', 'c', 'k'}};
     struct hr_store_batch batch;
     hr_le_write_bytes(&writer, boot_id, 36);
     hr_le_write_i64(&writer, difference_ns);
     hr_batch_init(&batch, memory, sizeof(memory));
-    assert_int_equal(hr_store_key_make(HR_RECORD_META, HR_SPAN("clock"), &key), HR_OK);
     assert_int_equal(hr_batch_put(&batch, &key, (struct hr_span){(const char *)payload, bytes}), HR_OK);
     assert_int_equal(hr_store_commit(store, 1, &batch), HR_OK);
     hr_store_drain(store);
