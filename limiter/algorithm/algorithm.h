@@ -82,14 +82,10 @@ struct hr_restoring {
     hr_ns old_now;       /* the present time on the steady clock of the process that saved it */
 };
 
-/* The keys that give a limit's numbers: rate and burst; rate; quota and time_zone; slots and ttl. */
-enum hr_form { HR_FORM_BUCKET, HR_FORM_WINDOW, HR_FORM_QUOTA, HR_FORM_SLOTS };
-
 /* How a strict global cap is divided among regions (strict/allocation.h). NONE: the algorithm cannot be strict. */
 enum hr_allocation_kind { HR_ALLOCATION_NONE, HR_ALLOCATION_SHARE, HR_ALLOCATION_ESCROW, HR_ALLOCATION_GUARD };
 
 struct hr_algorithm_ops {
-    enum hr_form form;
     enum hr_allocation_kind allocation;
 
     /* Required. See the hr_state_ functions below. reset_ms is called only if something is spent. */
@@ -101,7 +97,7 @@ struct hr_algorithm_ops {
     bool (*undo)(union hr_state *state, const struct hr_rule *rule, const struct hr_taken *taken,
                  const struct hr_context *context);
 
-    /* Required unless has_leases. is_valid checks a snapshot from a disk or a peer before restore reads it. */
+    /* Required without HR_HAS_LEASES. is_valid checks a snapshot from a disk or a peer before restore reads it. */
     void (*give_back)(union hr_state *state, const struct hr_rule *rule, uint64_t cost,
                       const struct hr_context *context);
     void (*save)(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context,

@@ -116,8 +116,7 @@ static void restore(union hr_state *state, const struct hr_rule *rule, const str
     hr_gcra_adopt(&state->gcra, &saved->rule, rule, saved->at);
 }
 
-const struct hr_algorithm_ops hr_bucket_ops = {.form = HR_FORM_BUCKET,
-                                               .allocation = HR_ALLOCATION_SHARE,
+const struct hr_algorithm_ops hr_bucket_ops = {.allocation = HR_ALLOCATION_SHARE,
                                                .spent = spent,
                                                .fits = fits,
                                                .remaining = remaining,

@@ -173,8 +173,7 @@ static void clear(union hr_state *state, const struct hr_context *context)
     hr_concurrency_clear(&state->concurrency, context->leases);
 }
 
-const struct hr_algorithm_ops hr_concurrency_ops = {.form = HR_FORM_SLOTS,
-                                                    .allocation = HR_ALLOCATION_GUARD,
+const struct hr_algorithm_ops hr_concurrency_ops = {.allocation = HR_ALLOCATION_GUARD,
                                                     .advance = advance,
                                                     .spent = spent,
                                                     .take = take,

@@ -77,8 +77,7 @@ static void restore(union hr_state *state, const struct hr_rule *rule, const str
     state->fixed_window.used = is_current ? saved->snapshot->words[1] : 0;
 }
 
-const struct hr_algorithm_ops hr_fixed_window_ops = {.form = HR_FORM_WINDOW,
-                                                     .allocation = HR_ALLOCATION_ESCROW,
+const struct hr_algorithm_ops hr_fixed_window_ops = {.allocation = HR_ALLOCATION_ESCROW,
                                                      .advance = advance,
                                                      .spent = spent,
                                                      .take = take,

@@ -187,8 +187,7 @@ static void restore(union hr_state *state, const struct hr_rule *rule, const str
     state->quota.used = snapshot->words[1];
 }
 
-const struct hr_algorithm_ops hr_quota_ops = {.form = HR_FORM_QUOTA,
-                                              .allocation = HR_ALLOCATION_ESCROW,
+const struct hr_algorithm_ops hr_quota_ops = {.allocation = HR_ALLOCATION_ESCROW,
                                               .advance = advance,
                                               .spent = spent,
                                               .take = take,

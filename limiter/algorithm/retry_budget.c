@@ -120,8 +120,7 @@ static void restore(union hr_state *state, const struct hr_rule *rule, const str
         {(uint32_t)words[1], (uint32_t)(words[1] >> 32), (uint32_t)words[2], (uint32_t)(words[2] >> 32)}};
 }
 
-const struct hr_algorithm_ops hr_retry_budget_ops = {.form = HR_FORM_WINDOW,
-                                                     .allocation = HR_ALLOCATION_NONE,
+const struct hr_algorithm_ops hr_retry_budget_ops = {.allocation = HR_ALLOCATION_NONE,
                                                      .advance = advance,
                                                      .spent = spent,
                                                      .take = take,

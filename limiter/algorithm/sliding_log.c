@@ -381,8 +381,7 @@ static void restore(union hr_state *state, const struct hr_rule *rule, const str
     }
 }
 
-const struct hr_algorithm_ops hr_sliding_log_ops = {.form = HR_FORM_WINDOW,
-                                                    .advance = advance,
+const struct hr_algorithm_ops hr_sliding_log_ops = {.advance = advance,
                                                     .spent = spent,
                                                     .take = take,
                                                     .give_back = give_back,

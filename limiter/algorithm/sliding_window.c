@@ -140,8 +140,7 @@ static void restore(union hr_state *state, const struct hr_rule *rule, const str
     state->sliding_window.index = context->now.steady / (int64_t)rule->period_ns;
 }
 
-const struct hr_algorithm_ops hr_sliding_window_ops = {.form = HR_FORM_WINDOW,
-                                                       .allocation = HR_ALLOCATION_GUARD,
+const struct hr_algorithm_ops hr_sliding_window_ops = {.allocation = HR_ALLOCATION_GUARD,
                                                        .advance = advance,
                                                        .spent = spent,
                                                        .take = take,

@@ -19,18 +19,14 @@ static bool is_over(const struct hr_late_charge *charge, const struct hr_version
 {
     const struct hr_rule *rule = &version->rule;
     hr_ns period_ns = (hr_ns)rule->period_ns;
-    switch (hr_algorithm(rule->algorithm)->form) {
-    case HR_FORM_BUCKET:
-        return false;
-    case HR_FORM_WINDOW:
-        return hr_algorithm_resets_each_period(rule->algorithm) ? charge->since / period_ns < now / period_ns
-                                                                : now - charge->since >= period_ns;
-    case HR_FORM_QUOTA:
+    if (hr_algorithm_has_calendar(rule->algorithm)) {
         return charge->period != version->clock.current.number;
-    case HR_FORM_SLOTS:
-        break;
     }
-    return true;
+    if (hr_algorithm_resets_each_period(rule->algorithm)) {
+        return charge->since / period_ns < now / period_ns;
+    }
+    return hr_algorithm_has_leases(rule->algorithm) ||
+           (!hr_algorithm_is_bucket(rule->algorithm) && now - charge->since >= period_ns);
 }
 
 /* The numbers that the units were admitted under. The limit may have lost that override since. */
