@@ -1,8 +1,7 @@
 /* Units of time, and the bounds of every number that users can send or receive.
  *
  * There are two clocks, with distinct types so that they cannot be mixed up:
- *   hr_ns           steady time in nanoseconds: anchored to Unix time at start, and monotonic. Rates and windows use
- *   it.
+ *   hr_ns           monotonic nanoseconds, anchored to Unix time at start. Rates and windows use it.
  *   struct hr_wall  Unix time in nanoseconds by the machine's clock, which may step. Only calendar periods use it. */
 #ifndef HR_BASE_UNITS_H
 #define HR_BASE_UNITS_H

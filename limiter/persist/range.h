@@ -3,7 +3,7 @@
  *
  * The cells of a range are adjacent in the table, so the cost is proportional to the range's contents. Leases go with
  * their counter. Counters of inline rules are included; their snapshots carry the rule's capacity instead of a limit id
- * (HR_INLINE_MARK). Counters of a node's share of a limit (decide/part.h) are never exported or dropped.
+ * (HR_INLINE_MARK). Fallback counters (fallback/fallback.h) are never exported or dropped.
  *
  * Thread: the limiter's. Pure. Memory: the caller's. */
 #ifndef HR_LIMITER_PERSIST_RANGE_H

@@ -44,7 +44,7 @@ struct hr_version {
     uint16_t account;       /* in the memory budget */
     bool in_use, is_retired;
     bool is_loose, keeps_whole; /* cap: loose, on_partition: whole; a throttle rule has those of its last call */
-    bool is_share;              /* this node's share of a limit (decide/part.h) */
+    bool is_share;              /* this node's share of a limit (fallback/fallback.h) */
     bool has_terms;             /* its terms depend on the request (terms_of.h) */
     bool same_calendar;         /* quota: the successor has the same unit and zone */
 };
