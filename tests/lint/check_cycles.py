@@ -68,7 +68,10 @@ def cycles(calls):
 
 def main():
     files_max = int(sys.argv[2]) if len(sys.argv) > 2 else 4
-    calls = call_graph(product_objects(Path(sys.argv[1])))
+    objects = product_objects(Path(sys.argv[1]))
+    if not objects:
+        sys.exit(f"{sys.argv[1]} has no objects: build it first")
+    calls = call_graph(objects)
     too_large = [group for group in cycles(calls) if len(group) > files_max]
     for group in too_large:
         print(f"a call cycle of {len(group)} files, {files_max} at most:")
