@@ -89,11 +89,6 @@ struct widths {
     int name, remaining, limit, retry, reset;
 };
 
-static int wider(int width, int other)
-{
-    return hr_max(other, width);
-}
-
 static int number_width(uint64_t number)
 {
     char text[NUMBER_BYTES];
@@ -113,11 +108,11 @@ static struct widths measure(const struct hr_response_decision *decision)
                             sizeof("reset") - 1};
     for (uint32_t i = 0; i < decision->row_count; i++) {
         const struct hr_response_row *row = &decision->rows[i];
-        widths.name = wider(widths.name, (int)hr_min(row->name.bytes, HR_LIMIT_NAME_BYTES_MAX));
-        widths.remaining = wider(widths.remaining, number_width(row->remaining));
-        widths.limit = wider(widths.limit, number_width(row->limit));
-        widths.retry = wider(widths.retry, wait_width(row->retry_after_ms));
-        widths.reset = wider(widths.reset, wait_width(row->reset_after_ms));
+        widths.name = hr_max(widths.name, (int)hr_min(row->name.bytes, HR_LIMIT_NAME_BYTES_MAX));
+        widths.remaining = hr_max(widths.remaining, number_width(row->remaining));
+        widths.limit = hr_max(widths.limit, number_width(row->limit));
+        widths.retry = hr_max(widths.retry, wait_width(row->retry_after_ms));
+        widths.reset = hr_max(widths.reset, wait_width(row->reset_after_ms));
     }
     return widths;
 }
