@@ -29,14 +29,14 @@ static void look(struct cap_world *world, uint32_t k, struct view *ret_view)
     ret_view->own = ret_view->size;
     for (uint32_t j = 0; j < world->scenario->regions && counter != NULL; j++) {
         ret_view->own.refill -= counter->lend.debts[j].rate;
-        ret_view->own.cap -= counter->lend.debts[j].depth;
+        ret_view->own.depth -= counter->lend.debts[j].depth;
     }
 }
 
 /* I0, I3, and that nothing is negative. */
 static void check_alone(struct cap_world *world, uint32_t k, const struct view *view)
 {
-    cap_world_fail(world, "I3 level above depth", view->level - view->size.cap);
+    cap_world_fail(world, "I3 level above depth", view->level - view->size.depth);
     cap_world_fail(world, "I3 level below 0", -view->level);
     cap_world_fail(world, "I1 own rate below 0", -view->own.refill);
     for (uint32_t j = 0; j < world->scenario->regions && view->lend != NULL; j++) {
@@ -58,11 +58,11 @@ static struct hr_bucket_size used_of(struct cap_world *world, uint32_t base_shar
         const struct cap_region *region = &world->regions[j];
         if (region->is_up && views[j].lend != NULL && j != base_share) {
             used.refill += views[j].lend->debts[base_share].rate;
-            used.cap += views[j].lend->debts[base_share].depth;
+            used.depth += views[j].lend->debts[base_share].depth;
         }
         if (region->stale_loans[base_share].until > world->now) {
             used.refill += region->stale_loans[base_share].rate;
-            used.cap += region->stale_loans[base_share].depth;
+            used.depth += region->stale_loans[base_share].depth;
         }
     }
     return used;
@@ -74,12 +74,12 @@ static void check_base_share(struct cap_world *world, uint32_t k, const struct v
     struct hr_bucket_size used = used_of(world, k, views);
     if (world->regions[k].is_up) {
         used.refill += views[k].own.refill;
-        used.cap += views[k].own.cap;
+        used.depth += views[k].own.depth;
     }
     cap_world_fail(world, "I1 base rate lent twice",
                    used.refill - hr_max(base_shares[0].rate[k], base_shares[1].rate[k]));
     cap_world_fail(world, "I2 base depth lent twice",
-                   used.cap - hr_max(base_shares[0].depth[k], base_shares[1].depth[k]));
+                   used.depth - hr_max(base_shares[0].depth[k], base_shares[1].depth[k]));
 }
 
 /* Tokens from one region to another that may still be credited. */
@@ -120,7 +120,7 @@ static void check_sums(struct cap_world *world, const struct view *views)
         }
         if (region->is_up) {
             sum.refill += views[k].size.refill;
-            sum.cap += views[k].size.cap;
+            sum.depth += views[k].size.depth;
             tokens += views[k].level;
         }
     }
@@ -128,7 +128,7 @@ static void check_sums(struct cap_world *world, const struct view *views)
     int64_t rate = all_new ? now->rate : hr_max(before->rate, now->rate);
     int64_t depth = all_new ? now->depth : hr_max(before->depth, now->depth);
     cap_world_fail(world, "I4 all regions together refill more than the rate", sum.refill - rate);
-    cap_world_fail(world, "I5 all depths together above the burst", sum.cap - depth);
+    cap_world_fail(world, "I5 all depths together above the burst", sum.depth - depth);
     cap_world_fail(world, "I6 tokens in buckets and in flight above the burst", tokens - depth);
 }
 

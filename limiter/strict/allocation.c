@@ -229,7 +229,7 @@ bool hr_capped_is_short(const struct hr_capped *capped)
     }
     const struct hr_bucket_size *size = &capped->allocation->share.size;
     uint32_t shift = capped->cap->scale.shift;
-    return size->refill < (int64_t)(rule->rate << shift) || size->cap < (int64_t)(rule->capacity << shift);
+    return size->refill < (int64_t)(rule->rate << shift) || size->depth < (int64_t)(rule->capacity << shift);
 }
 
 uint64_t hr_capped_remaining(const struct hr_capped *capped)
@@ -251,7 +251,7 @@ static int64_t units_elsewhere(const struct hr_allocation *allocation, const str
 {
     int64_t units;
     if (cap->kind == HR_ALLOCATION_SHARE) {
-        units = (int64_t)(rule->capacity << cap->scale.shift) - allocation->share.size.cap -
+        units = (int64_t)(rule->capacity << cap->scale.shift) - allocation->share.size.depth -
                 hr_share_spent_elsewhere(&allocation->share, &cap->scale, (int64_t)(rule->rate << cap->scale.shift));
     } else {
         uint64_t here = allocation->escrow.used + hr_escrow_remaining(&allocation->escrow);

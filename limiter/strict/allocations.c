@@ -125,7 +125,7 @@ static bool is_idle(struct hr_limiter *limiter, struct hr_allocation *allocation
     }
     if (allocation->kind == HR_ALLOCATION_SHARE) {
         hr_share_advance(&allocation->share, &version->cap.scale, now.steady);
-        return allocation->share.level == allocation->share.size.cap;
+        return allocation->share.level == allocation->share.size.depth;
     }
     hr_context_select(&context, version);
     return allocation->escrow.used == 0 ||

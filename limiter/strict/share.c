@@ -26,8 +26,8 @@ void hr_share_init(struct hr_share *share, hr_ns now)
 
 static void clamp(struct hr_share *share)
 {
-    if (share->level >= share->size.cap) {
-        share->level = share->size.cap;
+    if (share->level >= share->size.depth) {
+        share->level = share->size.depth;
         share->rest = 0;
     }
 }
@@ -40,10 +40,10 @@ static void refill_until(struct hr_share *share, const struct hr_share_scale *sc
     struct hr_u128 due = hr_u128_mul((uint64_t)share->size.refill, (uint64_t)(until - share->at));
     due = hr_u128_add(due, (struct hr_u128){0, (uint64_t)share->rest});
     struct hr_u128 refilled = hr_u128_div(due, scale->period_ns);
-    int64_t room = share->size.cap - share->level;
+    int64_t room = share->size.depth - share->level;
     share->at = until;
     if (!hr_u128_le(refilled, (struct hr_u128){0, (uint64_t)room})) {
-        share->level = share->size.cap;
+        share->level = share->size.depth;
         share->rest = 0;
         return;
     }
@@ -73,7 +73,7 @@ void hr_share_resize(struct hr_share *share, struct hr_bucket_size size, struct 
 
 void hr_share_add(struct hr_share *share, int64_t units)
 {
-    int64_t room = share->size.cap - share->level;
+    int64_t room = share->size.depth - share->level;
     int64_t added = hr_min(units, room);
     share->level = share->level + added < 0 ? 0 : share->level + added;
 }
@@ -124,7 +124,7 @@ void hr_share_ask(struct hr_share *share, const struct hr_share_scale *scale, ui
     int64_t units = units_of(scale, cost);
     note_asked(share, units);
     share->wants_notice = !hr_share_has_plenty(share, scale, cost);
-    share->was_exceeded |= units > share->size.cap;
+    share->was_exceeded |= units > share->size.depth;
     share->was_denied |= units > share->level;
 }
 
@@ -153,7 +153,7 @@ static int64_t wait_ms(const struct hr_share *share, const struct hr_share_scale
     if (level <= share->level) {
         return 0;
     }
-    if (level > share->size.cap || share->size.refill == 0) {
+    if (level > share->size.depth || share->size.refill == 0) {
         return HR_NEVER_MS;
     }
     struct hr_u128 due = hr_u128_mul((uint64_t)(level - share->level), scale->period_ns);
@@ -169,7 +169,7 @@ int64_t hr_share_retry_ms(const struct hr_share *share, const struct hr_share_sc
 
 int64_t hr_share_reset_ms(const struct hr_share *share, const struct hr_share_scale *scale)
 {
-    return wait_ms(share, scale, share->size.cap);
+    return wait_ms(share, scale, share->size.depth);
 }
 
 void hr_escrow_enter(struct hr_escrow *escrow, int64_t label)

@@ -22,7 +22,7 @@
 
 /* The refill rate of a bucket in units per period, and its depth in units. */
 struct hr_bucket_size {
-    int64_t refill, cap;
+    int64_t refill, depth;
 };
 
 /* An estimate of the other regions' parts of a counter. It affects answers, never a decision. */

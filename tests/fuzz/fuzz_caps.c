@@ -108,8 +108,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     expect(hr_caps_set_owner(caps, 1, 0, 2) == HR_OK && hr_caps_configure(caps, 1, &limit, 1, now) == HR_OK);
     expect(hr_caps_touch(caps, (struct hr_id128){1, 1}, LIMIT, now) == HR_OK);
     feed(caps, &outbox, (struct hr_span){(const char *)data + 1, bytes - 1}, now + HR_NS_PER_S);
-    expect(limit.is_cover || (host.share.level >= 0 && host.share.level <= host.share.size.cap &&
-                              host.share.size.cap <= 2 * limit.lend.depth));
+    expect(limit.is_cover || (host.share.level >= 0 && host.share.level <= host.share.size.depth &&
+                              host.share.size.depth <= 2 * limit.lend.depth));
     free(bump.at);
     return 0;
 }

@@ -176,7 +176,7 @@ static void fill_fresh(struct hr_share *share, const struct hr_lend *lend, const
     bool is_untouched = ownership->known_since == HR_CAP_LONG_AGO;
     hr_ns age = is_untouched ? 0 : hr_max(0, now - ownership->known_since);
     int64_t level = hr_mul_div(share->size.refill, age, (int64_t)scale->period_ns);
-    hr_share_add(share, is_untouched ? share->size.cap : level);
+    hr_share_add(share, is_untouched ? share->size.depth : level);
     share->is_fresh = false;
 }
 
@@ -199,7 +199,7 @@ static bool begin_lend(struct hr_caps *caps, struct hr_caps_counter *counter, co
         .hash = counter->id.lo,
         .share = share,
         .quarantine_until = quarantine_of(caps, ownership, share, now),
-        .quarantine_depth = hr_caps_host_keeps(caps) ? share->size.cap : 0,
+        .quarantine_depth = hr_caps_host_keeps(caps) ? share->size.depth : 0,
         .grants_before = caps->grants_before,
     };
     hr_lend_init(&counter->lend, &begin, &context);

@@ -51,14 +51,14 @@ void hr_caps_size_bucket(struct hr_caps *caps, struct hr_id128 id, const struct 
     if (share->lent_until > share->at) { /* the tokens present were not lent, and neither was their depth */
         const struct hr_bucket_size reserve = {
             hr_mul_div(base_share.refill, rule->reserve_permille, 1000),
-            hr_max(hr_lend_kept_of(rule, base_share.cap), hr_min(base_share.cap, share->level))};
+            hr_max(hr_lend_kept_of(rule, base_share.depth), hr_min(base_share.depth, share->level))};
         hr_share_resize(share, reserve, base_share, share->lent_until);
     } else {
         hr_share_resize(share, base_share, base_share, INT64_MAX);
     }
     hr_share_advance(share, &rule->scale, now);
     /* A pooled bucket borrows only after a denial: a loan may take another region's last token. */
-    share->low = rule->is_pooled ? 0 : base_share.cap / (rule->is_slow ? 4 : 2);
+    share->low = rule->is_pooled ? 0 : base_share.depth / (rule->is_slow ? 4 : 2);
     share->elsewhere.loan_ms = prepare_loan(caps, id, now);
     share->elsewhere.kept = 0;
     for (uint32_t k = 0; k < rule->count; k++) {

@@ -142,8 +142,8 @@ int64_t hr_lend_room(const struct hr_lend *lend, const struct hr_cap_times *time
 bool hr_lend_is_full(const struct hr_lend *lend)
 {
     const struct hr_share *share = lend->share;
-    int64_t slack = lend->rule->is_pooled ? 0 : share->size.cap / 8; /* with few tokens the last one counts */
-    return share->size.cap >= lend->rule->token && share->level >= share->size.cap - slack;
+    int64_t slack = lend->rule->is_pooled ? 0 : share->size.depth / 8; /* with few tokens the last one counts */
+    return share->size.depth >= lend->rule->token && share->level >= share->size.depth - slack;
 }
 
 int64_t hr_lend_in_flight(const struct hr_lend_loan *loan)
@@ -160,8 +160,8 @@ struct hr_bucket_size hr_lend_lent(const struct hr_lend *lend)
         hr_assert(loan->grant.depth <= loan->depth_top);
         hr_assert(hr_lend_in_flight(loan) >= 0);
         lent.refill += loan->rate_top + loan->stale_rate;
-        lent.cap += loan->depth_top + loan->stale_depth;
-        lent.cap += hr_defect(TRANSFER_UNBACKED) ? 0 : hr_lend_in_flight(loan);
+        lent.depth += loan->depth_top + loan->stale_depth;
+        lent.depth += hr_defect(TRANSFER_UNBACKED) ? 0 : hr_lend_in_flight(loan);
     }
     return lent;
 }
@@ -171,12 +171,12 @@ static struct hr_bucket_size own_size(const struct hr_lend *lend)
 {
     struct hr_bucket_size lent = hr_lend_lent(lend);
     int64_t rate = hr_lend_base_rate(lend, lend->self) - lent.refill;
-    int64_t cap = hr_lend_base_depth(lend) - lent.cap;
+    int64_t depth = hr_lend_base_depth(lend) - lent.depth;
     if (lend->quarantine_until != HR_CAP_LONG_AGO) {
         rate = hr_min(rate, hr_lend_reserve(lend));
-        cap = hr_min(cap, hr_max(hr_lend_kept(lend), lend->quarantine_depth));
+        depth = hr_min(depth, hr_max(hr_lend_kept(lend), lend->quarantine_depth));
     }
-    return (struct hr_bucket_size){hr_max(0, rate), hr_max(0, cap)};
+    return (struct hr_bucket_size){hr_max(0, rate), hr_max(0, depth)};
 }
 
 /* Sizes the bucket from the loans in force. When the first lease ends, the bucket falls back to its own part until the
@@ -190,12 +190,12 @@ void hr_lend_resize(struct hr_lend *lend, const struct hr_cap_context *context)
         const struct hr_lend_debt *debt = &lend->debts[k];
         if (debt->rate > 0 || debt->depth > 0) {
             size.refill += debt->rate;
-            size.cap += debt->depth;
+            size.depth += debt->depth;
             lapse_at = hr_min(lapse_at, context->links[k]->lease_until);
         }
     }
     hr_share_resize(lend->share, size, own, lapse_at);
-    lend->share->low = size.cap / 2;
+    lend->share->low = size.depth / 2;
 }
 
 void hr_lend_init(struct hr_lend *lend, const struct hr_lend_begin *begin, const struct hr_cap_context *context)
@@ -482,7 +482,7 @@ bool hr_lend_is_low(const struct hr_lend *lend)
     struct hr_bucket_size lent = hr_lend_lent(lend);
     return lend->quarantine_until == HR_CAP_LONG_AGO &&
            lent.refill <= hr_lend_base_rate(lend, lend->self) - hr_lend_reserve(lend) &&
-           lent.cap <= hr_lend_base_depth(lend) - hr_lend_kept(lend);
+           lent.depth <= hr_lend_base_depth(lend) - hr_lend_kept(lend);
 }
 
 bool hr_lend_has_loan(const struct hr_lend *lend, uint32_t to)
@@ -507,7 +507,7 @@ struct hr_lend_state hr_lend_state(const struct hr_lend *lend)
         .reserve_rate = hr_lend_reserve(lend),
         .reserve_depth = hr_lend_kept(lend),
         .lent_rate = lent.refill,
-        .lent_depth = lent.cap,
+        .lent_depth = lent.depth,
         .is_quarantined = lend->quarantine_until != HR_CAP_LONG_AGO,
     };
     for (uint32_t k = 0; k < lend->rule->count; k++) {

@@ -56,7 +56,7 @@ static void sample_demand(struct hr_lend *lend, hr_ns now)
     lend->demand = (int64_t)hr_u128_saturate(sum, (uint64_t)lend->rule->rate);
     lend->demand_at = now;
     /* The average of a slow bucket takes minutes to rise: one that runs dry asks for all it can get at once. */
-    bool is_low = share->asked > 0 && !lend->rule->is_pooled && share->level < share->size.cap / 4;
+    bool is_low = share->asked > 0 && !lend->rule->is_pooled && share->level < share->size.depth / 4;
     if (lend->rule->is_slow && (share->was_denied || is_low)) {
         lend->demand = lend->rule->rate;
     }
@@ -193,11 +193,11 @@ static int64_t part_of(int64_t more, int64_t all_more, int64_t room)
 /* The tokens that go with a slice: the same fraction of the level above the reserve as the slice is of the depth. */
 static int64_t tokens_in(const struct hr_lend *lend, int64_t slice)
 {
-    int64_t kept = hr_lend_kept(lend), level = lend->share->level, cap = lend->share->size.cap;
-    if (slice <= 0 || level <= kept || cap <= kept) {
+    int64_t kept = hr_lend_kept(lend), level = lend->share->level, depth = lend->share->size.depth;
+    if (slice <= 0 || level <= kept || depth <= kept) {
         return 0;
     }
-    return round_down(lend, hr_min(hr_mul_div(level - kept, slice, cap - kept), hr_min(slice, level - kept)));
+    return round_down(lend, hr_min(hr_mul_div(level - kept, slice, depth - kept), hr_min(slice, level - kept)));
 }
 
 static void raise_one(struct hr_lend *lend, uint32_t k, int64_t rate_more, int64_t depth_more, hr_ns now)
@@ -221,7 +221,7 @@ static void raise_one(struct hr_lend *lend, uint32_t k, int64_t rate_more, int64
     hr_assert(tokens <= slice);
     hr_assert(rate_more == 0 ||
               hr_lend_lent(lend).refill <= hr_lend_base_rate(lend, lend->self) - hr_lend_reserve(lend));
-    hr_assert(depth_more == 0 || hr_lend_lent(lend).cap <= hr_lend_base_depth(lend) - hr_lend_kept(lend));
+    hr_assert(depth_more == 0 || hr_lend_lent(lend).depth <= hr_lend_base_depth(lend) - hr_lend_kept(lend));
 }
 
 /* True if the raise is large enough to be worth a message. */
@@ -242,7 +242,7 @@ static void raise(struct hr_lend *lend, const struct hr_lend_target *target, con
 {
     struct hr_bucket_size lent = hr_lend_lent(lend);
     int64_t rate_room = hr_lend_base_rate(lend, lend->self) - hr_lend_reserve(lend) - lent.refill;
-    int64_t depth_room = hr_lend_base_depth(lend) - hr_lend_kept(lend) - lent.cap;
+    int64_t depth_room = hr_lend_base_depth(lend) - hr_lend_kept(lend) - lent.depth;
     int64_t all_rate = 0, all_depth = 0;
     depth_room -= hr_max(0, hr_lend_room(lend, context->times));
     for (uint32_t k = 0; k < lend->rule->count; k++) {
@@ -277,7 +277,7 @@ static void send_transfers(struct hr_lend *lend, const struct hr_lend_target *ta
         in_flight += hr_lend_in_flight(&lend->loans[k]);
         short_of += is_in_reach(lend, k, context) ? target->shortage[k] : 0;
     }
-    int64_t depth_left = hr_lend_base_depth(lend) - kept - hr_lend_lent(lend).cap;
+    int64_t depth_left = hr_lend_base_depth(lend) - kept - hr_lend_lent(lend).depth;
     int64_t give = hr_min(hr_min(share->level - kept, room - in_flight), depth_left);
     bool is_worth_it = give > 0 && give >= hr_max(room / 3, hr_min(room, lend->rule->token));
     if (short_of <= 0 || lend->demand >= share->size.refill || !is_worth_it) {
@@ -291,7 +291,7 @@ static void send_transfers(struct hr_lend *lend, const struct hr_lend_target *ta
         }
     }
     hr_assert(share->level >= kept);
-    hr_assert(hr_lend_lent(lend).cap <= hr_lend_base_depth(lend) - kept);
+    hr_assert(hr_lend_lent(lend).depth <= hr_lend_base_depth(lend) - kept);
     hr_lend_resize(lend, context);
 }
 
@@ -309,7 +309,7 @@ static struct hr_bucket_size keep_part(const struct hr_lend *lend, const struct 
 static int64_t tokens_back(const struct hr_lend *lend, int64_t slice)
 {
     if (lend->rule->lends_single_tokens || lend->rule->is_spread) {
-        return hr_min(slice, hr_max(0, lend->share->level - (lend->share->size.cap - slice)));
+        return hr_min(slice, hr_max(0, lend->share->level - (lend->share->size.depth - slice)));
     }
     return tokens_in(lend, slice);
 }
@@ -321,15 +321,15 @@ static void give_back(struct hr_lend *lend, const struct hr_lend_target *target,
         struct hr_lend_debt *debt = &lend->debts[k];
         struct hr_bucket_size keep =
             lend->rule->is_pooled ? hr_lend_keep_pooled(lend, debt) : keep_part(lend, debt, target->gets[k]);
-        if (keep.refill >= debt->rate - debt->rate / 32 && keep.cap >= debt->depth) {
+        if (keep.refill >= debt->rate - debt->rate / 32 && keep.depth >= debt->depth) {
             continue;
         }
         hr_assert(keep.refill <= debt->rate);
-        hr_assert(keep.cap <= debt->depth);
-        int64_t tokens = tokens_back(lend, debt->depth - keep.cap);
+        hr_assert(keep.depth <= debt->depth);
+        int64_t tokens = tokens_back(lend, debt->depth - keep.depth);
         lend->share->level -= tokens;
         debt->returned += tokens;
-        debt->depth = keep.cap;
+        debt->depth = keep.depth;
         debt->rate = keep.refill;
         hr_lend_resize(lend, context);
     }

@@ -23,7 +23,7 @@ static void deal_depth(const struct hr_lend *lend, const int64_t *fair, int64_t 
     const struct hr_lend_rule *rule = lend->rule;
     int64_t left = hr_lend_base_depth(lend) / rule->token, claims[HR_REGIONS_MAX] = {0}, more[HR_REGIONS_MAX];
     for (uint32_t k = 0; k < rule->count; k++) {
-        bool holds = k == lend->self ? lend->share->size.cap >= rule->token : lend->loans[k].depth_top >= rule->token;
+        bool holds = k == lend->self ? lend->share->size.depth >= rule->token : lend->loans[k].depth_top >= rule->token;
         claims[k] = fair[k] <= hr_lend_least_claim(lend) ? 0 : fair[k] + (holds ? fair[k] / 2 : 0);
         ret_tokens[k] = 0;
     }

@@ -29,7 +29,7 @@ void hr_cap_bucket_saved(const struct hr_cap_entry *entry, const struct hr_lend_
     share->floor_until = entry->bucket.floor.at;
     /* Renew halfway down to the floor, unless it covers little more than the waiting request. */
     int64_t ahead = share->level - share->floor;
-    bool renews = share->floor > 0 && ahead > share->size.cap / AHEAD_PART / 2;
+    bool renews = share->floor > 0 && ahead > share->size.depth / AHEAD_PART / 2;
     share->renew_level = share->floor + (renews ? whole_tokens(rule, ahead / 2) : 0);
 }
 
@@ -125,7 +125,7 @@ bool hr_cap_bucket_open(struct hr_cap_keeper *keeper, struct hr_allocation *allo
 bool hr_cap_bucket_keep(struct hr_cap_keeper *keeper, struct hr_allocation *allocation, const struct hr_lend_rule *rule)
 {
     const struct hr_share *share = &allocation->share;
-    bool is_full = share->level == share->size.cap && share->lent_until <= share->at;
+    bool is_full = share->level == share->size.depth && share->lent_until <= share->at;
     bool is_unspent =
         !allocation->is_admitted && share->floor_until != INT64_MAX; /* spending would have waited for the log */
     if (share->is_fresh || ((is_full || is_unspent) && entry_of(keeper, allocation) == NULL)) {
@@ -167,7 +167,7 @@ bool hr_cap_bucket_reserve(struct hr_cap_keeper *keeper, struct hr_allocation *a
     if (is_covered || (entry != NULL && entry->is_writing)) {
         return true; /* requests that still wait after that write reserve again */
     }
-    int64_t ahead = entry == NULL ? 0 : whole_tokens(rule, share->size.cap / AHEAD_PART);
+    int64_t ahead = entry == NULL ? 0 : whole_tokens(rule, share->size.depth / AHEAD_PART);
     struct hr_cap_level floor = {hr_max(0, level_after - ahead),
                                  keeper->now.steady +
                                      hr_min(FLOOR_NS_MAX, hr_max(HR_LEND_SLOW_NS, hr_lend_fill_ns(rule) / 2))};
@@ -181,7 +181,7 @@ bool hr_cap_bucket_promote(struct hr_cap_keeper *keeper, struct hr_allocation *a
     struct hr_share *share = &allocation->share;
     bool is_short = share->was_denied || share->level < share->low;
     share->asked =
-        is_short ? hr_min(share->asked, hr_max(share->size.cap, rule->token)) : 0; /* older demand is stale */
+        is_short ? hr_min(share->asked, hr_max(share->size.depth, rule->token)) : 0; /* older demand is stale */
     return !hr_cap_bucket_is_logged(keeper, allocation->number) ||
            write_floor(keeper, allocation, rule, (struct hr_cap_level){0, INT64_MAX});
 }

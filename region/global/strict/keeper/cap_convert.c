@@ -38,7 +38,7 @@ void hr_cap_convert_from_loose(struct hr_cap_keeper *keeper, struct hr_allocatio
     const struct hr_base_shares shares = base_shares(keeper, allocation->id, limit);
     int64_t units = (int64_t)hr_usage_to_strict(limiter, allocation->id, &shares, keeper->now);
     if (allocation->kind == HR_ALLOCATION_SHARE) {
-        int64_t depth = allocation->share.size.cap, token = limit->lend.token;
+        int64_t depth = allocation->share.size.depth, token = limit->lend.token;
         allocation->share.level = hr_min(allocation->share.level, units > depth / token ? 0 : depth - units * token);
     } else if (allocation->kind == HR_ALLOCATION_ESCROW) {
         units = hr_min(units, (int64_t)shares.of[keeper->config.regions.self]);
@@ -63,7 +63,7 @@ static uint64_t spent_of_bucket(const struct hr_cap_keeper *keeper, struct hr_id
     hr_share_resize(&share, size, size, INT64_MAX);
     hr_share_add(&share, known.level);
     hr_share_advance(&share, &rule->scale, keeper->now.steady);
-    return (uint64_t)((size.cap - share.level + rule->token / 2) / rule->token);
+    return (uint64_t)((size.depth - share.level + rule->token / 2) / rule->token);
 }
 
 /* False if there is no room yet. Counters of concurrent usage are in the table already. */

@@ -171,7 +171,7 @@ size_t hr_cap_share_encode(const struct hr_share_snapshot *share, uint8_t out[HR
     hr_le_write_u32(&writer, share->number);
     hr_le_write_i64(&writer, share->level);
     hr_le_write_i64(&writer, share->size.refill);
-    hr_le_write_i64(&writer, share->size.cap);
+    hr_le_write_i64(&writer, share->size.depth);
     return writer.used;
 }
 
@@ -179,7 +179,7 @@ size_t hr_cap_share_encode(const struct hr_share_snapshot *share, uint8_t out[HR
 static bool is_bucket(const struct hr_share_snapshot *share)
 {
     return share->size.refill >= 0 && share->size.refill <= HR_SHARE_UNITS_MAX && share->level >= 0 &&
-           share->level <= share->size.cap && share->size.cap <= 2 * HR_SHARE_UNITS_MAX;
+           share->level <= share->size.depth && share->size.depth <= 2 * HR_SHARE_UNITS_MAX;
 }
 
 enum hr_err hr_cap_share_decode(struct hr_span bytes, struct hr_share_snapshot *ret_share)
@@ -190,7 +190,7 @@ enum hr_err hr_cap_share_decode(struct hr_span bytes, struct hr_share_snapshot *
     share.number = hr_le_read_u32(&reader);
     share.level = hr_le_read_i64(&reader);
     share.size.refill = hr_le_read_i64(&reader);
-    share.size.cap = hr_le_read_i64(&reader);
+    share.size.depth = hr_le_read_i64(&reader);
     if (!is_share || !hr_le_is_at_end(&reader) || share.number == 0 || !is_bucket(&share)) {
         return HR_E_CORRUPT;
     }

@@ -47,7 +47,7 @@ static void size(void *context, struct hr_id128 id, uint32_t number, struct hr_n
     if (allocation->kind == HR_ALLOCATION_SHARE) {
         struct hr_share *share = &allocation->share;
         hr_share_resize(share, world->size, world->size, INT64_MAX);
-        hr_share_add(share, share->is_fresh ? world->size.cap : 0);
+        hr_share_add(share, share->is_fresh ? world->size.depth : 0);
         share->is_fresh = share->wants_notice = false;
         return;
     }
@@ -444,7 +444,7 @@ static void assert_same_bucket(struct world *one, struct world *other, uint32_t 
         assert_int_equal(share->asked, twin->asked);
         assert_int_equal(share->wants_notice, twin->wants_notice);
         share->wants_notice = twin->wants_notice = false; /* as the region would */
-        share->low = twin->low = tokens(0, 5).cap;
+        share->low = twin->low = tokens(0, 5).depth;
     }
 }
 

@@ -81,9 +81,9 @@ static void a_borrowed_price_ends_at_its_time_whoever_looks_when(void **state)
     hr_share_resize(&share, rich, poor, HR_NS_PER_S / 10);
     hr_share_advance(&share, &scale, HR_NS_PER_S * 6 / 10); /* 10 at the rich price, 5 at the poor */
     assert_true(share.level == 15 << 20);
-    assert_true(share.size.cap == poor.cap);
+    assert_true(share.size.depth == poor.depth);
     hr_share_advance(&share, &scale, 100 * HR_NS_PER_S);
-    assert_true(share.level == poor.cap);
+    assert_true(share.level == poor.depth);
     hr_share_advance(&share, &scale, 0); /* an earlier time changes nothing */
     assert_true(share.at == 100 * HR_NS_PER_S);
 }

@@ -167,7 +167,7 @@ static void no_shorter_or_longer_snapshot_is_read(void **state)
 static const struct hr_share_snapshot some_share = {.id = {UINT64_C(0x1122334455667788), UINT64_C(0x99aabbccddeeff00)},
                                                     .number = 0x20,
                                                     .level = 500,
-                                                    .size = {.refill = 7, .cap = 501}};
+                                                    .size = {.refill = 7, .depth = 501}};
 
 static const uint8_t golden_share[] = {
     'S',  0x88, 0x77, 0x66, 0x55, 0x44, 0x33, 0x22, 0x11, /* tag, id */
@@ -187,7 +187,7 @@ static void a_share_is_these_bytes_and_no_others(void **state)
     assert_int_equal(hr_cap_share_encode(&some_share, bytes), HR_CAP_SHARE_BYTES);
     assert_memory_equal(bytes, golden_share, sizeof(golden_share));
     assert_int_equal(hr_cap_share_decode(span_of(golden_share, sizeof(golden_share)), &read), HR_OK);
-    assert_true(read.level == 500 && read.size.refill == 7 && read.size.cap == 501 && read.number == 0x20);
+    assert_true(read.level == 500 && read.size.refill == 7 && read.size.depth == 501 && read.number == 0x20);
     for (size_t count = 0; count < sizeof(golden_share); count++) {
         uint8_t *copy = malloc(count + 1);
         assert_non_null(copy);

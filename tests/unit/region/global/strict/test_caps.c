@@ -362,11 +362,11 @@ static void a_burst_of_one_token_is_held_by_one_region_only(void **state)
         uint64_t held = 0;
         (void)spend(&pair, 5, 10);
         for (uint32_t k = 0; k < 2; k++) {
-            held += (uint64_t)pair.regions[k].share.size.cap >> pair.limit.lend.scale.shift;
+            held += (uint64_t)pair.regions[k].share.size.depth >> pair.limit.lend.scale.shift;
         }
         assert_true(held <= 1);
     }
-    assert_int_equal(pair.regions[0].share.size.cap, pair.limit.lend.token); /* and it is the one that asks */
+    assert_int_equal(pair.regions[0].share.size.depth, pair.limit.lend.token); /* and it is the one that asks */
     stop(&pair);
 }
 
@@ -384,7 +384,7 @@ static void of_few_tokens_that_come_slowly_none_is_lost(void **state)
     uint64_t admitted = 0;
     for (int i = 0; i < 60; i++) {
         admitted += spend(&pair, 10, 10);
-        int64_t held = pair.regions[0].share.size.cap + pair.regions[1].share.size.cap;
+        int64_t held = pair.regions[0].share.size.depth + pair.regions[1].share.size.depth;
         assert_true(held <= pair.limit.lend.depth);
         assert_int_equal(refill(&pair, 0), 0);
     }
