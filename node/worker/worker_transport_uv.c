@@ -38,8 +38,7 @@ static bool uses_connection_of(const struct hr_worker *worker, uint32_t member, 
            kind != HR_PEER_MESSAGE_SWIM;
 }
 
-/* Returns the sender, like hr_core_receive. `reply_connection`: the connection it came on, if the sender reads it, or
- * 0. */
+/* Returns the sender, like hr_core_receive. `inbound`: the connection it came on, if the sender reads it, or 0. */
 static uint32_t receive(struct hr_worker *worker, uint64_t inbound, struct hr_span packet, struct hr_now now)
 {
     uint32_t from = hr_core_receive(worker->config.core, packet, now);

@@ -19,8 +19,6 @@
 #include "limiter/decide/part.h"
 #include "region/place.h"
 
-/* Members below this protocol level get no fallback messages. */
-
 struct hr_late_charges_config {
     uint32_t entries_max; /* accounts and doubts, 1 or more */
     uint32_t calls_max;   /* admitted calls to remember, 1 or more */
