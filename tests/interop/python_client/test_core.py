@@ -70,13 +70,19 @@ class Rules(unittest.TestCase):
             script.call(method, CHECK, [OK])
             self.assertEqual(script.attempts[0][1]["id_ttl_ms"], ttl_ms)
 
-    def test_a_node_of_the_first_release_gets_the_id_without_its_ttl(self):
+    def test_a_node_of_the_first_release_gets_no_key_that_it_refuses(self):
         script, unknown = Script(), 'INVALID_ARGUMENT: unknown key "id_ttl_ms"'
         self.assertEqual(script.call("check", CHECK, [unknown, OK]), OK)
         (_, first), (_, second) = script.attempts
         self.assertEqual(second, {**CHECK, "id": first["id"]})
         self.assertEqual(script.call("check", CHECK, [unknown, FULL, OK]), OK)
         self.assertEqual(script.attempts[-1][1], CHECK)
+        no_windows = 'INVALID_ARGUMENT: unknown key "windows"'
+        self.assertEqual(script.call("check", {**CHECK, "windows": True}, [no_windows, unknown, OK]), OK)
+        self.assertEqual(set(script.attempts[-1][1]), {"attributes", "id"})
+        many = {"requests": [{**CHECK, "windows": True}] * 2}
+        self.assertEqual(script.call("check_many", many, [no_windows.replace(": ", ": requests[0]: "), OK]), OK)
+        self.assertEqual(script.attempts[-1][1], {"requests": [CHECK] * 2})
         self.assertIsInstance(script.call("check", CHECK, [unknown]), headroom.InvalidArgument)
         self.assertEqual(len(script.attempts), 2)
 

@@ -29,7 +29,8 @@ IDEMPOTENT = frozenset({"renew", "release", "reset", "explain", "status", "membe
                         "limits.get"})
 TRANSIENT = frozenset({"UNAVAILABLE", "DEADLINE_EXCEEDED"})
 IDS_FULL = "too many request ids"
-NO_ID_TTL = 'unknown key "id_ttl_ms"'
+# Keys that this client adds by itself and the first release refuses, by that refusal. Neither changes a decision.
+HINTS = {f'unknown key "{key}"': key for key in ("id_ttl_ms", "windows")}
 TIMEOUT_MAX = 59.0  # Nodes remember an id for a minute at most.
 PIPELINE_MAX = 256  # A node stops reading from a client that leaves many answers unread.
 RETURN_AFTER = 30.0  # Clients go back to their first node, so that the load evens out after a rolling restart.
@@ -109,12 +110,19 @@ class _Request:
             self.params.pop("id_ttl_ms", None)
             self.outcome = outcome
             self.has_generated_id = self.is_repeatable = False
-        elif outcome.message == NO_ID_TTL and self.has_generated_id and "id_ttl_ms" in self.params:
-            # A node of the first release, which keeps every answer for 60 s.
-            del self.params["id_ttl_ms"]
+        elif (hint := HINTS.get(outcome.message.rpartition("]: ")[2])) and self._drop(hint):
             self.outcome = outcome
         else:
             self.outcome, self.is_done = outcome, True
+
+    def _drop(self, key: str) -> bool:
+        """Removes a key from the request, or from each of a check_many's. False: it was not there."""
+        params = {name: value for name, value in self.params.items() if name != key}
+        if self.method == "check_many":
+            params["requests"] = [{name: value for name, value in check.items() if name != key}
+                                  if isinstance(check, Mapping) else check for check in params["requests"]]
+        was_there, self.params = params != self.params, params
+        return was_there
 
 
 class Failover:
