@@ -735,15 +735,15 @@ void hr_params_encode(const struct hr_params *params, struct hr_packer *packer)
 /* Only every nth check that does not match becomes the template, in case no two checks are alike. */
 #define LEARNED_OF_OTHERS 4
 
-/* Copies the fields that a check has between hr_params and hr_alike. */
-#define COPY_FIELD(name, key, field, ...)   \
-    if ((P(name) & HR_CHECK_PARAMS) != 0) { \
-        to->field = from->field;            \
-    }
-
 /* A template can stand for a flag or a number. Other values may point into the map that they came from. */
-#define IF_NUMBER(name, key, field, ...) \
-    | _Generic(from->field, bool : P(name), uint16_t : P(name), uint64_t : P(name), default : 0U)
+#define IS_NUMBER(field) _Generic(from->field, bool : true, uint16_t : true, uint64_t : true, default : false)
+#define IF_NUMBER(name, key, field, ...) | (IS_NUMBER(field) ? P(name) : 0)
+
+/* Copies a check's flags and numbers between hr_params and hr_alike, and resets its other fields. */
+#define COPY_FIELD(name, key, field, type, bounds, preset, ...) \
+    if ((P(name) & HR_CHECK_PARAMS & ~P(ATTRIBUTES)) != 0) {    \
+        to->field = IS_NUMBER(field) ? from->field : (preset);  \
+    }
 
 static void learn(struct hr_alike *to, struct hr_span map, const struct hr_params *from)
 {
