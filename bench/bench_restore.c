@@ -134,7 +134,7 @@ static void check(struct subject *subject, uint32_t number)
         params[at--] = (char)('0' + number % 10);
     }
     const struct hr_call call = {.method = HR_METHOD_CHECK, .params = {params, sizeof(params) - 1}};
-    if (hr_shard_serve(subject->shard, &call, subject->now, &out) != HR_SERVED_ANSWERED) {
+    if (hr_shard_serve(subject->shard, &call, NULL, subject->now, &out) != HR_SERVED_ANSWERED) {
         fail("a check is not answered");
     }
 }

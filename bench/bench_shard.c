@@ -157,7 +157,7 @@ static void serve_some(struct subject *subject, struct hr_call *calls, uint32_t 
             break;
         }
         struct hr_packer answer = {.at = out->at + out->wanted, .room = out->room - out->wanted};
-        bool waits = hr_shard_serve(subject->shard, &calls[i], subject->now, &answer) == HR_SERVED_WAITING;
+        bool waits = hr_shard_serve(subject->shard, &calls[i], NULL, subject->now, &answer) == HR_SERVED_WAITING;
         subject->waited += waits;
         subject->answered += !waits;
         out->wanted += waits ? 0 : answer.wanted;

@@ -43,7 +43,6 @@ struct hr_limiter {
     struct hr_allocation_pool allocations;
     struct hr_usage_pool usage;
     struct hr_outstanding_pool *outstanding; /* NULL: this limiter grants no hot blocks */
-    const struct hr_hot_plan *plan;          /* of the current request, or NULL */
 
     /* Upkeep. */
     struct hr_budget budget;

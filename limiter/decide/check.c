@@ -160,11 +160,12 @@ enum hr_err hr_check_resolved(struct hr_limiter *limiter, struct hr_resolved *re
 
 /* Decides the counters without a hot block, all or nothing with those that have one. */
 HR_APART static enum hr_err check_with_blocks(struct hr_limiter *limiter, struct hr_resolved *resolved,
-                                              const struct hr_request *request, struct hr_decision *decision)
+                                              const struct hr_request *request, const struct hr_hot_plan *plan,
+                                              struct hr_decision *decision)
 {
     struct hr_hot_rows by_block;
     struct hr_request own = *request;
-    own.is_denied |= !hr_hot_set_aside(limiter->plan, resolved, &by_block);
+    own.is_denied |= !hr_hot_set_aside(plan, resolved, &by_block);
     enum hr_err err = hr_check_resolved(limiter, resolved, &own, decision);
     if (err == HR_OK) {
         hr_hot_add_rows(limiter, &by_block, &own, decision);
@@ -172,36 +173,39 @@ HR_APART static enum hr_err check_with_blocks(struct hr_limiter *limiter, struct
     return err;
 }
 
-static inline enum hr_err check(struct hr_limiter *limiter, struct hr_resolved *resolved,
-                                const struct hr_request *request, struct hr_decision *decision)
-{
-    return limiter->plan != NULL ? check_with_blocks(limiter, resolved, request, decision)
-                                 : hr_check_resolved(limiter, resolved, request, decision);
-}
-
-enum hr_err hr_limiter_check(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now,
-                             struct hr_decision *ret_decision)
+enum hr_err hr_limiter_check_planned(struct hr_limiter *limiter, const struct hr_request *request,
+                                     const struct hr_prepared *prepared, const struct hr_hot_plan *plan,
+                                     struct hr_now now, struct hr_decision *ret_decision)
 {
     struct hr_resolved resolved;
     hr_limiter_advance(limiter, now);
-    enum hr_err err = hr_resolve(limiter, &resolved, request);
-    if (err == HR_OK && resolved.rule != NULL && resolved.count == 0) {
+    if (hr_resolve_is_current(limiter, prepared)) {
+        hr_resolve_prepared(limiter, &resolved, prepared);
+    } else {
+        enum hr_err err = hr_resolve(limiter, &resolved, request);
+        if (err != HR_OK) {
+            return err;
+        }
+    }
+    if (resolved.rule != NULL && resolved.count == 0) {
         bool allowed = resolved.rule->action == HR_ACCESS_ALLOW;
         hr_decision_by_rule(ret_decision, resolved.rule->name, allowed, allowed ? 0 : HR_NEVER_MS);
         return HR_OK;
     }
-    return err != HR_OK ? err : check(limiter, &resolved, request, ret_decision);
+    return plan != NULL ? check_with_blocks(limiter, &resolved, request, plan, ret_decision)
+                        : hr_check_resolved(limiter, &resolved, request, ret_decision);
 }
 
 enum hr_err hr_limiter_check_prepared(struct hr_limiter *limiter, const struct hr_request *request,
                                       const struct hr_prepared *prepared, struct hr_now now,
                                       struct hr_decision *ret_decision)
 {
-    if (!hr_resolve_is_current(limiter, prepared)) {
-        return hr_limiter_check(limiter, request, now, ret_decision);
-    }
-    struct hr_resolved resolved;
-    hr_limiter_advance(limiter, now);
-    hr_resolve_prepared(limiter, &resolved, prepared);
-    return check(limiter, &resolved, request, ret_decision);
+    return hr_limiter_check_planned(limiter, request, prepared, NULL, now, ret_decision);
+}
+
+enum hr_err hr_limiter_check(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now,
+                             struct hr_decision *ret_decision)
+{
+    static const struct hr_prepared unprepared;
+    return hr_limiter_check_prepared(limiter, request, &unprepared, now, ret_decision);
 }

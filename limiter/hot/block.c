@@ -137,11 +137,6 @@ void hr_hot_block_report(const struct hr_hot_block *block, const struct hr_rule 
 
 /* --- checks with both hot blocks and local counters --- */
 
-void hr_limiter_use_blocks(struct hr_limiter *limiter, const struct hr_hot_plan *plan)
-{
-    limiter->plan = plan;
-}
-
 static struct hr_hot_block *block_of(const struct hr_hot_plan *plan, struct hr_id128 counter)
 {
     for (uint32_t i = 0; i < plan->count; i++) {

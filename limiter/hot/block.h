@@ -86,10 +86,11 @@ struct hr_hot_plan {
     struct hr_hot_block *blocks[HR_PREPARED_TOUCHED_MAX];
 };
 
-/* Makes hr_limiter_check and hr_limiter_check_prepared decide the plan's counters by their blocks, all or nothing with
- * the request's other counters, until it is called with NULL. The plan is borrowed, for one request that is not a
- * peek. */
-void hr_limiter_use_blocks(struct hr_limiter *limiter, const struct hr_hot_plan *plan);
+/* As hr_limiter_check_prepared, but the plan's counters are decided by their blocks, all or nothing with the request's
+ * other counters. The request is not a peek. `plan` may be NULL. */
+HR_MUST enum hr_err hr_limiter_check_planned(struct hr_limiter *limiter, const struct hr_request *request,
+                                             const struct hr_prepared *prepared, const struct hr_hot_plan *plan,
+                                             struct hr_now now, struct hr_decision *ret_decision);
 
 /* --- internal to the limiter --- */
 

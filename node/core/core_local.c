@@ -34,15 +34,6 @@ void hr_core_answer_routed(struct hr_core *core, uint64_t job, struct hr_span re
     hr_router_done(core->router, job, is_fault ? text : message.result, is_fault);
 }
 
-enum hr_served hr_core_serve_shard(struct hr_core *core, const struct hr_call *call, const struct hr_hot_plan *plan,
-                                   struct hr_now now, struct hr_packer *out)
-{
-    hr_limiter_use_blocks(core->limiter, plan);
-    enum hr_served served = hr_shard_serve(core->shard, call, now, out);
-    hr_limiter_use_blocks(core->limiter, NULL);
-    return served;
-}
-
 void hr_core_resume_recalled(struct hr_core *core, struct hr_now now)
 {
     hr_shard_wake(core->shard);
@@ -54,7 +45,7 @@ static void serve_local(struct hr_core *core, const struct hr_call *call, const 
                         struct hr_now now)
 {
     struct hr_packer out = {.at = core->answer, .room = sizeof(core->answer)};
-    switch (hr_core_serve_shard(core, call, plan, now, &out)) {
+    switch (hr_shard_serve(core->shard, call, plan, now, &out)) {
     case HR_SERVED_ANSWERED:
         hr_core_answer_routed(core, call->msgid, hr_packer_fits(&out) ? hr_packer_bytes(&out) : HR_SPAN(""));
         return;

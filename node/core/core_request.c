@@ -39,7 +39,7 @@ static bool route(struct hr_core *core, const struct hr_call *call, const struct
 static enum hr_served serve_here(struct hr_core *core, const struct hr_call *call, const struct hr_hot_plan *plan,
                                  struct hr_now now, struct hr_packer *out)
 {
-    enum hr_served served = hr_core_serve_shard(core, call, plan, now, out);
+    enum hr_served served = hr_shard_serve(core->shard, call, plan, now, out);
     if (core->caps != NULL) {
         hr_cap_keeper_serve(core->caps, core->limiter, now);
     }
@@ -102,7 +102,7 @@ enum hr_served hr_core_serve(struct hr_core *core, const struct hr_call *call, s
         feed_signals(core, call, now);
     }
     if (core->router == NULL || hr_method_info(call->method)->routing == HR_ROUTING_NONE) {
-        return hr_shard_serve(core->shard, call, now, out);
+        return hr_shard_serve(core->shard, call, NULL, now, out);
     }
     if (call->method == HR_METHOD_CHECK && call->prepared == 0) {
         struct hr_call read = *call;

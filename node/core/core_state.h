@@ -112,10 +112,6 @@ void hr_core_note_members(struct hr_core *core, hr_ns now);
 /* Runs the pending local work of the router, the holds and the caps. */
 void hr_core_run_local(struct hr_core *core, struct hr_now now);
 
-/* hr_shard_serve with hot blocks for some counters (hr_limiter_use_blocks). `plan` may be NULL. */
-enum hr_served hr_core_serve_shard(struct hr_core *core, const struct hr_call *call, const struct hr_hot_plan *plan,
-                                   struct hr_now now, struct hr_packer *out);
-
 /* Retries the requests that waited for a recall of hot blocks. */
 void hr_core_resume_recalled(struct hr_core *core, struct hr_now now);
 

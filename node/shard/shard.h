@@ -21,6 +21,7 @@
 #include "base/hash.h"
 #include "base/units.h"
 #include "limiter/decide/part.h"
+#include "limiter/hot/block.h"
 #include "limiter/limiter.h"
 #include "limiter/persist/save.h"
 #include "node/metrics/meter.h"
@@ -136,9 +137,9 @@ void hr_shard_pack_admitted(const struct hr_shard *shard, uint64_t msgid, struct
 bool hr_shard_pack_rows(struct hr_shard *shard, uint64_t msgid, struct hr_counters counters, const struct hr_row *rows,
                         bool detail, struct hr_packer *out);
 
-/* Serves one request. `out` must be empty. */
-enum hr_served hr_shard_serve(struct hr_shard *shard, const struct hr_call *call, struct hr_now now,
-                              struct hr_packer *out);
+/* Serves one request. `plan` is NULL, or has hot blocks for some counters of a check. `out` must be empty. */
+enum hr_served hr_shard_serve(struct hr_shard *shard, const struct hr_call *call, const struct hr_hot_plan *plan,
+                              struct hr_now now, struct hr_packer *out);
 
 /* Returns the batch to store, if one is due and none is in flight. It is borrowed until hr_shard_persisted is called
  * with its ticket. force: include all changes, due or not. */

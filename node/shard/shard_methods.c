@@ -88,9 +88,10 @@ static void count_decision(struct hr_shard *shard, bool is_peek)
 
 /* Decides a request into shard->decision, and counts it. */
 static inline enum hr_err decide_request(struct hr_shard *shard, const struct hr_request *request,
-                                         const struct hr_prepared *prepared, struct hr_now now)
+                                         const struct hr_prepared *prepared, const struct hr_hot_plan *plan,
+                                         struct hr_now now)
 {
-    enum hr_err err = hr_limiter_check_prepared(shard->limiter, request, prepared, now, &shard->decision);
+    enum hr_err err = hr_limiter_check_planned(shard->limiter, request, prepared, plan, now, &shard->decision);
     if (err == HR_OK && (!request->is_trial || (shard->decision.allowed && !request->peek))) {
         shard->serial++;
         count_decision(shard, request->peek);
@@ -111,12 +112,13 @@ static inline void observe(struct hr_shard *shard, const struct hr_params *param
     }
 }
 
-static inline enum hr_err decide(struct hr_shard *shard, const struct hr_shard_request *asked, struct hr_now now)
+static inline enum hr_err decide(struct hr_shard *shard, const struct hr_shard_request *asked,
+                                 const struct hr_hot_plan *plan, struct hr_now now)
 {
     struct hr_request request = hr_params_request(&asked->params, shard->serial);
     bool needs_values = hr_observers_need_values(&shard->observers, hr_observers_draw(&shard->observers));
     request.brief = !asked->params.detail && !needs_values;
-    enum hr_err err = decide_request(shard, &request, &asked->prepared, now);
+    enum hr_err err = decide_request(shard, &request, &asked->prepared, plan, now);
     if (err == HR_OK) {
         observe(shard, &asked->params, now);
     }
@@ -129,7 +131,7 @@ const struct hr_decision *hr_shard_decide_prepared(struct hr_shard *shard, const
     bool is_brief = !detail && shard->observers.count == 0; /* the sending worker may observe a denial */
     const struct hr_request request = {
         .cost = cost, .serial = shard->serial, .peek = is_denied, .is_trial = true, .brief = is_brief};
-    if (!prepared->is_known || decide_request(shard, &request, prepared, now) != HR_OK) {
+    if (!prepared->is_known || decide_request(shard, &request, prepared, NULL, now) != HR_OK) {
         return NULL;
     }
     hr_shard_note_change(shard, now.steady);
@@ -215,8 +217,9 @@ static void finish_claim(struct hr_shard *shard, const struct hr_params *params,
 
 /* Decides a check, or one item of a check_many, and packs the decision. Room for the reply is reserved before anything
  * is consumed. HR_E_PENDING: it must wait for the store, or for the first request with its id. */
-static enum hr_err check_with_id(struct hr_shard *shard, const struct hr_shard_request *asked, struct hr_now now,
-                                 struct hr_progress *progress, struct hr_packer *out)
+static enum hr_err check_with_id(struct hr_shard *shard, const struct hr_shard_request *asked,
+                                 const struct hr_hot_plan *plan, struct hr_now now, struct hr_progress *progress,
+                                 struct hr_packer *out)
 {
     const struct hr_params *params = &asked->params;
     enum hr_reply_state state = HR_REPLY_NEW;
@@ -233,7 +236,7 @@ static enum hr_err check_with_id(struct hr_shard *shard, const struct hr_shard_r
         shard->counts.repeated++;
         return HR_OK;
     }
-    enum hr_err err = decide(shard, asked, now);
+    enum hr_err err = decide(shard, asked, plan, now);
     progress->has_claim = err == HR_E_PENDING;
     if (progress->has_claim) {
         return err;
@@ -255,14 +258,15 @@ void hr_shard_abandon_claim(struct hr_shard *shard, const struct hr_params *para
     }
 }
 
-static inline enum hr_err check_one(struct hr_shard *shard, const struct hr_shard_request *asked, struct hr_now now,
-                                    struct hr_progress *progress, struct hr_packer *out)
+static inline enum hr_err check_one(struct hr_shard *shard, const struct hr_shard_request *asked,
+                                    const struct hr_hot_plan *plan, struct hr_now now, struct hr_progress *progress,
+                                    struct hr_packer *out)
 {
     const struct hr_params *params = &asked->params;
     if (params->id.bytes > 0 && !params->peek) {
-        return check_with_id(shard, asked, now, progress, out);
+        return check_with_id(shard, asked, plan, now, progress, out);
     }
-    enum hr_err err = decide(shard, asked, now);
+    enum hr_err err = decide(shard, asked, plan, now);
     if (err == HR_OK) {
         pack_decision(shard, params, out);
     }
@@ -272,14 +276,14 @@ static inline enum hr_err check_one(struct hr_shard *shard, const struct hr_shar
 /* --- methods --- */
 
 /* The answer to a request with an id is never compact, because any client's retry may receive it. */
-static inline enum hr_err check(struct hr_shard *shard, const struct hr_call *call, struct hr_now now,
-                                struct hr_progress *progress, struct hr_packer *out)
+static inline enum hr_err check(struct hr_shard *shard, const struct hr_call *call, const struct hr_hot_plan *plan,
+                                struct hr_now now, struct hr_progress *progress, struct hr_packer *out)
 {
     const struct hr_shard_request *asked = hr_shard_request_of(shard, call);
     if (!call->takes_compact || asked->params.id.bytes > 0) {
-        return check_one(shard, asked, now, progress, out);
+        return check_one(shard, asked, plan, now, progress, out);
     }
-    enum hr_err err = decide(shard, asked, now);
+    enum hr_err err = decide(shard, asked, plan, now);
     if (err == HR_OK) {
         const struct hr_decision_form form = {.origin = &shard->origin, .detail = asked->params.detail};
         hr_pack_decision_compact(out, &shard->decision, &form);
@@ -315,7 +319,7 @@ static enum hr_err check_many(struct hr_shard *shard, struct hr_now now, struct 
         if (i < progress->done) {
             continue;
         }
-        enum hr_err err = check_one(shard, &shard->one, now, progress, out);
+        enum hr_err err = check_one(shard, &shard->one, NULL, now, progress, out);
         if (err == HR_E_PENDING && may_wait) {
             reserve_for_rest(shard, requests, now);
             return err;
@@ -348,15 +352,15 @@ static enum hr_err throttle(struct hr_shard *shard, uint64_t msgid, struct hr_no
     return err == HR_E_TOO_MANY ? HR_E_RANGE : err;
 }
 
-enum hr_err hr_shard_execute(struct hr_shard *shard, const struct hr_call *call, struct hr_now now,
-                             struct hr_progress *progress, bool may_wait, struct hr_packer *out)
+enum hr_err hr_shard_execute(struct hr_shard *shard, const struct hr_call *call, const struct hr_hot_plan *plan,
+                             struct hr_now now, struct hr_progress *progress, bool may_wait, struct hr_packer *out)
 {
     int64_t ttl_ms = 0;
     bool is_fresh = out->wanted == 0;
     switch ((int)call->method) {
     case HR_METHOD_CHECK:
         hr_pack_result_head(out, call->msgid);
-        return check(shard, call, now, progress, out);
+        return check(shard, call, plan, now, progress, out);
     case HR_METHOD_CHECK_MANY:
         if (is_fresh) {
             hr_pack_result_head(out, call->msgid);

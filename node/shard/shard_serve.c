@@ -186,8 +186,8 @@ static enum hr_err resume(struct hr_shard *shard, const struct hr_waiting_reques
     return HR_OK;
 }
 
-enum hr_served hr_shard_serve(struct hr_shard *shard, const struct hr_call *call, struct hr_now now,
-                              struct hr_packer *out)
+enum hr_served hr_shard_serve(struct hr_shard *shard, const struct hr_call *call, const struct hr_hot_plan *plan,
+                              struct hr_now now, struct hr_packer *out)
 {
     if (hr_method_info(call->method)->routing == HR_ROUTING_NONE) {
         return HR_SERVED_ELSEWHERE;
@@ -198,7 +198,7 @@ enum hr_served hr_shard_serve(struct hr_shard *shard, const struct hr_call *call
         return HR_SERVED_ANSWERED;
     }
     struct hr_progress progress = {0};
-    enum hr_err err = hr_shard_execute(shard, call, now, &progress, true, out);
+    enum hr_err err = hr_shard_execute(shard, call, plan, now, &progress, true, out);
     if (err == HR_E_PENDING) {
         if (wait_for_store(shard, call, &progress, out, now.steady)) {
             return HR_SERVED_WAITING;
@@ -245,7 +245,7 @@ static bool try_again(struct hr_shard *shard, uint32_t index, struct hr_now now,
         return true;
     }
     if (err == HR_OK) {
-        err = hr_shard_execute(shard, &call, now, &progress, may_wait, out);
+        err = hr_shard_execute(shard, &call, NULL, now, &progress, may_wait, out);
     }
     if (err == HR_E_PENDING) {
         bool can_wait = may_wait && hr_packer_fits(out);

@@ -73,8 +73,8 @@ static inline void hr_shard_refuse(uint64_t msgid, const struct hr_fault *fault,
 
 /* Executes a decoded call, appending to the partial answer of a check_many in `out`. HR_E_PENDING: it must wait for the
  * store, or for the first request with its id; `progress` records where to resume. */
-enum hr_err hr_shard_execute(struct hr_shard *shard, const struct hr_call *call, struct hr_now now,
-                             struct hr_progress *progress, bool may_wait, struct hr_packer *out);
+enum hr_err hr_shard_execute(struct hr_shard *shard, const struct hr_call *call, const struct hr_hot_plan *plan,
+                             struct hr_now now, struct hr_progress *progress, bool may_wait, struct hr_packer *out);
 
 /* Ends a request that must wait but cannot. The items of a check_many that need not wait are still decided. */
 enum hr_err hr_shard_give_up(struct hr_shard *shard, const struct hr_call *call, struct hr_now now,

@@ -135,8 +135,8 @@ struct hr_router *hr_router_init(const struct hr_router_config *config, struct h
 bool hr_router_is_here(struct hr_router *router, enum hr_method method, struct hr_span params, bool has_begun,
                        struct hr_now now);
 
-/* Returns a plan for hr_limiter_use_blocks if hot blocks can decide all remote counters of a client's check, else NULL.
- * The plan is valid until the next call on the router. */
+/* Returns a plan for hr_limiter_check_planned if hot blocks can decide all remote counters of a client's check, else
+ * NULL. The plan is valid until the next call on the router. */
 const struct hr_hot_plan *hr_router_plan(struct hr_router *router, const struct hr_known *known, hr_ns now);
 
 /* Accepts a client's request for routing. `known` may be NULL. False: there is no room. */

@@ -317,7 +317,7 @@ static enum hr_served serve(struct rig *rig, enum hr_method method, const struct
     const struct hr_call call = {
         .connection = 1, .msgid = ++rig->msgid, .method = method, .params = hr_packer_bytes(params)};
     rig->out = (struct hr_packer){.at = rig->answer, .room = sizeof(rig->answer)};
-    return hr_shard_serve(rig->shard, &call, rig->now, &rig->out);
+    return hr_shard_serve(rig->shard, &call, NULL, rig->now, &rig->out);
 }
 
 static enum hr_served send_as(struct rig *rig, enum hr_method method, struct ask ask)
@@ -1177,7 +1177,7 @@ static enum hr_served serve_behind(struct rig *rig, struct hr_call call, bool is
     struct hr_packer *out = &rig->out;
     struct hr_packer answer = {.at = out->at + out->wanted, .room = out->room - out->wanted};
     call.prepared = is_prepared ? call.prepared : 0;
-    enum hr_served served = hr_shard_serve(rig->shard, &call, rig->now, &answer);
+    enum hr_served served = hr_shard_serve(rig->shard, &call, NULL, rig->now, &answer);
     out->wanted += answer.wanted;
     return served;
 }
