@@ -6,6 +6,9 @@
 /* Inlines everything that this function calls. */
 #define HR_FLAT __attribute__((flatten))
 
+/* For a function that looks long, but folds to a few instructions once its constant arguments are known. */
+#define HR_FOLDED __attribute__((always_inline))
+
 /* Exempts a long or rarely needed function from HR_FLAT. */
 #define HR_APART __attribute__((noinline))
 

@@ -8,6 +8,8 @@
 
 #include <stdbool.h>
 
+#include "base/inline.h"
+
 enum hr_capability {
     HR_HAS_RATE = 1 << 0,           /* N per period defines it: `throttle` can use it, and it can be evicted */
     HR_IS_BUCKET = 1 << 1,          /* refills continuously, and has a burst; its state is `bucket` */
@@ -48,7 +50,7 @@ enum hr_algorithm {
 #define HR_COUNTER_ALGORITHM_LIST(X) HR_ALGORITHM_LIST(X) X(HR_STRIKES, "strikes", hr_strikes_ops, 1, HR_HAS_LOG)
 
 /* True if the algorithm has at least one of the capabilities. */
-static inline bool hr_algorithm_has(enum hr_algorithm algorithm, unsigned capabilities)
+HR_FOLDED static inline bool hr_algorithm_has(enum hr_algorithm algorithm, unsigned capabilities)
 {
 #define X(value, name, operations, level, own) || ((capabilities & (own)) != 0 && algorithm == (value))
     return false HR_COUNTER_ALGORITHM_LIST(X);

@@ -52,28 +52,30 @@ static void stage(struct hr_limiter *limiter, const struct hr_request *request)
 
 static enum hr_err match_limits(struct hr_limiter *limiter, const struct hr_request *request)
 {
-    struct hr_match *match = &limiter->resolver->match;
+    struct hr_resolver *resolver = limiter->resolver;
+    struct hr_match *match = &resolver->match;
     match->count = 0;
-    limiter->resolver->rule = NULL;
+    resolver->rule = NULL;
     if (limiter->set != NULL && limiter->set->policy != NULL) { /* match_names stays 0 */
         stage(limiter, request);
-        limiter->resolver->rule = rule_for(&limiter->resolver->staged, request->purpose);
-        bool is_decided = limiter->resolver->rule != NULL && limiter->resolver->rule->action != HR_ACCESS_REQUIRE_LIMIT;
-        return is_decided ? HR_OK : hr_limit_set_match_staged(limiter->set, &limiter->resolver->staged, match);
+        resolver->rule = rule_for(&resolver->staged, request->purpose);
+        bool is_decided = resolver->rule != NULL && resolver->rule->action != HR_ACCESS_REQUIRE_LIMIT;
+        return is_decided ? HR_OK : hr_limit_set_match_staged(limiter->set, &resolver->staged, match);
     }
     enum hr_err err = limiter->set == NULL ? HR_OK : hr_limit_set_match(limiter->set, request, match);
-    limiter->resolver->match_names = err == HR_OK && !match->needs_values ? request->names : 0;
+    resolver->match_names = err == HR_OK && !match->needs_values ? request->names : 0;
     return err;
 }
 
 HR_APART static enum hr_err match_uncached(struct hr_limiter *limiter, const struct hr_request *request)
 {
+    struct hr_resolver *resolver = limiter->resolver;
     enum hr_err err = match_limits(limiter, request);
-    bool is_plain = err == HR_OK && limiter->resolver->rule == NULL;
-    for (uint32_t i = 0; is_plain && i < limiter->resolver->match.count; i++) {
-        is_plain = !hr_limiter_version(limiter, limiter->resolver->match.limits[i])->has_terms;
+    bool is_plain = err == HR_OK && resolver->rule == NULL;
+    for (uint32_t i = 0; is_plain && i < resolver->match.count; i++) {
+        is_plain = !hr_limiter_version(limiter, resolver->match.limits[i])->has_terms;
     }
-    limiter->resolver->is_match_plain = is_plain;
+    resolver->is_match_plain = is_plain;
     return err;
 }
 
@@ -81,8 +83,9 @@ HR_APART static enum hr_err match_uncached(struct hr_limiter *limiter, const str
  * following requests with the same names. */
 static inline enum hr_err match(struct hr_limiter *limiter, const struct hr_request *request)
 {
-    struct hr_match *match = &limiter->resolver->match;
-    if (request->names != 0 && request->names == limiter->resolver->match_names) {
+    struct hr_resolver *resolver = limiter->resolver;
+    struct hr_match *match = &resolver->match;
+    if (request->names != 0 && request->names == resolver->match_names) {
         match->attributes = request->attributes;
         return HR_OK;
     }
@@ -102,15 +105,16 @@ struct hashed_tenant {
 HR_APART static struct hr_id128 place(struct hr_limiter *limiter, const struct hr_version *version, struct hr_id128 id,
                                       const struct hr_span *tenant, struct hashed_tenant *last)
 {
+    struct hr_resolver *resolver = limiter->resolver;
     if (tenant == NULL) {
         return id;
     }
     if (tenant != last->value || memcmp(&version->tenant_key, last->key, sizeof(*last->key)) != 0) {
-        struct hr_key_text text = {.words = limiter->resolver->key_words};
+        struct hr_key_text text = {.words = resolver->key_words};
         hr_key_text_add(&text, *tenant);
-        size_t bytes = hr_key_text_end(&text, limiter->resolver->key_words);
+        size_t bytes = hr_key_text_end(&text, resolver->key_words);
         *last = (struct hashed_tenant){tenant, &version->tenant_key,
-                                       hr_keyed_hash(&version->tenant_key, limiter->resolver->key_words, bytes)};
+                                       hr_keyed_hash(&version->tenant_key, resolver->key_words, bytes)};
     }
     return hr_placement_id(&limiter->set->limits[version->limit], id, last->hash);
 }
@@ -119,16 +123,17 @@ HR_APART static struct hr_id128 place(struct hr_limiter *limiter, const struct h
 static inline struct hr_id128 identity(struct hr_limiter *limiter, uint32_t limit, const struct hr_version *version,
                                        struct hashed_tenant *tenant)
 {
-    struct hr_key_text text = {.words = limiter->resolver->key_words};
+    struct hr_resolver *resolver = limiter->resolver;
+    struct hr_key_text text = {.words = resolver->key_words};
     uint32_t key_count = limiter->set->limits[limit].key_count;
     for (uint32_t i = 0; i < key_count; i++) {
-        hr_key_text_add(&text, *hr_match_key_value(limiter->set, &limiter->resolver->match, limit, i));
+        hr_key_text_add(&text, *hr_match_key_value(limiter->set, &resolver->match, limit, i));
     }
-    size_t bytes = hr_key_text_end(&text, limiter->resolver->key_words);
+    size_t bytes = hr_key_text_end(&text, resolver->key_words);
     struct hr_id128 id =
-        key_count == 0 ? version->keyless_id : hr_keyed_hash(&version->name_key, limiter->resolver->key_words, bytes);
+        key_count == 0 ? version->keyless_id : hr_keyed_hash(&version->name_key, resolver->key_words, bytes);
     if (limiter->set->limits[limit].shard_by.bytes > 0) {
-        id = place(limiter, version, id, hr_match_tenant(limiter->set, &limiter->resolver->match, limit), tenant);
+        id = place(limiter, version, id, hr_match_tenant(limiter->set, &resolver->match, limit), tenant);
     }
     return id;
 }
@@ -186,18 +191,19 @@ static enum hr_err find_named(struct hr_limiter *limiter, struct hr_span name, u
 
 static enum hr_err identify_by_key(struct hr_limiter *limiter, struct hr_touched *touched)
 {
-    struct hr_key_text text = {.words = limiter->resolver->key_words};
+    struct hr_resolver *resolver = limiter->resolver;
+    struct hr_key_text text = {.words = resolver->key_words};
     for (uint32_t i = 0; i < touched->limit->key_count; i++) {
-        const struct hr_span *value = hr_staged_key(&limiter->resolver->staged, touched->limit->key[i]);
+        const struct hr_span *value = hr_staged_key(&resolver->staged, touched->limit->key[i]);
         if (value == NULL) {
             return hr_resolve_refuse(limiter, "attribute ", touched->limit->key[i], " is in the key, but is missing");
         }
         hr_key_text_add(&text, *value);
     }
-    touched->id = hr_keyed_hash(&touched->version->name_key, limiter->resolver->key_words,
-                                hr_key_text_end(&text, limiter->resolver->key_words));
+    touched->id =
+        hr_keyed_hash(&touched->version->name_key, resolver->key_words, hr_key_text_end(&text, resolver->key_words));
     const struct hr_span shard_by = touched->limit->shard_by;
-    const struct hr_span *tenant = shard_by.bytes > 0 ? hr_staged_key(&limiter->resolver->staged, shard_by) : NULL;
+    const struct hr_span *tenant = shard_by.bytes > 0 ? hr_staged_key(&resolver->staged, shard_by) : NULL;
     if (shard_by.bytes > 0 && tenant == NULL) {
         return hr_resolve_refuse(limiter, "attribute ", shard_by, " is the limit's shard_by, but is missing");
     }
@@ -310,6 +316,7 @@ HR_APART static enum hr_err refine(struct hr_limiter *limiter, struct hr_resolve
 
 enum hr_err hr_resolve(struct hr_limiter *limiter, struct hr_resolved *resolved, const struct hr_request *request)
 {
+    struct hr_resolver *resolver = limiter->resolver;
     if (request->purpose == HR_FOR_RESET && request->limit_count > 0) {
         return touch_named(limiter, resolved, request);
     }
@@ -317,9 +324,9 @@ enum hr_err hr_resolve(struct hr_limiter *limiter, struct hr_resolved *resolved,
     if (err != HR_OK) {
         return err;
     }
-    resolved->rule = limiter->resolver->rule;
+    resolved->rule = resolver->rule;
     identify(limiter, resolved);
-    return limiter->resolver->is_match_plain && request->limit_count == 0 ? HR_OK : refine(limiter, resolved, request);
+    return resolver->is_match_plain && request->limit_count == 0 ? HR_OK : refine(limiter, resolved, request);
 }
 
 enum hr_err hr_resolve_part(struct hr_limiter *limiter, struct hr_resolved *resolved, struct hr_counters part)
@@ -380,11 +387,11 @@ HR_APART static bool match_needs_owner(const struct hr_limiter *limiter)
 
 void hr_limiter_prepare(struct hr_limiter *limiter, const struct hr_request *request, struct hr_prepared *ret_prepared)
 {
+    struct hr_resolver *resolver = limiter->resolver;
     enum hr_err err = match(limiter, request); /* after an error the match is not plain */
-    uint32_t count = limiter->resolver->match.count;
+    uint32_t count = resolver->match.count;
     ret_prepared->generation = limiter->versions.generation;
-    ret_prepared->is_known =
-        limiter->resolver->is_match_plain && count <= HR_PREPARED_TOUCHED_MAX && request->limit_count == 0;
+    ret_prepared->is_known = resolver->is_match_plain && count <= HR_PREPARED_TOUCHED_MAX && request->limit_count == 0;
     if (!ret_prepared->is_known) {
         ret_prepared->count = 0;
         ret_prepared->needs_owner = err == HR_OK && match_needs_owner(limiter);
@@ -393,7 +400,7 @@ void hr_limiter_prepare(struct hr_limiter *limiter, const struct hr_request *req
     struct hashed_tenant tenant = {0};
     ret_prepared->count = count;
     for (uint32_t i = 0; i < count; i++) {
-        uint32_t limit = limiter->resolver->match.limits[i];
+        uint32_t limit = resolver->match.limits[i];
         ret_prepared->limits[i] = (uint16_t)limit;
         ret_prepared->ids[i] = identity(limiter, limit, hr_limiter_version(limiter, limit), &tenant);
     }
