@@ -26,7 +26,7 @@ struct hr_touched {
     union hr_state *state;            /* points to the cell's state, or to `fresh` */
     uint64_t cost;                    /* what the request costs this counter */
     struct hr_allocation *allocation; /* of a strict cap; otherwise NULL */
-    uint64_t twin_spent;              /* of a retry budget's other counter (decide/retry_row.h) */
+    uint64_t twin_spent;              /* of a retry budget's other counter (decide/row.c) */
     struct hr_penalty_effect penalty;
     enum hr_mode mode;
     uint16_t slowed_from; /* once charged: as in hr_taken */

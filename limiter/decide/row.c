@@ -3,13 +3,67 @@
 #include "base/inline.h"
 #include "base/minmax.h"
 #include "limiter/decide/model.h"
-#include "limiter/decide/retry_row.h"
+#include "limiter/memory/cell.h"
+
+/* --- retry budgets, which are computed from two counters (algorithm/retry_budget.h) --- */
+
+static bool has_twin(const struct hr_touched *touched)
+{
+    return hr_algorithm_has_twin(touched->version->rule.algorithm);
+}
+
+/* Sets twin_spent of an open counter. Call it before the others. */
+static void open_twin(struct hr_limiter *limiter, struct hr_touched *touched, const struct hr_context *context)
+{
+    struct hr_context own = *context;
+    struct hr_cell *twin = hr_table_find(&limiter->table, hr_retry_budget_twin(touched->id));
+    bool is_there = twin != NULL && hr_cell_update(limiter, twin, &own) == touched->version;
+    touched->twin_spent = is_there ? hr_state_spent(&twin->state, &touched->version->rule, &own) : 0;
+}
+
+struct budget {
+    uint64_t capacity, remaining;
+};
+
+static struct budget budget_of(const struct hr_touched *touched, const struct hr_context *context)
+{
+    const struct hr_rule *rule = &touched->version->rule;
+    uint64_t spent = hr_state_spent(touched->state, rule, context);
+    uint64_t retries = touched->terms.is_retry ? spent : touched->twin_spent;
+    uint64_t capacity = hr_retry_budget_capacity(rule, touched->terms.is_retry ? touched->twin_spent : spent);
+    return (struct budget){capacity, capacity > retries ? capacity - retries : 0};
+}
+
+static bool budget_fits(const struct hr_touched *touched, const struct hr_context *context)
+{
+    return !touched->terms.is_retry || touched->cost <= budget_of(touched, context).remaining;
+}
+
+/* For a retry that does not fit. Never HR_NEVER_MS, since first tries may raise the budget. */
+static int64_t budget_retry_ms(const struct hr_touched *touched, const struct hr_context *context)
+{
+    struct hr_rule rule = touched->version->rule;
+    rule.capacity = budget_of(touched, context).capacity;
+    int64_t wait_ms = hr_state_retry_ms(touched->state, &rule, touched->cost, context);
+    return wait_ms == HR_NEVER_MS ? hr_ms_ceil((int64_t)rule.period_ns) : wait_ms;
+}
+
+/* Fills in capacity and remaining. They count retries, even in the row of a first try. */
+static void report_budget(const struct hr_touched *touched, const struct hr_context *context, struct hr_row *row)
+{
+    const struct budget budget = budget_of(touched, context);
+    row->has_capacity = true;
+    row->capacity = budget.capacity;
+    row->remaining = budget.remaining;
+}
+
+/* --- all rows --- */
 
 /* Cost 0 fits unless the counter is in debt: more was spent than the limit allowed. */
 static bool has_room(const struct hr_touched *touched, const struct hr_rule *rule, const struct hr_context *context)
 {
-    if (hr_touched_has_twin(touched)) {
-        return hr_retry_row_fits(touched, context);
+    if (has_twin(touched)) {
+        return budget_fits(touched, context);
     }
     if (touched->cost > 0) {
         return hr_state_fits(touched->state, rule, touched->cost, context);
@@ -40,8 +94,8 @@ static int64_t reduced_retry_ms(const struct hr_touched *touched, int64_t reduce
 
 static int64_t level_retry_ms(const struct hr_touched *touched, const struct hr_context *context)
 {
-    if (hr_touched_has_twin(touched)) {
-        return hr_retry_row_retry_ms(touched, context);
+    if (has_twin(touched)) {
+        return budget_retry_ms(touched, context);
     }
     int64_t wait_ms = hr_model_retry_ms(touched, context);
     return touched->penalty.to_ppm != 0 ? reduced_retry_ms(touched, wait_ms, context) : wait_ms;
@@ -72,8 +126,8 @@ void hr_row_report(const struct hr_touched *touched, struct hr_context *context,
 {
     context->clock = &touched->version->clock;
     hr_model_report(touched, context, row);
-    if (hr_touched_has_twin(touched)) {
-        hr_retry_row_report(touched, context, row);
+    if (has_twin(touched)) {
+        report_budget(touched, context, row);
     }
     if (hr_touched_is_barred(touched)) {
         row->remaining = row->elsewhere = 0;
@@ -85,7 +139,7 @@ HR_APART static bool warns(const struct hr_touched *touched, struct hr_context *
 {
     struct hr_row before = {0};
     hr_row_report(touched, context, &before);
-    if (hr_touched_has_twin(touched) && !touched->terms.is_retry) {
+    if (has_twin(touched) && !touched->terms.is_retry) {
         return false;
     }
     uint64_t capacity = before.has_capacity ? before.capacity : touched->version->rule.capacity,
@@ -100,8 +154,8 @@ int64_t hr_row_judge(struct hr_limiter *limiter, struct hr_touched *touched, con
     const struct hr_rule *rule = &touched->version->rule;
     bool is_barred = hr_touched_is_barred(touched);
     context->clock = &touched->version->clock;
-    if (hr_touched_has_twin(touched)) {
-        hr_retry_row_open(limiter, touched, context);
+    if (has_twin(touched)) {
+        open_twin(limiter, touched, context);
     }
     touched->fits = !is_barred && (!hr_version_has_cell(touched->version) || has_room(touched, rule, context));
     hr_model_judge(limiter, touched, !request->peek && !request->only_reserves && !is_barred, context);
