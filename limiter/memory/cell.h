@@ -99,6 +99,15 @@ void hr_cell_note_lowered(struct hr_cell *cell, const struct hr_version *old, st
 
 /* --- removing --- */
 
+/* True if an untouched counter must be kept, because a merge (persist/merge.h) would otherwise undo the refund that
+ * emptied it. */
+static inline bool hr_cell_keeps_refund(const struct hr_cell *cell, const struct hr_version *version)
+{
+    return hr_algorithm_has_calendar(version->rule.algorithm) && cell->state.quota.recent < 0 &&
+           (cell->state.quota.period == version->clock.current.number ||
+            (version->rule.unit == HR_ANCHORED_MONTH && cell->state.quota.period > version->clock.current.number));
+}
+
 /* Resets an up-to-date counter to nothing spent, and ends its leases. Its version is selected in the context. */
 void hr_cell_clear(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_version *version,
                    const struct hr_context *context);

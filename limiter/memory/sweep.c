@@ -3,7 +3,6 @@
 #include "base/inline.h"
 #include "limiter/loose/usage.h"
 #include "limiter/memory/cell.h"
-#include "limiter/persist/merge.h"
 #include "limiter/strict/allocations.h"
 
 /* False: the cell cannot be dropped now. */
@@ -62,7 +61,7 @@ static bool sweep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct 
         return forget(limiter, cell, context);
     }
     if (hr_state_is_untouched(&cell->state, &version->rule, context) && !may_be_current(limiter, cell, version) &&
-        !hr_merge_needs_untouched(cell, version) && !hr_usage_is_needed(cell, version, context) &&
+        !hr_cell_keeps_refund(cell, version) && !hr_usage_is_needed(cell, version, context) &&
         !is_worth_keeping(limiter, cell, version, context->now.steady) && forget(limiter, cell, context)) {
         return true;
     }

@@ -38,12 +38,4 @@ void hr_merge_save_recent(const struct hr_cell *cell, const struct hr_version *v
 void hr_merge_restore_recent(struct hr_cell *cell, const struct hr_version *version,
                              const struct hr_counter_snapshot *snapshot);
 
-/* True if an untouched counter must be kept, because a merge would otherwise undo the refund that emptied it. */
-static inline bool hr_merge_needs_untouched(const struct hr_cell *cell, const struct hr_version *version)
-{
-    return hr_algorithm_has_calendar(version->rule.algorithm) && cell->state.quota.recent < 0 &&
-           (cell->state.quota.period == version->clock.current.number ||
-            (version->rule.unit == HR_ANCHORED_MONTH && cell->state.quota.period > version->clock.current.number));
-}
-
 #endif

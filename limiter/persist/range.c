@@ -110,7 +110,7 @@ static bool export_counter(struct hr_limiter *limiter, struct hr_cell *cell, enu
     if (purpose == HR_RANGE_EXACT) {
         hr_merge_save_recent(cell, version, ret_counter);
     }
-    return ret_counter->reserved_units > 0 || hr_merge_needs_untouched(cell, version) ||
+    return ret_counter->reserved_units > 0 || hr_cell_keeps_refund(cell, version) ||
            !hr_state_is_untouched(&cell->state, &version->rule, context);
 }
 

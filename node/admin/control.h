@@ -1,8 +1,7 @@
-/* Control: what a node answers besides decisions: its limits, its status and what is hot; and how it takes a new
- * limits file.
+/* Control: the state that the admin methods, the operator's pages and reloads share.
  *
- * Where the node has several workers, they stand still (worker_pool_uv.h) while control answers or reloads:
- * it sums over what is theirs, and loads limits into each, so that they hold from one moment on.
+ * All workers are paused (worker_pool_uv.h) during a method or a reload, so that sums over them are consistent and new
+ * limits apply to all at once.
  *
  * Thread: a worker's, off the hot path. Memory: the struct, and the heap for texts. */
 #ifndef HR_NODE_ADMIN_CONTROL_H
@@ -66,9 +65,6 @@ static inline void hr_control_log(const struct hr_control *control, enum hr_log_
 {
     hr_log_write(control->log, &(struct hr_log_event){hr_clock_now(control->clock).wall, level, name, count, fields});
 }
-
-/* A hr_worker_control; user is the control. */
-void hr_control_answer(void *user, const struct hr_call *call, struct hr_now now, struct hr_packer *out);
 
 /* From the thread of that worker: all others stand still in between. */
 static inline void hr_control_pause_all(const struct hr_control *control, uint32_t worker)

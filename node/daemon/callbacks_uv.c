@@ -11,6 +11,7 @@
 #include "node/admin/limits/limits_replication.h"
 #include "node/admin/lists/live_status.h"
 #include "node/admin/lists/live_store.h"
+#include "node/admin/methods.h"
 #include "node/admin/status/readiness.h"
 #include "node/daemon/audit_uv.h"
 #include "node/daemon/daemon_state_uv.h"
@@ -29,7 +30,7 @@ static void answer(void *user, const struct hr_call *call, struct hr_now now, st
     struct hr_control *control = &thread->daemon->control;
     hr_control_pause_all(control, thread->number);
     now = control->pool == NULL ? now : hr_clock_now(control->clock); /* the others ran meanwhile */
-    hr_control_answer(control, call, now, out);
+    hr_admin_answer(control, call, now, out);
     hr_control_resume_all(control, thread->number);
 }
 

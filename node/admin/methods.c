@@ -1,4 +1,4 @@
-#include "node/admin/control.h"
+#include "node/admin/methods.h"
 
 #include "node/admin/explain/explain_api.h"
 #include "node/admin/fields.h"
@@ -19,9 +19,8 @@ static void set_clock(struct hr_control *control, const struct hr_params *params
     hr_pack_success(out, msgid, "set");
 }
 
-void hr_control_answer(void *user, const struct hr_call *call, struct hr_now now, struct hr_packer *out)
+void hr_admin_answer(struct hr_control *control, const struct hr_call *call, struct hr_now now, struct hr_packer *out)
 {
-    struct hr_control *control = user;
     static struct hr_params params;
     struct hr_fault fault;
     if (!hr_params_decode(call->method, call->params, &params, &fault)) {
