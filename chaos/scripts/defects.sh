@@ -33,7 +33,7 @@ sync-believed   1 2 1 300 60s --keys 300 --limits chaos/defects/stored.yaml --sc
 mark-early      1 2 1 300 60s --keys 300 --limits chaos/defects/stored.yaml --schedule chaos/defects/stored.txt
 lease-alone     2 1 3 30 60s
 evicts-early    2 1 3 30 60s
-map-older       8 1 3 30 60s
+map-older       18 1 3 30 60s
 handover-loses  4 1 3 150 90s
 copy-dropped    4 1 3 150 90s
 copy-stale      1 1 3 150 70s --keys 30 --flush 100ms --limits $copy.yaml --schedule $copy.txt
@@ -60,7 +60,7 @@ map-entry-older 6 1 3 150 90s
 never-refutes   1 1 3 150 90s
 tenant-merges   1 1 3 150 60s --keys 10 --limits chaos/defects/tenants.yaml
 cap-whole       1 3 2 100 60s --caps
-cap-part        1 3 2 100 60s --caps
+cap-part        7 3 2 100 60s --caps
 cap-lent        1 3 2 100 60s --keys 10 --limits chaos/defects/lent.yaml
 usage-twice     1 2 3 100 45s $loose
 usage-echoed    1 2 3 100 45s $loose
