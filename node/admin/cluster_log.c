@@ -147,21 +147,21 @@ static void say_loose_unsupported(struct hr_cluster_log *said, const struct hr_c
     said->loose_quiet_until = now.steady + HR_CLUSTER_LOG_NS;
 }
 
-enum hr_cluster_word hr_cluster_log_turn(struct hr_cluster_log *said, struct hr_core *core, const struct hr_log *log,
-                                         struct hr_now now, uint64_t *ret_boot)
+enum hr_cluster_verdict hr_cluster_log_turn(struct hr_cluster_log *said, struct hr_core *core, const struct hr_log *log,
+                                            struct hr_now now, uint64_t *ret_boot)
 {
     struct hr_swim *swim = hr_core_swim(core);
-    enum hr_cluster_word word = HR_CLUSTER_FINE;
+    enum hr_cluster_verdict verdict = HR_CLUSTER_FINE;
     struct hr_swim_event event;
     while (swim != NULL && hr_swim_next_event(swim, &event)) {
         if (event.kind == HR_SWIM_USURPED) {
             say_usurped(log, swim, now);
-            word = HR_CLUSTER_USURPED;
+            verdict = HR_CLUSTER_USURPED;
             continue;
         }
         say_event(log, core, &event, now);
         if (event.kind == HR_SWIM_OUTLIVED) {
-            word = HR_CLUSTER_OUTLIVED;
+            verdict = HR_CLUSTER_OUTLIVED;
             *ret_boot = event.boot;
         }
     }
@@ -173,5 +173,5 @@ enum hr_cluster_word hr_cluster_log_turn(struct hr_cluster_log *said, struct hr_
         say_clock(said, hr_core_ownership(core), log, now);
         say_loose_unsupported(said, core, log, now);
     }
-    return word;
+    return verdict;
 }

@@ -25,14 +25,14 @@ struct hr_cluster_log {
     hr_ns strangers_quiet_until, unanswered_quiet_until, clock_quiet_until, loose_quiet_until, look_at;
 };
 
-enum hr_cluster_word {
+enum hr_cluster_verdict {
     HR_CLUSTER_FINE,
     HR_CLUSTER_USURPED,  /* another node has this one's name: stop */
     HR_CLUSTER_OUTLIVED, /* others know a later boot generation of this node: start again, above *ret_boot */
 };
 
 /* To be called in each turn; nothing is said of a node that is alone. *ret_boot is written for HR_CLUSTER_OUTLIVED. */
-enum hr_cluster_word hr_cluster_log_turn(struct hr_cluster_log *said, struct hr_core *core, const struct hr_log *log,
-                                         struct hr_now now, uint64_t *ret_boot);
+enum hr_cluster_verdict hr_cluster_log_turn(struct hr_cluster_log *said, struct hr_core *core, const struct hr_log *log,
+                                            struct hr_now now, uint64_t *ret_boot);
 
 #endif

@@ -100,7 +100,7 @@ static void store_generation(struct hr_daemon *daemon, uint64_t boot)
 static void check_displacement(struct hr_daemon *daemon, struct hr_now now)
 {
     uint64_t boot = 0;
-    enum hr_cluster_word verdict =
+    enum hr_cluster_verdict verdict =
         hr_cluster_log_turn(&daemon->cluster_log, daemon->control.cores[0], &daemon->log, now, &boot);
     if (verdict == HR_CLUSTER_OUTLIVED) {
         store_generation(daemon, boot);

@@ -1,11 +1,7 @@
 #include "node/metrics/observer.h"
 
 #include "base/assert.h"
-
-static uint32_t higher(uint32_t a, uint32_t b)
-{
-    return a > b ? a : b;
-}
+#include "base/minmax.h"
 
 bool hr_has_audited_limit(const struct hr_limit_set *set)
 {
@@ -41,12 +37,12 @@ void hr_observers_set_rates(struct hr_observers *observers, uint32_t number, str
     observers->at[number].rates = rates;
     for (uint32_t i = 0; i < observers->count; i++) {
         const struct hr_observer *observer = &observers->at[i];
-        rates.admitted_ppm = higher(rates.admitted_ppm, observer->rates.admitted_ppm);
-        rates.denied_ppm = higher(rates.denied_ppm, observer->rates.denied_ppm);
-        full_denied_ppm = higher(full_denied_ppm, observer->takes_brief_denials ? 0 : observer->rates.denied_ppm);
+        rates.admitted_ppm = hr_max(rates.admitted_ppm, observer->rates.admitted_ppm);
+        rates.denied_ppm = hr_max(rates.denied_ppm, observer->rates.denied_ppm);
+        full_denied_ppm = hr_max(full_denied_ppm, observer->takes_brief_denials ? 0 : observer->rates.denied_ppm);
     }
     observers->highest = rates;
-    observers->values_ppm = higher(rates.admitted_ppm, full_denied_ppm);
+    observers->values_ppm = hr_max(rates.admitted_ppm, full_denied_ppm);
 }
 
 uint32_t hr_observers_add(struct hr_observers *observers, const struct hr_observer *observer)

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/mman.h>
 
+#include "base/minmax.h"
 #include "limiter/adjust/adjust.h"
 #include "limiter/signal/live.h"
 #include "node/config/limits/list_file.h"
@@ -196,17 +197,12 @@ static uint32_t cells_for(uint32_t used, uint32_t max)
     return SWEEP_CELLS_LOW + (uint32_t)((used - calm) * (SWEEP_CELLS_HIGH - SWEEP_CELLS_LOW) / (max - calm));
 }
 
-static uint32_t larger(uint32_t a, uint32_t b)
-{
-    return a > b ? a : b;
-}
-
 static void sweep_some(struct hr_replay *replay, struct hr_now now)
 {
     struct hr_limiter_usage usage = hr_limiter_usage(replay->limiter);
     uint32_t cells = cells_for(usage.counters, usage.counters_max);
-    cells = larger(cells, cells_for(usage.leases, usage.leases_max));
-    cells = larger(cells, cells_for(usage.log_blocks, usage.log_blocks_max));
+    cells = hr_max(cells, cells_for(usage.leases, usage.leases_max));
+    cells = hr_max(cells, cells_for(usage.log_blocks, usage.log_blocks_max));
     hr_limiter_sweep(replay->limiter, cells, now);
 }
 

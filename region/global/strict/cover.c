@@ -107,7 +107,7 @@ static struct hr_cover_window *find_or_open(struct hr_cover *cover, int64_t labe
 }
 
 /* Asks the log to cover the usage and one or two chunks, up to what the region owns. */
-static void charge_ahead(const struct hr_cover *cover, struct hr_cover_window *window)
+static void charge_reserved(const struct hr_cover *cover, struct hr_cover_window *window)
 {
     int64_t chunk = hr_max(1, hr_max(cover->rule->total / CHUNKS, cover->demand / DEMAND_CHUNKS));
     uint64_t asked = cover->escrow->asked, most = (uint64_t)cover->rule->total / ASKED_PART;
@@ -131,7 +131,7 @@ void hr_cover_sync_escrow(struct hr_cover *cover)
     }
     window->used = (int64_t)escrow->used;
     if (window->charged != INT64_MAX) {
-        charge_ahead(cover, window);
+        charge_reserved(cover, window);
     }
     escrow->permission = (uint64_t)hr_max(0, owned(cover, window));
     escrow->charged = (uint64_t)window->charged;

@@ -4,7 +4,7 @@
 
 /* A floor lies this fraction of the depth below the level, and holds for half the bucket's fill time. That bounds what
  * a crash costs an active customer. */
-#define AHEAD_PART 8
+#define RESERVED_PART 8
 #define FLOOR_NS_MAX (3600 * HR_NS_PER_S)
 
 bool hr_cap_bucket_is_logged(const struct hr_cap_keeper *keeper, uint32_t limit)
@@ -28,9 +28,9 @@ void hr_cap_bucket_saved(const struct hr_cap_entry *entry, const struct hr_lend_
     share->floor = entry->bucket.floor.level;
     share->floor_until = entry->bucket.floor.at;
     /* Renew halfway down to the floor, unless it covers little more than the waiting request. */
-    int64_t ahead = share->level - share->floor;
-    bool renews = share->floor > 0 && ahead > share->size.depth / AHEAD_PART / 2;
-    share->renew_level = share->floor + (renews ? whole_tokens(rule, ahead / 2) : 0);
+    int64_t reserved = share->level - share->floor;
+    bool renews = share->floor > 0 && reserved > share->size.depth / RESERVED_PART / 2;
+    share->renew_level = share->floor + (renews ? whole_tokens(rule, reserved / 2) : 0);
 }
 
 /* Before the burst was spread, one region held all of it and may have spent what is now this region's base share. */
@@ -167,8 +167,8 @@ bool hr_cap_bucket_reserve(struct hr_cap_keeper *keeper, struct hr_allocation *a
     if (is_covered || (entry != NULL && entry->is_writing)) {
         return true; /* requests that still wait after that write reserve again */
     }
-    int64_t ahead = entry == NULL ? 0 : whole_tokens(rule, share->size.depth / AHEAD_PART);
-    struct hr_cap_level floor = {hr_max(0, level_after - ahead),
+    int64_t reserved = entry == NULL ? 0 : whole_tokens(rule, share->size.depth / RESERVED_PART);
+    struct hr_cap_level floor = {hr_max(0, level_after - reserved),
                                  keeper->now.steady +
                                      hr_min(FLOOR_NS_MAX, hr_max(HR_LEND_SLOW_NS, hr_lend_fill_ns(rule) / 2))};
     return write_floor(keeper, allocation, rule, floor);

@@ -2,10 +2,10 @@
 #include "base/minmax.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
-/* A write reserves the recent demand, up to 1/ASKED_PART of the total, and after the first request 1/AHEAD_PART more.
- * That bounds what a crash costs an active customer. */
+/* A write reserves the recent demand, up to 1/ASKED_PART of the total, and after the first request 1/RESERVED_PART
+ * more. That bounds what a crash costs an active customer. */
 #define ASKED_PART 25
-#define AHEAD_PART 500
+#define RESERVED_PART 500
 
 static struct hr_cap_entry *entry_of(const struct hr_cap_keeper *keeper, const struct hr_allocation *allocation,
                                      int64_t label)
@@ -39,9 +39,9 @@ void hr_cap_count_saved(const struct hr_cap_entry *entry, struct hr_escrow *escr
 {
     if (escrow->is_loaded && !escrow->is_promoted && escrow->label == entry->window.label &&
         escrow->charged != INT64_MAX) {
-        int64_t ahead = hr_max(0, entry->window.charged - (int64_t)(escrow->used + escrow->waiting));
+        int64_t reserved = hr_max(0, entry->window.charged - (int64_t)(escrow->used + escrow->waiting));
         escrow->charged = (uint64_t)entry->window.charged;
-        escrow->renew_used = ahead == 0 ? 0 : (uint64_t)(entry->window.charged - (ahead + 1) / 2);
+        escrow->renew_used = reserved == 0 ? 0 : (uint64_t)(entry->window.charged - (reserved + 1) / 2);
     }
 }
 
@@ -116,8 +116,8 @@ bool hr_cap_count_reserve(struct hr_cap_keeper *keeper, struct hr_allocation *al
         return entry != NULL; /* requests that still wait after that write reserve again */
     }
     uint64_t most = (uint64_t)rule->total / ASKED_PART, asked = hr_min(escrow->asked, most);
-    int64_t ahead = (int64_t)asked + (escrow->used > 0 ? rule->total / AHEAD_PART : 0);
-    int64_t charged = hr_min((int64_t)escrow->permission, (int64_t)escrow->used + hr_max((int64_t)cost, ahead));
+    int64_t reserved = (int64_t)asked + (escrow->used > 0 ? rule->total / RESERVED_PART : 0);
+    int64_t charged = hr_min((int64_t)escrow->permission, (int64_t)escrow->used + hr_max((int64_t)cost, reserved));
     entry->window.charged = entry->window.used = hr_max(entry->window.charged, charged);
     escrow->renew_used = 0;
     hr_cap_ledger_save(&keeper->ledger, entry);

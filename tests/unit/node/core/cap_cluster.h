@@ -308,11 +308,11 @@ static inline void post(struct world *world, uint32_t from, const struct hr_pack
     if (world->nodes[to].core == NULL || world->is_cut[a][b] || is_lonely) {
         return;
     }
-    hr_ns way = a == b ? NEAR_NS + world->lag_ns : FAR_NS + (hr_ns)hr_rng_below(&world->rng, (uint64_t)MS(10));
+    hr_ns delay_ns = a == b ? NEAR_NS + world->lag_ns : FAR_NS + (hr_ns)hr_rng_below(&world->rng, (uint64_t)MS(10));
     assert_true(world->packet_count < PACKETS_MAX);
     struct packet *copy = &world->packets[world->packet_count++];
-    *copy = (struct packet){
-        world->at + way, from, to, world->nodes[to].boot, packet->bytes.bytes, malloc(packet->bytes.bytes)};
+    *copy = (struct packet){world->at + delay_ns,       from, to, world->nodes[to].boot, packet->bytes.bytes,
+                            malloc(packet->bytes.bytes)};
     assert_non_null(copy->data);
     memcpy(copy->data, packet->bytes.at, packet->bytes.bytes);
 }

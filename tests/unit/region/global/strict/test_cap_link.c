@@ -138,19 +138,19 @@ static void a_message_whose_echo_is_too_old_has_not_arrived(void **state)
 /* On a long way a record that was sent again too soon would never be known to have arrived. */
 static void nothing_is_sent_again_before_word_of_it_can_have_come(void **state)
 {
-    hr_ns now = 1000 * MS, way = 400 * MS;
+    hr_ns now = 1000 * MS, delay_ns = 400 * MS;
     (void)state;
     begin();
     assert_int_equal(hr_cap_link_retry(&a, &times), times.retry);
     for (uint32_t i = 0; i < 4; i++) {
         struct hr_cap_header header = hr_cap_link_send(&a, &times, now);
-        (void)hr_cap_link_receive(&b, &times, &header, now + way);
-        header = hr_cap_link_send(&b, &times, now + way);
-        (void)hr_cap_link_receive(&a, &times, &header, now + 2 * way);
-        now += 3 * way;
+        (void)hr_cap_link_receive(&b, &times, &header, now + delay_ns);
+        header = hr_cap_link_send(&b, &times, now + delay_ns);
+        (void)hr_cap_link_receive(&a, &times, &header, now + 2 * delay_ns);
+        now += 3 * delay_ns;
     }
-    assert_true(hr_cap_link_retry(&a, &times) >= 2 * way);
-    assert_true(hr_cap_link_retry(&a, &times) <= 3 * way);
+    assert_true(hr_cap_link_retry(&a, &times) >= 2 * delay_ns);
+    assert_true(hr_cap_link_retry(&a, &times) <= 3 * delay_ns);
 }
 
 static void a_link_that_loses_one_message_in_five_is_lossy(void **state)
