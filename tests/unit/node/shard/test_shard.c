@@ -1281,7 +1281,7 @@ static void count_outcomes(struct rig *rig, uint32_t expected, enum hr_code code
     assert_int_equal(hr_unpack_array(&unpacker, &count), HR_OK);
     assert_int_equal(count, expected);
     for (uint32_t i = 0; i < count; i++) {
-        bool is_fault;
+        bool is_fault = false;
         assert_int_equal(unpack_outcome(&unpacker, &rig->decision, &rig->fault, &is_fault), HR_OK);
         assert_true(!is_fault || rig->fault.code == code);
         *ret_faults += is_fault;
