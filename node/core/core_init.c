@@ -312,6 +312,7 @@ struct hr_core *hr_core_init(const struct hr_core_config *config, struct hr_now 
         return NULL;
     }
     struct hr_core *core = blocks.core;
+    hr_assert(core != NULL);
     const struct hr_shard_config shard = shard_config(config);
     core->shard = hr_shard_init(&shard, blocks.shard, blocks.shard_bytes);
     if (core->shard == NULL) {

@@ -545,9 +545,13 @@ static void write_requests(struct writing w, struct hr_requests requests)
 /* HR_PARAM_COUNT: no parameter has this key. */
 static enum hr_param find_param(struct hr_span text)
 {
-#define X(name, key, ...) text.bytes == sizeof(key) - 1 && HR_SPAN_IS(text, key) ? HR_PARAM_##name:
-    return HR_PARAM_LIST(X) HR_PARAM_COUNT;
+#define X(name, key, ...)                                         \
+    if (text.bytes == sizeof(key) - 1 && HR_SPAN_IS(text, key)) { \
+        return HR_PARAM_##name;                                   \
+    }
+    HR_PARAM_LIST(X)
 #undef X
+    return HR_PARAM_COUNT;
 }
 
 /* One small function for each parameter is quicker than a switch, which would need the stack frame of its largest case.
