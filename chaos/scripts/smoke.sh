@@ -178,6 +178,10 @@ sim --seed 125750101219123 --regions 3 --nodes 3 --workers 1 --operator --quotas
 echo "26188 23812 delay ap-3 ap-2 1591" >"$folder/schedule"
 found --seed 125750101219413 --regions 3 --nodes 3 --rps 600 --keys 10 --flush 100ms --workers 3 \
     --schedule "$folder/schedule"
+# A region loses its stores twice, and its last log has a lower number than the one before.
+printf '%s\n' "25856 5540 restore eu" "46875 3114 lose-store eu" "62000 26822 retire us" >"$folder/schedule"
+found --seed 275499711229799 --regions 2 --nodes 2 --lasts 120s --rps 30 --keys 30 --flush 1000ms --workers 1 \
+    --quotas --schedule "$folder/schedule"
 
 tried=0
 end=$(($(date +%s) + 60))

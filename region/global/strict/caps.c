@@ -234,6 +234,13 @@ int64_t hr_caps_forfeits_until(const struct hr_caps_ownership *ownership, bool h
     return last_window_of_earlier_boot(has_log ? ownership->lost_at : ownership->since, when, now);
 }
 
+/* Rows without a log end with the ownership. Nodes that start in the same second have the same incarnation, so the
+ * time at which the ownership began tells their boots apart. */
+static uint64_t boot_without_log(const struct hr_caps *caps, const struct hr_caps_ownership *ownership)
+{
+    return caps->incarnation + (uint64_t)(hr_max(ownership->since, caps->started_at) - caps->started_at) / 1000;
+}
+
 static bool begin_cover(struct hr_caps *caps, struct hr_caps_counter *counter, const struct hr_cover_rule *rule,
                         hr_ns now)
 {
@@ -252,7 +259,7 @@ static bool begin_cover(struct hr_caps *caps, struct hr_caps_counter *counter, c
         .epoch = caps->epoch,
         .is_adopted = caps->is_adopted,
         .hash = counter->id.lo,
-        .boot = has_log ? ownership->log : caps->incarnation,
+        .boot = has_log ? ownership->log : boot_without_log(caps, ownership),
         .forfeits_until = hr_caps_forfeits_until(ownership, has_log, &when, now),
         .escrow = escrow,
         .when = when,

@@ -287,16 +287,36 @@ void hr_cover_advance(struct hr_cover *cover, struct hr_cover_when when, const s
     hr_cover_sync_escrow(cover);
 }
 
-/* Rows of a new boot start at 0. Units received from the previous boot are kept; units sent to it are gone. */
+/* Units received so far are kept; units that were sent are gone, whether they arrived or not. */
+static void restart_row(struct hr_cover_row *row)
+{
+    row->in_base += row->in;
+    row->out_base += row->out;
+    row->in = row->out = row->out_durable = row->out_writing = row->received = 0;
+}
+
+/* The nodes of a region cannot number its boots in order, and a peer ignores a boot below the one that it knows. Only
+ * the owner gets here, so the boot that the peer knows has ended. */
+static void overtake_boot(const struct hr_cover *cover, struct hr_cover_window *window, uint64_t known_boot)
+{
+    window->boot = known_boot + 1;
+    window->is_dirty = true;
+    for (uint32_t k = 0; k < cover->rule->count; k++) {
+        if (k != cover->self) {
+            restart_row(&window->rows[k]);
+            window->rows[k].is_owed = true;
+        }
+    }
+}
+
+/* Rows of a new boot start at 0. */
 static bool follow_boot(struct hr_cover_row *row, uint64_t boot)
 {
     if (boot < row->boot && !hr_defect(ROWS_OLDER)) {
         return false;
     }
     if (boot > row->boot) {
-        row->in_base += row->in;
-        row->out_base += row->out;
-        row->in = row->out = row->out_durable = row->out_writing = row->received = 0;
+        restart_row(row);
         row->boot = boot;
         row->report = 0;
         row->demand = -1;
@@ -358,7 +378,7 @@ void hr_cover_note_adoption(struct hr_cover *cover)
 static bool is_in_range(const struct hr_cover *cover, const struct hr_cover_record *record)
 {
     int64_t most = (INT64_C(1) << 56);
-    return record->boot != 0 && record->out <= most && record->received <= most && record->spare <= most &&
+    return record->boot != 0 && record->known_boot <= (uint64_t)most && record->out <= most && record->received <= most && record->spare <= most &&
            record->spare >= -most && hr_abs(record->usage.spent) <= most && record->usage.kept <= most &&
            record->label != HR_COVER_NO_LABEL && cover->rule->total <= most;
 }
@@ -374,6 +394,9 @@ bool hr_cover_receive(struct hr_cover *cover, uint32_t from, const struct hr_cov
     if (row->boot == 0 && window->rows[cover->self].boot == record->boot) { /* a removed region was added again */
         *row = window->rows[cover->self];
         window->rows[cover->self] = (struct hr_cover_row){.demand = -1};
+    }
+    if (record->known_boot > window->boot) { /* first, in case both regions ignore each other */
+        overtake_boot(cover, window, record->known_boot);
     }
     if (!follow_boot(row, record->boot)) {
         return false;

@@ -9,8 +9,9 @@
  *    window   A calendar period or fixed window, by its number, which each region computes from its own clock. The
  *             previous, current and next are kept. Concurrent usage (slots, a sliding window) has only window 0: its
  *             `used` comes from the algorithm and may fall, and its units never expire.
- *    boot     The generation of a region's rows for a window: the identity of its log or, without one, its incarnation.
- *             Rows of a new boot start at 0; the totals exchanged with the previous one move to out_base and in_base.
+ *    boot     The generation of a region's rows for a window: the identity of its log or, without one, of the
+ *             ownership. Rows of a new boot start at 0; the totals exchanged with the previous one move to out_base
+ *             and in_base. A region that learns of a higher boot of its own takes a still higher one.
  *    advance  While an epoch moves base shares, a region pays the debts of those that lose share out of its gain.
  *    charged  The usage in the log: never less than the real usage. After a crash all of it counts as spent.
  *

@@ -300,7 +300,7 @@ void hr_cap_lone_clear(struct hr_cap_keeper *keeper, uint32_t partition);
 /* The lowest bit of a log's identity: it began with a lone region's counts, not empty. */
 #define HR_CAP_LOG_OF_LONE UINT64_C(1)
 
-/* Log identities rise with the clock, as incarnations do, whichever node of the region creates them. */
+/* Log identities differ, but a later one may be lower: see `boot` in cover.h. */
 static inline uint64_t hr_cap_next_log(const struct hr_cap_keeper *keeper)
 {
     uint64_t since = (uint64_t)hr_max(0, keeper->now.steady - keeper->started_at);

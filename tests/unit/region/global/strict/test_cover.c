@@ -1,5 +1,4 @@
-/* The estimate of what other regions have spent. It decides whether a denied customer waits for a loan or until the
- * window ends. */
+/* What a count learns from another region's records. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,7 +10,8 @@
 static const struct hr_cover_rule EVEN = {.total = 1000, .has_windows = true, .count = 2, .weights = {1, 1}};
 static const struct hr_cover_rule ALONE = {.total = 1000, .has_windows = true, .count = 2, .weights = {1, 0}};
 
-/* Region 0 has used its half, and region 1 reports that it has nothing to spare. */
+/* Region 0 has used its half, and region 1 reports that it has nothing to spare. The estimate decides whether a denied
+ * customer waits for a loan or until the window ends. */
 static int64_t spent_elsewhere(const struct hr_cover_rule *before, const struct hr_cover_rule *rule)
 {
     struct hr_escrow escrow = {.label = 1, .used = 500};
@@ -45,11 +45,42 @@ static void a_share_that_is_changing_regions_is_not_spent(void **state)
     assert_int_equal(spent_elsewhere(&EVEN, &ALONE), 0);
 }
 
+/* Region 1 sends `out` units in all to the boot of region 0 that it knows. Returns what region 0 may then spend. */
+static uint64_t permission_after(struct hr_cover *cover, uint64_t known_boot, int64_t out)
+{
+    const struct hr_cover_record record = {
+        .label = 1, .boot = 1, .known_boot = known_boot, .out = out, .epoch = 2, .low = 2};
+    (void)hr_cover_receive(cover, 1, &record, 1);
+    return cover->escrow->permission;
+}
+
+static void a_boot_below_the_one_that_a_peer_knows_is_raised(void **state)
+{
+    (void)state;
+    struct hr_escrow escrow = {.label = 1};
+    const struct hr_cap_context context = {0};
+    const struct hr_cover_begin begin = {.before = &EVEN,
+                                         .rule = &EVEN,
+                                         .epoch = 2,
+                                         .is_adopted = true,
+                                         .boot = 5,
+                                         .forfeits_until = HR_COVER_NO_LABEL,
+                                         .escrow = &escrow,
+                                         .when = {.label = 1, .length_ns = 3600 * HR_NS_PER_S}};
+    struct hr_cover cover;
+    hr_cover_init(&cover, &begin, &context);
+    assert_int_equal(permission_after(&cover, 5, 20), 520);
+    assert_int_equal(permission_after(&cover, 90, 100), 520); /* the earlier owner may have spent those */
+    assert_int_equal(permission_after(&cover, 5, 30), 520);
+    assert_int_equal(permission_after(&cover, 91, 7), 527);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_region_with_nothing_to_spare_has_spent_its_share),
         cmocka_unit_test(a_share_that_is_changing_regions_is_not_spent),
+        cmocka_unit_test(a_boot_below_the_one_that_a_peer_knows_is_raised),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
