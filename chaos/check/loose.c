@@ -6,7 +6,6 @@
 
 #include "base/minmax.h"
 #include "chaos/check/model.h"
-#include "chaos/world/place.h"
 #include "limiter/loose/loose.h"
 #include "region/routing/router.h"
 
@@ -66,6 +65,7 @@ struct counter {
 struct hr_loose_checker {
     struct hr_checker *checker;
     uint32_t regions, counter_count;
+    uint64_t factor; /* how often a region that is alone may count its usage, under any weights of this outage */
     struct hr_loose_condition condition;
     bool was_stepped;
     hr_ns at;
@@ -160,7 +160,7 @@ static bool may_presume(const struct counter *counter)
 
 static uint64_t presumption(const struct hr_loose_checker *loose, const struct counter *counter)
 {
-    return loose->condition.links != HR_LOOSE_CONNECTED && may_presume(counter) ? loose->regions : 1;
+    return loose->condition.links != HR_LOOSE_CONNECTED && may_presume(counter) ? loose->factor : 1;
 }
 
 /* Usage starts to drain from another region's bucket only when it is booked there. */
@@ -318,6 +318,32 @@ static void change_condition(struct hr_loose_checker *loose, uint32_t index, con
     }
 }
 
+static uint64_t total_weight(const struct hr_loose_checker *loose)
+{
+    uint64_t sum = 0;
+    for (uint32_t i = 0; i < loose->regions; i++) {
+        sum += loose->condition.weights[i];
+    }
+    return sum;
+}
+
+/* New weights may also apply to the usage of the outage so far. */
+static void follow_weights(struct hr_loose_checker *loose)
+{
+    uint64_t factor = loose->condition.links == HR_LOOSE_CONNECTED ? 1 : loose->factor;
+    for (uint32_t i = 0; i < loose->regions; i++) {
+        uint32_t weight = loose->condition.weights[i];
+        factor = weight > 0 ? hr_max(factor, (total_weight(loose) + weight - 1) / weight) : factor;
+    }
+    for (uint32_t i = 0; factor > loose->factor && i < loose->counter_count; i++) {
+        struct counter *counter = &loose->counters[i];
+        if (counter->outage.possible > 0 && may_presume(counter)) {
+            charge_possible(loose, counter, counter->outage.possible * (factor - loose->factor));
+        }
+    }
+    loose->factor = factor;
+}
+
 void hr_loose_checker_update(struct hr_loose_checker *loose, const struct hr_loose_condition *condition, hr_ns at)
 {
     bool was_connected = loose->condition.links == HR_LOOSE_CONNECTED;
@@ -331,6 +357,7 @@ void hr_loose_checker_update(struct hr_loose_checker *loose, const struct hr_loo
         }
     }
     loose->condition = *condition;
+    follow_weights(loose);
     loose->was_stepped |= condition->clock_max - condition->clock_min > SKEW_NS;
     if (was_connected && condition->links != HR_LOOSE_CONNECTED) {
         begin_outage(loose);
@@ -360,10 +387,10 @@ static uint64_t within_share(const struct hr_loose_checker *loose, const struct 
         uint64_t weight = 0, own = all;
         for (uint32_t each = 0; each < loose->regions; each++) {
             bool is_on_side = each == region || (others >> each & 1) != 0;
-            weight += is_on_side;
+            weight += is_on_side ? loose->condition.weights[each] : 0;
             own -= is_on_side || !is_heard ? 0 : hr_min(counter->heard[each], own - 1);
         }
-        least = hr_u128_saturate(hr_u128_div(hr_u128_mul(units * weight, all), loose->regions * own), least);
+        least = hr_u128_saturate(hr_u128_div(hr_u128_mul(units * weight, all), total_weight(loose) * own), least);
     }
     return least;
 }
@@ -611,7 +638,7 @@ struct hr_loose_checker *hr_loose_checker_new(const struct hr_key_space *space, 
         return NULL;
     }
     loose->checker = checker;
-    loose->regions = regions;
+    loose->factor = loose->regions = regions;
     loose->counter_count = space->counter_count;
     for (uint32_t i = 0; i < space->counter_count; i++) {
         const struct hr_limit *limit = &space->limits->limits[space->counter_limits[i]];

@@ -7,11 +7,11 @@
  * Admissions, denials and the `remaining` of peeks are all checked, so usage that is lost or counted twice shows long
  * before a limit is reached.
  *
- * During an outage, new usage may be unknown to other regions and may count once per region. The exception is a clean
- * cut that the regions have noticed: with `on_partition: share` the overshoot must stop growing, and with `observed` it
- * must stay within the bound for the regions' known fractions. With `observed`, nothing may ever be presumed for a
- * counter of one region. A denial by presumed usage must be marked. After the outage, quotas and windows must again
- * count everything that their durability keeps.
+ * During an outage, new usage may be unknown to other regions and may count 1 / w times, where w is the smallest share
+ * of a region. The exception is a clean cut that the regions have noticed: with `on_partition: share` the overshoot
+ * must stop growing, and with `observed` it must stay within the bound for the regions' known fractions. With
+ * `observed`, nothing may ever be presumed for a counter of one region. A denial by presumed usage must be marked.
+ * After the outage, quotas and windows must again count everything that their durability keeps.
  *
  * A `charge` is usage. After a refund or reset nothing is certain until all regions must have heard of it; from then on
  * they must have given the units of a quota back.
@@ -21,6 +21,7 @@
 #define HR_CHAOS_CHECK_LOOSE_H
 
 #include "chaos/check/bounds.h"
+#include "chaos/world/place.h"
 
 enum hr_loose_links {
     HR_LOOSE_UNRELIABLE, /* start-up, or any fault that can hold up a report, and the recovery from it */
@@ -35,6 +36,7 @@ struct hr_loose_condition {
     bool may_lose_all;  /* an owner and its standby may both have failed in this outage */
     hr_ns clock_min;    /* the earliest time that a clock of any node shows now */
     hr_ns clock_max;    /* the latest that one has ever shown */
+    uint32_t weights[HR_SIM_REGIONS_MAX];
 };
 
 enum hr_loose_event {

@@ -182,6 +182,8 @@ found --seed 125750101219413 --regions 3 --nodes 3 --rps 600 --keys 10 --flush 1
 printf '%s\n' "25856 5540 restore eu" "46875 3114 lose-store eu" "62000 26822 retire us" >"$folder/schedule"
 found --seed 275499711229799 --regions 2 --nodes 2 --lasts 120s --rps 30 --keys 30 --flush 1000ms --workers 1 \
     --quotas --schedule "$folder/schedule"
+# With weights of 1, 3 and 1, a region that is alone counts its usage five times.
+sim --workload mixed --seed 275499711229018 --regions 3 --nodes 2 --workers 2 --rps 30 --lasts 120s --operator --loose
 
 tried=0
 end=$(($(date +%s) + 60))

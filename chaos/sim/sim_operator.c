@@ -352,7 +352,7 @@ static bool begin_outage(struct hr_sim *sim)
 
 static void set_weight(struct hr_sim *sim, uint32_t region, uint32_t weight)
 {
-    sim->ops->weights[region] = weight;
+    sim->ops->weights[region] = sim->loose.condition.weights[region] = weight;
     sim->ops->needs_adoption = true;
 }
 

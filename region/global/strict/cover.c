@@ -378,9 +378,10 @@ void hr_cover_note_adoption(struct hr_cover *cover)
 static bool is_in_range(const struct hr_cover *cover, const struct hr_cover_record *record)
 {
     int64_t most = (INT64_C(1) << 56);
-    return record->boot != 0 && record->known_boot <= (uint64_t)most && record->out <= most && record->received <= most && record->spare <= most &&
-           record->spare >= -most && hr_abs(record->usage.spent) <= most && record->usage.kept <= most &&
-           record->label != HR_COVER_NO_LABEL && cover->rule->total <= most;
+    return record->boot != 0 && record->known_boot <= (uint64_t)most && record->out <= most &&
+           record->received <= most && record->spare <= most && record->spare >= -most &&
+           hr_abs(record->usage.spent) <= most && record->usage.kept <= most && record->label != HR_COVER_NO_LABEL &&
+           cover->rule->total <= most;
 }
 
 bool hr_cover_receive(struct hr_cover *cover, uint32_t from, const struct hr_cover_record *record, uint32_t message)

@@ -21,7 +21,8 @@ static hr_ns now;
 static void pass(int seconds, enum hr_loose_links links, uint32_t failovers)
 {
     now += seconds * HR_NS_PER_S;
-    hr_loose_checker_update(loose, &(struct hr_loose_condition){.links = links, .failovers = failovers}, now);
+    const struct hr_loose_condition condition = {.links = links, .failovers = failovers, .weights = {1, 1, 1}};
+    hr_loose_checker_update(loose, &condition, now);
 }
 
 static int set_up(void **state)
