@@ -70,9 +70,9 @@ static bool add_reply(void *user, struct hr_id128 id, struct hr_id128 counter, u
     struct hr_replies *replies = ((const struct hr_core *)user)->parts.replies;
     enum hr_reply_state state;
     struct hr_span known;
-    bool is_added = hr_replies_begin(replies, id, (uint32_t)answer.bytes, now, &state, &known) == HR_OK &&
-                    state == HR_REPLY_NEW && hr_replies_finish(replies, id, ttl_ms, answer, now) == HR_OK;
+    bool is_added = hr_replies_begin(replies, id, now, &state, &known) == HR_OK && state == HR_REPLY_NEW;
     if (is_added) {
+        hr_replies_finish(replies, id, ttl_ms, answer, now);
         hr_replies_file(replies, id, hr_place_partition(counter));
     }
     return is_added;
@@ -120,8 +120,7 @@ static bool claim(struct hr_core *core, const struct hr_local *local, struct hr_
     if (!local->coordinator.has_id || !reply_key(core, local->coordinator.verb, local->params, &key)) {
         return true;
     }
-    uint32_t bytes = hr_hold_verb_adjusts(local->coordinator.verb) ? 0 : (uint32_t)HR_DECISION_BYTES_MAX;
-    if (hr_replies_begin(core->parts.replies, key, bytes, now.steady, &state, &reply) != HR_OK) {
+    if (hr_replies_begin(core->parts.replies, key, now.steady, &state, &reply) != HR_OK) {
         hr_router_fail(core->router, local->job, HR_CODE_RESOURCE_EXHAUSTED, HR_REPLIES_FULL_TEXT);
         return false;
     }
@@ -143,9 +142,12 @@ static void finish_claim(struct hr_core *core, const struct hr_coordinator_done 
         return;
     }
     answer = hr_hold_verb_adjusts(done->verb) ? HR_SPAN("") : answer;
-    if (!is_decided || hr_replies_finish(core->parts.replies, key, core->params.id_ttl_ms, answer, now) != HR_OK) {
+    if (!is_decided) {
         hr_replies_abandon(core->parts.replies, key);
-    } else if (done->first_counter.hi != 0) {
+        return;
+    }
+    hr_replies_finish(core->parts.replies, key, core->params.id_ttl_ms, answer, now);
+    if (done->first_counter.hi != 0) {
         hr_replies_file(core->parts.replies, key, hr_place_partition(done->first_counter));
     }
 }

@@ -156,8 +156,7 @@ static void apply_reply(void *user, uint32_t partition, struct hr_span reply, hr
         }
         return;
     }
-    /* If there is no room for the reply, a retry is decided again. */
-    (void)hr_replies_apply(core_of(core, partition)->parts.replies, partition, reply, true, now);
+    (void)hr_replies_apply(core_of(core, partition)->parts.replies, partition, reply, now);
 }
 
 static bool is_busy(void *user, uint32_t partition)

@@ -99,6 +99,9 @@ static void put_memory(struct hr_metrics_writer *writer, const struct hr_metrics
     hr_metrics_single(writer, "headroom_replies_bytes", "Answers kept for retries with the same id.",
                       source->replies.used);
     hr_metrics_single(writer, "headroom_replies_max_bytes", "Room for answers kept.", source->replies.max);
+    hr_metrics_single(writer, "headroom_replies_evicted_total",
+                      "Answers that were dropped early for lack of room, so that a retry would be charged again.",
+                      source->replies_evicted);
     put_pools(writer, &source->memory);
 }
 

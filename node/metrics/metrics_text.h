@@ -143,8 +143,9 @@ struct hr_metrics_source {
     uint32_t signal_count;
     const struct hr_histogram *decisions; /* from a request's last byte to its answer's first */
     struct hr_metrics_tallies methods, errors;
-    uint64_t degraded;                  /* decisions made without asking a counter's owner */
-    uint64_t left_out;                  /* counters and leases from other nodes for which there was no room */
+    uint64_t degraded; /* decisions made without asking a counter's owner */
+    uint64_t left_out; /* counters and leases from other nodes for which there was no room */
+    uint64_t replies_evicted;
     uint64_t log_losses;                /* lines */
     uint64_t audit_written, audit_lost; /* entries */
     struct hr_metrics_use counters, leases, log_blocks, replies;

@@ -35,6 +35,7 @@ void hr_replies_init(struct hr_replies *replies, const struct hr_replies_sizes *
 {
     *replies = (struct hr_replies){
         .sizes = *sizes,
+        .bucket_count = 1,
         .by_age = empty_list,
         .unsaved = HR_SLOT_NONE,
         .unconfirmed = HR_SLOT_NONE,
@@ -45,12 +46,55 @@ void hr_replies_init(struct hr_replies *replies, const struct hr_replies_sizes *
     uint64_t bytes_max = (uint64_t)(HR_SLOT_NONE - sizes->count_max) * CHUNK_BYTES;
     replies->sizes.bytes_max = hr_min(sizes->bytes_max, bytes_max);
     uint64_t chunk_count = replies->sizes.bytes_max / CHUNK_BYTES + sizes->count_max;
-    replies->slots = hr_bump_take(bump, sizes->count_max, sizeof(struct hr_reply_slot), alignof(struct hr_reply_slot));
-    hr_id_index_init(&replies->index, sizes->count_max, bump);
+    uint32_t slot_count = sizes->count_max + sizes->spare_count;
+    replies->slots = hr_bump_take(bump, slot_count, sizeof(struct hr_reply_slot), alignof(struct hr_reply_slot));
+    replies->buckets = hr_bump_take(bump, slot_count, sizeof(uint32_t), alignof(uint32_t));
+    if (replies->buckets != NULL) {
+        replies->buckets[0] = HR_SLOT_NONE;
+    }
     replies->by_partition = take_lists(bump, HR_PARTITIONS);
     replies->wheel = take_lists(bump, WHEEL_TICKS);
     replies->chunks = hr_bump_take(bump, chunk_count, sizeof(struct hr_reply_chunk), alignof(struct hr_reply_chunk));
     replies->answer = hr_bump_take(bump, HR_REPLY_BYTES_MAX, 1, 1);
+}
+
+/* --- index --- */
+
+static uint32_t *bucket_of(const struct hr_replies *replies, struct hr_id128 id)
+{
+    uint32_t number = (uint32_t)id.lo & replies->bucket_mask;
+    return &replies->buckets[number < replies->bucket_count ? number : number & replies->bucket_mask >> 1];
+}
+
+/* The link that points to the id's slot, or that ends its chain. */
+static uint32_t *link_to(const struct hr_replies *replies, struct hr_id128 id)
+{
+    uint32_t *link = bucket_of(replies, id);
+    while (*link != HR_SLOT_NONE && !hr_id128_equal(replies->slots[*link].id, id)) {
+        link = &replies->slots[*link].next_in_bucket;
+    }
+    return link;
+}
+
+static void add_to_index(struct hr_replies *replies, uint32_t slot)
+{
+    uint32_t *bucket = bucket_of(replies, replies->slots[slot].id);
+    replies->slots[slot].next_in_bucket = *bucket;
+    *bucket = slot;
+}
+
+/* Adds a bucket, and splits the chain that has held its ids so far. */
+static void grow_index(struct hr_replies *replies)
+{
+    uint32_t added = replies->bucket_count++;
+    replies->bucket_mask |= added;
+    uint32_t *split = &replies->buckets[added & replies->bucket_mask >> 1], slot = *split;
+    *split = replies->buckets[added] = HR_SLOT_NONE;
+    while (slot != HR_SLOT_NONE) {
+        uint32_t next = replies->slots[slot].next_in_bucket;
+        add_to_index(replies, slot);
+        slot = next;
+    }
 }
 
 /* --- lists --- */
@@ -89,7 +133,7 @@ static size_t chunk_bytes(size_t left)
     return hr_min(left, CHUNK_BYTES);
 }
 
-/* Returns the first chunk. hr_replies_begin has reserved the room. */
+/* Returns the first chunk. The caller has made room. */
 static uint32_t store_answer(struct hr_replies *replies, struct hr_span answer)
 {
     uint32_t first = HR_SLOT_NONE, *link = &first;
@@ -142,7 +186,7 @@ static struct hr_reply_list *wheel_at(const struct hr_replies *replies, int64_t 
 
 static void free_slot(struct hr_replies *replies, uint32_t slot)
 {
-    hr_id_index_erase(&replies->index, replies->slots[slot].id);
+    *link_to(replies, replies->slots[slot].id) = replies->slots[slot].next_in_bucket;
     replies->slots[slot].links[HR_REPLY_BY_AGE].next = replies->free;
     replies->free = slot;
 }
@@ -160,8 +204,6 @@ static void forget(struct hr_replies *replies, uint32_t slot)
     unfile(replies, slot);
     replies->known_count--;
     replies->known_bytes -= known->bytes;
-    replies->guest_count -= known->is_guest;
-    replies->guest_bytes -= known->is_guest ? known->bytes : 0;
     free_answer(replies, known->chunk);
     free_slot(replies, slot);
 }
@@ -185,33 +227,44 @@ void hr_replies_expire(struct hr_replies *replies, hr_ns now)
 
 /* --- claims --- */
 
-static bool has_room(const struct hr_replies *replies, uint32_t bytes)
+static void evict_oldest(struct hr_replies *replies, hr_ns now)
 {
-    bool has_slot = replies->free != HR_SLOT_NONE || replies->fresh < replies->sizes.count_max;
-    return has_slot && bytes <= replies->sizes.bytes_max - replies->known_bytes - replies->reserved_bytes;
+    const struct hr_reply_slot *oldest = &replies->slots[replies->by_age.first];
+    replies->evicted_count += oldest->expires_at > now;
+    replies->evicted_before = oldest->expires_at - oldest->ttl_ms * HR_NS_PER_MS;
+    forget(replies, replies->by_age.first);
 }
 
-static void claim(struct hr_replies *replies, struct hr_id128 id, uint32_t bytes_max)
+/* False: every slot has a pending id. */
+static bool claim(struct hr_replies *replies, struct hr_id128 id, hr_ns now)
 {
+    if (replies->pending_count + replies->known_count == replies->sizes.count_max + replies->sizes.spare_count) {
+        if (replies->known_count == 0) {
+            return false;
+        }
+        evict_oldest(replies, now);
+    }
     uint32_t slot = replies->free;
     if (slot == HR_SLOT_NONE) {
         slot = replies->fresh++;
     } else {
         replies->free = replies->slots[slot].links[HR_REPLY_BY_AGE].next;
     }
-    replies->slots[slot] =
-        (struct hr_reply_slot){.id = id, .bytes = bytes_max, .is_pending = true, .partition = HR_REPLY_UNFILED};
-    replies->reserved_bytes += bytes_max;
+    if (slot == replies->bucket_count) {
+        grow_index(replies);
+    }
+    replies->slots[slot].id = id;
+    replies->slots[slot].is_pending = true;
+    replies->slots[slot].partition = HR_REPLY_UNFILED;
     replies->pending_count++;
-    hr_assert(replies->pending_count + replies->known_count <= replies->sizes.count_max);
-    hr_assert(replies->reserved_bytes + replies->known_bytes <= replies->sizes.bytes_max);
-    hr_id_index_insert(&replies->index, id, slot);
+    add_to_index(replies, slot);
+    return true;
 }
 
 /* The wheel frees an answer up to one tick late, so a lookup checks the exact time. */
 static const struct hr_reply_slot *find_live(struct hr_replies *replies, struct hr_id128 id, hr_ns now)
 {
-    uint32_t slot = hr_id_index_find(&replies->index, id);
+    uint32_t slot = *link_to(replies, id);
     if (slot == HR_SLOT_NONE) {
         return NULL;
     }
@@ -222,17 +275,15 @@ static const struct hr_reply_slot *find_live(struct hr_replies *replies, struct 
     return &replies->slots[slot];
 }
 
-enum hr_err hr_replies_begin(struct hr_replies *replies, struct hr_id128 id, uint32_t bytes_max, hr_ns now,
-                             enum hr_reply_state *ret_state, struct hr_span *ret_answer)
+enum hr_err hr_replies_begin(struct hr_replies *replies, struct hr_id128 id, hr_ns now, enum hr_reply_state *ret_state,
+                             struct hr_span *ret_answer)
 {
-    hr_assert(bytes_max <= HR_REPLY_BYTES_MAX);
     hr_replies_expire(replies, now);
     const struct hr_reply_slot *slot = find_live(replies, id, now);
     if (slot == NULL) {
-        if (!has_room(replies, bytes_max)) {
+        if (!claim(replies, id, now)) {
             return HR_E_FULL;
         }
-        claim(replies, id, bytes_max);
         *ret_state = HR_REPLY_NEW;
     } else if (slot->is_pending) {
         *ret_state = HR_REPLY_PENDING;
@@ -255,47 +306,41 @@ enum hr_err hr_replies_find(struct hr_replies *replies, struct hr_id128 id, hr_n
 
 static uint32_t find_pending(const struct hr_replies *replies, struct hr_id128 id)
 {
-    uint32_t slot = hr_id_index_find(&replies->index, id);
+    uint32_t slot = *link_to(replies, id);
     hr_assert(slot != HR_SLOT_NONE);
     hr_assert(replies->slots[slot].is_pending);
-    hr_assert(replies->slots[slot].bytes <= replies->reserved_bytes);
     return slot;
 }
 
-enum hr_err hr_replies_finish(struct hr_replies *replies, struct hr_id128 id, uint16_t ttl_ms, struct hr_span answer,
-                              hr_ns now)
+void hr_replies_finish(struct hr_replies *replies, struct hr_id128 id, uint16_t ttl_ms, struct hr_span answer,
+                       hr_ns now)
 {
     uint32_t slot = find_pending(replies, id);
     struct hr_reply_slot *entry = &replies->slots[slot];
     hr_assert(ttl_ms >= 1);
     hr_assert(ttl_ms <= HR_ID_TTL_MS_MAX);
-    if (answer.bytes > entry->bytes) {
-        return HR_E_RANGE;
+    hr_assert(answer.bytes <= HR_REPLY_BYTES_MAX);
+    while (replies->known_count == replies->sizes.count_max ||
+           replies->known_bytes + answer.bytes > replies->sizes.bytes_max) {
+        evict_oldest(replies, now);
     }
-    hr_replies_expire(replies, now);
-    replies->reserved_bytes -= entry->bytes;
     replies->pending_count--;
-    *entry = (struct hr_reply_slot){
-        .id = id,
-        .expires_at = now + (hr_defect(ID_FORGETS) ? HR_NS_PER_S : ttl_ms * HR_NS_PER_MS),
-        .ttl_ms = ttl_ms,
-        .chunk = store_answer(replies, answer),
-        .bytes = (uint32_t)answer.bytes,
-        .partition = HR_REPLY_UNFILED,
-    };
+    entry->is_pending = false;
+    entry->expires_at = now + (hr_defect(ID_FORGETS) ? HR_NS_PER_S : ttl_ms * HR_NS_PER_MS);
+    entry->ttl_ms = ttl_ms;
+    entry->chunk = store_answer(replies, answer);
+    entry->bytes = (uint32_t)answer.bytes;
     list_append(replies, &replies->by_age, HR_REPLY_BY_AGE, slot);
     list_append(replies, wheel_at(replies, tick_of(entry->expires_at)), HR_REPLY_BY_EXPIRY, slot);
     replies->unsaved = replies->unsaved == HR_SLOT_NONE ? slot : replies->unsaved;
     replies->unconfirmed = replies->unconfirmed == HR_SLOT_NONE ? slot : replies->unconfirmed;
     replies->known_count++;
     replies->known_bytes += answer.bytes;
-    return HR_OK;
 }
 
 void hr_replies_abandon(struct hr_replies *replies, struct hr_id128 id)
 {
     uint32_t slot = find_pending(replies, id);
-    replies->reserved_bytes -= replies->slots[slot].bytes;
     replies->pending_count--;
     free_slot(replies, slot);
 }
@@ -336,7 +381,7 @@ hr_ns hr_reply_ttl_ns(struct hr_span bytes)
 
 void hr_replies_file(struct hr_replies *replies, struct hr_id128 id, uint32_t partition)
 {
-    uint32_t slot = hr_id_index_find(&replies->index, id);
+    uint32_t slot = *link_to(replies, id);
     if (slot == HR_SLOT_NONE || partition >= HR_PARTITIONS || replies->slots[slot].is_pending) {
         return;
     }
@@ -379,20 +424,7 @@ size_t hr_replies_next(struct hr_replies *replies, uint32_t partition, hr_ns now
     return used;
 }
 
-static bool has_guest_room(const struct hr_replies *replies, size_t bytes)
-{
-    return replies->guest_count < replies->sizes.count_max / 2 &&
-           replies->guest_bytes + bytes <= replies->sizes.bytes_max / 2;
-}
-
-static void mark_guest(struct hr_replies *replies, struct hr_reply_slot *slot)
-{
-    slot->is_guest = true;
-    replies->guest_count++;
-    replies->guest_bytes += slot->bytes;
-}
-
-bool hr_replies_apply(struct hr_replies *replies, uint32_t partition, struct hr_span bytes, bool is_guest, hr_ns now)
+bool hr_replies_apply(struct hr_replies *replies, uint32_t partition, struct hr_span bytes, hr_ns now)
 {
     enum hr_reply_state state;
     struct hr_span known;
@@ -403,13 +435,11 @@ bool hr_replies_apply(struct hr_replies *replies, uint32_t partition, struct hr_
         return false;
     }
     struct hr_span answer = hr_le_read_bytes(&in, in.bytes - in.used);
-    if ((is_guest && !has_guest_room(replies, answer.bytes)) ||
-        hr_replies_begin(replies, id, (uint32_t)answer.bytes, now, &state, &known) != HR_OK) {
+    if (hr_replies_begin(replies, id, now, &state, &known) != HR_OK) {
         return false;
     }
-    /* finish cannot fail: exactly these bytes were reserved. */
-    if (state == HR_REPLY_NEW && hr_replies_finish(replies, id, ttl_ms, answer, now) == HR_OK && is_guest) {
-        mark_guest(replies, &replies->slots[replies->by_age.last]);
+    if (state == HR_REPLY_NEW) {
+        hr_replies_finish(replies, id, ttl_ms, answer, now);
     }
     hr_replies_file(replies, id, partition);
     return true;

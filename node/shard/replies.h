@@ -1,19 +1,21 @@
 /* Replies: remembers the answers to requests with an idempotency id, so that a retry gets the first answer again and
  * consumes nothing (docs/PROTOCOL.md). Every request with an id goes through these steps:
  *
- *   hr_replies_begin   new id: claims it, and reserves room for its answer
+ *   hr_replies_begin   new id: claims it
  *                      pending id: its first request is still being decided; the retry must wait or be refused
  *                      known id: returns the answer
  *   hr_replies_finish  stores the answer for a claimed id, until its ttl has passed
  *   hr_replies_abandon drops a claim: nothing was consumed, and a retry counts as new
  *
- * Room is reserved before anything is consumed, so the answer to a charged request can always be stored. Without room,
- * begin fails; no answer is dropped before it expires. A claim lasts until it is finished or abandoned.
+ * When the pool is full, the oldest answers are evicted: their requests are the least likely to be retried. A claim
+ * lasts until it is finished or abandoned.
  *
  * Each answer has its own ttl. Answers are stored in chained chunks and expire by a timer wheel, so a long-lived one
  * never pins the memory of short-lived ones.
  *
- * Entries are keyed by a keyed hash of the id; the id itself is not stored.
+ * Entries are keyed by a keyed hash of the id; the id itself is not stored. The index grows by one bucket at a time
+ * (linear hashing), so only as much memory is touched as the most ids at one time have needed.
+ *
  * Thread: the caller's. Pure: `now` is steady time. Memory: handed in, zero-filled. Every call is O(1) on average,
  * besides copying and expiry. */
 #ifndef HR_NODE_SHARD_REPLIES_H
@@ -37,8 +39,9 @@
 #define HR_REPLY_BYTES_MAX 65536U
 
 struct hr_replies_sizes {
-    uint32_t count_max; /* pending plus known ids, 1 to HR_ID_INDEX_COUNT_MAX */
-    uint64_t bytes_max; /* total of all answers, at least HR_REPLY_BYTES_MAX */
+    uint32_t count_max;   /* known ids, 1 to 2^31 */
+    uint64_t bytes_max;   /* total of all answers, at least HR_REPLY_BYTES_MAX */
+    uint32_t spare_count; /* further slots, for pending ids */
 };
 
 enum hr_reply_state {
@@ -63,12 +66,12 @@ struct hr_reply_slot {
     hr_ns expires_at;
     uint64_t number; /* increases along its partition's list */
     struct hr_reply_link links[HR_REPLY_ORDERS];
-    uint32_t chunk;     /* first chunk of the answer */
-    uint32_t bytes;     /* size of the answer; while pending, the size reserved */
+    uint32_t chunk; /* first chunk of the answer */
+    uint32_t bytes; /* size of the answer */
+    uint32_t next_in_bucket;
     uint32_t partition; /* the partition that it moves with, or HR_REPLY_UNFILED */
     uint16_t ttl_ms;
     bool is_pending;
-    bool is_guest; /* it came from another node */
 };
 
 #define HR_REPLY_UNFILED UINT32_MAX
@@ -76,7 +79,8 @@ struct hr_reply_slot {
 struct hr_replies {
     struct hr_replies_sizes sizes;
     struct hr_reply_slot *slots;
-    struct hr_id_index index;
+    uint32_t *buckets;                  /* the index: the first slot of each chain */
+    uint32_t bucket_count, bucket_mask; /* the mask is one less than a power of two, and covers all buckets */
     struct hr_reply_chunk *chunks;
     char *answer; /* contiguous copy of the answer last read */
     struct hr_reply_list by_age;
@@ -88,24 +92,24 @@ struct hr_replies {
     uint32_t free_chunk, fresh_chunk;
     uint32_t unsaved;     /* the oldest answer not yet put into a batch; HR_SLOT_NONE: none */
     uint32_t unconfirmed; /* the oldest answer that the store has not confirmed */
-    uint32_t pending_count, known_count, guest_count;
-    uint64_t reserved_bytes, known_bytes, guest_bytes;
+    uint32_t pending_count, known_count;
+    uint64_t known_bytes;
+    uint64_t evicted_count; /* answers dropped before their ttl had passed */
+    hr_ns evicted_before;   /* all answers that were finished before this time are gone */
 };
 
-#define HR_REPLIES_FULL_TEXT "too many request ids to remember: send a shorter id_ttl_ms, or raise memory.replies"
+#define HR_REPLIES_FULL_TEXT "too many request ids belong to undecided requests"
 
 void hr_replies_init(struct hr_replies *replies, const struct hr_replies_sizes *sizes, struct hr_bump *bump);
 
-/* Looks up `id`. A new id becomes pending, with bytes_max bytes reserved (at most HR_REPLY_BYTES_MAX). *ret_answer is
- * set for HR_REPLY_KNOWN and is valid until the next call. HR_E_FULL: there is no room for a new id; nothing has
- * changed. */
-HR_MUST enum hr_err hr_replies_begin(struct hr_replies *replies, struct hr_id128 id, uint32_t bytes_max, hr_ns now,
+/* Looks up `id`. A new id becomes pending. *ret_answer is set for HR_REPLY_KNOWN and is valid until the next call.
+ * HR_E_FULL: every slot has a pending id; nothing has changed. */
+HR_MUST enum hr_err hr_replies_begin(struct hr_replies *replies, struct hr_id128 id, hr_ns now,
                                      enum hr_reply_state *ret_state, struct hr_span *ret_answer);
 
-/* Stores a copy of the answer for a pending id; ttl_ms is 1 to HR_ID_TTL_MS_MAX. HR_E_RANGE: it is longer than the
- * reserved size; the id stays pending. */
-HR_MUST enum hr_err hr_replies_finish(struct hr_replies *replies, struct hr_id128 id, uint16_t ttl_ms,
-                                      struct hr_span answer, hr_ns now);
+/* Stores a copy of the answer, of at most HR_REPLY_BYTES_MAX, for a pending id; ttl_ms is 1 to HR_ID_TTL_MS_MAX. */
+void hr_replies_finish(struct hr_replies *replies, struct hr_id128 id, uint16_t ttl_ms, struct hr_span answer,
+                       hr_ns now);
 
 /* Looks up `id` without claiming it. *ret_answer is valid until the next call. HR_E_PENDING. HR_E_NOT_FOUND. */
 HR_MUST enum hr_err hr_replies_find(struct hr_replies *replies, struct hr_id128 id, hr_ns now,
@@ -127,10 +131,10 @@ void hr_replies_file(struct hr_replies *replies, struct hr_id128 id, uint32_t pa
 hr_ns hr_reply_ttl_ns(struct hr_span bytes);
 
 /* next: encodes a partition's next answer after *cursor (0 at first) and returns its size; 0: no more.
- * apply: adds an encoded answer, unless its id is present, with its whole ttl from now. is_guest: it comes from another
- * node; those get at most half of the pool, so that they cannot keep out new ids. False: invalid, or no room. */
+ * apply: adds an encoded answer, unless its id is present, with its whole ttl from now. False: it is invalid, or every
+ * slot has a pending id. */
 size_t hr_replies_next(struct hr_replies *replies, uint32_t partition, hr_ns now, uint64_t *cursor, uint8_t *out);
-bool hr_replies_apply(struct hr_replies *replies, uint32_t partition, struct hr_span bytes, bool is_guest, hr_ns now);
+bool hr_replies_apply(struct hr_replies *replies, uint32_t partition, struct hr_span bytes, hr_ns now);
 
 /* Encodes the next answer to be stored, oldest first, and returns its size and partition; 0: none is left. After
  * end_save with is_saved false, the answers returned since the previous end_save are returned again. */
@@ -148,7 +152,7 @@ static inline bool hr_replies_has_unsaved(const struct hr_replies *replies)
     return replies->unsaved != HR_SLOT_NONE;
 }
 
-/* Drops expired answers. begin and finish call it too. */
+/* Drops expired answers. begin calls it too. */
 void hr_replies_expire(struct hr_replies *replies, hr_ns now);
 
 #endif

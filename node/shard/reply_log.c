@@ -45,10 +45,17 @@ static struct hr_reply_era *note_segment(struct hr_reply_log *log, uint64_t numb
     return last;
 }
 
-/* If the batch fills up, the next batch deletes the rest of the era. */
-static void delete_old(struct hr_reply_log *log, struct hr_store_batch *batch, hr_ns now)
+static bool is_over(const struct hr_reply_era *era, const struct hr_replies *replies, hr_ns now)
 {
-    while (log->count > 0 && era_at(log, 0)->began_at + HR_REPLY_ERA_NS + era_at(log, 0)->ttl_ns <= now) {
+    hr_ns ended_at = era->began_at + HR_REPLY_ERA_NS;
+    return ended_at + era->ttl_ns <= now || ended_at <= replies->evicted_before;
+}
+
+/* If the batch fills up, the next batch deletes the rest of the era. */
+static void delete_old(struct hr_reply_log *log, const struct hr_replies *replies, struct hr_store_batch *batch,
+                       hr_ns now)
+{
+    while (log->count > 0 && is_over(era_at(log, 0), replies, now)) {
         struct hr_reply_era *era = era_at(log, 0);
         while (era->first < era->beyond) {
             struct hr_store_key key = hr_store_key_of_number(HR_RECORD_REPLY, era->first);
@@ -88,7 +95,7 @@ static void put_segment(struct hr_reply_log *log, struct hr_replies *replies, st
 
 bool hr_reply_log_put(struct hr_reply_log *log, struct hr_replies *replies, struct hr_store_batch *batch, hr_ns now)
 {
-    delete_old(log, batch, now);
+    delete_old(log, replies, batch, now);
     hr_replies_expire(replies, now);
     while (hr_replies_has_unsaved(replies) && has_room(batch)) {
         put_segment(log, replies, batch, now);
@@ -123,7 +130,7 @@ enum hr_err hr_reply_log_restore(struct hr_reply_log *log, struct hr_replies *re
     enum hr_err err;
     while ((err = hr_reply_segment_next(&segment, &partition, &bytes)) == HR_OK) {
         if (elapsed_ns < hr_reply_ttl_ns(bytes) && is_own(log, partition)) {
-            (void)hr_replies_apply(replies, partition, bytes, false, now - elapsed_ns);
+            (void)hr_replies_apply(replies, partition, bytes, now - elapsed_ns);
         }
     }
     hr_replies_note_restored(replies);

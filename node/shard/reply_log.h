@@ -1,6 +1,6 @@
 /* Reply log: stores the remembered answers (replies.h) and restores them at start. Each batch gets numbered segments
  * (storage/format/reply_segment.h) with the answers since the previous batch. A segment is deleted when all its answers
- * have expired, so the log covers about a minute at most and is never rewritten.
+ * have expired or been evicted, so the log covers about a minute at most and is never rewritten.
  *
  * The shards of a node divide the segment numbers among them as for counter segments (region/slice.h). After a start
  * with another number of shards, the number alone decides which shard deletes a segment.

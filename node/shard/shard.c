@@ -28,7 +28,9 @@ static struct hr_shard *lay_out(const struct hr_shard_config *config, struct hr_
                                 struct hr_bump *bump)
 {
     struct hr_shard *shard = hr_bump_take(bump, 1, sizeof(struct hr_shard), 64);
-    const struct hr_replies_sizes replies = {.count_max = config->replies_max, .bytes_max = config->replies_bytes};
+    /* An id is pending while its request waits for the store or, less often, for other owners. */
+    const struct hr_replies_sizes replies = {
+        .count_max = config->replies_max, .bytes_max = config->replies_bytes, .spare_count = 2 * config->waiting_max};
     hr_replies_init(&parts->replies, &replies, bump);
     hr_topk_init(&parts->hot_keys, config->hot_keys_max, 0, bump);
     hr_meter_init(&parts->meter, &config->meter, bump);
@@ -167,7 +169,7 @@ struct hr_meter *hr_shard_meter(struct hr_shard *shard)
 struct hr_metrics_use hr_shard_replies(const struct hr_shard *shard)
 {
     const struct hr_replies *replies = &shard->replies;
-    return (struct hr_metrics_use){replies->known_bytes + replies->reserved_bytes, replies->sizes.bytes_max};
+    return (struct hr_metrics_use){replies->known_bytes, replies->sizes.bytes_max};
 }
 
 const struct hr_topk *hr_shard_hot_keys(const struct hr_shard *shard)

@@ -52,7 +52,7 @@ static enum hr_err adjust_once(struct hr_shard *shard, enum hr_method method, st
     const struct hr_id128 key = hr_shard_reply_key(shard, method, params->id);
     enum hr_reply_state state;
     struct hr_span reply;
-    if (hr_replies_begin(&shard->replies, key, 0, now.steady, &state, &reply) != HR_OK) {
+    if (hr_replies_begin(&shard->replies, key, now.steady, &state, &reply) != HR_OK) {
         return HR_E_MEMORY;
     }
     if (state != HR_REPLY_NEW) {
@@ -60,9 +60,10 @@ static enum hr_err adjust_once(struct hr_shard *shard, enum hr_method method, st
         return state == HR_REPLY_KNOWN ? HR_OK : HR_E_PENDING;
     }
     enum hr_err err = adjust(shard, method, now);
-    if (err != HR_OK || hr_replies_finish(&shard->replies, key, params->id_ttl_ms, HR_SPAN(""), now.steady) != HR_OK) {
+    if (err != HR_OK) {
         hr_replies_abandon(&shard->replies, key);
     } else {
+        hr_replies_finish(&shard->replies, key, params->id_ttl_ms, HR_SPAN(""), now.steady);
         file_id(shard, method, key);
     }
     return err;

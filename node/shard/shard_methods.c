@@ -30,7 +30,7 @@ static void explain_invalid(const struct hr_shard *shard, const struct hr_params
     hr_fault_add_text(fault, hr_span_of(hr_limiter_fault(shard->limiter)));
 }
 
-/* Maps an error to a fault. HR_E_MEMORY (no room to remember the answer) and HR_E_RANGE (no room for another inline
+/* Maps an error to a fault. HR_E_MEMORY (no room for another pending id) and HR_E_RANGE (no room for another inline
  * rule) come from the shard itself. */
 static void fault_of(const struct hr_shard *shard, const struct hr_params *params, enum hr_err err,
                      struct hr_fault *fault)
@@ -229,29 +229,26 @@ static struct hr_id128 reply_key(const struct hr_shard *shard, const struct hr_p
     return (struct hr_id128){id.hi ^ key.hi, id.lo ^ key.lo};
 }
 
-static void finish_claim(struct hr_shard *shard, const struct hr_params *params, struct hr_span answer, bool is_decided,
-                         struct hr_now now)
+static void remember(struct hr_shard *shard, struct hr_id128 key, uint16_t ttl_ms, struct hr_span answer, hr_ns now)
 {
-    struct hr_id128 key = reply_key(shard, params);
-    if (!is_decided || hr_replies_finish(&shard->replies, key, params->id_ttl_ms, answer, now.steady) != HR_OK) {
-        hr_replies_abandon(&shard->replies, key);
-    } else if (shard->decision.row_count > 0) { /* a request is routed by its first counter */
+    hr_replies_finish(&shard->replies, key, ttl_ms, answer, now);
+    if (shard->decision.row_count > 0) { /* a request is routed by its first counter */
         hr_replies_file(&shard->replies, key, hr_place_partition(shard->decision.rows[0].counter));
     }
 }
 
-/* Decides a check, a throttle or one item of a check_many, and packs the decision. Room for the reply is reserved
- * before anything is consumed. HR_E_PENDING: it must wait for the store, or for the first request with its id. */
+/* Decides a check, a throttle or one item of a check_many, and packs the decision. HR_E_PENDING: it must wait for the
+ * store, or for the first request with its id. */
 static enum hr_err check_with_id(struct hr_shard *shard, const struct hr_shard_request *asked,
                                  const struct hr_hot_plan *plan, struct hr_now now, struct hr_progress *progress,
                                  struct hr_packer *out)
 {
     const struct hr_params *params = &asked->params;
+    const struct hr_id128 key = reply_key(shard, params);
     enum hr_reply_state state = HR_REPLY_NEW;
     struct hr_span reply = {"", 0};
     if (!progress->has_claim) {
-        enum hr_err err = hr_replies_begin(&shard->replies, reply_key(shard, params), HR_DECISION_BYTES_MAX, now.steady,
-                                           &state, &reply);
+        enum hr_err err = hr_replies_begin(&shard->replies, key, now.steady, &state, &reply);
         if (err != HR_OK || state == HR_REPLY_PENDING) {
             return err != HR_OK ? HR_E_MEMORY : HR_E_PENDING;
         }
@@ -270,8 +267,11 @@ static enum hr_err check_with_id(struct hr_shard *shard, const struct hr_shard_r
     if (err == HR_OK) {
         pack_decision(shard, params, out);
     }
-    bool is_decided = err == HR_OK && hr_packer_fits(out);
-    finish_claim(shard, params, (struct hr_span){out->at + begin, out->wanted - begin}, is_decided, now);
+    if (err == HR_OK && hr_packer_fits(out)) {
+        remember(shard, key, params->id_ttl_ms, (struct hr_span){out->at + begin, out->wanted - begin}, now.steady);
+    } else {
+        hr_replies_abandon(&shard->replies, key);
+    }
     return err;
 }
 

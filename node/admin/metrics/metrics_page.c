@@ -230,6 +230,7 @@ static void add_worker(struct sample *sample, const struct hr_control *control, 
     add_use(&source->leases, (struct hr_metrics_use){usage.leases, usage.leases_max});
     add_use(&source->log_blocks, (struct hr_metrics_use){usage.log_blocks, usage.log_blocks_max});
     add_use(&source->replies, hr_shard_replies(shard));
+    source->replies_evicted += hr_shard_parts(shard).replies->evicted_count;
     source->degraded += holds == NULL ? 0 : hr_holds_counts(holds).degraded;
     source->store.lag_ns = lag_ns > source->store.lag_ns ? lag_ns : source->store.lag_ns;
     add_hot(&source->hot, hr_core_hot_counts(control->cores[worker]));

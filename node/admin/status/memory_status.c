@@ -62,8 +62,7 @@ static void read_pools(const struct hr_control *control, uint32_t worker, hr_ns 
     for (enum hr_pool pool = 0; pool < HR_POOLS; pool++) {
         ret_uses[pool] = widen(hr_limiter_pool_use(hr_shard_limiter(shard), pool));
     }
-    ret_uses[HR_POOL_REPLIES] =
-        (struct hr_metrics_use){replies->known_count + replies->pending_count, replies->sizes.count_max};
+    ret_uses[HR_POOL_REPLIES] = (struct hr_metrics_use){replies->known_count, replies->sizes.count_max};
     ret_uses[HR_POOL_REPLY_BYTES] = hr_shard_replies(shard);
     ret_uses[HR_POOL_THROTTLE_RATES] = widen(hr_limiter_throttle_rates(hr_shard_limiter(shard)));
     ret_uses[HR_POOL_GLOBAL] = (struct hr_metrics_use){caps.hot, caps.hot_max};

@@ -44,7 +44,7 @@ struct hr_replay {
 };
 
 static const struct hr_hash_key secret = {{0}}; /* nothing here is secret, and leases must be the same in every run */
-static const struct hr_replies_sizes replies_sizes = {IDS_MAX, ID_ANSWER_BYTES_MAX};
+static const struct hr_replies_sizes replies_sizes = {.count_max = IDS_MAX, .bytes_max = ID_ANSWER_BYTES_MAX};
 
 static struct hr_limiter_sizes sizes_for(uint32_t limit_count, uint32_t counters_max)
 {
@@ -336,7 +336,8 @@ static enum hr_err run_once(struct hr_replay *replay, const struct hr_op *op, st
     const struct hr_id128 id = hr_keyed_hash(&key, op->id.at, op->id.bytes);
     enum hr_reply_state state = HR_REPLY_NEW;
     struct hr_span kept = HR_SPAN("");
-    if (hr_replies_begin(&replay->replies, id, sizeof(replay->decision), now.steady, &state, &kept) != HR_OK) {
+    if (replay->replies.evicted_count > 0 ||
+        hr_replies_begin(&replay->replies, id, now.steady, &state, &kept) != HR_OK) {
         hr_problem_what(problem, "too many ids within one minute");
         return HR_E_FULL;
     }
@@ -348,7 +349,9 @@ static enum hr_err run_once(struct hr_replay *replay, const struct hr_op *op, st
     kept.at = (const char *)&replay->decision;
     kept.bytes =
         op->kind == HR_OP_CHECK ? (size_t)((char *)(replay->decision.rows + replay->decision.row_count) - kept.at) : 0;
-    if (err != HR_OK || hr_replies_finish(&replay->replies, id, HR_ID_TTL_MS_MAX, kept, now.steady) != HR_OK) {
+    if (err == HR_OK) {
+        hr_replies_finish(&replay->replies, id, HR_ID_TTL_MS_MAX, kept, now.steady);
+    } else {
         hr_replies_abandon(&replay->replies, id);
     }
     return err;

@@ -79,9 +79,11 @@ class Node(app.Case):
     def test_limits_hold_when_the_memory_for_ids_is_full(self):
         node = self.start("replies: 1000, ")
         call = self.client(app.address(node))
-        spent = next(i for i in range(10000) if call("charge", own_id=f"id{i}").status == app.RESOURCE_EXHAUSTED)
-        self.assert_has(call("charge"), status=app.OK)
-        self.assert_has(call("check"), failure=app.OK, units=app.BURST - spent - 2)
+        for i in range(1100):
+            self.assert_has(call("check", f"filler{i}", own_id=f"id{i}"), failure=app.OK)
+        for _ in range(2):
+            self.assert_has(call("charge", own_id="own"), status=app.OK)
+        self.assert_has(call("check"), failure=app.OK, units=app.BURST - 2)
 
     def test_a_report_finds_a_node_that_has_restarted(self):
         node = self.start()

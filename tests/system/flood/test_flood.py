@@ -55,6 +55,12 @@ def resident_kib(node):
     return int(pathlib.Path(f"/proc/{node.process.pid}/status").read_text().split("RssAnon:")[1].split()[0])
 
 
+def metrics_of(node):
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    with direct.open(f"http://{node.host}:{node.http_port}/metrics") as page:
+        return page.read().decode().splitlines()
+
+
 class Flood(case.Case):
     def lone(self, memory="", workers=1):
         region = self.region(LIMITS, size=1)
@@ -97,9 +103,7 @@ class Keys(Flood):
                 self.assertEqual(by_limit(node)["ip"]["evicted"], 25000)
                 self.assertEqual(node.ask("status")["memory"]["warning"], "counters 100% full: raise memory.counters")
                 self.assert_logged(node, "limit_overflow limit=ip pool=counters")
-                direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-                with direct.open(f"http://{node.host}:{node.http_port}/metrics") as page:
-                    metrics = page.read().decode().splitlines()
+                metrics = metrics_of(node)
                 self.assertIn('headroom_evictions_total{limit="ip"} 25000', metrics)
                 self.assertIn('headroom_pool_used_ratio{pool="counters"} 1.00', metrics)
                 node.stop()
@@ -150,11 +154,19 @@ class Keys(Flood):
 
 
 class Ids(Flood):
-    def test_a_full_pool_refuses_and_a_short_ttl_avoids_that(self):
+    def test_a_full_pool_evicts_the_oldest_and_a_short_ttl_avoids_that(self):
         node = self.lone("replies: 2000")
         short = {**keys("wide"), "id": NUMBER, "id_ttl_ms": 1}
         self.assertEqual(flood(node, 5000, short, per_second=5000), (5000, 0))
-        self.assertGreaterEqual(flood(node, 3000, {**keys("wide"), "id": "long" + NUMBER})[1], 1000)
+        self.assertIn("headroom_replies_evicted_total 0", metrics_of(node))
+
+        def left(request_id):
+            return node.ask("check", attributes={"user": "u"}, id=request_id)["limits"][0]["remaining"]
+
+        self.assertEqual(left("oldest"), 9)
+        self.assertEqual(flood(node, 3000, {**keys("wide"), "id": "long" + NUMBER}), (3000, 0))
+        self.assertEqual([left(request_id) for request_id in ("newest", "newest", "oldest")], [8, 8, 7])
+        self.assertIn("headroom_replies_evicted_total 1003", metrics_of(node))
 
     def test_the_ttl_holds_over_several_workers(self):
         node = self.lone(workers=3)

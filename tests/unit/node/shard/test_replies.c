@@ -12,6 +12,7 @@
 #include "node/shard/replies.h"
 
 #define IDS 40
+#define SPARE_COUNT 2
 #define START (HR_NS_PER_S * 1000)
 
 struct opened {
@@ -21,7 +22,7 @@ struct opened {
 
 static void open_replies(struct opened *opened, uint32_t count_max, uint64_t bytes_max)
 {
-    struct hr_replies_sizes sizes = {count_max, bytes_max};
+    struct hr_replies_sizes sizes = {count_max, bytes_max, SPARE_COUNT};
     struct hr_bump measure = {.at = NULL};
     hr_replies_init(&opened->replies, &sizes, &measure);
     opened->memory = calloc(1, measure.taken);
@@ -33,13 +34,14 @@ static void open_replies(struct opened *opened, uint32_t count_max, uint64_t byt
 
 static struct hr_id128 id_of(uint64_t number)
 {
-    return (struct hr_id128){number, number % 3};
+    return (struct hr_id128){number, number % 3 == 0 ? 5 : number};
 }
 
 struct model_id {
     enum hr_reply_state state; /* HR_REPLY_NEW: nothing is known of it */
     uint32_t bytes, salt;
     hr_ns expires_at;
+    uint64_t order; /* in which the answers were stored */
 };
 
 struct model {
@@ -47,6 +49,7 @@ struct model {
     uint32_t count_max;
     uint64_t bytes_max;
     hr_ns now;
+    uint64_t finished, evicted;
 };
 
 static void fill(char *answer, uint32_t bytes, uint32_t salt)
@@ -73,27 +76,45 @@ static void model_expire(struct model *model)
     }
 }
 
-static bool model_has_room(const struct model *model, uint32_t bytes)
+struct sums {
+    uint64_t pending, known, bytes;
+};
+
+static struct sums sums_of(const struct model *model)
 {
-    uint64_t taken = 0;
-    uint32_t count = 0;
+    struct sums sums = {0};
     for (size_t i = 0; i < IDS; i++) {
-        taken += model->ids[i].state == HR_REPLY_NEW ? 0 : model->ids[i].bytes;
-        count += model->ids[i].state != HR_REPLY_NEW;
+        sums.pending += model->ids[i].state == HR_REPLY_PENDING;
+        sums.known += model->ids[i].state == HR_REPLY_KNOWN;
+        sums.bytes += model->ids[i].state == HR_REPLY_KNOWN ? model->ids[i].bytes : 0;
     }
-    return count < model->count_max && taken + bytes <= model->bytes_max;
+    return sums;
 }
 
-static void begin_both(struct opened *opened, struct model *model, uint64_t number, uint32_t bytes)
+static void model_evict(struct model *model)
+{
+    size_t oldest = 0;
+    for (size_t i = 1; i < IDS; i++) {
+        bool is_older = model->ids[oldest].state != HR_REPLY_KNOWN || model->ids[i].order < model->ids[oldest].order;
+        oldest = model->ids[i].state == HR_REPLY_KNOWN && is_older ? i : oldest;
+    }
+    model->ids[oldest].state = HR_REPLY_NEW;
+    model->evicted++;
+}
+
+static void begin_both(struct opened *opened, struct model *model, uint64_t number)
 {
     struct model_id *expected = &model->ids[number];
     enum hr_reply_state state = HR_REPLY_NEW;
     struct hr_span reply;
-    model_expire(model);
-    enum hr_err err = hr_replies_begin(&opened->replies, id_of(number), bytes, model->now, &state, &reply);
-    if (expected->state == HR_REPLY_NEW && !model_has_room(model, bytes)) {
-        assert_int_equal(err, HR_E_FULL);
-        return;
+    const struct sums sums = sums_of(model);
+    enum hr_err err = hr_replies_begin(&opened->replies, id_of(number), model->now, &state, &reply);
+    if (expected->state == HR_REPLY_NEW && sums.pending + sums.known == model->count_max + SPARE_COUNT) {
+        if (sums.known == 0) {
+            assert_int_equal(err, HR_E_FULL);
+            return;
+        }
+        model_evict(model);
     }
     assert_int_equal(err, HR_OK);
     assert_int_equal(state, expected->state);
@@ -101,13 +122,12 @@ static void begin_both(struct opened *opened, struct model *model, uint64_t numb
         expect_answer(&reply, expected->bytes, expected->salt);
     } else if (state == HR_REPLY_NEW) {
         expected->state = HR_REPLY_PENDING;
-        expected->bytes = bytes;
     }
 }
 
 static void finish_both(struct opened *opened, struct model *model, uint64_t number, struct hr_rng *rng)
 {
-    static char answer[HR_REPLY_BYTES_MAX + 1];
+    static char answer[HR_REPLY_BYTES_MAX];
     struct model_id *expected = &model->ids[number];
     if (expected->state != HR_REPLY_PENDING) {
         return;
@@ -117,32 +137,25 @@ static void finish_both(struct opened *opened, struct model *model, uint64_t num
         expected->state = HR_REPLY_NEW;
         return;
     }
-    struct hr_span too_long = {answer, expected->bytes + 1};
-    assert_int_equal(hr_replies_finish(&opened->replies, id_of(number), HR_ID_TTL_MS_MAX, too_long, model->now),
-                     HR_E_RANGE);
-    uint32_t bytes = (uint32_t)hr_rng_below(rng, expected->bytes + 1);
+    uint32_t bytes = (uint32_t)hr_rng_below(rng, (hr_rng_chance(rng, 1, 4) ? HR_REPLY_BYTES_MAX : 600) + 1);
     uint16_t ttl_ms = (uint16_t)(1000 * (1 + hr_rng_below(rng, 60)));
-    *expected =
-        (struct model_id){HR_REPLY_KNOWN, bytes, (uint32_t)hr_rng_next(rng), model->now + ttl_ms * HR_NS_PER_MS};
+    while (sums_of(model).known == model->count_max || sums_of(model).bytes + bytes > model->bytes_max) {
+        model_evict(model);
+    }
+    *expected = (struct model_id){HR_REPLY_KNOWN, bytes, (uint32_t)hr_rng_next(rng), model->now + ttl_ms * HR_NS_PER_MS,
+                                  model->finished++};
     fill(answer, bytes, expected->salt);
-    struct hr_span span = {answer, bytes};
-    assert_int_equal(hr_replies_finish(&opened->replies, id_of(number), ttl_ms, span, model->now), HR_OK);
+    hr_replies_finish(&opened->replies, id_of(number), ttl_ms, (struct hr_span){answer, bytes}, model->now);
 }
 
 static void expect_sums(const struct hr_replies *replies, struct model *model)
 {
-    uint64_t pending = 0, known = 0, aside = 0, kept = 0;
     model_expire(model);
-    for (size_t i = 0; i < IDS; i++) {
-        pending += model->ids[i].state == HR_REPLY_PENDING;
-        aside += model->ids[i].state == HR_REPLY_PENDING ? model->ids[i].bytes : 0;
-        known += model->ids[i].state == HR_REPLY_KNOWN;
-        kept += model->ids[i].state == HR_REPLY_KNOWN ? model->ids[i].bytes : 0;
-    }
-    assert_int_equal(replies->pending_count, pending);
-    assert_int_equal(replies->reserved_bytes, aside);
-    assert_int_equal(replies->known_count, known);
-    assert_int_equal(replies->known_bytes, kept);
+    const struct sums sums = sums_of(model);
+    assert_int_equal(replies->pending_count, sums.pending);
+    assert_int_equal(replies->known_count, sums.known);
+    assert_int_equal(replies->known_bytes, sums.bytes);
+    assert_int_equal(replies->evicted_count, model->evicted);
 }
 
 static void run_against_model(uint64_t seed)
@@ -156,8 +169,7 @@ static void run_against_model(uint64_t seed)
     for (int step = 0; step < 2000; step++) {
         uint64_t number = hr_rng_below(&rng, IDS);
         if (hr_rng_chance(&rng, 1, 2)) {
-            uint64_t most = hr_rng_chance(&rng, 1, 4) ? HR_REPLY_BYTES_MAX : 600;
-            begin_both(&opened, &model, number, (uint32_t)hr_rng_below(&rng, most + 1));
+            begin_both(&opened, &model, number);
         } else {
             finish_both(&opened, &model, number, &rng);
         }
@@ -181,7 +193,7 @@ static enum hr_reply_state state_of(struct hr_replies *replies, uint64_t number,
 {
     enum hr_reply_state state = HR_REPLY_NEW;
     struct hr_span reply;
-    assert_int_equal(hr_replies_begin(replies, id_of(number), 10, now, &state, &reply), HR_OK);
+    assert_int_equal(hr_replies_begin(replies, id_of(number), now, &state, &reply), HR_OK);
     return state;
 }
 
@@ -193,30 +205,27 @@ static void an_answer_is_known_for_sixty_seconds_from_its_end(void **state)
     assert_int_equal(state_of(&opened.replies, 1, START), HR_REPLY_NEW);
     hr_ns finished = START + 5 * HR_REPLY_KEPT_NS;
     assert_int_equal(state_of(&opened.replies, 1, finished), HR_REPLY_PENDING);
-    assert_int_equal(hr_replies_finish(&opened.replies, id_of(1), HR_ID_TTL_MS_MAX, HR_SPAN("yes"), finished), HR_OK);
+    hr_replies_finish(&opened.replies, id_of(1), HR_ID_TTL_MS_MAX, HR_SPAN("yes"), finished);
     assert_int_equal(state_of(&opened.replies, 1, finished + HR_REPLY_KEPT_NS - 1), HR_REPLY_KNOWN);
     assert_int_equal(state_of(&opened.replies, 1, finished + HR_REPLY_KEPT_NS), HR_REPLY_NEW);
     free(opened.memory);
 }
 
-static void room_that_is_set_aside_is_never_given_away(void **state)
+static void only_the_memory_of_the_most_ids_at_one_time_is_touched(void **state)
 {
     (void)state;
     struct opened opened;
-    enum hr_reply_state found;
-    struct hr_span reply;
-    static char big[HR_REPLY_BYTES_MAX];
-    open_replies(&opened, 8, HR_REPLY_BYTES_MAX + 5);
-    struct hr_replies *replies = &opened.replies;
-    assert_int_equal(hr_replies_begin(replies, id_of(1), HR_REPLY_BYTES_MAX, START, &found, &reply), HR_OK);
-    assert_int_equal(hr_replies_begin(replies, id_of(2), 6, START, &found, &reply), HR_E_FULL);
-    assert_int_equal(hr_replies_begin(replies, id_of(2), 5, START, &found, &reply), HR_OK);
-    assert_int_equal(hr_replies_begin(replies, id_of(3), 1, START, &found, &reply), HR_E_FULL);
-    assert_int_equal(hr_replies_finish(replies, id_of(2), HR_ID_TTL_MS_MAX, HR_SPAN("12345"), START), HR_OK);
-    assert_int_equal(hr_replies_finish(replies, id_of(1), HR_ID_TTL_MS_MAX, (struct hr_span){big, sizeof(big)}, START),
-                     HR_OK);
-    assert_int_equal(hr_replies_begin(replies, id_of(3), 1, START, &found, &reply), HR_E_FULL);
-    assert_int_equal(hr_replies_begin(replies, id_of(3), 1, START + HR_REPLY_KEPT_NS, &found, &reply), HR_OK);
+    struct hr_rng rng = {1};
+    open_replies(&opened, 256000, UINT64_C(64) << 20);
+    for (hr_ns i = 0; i < 100000; i++) {
+        uint64_t number = hr_rng_next(&rng) / 3 * 3 + 1;
+        hr_ns now = START + i * HR_NS_PER_MS;
+        assert_int_equal(state_of(&opened.replies, number, now), HR_REPLY_NEW);
+        hr_replies_finish(&opened.replies, id_of(number), 1000, HR_SPAN("yes"), now);
+    }
+    assert_in_range(opened.replies.fresh, 1000, 1021);
+    assert_in_range(opened.replies.fresh_chunk, 1000, 1021);
+    assert_in_range(opened.replies.bucket_count, 1000, 1021);
     free(opened.memory);
 }
 
@@ -226,7 +235,7 @@ static void a_shorter_ttl_is_exact(void **state)
     struct opened opened;
     open_replies(&opened, 2, HR_REPLY_BYTES_MAX);
     assert_int_equal(state_of(&opened.replies, 1, START), HR_REPLY_NEW);
-    assert_int_equal(hr_replies_finish(&opened.replies, id_of(1), 7, HR_SPAN("yes"), START), HR_OK);
+    hr_replies_finish(&opened.replies, id_of(1), 7, HR_SPAN("yes"), START);
     assert_int_equal(state_of(&opened.replies, 1, START + 7 * HR_NS_PER_MS - 1), HR_REPLY_KNOWN);
     assert_int_equal(state_of(&opened.replies, 1, START + 7 * HR_NS_PER_MS), HR_REPLY_NEW);
     free(opened.memory);
@@ -246,11 +255,11 @@ static void fifty_thousand_a_second_at_two_seconds_fit_the_default_pool(void **s
         const struct hr_id128 id = {hr_rng_next(&rng), hr_rng_next(&rng)};
         hr_ns now = START + i * (HR_NS_PER_S / 50000);
         uint16_t ttl_ms = i % 100 == 0 ? HR_ID_TTL_MS_MAX : 2000;
-        assert_int_equal(hr_replies_begin(&opened.replies, id, HR_DECISION_BYTES_MAX, now, &found, &reply), HR_OK);
-        assert_int_equal(hr_replies_finish(&opened.replies, id, ttl_ms, (struct hr_span){answer, sizeof(answer)}, now),
-                         HR_OK);
+        assert_int_equal(hr_replies_begin(&opened.replies, id, now, &found, &reply), HR_OK);
+        hr_replies_finish(&opened.replies, id, ttl_ms, (struct hr_span){answer, sizeof(answer)}, now);
     }
     assert_in_range(opened.replies.known_count, 129000, 130000);
+    assert_int_equal(opened.replies.evicted_count, 0);
     free(opened.memory);
 }
 
@@ -261,7 +270,7 @@ int main(void)
         cmocka_unit_test(a_shorter_ttl_is_exact),
         cmocka_unit_test(fifty_thousand_a_second_at_two_seconds_fit_the_default_pool),
         cmocka_unit_test(an_answer_is_known_for_sixty_seconds_from_its_end),
-        cmocka_unit_test(room_that_is_set_aside_is_never_given_away),
+        cmocka_unit_test(only_the_memory_of_the_most_ids_at_one_time_is_touched),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -37,9 +37,9 @@ static void keep(struct kept *kept, uint64_t n, uint32_t partition, const char *
 {
     enum hr_reply_state state;
     struct hr_span reply;
-    assert_int_equal(hr_replies_begin(&kept->replies, id_of(n), 256, now, &state, &reply), HR_OK);
+    assert_int_equal(hr_replies_begin(&kept->replies, id_of(n), now, &state, &reply), HR_OK);
     assert_int_equal(state, HR_REPLY_NEW);
-    assert_int_equal(hr_replies_finish(&kept->replies, id_of(n), HR_ID_TTL_MS_MAX, hr_span_of(answer), now), HR_OK);
+    hr_replies_finish(&kept->replies, id_of(n), HR_ID_TTL_MS_MAX, hr_span_of(answer), now);
     hr_replies_file(&kept->replies, id_of(n), partition);
 }
 
@@ -51,7 +51,7 @@ static uint32_t move(struct kept *from, struct kept *to, uint32_t partition, hr_
     uint32_t count = 0;
     size_t used;
     while ((used = hr_replies_next(&from->replies, partition, now, &cursor, bytes)) > 0) {
-        assert_true(hr_replies_apply(&to->replies, partition, (struct hr_span){(const char *)bytes, used}, true, now));
+        assert_true(hr_replies_apply(&to->replies, partition, (struct hr_span){(const char *)bytes, used}, now));
         count++;
     }
     return count;
@@ -61,7 +61,7 @@ static enum hr_reply_state state_of(struct kept *kept, uint64_t n, hr_ns now, ch
 {
     enum hr_reply_state state;
     struct hr_span reply;
-    assert_int_equal(hr_replies_begin(&kept->replies, id_of(n), 256, now, &state, &reply), HR_OK);
+    assert_int_equal(hr_replies_begin(&kept->replies, id_of(n), now, &state, &reply), HR_OK);
     ret_answer[0] = '\0';
     if (state == HR_REPLY_NEW) {
         hr_replies_abandon(&kept->replies, id_of(n));
@@ -147,7 +147,7 @@ static void bytes_cut_short_are_refused_or_are_a_shorter_answer(void **state)
         char *part = malloc(cut + 1);
         assert_non_null(part);
         memcpy(part, bytes, cut);
-        assert_int_equal(hr_replies_apply(&to.replies, 1, (struct hr_span){part, cut}, true, S(1)), cut >= 17);
+        assert_int_equal(hr_replies_apply(&to.replies, 1, (struct hr_span){part, cut}, S(1)), cut >= 17);
         assert_int_equal(to.replies.known_count, cut >= 17 ? 1 : 0);
         assert_int_equal(to.replies.pending_count, 0);
         free(part);
@@ -155,7 +155,7 @@ static void bytes_cut_short_are_refused_or_are_a_shorter_answer(void **state)
     }
 }
 
-static void what_finds_no_room_is_left_out(void **state)
+static void a_moved_answer_evicts_the_oldest(void **state)
 {
     (void)state;
     struct kept from, to;
@@ -169,36 +169,11 @@ static void what_finds_no_room_is_left_out(void **state)
     uint64_t cursor = 0;
     size_t used = hr_replies_next(&from.replies, 7, S(1), &cursor, bytes);
     assert_int_equal(used, 1 + 16 + 3);
-    assert_false(hr_replies_apply(&to.replies, 7, (struct hr_span){(const char *)bytes, used}, true, S(1)));
+    assert_true(hr_replies_apply(&to.replies, 7, (struct hr_span){(const char *)bytes, used}, S(1)));
     assert_int_equal(to.replies.known_count, COUNT_MAX);
-    free(from.memory);
-    free(to.memory);
-}
-
-/* A node keeps copies for others, but takes as many requests with an id as it would without. */
-static void what_comes_from_others_takes_half_of_the_room(void **state)
-{
-    (void)state;
-    struct kept from, to;
-    open_kept(&from);
-    open_kept(&to);
-    for (uint64_t n = 0; n < COUNT_MAX; n++) {
-        keep(&from, n, 7, "there", S(1));
-    }
-    uint8_t bytes[HR_REPLY_MOVED_BYTES_MAX];
-    uint64_t cursor = 0;
-    size_t used;
-    uint32_t taken = 0;
-    while ((used = hr_replies_next(&from.replies, 7, S(1), &cursor, bytes)) > 0) {
-        taken += hr_replies_apply(&to.replies, 7, (struct hr_span){(const char *)bytes, used}, true, S(1));
-    }
-    assert_int_equal(taken, COUNT_MAX / 2);
-    for (uint64_t n = 0; n < COUNT_MAX / 2; n++) {
-        keep(&to, 100 + n, 9, "new", S(1));
-    }
-    hr_replies_expire(&to.replies, S(62));
-    assert_int_equal(to.replies.guest_count, 0);
-    assert_int_equal(to.replies.guest_bytes, 0);
+    struct hr_span answer;
+    assert_int_equal(hr_replies_find(&to.replies, id_of(1), S(1), &answer), HR_OK);
+    assert_int_equal(hr_replies_find(&to.replies, id_of(100), S(1), &answer), HR_E_NOT_FOUND);
     free(from.memory);
     free(to.memory);
 }
@@ -214,7 +189,7 @@ static void a_short_ttl_moves_with_its_answer_and_does_not_restart_the_move(void
     struct kept kept;
     open_kept(&kept);
     keep(&kept, 1, 7, "one", S(1));
-    assert_true(hr_replies_apply(&kept.replies, 7, encoded, true, S(1)));
+    assert_true(hr_replies_apply(&kept.replies, 7, encoded, S(1)));
     keep(&kept, 3, 7, "three", S(1));
     assert_int_equal(hr_replies_next(&kept.replies, 7, S(2), &cursor, bytes), 1 + 16 + 3);
     assert_int_equal(hr_replies_next(&kept.replies, 7, S(2), &cursor, bytes), encoded.bytes);
@@ -231,11 +206,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_short_ttl_moves_with_its_answer_and_does_not_restart_the_move),
         cmocka_unit_test(what_is_moved_goes_on_behind_the_one_that_came_last),
-        cmocka_unit_test(what_comes_from_others_takes_half_of_the_room),
         cmocka_unit_test(the_answers_of_a_partition_move_and_no_others),
         cmocka_unit_test(an_answer_whose_time_is_over_stays),
         cmocka_unit_test(bytes_cut_short_are_refused_or_are_a_shorter_answer),
-        cmocka_unit_test(what_finds_no_room_is_left_out),
+        cmocka_unit_test(a_moved_answer_evicts_the_oldest),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

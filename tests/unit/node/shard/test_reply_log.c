@@ -48,7 +48,7 @@ static struct hr_span answer_of(uint32_t n)
 static enum hr_reply_state ask(struct kept *kept, uint32_t n, hr_ns now, struct hr_span *ret_reply)
 {
     enum hr_reply_state state;
-    assert_int_equal(hr_replies_begin(&kept->replies, id_of(n), 256, now, &state, ret_reply), HR_OK);
+    assert_int_equal(hr_replies_begin(&kept->replies, id_of(n), now, &state, ret_reply), HR_OK);
     return state;
 }
 
@@ -57,7 +57,7 @@ static void keep(struct kept *kept, uint32_t n, hr_ns now)
 {
     struct hr_span reply;
     assert_int_equal(ask(kept, n, now, &reply), HR_REPLY_NEW);
-    assert_int_equal(hr_replies_finish(&kept->replies, id_of(n), HR_ID_TTL_MS_MAX, answer_of(n), now), HR_OK);
+    hr_replies_finish(&kept->replies, id_of(n), HR_ID_TTL_MS_MAX, answer_of(n), now);
     if (n % 2 == 0) {
         hr_replies_file(&kept->replies, id_of(n), n % HR_PARTITIONS);
     }
@@ -128,6 +128,26 @@ static void more_than_a_batch_holds_goes_with_the_next_and_is_shared_out_anew(vo
     free(first.memory);
 }
 
+/* The pool holds two seconds of these answers, so the store must not hold their whole minute. */
+static void the_segments_of_evicted_answers_are_deleted(void **state)
+{
+    (void)state;
+    static uint8_t memory[BATCH_BYTES];
+    static struct kept kept;
+    struct hr_store_batch batch;
+    open_kept(&kept, (struct hr_slice){0, 0});
+    kept.replies.sizes.count_max = 2;
+    for (uint32_t n = 0; n < 60; n++) {
+        keep(&kept, n, START + n * HR_NS_PER_S);
+        hr_batch_init(&batch, memory, sizeof(memory));
+        assert_true(hr_reply_log_put(&kept.log, &kept.replies, &batch, START + n * HR_NS_PER_S));
+        hr_replies_end_save(&kept.replies, true);
+        uint64_t stored = kept.log.next - kept.log.eras[kept.log.oldest].first;
+        assert_in_range(stored, n == 0 ? 1 : 2, 7);
+    }
+    free(kept.memory);
+}
+
 /* An hour of an answer each second: the segments in the store, and the eras that remember them, stay few. */
 static void what_is_over_is_deleted(void **state)
 {
@@ -191,6 +211,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(more_than_a_batch_holds_goes_with_the_next_and_is_shared_out_anew),
         cmocka_unit_test(what_is_over_is_deleted),
+        cmocka_unit_test(the_segments_of_evicted_answers_are_deleted),
         cmocka_unit_test(only_what_was_written_is_deleted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
