@@ -13,7 +13,7 @@
 /* The options that `sim` and `run` share; zero where they are not given. */
 struct hr_chaos_options {
     const char *limits_path, *requests_path, *report_path;
-    enum hr_input_format format;
+    struct hr_input_format format;
     struct hr_scenario_cluster cluster;
     uint64_t lasts_ns;
     bool is_json;
@@ -27,7 +27,7 @@ struct hr_operands hr_chaos_parse(int argc, char **argv, const struct hr_help *h
 #define HR_CHAOS_COMMAND_BYTES 1024
 void hr_chaos_append(char command[HR_CHAOS_COMMAND_BYTES], const char *option, const char *value);
 
-/* Appends --limits, --requests and --format, as far as they were given. */
+/* Appends --limits, --requests, --format and --ip-field, as far as they were given. */
 void hr_chaos_append_files(char command[HR_CHAOS_COMMAND_BYTES], const struct hr_chaos_options *options);
 
 int hr_chaos_links(int argc, char **argv);

@@ -14,6 +14,7 @@ struct hr_operands hr_chaos_parse(int argc, char **argv, const struct hr_help *h
          .text = &options->requests_path},
         {"format", "NAME", "of --requests: jsonl (default), or combined for an access log",
          .parse = hr_input_format_parse, .to = &options->format, .must = "be jsonl or combined"},
+        HR_INPUT_IP_FIELD_OPTION(&options->format),
         {"regions", "LIST", "a number from 1 to 8, or names such as eu,us,ap", .parse = hr_notation_regions,
          .to = options->cluster.regions, .must = HR_REGION_LIST_MUST},
         {"nodes", "N", "nodes per region, 1 to 20", .number = &options->cluster.nodes_each, .min = 1,
@@ -53,5 +54,6 @@ void hr_chaos_append_files(char command[HR_CHAOS_COMMAND_BYTES], const struct hr
 {
     hr_chaos_append(command, "--limits ", options->limits_path);
     hr_chaos_append(command, "--requests ", options->requests_path);
-    hr_chaos_append(command, "--format ", options->format == HR_INPUT_ACCESS_LOG ? "combined" : NULL);
+    hr_chaos_append(command, "--format ", options->format.is_access_log ? "combined" : NULL);
+    hr_chaos_append(command, "--ip-field ", options->format.ip_field_text);
 }

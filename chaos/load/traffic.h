@@ -54,7 +54,7 @@ HR_MUST bool hr_traffic_fit(struct hr_traffic *traffic, const struct hr_traffic_
 /* (traffic_file.c) The checks of a file at their recorded intervals; a file shorter than the run is repeated. The path
  * "-" is standard input. Uses only the plan's limits and length. Regions have the names of hr_sim_region_name. */
 HR_MUST bool hr_traffic_read(struct hr_traffic *traffic, const struct hr_traffic_plan *plan, const char *path,
-                             enum hr_input_format format, struct hr_problem *ret_problem);
+                             struct hr_input_format format, struct hr_problem *ret_problem);
 
 void hr_traffic_deinit(struct hr_traffic *traffic);
 

@@ -162,7 +162,7 @@ static bool finish(struct reader *reader)
 }
 
 bool hr_traffic_read(struct hr_traffic *traffic, const struct hr_traffic_plan *plan, const char *path,
-                     enum hr_input_format format, struct hr_problem *ret_problem)
+                     struct hr_input_format format, struct hr_problem *ret_problem)
 {
     struct hr_problem warnings[HR_INPUT_WARNINGS_MAX];
     struct reader *reader = calloc(1, sizeof(*reader));

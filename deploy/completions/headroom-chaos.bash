@@ -2,7 +2,8 @@
 
 # _headroom_chaos_options COMMAND: the options that it takes.
 _headroom_chaos_options() {
-    local common='--help --version' shared='--limits --requests --format --regions --nodes --lasts --report --json'
+    local common='--help --version'
+    local shared='--limits --requests --format --ip-field --regions --nodes --lasts --report --json'
     case $1 in
     list | report) echo "--json $common" ;;
     run) echo "--seconds --data --print --netns --faketime $shared $common" ;;

@@ -26,10 +26,10 @@ _headroom_options() {
     top) echo "--once $ask $common" ;;
     bench)
         echo "--connections --pipeline --requests --seconds --rate --keys --skew --attribute --cost --detail" \
-            "--file --format --spread --route $ask $common"
+            "--file --format --ip-field --spread --route $ask $common"
         ;;
     config | test) echo "--json $common" ;;
-    replay) echo "--limits --format --summary --against --json --counters $common" ;;
+    replay) echo "--limits --format --ip-field --summary --against --json --counters $common" ;;
     *) echo "$common" ;;
     esac
 }

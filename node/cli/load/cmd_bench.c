@@ -31,7 +31,7 @@ struct options {
     double skew;
     bool spread, route;
     const char *file;
-    enum hr_input_format format;
+    struct hr_input_format format;
     const char *detail_option; /* NULL: --detail was not given */
     struct hr_load_check check;
 };
@@ -69,6 +69,7 @@ static int parse(int argc, char **argv, struct options *options)
          .text = &options->file},
         {"format", "F", "of the file: jsonl (default), or combined for an access log", .parse = hr_input_format_parse,
          .to = &options->format, .must = "be jsonl or combined"},
+        HR_INPUT_IP_FIELD_OPTION(&options->format),
         {"connections", "N", "connections (default 50)", .number = &options->connections, .min = 1,
          .max = HR_LOAD_CONNECTIONS_MAX},
         {"pipeline", "D", "requests in flight on each of them (default 1)", .number = &options->pipeline, .min = 1,

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "limiter/policy/address.h"
 #include "node/door/common/path.h"
 #include "node/door/common/value.h"
 #include "node/text/time_text.h"
@@ -93,26 +94,75 @@ static bool parse_time(struct hr_span text, int64_t *ret_us)
 
 /* Fields */
 
-/* Apache's vhost_combined begins with HOST:PORT, and has the client where IDENT would be. */
+/* Takes a quoted text, a time in brackets, or a word. A list such as "a, b" is one field. */
+static struct hr_span take_field(struct hr_span *rest)
+{
+    struct hr_span field = skip_spaces(*rest);
+    const char *close = field.bytes > 0 && field.at[0] == '[' ? memchr(field.at, ']', field.bytes) : NULL;
+    if (take_quoted(rest, &field)) {
+        return field;
+    }
+    *rest = close != NULL ? from(field, (size_t)(close - field.at)) : field;
+    for (struct hr_span word = take_word(rest); word.bytes > 0 && word.at[word.bytes - 1] == ',';) {
+        word = take_word(rest);
+    }
+    return (struct hr_span){field.at, (size_t)(rest->at - field.at)};
+}
+
+/* Of a forwarded-for list, the last entry: only that one was added by a proxy of the site's own. */
+static struct hr_span last_entry(struct hr_span field)
+{
+    const char *comma = field.bytes > 0 ? memrchr(field.at, ',', field.bytes) : NULL;
+    return hr_http_trim(comma != NULL ? from(field, (size_t)(comma - field.at) + 1) : field);
+}
+
+static bool is_address(struct hr_span text)
+{
+    struct hr_cidr address;
+    return hr_ip_parse_endpoint(text, &address);
+}
+
+/* The length of ":PORT" at the end; 0 if there is none. */
+static size_t port_bytes(struct hr_span text)
+{
+    struct hr_cidr address;
+    const char *colon = memrchr(text.at, ':', text.bytes);
+    bool has_port = colon != NULL && is_digits(from(text, (size_t)(colon - text.at) + 1));
+    return has_port && !hr_ip_parse(text, &address) ? text.bytes - (size_t)(colon - text.at) : 0;
+}
+
+/* A log of virtual hosts begins with HOST or HOST:PORT, and has the client where IDENT would be. */
 static bool is_virtual_host(struct hr_span first, struct hr_span second)
 {
-    const char *colon = memchr(first.at, ':', first.bytes);
-    return colon != NULL && is_digits(from(first, (size_t)(colon - first.at) + 1)) &&
-           (memchr(second.at, '.', second.bytes) != NULL || memchr(second.at, ':', second.bytes) != NULL);
+    return port_bytes(first) > 0
+               ? memchr(second.at, '.', second.bytes) != NULL || memchr(second.at, ':', second.bytes) != NULL
+               : !is_address(last_entry(first)) && is_address(last_entry(second));
 }
 
 /* What stands before the time. The user is all that is left, as it may contain spaces. */
 static void parse_head(struct hr_span head, struct hr_access_line *line)
 {
-    line->client = take_word(&head);
-    struct hr_span second = take_word(&head);
-    if (is_virtual_host(line->client, second)) {
-        const char *colon = memchr(line->client.at, ':', line->client.bytes);
-        line->host = (struct hr_span){line->client.at, (size_t)(colon - line->client.at)};
-        line->client = second;
+    struct hr_span first = take_field(&head), second = take_field(&head);
+    bool has_host = is_virtual_host(first, second);
+    line->client = last_entry(has_host ? second : first);
+    if (has_host) {
+        line->host = (struct hr_span){first.at, first.bytes - port_bytes(first)};
+    }
+    if (has_host || is_address(last_entry(second))) { /* the balancer's address may follow a forwarded-for list */
         (void)take_word(&head);
     }
     line->user = hr_http_trim(head);
+}
+
+/* Field `number` of a text, counted from 1, or its last one. Empty if it has fewer. */
+static struct hr_span field_of(struct hr_span text, uint32_t number)
+{
+    struct hr_span field = HR_SPAN("");
+    uint32_t count = 0;
+    for (; count < number && skip_spaces(text).bytes > 0; count++) {
+        field = take_field(&text);
+    }
+    return count == number || number == HR_ACCESS_FIELD_LAST ? field : HR_SPAN("");
 }
 
 static uint32_t parse_status(struct hr_span text)
@@ -135,12 +185,24 @@ static const char *parse_tail(struct hr_span tail, struct hr_access_line *line)
     if (take_quoted(&tail, &line->referer)) {
         (void)take_quoted(&tail, &line->user_agent);
     }
+    line->last = last_entry(field_of(tail, HR_ACCESS_FIELD_LAST));
     return NULL;
+}
+
+/* A request that did not come through the balancer has "-" in the named field, and keeps its usual client. */
+static void choose_client(struct hr_span text, uint32_t ip_field, struct hr_access_line *line)
+{
+    struct hr_span named = last_entry(field_of(text, ip_field));
+    if (ip_field != 0 && !hr_span_equal(named, HR_SPAN("-"))) {
+        line->client = named.bytes > 0 ? named : HR_SPAN("-");
+    }
+    line->has_address = is_address(line->client);
+    line->is_forwarded = ip_field == 0 && is_address(line->last) && !hr_span_equal(line->last, line->client);
 }
 
 /* The client chooses the user's name, and may put a time into it. But both servers escape quotes there, so the first
  * `] "` is the one behind the real time. */
-const char *hr_access_line_parse(struct hr_span text, struct hr_access_line *ret_line)
+const char *hr_access_line_parse(struct hr_span text, uint32_t ip_field, struct hr_access_line *ret_line)
 {
     struct hr_access_line line = {0};
     if (text.bytes > HR_ACCESS_LINE_BYTES_MAX) {
@@ -163,6 +225,7 @@ const char *hr_access_line_parse(struct hr_span text, struct hr_access_line *ret
     }
     const char *fault = parse_tail(from(text, (size_t)(close - text.at) + 1), &line);
     if (fault == NULL) {
+        choose_client(text, ip_field, &line);
         *ret_line = line;
     }
     return fault;
@@ -248,8 +311,10 @@ static void add_request_line(struct hr_access_request *request, struct hr_span f
 
 void hr_access_request_read(const struct hr_access_line *line, struct hr_access_request *ret_request)
 {
+    char room[HR_NETWORK_TEXT_BYTES];
+    struct hr_cidr address;
     ret_request->attribute_count = 0;
-    add(ret_request, "ip", line->client);
+    add(ret_request, "ip", hr_ip_parse_endpoint(line->client, &address) ? hr_cidr_text(&address, room) : line->client);
     add_request_line(ret_request, line->request);
     add_field(ret_request, "host", line->host);
     add_field(ret_request, "user", line->user);

@@ -31,7 +31,7 @@ static const struct hr_help help = {
 struct options {
     const char *limits_path, *against_path;
     const char *requests_path; /* NULL: standard input */
-    enum hr_input_format format;
+    struct hr_input_format format;
     uint64_t counters_max;
     bool summary, json;
 };
@@ -62,6 +62,7 @@ static int parse(int argc, char **argv, struct options *options)
          "jsonl (default), or combined: an access log of nginx or Apache, which gives the attributes ip, method, path, "
          "user, referer and user_agent",
          .parse = hr_input_format_parse, .to = &options->format, .must = "be jsonl or combined"},
+        HR_INPUT_IP_FIELD_OPTION(&options->format),
         {"summary", NULL, "print a table by limit instead of the answers", .flag = &options->summary},
         {"against", "OLD", "print who is denied under FILE but allowed under the limits file OLD",
          .text = &options->against_path},
@@ -186,7 +187,7 @@ static bool print_answer(struct run *run, const struct hr_op *op, const struct h
     }
     if (outcome->decision == NULL) {
         hr_sink_wrote(run->sink, hr_answer_flag(hr_op_form(op->kind)->result, outcome->is_done, room));
-    } else if (run->options.format == HR_INPUT_ACCESS_LOG) {
+    } else if (run->options.format.is_access_log) {
         hr_sink_wrote(run->sink, hr_answer_numbered(outcome->decision, op->request.serial, room));
     } else {
         hr_sink_wrote(run->sink, hr_answer_decision(outcome->decision, room));
@@ -255,7 +256,7 @@ static void print_totals(const struct run *run)
     for (uint32_t i = 0; i < count; i++) {
         (void)hr_cmd_fail(&warnings[i]); /* prints it; the exit status stays */
     }
-    if (run->options.format == HR_INPUT_ACCESS_LOG) {
+    if (run->options.format.is_access_log) {
         print_notes(run);
     }
 }

@@ -14,6 +14,8 @@
 
 _Static_assert(HR_LINES_BUFFER_BYTES > HR_REQUEST_LINE_BYTES_MAX, "a line at its longest must reach the decoder");
 
+#define IP_FIELD_MAX 1000
+
 struct odd_lines {
     uint64_t count, first;
 };
@@ -24,7 +26,8 @@ struct hr_input {
     struct hr_request_decoder *decoder; /* NULL for an access log */
     struct hr_log_order *order;
     bool has_requests;
-    struct odd_lines skipped, late;
+    uint32_t ip_field;
+    struct odd_lines skipped, late, without_address, forwarded;
     const char *skip_reason; /* of the first */
     struct hr_access_request request;
     struct hr_lines lines;
@@ -32,13 +35,28 @@ struct hr_input {
 
 bool hr_input_format_parse(const char *text, void *ret_format)
 {
-    bool is_log = strcmp(text, "combined") == 0 || strcmp(text, "common") == 0;
-    *(enum hr_input_format *)ret_format = is_log ? HR_INPUT_ACCESS_LOG : HR_INPUT_JSONL;
-    return is_log || strcmp(text, "jsonl") == 0;
+    struct hr_input_format *format = ret_format;
+    format->is_access_log = strcmp(text, "combined") == 0 || strcmp(text, "common") == 0;
+    return format->is_access_log || strcmp(text, "jsonl") == 0;
 }
 
-struct hr_input *hr_input_open(const char *path, enum hr_input_format format, struct hr_problem *ret_problem)
+bool hr_input_ip_field_parse(const char *text, void *ret_format)
 {
+    struct hr_input_format *format = ret_format;
+    char *end = NULL;
+    unsigned long number = strtoul(text, &end, 10);
+    bool is_last = strcmp(text, "last") == 0;
+    format->ip_field = is_last ? HR_ACCESS_FIELD_LAST : (uint32_t)number;
+    format->ip_field_text = text;
+    return is_last || (*end == '\0' && number >= 1 && number <= IP_FIELD_MAX);
+}
+
+struct hr_input *hr_input_open(const char *path, struct hr_input_format format, struct hr_problem *ret_problem)
+{
+    if (format.ip_field != 0 && !format.is_access_log) {
+        (void)hr_problem_set(ret_problem, "", "--ip-field is for an access log: add --format combined");
+        return NULL;
+    }
     int fd = path != NULL ? open(path, O_RDONLY | O_CLOEXEC) : STDIN_FILENO;
     if (fd < 0) {
         (void)hr_problem_errno(ret_problem, path, "cannot open the requests");
@@ -47,10 +65,11 @@ struct hr_input *hr_input_open(const char *path, enum hr_input_format format, st
     struct hr_input *input = calloc(1, sizeof(*input));
     if (input != NULL) {
         input->name = path != NULL ? path : "standard input";
-        input->decoder = format == HR_INPUT_JSONL ? hr_request_decoder_new() : NULL;
-        input->order = format == HR_INPUT_ACCESS_LOG ? hr_log_order_new() : NULL;
+        input->decoder = format.is_access_log ? NULL : hr_request_decoder_new();
+        input->order = format.is_access_log ? hr_log_order_new() : NULL;
+        input->ip_field = format.ip_field;
         hr_lines_init(&input->lines, fd);
-        input->lines.ends_at_cr = format == HR_INPUT_ACCESS_LOG; /* in JSON it is white space */
+        input->lines.ends_at_cr = format.is_access_log; /* in JSON it is white space */
     }
     if (input != NULL && (input->decoder != NULL || input->order != NULL)) {
         return input;
@@ -146,7 +165,7 @@ static enum hr_input_step next_json(struct hr_input *input, struct hr_op *ret_op
     if (encoding_fault(input, text) != NULL) {
         return fail(input, encoding_fault(input, text), problem);
     }
-    if (text.at[0] != '{' && hr_access_line_parse(text, &line) == NULL) {
+    if (text.at[0] != '{' && hr_access_line_parse(text, 0, &line) == NULL) {
         return fail(input, "this is a line of an access log: use --format combined", problem);
     }
     hr_input_where(input, input->line_number, problem);
@@ -162,7 +181,7 @@ static void note_odd(struct odd_lines *lines, uint64_t number)
 static bool queue_log_line(struct hr_input *input, struct hr_span text)
 {
     struct hr_access_line line;
-    const char *fault = hr_access_line_parse(text, &line);
+    const char *fault = hr_access_line_parse(text, input->ip_field, &line);
     if (fault != NULL) {
         input->skip_reason = input->skipped.count == 0 ? fault : input->skip_reason;
         note_odd(&input->skipped, input->line_number);
@@ -170,6 +189,11 @@ static bool queue_log_line(struct hr_input *input, struct hr_span text)
     }
     if (hr_log_order_is_late(input->order, line.at_us)) {
         note_odd(&input->late, input->line_number);
+    }
+    if (!line.has_address) {
+        note_odd(&input->without_address, input->line_number);
+    } else if (line.is_forwarded) {
+        note_odd(&input->forwarded, input->line_number);
     }
     input->has_requests = true;
     return hr_log_order_put(input->order,
@@ -179,7 +203,7 @@ static bool queue_log_line(struct hr_input *input, struct hr_span text)
 static enum hr_input_step give_log_line(struct hr_input *input, const struct hr_log_entry *entry, struct hr_op *ret_op)
 {
     struct hr_access_line line = {0};
-    (void)hr_access_line_parse(entry->text, &line); /* it was parsed before it was queued */
+    (void)hr_access_line_parse(entry->text, input->ip_field, &line); /* it was parsed before it was queued */
     hr_access_request_read(&line, &input->request);
     *ret_op = (struct hr_op){
         .kind = HR_OP_CHECK,
@@ -243,18 +267,24 @@ bool hr_input_fill(struct hr_input *input, struct hr_problem *ret_problem)
 
 uint32_t hr_input_warnings(const struct hr_input *input, struct hr_problem ret_warnings[HR_INPUT_WARNINGS_MAX])
 {
+    const struct {
+        struct odd_lines lines;
+        const char *what, *advice, *reason;
+    } kinds[HR_INPUT_WARNINGS_MAX] = {
+        {input->skipped, "unreadable lines were skipped", "in the first, ", input->skip_reason},
+        {input->late, "lines too far out of order were decided at a later time than their own",
+         "give the oldest log first", ""},
+        {input->without_address, "lines whose client is no address", "name the right field with --ip-field", ""},
+        {input->forwarded, "lines that end with another address than their client's",
+         "if the log was written behind a load balancer, add --ip-field last", ""},
+    };
     uint32_t count = 0;
-    if (input->skipped.count > 0) {
-        hr_problem_what(&ret_warnings[count], "warning: unreadable lines were skipped: %" PRIu64 "; in the first, %s",
-                        input->skipped.count, input->skip_reason);
-        hr_input_where(input, input->skipped.first, &ret_warnings[count++]);
-    }
-    if (input->late.count > 0) {
-        hr_problem_what(&ret_warnings[count],
-                        "warning: lines too far out of order were decided at a later time than their own: %" PRIu64
-                        "; give the oldest log first",
-                        input->late.count);
-        hr_input_where(input, input->late.first, &ret_warnings[count++]);
+    for (size_t i = 0; i < HR_INPUT_WARNINGS_MAX; i++) {
+        if (kinds[i].lines.count > 0) {
+            hr_problem_what(&ret_warnings[count], "warning: %s: %" PRIu64 "; %s%s", kinds[i].what, kinds[i].lines.count,
+                            kinds[i].advice, kinds[i].reason);
+            hr_input_where(input, kinds[i].lines.first, &ret_warnings[count++]);
+        }
     }
     return count;
 }

@@ -14,10 +14,23 @@
 #include "node/cli/replay/op.h"
 #include "node/text/problem.h"
 
-enum hr_input_format { HR_INPUT_JSONL, HR_INPUT_ACCESS_LOG };
+/* Zero-filled: JSON lines. */
+struct hr_input_format {
+    bool is_access_log;
+    uint32_t ip_field; /* as for hr_access_line_parse */
+    const char *ip_field_text;
+};
 
-/* The parser of --format, into an enum hr_input_format: "jsonl", "combined" or "common". */
+/* The parsers of --format ("jsonl", "combined" or "common") and --ip-field, into a struct hr_input_format. */
 bool hr_input_format_parse(const char *text, void *ret_format);
+bool hr_input_ip_field_parse(const char *text, void *ret_format);
+
+/* The row of --ip-field in a table of options. */
+#define HR_INPUT_IP_FIELD_OPTION(format)                                                                       \
+    {                                                                                                          \
+        "ip-field", "N", "the field of an access log that has the client's address: a number from 1, or last", \
+            .parse = hr_input_ip_field_parse, .to = (format), .must = "be last, or a number from 1 to 1000"    \
+    }
 
 enum hr_input_step {
     HR_INPUT_OP,
@@ -29,7 +42,7 @@ enum hr_input_step {
 struct hr_input;
 
 /* path NULL: standard input. NULL on failure, with *ret_problem filled in. Close accepts NULL. */
-struct hr_input *hr_input_open(const char *path, enum hr_input_format format, struct hr_problem *ret_problem);
+struct hr_input *hr_input_open(const char *path, struct hr_input_format format, struct hr_problem *ret_problem);
 void hr_input_close(struct hr_input *input);
 
 /* For a reader that ignores times: a JSON line may lack its own. */
@@ -45,8 +58,9 @@ HR_MUST bool hr_input_fill(struct hr_input *input, struct hr_problem *ret_proble
 /* Sets a problem's place to a line of the input. */
 void hr_input_where(const struct hr_input *input, uint64_t line, struct hr_problem *ret_problem);
 
-/* What a user should know about lines that were skipped or came late. Returns how many warnings there are. */
-#define HR_INPUT_WARNINGS_MAX 2
+/* What a user should know about lines that were skipped, came late or have a doubtful client. Returns how many
+ * warnings there are. */
+#define HR_INPUT_WARNINGS_MAX 4
 uint32_t hr_input_warnings(const struct hr_input *input, struct hr_problem ret_warnings[HR_INPUT_WARNINGS_MAX]);
 
 #endif

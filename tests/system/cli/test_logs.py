@@ -68,6 +68,21 @@ class Logs(Runs):
             "headroom: warning: lines too far out of order were decided at a later time than their own: 2; "
             "give the oldest log first (standard input:5)"])
 
+    def test_a_doubtful_client_is_told_of_and_its_field_can_be_named(self):
+        log = "".join(logged(second, "10.0.0.1").replace("\n", f' "-" "curl" "6.6.6.6, 192.0.2.{second}"\n')
+                      for second in (1, 2))
+        limits = "limits: [{name: per-ip, key: ip, rate: 1/h}]"
+        for field, admitted, warning in (
+                (None, 1, "lines that end with another address than their client's: 2; if the log was written behind "
+                          "a load balancer, add --ip-field last"),
+                ("last", 2, None), ("10", 2, None),
+                ("9", 1, "lines whose client is no address: 2; name the right field with --ip-field")):
+            options = ("--ip-field", field) if field else ()
+            result = self.run_headroom(*self.arguments(limits, *options), stdin=log.encode())
+            self.assertEqual(sum(json.loads(line)["allowed"] for line in result.stdout.splitlines()), admitted)
+            self.assertEqual(result.stderr.decode(),
+                             f"headroom: warning: {warning} (standard input:1)\n" if warning else "")
+
     def test_a_file_that_is_no_access_log_is_an_error(self):
         self.fails(2, 'no line is in the common or combined log format: there is no [TIME] "REQUEST" '
                    "(standard input:1)", *self.arguments(self.ONE_A_SECOND), stdin=b'{"at_us": 1}\n')

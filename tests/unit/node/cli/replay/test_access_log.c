@@ -43,7 +43,7 @@ static void a_line_gives_its_attributes_and_status(void **state)
          "ip=::1|method=GET|path=/|referer=http://r/|user_agent=a|", 200},
         {"example.com:443 ::1 - - " TIME " \"GET http://h/p HTTP/1.1\" 301 1",
          "ip=::1|method=GET|path=/p|host=example.com|", 301},
-        {"192.0.2.1:5001 - \"\" " TIME " \"GET /a b\" 400 1", "ip=192.0.2.1:5001|method=GET|path=/a b|", 400},
+        {"192.0.2.1:5001 - \"\" " TIME " \"GET /a b\" 400 1", "ip=192.0.2.1|method=GET|path=/a b|", 400},
         {"h.example - ann [01/Jan/2030:00:00:00 +0000] lee " TIME " \"HEAD / HTTP/1.0\" 499 0",
          "ip=h.example|method=HEAD|path=/|user=ann [01/Jan/2030:00:00:00 +0000] lee|", 499},
         {"::1 - - " TIME " \"GET /\\x22\\xC3\\xA9 HTTP/1.1\" 404 1 \"-\" \"\\\"a\\\" \\\\\"",
@@ -56,7 +56,7 @@ static void a_line_gives_its_attributes_and_status(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         struct hr_access_line line;
-        assert_null(hr_access_line_parse(hr_span_of(rows[i].text), &line));
+        assert_null(hr_access_line_parse(hr_span_of(rows[i].text), 0, &line));
         assert_string_equal(attributes_of(&line), rows[i].attributes);
         assert_int_equal(line.status, rows[i].status);
         assert_int_equal(line.at_us, TIME_US);
@@ -64,11 +64,49 @@ static void a_line_gives_its_attributes_and_status(void **state)
     }
 }
 
+#define REST TIME " \"-\" 200 1 \"-\" \"a, b\""
+
+static void the_client_is_found_in_each_shape_of_line(void **state)
+{
+    static const struct {
+        const char *text, *attributes;
+        uint32_t ip_field;
+        bool has_address, is_forwarded;
+    } rows[] = {
+        {"6.6.6.6, 192.0.2.1 - ann " REST, "ip=192.0.2.1|user=ann|", 0, true, false},
+        {"unknown,192.0.2.1 - - " REST, "ip=192.0.2.1|", 0, true, false},
+        {"\"6.6.6.6, 2001:DB8::1\" - - " REST, "ip=2001:db8::1|", 0, true, false},
+        {"6.6.6.6, 192.0.2.1 10.0.0.1 - ann " REST, "ip=192.0.2.1|user=ann|", 0, true, false},
+        {"- 10.0.0.1 - - " REST, "ip=10.0.0.1|", 0, true, false},
+        {"example.com 192.0.2.1 - ann " REST, "ip=192.0.2.1|host=example.com|user=ann|", 0, true, false},
+        {"example.com:80 6.6.6.6, 192.0.2.1 - - " REST, "ip=192.0.2.1|host=example.com|", 0, true, false},
+        {"[2001:db8::1]:5001 - - " REST, "ip=2001:db8::1|", 0, true, false},
+        {"- - - " REST, "ip=-|", 0, false, false},
+        {"10.0.0.1 - - " REST " \"-\"", "ip=10.0.0.1|", 0, true, false},
+        {"10.0.0.1 - - " REST " \"6.6.6.6, 192.0.2.1\"", "ip=10.0.0.1|", 0, true, true},
+        {"10.0.0.1 - - " REST " \"6.6.6.6, 192.0.2.1\"", "ip=192.0.2.1|", HR_ACCESS_FIELD_LAST, true, false},
+        {"10.0.0.1 - - " REST " 6.6.6.6, 192.0.2.1 0.002", "ip=192.0.2.1|", 10, true, false},
+        {"10.0.0.1 - - " REST " \"-\"", "ip=10.0.0.1|", HR_ACCESS_FIELD_LAST, true, false},
+        {"10.0.0.1 - - " REST " 0.002", "ip=0.002|", HR_ACCESS_FIELD_LAST, false, false},
+        {"10.0.0.1 - - " REST, "ip=-|", 10, false, false},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        struct hr_access_line line;
+        char expected[128];
+        (void)snprintf(expected, sizeof(expected), "%suser_agent=a, b|", rows[i].attributes);
+        assert_null(hr_access_line_parse(hr_span_of(rows[i].text), rows[i].ip_field, &line));
+        assert_string_equal(attributes_of(&line), expected);
+        assert_int_equal(line.has_address, rows[i].has_address);
+        assert_int_equal(line.is_forwarded, rows[i].is_forwarded);
+    }
+}
+
 static void a_time_may_have_a_fraction(void **state)
 {
     struct hr_access_line line;
     (void)state;
-    assert_null(hr_access_line_parse(HR_SPAN("::1 - - [10/Oct/2024:06:25:36.025 -0530] \"-\" 200 1"), &line));
+    assert_null(hr_access_line_parse(HR_SPAN("::1 - - [10/Oct/2024:06:25:36.025 -0530] \"-\" 200 1"), 0, &line));
     assert_int_equal(line.at_us, TIME_US + 25000);
     assert_true(line.has_fraction);
 }
@@ -88,7 +126,7 @@ static void other_lines_are_refused_with_the_reason(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         struct hr_access_line line;
-        const char *fault = hr_access_line_parse(hr_span_of(rows[i].text), &line);
+        const char *fault = hr_access_line_parse(hr_span_of(rows[i].text), 0, &line);
         assert_non_null(fault);
         assert_non_null(strstr(fault, rows[i].says));
     }
@@ -103,7 +141,7 @@ static void no_prefix_of_a_line_is_read_past_its_end(void **state)
         char *copy = malloc(cut);
         assert_non_null(copy);
         memcpy(copy, text, cut);
-        if (hr_access_line_parse((struct hr_span){copy, cut}, &line) == NULL) {
+        if (hr_access_line_parse((struct hr_span){copy, cut}, 0, &line) == NULL) {
             assert_non_null(strstr(attributes_of(&line), "ip=::1|method=GET|"));
         }
         free(copy);
@@ -114,6 +152,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_line_gives_its_attributes_and_status),
+        cmocka_unit_test(the_client_is_found_in_each_shape_of_line),
         cmocka_unit_test(a_time_may_have_a_fraction),
         cmocka_unit_test(other_lines_are_refused_with_the_reason),
         cmocka_unit_test(no_prefix_of_a_line_is_read_past_its_end),
