@@ -20,8 +20,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     const struct hr_span text = {(const char *)data, bytes};
     struct hr_problem problem = {0};
     struct hr_list_size size = {0};
+    struct hr_list_report report = {0};
     struct hr_list list;
-    if (!hr_list_file_measure(text, "f", &size, &problem)) {
+    if (!hr_list_file_measure(text, "f", &size, &report, &problem)) {
         require(problem.what[0] != '\0' && strncmp(problem.where, "f:", 2) == 0);
         return 0;
     }
@@ -30,6 +31,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     hr_list_init(&list, HR_SPAN("l"), &size, memory);
     hr_list_file_add(text, &list);
     require(list.entry_count <= size.entry_count && (list.entry_count == 0) == (size.entry_count == 0));
+    require(report.misread <= report.texts && report.has_empty_file == (list.entry_count == 0));
     uint32_t count = list.entry_count;
     hr_list_file_add(text, &list); /* every entry is found again, so none is added */
     require(list.entry_count == count && list.record_bytes <= size.record_bytes);

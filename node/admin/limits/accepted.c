@@ -8,6 +8,7 @@
 #include "node/admin/limits/identity.h"
 #include "node/admin/limits/limits_install.h"
 #include "node/admin/preflight.h"
+#include "node/config/limits/limits_notes.h"
 #include "node/text/file_bytes.h"
 
 #define PATH_BYTES (HR_CONFIG_PATH_BYTES_MAX + sizeof("/" HR_ACCEPTED_LIMITS_NAME ".new"))
@@ -119,12 +120,22 @@ static bool write_copy(const char *data, struct hr_span text, struct hr_problem 
     return (is_written && rename(fresh, path) == 0) || hr_problem_errno(problem, path, "cannot write the file");
 }
 
+static void warn_of_lists(const struct hr_control *control)
+{
+    struct hr_notes notes = {.count = 0};
+    hr_notes_add_lists(&notes, hr_catalog_file(control->catalog));
+    for (uint32_t i = 0; i < notes.count; i++) {
+        hr_control_log(control, HR_LOG_WARN, "config", HR_LOG_FIELDS(hr_log_text("doubt", hr_span_of(notes.texts[i]))));
+    }
+}
+
 void hr_accepted_limits_turn(struct hr_control *control, const char *data)
 {
     if (control->are_limits_saved || !control->has_taken_part || control->config->data[0] == '\0') {
         return;
     }
     control->are_limits_saved = true;
+    warn_of_lists(control);
     const struct hr_span text = hr_catalog_file(control->catalog)->text; /* empty if it is the copy, or no file */
     struct hr_file_bytes copy = read_copy(data);
     struct hr_problem problem;

@@ -28,8 +28,8 @@ HR_MUST bool hr_accepted_limits_try(struct hr_control *control, struct hr_limits
 HR_MUST bool hr_accepted_limits_switch(struct hr_control *control, const char *data, bool may_fall_back,
                                        struct hr_problem *ret_problem);
 
-/* Call in each turn. After a start or a reload it replaces the copy with the file in force, and logs a failure. It
- * waits until the node has been ready, because the version gate may refuse the file until then. */
+/* Call in each turn. After a start or a reload it replaces the copy with the file in force, and logs a failure or a
+ * doubtful list. It waits until the node has been ready, because the version gate may refuse the file until then. */
 void hr_accepted_limits_turn(struct hr_control *control, const char *data);
 
 /* For `headroom config check`. False: a node with this data folder would refuse the file, because of its copy. */

@@ -5,7 +5,7 @@
 #include "node/admin/fields.h"
 #include "node/admin/limits/upgrade.h"
 #include "node/admin/lists/live_store.h"
-#include "node/config/limits/list_file.h"
+#include "node/config/limits/list_entry.h"
 
 /* Packs the fault "BEFORE "QUOTED" AFTER". */
 static void refuse(struct hr_packer *out, uint64_t msgid, enum hr_code code, const char *before, struct hr_span quoted,

@@ -7,7 +7,7 @@
 #include "base/minmax.h"
 #include "limiter/adjust/adjust.h"
 #include "limiter/signal/live.h"
-#include "node/config/limits/list_file.h"
+#include "node/config/limits/list_entry.h"
 #include "node/shard/replies.h"
 
 /* A little sweeping as requests go by: untouched counters leave long before the table is full. The more so the less

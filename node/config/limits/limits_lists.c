@@ -18,17 +18,16 @@ static hr_doc_node first_value(const struct hr_limits_reader *r, const struct so
     return sources->values == 0 ? 0 : hr_doc_first(r->doc, sources->values);
 }
 
-static bool measure_values(struct hr_limits_reader *r, const struct sources *sources, struct hr_list_size *size)
+static bool measure_values(struct hr_limits_reader *r, const struct sources *sources, struct hr_list_size *size,
+                           struct hr_list_report *report)
 {
     for (hr_doc_node item = first_value(r, sources); item != 0; item = hr_doc_next(r->doc, item)) {
         struct hr_span text;
-        struct hr_list_entry entry;
         if (!hr_doc_scalar(r->doc, item, "an entry of a list", &text, r->problem) ||
-            !hr_list_entry_read(text, &entry, r->problem)) {
+            !hr_list_entry_measure(text, size, report, r->problem)) {
             hr_doc_where(r->doc, item, r->problem);
             return false;
         }
-        hr_list_measure(size, &entry);
     }
     return true;
 }
@@ -37,7 +36,9 @@ static bool build(struct hr_limits_reader *r, hr_doc_node key, const struct sour
 {
     const struct hr_span text = {sources->file.at, sources->file.bytes};
     struct hr_list_size size = {0};
-    if (!measure_values(r, sources, &size) || !hr_list_file_measure(text, sources->path, &size, r->problem)) {
+    struct hr_list_report *report = &r->list_reports[list - r->policy->lists];
+    if (!measure_values(r, sources, &size, report) ||
+        (sources->path != NULL && !hr_list_file_measure(text, sources->path, &size, report, r->problem))) {
         return false;
     }
     void *memory = hr_limits_take(r, key, 1, hr_list_bytes(&size));
@@ -46,10 +47,7 @@ static bool build(struct hr_limits_reader *r, hr_doc_node key, const struct sour
     }
     hr_list_init(list, hr_doc_text(r->doc, key), &size, memory);
     for (hr_doc_node item = first_value(r, sources); item != 0; item = hr_doc_next(r->doc, item)) {
-        struct hr_list_entry entry;
-        if (hr_list_entry_parse(hr_doc_text(r->doc, item), &entry) == HR_OK) {
-            hr_list_add(list, &entry);
-        }
+        hr_list_entry_add(hr_doc_text(r->doc, item), list);
     }
     hr_list_file_add(text, list);
     if (text.bytes > 0) {
@@ -100,7 +98,8 @@ bool hr_limits_read_lists(struct hr_limits_reader *r, hr_doc_node node, struct h
     }
     struct hr_list *lists = hr_limits_take(r, node, hr_doc_count(r->doc, node), sizeof(*lists));
     policy->lists = lists;
-    bool is_read = lists != NULL;
+    r->list_reports = hr_limits_take(r, node, hr_doc_count(r->doc, node), sizeof(*r->list_reports));
+    bool is_read = lists != NULL && r->list_reports != NULL;
     for (hr_doc_node key = hr_doc_first(r->doc, node); is_read && key != 0; key = hr_doc_next(r->doc, key)) {
         is_read = hr_limits_expect_first(r, node, key) && read_list(r, key, &lists[policy->list_count++]);
     }

@@ -4,9 +4,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "base/u128.h"
 #include "limiter/algorithm/algorithm.h"
 #include "limiter/policy/overlap.h"
+#include "node/config/limits/notes_patterns.h"
 #include "node/text/time_text.h"
 #include "region/global/strict/keeper/cap_rules.h"
 
@@ -44,26 +46,14 @@ static struct subject part_of(const char *kind, uint32_t index, const struct hr_
     return subject;
 }
 
-static void note_patterns(struct hr_notes *notes, const struct subject *subject, const struct hr_condition *condition)
-{
-    struct hr_cidr network;
-    for (uint32_t i = 0; i < condition->pattern_count; i++) {
-        struct hr_span text = condition->patterns[i].text;
-        if (condition->patterns[i].kind == HR_MATCH_EXACT && hr_cidr_parse(text, &network) != HR_E_INVALID) {
-            hr_notes_add(notes, "%s compares with the text %.*s itself; for the addresses in it write {cidr: %.*s}",
-                         subject->text, (int)text.bytes, text.at, (int)text.bytes, text.at);
-        }
-    }
-}
-
-static void note_when(struct hr_notes *notes, const struct hr_policy *policy, const struct subject *subject,
+static void note_when(struct hr_notes *notes, const struct hr_limits_file *file, const struct subject *subject,
                       struct hr_when when)
 {
     for (uint32_t i = 0; i < when.count; i++) {
         const struct hr_condition *condition = &when.conditions[i];
         struct hr_span name = condition->attribute, signal = hr_signal_name_in(name);
-        note_patterns(notes, subject, condition);
-        if (signal.bytes > 0 && hr_policy_signal(policy, signal) == NULL) {
+        hr_notes_add_patterns(notes, file, subject->text, condition);
+        if (signal.bytes > 0 && hr_policy_signal(file->policy, signal) == NULL) {
             hr_notes_add(notes, "%s reads %.*s, which is not declared under signals, so any client can send it",
                          subject->text, (int)name.bytes, name.at);
         }
@@ -86,16 +76,17 @@ static const struct hr_access_rule *covering_rule(const struct hr_policy *policy
     return NULL;
 }
 
-static void note_policy(struct hr_notes *notes, const struct hr_policy *policy)
+static void note_policy(struct hr_notes *notes, const struct hr_limits_file *file)
 {
+    const struct hr_policy *policy = file->policy;
     for (uint32_t i = 0; i < policy->signal_count; i++) {
         const struct subject subject = named("the signal ", policy->signals[i].name);
-        note_when(notes, policy, &subject, policy->signals[i].when);
+        note_when(notes, file, &subject, policy->signals[i].when);
     }
     for (uint32_t i = 0; i < policy->rule_count; i++) {
         const struct subject subject = named("the rule ", policy->rules[i].name);
         const struct hr_access_rule *earlier = covering_rule(policy, i, policy->rules[i].when, (struct hr_when){0});
-        note_when(notes, policy, &subject, policy->rules[i].when);
+        note_when(notes, file, &subject, policy->rules[i].when);
         if (earlier != NULL) {
             hr_notes_add(notes, "%s can never match: the rule %.*s comes first and matches all its requests",
                          subject.text, (int)earlier->name.bytes, earlier->name.at);
@@ -139,12 +130,12 @@ struct choices {
     struct hr_when (*when_of)(const struct hr_limit *limit, uint32_t index);
 };
 
-static void note_choice(struct hr_notes *notes, const struct hr_policy *policy, const struct hr_limit *limit,
+static void note_choice(struct hr_notes *notes, const struct hr_limits_file *file, const struct hr_limit *limit,
                         const struct choices *choices, uint32_t index)
 {
     const struct hr_when own = {limit->when, limit->when_count}, when = choices->when_of(limit, index);
     const struct subject subject = part_of(choices->kind, index, limit);
-    note_when(notes, policy, &subject, when);
+    note_when(notes, file, &subject, when);
     if (hr_when_excludes(own, when)) {
         hr_notes_add(notes, "%s can never match: it contradicts the limit's own when", subject.text);
         return;
@@ -156,7 +147,7 @@ static void note_choice(struct hr_notes *notes, const struct hr_policy *policy, 
             return;
         }
     }
-    (void)note_decided_by_rule(notes, policy, &subject, when, own);
+    (void)note_decided_by_rule(notes, file->policy, &subject, when, own);
 }
 
 /* It takes the previous window's requests to be evenly spread, which a few never are. */
@@ -179,6 +170,23 @@ static void note_stretched_window(struct hr_notes *notes, const struct subject *
         hr_notes_add(
             notes, "%s has a fractional rate, which makes a window of %" PRIu64 " per %s; all of that can pass at once",
             subject->text, rule->capacity, period);
+    }
+}
+
+/* A cost that only some plan can afford may be meant so. */
+static void note_high_costs(struct hr_notes *notes, const struct hr_limit *limit)
+{
+    uint64_t most = limit->rule.capacity;
+    for (uint32_t i = 0; i < limit->override_count; i++) {
+        most = hr_max(most, limit->overrides[i].rule.capacity);
+    }
+    for (uint32_t i = 0; i < limit->cost_count && !limit->denies_all; i++) {
+        const struct hr_cost *cost = &limit->costs[i];
+        if (cost->from_count == 0 && cost->amount > most) {
+            hr_notes_add(notes,
+                         "%s is %" PRIu64 ", but the limit holds at most %" PRIu64 ": it denies every such request",
+                         part_of("cost", i, limit).text, cost->amount, most);
+        }
     }
 }
 
@@ -208,20 +216,20 @@ static void note_numbers(struct hr_notes *notes, const struct hr_limit *limit, u
     }
 }
 
-static void note_conditions(struct hr_notes *notes, const struct hr_policy *policy, const struct hr_limit *limit)
+static void note_conditions(struct hr_notes *notes, const struct hr_limits_file *file, const struct hr_limit *limit)
 {
     const struct choices all[] = {{"cost", limit->cost_count, when_of_cost},
                                   {"override", limit->override_count, when_of_override}};
     const struct subject subject = named("", limit->name);
     const struct hr_when when = {limit->when, limit->when_count};
-    note_when(notes, policy, &subject, when);
-    note_when(notes, policy, &subject, limit->retry_when);
-    if (note_decided_by_rule(notes, policy, &subject, when, (struct hr_when){0})) {
+    note_when(notes, file, &subject, when);
+    note_when(notes, file, &subject, limit->retry_when);
+    if (note_decided_by_rule(notes, file->policy, &subject, when, (struct hr_when){0})) {
         return;
     }
     for (size_t k = 0; k < sizeof(all) / sizeof(all[0]); k++) {
         for (uint32_t i = 0; i < all[k].count; i++) {
-            note_choice(notes, policy, limit, &all[k], i);
+            note_choice(notes, file, limit, &all[k], i);
         }
     }
 }
@@ -340,17 +348,39 @@ static void note_lone_region(struct hr_notes *notes, const struct hr_limits_file
     }
 }
 
+void hr_notes_add_lists(struct hr_notes *notes, const struct hr_limits_file *file)
+{
+    for (uint32_t i = 0; file->list_reports != NULL && i < file->policy->list_count; i++) {
+        const struct hr_list_report *report = &file->list_reports[i];
+        const struct subject subject = named("the list ", file->policy->lists[i].name);
+        char first[SUBJECT_BYTES] = "";
+        if (report->misread_line != 0) {
+            (void)snprintf(first, sizeof(first), "; see line %" PRIu32 " of its file", report->misread_line);
+        }
+        if (report->has_html) {
+            hr_notes_add(notes, "%s holds a page of HTML or XML, as after a download that failed", subject.text);
+        } else if (report->has_empty_file) {
+            hr_notes_add(notes, "the file of %s has no entries", subject.text);
+        } else if (report->misread > 0) {
+            hr_notes_add(notes, "%s has entries that contain an address, but are compared as text: %" PRIu32 "%s",
+                         subject.text, report->misread, first);
+        }
+    }
+}
+
 void hr_notes_add_limits(struct hr_notes *notes, const struct hr_limits_file *file, uint32_t region_count)
 {
+    hr_notes_add_lists(notes, file);
     if (file->policy != NULL) {
-        note_policy(notes, file->policy);
+        note_policy(notes, file);
         for (uint32_t i = 0; i < file->policy->rule_count && notes->count < HR_NOTES_MAX; i++) {
             note_required_limit(notes, file, &file->policy->rules[i]);
         }
     }
     for (uint32_t i = 0; i < file->limit_count && notes->count < HR_NOTES_MAX; i++) {
         note_numbers(notes, &file->limits[i], region_count);
-        note_conditions(notes, file->policy, &file->limits[i]);
+        note_high_costs(notes, &file->limits[i]);
+        note_conditions(notes, file, &file->limits[i]);
     }
     note_placement(notes, file);
     note_order(notes, file);

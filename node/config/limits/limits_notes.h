@@ -22,6 +22,9 @@ __attribute__((format(printf, 2, 3))) void hr_notes_add(struct hr_notes *notes, 
 /* region_count 0: it is not known. */
 void hr_notes_add_limits(struct hr_notes *notes, const struct hr_limits_file *file, uint32_t region_count);
 
+/* The part of those notes that is about the contents of lists, which change without an edit of the limits file. */
+void hr_notes_add_lists(struct hr_notes *notes, const struct hr_limits_file *file);
+
 /* Where a node takes the calls of gateways: forward auth at listen.api, Envoy at listen.grpc. */
 struct hr_gateway_doors {
     bool has_forward_auth, has_envoy;

@@ -14,6 +14,7 @@
 #include "limiter/policy/policy.h"
 #include "node/config/doc/doc_yaml.h"
 #include "node/config/limits/geoip_maxminddb.h"
+#include "node/config/limits/list_entry.h"
 #include "node/config/limits/zone_file.h"
 
 #define HR_COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
@@ -31,6 +32,7 @@ struct hr_limits_reader {
     const struct hr_policy *policy; /* as far as it has been read; may be NULL */
     bool is_alone;                  /* lists and databases are not read */
     uint64_t lists_digest;
+    struct hr_list_report *list_reports;
     struct hr_limits_memory *memory;
     struct hr_problem *problem;
 };

@@ -158,6 +158,7 @@ static struct hr_limits_file *from_doc(struct hr_doc *doc, struct hr_limits_read
         return NULL;
     }
     loaded->file.lists_digest = reader.lists_digest & HR_COST_MAX;
+    loaded->file.list_reports = reader.is_alone ? NULL : reader.list_reports;
     return &loaded->file;
 }
 

@@ -14,6 +14,7 @@
 #include "limiter/policy/limit.h"
 #include "limiter/policy/policy.h"
 #include "node/config/doc/doc_yaml.h"
+#include "node/config/limits/list_entry.h"
 #include "node/text/problem.h"
 
 #define HR_LIMITS_FILE_BYTES_MAX HR_DOC_BYTES_MAX
@@ -25,6 +26,7 @@ struct hr_limits_file {
     const struct hr_doc *doc;
     struct hr_span text;   /* after hr_limits_file_load only */
     uint64_t lists_digest; /* of the bytes of the list files; 0: there are none. At most HR_COST_MAX */
+    const struct hr_list_report *list_reports; /* one for each list of the policy; NULL: lists were not read */
 };
 
 /* NULL on failure, with *ret_problem filled in. */

@@ -214,6 +214,7 @@ static void every_mistake_is_named_with_its_place(void **state)
 #define REQUIRED "rules: [{name: r, when: {p: pay}, action: require_limit}]\n"
 #define CANARY_AND(other) \
     REQUIRED "limits: [{name: a, key: k, rate: 1/s, canary: 10%}, {name: b, rate: 1/s, " other "}]"
+#define WHEN(conditions) LIMIT("rate: 1/s, when: {" conditions "}")
 #define NEVER " can never match: "
 
 /* A file, and how its only note begins. */
@@ -245,7 +246,25 @@ static const char *const traps[][2] = {
     {LIMIT("rate: 1/s, overrides: [{when: {n: {above: 80}}, scale: 50%}, {when: {n: {above: 90}}, scale: 10%}]"),
      "override 2 of a" NEVER "override 1 comes first"},
     {LIMIT("rate: 1/s, overrides: [{when: {n: {above: 90}}, scale: 10%}, {when: {n: {above: 80}}, scale: 50%}]"), NULL},
-    {LIMIT("rate: 1/s, cost: [{cost: 1}, {when: {p: a}, cost: 2}]"), "cost 2 of a" NEVER "cost 1 comes first"},
+    {LIMIT("rate: 2/s, cost: [{cost: 1}, {when: {p: a}, cost: 2}]"), "cost 2 of a" NEVER "cost 1 comes first"},
+    {WHEN("method: post"), "in a, a value of method is not in upper case"},
+    {"attributes: {method: {fold_case: true}}\n" WHEN("method: post"), NULL},
+    {WHEN("method: [POST, GetUser]"), NULL},
+    {WHEN("method: 'POST, PUT'"), "in a, a value of method is one text with a comma"},
+    {WHEN("method: 'POST|PUT'"), "in a, a value of method looks like a regular expression"},
+    {WHEN("path: '^/api'"), "in a, a value of path looks like a regular expression"},
+    {WHEN("path: '/api/.*'"), "in a, a value of path looks like a regular expression"},
+    {WHEN("plan: '(free|pro)'"), "in a, a value of plan looks like a regular expression"},
+    {WHEN("path: '/users/:id'"), "in a, a value of path has a placeholder"},
+    {WHEN("path: {not: '/users/{id}'}"), "in a, a value of path has a placeholder"},
+    {WHEN("path: '/find?q=*'"), "in a, a value of path has a question mark"},
+    {WHEN("route: ['/users/:id', 'pay.*'], user: 'auth0|42', agent: '*KHTML, like*', path: ['/.*', '']"), NULL},
+    {LIMIT("rate: 1/s, burst: 5, cost: [{cost: 6}]"), "cost 1 of a is 6, but the limit holds at most 5"},
+    {LIMIT("rate: 5/s, cost: [{cost: 6}], overrides: [{when: {p: a}, rate: 6/s}]"), NULL},
+    {"lists: {l: ['allow 10.0.0.1;']}\n" WHEN("ip: {in: l}"), "the list l has entries that contain an address"},
+    {"lists: {l: ['<!DOCTYPE html>', x]}\n" WHEN("ip: {in: l}"), "the list l holds a page of HTML"},
+    {"lists: {l: [Not Found]}\n" WHEN("ip: {in: l}"), "a looks for an address in the list l"},
+    {"lists: {l: [k1, 10.0.0.1], m: []}\n" WHEN("k: {in: l}, ip: {in: m}"), NULL},
 };
 
 static void traps_are_noted_and_nothing_else(void **state)
@@ -270,9 +289,10 @@ static void a_list_file_has_comments_and_any_line_ends(void **state)
     const struct hr_span text = HR_SPAN("\xef\xbb\xbfk1\r\n# note\r\n\r\n  a#b # why\ra;b\ntwo words\t\n; header\n"
                                         "10.0.0.0/8 ; SBL1\n192.0.2.1#x\n0::1\nk1\nlast");
     struct hr_list_size size = {0};
+    struct hr_list_report report = {0};
     struct hr_problem problem;
     struct hr_list list;
-    assert_true(hr_list_file_measure(text, "l", &size, &problem));
+    assert_true(hr_list_file_measure(text, "l", &size, &report, &problem));
     void *memory = calloc(1, hr_list_bytes(&size));
     hr_list_init(&list, HR_SPAN("l"), &size, memory);
     hr_list_file_add(text, &list);
@@ -282,8 +302,35 @@ static void a_list_file_has_comments_and_any_line_ends(void **state)
         assert_true(hr_list_has(&list, &probe, NULL));
     }
     free(memory);
-    assert_false(hr_list_file_measure(HR_SPAN("a\r\n\r  192.0.2.1-192.0.2.9\n"), "l", &size, &problem));
+    assert_false(hr_list_file_measure(HR_SPAN("a\r\n\r  192.0.2.1-192.0.2.9\n"), "l", &size, &report, &problem));
     assert_string_equal(problem.where, "l:3:3");
+}
+
+static void an_address_is_read_in_its_ordinary_spellings(void **state)
+{
+    (void)state;
+    static const char *const found[] = {"192.0.2.1",   "192.0.2.2", "198.51.100.9", "203.0.113.200", "10.9.9.9",
+                                        "172.16.31.1", "192.0.2.3", "192.0.2.4",    "192.0.2.4:80",  "2001:db8::1"};
+    static const char *const missing[] = {"203.0.114.1", "192.0.2.5", "192.0.2.4:81", "11.0.0.1"};
+    const struct hr_span text =
+        HR_SPAN("\"192.0.2.1\",\n'192.0.2.2'\n\"198.51.100.0/24\"\n203.0.113.*\n10.*\n172.16.*.*\n"
+                "  deny 192.0.2.3; # spam\n192.0.2.4:80\n[2001:db8::1]:443\n"
+                "allow 192.0.2.5;\ndeny all;\n");
+    struct hr_list_size size = {0};
+    struct hr_list_report report = {0};
+    struct hr_problem problem;
+    struct hr_list list;
+    assert_true(hr_list_file_measure(text, "l", &size, &report, &problem));
+    assert_true(report.addresses == 9 && report.texts == 2 && report.misread == 1 && report.misread_line == 10);
+    void *memory = calloc(1, hr_list_bytes(&size));
+    hr_list_init(&list, HR_SPAN("l"), &size, memory);
+    hr_list_file_add(text, &list);
+    for (size_t i = 0; i < COUNT_OF(found) + COUNT_OF(missing); i++) {
+        const char *value = i < COUNT_OF(found) ? found[i] : missing[i - COUNT_OF(found)];
+        const struct hr_list_probe probe = hr_list_probe_of(hr_span_of(value), false);
+        assert_int_equal(hr_list_has(&list, &probe, NULL), i < COUNT_OF(found));
+    }
+    free(memory);
 }
 
 int main(void)
@@ -294,6 +341,7 @@ int main(void)
         cmocka_unit_test(every_mistake_is_named_with_its_place),
         cmocka_unit_test(traps_are_noted_and_nothing_else),
         cmocka_unit_test(a_list_file_has_comments_and_any_line_ends),
+        cmocka_unit_test(an_address_is_read_in_its_ordinary_spellings),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

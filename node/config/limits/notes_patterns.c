@@ -1,0 +1,108 @@
+#include "node/config/limits/notes_patterns.h"
+
+#include <inttypes.h>
+#include <string.h>
+#include <strings.h>
+
+#include "node/config/limits/limits_reader.h"
+
+static bool has(struct hr_span text, const char *part)
+{
+    return memmem(text.at, text.bytes, part, strlen(part)) != NULL;
+}
+
+static bool has_any(struct hr_span text, const char *const *parts)
+{
+    while (*parts != NULL && !has(text, *parts)) {
+        parts++;
+    }
+    return *parts != NULL;
+}
+
+static bool is_lower_case_method(struct hr_span text)
+{
+    static const char *const methods[] = {"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"};
+    for (size_t i = 0; i < HR_COUNT_OF(methods); i++) {
+        if (text.bytes == strlen(methods[i]) && strncasecmp(text.at, methods[i], text.bytes) == 0) {
+            return !hr_span_equal(text, hr_span_of(methods[i]));
+        }
+    }
+    return false;
+}
+
+/* Single words with commas between them. A part of a longer text, as "*KHTML, like*", is not. */
+static bool is_several_values(struct hr_span text)
+{
+    for (size_t i = 1; i < text.bytes; i++) {
+        if (text.at[i] == ' ' && text.at[i - 1] != ',') {
+            return false;
+        }
+    }
+    return has(text, ",") && text.at[0] != '*';
+}
+
+/* "payments.*" is an ordinary pattern, and "auth0|42" an ordinary user. */
+static bool is_regular_expression(struct hr_span text, bool is_request_line)
+{
+    static const char *const parts[] = {".+", "\\d", "\\w", "\\.", "\\/", "[0-9", "[a-z", "[A-Z", "[^", "(?", NULL};
+    const struct hr_span after_root = {text.at + 1, text.bytes - 1};
+    return text.at[0] == '^' || text.at[text.bytes - 1] == '$' || has_any(text, parts) ||
+           (has(text, "|") && (is_request_line || has(text, "("))) ||
+           (is_request_line && (text.at[0] == '~' || has(after_root, "/.*")));
+}
+
+/* What is wrong with a text or a glob, to follow "a value of NAME". NULL: nothing. */
+static const char *doubt_of(struct hr_span attribute, struct hr_span text, bool folds_case)
+{
+    static const char *const placeholders[] = {"/:", "/{", "/<", NULL};
+    bool is_method = hr_span_equal(attribute, HR_SPAN("method")), is_path = hr_span_equal(attribute, HR_SPAN("path"));
+    if (is_regular_expression(text, is_method || is_path)) {
+        return "looks like a regular expression, but is compared as text; only * is special, and [a, b] is either";
+    }
+    if (is_several_values(text)) {
+        return "is one text with a comma in it; for several values write [a, b]";
+    }
+    if (is_method && !folds_case && is_lower_case_method(text)) {
+        return "is not in upper case, as gateways and middleware send it";
+    }
+    if (is_path && has_any(text, placeholders)) {
+        return "has a placeholder, which is compared as text; write * in its place, as in /users/*";
+    }
+    return is_path && has(text, "?") ? "has a question mark, but the query is not part of path" : NULL;
+}
+
+static void note_list_of_texts(struct hr_notes *notes, const struct hr_limits_file *file, const char *subject,
+                               const struct hr_list *list)
+{
+    const struct hr_list_report *report = &file->list_reports[list - file->policy->lists];
+    if (report->texts > report->misread && !report->has_html) { /* those have notes of their own */
+        hr_notes_add(notes, "%s looks for an address in the list %.*s, which has entries that are none: %" PRIu32,
+                     subject, (int)list->name.bytes, list->name.at, report->texts);
+    }
+}
+
+void hr_notes_add_patterns(struct hr_notes *notes, const struct hr_limits_file *file, const char *subject,
+                           const struct hr_condition *condition)
+{
+    const struct hr_span name = condition->attribute;
+    const struct hr_declared_attribute *declared = hr_policy_attribute(file->policy, name);
+    bool is_ip = hr_span_equal(name, HR_SPAN("ip")) || (declared != NULL && declared->is_ip);
+    const char *doubt = NULL;
+    for (uint32_t i = 0; i < condition->pattern_count; i++) {
+        const struct hr_pattern *pattern = &condition->patterns[i];
+        const struct hr_span text = pattern->text;
+        struct hr_cidr network;
+        if (pattern->kind == HR_MATCH_EXACT && hr_cidr_parse(text, &network) != HR_E_INVALID) {
+            hr_notes_add(notes, "%s compares with the text %.*s itself; for the addresses in it write {cidr: %.*s}",
+                         subject, (int)text.bytes, text.at, (int)text.bytes, text.at);
+        } else if (pattern->kind == HR_MATCH_LIST && is_ip && file->list_reports != NULL) {
+            note_list_of_texts(notes, file, subject, pattern->list);
+        } else if ((pattern->kind == HR_MATCH_EXACT || pattern->kind == HR_MATCH_GLOB) && text.bytes > 0 &&
+                   doubt == NULL) {
+            doubt = doubt_of(name, text, declared != NULL && declared->fold_case);
+        }
+    }
+    if (doubt != NULL) {
+        hr_notes_add(notes, "in %s, a value of %.*s %s", subject, (int)name.bytes, name.at, doubt);
+    }
+}
