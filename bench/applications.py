@@ -37,16 +37,33 @@ class Subject:
     def cpu_ns(self) -> int:
         return sum(map(everyday.cpu_ns, self.pids))
 
+    def user_ns(self) -> int:
+        """The kernel samples it at each tick, so it is less exact than the total."""
+        stats = (pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split() for pid in self.pids)
+        return sum(int(fields[11]) for fields in stats) * 10**9 // os.sysconf("SC_CLK_TCK")
+
+    def sleeps(self) -> int:
+        """How often a thread went to sleep, and so had to be woken."""
+        tasks = (task for pid in self.pids for task in pathlib.Path(f"/proc/{pid}/task").iterdir())
+        lines = (line.split() for task in tasks for line in (task / "status").read_text().splitlines())
+        return sum(int(words[1]) for words in lines if words[0] == "voluntary_ctxt_switches:")
+
     def transfers(self) -> int:
         """Calls of read and write, of any kind."""
         lines = (line.split() for pid in self.pids for line in pathlib.Path(f"/proc/{pid}/io").read_text().splitlines())
         return sum(int(count) for name, count in lines if name in ("syscr:", "syscw:"))
 
+    def totals(self) -> tuple[float, ...]:
+        """The time, and the running totals of a Turn's first four fields."""
+        return time.monotonic(), self.cpu_ns() / 1000, self.user_ns() / 1000, self.transfers(), self.sleeps()
+
 
 @dataclasses.dataclass
 class Turn:
     cost_us: float
+    user_us: float
     transfers: float
+    wake_ups: float
     per_second: float
     p50_us: float
     p99_us: float
@@ -74,13 +91,14 @@ def run(subject: Subject, python: pathlib.Path, requests: pathlib.Path, seconds:
         end_interval(clients)  # all have started
         time.sleep(everyday.WARM_UP_S)
         end_interval(clients)
-        began, cpu_ns, transfers = time.monotonic(), subject.cpu_ns(), subject.transfers()
+        before = subject.totals()
         time.sleep(seconds)
         seen = end_interval(clients)
-        lasted, cpu_ns, transfers = time.monotonic() - began, subject.cpu_ns() - cpu_ns, subject.transfers() - transfers
+        lasted, *used = (end - begin for begin, end in zip(before, subject.totals(), strict=True))
     latencies = [latency for one in seen for latency in one["latencies_us"]]
     quantiles, checks = statistics.quantiles(latencies, n=100), len(latencies)
-    return Turn(cpu_ns / checks / 1000, transfers / checks, checks / lasted, quantiles[49], quantiles[98],
+    cost_us, user_us, transfers, wake_ups = (total / checks for total in used)
+    return Turn(cost_us, user_us, transfers, wake_ups, checks / lasted, quantiles[49], quantiles[98],
                 sum(one["denied"] for one in seen), sum(one["degraded"] for one in seen))
 
 
@@ -89,12 +107,13 @@ def table(results: dict[str, list[Turn]]) -> str:
     for name, turns in results.items():
         ratios = [redis.cost_us / turn.cost_us for redis, turn in zip(results[everyday.Redis.name], turns, strict=True)]
         medians = {field: statistics.median(getattr(turn, field) for turn in turns)
-                   for field in ("transfers", "per_second", "p50_us", "p99_us")}
-        rows.append((name, lab.spread([turn.cost_us for turn in turns], ".1f"), f"{medians['transfers']:.1f}",
+                   for field in ("user_us", "transfers", "wake_ups", "per_second", "p50_us", "p99_us")}
+        rows.append((name, lab.spread([turn.cost_us for turn in turns], ".1f"),
+                     *(f"{medians[key]:.1f}" for key in ("user_us", "transfers", "wake_ups")),
                      lab.spread(ratios, ".2f"), *(f"{medians[key]:,.0f}" for key in ("per_second", "p50_us", "p99_us")),
                      sum(turn.denied for turn in turns), sum(turn.degraded for turn in turns)))
-    heads = ("", "server us/check", "reads and writes/check", "Redis / this", "checks/s", "p50 us", "p99 us", "denied",
-             "degraded")
+    heads = ("", "server us/check", "in user space", "reads and writes/check", "wake-ups/check", "Redis / this",
+             "checks/s", "p50 us", "p99 us", "denied", "degraded")
     return str(lab.table(heads, rows))
 
 
