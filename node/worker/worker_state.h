@@ -64,8 +64,6 @@ struct hr_worker {
     bool is_woken;        /* the inbox may have packets */
     uint64_t bytes_in;    /* total read from all connections before this turn */
     hr_ns held_since;     /* since when packets to other nodes are held back; 0: they are not */
-    hr_ns sent_at;        /* time of the last turn that sent packets to other nodes */
-    uint64_t sent;        /* packets sent by then */
     uint64_t ticket;      /* the core's ticket for the batch being committed */
     uint64_t dropped;     /* packets that could not be passed to another worker */
     uint64_t waiting;     /* requests that the core will answer later */
@@ -158,9 +156,6 @@ void hr_worker_write_out(struct hr_worker *worker, struct hr_now now);
 
 /* True if outgoing packets may wait for the next turn. Call it once per turn. */
 bool hr_worker_may_hold_packets(struct hr_worker *worker, hr_ns now);
-
-/* True if exactly one request is waiting, and packets have just been sent to another node. */
-bool hr_worker_expects_answer(struct hr_worker *worker, hr_ns now);
 
 /* --- worker_listeners_uv.c --- */
 

@@ -247,17 +247,6 @@ bool hr_worker_may_hold_packets(struct hr_worker *worker, hr_ns now)
     return false;
 }
 
-/* With several waiting requests, other threads are working on them and may need this processor. */
-bool hr_worker_expects_answer(struct hr_worker *worker, hr_ns now)
-{
-    uint64_t sent = worker->peers != NULL ? hr_peers_stats(worker->peers)->packets : 0;
-    if (worker->sent != sent) {
-        worker->sent = sent;
-        worker->sent_at = now;
-    }
-    return worker->waiting == 1 && now - worker->sent_at < HR_ANSWER_POLL_NS_MAX;
-}
-
 /* --- opening, closing and counting --- */
 
 void hr_worker_close_transports(struct hr_worker *worker)

@@ -108,7 +108,7 @@ static void take_turn(struct hr_worker *worker)
         hr_worker_write_out(worker, now);
     }
     if (worker->phase < HR_WORKER_CLOSING) {
-        set_busy_polling(worker, holds_packets || hr_worker_expects_answer(worker, now.steady));
+        set_busy_polling(worker, holds_packets);
         set_timer(worker, now.steady);
     }
 }

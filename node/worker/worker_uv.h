@@ -43,10 +43,6 @@
 /* Longest delay of packets to other nodes while there is more input to read. */
 #define HR_PACKETS_HELD_NS_MAX (HR_NS_PER_MS / 10)
 
-/* While a single request waits for another node, the thread polls this long before it sleeps. On a fast network the
- * answer arrives sooner than a sleeping thread wakes up. */
-#define HR_ANSWER_POLL_NS_MAX (HR_NS_PER_MS / 20)
-
 struct hr_worker;
 
 /* Answers a method that is not a shard's, at once. If it packs nothing, the answer is UNIMPLEMENTED. */
