@@ -243,6 +243,9 @@ bool hr_core_next_packet(struct hr_core *core, struct hr_now now, struct hr_pack
         size_t bytes = hr_envelope_seal(&core->envelope, &message, core->members, core->packet);
         if (bytes > 0 && address_message(core, &message, ret_packet)) {
             ret_packet->bytes = (struct hr_span){(const char *)core->packet, bytes};
+            if (message.channel == HR_CHANNEL_PEER) {
+                hr_holds_send_deferred(core->holds, message.to);
+            }
             return true;
         }
     }

@@ -164,7 +164,7 @@ static bool is_busy(void *user, uint32_t partition)
     const struct hr_core *first = user;
     struct hr_core *core = core_of(first, partition);
     return hr_hot_delays_handover(core->hot, partition, first->now.steady) ||
-           hr_holds_of_partition(core->holds, partition);
+           hr_holds_delay_handover(core->holds, partition);
 }
 
 struct hr_ownership_replies hr_core_ownership_replies(struct hr_core *core)

@@ -61,6 +61,16 @@ static struct hr_transaction *find_asking(const struct hr_coordinator *coordinat
     return txn->state == HR_TXN_ASKING && txn->serial == serial ? txn : NULL;
 }
 
+static struct hr_txn_owner *find_owner(struct hr_transaction *txn, uint64_t member)
+{
+    for (uint32_t i = 0; txn != NULL && i < txn->owner_count; i++) {
+        if (txn->owners[i].member == member) {
+            return &txn->owners[i];
+        }
+    }
+    return NULL;
+}
+
 /* --- OUTCOME --- */
 
 /* True if the owner may have a hold, or may still open one. */
@@ -90,7 +100,10 @@ static void send_outcome(struct hr_coordinator *coordinator, const struct hr_tra
         if (!keeps) {
             hr_recent_add(&coordinator->aborted, owner->member, txn->serial, 0);
         }
-        hr_commit_send_outcome(coordinator->context, owner->member, &outcome);
+        bool may_defer = keeps && owner->may_defer && !owner->is_asked_again;
+        if (!may_defer || !hr_deferred_add(&coordinator->deferred, owner->member, txn->serial, now.steady)) {
+            hr_commit_send_outcome(coordinator->context, owner->member, &outcome);
+        }
     }
     if (txn->is_falling_back || (commits && txn->request.id_ttl_ms != 0)) {
         hr_unavailable_finish(&coordinator->fallback, txn, commits, now);
@@ -115,8 +128,12 @@ static void answer_late(struct hr_coordinator *coordinator, uint64_t owner, uint
 
 void hr_coordinator_query(struct hr_coordinator *coordinator, uint64_t from, uint64_t serial)
 {
-    if (find_asking(coordinator, serial) == NULL) { /* otherwise the outcome is still to come */
+    struct hr_transaction *txn = find_asking(coordinator, serial);
+    struct hr_txn_owner *owner = find_owner(txn, from);
+    if (txn == NULL) {
         answer_late(coordinator, from, serial);
+    } else if (owner != NULL) { /* the outcome is still to come, and a request waits for it */
+        owner->may_defer = false;
     }
 }
 
@@ -620,16 +637,6 @@ static void note_rows(const struct hr_commit_context *context, struct hr_transac
     }
 }
 
-static struct hr_txn_owner *find_owner(struct hr_transaction *txn, uint64_t member)
-{
-    for (uint32_t i = 0; txn != NULL && i < txn->owner_count; i++) {
-        if (txn->owners[i].member == member) {
-            return &txn->owners[i];
-        }
-    }
-    return NULL;
-}
-
 void hr_coordinator_held(struct hr_coordinator *coordinator, uint64_t from, const struct hr_wire_held *held,
                          struct hr_now now)
 {
@@ -644,6 +651,7 @@ void hr_coordinator_held(struct hr_coordinator *coordinator, uint64_t from, cons
     owner->has_answered = true;
     owner->result = held->result;
     owner->code = held->code;
+    owner->may_defer = hr_deferred_is_allowed(coordinator->context, from, held);
     txn->has_met_store |= held->result == HR_HELD_BUSY && held->code == HR_CODE_UNAVAILABLE;
     txn->delay_ms = hr_max(held->delay_ms, txn->delay_ms);
     note_rows(coordinator->context, txn, (uint32_t)(owner - txn->owners), held);

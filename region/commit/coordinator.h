@@ -5,6 +5,7 @@
 #ifndef HR_REGION_COMMIT_COORDINATOR_H
 #define HR_REGION_COMMIT_COORDINATOR_H
 
+#include "region/commit/deferred.h"
 #include "region/commit/participant.h"
 #include "region/commit/transaction.h"
 #include "region/fallback/unavailable.h"
@@ -18,6 +19,7 @@ struct hr_coordinator {
     struct hr_slots slots;
     uint32_t done_head, done_tail; /* the queue of DONE transactions, by number (index + 1) */
     struct hr_recent aborted;      /* holds, by owner and serial */
+    struct hr_deferred deferred;
 
     /* Scratch space. */
     struct hr_wire_hold wire;

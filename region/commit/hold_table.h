@@ -39,7 +39,8 @@ struct hr_hold {
     uint32_t due_at;            /* WAITING: position in the `due` heap + 1; 0: not in it */
     hr_ns ask_at, keep_at;      /* OPEN: when to query the coordinator, and when to presume a commit */
     bool has_asked;
-    bool is_counted; /* a resent HOLD whose denial is already booked */
+    bool may_be_deferred; /* OPEN: the coordinator may defer the commit, and has not been queried (deferred.h) */
+    bool is_counted;      /* a resent HOLD whose denial is already booked */
 
     uint32_t chain; /* link of the hash bucket */
 };

@@ -144,6 +144,7 @@ void hr_holds_wake(struct hr_holds *holds, struct hr_now now)
 
 void hr_holds_tick(struct hr_holds *holds, struct hr_now now)
 {
+    hr_deferred_tick(&holds->coordinator.deferred, &holds->context, now.steady);
     if (now.steady < holds->context.wake_at) {
         return;
     }
@@ -153,12 +154,41 @@ void hr_holds_tick(struct hr_holds *holds, struct hr_now now)
     hr_holds_wake(holds, now);
 }
 
+/* --- deferred commits --- */
+
+void hr_holds_send_deferred(struct hr_holds *holds, uint64_t member)
+{
+    hr_deferred_send(&holds->coordinator.deferred, &holds->context, member);
+}
+
+void hr_holds_query_blockers(struct hr_holds *holds, const struct hr_decision *denied)
+{
+    hr_participant_query_blockers(&holds->participant, denied);
+}
+
+bool hr_holds_delay_handover(struct hr_holds *holds, uint32_t partition)
+{
+    const struct hr_hold_table *table = &holds->participant.holds;
+    const struct hr_undo_entry *entries = holds->participant.undo_log.all;
+    bool delays = false;
+    for (uint32_t i = 0; i < table->slots.count; i++) {
+        struct hr_hold *hold = &table->all[table->slots.order[i]];
+        for (uint32_t number = hold->taken; number != 0; number = entries[number].next) {
+            if (hr_place_partition(entries[number].taken.counter) == partition) {
+                hr_participant_query_deferred(&holds->participant, hold);
+                delays = true;
+            }
+        }
+    }
+    return delays;
+}
+
 /* --- queries --- */
 
 hr_ns hr_holds_deadline(const struct hr_holds *holds)
 {
-    return holds->participant.holds.slots.count + holds->coordinator.slots.count == 0 ? INT64_MAX
-                                                                                      : holds->context.wake_at;
+    bool is_idle = holds->participant.holds.slots.count + holds->coordinator.slots.count == 0;
+    return hr_min(is_idle ? INT64_MAX : holds->context.wake_at, hr_deferred_deadline(&holds->coordinator.deferred));
 }
 
 bool hr_holds_has_done(const struct hr_holds *holds)
@@ -174,20 +204,6 @@ bool hr_holds_has(const struct hr_holds *holds, struct hr_id128 counter)
 uint64_t hr_holds_units(const struct hr_holds *holds, struct hr_id128 counter)
 {
     return hr_undo_log_units(&holds->participant.undo_log, counter);
-}
-
-bool hr_holds_of_partition(const struct hr_holds *holds, uint32_t partition)
-{
-    const struct hr_hold_table *table = &holds->participant.holds;
-    const struct hr_undo_entry *entries = holds->participant.undo_log.all;
-    for (uint32_t i = 0; i < table->slots.count; i++) {
-        for (uint32_t number = table->all[table->slots.order[i]].taken; number != 0; number = entries[number].next) {
-            if (hr_place_partition(entries[number].taken.counter) == partition) {
-                return true;
-            }
-        }
-    }
-    return false;
 }
 
 uint32_t hr_holds_region_level(struct hr_holds *holds)

@@ -6,6 +6,7 @@
  * the coordinator sends OUTCOME: commit if all participants hold, else abort.
  *
  *  - A participant keeps the charge unless it is aborted. So one round trip decides, and OUTCOME is not acknowledged.
+ *  - A commit far from any limit waits briefly for another message to its participant (deferred.h).
  *  - A participant queries a silent coordinator, and finally keeps the charge, so too little is never counted. A
  *    coordinator that dies may leave its current requests charged.
  *  - If the coordinator's own counters deny, the participants only report their numbers and hold nothing.
@@ -154,8 +155,14 @@ bool hr_holds_has(const struct hr_holds *holds, struct hr_id128 counter);
 /* The units of all open holds on the counter. */
 uint64_t hr_holds_units(const struct hr_holds *holds, struct hr_id128 counter);
 
-/* True if a counter of the partition has an open hold, which delays the partition's hand-over. */
-bool hr_holds_of_partition(const struct hr_holds *holds, uint32_t partition);
+/* True if a counter of the partition has an open hold. Asks for the commit if that may be deferred. */
+bool hr_holds_delay_handover(struct hr_holds *holds, uint32_t partition);
+
+/* Call it when a denied request waits for open holds. Asks for those of their commits that may be deferred. */
+void hr_holds_query_blockers(struct hr_holds *holds, const struct hr_decision *denied);
+
+/* Call it when a message leaves for that member. Queues the deferred commits for it, which then share its write. */
+void hr_holds_send_deferred(struct hr_holds *holds, uint64_t member);
 
 /* Retries the waiting holds. Call it after the store has answered or partitions have moved. */
 void hr_holds_wake(struct hr_holds *holds, struct hr_now now);

@@ -3,6 +3,7 @@
 #include "base/defect.h"
 #include "limiter/adjust/adjust.h"
 #include "region/commit/conflict.h"
+#include "region/commit/deferred.h"
 #include "rpc/api/params.h"
 
 /* A hold waits for at most this fraction of the time left, so that its answer reaches the coordinator in time. */
@@ -76,6 +77,7 @@ static void answer(struct hr_participant *participant, struct hr_hold *hold)
     if (hold->state != HR_HOLD_OPEN) {
         free_hold(participant, hold);
     } else if (body.bytes > 0) {
+        hold->may_be_deferred = hr_deferred_is_allowed(participant->context, hold->key.coordinator, &participant->held);
         (void)hr_buffer_store(&participant->buffers, body, &hold->held);
     }
 }
@@ -154,6 +156,33 @@ static bool fail(struct hr_participant *participant, struct hr_hold *hold, enum 
     }
 }
 
+/* --- queries --- */
+
+static void query(struct hr_participant *participant, struct hr_hold *hold)
+{
+    const struct hr_wire_outcome outcome = {.serial = hold->key.serial, .verb = HR_OUTCOME_QUERY};
+    hold->may_be_deferred = false;
+    hr_commit_send_outcome(participant->context, hold->key.coordinator, &outcome);
+}
+
+void hr_participant_query_deferred(struct hr_participant *participant, struct hr_hold *hold)
+{
+    if (hold->may_be_deferred) {
+        query(participant, hold);
+    }
+}
+
+void hr_participant_query_blockers(struct hr_participant *participant, const struct hr_decision *denied)
+{
+    const struct hr_undo_log *log = &participant->undo_log;
+    for (uint32_t i = 0; i < denied->row_count; i++) {
+        uint32_t number = denied->rows[i].allowed ? 0 : hr_undo_log_of(log, denied->rows[i].counter);
+        for (; number != 0; number = log->all[number].older) {
+            hr_participant_query_deferred(participant, &participant->holds.all[log->all[number].owner]);
+        }
+    }
+}
+
 /* --- HOLD --- */
 
 /* Decides the counters of participant->wire, into participant->before. */
@@ -225,6 +254,7 @@ static bool deny_or_wait(struct hr_participant *participant, struct hr_hold *hol
     }
     hr_ns until = conflict == HR_CONFLICT_DIE && hold->die_at < hold->wait_until ? hold->die_at : hold->wait_until;
     if (conflict != HR_CONFLICT_NONE && now.steady < until) {
+        hr_participant_query_blockers(participant, &participant->before);
         hr_hold_wait_for(&participant->holds, hold, blocker);
         retry_at(participant, hold, until);
         participant->context->counts.waited++;
@@ -494,8 +524,7 @@ static void tick_open(struct hr_participant *participant, struct hr_hold *hold, 
     participant->context->counts.asked += !hold->has_asked;
     hold->has_asked = true;
     hold->ask_at = now + ASK_AGAIN_NS;
-    const struct hr_wire_outcome ask = {.serial = hold->key.serial, .verb = HR_OUTCOME_QUERY};
-    hr_commit_send_outcome(participant->context, hold->key.coordinator, &ask);
+    query(participant, hold);
 }
 
 /* --- holds without a coordinator --- */

@@ -55,6 +55,10 @@ uint32_t hr_participant_take(struct hr_participant *participant, struct hr_count
                              struct hr_now now);
 void hr_participant_release(struct hr_participant *participant, uint32_t number, bool keeps, struct hr_now now);
 
+/* Query the coordinators that may be deferring a commit: of one hold, or of all on the counters that deny a request. */
+void hr_participant_query_deferred(struct hr_participant *participant, struct hr_hold *hold);
+void hr_participant_query_blockers(struct hr_participant *participant, const struct hr_decision *denied);
+
 /* Queries silent coordinators, and commits the holds that have been open for too long. */
 void hr_participant_tick(struct hr_participant *participant, hr_ns now);
 

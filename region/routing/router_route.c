@@ -339,6 +339,7 @@ static bool serve(struct hr_router *router, struct hr_job *job, struct hr_now no
         return hand_out(router, job, HR_LOCAL_SERVE, now.steady, ret_local);
     }
     if (now.steady + router->config.deadline_ns / LAST_PARTS < job->deadline) {
+        hr_holds_query_blockers(router->config.holds, &router->decision);
         defer(router, job, now.steady);
         return false;
     }
