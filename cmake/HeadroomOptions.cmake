@@ -61,6 +61,8 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AN
   # Not to copy two words, as of an identity, that were just written one by one as if they were one of 16 bytes: such a
   # load waits until both are in the cache. It cost a decision some 7 ns of 60.
   target_compile_options(headroom_options INTERFACE -fno-tree-slp-vectorize)
+  # Merging the copies of a header's inline function makes it an alias, which HR_FLAT (base/inline.h) does not inline.
+  target_compile_options(headroom_options INTERFACE -fno-ipa-icf)
   target_link_options(headroom_options INTERFACE $<IF:$<BOOL:$<TARGET_PROPERTY:HEADROOM_LTO>>,-flto=auto,-fno-lto>)
 endif()
 

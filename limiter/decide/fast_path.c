@@ -48,7 +48,8 @@ static inline bool admit(struct hr_limiter *limiter, const struct hr_prepared *p
 HR_FLAT bool hr_limiter_admit_prepared(struct hr_limiter *limiter, const struct hr_prepared *prepared, uint64_t cost,
                                        struct hr_now now)
 {
-    hr_ns steady = hr_limiter_set_time(limiter, now).steady;
+    bool is_set = now.steady == limiter->now.steady && now.wall.ns == limiter->now.wall.ns; /* by the same read */
+    hr_ns steady = is_set ? now.steady : hr_limiter_set_time(limiter, now).steady;
     if (!hr_resolve_is_current(limiter, prepared)) {
         return false;
     }

@@ -386,7 +386,7 @@ static bool put_small(struct hr_connection *connection, struct hr_span arrived)
         return false;
     }
     if (all->small_count == 0) {
-        all->small_since = hr_clock_steady_now(all->config.clock);
+        all->small_since = connection->read_at;
     }
     begin_call(connection, event, &all->small[all->small_count++]);
     connection->has_small = true;
