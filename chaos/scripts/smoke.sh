@@ -184,6 +184,11 @@ found --seed 275499711229799 --regions 2 --nodes 2 --lasts 120s --rps 30 --keys 
     --quotas --schedule "$folder/schedule"
 # With weights of 1, 3 and 1, a region that is alone counts its usage five times.
 sim --workload mixed --seed 275499711229018 --regions 3 --nodes 2 --workers 2 --rps 30 --lasts 120s --operator --loose
+# A log with presumed units is handed to a node whose clock is 6 s behind.
+printf '%s\n' "7059 12937 disk-full us" "15042 61550 disk-full eu-3" "22986 41835 cut eu-1 us-1" "31078 1416 stop us" \
+    "48833 31167 stop eu" "58322 21390 stop us-3" >"$folder/schedule"
+sim --seed 98575958604971 --regions 2 --nodes 3 --lasts 90s --rps 200 --keys 5000 --flush 100ms --workers 1 \
+    --route 100 --loose --workload customers --schedule "$folder/schedule"
 
 tried=0
 end=$(($(date +%s) + 60))

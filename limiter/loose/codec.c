@@ -252,15 +252,19 @@ void hr_usage_restore(struct hr_usage_pool *pool, struct hr_cell *cell, const st
     cell->flags |= HR_CELL_USAGE;
 }
 
-void hr_usage_follow_window(struct hr_usage_pool *pool, const struct hr_cell *cell,
-                            const struct hr_counter_snapshot *snapshot)
+void hr_usage_follow_clock(struct hr_usage_pool *pool, const struct hr_cell *cell,
+                           const struct hr_counter_snapshot *snapshot, hr_ns saved_at)
 {
-    if ((cell->flags & HR_CELL_USAGE) == 0 || snapshot->algorithm != HR_FIXED_WINDOW ||
-        cell->state.fixed_window.used == 0) {
+    bool is_log = hr_usage_is_log((enum hr_algorithm)snapshot->algorithm);
+    bool is_window = snapshot->algorithm == HR_FIXED_WINDOW && cell->state.fixed_window.used > 0;
+    if ((cell->flags & HR_CELL_USAGE) == 0 || (!is_log && !is_window)) {
         return;
     }
     struct hr_usage *record = hr_usage_at(pool, hr_usage_find(pool, cell->id));
-    if (record->period == (int64_t)snapshot->words[0]) {
+    if (is_log && record->presumed > 0) {
+        hr_ns age_ns = hr_clamp_time(hr_clamp_time(snapshot->saved_at) - hr_clamp_time(record->presumed_at));
+        record->presumed_at = hr_clamp_time(saved_at - age_ns);
+    } else if (is_window && record->period == (int64_t)snapshot->words[0]) {
         record->period = cell->state.fixed_window.index;
     }
 }

@@ -39,9 +39,10 @@ void hr_usage_restore(struct hr_usage_pool *pool, struct hr_cell *cell, const st
                       hr_ns now);
 
 /* Call when the state is restored too. A fixed window keeps its count although this node's clock may be in another
- * window than the saver's. Its totals must stay with that count, or other regions' reports would add them again. */
-void hr_usage_follow_window(struct hr_usage_pool *pool, const struct hr_cell *cell,
-                            const struct hr_counter_snapshot *snapshot);
+ * window than the saver's. Its totals must stay with that count, or other regions' reports would add them again. A
+ * log's entries keep their ages, and so must its presumed units. saved_at: when it was saved, on this node's clock. */
+void hr_usage_follow_clock(struct hr_usage_pool *pool, const struct hr_cell *cell,
+                           const struct hr_counter_snapshot *snapshot, hr_ns saved_at);
 
 /* The snapshot of a report, as varints: saved_at, three words, the number of entries, each entry's age and cost, and
  * the length of the record; then the record. The reader fails unless the record is valid. */

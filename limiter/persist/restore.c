@@ -242,7 +242,8 @@ enum hr_err hr_limiter_restore_state(struct hr_limiter *limiter, const struct hr
     cell->flags = (uint16_t)(HR_CELL_STORED | limiter->changes.refresh.mark);
     hr_usage_restore(&limiter->usage, cell, snapshot, context->now.steady);
     hr_limiter_decode_snapshot(snapshot, version, elapsed_ns, context, &cell->state);
-    hr_usage_follow_window(&limiter->usage, cell, snapshot);
+    hr_usage_follow_clock(&limiter->usage, cell, snapshot,
+                          hr_clamp_time(context->now.steady - hr_clamp_time(elapsed_ns)));
     *ret_cell = cell;
     return HR_OK;
 }
