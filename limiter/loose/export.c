@@ -213,15 +213,20 @@ static void scan_counter(struct hr_limiter *limiter, struct hr_usage_counter *co
     }
 }
 
-uint32_t hr_usage_scan(struct hr_limiter *limiter, struct hr_range range, struct hr_usage_scan scan, struct hr_now now)
+uint32_t hr_usage_scan(struct hr_limiter *limiter, struct hr_usage_cursor *cursor, struct hr_usage_scan scan,
+                       struct hr_now now)
 {
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     const struct hr_table *table = &limiter->table;
-    const struct hr_table_range ids = {range.first, range.last};
+    const struct hr_table_range ids = {cursor->range.first, cursor->range.last};
     struct hr_table_walk walk;
     uint32_t count = 0;
-    struct hr_cell *cell = table->count == 0 ? NULL : hr_table_walk(table, ids, &walk);
-    for (; cell != NULL; cell = hr_table_walk_on(table, &walk, cell + 1), count++) {
+    struct hr_cell *cell = NULL;
+    if (table->count > 0) {
+        cell =
+            cursor->is_paused ? hr_table_walk_from(table, ids, cursor->next, &walk) : hr_table_walk(table, ids, &walk);
+    }
+    for (; cell != NULL && count < HR_USAGE_SCAN_CELLS; cell = hr_table_walk_on(table, &walk, cell + 1), count++) {
         const struct hr_version *version = loose_version(limiter, cell, &context);
         if (version == NULL) {
             continue;
@@ -232,5 +237,7 @@ uint32_t hr_usage_scan(struct hr_limiter *limiter, struct hr_range range, struct
         struct hr_usage_counter counter = hr_usage_open(cell, version, &context);
         scan_counter(limiter, &counter, scan);
     }
+    cursor->is_paused = cell != NULL;
+    cursor->next = cell != NULL ? cell->id.hi : 0;
     return count;
 }

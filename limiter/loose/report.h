@@ -86,9 +86,18 @@ struct hr_usage_scan {
     bool is_healed; /* presumed usage is given back, except for regions that are still silent */
 };
 
-/* Visits the loose counters of a range, and marks those that have unsent reports. Returns the number of cells
- * visited. */
-uint32_t hr_usage_scan(struct hr_limiter *limiter, struct hr_range range, struct hr_usage_scan scan, struct hr_now now);
+/* The position of a scan. The table may change between steps. */
+struct hr_usage_cursor {
+    struct hr_range range;
+    bool is_paused;
+    uint64_t next; /* if so, the id.hi at which it continues */
+};
+
+/* Visits the loose counters of a range, and marks those that have unsent reports. Pauses after HR_USAGE_SCAN_CELLS.
+ * Returns the number of cells visited. */
+#define HR_USAGE_SCAN_CELLS 1024U
+uint32_t hr_usage_scan(struct hr_limiter *limiter, struct hr_usage_cursor *cursor, struct hr_usage_scan scan,
+                       struct hr_now now);
 
 /* Where a report came from. */
 struct hr_usage_origin {

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/inline.h"
+#include "base/minmax.h"
 #include "limiter/loose/usage.h"
 
 void hr_cell_note_converted(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_version *version)
@@ -119,15 +120,20 @@ void hr_cell_clear(struct hr_limiter *limiter, struct hr_cell *cell, const struc
     }
 }
 
-/* If an unswept cell moves before the sweep's cursor, the cursor steps back. */
-void hr_cell_erase(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_context *context)
+static void free_state(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_context *context)
 {
     const struct hr_version *version = hr_cell_version(limiter, cell);
-    const struct hr_cell *next = &limiter->table.cells[limiter->sweep.at];
     (void)hr_cell_drop_note(limiter, cell);
     hr_state_clear(&cell->state, &version->rule, context);
     hr_held_remove(limiter->budget.held[HR_POOL_COUNTERS], version->account);
     hr_usage_forget(&limiter->usage, cell);
+}
+
+/* If an unswept cell moves before the sweep's cursor, the cursor steps back. */
+void hr_cell_erase(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_context *context)
+{
+    const struct hr_cell *next = &limiter->table.cells[limiter->sweep.at];
+    free_state(limiter, cell, context);
     limiter->sweep.at -= hr_table_erase(&limiter->table, cell) > next && next > cell;
 }
 
@@ -139,7 +145,7 @@ bool hr_cell_can_drop(const struct hr_limiter *limiter, const struct hr_cell *ce
     return (cell->flags & HR_CELL_STORED) == 0 || limiter->changes.forgotten.count < HR_FORGOTTEN_MAX;
 }
 
-void hr_cell_drop(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_context *context)
+static void free_record(struct hr_limiter *limiter, const struct hr_cell *cell)
 {
     hr_assert(hr_cell_can_drop(limiter, cell));
     if (cell->reserve != 0) {
@@ -148,5 +154,51 @@ void hr_cell_drop(struct hr_limiter *limiter, struct hr_cell *cell, const struct
     if ((cell->flags & HR_CELL_STORED) != 0 && limiter->sizes.saves) {
         hr_forgotten_add(&limiter->changes.forgotten, cell->id);
     }
+}
+
+void hr_cell_drop(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_context *context)
+{
+    free_record(limiter, cell);
     hr_cell_erase(limiter, cell, context);
+}
+
+struct dropping {
+    struct hr_limiter *limiter;
+    const struct hr_context *context;
+    struct hr_cell_drops drops; /* count_max counts down */
+    bool has_rest;
+};
+
+static bool release(void *user, struct hr_cell *cell)
+{
+    struct dropping *dropping = user;
+    struct hr_limiter *limiter = dropping->limiter;
+    if ((cell->flags & dropping->drops.spared_flag) != 0 || hr_cell_version(limiter, cell)->is_share) {
+        return false;
+    }
+    if (dropping->drops.count_max == 0 || !hr_cell_can_drop(limiter, cell)) {
+        dropping->has_rest = true;
+        return false;
+    }
+    dropping->drops.count_max--;
+    free_record(limiter, cell);
+    free_state(limiter, cell, dropping->context);
+    return true;
+}
+
+bool hr_cell_drop_many(struct hr_limiter *limiter, struct hr_cell_drops drops, const struct hr_context *context)
+{
+    struct hr_table *table = &limiter->table;
+    struct dropping dropping = {limiter, context, drops, false};
+    struct hr_table_walk walk;
+    struct hr_cell *cell = hr_table_walk(table, drops.ids, &walk);
+    while (cell != NULL && (dropping.drops.count_max > 0 || !dropping.has_rest)) {
+        const struct hr_table_erased erased = hr_table_erase_where(table, &walk, cell, release, &dropping);
+        const struct hr_cell *unswept = &table->cells[limiter->sweep.at];
+        if (cell < unswept && unswept < erased.end) {
+            limiter->sweep.at -= hr_min(erased.count, (uint64_t)(unswept - cell));
+        }
+        cell = hr_table_walk_on(table, &walk, erased.next);
+    }
+    return !dropping.has_rest;
 }

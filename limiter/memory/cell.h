@@ -120,4 +120,13 @@ void hr_cell_erase(struct hr_limiter *limiter, struct hr_cell *cell, const struc
 bool hr_cell_can_drop(const struct hr_limiter *limiter, const struct hr_cell *cell);
 void hr_cell_drop(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_context *context);
 
+/* Drops up to count_max cells of a range, except those with spared_flag and this node's shares (fallback/fallback.h).
+ * False: some remain. */
+struct hr_cell_drops {
+    struct hr_table_range ids;
+    uint16_t spared_flag;
+    uint32_t count_max;
+};
+bool hr_cell_drop_many(struct hr_limiter *limiter, struct hr_cell_drops drops, const struct hr_context *context);
+
 #endif

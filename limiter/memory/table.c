@@ -180,6 +180,12 @@ static struct hr_cell *after_empty(const struct hr_table *table, struct hr_cell 
     return &table->cells[hr_max(slot + 1, is_past_old ? home_at(&table->homes, place) : 0)];
 }
 
+static bool is_of_walk(const struct hr_table *table, const struct hr_table_walk *walk, const struct hr_cell *cell)
+{
+    return (cell->id.hi & table->stripes) == walk->stripe && cell->id.hi >= walk->ids.first &&
+           cell->id.hi <= walk->ids.last;
+}
+
 /* The next cell of the walk in its stripe, from this one on. */
 static struct hr_cell *next_of_stripe(const struct hr_table *table, const struct hr_table_walk *walk,
                                       struct hr_cell *cell)
@@ -194,9 +200,7 @@ static struct hr_cell *next_of_stripe(const struct hr_table *table, const struct
         }
         cell = after_empty(table, cell);
     }
-    bool is_of_walk = cell < end && (cell->id.hi & table->stripes) == walk->stripe && cell->id.hi >= walk->ids.first &&
-                      cell->id.hi <= walk->ids.last;
-    return is_of_walk ? cell : NULL;
+    return cell < end && is_of_walk(table, walk, cell) ? cell : NULL;
 }
 
 /* The first cell of the stripe whose id.hi is not below `from`. */
@@ -375,8 +379,9 @@ static void put_before(struct hr_table *table, struct hr_cell *place, struct hr_
 }
 
 /* Cells that one insertion moves while the table doubles. The insertions until it has doubled then fit into the cells
- * that its tail has gained. */
+ * that its tail has gained. A sparse table also doubles, after a long run, so the slots that are read have a bound. */
 #define GROWTH_STEP_CELLS (2 * HR_TABLE_TAIL_SHARE)
+#define GROWTH_STEP_SLOTS (8 * GROWTH_STEP_CELLS)
 
 /* A run of this length means that ids crowd, as when a store is loaded in their order. */
 #define LONG_RUN_CELLS (HR_TABLE_TAIL_CELLS / 2)
@@ -398,6 +403,18 @@ static void move_to_new_home(struct hr_table *table, struct hr_cell *cell, uint6
     }
 }
 
+/* Ends a step at an empty slot. False if the ids of its home slot have begun to move. */
+static bool pause_growth(struct hr_table_growth *growth, uint64_t slot)
+{
+    uint64_t boundary = slot < growth->old.count ? (slot << 32) / growth->old.in_all + 1 : growth->boundary;
+    if (boundary > growth->boundary) {
+        return false;
+    }
+    growth->boundary = boundary;
+    growth->at = slot;
+    return true;
+}
+
 HR_APART static void continue_growth(struct hr_table *table)
 {
     struct hr_table_growth *growth = &table->growth;
@@ -407,6 +424,9 @@ HR_APART static void continue_growth(struct hr_table *table)
     }
     for (uint32_t moved = 0; slot-- > 0;) {
         if (table->cells[slot].version == 0) {
+            if (slot + GROWTH_STEP_SLOTS <= growth->at && pause_growth(growth, slot)) {
+                return;
+            }
             continue;
         }
         uint64_t place = place_of(table, table->cells[slot].id.hi);
@@ -457,4 +477,31 @@ const struct hr_cell *hr_table_erase(struct hr_table *table, struct hr_cell *cel
     mark_moved(table, cell, end - 1);
     table->count--;
     return end;
+}
+
+struct hr_table_erased hr_table_erase_where(struct hr_table *table, const struct hr_table_walk *walk,
+                                            struct hr_cell *cell, hr_table_release *release, void *user)
+{
+    struct hr_table_erased erased = {.next = cell};
+    for (struct hr_cell *to = cell; cell->version != 0; cell++) {
+        bool is_walked = is_of_walk(table, walk, cell);
+        if (is_walked && release(user, cell)) {
+            *cell = (struct hr_cell){.version = 0};
+            erased.count++;
+            continue;
+        }
+        to = to == cell ? to : &table->cells[hr_max((uint64_t)(to - table->cells), home_of(table, cell->id))];
+        if (to != cell) {
+            *to = *cell;
+            *cell = (struct hr_cell){.version = 0};
+            mark_moved(table, to, to + 1);
+        } else if (!is_walked) {
+            break;
+        }
+        to++;
+        erased.next = is_walked ? to : erased.next;
+    }
+    erased.end = cell;
+    table->count -= erased.count;
+    return erased;
 }

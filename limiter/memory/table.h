@@ -124,6 +124,17 @@ struct hr_cell *hr_table_insert(struct hr_table *table, struct hr_id128 id, uint
  * first following cell that did not move. */
 const struct hr_cell *hr_table_erase(struct hr_table *table, struct hr_cell *cell);
 
+/* Erases those of a walk's adjacent cells, from `cell` on, for which `release` returns true. The rest of the run moves
+ * once, where hr_table_erase would move it for each. `release` must not search the table. */
+typedef bool hr_table_release(void *user, struct hr_cell *cell);
+struct hr_table_erased {
+    struct hr_cell *next;      /* for hr_table_walk_on */
+    const struct hr_cell *end; /* the first following cell that did not move */
+    uint32_t count;
+};
+struct hr_table_erased hr_table_erase_where(struct hr_table *table, const struct hr_table_walk *walk,
+                                            struct hr_cell *cell, hr_table_release *release, void *user);
+
 /* Marks the cell as changed since its last save. */
 void hr_table_mark_dirty(struct hr_table *table, struct hr_cell *cell);
 

@@ -132,6 +132,10 @@ enum hr_range_kind hr_limiter_range_next(struct hr_limiter *limiter, struct hr_r
 {
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     while (true) {
+        if (cursor->visited == HR_RANGE_STEP_CELLS) {
+            cursor->visited = 0;
+            return HR_RANGE_PAUSE;
+        }
         if (cursor->is_in_leases && purpose != HR_RANGE_MERGE &&
             export_next_lease(limiter, cursor, &context, ret_lease)) {
             return HR_RANGE_LEASE;
@@ -140,6 +144,7 @@ enum hr_range_kind hr_limiter_range_next(struct hr_limiter *limiter, struct hr_r
         if (cell == NULL) {
             return HR_RANGE_END;
         }
+        cursor->visited++;
         cursor->has_started = true;
         cursor->at = cell->id;
         cursor->lease_index = 0;
@@ -257,21 +262,13 @@ enum hr_err hr_limiter_apply_lease(struct hr_limiter *limiter, const struct hr_l
     return err;
 }
 
-static bool drop(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_context *context)
-{
-    bool can_drop = hr_cell_can_drop(limiter, cell);
-    if (can_drop) {
-        hr_cell_drop(limiter, cell, context);
-    }
-    return can_drop;
-}
-
 void hr_limiter_apply_forgotten(struct hr_limiter *limiter, struct hr_id128 counter, struct hr_now now)
 {
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_cell *cell = hr_limiter_find_forgotten(limiter, counter);
-    if (cell != NULL) {
-        (void)drop(limiter, cell, &context); /* if it stays, it overstates spending until the sweep drops it */
+    /* If it stays, it overstates spending until the sweep drops it. */
+    if (cell != NULL && hr_cell_can_drop(limiter, cell)) {
+        hr_cell_drop(limiter, cell, &context);
     }
 }
 
@@ -337,27 +334,11 @@ void hr_limiter_range_accept(struct hr_limiter *limiter, struct hr_range range, 
     take_ownership(limiter, range, false, now);
 }
 
-/* Drops the cells of a range, except those with `flag`. */
-static bool drop_all_but(struct hr_limiter *limiter, struct hr_range range, uint16_t flag, struct hr_now now)
-{
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
-    struct hr_table_walk walk;
-    struct hr_cell *cell = first_of(limiter, range, &walk);
-    bool is_clean = true;
-    while (cell != NULL) {
-        bool is_spared = (cell->flags & flag) != 0 || is_local(limiter, cell);
-        bool is_dropped = !is_spared && drop(limiter, cell, &context);
-        is_clean &= is_spared || is_dropped;
-        cell =
-            /* a drop may shift another cell here */
-            hr_table_walk_on(&limiter->table, &walk, is_dropped ? cell : cell + 1);
-    }
-    return is_clean;
-}
-
 bool hr_limiter_range_drop(struct hr_limiter *limiter, struct hr_range range, struct hr_now now)
 {
-    return drop_all_but(limiter, range, 0, now);
+    const struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
+    return hr_cell_drop_many(limiter, (struct hr_cell_drops){{range.first, range.last}, 0, HR_RANGE_STEP_CELLS},
+                             &context);
 }
 
 void hr_limiter_range_begin(struct hr_limiter *limiter, struct hr_range range)
@@ -371,5 +352,7 @@ void hr_limiter_range_begin(struct hr_limiter *limiter, struct hr_range range)
 
 bool hr_limiter_range_end(struct hr_limiter *limiter, struct hr_range range, struct hr_now now)
 {
-    return drop_all_but(limiter, range, HR_CELL_APPLIED, now);
+    const struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
+    return hr_cell_drop_many(limiter, (struct hr_cell_drops){{range.first, range.last}, HR_CELL_APPLIED, UINT32_MAX},
+                             &context);
 }

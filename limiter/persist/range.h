@@ -23,11 +23,16 @@ struct hr_range {
     uint64_t first, last;
 };
 
+/* Under `shard_by` one partition may have most of the counters. An export pauses, and a drop returns, after this many.
+ */
+#define HR_RANGE_STEP_CELLS 8192U
+
 /* The position of an export. It consists of ids, so the table may change between steps. Everything that exists during
  * the whole export is returned at least once. */
 struct hr_range_cursor {
     struct hr_range range;
     bool has_started;
+    uint32_t visited;      /* counters since the last pause */
     struct hr_id128 at;    /* the last counter returned, or the one whose leases are being returned */
     bool is_in_leases;     /* the leases of `at` are being returned */
     uint32_t lease_index;  /* the last lease returned */
@@ -39,12 +44,13 @@ struct hr_range_cursor {
  * copy. MERGE: the actual spending of the counters that are worth merging (merge.h). */
 enum hr_range_purpose { HR_RANGE_EXACT, HR_RANGE_UPPER_BOUND, HR_RANGE_MERGE };
 
-enum hr_range_kind { HR_RANGE_END, HR_RANGE_COUNTER, HR_RANGE_LEASE };
+enum hr_range_kind { HR_RANGE_END, HR_RANGE_COUNTER, HR_RANGE_LEASE, HR_RANGE_PAUSE };
 
 void hr_range_cursor_init(struct hr_range_cursor *cursor, struct hr_range range);
 
 /* Returns the next counter or lease, and skips untouched counters. The leases of one counter are consecutive; the
- * receiver first removes that counter (hr_limiter_apply_forgotten). */
+ * receiver first removes that counter (hr_limiter_apply_forgotten). HR_RANGE_PAUSE returns neither: the caller should
+ * let requests be decided before it goes on. */
 enum hr_range_kind hr_limiter_range_next(struct hr_limiter *limiter, struct hr_range_cursor *cursor,
                                          enum hr_range_purpose purpose, struct hr_now now,
                                          struct hr_counter_snapshot *ret_counter, struct hr_lease_snapshot *ret_lease);
@@ -80,7 +86,7 @@ void hr_limiter_range_take_over(struct hr_limiter *limiter, struct hr_range rang
 /* The same after a handover, in which no spending can have been lost. */
 void hr_limiter_range_accept(struct hr_limiter *limiter, struct hr_range range, hr_ns now);
 
-/* Drops everything in the range and deletes its records. Returns false if some remains; call it again later. */
+/* Drops the range's counters and deletes their records. Returns false if some remain; call it again later. */
 bool hr_limiter_range_drop(struct hr_limiter *limiter, struct hr_range range, struct hr_now now);
 
 #endif

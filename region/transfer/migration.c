@@ -10,6 +10,10 @@
 #define PAUSE_NS_PER_BYTE 150
 #define PAUSE_NS_MAX HR_NS_PER_MS
 
+/* Partitions are sent in steps of this odd number. In ascending order they would crowd one end of the receiver's table,
+ * which would double to its full size at once. */
+#define PARTITION_STRIDE 2531U
+
 /* --- choosing what to send --- */
 
 static bool is_to_be_given(const struct hr_hand *hand, const struct hr_peer *peer, uint32_t p)
@@ -63,7 +67,7 @@ static bool find(struct hr_hand *hand, const struct hr_peer *peer, struct hr_dep
 {
     hr_assert(!out->is_active);
     for (uint32_t i = 0; i < HR_PARTITIONS; i++) {
-        uint32_t p = (out->partition + i) % HR_PARTITIONS;
+        uint32_t p = (out->partition + i * PARTITION_STRIDE) % HR_PARTITIONS;
         if (peer->is_recovering && hr_holdings_has(hand->holdings, p)) {
             continue; /* it would overwrite what the peer has yet to merge */
         }
@@ -186,18 +190,18 @@ static bool send_begin(struct hr_hand *hand, const struct hr_peer *peer, struct 
     return true;
 }
 
-/* Queues one message of snapshots. */
-static void send_snapshots(struct hr_hand *hand, const struct hr_peer *peer, struct hr_departure *out,
+/* Queues one message of snapshots. False: the export has paused. */
+static bool send_snapshots(struct hr_hand *hand, const struct hr_peer *peer, struct hr_departure *out,
                            struct hr_now now)
 {
     struct hr_limiter *limiter = hr_holdings_limiter(hand->holdings, out->partition);
     enum hr_range_purpose purpose = out->is_give ? HR_RANGE_EXACT : HR_RANGE_UPPER_BOUND;
+    enum hr_range_kind kind = HR_RANGE_COUNTER;
     hr_hand_clear_snapshots(hand);
     while (hand->segment.used < HR_HAND_CHUNK_BYTES && hr_hand_has_lease_room(hand)) {
-        enum hr_range_kind kind =
-            hr_limiter_range_next(limiter, &out->cursor, purpose, now, &hand->counter, &hand->lease);
-        if (kind == HR_RANGE_END) {
-            out->has_snapshots = true;
+        kind = hr_limiter_range_next(limiter, &out->cursor, purpose, now, &hand->counter, &hand->lease);
+        if (kind == HR_RANGE_END || kind == HR_RANGE_PAUSE) {
+            out->has_snapshots = kind == HR_RANGE_END;
             break;
         }
         if (kind == HR_RANGE_COUNTER) {
@@ -217,6 +221,7 @@ static void send_snapshots(struct hr_hand *hand, const struct hr_peer *peer, str
     }
     out->bytes += hand->segment.used + hand->lease_bytes;
     (void)hr_hand_put_snapshots(hand, peer, head_of(out, HR_HAND_SNAPSHOTS));
+    return kind != HR_RANGE_PAUSE;
 }
 
 /* False: there are no more. */
@@ -268,7 +273,14 @@ static bool send_next(struct hr_migration *migration, const struct hr_peer *peer
     } else if (!out->is_begun) {
         return send_begin(hand, peer, out);
     } else if (!out->has_snapshots) {
-        send_snapshots(hand, peer, out, now);
+        /* The receiver applies in one turn whatever is queued, so a large partition goes at its pace. */
+        if (out->bytes >= HR_HAND_CHUNK_BYTES && !hr_hand_is_queue_short(hand, peer)) {
+            return false;
+        }
+        if (!send_snapshots(hand, peer, out, now)) {
+            migration->resume_at = now.steady;
+            return false;
+        }
     } else if (out->is_empty || !send_reply(hand, peer, out)) {
         earn_pause(hand->holdings, &migration->peers[peer->slot], now.steady);
         send_end(migration, peer, out);

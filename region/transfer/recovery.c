@@ -127,13 +127,18 @@ static void send_chunk(struct hr_recovery *recovery, const struct hr_peer *peer,
     if (!recovery->is_begun) {
         hr_range_cursor_init(&recovery->cursor, hr_partition_range(p));
     }
+    enum hr_range_kind kind = HR_RANGE_COUNTER;
     hr_hand_clear_snapshots(hand);
     while (hand->segment.used < HR_HAND_CHUNK_BYTES &&
-           hr_limiter_range_next(limiter, &recovery->cursor, HR_RANGE_MERGE, now, &hand->counter, &hand->lease) !=
-               HR_RANGE_END) {
+           (kind = hr_limiter_range_next(limiter, &recovery->cursor, HR_RANGE_MERGE, now, &hand->counter,
+                                         &hand->lease)) == HR_RANGE_COUNTER) {
         hr_segment_put(&hand->segment, &hand->counter);
     }
-    bool is_last = hand->segment.used < HR_HAND_CHUNK_BYTES;
+    bool is_last = kind == HR_RANGE_END;
+    if (kind == HR_RANGE_PAUSE) { /* the next tick continues */
+        recovery->is_begun = true;
+        recovery->budget = 0;
+    }
     if (hand->segment.used > 0) {
         const struct hr_hand_head head = {HR_HAND_MERGE, 0, p, recovery->held_epochs[p]};
         recovery->is_begun = true;

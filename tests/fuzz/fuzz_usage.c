@@ -123,7 +123,8 @@ static void step(uint8_t selector, struct hr_span bytes)
     } else {
         spend(algorithm, bytes.bytes, action == 3);
     }
-    (void)hr_usage_scan(limiter, (struct hr_range){0, UINT64_MAX}, (struct hr_usage_scan){2, selector < 0x40}, now);
+    (void)hr_usage_scan(limiter, &(struct hr_usage_cursor){.range = {0, UINT64_MAX}},
+                        (struct hr_usage_scan){2, selector < 0x40}, now);
     export_all();
     hr_limiter_sweep(limiter, 200, now);
     require(limiter->usage.used <= limiter->table.count);

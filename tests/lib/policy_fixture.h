@@ -225,7 +225,8 @@ static inline void exchange_after(struct policy_node nodes[2], hr_ns silence_ns)
     for (uint32_t from = 0; from < 2; from++) {
         struct hr_usage_export export;
         const struct hr_usage_origin origin = {.region = from, .silence_ns = silence_ns};
-        (void)hr_usage_scan(nodes[from].limiter, (struct hr_range){0, UINT64_MAX}, (struct hr_usage_scan){0}, now);
+        (void)hr_usage_scan(nodes[from].limiter, &(struct hr_usage_cursor){.range = {0, UINT64_MAX}},
+                            (struct hr_usage_scan){0}, now);
         while (hr_usage_export(nodes[from].limiter, now, &export)) {
             assert_true(hr_usage_import(nodes[1 - from].limiter, hr_usage_address(&export, 1 - from), &origin, now));
         }

@@ -38,6 +38,13 @@ struct partition {
     uint8_t unsent; /* a bit for each region with waiting reports; this region's bit forces a scan */
 };
 
+/* The scan of one partition, which takes several steps if that is large. */
+struct scan {
+    uint32_t partition;
+    uint8_t resync;
+    struct hr_usage_cursor cursor;
+};
+
 /* The phases of a clean stop. ANNOUNCING lasts for a tick, so that the announcement leaves the node. */
 enum phase { RUNNING, LEAVING, REPORTING, ANNOUNCING, STOPPED };
 
@@ -53,6 +60,7 @@ struct hr_loose {
     hr_ns reporting_until;
     uint64_t message_number;
     uint32_t lazy_round, next_worker, next_scan;
+    struct scan scan;
     uint32_t map_version;
     uint8_t map[HR_PARTITIONS];
     struct partition partitions[HR_PARTITIONS];
@@ -244,21 +252,37 @@ static uint8_t regions_to_scan_for(const struct hr_loose *loose, uint32_t partit
     return (uint8_t)(wanted & reachable);
 }
 
+/* False: the partition needs no scan. What it comes to need during the scan causes another. */
+static bool begin_scan(struct hr_loose *loose, uint32_t partition, hr_ns now)
+{
+    uint8_t regions = regions_to_scan_for(loose, partition);
+    if (regions == 0 || !owns(loose, partition, now)) {
+        return false;
+    }
+    loose->scan = (struct scan){.partition = partition,
+                                .resync = loose->peers.resync[partition] & regions,
+                                .cursor.range = {hr_partition_first(partition), hr_partition_last(partition)}};
+    loose->partitions[partition].unsent &= (uint8_t)~regions;
+    loose->peers.resync[partition] &= (uint8_t)~regions;
+    return true;
+}
+
 /* Marks about half a batch of counters for reporting. */
 static void scan_some(struct hr_loose *loose, struct hr_now now)
 {
+    struct scan *scan = &loose->scan;
     uint32_t cost = 0;
+    if (scan->cursor.is_paused && !owns(loose, scan->partition, now.steady)) { /* it starts again if that returns */
+        scan->cursor.is_paused = false;
+        loose->partitions[scan->partition].unsent |= (uint8_t)(1U << loose->config.regions.self);
+        loose->peers.resync[scan->partition] |= scan->resync;
+    }
     for (uint32_t i = 0; i < HR_PARTITIONS && cost < HR_LOOSE_REPORTS_MAX / 2; i++) {
-        uint32_t partition = loose->next_scan++ % HR_PARTITIONS;
-        uint8_t regions = regions_to_scan_for(loose, partition);
-        if (regions == 0 || !owns(loose, partition, now.steady)) {
-            continue;
+        if (scan->cursor.is_paused || begin_scan(loose, loose->next_scan++ % HR_PARTITIONS, now.steady)) {
+            cost +=
+                SCAN_COST_MIN + hr_usage_scan(loose->config.limiters[worker_of(loose, scan->partition)], &scan->cursor,
+                                              (struct hr_usage_scan){scan->resync, loose->is_healed}, now);
         }
-        const struct hr_range range = {hr_partition_first(partition), hr_partition_last(partition)};
-        const struct hr_usage_scan scan = {loose->peers.resync[partition] & regions, loose->is_healed};
-        cost += SCAN_COST_MIN + hr_usage_scan(loose->config.limiters[worker_of(loose, partition)], range, scan, now);
-        loose->partitions[partition].unsent &= (uint8_t)~regions;
-        loose->peers.resync[partition] &= (uint8_t)~regions;
     }
     loose->has_scans = cost > 0;
 }

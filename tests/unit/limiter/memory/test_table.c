@@ -413,6 +413,67 @@ static void a_table_that_doubles_keeps_every_cell_and_touches_little(void **stat
     }
 }
 
+/* A long run makes a table double although it is nearly empty. */
+static void an_insertion_reads_a_bounded_part_of_a_table_that_doubles(void **state)
+{
+    (void)state;
+    struct hr_rng rng = {1};
+    struct tables tables;
+    struct hr_table *table = &tables.table;
+    open_tables(&tables, 10 * GROWN_MAX, whole);
+    for (uint64_t i = 0; table->doublings_left > 0 || table->growth.boundary != 0; i++) {
+        const struct hr_table_growth before = table->growth;
+        assert_non_null(hr_table_insert(table, (struct hr_id128){UINT64_C(1) << 62 | hr_rng_next(&rng) >> 24, i}, 1));
+        uint64_t at = table->growth.boundary != 0 && table->growth.old.count == before.old.count ? table->growth.at : 0;
+        assert_true(before.boundary == 0 || before.at <= at + 2048 + table->count);
+        assert_true(i < 4000);
+    }
+    (void)expect_order(table, whole);
+    close_tables(&tables);
+}
+
+static bool has_odd_mark(void *user, struct hr_cell *cell)
+{
+    ++*(uint32_t *)user;
+    return cell->id.lo % 2 == 1;
+}
+
+/* One partition has half of the ids, so its runs push those of the following ones. */
+static void erasing_many_leaves_the_others_in_order(void **state)
+{
+    (void)state;
+    static struct hr_id128 ids[4000];
+    const struct hr_table_range large = {UINT64_C(7) << 52, (UINT64_C(8) << 52) - 1};
+    for (uint64_t seed = 0; seed < 20; seed++) {
+        struct hr_rng rng = {seed};
+        struct tables tables;
+        struct hr_table *table = &tables.table;
+        struct hr_table_walk walk;
+        uint32_t asked = 0, expected = 0, dirty = 0;
+        size_t count = 200 * (seed + 1);
+        open_tables(&tables, seed % 2 == 0 ? 8000 : 200000, whole);
+        for (size_t i = 0; i < count; i++) {
+            ids[i] = (struct hr_id128){hr_rng_next(&rng), hr_rng_next(&rng)};
+            ids[i].hi = i % 2 == 0 ? large.first | ids[i].hi >> 12 : ids[i].hi;
+            expected += ids[i].hi >> 52 == 7;
+            hr_table_mark_dirty(table, hr_table_insert(table, ids[i], 1));
+        }
+        for (struct hr_cell *cell = hr_table_walk(table, large, &walk); cell != NULL;) {
+            cell = hr_table_walk_on(table, &walk, hr_table_erase_where(table, &walk, cell, has_odd_mark, &asked).next);
+        }
+        assert_int_equal(asked, expected);
+        (void)expect_order(table, whole);
+        for (size_t i = 0; i < count; i++) {
+            assert_true((hr_table_find(table, ids[i]) == NULL) == (ids[i].hi >> 52 == 7 && ids[i].lo % 2 == 1));
+        }
+        for (struct hr_cell *cell; (cell = hr_table_next_dirty(table)) != NULL; dirty++) {
+            cell->flags = 0;
+        }
+        assert_int_equal(dirty, table->count);
+        close_tables(&tables);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -423,6 +484,8 @@ int main(void)
         cmocka_unit_test(a_run_that_reaches_the_end_says_full_and_breaks_nothing),
         cmocka_unit_test(a_sweep_that_erases_misses_no_cell),
         cmocka_unit_test(a_table_that_doubles_keeps_every_cell_and_touches_little),
+        cmocka_unit_test(an_insertion_reads_a_bounded_part_of_a_table_that_doubles),
+        cmocka_unit_test(erasing_many_leaves_the_others_in_order),
         cmocka_unit_test(a_walk_goes_over_all_of_a_range),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -643,9 +643,38 @@ static void a_standby_has_and_saves_each_change_of_a_counter(void **state)
     }
 }
 
+/* The counters have refilled, so the export returns none of them. */
+static void a_large_range_is_exported_and_dropped_in_steps(void **state)
+{
+    (void)state;
+    const struct fixture_limit limit = {.name = "l", .key = "user", .rule = bucket(HR_TOKEN_BUCKET, 1, SECONDS(1), 1)};
+    struct fixture node;
+    struct hr_range_cursor cursor;
+    struct hr_counter_snapshot counter;
+    struct hr_lease_snapshot lease;
+    fixture_open(&node, (struct hr_limiter_sizes){.counters_max = 8 * HR_RANGE_STEP_CELLS, .limits_max = 1});
+    fixture_load(&node, &limit, 1);
+    for (uint32_t user = 0; user < 2 * HR_RANGE_STEP_CELLS + 1; user++) {
+        assert_true(fixture_take(&node, name_of(user), 1));
+    }
+    fixture_pass(&node, SECONDS(2));
+    hr_range_cursor_init(&cursor, all);
+    for (int step = 0; step < 3; step++) {
+        assert_int_equal(hr_limiter_range_next(node.limiter, &cursor, HR_RANGE_EXACT, node.now, &counter, &lease),
+                         step < 2 ? HR_RANGE_PAUSE : HR_RANGE_END);
+    }
+    assert_false(hr_limiter_range_drop(node.limiter, all, node.now));
+    assert_int_equal(fixture_counters(&node), HR_RANGE_STEP_CELLS + 1);
+    assert_false(hr_limiter_range_drop(node.limiter, all, node.now));
+    assert_true(hr_limiter_range_drop(node.limiter, all, node.now));
+    assert_int_equal(fixture_counters(&node), 0);
+    fixture_close(&node);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_large_range_is_exported_and_dropped_in_steps),
         cmocka_unit_test(a_moved_range_is_the_same_range),
         cmocka_unit_test(a_walk_survives_whatever_happens_between_its_steps),
         cmocka_unit_test(ids_that_share_their_first_word_all_come_once),

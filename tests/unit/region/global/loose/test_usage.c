@@ -1,4 +1,6 @@
 /* Loose caps: how usage is shared, lost, recovered and reset. */
+#include <stdio.h>
+
 #include "tests/unit/region/global/loose/world.h"
 
 static void every_algorithm_is_whole_in_one_region_and_then_spent_in_all(void **state)
@@ -387,9 +389,39 @@ static void an_old_reset_does_not_clear_a_region_that_has_forgotten_it(void **st
     finish();
 }
 
+/* Counters that are created between the steps move the others in the table. */
+static void a_scan_of_a_large_range_marks_every_counter_in_bounded_steps(void **state)
+{
+    (void)state;
+    enum { USERS = 3 * HR_USAGE_SCAN_CELLS };
+    const struct fixture_limit limit = {
+        .name = "l", .key = "user", .rule = quota(100, HR_MONTH, NULL), .scope = HR_SCOPE_GLOBAL, .cap = HR_CAP_LOOSE};
+    struct fixture node;
+    struct hr_usage_cursor cursor = {.range = ALL_IDS};
+    struct hr_usage_export export;
+    char text[32];
+    uint32_t users = 0, resynced = 0;
+    fixture_open(&node, (struct hr_limiter_sizes){.counters_max = 4 * USERS, .limits_max = 1, .regions = three(A)});
+    fixture_load(&node, &limit, 1);
+    do {
+        for (uint32_t end = users + (users == 0 ? USERS : 200); users < end; users++) {
+            snprintf(text, sizeof(text), "user=u%u", users);
+            assert_true(fixture_take(&node, text, users < USERS ? 1 : 2));
+        }
+        assert_true(hr_usage_scan(node.limiter, &cursor, (struct hr_usage_scan){.resync = 1U << B}, node.now) <=
+                    HR_USAGE_SCAN_CELLS);
+    } while (cursor.is_paused);
+    while (hr_usage_export(node.limiter, node.now, &export)) {
+        resynced += export.report.is_resync && export.report.totals.spent == 1;
+    }
+    assert_int_equal(resynced, USERS);
+    fixture_close(&node);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_scan_of_a_large_range_marks_every_counter_in_bounded_steps),
         cmocka_unit_test(every_algorithm_is_whole_in_one_region_and_then_spent_in_all),
         cmocka_unit_test(small_usage_waits_until_little_remains_or_five_seconds),
         cmocka_unit_test(lost_doubled_and_reordered_reports_change_nothing),

@@ -79,7 +79,10 @@ static inline void finish(void)
 
 static inline void scan(uint32_t r, struct hr_usage_scan what)
 {
-    (void)hr_usage_scan(world.regions[r].limiter, ALL_IDS, what, world.regions[r].now);
+    struct hr_usage_cursor cursor = {.range = ALL_IDS};
+    do {
+        (void)hr_usage_scan(world.regions[r].limiter, &cursor, what, world.regions[r].now);
+    } while (cursor.is_paused);
 }
 
 static inline void reload(void)
