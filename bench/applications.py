@@ -24,6 +24,7 @@ sys.path.insert(0, str(ROOT / "tests" / "interop"))
 programs = importlib.import_module("programs")
 
 CLIENTS = 12
+WARM_UP_S = 1.5  # of each turn: counters become hot, and the first ids expire
 VARIANTS = everyday.VARIANTS[:3]
 
 
@@ -89,7 +90,7 @@ def run(subject: Subject, python: pathlib.Path, requests: pathlib.Path, seconds:
                 stdout=subprocess.PIPE)))
             stack.callback(clients[-1].kill)
         end_interval(clients)  # all have started
-        time.sleep(everyday.WARM_UP_S)
+        time.sleep(WARM_UP_S)
         end_interval(clients)
         before = subject.totals()
         time.sleep(seconds)
@@ -140,8 +141,8 @@ def measure(options: argparse.Namespace, folder: pathlib.Path, stack: contextlib
 def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("build", type=lambda text: pathlib.Path(text).resolve())
-    parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--seconds", type=int, default=3)
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--seconds", type=int, default=2)
     parser.add_argument("--only", action="append", choices=[variant.name for variant in VARIANTS])
     with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as stack:
         measure(parser.parse_args(), pathlib.Path(folder), stack)
