@@ -4,6 +4,9 @@
 
 #include "base/load.h"
 
+#define STR8 0xd9
+#define BIN8 0xc4 /* Headroom's clients send their ids as bin */
+
 /* Reads a text's head. Returns where the text begins; NULL: it is no head in its shortest form, or the text is cut off.
  * An empty text in the last byte is not found: it is not worth a branch of its own. */
 static inline const char *read_head(const char *at, const char *end, size_t *ret_bytes)
@@ -12,8 +15,8 @@ static inline const char *read_head(const char *at, const char *end, size_t *ret
         return NULL;
     }
     uint8_t first = (uint8_t)at[0], second = (uint8_t)at[1];
-    bool is_short = (first & 0xe0) == 0xa0;
-    if (!is_short && (first != 0xd9 || second < 32)) {
+    bool is_short = hr_template_is_short(*at);
+    if (!is_short && first != BIN8 && (first != STR8 || second < 32)) {
         return NULL;
     }
     const char *text = at + (is_short ? 1 : 2);
@@ -24,8 +27,11 @@ static inline const char *read_head(const char *at, const char *end, size_t *ret
 /* Where the text's head begins, at `from` or behind; NULL: it is not one that read_head takes. */
 static const char *find_head(struct hr_span map, const char *from, struct hr_span text)
 {
-    size_t head_bytes = text.bytes < 32 ? 1 : 2, read_bytes = 0;
-    if (text.at < from || (size_t)(text.at - from) < head_bytes) {
+    if (text.at <= from) {
+        return NULL;
+    }
+    size_t head_bytes = text.bytes < 32 && hr_template_is_short(text.at[-1]) ? 1 : 2, read_bytes = 0;
+    if ((size_t)(text.at - from) < head_bytes) {
         return NULL;
     }
     const char *head = text.at - head_bytes;

@@ -31,21 +31,27 @@ static inline bool hr_fit_is_to(hr_fit fit, const struct hr_template *template)
     return fit != HR_FIT_UNKNOWN && fit == template->number;
 }
 
+/* True for the head of a fixstr. The other heads that a template takes have their length in a second byte. */
+static inline bool hr_template_is_short(char head)
+{
+    return ((uint8_t)head & 0xe0) == 0xa0;
+}
+
 /* In a map that matches: the text whose head is there, right behind a piece. */
 static inline struct hr_span hr_template_text(const char *head)
 {
-    bool is_short = (uint8_t)head[0] != 0xd9;
+    bool is_short = hr_template_is_short(head[0]);
     return (struct hr_span){head + (is_short ? 1 : 2), is_short ? (uint8_t)head[0] & 0x1fU : (uint8_t)head[1]};
 }
 
 /* Cuts it out of `map`: a whole value, whose texts, which lie in it and in this order, may differ. Where it cannot, as
- * there are more texts or bytes than it holds, or a text that is no str below 256 bytes in its shortest form, it
+ * there are more texts or bytes than it holds, or a text that is no str or bin below 256 bytes in its shortest form, it
  * matches nothing. O(bytes). */
 void hr_template_cut(struct hr_template *template, struct hr_span map, const struct hr_span *texts,
                      uint32_t text_count);
 
 /* The size of the value that the bytes begin with, if it is there whole and matches, with text_count texts that
- * are str below 256 bytes in their shortest form; any bytes may be in them. Else 0. O(bytes of it that stay). */
+ * are str or bin below 256 bytes in their shortest form; any bytes may be in them. Else 0. O(bytes of it that stay). */
 size_t hr_template_match(const struct hr_template *template, struct hr_span bytes, hr_fit *ret_fit);
 
 #endif

@@ -274,7 +274,8 @@ static void a_template_matches_what_differs_in_its_texts_alone(void **state)
         {{MAP("\xa1x"), sizeof(MAP("\xa1x")) - 2}, SIZE_MAX},         /* cut off */
         {{MAP("\xbfx"), sizeof(MAP("\xbfx")) - 1}, SIZE_MAX},         /* longer than what is there */
         {{MAP("\xd9\x01x"), sizeof(MAP("\xd9\x01x")) - 1}, SIZE_MAX}, /* not in its shortest form */
-        {{MAP("\xc4\x01x"), sizeof(MAP("\xc4\x01x")) - 1}, SIZE_MAX}, /* bin */
+        {{MAP("\xc4\x01x"), sizeof(MAP("\xc4\x01x")) - 1}, 0},        /* bin */
+        {{MAP("\xc5\x00\x01x"), sizeof(MAP("\xc5\x00\x01x")) - 1}, SIZE_MAX},
         {{MAP("\x05"), sizeof(MAP("\x05")) - 1}, SIZE_MAX},
         {{"", 0}, SIZE_MAX},
     };
@@ -296,10 +297,28 @@ static void a_template_matches_what_differs_in_its_texts_alone(void **state)
     }
 }
 
+/* As the C and Python clients write a check. */
+#define WITH_ID(key, id) \
+    HR_SPAN("\x83\xaa"   \
+            "attributes\x81\xa1k\xa1" key "\xa2id\xc4\x02" id "\xa9id_ttl_ms\xcd\x07\xd0")
+
+static void a_check_with_a_binary_id_is_read_by_the_template(void **state)
+{
+    (void)state;
+    static struct hr_alike alike;
+    struct hr_params params;
+    struct hr_fault fault;
+    assert_true(hr_params_decode_alike(&alike, WITH_ID("x", "\xa1\xa2"), HR_FIT_UNKNOWN, &params, &fault));
+    assert_true(hr_params_decode_alike(&alike, WITH_ID("y", "\xff\x00"), HR_FIT_UNKNOWN, &params, &fault));
+    assert_int_equal(alike.others, 1);
+    assert_true(hr_span_equal(params.id, HR_SPAN("\xff\x00")) && params.id_ttl_ms == 2000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_template_matches_what_differs_in_its_texts_alone),
+        cmocka_unit_test(a_check_with_a_binary_id_is_read_by_the_template),
         cmocka_unit_test(by_the_template_the_results_are_those_without),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
