@@ -39,6 +39,7 @@
     X(STANDBY_SPARED, "standby-spared", "an owner that is cut off goes on without its standby")              \
     X(HOLD_TWICE, "hold-twice", "a repeated prepare takes its hold again")                                   \
     X(COMMIT_GIVES, "commit-gives", "a committed hold is refunded")                                          \
+    X(DEFERRED_UNASKED, "deferred-unasked", "a request waits for a deferred commit without asking for it")   \
     X(OUTCOME_LOST, "outcome-lost", "the outcome of a hold is not applied")                                  \
     X(SILENCE_WAITS, "silence-waits", "a call to a silent node never times out")                             \
     X(SHARE_FREE, "share-free", "a fallback decision charges nothing")                                       \

@@ -167,7 +167,7 @@ static void query(struct hr_participant *participant, struct hr_hold *hold)
 
 void hr_participant_query_deferred(struct hr_participant *participant, struct hr_hold *hold)
 {
-    if (hold->may_be_deferred) {
+    if (hold->may_be_deferred && !hr_defect(DEFERRED_UNASKED)) {
         query(participant, hold);
     }
 }
