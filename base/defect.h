@@ -140,6 +140,7 @@
     X(STRIKES_STAY, "strikes-stay", "strikes of a partition stay on their side")                             \
     X(PENALTY_STAYS, "penalty-stays", "a reset clears a loose penalty in one region only")                   \
     X(WEIGHT_SPLITS, "weight-splits", "loose caps take a change of weights for a partition")                 \
+    X(AMOUNT_LOST, "amount-lost", "an owner ignores the amount that a coordinator sends")                    \
     X(ROWS_OLDER, "rows-older", "rows of an earlier boot are accepted")
 
 enum hr_defect {

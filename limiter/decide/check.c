@@ -92,8 +92,8 @@ HR_APART static void add_windows(const struct hr_limiter *limiter, const struct 
 {
     for (uint32_t i = 0; i < decision->row_count; i++) {
         const struct hr_touched *touched = &resolved->at[i];
-        decision->rows[i].window_ms =
-            hr_rule_window_ms(hr_terms_rule(&touched->terms, touched->limit), limiter->now.wall);
+        const struct hr_rule rule = hr_terms_numbers(&touched->terms, touched->limit);
+        decision->rows[i].window_ms = hr_rule_window_ms(&rule, limiter->now.wall);
     }
 }
 

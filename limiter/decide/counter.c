@@ -8,12 +8,12 @@
 
 /* --- terms --- */
 
-/* Applies the override, then the penalty. */
+/* Applies the override and the amount, then the penalty. */
 HR_APART static enum hr_err choose_variant(struct hr_limiter *limiter, const struct hr_resolved *resolved,
                                            struct hr_touched *touched, struct hr_context *context)
 {
     struct hr_version *base = hr_limiter_base(limiter, touched->version);
-    struct hr_rule rule = *hr_terms_rule(&touched->terms, touched->limit);
+    struct hr_rule rule = hr_terms_numbers(&touched->terms, touched->limit);
     touched->is_closed = hr_terms_deny_all(&touched->terms, touched->limit);
     if (touched->limit->penalty != NULL) {
         if (!hr_penalty_has_room(limiter, resolved->count)) {
@@ -36,7 +36,7 @@ static enum hr_err apply_terms(struct hr_limiter *limiter, const struct hr_resol
     touched->fits = touched->is_charged = touched->is_too_late = false;
     touched->slowed_from = 0;
     touched->penalty = (struct hr_penalty_effect){0};
-    bool may_vary = hr_limit_has_variants(limit) && !touched->version->is_share;
+    bool may_vary = (hr_limit_has_variants(limit) || touched->terms.has_amount) && !touched->version->is_share;
     return may_vary ? choose_variant(limiter, resolved, touched, context) : HR_OK;
 }
 

@@ -31,11 +31,12 @@ static bool is_over(const struct hr_late_charge *charge, const struct hr_version
 }
 
 /* The numbers that the units were admitted under. The limit may have lost that override since. */
-static const struct hr_rule *rule_of(const struct hr_limiter *limiter, const struct hr_version *version,
-                                     struct hr_terms terms)
+static struct hr_rule rule_of(const struct hr_limiter *limiter, const struct hr_version *version, struct hr_terms terms)
 {
     const struct hr_limit *limit = &limiter->set->limits[version->limit];
-    return terms.override <= limit->override_count ? hr_terms_rule(&terms, limit) : &limit->rule;
+    terms.override = terms.override <= limit->override_count ? terms.override : 0;
+    terms.has_amount &= !hr_algorithm_has_twin(limit->rule.algorithm);
+    return hr_terms_numbers(&terms, limit);
 }
 
 void hr_limiter_age_charge(struct hr_limiter *limiter, struct hr_counter counter, struct hr_late_charge *charge,
@@ -50,7 +51,8 @@ void hr_limiter_age_charge(struct hr_limiter *limiter, struct hr_counter counter
     }
     hr_context_select(&context, version);
     if (hr_algorithm_is_bucket(version->rule.algorithm) && steady > charge->since) {
-        drain(charge, rule_of(limiter, version, counter.terms), (uint64_t)(steady - charge->since));
+        const struct hr_rule rule = rule_of(limiter, version, counter.terms);
+        drain(charge, &rule, (uint64_t)(steady - charge->since));
     }
     if (charge->units == 0 || is_over(charge, version, steady)) {
         *charge = (struct hr_late_charge){.since = steady, .period = version->clock.current.number};
@@ -75,7 +77,7 @@ static struct hr_cell *open_cell(struct hr_limiter *limiter, const struct hr_ver
     return cell;
 }
 
-/* Applies the override and anchor day to a counter that has spent nothing, and so has neither yet. */
+/* Applies the numbers and anchor day to a counter that has spent nothing, and so has neither yet. */
 static void start_under_terms(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_terms terms,
                               struct hr_context *context)
 {
@@ -84,8 +86,8 @@ static void start_under_terms(struct hr_limiter *limiter, struct hr_cell *cell, 
     if (hr_terms_are_plain(&terms) || !hr_state_is_untouched(&cell->state, &version->rule, context)) {
         return;
     }
-    struct hr_version *variant =
-        hr_versions_variant(&limiter->versions, base, rule_of(limiter, base, terms), limiter->sweep.pass);
+    const struct hr_rule rule = rule_of(limiter, base, terms);
+    struct hr_version *variant = hr_versions_variant(&limiter->versions, base, &rule, limiter->sweep.pass);
     if (variant != NULL && variant != version) {
         hr_cell_switch(limiter, cell, variant, context);
     }
@@ -139,7 +141,7 @@ enum hr_err hr_limiter_adopt_lease(struct hr_limiter *limiter, struct hr_counter
     }
     uint32_t known = hr_lease_find(&limiter->leases, lease);
     if ((known != 0 && hr_id128_equal(limiter->leases.leases[known].counter, counter.id)) || slots.units == 0 ||
-        now.steady - slots.since >= (hr_ns)rule_of(limiter, version, counter.terms)->ttl_ns || hr_defect(LEASE_LOST)) {
+        now.steady - slots.since >= (hr_ns)rule_of(limiter, version, counter.terms).ttl_ns || hr_defect(LEASE_LOST)) {
         return HR_OK;
     }
     (void)hr_limiter_release(limiter, lease, now); /* from the fallback counter, if this worker granted it */

@@ -145,7 +145,7 @@ void hr_limiter_charge_reserved(struct hr_cell *cell, struct hr_version *version
     hr_state_advance(&cell->state, rule, context);
     /* The former owner cannot have spent more than was left. A bucket may also have had a fraction of a token. */
     uint64_t left = hr_state_remaining(&cell->state, rule, context) + hr_algorithm_is_bucket(rule->algorithm);
-    left = version->has_terms ? units : left; /* an override may have allowed more since */
+    left = version->has_terms || version->base != 0 ? units : left; /* terms may have allowed more since */
     hr_usage_note_earlier(cell, version, hr_min(units, left), context);
     (void)hr_state_book(&cell->state, rule, hr_min(units, left), context);
 }

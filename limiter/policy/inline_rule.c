@@ -11,6 +11,24 @@
 #define LEFT_TO_SHARES 256U
 #define LEFT_TO_LIVE_RULES 1024U /* by the rules of dormant counters */
 
+/* Rounds up to three significant digits. */
+static uint64_t rounded(uint64_t number)
+{
+    uint64_t step = 1;
+    while (number > 1000 * step) {
+        step *= 10;
+    }
+    return hr_min((number + step - 1) / step * step, HR_COST_MAX);
+}
+
+/* The rule by which a version is found. */
+static struct hr_rule indexed_rule(const struct hr_version *version)
+{
+    struct hr_rule rule = version->rule;
+    rule.capacity = version->is_shared ? rounded(rule.capacity) : rule.capacity;
+    return rule;
+}
+
 static uint16_t *chain_of(const struct hr_versions *versions, const struct hr_rule *rule, struct hr_hash_key key)
 {
     /* a reload changes the strikes' period in place */
@@ -50,7 +68,17 @@ struct identity {
     struct hr_hash_key name_key;
     uint16_t account, base;
     enum hr_durability durability;
+    bool is_shared;
 };
+
+static bool has_rule(const struct hr_version *version, const struct hr_rule *rule)
+{
+    if (!version->is_shared) {
+        return hr_rule_is_same(&version->rule, rule);
+    }
+    const struct hr_rule indexed = indexed_rule(version);
+    return hr_rule_is_same(&indexed, rule);
+}
 
 static uint16_t find(struct hr_versions *versions, const struct hr_rule *rule, const struct identity *identity,
                      uint32_t pass)
@@ -59,7 +87,8 @@ static uint16_t find(struct hr_versions *versions, const struct hr_rule *rule, c
     for (; number != 0; number = versions->versions[number].next) {
         struct hr_version *version = &versions->versions[number];
         if (version->account == identity->account && version->base == identity->base && !version->is_retired &&
-            version->durability == identity->durability && hr_rule_is_same(&version->rule, rule) &&
+            version->durability == identity->durability && version->is_shared == identity->is_shared &&
+            has_rule(version, rule) &&
             (!version->is_dormant || memcmp(&version->name_key, &identity->name_key, HR_HASH_KEY_BYTES) == 0)) {
             version->generation = pass;
             break;
@@ -81,6 +110,7 @@ static uint16_t find_or_create(struct hr_versions *versions, const struct hr_rul
     versions->versions[number] = (struct hr_version){
         .in_use = true,
         .is_share = !is_throttle && identity.base == 0,
+        .is_shared = identity.is_shared,
         .account = identity.account,
         .base = identity.base,
         .rule = *rule,
@@ -101,20 +131,21 @@ static uint16_t find_or_create(struct hr_versions *versions, const struct hr_rul
 uint16_t hr_versions_inline(struct hr_versions *versions, const struct hr_rule *rule, struct hr_hash_key name_key,
                             uint32_t pass)
 {
-    return find_or_create(versions, rule, (struct identity){name_key, HR_ACCOUNT_THROTTLE, 0, HR_PERIODIC}, pass);
+    return find_or_create(versions, rule, (struct identity){name_key, HR_ACCOUNT_THROTTLE, 0, HR_PERIODIC, false},
+                          pass);
 }
 
 uint16_t hr_versions_throttle(struct hr_versions *versions, const struct hr_limit *limit, struct hr_hash_key name_key,
                               uint32_t pass)
 {
     return find_or_create(versions, &limit->rule,
-                          (struct identity){name_key, HR_ACCOUNT_THROTTLE, 0, limit->durability}, pass);
+                          (struct identity){name_key, HR_ACCOUNT_THROTTLE, 0, limit->durability, false}, pass);
 }
 
 uint16_t hr_versions_share(struct hr_versions *versions, const struct hr_rule *rule, uint16_t account,
                            struct hr_hash_key name_key, uint32_t pass)
 {
-    return find_or_create(versions, rule, (struct identity){name_key, account, 0, HR_MEMORY}, pass);
+    return find_or_create(versions, rule, (struct identity){name_key, account, 0, HR_MEMORY, false}, pass);
 }
 
 /* --- variants --- */
@@ -132,10 +163,24 @@ static struct hr_rule with_amounts(struct hr_rule rule, const struct hr_rule *nu
 static struct hr_version *variant_of(struct hr_versions *versions, const struct hr_version *base,
                                      const struct hr_rule *rule, uint32_t pass)
 {
-    const struct identity identity = {base->name_key, base->account, (uint16_t)(base - versions->versions),
-                                      rule->algorithm == HR_STRIKES ? HR_PERIODIC : base->durability};
-    uint16_t number = find_or_create(versions, rule, identity, pass);
-    return number == 0 ? NULL : &versions->versions[number];
+    struct identity identity = {base->name_key, base->account, (uint16_t)(base - versions->versions),
+                                rule->algorithm == HR_STRIKES ? HR_PERIODIC : base->durability, false};
+    uint16_t number = find(versions, rule, &identity, pass);
+    if (number != 0) {
+        return &versions->versions[number];
+    }
+    struct hr_rule indexed = *rule;
+    if (numbers_left(versions) < versions->inline_end / 4) { /* every key may come with an amount of its own */
+        indexed.capacity = rounded(rule->capacity);
+        indexed.rate = rounded(rule->rate);
+        identity.is_shared = indexed.capacity != rule->capacity || indexed.rate != rule->rate;
+    }
+    number = find_or_create(versions, &indexed, identity, pass);
+    if (number == 0) {
+        return NULL;
+    }
+    versions->versions[number].rule.capacity = rule->capacity;
+    return &versions->versions[number];
 }
 
 struct hr_version *hr_versions_variant(struct hr_versions *versions, struct hr_version *base,
@@ -169,7 +214,8 @@ struct hr_version *hr_versions_variant_or_base(struct hr_versions *versions, str
 {
     const struct hr_limit *limit = &versions->limits[base->limit];
     const struct hr_rule rule = with_amounts(limit->rule, numbers);
-    bool is_valid = hr_limit_has_variants(limit) && !hr_version_is_strict(base) && hr_rule_fault(&rule) == NULL;
+    bool is_valid =
+        !hr_algorithm_has_twin(rule.algorithm) && !hr_version_is_strict(base) && hr_rule_fault(&rule) == NULL;
     struct hr_version *variant = is_valid ? hr_versions_variant(versions, base, &rule, pass) : NULL;
     return variant != NULL ? variant : base;
 }
@@ -253,7 +299,8 @@ void hr_versions_keep_inline(struct hr_versions *versions, uint16_t number, uint
 
 static void unchain(struct hr_versions *versions, struct hr_version *version)
 {
-    uint16_t *link = chain_of(versions, &version->rule, version->name_key);
+    const struct hr_rule rule = indexed_rule(version);
+    uint16_t *link = chain_of(versions, &rule, version->name_key);
     while (&versions->versions[*link] != version) {
         link = &versions->versions[*link].next;
     }

@@ -171,6 +171,8 @@ struct hr_limit {
     struct hr_span shard_by;             /* the attribute that selects the partition (placement.h), or empty */
     struct hr_span shard_with;           /* the limit whose counter for that value gives the partition, or empty */
     struct hr_span description;
+    struct hr_span amount_from; /* the attribute with the key's own number, or empty */
+    uint64_t amount_max;        /* a larger number counts as this one; 0: unbounded */
 };
 
 static inline bool hr_limit_is_loose(const struct hr_limit *limit)
@@ -244,6 +246,11 @@ enum hr_path hr_limit_path(const struct hr_limit *limit);
 bool hr_limit_can_evict(const struct hr_limit *limit);
 
 const char *hr_algorithm_name(enum hr_algorithm algorithm);
+
+static inline uint64_t hr_rule_capacity_max(const struct hr_rule *rule)
+{
+    return hr_algorithm_has_log(rule->algorithm) ? HR_LOG_LIMIT_MAX : HR_COST_MAX;
+}
 
 /* Validates a rule's numbers. Returns NULL, or an error message for the author of the limit. */
 const char *hr_rule_fault(const struct hr_rule *rule);

@@ -71,7 +71,9 @@
       CHOICE(on_partition, "share", "whole", "observed"), .is_fast = true)                                             \
     X(HR_FIELD_ON_FULL, "on_full", 1, limit->on_full != HR_FULL_EVICT, CHOICE(on_full, "evict", "refuse"),             \
       .is_fast = true)                                                                                                 \
-    X(HR_FIELD_HIDDEN, "hidden", 3, limit->hidden, BOOL(hidden), .is_fast = true)
+    X(HR_FIELD_HIDDEN, "hidden", 3, limit->hidden, BOOL(hidden), .is_fast = true)                                      \
+    X(HR_FIELD_AMOUNT, "amount", 3, limit->amount_from.bytes > 0, CUSTOM,                                              \
+      .not_strict = "its amount is divided among the regions in advance, and cannot depend on the request")
 /* clang-format on */
 
 enum hr_limit_field {

@@ -14,6 +14,7 @@
 #include "limiter/policy/limit.h"
 
 #define HR_MAX_WAIT_LEVEL 3
+#define HR_AMOUNT_LEVEL 3
 
 struct hr_terms {
     uint64_t cost;      /* if has_cost: 0 to HR_COST_MAX; else 0 */
@@ -23,13 +24,15 @@ struct hr_terms {
     bool is_retry : 1;     /* for a retry budget */
     bool is_shadow : 1;    /* the key is outside the limit's canary */
     bool has_max_wait : 1; /* only for a limit that delays; sent only to nodes of HR_MAX_WAIT_LEVEL */
+    bool has_amount : 1;   /* not for a strict cap or a retry budget; sent only to nodes of HR_AMOUNT_LEVEL */
     uint32_t max_wait_ms;  /* as in hr_request */
+    uint64_t amount;       /* if has_amount: the key's own number (hr_terms_numbers), to HR_COST_MAX; 0 denies all */
 };
 
 static inline bool hr_terms_are_plain(const struct hr_terms *terms)
 {
     return terms->override == 0 && terms->anchor_day == 0 && !terms->has_cost && !terms->is_retry &&
-           !terms->is_shadow && !terms->has_max_wait;
+           !terms->is_shadow && !terms->has_max_wait && !terms->has_amount;
 }
 
 static inline uint64_t hr_terms_cost(const struct hr_terms *terms, uint64_t request_cost)
@@ -42,21 +45,29 @@ static inline enum hr_mode hr_terms_mode(const struct hr_terms *terms, const str
     return terms->is_shadow ? HR_SHADOW : limit->mode;
 }
 
-/* The rule that applies before any penalty. */
+/* The rule as the limits file has it: the override's, or else the limit's. */
 static inline const struct hr_rule *hr_terms_rule(const struct hr_terms *terms, const struct hr_limit *limit)
 {
     hr_assert(terms->override <= limit->override_count);
     return terms->override == 0 ? &limit->rule : &limit->overrides[terms->override - 1].rule;
 }
 
+/* The rule that applies before any penalty. An amount replaces the number of the rate, quota or slots, and counts per
+ * the limit's own period. A bucket's burst keeps its proportion to that number, rounded up. */
+struct hr_rule hr_terms_numbers(const struct hr_terms *terms, const struct hr_limit *limit);
+
 static inline bool hr_terms_deny_all(const struct hr_terms *terms, const struct hr_limit *limit)
 {
+    if (terms->has_amount) {
+        return terms->amount == 0;
+    }
     return terms->override == 0 ? limit->denies_all : limit->overrides[terms->override - 1].denies_all;
 }
 
-/* Wire format: flags u8, then, each only if its flag is set: cost u64, override u8, anchor day u8, max wait u32. Plain
- * terms are one zero byte. The reader fails (base/le.h) on any encoding that the writer cannot produce. */
-#define HR_TERMS_BYTES_MAX 15U
+/* Wire format: flags u8, then, each only if its flag is set: cost u64, override u8, anchor day u8, max wait u32,
+ * amount u64. Plain terms are one zero byte. The reader fails (base/le.h) on any encoding that the writer cannot
+ * produce. */
+#define HR_TERMS_BYTES_MAX 23U
 
 void hr_terms_write(struct hr_le_writer *out, const struct hr_terms *terms);
 struct hr_terms hr_terms_read(struct hr_le_reader *in);

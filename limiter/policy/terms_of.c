@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/minmax.h"
 #include "base/u128.h"
+#include "limiter/policy/amount_text.h"
 
 #define TOO_LARGE (HR_COST_MAX + 1)
 
@@ -97,6 +98,24 @@ static enum hr_err read_anchor_day(const struct hr_limit *limit, const struct hr
     return HR_OK;
 }
 
+/* An empty value counts as absent: gateways send one for a customer whose record has no number. */
+static enum hr_err read_amount(const struct hr_limit *limit, const struct hr_staged *staged, struct hr_terms *terms,
+                               struct hr_request_fault *ret_fault)
+{
+    const struct hr_span *value = limit->amount_from.bytes == 0 ? NULL : hr_staged_value(staged, limit->amount_from);
+    uint64_t amount = 0;
+    if (value == NULL || value->bytes == 0) {
+        return HR_OK;
+    }
+    if (!read_whole(*value, &amount) && hr_amount_parse_or_zero(*value, &amount) != HR_OK) {
+        return attribute_error(limit, limit->amount_from,
+                               HR_SPAN(" gives the amount, but is not a whole number such as 600 or 10k"), ret_fault);
+    }
+    terms->has_amount = true;
+    terms->amount = hr_min(amount, limit->amount_max != 0 ? limit->amount_max : HR_COST_MAX);
+    return HR_OK;
+}
+
 static uint8_t find_override(const struct hr_limit *limit, const struct hr_staged *staged)
 {
     for (uint32_t i = 0; i < limit->override_count; i++) {
@@ -160,7 +179,7 @@ const struct hr_key_cost *hr_key_cost_of(const struct hr_limit *limit, const str
 bool hr_limit_has_terms(const struct hr_limit *limit)
 {
     return limit->cost_count > 0 || limit->override_count > 0 || limit->anchor_from.bytes > 0 || limit->has_canary ||
-           limit->retry_when.count > 0;
+           limit->retry_when.count > 0 || limit->amount_from.bytes > 0;
 }
 
 enum hr_err hr_terms_of(const struct hr_limit *limit, const struct hr_staged *staged, enum hr_purpose purpose,
@@ -171,9 +190,9 @@ enum hr_err hr_terms_of(const struct hr_limit *limit, const struct hr_staged *st
         .is_retry = limit->retry_when.count > 0 && hr_staged_holds(staged, limit->retry_when),
         .is_shadow = limit->has_canary && !is_in_canary(limit, staged),
     };
-    enum hr_err err = HR_OK;
+    enum hr_err err = read_amount(limit, staged, &terms, ret_fault);
     if (purpose == HR_FOR_CHECK || purpose == HR_FOR_CHARGE) {
-        err = read_cost(limit, staged, &terms, ret_fault);
+        err = err != HR_OK ? err : read_cost(limit, staged, &terms, ret_fault);
         err = err != HR_OK ? err : read_anchor_day(limit, staged, &terms, ret_fault);
     }
     if (err == HR_OK) {

@@ -1,4 +1,4 @@
-/* Computes the terms (terms.h) of a limit for one request: cost, override, anchor day and canary.
+/* Computes the terms (terms.h) of a limit for one request: cost, override, amount, anchor day and canary.
  *
  * Thread: any. Pure. */
 #ifndef HR_LIMITER_POLICY_TERMS_OF_H
@@ -33,8 +33,8 @@ bool hr_limit_is_enforced_for(const struct hr_limit *limit, const struct hr_stag
  * is empty. */
 bool hr_limit_satisfies_rule(const struct hr_limit *limit, const struct hr_staged *staged);
 
-/* For a limit that applies to the request. HR_E_INVALID, with *ret_fault: the attribute for the cost or the anchor day
- * is missing or malformed. A reset or report reads neither. */
+/* For a limit that applies to the request. HR_E_INVALID, with *ret_fault: the attribute for the cost is missing, or
+ * that for the cost, the amount or the anchor day is malformed. A reset or report reads only the amount. */
 HR_MUST enum hr_err hr_terms_of(const struct hr_limit *limit, const struct hr_staged *staged, enum hr_purpose purpose,
                                 struct hr_terms *ret_terms, struct hr_request_fault *ret_fault);
 

@@ -287,7 +287,8 @@ static bool can_follow(const struct hr_versions *versions, const struct hr_versi
         return limit->penalty != NULL && hr_id128_equal(variant->key_shape, base->key_shape);
     }
     bool is_same_base = base == &versions->versions[variant->base];
-    return hr_limit_has_variants(limit) && !hr_version_is_strict(base) &&
+    bool has_lost_variants = variant->has_variants && !hr_limit_has_variants(limit);
+    return !has_lost_variants && !hr_version_is_strict(base) &&
            (is_same_base || (has_shape(variant, base) && hr_algorithm_is_bucket(base->rule.algorithm)));
 }
 
@@ -301,6 +302,7 @@ void hr_versions_follow(struct hr_versions *versions, struct hr_version *variant
     variant->key_shape = base->key_shape;
     variant->shape = base->shape;
     variant->is_loose = base->is_loose;
+    variant->has_variants = base->has_variants;
     variant->on_partition = is_strikes ? HR_PARTITION_WHOLE : base->on_partition;
     variant->durability = is_strikes ? HR_PERIODIC : base->durability;
     if (is_strikes) {

@@ -52,13 +52,14 @@ struct hr_version {
     bool is_dormant;            /* made from a snapshot whose limit is not in force (persist/dormant.h) */
     bool is_leaving, is_waking; /* during a load: its counters become dormant; its dormant counters become live */
     bool is_deleted;            /* retired by the last load, because its name was deleted at run time */
-    bool has_variants;
-    bool same_calendar; /* quota: the successor has the same unit and zone */
+    bool has_variants;          /* its limit has, by the limits file; an amount (terms.h) can give one to any limit */
+    bool is_shared;             /* a variant for all numbers that round alike (hr_versions_variant) */
+    bool same_calendar;         /* quota: the successor has the same unit and zone */
 };
 
 static inline bool hr_limit_has_variants(const struct hr_limit *limit)
 {
-    return limit->override_count > 0 || limit->penalty != NULL;
+    return limit->override_count > 0 || limit->penalty != NULL || limit->amount_from.bytes > 0;
 }
 
 /* True if a counter's state advances only when it is charged. A quota does, so that reading it while the wall clock is
@@ -156,14 +157,18 @@ void hr_versions_free_idle_inline_rules(struct hr_versions *versions, uint32_t p
 uint32_t hr_versions_inline_count(const struct hr_versions *versions);
 uint32_t hr_versions_inline_count_max(const struct hr_versions *versions);
 
-/* A variant is an inline rule that belongs to a current limit: its numbers under an override or a `reduce` step, or its
- * penalty's strikes. Only the capacity, and a bucket's rate and period, are read from `numbers`. Returns `base` if they
- * equal the limit's own. NULL: no number is free, or (for strikes) the limit has no penalty. */
+/* A variant is an inline rule that belongs to a current limit: its numbers under an override, an amount or a `reduce`
+ * step, or its penalty's strikes. Only the capacity, and a bucket's rate and period, are read from `numbers`. Returns
+ * `base` if they equal the limit's own. NULL: no number is free, or (for strikes) the limit has no penalty.
+ *
+ * When version numbers are scarce, new numbers that agree in three digits share a variant. Its rate is rounded up, and
+ * its capacity is exact until the next call for the limit. */
 struct hr_version *hr_versions_variant(struct hr_versions *versions, struct hr_version *base,
                                        const struct hr_rule *numbers, uint32_t pass);
 struct hr_version *hr_versions_strikes(struct hr_versions *versions, const struct hr_version *base, uint32_t pass);
 
-/* The same for numbers from the store or a peer. Returns `base` if they are invalid or the limit has no variants. */
+/* The same for numbers from the store or a peer. Returns `base` if they are invalid or the limit can have no variants.
+ */
 struct hr_version *hr_versions_variant_or_base(struct hr_versions *versions, struct hr_version *base,
                                                const struct hr_rule *numbers, uint32_t pass);
 

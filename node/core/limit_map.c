@@ -328,6 +328,15 @@ static void put_overrides(struct map *map, const struct hr_limit *limit)
     }
 }
 
+static void put_own_amount(struct map *map, const void *source)
+{
+    const struct hr_limit *limit = source;
+    hr_pack_text(put_key(map, "from"), limit->amount_from);
+    if (limit->amount_max > 0) {
+        hr_pack_whole(put_key(map, "max"), limit->amount_max);
+    }
+}
+
 static void put_shard_with(struct map *map, const void *source)
 {
     const struct hr_limit *limit = source;
@@ -403,6 +412,9 @@ static void put_field(struct map *map, const struct hr_limit *limit, enum hr_lim
         break;
     case HR_FIELD_PENALTY:
         pack_map(put_key(map, key), put_penalty, limit->penalty);
+        break;
+    case HR_FIELD_AMOUNT:
+        pack_map(put_key(map, key), put_own_amount, limit);
         break;
     case HR_FIELD_SHARD_BY:
         put_shard_by(map, limit);

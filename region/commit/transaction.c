@@ -64,7 +64,8 @@ bool hr_txn_decision(const struct hr_transaction *txn, const struct hr_touches *
         struct hr_row *row = &decision->rows[decision->row_count++];
         fill_row(touch, &counter->row, is_taken, row);
         if (txn->request.windows) {
-            row->window_ms = hr_rule_window_ms(hr_terms_rule(&touch->terms, touch->limit), now.wall);
+            const struct hr_rule rule = hr_terms_numbers(&touch->terms, touch->limit);
+            row->window_ms = hr_rule_window_ms(&rule, now.wall);
         }
     }
     hr_decision_reduce(decision, txn->delay_ms);

@@ -139,7 +139,7 @@ static void decide_here(struct hr_unavailable *fallback, struct hr_transaction *
     counter->standby = 0;
     counter->has_row = true;
     if (limit->on_unavailable == HR_UNAVAILABLE_ALLOW) {
-        uint64_t capacity = hr_terms_rule(&counter->touch.terms, limit)->capacity;
+        uint64_t capacity = hr_terms_numbers(&counter->touch.terms, limit).capacity;
         counter->row = (struct hr_held_row){.allowed = true,
                                             .has_capacity = true,
                                             .capacity = capacity,

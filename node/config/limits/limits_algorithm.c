@@ -1,4 +1,4 @@
-/* A limit's algorithm with its parameters, and the overrides of them. */
+/* A limit's algorithm with its parameters, and what replaces them for some requests: `amount` and `overrides`. */
 #include <stdio.h>
 
 #include "base/assert.h"
@@ -250,6 +250,32 @@ bool hr_limits_read_algorithm(struct hr_limits_reader *r, hr_doc_node node, cons
     limit->denies_all = numbers.denies_all;
     limit->is_stretched = numbers.is_stretched;
     return read_other_parameters(r, fields, limit) && is_valid(r, fields[needed], &limit->rule);
+}
+
+bool hr_limits_read_own_amount(struct hr_limits_reader *r, hr_doc_node node, struct hr_limit *limit)
+{
+    enum { FROM, MAX, KEYS };
+    static const char *const names[KEYS] = {"from", "max"};
+    static const struct hr_doc_keys keys = {"amount", KEYS, names};
+    hr_doc_node values[KEYS];
+    if (node == 0) {
+        return true;
+    }
+    if (hr_algorithm_has_twin(limit->rule.algorithm)) {
+        return hr_limits_fault(r, node, "retry_budget takes no amount: the first tries set its number");
+    }
+    if (hr_doc_kind(r->doc, node) != HR_DOC_MAP) {
+        return hr_limits_fault(r, node, "amount names an attribute, as in \"amount: {from: rpm, max: 10k}\"");
+    }
+    if (limit->is_stretched) {
+        return hr_limits_fault(r, node,
+                               "amount replaces the rate's number, so that must be whole: write 30/m for 0.5/s");
+    }
+    const struct hr_limits_range range = {1, hr_rule_capacity_max(&limit->rule)};
+    return hr_doc_fields(r->doc, node, &keys, values, r->problem) &&
+           hr_limits_expect_given(r, node, keys.what, values[FROM], "from") &&
+           hr_limits_read_attribute(r, values[FROM], &limit->amount_from) &&
+           hr_limits_read_amount(r, values[MAX], "max", range, &limit->amount_max);
 }
 
 /* --- overrides --- */

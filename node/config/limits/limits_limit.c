@@ -186,6 +186,7 @@ bool hr_limits_read_limit(struct hr_limits_reader *r, hr_doc_node node, struct h
            hr_limits_read_algorithm(r, node, fields, limit) && read_scalars(r, fields, limit) &&
            read_selection(r, fields, limit) && hr_limits_read_cost(r, fields[HR_FIELD_COST], limit) &&
            hr_limits_read_overrides(r, fields[HR_FIELD_OVERRIDES], limit) &&
+           hr_limits_read_own_amount(r, fields[HR_FIELD_AMOUNT], limit) &&
            hr_limits_read_penalty(r, fields[HR_FIELD_PENALTY], limit) && check_combinations(r, fields, limit) &&
            (!hr_limit_is_strict(limit) || check_strict(r, fields, limit)) &&
            check_on_full(r, fields[HR_FIELD_ON_FULL], limit) && read_shard_by(r, fields[HR_FIELD_SHARD_BY], limit);

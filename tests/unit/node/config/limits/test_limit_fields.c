@@ -57,6 +57,7 @@ static const struct {
     [HR_FIELD_ON_PARTITION] = {RATE "scope: global, cap: loose, on_partition: whole", HR_PATH_FAST},
     [HR_FIELD_ON_FULL] = {RATE "on_full: refuse", HR_PATH_FAST},
     [HR_FIELD_HIDDEN] = {RATE "hidden: true", HR_PATH_FAST},
+    [HR_FIELD_AMOUNT] = {RATE "amount: {from: rps, max: 10k}", HR_PATH_GENERAL},
 };
 
 static struct hr_limits_file *parse(const char *keys)
