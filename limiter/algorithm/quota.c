@@ -194,6 +194,7 @@ static void restore(union hr_state *state, const struct hr_rule *rule, const str
 {
     const struct hr_counter_snapshot *snapshot = saved->snapshot;
     bool is_same = snapshot->rate == (uint64_t)rule->unit && (snapshot->is_dormant || is_of_zone(snapshot, rule->zone));
+    is_same |= hr_limit_id_is_cap_number(snapshot->limit.lo);
     state->quota.period =
         is_same ? (int64_t)snapshot->words[0] : period_for_count(rule, context->clock->current.number);
     state->quota.used = snapshot->words[1];

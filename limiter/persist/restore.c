@@ -42,6 +42,9 @@ static struct hr_version *variant_of(struct hr_limiter *limiter, const struct hr
     struct hr_versions *versions = &limiter->versions;
     uint16_t number = base_of(limiter, snapshot);
     struct hr_version *base = &versions->versions[number];
+    if (number != 0 && hr_limit_id_is_cap_number(snapshot->limit.lo)) {
+        return base;
+    }
     const struct hr_rule numbers = {
         .capacity = snapshot->limit.hi ^ base->limit_id.hi, .rate = snapshot->rate, .period_ns = snapshot->period_ns};
     if (number == 0 || numbers.capacity > HR_COST_MAX) {

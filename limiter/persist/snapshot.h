@@ -52,6 +52,13 @@ static inline bool hr_snapshot_is_long_lived(const struct hr_counter_snapshot *s
     return hr_algorithm_is_long_lived((enum hr_algorithm)snapshot->algorithm, snapshot->period_ns);
 }
 
+/* A quota's count that came from the ledger of strict caps while its limit was missing (strict/lone.h) has the cap's
+ * number as limit.lo. Its unit and zone only say how long it is kept. Other limit ids are hashes of 64 bits. */
+static inline bool hr_limit_id_is_cap_number(uint64_t lo)
+{
+    return lo != 0 && lo <= UINT32_MAX;
+}
+
 /* Turns a long-lived counter's snapshot from live to dormant, or back. The two ids differ in id.lo, by the mask. */
 void hr_snapshot_flip(struct hr_counter_snapshot *snapshot);
 uint64_t hr_dormant_id_mask(enum hr_algorithm algorithm, uint32_t shape);

@@ -71,10 +71,22 @@ uint16_t hr_versions_named(const struct hr_versions *versions, uint64_t name)
     return versions->by_name[at];
 }
 
+static uint16_t strict_cap_numbered(const struct hr_versions *versions, uint64_t cap_number)
+{
+    for (uint32_t at = 0; at <= versions->name_mask; at++) {
+        const struct hr_version *version = &versions->versions[versions->by_name[at]];
+        if (versions->by_name[at] != 0 && version->strict_number == cap_number && !version->is_loose) {
+            return versions->by_name[at];
+        }
+    }
+    return 0;
+}
+
 uint16_t hr_versions_matching(const struct hr_versions *versions, uint64_t name, enum hr_algorithm algorithm,
                               uint32_t shape)
 {
-    uint16_t number = hr_versions_named(versions, name);
+    uint16_t number =
+        hr_limit_id_is_cap_number(name) ? strict_cap_numbered(versions, name) : hr_versions_named(versions, name);
     const struct hr_version *version = &versions->versions[number];
     bool is_same = algorithm == HR_STRIKES || hr_algorithm_is_same(algorithm, version->rule.algorithm);
     /* The cells of a strict cap are taken for a lone region's, and moved into the ledger (strict/lone.h). */

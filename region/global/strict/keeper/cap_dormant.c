@@ -1,10 +1,10 @@
 /* Keeps the ledger entries of a limit that is not in force, so that a rollback finds them (docs/adr/0033). An entry
  * has only the number of its limit, so its expiry is inferred from the entry itself. */
 #include "limiter/strict/allocations.h"
+#include "limiter/strict/lone.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
 #define HOUR_S 3600
-#define ZONE_S_MAX (14 * HOUR_S) /* the greatest distance from UTC */
 #define BUCKET_KEPT_NS (31 * HR_S_PER_DAY * HR_NS_PER_S)
 
 static uint32_t *find_deleted(struct hr_cap_dormant *dormant, uint32_t number)
@@ -52,14 +52,13 @@ bool hr_cap_dormant_is_kept(struct hr_cap_keeper *keeper, uint32_t number)
 /* True if the label is that of a current period of some quota, or of a current fixed window of whole hours or days.
  * An expired label may match by chance, as a week's does a window of seven days; its entry then stays a little longer.
  */
-static bool may_be_current(int64_t label, int64_t now_s)
+static bool may_be_current(int64_t label, struct hr_wall now)
 {
-    for (enum hr_calendar_unit unit = HR_HOUR; unit <= HR_YEAR; unit++) {
-        if (label >= hr_period_at(NULL, unit, hr_max(now_s - ZONE_S_MAX, 0)).number &&
-            label <= hr_period_at(NULL, unit, now_s + ZONE_S_MAX).number) {
-            return true;
-        }
+    enum hr_calendar_unit unit;
+    if (hr_lone_unit_of(label, now, &unit)) {
+        return true;
     }
+    int64_t now_s = now.ns / HR_NS_PER_S;
     int64_t length_s = label > 0 ? now_s / label : 0;
     length_s -= length_s % (length_s < 2 * HR_S_PER_DAY ? HOUR_S : HR_S_PER_DAY);
     return length_s > 0 && length_s <= HR_PERIOD_NS_MAX / HR_NS_PER_S && now_s / length_s == label;
@@ -71,7 +70,7 @@ bool hr_cap_dormant_has_ended(struct hr_cap_keeper *keeper, const struct hr_cap_
     bool is_bucket = entry->slot == HR_CAP_SLOT_BUCKET;
     if (is_bucket ? entry->is_local ||
                         keeper->now.steady - hr_max(entry->bucket.exact.at, entry->bucket.floor.at) > BUCKET_KEPT_NS
-                  : !may_be_current(entry->window.label, keeper->now.wall.ns / HR_NS_PER_S)) {
+                  : !may_be_current(entry->window.label, keeper->now.wall)) {
         return true;
     }
     /* Admission does not count dormant entries (hr_cap_ledger_admits), but they take room in these two pools. */

@@ -3,6 +3,7 @@
  * (limiter/strict/lone.h).
  */
 #include "base/defect.h"
+#include "limiter/persist/save.h"
 #include "limiter/strict/lone.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
@@ -146,6 +147,18 @@ void hr_cap_lone_clear(struct hr_cap_keeper *keeper, uint32_t partition)
 
 /* --- from the ledger to cells --- */
 
+/* Without room for a dormant counter, it is lost like any other. */
+static void set_cell(const struct hr_cap_lone_source *source, const struct hr_lone_usage *usage, struct hr_now now)
+{
+    struct hr_limiter *limiter = source->limiters[hr_slice_of(hr_partition_of(usage->id), source->worker_count)];
+    struct hr_counter_snapshot snapshot;
+    if (!hr_lone_set(limiter, usage, !source->is_stored, now) && hr_lone_snapshot(usage, now, &snapshot)) {
+        enum hr_err err = source->is_stored ? hr_limiter_restore(limiter, &snapshot, 0, now)
+                                            : hr_limiter_apply(limiter, &snapshot, 0, now);
+        (void)err;
+    }
+}
+
 /* The other regions had weight 0 last, so all that they have spent was lent by this one. */
 void hr_cap_lone_apply(const struct hr_cap_lone_source *source, struct hr_span bytes, struct hr_now now)
 {
@@ -170,6 +183,5 @@ void hr_cap_lone_apply(const struct hr_cap_lone_source *source, struct hr_span b
     } else {
         return;
     }
-    uint32_t worker = hr_slice_of(hr_partition_of(usage.id), source->worker_count);
-    hr_lone_set(source->limiters[worker], &usage, !source->is_stored, now);
+    set_cell(source, &usage, now);
 }
