@@ -127,12 +127,13 @@ HR_APART static bool fits_without_presumed(struct hr_limiter *limiter, const str
 }
 
 /* The tally spreads requests that one counter denies at the same instant. */
-static int64_t with_jitter(struct hr_limiter *limiter, const struct hr_touched *touched, int64_t wait_ms, hr_ns now)
+int64_t hr_row_add_jitter(const struct hr_limit *limit, struct hr_id128 counter, const struct hr_tally *tally,
+                          int64_t wait_ms, hr_ns now)
 {
-    const uint64_t words[] = {(uint64_t)now, hr_limiter_base(limiter, touched->version)->tally.denied};
-    struct hr_u128 most = hr_u128_div(hr_u128_mul((uint64_t)wait_ms, touched->limit->jitter_ppm), HR_PPM);
+    const uint64_t words[] = {(uint64_t)now, tally->denied};
+    struct hr_u128 most = hr_u128_div(hr_u128_mul((uint64_t)wait_ms, limit->jitter_ppm), HR_PPM);
     uint64_t most_ms = hr_u128_saturate(most, (uint64_t)(HR_ANSWER_MAX - wait_ms));
-    return wait_ms + (int64_t)(hr_plain_hash(words, sizeof(words), touched->id.lo) % (most_ms + 1));
+    return wait_ms + (int64_t)(hr_plain_hash(words, sizeof(words), counter.lo) % (most_ms + 1));
 }
 
 HR_APART int64_t hr_row_retry_ms(struct hr_limiter *limiter, const struct hr_touched *touched,
@@ -146,7 +147,8 @@ HR_APART int64_t hr_row_retry_ms(struct hr_limiter *limiter, const struct hr_tou
     wait_ms = wait_ms == HR_NEVER_MS ? wait_ms : hr_max(wait_ms, excess_delay_ms(touched, context));
     wait_ms = touched->is_presumed ? hr_min(wait_ms, (int64_t)HR_LOOSE_RETRY_MS) : wait_ms;
     bool has_jitter = touched->limit->jitter_ppm != 0 && wait_ms != HR_NEVER_MS;
-    return has_jitter ? with_jitter(limiter, touched, wait_ms, context->now.steady) : wait_ms;
+    const struct hr_tally *tally = &hr_limiter_base(limiter, touched->version)->tally;
+    return has_jitter ? hr_row_add_jitter(touched->limit, touched->id, tally, wait_ms, context->now.steady) : wait_ms;
 }
 
 void hr_row_report(const struct hr_touched *touched, struct hr_context *context, struct hr_row *row)
@@ -165,6 +167,13 @@ void hr_row_report(const struct hr_touched *touched, struct hr_context *context,
     }
 }
 
+bool hr_row_warns(const struct hr_limit *limit, uint64_t capacity, uint64_t remaining, uint64_t cost)
+{
+    uint64_t used = capacity + cost;
+    (void)hr_subtract(&used, remaining);
+    return hr_u128_le(hr_u128_mul(capacity, limit->warn_ppm), hr_u128_mul(used, HR_PPM));
+}
+
 HR_APART static bool warns(const struct hr_touched *touched, struct hr_context *context)
 {
     struct hr_row before = {0};
@@ -172,10 +181,8 @@ HR_APART static bool warns(const struct hr_touched *touched, struct hr_context *
     if (has_twin(touched) && !touched->terms.is_retry) {
         return false;
     }
-    uint64_t capacity = before.has_capacity ? before.capacity : touched->version->rule.capacity,
-             used = capacity + touched->cost;
-    (void)hr_subtract(&used, before.remaining);
-    return hr_u128_le(hr_u128_mul(capacity, touched->limit->warn_ppm), hr_u128_mul(used, HR_PPM));
+    uint64_t capacity = before.has_capacity ? before.capacity : touched->version->rule.capacity;
+    return hr_row_warns(touched->limit, capacity, before.remaining, touched->cost);
 }
 
 int64_t hr_row_judge(struct hr_limiter *limiter, struct hr_touched *touched, const struct hr_request *request,

@@ -16,4 +16,11 @@ int64_t hr_row_retry_ms(struct hr_limiter *limiter, const struct hr_touched *tou
 /* Fills in remaining and reset_after_ms from the current state. */
 void hr_row_report(const struct hr_touched *touched, struct hr_context *context, struct hr_row *row);
 
+/* Lengthens a wait other than HR_NEVER_MS by up to the limit's jitter. */
+int64_t hr_row_add_jitter(const struct hr_limit *limit, struct hr_id128 counter, const struct hr_tally *tally,
+                          int64_t wait_ms, hr_ns now);
+
+/* For a limit with warn_at: true if `cost` takes a counter that has `remaining` of `capacity` to it or beyond. */
+bool hr_row_warns(const struct hr_limit *limit, uint64_t capacity, uint64_t remaining, uint64_t cost);
+
 #endif

@@ -2,6 +2,8 @@
 
 #include "base/assert.h"
 #include "base/defect.h"
+#include "base/minmax.h"
+#include "limiter/decide/row.h"
 #include "limiter/limiter_state.h"
 #include "limiter/resolved.h"
 
@@ -14,9 +16,8 @@ static bool is_bucket(const struct hr_rule *rule)
 
 bool hr_limiter_may_be_hot(const struct hr_limiter *limiter, uint32_t limit)
 {
-    const struct hr_version *version = hr_limiter_version(limiter, limit);
-    return hr_algorithm_can_be_hot(version->rule.algorithm) && version->path != HR_PATH_GENERAL &&
-           !hr_version_is_strict(version) && version->durability != HR_RESERVED;
+    bool is_strict = hr_version_is_strict(hr_limiter_version(limiter, limit));
+    return hr_limit_why_not_hot(hr_limiter_limit(limiter, limit), is_strict) == NULL;
 }
 
 uint64_t hr_limiter_hot_digest(const struct hr_limiter *limiter, uint32_t limit)
@@ -122,15 +123,27 @@ int64_t hr_limiter_deny_by_block(struct hr_limiter *limiter, struct hr_hot_block
     struct hr_version *version = hr_limiter_version(limiter, limit);
     const struct hr_rule *rule = &version->rule;
     int64_t wait_ms = is_bucket(rule) ? hr_gcra_retry_ms(&block->bucket, rule, cost, now) : reset_after_ms(block, now);
-    wait_ms += block->lag_ms + 1;
+    wait_ms = hr_min(wait_ms + block->lag_ms + 1, (int64_t)HR_ANSWER_MAX);
     block->has_denied = true;
     version->tally.denied++;
-    return wait_ms < HR_ANSWER_MAX ? wait_ms : HR_ANSWER_MAX;
+    version->tally.shadow_denied += hr_limiter_limit(limiter, limit)->mode == HR_SHADOW;
+    return hr_row_add_jitter(hr_limiter_limit(limiter, limit), block->counter, &version->tally, wait_ms, now);
+}
+
+static uint64_t remaining_of(const struct hr_hot_block *block, const struct hr_rule *rule, hr_ns now)
+{
+    return is_bucket(rule) ? hr_gcra_remaining(&block->bucket, rule, now) : block->remaining;
+}
+
+bool hr_hot_block_warns(const struct hr_hot_block *block, const struct hr_limit *limit, uint64_t cost, hr_ns now)
+{
+    return limit->warn_ppm != 0 &&
+           hr_row_warns(limit, limit->rule.capacity, remaining_of(block, &limit->rule, now), cost);
 }
 
 void hr_hot_block_report(const struct hr_hot_block *block, const struct hr_rule *rule, hr_ns now, struct hr_row *row)
 {
-    row->remaining = is_bucket(rule) ? hr_gcra_remaining(&block->bucket, rule, now) : block->remaining;
+    row->remaining = remaining_of(block, rule, now);
     row->reset_after_ms = is_bucket(rule) ? hr_gcra_reset_ms(&block->bucket, rule, now) : reset_after_ms(block, now);
     row->reset_after_ms = row->retry_after_ms > row->reset_after_ms ? row->retry_after_ms : row->reset_after_ms;
 }
@@ -158,7 +171,7 @@ bool hr_hot_set_aside(const struct hr_hot_plan *plan, struct hr_resolved *resolv
         if (block != NULL) {
             hr_assert(ret_rows->count < plan->count);
             ret_rows->at[ret_rows->count++] = (struct hr_hot_row){block, touched->limit, i};
-            all_fit &= !block->is_exhausted;
+            all_fit &= !block->is_exhausted || touched->limit->mode == HR_SHADOW;
         } else if (own++ != i) {
             resolved->at[own - 1] = *touched;
         }
@@ -175,7 +188,8 @@ static void decide_by_block(struct hr_limiter *limiter, const struct hr_hot_row 
     *row = (struct hr_row){
         .limit = aside->limit, .counter = aside->block->counter, .allowed = !aside->block->is_exhausted};
     hr_hot_block_note_demand(aside->block, request->cost);
-    if (is_admitted) {
+    row->warning = row->allowed && hr_hot_block_warns(aside->block, aside->limit, request->cost, limiter->now.steady);
+    if (is_admitted && row->allowed) {
         hr_assert(aside->block->spent + request->cost <= aside->block->granted);
         hr_limiter_spend_block(limiter, aside->block, limit, request->cost, limiter->now.steady);
     } else if (!row->allowed) {

@@ -37,9 +37,8 @@ struct hr_hot_block {
 
 enum hr_hot_verdict { HR_HOT_ASK_OWNER, HR_HOT_ADMIT, HR_HOT_DENY };
 
-/* True if counters of this limit (an index into the current set) may be hot: plain buckets, windows and quotas that are
- * neither strict caps nor of durability `reserved`. Two nodes compare the digest of its numbers to check that they mean
- * the same limit. */
+/* True if counters of this limit (an index into the current set) may be hot (hr_limit_why_not_hot). Two nodes compare
+ * the digest of its numbers to check that they mean the same limit. */
 bool hr_limiter_may_be_hot(const struct hr_limiter *limiter, uint32_t limit);
 uint64_t hr_limiter_hot_digest(const struct hr_limiter *limiter, uint32_t limit);
 
@@ -77,6 +76,9 @@ void hr_limiter_spend_block(struct hr_limiter *limiter, struct hr_hot_block *blo
 int64_t hr_limiter_deny_by_block(struct hr_limiter *limiter, struct hr_hot_block *block, uint32_t limit, uint64_t cost,
                                  hr_ns now);
 
+/* Call before the cost is spent: true if it takes the block's level to the limit's warn_at or beyond. */
+bool hr_hot_block_warns(const struct hr_hot_block *block, const struct hr_limit *limit, uint64_t cost, hr_ns now);
+
 /* Sets the row's remaining and reset_after_ms. */
 void hr_hot_block_report(const struct hr_hot_block *block, const struct hr_rule *rule, hr_ns now, struct hr_row *row);
 
@@ -106,7 +108,7 @@ struct hr_hot_rows {
     } at[HR_PREPARED_TOUCHED_MAX];
 };
 
-/* Moves the counters that have a block out of `resolved`. False if one of those blocks denies. */
+/* Moves the counters that have a block out of `resolved`. False if the block of an enforced limit denies. */
 bool hr_hot_set_aside(const struct hr_hot_plan *plan, struct hr_resolved *resolved, struct hr_hot_rows *ret_rows);
 
 /* After the other counters have been decided: spends from the blocks if the request is admitted, and adds their rows.

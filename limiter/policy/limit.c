@@ -106,10 +106,41 @@ struct hr_rule hr_rule_scale(const struct hr_rule *rule, uint32_t ppm)
 
 enum hr_path hr_limit_path(const struct hr_limit *limit)
 {
-    if (limit->denies_all || hr_algorithm_delays(limit->rule.algorithm) || !hr_limit_has_only_fast_fields(limit)) {
+    if (limit->denies_all || hr_algorithm_delays(limit->rule.algorithm) || hr_limit_field_not_fast(limit) != NULL) {
         return HR_PATH_GENERAL;
     }
     return hr_algorithm_has_fast_path(limit->rule.algorithm) ? HR_PATH_FAST : HR_PATH_CROSS_SHARD;
+}
+
+const char *hr_limit_why_not_fast(const struct hr_limit *limit)
+{
+    if (hr_limit_path(limit) == HR_PATH_FAST) {
+        return NULL;
+    }
+    const char *field = limit->denies_all ? "an amount of 0" : hr_limit_field_not_fast(limit);
+    bool is_algorithm = field == NULL || !hr_algorithm_has_fast_path(limit->rule.algorithm);
+    return is_algorithm ? hr_algorithm_name(limit->rule.algorithm) : field;
+}
+
+const char *hr_limit_why_not_hot(const struct hr_limit *limit, bool is_strict)
+{
+    if (!hr_algorithm_can_be_hot(limit->rule.algorithm)) {
+        return hr_algorithm_name(limit->rule.algorithm);
+    }
+    if (is_strict || limit->durability == HR_RESERVED) {
+        return is_strict ? "strict cap" : "durability: reserved";
+    }
+    return limit->denies_all ? "an amount of 0" : hr_limit_field_not_hot(limit);
+}
+
+bool hr_limit_has_in_key(const struct hr_limit *limit, struct hr_span attribute)
+{
+    for (uint32_t i = 0; i < limit->key_count; i++) {
+        if (hr_span_equal(limit->key[i], attribute)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* For each byte, the kinds of name that may contain it. */

@@ -242,6 +242,13 @@ enum hr_path {
 };
 enum hr_path hr_limit_path(const struct hr_limit *limit);
 
+/* What keeps a limit from HR_PATH_FAST, or its counters from being hot, in the words of a limits file. NULL: nothing
+ * does. is_strict: it is a strict cap, and there are other regions. */
+const char *hr_limit_why_not_fast(const struct hr_limit *limit);
+const char *hr_limit_why_not_hot(const struct hr_limit *limit, bool is_strict);
+
+bool hr_limit_has_in_key(const struct hr_limit *limit, struct hr_span attribute);
+
 /* True for a rate limit whose guarantees allow its counters to be evicted. */
 bool hr_limit_can_evict(const struct hr_limit *limit);
 

@@ -34,13 +34,25 @@ uint64_t hr_limit_fields_of(const struct hr_limit *limit)
 }
 
 /* `throttle` calls this for each request. The compiler drops the terms of the fast fields. */
-bool hr_limit_has_only_fast_fields(const struct hr_limit *limit)
+const char *hr_limit_field_not_fast(const struct hr_limit *limit)
 {
-    bool has_other = false;
-#define X(value, key, level, is_set, ...) has_other = has_other || (!hr_limit_fields[value].is_fast && (is_set));
+    const char *found = NULL;
+#define X(value, key, level, is_set, ...) \
+    found = found == NULL && !hr_limit_fields[value].is_fast && (is_set) ? (key) : found;
     HR_LIMIT_FIELD_LIST(X)
 #undef X
-    return !has_other;
+    return found;
+}
+
+const char *hr_limit_field_not_hot(const struct hr_limit *limit)
+{
+    const char *found = NULL;
+#define X(value, key, level, is_set, ...)                                                                          \
+    found = found == NULL && !hr_limit_fields[value].is_fast && !hr_limit_fields[value].is_hot && (is_set) ? (key) \
+                                                                                                           : found;
+    HR_LIMIT_FIELD_LIST(X)
+#undef X
+    return found;
 }
 
 uint64_t hr_limit_field_value(const struct hr_limit *limit, enum hr_limit_field field)

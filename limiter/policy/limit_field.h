@@ -49,8 +49,8 @@
     X(HR_FIELD_COST, "cost", 1, limit->cost_count > 0, CUSTOM)                                                         \
     X(HR_FIELD_OVERRIDES, "overrides", 1, limit->override_count > 0, CUSTOM,                                           \
       .not_strict = "its amount is divided among the regions in advance, and cannot depend on the request")            \
-    X(HR_FIELD_WARN_AT, "warn_at", 1, limit->warn_ppm > 0, PERCENT(warn_ppm))                                          \
-    X(HR_FIELD_JITTER, "jitter", 1, limit->jitter_ppm > 0, PERCENT(jitter_ppm))                                        \
+    X(HR_FIELD_WARN_AT, "warn_at", 1, limit->warn_ppm > 0, PERCENT(warn_ppm), .is_hot = true)                          \
+    X(HR_FIELD_JITTER, "jitter", 1, limit->jitter_ppm > 0, PERCENT(jitter_ppm), .is_hot = true)                        \
     X(HR_FIELD_CANARY, "canary", 1, limit->has_canary, PERCENT(canary_ppm))                                            \
     X(HR_FIELD_PENALTY, "penalty", 1, limit->penalty != NULL, CUSTOM)                                                  \
     X(HR_FIELD_COUNT_DENIED, "count_denied", 1, limit->count_denied, BOOL(count_denied),                               \
@@ -59,13 +59,13 @@
     X(HR_FIELD_RESERVE, "reserve", 0, hr_limit_is_strict(limit) && limit->reserve_ppm != HR_RESERVE_PPM_DEFAULT,       \
       PERCENT(reserve_ppm), .is_fast = true)                                                                           \
     X(HR_FIELD_SLACK, "slack", 0, limit->slack_ppm > 0, PERCENT(slack_ppm), .is_fast = true)                           \
-    X(HR_FIELD_MODE, "mode", 0, limit->mode != HR_ENFORCE, CHOICE(mode, "enforce", "shadow"))                          \
+    X(HR_FIELD_MODE, "mode", 0, limit->mode != HR_ENFORCE, CHOICE(mode, "enforce", "shadow"), .is_hot = true)          \
     X(HR_FIELD_DURABILITY, "durability", 0, limit->durability != HR_PERIODIC,                                          \
       CHOICE(durability, "periodic", "memory", "reserved"), .is_fast = true)                                           \
     X(HR_FIELD_ON_UNAVAILABLE, "on_unavailable", 0, limit->on_unavailable != HR_UNAVAILABLE_LOCAL,                     \
       CHOICE(on_unavailable, "local", "allow", "deny"), .is_fast = true)                                               \
     X(HR_FIELD_SHARD_BY, "shard_by", 2, limit->shard_by.bytes > 0, CUSTOM, .is_fast = true, .identity = 4)             \
-    X(HR_FIELD_AUDIT, "audit", 2, limit->audit, BOOL(audit))                                                           \
+    X(HR_FIELD_AUDIT, "audit", 2, limit->audit, BOOL(audit), .is_hot = true)                                           \
     X(HR_FIELD_CAP, "cap", 1, limit->cap != HR_CAP_STRICT, CHOICE(cap, "strict", "loose"), .is_fast = true)            \
     X(HR_FIELD_ON_PARTITION, "on_partition", 1, limit->on_partition != HR_PARTITION_SHARE,                             \
       CHOICE(on_partition, "share", "whole", "observed"), .is_fast = true)                                             \
@@ -99,6 +99,9 @@ struct hr_limit_field_spec {
     /* The paths other than the general one (enum hr_path) decide a limit that has the field correctly. */
     bool is_fast;
 
+    /* A hot block (limiter/hot/block.h) decides a limit that has the field correctly. is_fast implies it. */
+    bool is_hot;
+
     /* The field's position in the reload digest of protocol level 2 (watched_limits.h), or 0. It never changes; a new
      * field that affects which counters a limit has belongs in node/admin/limits/identity.c. */
     uint8_t identity;
@@ -118,7 +121,9 @@ static inline bool hr_field_is_in(enum hr_limit_field field, uint64_t fields)
 /* The set of the fields that a limit has, by column 4. */
 uint64_t hr_limit_fields_of(const struct hr_limit *limit);
 
-bool hr_limit_has_only_fast_fields(const struct hr_limit *limit);
+/* The key of the limit's first field that is not is_fast, or not is_hot either. NULL: it has none. */
+const char *hr_limit_field_not_fast(const struct hr_limit *limit);
+const char *hr_limit_field_not_hot(const struct hr_limit *limit);
 
 /* The value of a field that is not CUSTOM: 0 or 1, millionths, nanoseconds, or the index of a choice. */
 uint64_t hr_limit_field_value(const struct hr_limit *limit, enum hr_limit_field field);

@@ -14,12 +14,7 @@ struct hr_hash_key hr_placement_tenant_key(const struct hr_limit *limit, const s
 
 bool hr_placement_extends_key(const struct hr_limit *limit)
 {
-    for (uint32_t i = 0; i < limit->key_count; i++) {
-        if (hr_span_equal(limit->key[i], limit->shard_by)) {
-            return false;
-        }
-    }
-    return limit->shard_by.bytes > 0;
+    return limit->shard_by.bytes > 0 && !hr_limit_has_in_key(limit, limit->shard_by);
 }
 
 struct hr_id128 hr_placement_id(const struct hr_limit *limit, struct hr_id128 key, struct hr_id128 tenant)

@@ -39,12 +39,13 @@ static void use_block(const struct hr_commit_context *context, struct hr_transac
     counter->row = (struct hr_held_row){.allowed = verdict == HR_HOT_ADMIT};
     counter->is_done = counter->has_row = true;
     if (verdict == HR_HOT_ADMIT) {
+        counter->row.warning = hr_hot_block_warns(block, counter->touch.limit, cost, now);
         block->promised += cost;
         counter->block_use = HR_BLOCK_PROMISED;
     } else {
         counter->row.retry_after_ms =
             hr_limiter_deny_by_block(context->config.limiter, block, limit_of(context, counter), cost, now);
-        txn->is_denied = true;
+        txn->is_denied |= counter->touch.limit->mode == HR_ENFORCE;
     }
     note_level(counter, block, now);
 }

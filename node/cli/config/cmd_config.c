@@ -11,6 +11,7 @@
 #include "node/admin/limits/accepted.h"
 #include "node/admin/preflight.h"
 #include "node/cli/commands.h"
+#include "node/cli/config/limit_paths.h"
 #include "node/config/doc/env_doc.h"
 #include "node/config/limits/limits_notes.h"
 #include "node/config/limits/limits_yaml.h"
@@ -29,6 +30,8 @@ static const struct hr_help help = {
               "and says what is wrong with it and where. The file's own keys tell which of the two it is.\n"
               "Lists and GeoIP databases are read too, and so are the secret and the TLS files: if those\n"
               "cannot be read here, a note says so. Notes also warn of what is valid but probably unintended.\n"
+              "A line for each limit says whether it takes the fast path and whether its counters can be\n"
+              "hot, or what prevents that. A tip says where shard_by would save a two-phase commit.\n"
               "With a node file, the limits are also held against those that the node last accepted, if its\n"
               "data folder is here. For a limits file alone, `headroom limits diff` asks a running node.\n"
               "FILE may also be a folder or file of envoyproxy/ratelimit, as envoy.config names it.\n",
@@ -42,16 +45,15 @@ static void note_doubt(struct hr_notes *notes, const char *doubt)
     }
 }
 
-/* node: the node file that names it, or NULL. False: it cannot be read, or a node would refuse it. */
-static bool read_limits(const char *path, const struct hr_node_config *node, uint32_t *ret_count,
-                        struct hr_notes *notes, struct hr_problem *ret_problem)
+/* node: the node file that names it, or NULL. NULL: it cannot be read, or a node would refuse it. */
+static struct hr_limits_file *read_limits(const char *path, const struct hr_node_config *node, struct hr_notes *notes,
+                                          struct hr_problem *ret_problem)
 {
     uint32_t region_count = node == NULL ? 0 : node->region_count;
     struct hr_limits_file *file = hr_limits_file_load(path, ret_problem);
     if (file == NULL) {
-        return false;
+        return NULL;
     }
-    *ret_count = file->limit_count;
     hr_notes_add_limits(notes, file, region_count);
     if (node != NULL) {
         hr_notes_add_gateways(notes, file,
@@ -69,13 +71,16 @@ static bool read_limits(const char *path, const struct hr_node_config *node, uin
     }
     fits = fits && (node == NULL || hr_accepted_limits_allow(node->data, file, ret_problem));
     hr_problem_where(ret_problem, "%s", path);
-    hr_limits_file_free(file);
-    return fits;
+    if (!fits) {
+        hr_limits_file_free(file);
+    }
+    return fits ? file : NULL;
 }
 
-static void print_limits(const char *path, uint32_t count)
+static void print_limits(const char *path, const struct hr_limits_file *file, uint32_t region_count)
 {
-    (void)printf("%s: ok, %" PRIu32 " limit%s\n", path, count, count == 1 ? "" : "s");
+    (void)printf("%s: ok, %" PRIu32 " limit%s\n", path, file->limit_count, file->limit_count == 1 ? "" : "s");
+    hr_limit_paths_print(file, region_count);
 }
 
 static void print_notes(const struct hr_notes *notes)
@@ -98,17 +103,19 @@ static int check_limits(const char *path, bool is_json)
 {
     struct hr_problem problem;
     struct hr_notes notes = {.count = 0};
-    uint32_t count = 0;
-    if (!read_limits(path, NULL, &count, &notes, &problem)) {
+    struct hr_limits_file *file = read_limits(path, NULL, &notes, &problem);
+    if (file == NULL) {
         return hr_cmd_fail(&problem);
     }
     if (is_json) {
-        (void)printf("{\"ok\":true,\"kind\":\"limits\",\"limits\":%" PRIu32, count);
+        (void)printf("{\"ok\":true,\"kind\":\"limits\",\"limits\":%" PRIu32, file->limit_count);
+        hr_limit_paths_print_json(file, 0);
         end_json(&notes);
     } else {
-        print_limits(path, count);
+        print_limits(path, file, 0);
         print_notes(&notes);
     }
+    hr_limits_file_free(file);
     return HR_EXIT_DONE;
 }
 
@@ -213,19 +220,24 @@ static int check_envoy(const char *path, bool is_json)
     return HR_EXIT_DONE;
 }
 
-static void print_node_json(const struct hr_node_config *config, uint32_t limit_count, const struct hr_notes *notes)
+/* `limits` is NULL if the node file names none, here and below. */
+static void print_node_json(const struct hr_node_config *config, const struct hr_limits_file *limits,
+                            const struct hr_notes *notes)
 {
     (void)printf("{\"ok\":true,\"kind\":\"node\",\"node\":\"%s\",\"region\":\"%s\",\"limits\":%" PRIu32, config->name,
-                 config->region, limit_count);
+                 config->region, limits == NULL ? 0 : limits->limit_count);
+    if (limits != NULL) {
+        hr_limit_paths_print_json(limits, config->region_count);
+    }
     end_json(notes);
 }
 
-static void print_node(const struct hr_node_config *config, const char *path, uint32_t limit_count,
+static void print_node(const struct hr_node_config *config, const char *path, const struct hr_limits_file *limits,
                        struct envoy_counts envoy, const struct hr_notes *notes)
 {
     (void)printf("%s: ok, node %s in region %s\n", path, config->name, config->region);
-    if (config->limits[0] != '\0') {
-        print_limits(config->limits, limit_count);
+    if (limits != NULL) {
+        print_limits(config->limits, limits, config->region_count);
     }
     print_envoy(&config->envoy, envoy);
     print_notes(notes);
@@ -289,26 +301,24 @@ static int check_node(const char *path, bool is_json)
     struct hr_problem problem;
     static struct hr_node_config config;
     struct hr_notes notes = {.count = 0};
-    uint32_t limit_count = 0;
     if (!hr_node_config_load(path, &config, &problem) || !hr_preflight_addresses(&config, &problem) ||
         !check_keys(&config, &notes, &problem)) {
         return hr_cmd_fail(&problem);
     }
     note_doubt(&notes, hr_node_config_doubt(&config));
     note_doubt(&notes, audit_file_doubt(&config));
-    if (config.limits[0] != '\0' && !read_limits(config.limits, &config, &limit_count, &notes, &problem)) {
-        return hr_cmd_fail(&problem);
-    }
+    bool has_limits = config.limits[0] != '\0';
+    struct hr_limits_file *limits = has_limits ? read_limits(config.limits, &config, &notes, &problem) : NULL;
     struct envoy_counts envoy;
-    if (!read_envoy(&config.envoy, config.region_count, &notes, &envoy, &problem)) {
-        return hr_cmd_fail(&problem);
+    bool is_valid =
+        (!has_limits || limits != NULL) && read_envoy(&config.envoy, config.region_count, &notes, &envoy, &problem);
+    if (is_valid && is_json) {
+        print_node_json(&config, limits, &notes);
+    } else if (is_valid) {
+        print_node(&config, path, limits, envoy, &notes);
     }
-    if (is_json) {
-        print_node_json(&config, limit_count, &notes);
-    } else {
-        print_node(&config, path, limit_count, envoy, &notes);
-    }
-    return HR_EXIT_DONE;
+    hr_limits_file_free(limits);
+    return is_valid ? HR_EXIT_DONE : hr_cmd_fail(&problem);
 }
 
 /* The file is read once more by the reader of its kind, which is short work beside a person's reading of the answer. */
@@ -334,6 +344,7 @@ int hr_cmd_config(int argc, char **argv)
         {"json", NULL,
          "print the answer as JSON: {\"ok\":true,\"kind\":\"limits\",\"limits\":N}, or "
          "{\"ok\":true,\"kind\":\"node\",\"node\":NAME,\"region\":NAME,\"limits\":N}, with "
+         "\"paths\":[{\"limit\":NAME,\"fast\":BOOL,\"hot\":BOOL}...], \"tip\":TEXT, and "
          "\"notes\":[TEXT...] for settings that are valid but probably unintended",
          .flag = &is_json},
         {0},

@@ -239,16 +239,6 @@ static bool is_always_enforced(const struct hr_limit *limit)
     return limit->mode == HR_ENFORCE && (!limit->has_canary || limit->canary_ppm == HR_PPM);
 }
 
-static bool has_in_key(const struct hr_limit *limit, struct hr_span name)
-{
-    for (uint32_t i = 0; i < limit->key_count; i++) {
-        if (hr_span_equal(limit->key[i], name)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Is some limit enforced for every request that matches `when` and touches `limit`? */
 static bool is_covered(const struct hr_limits_file *file, struct hr_when when, const struct hr_limit *limit)
 {
@@ -259,7 +249,7 @@ static bool is_covered(const struct hr_limits_file *file, struct hr_when when, c
         covers =
             is_always_enforced(other) && hr_when_implies(when, own, (struct hr_when){other->when, other->when_count});
         for (uint32_t k = 0; covers && k < other->key_count; k++) {
-            covers = has_in_key(limit, other->key[k]);
+            covers = hr_limit_has_in_key(limit, other->key[k]);
         }
     }
     return covers;

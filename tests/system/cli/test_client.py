@@ -397,7 +397,7 @@ limits:
     when: {ip: {cidr: 10.0.0.0/8}}
 """)
         self.write("limits.yaml", text)
-        self.assertEqual(self.prints("config", "check", "limits.yaml"), "limits.yaml: ok, 2 limits\n")
+        self.assertEqual(self.prints("config", "check", "limits.yaml").splitlines()[0], "limits.yaml: ok, 2 limits")
         self.assertEqual(json.loads(self.prints("limits", "list", "--json")), LIMITS)
 
     def test_no_limits(self):

@@ -1,25 +1,65 @@
 """`headroom config check`: which kind of file it is, and the files that a node file names."""
+import json
 import os
 
 import cli
 
 LIMITS = "limits:\n  - {name: a, algorithm: gcra, rate: 1/s}\n"
 NODE = "node: {name: eu-1, region: eu, data: d}\n"
+PATHS = '"paths":[{"limit":"a","fast":true,"hot":true}]'
 
 
 class Config(cli.Case):
+    def summary(self, path):
+        """What is printed besides the line of each limit."""
+        return "".join(line for line in self.prints("config", "check", path).splitlines(True) if line[0] != " ")
+
+    def lines_for(self, *limits):
+        text = "limits:\n" + "".join(f"  - {{{limit}}}\n" for limit in limits)
+        return self.prints("config", "check", self.write("l.yaml", text)).splitlines()[1:]
+
+    def test_each_limit_has_its_path_and_what_keeps_it_from_a_faster_one(self):
+        for limit, path in (("rate: 9/s", "fast path, can be hot"),
+                            ("quota: 9/day, warn_at: 50%", "general path (warn_at), can be hot"),
+                            ("rate: 9/s, algorithm: fixed_window", "general path (fixed_window), can be hot"),
+                            ("rate: 9/s, durability: reserved", "fast path, never hot (durability: reserved)"),
+                            ("rate: 9/s, scope: global", "fast path, never hot (strict cap)"),
+                            ("rate: 9/s, scope: global, cap: loose", "fast path, can be hot"),
+                            ("rate: 9/s, cost: 2", "general path, never hot (cost)"),
+                            ("rate: 0/s", "general path, never hot (an amount of 0)"),
+                            ("slots: 9", "general path, never hot (concurrency)"),
+                            ("rate: 9/s, jitter: 5%, count_denied: true",
+                             "general path (jitter), never hot (count_denied)")):
+            self.assertEqual(self.lines_for(f"name: a, {limit}")[0], f"  a  {path}")
+        self.assertEqual(json.loads(self.prints("config", "check", "--json", "l.yaml"))["paths"], [
+            {"limit": "a", "fast": False, "why_not_fast": "jitter", "hot": False, "why_not_hot": "count_denied"}])
+
+    def test_shard_by_is_suggested_for_limits_that_apply_together(self):
+        key, org = "name: a, key: api_key, rate: 9/s", "name: b, key: org, quota: 9/month"
+        tip = self.lines_for(key, org)[2]
+        self.assertEqual(tip, "tip: if each api_key belongs to one org, set `shard_by: {attribute: org, with: b}` on "
+                              "the limits by org or api_key: a check then needs one node for them, not several. "
+                              "Counters that move start afresh")
+        self.assertEqual("tip: " + json.loads(self.prints("config", "check", "--json", "l.yaml"))["tip"], tip)
+        self.assertIn("tip: set `shard_by: api_key` on", self.lines_for(key, "name: b, key: api_key, slots: 9")[2])
+        taken = ", " + tip.split("`")[1]
+        for limits in ((key + taken, org + taken), (key, "name: b, rate: 9/s"), ("name: a, key: ip, rate: 9/s", org),
+                       (key + ", when: {plan: free}", org + ", when: {plan: pro}")):
+            self.assertEqual(self.lines_for(*limits)[2:], [])
+
     def test_a_limits_file_is_counted(self):
         path = self.write("l.yaml", LIMITS)
-        self.assertEqual(self.prints("config", "check", path), "l.yaml: ok, 1 limit\n")
-        self.assertEqual(self.prints("config", "check", "--json", path), '{"ok":true,"kind":"limits","limits":1}\n')
+        self.assertEqual(self.prints("config", "check", path), "l.yaml: ok, 1 limit\n  a  fast path, can be hot\n")
+        self.assertEqual(self.prints("config", "check", "--json", path),
+                         '{"ok":true,"kind":"limits","limits":1,' + PATHS + "}\n")
 
     def test_a_node_file_is_checked_with_its_limits(self):
         self.write("l.yaml", LIMITS)
         path = self.write("n.yaml", NODE + "limits: l.yaml\n")
         self.assertEqual(self.prints("config", "check", path),
-                         "n.yaml: ok, node eu-1 in region eu\nl.yaml: ok, 1 limit\n")
+                         "n.yaml: ok, node eu-1 in region eu\nl.yaml: ok, 1 limit\n  a  fast path, can be hot\n")
         self.assertEqual(self.prints("config", "check", "--json", path),
-                         '{"ok":true,"kind":"node","node":"eu-1","region":"eu","limits":1}\n')
+                         '{"ok":true,"kind":"node","node":"eu-1","region":"eu","limits":1,' + PATHS + "}\n")
 
     def test_limits_are_found_beside_the_node_file(self):
         self.write("l.yaml", LIMITS)
@@ -39,9 +79,9 @@ class Config(cli.Case):
         path = self.write("n.yaml", NODE + "limits: l.yaml\nregions: {eu: {}, us: {}, ap: {}}\n")
         note = ("the global limit small holds 2 for 3 regions: less than one each, "
                 "so no region is guaranteed a reserve")
-        self.assertEqual(self.prints("config", "check", path),
+        self.assertEqual(self.summary(path),
                          f"n.yaml: ok, node eu-1 in region eu\nl.yaml: ok, 3 limits\nnote: {note}\n")
-        self.assertIn(f',"limits":3,"notes":["{note}"]}}', self.prints("config", "check", "--json", path))
+        self.assertIn(f'],"notes":["{note}"]}}', self.prints("config", "check", "--json", path))
         path = self.write("n.yaml", NODE + "limits: l.yaml\nregions: {eu: {}, us: {}}\n")
         self.assertNotIn("note", self.prints("config", "check", path))
 
@@ -51,8 +91,8 @@ class Config(cli.Case):
                                     "  - {name: home, algorithm: gcra, rate: 2/s, when: {ip: {cidr: 10.0.0.0/8}}}\n"
                                     "  - {name: path, algorithm: gcra, rate: 2/s, when: {path: /v1/8}}\n")
         note = "office compares with the text 10.0.0.0/8 itself; for the addresses in it write {cidr: 10.0.0.0/8}"
-        self.assertEqual(self.prints("config", "check", path), f"l.yaml: ok, 3 limits\nnote: {note}\n")
-        self.assertIn(f',"limits":3,"notes":["{note}"]}}', self.prints("config", "check", "--json", path))
+        self.assertEqual(self.summary(path), f"l.yaml: ok, 3 limits\nnote: {note}\n")
+        self.assertIn(f'],"notes":["{note}"]}}', self.prints("config", "check", "--json", path))
 
     def test_what_keeps_a_region_from_scaling_is_noted(self):
         shared = "  - {name: all, rate: 9/s}\n"

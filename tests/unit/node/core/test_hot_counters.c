@@ -404,6 +404,56 @@ static void reserved_counters_are_never_hot(void **state)
     assert_int_equal(totals().issued, 0);
 }
 
+/* A limit by cost has no prepared counters, so with it the blocks are spent by a two-phase commit. */
+#define BY_COST "  - {name: costly, key: [key], rate: 1000/s, cost: 1}\n"
+
+static void a_block_warns_by_its_level(void **state)
+{
+    static const char *const files[] = {BUCKET("quota: 100000/month, warn_at: 10%, audit: true"),
+                                        BUCKET("quota: 100000/month, warn_at: 10%") BY_COST};
+    for (uint32_t i = 0; i < COUNT(files); i++) {
+        open_hot(files[i]);
+        while (seen.admitted < 13000) {
+            load(1);
+            const struct hr_response_decision *answer = ask(find_holder(), costing(1));
+            assert_int_equal(answer->warning, answer->rows[0].remaining <= 90000);
+            assert_true(answer->warning ? seen.admitted > 8000 : seen.admitted < 11000);
+        }
+        assert_int_equal(totals().blocks, 2);
+        (void)close_region(state);
+    }
+}
+
+static void a_denial_by_a_block_has_jitter(void **state)
+{
+    (void)state;
+    open_hot(BUCKET("rate: 1/h, burst: 10, jitter: 50%"));
+    uint64_t coordinated = totals().coordinated, long_waits = 0;
+    for (uint32_t i = 0; i < 100; i++) {
+        int64_t wait_ms = ask(find_holder(), costing(1))->retry_after_ms;
+        assert_in_range(wait_ms, 3599000, 5401000);
+        long_waits += wait_ms > 4500000;
+    }
+    assert_in_range(long_waits, 30, 70);
+    assert_int_equal(totals().coordinated, coordinated);
+}
+
+static void the_block_of_a_shadow_limit_counts_and_denies_nothing(void **state)
+{
+    static const char *const files[] = {BUCKET("quota: 9000/month, mode: shadow"),
+                                        BUCKET("quota: 9000/month, mode: shadow") BY_COST};
+    for (uint32_t i = 0; i < COUNT(files); i++) {
+        open_hot(files[i]);
+        load(1100);
+        assert_int_equal(totals().blocks, 2);
+        assert_int_equal(seen.admitted, seen.sent);
+        assert_false(seen.last.rows[0].allowed);
+        assert_int_equal(totals().admitted, 9000);
+        assert_int_equal(totals().denied, seen.sent - 9000);
+        (void)close_region(state);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, close_region)
 
 int main(void)
@@ -426,6 +476,9 @@ int main(void)
         TEST(a_holder_that_stops_loses_nothing),
         TEST(an_owner_that_stops_loses_nothing),
         TEST(reserved_counters_are_never_hot),
+        cmocka_unit_test(a_block_warns_by_its_level),
+        TEST(a_denial_by_a_block_has_jitter),
+        cmocka_unit_test(the_block_of_a_shadow_limit_counts_and_denies_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
