@@ -51,6 +51,7 @@ struct wishes {
     struct hr_chaos_options shared;
     uint64_t seed, seeds;
     uint64_t regions, rps, keys, workers;
+    bool has_all_ids;
     uint64_t route; /* ROUTE_DRAWN where it was not given */
     uint64_t flush_ns;
     uint64_t strikes;
@@ -206,6 +207,8 @@ static int parse(int argc, char **argv, struct wishes *wishes)
         {"defect", "NAME", "put this defect into every node", .parse = parse_defect,
          .must = "be a defect from headroom-chaos list"},
 #endif
+        {"ids", NULL, "give every check an id, as the client libraries do; else one in 16",
+         .flag = &wishes->has_all_ids},
         {"rps", "N", "requests per second, over all regions; for the fitted workload the most (default 2000)",
          .number = &wishes->rps, .min = 1, .max = HR_SIM_RPS_MAX, .heading = "Chosen by the seed unless given:"},
         {"keys", "N", "distinct values of each key attribute; or customers, 50 to 100000", .number = &wishes->keys,
@@ -258,6 +261,7 @@ static struct hr_sim_options draw_options(const struct run *run, uint64_t seed)
         .traffic = has_traffic ? &run->traffic : NULL,
         .has_customers = wishes->workload == CUSTOMERS,
         .has_operator = wishes->has_operator,
+        .has_all_ids = wishes->has_all_ids,
     };
 }
 
@@ -310,6 +314,7 @@ static void write_command(const struct run *run, const struct hr_sim_options *op
     hr_chaos_append(text, "--workload ", wishes->workload != MIXED ? workloads[wishes->workload] : NULL);
     hr_chaos_append(text, "--faults ", wishes->faults);
     hr_chaos_append(text, "", options->has_operator ? "--operator" : NULL);
+    hr_chaos_append(text, "", options->has_all_ids ? "--ids" : NULL);
     hr_chaos_append(text, "--schedule ", wishes->schedule_path);
 }
 

@@ -18,6 +18,9 @@ for seed in $(seq "$seeds"); do
     sim --seed "$seed" --regions 1 --nodes 3 --limits "$files/hot.yaml" --schedule "$files/hot.txt"
     sim --seed "$seed" --regions 1 --nodes $((3 + seed % 3)) --workers $((1 + seed % 2)) --limits "$files/hot.yaml"
     sim --seed "$seed" --regions 1 --nodes 3 --limits "$files/exhausted.yaml"
+    # For 65 s after its start, a node looks for an id where an older release had it.
+    sim --seed "$seed" --regions 1 --nodes 3 --workers $((1 + seed % 2)) --limits "$files/hot-first.yaml" --ids \
+        --rps 1000 --lasts 120s
     sim --seed "$seed" --regions 2 --nodes 3 --limits "$files/hot-loose.yaml"
 done
 echo "hot counters held under $seeds seeds"

@@ -54,6 +54,7 @@ MODES = (
     Mode("stores", ("", *samples("stored", "fallback")), nodes=(1, 2, 3, 3), faults=(STORE_FAULTS,)),
     Mode("fallback", samples("fallback"), nodes=(3, 4, 5), rps=(100, 400)),
     Mode("hot", samples("hot", "hot", "exhausted", "burst"), nodes=(3, 4), rps=(3000,), seconds=(50,)),
+    Mode("ids", samples("hot", "hot-first"), nodes=(1, 3, 3, 4), rps=(1000,), seconds=(150,), more="--ids"),
     Mode("hot-loose", samples("hot-loose"), regions=(2,), nodes=(2, 3), rps=(2000,), seconds=(40,), more="--keys 10"),
     Mode("strict", ("--caps",), regions=(2, 3), nodes=(2, 3), rps=(30, 100, 200), seconds=(60, 90)),
     Mode("loose", ("--loose",), regions=(2, 3), nodes=(2, 3), rps=(30, 100, 200), seconds=(60, 90)),

@@ -32,6 +32,7 @@ struct hr_sim_options {
     uint32_t keys;  /* different values of each attribute that tells counters apart, 1 to HR_SIM_KEYS_MAX */
     hr_ns flush_interval_ns;
     uint32_t workers;                    /* of each node that is not alone, 1 to HR_SIM_WORKERS_MAX */
+    bool has_all_ids;                    /* every check has an id */
     uint32_t route_percent;              /* requests whose clients ask who decided the last one like it; 0 to 100 */
     const struct hr_limits_file *limits; /* borrowed */
     const struct hr_traffic *traffic;    /* borrowed; if not NULL, it replaces rps, keys and has_customers */

@@ -733,7 +733,7 @@ void hr_sim_arrive(struct hr_sim *sim, uint32_t region, uint32_t shape)
     struct hr_sim_query *ask = hr_sim_ask_at(sim, slot);
     ask->shape = shape;
     ask->node = choose_node(sim, hr_sim_serving_region(sim, region), shape);
-    ask->id = hr_rng_chance(&sim->rng, 1, IDS_ONE_IN) ? ++sim->last_id : 0;
+    ask->id = hr_rng_chance(&sim->rng, 1, IDS_ONE_IN) || sim->options->has_all_ids ? ++sim->last_id : 0;
     sim->outcome->counts.asked++;
     hr_sim_ask(sim, slot);
 }

@@ -142,7 +142,7 @@ struct hr_sim_member {
     (9 * HR_NS_PER_S) /* with an operator: loose caps have reported all before the audit \
                        */
 
-#define HR_SIM_IDS 8192 /* first answers that are remembered: a power of two */
+#define HR_SIM_IDS 131072 /* first answers that are remembered: a power of two */
 
 struct hr_sim_loose {
     struct hr_loose_checker *checker; /* NULL: no loose cap is shared between regions */

@@ -9,6 +9,7 @@ _headroom_chaos_options() {
     run) echo "--seconds --data --print --netns --faketime $shared $common" ;;
     sim)
         echo "--seed --seeds --hours --caps --schedule --faults --no-shrink --rps --keys --flush --workers --route" \
+            --ids \
             "--workload --loose --policy --quotas --operator $shared $common"
         ;;
     *) echo "$common" ;;

@@ -1,13 +1,72 @@
 #include <string.h>
 
+#include "base/defect.h"
 #include "node/core/core_state.h"
+#include "node/shard/shard_rows.h"
 
 /* Number of cross-shard requests whose counters are prefetched together. */
 #define PREFETCH_GROUP 16U
 
 #define NO_WORKER UINT32_MAX
 
+/* --- decisions and ids --- */
+
+/* Builds the decision from the asker's rows. False: only limits that no longer exist denied the request. */
+static bool join_rows(struct hr_core *core, const struct hr_cross_request_asker *asker, bool allowed, struct hr_now now)
+{
+    struct hr_row rows[HR_CROSS_REQUEST_COUNTERS_MAX];
+    const struct hr_counters counters = {asker->counters, allowed && !asker->detail ? 0 : asker->count};
+    for (uint32_t i = 0; i < counters.count; i++) {
+        hr_row_init(&rows[i], NULL, asker->counters[i].id, asker->rows[i].allowed);
+        rows[i].remaining = asker->rows[i].remaining;
+        rows[i].retry_after_ms = asker->rows[i].retry_after_ms;
+        rows[i].reset_after_ms = asker->rows[i].reset_after_ms;
+        rows[i].window_ms = asker->form.windows ? hr_shard_window_ms(core->shard, asker->counters[i], now) : 0;
+    }
+    return hr_shard_join_rows(core->shard, counters, rows);
+}
+
+static void pack_decision(const struct hr_core *core, const struct hr_cross_request_asker *asker, struct hr_packer *out)
+{
+    const struct hr_decision_form form = {.origin = core->parts.origin, .detail = asker->form.detail};
+    hr_pack_decision(out, core->parts.decision, &form);
+}
+
+/* False: the id is not new, or its anchor has left this core. */
+static bool claim(struct hr_core *core, struct hr_cross_request_asker *asker, struct hr_now now)
+{
+    enum hr_reply_state state;
+    struct hr_span answer;
+    asker->has_claim = hr_core_is_own(core, asker->counters[asker->form.anchor].id, now) &&
+                       hr_replies_begin(core->parts.replies, asker->id, now.steady, &state, &answer) == HR_OK &&
+                       state == HR_REPLY_NEW;
+    return asker->has_claim;
+}
+
+/* Ends the asker's claim, if it has one. Stores the answer if the request was decided. */
+static void end_claim(struct hr_core *core, const struct hr_cross_request_asker *asker, bool is_decided, bool allowed,
+                      struct hr_now now)
+{
+    struct hr_packer out = {.at = core->answer, .room = sizeof(core->answer)};
+    if (!asker->has_claim) {
+        return;
+    }
+    if (!is_decided || !join_rows(core, asker, allowed, now)) {
+        hr_replies_abandon(core->parts.replies, asker->id);
+        return;
+    }
+    pack_decision(core, asker, &out);
+    hr_replies_finish(core->parts.replies, asker->id, asker->form.id_ttl_ms, hr_packer_bytes(&out), now.steady);
+    hr_replies_file(core->parts.replies, asker->id, hr_place_partition(asker->counters[asker->form.anchor].id));
+    hr_shard_note_change(core->shard, now.steady);
+}
+
 /* --- sending a request --- */
+
+static bool is_on_this_node(const struct hr_core *core, struct hr_place place)
+{
+    return place.kind == HR_PLACE_AT && place.member - core->node < core->slice.count;
+}
 
 /* Marks this core's counters in asker->own and returns the worker that owns the first of the others. Returns NO_WORKER
  * if there are no others, or if one is not on this node. */
@@ -18,7 +77,7 @@ static uint32_t find_next(const struct hr_core *core, struct hr_cross_request_as
         const struct hr_place place = hr_core_place_for(core, asker->counters[i].id, now);
         if (place.kind == HR_PLACE_HERE) {
             asker->own |= (uint8_t)(1U << i);
-        } else if (place.kind != HR_PLACE_AT || place.member - core->node >= core->slice.count) {
+        } else if (!is_on_this_node(core, place)) {
             return NO_WORKER;
         } else if (next == NO_WORKER) {
             next = place.worker;
@@ -100,6 +159,10 @@ static bool send_draft(struct hr_core *core, struct hr_cross_request_asker *aske
                        struct hr_now now)
 {
     uint32_t next = find_next(core, asker, now);
+    if (next != NO_WORKER && asker->form.id_ttl_ms != 0 && !asker->has_claim) { /* nothing is held before the claim */
+        next = hr_core_place_for(core, asker->counters[asker->form.anchor].id, now).worker;
+        asker->own = 0;
+    }
     if (next == NO_WORKER || (asker->own != 0 && !hold_own(core, asker, now))) {
         return false;
     }
@@ -108,6 +171,25 @@ static bool send_draft(struct hr_core *core, struct hr_cross_request_asker *aske
         hr_holds_finish(core->holds, asker->hold, false, now);
     }
     return is_asked;
+}
+
+/* Adds the call's id to the draft, and claims it if this core has the anchor. False: the router has to take the call.
+ */
+static bool add_id(struct hr_core *core, struct hr_cross_request_asker *asker, const struct hr_call *call,
+                   struct hr_now now)
+{
+    struct hr_known known;
+    const struct hr_params *params = hr_shard_params(core->shard, call);
+    const struct hr_anchor anchor =
+        hr_router_anchor(core->router, hr_core_describe_call(core, call, &known), now.steady);
+    const struct hr_place place = hr_core_place_for(core, asker->counters[anchor.at].id, now);
+    if (anchor.earlier != anchor.at || (place.kind != HR_PLACE_HERE && !is_on_this_node(core, place))) {
+        return false;
+    }
+    asker->id = hr_shard_reply_key(core->shard, HR_METHOD_CHECK, params->id);
+    asker->form.id_ttl_ms = params->id_ttl_ms;
+    asker->form.anchor = (uint8_t)anchor.at;
+    return place.kind != HR_PLACE_HERE || claim(core, asker, now);
 }
 
 bool hr_core_send_cross_request(struct hr_core *core, const struct hr_call *call, struct hr_now now)
@@ -120,19 +202,23 @@ bool hr_core_send_cross_request(struct hr_core *core, const struct hr_call *call
     }
     asker->draw = hr_observers_draw(core->parts.observers);
     hr_observers_use_draw(core->parts.observers);
-    asker->answers_detail = asker->detail;
+    const struct hr_params *params = hr_shard_params(core->shard, call);
+    asker->form = (struct hr_cross_request_form){.detail = asker->detail, .windows = params->windows};
     asker->detail |= hr_observers_want_admission(core->parts.observers, asker->draw);
     asker->worker = HR_CROSS_REQUEST_OF_CLIENT;
     asker->connection = call->connection;
     asker->msgid = call->msgid;
     asker->hold = asker->own = 0;
-    asker->is_denied = false;
-    asker->windows = hr_shard_params(core->shard, call)->windows;
+    asker->is_denied = asker->has_claim = false;
     asker->count = (uint8_t)known->count;
     for (uint32_t i = 0; i < known->count; i++) {
         asker->counters[i] = hr_limiter_prepared_counter(core->limiter, known, i);
     }
-    return send_draft(core, asker, call->params, now);
+    if ((params->id.bytes == 0 || add_id(core, asker, call, now)) && send_draft(core, asker, call->params, now)) {
+        return true;
+    }
+    end_claim(core, asker, false, false, now);
+    return false;
 }
 
 /* --- serving another core's request --- */
@@ -178,24 +264,73 @@ static void decide(struct hr_core *core, uint32_t from, const struct hr_cross_re
     answer_rows(core, from, request->slot, rows, request->behind + 1U);
 }
 
+/* Starts a draft for another core's request. NULL: there is no room. */
+static struct hr_cross_request_asker *draft_for(struct hr_core *core, uint32_t from,
+                                                const struct hr_cross_request *request)
+{
+    struct hr_cross_request_asker *asker = hr_cross_shard_draft(&core->cross_shard);
+    if (asker == NULL) {
+        return NULL;
+    }
+    asker->worker = from;
+    asker->msgid = request->slot;
+    asker->cost = request->cost;
+    asker->hold = asker->own = 0;
+    asker->count = (uint8_t)(request->behind + 1);
+    asker->detail = request->detail;
+    asker->is_denied = request->is_denied;
+    asker->has_claim = false;
+    asker->form.id_ttl_ms = 0;
+    for (uint32_t i = 0; i < asker->count; i++) {
+        asker->counters[i] = (struct hr_counter){.id = request[i].counter, .name = request[i].name};
+    }
+    return asker;
+}
+
 /* Passes on a request that also has counters on other cores. */
 static bool forward_request(struct hr_core *core, uint32_t from, const struct hr_cross_request *request,
                             struct hr_now now)
 {
-    struct hr_cross_request_asker *asker = hr_cross_shard_draft(&core->cross_shard);
+    struct hr_cross_request_asker *asker = draft_for(core, from, request);
+    return asker != NULL && send_draft(core, asker, HR_SPAN(""), now);
+}
+
+/* Answers the core that sent the request. */
+static void answer_worker(struct hr_core *core, const struct hr_cross_request_asker *asker, bool is_decided,
+                          bool allowed)
+{
+    if (!is_decided || (allowed && !asker->detail)) {
+        answer_whole(core, asker->worker, (uint16_t)asker->msgid, is_decided);
+    } else {
+        answer_rows(core, asker->worker, (uint16_t)asker->msgid, asker->rows, asker->count);
+    }
+}
+
+/* Claims a request's id, and then decides the request or passes it on. `id` precedes its counters. */
+static void run_with_id(struct hr_core *core, uint32_t from, const struct hr_cross_request *id,
+                        const struct hr_prepared *prepared, struct hr_now now)
+{
+    struct hr_cross_request_asker *asker = draft_for(core, from, id + 1);
     if (asker == NULL) {
-        return false;
+        answer_whole(core, from, id->slot, false);
+        return;
     }
-    *asker = (struct hr_cross_request_asker){.worker = from,
-                                             .msgid = request->slot,
-                                             .cost = request->cost,
-                                             .count = (uint8_t)(request->behind + 1),
-                                             .detail = request->detail,
-                                             .is_denied = request->is_denied};
-    for (uint32_t i = 0; i < asker->count; i++) {
-        asker->counters[i] = (struct hr_counter){.id = request[i].counter, .name = request[i].name};
+    asker->id = id->id;
+    asker->form = id->form;
+    const struct hr_decision *decision = NULL;
+    bool may_run = hr_limiter_is_plain(core->limiter, prepared) && claim(core, asker, now);
+    if (may_run && hr_core_are_own(core, prepared, now)) {
+        decision = hr_shard_decide_prepared(core->shard, prepared, asker->cost, asker->detail, false, now);
+    } else if (may_run && send_draft(core, asker, HR_SPAN(""), now)) {
+        return;
     }
-    return send_draft(core, asker, HR_SPAN(""), now);
+    bool is_decided = decision != NULL && !is_blocked_by_holds(core, decision),
+         allowed = is_decided && decision->allowed;
+    for (uint32_t i = 0; is_decided && i < asker->count; i++) {
+        asker->rows[i] = row_of(&decision->rows[i]);
+    }
+    end_claim(core, asker, is_decided, allowed, now);
+    answer_worker(core, asker, is_decided, allowed);
 }
 
 /* The limits may have changed since the request was sent: one may now be a concurrency, delaying or shadow limit. */
@@ -203,7 +338,9 @@ static void run_cross_request(struct hr_core *core, uint32_t from, const struct 
                               const struct hr_prepared *prepared, struct hr_now now)
 {
     bool is_brief = !request->detail && !request->is_denied;
-    if (!hr_limiter_is_plain(core->limiter, prepared)) {
+    if (request->is_id) {
+        run_with_id(core, from, request, prepared, now);
+    } else if (!hr_limiter_is_plain(core->limiter, prepared)) {
         answer_whole(core, from, request->slot, false);
     } else if (!hr_core_are_own(core, prepared, now)) {
         if (request->behind == 0 || !forward_request(core, from, request, now)) {
@@ -237,10 +374,10 @@ void hr_core_run_cross_shard(struct hr_core *core, uint32_t from, struct hr_span
     while (request < end) {
         uint32_t count = 0;
         for (; count < PREFETCH_GROUP && request < end; request += request->behind + 1) {
-            hr_assert(request->behind < HR_CROSS_REQUEST_COUNTERS_MAX);
+            hr_assert(request->behind < HR_CROSS_REQUEST_COUNTERS_MAX + request->is_id);
             hr_assert(request->behind < end - request);
             next[count] = request;
-            prepare(core, request, &prepared[count++]);
+            prepare(core, request + request->is_id, &prepared[count++]);
         }
         for (uint32_t i = 0; i < count; i++) {
             run_cross_request(core, from, next[i], &prepared[i], now);
@@ -267,17 +404,6 @@ static void end_hold(struct hr_core *core, const struct hr_cross_request_done *d
     }
 }
 
-/* Answers the core that sent the request. */
-static void answer_worker(struct hr_core *core, const struct hr_cross_request_done *done)
-{
-    const struct hr_cross_request_asker *asker = done->asker;
-    if (!done->is_decided || (done->allowed && !asker->detail)) {
-        answer_whole(core, asker->worker, (uint16_t)asker->msgid, done->is_decided);
-    } else {
-        answer_rows(core, asker->worker, (uint16_t)asker->msgid, asker->rows, asker->count);
-    }
-}
-
 static void observe(struct hr_core *core, const struct hr_cross_request_done *done, struct hr_now now)
 {
     struct hr_observers *observers = core->parts.observers;
@@ -297,7 +423,6 @@ static void pack(struct hr_core *core, const struct hr_cross_request_done *done,
                  struct hr_packer *out)
 {
     const struct hr_cross_request_asker *asker = done->asker;
-    struct hr_row rows[HR_CROSS_REQUEST_COUNTERS_MAX];
     if (!done->is_decided) {
         return;
     }
@@ -305,20 +430,15 @@ static void pack(struct hr_core *core, const struct hr_cross_request_done *done,
         hr_shard_pack_admitted(core->shard, asker->msgid, out);
         return;
     }
-    for (uint32_t i = 0; i < asker->count; i++) {
-        rows[i] = (struct hr_row){.allowed = asker->rows[i].allowed,
-                                  .counter = asker->counters[i].id,
-                                  .remaining = asker->rows[i].remaining,
-                                  .retry_after_ms = asker->rows[i].retry_after_ms,
-                                  .reset_after_ms = asker->rows[i].reset_after_ms};
+    if (!join_rows(core, asker, done->allowed, now)) {
+        return;
     }
-    const struct hr_counters counters = {asker->counters, asker->count};
-    for (uint32_t i = 0; asker->windows && i < asker->count; i++) {
-        rows[i].window_ms = hr_shard_window_ms(core->shard, asker->counters[i], now);
+    if (!done->allowed) {
+        hr_shard_count_denial(core->shard);
     }
-    if (hr_shard_pack_rows(core->shard, asker->msgid, counters, rows, asker->answers_detail, out)) {
-        observe(core, done, now);
-    }
+    hr_pack_result_head(out, asker->msgid);
+    pack_decision(core, asker, out);
+    observe(core, done, now);
 }
 
 bool hr_core_next_cross_request(struct hr_core *core, struct hr_now now, struct hr_packer *out,
@@ -328,6 +448,7 @@ bool hr_core_next_cross_request(struct hr_core *core, struct hr_now now, struct 
     while (hr_cross_shard_next_done(&core->cross_shard, &done)) {
         const struct hr_cross_request_asker *asker = done.asker;
         end_hold(core, &done, now);
+        end_claim(core, asker, done.is_decided, done.allowed, now);
         if (asker->worker == HR_CROSS_REQUEST_OF_CLIENT) {
             *ret_call = (struct hr_call){.connection = asker->connection,
                                          .msgid = asker->msgid,
@@ -336,7 +457,7 @@ bool hr_core_next_cross_request(struct hr_core *core, struct hr_now now, struct 
             pack(core, &done, now, out);
             return true;
         }
-        answer_worker(core, &done);
+        answer_worker(core, asker, done.is_decided, done.allowed);
     }
     return false;
 }

@@ -147,8 +147,8 @@ static void finish_claim(struct hr_core *core, const struct hr_coordinator_done 
         return;
     }
     hr_replies_finish(core->parts.replies, key, core->params.id_ttl_ms, answer, now);
-    if (done->first_counter.hi != 0) {
-        hr_replies_file(core->parts.replies, key, hr_place_partition(done->first_counter));
+    if (done->anchor.hi != 0) {
+        hr_replies_file(core->parts.replies, key, hr_place_partition(done->anchor));
     }
 }
 
@@ -243,8 +243,8 @@ const struct hr_known *hr_core_describe_call(const struct hr_core *core, const s
         return NULL;
     }
     const struct hr_params *params = hr_shard_params(core->shard, call);
-    *known =
-        (struct hr_known){*counters, params->cost, params->id.bytes > 0, params->peek, params->detail, params->windows};
+    *known = (struct hr_known){*counters,      params->cost,    params->id.bytes > 0, params->peek,
+                               params->detail, params->windows, params->id_ttl_ms};
     return known;
 }
 

@@ -43,9 +43,14 @@ struct hr_cross_request_asker *hr_cross_shard_draft(struct hr_cross_shard *cross
                                         : &cross_shard->askers[cross_shard->free_slots[cross_shard->free_count - 1]];
 }
 
+static bool sends_id(const struct hr_cross_request_asker *asker)
+{
+    return asker->form.id_ttl_ms != 0 && !asker->has_claim;
+}
+
 static uint8_t count_asked(const struct hr_cross_request_asker *asker)
 {
-    uint8_t count = asker->count;
+    uint8_t count = asker->count + sends_id(asker);
     for (unsigned own = asker->own; own != 0; own &= own - 1) {
         count--;
     }
@@ -58,6 +63,11 @@ static void put_asked(struct hr_cross_shard *cross_shard, uint32_t worker, const
     struct hr_cross_request *asked = &cross_shard->others[worker].asked[cross_shard->others[worker].asked_count];
     uint8_t behind = asker->asked;
     cross_shard->others[worker].asked_count += asker->asked;
+    if (sends_id(asker)) {
+        behind--;
+        *asked++ = (struct hr_cross_request){
+            .id = asker->id, .form = asker->form, .slot = slot, .behind = behind, .is_id = true};
+    }
     for (uint32_t i = 0; i < asker->count; i++) {
         if ((asker->own >> i & 1) == 0) {
             behind--;

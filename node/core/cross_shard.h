@@ -6,6 +6,9 @@
  * bytes in each direction. A check that cannot be decided at once, for any reason, ends up uncharged and is then routed
  * as a normal call.
  *
+ * A check with an id goes to its anchor's worker first, which claims the id and stores the answer. If the id is not
+ * new, the check ends up undecided, and the normal call finds the first answer.
+ *
  * Messages between the workers of one node are never lost, so there is no deadline. They never leave the process, so
  * they are plain structs and are not validated.
  *
@@ -32,15 +35,31 @@
 #define HR_CROSS_REQUEST_COUNTERS_MAX 4U
 #define HR_CROSS_REQUEST_PARAMS_BYTES_MAX 256U
 
-/* One counter of a request. */
+/* What the anchor's worker needs, besides the id's key, to store the answer that the client gets. */
+struct hr_cross_request_form {
+    uint16_t id_ttl_ms;   /* 0: the request has no id */
+    uint8_t anchor;       /* its position among the counters */
+    bool detail, windows; /* the client's own flags */
+};
+
+/* One counter of a request, or its id, which precedes the counters. */
 struct hr_cross_request {
-    struct hr_id128 counter; /* with plain terms: other requests do not take this path */
-    uint64_t name;
+    union {
+        struct {
+            struct hr_id128 counter; /* with plain terms: other requests do not take this path */
+            uint64_t name;
+        };
+        struct {
+            struct hr_id128 id; /* its key in the table of ids */
+            struct hr_cross_request_form form;
+        };
+    };
     uint32_t cost;
     uint16_t slot;      /* the sender's id for the request */
     uint8_t behind;     /* number of following counters that belong to the same request */
     bool detail : 1;    /* also report `remaining` and `reset_after_ms` */
     bool is_denied : 1; /* already denied elsewhere: only peek, to complete the rows */
+    bool is_id : 1;
 };
 
 /* One counter's verdict. */
@@ -73,11 +92,13 @@ struct hr_cross_request_asker {
     uint32_t params_bytes, cost;     /* the params are kept for routing an undecided request */
     uint32_t hold;                   /* the hold on this worker's counters, which `own` has a bit for each of */
     uint8_t own, count;
-    uint8_t asked; /* number of counters on other workers */
-    bool detail, is_denied;
-    bool windows;        /* this and the next two: client requests only */
-    bool answers_detail; /* the client's own flag; `detail` may be set only for an observer */
-    uint32_t draw;       /* node/metrics/observer.h */
+    uint8_t asked; /* number of entries that were sent */
+    bool detail;   /* for the client or for an observer */
+    bool is_denied;
+    bool has_claim; /* this worker has the anchor, and has claimed the id */
+    struct hr_cross_request_form form;
+    uint32_t draw; /* node/metrics/observer.h */
+    struct hr_id128 id;
     struct hr_counter counters[HR_CROSS_REQUEST_COUNTERS_MAX];
     struct hr_cross_request_row rows[HR_CROSS_REQUEST_COUNTERS_MAX];
 };
@@ -86,7 +107,7 @@ struct hr_cross_shard {
     struct hr_cross_request_asker *askers; /* indexed by slot, like `params` */
     char *params;                          /* HR_CROSS_REQUEST_PARAMS_BYTES_MAX bytes per slot */
     uint16_t *free_slots;
-    uint32_t free_count, in_flight;       /* in_flight counts counters, not requests */
+    uint32_t free_count, in_flight;       /* in_flight counts entries, not requests */
     struct hr_cross_request_answer *done; /* ring of answers that have not been consumed yet */
     uint32_t first_done, done_count;
     uint32_t worker_count;
@@ -103,7 +124,7 @@ void hr_cross_shard_init(struct hr_cross_shard *cross_shard, uint32_t worker_cou
  * asked, and the rows of its own counters. */
 struct hr_cross_request_asker *hr_cross_shard_draft(struct hr_cross_shard *cross_shard);
 
-/* Queues the draft's foreign counters for `worker`. False: there is no room. */
+/* Queues the draft's foreign counters for `worker`, and its id unless that is claimed. False: there is no room. */
 bool hr_cross_shard_ask(struct hr_cross_shard *cross_shard, uint32_t worker, struct hr_span params);
 
 /* Reserves `count` answers to one request from `worker`, for the caller to fill in. */

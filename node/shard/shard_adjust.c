@@ -33,7 +33,7 @@ static enum hr_err adjust(struct hr_shard *shard, enum hr_method method, struct 
     return hr_limiter_adjust(shard->limiter, &request, hr_method_adjustment(method, params->status), now);
 }
 
-/* An id moves with the first counter that its request touched, as a check's answer does. */
+/* The anchor of an adjustment's id is the first counter that it touched. */
 static void file_id(struct hr_shard *shard, enum hr_method method, struct hr_id128 key)
 {
     struct hr_touches touches;

@@ -1,5 +1,7 @@
 #include <string.h>
 
+#include "limiter/fallback/anchor.h"
+#include "node/shard/shard_rows.h"
 #include "node/shard/shard_state.h"
 #include "region/place.h"
 #include "rpc/api/compact.h"
@@ -174,12 +176,14 @@ uint64_t hr_shard_window_ms(const struct hr_shard *shard, struct hr_counter coun
 }
 
 /* Leaves out the rows of limits that no longer exist. */
-static void fill_decision(struct hr_shard *shard, struct hr_counters counters, const struct hr_row *rows)
+bool hr_shard_join_rows(struct hr_shard *shard, struct hr_counters counters, const struct hr_row *rows)
 {
     struct hr_decision *decision = &shard->decision;
     struct hr_prepared prepared;
+    bool allowed = true;
     decision->row_count = 0;
     for (uint32_t i = 0; i < counters.count; i++) {
+        allowed &= rows[i].allowed;
         hr_limiter_prepare_counters(shard->limiter, (struct hr_counters){&counters.at[i], 1}, &prepared);
         if (prepared.is_known) {
             struct hr_row *row = &decision->rows[decision->row_count++];
@@ -188,27 +192,13 @@ static void fill_decision(struct hr_shard *shard, struct hr_counters counters, c
         }
     }
     hr_decision_reduce(decision, 0);
+    return decision->allowed == allowed;
 }
 
-bool hr_shard_pack_rows(struct hr_shard *shard, uint64_t msgid, struct hr_counters counters, const struct hr_row *rows,
-                        bool detail, struct hr_packer *out)
+void hr_shard_count_denial(struct hr_shard *shard)
 {
-    bool allowed = true;
-    for (uint32_t i = 0; i < counters.count; i++) {
-        allowed &= rows[i].allowed;
-    }
-    fill_decision(shard, counters, rows);
-    if (!allowed && shard->decision.allowed) {
-        return false;
-    }
-    if (!allowed) {
-        hr_limiter_count_denied(shard->limiter, &shard->decision);
-        count_decision(shard, false);
-    }
-    const struct hr_decision_form form = {.origin = &shard->origin, .detail = detail};
-    hr_pack_result_head(out, msgid);
-    hr_pack_decision(out, &shard->decision, &form);
-    return true;
+    hr_limiter_count_denied(shard->limiter, &shard->decision);
+    count_decision(shard, false);
 }
 
 /* --- requests with an idempotency id --- */
@@ -229,11 +219,16 @@ static struct hr_id128 reply_key(const struct hr_shard *shard, const struct hr_p
     return (struct hr_id128){id.hi ^ key.hi, id.lo ^ key.lo};
 }
 
+/* Stores the answer of shard->decision, so that it moves with the anchor's partition. */
 static void remember(struct hr_shard *shard, struct hr_id128 key, uint16_t ttl_ms, struct hr_span answer, hr_ns now)
 {
+    const struct hr_row *rows = shard->decision.rows, *anchor = rows;
+    for (uint32_t i = 1; i < shard->decision.row_count && !shard->replies.has_first_anchors; i++) {
+        anchor = hr_anchor_prefers(rows[i].limit, anchor->limit) ? &rows[i] : anchor;
+    }
     hr_replies_finish(&shard->replies, key, ttl_ms, answer, now);
-    if (shard->decision.row_count > 0) { /* a request is routed by its first counter */
-        hr_replies_file(&shard->replies, key, hr_place_partition(shard->decision.rows[0].counter));
+    if (shard->decision.row_count > 0) {
+        hr_replies_file(&shard->replies, key, hr_place_partition(anchor->counter));
     }
 }
 

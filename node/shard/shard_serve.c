@@ -120,8 +120,9 @@ bool hr_shard_is_simple(const struct hr_shard *shard, const struct hr_call *call
     const struct hr_shard_request *asked = hr_shard_request_of(shard, call);
     *ret_cost = (uint32_t)asked->params.cost;
     *ret_detail = asked->params.detail;
-    return asked->params.cost <= UINT32_MAX && is_simple(call, &asked->params) &&
-           hr_limiter_is_plain(shard->limiter, &asked->prepared);
+    uint64_t taken = hr_params_with(HR_FAST) | HR_PARAM_BIT(HR_PARAM_ID) | HR_PARAM_BIT(HR_PARAM_ID_TTL_MS);
+    return asked->params.cost <= UINT32_MAX && call->prepared != 0 && (asked->params.present & ~taken) == 0 &&
+           !asked->params.peek && hr_limiter_is_plain(shard->limiter, &asked->prepared);
 }
 
 bool hr_shard_admit_prepared(struct hr_shard *shard, const struct hr_prepared *prepared, uint64_t cost,

@@ -768,7 +768,7 @@ bool hr_coordinator_next_done(struct hr_coordinator *coordinator, struct hr_now 
         .refunded = txn->is_changed,
         .detail = txn->request.detail,
         .has_values = txn->request.detail || txn->request.wants_values,
-        .first_counter = txn->counter_count > 0 ? txn->counters[0].touch.counter : (struct hr_id128){0, 0},
+        .anchor = txn->request.anchor,
         .decision = &coordinator->decision,
     };
     if (is_decided && !is_fault) {

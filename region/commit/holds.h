@@ -71,12 +71,13 @@ struct hr_participant;
 struct hr_coordinator_request {
     uint64_t job; /* the caller's id for the request */
     enum hr_hold_verb verb;
-    bool has_id, detail; /* copied to hr_coordinator_done */
-    bool wants_values;   /* an observer needs the rows' numbers even without `detail` */
-    bool windows;        /* fill in the rows' window_ms */
-    uint16_t status;     /* of a report */
-    uint16_t id_ttl_ms;  /* of a check with an id; else 0 */
-    struct hr_id128 id;  /* its key in the table of ids */
+    bool has_id, detail;    /* copied to hr_coordinator_done */
+    bool wants_values;      /* an observer needs the rows' numbers even without `detail` */
+    bool windows;           /* fill in the rows' window_ms */
+    uint16_t status;        /* of a report */
+    uint16_t id_ttl_ms;     /* of a check with an id; else 0 */
+    struct hr_id128 id;     /* its key in the table of ids */
+    struct hr_id128 anchor; /* the counter whose owner remembers the id; 0: the request touches none */
     uint64_t cost, age_ms;
     const struct hr_touches *touches; /* under the current limits; borrowed for the call */
     struct hr_span params;            /* valid params of the verb's method */
@@ -101,7 +102,7 @@ struct hr_coordinator_done {
     bool refunded; /* a refund or another adjustment has changed a counter */
     bool detail;
     bool has_values;                    /* the rows have their numbers */
-    struct hr_id128 first_counter;      /* 0: the request touches none */
+    struct hr_id128 anchor;             /* as in the request */
     const struct hr_decision *decision; /* of a check; valid until the next call */
 };
 

@@ -173,8 +173,7 @@ static bool open_claim(const struct hr_commit_context *context, const struct hr_
                        struct hr_id128 *ret_ticket)
 {
     const struct hr_coordinator_request *request = &txn->request;
-    const struct hr_claim claim = {request->id, txn->counters[0].touch.counter, request->unanswered,
-                                   request->id_ttl_ms};
+    const struct hr_claim claim = {request->id, request->anchor, request->unanswered, request->id_ttl_ms};
     enum hr_place_kind kind = hr_place_of(&context->config.places, claim.counter, now.steady).kind;
     return request->id_ttl_ms != 0 && (kind == HR_PLACE_AT || kind == HR_PLACE_NOBODY) &&
            hr_hints_claim(context->late_charges, &claim, txn->counter_count, now, ret_ticket);

@@ -39,13 +39,6 @@ struct hr_router *hr_router_init(const struct hr_router_config *config, struct h
     return router;
 }
 
-void hr_router_note_limits(struct hr_router *router, hr_ns now)
-{
-    if (hr_earlier_order_update(&router->order, router->config.limiter) && !hr_defect(REORDER_FORGETS)) {
-        router->reordered_until = now + HR_ID_TTL_MS_MAX * HR_NS_PER_MS;
-    }
-}
-
 /* --- client requests --- */
 
 static void free_gather(struct hr_router *router, uint32_t index)

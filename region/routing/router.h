@@ -3,11 +3,11 @@
  * A request whose counters are all local goes straight to the shard. Any other is forwarded (CALL) to the owner of its
  * first counter, which answers the origin directly (ANSWER). That node decides alone if it owns all counters, and
  * otherwise coordinates a two-phase commit (region/commit/holds.h). The node that the client asked coordinates a
- * request itself if it owns one of the counters and the request has no id. A request with an id is always forwarded, so
- * that its retries meet the same stored answers through any node.
+ * request itself if it owns one of the counters and the request has no id. A request with an id always goes to the
+ * owner of its anchor (limiter/fallback/anchor.h), so that its retries meet the same stored answers through any node.
  *
  *  - If that owner is silent, a check with an id goes to its standby, and if that is silent too, it is decided here.
- *    After the limits were reordered, it goes through the owner of its earlier first counter.
+ *    After its anchor has changed, it goes through the owner of the earlier one.
  *  - Hot counters (region/hot/hot.h) do not affect the route: the deciding node spends them from its hot blocks.
  *  - A call is sent at most HR_CALL_HOPS_MAX times, and a repeated call is not executed again. The transport never
  *    duplicates a message (gossip/message/envelope.h).
@@ -97,6 +97,13 @@ struct hr_known {
     struct hr_prepared counters; /* resolved: is_known is set */
     uint64_t cost;
     bool has_id, peek, detail, windows;
+    uint16_t id_ttl_ms;
+};
+
+/* Positions among a check's counters: its anchor (limiter/fallback/anchor.h), and the counter at whose owner a retry
+ * has to look for its answer first. They differ only for some time after a change. */
+struct hr_anchor {
+    uint32_t at, earlier;
 };
 
 /* A request that is ready to be routed. */
@@ -184,6 +191,13 @@ bool hr_router_next_answer(struct hr_router *router, struct hr_packer *out, stru
 /* Returns the next message to another member; call it after each turn until it returns false. The body is valid until
  * the next call on the router. */
 bool hr_router_next_message(struct hr_router *router, struct hr_now now, struct hr_peer_message *ret_message);
+
+/* Both positions are 0 for a check without an id. */
+struct hr_anchor hr_router_anchor(const struct hr_router *router, const struct hr_known *known, hr_ns now);
+
+/* Call regularly: takes the rule for anchors from the region's protocol level. True: it has HR_KEYED_ANCHOR_LEVEL.
+ * is_starting: this node does not answer for counters yet. */
+bool hr_router_note_level(struct hr_router *router, bool is_starting, hr_ns now);
 
 /* Call after the limiter has loaded limits. */
 void hr_router_note_limits(struct hr_router *router, hr_ns now);

@@ -4,7 +4,8 @@
 
 /* --- blocks --- */
 
-struct hr_hot_counters hr_router_find_hot(struct hr_router *router, const struct hr_known *known, hr_ns now)
+struct hr_hot_counters hr_router_find_hot(struct hr_router *router, const struct hr_known *known, uint32_t anchor,
+                                          hr_ns now)
 {
     struct hr_hot *hot = router->config.hot;
     const struct hr_prepared *counters = &known->counters;
@@ -14,7 +15,10 @@ struct hr_hot_counters hr_router_find_hot(struct hr_router *router, const struct
         counters->generation != hr_limiter_generation(router->config.limiter)) {
         return found;
     }
-    for (uint32_t i = known->has_id; i < counters->count; i++) { /* the first counter's owner remembers the id */
+    for (uint32_t i = 0; i < counters->count; i++) {
+        if (known->has_id && i == anchor) {
+            continue;
+        }
         struct hr_hot_block *block = hr_holder_find(&hot->holder, counters->ids[i], now);
         if (block == NULL) {
             const struct hr_outstanding *own = hr_outstanding_find(&hot->grantor.outstanding, counters->ids[i]);
@@ -37,10 +41,11 @@ const struct hr_hot_plan *hr_router_plan(struct hr_router *router, const struct 
         return NULL;
     }
     hr_holder_note_request(&router->config.hot->holder, router->slots.count > 0, now);
-    if (known->has_id && now < router->reordered_until) {
+    const struct hr_anchor anchor = hr_router_anchor(router, known, now);
+    if (anchor.earlier != anchor.at) {
         return NULL;
     }
-    uint32_t by_block = hr_router_find_hot(router, known, now).by_block;
+    uint32_t by_block = hr_router_find_hot(router, known, anchor.at, now).by_block;
     for (uint32_t i = 0; by_block != 0 && i < known->counters.count; i++) {
         const struct hr_id128 id = known->counters.ids[i];
         if ((by_block >> i & 1) == 0 && (hr_place_of(&router->config.places, id, now).kind != HR_PLACE_HERE ||

@@ -229,7 +229,7 @@ static uint64_t self_of(const struct hr_router *router)
     return router->config.self;
 }
 
-/* Where a request's counters are. */
+/* Where a request's counters are. If it has an id, its anchor counts as the first. */
 struct route {
     bool is_moving, is_all_here, is_any_here;
     bool is_passed_on;  /* the sender has just handed the first counter over, and this node has not learnt of it yet */
@@ -255,6 +255,12 @@ static void add_to_route(struct hr_router *router, const struct hr_job *job, str
     if (can_ask && route->first == 0) {
         route->first = place.kind == HR_PLACE_HERE ? self_of(router) : place.member;
     }
+}
+
+/* The position of the counter that is located nth: the anchor changes places with the first. */
+static uint32_t anchor_first(uint32_t n, uint32_t anchor)
+{
+    return n == 0 ? anchor : n == anchor ? 0 : n;
 }
 
 /* True if the request is denied now but might fit if other holds abort. */
@@ -293,7 +299,8 @@ static struct hr_known known_of(const struct hr_params *params)
                              .has_id = params->id.bytes > 0,
                              .peek = params->peek,
                              .detail = params->detail,
-                             .windows = params->windows};
+                             .windows = params->windows,
+                             .id_ttl_ms = params->id_ttl_ms};
 }
 
 static struct hr_unanswered unanswered_of(const struct hr_router *router, const struct hr_job *job)
@@ -312,6 +319,7 @@ static bool coordinate(struct hr_router *router, struct hr_job *job, const struc
     router->counts.coordinated++;
     hr_router_note_coordinator(router, job, known, now);
     bool is_check = job->method == HR_METHOD_CHECK; /* only other methods are sure to be in router->params */
+    uint32_t anchor = hr_router_anchor_of_touches(router, job, known, now).at;
     ret_local->coordinator = (struct hr_coordinator_request){
         .job = job->id,
         .verb = hr_hold_verb_of(job->method, known->peek),
@@ -320,6 +328,7 @@ static bool coordinate(struct hr_router *router, struct hr_job *job, const struc
         .age_ms = is_check ? 0 : router->params.age_ms,
         .has_id = known->has_id,
         .detail = known->detail,
+        .anchor = router->touches.count > 0 ? router->touches.at[anchor].counter : (struct hr_id128){0, 0},
         .cost = known->cost,
         .touches = &router->touches,
         .params = ret_local->params,
@@ -347,7 +356,7 @@ static bool serve(struct hr_router *router, struct hr_job *job, struct hr_now no
     return coordinate(router, job, &known, now.steady, ret_local);
 }
 
-/* The member that decides a check with an id in place of the first counter's owner: its standby, which has a copy of
+/* The member that decides a check with an id in place of its anchor's owner: its standby, which has a copy of
  * the remembered answers and will be the next owner. 0: this worker. */
 static uint64_t stand_in(const struct hr_router *router, const struct hr_job *job, const struct route *route, hr_ns now)
 {
@@ -387,10 +396,11 @@ static bool may_be_held_up(const struct hr_router *router, const struct hr_prepa
 /* Locates the counters whose bits are not set in `left_out`. A request without an id may have been sent here for a
  * later counter, because its first is hot. */
 static struct route route_of(struct hr_router *router, const struct hr_job *job, const struct hr_known *known,
-                             uint32_t left_out, hr_ns now)
+                             uint32_t anchor, uint32_t left_out, hr_ns now)
 {
     struct route route = {.is_all_here = true};
-    for (uint32_t i = 0; i < known->counters.count; i++) {
+    for (uint32_t n = 0; n < known->counters.count; n++) {
+        uint32_t i = anchor_first(n, anchor);
         if ((left_out >> i & 1) == 0) {
             add_to_route(router, job, known->counters.ids[i], now, &route);
         }
@@ -412,18 +422,19 @@ enum known_step {
 static enum known_step route_by_known(struct hr_router *router, struct hr_job *job, const struct hr_known *known,
                                       hr_ns now)
 {
-    if (known->has_id && now < router->reordered_until && !job->has_looked_back) {
+    const struct hr_anchor anchor = hr_router_anchor(router, known, now);
+    if (anchor.earlier != anchor.at && !job->has_looked_back) {
         return KNOWN_READ;
     }
-    const struct hr_hot_counters found = hr_router_find_hot(router, known, now);
-    struct route route = route_of(router, job, known, found.by_block, now);
+    const struct hr_hot_counters found = hr_router_find_hot(router, known, anchor.at, now);
+    struct route route = route_of(router, job, known, anchor.at, found.by_block, now);
     if (route.is_all_here) {
         return !may_be_held_up(router, &known->counters) ? KNOWN_SERVE
                : found.by_block != 0                     ? KNOWN_COORDINATOR
                                                          : KNOWN_READ;
     }
     if (found.hot != found.by_block && job->hops == 0 && job->silent == 0 && !route.is_moving) {
-        route = route_of(router, job, known, found.hot, now);
+        route = route_of(router, job, known, anchor.at, found.hot, now);
     }
     if (route.is_moving) {
         hr_job_defer_for_move(router, job, now);
@@ -439,7 +450,8 @@ static enum known_step route_by_known(struct hr_router *router, struct hr_job *j
 }
 
 /* Decodes a request and locates its counters. */
-static enum touch locate(struct hr_router *router, const struct hr_job *job, struct hr_now now, struct route *route)
+static enum touch locate(struct hr_router *router, const struct hr_job *job, struct hr_now now, struct route *route,
+                         struct hr_anchor *ret_anchor)
 {
     struct hr_fault fault;
     struct hr_id128 one = {0, 0};
@@ -447,9 +459,12 @@ static enum touch locate(struct hr_router *router, const struct hr_job *job, str
     enum touch touch = hr_params_decode(job->method, params, &router->params, &fault)
                            ? find_counters(router, job->method, &router->params, now, &one)
                            : TOUCH_NOTHING;
-    uint32_t count = touch == TOUCH_COUNTERS ? router->touches.count : 0;
-    for (uint32_t i = 0; i < count; i++) {
-        add_to_route(router, job, router->touches.at[i].counter, now.steady, route);
+    if (touch == TOUCH_COUNTERS) {
+        const struct hr_known known = known_of(&router->params);
+        *ret_anchor = hr_router_anchor_of_touches(router, job, &known, now.steady);
+        for (uint32_t n = 0; n < router->touches.count; n++) {
+            add_to_route(router, job, router->touches.at[anchor_first(n, ret_anchor->at)].counter, now.steady, route);
+        }
     }
     if (touch == TOUCH_ONE) {
         add_to_route(router, job, one, now.steady, route);
@@ -457,14 +472,14 @@ static enum touch locate(struct hr_router *router, const struct hr_job *job, str
     return touch;
 }
 
-/* Looks for a check's remembered answer where the earlier order of the limits led: here, or by sending the check there.
+/* Looks for a check's remembered answer at its earlier anchor: here, or by sending the check there.
  * An owner without the answer passes the check on. True: the job is answered or sent. */
-static bool look_back(struct hr_router *router, struct hr_job *job, const struct route *route, hr_ns now)
+static bool look_back(struct hr_router *router, struct hr_job *job, const struct route *route, struct hr_anchor anchor,
+                      hr_ns now)
 {
     const struct hr_router_config *config = &router->config;
     struct hr_span answer;
-    if (now >= router->reordered_until || job->has_looked_back || job->method != HR_METHOD_CHECK ||
-        router->params.id.bytes == 0 || router->params.peek || route->count < 2 || route->is_moving) {
+    if (anchor.earlier == anchor.at || job->has_looked_back || router->params.peek || route->is_moving) {
         return false;
     }
     job->has_looked_back = job->is_claimable = true;
@@ -472,8 +487,7 @@ static bool look_back(struct hr_router *router, struct hr_job *job, const struct
         hr_job_answer(router, job, answer, HR_VERDICT_RESULT);
         return true;
     }
-    const struct hr_place earlier =
-        hr_place_of(&config->places, hr_earlier_order_first(&router->order, config->limiter, &router->touches), now);
+    const struct hr_place earlier = hr_place_of(&config->places, router->touches.at[anchor.earlier].counter, now);
     bool asks = earlier.kind == HR_PLACE_AT && job->hops == 0 && job->silent == 0;
     if (asks) {
         ask(router, job, earlier.member, now);
@@ -499,8 +513,9 @@ static void answer_without_owner(struct hr_router *router, struct hr_job *job, s
 static bool route_by_params(struct hr_router *router, struct hr_job *job, struct hr_now now, struct hr_local *ret_local)
 {
     struct route route = {.is_all_here = true};
-    enum touch touch = locate(router, job, now, &route);
-    if (look_back(router, job, &route, now.steady)) {
+    struct hr_anchor anchor = {0, 0};
+    enum touch touch = locate(router, job, now, &route, &anchor);
+    if (look_back(router, job, &route, anchor, now.steady)) {
         return false;
     }
     if (route.is_moving || route.is_passed_on) {

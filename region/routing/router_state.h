@@ -1,6 +1,7 @@
 /* Private state of the router. Each of its files calls only those listed before it:
  *
  *   router_jobs.c      requests from arrival to answer
+ *   router_anchor.c    where an id is remembered
  *   router_hot.c       hot counters
  *   router_route.c     where a request is decided
  *   router_messages.c  calls and answers between nodes
@@ -9,7 +10,7 @@
 #define HR_REGION_ROUTING_ROUTER_STATE_H
 
 #include "base/slots.h"
-#include "limiter/fallback/earlier_order.h"
+#include "limiter/fallback/anchor.h"
 #include "region/commit/recent.h"
 #include "region/routing/buffer_pool.h"
 #include "region/routing/call_wire.h"
@@ -43,7 +44,7 @@ struct hr_job {
     bool awaits_store;    /* remote and LOCAL: the shard has parked it, and will call hr_router_is_in_time */
     bool is_claimable;    /* a check with an id: if two nodes admit it, one undoes that (region/fallback/hints.h) */
     bool has_asked_twice; /* a second member was silent too */
-    bool has_looked_back; /* for its id, under the earlier order of the limits */
+    bool has_looked_back; /* for its id, at its earlier anchor */
     struct hr_buffer params, answer;
     hr_ns deadline, resume_at, defer_until; /* deadline 0: not started */
     hr_ns extra_wait_ns;                    /* added to the deadline after a NOT_NOW */
@@ -94,7 +95,9 @@ struct hr_router {
     hr_ns min_deadline_ns;
     hr_ns crowded_until; /* until then, half of the jobs are reserved for other nodes' calls */
     struct hr_earlier_order order;
-    hr_ns reordered_until; /* until then, an id may be remembered under the earlier order */
+    hr_ns reordered_until;     /* until then, an id may be remembered under the earlier order */
+    hr_ns level_changed_until; /* until then, other nodes may go by the other rule for anchors */
+    bool has_keyed_anchors;
     struct hr_router_counts counts;
     struct hr_params params, part; /* scratch */
     struct hr_touches touches;
@@ -144,6 +147,12 @@ void hr_job_give_up_on_target(struct hr_router *router, struct hr_job *job, hr_n
 /* Starts the next part of a check_many. Its deadline runs from when it is routed. */
 void hr_gather_begin_part(struct hr_router *router, struct hr_gather *gather);
 
+/* --- router_anchor.c --- */
+
+/* As hr_router_anchor, for the job's counters in router->touches. Other methods than `check` have the first. */
+struct hr_anchor hr_router_anchor_of_touches(const struct hr_router *router, const struct hr_job *job,
+                                             const struct hr_known *known, hr_ns now);
+
 /* --- router_hot.c --- */
 
 /* Bit masks over a check's counters. */
@@ -151,7 +160,10 @@ struct hr_hot_counters {
     uint32_t hot;      /* this worker has a hot block of the counter, or owns it and has granted one */
     uint32_t by_block; /* a hot block in router->plan decides the counter */
 };
-struct hr_hot_counters hr_router_find_hot(struct hr_router *router, const struct hr_known *known, hr_ns now);
+
+/* The anchor of an id is left out, because the check has to reach its owner. */
+struct hr_hot_counters hr_router_find_hot(struct hr_router *router, const struct hr_known *known, uint32_t anchor,
+                                          hr_ns now);
 
 /* These count the demand for remote counters. Blocks help a forwarded request only if all its counters are hot.
  * note_coordinator requires that router->touches are the job's. */

@@ -391,6 +391,7 @@ static const struct hr_known *prepare(struct sim_node *node, enum hr_method meth
     hr_limiter_prepare(node->limiter, &request, &known.counters);
     known.cost = params.cost;
     known.has_id = params.id.bytes > 0;
+    known.id_ttl_ms = params.id_ttl_ms;
     known.peek = params.peek;
     known.detail = params.detail;
     return known.counters.is_known ? &known : NULL;

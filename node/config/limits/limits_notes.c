@@ -291,21 +291,6 @@ static void note_placement(struct hr_notes *notes, const struct hr_limits_file *
     }
 }
 
-/* The owner of a check's first counter remembers its id, and so sees every check that has one. */
-static void note_order(struct hr_notes *notes, const struct hr_limits_file *file)
-{
-    const struct hr_limit *first = file->limits;
-    for (uint32_t i = 1; i < file->limit_count && first->key_count == 0 && first->when_count == 0; i++) {
-        if (file->limits[i].key_count > 0) {
-            hr_notes_add(notes,
-                         "%.*s has no key and comes first, so one node gets every check with an id, as the client "
-                         "libraries send; list it after the limits with a key",
-                         (int)first->name.bytes, first->name.at);
-            return;
-        }
-    }
-}
-
 /* A lone region decides strict caps like regional limits, and so accepts more than it will with a second. */
 static void note_lone_region(struct hr_notes *notes, const struct hr_limits_file *file)
 {
@@ -373,7 +358,6 @@ void hr_notes_add_limits(struct hr_notes *notes, const struct hr_limits_file *fi
         note_conditions(notes, file, &file->limits[i]);
     }
     note_placement(notes, file);
-    note_order(notes, file);
     if (region_count == 1) {
         note_lone_region(notes, file);
     }

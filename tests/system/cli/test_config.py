@@ -98,10 +98,9 @@ class Config(cli.Case):
         shared = "  - {name: all, rate: 9/s}\n"
         keyed = "  - {name: org, key: org, rate: 9/s, shard_by: org}\n"
         other = "  - {name: user, key: user, rate: 9/s, shard_by: {attribute: org, with: org}}\n"
-        for limits, note in ((shared + keyed, "note: all has no key and comes first"),
-                             (keyed + other, 'note: org and user differ in the "with" of shard_by')):
-            self.assertIn(note, self.prints("config", "check", self.write("l.yaml", "limits:\n" + limits)))
-        self.assertNotIn("note", self.prints("config", "check", self.write("l.yaml", "limits:\n" + keyed + shared)))
+        self.assertIn('note: org and user differ in the "with" of shard_by',
+                      self.prints("config", "check", self.write("l.yaml", "limits:\n" + keyed + other)))
+        self.assertNotIn("note", self.prints("config", "check", self.write("l.yaml", "limits:\n" + shared + keyed)))
 
     def test_what_differs_behind_a_gateway_is_noted(self):
         api, grpc = 'listen: {api: "127.0.0.1:7403"}\n', 'listen: {grpc: "127.0.0.1:7404"}\n'

@@ -52,6 +52,26 @@ class LevelTwo(case.Case):
         cluster.until("us knows what eu spent", lambda: state.remaining(world.nodes("us")[0], "busy-loose", 0) == left)
         state.verify_global(self, stores.first_nodes(world))
 
+    def test_ids_behind_a_limit_without_a_key_are_charged_once_during_an_upgrade(self):
+        """The last step changes the counter whose owner remembers them."""
+        self.enterContext(stores.clock_at(case.OPTIONS.build, stores.EPOCH_S))
+        limits = "limits:\n  - {name: all, quota: 1M/year}\n  - {name: user, key: user, quota: 1M/year}\n"
+        old = os.path.join(released(), "level-two")
+        region = self.enterContext(cluster.Cluster(old, self.folder, limits, deadline="5s")).start()
+
+        def left_after(node, number):
+            answer = node.ask("check", attributes={"user": f"u{number}"}, id=f"id{number}")
+            return answer["limits"][0]["remaining"]
+
+        for step, upgraded in enumerate([*region.nodes, None]):
+            numbers = range(12 * step, 12 * step + 12)
+            expected = [999_999 - number for number in numbers]
+            self.assertEqual([left_after(region.nodes[number % 3], number) for number in numbers], expected)
+            if upgraded is not None:
+                upgrade(upgraded)
+            for node in region.nodes:
+                self.assertEqual([left_after(node, number) for number in numbers], expected)
+
     def assert_all_logs_are_searched(self, world):
         """Through an old node or a new one."""
         for node in stores.first_nodes(world):

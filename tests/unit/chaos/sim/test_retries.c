@@ -7,6 +7,7 @@
 #include "tests/unit/chaos/sim/faulty_region.h"
 
 #define QUOTA 3000000
+#define WIDE "  - {name: wide, when: {wide: x}, quota: 3000000/month}\n"
 #define FIRST "  - {name: first, key: [first], quota: 3000000/month}\n"
 #define SECOND "  - {name: second, key: [second], quota: 3000000/month}\n"
 #define OTHERS                                                                      \
@@ -146,6 +147,40 @@ static void a_claim_outlives_the_owner(void **state)
     assert_int_equal(region.last.rows[1].remaining, QUOTA - 14);
 }
 
+/* `wide` has no key and comes first, so `first` is the anchor. Its owner is not that of `wide`. */
+static void the_id_behind_a_limit_without_a_key_survives_its_anchors_owner(void **state)
+{
+    (void)state;
+    choose("wide", HR_SPAN("x"));
+    const uint32_t other = region.owner, owner = (other + 1) % NODES, standby = (other + 2) % NODES;
+    choose_at("first", owner, standby);
+    region.params.attributes[region.params.attribute_count++] = (struct hr_attribute){HR_SPAN("wide"), HR_SPAN("x")};
+    region.params.id_ttl_ms = 8000;
+    region.params.present |= BIT(ID_TTL_MS);
+    run_ms(13100); /* until then a node looks for ids of an older release */
+    uint64_t hashes[2];
+    for (uint32_t id = 0; id < 2; id++) { /* one before the crash, and one before the failover */
+        set_id(id);
+        assert_int_equal(ask(other, 1, 7), 7);
+        assert_int_equal(region.last.degraded, id == 1);
+        hashes[id] = region.last_hash;
+        run_ms(200);
+        if (id == 0) {
+            crash(owner);
+        }
+    }
+    for (uint32_t round = 0; round < 2; round++, run_ms(3000)) {
+        for (uint32_t id = 0; id < 2; id++) {
+            set_id(id);
+            assert_repeated(other, hashes[id]);
+            assert_repeated(standby, hashes[id]);
+        }
+    }
+    region.params.present &= ~(BIT(ID) | BIT(ID_TTL_MS));
+    assert_remaining(QUOTA - 14);
+    assert_int_equal(region.last.rows[1].remaining, QUOTA - 14);
+}
+
 static void an_id_that_expires_during_the_pause_is_charged(void **state)
 {
     (void)state;
@@ -233,7 +268,8 @@ static void a_retry_finds_its_answer_after_the_limits_were_reordered(void **stat
 {
     (void)state;
     struct hr_problem problem;
-    struct hr_limits_file *limits = hr_limits_file_parse(HR_SPAN("limits:\n" SECOND FIRST OTHERS), "here", &problem);
+    struct hr_limits_file *limits =
+        hr_limits_file_parse(HR_SPAN("limits:\n" WIDE SECOND FIRST OTHERS), "here", &problem);
     struct hr_key_space *keys = hr_key_space_new(limits, 1, 1, &problem);
     choose_both();
     set_id(1);
@@ -451,6 +487,7 @@ int main(void)
         TEST(two_nodes_that_decide_alone_charge_once),
         TEST(an_admission_after_a_remembered_denial_is_charged),
         TEST(a_claim_outlives_the_owner),
+        TEST(the_id_behind_a_limit_without_a_key_survives_its_anchors_owner),
         TEST(an_id_that_expires_during_the_pause_is_charged),
         TEST(two_paused_nodes_leave_a_check_with_an_id_to_the_fallback),
         TEST(retries_around_random_pauses_are_charged_once),
@@ -466,7 +503,7 @@ int main(void)
     };
     int failed = 0;
     choose_defect();
-    region.limits_text = "limits:\n" FIRST SECOND OTHERS;
+    region.limits_text = "limits:\n" WIDE FIRST SECOND OTHERS;
     for (region.workers = 1; region.workers <= 2; region.workers++) {
         failed += cmocka_run_group_tests(tests, NULL, NULL);
     }

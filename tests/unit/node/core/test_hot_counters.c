@@ -194,6 +194,38 @@ static void requests_under_a_hot_counter_need_no_hold(void **state)
     assert_int_equal(peek_all(0), 1000000 - seen.admitted);
 }
 
+/* Nine concurrent checks each millisecond, each sent at once to two nodes with one id. */
+static void load_with_retries(uint32_t ms)
+{
+    for (uint32_t i = 0; i < 9 * ms; i++) {
+        uint64_t id = seen.sent;
+        struct hr_params params = costing(1);
+        params.present |= BIT(ID) | BIT(ID_TTL_MS);
+        params.id = (struct hr_span){(const char *)&id, sizeof(id)};
+        params.id_ttl_ms = 20;
+        send(i % 3, HR_METHOD_CHECK, params);
+        seen.sent--;
+        send((i + 1) % 3, HR_METHOD_CHECK, params);
+        if (i % 9 == 8) {
+            pass(MS);
+        }
+    }
+}
+
+static void checks_with_ids_use_the_blocks_of_a_first_limit(void **state)
+{
+    (void)state;
+    open_region(QUOTA("1000000"));
+    load_with_retries(400);
+    assert_int_equal(totals().blocks, 2);
+    uint64_t coordinated = totals().coordinated;
+    load_with_retries(500);
+    assert_int_equal(totals().coordinated, coordinated);
+    assert_int_equal(seen.admitted, 2 * seen.sent);
+    uint64_t spent = seen.sent;
+    assert_int_equal(peek_all(0), 1000000 - spent);
+}
+
 static void a_sequential_caller_sees_every_unit(void **state)
 {
     (void)state;
@@ -460,6 +492,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(requests_under_a_hot_counter_need_no_hold),
+        TEST(checks_with_ids_use_the_blocks_of_a_first_limit),
         TEST(a_sequential_caller_sees_every_unit),
         TEST(answers_are_exact_again_after_the_load),
         TEST(a_quota_admits_all_of_its_units_before_it_denies),

@@ -18,8 +18,9 @@ static const char limits_text[] =
     "- {name: slots, key: [h], algorithm: concurrency, slots: 4, ttl: 900ms}\n"
     "- {name: shadow, key: [a], when: {a: x}, algorithm: token_bucket, rate: 1/s, mode: shadow}\n";
 
-/* All of these take the fast path, several at a time. */
+/* All of these take the fast path, several at a time. The first is never the anchor of an id beside a key. */
 static const char plain_text[] = "limits:\n"
+                                 "- {name: some, when: {d: x}, rate: 5/s}\n"
                                  "- {name: bucket, key: [a], rate: 3/s, burst: 9}\n"
                                  "- {name: daily, key: [b], quota: 60/day}\n"
                                  "- {name: monthly, key: [c], quota: 150/month}\n"
@@ -148,6 +149,27 @@ static void ask_any(struct cluster *cluster, enum hr_method method, const struct
     send_call(cluster, (uint32_t)hr_rng_below(&cluster->rng, cluster->count), method, params);
 }
 
+/* Half of the checks have an id. Half of those are sent again, to any core, and must get the same bytes. */
+static void ask_with_retry(struct cluster *cluster, struct hr_params *params, uint32_t number)
+{
+    static char first[HR_FRAME_BYTES_MAX];
+    static uint32_t id;
+    id = number;
+    if (hr_rng_chance(&cluster->rng, 1, 2)) {
+        params->present |= BIT(ID) | BIT(ID_TTL_MS);
+        params->id = (struct hr_span){(const char *)&id, sizeof(id)};
+        params->id_ttl_ms = 100;
+    }
+    ask_any(cluster, HR_METHOD_CHECK, params);
+    size_t bytes = cluster->answer.wanted;
+    memcpy(first, cluster->frame, bytes);
+    if (params->id.bytes > 0 && hr_rng_chance(&cluster->rng, 1, 2)) {
+        ask_any(cluster, HR_METHOD_CHECK, params);
+        assert_int_equal(cluster->answer.wanted, bytes);
+        assert_memory_equal(cluster->frame, first, bytes);
+    }
+}
+
 static void compare_with_replay(struct cluster *cluster, uint64_t seed, bool has_delays)
 {
     static struct hr_params params;
@@ -164,7 +186,7 @@ static void compare_with_replay(struct cluster *cluster, uint64_t seed, bool has
         struct hr_replay_outcome outcome;
         assert_int_equal(hr_replay_run(replay, &op, &outcome, &problem), HR_OK);
         const struct hr_decision *expected = outcome.decision;
-        ask_any(cluster, HR_METHOD_CHECK, &params);
+        ask_with_retry(cluster, &params, i);
         expect_decision(cluster, expected, params.detail, i);
         actions[expected->action]++;
     }
@@ -190,14 +212,15 @@ static void compare_with_one_limiter(struct cluster *cluster, uint64_t seed)
         draw_request(&rng, &params);
         enum hr_method method = draw_policy_request(&rng, &cluster->set, &params);
         const struct hr_request request = hr_params_request(&params, i);
-        ask_any(cluster, method, &params);
         if (method == HR_METHOD_CHECK) {
+            ask_with_retry(cluster, &params, i);
             assert_int_equal(hr_limiter_check(limiter, &request, cluster->now, &expected), HR_OK);
             expect_decision(cluster, &expected, params.detail, i);
             reasons[expected.reason]++;
             warnings += expected.warning;
             continue;
         }
+        ask_any(cluster, method, &params);
         enum hr_err err =
             hr_limiter_adjust(limiter, &request, hr_method_adjustment(method, params.status), cluster->now);
         assert_int_equal(last_flag(cluster, hr_adjusted_key(method)), err == HR_OK || method == HR_METHOD_REPORT);

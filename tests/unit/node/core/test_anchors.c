@@ -1,0 +1,129 @@
+/* Where the id of a check is remembered, if its first limit has no key: between workers, and when that changes. */
+#include "node/core/core_state.h"
+#include "region/routing/router_state.h"
+#include "tests/lib/chosen_defect.h"
+#include "tests/unit/node/core/route_cluster.h"
+
+#define QUOTA 1000000U
+#define ALL "limits:\n- {name: all, quota: 1M/month}\n"
+#define PER_KEY "- {name: key, key: [key], quota: 1M/month}\n"
+#define IDS 30U
+
+static struct cluster cluster;
+
+/* Sends a check with the id and the key `number` through a core. Returns what `all` has left by its answer. */
+static uint64_t check(uint32_t index, uint32_t number, uint64_t cost)
+{
+    char text[16];
+    const struct hr_span name = {text, (size_t)snprintf(text, sizeof(text), "%u", number)};
+    const struct hr_params params = {.present = BIT(ATTRIBUTES) | BIT(COST) | (cost > 0 ? BIT(ID) : 0),
+                                     .attribute_count = 1,
+                                     .attributes = {{HR_SPAN("key"), name}},
+                                     .cost = cost,
+                                     .id = name};
+    send_call(&cluster, index, HR_METHOD_CHECK, &params);
+    for (uint32_t ms = 0; cluster.answer.wanted == 0; ms++) {
+        assert_in_range(ms, 0, 5);
+        advance(&cluster, 1000);
+    }
+    assert_true(last_decision(&cluster)->allowed && !last_decision(&cluster)->degraded);
+    return last_decision(&cluster)->rows[0].remaining;
+}
+
+/* Sends IDS checks, numbered from `first`, through every core. Each must get the answer of a first and only charge. */
+static void check_everywhere(uint32_t first)
+{
+    for (uint32_t number = first; number < first + IDS; number++) {
+        for (uint32_t i = 0; i < CORES_MAX; i++) {
+            assert_int_equal(check((number + i) % CORES_MAX, number, 1), QUOTA - 1 - number);
+        }
+    }
+}
+
+static void pass_seconds(uint32_t seconds)
+{
+    for (uint32_t i = 0; i < 100 * seconds; i++) {
+        advance(&cluster, 10000);
+    }
+}
+
+static uint64_t count_calls(void)
+{
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < CORES_MAX; i++) {
+        count += hr_router_counts(hr_core_router(cluster.cores[i])).sent +
+                 hr_holds_counts(hr_core_holds(cluster.cores[i])).coordinated;
+    }
+    return count;
+}
+
+static int close_all(void **state)
+{
+    (void)state;
+    close_cluster(&cluster);
+    return 0;
+}
+
+static void new_ids_cross_between_workers_without_a_call(void **state)
+{
+    (void)state;
+    open_cluster(&cluster, WORKERS, ALL PER_KEY, 1);
+    check_everywhere(0);
+    pass_seconds(66); /* until then a worker looks for ids of an older release */
+    uint64_t calls = count_calls();
+    for (uint32_t number = IDS; number < 2 * IDS; number++) {
+        assert_int_equal(check(number % CORES_MAX, number, 1), QUOTA - 1 - number);
+    }
+    assert_int_equal(count_calls(), calls);
+    check_everywhere(IDS);
+}
+
+/* The routers go by the older rule until their next tick, and no time passes before the first ids are answered. */
+static void retries_are_found_after_the_protocol_level_has_risen(void **state)
+{
+    (void)state;
+    for (enum route route = WORKERS; route <= NODES; route++) {
+        open_cluster(&cluster, route, ALL PER_KEY, 1);
+        pass_seconds(66);
+        for (uint32_t i = 0; i < CORES_MAX; i++) {
+            cluster.cores[i]->router->has_keyed_anchors = false;
+        }
+        check_everywhere(0);
+        pass_seconds(59);
+        check_everywhere(0);
+        check_everywhere(IDS);
+        assert_int_equal(check(0, 0, 0), QUOTA - 2 * IDS);
+        close_cluster(&cluster);
+    }
+}
+
+static void retries_are_found_after_a_limit_with_a_key_was_appended(void **state)
+{
+    (void)state;
+    static struct hr_limit_set only_all;
+    static uint64_t memory[4096];
+    open_cluster(&cluster, NODES, ALL PER_KEY, 1);
+    assert_int_equal(hr_limit_set_build(&only_all, cluster.file->limits, 1, memory, sizeof(memory)), HR_OK);
+    for (uint32_t i = 0; i < CORES_MAX; i++) {
+        assert_int_equal(hr_core_load(cluster.cores[i], &only_all, cluster.now), HR_OK);
+    }
+    check_everywhere(0);
+    pass_seconds(66);
+    check_everywhere(IDS);
+    for (uint32_t i = 0; i < CORES_MAX; i++) {
+        assert_int_equal(hr_core_load(cluster.cores[i], &cluster.set, cluster.now), HR_OK);
+    }
+    check_everywhere(IDS);
+    check_everywhere(2 * IDS);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(new_ids_cross_between_workers_without_a_call, close_all),
+        cmocka_unit_test(retries_are_found_after_the_protocol_level_has_risen),
+        cmocka_unit_test_teardown(retries_are_found_after_a_limit_with_a_key_was_appended, close_all),
+    };
+    choose_defect();
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
