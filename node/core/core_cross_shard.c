@@ -16,7 +16,7 @@ static bool join_rows(struct hr_core *core, const struct hr_cross_request_asker 
 {
     struct hr_row rows[HR_CROSS_REQUEST_COUNTERS_MAX];
     const struct hr_counters counters = {asker->counters, allowed && !asker->detail ? 0 : asker->count};
-    for (uint32_t i = 0; i < counters.count; i++) {
+    for (uint32_t i = 0; i < counters.count && i < HR_CROSS_REQUEST_COUNTERS_MAX; i++) {
         hr_row_init(&rows[i], NULL, asker->counters[i].id, asker->rows[i].allowed);
         rows[i].remaining = asker->rows[i].remaining;
         rows[i].retry_after_ms = asker->rows[i].retry_after_ms;
