@@ -141,6 +141,8 @@
     X(PENALTY_STAYS, "penalty-stays", "a reset clears a loose penalty in one region only")                   \
     X(WEIGHT_SPLITS, "weight-splits", "loose caps take a change of weights for a partition")                 \
     X(AMOUNT_LOST, "amount-lost", "an owner ignores the amount that a coordinator sends")                    \
+    X(REMEMBERS_TOO_LONG, "remembers-too-long", "clients may remember a denial beyond its wait")             \
+    X(REMEMBERS_STRIKES, "remembers-strikes", "clients may remember denials that a limit counts")            \
     X(ROWS_OLDER, "rows-older", "rows of an earlier boot are accepted")
 
 enum hr_defect {

@@ -91,6 +91,13 @@ void hr_limiter_fetch(const struct hr_limiter *limiter, const struct hr_prepared
 /* Identifies the limit set in force; changes with each load. */
 uint32_t hr_limiter_generation(const struct hr_limiter *limiter);
 
+/* That set; NULL until one is loaded. */
+const struct hr_limit_set *hr_limiter_set(const struct hr_limiter *limiter);
+
+/* The key of the hash that selects the partition: of a limit's tenants or else of its keys, and of a throttle's key. */
+struct hr_hash_key hr_limiter_partition_key(const struct hr_limiter *limiter, uint32_t limit);
+struct hr_hash_key hr_limiter_throttle_partition_key(const struct hr_limiter *limiter);
+
 /* Optional step after the counters have been fetched: prefetches their reserves and usage records. */
 void hr_limiter_prepare_reserves(const struct hr_limiter *limiter, const struct hr_prepared *prepared);
 

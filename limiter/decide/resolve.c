@@ -525,6 +525,22 @@ uint32_t hr_limiter_generation(const struct hr_limiter *limiter)
     return limiter->versions.generation;
 }
 
+const struct hr_limit_set *hr_limiter_set(const struct hr_limiter *limiter)
+{
+    return limiter->set;
+}
+
+struct hr_hash_key hr_limiter_partition_key(const struct hr_limiter *limiter, uint32_t limit)
+{
+    const struct hr_version *version = hr_limiter_version(limiter, limit);
+    return limiter->set->limits[limit].shard_by.bytes > 0 ? version->tenant_key : version->name_key;
+}
+
+struct hr_hash_key hr_limiter_throttle_partition_key(const struct hr_limiter *limiter)
+{
+    return limiter->inline_key;
+}
+
 void hr_limiter_prepare_reserves(const struct hr_limiter *limiter, const struct hr_prepared *prepared)
 {
     for (uint32_t i = 0; limiter->usage.used > 0 && i < prepared->count; i++) {

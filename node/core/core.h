@@ -51,6 +51,7 @@ struct hr_core_config {
     struct hr_span cluster;    /* the cluster's name; this and all spans below are borrowed during init only */
     struct hr_member self;     /* `incarnation` is the boot generation (gossip/message/generation.h) */
     bool is_alone;             /* standalone: no gossip, and never a second node */
+    bool hides_placement;      /* the method `placement` answers with an empty map */
     struct hr_core *first;     /* the node's first core, which must be initialized first; NULL for that core itself */
     struct hr_cap_guard guard; /* needed by a node with several cores when there are other regions */
     uint32_t seed_count;

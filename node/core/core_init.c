@@ -341,6 +341,7 @@ struct hr_core *hr_core_init(const struct hr_core_config *config, struct hr_now 
         return NULL;
     }
     core->is_alone = config->is_alone;
+    core->hides_placement = config->hides_placement;
     core->saves = config->shard.sizes.saves;
     core->healthy_deadline_ns = config->healthy_deadline_ns;
     core->parts = hr_shard_parts(core->shard);

@@ -114,6 +114,10 @@ enum hr_served hr_core_serve(struct hr_core *core, const struct hr_call *call, s
     if (refuse_early(core, call, now.steady, out)) {
         return HR_SERVED_ANSWERED;
     }
+    if (call->method == HR_METHOD_PLACEMENT) {
+        hr_core_pack_placement(core, call, now.steady, out);
+        return HR_SERVED_ANSWERED;
+    }
     if (call->method == HR_METHOD_REPORT) {
         feed_signals(core, call, now);
     }

@@ -42,7 +42,7 @@ struct hr_core {
     struct hr_shard *shard;
     struct hr_limiter *limiter; /* the shard's */
     struct hr_shard_parts parts;
-    bool is_alone, saves;
+    bool is_alone, saves, hides_placement;
     struct hr_replicated_map replicated_map;
     struct hr_outbox outbox;
     struct hr_envelope envelope;
@@ -114,6 +114,11 @@ bool hr_core_is_blocked_by_holds(struct hr_core *core, const struct hr_prepared 
 
 /* Passes membership changes to the ownership and the loose caps. */
 void hr_core_note_members(struct hr_core *core, hr_ns now);
+
+/* --- core_placement.c --- */
+
+/* Packs the whole answer to `placement`. Any core can, so the call stops no other. */
+void hr_core_pack_placement(struct hr_core *core, const struct hr_call *call, hr_ns now, struct hr_packer *out);
 
 /* --- core_local.c --- */
 

@@ -4,6 +4,7 @@
 
 #include "base/bump.h"
 #include "node/shard/shard_state.h"
+#include "rpc/api/remember.h"
 
 /* A full pass of the sweep takes about this long. */
 #define SWEEP_PASS_NS (10 * HR_NS_PER_S)
@@ -80,6 +81,7 @@ struct hr_shard *hr_shard_init(const struct hr_shard_config *config, void *memor
         .refund_secret = hr_hash_subkey(&config->secret, "refund id", 9),
         .charge_secret = hr_hash_subkey(&config->secret, "charge id", 9),
         .serial = config->first_serial,
+        .remember_ms_max = config->remember_ms_max,
         .saves = config->sizes.saves,
         .has_regions = config->sizes.shares_max > 0,
         .flush_interval_ns = config->flush_interval_ns,
@@ -107,6 +109,7 @@ enum hr_err hr_shard_load(struct hr_shard *shard, const struct hr_limit_set *set
     if (err == HR_OK) {
         shard->limits = set->limits;
         shard->limit_count = set->limit_count;
+        shard->origin.remember_ms_max = hr_remember_suits(set) ? shard->remember_ms_max : 0;
         hr_topk_clear(&shard->hot_keys);
         hr_observers_load(&shard->observers, set);
     }

@@ -63,6 +63,7 @@ struct hr_shard_config {
     size_t replies_bytes;        /* for answers to requests with an id, kept for up to 60 s */
     uint32_t replies_max;
     uint32_t hot_keys_max;
+    uint32_t remember_ms_max; /* as in hr_origin */
     struct hr_meter_config meter;
     struct hr_slice slice; /* this shard's slice of the node */
 };

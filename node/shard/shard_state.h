@@ -19,6 +19,7 @@ struct hr_shard {
     const struct hr_limit *limits; /* of the set in force */
     uint32_t limit_count;
     struct hr_origin origin;
+    uint32_t remember_ms_max; /* as configured; the origin's also depends on the limits */
     /* the packed decision for an admission without detail */
     char admitted[sizeof(struct hr_origin) + HR_ROW_BYTES_MAX];
     size_t admitted_bytes;

@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "base/defect.h"
+#include "rpc/api/remember.h"
 #include "rpc/msgpack/put.h"
 #include "rpc/msgpack/unpack.h"
 
@@ -14,9 +15,10 @@
 #define ROW_FLAGS (ROW_ALLOWED | ROW_SHADOW | ROW_WARNING | ROW_REFILLS | ROW_HIDDEN)
 
 #define ROW_BYTES_MAX (2 + HR_LIMIT_NAME_BYTES_MAX + 1 + 5 * HR_PUT_INTEGER_BYTES)
-#define BYTES_MAX (4 + sizeof(struct hr_origin) + (size_t)HR_COMPACT_ROWS_MAX * ROW_BYTES_MAX)
+#define BYTES_MAX (5 + sizeof(struct hr_origin) + (size_t)HR_COMPACT_ROWS_MAX * ROW_BYTES_MAX)
 
 static_assert(sizeof(struct hr_origin) <= UINT8_MAX, "its length is one byte");
+static_assert(HR_REMEMBER_MS_MAX <= UINT8_MAX, "it is sent as one byte");
 
 /* --- writing --- */
 
@@ -63,6 +65,9 @@ void hr_pack_decision_compact(struct hr_packer *packer, const struct hr_decision
     }
     for (uint32_t i = 0; i < decision->row_count; i++) {
         at = put_level(at, &decision->rows[i]);
+    }
+    if (!decision->allowed) {
+        at = hr_put_byte(at, hr_remember_ms(decision, form->origin->remember_ms_max));
     }
     packer->wanted = (size_t)(hr_put_byte(at, decision->allowed) - packer->at);
 }
@@ -132,23 +137,24 @@ bool hr_compact_expand(struct hr_span compact, struct hr_packer *packer)
     struct hr_origin origin;
     struct hr_limit limits[HR_COMPACT_ROWS_MAX];
     struct hr_decision decision;
-    uint32_t allowed;
+    uint32_t allowed, remember_ms = 0;
     if (!hr_is_compact(compact)) {
         return false;
     }
     hr_unpack_step(&in, 1);
-    if (!read_origin(&in, &origin) || !read_rows(&in, limits, &decision) || !read_byte(&in, 1, &allowed)) {
+    if (!read_origin(&in, &origin) || !read_rows(&in, limits, &decision)) {
         return false;
     }
     hr_decision_reduce(&decision, 0);
-    if (in.left.bytes > 0 || decision.allowed != (allowed == 1)) {
+    if ((!decision.allowed && !read_byte(&in, HR_REMEMBER_MS_MAX, &remember_ms)) || !read_byte(&in, 1, &allowed) ||
+        in.left.bytes > 0 || decision.allowed != (allowed == 1)) {
         return false;
     }
     if (hr_defect(COMPACT_ADMITS)) {
         decision.row_count = 0;
         hr_decision_reduce(&decision, 0);
     }
-    hr_pack_decision(packer, &decision, &(struct hr_decision_form){.origin = &origin, .detail = true});
+    hr_pack_decision_as(packer, &decision, &(struct hr_decision_form){.origin = &origin, .detail = true}, remember_ms);
     return true;
 }
 

@@ -6,6 +6,7 @@
  *   row count     u8
  *   for each row  name, capacity, window_ms
  *   for each row  flags u8, remaining, retry_after_ms, reset_after_ms
+ *   remember_ms   u8, only in a denial
  *   allowed       u8
  *
  * Names and numbers are MessagePack. What stays the same from answer to answer comes first, so that the delta coding of

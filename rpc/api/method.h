@@ -65,7 +65,8 @@ enum hr_role { HR_ROLE_CHECK, HR_ROLE_READ, HR_ROLE_ADMIN, HR_ROLE_PEER, HR_ROLE
     X(RELOAD, "reload", NONE, ADMIN, 0, 0)                                                                           \
     X(BACKUP_BEGIN, "backup.begin", NONE, ADMIN, 0, 0)                                                               \
     X(RESTORE_BEGIN, "restore.begin", NONE, ADMIN, 0, 0)                                                             \
-    X(BACKUP_STEP, "backup.step", NONE, ADMIN, P(DATA), 0)
+    X(BACKUP_STEP, "backup.step", NONE, ADMIN, P(DATA), 0)                                                           \
+    X(PLACEMENT, "placement", NONE, CHECK, 0, 0)
 
 /* Methods that take a throttle's `key` in place of `attributes`: required and optional parameters of that form. */
 #define HR_KEY_FORM_LIST(X)                                           \
@@ -104,7 +105,7 @@ static inline bool hr_method_is_change(enum hr_method method, enum hr_role role)
 /* True if the method carries binary data, which the HTTP door cannot. */
 static inline bool hr_method_is_binary(enum hr_method method)
 {
-    return method == HR_METHOD_PEER || (method >= HR_METHOD_BACKUP_BEGIN && method <= HR_METHOD_BACKUP_STEP);
+    return method == HR_METHOD_PEER || (method >= HR_METHOD_BACKUP_BEGIN && method <= HR_METHOD_PLACEMENT);
 }
 
 /* HR_METHOD_UNKNOWN: there is none of that name. */

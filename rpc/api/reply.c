@@ -2,6 +2,7 @@
 
 #include "rpc/api/hex.h"
 #include "rpc/api/message.h"
+#include "rpc/api/remember.h"
 #include "rpc/msgpack/put.h"
 
 #define TEXT(literal)                  \
@@ -33,6 +34,7 @@ enum hr_err hr_origin_init(struct hr_origin *origin, struct hr_span node, struct
     KEY(&packer, "region");
     hr_pack_text(&packer, region);
     origin->bytes = (uint32_t)packer.wanted;
+    origin->remember_ms_max = 0;
     return HR_OK;
 }
 
@@ -149,12 +151,13 @@ static void pack_verdict(struct hr_packer *packer, const struct hr_decision *dec
     hr_pack_signed(packer, decision->delay_ms);
 }
 
-void hr_pack_decision(struct hr_packer *packer, const struct hr_decision *decision, const struct hr_decision_form *form)
+void hr_pack_decision_as(struct hr_packer *packer, const struct hr_decision *decision,
+                         const struct hr_decision_form *form, uint32_t remember_ms)
 {
     bool has_reason = decision->reason != HR_REASON_NONE;
     bool is_degraded = form->degraded || hr_decision_is_presumed(decision);
-    pack_head(packer,
-              7 + (uint32_t)form->detail + (uint32_t)is_degraded + (uint32_t)has_reason + (uint32_t)decision->warning);
+    pack_head(packer, 7 + (uint32_t)form->detail + (uint32_t)is_degraded + (uint32_t)has_reason +
+                          (uint32_t)decision->warning + (remember_ms > 0));
     pack_verdict(packer, decision);
     if (form->detail) {
         pack_rows(packer, decision);
@@ -172,13 +175,24 @@ void hr_pack_decision(struct hr_packer *packer, const struct hr_decision *decisi
         KEY(packer, "degraded");
         hr_pack_bool(packer, true);
     }
+    if (remember_ms > 0) {
+        KEY(packer, "remember_ms");
+        hr_pack_whole(packer, remember_ms);
+    }
+}
+
+void hr_pack_decision(struct hr_packer *packer, const struct hr_decision *decision, const struct hr_decision_form *form)
+{
+    bool is_firm_denial = !decision->allowed && !form->degraded;
+    hr_pack_decision_as(packer, decision, form,
+                        is_firm_denial ? hr_remember_ms(decision, form->origin->remember_ms_max) : 0);
 }
 
 void hr_pack_refunded_decision(struct hr_packer *packer, const struct hr_decision *decision,
                                const struct hr_decision_form *form, bool refunded)
 {
     size_t head = packer->wanted;
-    hr_pack_decision(packer, decision, form);
+    hr_pack_decision_as(packer, decision, form, 0);
     if (head < packer->room) {
         packer->at[head]++; /* the count of pairs */
     }

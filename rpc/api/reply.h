@@ -23,6 +23,7 @@
 
 /* Where a decision was made, packed: `node` and `region`. */
 struct hr_origin {
+    uint32_t remember_ms_max; /* for how long this node lets clients remember a denial (remember.h); at first 0 */
     uint32_t bytes;
     char packed[2 * HR_NODE_NAME_BYTES_MAX + 32];
 };
@@ -57,6 +58,10 @@ struct hr_decision_form {
 /* A decision, a value: the result of check and throttle, or one of check_many's array. */
 void hr_pack_decision(struct hr_packer *packer, const struct hr_decision *decision,
                       const struct hr_decision_form *form);
+
+/* The same, with a `remember_ms` that the deciding node has computed. */
+void hr_pack_decision_as(struct hr_packer *packer, const struct hr_decision *decision,
+                         const struct hr_decision_form *form, uint32_t remember_ms);
 
 /* The result of a throttle key's refund: the decision, with `refunded` as one more key. */
 void hr_pack_refunded_decision(struct hr_packer *packer, const struct hr_decision *decision,

@@ -38,6 +38,7 @@
     X(LIMITS, "limits")              \
     X(DEGRADED, "degraded")          \
     X(REASON, "reason")              \
+    X(REMEMBER, "remember_ms")       \
     X(WARNING, "warning")
 
 #define X(value, key) value,
@@ -209,6 +210,8 @@ static enum hr_err read_value(struct hr_unpacker *in, unsigned key, struct hr_re
         return hr_unpack_bool(in, &decision->degraded);
     case REASON:
         return hr_unpack_text(in, &decision->reason);
+    case REMEMBER:
+        return hr_unpack_signed(in, &decision->remember_ms);
     case WARNING:
         return hr_unpack_bool(in, &decision->warning);
     default:
@@ -282,6 +285,7 @@ enum hr_err hr_unpack_decision(struct hr_unpacker *unpacker, struct hr_response_
     uint32_t count = 0;
     enum hr_err err = hr_unpack_map(unpacker, &count);
     ret_decision->row_count = 0;
+    ret_decision->remember_ms = 0;
     ret_decision->degraded = ret_decision->warning = false;
     ret_decision->reason = HR_SPAN("");
     bool is_usual = err == HR_OK && count >= REQUIRED_COUNT && read_usual(unpacker, ret_decision);

@@ -42,6 +42,7 @@ struct hr_response_decision {
     struct hr_span reason;     /* "rule", "challenge" or "block"; empty: none */
     struct hr_span node, region;
     int64_t retry_after_ms, delay_ms;
+    int64_t remember_ms; /* 0: absent */
     uint32_t row_count;
     struct hr_response_row rows[HR_TOUCHED_MAX];
 };

@@ -457,20 +457,28 @@ static bool read_storage(struct reader *r, hr_doc_node section)
            hr_config_read_amount(&r->in, values[1], &bounds, &r->config->map_bytes_max);
 }
 
+static bool read_flag(struct reader *r, hr_doc_node node, const char *what, bool *flag)
+{
+    return node == 0 || hr_doc_bool(r->in.doc, node, what, flag, r->in.problem);
+}
+
 static bool read_rpc(struct reader *r, hr_doc_node section)
 {
-    static const char *const names[] = {"connections", "in_flight", "partial_max"};
+    static const char *const names[] = {"connections", "in_flight", "partial_max", "placement", "remember_denials"};
     static const struct hr_doc_keys keys = {"rpc", COUNT_OF(names), names};
     static const struct hr_amount_bounds bounds[] = {
         {"rpc.connections", 1, 1000000}, {"rpc.in_flight", 1, 65536}, {"rpc.partial_max", 4 * MIB, 1024 * GIB}};
     uint64_t amounts[] = {r->config->connections_max, r->config->in_flight_max, r->config->partial_bytes_max};
-    if (!read_amounts(r, section, &keys, bounds, amounts)) {
-        return false;
+    hr_doc_node values[COUNT_OF(names)];
+    bool is_read = hr_doc_fields(r->in.doc, section, &keys, values, r->in.problem);
+    for (uint32_t i = 0; is_read && i < COUNT_OF(amounts); i++) {
+        is_read = hr_config_read_amount(&r->in, values[i], &bounds[i], &amounts[i]);
     }
     r->config->connections_max = (uint32_t)amounts[0];
     r->config->in_flight_max = (uint32_t)amounts[1];
     r->config->partial_bytes_max = amounts[2];
-    return true;
+    return is_read && read_flag(r, values[3], "rpc.placement", &r->config->shows_placement) &&
+           read_flag(r, values[4], "rpc.remember_denials", &r->config->remembers_denials);
 }
 
 static bool read_api(struct reader *r, hr_doc_node section)
@@ -593,6 +601,8 @@ static void fill_defaults(struct hr_node_config *config)
         .map_bytes_max = 64 * GIB,
         .connections_max = 16384,
         .in_flight_max = 4096,
+        .shows_placement = true,
+        .remembers_denials = true,
         .partial_bytes_max = 256 * MIB,
         .log_format = HR_LOG_LOGFMT,
         .log_level_min = HR_LOG_INFO,

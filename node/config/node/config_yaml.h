@@ -106,8 +106,9 @@ struct hr_node_config {
 
     /* rpc */
     uint32_t connections_max;
-    uint32_t in_flight_max;     /* requests of one connection */
-    uint64_t partial_bytes_max; /* of messages that have arrived in part, over all connections */
+    uint32_t in_flight_max;                  /* requests of one connection */
+    uint64_t partial_bytes_max;              /* of messages that have arrived in part, over all connections */
+    bool shows_placement, remembers_denials; /* what clients may do on their own */
 
     struct hr_api_config api;
     struct hr_envoy_config envoy;

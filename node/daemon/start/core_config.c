@@ -7,6 +7,7 @@
 #include "node/admin/self.h"
 #include "node/daemon/start/processors.h"
 #include "node/daemon/start/secret.h"
+#include "rpc/api/remember.h"
 
 /* Shard sizes that the node file does not set. */
 #define WAITING_MAX 16384
@@ -15,6 +16,13 @@
 #define WORKER_REPLIES_MIN 128000
 #define HOT_KEYS_MAX 256
 #define SHARES_MAX 65536 /* cached counters of strict caps, besides those with lending state */
+
+/* A denial that a client repeats is not logged, so none may be if the operator wants all in the log. */
+static uint32_t remember_ms_max_of(const struct hr_node_config *config)
+{
+    bool logs_all = config->audit.is_on && !config->audit.is_denied_auto && config->audit.denied_ppm == HR_PPM;
+    return config->remembers_denials && !logs_all ? HR_REMEMBER_MS_MAX : 0;
+}
 
 static struct hr_shard_config shard_of(const struct hr_node_config *config, const struct hr_hash_key *secret,
                                        uint64_t first_serial)
@@ -40,6 +48,7 @@ static struct hr_shard_config shard_of(const struct hr_node_config *config, cons
         .replies_bytes = times * replies_bytes,
         .replies_max = times * config->replies_max,
         .hot_keys_max = HOT_KEYS_MAX,
+        .remember_ms_max = remember_ms_max_of(config),
         .meter = {.is_on = true, .labels = config->metric_labels},
     };
 }
@@ -89,6 +98,7 @@ bool hr_core_draft_fill(struct hr_core_draft *draft, const struct hr_node_config
     core->secret = *secret;
     core->cluster = hr_span_of(config->cluster);
     core->is_alone = config->listen.gossip.host[0] == '\0';
+    core->hides_placement = !config->shows_placement;
     core->rng_seed = draws.seed;
     core->call_deadline_ns = (hr_ns)config->call_deadline_ns;
     core->healthy_deadline_ns = config->has_call_deadline ? 0 : HR_HEALTHY_DEADLINE_NS;

@@ -12,8 +12,8 @@ ROLES = {
              "limits.put_many limits.revert limits.diff reload audit.search",
 }
 METHODS = {method: role for role, methods in ROLES.items() for method in methods.split()}
-RPC_ONLY = ("backup.begin", "restore.begin", "backup.step")
-METHODS |= dict.fromkeys(RPC_ONLY, "admin")
+RPC_ONLY = {"backup.begin": "admin", "restore.begin": "admin", "backup.step": "admin", "placement": "check"}
+METHODS |= RPC_ONLY
 CALLERS = {"nobody": None, "stranger": "hr_unknown", **TOKENS}
 NEW_LIMIT = {"name": "new", "key": ["user"], "rate": "1/day"}
 

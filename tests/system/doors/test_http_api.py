@@ -135,7 +135,7 @@ class Api(NodeCase):
         self.assertEqual(served.body, (ROOT / "node/door/http/openapi.json").read_bytes())
         source = (ROOT / "rpc/api/method.h").read_text()
         methods = set(re.findall(r'X\(\w+, "([\w.]+)", ', source))
-        methods -= {"peer", "auth", "backup.begin", "restore.begin", "backup.step"}
+        methods -= {"peer", "auth", "backup.begin", "restore.begin", "backup.step", "placement"}
         self.assertEqual({path[4:] for path, item in served.json()["paths"].items() if "post" in item}, methods)
         keys = set(re.findall(r'X\(\w+, "(\w+)", ', (ROOT / "rpc/api/params.h").read_text()))
         self.assertIn("id_ttl_ms", keys)

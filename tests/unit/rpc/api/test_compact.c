@@ -7,6 +7,7 @@
 
 #include "base/rng.h"
 #include "rpc/api/compact.h"
+#include "rpc/api/remember.h"
 #include "tests/unit/rpc/golden.h"
 
 #define ROWS_MAX (HR_COMPACT_ROWS_MAX + 1)
@@ -48,6 +49,7 @@ static void a_compact_decision_expands_to_the_full_answer(void **state)
     struct hr_rng rng = {1};
     uint32_t compact_count = 0;
     assert_int_equal(hr_origin_init(&origin, HR_SPAN("eu-1"), HR_SPAN("eu")), HR_OK);
+    origin.remember_ms_max = HR_REMEMBER_MS_MAX;
     for (int round = 0; round < 5000; round++) {
         char bytes[3][BYTES_MAX];
         struct hr_packer full = {.at = bytes[0], .room = BYTES_MAX}, sent = {.at = bytes[1], .room = BYTES_MAX},
@@ -74,7 +76,7 @@ static void a_compact_decision_expands_to_the_full_answer(void **state)
 
 #define DENIAL                  \
     "\xc1\x10\xa4node\xa1n\xa6" \
-    "region\xa1r\x01\xa3key\x0a\x00\x00\x03\xcc\xc8\xcd\x03\xe8\x00"
+    "region\xa1r\x01\xa3key\x0a\x00\x00\x03\xcc\xc8\xcd\x03\xe8\xc6\x00"
 
 static void a_compact_decision_has_these_bytes(void **state)
 {
@@ -85,6 +87,7 @@ static void a_compact_decision_has_these_bytes(void **state)
     char bytes[BYTES_MAX];
     struct hr_packer packer = {.at = bytes, .room = sizeof(bytes)};
     assert_int_equal(hr_origin_init(&origin, HR_SPAN("n"), HR_SPAN("r")), HR_OK);
+    origin.remember_ms_max = HR_REMEMBER_MS_MAX;
     decision.rows[0] = (struct hr_row){.limit = &limit, .remaining = 3, .retry_after_ms = 200, .reset_after_ms = 1000};
     hr_decision_reduce(&decision, 0);
     hr_pack_decision_compact(&packer, &decision, &(struct hr_decision_form){.origin = &origin, .detail = true});

@@ -1,0 +1,58 @@
+#include "rpc/api/remember.h"
+
+#include "base/defect.h"
+#include "base/minmax.h"
+#include "limiter/policy/policy.h"
+
+/* The clocks of a client and a node may each be off by 1000 ppm. */
+#define DRIFT_PPM 2000U
+
+/* True if the limit does something with each denied request that touches it. */
+static bool needs_denials(const struct hr_limit *limit)
+{
+    return (limit->count_denied || limit->penalty != NULL || limit->audit) && !hr_defect(REMEMBERS_STRIKES);
+}
+
+/* True if only time ends the row's denial. Other clients free slots and earn retries, and a global cap borrows. A
+ * shadow limit exists to have its denials counted. */
+static bool only_time_helps(const struct hr_row *row)
+{
+    return hr_algorithm_can_owe(row->limit->rule.algorithm) && !row->is_shared && !row->wants_share &&
+           hr_row_mode(row) == HR_ENFORCE;
+}
+
+/* The part of a row's wait that is neither jitter nor rounding. */
+static uint32_t certain_ms(const struct hr_row *row)
+{
+    if (row->retry_after_ms == HR_NEVER_MS || hr_defect(REMEMBERS_TOO_LONG)) {
+        return UINT32_MAX;
+    }
+    uint64_t wait_ms = hr_min((uint64_t)row->retry_after_ms, (uint64_t)UINT32_MAX);
+    return wait_ms == 0 ? 0 : (uint32_t)((wait_ms - 1) * (HR_PPM - DRIFT_PPM) / (HR_PPM + row->limit->jitter_ppm));
+}
+
+uint32_t hr_remember_ms(const struct hr_decision *denial, uint32_t max_ms)
+{
+    uint32_t remember_ms = denial->reason == HR_REASON_NONE ? max_ms : 0;
+    for (uint32_t i = 0; remember_ms > 0 && i < denial->row_count; i++) {
+        const struct hr_row *row = &denial->rows[i];
+        if (needs_denials(row->limit) || (!row->allowed && !only_time_helps(row))) {
+            return 0;
+        }
+        if (!row->allowed) {
+            const uint32_t row_ms = certain_ms(row);
+            remember_ms = hr_min(remember_ms, row_ms);
+        }
+    }
+    return remember_ms;
+}
+
+bool hr_remember_suits(const struct hr_limit_set *set)
+{
+    for (uint32_t i = 0; set->policy != NULL && i < set->policy->rule_count; i++) {
+        if (set->policy->rules[i].audit && set->policy->rules[i].action == HR_ACCESS_REQUIRE_LIMIT) {
+            return false;
+        }
+    }
+    return true;
+}
