@@ -13,8 +13,9 @@ import programs
 
 TESTS = pathlib.Path(__file__).resolve().parent / "python_client"
 PACKAGE = TESTS.parents[2] / "clients" / "python"
-# The faults mostly wait, so they run beside the rest.
-GROUPS = [["test_faults"], [file.stem for file in sorted(TESTS.glob("test_*.py")) if file.stem != "test_faults"]]
+APART = ["test_faults", "test_direct"]  # They mostly wait, so they run beside the rest.
+GROUPS = [*([name] for name in APART),
+          [file.stem for file in sorted(TESTS.glob("test_*.py")) if file.stem not in APART]]
 OFFLINE = ["--quiet", "--no-index", "--no-deps", "--no-build-isolation", "--no-cache-dir"]
 
 

@@ -1,11 +1,11 @@
-"""The asyncio client. All calls of an event loop are pipelined on one connection."""
+"""The asyncio client. An event loop has one connection to a node, and writes the calls of one turn together."""
 
 import asyncio
 import contextlib
 import functools
 import socket
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Coroutine, Iterable, Sequence
 from typing import Any, Concatenate, ParamSpec, Self, TypeAlias, TypeVar, Unpack, cast
 
 from . import _methods
@@ -149,6 +149,7 @@ class _Connection(asyncio.Protocol):
     def __init__(self, core: Failover, node: Address, on_end: Callable[[], object]) -> None:
         self._loop = asyncio.get_running_loop()
         self._greeting = core.greeting
+        self._batch: dict[Exchange, float] = {}  # To be written at the end of this turn; when each was started.
         self._on_end = on_end
         self._transport: asyncio.Transport | None = None
         self._decoder = Decoder()
@@ -162,12 +163,25 @@ class _Connection(asyncio.Protocol):
 
     def start(self, exchange: Exchange) -> asyncio.Event:
         """The event is set when the exchange is complete or has a problem."""
-        if self._transport:
-            self._send(self._transport, exchange)
+        is_busy = bool(self._transport and self._waiters)
         self._exchanges.update(dict.fromkeys(exchange.msgids, exchange))
         self._waiters[exchange] = finished = asyncio.Event()
-        self._set_timer(exchange, time.monotonic())
+        if is_busy:
+            if not self._batch:
+                self._loop.call_soon(self._send_batch)
+            self._batch[exchange] = time.monotonic()
+        else:
+            self._send([exchange])
+            self._set_timer(exchange, time.monotonic())
         return finished
+
+    def _send_batch(self) -> None:
+        """The time that other tasks took until now does not count against the node."""
+        batch, self._batch, now = self._batch, {}, time.monotonic()
+        self._send(batch)
+        for exchange, started_at in batch.items():
+            exchange.deadline += now - started_at
+            self._set_timer(exchange, now)
 
     def _set_timer(self, exchange: Exchange, quiet_since: float) -> None:
         """The loop reads before it runs timers, so a stall of its own is not taken for the node's silence."""
@@ -190,8 +204,7 @@ class _Connection(asyncio.Protocol):
             self._transport.abort()
             return
         self._transport.write(self._greeting)
-        for exchange in self._waiters:
-            self._send(self._transport, exchange)
+        self._send(self._waiters)
 
     def data_received(self, data: bytes) -> None:
         self._heard_at = time.monotonic()
@@ -232,17 +245,18 @@ class _Connection(asyncio.Protocol):
             await self._loop.create_connection(lambda: self, host, node.port, ssl=core.tls,
                                                server_hostname=node.host if core.tls else None)
 
-    @staticmethod
-    def _send(transport: asyncio.Transport, exchange: Exchange) -> None:
-        if not transport.is_closing():  # Else `connection_lost` is on its way.
-            exchange.sent = True
-            transport.write(exchange.data)
+    def _send(self, exchanges: Collection[Exchange]) -> None:
+        if self._transport and not self._transport.is_closing():  # Else it is not open yet, or about to end.
+            for exchange in exchanges:
+                exchange.sent = True
+            self._transport.write(b"".join(exchange.data for exchange in exchanges))
 
     def _finish(self, exchange: Exchange, problem: OSError | None = None) -> None:
         exchange.problem = problem
         for msgid in exchange.msgids:
             del self._exchanges[msgid]
-        self._timers.pop(exchange).cancel()
+        if self._batch.pop(exchange, None) is None:
+            self._timers.pop(exchange).cancel()
         self._waiters.pop(exchange).set()
 
     def _end(self, problem: OSError) -> None:

@@ -74,6 +74,8 @@ class Decision:
     """The owner of a counter could not be asked."""
     failure: str | None = None
     """Why no node decided. If this is set, `allowed` comes from the client's `fail` option."""
+    remembered: bool = field(default=False, compare=False)
+    """The client has repeated a recent denial of the same request, without asking a node."""
 
     def __bool__(self) -> bool:
         return self.allowed

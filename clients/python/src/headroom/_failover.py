@@ -18,7 +18,9 @@ from collections.abc import Callable, Container, Generator, Iterable, Mapping, S
 from dataclasses import dataclass, field
 from typing import Any, Literal, TypeAlias, TypedDict, TypeVar
 
+from ._denials import Denials
 from ._errors import Error, Unavailable, parse_error
+from ._placement import Owners
 from ._wire import Address, encode
 
 log = logging.getLogger("headroom")
@@ -26,7 +28,10 @@ log = logging.getLogger("headroom")
 DECIDES = frozenset({"check", "check_many", "throttle"})
 TAKES_ID = frozenset({"check", "charge", "refund"})
 IDEMPOTENT = frozenset({"renew", "release", "reset", "explain", "status", "members", "hot_keys", "limits.list",
-                        "limits.get"})
+                        "limits.get", "placement"})
+ROUTED = frozenset({"check", "throttle"})
+# No other method leaves remembered denials in force. A release frees only slots, whose denials are not remembered.
+KEEPS_DENIALS = DECIDES | {"charge", "report", "renew", "release"}
 TRANSIENT = frozenset({"UNAVAILABLE", "DEADLINE_EXCEEDED"})
 IDS_FULL = "too many request ids"
 # How an older node, or a newer one in its region, refuses the id of a throttle.
@@ -38,6 +43,8 @@ PIPELINE_MAX = 256  # A node stops reading from a client that leaves many answer
 RETURN_AFTER = 30.0  # Clients go back to their first node, so that the load evens out after a rolling restart.
 THROTTLE_IDS_AFTER = 30.0  # Once a throttle's id is refused, throttles have none for so long. It saves a round trip.
 WARNING_INTERVAL = 5.0
+PLACEMENT_WAIT = 0.05  # A call that asks a silent node for its placement is late by no more than this.
+DIRECT_PATIENCE = 0.2  # Twice as long as an owner waits for another, since the current node can take over.
 
 
 class Options(TypedDict, total=False):
@@ -50,6 +57,10 @@ class Options(TypedDict, total=False):
     token: str | None
     tls: ssl.SSLContext | bool
     """True trusts the system's certificate authorities."""
+    direct: bool
+    """Send each check to the listed node that owns its counters. Default: True."""
+    remember_denials: bool
+    """Repeat a denial without asking, for as long as the node permits: 250 ms at most. Default: True."""
 
 
 @dataclass(slots=True, eq=False)
@@ -162,6 +173,8 @@ class Failover:
         """The first bytes of each connection. Nobody waits for their answer."""
         self.patience = self.timeout / 4
         self.clock = clock
+        self.denials = Denials() if options.get("remember_denials", True) else None
+        self._owners = Owners(self.nodes, clock) if options.get("direct", True) and len(self.nodes) > 1 else None
         self._msgids = itertools.count(1)
         self._first = self._current = random.SystemRandom().choice(self.nodes)
         self._outage: str | None = None
@@ -182,7 +195,11 @@ class Failover:
         timeout = self.timeout if all(method in DECIDES for method, _ in calls) else self._long_timeout
         throttle_ids = self.clock() >= self._throttle_ids_at
         requests = [_Request(method, params, timeout, throttle_ids=throttle_ids) for method, params in calls]
-        yield from self._complete(requests, self.clock() + timeout)
+        try:
+            yield from self._complete(requests, self.clock() + timeout)
+        finally:
+            if self.denials and any(method not in KEEPS_DENIALS for method, _ in calls):
+                self.denials = Denials()
         if any(request.met_older_node for request in requests):
             self._throttle_ids_at = self.clock() + THROTTLE_IDS_AFTER
         return [request.outcome for request in requests]
@@ -218,8 +235,13 @@ class Failover:
         started_at = self.clock()
         if started_at >= self._return_at:
             self._current = self._first
-        node, pause, refusals = self._current, 0.01, 0
         failures: dict[Address, str] = {}
+        if self._owners and not self._outage and len(pending) == 1 and pending[0].method in ROUTED:
+            yield from self._ask_placement(self._owners, deadline)
+            yield from self._try_owner(self._owners, pending[0], deadline, failures)
+            if pending[0].is_done:
+                return
+        node, pause, refusals = self._current, 0.01, 0
         # One refusal more than there are nodes, because the first may be an old connection's to a node that is back.
         while pending and refusals <= len(self.nodes) and self.clock() < deadline:
             exchange = yield from self._attempt(node, pending, deadline)
@@ -237,14 +259,31 @@ class Failover:
         if len(failures) == len(self.nodes):
             self._begin_outage("; ".join(failures.values()), self.clock() - started_at)
 
-    def _attempt(self, node: Address, requests: list[_Request], deadline: float) -> Steps[Exchange]:
+    def _ask_placement(self, owners: Owners, deadline: float) -> Steps[None]:
+        if node := owners.next_to_ask():
+            request = _Request("placement", {}, self.timeout)
+            yield from self._attempt(node, [request], min(deadline, self.clock() + min(PLACEMENT_WAIT, self.patience)))
+            owners.learn(node, request.outcome)
+
+    def _try_owner(self, owners: Owners, request: _Request, deadline: float, failures: dict[Address, str]
+                   ) -> Steps[None]:
+        """One attempt, which leaves the current node as it is."""
+        if request.is_repeatable and (node := owners.find(self._current, request.method, request.params)):
+            exchange = yield from self._attempt(node, [request], deadline, DIRECT_PATIENCE)
+            if not exchange.is_complete:
+                failures[node] = _describe(exchange)
+            if not request.is_done or (isinstance(request.outcome, dict) and request.outcome.get("degraded")):
+                owners.forget(node)
+
+    def _attempt(self, node: Address, requests: list[_Request], deadline: float, patience_max: float = math.inf
+                 ) -> Steps[Exchange]:
         msgids = [next(self._msgids) for _ in requests]
         data = b"".join(encode(msgid, one.method, one.params) for msgid, one in zip(msgids, requests))
         if any(one.was_unauthenticated for one in requests):
             data = self.greeting + data
         # What cannot be sent again gains nothing from giving up early.
         patience = self.patience * (1 if all(one.is_repeatable for one in requests) else 2)
-        exchange = Exchange(node, data, msgids, patience, deadline)
+        exchange = Exchange(node, data, msgids, min(patience, patience_max), deadline)
         yield exchange
         for msgid, request in zip(msgids, requests):
             if msgid in exchange.answers:
@@ -260,6 +299,8 @@ class Failover:
 
     def _leave(self, node: Address, failures: dict[Address, str]) -> Address:
         following = self._after(node, failures)
+        if self._owners:
+            self._owners.forget(node)
         if self._current == node != following:
             self._current, self._return_at = following, self.clock() + RETURN_AFTER
             log.info("%s; moving to %s", failures[node], following)

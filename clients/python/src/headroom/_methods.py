@@ -33,7 +33,7 @@ def check(core: Failover, /, attributes: Attributes, *, cost: int = 1, limits: S
     would delay for more than so many seconds. `other_path` is a second reading of the attribute `path`."""
     params = _select(attributes, limits, cost=cost, peek=peek or None, id=id, windows=True, other_path=other_path,
                      max_wait_ms=None if max_wait is None else round(max_wait * 1000))
-    return _decision(core, (yield from core.call("check", params)))
+    return (yield from _decide(core, "check", params))
 
 
 def check_many(core: Failover, /, requests: Iterable[Check]) -> Steps[list[Decision]]:
@@ -48,7 +48,7 @@ def throttle(core: Failover, /, key: str, rate: str, *, cost: int = 1, burst: in
 
     `peek` and `id` are as in `check`. The `fail` option decides if the key's owner stays silent."""
     params = {"key": key, "rate": rate, "cost": cost, "burst": burst, "peek": peek or None, "id": id, **more}
-    return _decision(core, (yield from core.call("throttle", params)))
+    return (yield from _decide(core, "throttle", params))
 
 
 def charge(core: Failover, /, attributes: Attributes, *, cost: int | None = None, limits: Sequence[str] | None = None,
@@ -121,6 +121,19 @@ def _is_outage(core: Failover, outcome: object) -> bool:
         raise outcome
     core.warn(f"failing {core.fail}: {outcome}")
     return True
+
+
+def _decide(core: Failover, method: str, params: Mapping[str, Any]) -> Steps[Decision]:
+    """A peek asks how things are now, and a caller's id may have an answer already, so neither is remembered."""
+    denials = core.denials if params["peek"] is None and params["id"] is None else None
+    asked_at = core.clock()
+    if denials and (remembered := denials.find(method, params, asked_at)) is not None:
+        return remembered
+    outcome = yield from core.call(method, params)
+    decision = _decision(core, outcome)
+    if denials and not decision and isinstance(outcome, dict) and "remember_ms" in outcome:
+        denials.add(method, params, decision, now=core.clock(), expires_at=asked_at + outcome["remember_ms"] / 1000)
+    return decision
 
 
 def _decision(core: Failover, outcome: Any) -> Decision:
