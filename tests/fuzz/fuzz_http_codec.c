@@ -1,6 +1,6 @@
 /* Feeds arbitrary bytes to the HTTP codec: whole, with the answers in reverse order, and in pieces. Both must get the
  * same responses, every check of forward auth must be valid, and all memory must be given back. This covers the reader,
- * X-Forwarded-For and the JSON bodies. */
+ * X-Forwarded-For, the sources of attributes and the JSON bodies. */
 #include <stdlib.h>
 
 #include "node/door/http/codec.h"
@@ -177,12 +177,25 @@ static uint64_t converse(const struct hr_node_config *config, struct hr_span inp
     return peer.digest;
 }
 
+static void configure(struct hr_api_config *config)
+{
+    struct hr_problem problem;
+    struct hr_doc *doc = hr_doc_parse(
+        HR_SPAN("attributes: {api_key: [X-Api-Key, {query: key}, {cookie: sid}, {bearer: true}]}"), "api", &problem);
+    hr_api_config_init(config);
+    require(doc != NULL &&
+            hr_api_config_read(&(struct hr_config_source){.doc = doc, .problem = &problem}, hr_doc_root(doc), config));
+    hr_doc_free(doc);
+    config->names_proxies = true;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 {
     static struct hr_node_config config;
     struct hr_span input = {(const char *)data, bytes};
-    hr_api_config_init(&config.api);
-    config.api.names_proxies = true;
+    if (config.api.mapping_count == 0) {
+        configure(&config.api);
+    }
     uint64_t whole = converse(&config, input, false), in_pieces = converse(&config, input, true);
     require(whole == in_pieces || bytes > 8192); /* a longer head that trickles in is refused only at its end */
     return 0;

@@ -32,6 +32,11 @@ rules:
   - {name: closed, when: {path: /closed, method: POST}, action: deny}
 """
 PAGE = "https://app.example"  # an origin whose scripts may read refusals
+API = f"""api:
+  attributes: {{api_key: [X-Api-Key, {{query: apikey}}, {{cookie: sid}}, {{bearer: true}}]}}
+  hold_slots: true
+  cors_origins: ['{PAGE}']
+"""
 NODE_TIMEOUT_S = 6  # of every recipe
 BCRYPT = "$2b$04$FjyPOX0hcKoVLnSw7qfScuvmC7D1Edy66WOdBKV3JeDXbYAM7vVzy"  # of "secret"
 
@@ -75,7 +80,7 @@ class Fixtures:
 
     @classmethod
     def new_region(cls):
-        return gateway.Region(BUILD, cls.new_folder(), LIMITS, f"api: {{hold_slots: true, cors_origins: ['{PAGE}']}}\n")
+        return gateway.Region(BUILD, cls.new_folder(), LIMITS, API)
 
     def launch(self, region, change, tls=False):
         return self.start(Site(self.new_folder(), region, self.upstream, change, tls))
@@ -91,13 +96,23 @@ class Recipe(Fixtures):
     """What every recipe must pass. A subclass has these changes to its recipe:
 
     CLOSED     the one that the recipe offers for failing closed
-    PROTECTED  the proxy's own password on /admin, and its own refusal of /private with 403"""
+    PROTECTED  the proxy's own password on /admin, and its own refusal of /private with 403
+    SOURCES    what it needs to pass on cookies and bearer tokens"""
+    SOURCES = {}
 
     def test_limit(self):
         gateway.check_limit(self.limiting())
 
     def test_evasion(self):
         gateway.check_evasion(self.limiting())
+
+    def test_keys_in_the_query_a_cookie_and_a_bearer_token(self):
+        proxy, key = self.limiting(self.SOURCES), new_key()[0][1]
+        gateway.spend(proxy, f"/keyed?apikey={key}")
+        expect(proxy, 429, f"/keyed?a=b&%61pikey={key.replace('k', '%6B')}")
+        expect(proxy, 429, "/keyed", [("Cookie", "a=b"), ("Cookie", f'sid="{key}"'), ("Cookie", "c=d")])
+        expect(proxy, 429, "/keyed", [("Authorization", f"bearer {key}")])
+        expect(proxy, 400, f"/keyed?apikey=other&apikey={key}")
 
     def test_headers(self):
         proxy = self.limiting()
@@ -449,6 +464,7 @@ class CaddyCurrent(Caddy):
 
 class HAProxy(Recipe, unittest.TestCase):
     MAXCONN = 200
+    SOURCES = {" x-api-key\n": " x-api-key,cookie,authorization\n"}
     CLOSED = {"# http-request deny": "http-request deny"}
     PROTECTED = before("    server app", """
         http-request auth if { path_beg /admin } !{ http_auth(users) }

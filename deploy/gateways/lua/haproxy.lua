@@ -47,6 +47,9 @@ local function headers_for(txn, names)
             end
         end
     end
+    if headers["cookie"] then -- its lines may differ, and all of them count
+        headers["cookie"] = {table.concat(lines_of(given["cookie"]), "; ")}
+    end
     return headers
 end
 

@@ -30,24 +30,30 @@ static uint32_t add_named(struct hr_api_config *config, struct hr_span name)
     return config->proxy_count - before;
 }
 
-static void set_mapping(struct hr_header_mapping *mapping, struct hr_span attribute, struct hr_span header)
+static void set_header(struct hr_mapping *mapping, struct hr_span header)
 {
-    mapping->attribute_bytes = (uint8_t)attribute.bytes;
-    memcpy(mapping->attribute, attribute.at, attribute.bytes);
     mapping->header_bytes = (uint8_t)header.bytes;
     for (size_t i = 0; i < header.bytes; i++) {
         mapping->header[i] = (char)tolower((unsigned char)header.at[i]);
     }
 }
 
+static void set_mapping(struct hr_api_config *config, uint32_t place, struct hr_span attribute, struct hr_span header)
+{
+    struct hr_mapping *mapping = &config->mappings[place];
+    *mapping = (struct hr_mapping){.attribute_bytes = (uint8_t)attribute.bytes, .first = (uint8_t)place};
+    memcpy(mapping->attribute, attribute.at, attribute.bytes);
+    set_header(mapping, header);
+}
+
 void hr_api_config_init(struct hr_api_config *config)
 {
     *config = (struct hr_api_config){.mapping_count = HR_MAPPING_DEFAULTS, .max_delay_ns = MAX_DELAY_NS_DEFAULT};
-    set_mapping(&config->mappings[HR_MAPPING_IP], HR_SPAN("ip"), HR_SPAN("X-Forwarded-For"));
-    set_mapping(&config->mappings[HR_MAPPING_METHOD], HR_SPAN("method"), HR_SPAN("X-Forwarded-Method"));
-    set_mapping(&config->mappings[HR_MAPPING_PATH], HR_SPAN("path"), HR_SPAN("X-Forwarded-Uri"));
-    set_mapping(&config->mappings[HR_MAPPING_HOST], HR_SPAN("host"), HR_SPAN("X-Forwarded-Host"));
-    set_mapping(&config->mappings[HR_MAPPING_API_KEY], HR_SPAN("api_key"), HR_SPAN("X-Api-Key"));
+    set_mapping(config, HR_MAPPING_IP, HR_SPAN("ip"), HR_SPAN("X-Forwarded-For"));
+    set_mapping(config, HR_MAPPING_METHOD, HR_SPAN("method"), HR_SPAN("X-Forwarded-Method"));
+    set_mapping(config, HR_MAPPING_PATH, HR_SPAN("path"), HR_SPAN("X-Forwarded-Uri"));
+    set_mapping(config, HR_MAPPING_HOST, HR_SPAN("host"), HR_SPAN("X-Forwarded-Host"));
+    set_mapping(config, HR_MAPPING_API_KEY, HR_SPAN("api_key"), HR_SPAN("X-Api-Key"));
     add_named(config, HR_SPAN("loopback"));
     add_named(config, HR_SPAN("private"));
 }
@@ -173,31 +179,112 @@ static uint32_t find_mapping(const struct hr_api_config *config, struct hr_span 
     return i;
 }
 
+static bool read_header(const struct hr_config_source *source, hr_doc_node node, struct hr_mapping *mapping)
+{
+    const struct hr_span header = hr_doc_text(source->doc, node);
+    if (!is_header_name(header)) {
+        return hr_config_fault_of_form(
+            source, node, "a source of api.attributes",
+            "a header's name, as X-User-Id, or {query: NAME}, {cookie: NAME} or {bearer: true}");
+    }
+    set_header(mapping, header);
+    return true;
+}
+
+static bool read_source_name(const struct hr_config_source *source, hr_doc_node node, struct hr_mapping *mapping)
+{
+    const struct hr_span name = hr_doc_is_null(source->doc, node) ? HR_SPAN("") : hr_doc_text(source->doc, node);
+    if (mapping->kind == HR_SOURCE_COOKIE ? !is_header_name(name)
+                                          : name.bytes < 1 || name.bytes > sizeof(mapping->name)) {
+        return hr_config_fault_of_form(source, node, "a query parameter or cookie of api.attributes",
+                                       "a name of 1 to 64 characters, as api_key");
+    }
+    mapping->name_bytes = (uint8_t)name.bytes;
+    memcpy(mapping->name, name.at, name.bytes);
+    set_header(mapping, mapping->kind == HR_SOURCE_COOKIE ? HR_SPAN("Cookie") : HR_SPAN(""));
+    return true;
+}
+
+/* A header's name, or a map with one key. */
+static bool read_source(const struct hr_config_source *source, hr_doc_node node, struct hr_mapping *mapping)
+{
+    enum { KINDS = HR_SOURCE_BEARER + 1 };
+    static const char *const names[] = {[HR_SOURCE_HEADER] = "header",
+                                        [HR_SOURCE_QUERY] = "query",
+                                        [HR_SOURCE_COOKIE] = "cookie",
+                                        [HR_SOURCE_BEARER] = "bearer"};
+    static const struct hr_doc_keys keys = {"a source of api.attributes", KINDS, names};
+    hr_doc_node values[KINDS];
+    if (hr_doc_kind(source->doc, node) != HR_DOC_MAP) {
+        return read_header(source, node, mapping);
+    }
+    if (!hr_doc_fields(source->doc, node, &keys, values, source->problem)) {
+        return false;
+    }
+    while (mapping->kind < HR_SOURCE_BEARER && values[mapping->kind] == 0) {
+        mapping->kind++;
+    }
+    const hr_doc_node value = values[mapping->kind];
+    if (value == 0 || hr_doc_count(source->doc, node) != 1) {
+        return hr_config_fault_of_form(source, node, keys.what,
+                                       "one key with a value; list several, as [{query: apikey}, {bearer: true}]");
+    }
+    if (mapping->kind != HR_SOURCE_BEARER) {
+        return (mapping->kind == HR_SOURCE_HEADER ? read_header : read_source_name)(source, value, mapping);
+    }
+    bool is_on = false;
+    set_header(mapping, HR_SPAN("Authorization"));
+    return hr_doc_bool(source->doc, value, "bearer", &is_on, source->problem) &&
+           (is_on || hr_config_fault_of_form(source, value, "bearer", "true; leave the source out to read no token"));
+}
+
+/* `place` is the attribute's own for its first source, and the next free one for the others. */
+static bool add_source(const struct hr_config_source *source, hr_doc_node node, struct hr_span attribute,
+                       uint32_t place, struct hr_api_config *config)
+{
+    const uint32_t first = find_mapping(config, attribute);
+    if (place == HR_ATTRIBUTES_MAX) {
+        return hr_doc_fault(source->doc, node, source->problem,
+                            "api.attributes can add at most %d attributes or sources",
+                            HR_ATTRIBUTES_MAX - HR_MAPPING_DEFAULTS);
+    }
+    struct hr_mapping *mapping = &config->mappings[place];
+    config->mapping_count += place == config->mapping_count;
+    set_mapping(config, place, attribute, HR_SPAN(""));
+    mapping->first = (uint8_t)first;
+    if (!hr_doc_is_null(source->doc, node) && !read_source(source, node, mapping)) {
+        return false;
+    }
+    config->query_places |= (uint32_t)(mapping->kind == HR_SOURCE_QUERY) << place;
+    return first >= HR_MAPPING_API_KEY || (place == first && mapping->kind == HR_SOURCE_HEADER) ||
+           hr_doc_fault(source->doc, node, source->problem, "%.*s is read from one header, which the gateway sets",
+                        (int)attribute.bytes, attribute.at);
+}
+
 /* seen: a bit for each mapping that the file has named. */
 static bool read_mapping(const struct hr_config_source *source, hr_doc_node key, uint64_t *seen,
                          struct hr_api_config *config)
 {
     hr_doc_node value = hr_doc_value(source->doc, key);
     struct hr_span attribute = hr_doc_text(source->doc, key);
-    struct hr_span header = hr_doc_is_null(source->doc, value) ? HR_SPAN("") : hr_doc_text(source->doc, value);
     if (!hr_attribute_name_is_valid(attribute)) {
         return hr_config_fault_of_form(source, key, "a key of api.attributes", "an attribute's name, as user_id");
     }
-    if (!hr_doc_is_null(source->doc, value) && !is_header_name(header)) {
-        return hr_config_fault_of_form(source, value, "a value of api.attributes", "a header's name, as X-User-Id");
-    }
     uint32_t place = find_mapping(config, attribute);
-    if (place == HR_ATTRIBUTES_MAX) {
-        return hr_doc_fault(source->doc, key, source->problem, "api.attributes can add at most %d attributes",
-                            HR_ATTRIBUTES_MAX - HR_MAPPING_DEFAULTS);
-    }
     if ((*seen >> place & 1) != 0) {
         return hr_doc_fault(source->doc, key, source->problem, "api.attributes has \"%.*s\" twice",
                             (int)attribute.bytes, attribute.at);
     }
     *seen |= UINT64_C(1) << place;
-    config->mapping_count += place == config->mapping_count;
-    set_mapping(&config->mappings[place], attribute, header);
+    if (hr_doc_kind(source->doc, value) != HR_DOC_LIST || hr_doc_count(source->doc, value) == 0) {
+        return add_source(source, value, attribute, place, config);
+    }
+    for (hr_doc_node item = hr_doc_first(source->doc, value); item != 0; item = hr_doc_next(source->doc, item)) {
+        if (!add_source(source, item, attribute, place, config)) {
+            return false;
+        }
+        place = config->mapping_count;
+    }
     return true;
 }
 

@@ -17,16 +17,23 @@
 /* The attributes that every node has, by their places in `mappings`. */
 enum { HR_MAPPING_IP, HR_MAPPING_METHOD, HR_MAPPING_PATH, HR_MAPPING_HOST, HR_MAPPING_API_KEY, HR_MAPPING_DEFAULTS };
 
-/* An attribute, and the header that it is read from. */
-struct hr_header_mapping {
+enum hr_source_kind { HR_SOURCE_HEADER, HR_SOURCE_QUERY, HR_SOURCE_COOKIE, HR_SOURCE_BEARER };
+
+/* An attribute, and one source that it is read from. Of an attribute's sources the earliest that is present counts. */
+struct hr_mapping {
     char attribute[HR_ATTRIBUTE_NAME_BYTES_MAX];
-    char header[HR_HEADER_NAME_BYTES_MAX]; /* in lower case */
+    char header[HR_HEADER_NAME_BYTES_MAX]; /* that has the source, in lower case */
+    char name[HR_HEADER_NAME_BYTES_MAX];   /* of the query parameter or cookie */
     uint8_t attribute_bytes, header_bytes; /* header_bytes 0: no header is read */
+    uint8_t name_bytes;
+    uint8_t kind;  /* enum hr_source_kind */
+    uint8_t first; /* the place of the attribute's first source */
 };
 
 struct hr_api_config {
     uint32_t mapping_count;
-    struct hr_header_mapping mappings[HR_ATTRIBUTES_MAX];
+    struct hr_mapping mappings[HR_ATTRIBUTES_MAX];
+    uint32_t query_places; /* a bit for each mapping of the query */
 
     /* Unless the file names them, these are the loopback and private networks, and hold only for the connection's peer:
      * a private address within X-Forwarded-For may be a client's. */

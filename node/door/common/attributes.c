@@ -1,6 +1,8 @@
 #include "node/door/common/attributes.h"
 
+#include "base/inline.h"
 #include "node/door/common/path.h"
+#include "node/door/common/source.h"
 #include "node/door/common/value.h"
 
 #define BIT(place) (UINT32_C(1) << (place))
@@ -36,7 +38,7 @@ struct hr_span hr_http_host(struct hr_span authority, char room[HR_ATTRIBUTE_VAL
     return fold(host_name(authority), 'A', room);
 }
 
-static void pack_pair(struct hr_packer *params, const struct hr_header_mapping *mapping, struct hr_span value)
+static void pack_pair(struct hr_packer *params, const struct hr_mapping *mapping, struct hr_span value)
 {
     hr_pack_text(params, (struct hr_span){mapping->attribute, mapping->attribute_bytes});
     hr_pack_text(params, value);
@@ -58,33 +60,83 @@ static struct hr_span target_of(const struct hr_gateway_request *from)
     return mapped_or(from, HR_MAPPING_PATH, from->path_below);
 }
 
+/* A mapping's value as it was written; empty if it is absent. False: the query has several. */
+static bool find_value(const struct hr_gateway_request *from, uint32_t place, struct hr_span *ret_value)
+{
+    const struct hr_mapping *mapping = &from->config->mappings[place];
+    *ret_value = mapped_or(from, place, HR_SPAN(""));
+    return mapping->kind != HR_SOURCE_QUERY ||
+           hr_http_source_find(mapping, mapped_or(from, HR_MAPPING_PATH, from->head->target), ret_value);
+}
+
+/* The message names the source alone, since its values may be secrets. */
+static void set_conflict(const struct hr_mapping *mapping, struct hr_fault *ret_fault)
+{
+    static const char *const texts[] = {[HR_SOURCE_HEADER] = "a header has several values, or is misspelt: ",
+                                        [HR_SOURCE_QUERY] = "a query parameter has several values: ",
+                                        [HR_SOURCE_COOKIE] = "a cookie has several values: ",
+                                        [HR_SOURCE_BEARER] = "a header has several bearer tokens: "};
+    hr_fault_set(ret_fault, HR_CODE_INVALID_ARGUMENT, texts[mapping->kind]);
+    hr_fault_quote(ret_fault, mapping->name_bytes > 0 ? (struct hr_span){mapping->name, mapping->name_bytes}
+                                                      : (struct hr_span){mapping->header, mapping->header_bytes});
+}
+
 bool hr_http_is_checkable(const struct hr_gateway_request *from, struct hr_fault *ret_fault)
 {
     uint32_t conflicting = from->head->conflicting & present_in(from);
+    for (uint32_t left = from->config->query_places; left != 0; left &= left - 1) {
+        struct hr_span value;
+        uint32_t place = (uint32_t)__builtin_ctz(left);
+        conflicting |= find_value(from, place, &value) ? 0 : BIT(place);
+    }
     if (conflicting != 0) {
-        const struct hr_header_mapping *mapping = &from->config->mappings[__builtin_ctz(conflicting)];
-        hr_fault_set(ret_fault, HR_CODE_INVALID_ARGUMENT, "a header has several values, or is misspelt: ");
-        hr_fault_quote(ret_fault, (struct hr_span){mapping->header, mapping->header_bytes});
+        set_conflict(&from->config->mappings[__builtin_ctz(conflicting)], ret_fault);
         return false;
     }
     return hr_http_path_is_clear(target_of(from), ret_fault);
+}
+
+/* Gives each attribute but those of ALWAYS_BITS its first source that is present. Returns a bit for each that won. */
+static uint32_t choose_sources(const struct hr_gateway_request *from, struct hr_span ret_values[HR_ATTRIBUTES_MAX])
+{
+    uint32_t chosen = 0, served = 0;
+    for (uint32_t left = (from->head->present & ~ALWAYS_BITS) | from->config->query_places; left != 0;
+         left &= left - 1) {
+        uint32_t place = (uint32_t)__builtin_ctz(left), attribute = BIT(from->config->mappings[place].first);
+        if ((served & attribute) == 0 && find_value(from, place, &ret_values[place]) && ret_values[place].bytes > 0) {
+            chosen |= BIT(place);
+            served |= attribute;
+        }
+    }
+    return chosen;
+}
+
+HR_APART static void pack_decoded(struct hr_packer *params, const struct hr_mapping *mapping, struct hr_span value)
+{
+    char decoded[HR_SOURCE_BYTES_MAX], room[HR_ATTRIBUTE_VALUE_BYTES_MAX];
+    pack_pair(params, mapping, hr_http_value(hr_http_source_decode(mapping, value, decoded), room));
 }
 
 static void pack_attributes(struct hr_packer *params, const struct hr_gateway_request *from, struct hr_span path)
 {
     char room[HR_ATTRIBUTE_VALUE_BYTES_MAX];
     const struct hr_http_request *head = from->head;
-    const struct hr_header_mapping *mappings = from->config->mappings;
+    const struct hr_mapping *mappings = from->config->mappings;
     const struct hr_ip_text client = hr_http_client_address(from->peer, &head->forwarded_for, from->config);
+    struct hr_span values[HR_ATTRIBUTES_MAX];
+    const uint32_t chosen = choose_sources(from, values);
     hr_pack_text(params, HR_SPAN("attributes"));
-    hr_pack_map(params, (uint32_t)__builtin_popcount(head->present | ALWAYS_BITS));
+    hr_pack_map(params, (uint32_t)__builtin_popcount(chosen | ALWAYS_BITS));
     pack_pair(params, &mappings[HR_MAPPING_IP], (struct hr_span){client.at, client.bytes});
     pack_pair(params, &mappings[HR_MAPPING_METHOD], fold(mapped_or(from, HR_MAPPING_METHOD, head->method), 'a', room));
     pack_pair(params, &mappings[HR_MAPPING_PATH], path);
     pack_pair(params, &mappings[HR_MAPPING_HOST], hr_http_host(mapped_or(from, HR_MAPPING_HOST, head->host), room));
-    for (uint32_t i = HR_MAPPING_API_KEY; i < from->config->mapping_count; i++) {
-        if ((head->present & BIT(i)) != 0) {
-            pack_pair(params, &mappings[i], hr_http_value(head->mapped[i], room));
+    for (uint32_t left = chosen; left != 0; left &= left - 1) {
+        const int place = __builtin_ctz(left);
+        if (mappings[place].kind == HR_SOURCE_HEADER) {
+            pack_pair(params, &mappings[place], hr_http_value(values[place], room));
+        } else {
+            pack_decoded(params, &mappings[place], values[place]);
         }
     }
 }

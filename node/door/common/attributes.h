@@ -17,7 +17,7 @@ struct hr_gateway_request {
     const struct hr_api_config *config;
 };
 
-/* False: nobody knows how the application will read a mapped header or the path. Pack nothing then. */
+/* False: nobody knows how the application will read a mapped source or the path. Pack nothing then. */
 HR_MUST bool hr_http_is_checkable(const struct hr_gateway_request *from, struct hr_fault *ret_fault);
 
 /* Every value is made valid (value.h). */

@@ -1,5 +1,6 @@
 #include "node/door/common/path.h"
 
+#include "node/door/common/escape.h"
 #include "node/door/common/value.h"
 
 /* The path so far. Bytes beyond the room are dropped, but their segments are counted, so that ".." still removes the
@@ -44,24 +45,6 @@ struct hr_span hr_http_target_path(struct hr_span target)
     return skip_authority(hr_http_before(hr_http_before(target, '?'), '#'));
 }
 
-static int digit_of(char c)
-{
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    return (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10 : -1;
-}
-
-/* Takes one byte or one escape from the text, which is not empty. A malformed escape stands for itself. */
-static char take(struct hr_span *text)
-{
-    const char *at = text->at;
-    bool is_escape = at[0] == '%' && text->bytes >= 3 && digit_of(at[1]) >= 0 && digit_of(at[2]) >= 0;
-    size_t taken = is_escape ? 3 : 1;
-    *text = (struct hr_span){at + taken, text->bytes - taken};
-    return is_escape ? (char)(digit_of(at[1]) * 16 + digit_of(at[2])) : at[0];
-}
-
 static bool is_separator(char c)
 {
     return c == '/' || c == '\\';
@@ -80,10 +63,10 @@ static bool take_again(struct hr_span *text, char *ret_byte)
     while (text->bytes - i >= 4 && memcmp(text->at + i, "25", 2) == 0) {
         i += 2;
     }
-    if (text->bytes - i < 2 || digit_of(text->at[i]) < 0 || digit_of(text->at[i + 1]) < 0) {
+    if (text->bytes - i < 2 || hr_http_digit_of(text->at[i]) < 0 || hr_http_digit_of(text->at[i + 1]) < 0) {
         return false;
     }
-    char c = (char)(digit_of(text->at[i]) * 16 + digit_of(text->at[i + 1]));
+    char c = (char)(hr_http_digit_of(text->at[i]) * 16 + hr_http_digit_of(text->at[i + 1]));
     if (!is_letter(c) && !is_separator(c) && (c < '0' || c > '9') && c != '-' && c != '.' && c != '_' && c != '~') {
         return false;
     }
@@ -152,7 +135,7 @@ static void read_byte(struct path *path, struct hr_span *left)
 {
     const char raw = left->at[0];
     const size_t bytes = left->bytes;
-    char c = take(left);
+    char c = hr_http_take(left);
     if (c == '%' && bytes - left->bytes == 3 && take_again(left, &c)) {
         path->has_unclear_segments = true;
     }
@@ -216,7 +199,7 @@ struct hr_span hr_http_literal_path(struct hr_span target, char room[HR_ATTRIBUT
     size_t bytes = 0;
     for (struct hr_span left = hr_http_target_path(target); left.bytes > 0 && bytes < sizeof(decoded);) {
         const struct hr_span before = left;
-        char c = take(&left);
+        char c = hr_http_take(&left);
         if (is_separator(c)) { /* its escape stays */
             c = before.at[0];
             left = (struct hr_span){before.at + 1, before.bytes - 1};

@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <strings.h>
 
+#include "node/door/common/source.h"
 #include "node/door/common/value.h"
 
 #define METHOD_BYTES_MAX 8192
@@ -60,6 +61,15 @@ static void keep_mapped(struct hr_http_request *request, uint32_t place, struct 
     request->mapped[place] = value;
 }
 
+static void keep_part(struct hr_http_request *request, uint32_t place, const struct hr_mapping *mapping,
+                      struct hr_span line)
+{
+    struct hr_span value = (request->present >> place & 1) != 0 ? request->mapped[place] : HR_SPAN("");
+    request->conflicting |= (uint32_t)!hr_http_source_find(mapping, line, &value) << place;
+    request->present |= (uint32_t)(value.bytes > 0) << place;
+    request->mapped[place] = value;
+}
+
 static void keep_known(struct reading *reading, struct hr_span value)
 {
     struct hr_http_request *request = reading->request;
@@ -92,14 +102,20 @@ static int on_header_value(llhttp_t *parser, const char *at, size_t bytes)
     }
     keep_known(reading, value);
     for (uint32_t i = 0; i < reading->config->mapping_count; i++) {
-        const struct hr_header_mapping *mapping = &reading->config->mappings[i];
+        const struct hr_mapping *mapping = &reading->config->mappings[i];
         const struct hr_span header = {mapping->header, mapping->header_bytes};
-        if (is_named(reading->name, header)) {
+        if (header.bytes != reading->name.bytes) {
+            continue;
+        }
+        bool is_it = is_named(reading->name, header);
+        if (is_it && mapping->kind != HR_SOURCE_HEADER) {
+            keep_part(reading->request, i, mapping, value);
+        } else if (is_it) {
             keep_mapped(reading->request, i, value);
             reading->spelt_right |= UINT32_C(1) << i;
         } else if (i >= HR_MAPPING_API_KEY && is_merged_with(reading->name, header)) {
             keep_mapped(reading->request, i, value);
-            reading->respelt |= (uint32_t)(i != HR_MAPPING_API_KEY) << i;
+            reading->respelt |= (uint32_t)(mapping->first != HR_MAPPING_API_KEY) << i;
         }
     }
     return HPE_OK;

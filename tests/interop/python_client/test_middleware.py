@@ -58,7 +58,8 @@ class MiddlewareCase(NodeCase):
 
     def forward_auth(self, scope):
         """What a gateway at the scope's peer address would get."""
-        lines = [b"X-Forwarded-Uri: " + scope["raw_path"], b"X-Forwarded-Method: " + scope["method"].encode(),
+        target = scope["raw_path"] + (b"?" + scope["query_string"] if "query_string" in scope else b"")
+        lines = [b"X-Forwarded-Uri: " + target, b"X-Forwarded-Method: " + scope["method"].encode(),
                  *(name + b": " + value for name, value in scope["headers"])]
         host, port = self.node.api.split(":")
         with socket.create_connection((host, port), cluster.ANSWER_S_MAX, (scope["client"][0], 0)) as connection:
@@ -111,6 +112,33 @@ class SameAttributes(MiddlewareCase):
 class SameAttributesBehindNamedProxies(SameAttributes):
     MORE = "api: {trusted_proxies: [127.0.0.1, private], attributes: {api_key: X-Other, host: X-Api-Key}}\n"
     OPTIONS = {"trusted_proxies": ["127.0.0.1", "private"], "attributes": {"api_key": "X-Other", "host": "X-Api-Key"}}
+
+
+class SameAttributesFromOtherSources(SameAttributes):
+    OPTIONS = {"attributes": {"api_key": [{"query": "k"}, {"cookie": "k"}, {"bearer": True}, "X-Api-Key"]}}
+    MORE = f"api: {json.dumps(OPTIONS)}\n"
+    PIECES = [b"a", b"a", b"%61", b"+", b"%20", b"%2B", b'"', b"\\", b"\\141", b"\\4", b"%", b"%ff", b"=", b"#", b"?",
+              b"y" * 2000]
+
+    def random_scope(self, dice):
+        def value():
+            text = b"".join(dice.choices(self.PIECES, k=dice.choice([0, 1, 1, 2, 3])))
+            return dice.choice([b"%s", b"%s", b'"%s"']) % text
+
+        def pairs(separator):
+            return separator.join(dice.choice([b"k=", b"%6B=", b"K=", b" k = ", b"k"]) + value()
+                                  for _ in range(dice.randint(0, 2)))
+
+        headers = [("Host", b"h"), ("X-Api-Key", b"last"),
+                   *(("Cookie", pairs(b";")) for _ in range(dice.randint(0, 2))),
+                   *(("Authorization", dice.choice([b"Bearer ", b"bearer \t", b"Basic ", b"Bearer"]) + value())
+                     for _ in range(dice.randint(0, 2)))]
+        return scope_of(headers, query_string=pairs(b"&").replace(b" ", b"+"))
+
+    def test_a_bad_source_is_refused_at_once(self):
+        for attributes in ({"user": {"param": "a"}}, {"user": {"query": "a", "cookie": "b"}}, {"user": [["a"]]},
+                           {"user": {"bearer": False}}, {"ip": {"query": "ip"}}):
+            self.assertRaises(ValueError, self.wrap, attributes=attributes)
 
 
 class SameAnswers(MiddlewareCase):

@@ -162,6 +162,81 @@ limits:
         self.assertGreaterEqual(time.monotonic() - start, 0.39)
 
 
+class Sources(NodeCase):
+    LIMITS = """limits:
+  - {name: per-key, key: [api_key], rate: 100/366d, amount: {from: own, max: 1k},
+     penalty: {within: 1h, on_status: [401], steps: [{after: 1, do: block, for: 1h}]}}
+"""
+    MORE = (re.search(r"a bearer token\n\n```yaml\n(.*?)```", MANUAL.read_text(), re.DOTALL)[1] + "    own: X-Own\n"
+            "log: {level: debug}\nsafe_attributes: [path]\naudit: {admitted: 100%, denied: 100%}\n")
+
+    def ask(self, query="", headers=()):
+        return self.send(auth([("X-Forwarded-Uri", f"/a?{query}"), *headers]))
+
+    def left(self, query="", headers=()):
+        response = self.ask(query, headers)
+        self.assertEqual(response.status, 200, response)
+        found = re.search(r";r=(\d+)", response.headers.get("RateLimit", ""))
+        return found and int(found[1])
+
+    def test_every_spelling_of_a_key_is_one_counter(self):
+        queries = ["apikey=a+b%2B", "apikey=%61%20b%2b", "x&%61pikey=a+b%2B&y=apikey=z", "apikey=a+b%2B#&apikey=z",
+                   "apikey=&apikey=a+b%2B&apikey=a%20b%2B&apikey"]
+        cookies = ["sid=a b+", 'x=1;sid = "a b+" ; y', "sid=a%20b%2B", r'sid="\141\040\b+"',
+                   'sid=""; sid=a b+; sid="a b+"']
+        requests = [*((query, []) for query in queries), *(("", [("Cookie", cookie)]) for cookie in cookies),
+                    ("", [("Cookie", "x=1"), ("Cookie", "sid=a b+")]), ("", [("X-Api-Key", "a b+")]),
+                    ("", [("Authorization", "Bearer a b+"), ("Authorization", "bEARER  \t a b+")])]
+        self.assertEqual([self.left(*one) for one in requests], list(range(99, 99 - len(requests), -1)))
+        appended = self.send(auth({"X-Forwarded-Uri": "/?apikey=forged"}, "/v1/auth/a?apikey=a+b%2B"))
+        self.assertIn(f";r={99 - len(requests)};", appended.headers["RateLimit"])
+
+    def test_the_first_source_that_is_present_counts(self):
+        cookie, bearer = ("Cookie", "sid=second"), ("Authorization", "Bearer third")
+        self.assertEqual([self.left("apikey=first", [bearer, cookie]), self.left("apikey=", [bearer, cookie]),
+                          self.left("", [bearer]), self.left("apikey=second")], [99, 99, 99, 98])
+        self.assertIsNone(self.left("APIKEY=a&xapikey=a", [("Cookie", "xsid=a"), ("Authorization", "Basic YQ=="),
+                                                           ("Authorization", "Bearerx"), ("Authorization", "Bearer")]))
+
+    def test_two_values_are_refused_and_charge_nothing(self):
+        key = "apikey=twice"
+        for query, headers, source in [
+                (f"{key}&apikey=other", [], 'query parameter has several values: "apikey"'),
+                (key, [("Cookie", "sid=twice"), ("Cookie", "sid=other")], 'cookie has several values: "sid"'),
+                (key, [("Authorization", "Bearer twice"), ("Authorization", "Bearer other")], "several bearer tokens")]:
+            response = self.ask(query, headers)
+            self.assert_problem(response, 400, source)
+            self.assertNotRegex(response.body, b"twice|other")
+        self.assertEqual(self.left(key), 99)
+
+    def test_any_bytes_are_limited(self):
+        for value in "%00%ff", "%", "%41" * 3000, "x" * 9000:
+            self.assertEqual([self.left(f"apikey={value}"), self.left("", [("Cookie", f"sid={value}")])], [99, 98])
+
+    def test_an_outcome_finds_the_same_key(self):
+        headers = {"Authorization": "Bearer guesser", "X-Headroom-Status": "401"}
+        self.assertEqual(self.send(auth(headers, "/v1/outcome", "POST")).status, 200)
+        self.assertEqual(self.ask("apikey=guesser").status, 429)
+
+    def test_an_amount_shows_in_the_headers_and_a_bad_one_is_no_outage(self):
+        self.assert_problem(self.ask("apikey=own", [("X-Own", "lots")]), 400, "attribute own gives the amount")
+        self.assertEqual(self.ask("apikey=closed", [("X-Own", "0")]).status, 429)
+        headers = self.ask("apikey=own", [("X-Own", "5k")]).headers
+        self.assertEqual(headers["RateLimit-Policy"], f'"per-key";q=1000;w={366 * 86400}')
+        self.assertIn(";r=999;", headers["RateLimit"])
+
+    def test_a_key_in_the_query_reaches_no_file(self):
+        def kept():
+            files = pathlib.Path(self.node.file).parent.rglob("*")
+            return b"".join(file.read_bytes() for file in files if file.is_file())
+
+        self.ask("apikey=zqxjmark&apikey=zqxjmark2")
+        self.send(auth({"X-Forwarded-Uri": "/%00?apikey=zqxjmark"}))
+        self.send(auth(target="/v1/auth/logged-path?apikey=zqxjmark"))
+        cluster.until("the decision is logged", lambda: b"/logged-path" in kept())
+        self.assertNotIn(b"zqxjmark", kept())
+
+
 class Configured(NodeCase):
     LIMITS = f"""limits:
   - {{name: per-user, key: [user], {HOURLY}}}

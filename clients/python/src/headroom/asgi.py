@@ -11,7 +11,7 @@ from http import HTTPStatus
 from typing import Any, Literal, TypeAlias, Unpack
 from urllib.parse import quote
 
-from . import _normalize
+from . import _normalize, _sources
 from ._async import AsyncClient, Release
 from ._decision import Decision
 from ._errors import Error, InvalidArgument, Unavailable
@@ -33,7 +33,6 @@ Headers: TypeAlias = list[tuple[bytes, bytes]]
 Status: TypeAlias = int | Literal["timeout"]
 
 DEFAULT_HEADERS = {"ip": "X-Forwarded-For", "api_key": "X-Api-Key"}
-REQUEST_LINE = ("method", "path", "host")
 FULL_DETAIL = "the rate limiter has no room for this request"
 
 
@@ -42,7 +41,8 @@ class RateLimitMiddleware:
     `api_key`, and answers as forward auth does. The application finds the decision in `scope["headroom"]`.
 
     nodes: the region's RPC addresses, with `options` as for `AsyncClient`; or a client to share.
-    attributes: more attributes, each with its header; or another header for a default one, or None for no header.
+    attributes: more attributes, or other sources for a default one. A source is a header's name, {"query": NAME},
+        {"cookie": NAME} or {"bearer": True}. Of a list the first that is present counts; None reads nothing.
     identify: returns further attributes for a request's scope, or None to leave it unchecked. It may be async.
     trusted_proxies: addresses, networks, "loopback" and "private", whose X-Forwarded-For is believed.
     max_delay: the longest wait for a leaky bucket, in seconds. A request with a longer delay is denied.
@@ -51,7 +51,7 @@ class RateLimitMiddleware:
     """
 
     def __init__(self, app: App, nodes: str | Iterable[str] | AsyncClient = "127.0.0.1:7400", *,
-                 attributes: Mapping[str, str | None] | None = None, identify: Identify | None = None,
+                 attributes: Mapping[str, _sources.Specs] | None = None, identify: Identify | None = None,
                  trusted_proxies: Iterable[str] | None = None, max_delay: float = 5.0,
                  x_ratelimit_headers: bool = False, report: bool = False, **options: Unpack[Options]) -> None:
         if isinstance(nodes, Client):
@@ -60,8 +60,9 @@ class RateLimitMiddleware:
             raise TypeError(f"give {min(options)!r} to the client, not to the middleware that shares it")
         self.app = app
         self.client = nodes if isinstance(nodes, AsyncClient) else AsyncClient(nodes, **options)
-        self._mappings = {name: header.lower().encode("ascii")
-                          for name, header in {**DEFAULT_HEADERS, **(attributes or {})}.items() if header}
+        specs: dict[str, _sources.Specs] = {**DEFAULT_HEADERS, **(attributes or {})}
+        self._sources = {name: _sources.parse(name, spec) for name, spec in specs.items()}
+        self._ip_header = next((source.name for source in self._sources.pop("ip")), b"")
         self._identify = identify
         self._proxies = _normalize.Proxies(trusted_proxies)
         self._max_delay = max_delay
@@ -141,10 +142,10 @@ class RateLimitMiddleware:
         raw = {
             "method": scope.get("method", "GET").encode(),
             "path": scope.get("raw_path") or quote(scope["path"], errors="replace").encode(),
-            "host": [b"", *_values(scope, b"host")][-1],
+            "host": [b"", *_sources.header_values(scope, b"host")][-1],
         }
-        for name, header in self._mappings.items():
-            if name != "ip" and (value := _mapped_value(scope, name, header)):
+        for name, sources in self._sources.items():
+            if value := _sources.first_value(scope, name, sources):
                 raw[name] = value
         return raw
 
@@ -152,28 +153,13 @@ class RateLimitMiddleware:
         raw = self._raw_values(scope)
         peer, _ = scope.get("client") or ("", 0)
         return {
-            "ip": self._proxies.client(peer, _values(scope, self._mappings.get("ip", b""))),
+            "ip": self._proxies.client(peer, _sources.header_values(scope, self._ip_header)),
             "method": _normalize.value(raw.pop("method")).upper(),
             "path": _normalize.path(raw.pop("path")),
             "host": _normalize.host(raw.pop("host")),
             **{name: _normalize.value(value) for name, value in raw.items()},
             **{name: _bounded(value) for name, value in more.items()},
         }
-
-
-def _values(scope: Scope, header: bytes, spelling: Callable[[bytes], bytes] = bytes.lower) -> list[bytes]:
-    """A header's values that are not empty."""
-    values = (value.strip(b" \t") for name, value in scope["headers"]
-              if len(name) == len(header) and spelling(name) == spelling(header))
-    return [value for value in values if value]
-
-
-def _mapped_value(scope: Scope, attribute: str, header: bytes) -> bytes | None:
-    """A gateway that removes a client's X-Plan leaves its X_Plan, so only an API key may be spelt otherwise."""
-    values = _values(scope, header, bytes.lower if attribute in REQUEST_LINE else _normalize.merged_name)
-    if len(set(values)) > 1 or (values and attribute != "api_key" and not _values(scope, header)):
-        raise InvalidArgument("INVALID_ARGUMENT", f'a header has several values, or is misspelt: "{header.decode()}"')
-    return values[0] if values else None
 
 
 def _bounded(value: Any) -> Any:
