@@ -1,6 +1,7 @@
 #include "chaos/check/key_space.h"
 
 #include <arpa/inet.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -184,6 +185,34 @@ static uint64_t draw_cost(struct hr_rng *rng)
     return hr_rng_chance(rng, 7, 8) ? 1 : hr_rng_below(rng, 11);
 }
 
+static const struct hr_span *value_in(const struct hr_params *params, struct hr_span name)
+{
+    for (uint32_t i = 0; i < params->attribute_count; i++) {
+        if (hr_span_equal(params->attributes[i].name, name)) {
+            return &params->attributes[i].value;
+        }
+    }
+    return NULL;
+}
+
+/* A key keeps its amount, so that its counter has a model: none, or half, twice or three times the limit's own. */
+static void add_amount(struct maker *maker, const struct hr_limit *limit, struct hr_params *params)
+{
+    static const uint64_t halves[4] = {0, 1, 4, 6};
+    uint64_t hash = 0, own = limit->rule.rate > 0 ? limit->rule.rate : limit->rule.capacity;
+    for (uint32_t i = 0; i < limit->key_count; i++) {
+        const struct hr_span *value = value_in(params, limit->key[i]);
+        hash = value != NULL ? hr_plain_hash(value->at, value->bytes, hash) : hash;
+    }
+    uint64_t amount = (own * halves[(hash + 2) % 4] + 1) / 2;
+    if (amount > 0 && params->attribute_count < ATTRIBUTES_MAX && value_in(params, limit->amount_from) == NULL) {
+        char *at = maker->universe->text + maker->text_used;
+        size_t bytes = (size_t)snprintf(at, VALUE_BYTES_MAX, "%" PRIu64, amount);
+        maker->text_used += bytes;
+        params->attributes[params->attribute_count++] = (struct hr_attribute){limit->amount_from, {at, bytes}};
+    }
+}
+
 static void draw_params(struct maker *maker, struct hr_params *params)
 {
     *params = (struct hr_params){.present = HR_PARAM_BIT(HR_PARAM_ATTRIBUTES) | HR_PARAM_BIT(HR_PARAM_COST) |
@@ -194,6 +223,11 @@ static void draw_params(struct maker *maker, struct hr_params *params)
             hr_rng_chance(&maker->rng, 31, 32)) {
             params->attributes[params->attribute_count++] =
                 (struct hr_attribute){maker->attributes[i].name, draw_value(maker, &maker->attributes[i])};
+        }
+    }
+    for (uint32_t i = 0; i < maker->file->limit_count; i++) {
+        if (maker->file->limits[i].amount_from.bytes > 0) {
+            add_amount(maker, &maker->file->limits[i], params);
         }
     }
     params->cost = maker->is_per_customer ? 1 : draw_cost(&maker->rng);
@@ -271,9 +305,11 @@ static bool add_touch(struct maker *maker, const struct hr_match *match, uint32_
         return false;
     }
     if (hr_terms_mode(&terms, limit) == HR_ENFORCE) {
-        uint32_t variant = hr_variants_place(&maker->universe->variants, index, terms.override);
-        shape->touches[shape->touch_count++] = (struct hr_sim_touch){
-            variant, number_counter(maker, match, index, variant), hr_terms_cost(&terms, shape->cost)};
+        uint32_t place = hr_variants_add(&maker->universe->variants, index, &terms);
+        uint32_t variant = place != UINT32_MAX ? place : index, counter = number_counter(maker, match, index, variant);
+        maker->has_no_model[counter] |= place == UINT32_MAX;
+        shape->touches[shape->touch_count++] =
+            (struct hr_sim_touch){variant, counter, hr_terms_cost(&terms, shape->cost)};
         shape->holds |= limit->rule.algorithm == HR_CONCURRENCY;
         shape->has_penalty |= limit->penalty != NULL;
     }
@@ -396,7 +432,7 @@ static bool make_room(struct maker *maker)
     maker->has_no_model = calloc(maker->counters_room, sizeof(*maker->has_no_model));
     maker->weights = calloc(maker->keys, sizeof(*maker->weights));
     universe->counter_limits = calloc(maker->counters_room, sizeof(*universe->counter_limits));
-    universe->watched = calloc(universe->limits->limit_count + 1, sizeof(*universe->watched));
+    universe->watched = calloc(universe->variants.room, sizeof(*universe->watched));
     universe->shapes = calloc(universe->shape_count, sizeof(*universe->shapes));
     universe->unpacked = calloc(universe->shape_count, sizeof(*universe->unpacked));
     universe->text = malloc((size_t)universe->shape_count * (SHAPE_TEXT_BYTES + SHAPE_PACKED_BYTES));

@@ -2,13 +2,17 @@
 
 #include <stdlib.h>
 
+#include "limiter/policy/version.h"
+
 bool hr_variants_init(struct hr_variants *variants, const struct hr_limits_file *file)
 {
     uint32_t count = file->limit_count;
     for (uint32_t i = 0; i < file->limit_count; i++) {
         count += file->limits[i].override_count;
     }
-    variants->all = calloc(count + 1, sizeof(*variants->all));
+    variants->first_amount = count;
+    variants->room = count + HR_AMOUNT_VARIANTS_MAX;
+    variants->all = calloc(variants->room, sizeof(*variants->all));
     variants->first = calloc(file->limit_count + 1, sizeof(*variants->first));
     variants->file = (struct hr_limits_file){.limit_count = count, .limits = variants->all, .policy = file->policy};
     if (variants->all == NULL || variants->first == NULL) {
@@ -26,6 +30,28 @@ bool hr_variants_init(struct hr_variants *variants, const struct hr_limits_file 
         }
     }
     return true;
+}
+
+uint32_t hr_variants_add(struct hr_variants *variants, uint32_t limit, const struct hr_terms *terms)
+{
+    if (!terms->has_amount) {
+        return hr_variants_place(variants, limit, terms->override);
+    }
+    struct hr_limit variant = variants->all[limit];
+    variant.rule = hr_terms_numbers(terms, &variants->all[limit]);
+    variant.denies_all = terms->amount == 0;
+    for (uint32_t place = variants->first_amount; place < variants->file.limit_count; place++) {
+        const struct hr_limit *known = &variants->all[place];
+        if (hr_span_equal(known->name, variant.name) && hr_rule_is_same(&known->rule, &variant.rule) &&
+            known->denies_all == variant.denies_all) {
+            return place;
+        }
+    }
+    if (variants->file.limit_count == variants->room) {
+        return UINT32_MAX;
+    }
+    variants->all[variants->file.limit_count] = variant;
+    return variants->file.limit_count++;
 }
 
 void hr_variants_deinit(struct hr_variants *variants)

@@ -1,5 +1,5 @@
 /* Variants: a limits file as the checkers see it. They know plain limits only, so each override becomes a limit of its
- * own, with the same name, behind the limits of the file.
+ * own, with the same name, behind the limits of the file. So does each amount that a request gives, behind those.
  *
  * Thread: any. Memory: heap. */
 #ifndef HR_CHAOS_CHECK_VARIANTS_H
@@ -9,12 +9,16 @@
 #include <stdint.h>
 
 #include "base/err.h"
+#include "limiter/policy/terms.h"
 #include "node/config/limits/limits_yaml.h"
+
+#define HR_AMOUNT_VARIANTS_MAX 256
 
 struct hr_variants {
     struct hr_limits_file file;
     struct hr_limit *all;
-    uint32_t *first; /* of each limit of the file: the place of its first override */
+    uint32_t *first;             /* of each limit of the file: the place of its first override */
+    uint32_t first_amount, room; /* places */
 };
 
 /* The file is borrowed. False: no memory. Deinit in either case. */
@@ -26,6 +30,9 @@ static inline uint32_t hr_variants_place(const struct hr_variants *variants, uin
 {
     return override == 0 ? limit : variants->first[limit] + override - 1;
 }
+
+/* The place for a request's terms, which is added if they have a new amount. UINT32_MAX: there are too many. */
+uint32_t hr_variants_add(struct hr_variants *variants, uint32_t limit, const struct hr_terms *terms);
 
 /* Do the checkers have a model of this limit's counters? */
 static inline bool hr_limit_is_modelled(const struct hr_limit *limit)

@@ -154,6 +154,13 @@ static bool has_key(const struct hr_sample *sample, const struct hr_limit *limit
     return found == limit->key_count;
 }
 
+struct hr_request hr_sample_add_amount(struct hr_sample *sample, const struct hr_limit *limit)
+{
+    uint64_t own = limit->rule.rate > 0 ? limit->rule.rate : limit->rule.capacity;
+    add(sample, limit->amount_from, limit->denies_all ? REQUESTS_PER_CAPACITY : 2 * own);
+    return request_of(sample);
+}
+
 struct hr_request hr_sample_request(struct hr_sample *sample, const struct hr_limit *limit, uint32_t override)
 {
     const struct hr_rule *rule = override > 0 ? &limit->overrides[override - 1].rule : &limit->rule;

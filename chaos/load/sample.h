@@ -21,4 +21,7 @@ struct hr_sample {
  * sample. The limit may not apply after all: no attribute can satisfy a condition on a signal, for example. */
 struct hr_request hr_sample_request(struct hr_sample *sample, const struct hr_limit *limit, uint32_t override);
 
+/* The last request, with twice the limit's number in the attribute of its `amount`. */
+struct hr_request hr_sample_add_amount(struct hr_sample *sample, const struct hr_limit *limit);
+
 #endif

@@ -29,6 +29,7 @@
 struct key {
     uint32_t check;
     uint32_t variant; /* the group's limit or override (variants.h) */
+    bool has_amount;  /* its variant is then one of that name with an amount */
 };
 
 struct fitter {
@@ -59,6 +60,9 @@ static enum hr_err add_group(struct fitter *fitter, const struct hr_limit *limit
         struct key *key = &fitter->keys[fitter->key_count++];
         fitter->sample.serial = fitter->key_count;
         struct hr_request request = hr_sample_request(&fitter->sample, limit, override);
+        key->has_amount =
+            limit->amount_from.bytes > 0 && override == 0 && (limit->denies_all || i / ABUSER_ONE_IN % 2 == 1);
+        request = key->has_amount ? hr_sample_add_amount(&fitter->sample, limit) : request;
         request.limits = &limit->name;
         request.limit_count = i % ABUSER_ONE_IN == 0;
         key->variant = variant;
@@ -91,8 +95,11 @@ static uint32_t count_touches(const struct hr_shape *shape)
 static const struct hr_sim_touch *find_target(const struct fitter *fitter, const struct key *key)
 {
     const struct hr_shape *shape = &fitter->space->shapes[key->check];
+    const struct hr_limit *limits = fitter->space->limits->limits;
     for (uint32_t i = 0; i < count_touches(shape); i++) {
-        if (shape->touches[i].limit == key->variant) {
+        uint32_t variant = shape->touches[i].limit;
+        if (key->has_amount ? hr_span_equal(limits[variant].name, limits[key->variant].name)
+                            : variant == key->variant) {
             return &shape->touches[i];
         }
     }

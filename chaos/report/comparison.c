@@ -254,7 +254,7 @@ static void put_chart(const struct hr_limit *limit, const struct hr_limit_compar
     const struct hr_comparison total = hr_comparison_total(comparison->phases);
     struct hr_page_chart chart = {.time = axis, .slots = comparison->slots, .burst = rule->capacity * counters};
     bool is_rate = hr_algorithm_is_bucket(rule->algorithm) && limit->key_count == 0 && limit->shard_by.bytes == 0;
-    if (is_rate && limit->cost_count == 0 && limit->override_count == 0) {
+    if (is_rate && limit->cost_count == 0 && limit->override_count == 0 && limit->amount_from.bytes == 0) {
         const struct hr_u128 scaled = hr_u128_mul(rule->rate * counters, 1000 * HR_NS_PER_S);
         chart.line_milli = hr_u128_saturate(hr_u128_div(scaled, rule->period_ns), UINT32_MAX);
     }

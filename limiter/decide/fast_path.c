@@ -15,7 +15,8 @@ static inline struct verdict judge_all(struct hr_limiter *limiter, struct hr_tou
     struct verdict verdict = {.can = cost > 0 && count > 0 ? HR_FAST_READS | HR_FAST_CHARGES : 0, .all_fit = true};
     for (uint32_t i = 0; verdict.can != 0 && i < count; i++) {
         const struct hr_version *version = touched[i].version;
-        bool qualifies = version->path == HR_PATH_FAST && !touched[i].terms.has_cost && cost <= version->rule.capacity;
+        bool qualifies = version->path == HR_PATH_FAST && !touched[i].terms.has_cost && !touched[i].terms.has_amount &&
+                         cost <= version->rule.capacity;
         verdict.can &= qualifies ? hr_model_fast_judge(limiter, &touched[i], cost, now) : 0;
         verdict.all_fit &= verdict.can != 0 && touched[i].fits;
     }
@@ -35,7 +36,7 @@ static inline bool admit(struct hr_limiter *limiter, const struct hr_prepared *p
     for (uint32_t i = 0; i < count; i++) {
         touched[i].version = hr_limiter_version(limiter, prepared->limits[i]);
         touched[i].id = prepared->ids[i];
-        touched[i].terms.has_cost = false;
+        touched[i].terms.has_cost = touched[i].terms.has_amount = false;
     }
     const struct verdict verdict = judge_all(limiter, touched, count, cost, now);
     bool is_admitted = (verdict.can & HR_FAST_CHARGES) != 0 && verdict.all_fit;

@@ -98,6 +98,23 @@ static enum hr_err read_anchor_day(const struct hr_limit *limit, const struct hr
     return HR_OK;
 }
 
+/* An amount with its period, as "600/m" or "1M/month". NULL, or what is wrong with it. */
+static const char *read_amount_per(const struct hr_rule *rule, struct hr_span text, uint64_t *ret_amount)
+{
+    struct hr_rate rate = {0};
+    struct hr_quota_text quota = {0};
+    bool is_rate = hr_rate_parse_or_zero(text, &rate) == HR_OK, is_quota = hr_quota_parse(text, &quota) == HR_OK;
+    if (!is_rate && !is_quota) {
+        return " gives the amount, but is not a whole number such as 600 or 10k";
+    }
+    bool has_calendar = hr_algorithm_has_calendar(rule->algorithm);
+    if (has_calendar ? !is_quota || quota.unit != rule->unit : !is_rate || rate.period_ns != rule->period_ns) {
+        return " gives the amount, but for another period than the limit's";
+    }
+    *ret_amount = has_calendar ? quota.amount : rate.amount;
+    return NULL;
+}
+
 /* An empty value counts as absent: gateways send one for a customer whose record has no number. */
 static enum hr_err read_amount(const struct hr_limit *limit, const struct hr_staged *staged, struct hr_terms *terms,
                                struct hr_request_fault *ret_fault)
@@ -107,9 +124,10 @@ static enum hr_err read_amount(const struct hr_limit *limit, const struct hr_sta
     if (value == NULL || value->bytes == 0) {
         return HR_OK;
     }
-    if (!read_whole(*value, &amount) && hr_amount_parse_or_zero(*value, &amount) != HR_OK) {
-        return attribute_error(limit, limit->amount_from,
-                               HR_SPAN(" gives the amount, but is not a whole number such as 600 or 10k"), ret_fault);
+    bool is_number = read_whole(*value, &amount) || hr_amount_parse_or_zero(*value, &amount) == HR_OK;
+    const char *problem = is_number ? NULL : read_amount_per(&limit->rule, *value, &amount);
+    if (problem != NULL) {
+        return attribute_error(limit, limit->amount_from, hr_span_of(problem), ret_fault);
     }
     terms->has_amount = true;
     terms->amount = hr_min(amount, limit->amount_max != 0 ? limit->amount_max : HR_COST_MAX);

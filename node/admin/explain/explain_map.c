@@ -77,10 +77,17 @@ static uint32_t pack_terms(struct hr_packer *out, const struct hr_explain *expla
         count++;
     }
     if (terms->override > 0) {
-        const struct hr_override *override = &limit->overrides[terms->override - 1];
         hr_pack_number_field(out, "override", terms->override);
-        hr_pack_number_field(out, "limit", override->denies_all ? 0 : override->rule.capacity);
-        count += 2;
+        count++;
+    }
+    if (terms->has_amount) {
+        hr_pack_number_field(out, "amount", terms->amount);
+        count++;
+    }
+    if (terms->override > 0 || terms->has_amount) {
+        hr_pack_number_field(out, "limit",
+                             hr_terms_deny_all(terms, limit) ? 0 : hr_terms_numbers(terms, limit).capacity);
+        count++;
     }
     if (terms->anchor_day != 0 || limit->anchor_day != 0) {
         hr_pack_number_field(out, "anchor_day", terms->anchor_day != 0 ? terms->anchor_day : limit->anchor_day);

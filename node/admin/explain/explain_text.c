@@ -128,6 +128,28 @@ static void print_rules(FILE *out, const struct hr_explain *explain)
 
 /* Limits */
 
+static void print_numbers(FILE *out, const struct hr_rule *rule, bool denies_all)
+{
+    (void)fprintf(out, ": limit %" PRIu64, denies_all ? 0 : rule->capacity);
+    if (rule->rate > 0 && !denies_all) {
+        (void)fprintf(out, ", %" PRIu64 " per ", rule->rate);
+        print_period(out, rule->period_ns);
+    }
+    (void)fputc('\n', out);
+}
+
+static void print_amount(FILE *out, const struct hr_limit *limit, const struct hr_terms *terms)
+{
+    const struct hr_rule rule = hr_terms_numbers(terms, limit);
+    (void)fprintf(out, "  amount from %.*s", (int)limit->amount_from.bytes, limit->amount_from.at);
+    if (!terms->has_amount) {
+        (void)fputs(": not given\n", out);
+        return;
+    }
+    (void)fputs(terms->amount != 0 && terms->amount == limit->amount_max ? ", at its max" : "", out);
+    print_numbers(out, &rule, terms->amount == 0);
+}
+
 static void print_override(FILE *out, const struct hr_explain *explain, const struct hr_limit *limit, uint32_t number)
 {
     if (number == 0) {
@@ -135,13 +157,8 @@ static void print_override(FILE *out, const struct hr_explain *explain, const st
         return;
     }
     const struct hr_override *override = &limit->overrides[number - 1];
-    (void)fprintf(out, "  override %" PRIu32 ": limit %" PRIu64, number,
-                  override->denies_all ? 0 : override->rule.capacity);
-    if (override->rule.rate > 0 && !override->denies_all) {
-        (void)fprintf(out, ", %" PRIu64 " per ", override->rule.rate);
-        print_period(out, override->rule.period_ns);
-    }
-    (void)fputc('\n', out);
+    (void)fprintf(out, "  override %" PRIu32, number);
+    print_numbers(out, &override->rule, override->denies_all);
     print_when(out, explain->staged, override->when, "    ");
 }
 
@@ -171,6 +188,9 @@ static void print_terms(FILE *out, const struct hr_explain *explain, const struc
     }
     if (limit->override_count > 0) {
         print_override(out, explain, limit, terms->override);
+    }
+    if (limit->amount_from.bytes > 0) {
+        print_amount(out, limit, terms);
     }
     if (terms->anchor_day != 0 || limit->anchor_day != 0) {
         (void)fprintf(out, "  the month begins on day %d\n",

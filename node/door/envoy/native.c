@@ -1,10 +1,15 @@
 #include "node/door/envoy/native.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "base/minmax.h"
 #include "node/door/common/attributes.h"
 #include "node/door/common/path.h"
 #include "node/door/common/seconds.h"
 #include "node/door/common/value.h"
+
+#define LIMIT_TEXT_BYTES 40
 
 struct attributes {
     uint32_t count;
@@ -12,6 +17,7 @@ struct attributes {
     const struct hr_envoy_descriptor *payers[HR_ATTRIBUTES_MAX]; /* whose hits its limits take; NULL: nobody's */
     struct hr_span names[HR_ATTRIBUTES_MAX];
     char name_rooms[HR_ATTRIBUTES_MAX][HR_ATTRIBUTE_NAME_BYTES_MAX];
+    char limit_rooms[HR_ATTRIBUTES_MAX][LIMIT_TEXT_BYTES];
 };
 
 /* --- what a request asks for --- */
@@ -134,6 +140,45 @@ static bool add(struct attributes *attributes, struct hr_envoy_entry entry, cons
     return true;
 }
 
+/* As a limits file writes it: "100/minute", "100/120s". */
+static struct hr_span text_of(struct hr_envoy_rate rate, char room[LIMIT_TEXT_BYTES])
+{
+    size_t bytes = (size_t)snprintf(room, LIMIT_TEXT_BYTES, "%" PRIu32 "/", rate.requests);
+    if (rate.unit == HR_ENVOY_NO_UNIT) {
+        return (struct hr_span){room, bytes - 1};
+    }
+    if (rate.multiplier > 1) {
+        bytes += (size_t)snprintf(room + bytes, LIMIT_TEXT_BYTES - bytes, "%" PRIu64 "s", hr_envoy_window_s(rate));
+        return (struct hr_span){room, bytes};
+    }
+    for (const char *name = hr_envoy_unit_name(rate.unit); *name != '\0'; name++) {
+        room[bytes++] = name_byte(*name);
+    }
+    return (struct hr_span){room, bytes};
+}
+
+/* A descriptor's limit is for a limit's `amount`. It becomes the attribute `limit`, if it is the first, and KEY.limit
+ * after the descriptor's last entry. It takes only room that the entries have left. */
+static void add_limit(struct attributes *attributes, const struct hr_envoy_descriptor *descriptor)
+{
+    char key[HR_ATTRIBUTE_NAME_BYTES_MAX];
+    const struct hr_span suffix = HR_SPAN(".limit");
+    if (attributes->count == HR_ATTRIBUTES_MAX || descriptor->entry_count == 0) {
+        return;
+    }
+    const struct hr_span text = text_of(descriptor->limit, attributes->limit_rooms[attributes->count]);
+    const struct hr_span name = name_of(descriptor->entries[descriptor->entry_count - 1].key, key);
+    const size_t bytes = hr_min(name.bytes, sizeof(key) - suffix.bytes);
+    memmove(key, name.at, bytes);
+    memcpy(key + bytes, suffix.at, suffix.bytes);
+    (void)add(attributes, (struct hr_envoy_entry){HR_SPAN("limit"), text}, NULL);
+    const uint32_t place = attributes->count;
+    if (add(attributes, (struct hr_envoy_entry){{key, bytes + suffix.bytes}, text}, NULL) &&
+        attributes->count > place) {
+        attributes->entries[place].key = attributes->names[place]; /* `key` ends with this call */
+    }
+}
+
 static bool collect(const struct hr_envoy_request *request, enum hr_method method, struct attributes *attributes)
 {
     attributes->count = 0;
@@ -248,6 +293,11 @@ static bool pack(const struct hr_envoy_request *request, enum hr_method method, 
     struct attributes attributes;
     if (!collect(request, method, &attributes)) {
         return false;
+    }
+    for (size_t i = 0; i < request->descriptor_count; i++) {
+        if (request->descriptors[i].has_limit) {
+            add_limit(&attributes, &request->descriptors[i]);
+        }
     }
     const struct hr_envoy_descriptor *report = method == HR_METHOD_REPORT ? first_for(request, method) : NULL;
     if (report != NULL) {

@@ -70,7 +70,7 @@
  * The results of `explain` and of a peek, as far as the page uses them (docs/PROTOCOL.md).
  * @typedef {{attribute: string, present: boolean, holds?: boolean}} Requirement
  * @typedef {{name: string, touched: boolean, key: Requirement[], when: Requirement[], error?: string, cost?: number,
- *            override?: number}} ExplainedLimit
+ *            override?: number, amount?: number}} ExplainedLimit
  * @typedef {{attributes?: Record<string, string>, rule?: {name: string, action: string} | null,
  *            limits: ExplainedLimit[]}} Explanation
  * @typedef {{name: string, allowed: boolean, mode: string, limit: number, remaining: number,

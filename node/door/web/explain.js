@@ -58,6 +58,7 @@ function counterRow(counter, explained) {
         counter.mode === "shadow" && "in shadow",
         explained?.cost !== undefined && `costs ${whole(explained.cost)}`,
         explained?.override !== undefined && `override ${explained.override}`,
+        explained?.amount !== undefined && `amount ${whole(explained.amount)}`,
     ];
     return [
         counter.name,

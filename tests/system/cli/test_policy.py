@@ -149,6 +149,15 @@ limits: [{name: a, key: k, rate: 2/h}, {name: b, key: [org, user], rate: 9/h}]
 
 
 class Explain(cli.Case):
+    def test_an_amount_is_shown_with_its_source(self):
+        def explain(*more):
+            return self.prints("explain", "--limits", SAAS.replace("saas", "own-amounts"), "api_key=a", *more)
+
+        self.assertIn("  amount from rpm: not given\n", explain())
+        self.assertIn("  amount from rpm: limit 100, 600 per 1m\n", explain("rpm=600"))
+        self.assertIn("  amount from rpm, at its max: limit 1667, 10000 per 1m\n", explain("rpm=1M"))
+        self.assertRegex(explain("rpm=600", "--json"), '"amount": ?600, ?"limit": ?100')
+
     def test_text_shows_the_rules_cost_and_override(self):
         text = self.prints("explain", "--limits", SAAS, "org=acme", "plan=pro", "route=batch", "items=7")
         self.assertEqual(text, """\

@@ -30,6 +30,8 @@ limits:
      penalty: {within: 1h, on_status: [401], steps: [{after: 3, do: block, for: 1h}]}}
   - {name: yearly, key: [api_key], quota: 9/year, when: {path: /yearly}}
   - {name: files, key: [reader], quota: 9/year, when: {path: "/files/*"}}
+  - {name: bought, key: [buyer], quota: 2/year, amount: {from: limit, max: 50}}
+  - {name: team, key: [team], rate: 2/300d, amount: {from: team.limit}}
 """
 FOLDER = """domain: folder
 descriptors:
@@ -121,6 +123,22 @@ class Hits(Case):
         self.send(1, descriptor("headroom=charge", "model=large", hitsAddend=50))
         self.send(2, descriptor("headroom=charge", "model=large", "user=ann"))
         self.assertEqual(self.spent(user="ann", model="large"), {"requests": 1, "by-model": 55})
+
+    def test_a_descriptors_limit_feeds_an_amount(self):
+        def status(*descriptors):
+            answer = self.connections[0].should_rate_limit(request("native", *descriptors))
+            first = answer["statuses"][0]
+            limit = first.get("currentLimit", {}).get("requestsPerUnit")
+            return answer["overallCode"], limit, first.get("limitRemaining")
+
+        def buyer(requests, unit="YEAR"):
+            return descriptor("buyer=ann", limit={"requestsPerUnit": requests, "unit": unit})
+
+        team = descriptor("kind=a", "team=red", limit={"requestsPerUnit": 7, "unit": "DAY", "unitMultiplier": 300})
+        self.assertEqual([status("buyer=ann"), status(buyer(10)), status(buyer(500)), status(buyer(30), team)],
+                         [("OK", 2, 1), ("OK", 10, 8), ("OK", 50, 47), ("OK", 7, 6)])
+        self.assertEqual([status(buyer(*limit))[0] for limit in ([4], [0], [30, "HOUR"])], ["OVER_LIMIT"] * 3)
+        self.assertEqual(status(buyer(30)), ("OK", 30, 25))
 
     def test_dot_segments_do_not_lead_out_of_a_limit(self):
         for path, code in ("/files/../x", "OVER_LIMIT"), ("/x/../files/a", "OK"), ("/x/../y", "OK"):
