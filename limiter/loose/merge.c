@@ -205,7 +205,8 @@ bool hr_usage_merge_period(const struct hr_usage_counter *counter, const struct 
 void hr_usage_merge_saved(struct hr_usage_counter *counter, const struct hr_usage *saved, uint64_t level)
 {
     const struct hr_usage_regions *regions = &counter->pool->regions;
-    uint64_t units = hr_usage_excess(level, saved->presumed);
+    uint64_t units = level, apart = hr_usage_totals_net(hr_usage_totals(saved, hr_usage_orphans(counter->pool)));
+    bool has_totals = false;
     for (uint32_t region = 0; region < regions->count; region++) {
         struct hr_usage_totals ours = hr_usage_totals(counter->record, region), theirs = hr_usage_totals(saved, region);
         bool is_merged = ours.generation == theirs.generation || (ours.generation == 0 && region != regions->self);
@@ -213,7 +214,10 @@ void hr_usage_merge_saved(struct hr_usage_counter *counter, const struct hr_usag
             hr_usage_set_totals(counter->record, region, greater(ours, theirs));
         }
         units = hr_usage_excess(units, is_merged || region != regions->self ? hr_usage_totals_net(theirs) : 0);
+        apart += is_merged || region != regions->self ? 0 : hr_usage_totals_net(theirs);
+        has_totals |= !hr_usage_totals_are_empty(theirs);
     }
+    units = has_totals ? hr_min(units, apart) : units; /* this counter may have any other excess already */
     hr_usage_bound_orphans(counter, 0);
     uint64_t missing = hr_usage_excess(units, orphans_of(counter).spent);
     if (missing > 0 && !hr_defect(ORPHANS_UNSHARED)) {

@@ -49,8 +49,8 @@ void hr_usage_refund_previous(struct hr_usage_counter *counter, const struct hr_
  * that its holder knows. Returns true if that holder lacks orphans. */
 bool hr_usage_merge_period(const struct hr_usage_counter *counter, const struct hr_usage *theirs, bool is_whole);
 
-/* Merges this region's own saved record of decaying usage, whose counter has `level` units now. Books those that it
- * spent in another generation. */
+/* Merges this region's own saved record of decaying usage, whose counter has `level` known units now. Books those that
+ * it spent in another generation. */
 void hr_usage_merge_saved(struct hr_usage_counter *counter, const struct hr_usage *saved, uint64_t level);
 
 #endif

@@ -55,6 +55,19 @@ static void merge_period(struct hr_usage_counter *counter, const struct hr_usage
                        counter->context);
 }
 
+/* What was presumed for silent regions is taken out of `theirs`, or it would stay as real usage. In a log it shares
+ * its entries with real units. */
+static void merge_decaying(struct hr_usage_counter *counter, const struct hr_usage *saved, union hr_state *theirs)
+{
+    const struct hr_rule *rule = &counter->version->rule;
+    if (hr_algorithm_has_log(rule->algorithm)) {
+        (void)hr_sliding_log_thin(&theirs->sliding_log, counter->context->logs, 0, saved->presumed);
+    } else if (saved->presumed > 0) {
+        hr_state_give_back(theirs, rule, saved->presumed, counter->context);
+    }
+    hr_usage_merge_saved(counter, saved, hr_state_spent(theirs, rule, counter->context));
+}
+
 /* Merges a loose counter's totals, and books their growth in a period. False: the backup's usage does not
  * count, because its period is over, it has been reset, or a strict entry has it. */
 static bool merge_usage(struct hr_cell *cell, const struct hr_version *version, union hr_state *theirs,
@@ -90,7 +103,7 @@ static bool merge_usage(struct hr_cell *cell, const struct hr_version *version, 
     if (is_periodic) {
         merge_period(&counter, &saved.record, theirs);
     } else if (!hr_defect(RESTORE_NO_TOTALS)) {
-        hr_usage_merge_saved(&counter, &saved.record, hr_state_spent(theirs, rule, context));
+        merge_decaying(&counter, &saved.record, theirs);
     }
     return true;
 }

@@ -1,4 +1,5 @@
 /* Loose caps: what is presumed for silent regions, how it denies, and when it is given back. */
+#include "limiter/persist/merge.h"
 #include "tests/lib/chosen_defect.h"
 #include "tests/unit/region/global/loose/world.h"
 
@@ -227,6 +228,31 @@ static void a_log_gives_back_no_real_unit_for_what_was_presumed_anew(void **stat
     finish();
 }
 
+static void a_returning_owner_brings_no_presumed_usage_back(void **state)
+{
+    (void)state;
+    for (int algorithm = 0; algorithm < HR_CONCURRENCY; algorithm++) {
+        struct fixture *a = &world.regions[A];
+        struct hr_range_cursor cursor;
+        struct hr_counter_snapshot snapshot;
+        struct hr_lease_snapshot lease;
+        start(slow(algorithm, 300));
+        cut();
+        assert_int_equal(take(A, 10), 10);
+        hr_range_cursor_init(&cursor, ALL_IDS);
+        assert_int_equal(hr_limiter_range_next(a->limiter, &cursor, HR_RANGE_EXACT, a->now, &snapshot, &lease),
+                         HR_RANGE_COUNTER);
+        heal();
+        for (int round = 0; round < 2; round++) {
+            assert_int_equal(hr_limiter_merge(a->limiter, &snapshot, false, a->now), HR_OK);
+            run_ms(5000);
+            assert_int_equal(fixture_remaining(a, ANN, "l"), 290);
+            assert_int_equal(fixture_remaining(&world.regions[B], ANN, "l"), 290);
+        }
+        finish();
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -239,6 +265,7 @@ int main(void)
         cmocka_unit_test(a_region_that_returns_is_settled_while_a_third_stays_down),
         cmocka_unit_test(a_region_that_fell_silent_later_does_not_inherit_what_was_presumed),
         cmocka_unit_test(a_log_gives_back_no_real_unit_for_what_was_presumed_anew),
+        cmocka_unit_test(a_returning_owner_brings_no_presumed_usage_back),
     };
     choose_defect();
     return cmocka_run_group_tests(tests, NULL, NULL);
