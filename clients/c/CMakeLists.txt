@@ -3,7 +3,7 @@
 find_package(OpenSSL 3 REQUIRED)
 find_package(Threads REQUIRED)
 find_library(MSGPACK_LIBRARY NAMES msgpack-c msgpackc REQUIRED)
-set(libraries "${MSGPACK_LIBRARY}" OpenSSL::SSL Threads::Threads)
+set(libraries "${MSGPACK_LIBRARY}" OpenSSL::SSL sodium Threads::Threads)
 
 headroom_layer(libheadroom FOLDERS . USES ${libraries})
 set_target_properties(hr_libheadroom PROPERTIES POSITION_INDEPENDENT_CODE ON)

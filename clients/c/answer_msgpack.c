@@ -122,6 +122,7 @@ enum hrc_message hrc_decode_message(struct msgpack_zone *arena, struct headroom_
 struct reader {
     msgpack_zone *arena;
     bool is_valid;
+    int64_t age_ms; /* waits are shorter by this */
 };
 
 static const msgpack_object *find(const msgpack_object *map, const char *key)
@@ -169,6 +170,12 @@ static int64_t read_integer(struct reader *reader, const msgpack_object *map, co
     return reader->is_valid ? value->via.i64 : 0;
 }
 
+static int64_t read_wait(struct reader *reader, const msgpack_object *map, const char *key)
+{
+    int64_t wait_ms = read_integer(reader, map, key);
+    return wait_ms < 0 ? wait_ms : wait_ms > reader->age_ms ? wait_ms - reader->age_ms : 0;
+}
+
 static void *allocate(struct reader *reader, size_t size)
 {
     void *memory = msgpack_zone_malloc(reader->arena, size);
@@ -176,15 +183,21 @@ static void *allocate(struct reader *reader, size_t size)
     return memory;
 }
 
-static const char *read_text(struct reader *reader, const msgpack_object *map, const char *key)
+static const char *copy_text(struct reader *reader, const msgpack_object *value)
 {
-    const msgpack_object *value = find_typed(reader, map, key, MSGPACK_OBJECT_STR);
-    char *text = value != NULL ? allocate(reader, value->via.str.size + 1U) : NULL;
+    reader->is_valid &= value->type == MSGPACK_OBJECT_STR;
+    char *text = reader->is_valid ? allocate(reader, value->via.str.size + 1U) : NULL;
     if (text != NULL) {
         memcpy(text, value->via.str.ptr, value->via.str.size);
         text[value->via.str.size] = '\0';
     }
     return text;
+}
+
+static const char *read_text(struct reader *reader, const msgpack_object *map, const char *key)
+{
+    const msgpack_object *value = find(map, key);
+    return value != NULL ? copy_text(reader, value) : NULL;
 }
 
 static const struct headroom_limit *read_limit(struct reader *reader, const msgpack_object *map)
@@ -198,8 +211,8 @@ static const struct headroom_limit *read_limit(struct reader *reader, const msgp
     limit->lease = read_text(reader, map, "lease");
     limit->limit = read_integer(reader, map, "limit");
     limit->remaining = read_integer(reader, map, "remaining");
-    limit->retry_after_ms = read_integer(reader, map, "retry_after_ms");
-    limit->reset_after_ms = read_integer(reader, map, "reset_after_ms");
+    limit->retry_after_ms = read_wait(reader, map, "retry_after_ms");
+    limit->reset_after_ms = read_wait(reader, map, "reset_after_ms");
     limit->allowed = read_required_flag(reader, map, "allowed");
     limit->shadow = mode != NULL && equals(mode, "shadow");
     reader->is_valid &= limit->name != NULL;
@@ -222,19 +235,20 @@ static struct reader begin(msgpack_zone *arena, struct headroom_bytes result, ms
 {
     msgpack_zone_clear(arena);
     *ret_map = (msgpack_object){.type = MSGPACK_OBJECT_NIL};
-    return (struct reader){arena, decode(arena, result, ret_map)};
+    return (struct reader){arena, decode(arena, result, ret_map), 0};
 }
 
-bool hrc_decode_decision(struct msgpack_zone *arena, struct headroom_bytes result,
-                         struct headroom_decision *ret_decision)
+static bool decode_decision(msgpack_zone *arena, struct headroom_bytes result, int64_t age_ms,
+                            struct headroom_decision *ret_decision)
 {
     msgpack_object map;
     struct reader reader = begin(arena, result, &map);
     struct headroom_decision decision = {.failure = HEADROOM_OK};
+    reader.age_ms = age_ms;
     decision.allowed = read_required_flag(&reader, &map, "allowed");
     decision.degraded = read_flag(&reader, &map, "degraded");
     decision.warning = read_flag(&reader, &map, "warning");
-    decision.retry_after_ms = read_integer(&reader, &map, "retry_after_ms");
+    decision.retry_after_ms = read_wait(&reader, &map, "retry_after_ms");
     decision.delay_ms = read_integer(&reader, &map, "delay_ms");
     decision.decided_by = read_text(&reader, &map, "decided_by");
     decision.reason = read_text(&reader, &map, "reason");
@@ -243,6 +257,26 @@ bool hrc_decode_decision(struct msgpack_zone *arena, struct headroom_bytes resul
         *ret_decision = decision;
     }
     return reader.is_valid;
+}
+
+bool hrc_decode_decision(struct msgpack_zone *arena, struct headroom_bytes result,
+                         struct headroom_decision *ret_decision)
+{
+    return decode_decision(arena, result, 0, ret_decision);
+}
+
+bool hrc_decode_remembered(struct msgpack_zone *arena, struct headroom_bytes result, int64_t age_ms,
+                           struct headroom_decision *ret_decision)
+{
+    ret_decision->remembered = decode_decision(arena, result, age_ms, ret_decision);
+    return ret_decision->remembered;
+}
+
+int64_t hrc_decode_remember_ms(struct msgpack_zone *arena, struct headroom_bytes result)
+{
+    msgpack_object map;
+    struct reader reader = begin(arena, result, &map);
+    return read_integer(&reader, &map, "remember_ms");
 }
 
 bool hrc_decode_flag(struct msgpack_zone *arena, struct headroom_bytes result, const char *key, bool *ret_flag)
@@ -259,4 +293,60 @@ bool hrc_decode_renewal(struct msgpack_zone *arena, struct headroom_bytes result
     struct reader reader = begin(arena, result, &map);
     *ret_ttl_ms = read_required_flag(&reader, &map, "renewed") ? read_integer(&reader, &map, "ttl_ms") : 0;
     return reader.is_valid;
+}
+
+/* --- placements --- */
+
+static void read_bin(struct reader *reader, const msgpack_object *value, uint8_t *ret_bytes, size_t size)
+{
+    if (value != NULL && value->type == MSGPACK_OBJECT_BIN && value->via.bin.size == size) {
+        memcpy(ret_bytes, value->via.bin.ptr, size);
+    } else {
+        reader->is_valid = false;
+    }
+}
+
+static struct hrc_texts read_texts(struct reader *reader, const msgpack_object *array)
+{
+    if (array == NULL || array->type != MSGPACK_OBJECT_ARRAY) {
+        reader->is_valid = false;
+        return (struct hrc_texts){0};
+    }
+    struct hrc_texts texts = {allocate(reader, array->via.array.size * sizeof(*texts.at)), array->via.array.size};
+    for (size_t i = 0; texts.at != NULL && i < texts.count; i++) {
+        texts.at[i] = copy_text(reader, &array->via.array.ptr[i]);
+    }
+    return texts;
+}
+
+static void read_route(struct reader *reader, const msgpack_object *map, struct hrc_route *route)
+{
+    const msgpack_object *when = find_typed(reader, map, "when", MSGPACK_OBJECT_MAP);
+    route->limit = read_text(reader, map, "limit");
+    route->by = read_texts(reader, find(map, "by"));
+    read_bin(reader, find(map, "hash_key"), route->hash_key, sizeof(route->hash_key));
+    route->when_count = when != NULL ? when->via.map.size : 0;
+    route->when = allocate(reader, route->when_count * sizeof(*route->when));
+    for (size_t i = 0; when != NULL && route->when != NULL && i < route->when_count; i++) {
+        route->when[i].attribute = copy_text(reader, &when->via.map.ptr[i].key);
+        route->when[i].values = read_texts(reader, &when->via.map.ptr[i].val);
+    }
+}
+
+bool hrc_decode_placement(struct msgpack_zone *arena, struct headroom_bytes result, struct hrc_placement *ret_placement)
+{
+    msgpack_object map;
+    struct reader reader = begin(arena, result, &map);
+    const msgpack_object *routes = find_typed(&reader, &map, "routes", MSGPACK_OBJECT_ARRAY);
+    if (routes == NULL) {
+        return false;
+    }
+    ret_placement->region = read_text(&reader, &map, "region");
+    read_bin(&reader, find(&map, "owned"), ret_placement->owned, sizeof(ret_placement->owned));
+    ret_placement->route_count = routes->via.array.size;
+    ret_placement->routes = allocate(&reader, ret_placement->route_count * sizeof(struct hrc_route));
+    for (size_t i = 0; ret_placement->routes != NULL && reader.is_valid && i < ret_placement->route_count; i++) {
+        read_route(&reader, &routes->via.array.ptr[i], &ret_placement->routes[i]);
+    }
+    return reader.is_valid && ret_placement->region != NULL;
 }

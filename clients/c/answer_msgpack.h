@@ -9,6 +9,7 @@
 
 #include "clients/c/error.h"
 #include "clients/c/headroom.h"
+#include "clients/c/placement.h"
 
 struct msgpack_zone;
 
@@ -30,6 +31,17 @@ enum hrc_message hrc_decode_message(struct msgpack_zone *arena, struct headroom_
 bool hrc_decode_decision(struct msgpack_zone *arena, struct headroom_bytes result,
                          struct headroom_decision *ret_decision);
 bool hrc_decode_flag(struct msgpack_zone *arena, struct headroom_bytes result, const char *key, bool *ret_flag);
+
+/* A denial that came `age_ms` ago, with its waits counted down. */
+bool hrc_decode_remembered(struct msgpack_zone *arena, struct headroom_bytes result, int64_t age_ms,
+                           struct headroom_decision *ret_decision);
+
+/* 0: the decision has none. */
+int64_t hrc_decode_remember_ms(struct msgpack_zone *arena, struct headroom_bytes result);
+
+/* False: there is none, and *ret_placement must not be used. It points only into the arena. */
+bool hrc_decode_placement(struct msgpack_zone *arena, struct headroom_bytes result,
+                          struct hrc_placement *ret_placement);
 
 /* 0: the lease was not renewed. */
 bool hrc_decode_renewal(struct msgpack_zone *arena, struct headroom_bytes result, int64_t *ret_ttl_ms);

@@ -11,6 +11,7 @@
 #define OTHER_TIMEOUT_MS 5000 /* these must wait for a failover, while a check gets a degraded answer */
 #define FULL_RETRY_MS 5000    /* as in node/door/common/outage.h */
 #define PROBE_INTERVAL_MS 1000
+#define REMEMBER_MS_MAX 250
 #define ID_BYTES 16
 #define ID_TTL_MARGIN_MS 1000
 
@@ -108,22 +109,64 @@ static bool is_callers_fault(enum headroom_status status)
     return status >= HEADROOM_INVALID_ARGUMENT && status <= HEADROOM_UNIMPLEMENTED;
 }
 
+/* A peek asks how things are now, and a caller's id may have an answer already. Otherwise this encodes the request as
+ * the denials know it. */
+static bool encode_for_denials(struct headroom *client, const struct hrc_params *params)
+{
+    if (!client->remembers || params->peek || (params->request->id != NULL && params->request->id[0] != '\0')) {
+        return false;
+    }
+    hrc_encode_params(&client->params, params);
+    return !client->params.is_short;
+}
+
+static bool recall_denial(struct headroom *client, const struct hrc_params *params, int64_t now_ms)
+{
+    const struct hrc_denial *denial =
+        now_ms < client->denials.expires_ms && encode_for_denials(client, params)
+            ? hrc_denials_find(&client->denials, hrc_buffer_bytes(&client->params), now_ms)
+            : NULL;
+    return denial != NULL &&
+           hrc_decode_remembered(client->decision_arena, hrc_buffer_bytes(&denial->result),
+                                 now_ms > denial->heard_ms ? now_ms - denial->heard_ms : 0, &client->decision);
+}
+
+static bool take_decision(struct headroom *client, const struct hrc_call *call, const struct hrc_params *params)
+{
+    if (!hrc_decode_decision(client->decision_arena, call->result, &client->decision)) {
+        return fail_to_decode(client);
+    }
+    if (client->decision.degraded && call->owner != NULL) {
+        hrc_owner_forget(call->owner);
+    }
+    int64_t remember_ms = client->decision.allowed ? 0 : hrc_decode_remember_ms(client->arena, call->result);
+    if (remember_ms > 0 && encode_for_denials(client, params)) {
+        hrc_denials_add(&client->denials, hrc_buffer_bytes(&client->params), call->result,
+                        call->started_ms + hrc_min(remember_ms, REMEMBER_MS_MAX));
+    }
+    return true;
+}
+
 /* A circuit breaker: after a check has timed out without any answer, the next ones fail at once, except for one short
  * probe a second. Otherwise an outage would stall every request of the application for the whole timeout. */
 static bool ask_for_decision(struct headroom *client, const struct hrc_params *params)
 {
     struct hrc_call call = hrc_call_begin(client, "check", CHECK_TIMEOUT_MS);
+    if (recall_denial(client, params, call.started_ms)) {
+        return true;
+    }
     if (call.started_ms < client->probe_at_ms) {
         return hrc_fail(&client->error, HEADROOM_TIMEOUT, "no node answered a moment ago (%s)", client->node);
     }
     if (client->probe_at_ms != 0) {
         call.timeout_ms = hrc_min(call.timeout_ms, call.attempt_ms);
+    } else {
+        call.routed = params->request;
     }
     bool is_done = params->peek ? run(client, &call, params) : run_with_id(client, &call, *params);
     bool is_outage = client->error.status == HEADROOM_TIMEOUT && !call.was_answered && call.delivery == HRC_REPEATABLE;
     client->probe_at_ms = is_outage ? hrc_now_ms() + PROBE_INTERVAL_MS : 0;
-    return is_done &&
-           (hrc_decode_decision(client->decision_arena, call.result, &client->decision) || fail_to_decode(client));
+    return is_done && take_decision(client, &call, params);
 }
 
 static enum headroom_status decide(struct headroom *client, const struct headroom_request *given,
@@ -192,6 +235,7 @@ enum headroom_status headroom_refund(struct headroom *client, const struct headr
 {
     struct headroom_request copy;
     struct hrc_call call = hrc_call_begin(client, "refund", OTHER_TIMEOUT_MS);
+    hrc_denials_clear(&client->denials);
     if (begin_request(client, request, &copy) &&
         run_with_id(client, &call, (struct hrc_params){.request = &copy, .cost = cost, .age_ms = copy.age_ms})) {
         read_flag(client, &call, "refunded", ret_refunded);
@@ -256,6 +300,7 @@ enum headroom_status headroom_call(struct headroom *client, const char *method, 
                                    unsigned flags, struct headroom_bytes *ret_result)
 {
     struct hrc_call call = hrc_call_begin(client, method, OTHER_TIMEOUT_MS);
+    hrc_denials_clear(&client->denials);
     call.params = params;
     call.delivery = flags == HEADROOM_IDEMPOTENT ? HRC_REPEATABLE : HRC_ONCE;
     if (!hrc_client_begin(client)) {

@@ -8,7 +8,8 @@
 #include "clients/c/request_msgpack.h"
 
 #define NODES_DEFAULT "127.0.0.1:7400"
-#define FLAGS_KNOWN ((uint64_t)(HEADROOM_FAIL_CLOSED | HEADROOM_TLS | HEADROOM_IN_ORDER))
+#define FLAGS_KNOWN \
+    ((uint64_t)(HEADROOM_FAIL_CLOSED | HEADROOM_TLS | HEADROOM_IN_ORDER | HEADROOM_NO_DIRECT | HEADROOM_NO_REMEMBER))
 
 bool hrc_copy_sized(const void *from, const struct hrc_sized *type, void *ret_copy, struct hrc_error *error)
 {
@@ -66,12 +67,20 @@ static bool set_up_tls(struct headroom *client, struct headroom_options options)
     return client->connection.tls != NULL;
 }
 
+static bool set_up_owners(struct headroom *client, uint64_t flags)
+{
+    return (flags & (HEADROOM_IN_ORDER | HEADROOM_NO_DIRECT)) != 0 || client->nodes.count == 1 ||
+           hrc_owners_init(&client->owners, client->nodes.count, client->connection.tls) ||
+           hrc_fail_memory(&client->error);
+}
+
 static bool set_up(struct headroom *client, const struct headroom_options *options)
 {
     if ((options->flags & ~FLAGS_KNOWN) != 0) {
         return hrc_fail(&client->error, HEADROOM_INVALID_ARGUMENT, "headroom_options.flags has an unknown bit");
     }
     client->fails_closed = (options->flags & HEADROOM_FAIL_CLOSED) != 0;
+    client->remembers = (options->flags & HEADROOM_NO_REMEMBER) == 0;
     client->timeout_ms = options->timeout_ms;
     client->attempt_timeout_ms = options->attempt_timeout_ms;
     client->arena = hrc_arena_new();
@@ -82,7 +91,7 @@ static bool set_up(struct headroom *client, const struct headroom_options *optio
     if (client->arena == NULL || client->decision_arena == NULL || client->login.is_short) {
         return hrc_fail_memory(&client->error);
     }
-    return set_up_nodes(client, options) && set_up_tls(client, *options);
+    return set_up_nodes(client, options) && set_up_tls(client, *options) && set_up_owners(client, options->flags);
 }
 
 enum headroom_status headroom_open(const struct headroom_options *options, struct headroom **ret_client)
@@ -108,6 +117,8 @@ void headroom_close(struct headroom *client)
         return;
     }
     hrc_connection_deinit(&client->connection);
+    hrc_owners_deinit(&client->owners);
+    hrc_denials_clear(&client->denials);
     hrc_nodes_deinit(&client->nodes);
     hrc_buffer_deinit(&client->login);
     hrc_buffer_deinit(&client->params);

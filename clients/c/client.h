@@ -9,13 +9,15 @@
 #include "clients/c/answer_msgpack.h"
 #include "clients/c/buffer.h"
 #include "clients/c/connection.h"
+#include "clients/c/denials.h"
 #include "clients/c/error.h"
 #include "clients/c/headroom.h"
 #include "clients/c/nodes.h"
+#include "clients/c/owners.h"
 
 struct headroom {
     bool is_open; /* false: headroom_open has failed, and `error` stays as it is */
-    bool fails_closed;
+    bool fails_closed, remembers;
     uint32_t timeout_ms, attempt_timeout_ms; /* as in the options */
     struct hrc_buffer login;                 /* the params of `auth`; empty: there is no token */
 
@@ -27,6 +29,9 @@ struct headroom {
     struct hrc_place silent; /* the last node that timed out */
     int64_t silent_until_ms; /* ... and until when it is avoided */
     int64_t probe_at_ms;     /* not 0: no node answered the last check, and none is asked before this time */
+
+    struct hrc_owners owners;
+    struct hrc_denials denials;
 
     struct hrc_buffer params, request;
     struct msgpack_zone *arena, *decision_arena;

@@ -13,6 +13,8 @@
 #define ROUNDS_MAX 2 /* of failed connections: behind one address may be a load balancer */
 #define AWAY_MS 30000
 #define AVOID_MS 5000
+#define PLACEMENT_MS_MAX 50
+#define DIRECT_MS_MAX 200 /* twice as long as an owner waits for another */
 
 enum outcome {
     ANSWERED,
@@ -28,8 +30,13 @@ static int64_t deadline_of(const struct hrc_call *call)
 
 /* --- one attempt --- */
 
-static enum outcome exchange(struct headroom *client, const char *method, struct headroom_bytes params,
-                             int64_t deadline_ms, struct headroom_bytes *ret_result)
+static struct hrc_connection *connection_to(struct headroom *client, unsigned node)
+{
+    return node == hrc_nodes_index(&client->nodes) ? &client->connection : &client->owners.all[node].connection;
+}
+
+static enum outcome exchange(struct headroom *client, struct hrc_connection *connection, const char *method,
+                             struct headroom_bytes params, int64_t deadline_ms, struct headroom_bytes *ret_result)
 {
     struct headroom_bytes message;
     hrc_encode_request(&client->request, ++client->msgid, method, params);
@@ -37,10 +44,10 @@ static enum outcome exchange(struct headroom *client, const char *method, struct
         (void)hrc_fail_memory(&client->error);
         return NOT_SENT;
     }
-    if (!hrc_connection_send(&client->connection, hrc_buffer_bytes(&client->request), deadline_ms, &client->error)) {
+    if (!hrc_connection_send(connection, hrc_buffer_bytes(&client->request), deadline_ms, &client->error)) {
         return LOST;
     }
-    while (hrc_connection_receive(&client->connection, deadline_ms, &message, &client->error)) {
+    while (hrc_connection_receive(connection, deadline_ms, &message, &client->error)) {
         switch (hrc_decode_message(client->arena, message, client->msgid, ret_result, &client->error)) {
         case HRC_MESSAGE_RESULT:
             return ANSWERED;
@@ -57,42 +64,97 @@ static enum outcome exchange(struct headroom *client, const char *method, struct
 }
 
 /* A node of the first release has no tokens, and does not know the method. */
-static enum outcome log_in(struct headroom *client, int64_t deadline_ms)
+static enum outcome log_in(struct headroom *client, struct hrc_connection *connection, int64_t deadline_ms)
 {
     struct headroom_bytes result;
-    enum outcome outcome = exchange(client, "auth", hrc_buffer_bytes(&client->login), deadline_ms, &result);
+    enum outcome outcome = exchange(client, connection, "auth", hrc_buffer_bytes(&client->login), deadline_ms, &result);
     if (outcome == ANSWERED || (outcome == REFUSED && client->error.status == HEADROOM_UNIMPLEMENTED)) {
         return ANSWERED;
     }
-    hrc_connection_abort(&client->connection);
+    hrc_connection_abort(connection);
     return outcome == REFUSED ? REFUSED : NOT_SENT;
 }
 
-static enum outcome ensure_connection(struct headroom *client, int64_t deadline_ms)
+static enum outcome ensure_connection(struct headroom *client, unsigned node, int64_t deadline_ms)
 {
-    const struct hrc_node *node = hrc_nodes_current(&client->nodes);
+    struct hrc_connection *connection = connection_to(client, node);
     union hrc_address address;
-    client->node = node->text;
-    if (hrc_connection_is_usable(&client->connection)) {
+    if (hrc_connection_is_usable(connection)) {
         return ANSWERED;
     }
-    hrc_connection_close(&client->connection);
-    if (!hrc_nodes_resolve(&client->nodes, deadline_ms, &address, &client->error) ||
-        !hrc_connection_open(&client->connection, &address, node->host.name, deadline_ms, &client->error)) {
+    hrc_connection_close(connection);
+    if (!hrc_nodes_resolve(&client->nodes, node, deadline_ms, &address, &client->error) ||
+        !hrc_connection_open(connection, &address, client->nodes.all[node].host.name, deadline_ms, &client->error)) {
         return NOT_SENT;
     }
-    return client->login.size > 0 ? log_in(client, deadline_ms) : ANSWERED;
+    return client->login.size > 0 ? log_in(client, connection, deadline_ms) : ANSWERED;
 }
 
-static enum outcome attempt(struct headroom *client, struct hrc_call *call)
+static enum outcome attempt(struct headroom *client, struct hrc_call *call, unsigned node, int64_t ms_max)
 {
-    int64_t deadline_ms = hrc_min(hrc_now_ms() + call->attempt_ms, deadline_of(call));
-    enum outcome outcome = ensure_connection(client, deadline_ms);
+    int64_t deadline_ms = hrc_min(hrc_now_ms() + hrc_min(call->attempt_ms, ms_max), deadline_of(call));
+    enum outcome outcome = ensure_connection(client, node, deadline_ms);
     if (outcome != ANSWERED || call->method == NULL) {
         return outcome;
     }
     deadline_ms = call->delivery == HRC_ONCE ? deadline_of(call) : deadline_ms;
-    return exchange(client, call->method, call->params, deadline_ms, &call->result);
+    return exchange(client, connection_to(client, node), call->method, call->params, deadline_ms, &call->result);
+}
+
+static void note_outcome(const struct headroom *client, struct hrc_call *call, enum outcome outcome)
+{
+    call->was_answered |= outcome == ANSWERED || outcome == REFUSED;
+    call->is_in_doubt |= outcome == LOST || (outcome != ANSWERED && client->error.status == HEADROOM_DEADLINE_EXCEEDED);
+}
+
+/* --- direct routing --- */
+
+/* One short attempt, which leaves the current node as it is. */
+static enum outcome attempt_at(struct headroom *client, struct hrc_call *call, const struct hrc_owner *owner,
+                               int64_t ms_max)
+{
+    unsigned node = (unsigned)(owner - client->owners.all);
+    enum outcome outcome = attempt(client, call, node, ms_max);
+    if (outcome == NOT_SENT || outcome == LOST) {
+        hrc_connection_abort(connection_to(client, node));
+    }
+    return outcome;
+}
+
+static void ask_placement(struct headroom *client, const struct hrc_call *check)
+{
+    struct hrc_owner *owner = hrc_owners_next_to_ask(&client->owners, check->started_ms);
+    if (owner != NULL) {
+        struct hrc_call call = {.method = "placement",
+                                .started_ms = check->started_ms,
+                                .timeout_ms = check->timeout_ms / 4,
+                                .attempt_ms = check->attempt_ms};
+        bool is_answered = attempt_at(client, &call, owner, PLACEMENT_MS_MAX) == ANSWERED;
+        hrc_owner_learn(owner, is_answered ? HEADROOM_OK : client->error.status, call.result);
+    }
+}
+
+/* False: the current node is to be asked. It repeats an error that is the request's own. */
+static bool try_owner(struct headroom *client, struct hrc_call *call)
+{
+    if (call->routed == NULL || call->delivery != HRC_REPEATABLE || client->owners.count == 0) {
+        return false;
+    }
+    ask_placement(client, call);
+    struct hrc_owner *owner = hrc_owners_find(&client->owners, hrc_nodes_index(&client->nodes), call->routed);
+    if (owner == NULL) {
+        return false;
+    }
+    enum outcome outcome = attempt_at(client, call, owner, hrc_min(DIRECT_MS_MAX, call->timeout_ms / 4));
+    enum headroom_status status = client->error.status;
+    note_outcome(client, call, outcome);
+    if (outcome == ANSWERED) {
+        call->owner = owner;
+    } else if (status != HEADROOM_INVALID_ARGUMENT && status != HEADROOM_NOT_FOUND &&
+               status != HEADROOM_RESOURCE_EXHAUSTED) {
+        hrc_owner_forget(owner);
+    }
+    return outcome == ANSWERED;
 }
 
 /* --- between attempts --- */
@@ -100,6 +162,9 @@ static enum outcome attempt(struct headroom *client, struct hrc_call *call)
 static void move_on(struct headroom *client)
 {
     hrc_connection_abort(&client->connection);
+    if (client->owners.count > 0) {
+        hrc_owner_forget(&client->owners.all[hrc_nodes_index(&client->nodes)]);
+    }
     hrc_nodes_advance(&client->nodes);
     client->home_at_ms = hrc_now_ms() + AWAY_MS;
 }
@@ -191,14 +256,18 @@ bool hrc_call_run(struct headroom *client, struct hrc_call *call)
     struct retries retries = {.pause_ms = PAUSE_MS_FIRST};
     bool may_retry = true;
     return_home_if_due(client, call);
+    if (try_owner(client, call)) {
+        hrc_error_clear(&client->error);
+        return true;
+    }
     do {
-        enum outcome outcome = attempt(client, call);
-        call->was_answered |= outcome == ANSWERED || outcome == REFUSED;
+        client->node = hrc_nodes_current(&client->nodes)->text;
+        enum outcome outcome = attempt(client, call, hrc_nodes_index(&client->nodes), INT64_MAX);
+        note_outcome(client, call, outcome);
         if (outcome == ANSWERED) {
             hrc_error_clear(&client->error);
             return true;
         }
-        call->is_in_doubt |= outcome == LOST || client->error.status == HEADROOM_DEADLINE_EXCEEDED;
         if (outcome == REFUSED) {
             may_retry = recover_from_refusal(client, call, &retries);
         } else {

@@ -24,6 +24,9 @@ struct hrc_call {
     int64_t started_ms, timeout_ms;
     int64_t attempt_ms; /* of the next attempt */
 
+    const struct headroom_request *routed; /* a check that may go straight to its owner; else NULL */
+    struct hrc_owner *owner;               /* the node that answered in that way, or NULL */
+
     bool was_answered; /* some node has answered, if only with an error */
     bool is_in_doubt;  /* some node may have run it without saying so */
     struct headroom_bytes result;

@@ -37,9 +37,11 @@ enum headroom_status {
 };
 
 /* Bits of headroom_options.flags. */
-#define HEADROOM_FAIL_CLOSED 1U /* deny a check that no node decides; the default is to allow it */
-#define HEADROOM_TLS 2U         /* use TLS; tls_ca and tls_certificate imply it */
-#define HEADROOM_IN_ORDER 4U    /* prefer the first node; the default is a random one */
+#define HEADROOM_FAIL_CLOSED 1U  /* deny a check that no node decides; the default is to allow it */
+#define HEADROOM_TLS 2U          /* use TLS; tls_ca and tls_certificate imply it */
+#define HEADROOM_IN_ORDER 4U     /* prefer the first node; the default is a random one. It implies the next */
+#define HEADROOM_NO_DIRECT 8U    /* send every check to the current node, not to the listed node that owns it */
+#define HEADROOM_NO_REMEMBER 16U /* ask for every check, also for one that was denied a moment ago */
 
 struct headroom_options {
     size_t size;
@@ -87,6 +89,7 @@ struct headroom_decision {
     const char *reason;           /* "rule", "challenge", "block", "full" or NULL */
     const struct headroom_limit *const *limits;
     size_t limit_count;
+    bool remembered; /* the library has repeated a recent denial of the same request, without asking a node */
 };
 
 struct headroom;
@@ -135,7 +138,8 @@ struct headroom_bytes {
 enum headroom_status headroom_call(struct headroom *client, const char *method, struct headroom_bytes params,
                                    unsigned flags, struct headroom_bytes *ret_result);
 
-/* For logs and diagnosis: the HOST:PORT in use, and its socket or -1. Do not read, write or close the socket. */
+/* For logs and diagnosis: the HOST:PORT of the current node, and its socket or -1. Do not read, write or close the
+ * socket. */
 const char *headroom_node(const struct headroom *client);
 int headroom_socket(const struct headroom *client);
 

@@ -74,20 +74,20 @@ void hrc_nodes_deinit(struct hrc_nodes *nodes)
     *nodes = (struct hrc_nodes){0};
 }
 
-static struct hrc_node *current(const struct hrc_nodes *nodes)
+unsigned hrc_nodes_index(const struct hrc_nodes *nodes)
 {
-    return &nodes->all[(nodes->seed % nodes->count + nodes->place.node) % nodes->count];
+    return (nodes->seed % nodes->count + nodes->place.node) % nodes->count;
 }
 
 const struct hrc_node *hrc_nodes_current(const struct hrc_nodes *nodes)
 {
-    return current(nodes);
+    return &nodes->all[hrc_nodes_index(nodes)];
 }
 
-bool hrc_nodes_resolve(struct hrc_nodes *nodes, int64_t deadline_ms, union hrc_address *ret_address,
+bool hrc_nodes_resolve(struct hrc_nodes *nodes, unsigned index, int64_t deadline_ms, union hrc_address *ret_address,
                        struct hrc_error *error)
 {
-    struct hrc_node *node = current(nodes);
+    struct hrc_node *node = &nodes->all[index];
     if (node->addresses.count > 0) {
         int64_t now_ms = hrc_now_ms();
         deadline_ms = now_ms + hrc_min(REFRESH_WAIT_MS, (deadline_ms - now_ms) / 2);
@@ -103,7 +103,7 @@ bool hrc_nodes_resolve(struct hrc_nodes *nodes, int64_t deadline_ms, union hrc_a
 
 void hrc_nodes_advance(struct hrc_nodes *nodes)
 {
-    if (++nodes->place.address >= current(nodes)->addresses.count) {
+    if (++nodes->place.address >= hrc_nodes_current(nodes)->addresses.count) {
         nodes->place = (struct hrc_place){.node = (nodes->place.node + 1) % nodes->count};
     }
 }

@@ -38,8 +38,12 @@ void hrc_nodes_deinit(struct hrc_nodes *nodes);
 
 const struct hrc_node *hrc_nodes_current(const struct hrc_nodes *nodes);
 
-/* The address to connect to. A name is looked up anew; if that fails or is slow, its earlier addresses serve. */
-bool hrc_nodes_resolve(struct hrc_nodes *nodes, int64_t deadline_ms, union hrc_address *ret_address,
+/* Its index in `all`. */
+unsigned hrc_nodes_index(const struct hrc_nodes *nodes);
+
+/* The address to connect to for the node at this index. A name is looked up anew; if that fails or is slow, its earlier
+ * addresses serve. */
+bool hrc_nodes_resolve(struct hrc_nodes *nodes, unsigned index, int64_t deadline_ms, union hrc_address *ret_address,
                        struct hrc_error *error);
 
 void hrc_nodes_advance(struct hrc_nodes *nodes);

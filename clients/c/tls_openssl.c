@@ -94,6 +94,17 @@ struct hrc_tls *hrc_tls_new(const struct headroom_options *options, struct hrc_e
     return NULL;
 }
 
+struct hrc_tls *hrc_tls_share(const struct hrc_tls *tls)
+{
+    struct hrc_tls *other = calloc(1, sizeof(*other));
+    if (other == NULL || SSL_CTX_up_ref(tls->context) != 1) {
+        free(other);
+        return NULL;
+    }
+    other->context = tls->context;
+    return other;
+}
+
 void hrc_tls_free(struct hrc_tls *tls)
 {
     if (tls != NULL) {

@@ -13,6 +13,9 @@ struct hrc_tls;
 
 /* Reads the files that the options name. NULL: it failed. */
 struct hrc_tls *hrc_tls_new(const struct headroom_options *options, struct hrc_error *error);
+
+/* The same settings, for another connection. NULL: no memory. */
+struct hrc_tls *hrc_tls_share(const struct hrc_tls *tls);
 void hrc_tls_free(struct hrc_tls *tls);
 
 /* Replaces the session with a new one. `host` is what the server's certificate must name. */

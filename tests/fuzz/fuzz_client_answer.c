@@ -33,6 +33,10 @@ static void compare_scans(struct headroom_bytes input)
 static void decode_result(struct msgpack_zone *arena, struct headroom_bytes result)
 {
     struct headroom_decision decision;
+    const struct headroom_request request = {.attributes = &(struct headroom_attribute){"k", "v"},
+                                             .attribute_count = 1};
+    struct hrc_placement placement;
+    unsigned partition;
     bool flag;
     int64_t ttl_ms;
     if (hrc_decode_decision(arena, result, &decision)) {
@@ -40,6 +44,11 @@ static void decode_result(struct msgpack_zone *arena, struct headroom_bytes resu
         for (size_t i = 0; i < decision.limit_count; i++) {
             require(strlen(decision.limits[i]->name) < result.size);
         }
+    }
+    (void)hrc_decode_remembered(arena, result, 100, &decision);
+    (void)hrc_decode_remember_ms(arena, result);
+    if (hrc_decode_placement(arena, result, &placement) && hrc_placement_partition(&placement, &request, &partition)) {
+        require(partition < HRC_PARTITIONS);
     }
     (void)hrc_decode_flag(arena, result, "released", &flag);
     (void)hrc_decode_renewal(arena, result, &ttl_ms);

@@ -14,7 +14,7 @@ PROGRAMS = f"{BUILD}/tests/system/client"
 
 (OK, INVALID_ARGUMENT, NOT_FOUND, UNAUTHENTICATED, PERMISSION_DENIED, UNIMPLEMENTED, UNAVAILABLE, RESOURCE_EXHAUSTED,
  DEADLINE_EXCEEDED, INTERNAL, UNREACHABLE, TIMEOUT, BAD_ANSWER) = range(13)
-FAIL_CLOSED, TLS, IN_ORDER = 1, 2, 4
+FAIL_CLOSED, TLS, IN_ORDER, NO_DIRECT, NO_REMEMBER = 1, 2, 4, 8, 16
 PATIENT_MS = 30000
 BURST = 10000000
 
@@ -32,9 +32,9 @@ class Case(unittest.TestCase):
     def setUp(self):
         self.folder = self.enterContext(tempfile.TemporaryDirectory())
 
-    def client(self, *nodes, flags=0, **options):
+    def client(self, *nodes, flags=0, order=IN_ORDER, **options):
         """Returns a function that makes one call. Unless told otherwise it never times out, and asks nodes in order."""
-        options = {"nodes": ",".join(nodes), "flags": flags | IN_ORDER, "timeout_ms": PATIENT_MS,
+        options = {"nodes": ",".join(nodes), "flags": flags | order, "timeout_ms": PATIENT_MS,
                    "attempt_timeout_ms": PATIENT_MS, **options}
         process = subprocess.Popen([f"{PROGRAMS}/client_shell", *(f"{key}={value}" for key, value in options.items())],
                                    stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, cwd=self.folder)

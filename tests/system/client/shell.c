@@ -29,6 +29,7 @@ static void print_decision(const struct headroom_decision *decision)
 {
     printf("allowed=%d\tdegraded=%d\tfailure=%d\tretry_after_ms=%" PRId64 "\t", decision->allowed, decision->degraded,
            (int)decision->failure, decision->retry_after_ms);
+    printf("remembered=%d\t", decision->remembered);
     for (size_t i = 0; i < decision->limit_count; i++) {
         printf("%s=%" PRId64 "\t", decision->limits[i]->name, decision->limits[i]->remaining);
         if (decision->limits[i]->lease != NULL) {
