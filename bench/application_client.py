@@ -1,9 +1,10 @@
 """One application process of applications.py: checks one request at a time, through a client library on its defaults.
 
-    application_client.py headroom|redis ADDRESSES REQUESTS NUMBER COUNT
+    application_client.py headroom|plain|redis ADDRESSES REQUESTS NUMBER COUNT
 
 It sends every COUNT-th request of the file, from the NUMBER-th on. Each line of standard input ends an interval, whose
-figures it prints as JSON."""
+figures it prints as JSON. `plain` is our client without direct routing and remembered denials."""
+import functools
 import importlib
 import itertools
 import json
@@ -17,8 +18,8 @@ from collections.abc import Callable
 Check = Callable[[dict[str, str]], tuple[bool, bool]]  # allowed, degraded
 
 
-def headroom_check(addresses: list[str]) -> Check:
-    client = importlib.import_module("headroom").Client(addresses)
+def headroom_check(addresses: list[str], **options: bool) -> Check:
+    client = importlib.import_module("headroom").Client(addresses, **options)
 
     def check(attributes: dict[str, str]) -> tuple[bool, bool]:
         decision = client.check(attributes)
@@ -39,7 +40,10 @@ def queue_lines(lines: queue.SimpleQueue[str]) -> None:
 
 
 def main(library: str, addresses: str, path: str, number: str, count: str) -> None:
-    check = {"headroom": headroom_check, "redis": redis_check}[library](addresses.split(","))
+    plain_check = functools.partial(headroom_check, direct=False, remember_denials=False)
+    libraries: dict[str, Callable[[list[str]], Check]] = {
+        "headroom": headroom_check, "plain": plain_check, "redis": redis_check}
+    check = libraries[library](addresses.split(","))
     with open(path) as file:
         requests = [json.loads(line)["attributes"] for line in itertools.islice(file, int(number), None, int(count))]
     ends: queue.SimpleQueue[str] = queue.SimpleQueue()
