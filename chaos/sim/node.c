@@ -10,6 +10,7 @@
 #include "node/admin/status/readiness.h"
 #include "node/core/backup/backup.h"
 #include "node/daemon/start/core_config.h"
+#include "rpc/api/remember.h"
 #include "storage/format/reply_segment.h"
 #include "storage/format/segment.h"
 #include "storage/format/snapshots.h"
@@ -62,6 +63,7 @@ static struct hr_shard_config shard_config(const struct hr_sim_node *node)
         .replies_bytes = REPLIES_BYTES,
         .replies_max = REPLIES_MAX,
         .hot_keys_max = HOT_KEYS_MAX,
+        .remember_ms_max = HR_REMEMBER_MS_MAX,
     };
 }
 

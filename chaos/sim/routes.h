@@ -17,7 +17,8 @@ struct hr_routes {
     struct hr_sim_shape shape;
     const char (*names)[HR_SIM_PLACE_BYTES_MAX]; /* of all nodes; borrowed */
     uint32_t request_count;
-    uint8_t *of; /* [region][request]: the node's number in its region, from 1; 0: not known */
+    uint8_t *of;                /* [region][request]: the node's number in its region, from 1; 0: not known */
+    struct hr_denials *denials; /* what the same clients remember (denials.h); the caller sets and frees it */
 };
 
 /* HR_E_MEMORY. */

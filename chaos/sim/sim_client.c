@@ -1,6 +1,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "chaos/sim/denials.h"
 #include "chaos/sim/sim_state.h"
 
 #define ANSWER_BYTES_MAX (64U << 10)
@@ -149,6 +150,11 @@ enum hr_err hr_sim_clients_init(struct hr_sim *sim)
                        sim->universe->shape_count) != HR_OK) {
         return HR_E_MEMORY;
     }
+    sim->routes.denials =
+        hr_denials_new(&(struct hr_denials_config){sim->universe, sim->checker, sim->options->shape.regions});
+    if (sim->routes.denials == NULL) {
+        return HR_E_MEMORY;
+    }
     for (uint32_t region = 0; region < sim->options->shape.regions; region++) {
         plan_arrival(sim, region);
     }
@@ -157,6 +163,7 @@ enum hr_err hr_sim_clients_init(struct hr_sim *sim)
 
 void hr_sim_clients_deinit(struct hr_sim *sim)
 {
+    hr_denials_free(sim->routes.denials);
     hr_routes_deinit(&sim->routes);
     hr_central_free(sim->central);
     hr_policy_checker_free(sim->policy);
@@ -434,6 +441,9 @@ static void judge_in_cluster(struct hr_sim *sim, const struct hr_sim_query *ask,
         enum hr_err err = hr_bounds_answer(sim->bounds, &query, &sim->told);
         sim->err = sim->err != HR_OK ? sim->err : err;
         check_policy(sim, ask);
+        if (ask->part == NULL) {
+            hr_denials_answer(sim->routes.denials, sim->ops == NULL ? sim->bounds : NULL, &query, &sim->told);
+        }
     }
     if (!is_repeated) {
         count_decision(sim, ask);
@@ -619,6 +629,7 @@ static void note_sent(struct hr_sim *sim, struct hr_sim_query *ask)
 {
     ask->sent_at = ask->sent_at == 0 ? sim->at : ask->sent_at;
     if (ask->adjusts != HR_ADJUST_NONE) {
+        hr_denials_note_adjustment(sim->routes.denials, shape_of(sim, ask));
         hr_sim_begin_adjustment(sim, ask);
         return;
     }
@@ -726,6 +737,11 @@ void hr_sim_arrive(struct hr_sim *sim, uint32_t region, uint32_t shape)
     __builtin_prefetch(sim->universe->shapes[shape].params.at);
     __builtin_prefetch(sim->universe->shapes[shape].touches);
     plan_arrival(sim, region);
+    /* Clients that route and always send an id stand for Headroom's own, which also remember denials. */
+    if (sim->options->has_all_ids && sim->options->route_percent > 0 &&
+        hr_denials_repeat(sim->routes.denials, hr_sim_serving_region(sim, region), shape, sim->at)) {
+        return;
+    }
     uint32_t slot = new_ask(sim);
     if (slot == 0) {
         return;
