@@ -22,7 +22,8 @@ HEADS = ("", "traffic", "client", "server us/check", "% of a processor", "reads 
 def row(turns: list[Any]) -> tuple[object, ...]:
     def median(field: str) -> float:
         return float(statistics.median(getattr(turn, field) for turn in turns))
-    return (lab.spread([turn.cost_us for turn in turns], ".1f"), f"{median('cost_us') * median('per_second') / 1e4:.0f}",
+    return (lab.spread([turn.cost_us for turn in turns], ".1f"),
+            f"{median('cost_us') * median('per_second') / 1e4:.0f}",
             f"{median('transfers'):.2f}", f"{median('per_second'):,.0f}", f"{median('p50_us'):,.0f}",
             sum(turn.denied for turn in turns), sum(turn.degraded for turn in turns))
 
