@@ -102,6 +102,9 @@ void hr_denials_answer(struct hr_denials *denials, const struct hr_bounds *bound
                         !told->allowed && !told->degraded && !counts_denials(denials, query->shape), query->at,
                         "clients may remember an answer that is degraded, admits, or must be counted");
     }
+    if (!query->has_id) {
+        return;
+    }
     *denial =
         (struct denial){query->sent, query->at, query->sent + told->remember_ms * HR_NS_PER_MS, denial->is_tested};
 }

@@ -76,7 +76,7 @@ static void a_compact_decision_expands_to_the_full_answer(void **state)
 
 #define DENIAL                  \
     "\xc1\x10\xa4node\xa1n\xa6" \
-    "region\xa1r\x01\xa3key\x0a\x00\x00\x03\xcc\xc8\xcd\x03\xe8\xc6\x00"
+    "region\xa1r\x01\xa3key\x0a\x00\x00\x03\xcc\xc8\xcd\x03\xe8\x94\x00"
 
 static void a_compact_decision_has_these_bytes(void **state)
 {

@@ -7,7 +7,7 @@
 
 #include "rpc/api/remember.h"
 
-/* A bucket that denies for a minute, and another that admits. */
+/* A bucket that denies for a minute, and another that admits. Only the second may be hot. */
 struct request {
     struct hr_limit limits[2];
     struct hr_decision decision;
@@ -16,7 +16,7 @@ struct request {
 static struct request *denied(void)
 {
     static struct request request;
-    request = (struct request){.decision.row_count = 2};
+    request = (struct request){.limits = {{.key_count = 1}, {.key_count = 1}}, .decision.row_count = 2};
     hr_row_init(&request.decision.rows[0], &request.limits[0], (struct hr_id128){0, 0}, false);
     hr_row_init(&request.decision.rows[1], &request.limits[1], (struct hr_id128){0, 0}, true);
     request.decision.rows[0].retry_after_ms = 60000;
@@ -40,7 +40,8 @@ static void it_ends_before_the_shortest_wait_without_its_jitter(void **state)
                  {INT64_C(1) << 52, 0, HR_PPM, 250},
                  {100, 0, 0, 98},
                  {100, 0, HR_PPM, 49},
-                 {60000, 100, 0, 98},
+                 {60000, 100, 0, 48},
+                 {60000, 40, 0, 0},
                  {2, 0, 0, 0},
                  {1, 0, 0, 0},
                  {0, 0, 0, 0}};
