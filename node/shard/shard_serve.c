@@ -12,6 +12,16 @@ static bool decode(struct hr_shard *shard, const struct hr_call *call, struct hr
                : hr_params_decode(call->method, call->params, ret_params, ret_fault);
 }
 
+/* Checks that one parse template has read differ only in their texts, so their request is built once. */
+static const struct hr_request *request_to_prepare(struct hr_shard *shard, const struct hr_params *params)
+{
+    if (params->names == 0 || params->names != shard->last_prepared.names) {
+        shard->last_prepared = hr_params_request(params, 0);
+    }
+    shard->last_prepared.attributes = params->attributes;
+    return &shard->last_prepared;
+}
+
 static void prepare(struct hr_shard *shard, struct hr_call *call, uint32_t place)
 {
     struct hr_fault fault;
@@ -19,8 +29,7 @@ static void prepare(struct hr_shard *shard, struct hr_call *call, uint32_t place
     bool is_valid = call->method == HR_METHOD_CHECK &&
                     hr_params_decode_alike(&shard->alike, call->params, call->fit, &asked->params, &fault);
     if (is_valid) { /* otherwise hr_shard_serve decodes it again and refuses it */
-        struct hr_request request = hr_params_request(&asked->params, 0);
-        hr_limiter_prepare(shard->limiter, &request, &asked->prepared);
+        hr_limiter_prepare(shard->limiter, request_to_prepare(shard, &asked->params), &asked->prepared);
         call->prepared = place + 1;
     }
 }

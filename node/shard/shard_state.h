@@ -31,6 +31,7 @@ struct hr_shard {
     struct hr_decision decision;
     struct hr_limit inline_limit;       /* of the current throttle */
     struct hr_alike alike;              /* parse template of recent checks */
+    struct hr_request last_prepared;    /* reused while the template stays the same */
     struct hr_shard_request asked, one; /* the current request, and the current item of a check_many */
     struct hr_shard_request together[HR_TOGETHER_MAX + 1]; /* the last is for hr_shard_prepare_one */
 
