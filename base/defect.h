@@ -90,6 +90,9 @@
     X(REPORT_LOST, "report-lost", "a report is no strike")                                                   \
     X(BREAKER_ALONE, "breaker-alone", "a breaker counts only the reports of its own node")                   \
     X(GAUGE_HIGHEST, "gauge-highest", "of two values of a gauge the higher wins, not the later")             \
+    X(OVERRIDE_RETURNS, "override-returns", "an earlier override replaces the record of its deletion")       \
+    X(OVERRIDE_BY_CLOCK, "override-by-clock", "the clocks alone order the changes of an override")           \
+    X(OVERRIDE_UNSEEN, "override-unseen", "a prepared check ignores a run-time override")                    \
     X(CAP_WHOLE, "cap-whole", "each region gets the whole of a global cap")                                  \
     X(CAP_PART, "cap-part", "a region gets an eighth of its base share")                                     \
     X(CAP_LENT, "cap-lent", "a region lends its reserve too")                                                \

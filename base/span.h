@@ -14,6 +14,10 @@ struct hr_span {
 /* A span over a string literal. */
 #define HR_SPAN(literal) ((struct hr_span){(literal), sizeof(literal) - 1})
 
+/* A constant's value as a string literal. */
+#define HR_LITERAL(constant) HR_LITERAL_OF(constant)
+#define HR_LITERAL_OF(value) #value
+
 /* True if the text equals the literal. The caller has checked its length. Compiles to inline comparisons. */
 #define HR_SPAN_IS(text, literal) (memcmp((text).at, (literal), sizeof(literal) - 1) == 0)
 

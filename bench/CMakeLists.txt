@@ -2,7 +2,8 @@
 # demand: cmake --build --preset release --target benchmarks
 set_directory_properties(PROPERTIES EXCLUDE_FROM_ALL ON)
 add_custom_target(benchmarks DEPENDS
-  bench_limiter bench_lists bench_gossip bench_shard bench_restore count_save count_uv echo_uv load headroomd headroom)
+  bench_limiter bench_lists bench_overrides bench_gossip bench_shard bench_restore count_save count_uv echo_uv
+  load headroomd headroom)
 
 add_executable(bench_limiter bench_limiter.c)
 target_link_libraries(bench_limiter PRIVATE headroom_options hr_limiter)
@@ -11,6 +12,10 @@ set_target_properties(bench_limiter PROPERTIES HEADROOM_LTO ON)
 add_executable(bench_lists bench_lists.c)
 target_link_libraries(bench_lists PRIVATE headroom_options hr_command)
 set_target_properties(bench_lists PROPERTIES HEADROOM_LTO ON)
+
+add_executable(bench_overrides bench_overrides.c)
+target_link_libraries(bench_overrides PRIVATE headroom_options hr_limiter)
+set_target_properties(bench_overrides PROPERTIES HEADROOM_LTO ON)
 
 # What a bare server on the same library can do: the node's speed is measured against it.
 add_executable(echo_uv echo_uv.c)

@@ -1,5 +1,5 @@
 headroom_layer(limiter PURE
-  FOLDERS . adjust algorithm calendar decide fallback hot loose memory persist policy regional signal strict
+  FOLDERS . adjust algorithm calendar decide fallback hot loose memory override persist policy regional signal strict
   USES hr_base utf8proc)
 
 # All algorithms implement the same signatures, and none needs every parameter.

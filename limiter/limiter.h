@@ -70,9 +70,9 @@ HR_MUST enum hr_err hr_limiter_check(struct hr_limiter *limiter, const struct hr
  *     for each request i, in order:          hr_limiter_check_prepared(limiter, &requests[i], &prepared[i], now, ...);
  *
  * The decisions equal those of hr_limiter_check, whatever happens between the steps. A prepared request may be dropped,
- * and one that was prepared before a load is resolved again. All steps must get the same request. Signals and lists are
- * read by the first step (see hr_limiter_advance). A request that matches a rule or has terms (terms.h) is never
- * is_known. A zero-filled hr_prepared is valid for any request. */
+ * and one that was prepared before a load is resolved again. All steps must get the same request. Signals, lists and
+ * run-time overrides are read by the first step (see hr_limiter_advance). A request that matches a rule or has terms
+ * (terms.h) is never is_known. A zero-filled hr_prepared is valid for any request. */
 #define HR_PREPARED_TOUCHED_MAX 8 /* a request that touches more limits gains nothing */
 
 struct hr_prepared {

@@ -47,6 +47,7 @@
     X(COUNTS_KEPT, "counts-kept", "an operator's actions lose nothing that was spent of a quota")                   \
     X(QUOTA_SERVES, "quota-serves", "an operator's actions leave every customer the rest of a quota")               \
     X(ADJUSTS, "adjustments-hold", "a charge, refund or reset changes its counters by what it says, once")          \
+    X(OVERRIDES, "overrides-hold", "the latest change of an override reaches every node, stays, and is applied")    \
     X(SIGNALS, "signals-agree", "all workers of a region follow its reports and its latest gauge")
 
 enum hr_check {

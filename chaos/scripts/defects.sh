@@ -78,6 +78,9 @@ reset-blocks    1 1 3 300 60s --faults none --policy
 report-lost     1 1 3 300 60s --faults none --policy
 breaker-alone   1 1 3 30 90s --faults none
 gauge-highest   1 1 3 30 90s --faults none
+override-returns 1 2 2 30 90s --limits chaos/defects/overrides.yaml
+override-by-clock 1 2 2 30 90s --limits chaos/defects/overrides.yaml
+override-unseen 1 2 2 30 30s --limits chaos/defects/overrides.yaml --faults none
 cap-whole       1 3 2 100 60s --caps
 cap-part        7 3 2 100 60s --caps
 cap-lent        1 3 2 100 60s --keys 10 --limits chaos/defects/lent.yaml

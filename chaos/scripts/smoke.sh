@@ -193,6 +193,8 @@ sim --seed 98575958604971 --regions 2 --nodes 3 --lasts 90s --rps 200 --keys 500
 printf '%s\n' "10000 22708 lose-region eu" "40240 7516 reload-rename us" >"$folder/schedule"
 sim --seed 98575958605319 --regions 2 --nodes 3 --lasts 120s --rps 50 --keys 30 --flush 100ms --workers 3 --route 100 \
     --quotas --schedule "$folder/schedule"
+# Run-time overrides are set and deleted under faults.
+sim --seed "$first" --regions 2 --nodes 3 --workers 2 --rps 30 --lasts 90s --limits chaos/defects/overrides.yaml
 
 tried=0
 end=$(($(date +%s) + 60))

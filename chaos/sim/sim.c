@@ -284,6 +284,7 @@ void hr_sim_start(struct hr_sim *sim, uint32_t node)
         sim->err = err;
         return;
     }
+    hr_sim_restore_overrides(sim, node);
     member->is_committing = false;
     member->started_at = sim->at;
     member->whole_from = 0;
@@ -518,6 +519,7 @@ static enum hr_err init(struct hr_sim *sim, struct hr_problem *problem)
     err = err != HR_OK ? err : hr_sim_hot_init(sim);
     err = err != HR_OK ? err : hr_sim_clients_init(sim);
     err = err != HR_OK || options->traffic == NULL ? err : start_traffic(sim);
+    err = err != HR_OK ? err : hr_sim_overrides_init(sim);
     err = err != HR_OK || !options->has_operator ? err : hr_sim_operator_init(sim);
     return err != HR_OK ? err : hr_sim_faults_init(sim);
 }
@@ -532,6 +534,7 @@ static void deinit(struct hr_sim *sim)
         hr_sim_disk_deinit(&sim->members[i].disk);
     }
     hr_sim_clients_deinit(sim);
+    free(sim->overrides);
     hr_player_deinit(&sim->load.player);
     hr_sim_adjustments_deinit(sim);
     hr_sim_operator_deinit(sim);
@@ -615,6 +618,9 @@ static void carry_out(struct hr_sim *sim, const struct hr_sim_event *event)
         break;
     case HR_SIM_SIGNALS:
         hr_sim_drive_signals(sim, event->what != 0);
+        break;
+    case HR_SIM_OVERRIDES:
+        hr_sim_drive_overrides(sim);
         break;
     case HR_SIM_OPERATOR:
         hr_sim_operator_turn(sim);

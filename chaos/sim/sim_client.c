@@ -412,6 +412,10 @@ static void judge_in_cluster(struct hr_sim *sim, const struct hr_sim_query *ask,
         note_lost(sim, ask);
         return;
     }
+    if (ask->override.limit != 0) {
+        hr_sim_judge_override(sim, ask);
+        return;
+    }
     bool had_wrong_file = hr_sim_had_wrong_file(sim, &query);
     hr_sim_note_hot(sim, &query);
     if (ask->is_look) {
@@ -604,6 +608,8 @@ static struct hr_span pack_params(struct hr_sim *sim, const struct hr_sim_query 
         hr_sim_adjustment_params(sim, ask, &sim->params);
         sim->params.present |= ask->id != 0 ? HR_PARAM_BIT(HR_PARAM_ID) : 0;
         sim->params.id = write_id(ask->id, id);
+    } else if (ask->override.limit != 0) {
+        sim->params = *ask->part->unpacked;
     } else if (ask->whole_of != NULL) {
         sim->params = *sim->universe->shapes[ask->shape].unpacked;
         sim->params.cost = ask->whole_of->rule.capacity;

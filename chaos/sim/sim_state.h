@@ -36,6 +36,7 @@ enum hr_sim_kind {
     HR_SIM_SIGNALS,   /* what: 1 in the middle of a round */
     HR_SIM_OPERATOR,  /* the operator's turn */
     HR_SIM_BALANCE,   /* what: the number of audits of quotas so far */
+    HR_SIM_OVERRIDES, /* an override is changed, or peeked at */
 };
 
 /* A request of a client, from when it is made until its answer has been judged. */
@@ -56,6 +57,10 @@ struct hr_sim_query {
     enum hr_adjust_kind adjusts;
     uint16_t status;             /* of a report */
     const struct hr_shape *part; /* NULL, or it replaces the shape, and names its limits */
+    struct {
+        uint32_t key, change;
+        uint64_t limit; /* that the answer should have; 0: this is no peek at an override */
+    } override;
 };
 
 /* A client asks so often more. */
@@ -211,6 +216,7 @@ struct hr_sim {
     hr_ns adjust_from;
     struct hr_sim_signals signals[HR_SIM_REGIONS_MAX];
     hr_ns signals_sent_at;
+    struct hr_sim_overrides *overrides; /* heap; NULL: the run sets none */
     uint64_t last_id;
     struct hr_first_answer *ids;
     uint16_t *watch; /* of each shape, the timelines that it is on */
@@ -336,6 +342,13 @@ void hr_sim_end_adjustment(struct hr_sim *sim, const struct hr_sim_query *ask,
 
 /* sim_signals.c */
 void hr_sim_drive_signals(struct hr_sim *sim, bool is_mid_round);
+
+/* sim_overrides.c */
+HR_MUST enum hr_err hr_sim_overrides_init(struct hr_sim *sim);
+void hr_sim_drive_overrides(struct hr_sim *sim);
+void hr_sim_restore_overrides(struct hr_sim *sim, uint32_t node);               /* as it starts */
+void hr_sim_judge_override(struct hr_sim *sim, const struct hr_sim_query *ask); /* the decision is in sim->told */
+void hr_sim_check_overrides(struct hr_sim *sim, uint32_t node);                 /* after the faults */
 
 /* sim_central.c: the decision is in sim->told */
 struct hr_central *hr_sim_central_new(const struct hr_sim *sim);

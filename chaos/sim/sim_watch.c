@@ -372,6 +372,7 @@ void hr_sim_check_healed(struct hr_sim *sim)
         if (is_far) {
             check_members(sim, i, true);
             check_map_entries(sim, i);
+            hr_sim_check_overrides(sim, i);
         }
         uint32_t jobs = hr_sim_node_job_count(&sim->members[i].node);
         hr_checker_note(sim->checker, HR_CHECK_QUEUES, jobs == 0, sim->at, "%s still has %u requests under way",

@@ -13,6 +13,7 @@ _headroom_options() {
     refund) echo "--cost --limits --age --id $ask $common" ;;
     report) echo "--status $ask $common" ;;
     lists) echo "--ttl $ask $common" ;;
+    override) echo "--ttl --note --id $ask $common" ;;
     peek) echo "--cost $ask $common" ;;
     release | renew | status | limits | signals) echo "$ask $common" ;;
     reload) echo "--config $ask $common" ;;
@@ -29,15 +30,15 @@ _headroom_options() {
             "--file --format --ip-field --spread --route $ask $common"
         ;;
     config | test) echo "--json $common" ;;
-    replay) echo "--limits --format --ip-field --summary --against --json --counters $common" ;;
+    replay) echo "--limits --format --ip-field --overrides --summary --against --json --counters $common" ;;
     *) echo "$common" ;;
     esac
 }
 
 _headroom() {
     local word=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD - 1]} command=${COMP_WORDS[1]}
-    local commands='audit backup bench charge check config explain limits lists local members peek refund region'
-    commands+=' release reload renew replay report reset restore signals status test token top'
+    local commands='audit backup bench charge check config explain limits lists local members override peek'
+    commands+=' refund region release reload renew replay report reset restore signals status test token top'
     COMPREPLY=()
     if [ "$COMP_CWORD" -eq 1 ]; then
         mapfile -t COMPREPLY < <(compgen -W "$commands --help --version" -- "$word")
@@ -51,7 +52,8 @@ _headroom() {
         mapfile -t COMPREPLY < <(compgen -W 'jsonl combined' -- "$word")
         return
         ;;
-    --limits | --config | --file | --secret-file | --against | --append | --tls-ca | --tls-cert | --tls-key | put | diff)
+    --limits | --config | --file | --secret-file | --against | --overrides | --append | --tls-ca | --tls-cert | \
+        --tls-key | put | diff | import)
         mapfile -t COMPREPLY < <(compgen -f -- "$word")
         return
         ;;
@@ -71,6 +73,9 @@ _headroom() {
         ;;
     lists:*)
         [ "$COMP_CWORD" -ne 2 ] || mapfile -t COMPREPLY < <(compgen -W 'add remove' -- "$word")
+        ;;
+    override:*)
+        [ "$COMP_CWORD" -ne 2 ] || mapfile -t COMPREPLY < <(compgen -W 'set get delete list import' -- "$word")
         ;;
     signals:*)
         [ "$COMP_CWORD" -ne 2 ] || mapfile -t COMPREPLY < <(compgen -W set -- "$word")

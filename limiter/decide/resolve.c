@@ -3,9 +3,11 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/defect.h"
 #include "base/inline.h"
 #include "limiter/decide/model.h"
 #include "limiter/memory/key_text.h"
+#include "limiter/override/lookup.h"
 #include "limiter/policy/placement.h"
 #include "limiter/policy/terms_of.h"
 
@@ -14,7 +16,8 @@ struct hr_resolver {
     struct hr_match match;
     uint64_t match_names;              /* hr_request.names for which `match` can be reused; 0: none */
     const struct hr_access_rule *rule; /* that was found with `match`, or NULL */
-    bool is_match_plain;               /* no rule applies, and no matched limit has terms */
+    bool is_plain_by_file;             /* no rule applies, and no matched limit has terms */
+    bool is_match_plain;               /* nor are there run-time overrides to look up */
     uint64_t key_words[HR_KEY_TEXT_WORDS];
     struct hr_staged staged;
     struct hr_request_fault fault;
@@ -75,7 +78,8 @@ HR_APART static enum hr_err match_uncached(struct hr_limiter *limiter, const str
     for (uint32_t i = 0; is_plain && i < resolver->match.count; i++) {
         is_plain = !hr_limiter_version(limiter, resolver->match.limits[i])->has_terms;
     }
-    resolver->is_match_plain = is_plain;
+    resolver->is_plain_by_file = is_plain;
+    resolver->is_match_plain = is_plain && limiter->live.overrides == NULL;
     return err;
 }
 
@@ -321,6 +325,19 @@ static bool needs_refining(const struct hr_resolver *resolver, const struct hr_r
     return !resolver->is_match_plain || request->limit_count > 0 || request->key_costs != NULL;
 }
 
+/* A run-time override goes before the amounts that the file gives, and those that it takes from the request. */
+static void apply_overrides(const struct hr_limiter *limiter, struct hr_resolved *resolved)
+{
+    for (struct hr_touched *touched = resolved->at; touched < resolved->at + resolved->count; touched++) {
+        const struct hr_override_entry *entry =
+            hr_override_lookup(limiter, touched->version, touched->id, limiter->now.wall);
+        if (entry != NULL) {
+            touched->terms.has_amount = true;
+            touched->terms.amount = entry->amount;
+        }
+    }
+}
+
 static bool is_rule_satisfied(const struct hr_limiter *limiter, const struct hr_resolved *resolved)
 {
     for (uint32_t i = 0; i < resolved->count; i++) {
@@ -340,7 +357,10 @@ HR_APART static enum hr_err refine(struct hr_limiter *limiter, struct hr_resolve
     if (request->key_costs != NULL && request->purpose == HR_FOR_CHARGE) {
         select_by_key_costs(resolved, request);
     }
-    err = err != HR_OK ? err : read_terms(limiter, resolved, request);
+    err = err != HR_OK || limiter->resolver->is_plain_by_file ? err : read_terms(limiter, resolved, request);
+    if (limiter->live.overrides != NULL) {
+        apply_overrides(limiter, resolved);
+    }
     if (request->key_costs != NULL) {
         apply_key_costs(resolved, request);
     }
@@ -488,28 +508,57 @@ HR_APART static bool match_needs_owner(const struct hr_limiter *limiter)
     return needs;
 }
 
+static inline bool can_prepare(const struct hr_limiter *limiter, const struct hr_request *request)
+{
+    const struct hr_match *match = &limiter->resolver->match;
+    bool can = request->limit_count == 0 && request->key_costs == NULL && match->count <= HR_PREPARED_TOUCHED_MAX &&
+               request->other_path.bytes == 0;
+    for (uint32_t i = 0; request->has_max_wait && can && i < match->count; i++) {
+        can = !has_max_wait(request, &limiter->set->limits[match->limits[i]]);
+    }
+    return can;
+}
+
+static inline void list_counters(struct hr_limiter *limiter, struct hr_prepared *prepared)
+{
+    struct hashed_tenant tenant = {0};
+    uint32_t count = prepared->count = limiter->resolver->match.count;
+    prepared->is_known = true;
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t limit = limiter->resolver->match.limits[i];
+        prepared->limits[i] = (uint16_t)limit;
+        prepared->ids[i] = identity(limiter, limit, hr_limiter_version(limiter, limit), &tenant);
+    }
+}
+
+/* For a request that may have terms. If only a run-time override could give it some, and its keys have none, it keeps
+ * the fast paths. The limiter's time may lag here, so an override that has just ended may still cost them. */
+HR_APART static void prepare_with_terms(struct hr_limiter *limiter, const struct hr_request *request, enum hr_err err,
+                                        struct hr_prepared *prepared)
+{
+    bool is_known = limiter->resolver->is_plain_by_file && can_prepare(limiter, request);
+    if (is_known) {
+        list_counters(limiter, prepared);
+    }
+    for (uint32_t i = 0; is_known && i < prepared->count && !hr_defect(OVERRIDE_UNSEEN); i++) {
+        const struct hr_version *version = hr_limiter_version(limiter, prepared->limits[i]);
+        is_known = hr_override_lookup(limiter, version, prepared->ids[i], limiter->now.wall) == NULL;
+    }
+    if (!is_known) {
+        prepared->is_known = false;
+        prepared->count = 0;
+        prepared->needs_owner = err == HR_OK && match_needs_owner(limiter);
+    }
+}
+
 void hr_limiter_prepare(struct hr_limiter *limiter, const struct hr_request *request, struct hr_prepared *ret_prepared)
 {
-    struct hr_resolver *resolver = limiter->resolver;
     enum hr_err err = match(limiter, request); /* after an error the match is not plain */
-    uint32_t count = resolver->match.count;
     ret_prepared->generation = limiter->versions.generation;
-    ret_prepared->is_known =
-        !needs_refining(resolver, request) && count <= HR_PREPARED_TOUCHED_MAX && request->other_path.bytes == 0;
-    for (uint32_t i = 0; request->has_max_wait && ret_prepared->is_known && i < count; i++) {
-        ret_prepared->is_known = !has_max_wait(request, &limiter->set->limits[resolver->match.limits[i]]);
-    }
-    if (!ret_prepared->is_known) {
-        ret_prepared->count = 0;
-        ret_prepared->needs_owner = err == HR_OK && match_needs_owner(limiter);
-        return;
-    }
-    struct hashed_tenant tenant = {0};
-    ret_prepared->count = count;
-    for (uint32_t i = 0; i < count; i++) {
-        uint32_t limit = resolver->match.limits[i];
-        ret_prepared->limits[i] = (uint16_t)limit;
-        ret_prepared->ids[i] = identity(limiter, limit, hr_limiter_version(limiter, limit), &tenant);
+    if (limiter->resolver->is_match_plain && can_prepare(limiter, request)) {
+        list_counters(limiter, ret_prepared);
+    } else {
+        prepare_with_terms(limiter, request, err, ret_prepared);
     }
 }
 

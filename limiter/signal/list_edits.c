@@ -9,14 +9,7 @@
 
 #define ID_INPUT_BYTES (1 + HR_LIMIT_NAME_BYTES_MAX + 2 + HR_ATTRIBUTE_VALUE_BYTES_MAX)
 #define NO_PREFIX (-1)
-
-void hr_list_edits_init(struct hr_list_edits *edits, struct hr_bump *bump)
-{
-    struct hr_list_segment *segments = hr_bump_take(bump, HR_LIST_SEGMENTS, sizeof(*segments), 64);
-    struct hr_list_edit *all =
-        hr_bump_take(bump, (size_t)HR_LIST_SEGMENTS * HR_LIST_SEGMENT_EDITS_MAX, sizeof(*all), 64);
-    *edits = (struct hr_list_edits){.segments = segments, .all = all};
-}
+#define VERSION_MAX ((uint64_t)INT64_MAX) /* leaves room for further edits */
 
 /* --- identity --- */
 
@@ -66,6 +59,16 @@ static struct hr_list_edit key_of(struct hr_span list, const struct hr_list_entr
 
 /* --- table --- */
 
+static uint32_t segment_of(struct hr_id128 id)
+{
+    return (uint32_t)(id.lo % HR_LIVE_SEGMENTS);
+}
+
+static struct hr_list_edit *edits_of(const struct hr_list_edits *edits, uint32_t segment)
+{
+    return &edits->all[(size_t)segment * HR_LIST_SEGMENT_EDITS_MAX];
+}
+
 static bool is_before(const struct hr_list_edit *a, const struct hr_list_edit *b)
 {
     if (a->id.hi != b->id.hi) {
@@ -81,8 +84,8 @@ struct range {
 
 static struct range seek(const struct hr_list_edits *edits, const struct hr_list_edit *key)
 {
-    uint32_t segment = hr_list_segment_of(key->id), low = 0, high = edits->segments[segment].count;
-    struct hr_list_edit *all = hr_list_edits_of(edits, segment);
+    uint32_t segment = segment_of(key->id), low = 0, high = edits->table.segments[segment].count;
+    struct hr_list_edit *all = edits_of(edits, segment);
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
         if (is_before(&all[middle], key)) {
@@ -91,7 +94,7 @@ static struct range seek(const struct hr_list_edits *edits, const struct hr_list
             high = middle;
         }
     }
-    return (struct range){all + low, all + edits->segments[segment].count};
+    return (struct range){all + low, all + edits->table.segments[segment].count};
 }
 
 static const struct hr_list_edit *find(const struct hr_list_edits *edits, const struct hr_list_edit *key)
@@ -115,20 +118,17 @@ static uint64_t checksum_of(const struct hr_list_edit *edit)
 /* Adds an edit to the counts and the checksum (step 1), or removes it from them (step -1). */
 static void account(struct hr_list_edits *edits, const struct hr_list_edit *edit, int step)
 {
-    struct hr_list_segment *segment = &edits->segments[hr_list_segment_of(edit->id)];
+    struct hr_live_segment *segment = &edits->table.segments[segment_of(edit->id)];
     uint32_t *of_kind = edit->family_bytes == 0 ? &edits->text_count
                                                 : &edits->prefix_counts[edit->family_bytes != 4][edit->prefix_bits];
     *of_kind += (uint32_t)step;
-    edits->count += (uint32_t)step;
-    segment->count += (uint32_t)step;
-    segment->checksum ^= checksum_of(edit);
-    segment->is_unsaved = edits->has_unsaved = true;
+    hr_live_table_account(&edits->table, segment, checksum_of(edit), step);
 }
 
 /* Inserts the edit, or replaces the edit of the same entry. */
 static void put(struct hr_list_edits *edits, const struct hr_list_edit *edit)
 {
-    struct hr_list_segment *segment = &edits->segments[hr_list_segment_of(edit->id)];
+    struct hr_live_segment *segment = &edits->table.segments[segment_of(edit->id)];
     struct range range = seek(edits, edit);
     if (range.at < range.end && !is_before(edit, range.at)) {
         account(edits, range.at, -1);
@@ -137,22 +137,22 @@ static void put(struct hr_list_edits *edits, const struct hr_list_edit *edit)
         memmove(range.at + 1, range.at, (size_t)(range.end - range.at) * sizeof(*range.at));
     }
     *range.at = *edit;
-    segment->keep_until = segment->count == 0 ? edit->keep_until : hr_min(segment->keep_until, edit->keep_until);
+    segment->due_at = segment->count == 0 ? edit->keep_until : hr_min(segment->due_at, edit->keep_until);
     account(edits, edit, 1);
     edits->latest = hr_max(edit->version, edits->latest);
 }
 
 static void expire_segment(struct hr_list_edits *edits, uint32_t number, struct hr_wall now)
 {
-    struct hr_list_segment *segment = &edits->segments[number];
-    struct hr_list_edit *all = hr_list_edits_of(edits, number);
+    struct hr_live_segment *segment = &edits->table.segments[number];
+    struct hr_list_edit *all = edits_of(edits, number);
     uint32_t count = segment->count, kept = 0;
-    segment->keep_until = HR_LIST_FOREVER;
+    segment->due_at = HR_LIST_FOREVER;
     for (uint32_t i = 0; i < count; i++) {
         if (all[i].keep_until <= now.ns) {
             account(edits, &all[i], -1);
         } else {
-            segment->keep_until = hr_min(segment->keep_until, all[i].keep_until);
+            segment->due_at = hr_min(segment->due_at, all[i].keep_until);
             all[kept++] = all[i];
         }
     }
@@ -160,21 +160,22 @@ static void expire_segment(struct hr_list_edits *edits, uint32_t number, struct 
 
 void hr_list_edits_expire(struct hr_list_edits *edits, struct hr_wall now)
 {
-    for (uint32_t i = 0; edits->count > 0 && i < HR_LIST_SEGMENTS; i++) {
-        if (edits->segments[i].count > 0 && edits->segments[i].keep_until <= now.ns) {
+    for (uint32_t i = 0; edits->table.count > 0 && i < HR_LIVE_SEGMENTS; i++) {
+        if (edits->table.segments[i].count > 0 && edits->table.segments[i].due_at <= now.ns) {
             expire_segment(edits, i, now);
         }
     }
 }
 
-void hr_list_edits_merge(struct hr_list_edits *edits, const struct hr_list_edit *edit, struct hr_wall now)
+/* Applies an edit from a peer or the store, if it is newer and there is room. */
+static void merge(struct hr_list_edits *edits, const struct hr_list_edit *edit, struct hr_wall now)
 {
     const struct hr_list_edit *old = find(edits, edit);
     bool is_taken;
     if (old == NULL) {
-        uint32_t count = edits->segments[hr_list_segment_of(edit->id)].count;
+        uint32_t count = edits->table.segments[segment_of(edit->id)].count;
         is_taken = edit->keep_until > now.ns && count < HR_LIST_SEGMENT_EDITS_MAX;
-        edits->dropped += edit->keep_until > now.ns && !is_taken;
+        edits->table.dropped += edit->keep_until > now.ns && !is_taken;
     } else {
         is_taken = edit->version != old->version ? edit->version > old->version : checksum_of(edit) > checksum_of(old);
     }
@@ -280,7 +281,7 @@ static bool has_address(const struct hr_list_edits *edits, struct hr_span list, 
 bool hr_list_edits_has(const struct hr_list_edits *edits, const struct hr_list *list, const struct hr_list_probe *probe,
                        struct hr_wall now)
 {
-    if (edits == NULL || edits->count == 0) {
+    if (edits == NULL || edits->table.count == 0) {
         return hr_list_has(list, probe, NULL);
     }
     bool is_address = probe->address.family_bytes != 0;
@@ -295,9 +296,9 @@ struct hr_list_edit_counts hr_list_edits_count(const struct hr_list_edits *edits
 {
     struct hr_list_edit_counts counts = {0};
     uint32_t hash = list_hash(list);
-    for (uint32_t segment = 0; edits->count > 0 && segment < HR_LIST_SEGMENTS; segment++) {
-        const struct hr_list_edit *all = hr_list_edits_of(edits, segment);
-        for (uint32_t i = 0; i < edits->segments[segment].count; i++) {
+    for (uint32_t segment = 0; edits->table.count > 0 && segment < HR_LIVE_SEGMENTS; segment++) {
+        const struct hr_list_edit *all = edits_of(edits, segment);
+        for (uint32_t i = 0; i < edits->table.segments[segment].count; i++) {
             counts.added += all[i].list == hash && is_added(&all[i], now);
             counts.removed += all[i].list == hash && is_removed(&all[i], now);
         }
@@ -355,20 +356,21 @@ static void apply_one(struct hr_list_edits *edits, const struct hr_list_change *
     int64_t undone_until = old != NULL ? old->keep_until : change->is_removal ? until : 0;
     edit.keep_until =
         hr_max(hr_max(edit.removed_until, edit.added_until), hr_min(undone_until, now + HR_LIST_TOMBSTONE_NS));
+    edit.is_unsent = true;
     put(edits, &edit);
-    edits->segments[hr_list_segment_of(edit.id)].is_unsent = edits->has_unsent = true;
+    edits->table.segments[segment_of(edit.id)].is_unsent = edits->table.has_unsent = true;
 }
 
 static bool has_room(const struct hr_list_edits *edits, const struct hr_list_change *change)
 {
-    uint8_t needed[HR_LIST_SEGMENTS] = {0};
-    uint32_t count = edits->count;
+    uint8_t needed[HR_LIVE_SEGMENTS] = {0};
+    uint32_t count = edits->table.count;
     for (uint32_t i = 0; i < change->entry_count; i++) {
         const struct hr_list_edit key = key_of(change->list->name, &change->entries[i]);
-        uint32_t segment = hr_list_segment_of(key.id);
+        uint32_t segment = segment_of(key.id);
         if (find(edits, &key) == NULL &&
             (++count > HR_LIST_EDITS_MAX ||
-             edits->segments[segment].count + ++needed[segment] > HR_LIST_SEGMENT_EDITS_MAX)) {
+             edits->table.segments[segment].count + ++needed[segment] > HR_LIST_SEGMENT_EDITS_MAX)) {
             return false;
         }
     }
@@ -385,4 +387,76 @@ enum hr_err hr_list_edits_apply(struct hr_list_edits *edits, const struct hr_lis
         apply_one(edits, change, &change->entries[i], hr_clamp_time(now.ns));
     }
     return HR_OK;
+}
+
+/* --- as a live table --- */
+
+static void write_edit(struct hr_le_writer *out, const struct hr_list_edit *edit)
+{
+    hr_le_write_id(out, edit->id);
+    hr_le_write_u64(out, edit->spelling);
+    hr_le_write_u64(out, edit->version);
+    hr_le_write_i64(out, edit->removed_until);
+    hr_le_write_i64(out, edit->added_until);
+    hr_le_write_i64(out, edit->keep_until);
+    hr_le_write_u32(out, edit->list);
+    hr_le_write_u8(out, edit->family_bytes);
+    hr_le_write_u8(out, edit->prefix_bits);
+}
+
+static struct hr_list_edit read_edit(struct hr_le_reader *in)
+{
+    struct hr_list_edit edit = {.id = hr_le_read_id(in)};
+    edit.spelling = hr_le_read_u64(in);
+    edit.version = hr_le_read_u64(in);
+    edit.removed_until = hr_le_read_i64(in);
+    edit.added_until = hr_le_read_i64(in);
+    edit.keep_until = hr_le_read_i64(in);
+    edit.list = hr_le_read_u32(in);
+    edit.family_bytes = hr_le_read_u8(in);
+    edit.prefix_bits = hr_le_read_u8(in);
+    bool is_family = edit.family_bytes == 0 || edit.family_bytes == 4 || edit.family_bytes == 16;
+    in->failed |= !is_family || edit.prefix_bits > 8 * edit.family_bytes || edit.version == 0 ||
+                  edit.version > VERSION_MAX || edit.keep_until < edit.removed_until ||
+                  edit.keep_until < edit.added_until;
+    return edit;
+}
+
+static bool read_edits(struct hr_live_table *table, struct hr_span bytes, struct hr_wall now)
+{
+    struct hr_le_reader in = hr_le_reader_of(bytes);
+    while (!hr_le_is_at_end(&in)) {
+        const struct hr_list_edit edit = read_edit(&in);
+        if (in.failed) {
+            return false;
+        }
+        merge((struct hr_list_edits *)table, &edit, now);
+    }
+    return true;
+}
+
+static void write_segment(struct hr_live_table *table, uint32_t segment, bool only_unsent, struct hr_le_writer *out)
+{
+    struct hr_list_edit *all = edits_of((struct hr_list_edits *)table, segment);
+    for (struct hr_list_edit *edit = all; edit < all + table->segments[segment].count; edit++) {
+        if (!only_unsent) {
+            write_edit(out, edit);
+        } else if (edit->is_unsent) {
+            write_edit(out, edit);
+            edit->is_unsent = false;
+        }
+    }
+}
+
+static void expire(struct hr_live_table *table, struct hr_wall now)
+{
+    hr_list_edits_expire((struct hr_list_edits *)table, now);
+}
+
+void hr_list_edits_init(struct hr_list_edits *edits, struct hr_bump *bump)
+{
+    static const struct hr_live_table_ops ops = {HR_LIST_EDIT_BYTES, write_segment, read_edits, expire};
+    *edits = (struct hr_list_edits){.table.ops = &ops};
+    edits->table.segments = hr_bump_take(bump, HR_LIVE_SEGMENTS, sizeof(struct hr_live_segment), 64);
+    edits->all = hr_bump_take(bump, (size_t)HR_LIVE_SEGMENTS * HR_LIST_SEGMENT_EDITS_MAX, sizeof(*edits->all), 64);
 }

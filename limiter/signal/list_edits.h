@@ -6,7 +6,8 @@
  * the wall clock, because edits are stored and sent to all regions. The later of two edits of an entry wins, so edits
  * merge in any order.
  *
- * The table is divided by hash into segments, which are the unit of replication and of storage.
+ * An edit is encoded, little-endian, as: id 16, spelling 8, version 8, removed until 8, added until 8, keep until 8,
+ * list 4, family 1, prefix 1.
  *
  * Thread: any number of readers, or one writer. Pure. Memory: the caller's, zero-filled. */
 #ifndef HR_LIMITER_SIGNAL_LIST_EDITS_H
@@ -21,12 +22,13 @@
 #include "base/span.h"
 #include "base/units.h"
 #include "limiter/policy/list.h"
+#include "limiter/signal/live_table.h"
 
-#define HR_LIST_EDITS_MAX 65536U /* in all lists together */
-#define HR_LIST_SEGMENTS 1024U
+#define HR_LIST_EDITS_MAX 65536U       /* in all lists together */
 #define HR_LIST_SEGMENT_EDITS_MAX 128U /* twice the average of a full table */
 #define HR_LIST_FOREVER INT64_MAX
 #define HR_LIST_PREFIXES 129
+#define HR_LIST_EDIT_BYTES 62
 
 /* How long an edit that undoes another is kept at most, so that a returning node cannot restore the undone edit. */
 #define HR_LIST_TOMBSTONE_NS (7 * HR_S_PER_DAY * HR_NS_PER_S)
@@ -38,22 +40,14 @@ struct hr_list_edit {
     int64_t removed_until, added_until, keep_until; /* wall clock, ns */
     uint32_t list;                                  /* hash of the list's name */
     uint8_t family_bytes, prefix_bits;              /* 0: a text */
-};
-
-struct hr_list_segment {
-    uint32_t count;
-    bool is_unsaved, is_unsent; /* is_unsaved: changed by any node; is_unsent: changed by this node */
-    uint64_t checksum;
-    int64_t keep_until; /* none of its edits is dropped before this */
+    bool is_unsent;
 };
 
 struct hr_list_edits {
-    struct hr_list_segment *segments;
+    struct hr_live_table table;
     struct hr_list_edit *all; /* HR_LIST_SEGMENT_EDITS_MAX for each segment, sorted by id and spelling */
     uint64_t latest;          /* the greatest version */
-    uint64_t dropped;         /* merged edits that found no room */
-    bool has_unsaved, has_unsent;
-    uint32_t count, text_count;
+    uint32_t text_count;
     uint32_t prefix_counts[2][HR_LIST_PREFIXES]; /* of IPv4 and IPv6 networks, by prefix length */
 };
 
@@ -77,9 +71,6 @@ bool hr_list_edits_has(const struct hr_list_edits *edits, const struct hr_list *
 HR_MUST enum hr_err hr_list_edits_apply(struct hr_list_edits *edits, const struct hr_list_change *change,
                                         struct hr_wall now);
 
-/* Applies an edit from a peer or the store, if it is newer and there is room. */
-void hr_list_edits_merge(struct hr_list_edits *edits, const struct hr_list_edit *edit, struct hr_wall now);
-
 /* Drops the edits whose keep_until has passed. O(segments), plus the size of the segments that change. */
 void hr_list_edits_expire(struct hr_list_edits *edits, struct hr_wall now);
 
@@ -89,15 +80,5 @@ struct hr_list_edit_counts {
 };
 struct hr_list_edit_counts hr_list_edits_count(const struct hr_list_edits *edits, struct hr_span list,
                                                struct hr_wall now);
-
-static inline struct hr_list_edit *hr_list_edits_of(const struct hr_list_edits *edits, uint32_t segment)
-{
-    return &edits->all[(size_t)segment * HR_LIST_SEGMENT_EDITS_MAX];
-}
-
-static inline uint32_t hr_list_segment_of(struct hr_id128 id)
-{
-    return (uint32_t)(id.lo % HR_LIST_SEGMENTS);
-}
 
 #endif

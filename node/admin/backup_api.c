@@ -4,7 +4,9 @@
 
 #include "gossip/message/protocol_level.h"
 #include "node/admin/fields.h"
+#include "node/admin/lists/live_store.h"
 #include "node/core/backup/backup.h"
+#include "node/core/backup/step.h"
 
 static void pack_data(struct hr_packer *out, uint64_t msgid, struct hr_span data)
 {
@@ -40,11 +42,12 @@ void hr_backup_api_step(struct hr_control *control, const struct hr_params *para
 {
     struct hr_span answer;
     enum hr_err err = hr_core_backup_step(control->cores[0], params->data, now, &answer);
-    if (err == HR_OK) {
-        pack_data(out, msgid, answer);
-    } else {
+    struct hr_backup_step step;
+    if (err != HR_OK || !hr_backup_step_decode(params->data, &step)) {
         hr_pack_failure(out, msgid, HR_CODE_INVALID_ARGUMENT,
                         err == HR_E_NOT_FOUND ? "the step is for another region, cluster or secret"
                                               : "data is not a step of a backup or a restore");
+    } else if (step.op != HR_BACKUP_RESTORE || hr_live_store_confirm(control, msgid, out)) {
+        pack_data(out, msgid, answer);
     }
 }

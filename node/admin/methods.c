@@ -7,6 +7,7 @@
 #include "node/admin/limits/limits_diff.h"
 #include "node/admin/lists/live_api.h"
 #include "node/admin/members_api.h"
+#include "node/admin/overrides/overrides_api.h"
 #include "node/admin/status/status.h"
 
 /* The clocks of this node go wrong by so much from now on: only where its file allows that. */
@@ -87,6 +88,6 @@ void hr_admin_answer(struct hr_control *control, const struct hr_call *call, str
         set_clock(control, &params, call->msgid, out);
         return;
     default:
-        return; /* whoever asks us says UNIMPLEMENTED */
+        hr_overrides_api(control, call, &params, now, out); /* without an answer, the caller says UNIMPLEMENTED */
     }
 }

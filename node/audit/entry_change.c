@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "node/audit/entry.h"
+#include "rpc/api/hex.h"
 #include "rpc/msgpack/json_out.h"
 #include "rpc/msgpack/to_json.h"
 
@@ -114,6 +115,14 @@ static void put_params(const struct hr_entry_author *author, const struct hr_par
     if ((params->present & HR_PARAM_BIT(HR_PARAM_VALUE)) != 0) {
         HR_JSON_PUT(out, ",\"value\":");
         hr_json_millionths(out, params->value_millionths);
+    }
+    if ((params->present & HR_PARAM_BIT(HR_PARAM_AMOUNT)) != 0) {
+        HR_JSON_PUT(out, ",\"amount\":");
+        hr_json_whole(out, params->amount);
+    }
+    if ((params->present & HR_PARAM_BIT(HR_PARAM_ID)) != 0 && hr_hex_read(params->id, &(struct hr_id128){0})) {
+        HR_JSON_PUT(out, ",\"override\":"); /* no other change has an id */
+        hr_json_name(out, params->id);
     }
     if (params->limit_count > 0) {
         HR_JSON_PUT(out, ",\"names\":[");

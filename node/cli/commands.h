@@ -15,6 +15,7 @@ int hr_cmd_limits(int argc, char **argv);
 int hr_cmd_lists(int argc, char **argv);
 int hr_cmd_local(int argc, char **argv);
 int hr_cmd_members(int argc, char **argv);
+int hr_cmd_override(int argc, char **argv);
 int hr_cmd_peek(int argc, char **argv);
 int hr_cmd_refund(int argc, char **argv);
 int hr_cmd_region(int argc, char **argv);

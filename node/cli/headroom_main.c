@@ -12,6 +12,7 @@ static const struct hr_command commands[] = {
     {"lists", "add entries to a list, or remove them", hr_cmd_lists},
     {"local", "start a whole cluster on loopback", hr_cmd_local},
     {"members", "list the nodes of the cluster", hr_cmd_members},
+    {"override", "give one customer another amount of a limit", hr_cmd_override},
     {"peek", "ask a node what it would decide", hr_cmd_peek},
     {"refund", "give back what a request took", hr_cmd_refund},
     {"region", "remove a permanently lost region", hr_cmd_region},

@@ -1,5 +1,7 @@
 #include "node/core/core.h"
 
+#include "base/minmax.h"
+#include "limiter/override/overrides.h"
 #include "limiter/strict/allocations.h"
 #include "node/core/core_state.h"
 
@@ -10,7 +12,7 @@ enum hr_err hr_core_load(struct hr_core *core, const struct hr_limit_set *set, s
     enum hr_err err = hr_shard_load(core->shard, set, now);
     if (err == HR_OK) {
         hr_signal_exchange_reset(&core->signals);
-        core->lists.has_lists = set->policy != NULL && set->policy->list_count > 0;
+        core->list_exchange.is_expected = set->policy != NULL && set->policy->list_count > 0;
     }
     if (err == HR_OK && core->router != NULL) {
         hr_router_note_limits(core->router, now.steady);
@@ -78,6 +80,20 @@ bool hr_core_is_quiet(const struct hr_core *core, struct hr_now now)
 }
 
 /* --- signals and lists --- */
+
+struct hr_override_table *hr_core_overrides(struct hr_core *core)
+{
+    return &core->first->overrides;
+}
+
+void hr_core_note_overrides(struct hr_core *core)
+{
+    struct hr_core *first = core->first;
+    bool is_first_entry = first->live->overrides == NULL && first->overrides.table.count > 0;
+    for (uint32_t i = 0; is_first_entry && i < hr_max(first->slice.count, 1U); i++) {
+        hr_limiter_use_overrides(first->limiters[i], &first->overrides);
+    }
+}
 
 struct hr_live *hr_core_live(struct hr_core *core)
 {

@@ -189,6 +189,10 @@ bool hr_core_next_map_entry(struct hr_core *core, struct hr_span *ret_name, stru
 /* This core's signals and the node's list edits. Changes to the edits are sent to the other nodes automatically. */
 struct hr_live *hr_core_live(struct hr_core *core);
 
+/* The node's run-time overrides. Change them only while the other workers are paused, and then call the second. */
+struct hr_override_table *hr_core_overrides(struct hr_core *core);
+void hr_core_note_overrides(struct hr_core *core);
+
 /* Sets a gauge (signals.h) on all cores of the node and sends it to the region. */
 void hr_core_set_gauge(struct hr_core *first, uint32_t gauge, int64_t value, struct hr_now now);
 

@@ -10,6 +10,7 @@
 
 #define COUNTERS_PER_LATE_CHARGE 16
 #define BLOCKS_PER_CALL 2
+#define OVERRIDE_FIRST_ASKS 3
 
 /* A worker cannot fail on its own, so calls between the workers of one node get a long deadline. It stays well below
  * the largest one that a call can encode, because the loop's clock may lag slightly behind a request's. */
@@ -242,7 +243,12 @@ static void lay_out_live(struct hr_core *core, const struct hr_core_config *conf
     hr_signal_exchange_init(&core->signals, &exchange, bump);
     if (config->first == NULL) {
         hr_list_edits_init(&core->list_edits, bump);
-        hr_list_exchange_init(&core->lists, &core->list_edits, &core->outbox, config->rng_seed, bump);
+        hr_table_exchange_init(&core->list_exchange, &core->list_edits.table, HR_PEER_MESSAGE_LISTS, &core->outbox,
+                               config->rng_seed, bump);
+        hr_override_table_init(&core->overrides, bump);
+        hr_table_exchange_init(&core->override_exchange, &core->overrides.table, HR_PEER_MESSAGE_OVERRIDES,
+                               &core->outbox, config->rng_seed, bump);
+        core->override_exchange.first_asks = OVERRIDE_FIRST_ASKS;
     }
 }
 

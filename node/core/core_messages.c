@@ -57,6 +57,14 @@ static void pass_to_driver(struct hr_core *core, const struct hr_opened *message
 
 /* The handler of each kind in gossip/message/kinds.h. There is no default, so a missing kind does not compile. `member`
  * is the sender's index, if it is another member. */
+static void receive_table(struct hr_core *core, const struct hr_opened *message, struct hr_wall now)
+{
+    bool is_lists = message->kind == HR_PEER_MESSAGE_LISTS;
+    hr_table_exchange_receive(is_lists ? &core->list_exchange : &core->override_exchange, message->from, message->body,
+                              now);
+    hr_core_note_overrides(core);
+}
+
 static void dispatch(struct hr_core *core, const struct hr_opened *message, uint32_t member, struct hr_now now)
 {
     const uint64_t from = message->from;
@@ -105,7 +113,8 @@ static void dispatch(struct hr_core *core, const struct hr_opened *message, uint
         hr_replicated_map_receive(&core->replicated_map, from, body, &core->outbox);
         break;
     case HR_PEER_MESSAGE_LISTS:
-        hr_list_exchange_receive(&core->lists, from, body, now.wall);
+    case HR_PEER_MESSAGE_OVERRIDES:
+        receive_table(core, message, now.wall);
         break;
     case HR_PEER_MESSAGE_SIGNALS:
         hr_signal_exchange_receive(&core->signals, from, body, now.steady);

@@ -6,9 +6,9 @@
 #ifndef HR_NODE_CORE_CORE_STATE_H
 #define HR_NODE_CORE_CORE_STATE_H
 
-#include "gossip/sync/list_exchange.h"
 #include "gossip/sync/reload_barrier.h"
 #include "gossip/sync/signal_exchange.h"
+#include "gossip/sync/table_exchange.h"
 #include "node/core/core.h"
 #include "node/core/cross_shard.h"
 #include "node/core/placement_check.h"
@@ -71,8 +71,9 @@ struct hr_core {
     struct hr_cap_keeper *caps;        /* NULL: there is no other region */
     struct hr_loose *loose;            /* likewise; first core only */
     struct hr_live *live;              /* the limiter's */
-    struct hr_list_edits list_edits;   /* this and `lists`: first core only */
-    struct hr_list_exchange lists;
+    struct hr_list_edits list_edits;   /* this and the next two lines: first core only */
+    struct hr_override_table overrides;
+    struct hr_table_exchange list_exchange, override_exchange;
     struct hr_signal_exchange signals; /* runs only if there is a router */
     struct {
         hr_core_handler *handle; /* may be NULL */

@@ -6,7 +6,7 @@ static hr_ns region_deadline(const struct hr_core *core)
     hr_ns first = hr_min(hr_swim_deadline(core->swim), hr_ownership_deadline(core->ownership));
     first = core->caps == NULL ? first : hr_min(first, hr_cap_keeper_deadline(core->caps));
     first = core->loose == NULL ? first : hr_min(first, hr_loose_deadline(core->loose));
-    return core->is_nudged || core->list_edits.has_unsent ? 0 : first;
+    return core->is_nudged || core->list_edits.table.has_unsent || core->overrides.table.has_unsent ? 0 : first;
 }
 
 hr_ns hr_core_deadline(const struct hr_core *core)
@@ -80,7 +80,8 @@ void hr_core_tick_region(struct hr_core *core, struct hr_now now)
     }
     hr_core_note_members(core, now.steady);
     hr_replicated_map_tick(&core->replicated_map, core->members, &core->outbox, now.steady);
-    hr_list_exchange_tick(&core->lists, core->members, now);
+    hr_table_exchange_tick(&core->list_exchange, core->members, now);
+    hr_table_exchange_tick(&core->override_exchange, core->members, now);
     hr_core_replicate_batches(core, now);
     if (now.steady >= hr_ownership_deadline(core->ownership)) {
         if (hr_ownership_cluster_id(core->ownership) == 0) {

@@ -53,6 +53,9 @@ static void read_params(struct hr_audit *audit, struct hr_change *change)
     if ((params->present & HR_PARAM_BIT(HR_PARAM_NAME)) != 0) {
         change->name = params->name;
     }
+    if ((params->present & HR_PARAM_BIT(HR_PARAM_LIMIT)) != 0) {
+        change->name = params->limit_name;
+    }
     if ((params->present & HR_PARAM_BIT(HR_PARAM_KEY)) != 0) {
         staged->own_attributes[0] = (struct hr_attribute){HR_SPAN("key"), params->key};
         change->attributes = staged->own_attributes;
@@ -64,7 +67,7 @@ static void read_params(struct hr_audit *audit, struct hr_change *change)
         hr_stage_run(policy, &request, NULL, hr_clock_now(audit->control->clock), staged);
         change->attributes = staged->attributes;
         change->attribute_count = staged->attribute_count;
-        while (change->attribute_count > 0 && /* signals come last, and say nothing about a reset */
+        while (change->attribute_count > 0 && /* signals come last, and say nothing about a change */
                hr_signal_name_in(staged->attributes[change->attribute_count - 1].name).bytes > 0) {
             change->attribute_count--;
         }
@@ -84,6 +87,21 @@ static void put_each(struct hr_audit *audit, struct hr_change change)
     }
 }
 
+/* Logs each item of an overrides.set_many as an overrides.set. */
+static void set_each(struct hr_audit *audit, struct hr_change change)
+{
+    struct hr_unpacker in = {audit->params.items.packed};
+    struct hr_span item;
+    struct hr_fault fault;
+    change.action = hr_method_name(HR_METHOD_OVERRIDES_SET);
+    while (hr_unpack_skip(&in, &item) == HR_OK &&
+           hr_params_decode(HR_METHOD_OVERRIDES_SET, item, &audit->params, &fault)) {
+        change.attribute_count = 0;
+        read_params(audit, &change);
+        put_change(audit, &change);
+    }
+}
+
 static void on_change(void *user, const struct hr_door_change *made)
 {
     struct hr_audit *audit = user;
@@ -97,6 +115,8 @@ static void on_change(void *user, const struct hr_door_change *made)
     }
     if (made->method == HR_METHOD_LIMITS_PUT_MANY && change.limit.bytes > 0) {
         put_each(audit, change);
+    } else if (made->method == HR_METHOD_OVERRIDES_SET_MANY && hr_span_equal(change.result, HR_SPAN("ok"))) {
+        set_each(audit, change);
     } else {
         put_change(audit, &change);
     }

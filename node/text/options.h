@@ -8,11 +8,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/span.h"
 #include "node/text/cmd.h"
-
-/* A constant's value as a string literal, for the texts of a row. */
-#define HR_LITERAL(constant) HR_LITERAL_OF(constant)
-#define HR_LITERAL_OF(value) #value
 
 /* A table ends with {0}. If an option is repeated, the last value counts, unless `parse` collects them. */
 struct hr_option {

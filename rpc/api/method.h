@@ -66,7 +66,12 @@ enum hr_role { HR_ROLE_CHECK, HR_ROLE_READ, HR_ROLE_ADMIN, HR_ROLE_PEER, HR_ROLE
     X(BACKUP_BEGIN, "backup.begin", NONE, ADMIN, 0, 0)                                                               \
     X(RESTORE_BEGIN, "restore.begin", NONE, ADMIN, 0, 0)                                                             \
     X(BACKUP_STEP, "backup.step", NONE, ADMIN, P(DATA), 0)                                                           \
-    X(PLACEMENT, "placement", NONE, CHECK, 0, 0)
+    X(PLACEMENT, "placement", NONE, CHECK, 0, 0)                                                                     \
+    X(OVERRIDES_SET, "overrides.set", NONE, ADMIN, P(LIMIT) | P(AMOUNT), P(ATTRIBUTES) | P(TTL) | P(NOTE))           \
+    X(OVERRIDES_SET_MANY, "overrides.set_many", NONE, ADMIN, P(ITEMS), 0)                                            \
+    X(OVERRIDES_GET, "overrides.get", NONE, READ, 0, P(LIMIT) | P(ATTRIBUTES) | P(ID))                               \
+    X(OVERRIDES_DELETE, "overrides.delete", NONE, ADMIN, 0, P(LIMIT) | P(ATTRIBUTES) | P(ID))                        \
+    X(OVERRIDES_LIST, "overrides.list", NONE, READ, 0, P(LIMIT) | P(AFTER) | P(COUNT_MAX))
 
 /* Methods that take a throttle's `key` in place of `attributes`: required and optional parameters of that form. */
 #define HR_KEY_FORM_LIST(X)                                           \

@@ -155,6 +155,18 @@ static bool read_whole16(struct reading *r, uint16_t *whole)
 
 #define write_whole16 write_whole
 
+static bool read_amount(struct reading *r, uint64_t *amount)
+{
+    struct hr_span text;
+    if (hr_unpack_text(&r->in, &text) != HR_OK) {
+        return read_whole(r, amount);
+    }
+    return hr_amount_parse_or_zero(text, amount) == HR_OK ||
+           refuse_value(r, "a whole number such as 600 or \"10k\", without a period: the limit's own stays");
+}
+
+#define write_amount write_whole
+
 static bool read_age(struct reading *r, uint64_t *age_ms)
 {
     if (!unpack_whole(r, age_ms)) {

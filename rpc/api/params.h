@@ -13,6 +13,7 @@
 #include "base/hash.h"
 #include "base/span.h"
 #include "limiter/adjust/adjust.h"
+#include "limiter/override/override_table.h"
 #include "limiter/policy/limit.h"
 #include "rpc/api/fault.h"
 #include "rpc/api/method.h"
@@ -24,7 +25,7 @@
 /* Bounds of docs/PROTOCOL.md. */
 #define HR_REQUESTS_MAX 1000      /* in one check_many */
 #define HR_SELECTED_MAX 32        /* names in `limits` */
-#define HR_VALUES_MAX 1000        /* in one lists.add, lists.remove or limits.put_many */
+#define HR_VALUES_MAX 1000        /* `values` or `items` of one call, and a page of overrides.list */
 #define HR_TEXT_BYTES_MAX 1000000 /* the limits file of one limits.diff */
 #define HR_TOKEN_BYTES_MAX 512
 #define HR_AGE_MS_MAX (HR_PERIOD_NS_MAX / HR_NS_PER_MS) /* a greater age_ms means the same */
@@ -57,6 +58,7 @@ struct hr_values {
 #define HR_PARAM_TYPE_flag bool
 #define HR_PARAM_TYPE_whole uint64_t       /* min to max */
 #define HR_PARAM_TYPE_whole16 uint16_t     /* likewise */
+#define HR_PARAM_TYPE_amount uint64_t      /* likewise, or a text such as "10k" */
 #define HR_PARAM_TYPE_age uint64_t         /* a value above max is read as max */
 #define HR_PARAM_TYPE_offset int64_t       /* -max to max */
 #define HR_PARAM_TYPE_millionths int64_t   /* a decimal of at most HR_DECIMAL_MAX either way */
@@ -128,6 +130,11 @@ enum hr_param_trait {
     X(LISTS_DIGEST, "lists_digest", lists_digest, whole, (0, HR_COST_MAX), 0, 3, 0)                    \
     X(KEY_COSTS, "key_costs", key_cost_count, key_costs, (0, HR_ATTRIBUTES_MAX), 0, 3, HR_HINT)        \
     X(DATA, "data", data, bytes, (1, HR_DATA_BYTES_MAX), HR_SPAN(""), 3, 0)                            \
+    X(LIMIT, "limit", limit_name, name, (), HR_SPAN(""), 3, 0)                                         \
+    X(AMOUNT, "amount", amount, amount, (0, HR_COST_MAX), 0, 3, 0)                                     \
+    X(NOTE, "note", note, text, (0, HR_OVERRIDE_NOTE_BYTES_MAX), HR_SPAN(""), 3, 0)                    \
+    X(AFTER, "after", after, lease, (), (struct hr_id128){0}, 3, 0)                                    \
+    X(COUNT_MAX, "count", count_max, whole16, (1, HR_VALUES_MAX), 100, 3, 0)                           \
     X(OTHER_PATH, "other_path", other_path, text, (1, HR_ATTRIBUTE_VALUE_BYTES_MAX), HR_SPAN(""), 3, HR_HINT)
 
 #define HR_PARAM_ENUM(name, ...) HR_PARAM_##name,

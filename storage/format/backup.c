@@ -26,7 +26,7 @@ bool hr_backup_record_read(struct hr_le_reader *in, struct hr_backup_record *ret
     record.saved_at.ns = hr_clamp_time(hr_le_read_i64(in));
     record.payload = hr_le_read_bytes(in, hr_le_read_u32(in));
     bool is_of_partition = kind >= HR_BACKUP_COUNTERS && kind <= HR_BACKUP_STRICT;
-    in->failed |= kind < HR_BACKUP_ORIGIN || kind > HR_BACKUP_END || record.part >= HR_BACKUP_PARTS ||
+    in->failed |= kind < HR_BACKUP_ORIGIN || kind > HR_BACKUP_KIND_MAX || record.part >= HR_BACKUP_PARTS ||
                   is_of_partition == (record.part == HR_BACKUP_SETTINGS) ||
                   record.payload.bytes > HR_BACKUP_PAYLOAD_BYTES_MAX;
     *ret_record = record;

@@ -28,7 +28,9 @@ enum hr_backup_kind {
     HR_BACKUP_LEASES = 7,
     HR_BACKUP_STRICT = 8,
     HR_BACKUP_END = 9, /* the last record */
+    HR_BACKUP_OVERRIDES = 10,
 };
+#define HR_BACKUP_KIND_MAX HR_BACKUP_OVERRIDES
 
 struct hr_backup_record {
     enum hr_backup_kind kind;

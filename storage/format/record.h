@@ -38,8 +38,9 @@ enum hr_record_kind {
     HR_RECORD_REPLY = 5,     /* a segment of the log of answers to requests with an id, by its number */
     HR_RECORD_OWNERSHIP = 6, /* what a node of a region has agreed to (region/ownership/ownership.h) */
     HR_RECORD_CAP = 7,       /* what a node knows of global caps (region/global/strict/keeper/cap_keeper.h) */
-    HR_RECORD_LIST = 8,      /* a segment of the run-time list edits, by its number (limiter/signal/live_codec.h) */
-    HR_RECORD_SIGNAL = 9,    /* the last change of each signal (likewise) */
+    HR_RECORD_LIST = 8,      /* a segment of the run-time list edits, by its number (limiter/signal/list_edits.h) */
+    HR_RECORD_SIGNAL = 9,    /* the last change of each signal (limiter/signal/live_codec.h) */
+    HR_RECORD_OVERRIDE = 10, /* a segment of the run-time overrides (limiter/override/override_table.h) */
 };
 
 struct hr_store_key {

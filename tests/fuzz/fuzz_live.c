@@ -6,8 +6,9 @@
 
 #include "base/le.h"
 #include "gossip/message/protocol_level.h"
-#include "gossip/sync/list_exchange.h"
 #include "gossip/sync/signal_exchange.h"
+#include "gossip/sync/table_exchange.h"
+#include "limiter/signal/list_edits.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -26,7 +27,7 @@ static const struct hr_members members = {all, 2, 2, 0, 1};
 static struct hr_signal_states signals;
 static struct hr_signal_exchange exchange;
 static struct hr_list_edits edits;
-static struct hr_list_exchange lists;
+static struct hr_table_exchange lists;
 static struct hr_outbox outbox;
 static uint8_t memory[10U << 20] __attribute__((aligned(64)));
 
@@ -49,9 +50,9 @@ static void start(void)
     hr_outbox_init(&outbox, 256U << 10, &bump);
     hr_signal_exchange_init(&exchange, &config, &bump);
     hr_list_edits_init(&edits, &bump);
-    hr_list_exchange_init(&lists, &edits, &outbox, 1, &bump);
+    hr_table_exchange_init(&lists, &edits.table, HR_PEER_MESSAGE_LISTS, &outbox, 1, &bump);
     require(bump.taken <= sizeof(memory));
-    memset(edits.segments, 0, HR_LIST_SEGMENTS * sizeof(*edits.segments));
+    memset(edits.table.segments, 0, HR_LIVE_SEGMENTS * sizeof(*edits.table.segments));
 }
 
 /* An entry's first byte selects the signal, since no fuzzer finds an id. */
@@ -68,10 +69,10 @@ static void receive_signals(uint64_t from, struct hr_span body, hr_ns now)
 
 static void receive_digest(struct hr_span start_of_it, struct hr_wall now)
 {
-    static char body[1 + 8 * HR_LIST_SEGMENTS];
+    static char body[1 + 8 * HR_LIVE_SEGMENTS];
     memset(body, 0, sizeof(body));
     memcpy(body, start_of_it.at, start_of_it.bytes);
-    hr_list_exchange_receive(&lists, 200, (struct hr_span){body, sizeof(body)}, now);
+    hr_table_exchange_receive(&lists, 200, (struct hr_span){body, sizeof(body)}, now);
 }
 
 static void edit(struct hr_span text, bool is_removal, struct hr_wall now)
@@ -93,7 +94,7 @@ static void take_step(uint8_t selector, struct hr_span body, struct hr_now now)
         receive_signals(100 + selector / STEPS, body, now.steady);
         break;
     case LISTS:
-        hr_list_exchange_receive(&lists, 200, body, now.wall);
+        hr_table_exchange_receive(&lists, 200, body, now.wall);
         break;
     case DIGEST:
         receive_digest(body, now.wall);
@@ -116,8 +117,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         uint8_t selector = hr_le_read_u8(&in);
         take_step(selector, hr_le_read_bytes(&in, hr_le_read_u8(&in)), now);
         hr_signal_exchange_tick(&exchange, at);
-        hr_list_exchange_tick(&lists, &members, now);
-        require(hr_signal_exchange_deadline(&exchange) > at && edits.count <= size);
+        hr_table_exchange_tick(&lists, &members, now);
+        require(hr_signal_exchange_deadline(&exchange) > at && edits.table.count <= size);
         require(hr_signals_read(&signals, 1, at).text.bytes <= HR_GAUGE_TEXT_BYTES);
         while (hr_outbox_next(&outbox, &message)) {
             require(message.to == 101 || message.to == 200);

@@ -33,6 +33,20 @@ void hr_explain_limit(const struct hr_explain *explain, const struct hr_limit *l
     ret_limit->is_touched = is_touched(explain, limit);
     ret_limit->is_invalid = ret_limit->is_touched && hr_terms_of(limit, explain->staged, HR_FOR_CHECK,
                                                                  &ret_limit->terms, &ret_limit->fault) != HR_OK;
+    ret_limit->run_time =
+        ret_limit->is_touched && explain->limiter != NULL
+            ? hr_override_of_request(explain->limiter, limit, explain->request, explain->staged->now.wall)
+            : NULL;
+}
+
+struct hr_terms hr_explained_terms(const struct hr_explained_limit *explained)
+{
+    struct hr_terms terms = explained->terms;
+    if (explained->run_time != NULL) {
+        terms.has_amount = true;
+        terms.amount = explained->run_time->amount;
+    }
+    return terms;
 }
 
 const char *hr_access_name(enum hr_access action)

@@ -7,6 +7,7 @@
 
 #include <stdio.h>
 
+#include "limiter/override/overrides.h"
 #include "limiter/policy/stage.h"
 #include "limiter/policy/terms_of.h"
 #include "rpc/msgpack/pack_msgpack.h"
@@ -17,6 +18,7 @@ struct hr_explain {
     uint32_t limit_count;
     const struct hr_request *request;
     const struct hr_staged *staged; /* the request after hr_stage_run */
+    struct hr_limiter *limiter;     /* a node's, for its run-time overrides; or NULL */
 };
 
 /* What one limit makes of the request. */
@@ -24,11 +26,15 @@ struct hr_explained_limit {
     bool is_touched;
     bool is_invalid; /* it is touched, and refuses the request: see `fault` */
     struct hr_terms terms;
+    const struct hr_override_entry *run_time; /* the override that goes before `terms`, or NULL */
     struct hr_request_fault fault;
 };
 
 void hr_explain_limit(const struct hr_explain *explain, const struct hr_limit *limit,
                       struct hr_explained_limit *ret_limit);
+
+/* The terms that a check gets: those of the file, with the run-time override. */
+struct hr_terms hr_explained_terms(const struct hr_explained_limit *explained);
 
 /* Does a rule keep the request from all limits? */
 bool hr_explain_skips_limits(const struct hr_explain *explain);

@@ -23,7 +23,7 @@ void hr_explain_api(struct hr_control *control, const struct hr_params *params, 
     const struct hr_limit_set *set = hr_catalog_set(control->catalog);
     struct hr_limiter *limiter = hr_shard_limiter(hr_core_shard(control->cores[0]));
     const struct hr_request request = hr_params_request(params, 0);
-    const struct hr_explain explain = {set->policy, set->limits, set->limit_count, &request, &staged};
+    const struct hr_explain explain = {set->policy, set->limits, set->limit_count, &request, &staged, limiter};
     char *text = NULL;
     size_t bytes = 0;
     now.wall = hr_limiter_wall(limiter, now);

@@ -1,5 +1,6 @@
 #include "node/admin/explain/explain.h"
 #include "node/admin/fields.h"
+#include "node/admin/overrides/override_map.h"
 
 static void pack_flag(struct hr_packer *out, const char *key, bool value)
 {
@@ -115,7 +116,12 @@ static uint32_t pack_outcome(struct hr_packer *out, const struct hr_explain *exp
         hr_pack_text_field(out, "error", explained->fault.text);
         return 1;
     }
-    return explained->is_touched ? pack_terms(out, explain, limit, &explained->terms) : 0;
+    if (explained->run_time != NULL) {
+        hr_pack_key(out, "run_time_override");
+        hr_override_pack(explain->limiter, explained->run_time, explain->staged->now.wall, out);
+    }
+    const struct hr_terms terms = hr_explained_terms(explained);
+    return explained->is_touched ? (explained->run_time != NULL) + pack_terms(out, explain, limit, &terms) : 0;
 }
 
 static void pack_limit(struct hr_packer *out, const struct hr_explain *explain, const struct hr_limit *limit)

@@ -211,6 +211,25 @@ static void print_terms(FILE *out, const struct hr_explain *explain, const struc
     }
 }
 
+static void print_run_time_override(FILE *out, const struct hr_explain *explain, const struct hr_limit *limit,
+                                    const struct hr_explained_limit *explained)
+{
+    const struct hr_override_entry *entry = explained->run_time;
+    const struct hr_terms terms = hr_explained_terms(explained);
+    const struct hr_rule rule = hr_terms_numbers(&terms, limit);
+    (void)fputs("  run-time override", out);
+    if (entry->note_bytes > 0) {
+        (void)fputc(' ', out);
+        hr_text_print_json(out, (struct hr_span){entry->note, entry->note_bytes});
+    }
+    if (entry->ends_at != HR_OVERRIDE_FOREVER) {
+        (void)fputs(" for another ", out);
+        print_period(out, (uint64_t)hr_clamp_time(entry->ends_at - explain->staged->now.wall.ns));
+    }
+    (void)fputs(", in place of the file's numbers", out);
+    print_numbers(out, &rule, entry->amount == 0);
+}
+
 static void print_limit(FILE *out, const struct hr_explain *explain, const struct hr_limit *limit,
                         const struct hr_explained_limit *explained)
 {
@@ -230,6 +249,9 @@ static void print_limit(FILE *out, const struct hr_explain *explain, const struc
         (void)fprintf(out, "  the request is invalid: %s\n", explained->fault.text);
     } else if (explained->is_touched) {
         print_terms(out, explain, limit, &explained->terms);
+        if (explained->run_time != NULL) {
+            print_run_time_override(out, explain, limit, explained);
+        }
     }
 }
 

@@ -7,8 +7,6 @@
 #include "limiter/policy/limit_field.h"
 #include "node/metrics/observer.h"
 
-#define METHODS_LEVEL 1 /* has all methods that hr_upgrade_allows_method is asked about */
-
 struct feature {
     bool is_used;
     uint32_t level; /* the first that has it */
@@ -134,9 +132,10 @@ bool hr_upgrade_allows_set(const struct hr_members *members, const struct hr_lim
     return is_allowed;
 }
 
-bool hr_upgrade_allows_method(const struct hr_members *members, struct hr_span method, struct hr_problem *ret_problem)
+bool hr_upgrade_allows_method(const struct hr_members *members, struct hr_span method, uint32_t level,
+                              struct hr_problem *ret_problem)
 {
-    const struct hr_member *old = hr_member_below_level(members, METHODS_LEVEL);
+    const struct hr_member *old = hr_member_below_level(members, level);
     if (old != NULL) {
         hr_problem_what(ret_problem, "node %s in %s does not support %.*s; upgrade every node first", old->name,
                         old->region, (int)method.bytes, method.at);

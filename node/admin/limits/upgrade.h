@@ -18,6 +18,8 @@ bool hr_upgrade_allows_limit(const struct hr_members *members, const struct hr_l
 bool hr_upgrade_allows_set(const struct hr_members *members, const struct hr_limit_set *set,
                            struct hr_problem *ret_problem);
 
-bool hr_upgrade_allows_method(const struct hr_members *members, struct hr_span method, struct hr_problem *ret_problem);
+/* `level` is the first that has the method. */
+bool hr_upgrade_allows_method(const struct hr_members *members, struct hr_span method, uint32_t level,
+                              struct hr_problem *ret_problem);
 
 #endif

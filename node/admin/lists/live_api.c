@@ -7,6 +7,8 @@
 #include "node/admin/lists/live_store.h"
 #include "node/config/limits/list_entry.h"
 
+#define METHODS_LEVEL 1
+
 /* Packs the fault "BEFORE "QUOTED" AFTER". */
 static void refuse(struct hr_packer *out, uint64_t msgid, enum hr_code code, const char *before, struct hr_span quoted,
                    const char *after)
@@ -21,7 +23,8 @@ static void refuse(struct hr_packer *out, uint64_t msgid, enum hr_code code, con
 static bool is_supported(const struct hr_control *control, enum hr_method method, uint64_t msgid, struct hr_packer *out)
 {
     struct hr_problem problem;
-    bool is = hr_upgrade_allows_method(hr_core_members(control->cores[0]), hr_method_name(method), &problem);
+    bool is =
+        hr_upgrade_allows_method(hr_core_members(control->cores[0]), hr_method_name(method), METHODS_LEVEL, &problem);
     if (!is) {
         hr_pack_failure(out, msgid, HR_CODE_UNAVAILABLE, problem.what);
     }
@@ -105,10 +108,7 @@ void hr_live_api_change_list(struct hr_control *control, const struct hr_call *c
         return;
     }
     log_change(control, &change);
-    if (hr_live_store_save_lists(control) == HR_OK) {
+    if (hr_live_store_confirm(control, call->msgid, out)) {
         hr_pack_success(out, call->msgid, change.is_removal ? "removed" : "added");
-    } else {
-        hr_pack_failure(out, call->msgid, HR_CODE_UNAVAILABLE,
-                        "the change applies, but this node cannot write it to its store; send it again");
     }
 }

@@ -50,7 +50,7 @@ void hr_pack_lists_status(struct hr_core *first, const struct hr_policy *policy,
         return;
     }
     hr_pack_map(out, 3);
-    hr_pack_number_field(out, "edits", edits->count);
+    hr_pack_number_field(out, "edits", edits->table.count);
     hr_pack_number_field(out, "edits_max", HR_LIST_EDITS_MAX);
     hr_pack_key(out, "by_list");
     hr_pack_array(out, policy->list_count);

@@ -1,9 +1,9 @@
 #include "node/admin/lists/live_store.h"
 
 #include "limiter/signal/live_codec.h"
+#include "node/admin/fields.h"
 
 #define BATCH_BYTES (1U << 20)
-#define SEGMENT_BYTES (HR_LIST_SEGMENT_EDITS_MAX * HR_LIST_EDIT_BYTES)
 #define SIGNALS_BYTES (8 + HR_SIGNALS_MAX * HR_SIGNAL_CHANGE_BYTES)
 
 /* Between two commits that nobody waits for. */
@@ -18,56 +18,105 @@ static struct hr_store_batch empty_batch(void)
     return batch;
 }
 
-/* --- lists --- */
+/* --- tables --- */
 
-static enum hr_err put_segment(const struct hr_list_edits *edits, uint32_t number, struct hr_store_batch *batch)
+static const enum hr_record_kind table_kinds[] = {HR_RECORD_LIST, HR_RECORD_OVERRIDE};
+#define TABLES (sizeof(table_kinds) / sizeof(table_kinds[0]))
+
+static struct hr_live_table *table_of(const struct hr_control *control, enum hr_record_kind kind)
 {
-    uint8_t payload[SEGMENT_BYTES];
-    struct hr_le_writer out = hr_le_writer_of(payload, sizeof(payload));
-    const struct hr_store_key key = hr_store_key_of_number(HR_RECORD_LIST, number);
-    for (uint32_t i = 0; i < edits->segments[number].count; i++) {
-        hr_list_edit_write(&out, &hr_list_edits_of(edits, number)[i]);
-    }
-    return out.used == 0 ? hr_batch_delete(batch, &key)
-                         : hr_batch_put(batch, &key, (struct hr_span){(const char *)payload, out.used});
+    struct hr_core *first = control->cores[0];
+    return kind == HR_RECORD_LIST ? &hr_core_live(first)->lists->table : &hr_core_overrides(first)->table;
 }
 
-/* As many as fit. */
-static void put_unsaved(struct hr_list_edits *edits, struct hr_store_batch *batch)
+/* Valid until the next call. */
+static struct hr_span encode_segment(struct hr_live_table *table, uint32_t number)
 {
-    for (uint32_t i = 0; edits->has_unsaved && i < HR_LIST_SEGMENTS; i++) {
-        if (edits->segments[i].is_unsaved && put_segment(edits, i, batch) != HR_OK) {
+    static uint8_t payload[HR_LIVE_SEGMENT_BYTES_MAX];
+    struct hr_le_writer out = hr_le_writer_of(payload, sizeof(payload));
+    table->ops->write(table, number, false, &out);
+    return (struct hr_span){(const char *)payload, out.used};
+}
+
+/* As many segments as fit. */
+static void put_table(struct hr_live_table *table, enum hr_record_kind kind, struct hr_store_batch *batch)
+{
+    for (uint32_t i = 0; table->has_unsaved && i < HR_LIVE_SEGMENTS; i++) {
+        if (!table->segments[i].is_unsaved) {
+            continue;
+        }
+        const struct hr_store_key key = hr_store_key_of_number(kind, i);
+        const struct hr_span payload = encode_segment(table, i);
+        if ((payload.bytes == 0 ? hr_batch_delete(batch, &key) : hr_batch_put(batch, &key, payload)) != HR_OK) {
             return;
         }
-        edits->segments[i].is_unsaved = false;
+        table->segments[i].is_unsaved = false;
     }
-    edits->has_unsaved = false;
+    table->has_unsaved = false;
 }
 
-/* After a failure. The record of a segment that has become empty may stay: its edits are over. */
+static void put_unsaved(const struct hr_control *control, struct hr_store_batch *batch)
+{
+    for (size_t k = 0; k < TABLES; k++) {
+        put_table(table_of(control, table_kinds[k]), table_kinds[k], batch);
+    }
+}
+
+static bool has_unsaved(const struct hr_control *control)
+{
+    return table_of(control, HR_RECORD_LIST)->has_unsaved || table_of(control, HR_RECORD_OVERRIDE)->has_unsaved;
+}
+
+/* After a failure. The record of a segment that has become empty may stay: its entries are over. */
 static void save_all_again(struct hr_control *control)
 {
-    struct hr_list_edits *edits = hr_core_live(control->cores[0])->lists;
-    for (uint32_t i = 0; edits->count > 0 && i < HR_LIST_SEGMENTS; i++) {
-        edits->segments[i].is_unsaved |= edits->segments[i].count > 0;
+    for (size_t k = 0; k < TABLES; k++) {
+        struct hr_live_table *table = table_of(control, table_kinds[k]);
+        for (uint32_t i = 0; table->count > 0 && i < HR_LIVE_SEGMENTS; i++) {
+            table->segments[i].is_unsaved |= table->segments[i].count > 0;
+        }
+        table->has_unsaved |= table->count > 0;
     }
-    edits->has_unsaved |= edits->count > 0;
     control->live.saved_signals = 0;
 }
 
-enum hr_err hr_live_store_save_lists(struct hr_control *control)
+enum hr_err hr_live_store_save(struct hr_control *control)
 {
-    struct hr_list_edits *edits = hr_core_live(control->cores[0])->lists;
     enum hr_err err = HR_OK;
-    while (control->store != NULL && edits->has_unsaved && err == HR_OK) {
+    while (control->store != NULL && has_unsaved(control) && err == HR_OK) {
         struct hr_store_batch batch = empty_batch();
-        put_unsaved(edits, &batch);
+        put_unsaved(control, &batch);
         err = hr_store_watch_commit(control->watch, control->store, HR_CONTROL_TICKETS | ++control->ticket, &batch);
     }
     if (err != HR_OK) {
         save_all_again(control);
     }
     return err;
+}
+
+bool hr_live_store_confirm(struct hr_control *control, uint64_t msgid, struct hr_packer *out)
+{
+    bool is_saved = hr_live_store_save(control) == HR_OK;
+    if (!is_saved) {
+        hr_pack_failure(out, msgid, HR_CODE_UNAVAILABLE,
+                        "the change applies, but this node cannot write it to its store; send it again");
+    }
+    return is_saved;
+}
+
+/* The segment is written again only if some of its entries have expired. */
+static bool restore_segment(struct hr_control *control, const struct hr_record *record, struct hr_wall now)
+{
+    struct hr_live_table *table = table_of(control, record->kind);
+    uint64_t number = 0;
+    if (hr_store_key_number(record->key, record->kind, &number) != HR_OK || number >= HR_LIVE_SEGMENTS) {
+        return false;
+    }
+    bool is_sound = table->ops->read(table, record->payload, now);
+    table->segments[number].is_unsaved = encode_segment(table, (uint32_t)number).bytes != record->payload.bytes;
+    table->has_unsaved |= table->segments[number].is_unsaved;
+    hr_core_note_overrides(control->cores[0]);
+    return is_sound;
 }
 
 /* --- signals --- */
@@ -110,19 +159,7 @@ static bool restore_signals(struct hr_core *core, struct hr_span payload, struct
 
 enum hr_err hr_live_store_restore(struct hr_control *control, const struct hr_record *record, struct hr_now now)
 {
-    bool is_sound = true;
-    if (record->kind == HR_RECORD_LIST) {
-        struct hr_list_edits *edits = hr_core_live(control->cores[0])->lists;
-        uint64_t number = 0;
-        uint32_t before = edits->count;
-        if (hr_store_key_number(record->key, HR_RECORD_LIST, &number) != HR_OK || number >= HR_LIST_SEGMENTS) {
-            return HR_E_CORRUPT;
-        }
-        is_sound = hr_list_edits_read(edits, record->payload, now.wall);
-        bool has_dropped = edits->count - before != record->payload.bytes / HR_LIST_EDIT_BYTES;
-        edits->segments[number].is_unsaved = has_dropped;
-        edits->has_unsaved |= has_dropped;
-    }
+    bool is_sound = record->kind == HR_RECORD_SIGNAL || restore_segment(control, record, now.wall);
     for (uint32_t i = 0; record->kind == HR_RECORD_SIGNAL && i < control->worker_count; i++) {
         is_sound = restore_signals(control->cores[i], record->payload, now);
     }
@@ -143,7 +180,8 @@ static bool has_store_failed(struct hr_control *control)
 void hr_live_store_turn(struct hr_control *control, struct hr_now now)
 {
     struct hr_live *live = hr_core_live(control->cores[0]);
-    if ((live->signals.count == 0 && live->lists->count == 0 && !live->lists->has_unsaved) || control->store == NULL ||
+    bool is_empty = live->signals.count == 0 && live->lists->table.count == 0 && live->overrides == NULL;
+    if ((is_empty && !has_unsaved(control)) || control->store == NULL ||
         (now.steady < control->live.save_at && !control->is_draining)) {
         return;
     }
@@ -157,7 +195,7 @@ void hr_live_store_turn(struct hr_control *control, struct hr_now now)
     if (versions != control->live.saved_signals && put_signals(&live->signals, now, &batch) == HR_OK) {
         control->live.saved_signals = versions;
     }
-    put_unsaved(live->lists, &batch);
+    put_unsaved(control, &batch);
     if (batch.count == 0) {
         return;
     }

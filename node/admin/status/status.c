@@ -4,6 +4,7 @@
 
 #include "node/admin/fields.h"
 #include "node/admin/lists/live_status.h"
+#include "node/admin/overrides/overrides_api.h"
 #include "node/admin/status/caps_status.h"
 #include "node/admin/status/loose_status.h"
 #include "node/admin/status/memory_status.h"
@@ -120,6 +121,8 @@ void hr_status_pack(struct hr_control *control, uint64_t msgid, struct hr_now no
         {"leases_max", usage.leases_max},
         {"log_blocks", usage.log_blocks},
         {"log_blocks_max", usage.log_blocks_max},
+        {"overrides", hr_overrides_count(control, now)},
+        {"overrides_max", HR_OVERRIDE_TABLE_MAX},
         {"decisions", counts.decisions},
         {"denied", counts.denied},
         {"waited_for_store", counts.waited},

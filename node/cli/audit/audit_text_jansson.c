@@ -128,6 +128,8 @@ static void print_change(FILE *out, json_t *entry)
     print_field(out, " ", entry, "name");
     print_json(out, " ", json_object_get(entry, "names"));
     print_json(out, " to ", json_object_get(entry, "value"));
+    print_json(out, " to ", json_object_get(entry, "amount"));
+    print_field(out, " ", entry, "override");
     if (value_count > 0) {
         (void)fprintf(out, ", %zu value%s", value_count, value_count == 1 ? "" : "s");
     }

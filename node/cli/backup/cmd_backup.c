@@ -23,7 +23,7 @@ static const struct hr_help help = {
 struct position {
     off_t bytes;
     uint64_t checksum;
-    uint64_t counts[HR_BACKUP_END + 1];
+    uint64_t counts[HR_BACKUP_KIND_MAX + 1];
     struct hr_wall newest;
 };
 

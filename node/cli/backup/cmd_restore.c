@@ -33,7 +33,7 @@ struct pass {
     struct hr_wall ended_at;
     uint64_t generations[HR_BACKUP_PARTS]; /* of each partition's owner when it first answered; 0: it has not */
     bool is_disturbed;                     /* an owner has changed, and may have lost what it had merged */
-    uint64_t counts[HR_BACKUP_END + 1], left_out;
+    uint64_t counts[HR_BACKUP_KIND_MAX + 1], left_out;
     bool lacks_strict, has_forfeited;
     struct tally tallies[TALLIES_MAX];
 };
@@ -171,6 +171,8 @@ static const char *cause_text(uint8_t cause)
         return "a node has no room; see `memory` in `headroom status`";
     case HR_BACKUP_LISTS_FULL:
         return "the table of list edits is full";
+    case HR_BACKUP_OVERRIDES_FULL:
+        return "the table of overrides is full";
     case HR_BACKUP_OTHER_FORM:
         return "a strict cap needs the `regions` and the scope that it had at the backup";
     default:

@@ -149,10 +149,11 @@ void hr_backup_print(const struct hr_ask *ask, const char *verb, const uint64_t 
     if (!ask->json) {
         (void)printf("%s: ", verb);
     }
-    (void)printf(ask->json ? "{\"counters\":%" PRIu64 ",\"leases\":%" PRIu64 ",\"limits\":%" PRIu64
-                             ",\"list_edits\":%" PRIu64 ",\"gauges\":%" PRIu64 ",\"left_out\":%" PRIu64 "}\n"
-                           : "%" PRIu64 " counters, %" PRIu64 " leases, %" PRIu64 " limits put or deleted, %" PRIu64
-                             " list edits, %" PRIu64 " gauges; %" PRIu64 " left out\n",
-                 counts[HR_BACKUP_COUNTERS] + counts[HR_BACKUP_STRICT], counts[HR_BACKUP_LEASES],
-                 counts[HR_BACKUP_LIMITS], counts[HR_BACKUP_LIST_EDITS], counts[HR_BACKUP_GAUGES], left_out);
+    (void)printf(
+        ask->json ? "{\"counters\":%" PRIu64 ",\"leases\":%" PRIu64 ",\"limits\":%" PRIu64 ",\"list_edits\":%" PRIu64
+                    ",\"overrides\":%" PRIu64 ",\"gauges\":%" PRIu64 ",\"left_out\":%" PRIu64 "}\n"
+                  : "%" PRIu64 " counters, %" PRIu64 " leases, %" PRIu64 " limits put or deleted, %" PRIu64
+                    " list edits, %" PRIu64 " overrides set or ended, %" PRIu64 " gauges; %" PRIu64 " left out\n",
+        counts[HR_BACKUP_COUNTERS] + counts[HR_BACKUP_STRICT], counts[HR_BACKUP_LEASES], counts[HR_BACKUP_LIMITS],
+        counts[HR_BACKUP_LIST_EDITS], counts[HR_BACKUP_OVERRIDES], counts[HR_BACKUP_GAUGES], left_out);
 }

@@ -43,7 +43,7 @@ static int explain_here(const struct hr_ask *ask, struct hr_limits_file *file, c
 {
     static struct hr_staged staged;
     const struct hr_request request = hr_params_request(params, 0);
-    const struct hr_explain explain = {file->policy, file->limits, file->limit_count, &request, &staged};
+    const struct hr_explain explain = {file->policy, file->limits, file->limit_count, &request, &staged, NULL};
     int status = HR_EXIT_DONE;
     hr_stage_run(file->policy, &request, NULL, (struct hr_now){0}, &staged);
     if (ask->json) {

@@ -297,7 +297,7 @@ static int read_file(const struct options *options, struct hr_load_file *file)
     if (input == NULL) {
         return hr_cmd_fail(&problem);
     }
-    hr_input_make_time_optional(input);
+    hr_input_make_time_optional(input, HR_OP_CHECK);
     bool is_read = hr_load_file_read(file, input, options->check.detail || options->detail_option == NULL, &problem);
     if (is_read && file->count == 0) {
         (void)hr_problem_set(&problem, options->file, "it has no checks");

@@ -7,6 +7,7 @@
 #include "node/cli/replay/answer.h"
 #include "node/cli/replay/diff.h"
 #include "node/cli/replay/input.h"
+#include "node/cli/replay/overrides_file.h"
 #include "node/cli/replay/replay.h"
 #include "node/cli/replay/stream.h"
 #include "node/cli/replay/summary.h"
@@ -20,8 +21,9 @@ static const struct hr_help help = {
               "answer for each line, as JSON. The requests come from a file, or from standard input.\n",
     .after = "A line has its time as at (RFC 3339) or at_us (Unix time in microseconds):\n"
              "  {\"at\": \"2024-01-01T12:00:00Z\", \"attributes\": {\"api_key\": \"k1\"}, \"cost\": 1}\n"
-             "With op it calls another method: charge, refund, reset, report, signals.set, lists.add or\n"
-             "lists.remove with that method's parameters, or release or renew for the leases of a line:\n"
+             "With op it calls another method: charge, refund, reset, report, signals.set, lists.add,\n"
+             "lists.remove, overrides.set or overrides.delete with that method's parameters, or release or\n"
+             "renew for the leases of a line:\n"
              "  {\"at_us\": 1704110401000000, \"op\": \"report\", \"attributes\": {\"ip\": \"::1\"}, \"status\": 401}\n"
              "  {\"at_us\": 1704110401000000, \"op\": \"release\", \"line\": 1}\n"
              "\n"
@@ -29,7 +31,7 @@ static const struct hr_help help = {
 };
 
 struct options {
-    const char *limits_path, *against_path;
+    const char *limits_path, *against_path, *overrides_path;
     const char *requests_path; /* NULL: standard input */
     struct hr_input_format format;
     uint64_t counters_max;
@@ -63,6 +65,8 @@ static int parse(int argc, char **argv, struct options *options)
          "user, referer and user_agent",
          .parse = hr_input_format_parse, .to = &options->format, .must = "be jsonl or combined"},
         HR_INPUT_IP_FIELD_OPTION(&options->format),
+        {"overrides", "FILE", "run-time overrides as for headroom override import, which hold throughout",
+         .text = &options->overrides_path},
         {"summary", NULL, "print a table by limit instead of the answers", .flag = &options->summary},
         {"against", "OLD", "print who is denied under FILE but allowed under the limits file OLD",
          .text = &options->against_path},
@@ -118,11 +122,27 @@ static bool open_outputs(struct run *run)
     return true;
 }
 
+/* An override that the old limits cannot take is left out there, as it would be inactive in a cluster. */
+static bool set_override(void *user, const struct hr_op *line, struct hr_problem *problem)
+{
+    const struct run *run = user;
+    struct hr_replay_outcome outcome;
+    struct hr_op op = *line;
+    op.at_us = 0;
+    op.ttl_ns = 0;
+    if (run->old.replay != NULL && hr_replay_run(run->old.replay, &op, &outcome, problem) == HR_E_FULL) {
+        return false;
+    }
+    return hr_replay_run(run->engine.replay, &op, &outcome, problem) == HR_OK;
+}
+
 static bool open_all(struct run *run)
 {
     const struct options *options = &run->options;
     if (!open_engine(run, options->limits_path, &run->engine) ||
-        (options->against_path != NULL && !open_engine(run, options->against_path, &run->old))) {
+        (options->against_path != NULL && !open_engine(run, options->against_path, &run->old)) ||
+        (options->overrides_path != NULL &&
+         !hr_overrides_file_read(options->overrides_path, set_override, run, &run->problem))) {
         return false;
     }
     run->input = hr_input_open(options->requests_path, options->format, &run->problem);

@@ -95,10 +95,10 @@ void hr_input_close(struct hr_input *input)
     free(input);
 }
 
-void hr_input_make_time_optional(struct hr_input *input)
+void hr_input_make_time_optional(struct hr_input *input, enum hr_op_kind default_kind)
 {
     if (input->decoder != NULL) {
-        hr_request_decoder_make_time_optional(input->decoder);
+        hr_request_decoder_make_time_optional(input->decoder, default_kind);
     }
 }
 

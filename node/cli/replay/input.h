@@ -45,8 +45,8 @@ struct hr_input;
 struct hr_input *hr_input_open(const char *path, struct hr_input_format format, struct hr_problem *ret_problem);
 void hr_input_close(struct hr_input *input);
 
-/* For a reader that ignores times: a JSON line may lack its own. */
-void hr_input_make_time_optional(struct hr_input *input);
+/* For a reader that ignores times: a JSON line may lack its own. One without `op` is of default_kind. */
+void hr_input_make_time_optional(struct hr_input *input, enum hr_op_kind default_kind);
 
 /* Never blocks. The op is valid until the next call, and the serial of its request is the number of its line. An op
  * from an access log is a check, with the logged status or 0. */

@@ -16,6 +16,8 @@ static const struct hr_op_form forms[HR_OP_KIND_COUNT] = {
     [HR_OP_SIGNALS_SET] = {"signals.set", "set", F(NAME) | F(VALUE), 0},
     [HR_OP_LISTS_ADD] = {"lists.add", "added", F(NAME) | F(VALUES), F(TTL)},
     [HR_OP_LISTS_REMOVE] = {"lists.remove", "removed", F(NAME) | F(VALUES), F(TTL)},
+    [HR_OP_OVERRIDES_SET] = {"overrides.set", "set", F(LIMIT) | F(AMOUNT), F(ATTRIBUTES) | F(TTL) | F(NOTE)},
+    [HR_OP_OVERRIDES_DELETE] = {"overrides.delete", "deleted", F(LIMIT), F(ATTRIBUTES)},
 };
 
 const struct hr_op_form *hr_op_form(enum hr_op_kind kind)
@@ -48,7 +50,7 @@ bool hr_op_kind_parse(struct hr_span name, enum hr_op_kind *ret_kind, struct hr_
         }
     }
     return refuse(ret_problem, "op must be check, release, renew, charge, refund, reset, report, signals.set, "
-                               "lists.add or lists.remove");
+                               "lists.add, lists.remove, overrides.set or overrides.delete");
 }
 
 bool hr_op_parse_status(struct hr_span text, uint16_t *ret_status)
@@ -86,6 +88,16 @@ bool hr_op_set_text(struct hr_op *op, enum hr_op_field field, struct hr_span tex
     case HR_FIELD_TTL:
         return hr_period_parse(text, &op->ttl_ns) == HR_OK ||
                refuse(ret_problem, "ttl must be a time with a unit, such as 90s or 1h, from 1ms to 366d");
+    case HR_FIELD_AMOUNT:
+        return hr_amount_parse_or_zero(text, &op->amount) == HR_OK ||
+               refuse(ret_problem, "amount must be a whole number such as 600 or 10k, without a period");
+    case HR_FIELD_NOTE:
+        op->note = text;
+        return text.bytes <= HR_OVERRIDE_NOTE_BYTES_MAX ||
+               refuse(ret_problem, "note must have at most " HR_LITERAL(HR_OVERRIDE_NOTE_BYTES_MAX) " bytes");
+    case HR_FIELD_LIMIT:
+        op->name = text;
+        return hr_limit_name_is_valid(text) || refuse(ret_problem, "limit must be 1 to 64 of A-Z, a-z, 0-9, _ . -");
     default:
         op->name = text;
         return hr_limit_name_is_valid(text) || refuse(ret_problem, "name must be 1 to 64 of A-Z, a-z, 0-9, _ . -");

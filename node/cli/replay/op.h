@@ -27,6 +27,9 @@
     X(VALUE, "value")           \
     X(VALUES, "values")         \
     X(TTL, "ttl")               \
+    X(LIMIT, "limit")           \
+    X(AMOUNT, "amount")         \
+    X(NOTE, "note")             \
     X(LINE, "line")
 
 enum hr_op_field {
@@ -47,6 +50,8 @@ enum hr_op_kind {
     HR_OP_SIGNALS_SET,
     HR_OP_LISTS_ADD,
     HR_OP_LISTS_REMOVE,
+    HR_OP_OVERRIDES_SET,
+    HR_OP_OVERRIDES_DELETE,
     HR_OP_KIND_COUNT,
 };
 
@@ -63,11 +68,13 @@ struct hr_op {
     uint64_t target;              /* release, renew: the serial of the request that holds the leases */
     struct hr_span id;            /* empty: none */
     uint16_t status;              /* report */
-    struct hr_span name;          /* of a signal or a list */
+    struct hr_span name;          /* of a signal, a list or a limit */
     int64_t value_millionths;     /* signals.set */
     const struct hr_span *values; /* lists */
     uint32_t value_count;
-    uint64_t ttl_ns; /* lists; 0: none */
+    uint64_t ttl_ns; /* lists, overrides.set; 0: none */
+    uint64_t amount; /* overrides.set, as is the next */
+    struct hr_span note;
 };
 
 const struct hr_op_form *hr_op_form(enum hr_op_kind kind);
@@ -77,7 +84,7 @@ const char *hr_op_field_name(enum hr_op_field field);
 
 bool hr_op_kind_parse(struct hr_span name, enum hr_op_kind *ret_kind, struct hr_problem *ret_problem);
 
-/* Reads id, status, name, value or ttl from its text. */
+/* Reads a field that is neither a map, a list, a flag nor a plain number from its text. */
 bool hr_op_set_text(struct hr_op *op, enum hr_op_field field, struct hr_span text, struct hr_problem *ret_problem);
 
 /* Does an op of this kind have these fields, a bit for each? *ret_field is the one that is missing or foreign. */

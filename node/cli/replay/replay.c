@@ -6,6 +6,7 @@
 
 #include "base/minmax.h"
 #include "limiter/adjust/adjust.h"
+#include "limiter/override/overrides.h"
 #include "limiter/signal/live.h"
 #include "node/config/limits/list_entry.h"
 #include "node/shard/replies.h"
@@ -31,13 +32,14 @@
 struct hr_replay {
     struct hr_limit_set set;
     void *set_memory;
-    void *memory; /* mapped, for the limiter, the list edits and the replies */
+    void *memory; /* mapped, for the limiter, the live tables and the replies */
     size_t memory_bytes;
     struct hr_limiter *limiter;
     int64_t now_us;
     uint64_t request_count;
     uint64_t spent_cells; /* by sweeps of the whole table */
     struct hr_list_edits list_edits;
+    struct hr_override_table overrides;
     struct hr_replies replies;
     struct hr_decision decision;
     struct hr_staged staged;
@@ -80,6 +82,7 @@ static void lay_out(struct hr_replay *replay, size_t limiter_bytes, struct hr_bu
 {
     (void)hr_bump_take(bump, 1, limiter_bytes, LIMITER_ALIGNMENT);
     hr_list_edits_init(&replay->list_edits, bump);
+    hr_override_table_init(&replay->overrides, bump);
     hr_replies_init(&replay->replies, &replies_sizes, bump);
 }
 
@@ -309,6 +312,29 @@ static enum hr_err edit_list(struct hr_replay *replay, const struct hr_op *op, s
     return err;
 }
 
+static enum hr_err change_override(struct hr_replay *replay, const struct hr_op *op, struct hr_now now,
+                                   struct hr_problem *problem)
+{
+    const struct hr_override_request request = {
+        op->name, op->request.attributes, op->request.attribute_count, op->amount, op->ttl_ns, op->note};
+    struct hr_override_entry entry;
+    bool is_set = op->kind == HR_OP_OVERRIDES_SET;
+    if ((is_set ? hr_override_make(replay->limiter, &request, now.wall, &entry)
+                : hr_override_identify(replay->limiter, &request, &entry.id)) != HR_OK) {
+        explain(replay, HR_E_INVALID, problem);
+        return HR_E_INVALID;
+    }
+    if (!is_set) {
+        return hr_override_table_delete(&replay->overrides, entry.id, now.wall) ? HR_OK : HR_E_NOT_FOUND;
+    }
+    hr_limiter_use_overrides(replay->limiter, &replay->overrides);
+    enum hr_err err = hr_override_table_set(&replay->overrides, &entry, 1, now.wall);
+    if (err != HR_OK) {
+        hr_problem_what(problem, "no room for more than %d overrides", HR_OVERRIDE_TABLE_MAX);
+    }
+    return err;
+}
+
 static enum hr_err run(struct hr_replay *replay, const struct hr_op *op, struct hr_now now, struct hr_problem *problem)
 {
     switch ((unsigned)op->kind) {
@@ -323,6 +349,9 @@ static enum hr_err run(struct hr_replay *replay, const struct hr_op *op, struct 
     case HR_OP_LISTS_ADD:
     case HR_OP_LISTS_REMOVE:
         return edit_list(replay, op, now, problem);
+    case HR_OP_OVERRIDES_SET:
+    case HR_OP_OVERRIDES_DELETE:
+        return change_override(replay, op, now, problem);
     default:
         return use_counters(replay, op, now, problem);
     }

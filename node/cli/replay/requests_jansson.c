@@ -20,6 +20,7 @@
 struct hr_request_decoder {
     size_t used;
     bool is_time_optional;
+    enum hr_op_kind default_kind;
     bool outgrown; /* something found no room: what was read cannot be trusted, as jansson may have cut it short */
     struct hr_attribute attributes[HR_ATTRIBUTES_MAX];
     struct hr_span limits[HR_SELECTED_MAX], values[HR_VALUES_MAX];
@@ -71,6 +72,7 @@ struct hr_request_decoder *hr_request_decoder_new(void)
     struct hr_request_decoder *decoder = aligned_alloc(_Alignof(struct hr_request_decoder), sizeof(*decoder));
     if (decoder != NULL) {
         decoder->is_time_optional = false;
+        decoder->default_kind = HR_OP_CHECK;
     }
     return decoder;
 }
@@ -219,15 +221,15 @@ static uint32_t read_texts(struct reading *r, const json_t *value, const char *n
     return good ? (uint32_t)count : 0;
 }
 
-/* A value of the wrong type is read as an empty text, which no field accepts. */
+/* A value of the wrong type is read as an empty text, which only a note accepts. */
 static bool read_text_field(struct reading *r, enum hr_op_field field, const json_t *value)
 {
     char digits[NUMBER_BYTES];
     struct hr_span text = HR_SPAN("");
     if (field == HR_FIELD_VALUE && json_is_real(value) && fabs(json_real_value(value)) < EXACT_MAX) {
         text = (struct hr_span){digits, (size_t)snprintf(digits, sizeof(digits), "%.7f", json_real_value(value))};
-    } else {
-        (void)as_text(value, &text);
+    } else if (!as_text(value, &text) && field == HR_FIELD_NOTE) {
+        return refuse(r, "note must be a string");
     }
     return hr_op_set_text(&r->op, field, text, r->problem);
 }
@@ -315,8 +317,9 @@ static json_t *load(struct hr_request_decoder *decoder, struct hr_span line, str
     return root;
 }
 
-void hr_request_decoder_make_time_optional(struct hr_request_decoder *decoder)
+void hr_request_decoder_make_time_optional(struct hr_request_decoder *decoder, enum hr_op_kind default_kind)
 {
+    decoder->default_kind = default_kind;
     decoder->is_time_optional = true;
 }
 
@@ -325,7 +328,7 @@ enum hr_err hr_request_decode(struct hr_request_decoder *decoder, struct hr_span
 {
     struct reading r = {
         .decoder = decoder,
-        .op.request = {.cost = 1, .serial = number},
+        .op = {.kind = decoder->default_kind, .request = {.cost = 1, .serial = number}},
         .problem = ret_problem,
     };
     decoder->used = 0;

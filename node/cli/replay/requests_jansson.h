@@ -22,8 +22,8 @@ struct hr_request_decoder;
 struct hr_request_decoder *hr_request_decoder_new(void);
 void hr_request_decoder_free(struct hr_request_decoder *decoder);
 
-/* From now on a line may lack its time, which is then 0. */
-void hr_request_decoder_make_time_optional(struct hr_request_decoder *decoder);
+/* From now on a line may lack its time, which is then 0. One without `op` is of default_kind. */
+void hr_request_decoder_make_time_optional(struct hr_request_decoder *decoder, enum hr_op_kind default_kind);
 
 /* Decodes the line of that number (1 or more), with or without its end of line. The number becomes the
  * request's serial. Spans live until the next decode. HR_E_INVALID: ret_problem says what is wrong, but not where: the

@@ -15,6 +15,7 @@
 
 static_assert(SPLIT_BYTES + HR_BACKUP_RECORD_BYTES_MAX + (17U << 10) <= HR_BACKUP_DATA_BYTES_MAX, "an answer fits");
 static_assert(HR_SEGMENT_BYTES_MAX <= HR_BACKUP_PAYLOAD_BYTES_MAX, "a segment fits a payload");
+static_assert(RECORD_BYTES + HR_LIVE_SEGMENT_BYTES_MAX <= HR_BACKUP_PAYLOAD_BYTES_MAX, "so does one of a live table");
 
 /* One record that is being filled. Each fill function returns true if the cursor's kind has no further items. */
 struct filling {
@@ -72,15 +73,13 @@ static bool fill_limits(struct filling *f)
     return true;
 }
 
-static bool fill_list_edits(struct filling *f)
+static bool fill_table(struct filling *f, struct hr_live_table *table)
 {
-    const struct hr_list_edits *edits = &f->first->list_edits;
-    for (; f->cursor->at < HR_LIST_SEGMENTS && f->payload.used < RECORD_BYTES; f->cursor->at++) {
-        for (uint32_t i = 0; i < edits->segments[f->cursor->at].count; i++, f->count++) {
-            hr_list_edit_write(&f->payload, &hr_list_edits_of(edits, (uint32_t)f->cursor->at)[i]);
-        }
+    for (; f->cursor->at < HR_LIVE_SEGMENTS && f->payload.used < RECORD_BYTES; f->cursor->at++) {
+        table->ops->write(table, (uint32_t)f->cursor->at, false, &f->payload);
+        f->count += table->segments[f->cursor->at].count;
     }
-    return f->cursor->at == HR_LIST_SEGMENTS;
+    return f->cursor->at == HR_LIVE_SEGMENTS;
 }
 
 static bool fill_gauges(struct filling *f)
@@ -139,7 +138,9 @@ static bool write_record(struct hr_core *first, struct hr_backup_cursor *cursor,
     } else if (kind == HR_BACKUP_LIMITS) {
         next = fill_limits(&f) ? HR_BACKUP_LIST_EDITS : kind;
     } else if (kind == HR_BACKUP_LIST_EDITS) {
-        next = fill_list_edits(&f) ? HR_BACKUP_GAUGES : kind;
+        next = fill_table(&f, &first->list_edits.table) ? HR_BACKUP_OVERRIDES : kind;
+    } else if (kind == HR_BACKUP_OVERRIDES) {
+        next = fill_table(&f, &first->overrides.table) ? HR_BACKUP_GAUGES : kind;
     } else if (kind == HR_BACKUP_GAUGES) {
         (void)fill_gauges(&f);
     } else if (kind == HR_BACKUP_COUNTERS) {

@@ -46,14 +46,14 @@ static bool import_limits(struct importing *i)
     return true;
 }
 
-static bool import_list_edits(struct importing *i)
+static bool import_table(struct importing *i, struct hr_live_table *table, enum hr_backup_note if_full)
 {
-    struct hr_list_edits *edits = &i->first->list_edits;
-    uint64_t dropped = edits->dropped;
-    bool is_sound = hr_list_edits_read(edits, i->record->payload, i->now.wall);
-    for (; dropped < edits->dropped; dropped++) {
-        hr_backup_note(i->notes, HR_BACKUP_LISTS_FULL, 0);
+    uint64_t dropped = table->dropped;
+    bool is_sound = table->ops->read(table, i->record->payload, i->now.wall);
+    for (; dropped < table->dropped; dropped++) {
+        hr_backup_note(i->notes, if_full, 0);
     }
+    hr_core_note_overrides(i->first);
     return is_sound;
 }
 
@@ -130,7 +130,9 @@ static bool import_payload(struct importing *i)
     case HR_BACKUP_LIMITS:
         return import_limits(i);
     case HR_BACKUP_LIST_EDITS:
-        return import_list_edits(i);
+        return import_table(i, &i->first->list_edits.table, HR_BACKUP_LISTS_FULL);
+    case HR_BACKUP_OVERRIDES:
+        return import_table(i, &i->first->overrides.table, HR_BACKUP_OVERRIDES_FULL);
     case HR_BACKUP_GAUGES:
         return import_gauges(i);
     case HR_BACKUP_COUNTERS:

@@ -29,6 +29,7 @@ enum hr_backup_note {
     HR_BACKUP_FORFEITED = 5,
     HR_BACKUP_OTHER_FORM = 6, /* of a strict cap, which a lone region counts in cells */
     HR_BACKUP_LISTS_FULL = 7,
+    HR_BACKUP_OVERRIDES_FULL = 8,
 };
 
 #define HR_BACKUP_DATA_BYTES_MAX (192U << 10)

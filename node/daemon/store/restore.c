@@ -273,6 +273,7 @@ bool hr_restore_counters(struct hr_restore *restore, uint64_t boot, const struct
                                              .ticket = &control->ticket};
     if (!load_kind(restore, HR_RECORD_LIMIT, visit_map_entry, "limit", ret_problem) ||
         !load_kind(restore, HR_RECORD_LIST, visit_live, "list", ret_problem) ||
+        !load_kind(restore, HR_RECORD_OVERRIDE, visit_live, "override", ret_problem) ||
         !load_kind(restore, HR_RECORD_SIGNAL, visit_live, "signal", ret_problem) ||
         !load_kind(restore, HR_RECORD_COUNTER, visit_counters, "counter", ret_problem) ||
         !load_leases(restore, ret_problem) ||

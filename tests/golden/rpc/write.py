@@ -120,6 +120,8 @@ MESSAGES = {
     "request_signals_set": ("a gauge", [0, 20, "signals.set", [{"name": "cpu", "value": "-0.850000"}]]),
     "request_lists_add": ("two entries for ten minutes", [0, 21, "lists.add", [{
         "name": "tor", "values": ["a", "b"], "ttl": "600000ms"}]]),
+    "request_overrides_set": ("one key's own amount for a minute", [0, 24, "overrides.set", [{
+        "attributes": {"api_key": "k1"}, "ttl": "60000ms", "limit": "per-key", "amount": 600, "note": "Acme"}]]),
     "request_auth": ("a token", [0, 22, "auth", [{"token": "t0"}]]),
     "liberal_types": ("attributes that are no texts, and a cost in floating point", [0, 23, "check", [{
         "attributes": {"user": -17, "paid": True, "plan": None, "items": 3.0}, "cost": 2.0, "id": None}]]),

@@ -7,9 +7,10 @@ from door_clients import CHECK, TOKENS, case
 
 ROLES = {
     "check": "check check_many throttle release renew refund charge reset report",
-    "read": "limits.list limits.get members status hot_keys explain",
+    "read": "limits.list limits.get members status hot_keys explain overrides.get overrides.list",
     "admin": "limits.put limits.delete members.forget regions.remove chaos.clock signals.set lists.add lists.remove "
-             "limits.put_many limits.revert limits.diff reload audit.search",
+             "limits.put_many limits.revert limits.diff reload audit.search overrides.set overrides.set_many "
+             "overrides.delete",
 }
 METHODS = {method: role for role, methods in ROLES.items() for method in methods.split()}
 RPC_ONLY = {"backup.begin": "admin", "restore.begin": "admin", "backup.step": "admin", "placement": "check"}

@@ -253,6 +253,21 @@ class Changes(AuditCase):
                       run_audit(*at(node), "--changes").stdout)
         self.assertEqual(len(json.loads(api.ask("/v1/audit.search", {"kind": "changes", "count": 2}).text)["lines"]), 2)
 
+    def test_each_override_is_logged_without_its_note(self):
+        node = self.start(limits=LIMITS, has_auth=True, more=ONLY_AUDITED)[0]
+        client, api = self.closing(node.client()), self.closing(Http(node, token=TOKENS["admin"]))
+        ann = {"limit": "per-email", "attributes": {"email": "ANN"}, "amount": "2k", "ttl": "1h", "note": "Ann Lee"}
+        entry = json.loads(api.ask("/v1/overrides.set", ann).text)
+        client.ask("overrides.set_many",
+                   items=[{"limit": "per-org", "attributes": {"org": i}, "amount": i} for i in range(1000)])
+        client.ask("overrides.delete", id=entry["id"])
+        cluster.until("all are logged", lambda: len(entries(*at(node), "--last", "2000", event="change")) == 1002)
+        self.assertEqual([one["amount"] for one in entries(*at(node), "org=7", event="change")], [7])
+        shown = run_audit(*at(node), "--changes", "--last", "2000").stdout
+        self.assertIn("overrides.set per-email to 2000 for 1h: ok  (token admin-user, door api", shown)
+        self.assertIn(f"overrides.delete {entry['id']}: ok", shown)
+        self.assertNotIn("Ann Lee", json.dumps(entries(*at(node), "email=ann", event="change")[0]))
+
     def test_pipelined_requests_keep_their_own_tokens(self):
         node = self.start(has_auth=True)[0]
         body, connection = '{"key": "k"}', self.closing(connect(node, "api"))

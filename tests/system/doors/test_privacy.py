@@ -64,6 +64,9 @@ CALLS = [
                     "overrides": [{"when": {"ip": {"cidr": ADDRESS + "/32"}}, "rate": "2/s"}],
                     "cost": [{"when": {"org": MARK}, "cost": 2}]}),
     ("limits.put", {"name": "wrong", "rate": "1/s", "when": {"ip": {"cidr": MARK}}}),
+    ("overrides.set", {"limit": "per-key", "attributes": ATTRIBUTES, "amount": 2}),
+    ("overrides.set_many", {"items": [{"limit": "per-ip", "attributes": ATTRIBUTES, "amount": 2}]}),
+    ("overrides.delete", {"id": MARK}),
     ("audit.search", {"attributes": {"api_key": MARK}}),
 ]
 

@@ -145,7 +145,8 @@ class Files(deployment.Case):
         where.settle()
         for node in where.of("eu"):
             self.assertEqual(json.loads(self.run_ok(node, "restore", golden, "--json")),
-                             {"counters": 25, "leases": 1, "limits": 2, "list_edits": 1, "gauges": 1, "left_out": 0})
+                             {"counters": 25, "leases": 1, "limits": 2, "list_edits": 1, "overrides": 0, "gauges": 1,
+                              "left_out": 0})
         for node in where.of("eu"):
             self.assert_filled(node, short=100, daily=100)
         for name in ("loose-quota", "loose-window"):

@@ -7,6 +7,7 @@ import case
 import cluster
 import level_two
 import regions
+import rpc
 import state
 import stores
 from test_rolling import released, upgrade
@@ -39,7 +40,12 @@ class LevelTwo(case.Case):
         for load in loads.values():
             load.start()
             self.addCleanup(load.end)
+        override = {"limit": "busy-loose", "attributes": {"busy-loose": "own"}, "amount": 7}
+        first = stores.all_nodes(world)[0]
         for node in stores.all_nodes(world):
+            if node is not first:
+                with self.assertRaisesRegex(rpc.Refused, "does not support overrides.set; upgrade every node first"):
+                    first.ask("overrides.set", **override)
             upgrade(node)
             level_two.verify(self, world, created)
             self.assert_all_logs_are_searched(world)
@@ -51,6 +57,7 @@ class LevelTwo(case.Case):
         left = state.remaining(world.nodes("eu")[0], "busy-loose", 0)
         cluster.until("us knows what eu spent", lambda: state.remaining(world.nodes("us")[0], "busy-loose", 0) == left)
         state.verify_global(self, stores.first_nodes(world))
+        self.assertEqual(first.ask("overrides.set", **override)["state"], "active")
 
     def test_ids_behind_a_limit_without_a_key_are_charged_once_during_an_upgrade(self):
         """The last step changes the counter whose owner remembers them."""

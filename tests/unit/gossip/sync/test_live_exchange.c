@@ -9,8 +9,9 @@
 #include <cmocka.h>
 
 #include "gossip/message/protocol_level.h"
-#include "gossip/sync/list_exchange.h"
 #include "gossip/sync/signal_exchange.h"
+#include "gossip/sync/table_exchange.h"
+#include "limiter/signal/list_edits.h"
 
 #define S HR_NS_PER_S
 #define STEP_NS (10 * HR_NS_PER_MS)
@@ -32,7 +33,7 @@ static struct worker {
     struct hr_signal_states signals;
     struct hr_signal_exchange exchange;
     struct hr_list_edits edits;
-    struct hr_list_exchange lists;
+    struct hr_table_exchange lists;
     struct hr_outbox outbox;
     struct hr_members members;
     void *memory;
@@ -62,7 +63,8 @@ static void lay_out(uint32_t number, struct hr_bump *bump)
     hr_outbox_init(&worker->outbox, OUTBOX_BYTES, bump);
     hr_signal_exchange_init(&worker->exchange, &config, bump);
     hr_list_edits_init(&worker->edits, bump);
-    hr_list_exchange_init(&worker->lists, &worker->edits, &worker->outbox, number + 1, bump);
+    hr_table_exchange_init(&worker->lists, &worker->edits.table, HR_PEER_MESSAGE_LISTS, &worker->outbox, number + 1,
+                           bump);
 }
 
 static void boot(uint32_t number)
@@ -75,7 +77,7 @@ static void boot(uint32_t number)
     worker->memory = calloc(1, measure.taken);
     lay_out(number, &(struct hr_bump){.at = worker->memory});
     worker->members = (struct hr_members){all, NODES, NODES, number / 2, 1};
-    worker->lists.has_lists = true;
+    worker->lists.is_expected = true;
     hr_signals_load(&worker->signals, &policy);
 }
 
@@ -90,7 +92,7 @@ static void deliver(uint32_t from, const struct hr_peer_message *message)
     if (message->kind == HR_PEER_MESSAGE_SIGNALS) {
         hr_signal_exchange_receive(&workers[to].exchange, id_of(from), message->body, clock_of(to));
     } else {
-        hr_list_exchange_receive(&workers[to].lists, id_of(from), message->body, (struct hr_wall){now});
+        hr_table_exchange_receive(&workers[to].lists, id_of(from), message->body, (struct hr_wall){now});
     }
     assert_int_equal(workers[to].exchange.malformed + workers[to].lists.malformed, 0);
 }
@@ -103,7 +105,7 @@ static void run(hr_ns duration)
             hr_signal_exchange_tick(&workers[i].exchange, clock_of(i));
             assert_true(hr_signal_exchange_deadline(&workers[i].exchange) > clock_of(i));
             if (i % 2 == 0) {
-                hr_list_exchange_tick(&workers[i].lists, &workers[i].members, (struct hr_now){clock_of(i), {now}});
+                hr_table_exchange_tick(&workers[i].lists, &workers[i].members, (struct hr_now){clock_of(i), {now}});
             }
             while (hr_outbox_next(&workers[i].outbox, &message)) {
                 deliver(i, &message);
@@ -216,13 +218,13 @@ static void nothing_is_sent_without_need_or_to_an_older_node(void **state)
     (void)state;
     start(0, 1);
     for (uint32_t i = 0; i < WORKERS; i++) {
-        workers[i].lists.has_lists = false;
+        workers[i].lists.is_expected = false;
     }
     messages = 0;
     run(3 * S);
     assert_int_equal(messages, 0);
     all[2].incarnation = hr_first_incarnation(1, 0);
-    workers[0].lists.has_lists = true;
+    workers[0].lists.is_expected = true;
     report(0, 24, true);
     run(10 * S);
     assert_int_equal(reading(BREAKER, "open"), 4);

@@ -89,15 +89,13 @@ static bool has(const char *text)
     return has_as(text, false);
 }
 
-static void copy(const struct hr_list_edits *from, struct hr_list_edits *to)
+static void copy(struct hr_list_edits *from, struct hr_list_edits *to)
 {
-    for (uint32_t segment = 0; segment < HR_LIST_SEGMENTS; segment++) {
-        for (uint32_t i = 0; i < from->segments[segment].count; i++) {
-            uint8_t bytes[HR_LIST_EDIT_BYTES];
-            struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
-            hr_list_edit_write(&out, &hr_list_edits_of(from, segment)[i]);
-            assert_true(hr_list_edits_read(to, (struct hr_span){(const char *)bytes, out.used}, now));
-        }
+    for (uint32_t segment = 0; segment < HR_LIVE_SEGMENTS; segment++) {
+        uint8_t bytes[HR_LIVE_SEGMENT_BYTES_MAX];
+        struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
+        from->table.ops->write(&from->table, segment, false, &out);
+        assert_true(to->table.ops->read(&to->table, (struct hr_span){(const char *)bytes, out.used}, now));
     }
 }
 
@@ -113,7 +111,7 @@ static void an_entry_is_added_to_one_list_until_its_ttl(void **state)
     now.ns++;
     assert_true(!has("k1") && has("k2"));
     hr_list_edits_expire(&edits, now);
-    assert_int_equal(edits.count, 1);
+    assert_int_equal(edits.table.count, 1);
 }
 
 static void an_address_has_one_entry_in_all_spellings(void **state)
@@ -201,7 +199,7 @@ static void a_node_that_was_away_brings_nothing_back(void **state)
     assert_false(has("k1") || has("k2"));
     now.ns++;
     hr_list_edits_expire(&edits, now);
-    assert_int_equal(edits.count, 0);
+    assert_int_equal(edits.table.count, 0);
 }
 
 static void a_later_edit_wins_over_a_clock_that_is_ahead(void **state)
@@ -233,7 +231,7 @@ static void a_full_table_takes_all_or_nothing(void **state)
     assert_true(has("c") && !has("u1") && has("u65535"));
     now.ns += HOUR;
     assert_int_equal(hr_list_edits_apply(&edits, &both, now), HR_OK);
-    assert_int_equal(edits.count, 3);
+    assert_int_equal(edits.table.count, 3);
 }
 
 int main(void)

@@ -128,6 +128,7 @@ static void exactly_the_released_keys_are_of_level_zero(void **state)
 #define SAMPLE_flag "\303"
 #define SAMPLE_whole "\2"
 #define SAMPLE_whole16 "\2"
+#define SAMPLE_amount "\2"
 #define SAMPLE_age "\2"
 #define SAMPLE_offset "\2"
 #define SAMPLE_millionths "\2"

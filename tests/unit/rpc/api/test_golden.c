@@ -24,15 +24,17 @@
 static const struct hr_session_limits session_limits = {HR_FRAME_BYTES_MAX, 16};
 
 static const char *const names[] = {
-    "request_check",         "request_check_least", "request_check_many",  "request_throttle",   "request_release",
-    "request_renew",         "request_refund",      "request_limits_list", "request_limits_get", "request_limits_put",
-    "request_limits_delete", "request_members",     "request_status",      "request_hot_keys",   "liberal_check",
-    "liberal_status",        "notification",        "answer_allow",        "answer_deny",        "answer_delay",
-    "answer_lease",          "answer_brief",        "answer_degraded",     "answer_check_many",  "answer_released",
-    "answer_renewed",        "answer_refunded",     "answer_members",      "answer_error",       "request_refund_late",
-    "request_refund_key",    "request_charge",      "request_reset",       "request_report",     "request_signals_set",
-    "request_lists_add",     "request_auth",        "liberal_types",       "answer_charged",     "answer_rule",
-    "answer_warning",
+    "request_check",      "request_check_least",   "request_check_many",    "request_throttle",
+    "request_release",    "request_renew",         "request_refund",        "request_limits_list",
+    "request_limits_get", "request_limits_put",    "request_limits_delete", "request_members",
+    "request_status",     "request_hot_keys",      "liberal_check",         "liberal_status",
+    "notification",       "answer_allow",          "answer_deny",           "answer_delay",
+    "answer_lease",       "answer_brief",          "answer_degraded",       "answer_check_many",
+    "answer_released",    "answer_renewed",        "answer_refunded",       "answer_members",
+    "answer_error",       "request_refund_late",   "request_refund_key",    "request_charge",
+    "request_reset",      "request_report",        "request_signals_set",   "request_lists_add",
+    "request_auth",       "liberal_types",         "answer_charged",        "answer_rule",
+    "answer_warning",     "request_overrides_set",
 };
 
 /* --- requests --- */
@@ -152,6 +154,18 @@ static const struct request requests[] = {
       .name = {"tor", 3},
       .values = {.packed = {"\241a\241b", 4}, .count = 2},
       .ttl_ns = 600 * HR_NS_PER_S}},
+    {"request_overrides_set",
+     24,
+     HR_METHOD_OVERRIDES_SET,
+     {.present = BIT(ATTRIBUTES) | BIT(TTL) | BIT(LIMIT) | BIT(AMOUNT) | BIT(NOTE),
+      .cost = 1,
+      .detail = true,
+      .attribute_count = 1,
+      .attributes = {{{"api_key", 7}, {"k1", 2}}},
+      .ttl_ns = 60 * HR_NS_PER_S,
+      .limit_name = {"per-key", 7},
+      .amount = 600,
+      .note = {"Acme", 4}}},
     {"request_auth", 22, HR_METHOD_AUTH, {.present = BIT(TOKEN), .cost = 1, .detail = true, .token = {"t0", 2}}},
     {"request_limits_list", 8, HR_METHOD_LIMITS_LIST, {.cost = 1, .detail = true}},
     {"request_limits_get",
@@ -206,6 +220,9 @@ static void assert_params(const struct hr_params *got, const struct hr_params *w
     assert_int_equal(got->values.count, wanted->values.count);
     assert_spans(got->values.packed, wanted->values.packed);
     assert_spans(got->token, wanted->token);
+    assert_spans(got->limit_name, wanted->limit_name);
+    assert_spans(got->note, wanted->note);
+    assert_true(got->amount == wanted->amount);
 }
 
 /* The only event of a frame, which it must use up. */

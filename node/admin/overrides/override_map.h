@@ -1,0 +1,15 @@
+/* A run-time override as answers show it. Thread: the limiter's. */
+#ifndef HR_NODE_ADMIN_OVERRIDES_OVERRIDE_MAP_H
+#define HR_NODE_ADMIN_OVERRIDES_OVERRIDE_MAP_H
+
+#include "limiter/override/overrides.h"
+#include "rpc/msgpack/pack_msgpack.h"
+
+/* Packs a current entry as a map (docs/OVERRIDES.md). */
+void hr_override_pack(const struct hr_limiter *limiter, const struct hr_override_entry *entry, struct hr_wall now,
+                      struct hr_packer *out);
+
+/* Packs a key with the entry's id, or with nil for NULL. */
+void hr_override_pack_id(const char *key, const struct hr_override_entry *entry, struct hr_packer *out);
+
+#endif
