@@ -2,7 +2,6 @@
 
 #include "base/defect.h"
 #include "node/core/core_state.h"
-#include "node/shard/shard_rows.h"
 
 /* Number of cross-shard requests whose counters are prefetched together. */
 #define PREFETCH_GROUP 16U

@@ -128,9 +128,14 @@ static void unfile(struct hr_replies *replies, uint32_t slot)
 
 /* --- answer storage --- */
 
-static size_t chunk_bytes(size_t left)
+/* Copies a chunk's part of the `left` bytes. A copy of constant size is several times cheaper. */
+static void copy_chunk(char *to, const char *from, size_t left)
 {
-    return hr_min(left, CHUNK_BYTES);
+    if (left >= CHUNK_BYTES) {
+        memcpy(to, from, CHUNK_BYTES);
+    } else {
+        memcpy(to, from, left);
+    }
 }
 
 /* Returns the first chunk. The caller has made room. */
@@ -144,7 +149,7 @@ static uint32_t store_answer(struct hr_replies *replies, struct hr_span answer)
         } else {
             replies->free_chunk = replies->chunks[chunk].next;
         }
-        memcpy(replies->chunks[chunk].bytes, answer.at + at, chunk_bytes(answer.bytes - at));
+        copy_chunk(replies->chunks[chunk].bytes, answer.at + at, answer.bytes - at);
         *link = chunk;
         link = &replies->chunks[chunk].next;
     }
@@ -156,7 +161,7 @@ static struct hr_span load_answer(struct hr_replies *replies, const struct hr_re
 {
     uint32_t chunk = slot->chunk;
     for (size_t at = 0; at < slot->bytes; at += CHUNK_BYTES) {
-        memcpy(replies->answer + at, replies->chunks[chunk].bytes, chunk_bytes(slot->bytes - at));
+        copy_chunk(replies->answer + at, replies->chunks[chunk].bytes, slot->bytes - at);
         chunk = replies->chunks[chunk].next;
     }
     return (struct hr_span){replies->answer, slot->bytes};

@@ -113,7 +113,7 @@ const struct hr_template *hr_shard_template(const struct hr_shard *shard);
 uint32_t hr_shard_admit(struct hr_shard *shard, const struct hr_call *calls, uint32_t count, struct hr_now now,
                         struct hr_packer *out);
 
-/* True for a prepared check without `peek` or `id` that needs only a yes or no. Also returns its cost and `detail`
+/* True for a prepared check without `peek` that needs only a yes or no. Also returns its cost and `detail`
  * flag. */
 bool hr_shard_is_simple(const struct hr_shard *shard, const struct hr_call *call, uint32_t *ret_cost, bool *ret_detail);
 
@@ -122,8 +122,8 @@ bool hr_shard_admit_prepared(struct hr_shard *shard, const struct hr_prepared *p
                              struct hr_now now);
 
 /* Decides such a check, all or nothing, with a row per counter. The result is valid until the next call. A denial is
- * counted later, by hr_shard_pack_rows. is_denied: it was denied elsewhere, so only peek. NULL: it cannot be decided at
- * once. */
+ * counted later, by hr_shard_count_denial. is_denied: it was denied elsewhere, so only peek. NULL: it cannot be decided
+ * at once. */
 const struct hr_decision *hr_shard_decide_prepared(struct hr_shard *shard, const struct hr_prepared *prepared,
                                                    uint32_t cost, bool detail, bool is_denied, struct hr_now now);
 
@@ -133,10 +133,12 @@ bool hr_shard_would_admit(struct hr_shard *shard, const struct hr_prepared *prep
 /* Packs the answer to a check that was admitted without detail. */
 void hr_shard_pack_admitted(const struct hr_shard *shard, uint64_t msgid, struct hr_packer *out);
 
-/* Packs the answer to a check from its counters' rows, whose `limit` need not be set, and counts a denial. False: only
- * limits that no longer exist denied it, and nothing was packed. */
-bool hr_shard_pack_rows(struct hr_shard *shard, uint64_t msgid, struct hr_counters counters, const struct hr_row *rows,
-                        bool detail, struct hr_packer *out);
+/* Builds the decision of a check (hr_shard_parts) from its counters' rows, whose `limit` need not be set. False: only
+ * limits that no longer exist denied it. */
+bool hr_shard_join_rows(struct hr_shard *shard, struct hr_counters counters, const struct hr_row *rows);
+
+/* Counts that decision, which is a denial. */
+void hr_shard_count_denial(struct hr_shard *shard);
 
 /* Serves one request. `plan` is NULL, or has hot blocks for some counters of a check. `out` must be empty. */
 enum hr_served hr_shard_serve(struct hr_shard *shard, const struct hr_call *call, const struct hr_hot_plan *plan,
@@ -211,7 +213,7 @@ struct hr_shard_parts {
     uint64_t *serial; /* of the next request; slot lease ids derive from it */
     struct hr_shard_counts *counts;
     struct hr_observers *observers;
-    const struct hr_decision *decision; /* the one that hr_shard_pack_rows packed last */
+    const struct hr_decision *decision; /* the one that hr_shard_join_rows built last */
 };
 struct hr_shard_parts hr_shard_parts(struct hr_shard *shard);
 

@@ -1,7 +1,6 @@
 #include <string.h>
 
 #include "limiter/fallback/anchor.h"
-#include "node/shard/shard_rows.h"
 #include "node/shard/shard_state.h"
 #include "region/place.h"
 #include "rpc/api/compact.h"
