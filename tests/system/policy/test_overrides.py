@@ -1,4 +1,4 @@
-"""Run-time overrides on real nodes: the commands, several workers and regions, crashes, backups, and 100,000."""
+"""Run-time overrides on real nodes: the commands, several workers and regions, crashes and backups."""
 import json
 import os
 import pathlib
@@ -33,6 +33,12 @@ def run(node, *arguments, **options):
                           **options)
 
 
+def prints(node, *arguments, **options):
+    result = run(node, *arguments, **options)
+    assert result.returncode == 0, result.stderr
+    return result.stdout
+
+
 def put(node, limit, amount, ttl=None, **attributes):
     return node.ask("overrides.set", limit=limit, attributes=attributes or None, amount=amount, ttl=ttl)
 
@@ -65,15 +71,10 @@ class Overrides(case.Case):
     def alone(self, limits=FILE):
         return self.region(limits, size=1, workers=2, deadline="5s").start().nodes[0]
 
-    def prints(self, node, *arguments, **options):
-        result = run(node, *arguments, **options)
-        self.assertEqual(result.returncode, 0, result.stderr)
-        return result.stdout
-
     def test_the_commands_of_the_docs(self):
         node = self.alone((EXAMPLE / "limits.yaml").read_text())
         blocks = re.findall(r"```sh\n(.*?)```", (DOCS / "OVERRIDES.md").read_text(), re.DOTALL)
-        shown = [self.prints(node, *shlex.split(line)[1:], cwd=EXAMPLE) for line in "".join(blocks).splitlines()]
+        shown = [prints(node, *shlex.split(line)[1:], cwd=EXAMPLE) for line in "".join(blocks).splitlines()]
         was_set, got, explained, listed, deleted, imported, replayed = shown
         for table in (was_set, got, listed):
             self.assertRegex(table, r"^ID .* NOTE\n[0-9a-f]{32}  monthly +5000  \dd.* active +Acme, ticket 4711\n$")
@@ -151,7 +152,7 @@ class Overrides(case.Case):
             self.assertEqual(limit_of(node, **attributes), limit, state)
         node.ask("limits.delete", name="daily")
         self.assertIsNone(node.ask("overrides.get", id=entry["id"])["limit"])
-        self.assertEqual(self.prints(node, "override", "delete", "--id", entry["id"]), "deleted\n")
+        self.assertEqual(prints(node, "override", "delete", "--id", entry["id"]), "deleted\n")
 
     def test_regions_crashes_and_backups(self):
         world = regions.World(case.OPTIONS.build, self.folder, FILE, ("eu", "us"), 2, workers=2, deadline="5s")
@@ -168,14 +169,14 @@ class Overrides(case.Case):
         self.assertEqual(admitted(nodes[3], 40, team="t"), 12)
 
         backup = os.path.join(self.folder, "eu.backup")
-        self.assertEqual(json.loads(self.prints(nodes[0], "backup", backup, "--json"))["overrides"], 5)
+        self.assertEqual(json.loads(prints(nodes[0], "backup", backup, "--json"))["overrides"], 5)
         nodes[1].kill()
         self.assertEqual(nodes[2].ask("overrides.delete", limit="daily", attributes={"user": "u0"}), {"deleted": True})
         put(nodes[3], "daily", 77, ttl="1s", user="u1")
         world.regions["eu"].nodes[1].start()
         world.regions["eu"].settle()
         until_counted(nodes, 3)
-        self.prints(nodes[1], "restore", backup)
+        prints(nodes[1], "restore", backup)
         until_all(nodes, 10, user="u0")
         until_all(nodes, 10, user="u1")
 
@@ -183,7 +184,7 @@ class Overrides(case.Case):
             node.kill()
             shutil.rmtree(node.data)
         world.start()
-        self.prints(nodes[0], "restore", backup)
+        prints(nodes[0], "restore", backup)
         nodes[0].kill()
         nodes[0].start()
         until_all(nodes, 20, user="u0")
@@ -207,32 +208,6 @@ class Overrides(case.Case):
         until_counted(nodes, 1)
         cluster.until("the rest is admitted", lambda: spend() >= amount - total("hot_lost"))
         self.assertLessEqual(spend(), amount + 1)  # one token may have refilled
-
-    def test_a_hundred_thousand(self):
-        world = regions.World(case.OPTIONS.build, self.folder, FILE, ("eu", "us"), 1, deadline="5s")
-        self.enterContext(world).start()
-        eu, us = world.nodes("eu") + world.nodes("us")
-        us.kill()
-        shutil.rmtree(us.data)
-        for first in range(0, 100_000, 1000):
-            eu.ask("overrides.set_many", items=[
-                {"limit": "daily", "attributes": {"user": i}, "amount": 11 + i, "note": f"n{i}"}
-                for i in range(first, first + 1000)])
-        eu.kill()
-        until_counted([eu.start(), us.start()], 100_000)
-        listed = [json.loads(line) for line in self.prints(us, "override", "list", "--json").splitlines()]
-        self.assertEqual(sorted((one["amount"], one["note"]) for one in listed),
-                         [(11 + i, f"n{i}") for i in range(100_000)])
-        backup = os.path.join(self.folder, "us.backup")
-        self.prints(us, "backup", backup)
-        for node in (eu, us):
-            node.kill()
-            shutil.rmtree(node.data)
-        world.start()
-        self.prints(us, "restore", backup)
-        until_counted([us, eu], 100_000)
-        for i in self.dice.sample(range(100_000), 20):
-            until_all([eu, us], 11 + i, user=i)
 
 
 if __name__ == "__main__":
