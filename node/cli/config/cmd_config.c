@@ -77,9 +77,26 @@ static struct hr_limits_file *read_limits(const char *path, const struct hr_node
     return fits ? file : NULL;
 }
 
+static void print_lists(const struct hr_limits_file *file, bool is_json)
+{
+    for (uint32_t i = 0; file->list_reports != NULL && i < file->policy->list_count; i++) {
+        const struct hr_span name = file->policy->lists[i].name;
+        uint32_t addresses = file->list_reports[i].addresses, texts = file->list_reports[i].texts;
+        if (is_json) {
+            (void)printf("%s{\"list\":\"%.*s\",\"addresses\":%" PRIu32 ",\"texts\":%" PRIu32 "}%s",
+                         i == 0 ? ",\"lists\":[" : ",", (int)name.bytes, name.at, addresses, texts,
+                         i + 1 == file->policy->list_count ? "]" : "");
+        } else {
+            (void)printf("  list %.*s: %" PRIu32 " address%s, %" PRIu32 " text%s\n", (int)name.bytes, name.at,
+                         addresses, addresses == 1 ? "" : "es", texts, texts == 1 ? "" : "s");
+        }
+    }
+}
+
 static void print_limits(const char *path, const struct hr_limits_file *file, uint32_t region_count)
 {
     (void)printf("%s: ok, %" PRIu32 " limit%s\n", path, file->limit_count, file->limit_count == 1 ? "" : "s");
+    print_lists(file, false);
     hr_limit_paths_print(file, region_count);
 }
 
@@ -109,6 +126,7 @@ static int check_limits(const char *path, bool is_json)
     }
     if (is_json) {
         (void)printf("{\"ok\":true,\"kind\":\"limits\",\"limits\":%" PRIu32, file->limit_count);
+        print_lists(file, true);
         hr_limit_paths_print_json(file, 0);
         end_json(&notes);
     } else {
@@ -227,6 +245,7 @@ static void print_node_json(const struct hr_node_config *config, const struct hr
     (void)printf("{\"ok\":true,\"kind\":\"node\",\"node\":\"%s\",\"region\":\"%s\",\"limits\":%" PRIu32, config->name,
                  config->region, limits == NULL ? 0 : limits->limit_count);
     if (limits != NULL) {
+        print_lists(limits, true);
         hr_limit_paths_print_json(limits, config->region_count);
     }
     end_json(notes);

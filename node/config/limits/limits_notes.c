@@ -177,6 +177,9 @@ static void note_stretched_window(struct hr_notes *notes, const struct subject *
 static void note_high_costs(struct hr_notes *notes, const struct hr_limit *limit)
 {
     uint64_t most = limit->rule.capacity;
+    if (limit->amount_from.bytes > 0) {
+        return;
+    }
     for (uint32_t i = 0; i < limit->override_count; i++) {
         most = hr_max(most, limit->overrides[i].rule.capacity);
     }

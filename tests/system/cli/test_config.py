@@ -18,6 +18,21 @@ class Config(cli.Case):
         text = "limits:\n" + "".join(f"  - {{{limit}}}\n" for limit in limits)
         return self.prints("config", "check", self.write("l.yaml", text)).splitlines()[1:]
 
+    def test_a_list_is_counted_and_its_doubtful_file_noted(self):
+        path = self.write("l.yaml", "lists: {l: {file: l.txt}}\nlimits: []\n")
+        for text, addresses, texts, note in (
+                ('"192.0.2.1"\ndeny 10.0.0.0/8;\n', 2, 0, None),
+                ("# nothing\n", 0, 0, "the file of the list l has no entries"),
+                ("<html>\n<body>502</body>\n", 0, 2,
+                 "the list l holds a page of HTML or XML, as after a download that failed"),
+                ("192.0.2.1\n::2\nallow 192.0.2.3;\nblock 192.0.2.4\n", 2, 2, "the list l has entries that contain an "
+                 "address, but are compared as text: 2; see line 3 of its file")):
+            self.write("l.txt", text)
+            self.assertEqual(self.prints("config", "check", path).splitlines()[1:],
+                             [f"  list l: {addresses} addresses, {texts} texts"] + ([f"note: {note}"] if note else []))
+            self.assertEqual(json.loads(self.prints("config", "check", "--json", path))["lists"],
+                             [{"list": "l", "addresses": addresses, "texts": texts}])
+
     def test_each_limit_has_its_path_and_what_keeps_it_from_a_faster_one(self):
         for limit, path in (("rate: 9/s", "fast path, can be hot"),
                             ("quota: 9/day, warn_at: 50%", "general path (warn_at), can be hot"),

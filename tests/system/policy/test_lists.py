@@ -61,6 +61,12 @@ class Lists(case.Case):
         self.assertEqual(banned(node.start(), "k1"), ["k1"])
         cluster.until("both ttls end", lambda: banned(node, "brief", "k7") == ["k7"])
 
+    def test_spellings_are_read_and_a_doubtful_list_is_logged(self):
+        node = self.region(FILE.replace("k7", "'allow 192.0.2.1;'"), size=1).start().nodes[0]
+        node.ask("lists.add", name="banned", values=["203.0.113.*", "192.0.2.2:80"])
+        self.assertEqual(banned(node, "192.0.2.1", "192.0.2.2", "203.0.113.9"), ["192.0.2.2", "203.0.113.9"])
+        cluster.until("it warns", lambda: "the list banned has entries that contain an address" in node.read_log())
+
     def test_a_bad_call_changes_nothing(self):
         node = self.region(FILE, size=1).start().nodes[0]
         with self.assertRaisesRegex(rpc.Refused, 'NOT_FOUND: the limits file has no list "baned"'):
