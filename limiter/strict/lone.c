@@ -4,9 +4,6 @@
 #include "limiter/memory/cell.h"
 #include "limiter/memory/room.h"
 
-#define ZONE_S_MAX (INT64_C(14) * 3600) /* the greatest distance from UTC */
-#define SOME_ZONE 1U /* in place of a zone's digest: the count is kept until its period is over in every zone */
-
 static int64_t current_label(const struct hr_version *version, const struct hr_context *context)
 {
     return hr_allocation_window_of(&version->rule, context->clock, context->now.wall).label;
@@ -103,36 +100,5 @@ bool hr_lone_set(struct hr_limiter *limiter, const struct hr_lone_usage *usage, 
     } else {
         hr_cell_note_imported(limiter, cell, version);
     }
-    return true;
-}
-
-bool hr_lone_unit_of(int64_t label, struct hr_wall now, enum hr_calendar_unit *ret_unit)
-{
-    int64_t now_s = now.ns / HR_NS_PER_S;
-    for (int unit = HR_YEAR; unit >= HR_HOUR; unit--) {
-        if (label >= hr_period_at(NULL, (enum hr_calendar_unit)unit, hr_max(now_s - ZONE_S_MAX, 0)).number &&
-            label <= hr_period_at(NULL, (enum hr_calendar_unit)unit, now_s + ZONE_S_MAX).number) {
-            *ret_unit = (enum hr_calendar_unit)unit;
-            return true;
-        }
-    }
-    return false;
-}
-
-bool hr_lone_snapshot(const struct hr_lone_usage *usage, struct hr_now now, struct hr_counter_snapshot *ret_snapshot)
-{
-    enum hr_calendar_unit unit;
-    if (usage->is_bucket || !hr_lone_unit_of(usage->label, now.wall, &unit)) {
-        return false;
-    }
-    *ret_snapshot = (struct hr_counter_snapshot){
-        .id = usage->id,
-        .limit = {.lo = usage->number},
-        .algorithm = HR_QUOTA,
-        .rate = (uint64_t)unit,
-        .period_ns = SOME_ZONE,
-        .saved_at = now.steady,
-        .words = {(uint64_t)usage->label, hr_min((uint64_t)usage->spent, HR_COST_MAX)},
-    };
     return true;
 }

@@ -29,11 +29,4 @@ void hr_lone_visit_range(struct hr_limiter *limiter, struct hr_range range, hr_l
  * Nothing happens if the window is not the current one, or there is no room. False: the limit is unknown. */
 bool hr_lone_set(struct hr_limiter *limiter, const struct hr_lone_usage *usage, bool is_copy, struct hr_now now);
 
-/* The longest unit of a quota that is in the period with this label, in some time zone. False: none is. */
-bool hr_lone_unit_of(int64_t label, struct hr_wall now, enum hr_calendar_unit *ret_unit);
-
-/* The usage of an unknown limit as the snapshot of a quota, which is dormant until that limit returns. False: it is no
- * count, or no quota is in that period. */
-bool hr_lone_snapshot(const struct hr_lone_usage *usage, struct hr_now now, struct hr_counter_snapshot *ret_snapshot);
-
 #endif

@@ -1,7 +1,7 @@
 /* Keeps the ledger entries of a limit that is not in force, so that a rollback finds them (docs/adr/0033). An entry
  * has only the number of its limit, so its expiry is inferred from the entry itself. */
+#include "limiter/persist/missing_cap.h"
 #include "limiter/strict/allocations.h"
-#include "limiter/strict/lone.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
 #define HOUR_S 3600
@@ -55,7 +55,7 @@ bool hr_cap_dormant_is_kept(struct hr_cap_keeper *keeper, uint32_t number)
 static bool may_be_current(int64_t label, struct hr_wall now)
 {
     enum hr_calendar_unit unit;
-    if (hr_lone_unit_of(label, now, &unit)) {
+    if (hr_missing_cap_unit(label, now, &unit)) {
         return true;
     }
     int64_t now_s = now.ns / HR_NS_PER_S;

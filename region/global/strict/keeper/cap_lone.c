@@ -3,6 +3,7 @@
  * (limiter/strict/lone.h).
  */
 #include "base/defect.h"
+#include "limiter/persist/missing_cap.h"
 #include "limiter/persist/save.h"
 #include "limiter/strict/lone.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
@@ -152,7 +153,7 @@ static void set_cell(const struct hr_cap_lone_source *source, const struct hr_lo
 {
     struct hr_limiter *limiter = source->limiters[hr_slice_of(hr_partition_of(usage->id), source->worker_count)];
     struct hr_counter_snapshot snapshot;
-    if (!hr_lone_set(limiter, usage, !source->is_stored, now) && hr_lone_snapshot(usage, now, &snapshot)) {
+    if (!hr_lone_set(limiter, usage, !source->is_stored, now) && hr_missing_cap_snapshot(usage, now, &snapshot)) {
         enum hr_err err = source->is_stored ? hr_limiter_restore(limiter, &snapshot, 0, now)
                                             : hr_limiter_apply(limiter, &snapshot, 0, now);
         (void)err;
