@@ -33,6 +33,12 @@ bool hr_inbox_put(struct hr_inbox *inbox, struct hr_span packet);
 /* Is there any? */
 bool hr_inbox_has_any(struct hr_inbox *inbox);
 
+/* The bytes that were waiting when hr_inbox_next last looked, and have not been taken since. */
+static inline size_t hr_inbox_backlog(const struct hr_inbox *inbox)
+{
+    return inbox->taken_bytes - inbox->taken_at;
+}
+
 /* The next packet, good until the next call. False: there is none. */
 bool hr_inbox_next(struct hr_inbox *inbox, struct hr_span *ret_packet);
 

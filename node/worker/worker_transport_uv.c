@@ -8,6 +8,11 @@
 /* A turn that has read this much is likely to be followed by another busy turn. */
 #define BUSY_READ_BYTES 512
 
+/* A turn takes this much from the inbox, about a thousand usage reports. It also takes a share of the backlog, so that
+ * the inbox does not overflow when turns are long. */
+#define TURN_BYTES (32U << 10)
+#define BACKLOG_SHARE 32
+
 #define CONNECT_EVERY_NS (100 * HR_NS_PER_MS)
 
 /* Message kind between workers: a sealed packet from another node. */
@@ -126,8 +131,14 @@ static void note_refutation(struct hr_worker *worker)
 void hr_worker_take_packets(struct hr_worker *worker, struct hr_now now)
 {
     struct hr_span packet;
+    size_t taken = 0;
     while (worker->inbox != NULL && hr_inbox_next(worker->inbox, &packet)) {
         note_heard(worker, receive(worker, 0, packet, now));
+        taken += packet.bytes;
+        if (taken >= TURN_BYTES + hr_inbox_backlog(worker->inbox) / BACKLOG_SHARE) {
+            (void)uv_async_send(&worker->wake); /* fails only for a non-async handle */
+            break;
+        }
     }
     note_refutation(worker);
 }
