@@ -84,7 +84,7 @@ enum hr_err hr_limiter_load(struct hr_limiter *limiter, const struct hr_limit_se
         return HR_E_TOO_MANY;
     }
     now = hr_limiter_set_time(limiter, now);
-    hr_dormant_keep(limiter, set, now);
+    bool has_leaving = hr_dormant_prepare_load(limiter, set, now);
     hr_limiter_spill_notes(limiter); /* their versions may retire */
     enum hr_err err = hr_versions_load(&limiter->versions, set, &limiter->counter_secret, now, limiter->sweep.pass);
     if (err == HR_E_FULL) { /* loads have outrun the sweep: run two full passes to free retired versions */
@@ -96,8 +96,8 @@ enum hr_err hr_limiter_load(struct hr_limiter *limiter, const struct hr_limit_se
         hr_limiter_open_accounts(limiter);
         hr_resolver_forget(limiter->resolver);
         hr_signals_load(&limiter->live.signals, set->policy);
+        hr_dormant_finish_load(limiter, has_leaving);
     }
-    hr_dormant_wake(limiter, now);
     if (err == HR_OK && hr_limiter_has_outstanding(limiter)) {
         hr_outstanding_reload(limiter);
     }

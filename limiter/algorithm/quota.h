@@ -33,6 +33,7 @@ struct hr_quota_clock {
      * in the last zone of the world, so that no period ends early. */
     bool is_zone_absent;
     uint32_t absent_zone_id;
+    uint64_t absent_zone_digest; /* of a version that has left, whose rule must not change (persist/dormant.h) */
 };
 
 /* Sets the clock to the period that contains `wall`. */

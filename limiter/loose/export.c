@@ -1,5 +1,4 @@
 /* Makes reports of the marked counters, and marks them again when a report does not arrive. */
-#include "base/assert.h"
 #include "base/defect.h"
 #include "base/minmax.h"
 #include "limiter/loose/codec.h"
@@ -88,8 +87,8 @@ bool hr_usage_export(struct hr_limiter *limiter, struct hr_now now, struct hr_us
     }
     while ((index = hr_usage_next_urgent(&limiter->usage)) != 0) {
         struct hr_cell *cell = hr_table_find(&limiter->table, hr_usage_at(&limiter->usage, index)->id);
-        hr_assert(cell != NULL);
-        const struct hr_version *version = loose_version(limiter, cell, &context);
+        /* The search may have made the counter dormant or live, under another id. */
+        const struct hr_version *version = cell == NULL ? NULL : loose_version(limiter, cell, &context);
         if (version == NULL) {
             continue;
         }

@@ -54,7 +54,7 @@ static bool is_candidate(const struct hr_limiter *limiter, const struct hr_evict
 /* Counters are compared by the fraction of their limit that they have spent. */
 static void consider(struct hr_limiter *limiter, struct sample *sample, struct hr_cell *cell)
 {
-    if (cell == NULL || !is_candidate(limiter, sample->eviction, cell)) {
+    if (cell == NULL || !is_candidate(limiter, sample->eviction, hr_table_settle(&limiter->table, cell))) {
         return;
     }
     const struct hr_version *version = hr_cell_update(limiter, cell, &sample->context);

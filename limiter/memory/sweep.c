@@ -1,9 +1,15 @@
 #include "limiter/memory/sweep.h"
 
 #include "base/inline.h"
+#include "base/minmax.h"
 #include "limiter/loose/usage.h"
 #include "limiter/memory/cell.h"
 #include "limiter/strict/allocations.h"
+
+/* While cells are unsettled, the accounts are out of date and lookups cost more. So a step takes this many times its
+ * cells in addition, up to a bound. */
+#define SETTLING_PACE 7
+#define SETTLING_CELLS_MAX 4096U
 
 /* False: the cell cannot be dropped now. */
 static bool forget(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_context *context)
@@ -55,7 +61,7 @@ static bool sweep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct 
     if (cell->version == 0) {
         return false;
     }
-    struct hr_version *version = hr_cell_update(limiter, cell, context);
+    struct hr_version *version = hr_cell_update(limiter, hr_table_settle(&limiter->table, cell), context);
     hr_versions_keep_inline(&limiter->versions, cell->version, limiter->sweep.pass);
     if (version == NULL) {
         return forget(limiter, cell, context);
@@ -89,11 +95,20 @@ HR_APART void hr_sweep_cells(struct hr_limiter *limiter, uint64_t cells, struct 
         if (++limiter->sweep.at == hr_table_cell_count(&limiter->table)) {
             limiter->sweep.at = 0;
             limiter->sweep.pass++;
+            if (limiter->sweep.pass == limiter->sweep.settled_pass) {
+                hr_table_set_settler(&limiter->table, NULL, NULL);
+            }
             hr_stats_end_pass(&limiter->stats);
             hr_versions_free_passed(&limiter->versions, limiter->sweep.pass);
             hr_versions_free_idle_inline_rules(&limiter->versions, limiter->sweep.pass);
         }
     }
+}
+
+void hr_sweep_settle_all(struct hr_limiter *limiter, hr_table_settler *settler)
+{
+    hr_table_set_settler(&limiter->table, settler, limiter);
+    limiter->sweep.settled_pass = limiter->sweep.pass + 2;
 }
 
 void hr_sweep_due(struct hr_limiter *limiter, struct hr_now now)
@@ -107,6 +122,7 @@ void hr_sweep_due(struct hr_limiter *limiter, struct hr_now now)
 void hr_limiter_sweep(struct hr_limiter *limiter, uint32_t cells, struct hr_now now)
 {
     now = hr_limiter_set_time(limiter, now);
-    hr_sweep_cells(limiter, cells, now);
+    uint64_t more = limiter->table.settler != NULL ? hr_min((uint64_t)cells * SETTLING_PACE, SETTLING_CELLS_MAX) : 0;
+    hr_sweep_cells(limiter, cells + more, now);
     hr_limiter_sweep_allocations(limiter, cells / 16 + 1, now);
 }

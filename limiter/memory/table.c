@@ -61,6 +61,13 @@ void hr_table_init(struct hr_table *table, uint32_t count_max, struct hr_table_r
     table->homes = homes_of_size(table);
 }
 
+void hr_table_set_settler(struct hr_table *table, hr_table_settler *settler, void *user)
+{
+    table->settler = settler;
+    table->settler_user = user;
+    table->is_changing = settler != NULL || table->growth.boundary != 0;
+}
+
 /* An id's position in the id space when that is sorted by stripe first. */
 static inline uint64_t place_of(const struct hr_table *table, uint64_t hi)
 {
@@ -136,9 +143,9 @@ static struct hr_cell *gallop(const struct hr_table *table, struct hr_cell *cell
  *
  * The first cells are counted without a branch: where a search ends is random, and a misprediction costs more than
  * reading a few cells. No cell after an empty one is before id. */
-static inline struct hr_cell *lower_bound(const struct hr_table *table, struct hr_id128 id)
+static inline struct hr_cell *search_from(const struct hr_table *table, uint64_t home, struct hr_id128 id)
 {
-    struct hr_cell *cell = &table->cells[home_of(table, id)];
+    struct hr_cell *cell = &table->cells[home];
     unsigned before = 0;
     for (unsigned i = 0; i < PROBE_CELLS; i++) {
         before += (unsigned)(cell[i].version != 0) & (unsigned)is_less(table, cell[i].id.hi, id.hi);
@@ -147,9 +154,22 @@ static inline struct hr_cell *lower_bound(const struct hr_table *table, struct h
     return before < PROBE_CELLS ? cell : gallop(table, cell, id);
 }
 
+static inline struct hr_cell *lower_bound(const struct hr_table *table, struct hr_id128 id)
+{
+    return search_from(table, home_of(table, id), id);
+}
+
+HR_APART struct hr_cell *hr_table_first_with_hi(const struct hr_table *table, uint64_t hi)
+{
+    struct hr_cell *cell = lower_bound(table, (struct hr_id128){hi, 0});
+    return cell->id.hi == hi ? hr_table_settle(table, cell) : cell;
+}
+
 struct hr_cell *hr_table_find(const struct hr_table *table, struct hr_id128 id)
 {
-    struct hr_cell *cell = lower_bound(table, id);
+    struct hr_cell *cell = __builtin_expect(table->is_changing, 0)
+                               ? hr_table_first_with_hi(table, id.hi)
+                               : search_from(table, home_at(&table->homes, place_of(table, id.hi)), id);
     while (cell->version != 0 && cell->id.hi == id.hi) {
         if (cell->id.lo == id.lo) {
             return cell;
@@ -159,17 +179,12 @@ struct hr_cell *hr_table_find(const struct hr_table *table, struct hr_id128 id)
     return NULL;
 }
 
-struct hr_cell *hr_table_first_with_hi(const struct hr_table *table, uint64_t hi)
-{
-    return lower_bound(table, (struct hr_id128){hi, 0});
-}
-
 struct hr_cell *hr_table_find_prefix(const struct hr_table *table, uint32_t prefix)
 {
     struct hr_cell *cell = lower_bound(table, (struct hr_id128){(uint64_t)prefix << 32, 0});
     /* The ids with one prefix may have two home slots. */
     cell += cell->version == 0 && cell < &table->cells[table->homes.count];
-    return cell->version != 0 && cell->id.hi >> 32 == prefix ? cell : NULL;
+    return cell->version != 0 && cell->id.hi >> 32 == prefix ? hr_table_settle(table, cell) : NULL;
 }
 
 /* The slot after an empty one. Skips the gap between the old and the new home slots of a table that is doubling. */
@@ -200,7 +215,7 @@ static struct hr_cell *next_of_stripe(const struct hr_table *table, const struct
         }
         cell = after_empty(table, cell);
     }
-    return cell < end && is_of_walk(table, walk, cell) ? cell : NULL;
+    return cell < end && is_of_walk(table, walk, cell) ? hr_table_settle(table, cell) : NULL;
 }
 
 /* The first cell of the stripe whose id.hi is not below `from`. */
@@ -352,7 +367,7 @@ struct hr_cell *hr_table_next_dirty(struct hr_table *table)
             if (cell != NULL) {
                 fetch_ahead(table, block);
                 table->dirty_at = block;
-                return cell;
+                return hr_table_settle(table, cell);
             }
             table->dirty[block / 64] &= ~(UINT64_C(1) << (block % 64));
             block = next_dirty_block(table, block + 1);
@@ -390,6 +405,7 @@ static void begin_growth(struct hr_table *table)
 {
     table->growth = (struct hr_table_growth){table->homes, UINT64_C(1) << 32, hr_table_cell_count(table) - 1};
     table->doublings_left--;
+    table->is_changing = true;
     table->homes = homes_of_size(table);
 }
 
@@ -439,6 +455,7 @@ HR_APART static void continue_growth(struct hr_table *table)
         move_to_new_home(table, &table->cells[slot], place);
     }
     growth->boundary = 0;
+    table->is_changing = table->settler != NULL;
 }
 
 struct hr_cell *hr_table_insert(struct hr_table *table, struct hr_id128 id, uint16_t version)

@@ -64,10 +64,17 @@ struct hr_table_growth {
     uint64_t at;       /* the slot of the last such cell, before any insertions since */
 };
 
+/* Work that is due on cells, and is done when they are next looked at. It may change anything but the place and id.hi
+ * of the cells with this one's id.hi. */
+typedef void hr_table_settler(void *user, struct hr_cell *cell);
+
 struct hr_table {
     struct hr_cell *cells;
     struct hr_table_homes homes;
     struct hr_table_growth growth;
+    hr_table_settler *settler; /* NULL: nothing is due */
+    void *settler_user;
+    bool is_changing; /* it is doubling or has a settler: one branch for both in hr_table_find */
     uint64_t homes_max;
     uint32_t doublings_left;
     uint32_t parts; /* of RANGE_PARTS, that the range of ids covers */
@@ -89,6 +96,18 @@ struct hr_table_range {
 /* Lays the table out for count_max counters, in zero-filled memory. It works for any ids, and is fast if most lie in
  * the range `ids`. */
 void hr_table_init(struct hr_table *table, uint32_t count_max, struct hr_table_range ids, struct hr_bump *bump);
+
+/* While there is a settler, every search and walk settles the cells before it returns one. Whoever reads `cells`
+ * directly calls hr_table_settle. */
+void hr_table_set_settler(struct hr_table *table, hr_table_settler *settler, void *user);
+
+static inline struct hr_cell *hr_table_settle(const struct hr_table *table, struct hr_cell *cell)
+{
+    if (table->settler != NULL && cell != NULL && cell->version != 0) {
+        table->settler(table->settler_user, cell);
+    }
+    return cell;
+}
 
 /* The counter's cell, or NULL. */
 struct hr_cell *hr_table_find(const struct hr_table *table, struct hr_id128 id);

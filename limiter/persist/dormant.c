@@ -61,14 +61,7 @@ static void flip_cell(struct hr_limiter *limiter, struct hr_cell *cell, const st
         hr_outstanding_follow(limiter, before.id, cell);
     }
     cell->flags ^= HR_CELL_FLIPPED;
-    limiter->changes.has_flipped = true;
     hr_cell_note_imported(limiter, cell, version);
-}
-
-static bool is_leaving(const struct hr_limiter *limiter, const struct hr_cell *cell)
-{
-    struct hr_version *version = &limiter->versions.versions[hr_versions_newest(&limiter->versions, cell->version)];
-    return hr_limiter_base(limiter, version)->is_leaving;
 }
 
 /* False: the counter has nothing to keep. */
@@ -102,21 +95,28 @@ static void keep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct h
     flip_cell(limiter, cell, &snapshot, version, context);
 }
 
-void hr_dormant_keep(struct hr_limiter *limiter, const struct hr_limit_set *set, struct hr_now now)
+/* The version under which a load has taken the cell's limit away; NULL: none has. */
+static struct hr_version *left_under(const struct hr_limiter *limiter, const struct hr_cell *cell)
 {
-    uint32_t reshaped_count = limiter->versions.reshaped_count;
-    if (!hr_versions_mark_leaving(&limiter->versions, set, &limiter->counter_secret, now) ||
-        hr_defect(DORMANT_DROPPED)) {
-        return;
+    struct hr_version *version = hr_cell_version(limiter, cell);
+    while (version->is_retired && !version->is_leaving) {
+        version = &limiter->versions.versions[version->successor];
     }
-    limiter->usage.needs_resync |= limiter->versions.reshaped_count != reshaped_count;
-    struct hr_context context = hr_limiter_context(limiter, now);
-    for (uint64_t i = 0; i < hr_table_cell_count(&limiter->table); i++) {
-        struct hr_cell *cell = &limiter->table.cells[i];
-        if (cell->version != 0 && is_leaving(limiter, cell)) {
-            keep_cell(limiter, cell, &context);
-        }
-    }
+    return version->is_retired ? version : NULL;
+}
+
+/* The retired version is in force again for this one cell. Its zone has been freed, so it names the zone as a dormant
+ * version does. */
+static void keep_under(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_version *left,
+                       struct hr_context *context)
+{
+    const struct hr_version retired = *left;
+    left->is_retired = false;
+    left->clock.is_zone_absent = left->clock.absent_zone_digest != 0;
+    left->rule.period_ns = left->clock.absent_zone_digest != 0 ? left->clock.absent_zone_digest : left->rule.period_ns;
+    keep_cell(limiter, cell, context);
+    (void)hr_cell_drop_note(limiter, cell); /* the journal must not refer to a retired version */
+    *left = retired;
 }
 
 /* A counter can have a cell with a shape and one without (restore.c), and the first of them may be live already. */
@@ -150,18 +150,85 @@ static void wake_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct h
     }
 }
 
-void hr_dormant_wake(struct hr_limiter *limiter, struct hr_now now)
+static bool has_limit(const struct hr_limiter *limiter, const struct hr_version *version)
 {
-    if (limiter->budget.held[HR_POOL_COUNTERS][HR_ACCOUNT_DORMANT] == 0 || hr_defect(DORMANT_STAYS) ||
-        !hr_versions_mark_waking(&limiter->versions, &limiter->counter_secret)) {
-        return;
+    return version->is_dormant && !version->is_retired && !hr_defect(DORMANT_STAYS) &&
+           hr_versions_matching(&limiter->versions, version->limit_id.lo, version->rule.algorithm, version->shape) != 0;
+}
+
+/* The table's settler. The cells with one id.hi may exchange ids, so those that leave go before those that wake. */
+static void settle(void *user, struct hr_cell *first)
+{
+    struct hr_limiter *limiter = user;
+    struct hr_context context = hr_limiter_context(limiter, limiter->now);
+    const uint64_t hi = first->id.hi;
+    while (first > limiter->table.cells && first[-1].version != 0 && first[-1].id.hi == hi) {
+        first--;
     }
-    struct hr_context context = hr_limiter_context(limiter, now);
-    for (uint64_t i = 0; i < hr_table_cell_count(&limiter->table); i++) {
-        struct hr_cell *cell = &limiter->table.cells[i];
-        if (hr_cell_version(limiter, cell)->is_waking) {
+    limiter->table.settler = NULL; /* a flip searches the table itself */
+    for (struct hr_cell *cell = first; cell->version != 0 && cell->id.hi == hi; cell++) {
+        struct hr_version *left = left_under(limiter, cell);
+        if (left != NULL) {
+            keep_under(limiter, cell, left, &context);
+        }
+    }
+    for (struct hr_cell *cell = first; cell->version != 0 && cell->id.hi == hi; cell++) {
+        if (has_limit(limiter, hr_cell_version(limiter, cell))) {
             wake_cell(limiter, cell, &context);
         }
+    }
+    limiter->table.settler = settle;
+}
+
+/* --- loads --- */
+
+/* A variant leaves with its limit, and the counters of a deleted name are not kept, even if they left earlier. */
+static void prepare_version(struct hr_limiter *limiter, struct hr_version *version, const struct hr_limit_set *set)
+{
+    const struct hr_zone *zone = version->rule.zone;
+    if (!version->in_use) {
+        return;
+    }
+    if (!version->is_retired) {
+        version->is_leaving = hr_limiter_base(limiter, version)->is_leaving;
+    }
+    if (version->is_leaving && !version->is_retired) {
+        version->clock.absent_zone_digest = zone == NULL ? 0 : zone->digest;
+        version->clock.absent_zone_id = zone == NULL ? 0 : zone->id;
+    }
+    for (uint32_t i = 0; version->is_leaving && i < set->deleted_count; i++) {
+        version->is_leaving =
+            hr_versions_limit_id(&limiter->counter_secret, set->deleted[i]).lo != version->limit_id.lo;
+    }
+}
+
+bool hr_dormant_prepare_load(struct hr_limiter *limiter, const struct hr_limit_set *set, struct hr_now now)
+{
+    struct hr_versions *versions = &limiter->versions;
+    uint32_t reshaped_count = versions->reshaped_count;
+    bool has_leaving = hr_versions_mark_leaving(versions, set, &limiter->counter_secret, now);
+    limiter->usage.needs_resync |= versions->reshaped_count != reshaped_count;
+    for (uint32_t i = 1; i < versions->end; i++) {
+        prepare_version(limiter, &versions->versions[i], set);
+    }
+    for (uint32_t i = versions->inline_first; i < versions->inline_end; i++) {
+        prepare_version(limiter, &versions->versions[i], set);
+    }
+    return has_leaving;
+}
+
+void hr_dormant_finish_load(struct hr_limiter *limiter, bool has_leaving)
+{
+    bool has_waking = limiter->budget.held[HR_POOL_COUNTERS][HR_ACCOUNT_DORMANT] > 0 &&
+                      hr_versions_mark_waking(&limiter->versions, &limiter->counter_secret);
+    if (!has_waking && (!has_leaving || hr_defect(DORMANT_DROPPED))) {
+        return;
+    }
+    limiter->changes.has_flipped = true;
+    hr_sweep_settle_all(limiter, settle);
+    /* The records of hot counters must follow their cells before they learn of the load. They are few. */
+    for (uint32_t i = 0; hr_limiter_has_outstanding(limiter) && i < limiter->outstanding->fresh; i++) {
+        (void)hr_table_first_with_hi(&limiter->table, limiter->outstanding->all[i].counter.id.hi);
     }
 }
 
@@ -174,12 +241,12 @@ void hr_limiter_clear_dormant(struct hr_limiter *limiter, struct hr_span name, s
 {
     const uint64_t limit = hr_versions_limit_id(&limiter->counter_secret, name).lo;
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
-    bool has_any = false;
+    bool has_any = limiter->table.settler != NULL;
     for (uint32_t i = limiter->versions.inline_first; i < limiter->versions.inline_end; i++) {
         has_any |= is_dormant_of(&limiter->versions.versions[i], limit);
     }
     for (uint64_t i = 0; has_any && i < hr_table_cell_count(&limiter->table); i++) {
-        struct hr_cell *cell = &limiter->table.cells[i];
+        struct hr_cell *cell = hr_table_settle(&limiter->table, &limiter->table.cells[i]);
         if (is_dormant_of(hr_cell_version(limiter, cell), limit)) {
             relabel(limiter, cell, cell->id, &context);
             hr_table_mark_dirty(&limiter->table, cell);

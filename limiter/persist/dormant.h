@@ -6,7 +6,8 @@
  * (hr_snapshot_flip), so no request finds it, and another limit of the same name can use the live id.
  *
  * On each node, a counter is dormant exactly if no limit in force there has its name, algorithm and shape
- * (hr_versions_matching).
+ * (hr_versions_matching). A load visits no counter: a cell is flipped when a search, a walk or the sweep next comes to
+ * it (hr_table_settler), so only the number of dormant counters lags.
  *
  * Thread: the limiter's. Pure. */
 #ifndef HR_LIMITER_PERSIST_DORMANT_H
@@ -19,15 +20,15 @@
  * sends it again when it wakes. */
 bool hr_limiter_skips_copy(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot);
 
-/* Empties the dormant counters of a limit's name, and schedules them for saving. */
+/* Empties the dormant counters of a limit's name, and schedules them for saving. For a start: it visits every cell. */
 void hr_limiter_clear_dormant(struct hr_limiter *limiter, struct hr_span name, struct hr_now now);
 
-/* The rest is internal to the limiter. Both functions visit the whole table, but only if they have work to do. */
+/* The rest is internal to the limiter. */
 
-/* Before a load: makes the counters dormant whose limit `set` removes, or gives another key or algorithm. */
-void hr_dormant_keep(struct hr_limiter *limiter, const struct hr_limit_set *set, struct hr_now now);
+/* Before a load: marks the versions whose limit `set` removes, or gives another key or algorithm. False: none. */
+bool hr_dormant_prepare_load(struct hr_limiter *limiter, const struct hr_limit_set *set, struct hr_now now);
 
-/* After a load, also a failed one: gives dormant counters back to the limits in force. */
-void hr_dormant_wake(struct hr_limiter *limiter, struct hr_now now);
+/* After it has succeeded: from here on, counters are made dormant or live as they are looked at. */
+void hr_dormant_finish_load(struct hr_limiter *limiter, bool has_leaving);
 
 #endif

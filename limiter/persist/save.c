@@ -83,7 +83,8 @@ bool hr_limiter_next_raise(struct hr_limiter *limiter, struct hr_now now, struct
         struct hr_cell *cell = hr_table_find(&limiter->table, limiter->reserves.reserves[index].counter);
         /* Dequeue only after the snapshot is made, which may convert the counter and request a raise again. */
         bool is_copy = limiter->reserves.reserves[index].is_copy; /* it may have become a copy while queued */
-        bool is_saved = cell != NULL && !is_copy && save_cell(limiter, cell, &context, ret_snapshot);
+        bool is_own = cell != NULL && cell->reserve == index;     /* the search may have flipped it (dormant.h) */
+        bool is_saved = is_own && !is_copy && save_cell(limiter, cell, &context, ret_snapshot);
         (void)hr_reserve_next_wanted(&limiter->reserves);
         if (is_saved) {
             uint64_t capacity = hr_cell_version(limiter, cell)->rule.capacity;

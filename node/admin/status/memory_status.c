@@ -103,8 +103,7 @@ static void log_spare(struct hr_memory_log *state, const struct hr_control *cont
     struct hr_metrics_memory spare = {0};
     hr_add_spare_memory(control, worker, now, &spare);
     if (spare.dormant > 0 && !state->has_dormant) {
-        hr_control_log(control, HR_LOG_INFO, "counters_dormant",
-                       HR_LOG_FIELDS(hr_log_uint("counters", spare.dormant), of_worker));
+        hr_control_log(control, HR_LOG_INFO, "counters_dormant", HR_LOG_FIELDS(of_worker));
     }
     if (spare.dormant_dropped > state->dormant_dropped && now >= state->dormant_quiet_until) {
         state->dormant_dropped = spare.dormant_dropped;

@@ -244,6 +244,23 @@ static void a_deleted_name_keeps_nothing(void **state)
     free(log);
 }
 
+/* Nothing looks at the counter between the loads. */
+static void a_name_that_is_removed_deleted_and_put_again_starts_afresh(void **state)
+{
+    (void)state;
+    const struct fixture_limit limit = monthly();
+    const struct hr_span name = HR_SPAN("l");
+    const struct hr_limit_set deleted = {.deleted = &name, .deleted_count = 1};
+    struct fixture node;
+    open_node(&node, &limit);
+    assert_true(fixture_take(&node, ANN, 60));
+    fixture_load(&node, NULL, 0);
+    assert_int_equal(hr_limiter_load(node.limiter, &deleted, node.now), HR_OK);
+    fixture_load(&node, &limit, 1);
+    assert_int_equal(fixture_remaining(&node, ANN, "l"), 100);
+    fixture_close(&node);
+}
+
 static void a_record_without_a_shape_is_replaced_by_a_later_one(void **state)
 {
     (void)state;
@@ -394,19 +411,66 @@ static void a_reserved_quota_keeps_its_exact_count_and_frees_its_reserve(void **
         hr_limiter_finish_raises(node.limiter, true, node.now.steady);
     }
     fixture_load(&node, NULL, 0);
+    fixture_sweep(&node);
     assert_int_equal(hr_limiter_pool_use(node.limiter, HR_POOL_RESERVES).used, 0);
     fixture_load(&node, &limit, 1);
     assert_int_equal(fixture_remaining(&node, ANN, "l"), 99);
     fixture_close(&node);
 }
 
+#define MANY 20000
+
+static const char *user_of(uint32_t number)
+{
+    static char text[32];
+    snprintf(text, sizeof(text), "user=u%u org=u%u", number, number);
+    return text;
+}
+
+/* Loads follow each other faster than the sweep, so cells are found in every state of every earlier load. */
+static void a_load_flips_no_cell_and_every_count_is_right_meanwhile(void **state)
+{
+    (void)state;
+    const struct fixture_limit limits[] = {limit_of("l", "user", quota(1000, HR_MONTH, NULL)),
+                                           limit_of("l", "user", quota(2000, HR_MONTH, NULL)),
+                                           limit_of("l", "org", quota(1000, HR_MONTH, NULL)),
+                                           limit_of("l", "user", bucket(HR_TOKEN_BUCKET, 1000, DAYS(1), 1000))};
+    static uint64_t spent[COUNT(limits)][MANY]; /* the first two share their counts */
+    struct hr_rng rng = {1};
+    struct fixture node;
+    fixture_open(&node, (struct hr_limiter_sizes){.counters_max = 8 * MANY, .limits_max = 64, .saves = true});
+    fixture_load(&node, limits, 1);
+    for (uint32_t user = 0; user < MANY; user++) {
+        assert_true(fixture_take(&node, user_of(user), ++spent[1][user]));
+    }
+    for (uint32_t round = 0; round < 60; round++) {
+        uint64_t which = hr_rng_below(&rng, COUNT(limits) + 1), before = dormant(&node);
+        fixture_load(&node, limits + which, which < COUNT(limits));
+        assert_int_equal(dormant(&node), before);
+        for (uint32_t i = 0; i < 500 && which < COUNT(limits); i++) {
+            uint32_t user = (uint32_t)hr_rng_below(&rng, i % 2 == 0 ? 200 : MANY);
+            assert_true(fixture_take(&node, user_of(user), 1));
+            assert_int_equal(fixture_remaining(&node, user_of(user), "l"),
+                             limits[which].rule.capacity - ++spent[which == 0 ? 1 : which][user]);
+        }
+        for (uint64_t steps = hr_rng_below(&rng, 20); steps > 0; steps--) {
+            before = dormant(&node);
+            hr_limiter_sweep(node.limiter, 100, node.now);
+            assert_in_range(dormant(&node) + 810, before, before + 2 * 810);
+        }
+    }
+    fixture_close(&node);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_load_flips_no_cell_and_every_count_is_right_meanwhile),
         cmocka_unit_test(every_long_lived_algorithm_is_found_again),
         cmocka_unit_test(each_identity_keeps_its_own_count),
         cmocka_unit_test(a_new_name_starts_afresh_and_the_old_one_finds_its_count),
         cmocka_unit_test(a_deleted_name_keeps_nothing),
+        cmocka_unit_test(a_name_that_is_removed_deleted_and_put_again_starts_afresh),
         cmocka_unit_test(a_record_without_a_shape_is_replaced_by_a_later_one),
         cmocka_unit_test(a_quota_that_becomes_global_is_saved_again),
         cmocka_unit_test(a_dormant_quota_lasts_as_long_as_the_day_in_its_zone),
