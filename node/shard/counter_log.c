@@ -25,6 +25,7 @@ void hr_counter_log_init(struct hr_counter_log *log, struct hr_slice slice)
     log->compact_from = 0;
     log->first = log->next = hr_slice_segment_from(slice, 0);
     log->is_compacting = false;
+    log->slices = 0;
     log->bytes_before = log->bytes_since = log->bytes_compacted = 0;
     hr_segment_clear(&log->segment, log->memory);
 }

@@ -30,6 +30,8 @@ struct hr_counter_log {
     bool is_compacting;
     uint64_t bytes_before, bytes_since; /* size of the segments below compact_from, and of the rest */
     uint64_t bytes_compacted;           /* size after the last compaction; 0: none yet */
+    uint32_t slices;                    /* in the batch that is being built; 0: none is */
+    uint64_t sliced_decisions;          /* the shard's decisions before the last slice */
     struct hr_segment_writer segment;   /* the open segment, not in the batch yet */
     uint8_t memory[HR_SEGMENT_BYTES_MAX];
 };

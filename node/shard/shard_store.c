@@ -14,11 +14,12 @@
  * long. */
 #define RAISES_TOGETHER_NS (10 * HR_NS_PER_MS)
 
-/* Counters that the first batch of a flush takes from the table. It is small because requests wait while a batch is
- * built. So that the flush ends, the next batch takes twice as many if the store needed more than SLOW_NS_PER_COUNTER,
- * or the flush has lasted LONG_FLUSH_NS. */
-#define COUNTERS_AT_FIRST 4096U
+/* Counters that one call takes from the table, while requests wait. The first batch of a flush is one such slice. So
+ * that the flush ends, the next batch has twice as many slices if the store needed more than SLOW_NS_PER_COUNTER, or
+ * the flush has lasted LONG_FLUSH_NS. */
+#define SLICE_COUNTERS 4096U
 #define DOUBLINGS_MAX 10U
+#define COUNTERS_PER_DECISION 2
 #define SLOW_NS_PER_COUNTER 1000
 #define LONG_FLUSH_NS HR_NS_PER_S
 
@@ -93,10 +94,16 @@ static void drain_debts(struct hr_shard *shard, struct hr_now now)
 }
 
 /* False: there may be more. */
-static bool drain_counters(struct hr_shard *shard, struct hr_now now)
+static bool drain_counters(struct hr_shard *shard, struct hr_now now, bool force)
 {
+    /* A long turn changes more counters than a slice saves, so it gets a longer one. */
+    uint64_t decided = shard->counts.decisions - shard->log->sliced_decisions;
+    uint64_t left =
+        force ? UINT64_MAX : SLICE_COUNTERS + (shard->log->slices > 0 ? COUNTERS_PER_DECISION * decided : 0);
+    shard->log->sliced_decisions = shard->counts.decisions;
+
     struct hr_counter_snapshot snapshot;
-    for (uint32_t left = COUNTERS_AT_FIRST << shard->doublings; left > 0 && has_room(shard); left--) {
+    for (; left > 0 && has_room(shard); left--) {
         if (!hr_limiter_next_changed(shard->limiter, now, &snapshot)) {
             return true;
         }
@@ -105,13 +112,15 @@ static bool drain_counters(struct hr_shard *shard, struct hr_now now)
     return false;
 }
 
-static void drain_changes(struct hr_shard *shard, struct hr_now now)
+static void drain_changes(struct hr_shard *shard, struct hr_now now, bool force)
 {
     bool has_all_replies =
         shard->omits_replies || hr_reply_log_put(shard->reply_log, &shard->replies, &shard->batch, now.steady);
     drain_leases(shard, now);
     drain_debts(shard, now);
-    bool is_all = drain_counters(shard, now) && has_all_replies;
+    bool has_all_counters = drain_counters(shard, now, force), is_all = has_all_counters && has_all_replies;
+    bool is_open = !has_all_counters && has_room(shard) && shard->log->slices + 1 < 1U << shard->doublings;
+    shard->log->slices = is_open ? shard->log->slices + 1 : 0;
     shard->doublings = is_all ? 0 : shard->doublings;
     shard->flush_at = shard->flush_at == 0 ? now.steady : shard->flush_at; /* the first flush counts as due from now */
     if (is_all) { /* otherwise the rest goes as soon as this batch is stored */
@@ -131,18 +140,20 @@ static bool has_many_debts(const struct hr_shard *shard, hr_ns now)
  * batches for them would cost the store and the standbys more than all other batches. */
 static void fill_batch(struct hr_shard *shard, struct hr_now now, bool force)
 {
-    bool is_due = force || now.steady >= shard->flush_at || hr_limiter_wants_flush(shard->limiter);
+    bool is_due =
+        force || shard->log->slices > 0 || now.steady >= shard->flush_at || hr_limiter_wants_flush(shard->limiter);
     bool has_many = has_many_debts(shard, now.steady);
     shard->batch_ends_compaction = false;
-    shard->doublings = force ? DOUBLINGS_MAX : shard->doublings; /* no requests are waiting at start or stop */
-    if (shard->batch.count > 0) { /* a failed batch's deletes go alone, so that a full store gains room */
-        return;
+    if (shard->log->slices == 0) {
+        if (shard->batch.count > 0) { /* a failed batch's deletes go alone, so that a full store gains room */
+            return;
+        }
+        hr_counter_log_compact(shard->log, shard->limiter, &shard->batch);
     }
-    hr_counter_log_compact(shard->log, shard->limiter, &shard->batch);
     drain_forgotten(shard, now);
     drain_raises(shard, now);
     if (is_due) {
-        drain_changes(shard, now);
+        drain_changes(shard, now, force);
     } else if (has_many) {
         drain_debts(shard, now);
     }
@@ -173,6 +184,9 @@ const struct hr_store_batch *hr_shard_next_batch(struct hr_shard *shard, struct 
         return NULL;
     }
     fill_batch(shard, now, force);
+    if (shard->log->slices > 0) {
+        return NULL;
+    }
     if (shard->batch.count == 0) {
         shard->sent_since = 0;
         end_compaction(shard);
@@ -250,7 +264,7 @@ static void note_failure(struct hr_shard *shard, hr_ns now)
 /* Doubles the batch size if the flush is unfinished and too slow. */
 static void note_pace(struct hr_shard *shard, hr_ns now)
 {
-    hr_ns quick_ns = (hr_ns)(COUNTERS_AT_FIRST << shard->doublings) * SLOW_NS_PER_COUNTER;
+    hr_ns quick_ns = (hr_ns)(SLICE_COUNTERS << shard->doublings) * SLOW_NS_PER_COUNTER;
     bool is_slow = now - shard->sent_at > quick_ns || now - shard->flush_at > LONG_FLUSH_NS;
     bool continues = shard->flush_at <= shard->sent_at;
     shard->doublings += continues && is_slow && shard->doublings < DOUBLINGS_MAX;

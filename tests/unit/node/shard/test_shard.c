@@ -1560,6 +1560,18 @@ static void a_log_that_is_folded_stays_small_and_loses_nothing(void **state)
     assert_true(folds > 3);
 }
 
+/* As commit, but goes on until a batch of several slices is complete. */
+static bool commit_whole(struct rig *rig, bool force)
+{
+    for (uint32_t slices = 0; !commit(rig, force); slices++) {
+        if (!hr_shard_has_batch(rig->shard, rig->now.steady)) {
+            return false;
+        }
+        assert_true(slices < 100);
+    }
+    return true;
+}
+
 /* Requests wait while a batch is put together; a slow store must keep up all the same, and a stop must end. */
 static void a_large_flush_goes_in_small_batches_where_the_store_is_quick(void **state)
 {
@@ -1579,7 +1591,7 @@ static void a_large_flush_goes_in_small_batches_where_the_store_is_quick(void **
             assert_true(take(rig, (struct ask){.user = user, .cost = 1}));
         }
         pass(rig, FLUSH_NS);
-        for (; commit(rig, rows[i].force); batches++) {
+        for (; commit_whole(rig, rows[i].force); batches++) {
             pass(rig, rows[i].commit_ns);
             assert_true(settle(rig));
             assert_true(batches < 100);
@@ -1770,9 +1782,44 @@ static void limits_that_changed_while_it_was_down_are_restated(void **state)
     }
 }
 
+/* The store is slow, so batches grow. Between two slices a counter changes that may be in the batch already. */
+static void a_large_batch_is_built_in_slices(void **state)
+{
+    (void)state;
+    enum { USERS = 40000, SLICE_MAX = 4096 + 2 };
+    const struct hr_limit limit = limit_of("l", quota_rule(QUOTA), HR_PERIODIC);
+    struct rig *rig = open_rig_for(2 * USERS, &limit, 1);
+    uint64_t spent = 0, batch_records = 0, largest = 0;
+    char user[16];
+    for (uint32_t i = 0; i < USERS; i++) {
+        snprintf(user, sizeof(user), "u%u", i);
+        assert_true(take(rig, (struct ask){.user = user, .cost = 1, .brief = true}));
+    }
+    while (hr_shard_has_batch(rig->shard, rig->now.steady)) {
+        assert_true(take(rig, (struct ask){.cost = 1}));
+        spent++;
+        uint64_t before = hr_shard_counts(rig->shard).records;
+        bool is_whole = commit(rig, false);
+        assert_in_range(hr_shard_counts(rig->shard).records - before, 1, SLICE_MAX);
+        batch_records += hr_shard_counts(rig->shard).records - before;
+        if (is_whole) {
+            pass(rig, MS(50));
+            assert_true(settle(rig));
+            largest = batch_records > largest ? batch_records : largest;
+            batch_records = 0;
+        }
+    }
+    assert_true(largest > 3 * SLICE_MAX);
+    crash(rig);
+    assert_int_equal(hr_shard_counts(rig->shard).restored, USERS + 1);
+    assert_int_equal(remaining(rig, 0), QUOTA - spent);
+    close_rig(rig);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_large_batch_is_built_in_slices),
         cmocka_unit_test(periodic_writes_only_what_changed_each_interval),
         cmocka_unit_test(a_restored_counter_is_never_fuller_than_one_that_went_on),
         cmocka_unit_test(no_schedule_of_crashes_admits_more_than_the_quota),
