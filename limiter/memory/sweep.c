@@ -11,6 +11,8 @@
 #define SETTLING_PACE 7
 #define SETTLING_CELLS_MAX 4096U
 
+#define GROWTH_CELLS_MAX 2048U
+
 /* False: the cell cannot be dropped now. */
 static bool forget(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_context *context)
 {
@@ -123,6 +125,7 @@ void hr_limiter_sweep(struct hr_limiter *limiter, uint32_t cells, struct hr_now 
 {
     now = hr_limiter_set_time(limiter, now);
     uint64_t more = limiter->table.settler != NULL ? hr_min((uint64_t)cells * SETTLING_PACE, SETTLING_CELLS_MAX) : 0;
+    hr_table_grow(&limiter->table, hr_min(cells, GROWTH_CELLS_MAX)); /* insertions may have stopped */
     hr_sweep_cells(limiter, cells + more, now);
     hr_limiter_sweep_allocations(limiter, cells / 16 + 1, now);
 }

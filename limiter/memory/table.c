@@ -385,18 +385,14 @@ static struct hr_cell *end_of_run(struct hr_cell *cell)
     return cell;
 }
 
-/* Puts a cell at `place`, and moves the cells [place, end) up by one. */
-static void put_before(struct hr_table *table, struct hr_cell *place, struct hr_cell *end, struct hr_cell cell)
-{
-    memmove(place + 1, place, (size_t)(end - place) * sizeof(*place));
-    *place = cell;
-    mark_moved(table, place, end + 1);
-}
+/* While the table doubles, each insertion takes one step, which moves or reads this much. Steps are small because they
+ * touch new memory, which can cost a virtual machine 2 ms a megabyte. */
+#define GROWTH_STEP_CELLS 4
+#define GROWTH_STEP_SLOTS 16
 
-/* Cells that one insertion moves while the table doubles. The insertions until it has doubled then fit into the cells
- * that its tail has gained. A sparse table also doubles, after a long run, so the slots that are read have a bound. */
-#define GROWTH_STEP_CELLS (2 * HR_TABLE_TAIL_SHARE)
-#define GROWTH_STEP_SLOTS (8 * GROWTH_STEP_CELLS)
+/* Cells that an insertion into a crowded run moves. The insertions until the table has doubled then fit into the cells
+ * that its tail has gained. */
+#define HURRIED_CELLS (2 * HR_TABLE_TAIL_SHARE)
 
 /* A run of this length means that ids crowd, as when a store is loaded in their order. */
 #define LONG_RUN_CELLS (HR_TABLE_TAIL_CELLS / 2)
@@ -409,14 +405,43 @@ static void begin_growth(struct hr_table *table)
     table->homes = homes_of_size(table);
 }
 
-/* All later cells have their new home slots, so none of them lies before this one's. */
-static void move_to_new_home(struct hr_table *table, struct hr_cell *cell, uint64_t place)
+/* Makes `count` slots free from `place` on. The cells that are in the way move up, and close the gaps between them. */
+static void open_slots(struct hr_table *table, struct hr_cell *place, uint64_t count)
 {
-    struct hr_cell *home = &table->cells[home_at(&table->homes, place)];
-    if (home > cell) {
-        put_before(table, home, end_of_run(home), *cell);
-        *cell = (struct hr_cell){.version = 0};
+    struct hr_cell *end = place;
+    for (uint64_t empty = 0; empty < count; end++) {
+        empty += end->version == 0;
     }
+    for (struct hr_cell *from = end, *to = end; to > place + count;) {
+        if ((--from)->version != 0) {
+            *--to = *from;
+        }
+    }
+    mark_moved(table, place + count, end);
+}
+
+/* Moves the cell at `last`, and with it the preceding cells of the same new home slot: one by one, each would shift a
+ * long run. All later cells have their new home slots, so none of them lies before this one's. Returns the first slot
+ * that is done. */
+static uint64_t move_to_new_home(struct hr_table *table, uint64_t last, uint64_t place)
+{
+    struct hr_cell *cells = table->cells;
+    uint64_t home = home_at(&table->homes, place), first = last;
+    if (home <= last) {
+        return last;
+    }
+    while (first > 0 && last - first < HURRIED_CELLS && cells[first - 1].version != 0 &&
+           home_at(&table->homes, place_of(table, cells[first - 1].id.hi)) == home) {
+        first--;
+    }
+    table->growth.boundary = hr_min(table->growth.boundary, place_of(table, cells[first].id.hi) >> 32);
+    open_slots(table, &cells[home], last + 1 - first);
+    for (uint64_t slot = first; slot <= last; slot++) {
+        cells[home + slot - first] = cells[slot];
+        cells[slot] = (struct hr_cell){.version = 0};
+    }
+    mark_moved(table, &cells[home], &cells[home + last + 1 - first]);
+    return first;
 }
 
 /* Ends a step at an empty slot. False if the ids of its home slot have begun to move. */
@@ -438,7 +463,7 @@ HR_APART static void continue_growth(struct hr_table *table)
     while (table->cells[slot].version != 0 && place_of(table, table->cells[slot].id.hi) >> 32 < growth->boundary) {
         slot++;
     }
-    for (uint32_t moved = 0; slot-- > 0;) {
+    for (uint64_t moved = 0; slot-- > 0;) {
         if (table->cells[slot].version == 0) {
             if (slot + GROWTH_STEP_SLOTS <= growth->at && pause_growth(growth, slot)) {
                 return;
@@ -446,16 +471,35 @@ HR_APART static void continue_growth(struct hr_table *table)
             continue;
         }
         uint64_t place = place_of(table, table->cells[slot].id.hi);
-        if (moved++ >= GROWTH_STEP_CELLS && place >> 32 < growth->boundary) {
+        if (moved >= GROWTH_STEP_CELLS && place >> 32 < growth->boundary) {
             growth->boundary = (place >> 32) + 1;
             growth->at = slot;
             return;
         }
         growth->boundary = hr_min(growth->boundary, place >> 32);
-        move_to_new_home(table, &table->cells[slot], place);
+        uint64_t first = move_to_new_home(table, slot, place);
+        moved += slot + 1 - first;
+        slot = first;
     }
     growth->boundary = 0;
     table->is_changing = table->settler != NULL;
+}
+
+HR_APART void hr_table_grow(struct hr_table *table, uint32_t cells)
+{
+    for (uint32_t moved = 0; moved < cells && table->growth.boundary != 0; moved += GROWTH_STEP_CELLS) {
+        continue_growth(table);
+    }
+}
+
+/* True if a long run reaches the tail, or has many partitions. Doubling does not shorten the run of one partition. */
+HR_APART static bool is_crowded(const struct hr_table *table, struct hr_id128 id)
+{
+    const struct hr_cell *home = &table->cells[home_of(table, id)];
+    const struct hr_cell *end = end_of_run(lower_bound(table, id));
+    return end - home > LONG_RUN_CELLS &&
+           (end > &table->cells[table->homes.count] ||
+            home[LONG_RUN_CELLS / 2].id.hi >> RANGE_PART_SHIFT != home[LONG_RUN_CELLS].id.hi >> RANGE_PART_SHIFT);
 }
 
 struct hr_cell *hr_table_insert(struct hr_table *table, struct hr_id128 id, uint16_t version)
@@ -466,13 +510,15 @@ struct hr_cell *hr_table_insert(struct hr_table *table, struct hr_id128 id, uint
         return NULL;
     }
     if (table->growth.boundary != 0) {
-        continue_growth(table);
+        hr_table_grow(table, is_crowded(table, id) ? HURRIED_CELLS : GROWTH_STEP_CELLS);
     }
     struct hr_cell *place = lower_bound(table, id), *end = end_of_run(place);
     if (end == &table->cells[hr_table_cell_count(table) - 1]) { /* it stays empty: every search ends there */
         return NULL;
     }
-    put_before(table, place, end, (struct hr_cell){.id = id, .version = version});
+    memmove(place + 1, place, (size_t)(end - place) * sizeof(*place));
+    *place = (struct hr_cell){.id = id, .version = version};
+    mark_moved(table, place + 1, end + 1);
     table->count++;
     if (table->doublings_left > 0 && table->growth.boundary == 0 &&
         (table->count > table->homes.count / 2 || end - &table->cells[home_of(table, id)] > LONG_RUN_CELLS)) {

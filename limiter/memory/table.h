@@ -139,6 +139,9 @@ void hr_table_prefetch(const struct hr_table *table, struct hr_id128 id);
 /* Inserts a zero-filled state under id, which is not in the table. NULL: full. version is not 0. */
 struct hr_cell *hr_table_insert(struct hr_table *table, struct hr_id128 id, uint16_t version);
 
+/* Moves about this many cells, if the table is doubling. Invalidates pointers to cells. */
+void hr_table_grow(struct hr_table *table, uint32_t cells);
+
 /* Erases a cell. The following cells may move back by one, so an iteration must read the same place again. Returns the
  * first following cell that did not move. */
 const struct hr_cell *hr_table_erase(struct hr_table *table, struct hr_cell *cell);

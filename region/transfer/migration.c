@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/defect.h"
+#include "base/minmax.h"
 #include "region/transfer/shedding.h"
 
 /* Sent at full speed, a million counters leave neither node any time for requests. So each byte earns a pause of
@@ -242,7 +243,11 @@ static bool send_reply(struct hr_hand *hand, const struct hr_peer *peer, struct 
 static void earn_pause(const struct hr_holdings *holdings, struct hr_migration_peer *to, hr_ns now)
 {
     hr_ns *until = to->out.is_give ? &to->give_at : &to->copy_at;
-    hr_ns pause = hr_holdings_has(holdings, to->out.partition) ? (hr_ns)to->out.bytes * PAUSE_NS_PER_BYTE : 0;
+    /* Even an empty partition is walked, at both ends, so each of its slots in the table counts as a byte. */
+    uint64_t slots =
+        hr_limiter_cell_count_max(hr_holdings_limiter(holdings, 0)) * holdings->worker_count / HR_PARTITIONS;
+    hr_ns pause =
+        hr_holdings_has(holdings, to->out.partition) ? (hr_ns)hr_max(to->out.bytes, slots) * PAUSE_NS_PER_BYTE : 0;
     *until = (*until > now ? *until : now) + (pause < PAUSE_NS_MAX ? pause : PAUSE_NS_MAX);
 }
 

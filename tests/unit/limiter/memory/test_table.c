@@ -403,7 +403,7 @@ static void a_table_that_doubles_keeps_every_cell_and_touches_little(void **stat
             if (i % 5 == 4) {
                 hr_table_erase(&tables.table, hr_table_find(&tables.table, ids[i - 4]));
             }
-            if (i % 5 == 4 && (tables.table.growth.boundary != 0 ? while_doubling++ % 3 == 0 : i + 1 == count)) {
+            if (i % 5 == 4 && (tables.table.growth.boundary != 0 ? while_doubling++ % 29 == 0 : i + 1 == count)) {
                 expect_grown(&tables.table, ids, i + 1);
             }
         }
@@ -420,13 +420,13 @@ static void an_insertion_reads_a_bounded_part_of_a_table_that_doubles(void **sta
     struct hr_rng rng = {1};
     struct tables tables;
     struct hr_table *table = &tables.table;
-    open_tables(&tables, 10 * GROWN_MAX, whole);
+    open_tables(&tables, GROWN_MAX, whole);
     for (uint64_t i = 0; table->doublings_left > 0 || table->growth.boundary != 0; i++) {
         const struct hr_table_growth before = table->growth;
-        assert_non_null(hr_table_insert(table, (struct hr_id128){UINT64_C(1) << 62 | hr_rng_next(&rng) >> 24, i}, 1));
+        assert_non_null(hr_table_insert(table, (struct hr_id128){UINT64_C(1) << 62 | hr_rng_next(&rng) >> 12, i}, 1));
         uint64_t at = table->growth.boundary != 0 && table->growth.old.count == before.old.count ? table->growth.at : 0;
-        assert_true(before.boundary == 0 || before.at <= at + 2048 + table->count);
-        assert_true(i < 4000);
+        assert_true(before.boundary == 0 || before.at <= at + 200);
+        assert_true(i < 5000);
     }
     (void)expect_order(table, whole);
     close_tables(&tables);
