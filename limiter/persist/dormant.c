@@ -90,6 +90,8 @@ static void keep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct h
         limiter->budget.accounts[HR_ACCOUNT_DORMANT].refused++;
         return;
     }
+    version->is_waking = /* its limit may be back already */
+        hr_versions_matching(&limiter->versions, snapshot.limit.lo, version->rule.algorithm, snapshot.shape) != 0;
     hr_merge_save_recent(cell, old, &snapshot);
     hr_snapshot_flip(&snapshot);
     flip_cell(limiter, cell, &snapshot, version, context);
@@ -150,12 +152,6 @@ static void wake_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct h
     }
 }
 
-static bool has_limit(const struct hr_limiter *limiter, const struct hr_version *version)
-{
-    return version->is_dormant && !version->is_retired && !hr_defect(DORMANT_STAYS) &&
-           hr_versions_matching(&limiter->versions, version->limit_id.lo, version->rule.algorithm, version->shape) != 0;
-}
-
 /* The table's settler. The cells with one id.hi may exchange ids, so those that leave go before those that wake. */
 static void settle(void *user, struct hr_cell *first)
 {
@@ -173,7 +169,7 @@ static void settle(void *user, struct hr_cell *first)
         }
     }
     for (struct hr_cell *cell = first; cell->version != 0 && cell->id.hi == hi; cell++) {
-        if (has_limit(limiter, hr_cell_version(limiter, cell))) {
+        if (hr_cell_version(limiter, cell)->is_waking && !hr_defect(DORMANT_STAYS)) {
             wake_cell(limiter, cell, &context);
         }
     }
@@ -219,8 +215,8 @@ bool hr_dormant_prepare_load(struct hr_limiter *limiter, const struct hr_limit_s
 
 void hr_dormant_finish_load(struct hr_limiter *limiter, bool has_leaving)
 {
-    bool has_waking = limiter->budget.held[HR_POOL_COUNTERS][HR_ACCOUNT_DORMANT] > 0 &&
-                      hr_versions_mark_waking(&limiter->versions, &limiter->counter_secret);
+    bool has_waking = hr_versions_mark_waking(&limiter->versions, &limiter->counter_secret) &&
+                      limiter->budget.held[HR_POOL_COUNTERS][HR_ACCOUNT_DORMANT] > 0;
     if (!has_waking && (!has_leaving || hr_defect(DORMANT_DROPPED))) {
         return;
     }

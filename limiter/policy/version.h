@@ -50,7 +50,7 @@ struct hr_version {
     bool is_share;              /* this node's share of a limit (fallback/fallback.h) */
     bool has_terms;             /* its terms depend on the request (terms_of.h) */
     bool is_dormant;            /* made from a snapshot whose limit is not in force (persist/dormant.h) */
-    bool is_leaving, is_waking; /* during a load: its counters become dormant; its dormant counters become live */
+    bool is_leaving, is_waking; /* its counters are to become dormant; its dormant counters are to become live */
     bool is_deleted;            /* retired by the last load, because its name was deleted at run time */
     bool has_variants;          /* its limit has, by the limits file; an amount (terms.h) can give one to any limit */
     bool is_shared;             /* a variant for all numbers that round alike (hr_versions_variant) */
