@@ -125,8 +125,13 @@ class Deployment:
         argv = [str(self.build / "headroom"), "bench", "--json", "--node", f"127.0.0.1:{node.port}", "--seconds", "1",
                 "--file", str(self.folder / "probe"), "--rate", str(RATE), "--connections", "8", "--pipeline", "64"]
         seen, begin = Seen(), time.monotonic()
+
+        def after_probe_has_begun() -> None:
+            time.sleep(0.3)
+            event()
+
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
-            done = pool.submit(lambda: (time.sleep(0.3), event()))
+            done = pool.submit(after_probe_has_begun)
             while not done.done():
                 second = json.loads(subprocess.run(argv, stdout=subprocess.PIPE, check=True).stdout)
                 seen = Seen(time.monotonic() - begin, seen.degraded + second["degraded"],
