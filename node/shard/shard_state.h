@@ -49,7 +49,7 @@ struct hr_shard {
     struct hr_store_batch batch; /* the store's while in_flight */
     bool in_flight;
     uint64_t ticket;
-    uint32_t doublings; /* a batch of this flush takes COUNTERS_AT_FIRST << doublings counters */
+    uint32_t doublings; /* a batch of this flush has 1 << doublings slices (shard_store.c) */
     hr_ns sent_at;      /* when the batch in flight was handed out */
     hr_ns flush_interval_ns, flush_at, debts_at, raises_at, store_pause_until;
     hr_ns changed_since, sent_since; /* oldest change not yet in a batch, and in the batch in flight; 0: none */
