@@ -79,7 +79,6 @@ report-lost     1 1 3 300 60s --faults none --policy
 breaker-alone   1 1 3 30 90s --faults none
 gauge-highest   1 1 3 30 90s --faults none
 override-returns 1 2 2 30 90s --limits chaos/defects/overrides.yaml
-override-by-clock 1 2 2 30 90s --limits chaos/defects/overrides.yaml
 override-unseen 1 2 2 30 30s --limits chaos/defects/overrides.yaml --faults none
 cap-whole       1 3 2 100 60s --caps
 cap-part        7 3 2 100 60s --caps
@@ -96,6 +95,7 @@ dormant-swept     1 2 2 50 60s $acts/reloads.txt
 dormant-refused   1 2 2 50 60s $acts/restarts.txt
 rekey-unsynced    1 2 2 50 60s $acts/reloads.txt
 founds-alone      1 2 3 50 50s $acts/seeds.txt
+override-by-clock unit/gossip/unit_gossip unit/gossip/sync/override_exchange
 epoch-stuck       1 2 2 50 60s $acts/lower.txt
 debt-forgiven     1 2 2 50 75s $acts/weight.txt
 lone-forgets      1 2 2 50 60s $acts/add.txt

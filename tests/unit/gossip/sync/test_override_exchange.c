@@ -10,6 +10,7 @@
 #include "gossip/message/protocol_level.h"
 #include "gossip/sync/table_exchange.h"
 #include "limiter/override/override_table.h"
+#include "tests/lib/chosen_defect.h"
 
 #define S HR_NS_PER_S
 #define YEAR (S * 365 * HR_S_PER_DAY)
@@ -294,5 +295,6 @@ int main(void)
         TEST(pages_from_any_node_have_each_current_entry_once),
         TEST(a_cluster_without_overrides_falls_silent),
     };
+    choose_defect();
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
