@@ -142,6 +142,9 @@
     X(RELEASE_ONCE, "release-once", "a release for another region is not sent again")                        \
     X(STRIKES_STAY, "strikes-stay", "strikes of a partition stay on their side")                             \
     X(PENALTY_STAYS, "penalty-stays", "a reset clears a loose penalty in one region only")                   \
+    X(LOAN_EMPTIES, "loan-empties", "a bucket lends until it is empty")                                      \
+    X(DELAYS_BUNCH, "delays-bunch", "a bucket counts a delayed request as of its admission")                 \
+    X(QUEUE_SHARED, "queue-shared", "delayed requests hold one bucket at the same time")                     \
     X(WEIGHT_SPLITS, "weight-splits", "loose caps take a change of weights for a partition")                 \
     X(AMOUNT_LOST, "amount-lost", "an owner ignores the amount that a coordinator sends")                    \
     X(REMEMBERS_TOO_LONG, "remembers-too-long", "clients may remember a denial beyond its wait")             \

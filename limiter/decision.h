@@ -25,7 +25,10 @@ struct hr_row {
     uint64_t capacity;
     uint64_t window_ms; /* the period of the capacity, if hr_request.wants_windows; 0 for slots */
     uint64_t remaining;
-    uint64_t elsewhere;     /* of a strict cap: the part of `remaining` that other regions are believed to hold */
+    union {
+        uint64_t elsewhere;   /* if is_shared: the part of `remaining` that other regions are believed to hold */
+        int64_t loan_wait_ms; /* of a lender (decide/loan.h): until it can lend the cost; may be HR_NEVER_MS */
+    };
     int64_t retry_after_ms; /* 0 if allowed, HR_NEVER_MS if no wait helps */
     int64_t reset_after_ms;
     struct hr_id128 lease;

@@ -142,6 +142,9 @@ unit_table() {
     cat <<TABLE
 one-key           unit/gossip/unit_gossip unit/gossip/message/envelope
 key-unbound       unit/gossip/unit_gossip unit/gossip/message/envelope
+loan-empties      unit_node unit/node/core/sharing
+delays-bunch      unit_node unit/node/core/sharing
+queue-shared      unit_node unit/node/core/sharing
 epoch-stuck       unit_node unit/node/core/cap_regions
 debt-forgiven     unit_node unit/node/core/cap_regions
 retired-keeps     unit_node unit/node/core/cap_regions

@@ -142,6 +142,7 @@ found --seed 3 --regions 2 --nodes 3 --workers 3 --limits "$folder/limits.yaml"
 # Clients that route know who decided it last, which is old when partitions have moved.
 sim --seed 1 --regions 2 --nodes 3 --route 100
 sim --seed 2 --regions 1 --nodes 4 --route 50
+sim --seed 1 --regions 1 --nodes 3 --rps 1000 --lasts 40s --keys 30 --limits chaos/defects/loans.yaml
 # Loose caps under a cut (at whose end a sliding log forgot its own region's usage), a crash, and wrong clocks.
 loose() {
     sim --loose --regions 3 --nodes 2 --workload customers --keys 100 --schedule "$folder/schedule" "$@"

@@ -175,8 +175,16 @@ static enum headroom_status decide(struct headroom *client, const struct headroo
     struct headroom_request request;
     params.request = &request;
     *ret_decision = &client->decision;
-    if (begin_request(client, given, &request) && ask_for_decision(client, &params)) {
-        return HEADROOM_OK;
+    if (begin_request(client, given, &request)) {
+        params.max_wait_ms = request.max_wait_ms;
+        bool is_decided = ask_for_decision(client, &params);
+        if (!is_decided && was_refused_for(client, HEADROOM_INVALID_ARGUMENT, "unknown key \"max_wait_ms\"")) {
+            params.max_wait_ms = 0; /* a node of an earlier release denies instead */
+            is_decided = ask_for_decision(client, &params);
+        }
+        if (is_decided) {
+            return HEADROOM_OK;
+        }
     }
     enum headroom_status failure = client->error.status;
     if (!client->is_open || is_callers_fault(failure)) {

@@ -66,8 +66,9 @@ struct headroom_request {
     size_t attribute_count;
     const char *const *limits; /* names of the only limits that apply; none: all */
     size_t limit_count;
-    const char *id;  /* your own idempotency key; NULL: the library makes one for its retries */
-    uint64_t age_ms; /* for a refund, the time since the charge; 0: unknown */
+    const char *id;       /* your own idempotency key; NULL: the library makes one for its retries */
+    uint64_t age_ms;      /* for a refund, the time since the charge; 0: unknown */
+    uint64_t max_wait_ms; /* for a check, the longest delay_ms to wait for tokens; 0: buckets deny instead */
 };
 
 struct headroom_limit {

@@ -63,7 +63,7 @@ void hrc_encode_params(struct hrc_buffer *out, const struct hrc_params *params)
 {
     msgpack_packer packer = begin(out);
     int optional = (params->request->limit_count > 0) + (params->age_ms > 0) + (params->id.size > 0) +
-                   (params->id_ttl_ms > 0) + params->peek;
+                   (params->id_ttl_ms > 0) + params->peek + (params->max_wait_ms > 0);
     msgpack_pack_map(&packer, 2 + (size_t)optional);
     pack_attributes(&packer, params->request);
     pack_number_pair(&packer, "cost", params->cost);
@@ -72,6 +72,9 @@ void hrc_encode_params(struct hrc_buffer *out, const struct hrc_params *params)
     }
     if (params->age_ms > 0) {
         pack_number_pair(&packer, "age_ms", params->age_ms);
+    }
+    if (params->max_wait_ms > 0) {
+        pack_number_pair(&packer, "max_wait_ms", params->max_wait_ms);
     }
     if (params->id.size > 0) {
         pack_text(&packer, "id");

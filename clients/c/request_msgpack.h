@@ -12,7 +12,7 @@
 /* The params of a check, a charge or a refund. What is zero is left out, except the cost. */
 struct hrc_params {
     const struct headroom_request *request; /* for its attributes and limits */
-    uint64_t cost, age_ms;
+    uint64_t cost, age_ms, max_wait_ms;
     struct headroom_bytes id;
     uint32_t id_ttl_ms;
     bool peek;

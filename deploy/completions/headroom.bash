@@ -8,7 +8,7 @@ _headroom_options() {
         echo "--since --until --denied --admitted --changes --last --this-node --all-regions" \
             "--config --file --secret-file --limits $ask $common"
         ;;
-    check) echo "--cost --id $ask $common" ;;
+    check) echo "--cost --max-wait --id $ask $common" ;;
     charge) echo "--cost --limits --id $ask $common" ;;
     refund) echo "--cost --limits --age --id $ask $common" ;;
     report) echo "--status $ask $common" ;;

@@ -114,13 +114,21 @@ static enum hr_err refund(struct hr_limiter *limiter, struct hr_resolved *resolv
     return err != HR_OK || any ? err : HR_E_NOT_FOUND;
 }
 
+/* A borrower in debt is admitted only on loans, so its further charges are the lender's alone. */
+static bool is_on_loan(const struct hr_touched *touched, const struct hr_context *context)
+{
+    const struct hr_rule *rule = &touched->version->rule;
+    return (touched->terms.options & HR_TERM_BORROWS) != 0 && hr_algorithm_is_bucket(rule->algorithm) &&
+           hr_state_spent(touched->state, rule, context) > rule->capacity;
+}
+
 /* Memory and reserved units are obtained first, so that an error leaves every counter unchanged. */
 static enum hr_err charge(struct hr_limiter *limiter, struct hr_resolved *resolved, const struct hr_request *request,
                           struct hr_context *context)
 {
     enum hr_err err = open_all(limiter, resolved, request, HR_ADJUST_CHARGE, context);
     for (uint32_t i = 0; err == HR_OK && i < resolved->count; i++) {
-        resolved->at[i].is_charged = resolved->at[i].cost > 0;
+        resolved->at[i].is_charged = resolved->at[i].cost > 0 && !is_on_loan(&resolved->at[i], context);
     }
     err = err != HR_OK ? err : hr_counter_prepare_charges(limiter, resolved, context);
     bool any = false;

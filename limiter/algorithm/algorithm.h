@@ -71,6 +71,7 @@ struct hr_taken {
     uint16_t slowed_from; /* buckets: the version whose rate this take replaced; else 0 */
     bool counts_denied;   /* count_denied: not undone if another owner denies the request */
     bool is_trial;        /* not counted as admitted until it is committed */
+    uint8_t options;      /* of its terms (policy/terms.h) */
     uint32_t number;      /* the cap number of a strict allocation (strict/allocation.h); else 0 */
     uint32_t next_reset;  /* the number of the limiter's first reset after the take; 0: none is looked for */
 };
@@ -144,6 +145,10 @@ uint64_t hr_rule_window_ms(const struct hr_rule *rule, struct hr_wall wall);
 
 /* The amount by which undo moves a bucket's arrival time back. */
 struct hr_u128 hr_bucket_owed(const struct hr_rule *rule, const struct hr_taken *taken, hr_ns now);
+
+/* Makes a bucket count a cost that it has just taken as if it were taken delay_ns from now. */
+void hr_bucket_postpone(union hr_state *state, const struct hr_rule *rule, uint64_t cost, hr_ns delay_ns,
+                        const struct hr_context *context);
 
 void hr_state_advance(union hr_state *state, const struct hr_rule *rule, const struct hr_context *context);
 

@@ -27,6 +27,15 @@ struct hr_u128 hr_bucket_owed(const struct hr_rule *rule, const struct hr_taken 
     return hr_u128_sub_floor(hr_u128_mul(taken->cost, rule->period_ns), refilled);
 }
 
+void hr_bucket_postpone(union hr_state *state, const struct hr_rule *rule, uint64_t cost, hr_ns delay_ns,
+                        const struct hr_context *context)
+{
+    const struct hr_u128 most = hr_u128_mul(HR_COST_MAX, rule->period_ns);
+    struct hr_u128 least = hr_u128_add(scaled(rule, delay_ns), hr_u128_mul(cost, rule->period_ns));
+    least = hr_u128_le(least, most) ? least : most;
+    state->gcra.arrival = greater(state->gcra.arrival, hr_u128_add(scaled(rule, context->now.steady), least));
+}
+
 static uint64_t spent(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)
 {
     return hr_u128_saturate(hr_u128_div_ceil(debt(state, rule, context->now.steady), rule->period_ns), HR_COST_MAX);

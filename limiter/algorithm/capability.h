@@ -80,6 +80,12 @@ HR_PREDICATE(hr_algorithm_can_owe, HR_HAS_RATE | HR_HAS_CALENDAR)
 
 #undef HR_PREDICATE
 
+/* True for token_bucket and gcra. */
+static inline bool hr_algorithm_is_token_bucket(enum hr_algorithm algorithm)
+{
+    return hr_algorithm_is_bucket(algorithm) && !hr_algorithm_delays(algorithm);
+}
+
 /* Maps an algorithm that is only another name to the one that identifies its counters. */
 static inline enum hr_algorithm hr_algorithm_canonical(enum hr_algorithm algorithm)
 {

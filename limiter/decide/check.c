@@ -4,10 +4,13 @@
 #include "base/inline.h"
 #include "limiter/decide/counter.h"
 #include "limiter/decide/fast_path.h"
+#include "limiter/decide/loan.h"
 #include "limiter/decide/model.h"
+#include "limiter/decide/part.h"
 #include "limiter/decide/penalty.h"
 #include "limiter/decide/resolve.h"
 #include "limiter/decide/row.h"
+#include "limiter/decide/wait.h"
 #include "limiter/memory/room.h"
 
 /* Charges an admitted request to each counter that it fits: all enforced ones, and each shadow one as if it were
@@ -41,18 +44,34 @@ static enum hr_err charge_all(struct hr_limiter *limiter, struct hr_resolved *re
     return HR_OK;
 }
 
-static void tally(struct hr_limiter *limiter, const struct hr_resolved *resolved, bool is_admitted)
+static void tally_one(struct hr_tally *tally, const struct hr_limit *limit, enum hr_mode mode, bool allows,
+                      bool is_admitted)
+{
+    tally->admitted += is_admitted && allows;
+    if (!allows) {
+        tally->denied++;
+        tally->shadow_denied += limit->mode == HR_SHADOW;
+        tally->canary_denied += limit->mode != mode;
+    }
+}
+
+static void tally(struct hr_limiter *limiter, const struct hr_resolved *resolved, const struct hr_decision *decision,
+                  bool is_admitted)
 {
     for (uint32_t i = 0; i < resolved->count; i++) {
         const struct hr_touched *touched = &resolved->at[i];
-        struct hr_tally *tally = &hr_limiter_base(limiter, touched->version)->tally;
-        tally->admitted += is_admitted && touched->fits;
-        if (!touched->fits) {
-            tally->denied++;
-            tally->shadow_denied += touched->limit->mode == HR_SHADOW;
-            tally->canary_denied += touched->limit->mode != touched->mode;
+        if (!hr_row_asks_loan(&decision->rows[i])) {
+            tally_one(&hr_limiter_base(limiter, touched->version)->tally, touched->limit, touched->mode,
+                      decision->rows[i].allowed, is_admitted);
         }
     }
+}
+
+void hr_limiter_count_loan(struct hr_limiter *limiter, const struct hr_touch *borrower, bool is_given, bool is_admitted)
+{
+    struct hr_version *version = hr_limiter_version(limiter, (uint32_t)(borrower->limit - limiter->set->limits));
+    tally_one(&version->tally, borrower->limit, hr_terms_mode(&borrower->terms, borrower->limit), is_given,
+              is_admitted);
 }
 
 /* Charges limits with count_denied; the wait then includes this request's cost. Without memory the charge is lost, but
@@ -102,14 +121,21 @@ static bool judge_all(struct hr_limiter *limiter, struct hr_resolved *resolved, 
                       struct hr_context *context, struct hr_decision *decision)
 {
     bool all_fit = true;
+    unsigned options = 0;
     int64_t longest_delay_ms = 0;
     decision->row_count = resolved->count;
     for (uint32_t i = 0; i < resolved->count; i++) {
         int64_t delay_ms = hr_row_judge(limiter, &resolved->at[i], request, context, &decision->rows[i]);
         longest_delay_ms = delay_ms > longest_delay_ms ? delay_ms : longest_delay_ms;
         all_fit &= resolved->at[i].fits;
+        options |= resolved->at[i].terms.options;
     }
+    bool lends = (options & (HR_TERM_BORROWS | HR_TERM_LENDS)) == 0 || hr_loan_judge_all(resolved, context, decision);
     hr_decision_reduce(decision, longest_delay_ms);
+    decision->allowed &= lends; /* no row of this part denies, but the borrower's will */
+    if (decision->delay_ms > 0) {
+        hr_wait_note_delay(resolved);
+    }
     if (request->wants_windows) {
         add_windows(limiter, resolved, decision);
     }
@@ -143,7 +169,7 @@ HR_APART HR_FLAT enum hr_err hr_check_general(struct hr_limiter *limiter, struct
         book_denied(limiter, resolved, is_admitted, &context, decision);
     }
     if (counts) {
-        tally(limiter, resolved, is_admitted);
+        tally(limiter, resolved, decision, is_admitted);
     }
     for (uint32_t i = 0; !request->brief && i < resolved->count; i++) {
         hr_row_report(&resolved->at[i], &context, &decision->rows[i]);
@@ -151,14 +177,17 @@ HR_APART HR_FLAT enum hr_err hr_check_general(struct hr_limiter *limiter, struct
     if (counts && !all_fit) {
         strike_denied(limiter, resolved, &context);
     }
+    if (request->may_wait && counts && decision->delay_ms > 0) {
+        hr_wait_postpone_all(limiter, resolved, decision->delay_ms);
+    }
     return HR_OK;
 }
 
-/* A peek may have to wait for outstanding hot blocks, which only the general path handles. */
+/* Only the general path lets a request wait for tokens, or a peek for outstanding hot blocks. */
 enum hr_err hr_check_resolved(struct hr_limiter *limiter, struct hr_resolved *resolved,
                               const struct hr_request *request, struct hr_decision *decision)
 {
-    bool is_decided = !(request->peek && hr_limiter_has_outstanding(limiter)) &&
+    bool is_decided = !request->may_wait && !(request->peek && hr_limiter_has_outstanding(limiter)) &&
                       hr_fast_path_decide(limiter, resolved, request, decision);
     return is_decided ? HR_OK : hr_check_general(limiter, resolved, request, decision);
 }

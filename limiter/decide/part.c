@@ -103,7 +103,8 @@ enum hr_err hr_part_take(struct hr_limiter *limiter, struct hr_resolved *resolve
                                    .version = hr_limiter_version_number(limiter, touched->version),
                                    .slowed_from = touched->slowed_from,
                                    .counts_denied = touched->limit->count_denied,
-                                   .is_trial = request->is_trial};
+                                   .is_trial = request->is_trial,
+                                   .options = touched->terms.options};
         hr_model_mark(limiter, touched, taken);
         tally_taken(&hr_limiter_base(limiter, touched->version)->tally, request->is_trial);
     }

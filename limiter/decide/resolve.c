@@ -5,7 +5,9 @@
 #include "base/assert.h"
 #include "base/defect.h"
 #include "base/inline.h"
+#include "limiter/decide/loan.h"
 #include "limiter/decide/model.h"
+#include "limiter/decide/wait.h"
 #include "limiter/memory/key_text.h"
 #include "limiter/override/lookup.h"
 #include "limiter/policy/placement.h"
@@ -367,22 +369,22 @@ HR_APART static enum hr_err refine(struct hr_limiter *limiter, struct hr_resolve
     if (err == HR_OK && resolved->rule != NULL && !is_rule_satisfied(limiter, resolved)) {
         resolved->count = 0;
     }
+    hr_loan_set_terms(resolved);
     return err;
 }
 
-static bool has_max_wait(const struct hr_request *request, const struct hr_limit *limit)
+HR_APART static enum hr_err set_max_wait(struct hr_limiter *limiter, struct hr_resolved *resolved,
+                                         const struct hr_request *request)
 {
-    return request->has_max_wait && hr_algorithm_delays(limit->rule.algorithm);
-}
-
-static void set_max_wait(struct hr_resolved *resolved, const struct hr_request *request)
-{
-    for (uint32_t i = 0; request->has_max_wait && i < resolved->count; i++) {
-        if (has_max_wait(request, resolved->at[i].limit)) {
-            resolved->at[i].terms.has_max_wait = true;
-            resolved->at[i].terms.max_wait_ms = request->max_wait_ms;
+    for (uint32_t i = 0; request->may_wait && i < resolved->count; i++) {
+        const struct hr_limit *limit = resolved->at[i].limit;
+        if (hr_wait_concerns(request, limit) && hr_limit_is_strict(limit) && limit->mode == HR_ENFORCE) {
+            return hr_resolve_refuse(limiter, "max_wait_ms: limit ", limit->name,
+                                     " is a strict cap, which cannot be spent ahead; use cap: loose");
         }
     }
+    hr_wait_set_terms(resolved, request);
+    return HR_OK;
 }
 
 static enum hr_err resolve(struct hr_limiter *limiter, struct hr_resolved *resolved, const struct hr_request *request)
@@ -395,8 +397,7 @@ static enum hr_err resolve(struct hr_limiter *limiter, struct hr_resolved *resol
     resolved->rule = resolver->rule;
     identify(limiter, resolved);
     err = needs_refining(resolver, request) ? refine(limiter, resolved, request) : HR_OK;
-    set_max_wait(resolved, request);
-    return err;
+    return err == HR_OK && request->has_max_wait ? set_max_wait(limiter, resolved, request) : err;
 }
 
 static bool is_denied_by_rule(const struct hr_resolved *resolved)
@@ -514,7 +515,7 @@ static inline bool can_prepare(const struct hr_limiter *limiter, const struct hr
     bool can = request->limit_count == 0 && request->key_costs == NULL && match->count <= HR_PREPARED_TOUCHED_MAX &&
                request->other_path.bytes == 0;
     for (uint32_t i = 0; request->has_max_wait && can && i < match->count; i++) {
-        can = !has_max_wait(request, &limiter->set->limits[match->limits[i]]);
+        can = !hr_wait_concerns(request, &limiter->set->limits[match->limits[i]]);
     }
     return can;
 }

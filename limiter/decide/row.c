@@ -4,6 +4,7 @@
 #include "base/inline.h"
 #include "base/minmax.h"
 #include "limiter/decide/model.h"
+#include "limiter/decide/wait.h"
 #include "limiter/memory/cell.h"
 
 /* --- retry budgets, which are computed from two counters (algorithm/retry_budget.h) --- */
@@ -93,13 +94,31 @@ static int64_t reduced_retry_ms(const struct hr_touched *touched, int64_t reduce
     return reduced_ms == HR_NEVER_MS || after_ms < reduced_ms ? after_ms : reduced_ms;
 }
 
-/* By how much the delay exceeds the request's max_wait_ms. A cost of 0 takes no place in the queue, so it has none. */
+/* True if the request may wait for this bucket's tokens, and its state can hold the debt. */
+static bool can_wait(const struct hr_touched *touched, const struct hr_context *context)
+{
+    const struct hr_rule *rule = &touched->version->rule;
+    return hr_touched_may_wait(touched) && touched->cost <= rule->capacity &&
+           hr_state_spent(touched->state, rule, context) + touched->cost <= HR_COST_MAX;
+}
+
+static int64_t delay_ms_of(const struct hr_touched *touched, const struct hr_context *context)
+{
+    const struct hr_rule *rule = &touched->version->rule;
+    if (!hr_touched_may_wait(touched)) {
+        return hr_model_delay_ms(touched, context);
+    }
+    return has_room(touched, rule, context) ? 0 : hr_state_retry_ms(touched->state, rule, touched->cost, context);
+}
+
+/* By how much the delay exceeds the request's max_wait_ms. A cost of 0 takes no place in a leaky bucket's queue, so it
+ * has none there. */
 static int64_t excess_delay_ms(const struct hr_touched *touched, const struct hr_context *context)
 {
-    if (!touched->terms.has_max_wait || touched->cost == 0) {
+    if (!touched->terms.has_max_wait || (touched->cost == 0 && !hr_touched_may_wait(touched))) {
         return 0;
     }
-    return hr_max(hr_model_delay_ms(touched, context) - touched->terms.max_wait_ms, (int64_t)0);
+    return hr_max(delay_ms_of(touched, context) - touched->terms.max_wait_ms, (int64_t)0);
 }
 
 static int64_t level_retry_ms(const struct hr_touched *touched, const struct hr_context *context)
@@ -122,7 +141,8 @@ HR_APART static bool fits_without_presumed(struct hr_limiter *limiter, const str
     }
     uint64_t capacity = has_twin(touched) ? budget_of(touched, context).capacity : rule->capacity;
     uint64_t excess_ms = (uint64_t)excess_delay_ms(touched, context);
-    return hr_state_spent(touched->state, rule, context) + touched->cost <= capacity + presumed &&
+    return (can_wait(touched, context) ||
+            hr_state_spent(touched->state, rule, context) + touched->cost <= capacity + presumed) &&
            hr_u128_le(hr_u128_mul(excess_ms, rule->rate), hr_u128_mul(presumed, rule->period_ns / HR_NS_PER_MS));
 }
 
@@ -158,8 +178,8 @@ void hr_row_report(const struct hr_touched *touched, struct hr_context *context,
     if (has_twin(touched)) {
         report_budget(touched, context, row);
     }
-    if (hr_touched_is_barred(touched) || touched->is_too_late) {
-        row->remaining = row->elsewhere = 0;
+    if (hr_touched_is_barred(touched) || (touched->is_too_late && !hr_touched_may_wait(touched))) {
+        row->remaining = 0;
         row->reset_after_ms = hr_max(row->retry_after_ms, row->reset_after_ms);
     }
     if (hr_row_is_presumed(row)) { /* some doors announce this as the wait */
@@ -194,7 +214,8 @@ int64_t hr_row_judge(struct hr_limiter *limiter, struct hr_touched *touched, con
     if (has_twin(touched)) {
         open_twin(limiter, touched, context);
     }
-    touched->fits = !is_barred && (!hr_version_has_cell(touched->version) || has_room(touched, rule, context));
+    touched->fits = !is_barred && (!hr_version_has_cell(touched->version) || has_room(touched, rule, context) ||
+                                   can_wait(touched, context));
     hr_model_judge(limiter, touched, !request->peek && !request->only_reserves && !is_barred, context);
     touched->is_too_late = touched->fits && excess_delay_ms(touched, context) > 0;
     touched->fits &= !touched->is_too_late;
@@ -211,6 +232,6 @@ int64_t hr_row_judge(struct hr_limiter *limiter, struct hr_touched *touched, con
         return 0;
     }
     ret_row->warning = touched->limit->warn_ppm != 0 && warns(touched, context);
-    int64_t delay_ms = touched->mode == HR_ENFORCE ? hr_model_delay_ms(touched, context) : 0;
+    int64_t delay_ms = touched->mode == HR_ENFORCE ? delay_ms_of(touched, context) : 0;
     return touched->terms.has_max_wait ? hr_min(delay_ms, (int64_t)touched->terms.max_wait_ms) : delay_ms;
 }

@@ -2,6 +2,7 @@
 
 #include "base/le.h"
 #include "limiter/decide/check.h"
+#include "limiter/decide/wait.h"
 #include "limiter/memory/cell.h"
 
 /* Nodes of protocol level 0 name a counter by its key alone, and so does any_period. Such a counter stays in use until
@@ -66,5 +67,8 @@ enum hr_err hr_limiter_throttle_key(struct hr_limiter *limiter, const struct hr_
     struct hr_resolved resolved;
     hr_limiter_advance(limiter, now);
     enum hr_err err = hr_throttle_resolve(limiter, &resolved, limit, key);
+    if (err == HR_OK && request->has_max_wait) {
+        hr_wait_set_terms(&resolved, request);
+    }
     return err != HR_OK ? err : hr_check_resolved(limiter, &resolved, request, ret_decision);
 }

@@ -4,6 +4,7 @@
 #include "base/minmax.h"
 #include "limiter/decide/check.h"
 #include "limiter/decide/counter.h"
+#include "limiter/decide/loan.h"
 #include "limiter/decide/resolve.h"
 #include "limiter/decide/row.h"
 
@@ -61,6 +62,7 @@ struct known {
     struct hr_row row;   /* as the owner would answer a peek */
     struct hr_rule rule; /* after overrides and penalties */
     uint64_t cost;
+    int64_t delay_ms; /* of a request that waits for tokens */
 };
 
 /* Units that the owner has reserved count as spent, because it spends them without updating its standby. */
@@ -78,16 +80,18 @@ static enum hr_err look_up(struct hr_limiter *limiter, struct hr_counter counter
     }
     struct hr_touched *touched = &resolved.at[0];
     struct hr_row *row = &ret_known->row;
-    (void)hr_row_judge(limiter, touched, &peek, &context, row);
+    int64_t delay_ms = hr_row_judge(limiter, touched, &peek, &context, row);
+    ret_known->delay_ms = (counter.terms.options & HR_TERM_WAITS) != 0 ? delay_ms : 0;
     hr_row_report(touched, &context, row);
     if (touched->cell != NULL && touched->cell->reserve != 0) {
         const struct hr_reserve *reserve = &limiter->reserves.reserves[touched->cell->reserve];
         row->remaining = minus(row->remaining, reserve->is_copy ? reserve->left : 0);
         if (row->allowed && touched->cost > row->remaining) {
-            row->allowed = row->warning = false;
+            touched->fits = row->allowed = row->warning = false;
             row->retry_after_ms = HR_FALLBACK_RETRY_MS;
         }
     }
+    (void)hr_loan_ask(touched, row);
     ret_known->rule = touched->version->rule;
     ret_known->cost = touched->cost;
     return HR_OK;
@@ -177,7 +181,8 @@ static enum hr_err decide(struct hr_limiter *limiter, struct hr_resolved *resolv
     const struct hr_request peek = {.peek = true,
                                     .cost = request->cost == 0 ? 0 : hr_min(capacity, request->cost + withheld)};
     enum hr_err err = hr_check_general(limiter, resolved, &peek, &decision);
-    if (err == HR_OK && decision.rows[0].allowed && !request->peek && !hr_defect(SHARE_FREE)) {
+    ret_result->delay_ms = err == HR_OK ? decision.delay_ms : 0; /* the withheld units lengthen a wait for tokens */
+    if (err == HR_OK && resolved->at[0].fits && !request->peek && !hr_defect(SHARE_FREE)) {
         err = hr_part_take(limiter, resolved, request, &decision, &ret_result->taken, &taken_count);
     }
     if (err != HR_OK) {
@@ -187,7 +192,6 @@ static enum hr_err decide(struct hr_limiter *limiter, struct hr_resolved *resolv
     *row = decision.rows[0];
     row->remaining = minus(row->remaining, withheld);
     row->retry_after_ms = hr_min(row->retry_after_ms, HR_FALLBACK_RETRY_MS);
-    ret_result->delay_ms = decision.delay_ms;
     ret_result->is_taken = taken_count > 0;
     return HR_OK;
 }
@@ -214,7 +218,7 @@ enum hr_err hr_limiter_take_fallback(struct hr_limiter *limiter, const struct hr
     if (err != HR_OK) {
         return err;
     }
-    if (!known.row.allowed) {
+    if (!known.row.allowed || hr_row_asks_loan(&known.row)) {
         *ret_result = (struct hr_fallback_result){.row = known.row};
         return HR_OK;
     }
@@ -227,6 +231,10 @@ enum hr_err hr_limiter_take_fallback(struct hr_limiter *limiter, const struct hr
     err = err != HR_OK ? err : decide(limiter, &resolved, &with_cost, &allowance, ret_result);
     if (err == HR_OK) {
         show_known(&known.row, &ret_result->row);
+        ret_result->delay_ms = hr_max(ret_result->delay_ms, known.delay_ms);
+    }
+    if (err == HR_OK && ret_result->is_taken) {
+        hr_limiter_postpone(limiter, &ret_result->taken, known.delay_ms, now);
     }
     return err;
 }

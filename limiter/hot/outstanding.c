@@ -167,7 +167,8 @@ HR_APART bool hr_outstanding_delays_check(struct hr_limiter *limiter, const stru
     for (uint32_t i = 0; i < resolved->count; i++) {
         const struct hr_touched *touched = &resolved->at[i];
         bool may_yet_fit = !touched->fits && touched->cost <= touched->version->rule.capacity;
-        struct hr_outstanding *record = may_yet_fit || asks_for_level(request, touched)
+        bool is_delayed = (touched->terms.options & HR_TERM_QUEUED) != 0; /* returned units would let calls bunch up */
+        struct hr_outstanding *record = may_yet_fit || is_delayed || asks_for_level(request, touched)
                                             ? hr_outstanding_find(limiter->outstanding, touched->id)
                                             : NULL;
         if (record != NULL && record->units > 0 && !hr_defect(RECALL_SKIPPED)) {

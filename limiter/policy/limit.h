@@ -171,6 +171,7 @@ struct hr_limit {
     struct hr_span shard_by;             /* the attribute that selects the partition (placement.h), or empty */
     struct hr_span shard_with;           /* the limit whose counter for that value gives the partition, or empty */
     struct hr_span description;
+    struct hr_span borrow_from; /* the name of the bucket that lends to this one (decide/loan.h), or empty */
     struct hr_span amount_from; /* the attribute with the key's own number, or empty */
     uint64_t amount_max;        /* a larger number counts as this one; 0: unbounded */
 };
@@ -230,6 +231,7 @@ struct hr_request {
     bool is_denied;     /* another owner has denied the request */
     bool wants_windows; /* fill in the rows' window_ms */
     bool has_max_wait;
+    bool may_wait;             /* token buckets delay too, within max_wait_ms (decide/wait.h) */
     uint32_t max_wait_ms;      /* if has_max_wait: a limit denies what it would delay for longer */
     struct hr_span other_path; /* if not empty: how some servers read the attribute `path` */
 };

@@ -73,7 +73,9 @@
       .is_fast = true)                                                                                                 \
     X(HR_FIELD_HIDDEN, "hidden", 3, limit->hidden, BOOL(hidden), .is_fast = true)                                      \
     X(HR_FIELD_AMOUNT, "amount", 3, limit->amount_from.bytes > 0, CUSTOM,                                              \
-      .not_strict = "its amount is divided among the regions in advance, and cannot depend on the request")
+      .not_strict = "its amount is divided among the regions in advance, and cannot depend on the request")            \
+    X(HR_FIELD_BORROW_FROM, "borrow_from", 3, limit->borrow_from.bytes > 0, CUSTOM,                                    \
+      .not_strict = "a key that borrows gets more than the cap")
 /* clang-format on */
 
 enum hr_limit_field {

@@ -36,7 +36,8 @@ enum {
     IS_RETRY = 8,
     IS_SHADOW = 16,
     HAS_MAX_WAIT = 32,
-    HAS_AMOUNT = 64
+    HAS_AMOUNT = 64,
+    HAS_OPTIONS = 128
 };
 
 static uint8_t flags_of(const struct hr_terms *terms)
@@ -44,7 +45,7 @@ static uint8_t flags_of(const struct hr_terms *terms)
     return (uint8_t)((terms->has_cost ? HAS_COST : 0) | (terms->override != 0 ? HAS_OVERRIDE : 0) |
                      (terms->anchor_day != 0 ? HAS_ANCHOR_DAY : 0) | (terms->is_retry ? IS_RETRY : 0) |
                      (terms->is_shadow ? IS_SHADOW : 0) | (terms->has_max_wait ? HAS_MAX_WAIT : 0) |
-                     (terms->has_amount ? HAS_AMOUNT : 0));
+                     (terms->has_amount ? HAS_AMOUNT : 0) | (terms->options != 0 ? HAS_OPTIONS : 0));
 }
 
 void hr_terms_write(struct hr_le_writer *out, const struct hr_terms *terms)
@@ -65,6 +66,9 @@ void hr_terms_write(struct hr_le_writer *out, const struct hr_terms *terms)
     if (terms->has_amount) {
         hr_le_write_u64(out, terms->amount);
     }
+    if (terms->options != 0) {
+        hr_le_write_u8(out, terms->options);
+    }
 }
 
 struct hr_terms hr_terms_read(struct hr_le_reader *in)
@@ -80,8 +84,9 @@ struct hr_terms hr_terms_read(struct hr_le_reader *in)
     terms.anchor_day = (flags & HAS_ANCHOR_DAY) != 0 ? hr_le_read_u8(in) : 0;
     terms.max_wait_ms = terms.has_max_wait ? hr_le_read_u32(in) : 0;
     terms.amount = terms.has_amount ? hr_le_read_u64(in) : 0;
-    in->failed |=
-        flags != flags_of(&terms) || terms.cost > HR_COST_MAX || terms.anchor_day > 31 || terms.amount > HR_COST_MAX;
+    terms.options = (flags & HAS_OPTIONS) != 0 ? hr_le_read_u8(in) : 0;
+    in->failed |= flags != flags_of(&terms) || terms.options > HR_TERM_OPTIONS || terms.cost > HR_COST_MAX ||
+                  terms.anchor_day > 31 || terms.amount > HR_COST_MAX;
     terms.has_amount &= !hr_defect(AMOUNT_LOST);
     return terms;
 }

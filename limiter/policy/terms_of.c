@@ -197,7 +197,7 @@ const struct hr_key_cost *hr_key_cost_of(const struct hr_limit *limit, const str
 bool hr_limit_has_terms(const struct hr_limit *limit)
 {
     return limit->cost_count > 0 || limit->override_count > 0 || limit->anchor_from.bytes > 0 || limit->has_canary ||
-           limit->retry_when.count > 0 || limit->amount_from.bytes > 0;
+           limit->retry_when.count > 0 || limit->borrow_from.bytes > 0 || limit->amount_from.bytes > 0;
 }
 
 enum hr_err hr_terms_of(const struct hr_limit *limit, const struct hr_staged *staged, enum hr_purpose purpose,

@@ -376,6 +376,9 @@ static void put_field(struct map *map, const struct hr_limit *limit, enum hr_lim
     case HR_FIELD_DESCRIPTION:
         hr_pack_text(put_key(map, key), limit->description);
         break;
+    case HR_FIELD_BORROW_FROM:
+        hr_pack_text(put_key(map, key), limit->borrow_from);
+        break;
     case HR_FIELD_KEY:
         put_names(map, key, limit->key, limit->key_count);
         break;

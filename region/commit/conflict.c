@@ -21,6 +21,24 @@ static enum hr_conflict wait_or_die(const struct hr_participant *participant, st
     return conflict;
 }
 
+enum hr_conflict hr_conflict_in_queue(const struct hr_participant *participant, const struct hr_hold *hold,
+                                      struct hr_hold **ret_blocker)
+{
+    const struct hr_undo_log *log = &participant->undo_log;
+    enum hr_conflict conflict = HR_CONFLICT_NONE;
+    for (uint32_t i = 0; i < participant->wire->counter_count && conflict != HR_CONFLICT_DIE; i++) {
+        uint32_t number = hr_undo_log_of(log, participant->wire->counters[i].id);
+        while (number != 0 && (log->all[number].taken.options & HR_TERM_QUEUED) == 0) {
+            number = log->all[number].older;
+        }
+        if (number != 0) {
+            *ret_blocker = &participant->holds.all[log->all[number].owner];
+            conflict = hr_hold_is_older(hold, *ret_blocker) ? HR_CONFLICT_WAIT : HR_CONFLICT_DIE;
+        }
+    }
+    return conflict;
+}
+
 /* Other nodes deny such a bucket's requests without waiting for its holds, and it always has an open hold. */
 static bool is_exhausted_bucket(const struct hr_participant *participant, struct hr_id128 counter)
 {

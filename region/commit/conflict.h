@@ -16,6 +16,10 @@ enum hr_conflict {
 enum hr_conflict hr_conflict_of(const struct hr_participant *participant, struct hr_hold *hold,
                                 struct hr_hold **ret_blocker);
 
+/* The same for a queued hold that fits: it conflicts with the open queued holds on its buckets. */
+enum hr_conflict hr_conflict_in_queue(const struct hr_participant *participant, const struct hr_hold *hold,
+                                      struct hr_hold **ret_blocker);
+
 /* True if the counter has an open hold that a denial must wait for. */
 bool hr_conflict_on_counter(const struct hr_participant *participant, struct hr_id128 counter);
 

@@ -3,6 +3,7 @@
 #include "limiter/adjust/adjust.h"
 #include "limiter/fallback/fallback.h"
 #include "region/commit/adjustment.h"
+#include "region/commit/loans.h"
 #include "region/commit/promises.h"
 
 /* Delay before the next attempt. The jitter keeps two requests from colliding repeatedly. */
@@ -71,6 +72,11 @@ static struct hr_txn_owner *find_owner(struct hr_transaction *txn, uint64_t memb
     return NULL;
 }
 
+static bool has_option(const struct hr_transaction *txn, enum hr_term_option option)
+{
+    return (txn->options & option) != 0;
+}
+
 /* --- OUTCOME --- */
 
 /* True if the owner may have a hold, or may still open one. */
@@ -89,7 +95,8 @@ static void send_outcome(struct hr_coordinator *coordinator, const struct hr_tra
         bool keeps = commits && owner->has_answered && !owner->is_silent;
         hr_assert(!keeps || owner->result != HR_HELD_NO); /* all or nothing */
         const struct hr_wire_outcome outcome = {txn->serial, commits && !keeps ? HR_OUTCOME_ABORT : verb,
-                                                owner->is_asked_again};
+                                                owner->is_asked_again,
+                                                keeps && has_option(txn, HR_TERM_WAITS) ? (uint32_t)txn->delay_ms : 0};
         if (adjusts ? !owner->is_asked || owner->has_answered : !owner->takes || !may_hold(owner)) {
             continue;
         }
@@ -100,7 +107,8 @@ static void send_outcome(struct hr_coordinator *coordinator, const struct hr_tra
         if (!keeps) {
             hr_recent_add(&coordinator->aborted, owner->member, txn->serial, 0);
         }
-        bool may_defer = keeps && owner->may_defer && !owner->is_asked_again;
+        bool may_defer =
+            keeps && owner->may_defer && !owner->is_asked_again && !txn->is_queued && outcome.delay_ms == 0;
         if (!may_defer || !hr_deferred_add(&coordinator->deferred, owner->member, txn->serial, now.steady)) {
             hr_commit_send_outcome(coordinator->context, owner->member, &outcome);
         }
@@ -122,7 +130,7 @@ static void answer_late(struct hr_coordinator *coordinator, uint64_t owner, uint
 {
     uint8_t value;
     bool is_aborted = hr_recent_find(&coordinator->aborted, owner, serial, &value);
-    const struct hr_wire_outcome outcome = {serial, is_aborted ? HR_OUTCOME_ABORT : HR_OUTCOME_COMMIT, true};
+    const struct hr_wire_outcome outcome = {serial, is_aborted ? HR_OUTCOME_ABORT : HR_OUTCOME_COMMIT, true, 0};
     hr_commit_send_outcome(coordinator->context, owner, &outcome);
 }
 
@@ -150,6 +158,9 @@ static void complete(struct hr_coordinator *coordinator, struct hr_transaction *
                        ? hr_adjustment_finish(coordinator->context, txn, outcome, now)
                        : outcome;
     hr_promises_finish(coordinator->context, txn, outcome == HR_TXN_ALLOWED, now.steady);
+    if (has_option(txn, HR_TERM_BORROWS)) {
+        hr_loans_finish(coordinator->context, txn);
+    }
     send_outcome(coordinator, txn,
                  outcome == HR_TXN_ALLOWED  ? HR_OUTCOME_COMMIT
                  : outcome == HR_TXN_DENIED ? denial_verb(coordinator, txn)
@@ -181,14 +192,22 @@ static void note_touches(const struct hr_coordinator *coordinator, struct hr_tra
     txn->counter_count = touches->count;
     txn->required_by = touches->required_by;
     txn->counts_denial = false;
+    txn->options = 0;
     for (uint32_t i = 0; i < touches->count; i++) {
         txn->counters[i].touch = touches->at[i];
         txn->counters[i].touch.terms.has_max_wait &= hr_commit_region_level(coordinator->context) >= HR_MAX_WAIT_LEVEL;
+        if (touches->at[i].terms.options != 0 && hr_commit_region_level(coordinator->context) < HR_MAX_WAIT_LEVEL) {
+            txn->counters[i].touch.terms.options = 0;
+        }
+        txn->options |= txn->counters[i].touch.terms.options;
         txn->counters[i].is_done = txn->counters[i].has_row = txn->counters[i].is_held_up = false;
         txn->counters[i].is_owed = false;
         txn->counters[i].block_use = HR_BLOCK_UNUSED;
         txn->counters[i].owner = txn->counters[i].asked = HR_TXN_NO_OWNER;
         txn->counts_denial |= txn->request.verb == HR_HOLD_TAKE && hr_limit_counts_denial(touches->at[i].limit);
+    }
+    if (has_option(txn, HR_TERM_BORROWS)) {
+        hr_loans_pair(txn);
     }
 }
 
@@ -245,6 +264,11 @@ static bool is_denied(const struct hr_transaction *txn)
     return txn->is_denied || has_result(txn, HR_HELD_NO, &code);
 }
 
+static bool lacks_loan(const struct hr_transaction *txn)
+{
+    return has_option(txn, HR_TERM_BORROWS) && hr_loans_deny(txn);
+}
+
 /* A booked denial is final: a fresh start would book it twice. */
 static bool is_denial_booked(const struct hr_transaction *txn)
 {
@@ -277,6 +301,20 @@ static bool retry(struct hr_coordinator *coordinator, struct hr_transaction *txn
     txn->resume_at = resume_at;
     hr_commit_wake_by(coordinator->context, resume_at);
     coordinator->context->counts.retried++;
+    return true;
+}
+
+/* Repeats at once, as a queued attempt (holds.h), a first attempt that an owner would delay. False: it is not one. */
+static bool retry_queued(struct hr_coordinator *coordinator, struct hr_transaction *txn, struct hr_now now)
+{
+    enum hr_code code;
+    if (txn->delay_ms == 0 || txn->is_queued || !has_option(txn, HR_TERM_WAITS) ||
+        !has_result(txn, HR_HELD_RETRY, &code) || !retry(coordinator, txn, now)) {
+        return false;
+    }
+    txn->is_queued = true;
+    txn->resume_at = now.steady;
+    hr_commit_wake_by(coordinator->context, now.steady);
     return true;
 }
 
@@ -327,7 +365,7 @@ static void conclude_check(struct hr_coordinator *coordinator, struct hr_transac
     if (is_last_try(coordinator, txn, now.steady) && !hr_promises_hold(coordinator->context, txn, now.steady)) {
         hr_promises_revoke(coordinator->context, txn, now.steady);
     }
-    bool admits = !is_denied(txn), has_owners = has_all_owners(txn);
+    bool admits = !is_denied(txn) && !lacks_loan(txn), has_owners = has_all_owners(txn);
     /* The sender has given up or will retry, or a hot block has ended. */
     bool has_expired =
         admits && (now.steady >= txn->request.expires_at || !hr_promises_hold(coordinator->context, txn, now.steady));
@@ -338,7 +376,8 @@ static void conclude_check(struct hr_coordinator *coordinator, struct hr_transac
         txn->is_degraded = txn->is_denied_by_rule = true;
         complete(coordinator, txn, HR_TXN_DENIED, now);
     } else if (has_owners || !hr_unavailable_ask(&coordinator->fallback, txn, admits, now.steady)) {
-        admits = has_owners ? admits : hr_unavailable_decide(&coordinator->fallback, txn, admits, now);
+        admits =
+            has_owners ? admits : hr_unavailable_decide(&coordinator->fallback, txn, admits, now) && !lacks_loan(txn);
         complete(coordinator, txn, admits ? HR_TXN_ALLOWED : HR_TXN_DENIED, now);
     }
 }
@@ -379,6 +418,9 @@ static void conclude(struct hr_coordinator *coordinator, struct hr_transaction *
     bool is_booked = is_denial_booked(txn);
     if (!is_booked && has_result(txn, HR_HELD_FAULT, &code)) {
         fail(coordinator, txn, code, "a node that owns one of its counters could not carry the request out", now);
+        return;
+    }
+    if (retry_queued(coordinator, txn, now)) {
         return;
     }
     bool is_held_up = has_result(txn, HR_HELD_RETRY, &code) || has_result(txn, HR_HELD_BUSY, &code);
@@ -447,6 +489,14 @@ static enum split split_by_owner(struct hr_coordinator *coordinator, struct hr_t
     return SPLIT_DONE;
 }
 
+/* The options that a counter's terms gain from the answers so far. */
+static uint8_t learnt_options(const struct hr_transaction *txn, uint32_t index)
+{
+    uint8_t options = txn->counters[index].touch.terms.options;
+    return (uint8_t)(((options & HR_TERM_WAITS) != 0 && txn->is_queued ? HR_TERM_QUEUED : 0) |
+                     ((options & HR_TERM_LENDS) != 0 && hr_loans_is_asked(txn, index) ? HR_TERM_LOAN_ASKED : 0));
+}
+
 /* Fills coordinator->wire with the HOLD for one owner. */
 static void fill_hold(struct hr_coordinator *coordinator, const struct hr_transaction *txn, uint32_t owner, hr_ns now)
 {
@@ -464,7 +514,8 @@ static void fill_hold(struct hr_coordinator *coordinator, const struct hr_transa
     for (uint32_t i = 0; i < txn->counter_count; i++) {
         const struct hr_touch *touch = &txn->counters[i].touch;
         if (txn->counters[i].owner == owner) {
-            hold->counters[hold->counter_count++] = hr_touch_counter(touch);
+            hold->counters[hold->counter_count] = hr_touch_counter(touch);
+            hold->counters[hold->counter_count++].terms.options |= learnt_options(txn, i);
         }
     }
 }
@@ -492,13 +543,13 @@ static void post_again(struct hr_coordinator *coordinator, struct hr_transaction
     }
 }
 
-/* Sends HOLD to the owners that were not asked yet. False: there are none. */
+/* Sends HOLD to the remote owners that were not asked yet. False: there are none. */
 static bool ask_others(struct hr_coordinator *coordinator, struct hr_transaction *txn, hr_ns now)
 {
     bool any = false, takes = txn->request.verb == HR_HOLD_TAKE && !is_denied(txn);
     for (uint32_t i = 0; i < txn->owner_count; i++) {
         struct hr_txn_owner *owner = &txn->owners[i];
-        if (!owner->is_asked) {
+        if (!owner->is_asked && owner->member != coordinator->context->config.self) {
             any = owner->is_asked = true;
             owner->takes = takes;
             post_hold(coordinator, txn, i, now);
@@ -508,6 +559,57 @@ static bool ask_others(struct hr_coordinator *coordinator, struct hr_transaction
     txn->resend_at = now + RESEND_NS;
     hr_commit_wake_by(coordinator->context, txn->resend_at);
     return any;
+}
+
+/* The rows are in the order of the HOLD's counters. */
+static void note_rows(const struct hr_commit_context *context, struct hr_transaction *txn, uint32_t owner,
+                      const struct hr_wire_held *held)
+{
+    uint32_t row = 0;
+    bool is_final = held->result != HR_HELD_RETRY && held->result != HR_HELD_BUSY;
+    for (uint32_t i = 0; i < txn->counter_count; i++) {
+        struct hr_txn_counter *counter = &txn->counters[i];
+        if (counter->owner != owner) {
+            continue;
+        }
+        counter->is_held_up = false;
+        if (row < held->row_count) {
+            counter->row = held->rows[row++];
+            counter->has_row = is_final;
+            counter->is_held_up = !is_final && !counter->row.allowed && hr_txn_is_current(context, txn) &&
+                                  hr_terms_mode(&counter->touch.terms, counter->touch.limit) == HR_ENFORCE;
+        }
+    }
+}
+
+static void note_answer(struct hr_coordinator *coordinator, struct hr_transaction *txn, struct hr_txn_owner *owner,
+                        const struct hr_wire_held *held)
+{
+    owner->has_answered = true;
+    owner->result = held->result;
+    owner->code = held->code;
+    owner->may_defer = hr_deferred_is_allowed(coordinator->context, owner->member, held);
+    txn->has_met_store |= held->result == HR_HELD_BUSY && held->code == HR_CODE_UNAVAILABLE;
+    txn->delay_ms = hr_max(held->delay_ms, txn->delay_ms);
+    note_rows(coordinator->context, txn, (uint32_t)(owner - txn->owners), held);
+}
+
+/* Asks the local participant, if it owns a counter and was not asked yet. True: its answer is still to come. */
+static bool ask_self(struct hr_coordinator *coordinator, struct hr_transaction *txn, struct hr_now now)
+{
+    struct hr_txn_owner *owner = find_owner(txn, coordinator->context->config.self);
+    if (owner == NULL || owner->is_asked) {
+        return false;
+    }
+    owner->is_asked = true;
+    owner->takes = txn->request.verb == HR_HOLD_TAKE && !is_denied(txn);
+    fill_hold(coordinator, txn, (uint32_t)(owner - txn->owners), now.steady);
+    const struct hr_wire_held *held =
+        hr_participant_hold(coordinator->participant, owner->member, &coordinator->wire, now);
+    if (held != NULL) {
+        note_answer(coordinator, txn, owner, held);
+    }
+    return held == NULL;
 }
 
 /* True if an answer so far has failed the attempt, so that asking more owners is useless. */
@@ -532,32 +634,21 @@ static void proceed(struct hr_coordinator *coordinator, struct hr_transaction *t
             return;
         }
     }
-    if (is_hindered(txn) || !ask_others(coordinator, txn, now.steady)) {
+    if ((is_hindered(txn) || !ask_others(coordinator, txn, now.steady)) && !ask_self(coordinator, txn, now)) {
         conclude(coordinator, txn, now);
     }
 }
 
-/* Asks the local participant first, because its denial saves the others a hold. */
+/* Asks the local participant first, because its denial saves the others a hold. A lender is the exception (loans.h). */
 static void ask(struct hr_coordinator *coordinator, struct hr_transaction *txn, struct hr_now now)
 {
     hr_assert(txn->state == HR_TXN_PAUSED);
     txn->state = HR_TXN_ASKING;
     hr_commit_wake_by(coordinator->context, txn->request.deadline);
-    for (uint32_t i = 0; i < txn->owner_count; i++) {
-        struct hr_txn_owner *owner = &txn->owners[i];
-        if (owner->member == coordinator->context->config.self) {
-            owner->is_asked = true;
-            owner->takes = txn->request.verb == HR_HOLD_TAKE && !txn->is_denied;
-            fill_hold(coordinator, txn, i, now.steady);
-            const struct hr_wire_held *held =
-                hr_participant_hold(coordinator->participant, owner->member, &coordinator->wire, now);
-            if (held != NULL) {
-                hr_coordinator_held(coordinator, owner->member, held, now);
-            }
-            return;
-        }
+    bool is_last = has_option(txn, HR_TERM_BORROWS) && hr_loans_ask_last(txn, coordinator->context->config.self);
+    if (is_last || !ask_self(coordinator, txn, now)) {
+        proceed(coordinator, txn, now);
     }
-    proceed(coordinator, txn, now);
 }
 
 static void begin(struct hr_coordinator *coordinator, struct hr_transaction *txn, struct hr_now now)
@@ -616,27 +707,6 @@ enum hr_err hr_coordinator_begin(struct hr_coordinator *coordinator, const struc
 
 /* --- HELD --- */
 
-/* The rows are in the order of the HOLD's counters. */
-static void note_rows(const struct hr_commit_context *context, struct hr_transaction *txn, uint32_t owner,
-                      const struct hr_wire_held *held)
-{
-    uint32_t row = 0;
-    bool is_final = held->result != HR_HELD_RETRY && held->result != HR_HELD_BUSY;
-    for (uint32_t i = 0; i < txn->counter_count; i++) {
-        struct hr_txn_counter *counter = &txn->counters[i];
-        if (counter->owner != owner) {
-            continue;
-        }
-        counter->is_held_up = false;
-        if (row < held->row_count) {
-            counter->row = held->rows[row++];
-            counter->has_row = is_final;
-            counter->is_held_up = !is_final && !counter->row.allowed && hr_txn_is_current(context, txn) &&
-                                  hr_terms_mode(&counter->touch.terms, counter->touch.limit) == HR_ENFORCE;
-        }
-    }
-}
-
 void hr_coordinator_held(struct hr_coordinator *coordinator, uint64_t from, const struct hr_wire_held *held,
                          struct hr_now now)
 {
@@ -648,13 +718,7 @@ void hr_coordinator_held(struct hr_coordinator *coordinator, uint64_t from, cons
     if (owner == NULL || owner->has_answered || txn->is_falling_back) {
         return;
     }
-    owner->has_answered = true;
-    owner->result = held->result;
-    owner->code = held->code;
-    owner->may_defer = hr_deferred_is_allowed(coordinator->context, from, held);
-    txn->has_met_store |= held->result == HR_HELD_BUSY && held->code == HR_CODE_UNAVAILABLE;
-    txn->delay_ms = hr_max(held->delay_ms, txn->delay_ms);
-    note_rows(coordinator->context, txn, (uint32_t)(owner - txn->owners), held);
+    note_answer(coordinator, txn, owner, held);
     proceed(coordinator, txn, now);
 }
 
@@ -696,6 +760,7 @@ static void tick_asking(struct hr_coordinator *coordinator, struct hr_transactio
         give_up(coordinator, txn, now);
         return;
     }
+    (void)ask_self(coordinator, txn, now); /* a lender that has waited for a silent borrower */
     for (uint32_t i = 0; i < txn->owner_count; i++) {
         if (!txn->owners[i].has_answered) {
             give_up_on(txn, i);

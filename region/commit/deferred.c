@@ -38,7 +38,8 @@ void hr_deferred_send(struct hr_deferred *deferred, struct hr_commit_context *co
     for (uint32_t i = 0; i < deferred->count; i++) {
         const struct hr_deferred_commit commit = deferred->at[i];
         if (commit.owner == owner) {
-            hr_commit_send_outcome(context, owner, &(struct hr_wire_outcome){commit.serial, HR_OUTCOME_COMMIT, false});
+            hr_commit_send_outcome(context, owner,
+                                   &(struct hr_wire_outcome){.serial = commit.serial, .verb = HR_OUTCOME_COMMIT});
         } else {
             deferred->at[kept++] = commit;
         }

@@ -18,6 +18,9 @@
  *    (gossip/message/envelope.h), so a participant remembers a finished hold only if the coordinator has resent it.
  *  - The limit's on_unavailable decides a counter that has no owner, or whose owner misses the deadline
  *    (region/fallback/unavailable.h).
+ *  - A request that waits for tokens learns its delay only from all answers, and its commit then postpones the charges
+ *    (limiter/decide/wait.h). No other delay may be computed from those buckets in between. So a participant that would
+ *    delay the first attempt refuses it, and the next attempt is queued: its holds exclude other queued ones.
  *  - A denial may change a counter (a penalty's strike, count_denied). Each participant books it once: a retry asks
  *    only those that have not.
  *

@@ -2,6 +2,7 @@
 
 #include "base/defect.h"
 #include "limiter/adjust/adjust.h"
+#include "limiter/decide/loan.h"
 #include "region/commit/conflict.h"
 #include "region/commit/deferred.h"
 #include "rpc/api/params.h"
@@ -105,6 +106,7 @@ static void fill_row(const struct hr_row *before, const struct hr_row *after, bo
     *row = (struct hr_held_row){
         .allowed = before->allowed,
         .retry_after_ms = after->retry_after_ms, /* count_denied lengthens it */
+        .asks_loan = hr_row_asks_loan(before),
         .has_lease = after->has_lease,
         .wants_share = before->wants_share,
         .warning = before->warning,
@@ -121,7 +123,7 @@ static void fill_row(const struct hr_row *before, const struct hr_row *after, bo
         row->remaining_after = after->remaining;
         row->reset_after_ms = after->reset_after_ms;
         row->is_shared = after->is_shared;
-        row->elsewhere = after->elsewhere;
+        row->elsewhere = after->is_shared ? after->elsewhere : 0;
         row->earned = after->capacity > before->capacity ? after->capacity - before->capacity : 0;
     }
 }
@@ -135,7 +137,12 @@ static bool answer_rows(struct hr_participant *participant, struct hr_hold *hold
     participant->held.delay_ms = before->delay_ms;
     participant->held.row_count = before->row_count;
     for (uint32_t i = 0; i < before->row_count; i++) {
-        fill_row(&before->rows[i], &after->rows[i], participant->wire->detail, &participant->held.rows[i]);
+        struct hr_held_row *row = &participant->held.rows[i];
+        fill_row(&before->rows[i], &after->rows[i], participant->wire->detail, row);
+        if ((participant->wire->counters[i].terms.options & HR_TERM_LENDS) != 0) {
+            row->lends = true;
+            row->loan_wait_ms = before->rows[i].loan_wait_ms;
+        }
     }
     answer(participant, hold);
     return true;
@@ -235,7 +242,25 @@ static void retry_at(struct hr_participant *participant, struct hr_hold *hold, h
     hr_commit_wake_by(participant->context, at);
 }
 
-/* Handles a denial that other holds may have caused, by wait-die. */
+static bool wait_or_die(struct hr_participant *participant, struct hr_hold *hold, enum hr_conflict conflict,
+                        struct hr_hold *blocker, hr_ns now)
+{
+    hr_ns until = conflict == HR_CONFLICT_DIE && hold->die_at < hold->wait_until ? hold->die_at : hold->wait_until;
+    if (now < until) {
+        hr_participant_query_blockers(participant, &participant->before);
+        hr_hold_wait_for(&participant->holds, hold, blocker);
+        retry_at(participant, hold, until);
+        participant->context->counts.waited++;
+        return false;
+    }
+    participant->context->counts.died++;
+    enum hr_held_result result = conflict == HR_CONFLICT_DIE ? HR_HELD_RETRY : HR_HELD_BUSY;
+    return hr_commit_region_level(participant->context) >= HELD_UP_ROWS_LEVEL
+               ? answer_rows(participant, hold, result, &participant->before)
+               : answer_plainly(participant, hold, result, 0);
+}
+
+/* Handles a denial that other holds may have caused. */
 static bool deny_or_wait(struct hr_participant *participant, struct hr_hold *hold, struct hr_request *request,
                          struct hr_now now)
 {
@@ -252,22 +277,8 @@ static bool deny_or_wait(struct hr_participant *participant, struct hr_hold *hol
     if (conflict == HR_CONFLICT_DIE && participant->wire->verb != HR_HOLD_TAKE) {
         conflict = HR_CONFLICT_WAIT; /* it holds nothing, so it cannot deadlock */
     }
-    hr_ns until = conflict == HR_CONFLICT_DIE && hold->die_at < hold->wait_until ? hold->die_at : hold->wait_until;
-    if (conflict != HR_CONFLICT_NONE && now.steady < until) {
-        hr_participant_query_blockers(participant, &participant->before);
-        hr_hold_wait_for(&participant->holds, hold, blocker);
-        retry_at(participant, hold, until);
-        participant->context->counts.waited++;
-        return false;
-    }
-    if (conflict != HR_CONFLICT_NONE) {
-        participant->context->counts.died++;
-        enum hr_held_result result = conflict == HR_CONFLICT_DIE ? HR_HELD_RETRY : HR_HELD_BUSY;
-        return hr_commit_region_level(participant->context) >= HELD_UP_ROWS_LEVEL
-                   ? answer_rows(participant, hold, result, &participant->before)
-                   : answer_plainly(participant, hold, result, 0);
-    }
-    return count_denial(participant, hold, request, now);
+    return conflict != HR_CONFLICT_NONE ? wait_or_die(participant, hold, conflict, blocker, now.steady)
+                                        : count_denial(participant, hold, request, now);
 }
 
 static void open_hold(struct hr_participant *participant, struct hr_hold *hold, uint32_t taken_count, hr_ns now)
@@ -307,6 +318,25 @@ static bool take(struct hr_participant *participant, struct hr_hold *hold, struc
     }
     open_hold(participant, hold, taken_count, now.steady);
     return answer_rows(participant, hold, HR_HELD_YES, &participant->after);
+}
+
+/* Takes a cost that fits, unless the request is delayed and has to queue first (holds.h). */
+static bool take_in_turn(struct hr_participant *participant, struct hr_hold *hold, struct hr_request *request,
+                         struct hr_now now)
+{
+    unsigned options = 0;
+    for (uint32_t i = 0; i < participant->wire->counter_count; i++) {
+        options |= participant->wire->counters[i].terms.options;
+    }
+    if ((options & (HR_TERM_WAITS | HR_TERM_QUEUED)) == HR_TERM_WAITS && participant->before.delay_ms > 0) {
+        return answer_rows(participant, hold, HR_HELD_RETRY, &participant->before);
+    }
+    struct hr_hold *blocker = NULL;
+    enum hr_conflict conflict = (options & HR_TERM_QUEUED) != 0 && !hr_defect(QUEUE_SHARED)
+                                    ? hr_conflict_in_queue(participant, hold, &blocker)
+                                    : HR_CONFLICT_NONE;
+    return conflict != HR_CONFLICT_NONE ? wait_or_die(participant, hold, conflict, blocker, now.steady)
+                                        : take(participant, hold, request, now);
 }
 
 /* Applies an adjustment (adjustment.h), which needs no outcome. */
@@ -371,7 +401,7 @@ static bool try_hold(struct hr_participant *participant, struct hr_hold *hold, s
     if (hold->is_counted && participant->wire->verb == HR_HOLD_TAKE) { /* it fits now, but this attempt may be over */
         return answer_plainly(participant, hold, HR_HELD_RETRY, 0);
     }
-    return participant->wire->verb == HR_HOLD_TAKE ? take(participant, hold, &request, now)
+    return participant->wire->verb == HR_HOLD_TAKE ? take_in_turn(participant, hold, &request, now)
                                                    : count_denial(participant, hold, &request, now);
 }
 
@@ -501,6 +531,9 @@ void hr_participant_finish(struct hr_participant *participant, uint64_t coordina
     if (hold != NULL) {
         if (outcome->verb != HR_OUTCOME_COMMIT || hr_defect(COMMIT_GIVES)) {
             give_back(participant, hold->taken, outcome->verb == HR_OUTCOME_DENIED, now);
+        } else if (outcome->delay_ms > 0) {
+            hr_undo_log_postpone(&participant->undo_log, hold->taken, outcome->delay_ms,
+                                 participant->context->config.limiter, now);
         }
         close_hold(participant, hold, outcome->is_asked_again);
     } else if (outcome->verb != HR_OUTCOME_COMMIT &&

@@ -27,8 +27,10 @@ enum hr_block_use {
 
 struct hr_txn_counter {
     enum hr_block_use block_use;
-    uint8_t owner; /* index into `owners`; HR_TXN_NO_OWNER: none is reachable */
-    uint8_t asked; /* like `owner`, but kept when that owner is silent */
+    uint8_t owner;  /* index into `owners`; HR_TXN_NO_OWNER: none is reachable */
+    uint8_t asked;  /* like `owner`, but kept when that owner is silent */
+    uint8_t lender; /* of a borrower: index into `counters`. Only hr_loans_pair sets this and the next */
+    bool is_enforced_borrower;
     bool has_row;
     bool is_held_up;       /* `row` is its owner's latest, and denies because of other requests' holds */
     bool is_done;          /* decided by an earlier attempt or a hot block; its owner is not asked */
@@ -62,6 +64,8 @@ struct hr_transaction {
     bool counts_denial; /* a denial changes one of its counters */
     bool is_denied;     /* by a hot block, or by an earlier attempt that booked the denial */
     bool is_denied_by_rule;
+    uint8_t options;            /* of all its counters' terms together */
+    bool is_queued;             /* an earlier attempt has found that it is delayed (holds.h) */
     struct hr_span required_by; /* as in hr_touches; valid while `limits` is current */
     bool was_held_up;           /* an attempt met another hold, or an owner that waits for its store */
     bool has_met_store;         /* an owner has waited for its store, or for a recall */

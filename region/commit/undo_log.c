@@ -107,6 +107,20 @@ void hr_undo_log_unindex(struct hr_undo_log *undo_log, uint32_t chain)
     }
 }
 
+void hr_undo_log_postpone(struct hr_undo_log *undo_log, uint32_t chain, uint32_t delay_ms, struct hr_limiter *limiter,
+                          struct hr_now now)
+{
+    for (uint32_t number = chain; number != 0; number = undo_log->all[number].next) {
+        const struct hr_taken *taken = &undo_log->all[number].taken;
+        hr_limiter_postpone(limiter, taken, delay_ms, now);
+        uint32_t other = (taken->options & HR_TERM_WAITS) != 0 ? hr_undo_log_of(undo_log, taken->counter) : 0;
+        for (; other != 0; other = undo_log->all[other].older) { /* as if it had drained long ago */
+            undo_log->all[other].taken.before = (struct hr_u128){0};
+            undo_log->all[other].taken.mark = 0;
+        }
+    }
+}
+
 /* --- undo --- */
 
 static struct hr_u128 wrapping_add(struct hr_u128 a, struct hr_u128 b)

@@ -55,6 +55,11 @@ uint64_t hr_undo_log_units(const struct hr_undo_log *undo_log, struct hr_id128 c
 void hr_undo_log_give_back(struct hr_undo_log *undo_log, uint32_t number, struct hr_limiter *limiter,
                            struct hr_now now);
 
+/* Postpones the entries of an indexed chain (hr_limiter_postpone). Other requests' entries on those counters will give
+ * nothing back, because the next delayed request would then be given the same time as this one. */
+void hr_undo_log_postpone(struct hr_undo_log *undo_log, uint32_t chain, uint32_t delay_ms, struct hr_limiter *limiter,
+                          struct hr_now now);
+
 /* Frees the chain's entries, which must not be indexed. */
 void hr_undo_log_drop(struct hr_undo_log *undo_log, uint32_t *chain);
 

@@ -1,5 +1,7 @@
 #include "region/fallback/standby.h"
 
+#include "limiter/decide/loan.h"
+
 struct hr_place hr_standby_place(const struct hr_commit_context *context, struct hr_counter counter, hr_ns now)
 {
     return hr_limiter_is_replicated(context->config.limiter, counter.name)
@@ -38,6 +40,7 @@ struct hr_held_row hr_standby_row(const struct hr_fallback_result *result)
     const struct hr_row *row = &result->row;
     return (struct hr_held_row){
         .allowed = row->allowed,
+        .asks_loan = hr_row_asks_loan(row),
         .has_lease = row->has_lease,
         .warning = row->warning,
         .reason = row->reason,

@@ -95,7 +95,7 @@ bool hr_unavailable_note_answer(struct hr_transaction *txn, uint64_t from, const
     if (held->row_count == 1) {
         counter->row = held->rows[0];
         counter->has_row = true;
-        counter->is_owed = counter->row.allowed && txn->fallback_verb == HR_HOLD_TAKE;
+        counter->is_owed = counter->row.allowed && !counter->row.asks_loan && txn->fallback_verb == HR_HOLD_TAKE;
         txn->delay_ms = hr_max(held->delay_ms, txn->delay_ms);
     } else {
         counter->standby = 0;
@@ -190,7 +190,8 @@ static void record_admission(const struct hr_commit_context *context, const stru
         uint64_t cost = hr_terms_cost(&counter->touch.terms, txn->request.cost);
         bool is_charged = (counter->owner != HR_TXN_NO_OWNER || counter->is_done) && counter->row.allowed;
         struct hr_counter name = name_of(counter);
-        name.terms.has_max_wait = false; /* the charge may reach an older node, and does not wait */
+        name.terms.has_max_wait = false; /* the charge may reach an older node, and does not wait or borrow */
+        name.terms.options = 0;
         if (cost == 0 || !(counter->is_owed || (is_charged && has_claim && !counter->row.has_lease))) {
             continue;
         }

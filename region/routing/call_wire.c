@@ -257,6 +257,8 @@ enum hr_err hr_wire_get_hold(struct hr_span body, struct hr_wire_hold *ret_hold)
 #define ROW_HAS_NUMBERS 8U
 #define ROW_IS_SHARED 16U
 #define ROW_HAS_POLICY 32U
+#define ROW_ASKS_LOAN 64U
+#define ROW_LENDS 128U
 
 #define POLICY_REASON_MASK 3U
 #define POLICY_WARNING 4U
@@ -278,13 +280,14 @@ static uint8_t flags_of(const struct hr_held_row *row)
 {
     return (uint8_t)((row->allowed ? ROW_ALLOWED : 0) | (row->has_lease ? ROW_HAS_LEASE : 0) |
                      (row->wants_share ? ROW_WANTS_SHARE : 0) | (has_numbers(row) ? ROW_HAS_NUMBERS : 0) |
-                     (row->is_shared ? ROW_IS_SHARED : 0) | (policy_of(row) != 0 ? ROW_HAS_POLICY : 0));
+                     (row->is_shared ? ROW_IS_SHARED : 0) | (policy_of(row) != 0 ? ROW_HAS_POLICY : 0) |
+                     (row->asks_loan ? ROW_ASKS_LOAN : 0) | (row->lends ? ROW_LENDS : 0));
 }
 
 static void put_row(struct hr_le_writer *out, const struct hr_held_row *row)
 {
     hr_le_write_u8(out, flags_of(row));
-    if (!row->allowed) {
+    if (!row->allowed || row->asks_loan) {
         hr_le_write_i64(out, row->retry_after_ms);
     }
     if (row->has_lease) {
@@ -298,6 +301,9 @@ static void put_row(struct hr_le_writer *out, const struct hr_held_row *row)
     }
     if (row->is_shared) {
         hr_le_write_u64(out, row->elsewhere);
+    }
+    if (row->lends) {
+        hr_le_write_i64(out, row->loan_wait_ms);
     }
     if (policy_of(row) != 0) {
         hr_le_write_u8(out, policy_of(row));
@@ -335,8 +341,10 @@ static bool get_row(struct hr_le_reader *in, struct hr_held_row *row)
         .has_lease = (flags & ROW_HAS_LEASE) != 0,
         .wants_share = (flags & ROW_WANTS_SHARE) != 0,
         .is_shared = (flags & ROW_IS_SHARED) != 0,
+        .asks_loan = (flags & ROW_ASKS_LOAN) != 0,
+        .lends = (flags & ROW_LENDS) != 0,
     };
-    row->retry_after_ms = row->allowed ? 0 : hr_le_read_i64(in);
+    row->retry_after_ms = row->allowed && !row->asks_loan ? 0 : hr_le_read_i64(in);
     row->lease = row->has_lease ? hr_le_read_id(in) : (struct hr_id128){0, 0};
     if ((flags & ROW_HAS_NUMBERS) != 0) {
         row->remaining_before = hr_le_read_u64(in);
@@ -345,10 +353,11 @@ static bool get_row(struct hr_le_reader *in, struct hr_held_row *row)
         row->reset_after_ms = hr_le_read_i64(in);
     }
     row->elsewhere = row->is_shared ? hr_le_read_u64(in) : 0;
+    row->loan_wait_ms = row->lends ? hr_le_read_i64(in) : 0;
     bool is_valid = (flags & ROW_HAS_POLICY) == 0 || get_policy(in, row);
     return in->failed || (is_valid && flags == flags_of(row) && row->remaining_before <= HR_COST_MAX &&
                           row->remaining_after <= HR_COST_MAX && is_wait(row->retry_after_ms) &&
-                          is_wait(row->reset_before_ms) && is_wait(row->reset_after_ms));
+                          is_wait(row->loan_wait_ms) && is_wait(row->reset_before_ms) && is_wait(row->reset_after_ms));
 }
 
 void hr_wire_put_held(struct hr_le_writer *out, const struct hr_wire_held *held)
@@ -398,12 +407,17 @@ enum hr_err hr_wire_get_held(struct hr_span body, struct hr_wire_held *ret_held)
 /* --- outcomes --- */
 
 #define VERB_ASKED_AGAIN 0x80U
+#define VERB_HAS_DELAY 0x40U
 
 void hr_wire_put_outcome(struct hr_le_writer *out, const struct hr_wire_outcome *outcome)
 {
     hr_le_write_u8(out, HR_HOLD_WIRE_VERSION);
     hr_le_write_u64(out, outcome->serial);
-    hr_le_write_u8(out, (uint8_t)(outcome->verb | (outcome->is_asked_again ? VERB_ASKED_AGAIN : 0)));
+    hr_le_write_u8(out, (uint8_t)(outcome->verb | (outcome->is_asked_again ? VERB_ASKED_AGAIN : 0) |
+                                  (outcome->delay_ms != 0 ? VERB_HAS_DELAY : 0)));
+    if (outcome->delay_ms != 0) {
+        hr_le_write_u32(out, outcome->delay_ms);
+    }
 }
 
 enum hr_err hr_wire_get_outcome(struct hr_span body, struct hr_wire_outcome *ret_outcome)
@@ -415,7 +429,9 @@ enum hr_err hr_wire_get_outcome(struct hr_span body, struct hr_wire_outcome *ret
     }
     ret_outcome->serial = hr_le_read_u64(&in);
     uint8_t verb = hr_le_read_u8(&in);
-    ret_outcome->verb = (enum hr_outcome_verb)(verb & ~VERB_ASKED_AGAIN);
+    ret_outcome->verb = (enum hr_outcome_verb)(verb & ~(VERB_ASKED_AGAIN | VERB_HAS_DELAY));
     ret_outcome->is_asked_again = (verb & VERB_ASKED_AGAIN) != 0;
-    return whole_verdict(&in, (verb & ~VERB_ASKED_AGAIN) <= HR_OUTCOME_DENIED);
+    bool has_delay = (verb & VERB_HAS_DELAY) != 0;
+    ret_outcome->delay_ms = has_delay ? hr_le_read_u32(&in) : 0;
+    return whole_verdict(&in, ret_outcome->verb <= HR_OUTCOME_DENIED && has_delay == (ret_outcome->delay_ms != 0));
 }

@@ -9,13 +9,14 @@
  *            cost u64, age_ms u64 if flagged, status u16 for REPORT, count u8, then for each counter:
  *            id 16 bytes, name u64, terms if flagged
  *   HELD     version u8, serial u64, result u8, code u8, delay_ms i64, count u8, then for each row:
- *            flags u8, retry_after_ms i64 if denied, and if flagged: lease 16 bytes, four numbers, elsewhere u64,
- *            policy u8 (which flags capacity u64 and earned u64)
- *   OUTCOME  version u8, serial u64, verb u8 (high bit: is_asked_again)
+ *            flags u8, retry_after_ms i64 if denied or asking for a loan, and if flagged: lease 16 bytes, four
+ *            numbers, elsewhere u64, loan_wait_ms i64, policy u8 (which flags capacity u64 and earned u64)
+ *   OUTCOME  version u8, serial u64, verb u8 (high bits: is_asked_again, has a delay), delay_ms u32 if flagged
  *
  * Terms, ages, policies, the verbs from HR_HOLD_CHARGE on and HR_OUTCOME_DENIED need protocol level 1; takes_compact
- * needs level 2. The encoding is canonical: every accepted body encodes back to the same bytes. A released version
- * never changes.
+ * needs level 2;
+ * loans and the delay of an outcome need level 3. The encoding is canonical: every accepted body encodes back to the
+ * same bytes. A released version never changes.
  *
  * Thread: any. Pure. Memory: spans are borrowed from the body. */
 #ifndef HR_REGION_ROUTING_CALL_WIRE_H
@@ -139,6 +140,8 @@ struct hr_held_row {
     bool is_shared;             /* as in hr_row; never sent to a node of protocol level 0 */
     bool warning, has_capacity; /* likewise, and so are the next three */
     uint8_t reason;
+    bool asks_loan, lends; /* limiter/decide/loan.h; set only in answer to terms that borrow or lend */
+    int64_t loan_wait_ms;  /* if it lends */
     uint64_t capacity;
     uint64_t earned; /* capacity that the charge has added: a retry budget's first try */
     uint64_t elsewhere;
@@ -167,12 +170,13 @@ struct hr_wire_outcome {
     uint64_t serial;
     enum hr_outcome_verb verb;
     bool is_asked_again; /* the HOLD was resent, so a copy may still arrive */
+    uint32_t delay_ms;   /* of a committed request that waits for tokens; else 0 */
 };
 
 /* The largest HOLD, HELD and OUTCOME. */
 #define HR_HOLD_BYTES_MAX (48U + (24U + HR_TERMS_BYTES_MAX) * HR_TOUCHED_MAX)
 #define HR_HELD_BYTES_MAX (32U + 90U * HR_TOUCHED_MAX)
-#define HR_OUTCOME_BYTES 10U
+#define HR_OUTCOME_BYTES 14U
 
 /* The largest overhead of one call or answer in a message. */
 #define HR_CALL_HEAD_BYTES (30U + HR_TEXT_HEAD_BYTES)

@@ -113,7 +113,7 @@ void hr_router_note_coordinator(struct hr_router *router, const struct hr_job *j
         const struct hr_touch *touch = &router->touches.at[i];
         uint32_t limit = hr_limiter_limit_index(router->config.limiter, touch->limit);
         if (!touch->terms.has_amount && /* a block has the limit's own numbers */
-            hr_place_of(&router->config.places, touch->counter, now).kind == HR_PLACE_AT &&
+            touch->terms.options == 0 && hr_place_of(&router->config.places, touch->counter, now).kind == HR_PLACE_AT &&
             hr_holder_find(holder, touch->counter, now) == NULL &&
             count_demand(router, job, touch->counter, limit, now)) {
             hr_holder_open(holder, touch, known->cost, now);

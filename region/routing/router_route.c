@@ -66,14 +66,28 @@ static bool is_denied(struct hr_router *router, const struct hr_params *params, 
            !router->decision.allowed;
 }
 
+/* True for a request that may wait for tokens of a bucket with an open hold. Its delay depends on that hold's outcome,
+ * so the coordinator has to queue it (region/commit/holds.h). */
+static bool may_have_to_queue(const struct hr_router *router)
+{
+    for (uint32_t i = 0; i < router->touches.count; i++) {
+        const struct hr_touch *touch = &router->touches.at[i];
+        if ((touch->terms.options & HR_TERM_WAITS) != 0 && hr_holds_units(router->config.holds, touch->counter) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* True if open holds may affect the result. They cannot change a single check that is admitted. But one part of a
  * check_many may leave too little for the next, and a refund must see what was really spent. */
 static bool may_be_hindered(struct hr_router *router, enum hr_method method, const struct hr_params *params,
                             struct hr_now now)
 {
     bool is_one_check = method == HR_METHOD_CHECK && params != &router->part;
-    return hr_conflict_on_request(hr_holds_participant(router->config.holds), &router->touches) &&
-           !(is_one_check && !is_denied(router, params, now));
+    return may_have_to_queue(router) ||
+           (hr_conflict_on_request(hr_holds_participant(router->config.holds), &router->touches) &&
+            !(is_one_check && !is_denied(router, params, now)));
 }
 
 static bool awaits_adoption(struct hr_router *router, enum hr_method method, struct hr_id128 lease, hr_ns now)
@@ -344,10 +358,11 @@ static bool coordinate(struct hr_router *router, struct hr_job *job, const struc
  * its deadline the coordinator takes over, which knows how to end such a wait. */
 static bool serve(struct hr_router *router, struct hr_job *job, struct hr_now now, struct hr_local *ret_local)
 {
-    if (!is_held_up(router, job, now)) {
+    bool queues = job->method == HR_METHOD_CHECK && may_have_to_queue(router);
+    if (!queues && !is_held_up(router, job, now)) {
         return hand_out(router, job, HR_LOCAL_SERVE, now.steady, ret_local);
     }
-    if (now.steady + router->config.deadline_ns / LAST_PARTS < job->deadline) {
+    if (!queues && now.steady + router->config.deadline_ns / LAST_PARTS < job->deadline) {
         hr_holds_query_blockers(router->config.holds, &router->decision);
         defer(router, job, now.steady);
         return false;

@@ -23,7 +23,7 @@ enum hr_role { HR_ROLE_CHECK, HR_ROLE_READ, HR_ROLE_ADMIN, HR_ROLE_PEER, HR_ROLE
 /* P(NAME) stands for a parameter of params.h. These are a check's. */
 #define HR_CHECK_PARAMS                                                                                               \
     (P(ATTRIBUTES) | P(COST) | P(ID) | P(ID_TTL_MS) | P(PEEK) | P(DETAIL) | P(LIMITS) | P(WINDOWS) | P(MAX_WAIT_MS) | \
-     P(KEY_COSTS) | P(OTHER_PATH))
+     P(MAX_DELAY_MS) | P(KEY_COSTS) | P(OTHER_PATH))
 
 /* With `rate`, these describe a throttle's limit. */
 #define HR_RULE_PARAMS \
@@ -34,7 +34,8 @@ enum hr_role { HR_ROLE_CHECK, HR_ROLE_READ, HR_ROLE_ADMIN, HR_ROLE_PEER, HR_ROLE
 #define HR_METHOD_LIST(X)                                                                                            \
     X(CHECK, "check", ATTRIBUTES, CHECK, P(ATTRIBUTES), HR_CHECK_PARAMS & ~P(ATTRIBUTES))                            \
     X(CHECK_MANY, "check_many", EACH, CHECK, P(REQUESTS), 0)                                                         \
-    X(THROTTLE, "throttle", KEY, CHECK, P(KEY) | P(RATE), HR_RULE_PARAMS | P(COST) | P(PEEK) | P(ID) | P(ID_TTL_MS)) \
+    X(THROTTLE, "throttle", KEY, CHECK, P(KEY) | P(RATE),                                                            \
+      HR_RULE_PARAMS | P(COST) | P(PEEK) | P(ID) | P(ID_TTL_MS) | P(MAX_WAIT_MS))                                    \
     X(RELEASE, "release", LEASE, CHECK, P(LEASE), 0)                                                                 \
     X(RENEW, "renew", LEASE, CHECK, P(LEASE), 0)                                                                     \
     X(REFUND, "refund", ATTRIBUTES, CHECK, P(ATTRIBUTES) | P(COST),                                                  \

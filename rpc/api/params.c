@@ -886,6 +886,7 @@ bool hr_params_decode_alike(struct hr_alike *alike, struct hr_span map, hr_fit f
 
 struct hr_request hr_params_request(const struct hr_params *params, uint64_t serial)
 {
+    bool has_max_wait = (params->present & P(MAX_WAIT_MS)) != 0;
     return (struct hr_request){
         .attributes = params->attributes,
         .attribute_count = params->attribute_count,
@@ -899,8 +900,9 @@ struct hr_request hr_params_request(const struct hr_params *params, uint64_t ser
         .key_costs = (params->present & P(KEY_COSTS)) != 0 ? params->key_costs : NULL,
         .key_cost_count = params->key_cost_count,
         .age_ms = params->age_ms,
-        .has_max_wait = (params->present & HR_PARAM_BIT(HR_PARAM_MAX_WAIT_MS)) != 0,
-        .max_wait_ms = (uint32_t)params->max_wait_ms,
+        .has_max_wait = (params->present & (P(MAX_WAIT_MS) | P(MAX_DELAY_MS))) != 0,
+        .may_wait = has_max_wait && params->max_wait_ms > 0,
+        .max_wait_ms = (uint32_t)(has_max_wait ? params->max_wait_ms : params->max_delay_ms),
         .other_path = params->other_path,
     };
 }

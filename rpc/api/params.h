@@ -93,48 +93,49 @@ enum hr_param_trait {
 /* All parameters, in the order in which they are written. The level is the first protocol level that reads the key.
  *
  *    name, key, field of hr_params, type, (min, max) if the type takes them, default, level, traits */
-#define HR_PARAM_LIST(X)                                                                               \
-    X(ATTRIBUTES, "attributes", attribute_count, attributes, (1, HR_ATTRIBUTES_MAX), 0, 0, HR_FAST)    \
-    X(COST, "cost", cost, whole, (0, HR_COST_MAX), 1, 0, HR_FAST)                                      \
-    X(ID, "id", id, bytes, (1, HR_ID_BYTES_MAX), HR_SPAN(""), 0, 0)                                    \
-    X(ID_TTL_MS, "id_ttl_ms", id_ttl_ms, whole16, (1, HR_ID_TTL_MS_MAX), HR_ID_TTL_MS_MAX, 1, HR_HINT) \
-    X(PEEK, "peek", peek, flag, (), false, 0, HR_FAST)                                                 \
-    X(DETAIL, "detail", detail, flag, (), true, 0, HR_FAST)                                            \
-    X(REQUESTS, "requests", requests, requests, (0, HR_REQUESTS_MAX), HR_NO_REQUESTS, 0, 0)            \
-    X(KEY, "key", key, key, (), HR_SPAN(""), 0, 0)                                                     \
-    X(RATE, "rate", rate, rate, (1, HR_RATE_BYTES_MAX), HR_SPAN(""), 0, 0)                             \
-    X(BURST, "burst", burst, whole, (1, HR_COST_MAX), 0, 0, 0)                                         \
-    X(ALGORITHM, "algorithm", algorithm, algorithm, (), HR_TOKEN_BUCKET, 0, 0)                         \
-    X(SCOPE, "scope", scope, scope, (), HR_SCOPE_REGION, 0, 0)                                         \
-    X(CAP, "cap", cap, cap, (), HR_CAP_STRICT, 1, 0)                                                   \
-    X(ON_PARTITION, "on_partition", on_partition, on_partition, (), HR_PARTITION_SHARE, 1, 0)          \
-    X(LEASE, "lease", lease, lease, (), (struct hr_id128){0}, 0, 0)                                    \
-    X(NAME, "name", name, name, (), HR_SPAN(""), 0, 0)                                                 \
-    X(PARTITIONS, "partitions", partitions, flag, (), false, 0, 0)                                     \
-    X(STEADY_OFFSET_MS, "steady_offset_ms", steady_offset_ms, offset, (0, HR_OFFSET_MS_MAX), 0, 0, 0)  \
-    X(WALL_OFFSET_MS, "wall_offset_ms", wall_offset_ms, offset, (0, HR_OFFSET_MS_MAX), 0, 0, 0)        \
-    X(LIMITS, "limits", limit_count, limits, (1, HR_SELECTED_MAX), 0, 1, HR_FAST)                      \
-    X(AGE_MS, "age_ms", age_ms, age, (0, HR_AGE_MS_MAX), 0, 1, 0)                                      \
-    X(STATUS, "status", status, status, (), 0, 1, 0)                                                   \
-    X(VALUE, "value", value_millionths, millionths, (), 0, 1, 0)                                       \
-    X(VALUES, "values", values, values, (1, HR_VALUES_MAX), HR_NO_VALUES, 1, 0)                        \
-    X(TTL, "ttl", ttl_ns, period, (), 0, 1, 0)                                                         \
-    X(TOKEN, "token", token, text, (1, HR_TOKEN_BYTES_MAX), HR_SPAN(""), 1, 0)                         \
-    X(COUNT_DENIED, "count_denied", count_denied, flag, (), false, 1, 0)                               \
-    X(DURABILITY, "durability", durability, durability, (), HR_PERIODIC, 1, 0)                         \
-    X(WINDOWS, "windows", windows, flag, (), false, 1, HR_HINT | HR_FAST)                              \
-    X(ANY_PERIOD, "any_period", any_period, flag, (), false, 1, HR_HINT)                               \
-    X(MAX_WAIT_MS, "max_wait_ms", max_wait_ms, age, (0, UINT32_MAX), UINT32_MAX, 3, HR_HINT | HR_FAST) \
-    X(ITEMS, "items", items, maps, (1, HR_VALUES_MAX), HR_NO_VALUES, 3, 0)                             \
-    X(TEXT, "text", text, text, (1, HR_TEXT_BYTES_MAX), HR_SPAN(""), 3, 0)                             \
-    X(LISTS_DIGEST, "lists_digest", lists_digest, whole, (0, HR_COST_MAX), 0, 3, 0)                    \
-    X(KEY_COSTS, "key_costs", key_cost_count, key_costs, (0, HR_ATTRIBUTES_MAX), 0, 3, HR_HINT)        \
-    X(DATA, "data", data, bytes, (1, HR_DATA_BYTES_MAX), HR_SPAN(""), 3, 0)                            \
-    X(LIMIT, "limit", limit_name, name, (), HR_SPAN(""), 3, 0)                                         \
-    X(AMOUNT, "amount", amount, amount, (0, HR_COST_MAX), 0, 3, 0)                                     \
-    X(NOTE, "note", note, text, (0, HR_OVERRIDE_NOTE_BYTES_MAX), HR_SPAN(""), 3, 0)                    \
-    X(AFTER, "after", after, lease, (), (struct hr_id128){0}, 3, 0)                                    \
-    X(COUNT_MAX, "count", count_max, whole16, (1, HR_VALUES_MAX), 100, 3, 0)                           \
+#define HR_PARAM_LIST(X)                                                                                  \
+    X(ATTRIBUTES, "attributes", attribute_count, attributes, (1, HR_ATTRIBUTES_MAX), 0, 0, HR_FAST)       \
+    X(COST, "cost", cost, whole, (0, HR_COST_MAX), 1, 0, HR_FAST)                                         \
+    X(ID, "id", id, bytes, (1, HR_ID_BYTES_MAX), HR_SPAN(""), 0, 0)                                       \
+    X(ID_TTL_MS, "id_ttl_ms", id_ttl_ms, whole16, (1, HR_ID_TTL_MS_MAX), HR_ID_TTL_MS_MAX, 1, HR_HINT)    \
+    X(PEEK, "peek", peek, flag, (), false, 0, HR_FAST)                                                    \
+    X(DETAIL, "detail", detail, flag, (), true, 0, HR_FAST)                                               \
+    X(REQUESTS, "requests", requests, requests, (0, HR_REQUESTS_MAX), HR_NO_REQUESTS, 0, 0)               \
+    X(KEY, "key", key, key, (), HR_SPAN(""), 0, 0)                                                        \
+    X(RATE, "rate", rate, rate, (1, HR_RATE_BYTES_MAX), HR_SPAN(""), 0, 0)                                \
+    X(BURST, "burst", burst, whole, (1, HR_COST_MAX), 0, 0, 0)                                            \
+    X(ALGORITHM, "algorithm", algorithm, algorithm, (), HR_TOKEN_BUCKET, 0, 0)                            \
+    X(SCOPE, "scope", scope, scope, (), HR_SCOPE_REGION, 0, 0)                                            \
+    X(CAP, "cap", cap, cap, (), HR_CAP_STRICT, 1, 0)                                                      \
+    X(ON_PARTITION, "on_partition", on_partition, on_partition, (), HR_PARTITION_SHARE, 1, 0)             \
+    X(LEASE, "lease", lease, lease, (), (struct hr_id128){0}, 0, 0)                                       \
+    X(NAME, "name", name, name, (), HR_SPAN(""), 0, 0)                                                    \
+    X(PARTITIONS, "partitions", partitions, flag, (), false, 0, 0)                                        \
+    X(STEADY_OFFSET_MS, "steady_offset_ms", steady_offset_ms, offset, (0, HR_OFFSET_MS_MAX), 0, 0, 0)     \
+    X(WALL_OFFSET_MS, "wall_offset_ms", wall_offset_ms, offset, (0, HR_OFFSET_MS_MAX), 0, 0, 0)           \
+    X(LIMITS, "limits", limit_count, limits, (1, HR_SELECTED_MAX), 0, 1, HR_FAST)                         \
+    X(AGE_MS, "age_ms", age_ms, age, (0, HR_AGE_MS_MAX), 0, 1, 0)                                         \
+    X(STATUS, "status", status, status, (), 0, 1, 0)                                                      \
+    X(VALUE, "value", value_millionths, millionths, (), 0, 1, 0)                                          \
+    X(VALUES, "values", values, values, (1, HR_VALUES_MAX), HR_NO_VALUES, 1, 0)                           \
+    X(TTL, "ttl", ttl_ns, period, (), 0, 1, 0)                                                            \
+    X(TOKEN, "token", token, text, (1, HR_TOKEN_BYTES_MAX), HR_SPAN(""), 1, 0)                            \
+    X(COUNT_DENIED, "count_denied", count_denied, flag, (), false, 1, 0)                                  \
+    X(DURABILITY, "durability", durability, durability, (), HR_PERIODIC, 1, 0)                            \
+    X(WINDOWS, "windows", windows, flag, (), false, 1, HR_HINT | HR_FAST)                                 \
+    X(ANY_PERIOD, "any_period", any_period, flag, (), false, 1, HR_HINT)                                  \
+    X(MAX_WAIT_MS, "max_wait_ms", max_wait_ms, age, (0, UINT32_MAX), UINT32_MAX, 3, HR_HINT | HR_FAST)    \
+    X(MAX_DELAY_MS, "max_delay_ms", max_delay_ms, age, (0, UINT32_MAX), UINT32_MAX, 3, HR_HINT | HR_FAST) \
+    X(ITEMS, "items", items, maps, (1, HR_VALUES_MAX), HR_NO_VALUES, 3, 0)                                \
+    X(TEXT, "text", text, text, (1, HR_TEXT_BYTES_MAX), HR_SPAN(""), 3, 0)                                \
+    X(LISTS_DIGEST, "lists_digest", lists_digest, whole, (0, HR_COST_MAX), 0, 3, 0)                       \
+    X(KEY_COSTS, "key_costs", key_cost_count, key_costs, (0, HR_ATTRIBUTES_MAX), 0, 3, HR_HINT)           \
+    X(DATA, "data", data, bytes, (1, HR_DATA_BYTES_MAX), HR_SPAN(""), 3, 0)                               \
+    X(LIMIT, "limit", limit_name, name, (), HR_SPAN(""), 3, 0)                                            \
+    X(AMOUNT, "amount", amount, amount, (0, HR_COST_MAX), 0, 3, 0)                                        \
+    X(NOTE, "note", note, text, (0, HR_OVERRIDE_NOTE_BYTES_MAX), HR_SPAN(""), 3, 0)                       \
+    X(AFTER, "after", after, lease, (), (struct hr_id128){0}, 3, 0)                                       \
+    X(COUNT_MAX, "count", count_max, whole16, (1, HR_VALUES_MAX), 100, 3, 0)                              \
     X(OTHER_PATH, "other_path", other_path, text, (1, HR_ATTRIBUTE_VALUE_BYTES_MAX), HR_SPAN(""), 3, HR_HINT)
 
 #define HR_PARAM_ENUM(name, ...) HR_PARAM_##name,

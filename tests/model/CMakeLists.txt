@@ -20,6 +20,11 @@ add_test(NAME model/policy
   COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/run_policy.py" $<TARGET_FILE:headroom>
           --seed 1 --episodes 60)
 
+# borrow_from and max_wait_ms, in the same way.
+add_test(NAME model/sharing
+  COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/run_sharing.py" $<TARGET_FILE:headroom>
+          --seed 1 --episodes 40)
+
 # The zones of zoneinfo against Python's.
 add_executable(model_zone_answers zone_answers.c)
 target_link_libraries(model_zone_answers PRIVATE headroom_options hr_limiter)

@@ -98,6 +98,11 @@ static uint32_t pack_terms(struct hr_packer *out, const struct hr_explain *expla
         pack_flag(out, "retry", terms->is_retry);
         count++;
     }
+    if (limit->borrow_from.bytes > 0) {
+        hr_pack_key(out, "borrow_from");
+        hr_pack_text(out, limit->borrow_from);
+        count++;
+    }
     if (limit->has_canary) {
         hr_pack_text_field(out, "mode", hr_terms_mode(terms, limit) == HR_SHADOW ? "shadow" : "enforce");
         count++;

@@ -200,6 +200,11 @@ static void print_terms(FILE *out, const struct hr_explain *explain, const struc
         (void)fputs(terms->is_retry ? "  a retry\n" : "  a first try\n", out);
         print_when(out, explain->staged, limit->retry_when, "    ");
     }
+    if (limit->borrow_from.bytes > 0) {
+        (void)fputs("  above its rate it borrows from ", out);
+        hr_text_print(out, limit->borrow_from);
+        (void)fputs(", if that is touched, enforced and stays half full\n", out);
+    }
     if (limit->has_canary) {
         (void)fputs("  canary of ", out);
         print_percent(out, limit->canary_ppm);

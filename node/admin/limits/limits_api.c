@@ -9,6 +9,7 @@
 #include "node/admin/limits/limits_replication.h"
 #include "node/admin/limits/name_index.h"
 #include "node/admin/limits/upgrade.h"
+#include "node/config/limits/borrowing.h"
 #include "node/core/limit_map.h"
 #include "rpc/api/response.h"
 #include "rpc/msgpack/frame.h"
@@ -123,6 +124,24 @@ static bool suit_older_nodes(const struct hr_members *members, const struct hr_l
     return is_allowed;
 }
 
+/* Checks each borrower that is put, or whose lender is. One whose lender was deleted must not block other puts. */
+static bool have_lenders(const struct hr_limit_set *set, const struct puts *puts, struct hr_problem *problem)
+{
+    for (const struct hr_limit *limit = set->limits; limit < set->limits + set->limit_count; limit++) {
+        for (uint32_t i = 0; limit->borrow_from.bytes > 0 && i < puts->count; i++) {
+            const struct hr_span name = puts->changes[i].name;
+            bool is_concerned = hr_span_equal(name, limit->name) || hr_span_equal(name, limit->borrow_from);
+            const char *fault = is_concerned ? hr_borrowing_fault(limit, set->limits, set->limit_count) : NULL;
+            if (fault != NULL) {
+                hr_problem_what(problem, "%.*s borrows from \"%.*s\", which %s", (int)limit->name.bytes, limit->name.at,
+                                (int)limit->borrow_from.bytes, limit->borrow_from.at, fault);
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
 /* Returns the changes, which last until the next call. NULL: nothing was changed, and the error has been packed. */
 static const struct puts *put(struct hr_control *control, struct hr_values limits, uint64_t msgid, struct hr_now now,
                               struct hr_packer *out)
@@ -140,7 +159,7 @@ static const struct puts *put(struct hr_control *control, struct hr_values limit
         return NULL;
     }
     const struct hr_limit_set *set = hr_catalog_prepare_staged(control->catalog, &problem);
-    if (!hr_limits_are_acceptable(control, set, &problem) ||
+    if (!hr_limits_are_acceptable(control, set, &problem) || !have_lenders(set, &puts, &problem) ||
         !suit_older_nodes(hr_core_members(control->cores[0]), set, &puts, &problem)) {
         hr_pack_failure(out, msgid, HR_CODE_INVALID_ARGUMENT, problem.what);
         return NULL;

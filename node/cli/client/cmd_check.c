@@ -9,6 +9,7 @@ static const struct hr_request_command check = {
                    "\n"
                    "Asks a node to decide one request. If it is allowed, its cost is consumed.\n" HR_ATTRIBUTES_HELP,
     .cost = "what the request costs (default 1)",
+    .max_wait = "admit it with a delay if its tokens come within this time",
     .id = "the same ID within 60 s gets the same answer and consumes nothing",
     .help.after = "Exit status: 0 allowed, 1 denied, 2 wrong usage, 3 the node did not answer.\n",
 };

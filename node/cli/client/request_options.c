@@ -31,16 +31,28 @@ static bool parse_limits(const char *text, void *to)
     }
 }
 
+static bool parse_ms(const char *text, uint64_t *ret_ms)
+{
+    int64_t us = 0;
+    if (!hr_duration_parse(hr_span_of(text), &us)) {
+        return false;
+    }
+    *ret_ms = (uint64_t)hr_ms_ceil(us * HR_NS_PER_US);
+    return true;
+}
+
 static bool parse_age(const char *text, void *to)
 {
     struct hr_params *params = to;
-    int64_t age_us = 0;
-    if (!hr_duration_parse(hr_span_of(text), &age_us)) {
-        return false;
-    }
     params->present |= HR_PARAM_BIT(HR_PARAM_AGE_MS);
-    params->age_ms = (uint64_t)hr_ms_ceil(age_us * HR_NS_PER_US);
-    return true;
+    return parse_ms(text, &params->age_ms);
+}
+
+static bool parse_max_wait(const char *text, void *to)
+{
+    struct hr_params *params = to;
+    params->present |= HR_PARAM_BIT(HR_PARAM_MAX_WAIT_MS);
+    return parse_ms(text, &params->max_wait_ms);
 }
 
 static bool parse_status(const char *text, void *to)
@@ -61,6 +73,8 @@ int hr_request_parse(const struct hr_request_command *command, int argc, char **
          .must = "be 1 to " HR_LITERAL(HR_SELECTED_MAX) " names of limits, with commas between them",
          .is_required = command->required == HR_PARAM_BIT(HR_PARAM_LIMITS)},
         {"age", "TIME", command->age, .parse = parse_age, .to = ret_params,
+         .must = "be a time with a unit, such as 250ms or 90s"},
+        {"max-wait", "TIME", command->max_wait, .parse = parse_max_wait, .to = ret_params,
          .must = "be a time with a unit, such as 250ms or 90s"},
         {"status", "STATUS", command->status, .parse = parse_status, .to = ret_params,
          .must = "be a number from 0 to 999, such as 503, or timeout",

@@ -8,8 +8,8 @@
 
 struct hr_request_command {
     struct hr_help help;
-    const char *cost, *limits, *age, *status, *id; /* the help of each option that the command takes */
-    uint64_t required;                             /* HR_PARAM_BIT of cost, limits or status; or 0 */
+    const char *cost, *limits, *age, *max_wait, *status, *id; /* the help of each option that the command takes */
+    uint64_t required;                                        /* HR_PARAM_BIT of cost, limits or status; or 0 */
 };
 
 /* Reads the options, as hr_ask_parse does, and the attributes. Returns an exit status. */

@@ -86,6 +86,7 @@ static bool read_field(struct hr_cases_reader *r, enum hr_op_field field, hr_doc
 {
     struct hr_request *request = &step->op.request;
     const char *name = hr_op_field_name(field);
+    uint64_t max_wait_ms = 0;
     struct hr_span text;
     switch ((unsigned)field) {
     case HR_FIELD_ATTRIBUTES:
@@ -94,6 +95,12 @@ static bool read_field(struct hr_cases_reader *r, enum hr_op_field field, hr_doc
         return hr_doc_number(r->doc, node, name, HR_COST_MAX, &request->cost, r->problem);
     case HR_FIELD_AGE_MS:
         return hr_doc_number(r->doc, node, name, HR_AGE_MS_MAX, &request->age_ms, r->problem);
+    case HR_FIELD_MAX_WAIT_MS:
+        if (!hr_doc_number(r->doc, node, name, HR_COST_MAX, &max_wait_ms, r->problem)) {
+            return false;
+        }
+        hr_op_set_max_wait(&step->op, max_wait_ms);
+        return true;
     case HR_FIELD_PEEK:
         return hr_doc_bool(r->doc, node, name, &request->peek, r->problem);
     case HR_FIELD_LIMITS:

@@ -6,7 +6,7 @@
 #define F(field) (1U << HR_FIELD_##field)
 
 static const struct hr_op_form forms[HR_OP_KIND_COUNT] = {
-    [HR_OP_CHECK] = {"check", NULL, F(ATTRIBUTES), F(COST) | F(PEEK) | F(LIMITS) | F(ID)},
+    [HR_OP_CHECK] = {"check", NULL, F(ATTRIBUTES), F(COST) | F(PEEK) | F(LIMITS) | F(ID) | F(MAX_WAIT_MS)},
     [HR_OP_RELEASE] = {"release", "released", F(LINE), 0},
     [HR_OP_RENEW] = {"renew", "renewed", F(LINE), 0},
     [HR_OP_CHARGE] = {"charge", "charged", F(ATTRIBUTES), F(COST) | F(LIMITS) | F(ID)},
@@ -71,6 +71,13 @@ bool hr_op_parse_status(struct hr_span text, uint16_t *ret_status)
     }
     *ret_status = (uint16_t)status;
     return true;
+}
+
+void hr_op_set_max_wait(struct hr_op *op, uint64_t max_wait_ms)
+{
+    op->request.has_max_wait = true;
+    op->request.may_wait = max_wait_ms > 0;
+    op->request.max_wait_ms = max_wait_ms < UINT32_MAX ? (uint32_t)max_wait_ms : UINT32_MAX;
 }
 
 bool hr_op_set_text(struct hr_op *op, enum hr_op_field field, struct hr_span text, struct hr_problem *ret_problem)

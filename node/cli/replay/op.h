@@ -15,21 +15,22 @@
 
 #define HR_OP_AT_US_MAX (HR_TIME_NS_MAX / HR_NS_PER_US)
 
-#define HR_OP_FIELD_LIST(X)     \
-    X(ATTRIBUTES, "attributes") \
-    X(COST, "cost")             \
-    X(PEEK, "peek")             \
-    X(LIMITS, "limits")         \
-    X(ID, "id")                 \
-    X(AGE_MS, "age_ms")         \
-    X(STATUS, "status")         \
-    X(NAME, "name")             \
-    X(VALUE, "value")           \
-    X(VALUES, "values")         \
-    X(TTL, "ttl")               \
-    X(LIMIT, "limit")           \
-    X(AMOUNT, "amount")         \
-    X(NOTE, "note")             \
+#define HR_OP_FIELD_LIST(X)       \
+    X(ATTRIBUTES, "attributes")   \
+    X(COST, "cost")               \
+    X(PEEK, "peek")               \
+    X(LIMITS, "limits")           \
+    X(ID, "id")                   \
+    X(AGE_MS, "age_ms")           \
+    X(STATUS, "status")           \
+    X(NAME, "name")               \
+    X(VALUE, "value")             \
+    X(VALUES, "values")           \
+    X(TTL, "ttl")                 \
+    X(LIMIT, "limit")             \
+    X(AMOUNT, "amount")           \
+    X(NOTE, "note")               \
+    X(MAX_WAIT_MS, "max_wait_ms") \
     X(LINE, "line")
 
 enum hr_op_field {
@@ -83,6 +84,9 @@ const char *hr_op_field_name(enum hr_op_field field);
 /* Below, false comes with ret_problem's `what` filled in. */
 
 bool hr_op_kind_parse(struct hr_span name, enum hr_op_kind *ret_kind, struct hr_problem *ret_problem);
+
+/* As the parameter max_wait_ms of a check does. */
+void hr_op_set_max_wait(struct hr_op *op, uint64_t max_wait_ms);
 
 /* Reads a field that is neither a map, a list, a flag nor a plain number from its text. */
 bool hr_op_set_text(struct hr_op *op, enum hr_op_field field, struct hr_span text, struct hr_problem *ret_problem);

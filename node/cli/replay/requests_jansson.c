@@ -237,6 +237,7 @@ static bool read_text_field(struct reading *r, enum hr_op_field field, const jso
 static bool read_field(struct reading *r, enum hr_op_field field, json_t *value)
 {
     struct hr_request *request = &r->op.request;
+    uint64_t max_wait_ms = 0;
     switch ((unsigned)field) {
     case HR_FIELD_ATTRIBUTES:
         return read_attributes(r, value);
@@ -244,6 +245,12 @@ static bool read_field(struct reading *r, enum hr_op_field field, json_t *value)
         return read_whole(r, value, "cost", HR_COST_MAX, &request->cost);
     case HR_FIELD_AGE_MS:
         return read_whole(r, value, "age_ms", HR_COST_MAX, &request->age_ms);
+    case HR_FIELD_MAX_WAIT_MS:
+        if (!read_whole(r, value, "max_wait_ms", HR_COST_MAX, &max_wait_ms)) {
+            return false;
+        }
+        hr_op_set_max_wait(&r->op, max_wait_ms);
+        return true;
     case HR_FIELD_PEEK:
         request->peek = json_is_true(value);
         return json_is_boolean(value) || refuse(r, "peek must be true or false");

@@ -69,6 +69,10 @@ static bool check_combinations(struct hr_limits_reader *r, const hr_doc_node *fi
     } checks[] = {
         {HR_FIELD_DURABILITY, limit->durability == HR_RESERVED && hr_algorithm_has_twin(limit->rule.algorithm),
          "a retry_budget cannot be reserved: it has no fixed amount to reserve"},
+        {HR_FIELD_BORROW_FROM, !hr_algorithm_is_token_bucket(limit->rule.algorithm),
+         "borrow_from needs a token_bucket"},
+        {HR_FIELD_BORROW_FROM, limit->count_denied || limit->penalty != NULL,
+         "borrow_from does not go with count_denied or a penalty: its denials depend on what other keys use"},
         {HR_FIELD_CANARY, limit->mode == HR_SHADOW,
          "canary enforces a part of the keys, and \"mode: shadow\" none; remove one of them"},
         {HR_FIELD_WARN_AT, limit->warn_ppm == 0, "warn_at must be above 0%"},
@@ -180,6 +184,7 @@ bool hr_limits_read_limit(struct hr_limits_reader *r, hr_doc_node node, struct h
     if (!hr_doc_fields(r->doc, node, &keys, fields, r->problem)) {
         return false;
     }
+    hr_doc_node lender = fields[HR_FIELD_BORROW_FROM];
     *ret_name = fields[HR_FIELD_NAME];
     return read_name(r, node, fields[HR_FIELD_NAME], limit) &&
            hr_limits_read_description(r, fields[HR_FIELD_DESCRIPTION], &limit->description) &&
@@ -187,6 +192,7 @@ bool hr_limits_read_limit(struct hr_limits_reader *r, hr_doc_node node, struct h
            read_selection(r, fields, limit) && hr_limits_read_cost(r, fields[HR_FIELD_COST], limit) &&
            hr_limits_read_overrides(r, fields[HR_FIELD_OVERRIDES], limit) &&
            hr_limits_read_own_amount(r, fields[HR_FIELD_AMOUNT], limit) &&
+           (lender == 0 || hr_limits_read_name(r, lender, "borrow_from", &limit->borrow_from)) &&
            hr_limits_read_penalty(r, fields[HR_FIELD_PENALTY], limit) && check_combinations(r, fields, limit) &&
            (!hr_limit_is_strict(limit) || check_strict(r, fields, limit)) &&
            check_on_full(r, fields[HR_FIELD_ON_FULL], limit) && read_shard_by(r, fields[HR_FIELD_SHARD_BY], limit);

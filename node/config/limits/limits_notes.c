@@ -8,6 +8,7 @@
 #include "base/u128.h"
 #include "limiter/algorithm/algorithm.h"
 #include "limiter/policy/overlap.h"
+#include "node/config/limits/borrowing.h"
 #include "node/config/limits/notes_patterns.h"
 #include "node/text/time_text.h"
 #include "region/global/strict/keeper/cap_rules.h"
@@ -359,6 +360,7 @@ void hr_notes_add_limits(struct hr_notes *notes, const struct hr_limits_file *fi
         note_numbers(notes, &file->limits[i], region_count);
         note_high_costs(notes, &file->limits[i]);
         note_conditions(notes, file, &file->limits[i]);
+        hr_notes_add_borrowing(notes, file, &file->limits[i]);
     }
     note_placement(notes, file);
     if (region_count == 1) {

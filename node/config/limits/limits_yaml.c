@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
+#include "node/config/limits/borrowing.h"
 #include "node/config/limits/limits_reader.h"
 #include "node/text/file_bytes.h"
 
@@ -67,6 +68,19 @@ static bool read_limits(struct hr_limits_reader *r, hr_doc_node list, struct hr_
     return true;
 }
 
+static bool check_lenders(struct hr_limits_reader *r, hr_doc_node list, const struct hr_limits_file *file)
+{
+    const struct hr_limit *limit = file->limits;
+    for (hr_doc_node item = hr_doc_first(r->doc, list); item != 0; item = hr_doc_next(r->doc, item), limit++) {
+        const char *fault = hr_borrowing_fault(limit, file->limits, file->limit_count);
+        if (fault != NULL) {
+            return hr_limits_fault(r, item, "borrow_from: \"%.*s\" %s", hr_doc_shown(limit->borrow_from),
+                                   limit->borrow_from.at, fault);
+        }
+    }
+    return true;
+}
+
 static bool read_limit_list(struct hr_limits_reader *r, hr_doc_node list, struct hr_limits_file *file)
 {
     if (!hr_doc_expect(r->doc, list, HR_DOC_LIST, "limits", r->problem)) {
@@ -79,7 +93,7 @@ static bool read_limit_list(struct hr_limits_reader *r, hr_doc_node list, struct
     struct hr_limit *limits = hr_limits_take(r, list, count, sizeof(*limits));
     file->limit_count = count;
     file->limits = limits;
-    return limits != NULL && read_limits(r, list, limits);
+    return limits != NULL && read_limits(r, list, limits) && check_lenders(r, list, file);
 }
 
 /* A section whose entries have all been commented out is no section. */

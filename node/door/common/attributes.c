@@ -162,7 +162,7 @@ static void pack_check(struct hr_packer *params, const struct hr_gateway_request
     }
     hr_pack_text(params, HR_SPAN("windows"));
     hr_pack_bool(params, true);
-    hr_pack_text(params, HR_SPAN("max_wait_ms"));
+    hr_pack_text(params, HR_SPAN("max_delay_ms"));
     hr_pack_whole(params, from->config->max_delay_ns / HR_NS_PER_MS);
 }
 

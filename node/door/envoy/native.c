@@ -283,7 +283,7 @@ static void pack_costs(const struct hr_envoy_request *request, enum hr_method me
         hr_pack_bool(params, is_look);
         hr_pack_text(params, HR_SPAN("windows"));
         hr_pack_bool(params, true);
-        pack_whole_pair(params, HR_SPAN("max_wait_ms"), 0); /* Envoy cannot delay a request */
+        pack_whole_pair(params, HR_SPAN("max_delay_ms"), 0); /* Envoy cannot delay a request */
     }
 }
 

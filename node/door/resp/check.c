@@ -19,7 +19,7 @@ void hr_resp_check(const struct hr_resp_command *command)
     }
     struct hr_packer params = hr_channel_begin_call(session->channel);
     hr_pack_map(&params, 3);
-    hr_pack_text(&params, HR_SPAN("max_wait_ms"));
+    hr_pack_text(&params, HR_SPAN("max_delay_ms"));
     hr_pack_whole(&params, session->channel->config->api.max_delay_ns / HR_NS_PER_MS);
     hr_pack_text(&params, HR_SPAN("cost"));
     hr_pack_whole(&params, (uint64_t)cost);

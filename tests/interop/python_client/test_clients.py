@@ -57,6 +57,17 @@ class Methods(NodeCase):
         self.assertEqual(self.remaining("ten", **key), 10)
 
     @with_both_clients
+    def test_waiting_for_tokens(self, connect):
+        client, key, day = connect(), {"ten": new_key()}, 86400
+        self.assertEqual(client.check(key, cost=10, max_wait=day).delay, 0)
+        self.assertFalse(client.check(key, max_delay=day))
+        self.assertAlmostEqual(client.check(key, max_wait=day).delay, day, delta=600)
+        denied, delayed = client.check_many([{"attributes": key, "max_wait": days * day} for days in (1, 2)])
+        self.assertEqual((bool(denied), round(delayed.delay / day)), (False, 2))
+        turns = [client.throttle(key["ten"], "1/d", max_wait=day) for _ in range(3)]
+        self.assertEqual([(bool(turn), round(turn.delay / day)) for turn in turns], [(True, 0), (True, 1), (False, 0)])
+
+    @with_both_clients
     def test_throttle_and_raw_calls(self, connect):
         client, key = connect(), new_key()
         self.assertEqual([bool(client.throttle(key, "2/d", algorithm="sliding_log")) for _ in range(3)],

@@ -1,6 +1,7 @@
 /* client_shell [OPTION=VALUE...]: makes one call of libheadroom for each line of its input, and prints the outcome as
  * NAME=VALUE fields with tabs between them. A line is a call's name, a text (the attribute `k`, a lease or a method), a
- * number, and optionally an id. The text NULL leaves the attribute absent. */
+ * number, and optionally an id. The text NULL leaves the attribute absent. `wait` is a check with a max_wait_ms of a
+ * week. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -30,6 +31,7 @@ static void print_decision(const struct headroom_decision *decision)
     printf("allowed=%d\tdegraded=%d\tfailure=%d\tretry_after_ms=%" PRId64 "\t", decision->allowed, decision->degraded,
            (int)decision->failure, decision->retry_after_ms);
     printf("remembered=%d\t", decision->remembered);
+    printf("delay_ms=%" PRId64 "\t", decision->delay_ms);
     for (size_t i = 0; i < decision->limit_count; i++) {
         printf("%s=%" PRId64 "\t", decision->limits[i]->name, decision->limits[i]->remaining);
         if (decision->limits[i]->lease != NULL) {
@@ -42,10 +44,14 @@ static void run(struct headroom *client, const struct command *command)
 {
     const char *value = strcmp(command->text, "NULL") == 0 ? NULL : command->text;
     const struct headroom_attribute attributes[] = {{"k", value}, {"absent", NULL}};
-    const struct headroom_request request = {
-        .size = sizeof(request), .attributes = attributes, .attribute_count = 2, .id = command->id};
+    bool waits = strcmp(command->name, "wait") == 0;
+    const struct headroom_request request = {.size = sizeof(request),
+                                             .attributes = attributes,
+                                             .attribute_count = 2,
+                                             .id = command->id,
+                                             .max_wait_ms = waits ? 7 * 86400000 : 0};
     const struct headroom_decision *decision = NULL;
-    const char *name = command->name;
+    const char *name = waits ? "check" : command->name;
     uint64_t cost = (uint64_t)command->number;
     int64_t ttl_ms = 0;
     bool done = false;

@@ -58,6 +58,13 @@ class Node(app.Case):
         self.assert_has(call("call", "status", 0), status=app.OK)
         self.assert_has(call("call", "nothing", 0), status=app.UNIMPLEMENTED)
 
+    def test_a_check_may_wait_for_tokens(self):
+        call = self.client(app.address(self.start()))
+        self.assert_has(call("wait", "k1", app.BURST), allowed=1, delay_ms=0)
+        self.assert_has(call("check", "k1", 1), allowed=0)
+        self.assertAlmostEqual(int(call("wait", "k1", 2).delay_ms), 2 * 86_400_000, delta=600_000)
+        self.assert_has(call("wait", "k1", 6), allowed=0)
+
     def test_a_lost_answer_is_not_charged_twice(self):
         node = self.start()
         for name, cost, spent in ("check", 5, 5), ("charge", 10, 15), ("refund", 3, 12):

@@ -37,6 +37,9 @@ limits:
   - {{name: trial, when: {{path: "/trial/*"}}, mode: shadow, {HOURLY}}}
   - {{name: bucket, key: [api_key], when: {{path: /bucket}}, rate: 24/d}}
   - {{name: backend, when: {{path: /bucket}}, quota: 3/year, hidden: true}}
+  - {{name: tenant, key: [api_key], when: {{path: /shared}}, rate: 1/d, borrow_from: pool}}
+  - {{name: pool, when: {{path: /shared}}, rate: 24/d, burst: 4, hidden: true}}
+  - {{name: quick, when: {{path: /quick}}, rate: 1/s}}
   - {{name: priced, when: {{path: /priced}}, cost: {{from: api_key}}, {HOURLY}}}
 """ + "".join(f"  - {{name: many-{i}, when: {{path: /many}}, algorithm: sliding_log, rate: {50 - i}/h}}\n"
               for i in range(20))
@@ -54,6 +57,18 @@ limits:
         self.assert_problem(third, 429, "per-key")
         self.assertEqual(int(third.headers["Retry-After"]), -(-third.json()["retry_after_ms"] // 1000))
         self.assertTrue(third.headers["RateLimit"].startswith(f'"per-key";r=0;t={third.headers["Retry-After"]}, '))
+
+    def test_a_borrower_sees_its_own_bucket_and_the_wait_for_a_loan(self):
+        _, loan, refused = (self.send(auth({"X-Api-Key": "t"}, "/v1/auth/shared")) for _ in range(3))
+        self.assertEqual((loan.status, loan.headers["RateLimit-Policy"]), (200, '"tenant";q=1;w=86400'))
+        self.assertRegex(loan.headers["RateLimit"], '^"tenant";r=0;')
+        self.assert_problem(refused, 429, "tenant")
+        self.assertIn(int(refused.headers["Retry-After"]), range(3500, 3601))
+        self.assertEqual(refused.headers["RateLimit"], f'"tenant";r=0;t={refused.headers["Retry-After"]}')
+
+    def test_a_client_cannot_ask_to_wait_for_tokens(self):
+        asked = auth({"max_wait_ms": "5000", "X-Max-Wait-Ms": "5000"}, "/v1/auth/quick?max_wait_ms=5000")
+        self.assertIn(429, self.statuses(*[asked] * 10))
 
     def test_headers_name_the_tightest_limits(self):
         policies = self.send(auth(target="/v1/auth/many")).headers["RateLimit-Policy"].split(", ")

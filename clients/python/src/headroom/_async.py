@@ -81,9 +81,9 @@ class AsyncClient:
         await self.aclose()
 
     async def _acquire(self, attributes: _methods.Attributes, cost: int = 1, limits: Sequence[str] | None = None,
-                       max_wait: float | None = None, other_path: bytes | None = None) -> tuple[Lease, Release]:
+                       max_delay: float | None = None, other_path: bytes | None = None) -> tuple[Lease, Release]:
         """Checks a request, and renews its slots until the returned function is called."""
-        check = _methods.check(self._core, attributes, cost=cost, limits=limits, max_wait=max_wait,
+        check = _methods.check(self._core, attributes, cost=cost, limits=limits, max_delay=max_delay,
                                other_path=other_path)
         lease = Lease(self._core, await self._run(check, on_cancel=self._release_unwanted))
         renewer = asyncio.create_task(self._renew(lease)) if lease._interval() else None

@@ -37,7 +37,7 @@ IDS_FULL = "too many request ids"
 # How an older node, or a newer one in its region, refuses the id of a throttle.
 NO_THROTTLE_IDS = ('unknown key "id"', "an older node of this region")
 # Keys that older nodes refuse and that a request can do without, by that refusal.
-HINTS = {f'unknown key "{key}"': key for key in ("id_ttl_ms", "windows", "max_wait_ms", "other_path")}
+HINTS = {f'unknown key "{key}"': key for key in ("id_ttl_ms", "windows", "max_wait_ms", "max_delay_ms", "other_path")}
 TIMEOUT_MAX = 59.0  # Nodes remember an id for a minute at most.
 PIPELINE_MAX = 256  # A node stops reading from a client that leaves many answers unread.
 RETURN_AFTER = 30.0  # Clients go back to their first node, so that the load evens out after a rolling restart.

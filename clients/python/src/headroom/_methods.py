@@ -21,18 +21,20 @@ class Check(TypedDict, total=False):
     limits: Sequence[str]
     peek: bool
     id: str | bytes
+    max_wait: float
 
 
 def check(core: Failover, /, attributes: Attributes, *, cost: int = 1, limits: Sequence[str] | None = None,
           peek: bool = False, id: str | bytes | None = None, max_wait: float | None = None,
-          other_path: str | bytes | None = None) -> Steps[Decision]:
+          max_delay: float | None = None, other_path: str | bytes | None = None) -> Steps[Decision]:
     """Decides a request, and charges `cost` if it is admitted.
 
     `limits` names the only limits that apply. `peek` charges nothing. The client's own retries need no `id`: give one
-    to get the same answer when you repeat the call within a minute. With `max_wait`, a leaky bucket denies what it
-    would delay for more than so many seconds. `other_path` is a second reading of the attribute `path`."""
+    to get the same answer when you repeat the call within a minute. With `max_wait`, buckets admit with a `delay` of up
+    to so many seconds, which the caller waits out. `max_delay` only bounds the delay of leaky buckets.
+    `other_path` is a second reading of the attribute `path`."""
     params = _select(attributes, limits, cost=cost, peek=peek or None, id=id, windows=True, other_path=other_path,
-                     max_wait_ms=None if max_wait is None else round(max_wait * 1000))
+                     max_wait_ms=_ms(max_wait), max_delay_ms=_ms(max_delay))
     return (yield from _decide(core, "check", params))
 
 
@@ -43,11 +45,12 @@ def check_many(core: Failover, /, requests: Iterable[Check]) -> Steps[list[Decis
 
 
 def throttle(core: Failover, /, key: str, rate: str, *, cost: int = 1, burst: int | None = None, peek: bool = False,
-             id: str | bytes | None = None, **more: str | bool) -> Steps[Decision]:
+             id: str | bytes | None = None, max_wait: float | None = None, **more: str | bool) -> Steps[Decision]:
     """Decides by a rate such as "10/m" that needs no configured limit. `more`: the method's other parameters.
 
-    `peek` and `id` are as in `check`. The `fail` option decides if the key's owner stays silent."""
-    params = {"key": key, "rate": rate, "cost": cost, "burst": burst, "peek": peek or None, "id": id, **more}
+    `peek`, `id` and `max_wait` are as in `check`. The `fail` option decides if the key's owner stays silent."""
+    params = {"key": key, "rate": rate, "cost": cost, "burst": burst, "peek": peek or None, "id": id,
+              "max_wait_ms": _ms(max_wait), **more}
     return (yield from _decide(core, "throttle", params))
 
 
@@ -60,7 +63,7 @@ def charge(core: Failover, /, attributes: Attributes, *, cost: int | None = None
 def refund(core: Failover, /, attributes: Attributes, *, cost: int = 1, limits: Sequence[str] | None = None,
            age: float | None = None, id: str | bytes | None = None) -> Steps[bool]:
     """Gives a cost back. With `age`, the seconds since the charge, nothing is credited to a later window."""
-    params = _select(attributes, limits, cost=cost, age_ms=None if age is None else round(age * 1000), id=id)
+    params = _select(attributes, limits, cost=cost, age_ms=_ms(age), id=id)
     return _confirmed(core, "refunded", (yield from core.call("refund", params)))
 
 
@@ -110,7 +113,13 @@ def _select(attributes: Attributes, limits: Sequence[str] | None, **more: object
 def _select_one_of_many(request: Check) -> dict[str, Any]:
     if "attributes" not in request:
         raise TypeError("each request of check_many has the form {'attributes': {...}}")
-    return _select(**dict[str, Any]({"limits": None, **request}), windows=True)
+    params = dict[str, Any]({"limits": None, **request})
+    max_wait_ms = _ms(params.pop("max_wait", None))
+    return _select(**params, windows=True, max_wait_ms=max_wait_ms)
+
+
+def _ms(seconds: float | None) -> int | None:
+    return None if seconds is None else round(seconds * 1000)
 
 
 def _is_outage(core: Failover, outcome: object) -> bool:

@@ -124,12 +124,12 @@ class RateLimitMiddleware:
     async def _acquire(self, scope: Scope, attributes: Attributes, more: Attributes) -> tuple[Lease, Release]:
         """An allow rule must hold for the literal path too. It has charged nothing, so that check takes its place."""
         target = b"/" if "path" in more else self._raw_values(scope)["path"]
-        lease, release = await self.client._acquire(attributes, max_wait=self._max_delay,
+        lease, release = await self.client._acquire(attributes, max_delay=self._max_delay,
                                                     other_path=_normalize.other_path(target))
         if lease.decision and lease.decision.reason == "rule" and "path" not in more:
             literal = _normalize.literal_path(target)
             if literal != attributes["path"]:
-                return await self.client._acquire({**attributes, "path": literal}, max_wait=self._max_delay)
+                return await self.client._acquire({**attributes, "path": literal}, max_delay=self._max_delay)
         return lease, release
 
     def _headers(self, decision: Decision) -> Headers:

@@ -71,7 +71,7 @@ static void open_core(struct cluster *cluster, uint32_t index)
         .is_alone = !are_nodes,
         .first = are_nodes ? NULL : cluster->cores[0],
         .rng_seed = hr_rng_next(&cluster->rng),
-        .calls_max = 256,
+        .calls_max = 2048,
     };
     (void)snprintf(config.self.name, sizeof(config.self.name), "eu-%u", index);
     (void)snprintf(config.self.gossip, sizeof(config.self.gossip), "tcp://node:%u", index);
@@ -122,7 +122,7 @@ static void run_until_quiet(struct cluster *cluster)
                 hr_core_tick_region(cluster->cores[i], cluster->now);
                 hr_core_tick(cluster->cores[i], cluster->now);
             }
-            any |= drain(cluster, i);
+            any |= drain(cluster, i) || hr_core_deadline(cluster->cores[i]) <= cluster->now.steady;
         }
     }
 }

@@ -18,6 +18,19 @@ static const char limits_text[] =
     "- {name: slots, key: [h], algorithm: concurrency, slots: 4, ttl: 900ms}\n"
     "- {name: shadow, key: [a], when: {a: x}, algorithm: token_bucket, rate: 1/s, mode: shadow}\n";
 
+/* Half of the requests for these have max_wait_ms. */
+static const char sharing_text[] =
+    "limits:\n"
+    "- {name: tenant, key: [a], rate: 2/s, burst: 3, borrow_from: backend}\n"
+    "- {name: backend, rate: 120/s, burst: 41}\n"
+    "- {name: org, key: [b], rate: 9/s, burst: 8}\n"
+    "- {name: user, key: [b, c], rate: 1/s, borrow_from: org, warn_at: 50%}\n"
+    "- {name: trial, key: [d], rate: 1/s, borrow_from: backend, mode: shadow}\n"
+    "- {name: leaky, key: [e], algorithm: leaky_bucket, rate: 9/s, burst: 5}\n"
+    "- {name: counted, key: [f], algorithm: fixed_window, rate: 9/s, count_denied: true}\n"
+    "- {name: paced, key: [g], rate: 7/s, burst: 3}\n"
+    "- {name: slots, key: [h], slots: 4, ttl: 300ms}\n";
+
 /* All of these take the fast path, several at a time. The first is never the anchor of an id beside a key. */
 static const char plain_text[] = "limits:\n"
                                  "- {name: some, when: {d: x}, rate: 5/s}\n"
@@ -170,7 +183,7 @@ static void ask_with_retry(struct cluster *cluster, struct hr_params *params, ui
     }
 }
 
-static void compare_with_replay(struct cluster *cluster, uint64_t seed, bool has_delays)
+static void compare_with_replay(struct cluster *cluster, uint64_t seed, bool has_delays, bool waits)
 {
     static struct hr_params params;
     struct hr_problem problem;
@@ -181,6 +194,10 @@ static void compare_with_replay(struct cluster *cluster, uint64_t seed, bool has
     for (uint32_t i = 1; i <= 2000; i++) {
         advance(cluster, hr_rng_below(&rng, 20000));
         draw_request(&rng, &params);
+        if (waits && hr_rng_chance(&rng, 1, 2)) {
+            params.present |= BIT(MAX_WAIT_MS);
+            params.max_wait_ms = hr_rng_below(&rng, 400);
+        }
         const struct hr_op op = {
             .kind = HR_OP_CHECK, .at_us = cluster->now.steady / 1000, .request = hr_params_request(&params, i)};
         struct hr_replay_outcome outcome;
@@ -237,10 +254,13 @@ static void run_route(enum route route)
     for (uint64_t seed = 1; seed <= 4; seed++) {
         print_message("seed %u\n", (unsigned)seed);
         open_cluster(&cluster, route, limits_text, seed);
-        compare_with_replay(&cluster, seed, true);
+        compare_with_replay(&cluster, seed, true, false);
+        close_cluster(&cluster);
+        open_cluster(&cluster, route, sharing_text, seed);
+        compare_with_replay(&cluster, seed, true, true);
         close_cluster(&cluster);
         open_cluster(&cluster, route, plain_text, seed);
-        compare_with_replay(&cluster, seed, false);
+        compare_with_replay(&cluster, seed, false, false);
         close_cluster(&cluster);
         open_cluster(&cluster, route, policy_text, seed);
         compare_with_one_limiter(&cluster, seed);

@@ -1,4 +1,4 @@
-/* Requests that would wait: for a leaky bucket beyond max_wait_ms, or for other requests' holds beyond their deadline.
+/* Requests that would wait: for a leaky bucket beyond max_delay_ms, or for other requests' holds beyond their deadline.
  * Each test runs over many keys, so that the counters are on every combination of cores. */
 #include "node/core/core_state.h"
 #include "tests/unit/node/core/route_cluster.h"
@@ -22,12 +22,12 @@ static void add(struct hr_params *params, const char *name, uint32_t key)
         (struct hr_attribute){hr_span_of(name), {&"0123456789abcdef"[key], 1}};
 }
 
-static struct hr_params *params_for(const char *name, uint32_t key, uint64_t max_wait_ms)
+static struct hr_params *params_for(const char *name, uint32_t key, uint64_t max_delay_ms)
 {
     static struct hr_params params;
-    params = (struct hr_params){.present = BIT(ATTRIBUTES) | BIT(COST) | BIT(MAX_WAIT_MS) | BIT(WINDOWS),
+    params = (struct hr_params){.present = BIT(ATTRIBUTES) | BIT(COST) | BIT(MAX_DELAY_MS) | BIT(WINDOWS),
                                 .cost = 1,
-                                .max_wait_ms = max_wait_ms,
+                                .max_delay_ms = max_delay_ms,
                                 .windows = true};
     add(&params, name, key);
     return &params;
@@ -59,7 +59,7 @@ static void expect_queue_of_three(uint32_t key)
     params->cost = 0;
     assert_int_equal(check(key, params)->delay_ms, 120000);
     params->cost = 1;
-    params->present &= ~BIT(MAX_WAIT_MS);
+    params->present &= ~BIT(MAX_DELAY_MS);
     assert_int_equal(check(key, params)->delay_ms, 180000);
 }
 

@@ -469,16 +469,17 @@ static void a_rate_of_zero_denies_all(void **state)
 static void terms_survive_the_wire(void **state)
 {
     (void)state;
-    const struct hr_terms terms = {HR_COST_MAX, 250, 31, true, true, true, true, true, UINT32_MAX, HR_COST_MAX};
+    const struct hr_terms terms = {HR_COST_MAX,     250,        31,         true, true, true, true, true,
+                                   HR_TERM_OPTIONS, UINT32_MAX, HR_COST_MAX};
     uint8_t bytes[HR_TERMS_BYTES_MAX];
     struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
     hr_terms_write(&out, &terms);
     struct hr_le_reader in = hr_le_reader_of((struct hr_span){(const char *)bytes, out.used});
     const struct hr_terms read = hr_terms_read(&in);
     assert_true(hr_le_is_at_end(&in) && read.cost == terms.cost && read.override == 250 && read.anchor_day == 31);
-    assert_true(read.has_cost && read.is_retry && read.is_shadow);
+    assert_true(read.has_cost && read.is_retry && read.is_shadow && read.options == HR_TERM_OPTIONS);
     assert_true(read.has_max_wait && read.max_wait_ms == UINT32_MAX && read.has_amount && read.amount == HR_COST_MAX);
-    bytes[sizeof(bytes) - 1 - sizeof(uint32_t) - sizeof(uint64_t)] = 32; /* the anchor day */
+    bytes[sizeof(bytes) - 2 - sizeof(uint32_t) - sizeof(uint64_t)] = 32; /* the anchor day */
     in = hr_le_reader_of((struct hr_span){(const char *)bytes, out.used});
     (void)hr_terms_read(&in);
     assert_true(in.failed);

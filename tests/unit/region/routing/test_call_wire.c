@@ -144,7 +144,7 @@ static void put_held_policy(struct hr_le_writer *out)
 
 static void put_outcome(struct hr_le_writer *out)
 {
-    const struct hr_wire_outcome outcome = {SERIAL, HR_OUTCOME_ABORT, true};
+    const struct hr_wire_outcome outcome = {SERIAL, HR_OUTCOME_ABORT, true, 0};
     hr_wire_put_outcome(out, &outcome);
 }
 

@@ -56,6 +56,7 @@ static const struct {
     [HR_FIELD_CAP] = {RATE "scope: global, cap: loose", HR_PATH_FAST},
     [HR_FIELD_ON_PARTITION] = {RATE "scope: global, cap: loose, on_partition: whole", HR_PATH_FAST},
     [HR_FIELD_ON_FULL] = {RATE "on_full: refuse", HR_PATH_FAST},
+    [HR_FIELD_BORROW_FROM] = {RATE "borrow_from: b", HR_PATH_GENERAL},
     [HR_FIELD_HIDDEN] = {RATE "hidden: true", HR_PATH_FAST},
     [HR_FIELD_AMOUNT] = {RATE "amount: {from: rps, max: 10k}", HR_PATH_GENERAL},
 };

@@ -1,0 +1,134 @@
+"""borrow_from and max_wait_ms on three real nodes with default settings, and on two regions under loose caps."""
+import os
+import sys
+import time
+from collections import Counter
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "region"))
+import case  # noqa: E402  its folder is known only now
+import cluster  # noqa: E402
+import regions  # noqa: E402
+import rpc  # noqa: E402
+
+HOUR_MS = 3_600_000
+SLACK_MS = 300_000  # more than the test takes
+LIMITS = case.limits_file(
+    "name: backend, when: {tenant: '*'}, rate: 100/s",
+    "name: tenant, key: [tenant], rate: 25/s, borrow_from: backend",
+    "name: account, key: [account], rate: 1/10h",
+    "name: provider, key: [provider], rate: 1/h",
+    "name: kept, key: [kept], rate: 1/h, durability: reserved")
+LOOSE_LIMITS = case.limits_file(
+    "name: member, key: [org, user], rate: 2/100d, borrow_from: org, scope: global, cap: loose",
+    "name: org, key: [org], rate: 10/100d, scope: global, cap: loose",
+    "name: provider, key: [provider], rate: 1/h, scope: global, cap: loose")
+ROUND_S = 0.05
+KEYS = range(8)  # enough for every node to own some counters
+
+
+def hours(ms):
+    return (ms + SLACK_MS) // HOUR_MS
+
+
+def turn(node, peek=False, **attributes):
+    """After how many hours the call may be made; None if its owner was not heard."""
+    answer = node.ask("check", attributes=attributes, max_wait_ms=1000 * HOUR_MS, peek=peek)
+    return None if "degraded" in answer else hours(answer["delay_ms"])
+
+
+class Borrowing(case.Case):
+    def any_id(self):
+        return {"id": f"{self.dice.getrandbits(64):x}", "id_ttl_ms": 100}
+
+    def offer(self, pool, tenants, with_ids):
+        """Sends these tenants' requests every 50 ms. Returns what each was admitted and denied by the owners, and the
+        time in which the backend's refill could be used."""
+        admitted, denied, seconds = Counter(), Counter(), 0
+        for number in range(80):
+            began = time.monotonic()
+            checks = [case.check({"tenant": tenant}, **(self.any_id() if with_ids else {})) for tenant in tenants]
+            answers = pool.ask_all([(self.dice.randrange(3), "check", check) for check in checks])
+            time.sleep(max(0, began + ROUND_S - time.monotonic()))
+            if number >= 20 and all(isinstance(answer, dict) and "degraded" not in answer for answer in answers):
+                seconds += min(time.monotonic() - began, 2 * ROUND_S)
+                for tenant, answer in zip(tenants, answers):
+                    (admitted if answer["allowed"] else denied)[tenant] += 1
+        print(f"in {seconds:.2f} s: admitted {dict(admitted)}, denied {dict(denied)}")
+        self.assertGreater(seconds, 0)
+        return admitted, denied, seconds
+
+    def test_a_quiet_tenant_gets_its_rate_and_a_lone_one_everything(self):
+        pool = self.pool(self.region(LIMITS).start().nodes)
+        for with_ids in False, True:
+            admitted, denied, _ = self.offer(pool, ["a", "b", "c"] * 50 + ["quiet"], with_ids)
+            self.assertGreaterEqual(admitted["quiet"], 9 * denied["quiet"])  # a stall lets all bursts come at once
+            self.assertGreater(denied["a"], admitted["a"])
+            admitted, _, seconds = self.offer(pool, ["a"] * 50, with_ids)
+            self.assertGreater(admitted["a"], 75 * seconds)
+
+    def test_a_put_needs_a_lender(self):
+        node = self.region(LIMITS, size=1).start().nodes[0]
+        with self.assertRaisesRegex(rpc.Refused, 'INVALID_ARGUMENT.*"bakend", which is not the name of a limit'):
+            node.ask("limits.put", name="user", key="user", rate="1/s", borrow_from="bakend")
+        with self.assertRaisesRegex(rpc.Refused, 'tenant borrows from "backend", which is no token_bucket'):
+            node.ask("limits.put", name="backend", quota="1/day")
+        put = node.ask("limits.put", name="user", key="user", rate="1/s", borrow_from="backend")
+        self.assertEqual(put["borrow_from"], "backend")
+        self.assertIn("borrows from backend", node.ask("explain", attributes={"tenant": "a"})["text"])
+
+
+class Waiting(case.Case):
+    def test_calls_at_once_get_turns_of_their_own(self):
+        region = self.region(LIMITS, deadline="1s").start()
+        pool = self.pool(region.nodes)
+        accounts = range(30)
+        first = pool.ask_all([(0, "check", case.check({"account": account})) for account in accounts])
+        self.assertEqual(case.admitted(first), len(accounts))
+        answers = pool.ask_all([(account % 3, "check", case.check({"account": account, "provider": "mail"},
+                                                                  max_wait_ms=29 * HOUR_MS + SLACK_MS))
+                                for account in accounts])
+        self.assertEqual(case.admitted(answers), 20)
+        self.assertEqual(sorted(hours(answer["delay_ms"]) for answer in answers if answer["allowed"]),
+                         list(range(10, 30)))
+        with self.assertRaisesRegex(rpc.Refused, "INVALID_ARGUMENT: max_wait_ms"):
+            region.nodes[0].ask("throttle", key="k", rate="1/h", max_wait_ms=-1)
+
+    def test_debt_survives_a_handover_and_a_restart(self):
+        region = self.region(LIMITS, deadline="1s").start()
+        counters = [{name: key} for name in ("provider", "kept") for key in KEYS]
+
+        def expect_turns(what):
+            node = region.running()[0]
+            cluster.until(what, lambda: all(turn(node, True, **counter) is not None for counter in counters))
+            self.assertEqual([turn(node, True, **counter) for counter in counters], [4] * len(counters), what)
+
+        for counter in counters:
+            self.assertEqual([turn(self.dice.choice(region.nodes), **counter) for _ in range(4)], [0, 1, 2, 3])
+        region.nodes[2].stop()
+        region.settle()
+        expect_turns("after a handover")
+        for node in region.running():
+            node.stop()
+        region.start()
+        expect_turns("after a restart")
+
+
+class Loose(case.Case):
+    def test_loans_and_debt_count_in_the_other_region(self):
+        world = regions.World(case.OPTIONS.build, self.folder, LOOSE_LIMITS, names=("eu", "us"), size=1, deadline="5s")
+        self.enterContext(world).start()
+        here, there = world.nodes("eu")[0], world.nodes("us")[0]
+        cluster.until("the regions are linked", lambda: all(
+            (loose := node.ask("status")["loose"]) and loose["share_percent"] == 100 and
+            all(region["up"] for region in loose["regions"]) for node in (here, there)))
+        answers = [here.ask("check", attributes={"org": "o", "user": "ann"}) for _ in range(6)]
+        self.assertEqual([answer["allowed"] for answer in answers], [True] * 5 + [False])
+        self.assertEqual([turn(here, provider="mail") for _ in range(3)], [0, 1, 2])
+        cluster.until("the debt is known", lambda: turn(there, True, provider="mail") == 3)
+        cluster.until("the loans are known", lambda: not there.ask(
+            "check", attributes={"org": "o", "user": "ann"}, peek=True)["allowed"])
+        self.assertTrue(there.ask("check", attributes={"org": "o", "user": "bob"})["allowed"])
+
+
+if __name__ == "__main__":
+    case.main()

@@ -1,0 +1,500 @@
+/* borrow_from and max_wait_ms on every route, with many requests in flight at once. Tests run over several keys or
+ * seeds, so that the counters are on every combination of cores. */
+#include "node/core/core_state.h"
+#include "tests/unit/node/core/route_cluster.h"
+
+#define CALLS_MAX 8192
+#define KEYS 12
+#define STEP_US 100
+
+static const char limits_text[] = "limits:\n"
+                                  "- {name: backend, when: {t: '*'}, rate: 100/s}\n"
+                                  "- {name: tenant, key: [t], rate: 25/s, borrow_from: backend}\n"
+                                  "- {name: third, key: [u], quota: 1M/day}\n"
+                                  "- {name: pool, key: [p], rate: 1/s, burst: 10}\n"
+                                  "- {name: member, key: [p, m], rate: 1/10s, burst: 2, borrow_from: pool}\n"
+                                  "- {name: paced, key: [a], rate: 10/s, burst: 2}\n"
+                                  "- {name: slow, key: [b], rate: 3/s, burst: 1}\n"
+                                  "- {name: smooth, key: [c], algorithm: leaky_bucket, rate: 20/s, burst: 50}\n"
+                                  "- {name: cap, key: [s], rate: 5/s, scope: global}\n";
+
+struct answer {
+    bool is_there, allowed, degraded;
+    int64_t delay_ms, retry_after_ms;
+    hr_ns at;
+};
+
+static struct cluster cluster;
+static struct answer answers[CALLS_MAX];
+static uint32_t sent, answered;
+
+static void open_route(enum route route, uint64_t seed)
+{
+    open_cluster(&cluster, route, limits_text, seed);
+    memset(answers, 0, sizeof(answers));
+    sent = answered = 0;
+}
+
+static void add(struct hr_params *params, const char *name, uint64_t key)
+{
+    params->attributes[params->attribute_count++] =
+        (struct hr_attribute){hr_span_of(name), {&"0123456789abcdefghijklmnopqrstuv"[key], 1}};
+}
+
+static struct hr_params *params_for(const char *name, uint64_t key, uint64_t max_wait_ms)
+{
+    static struct hr_params params;
+    params = (struct hr_params){.present = BIT(ATTRIBUTES) | BIT(COST), .cost = 1, .max_wait_ms = max_wait_ms};
+    params.present |= max_wait_ms > 0 ? BIT(MAX_WAIT_MS) : 0;
+    add(&params, name, key);
+    return &params;
+}
+
+/* --- one request at a time --- */
+
+static void call(uint32_t core, enum hr_method method, const struct hr_params *params)
+{
+    send_call(&cluster, core % cluster.count, method, params);
+    for (uint32_t ms = 0; cluster.answer.wanted == 0; ms++) {
+        assert_true(ms < 1000);
+        advance(&cluster, 1000);
+    }
+}
+
+static const struct hr_response_decision *check(uint32_t core, const struct hr_params *params)
+{
+    call(core, HR_METHOD_CHECK, params);
+    return last_decision(&cluster);
+}
+
+/* --- many at a time --- */
+
+static void note_answer(uint32_t number, const struct hr_packer *out)
+{
+    cluster.answer = *out;
+    const struct hr_response_decision *got = last_decision(&cluster);
+    answers[number] =
+        (struct answer){true, got->allowed, got->degraded, got->delay_ms, got->retry_after_ms, cluster.now.steady};
+    cluster.answer.wanted = 0;
+    answered++;
+}
+
+/* Starts a check, and delivers no message yet. Returns its index in `answers`. */
+static uint32_t start(uint32_t core, const struct hr_params *params)
+{
+    char bytes[512];
+    struct hr_packer encoded = {.at = bytes, .room = sizeof(bytes)};
+    struct hr_packer out = {.at = cluster.frame, .room = sizeof(cluster.frame)};
+    hr_params_encode(params, &encoded);
+    assert_true(sent < CALLS_MAX);
+    struct hr_call one = {
+        .connection = 1, .msgid = sent, .method = HR_METHOD_CHECK, .params = hr_packer_bytes(&encoded)};
+    hr_core_prepare(cluster.cores[core % cluster.count], &one, 1);
+    if (hr_core_serve(cluster.cores[core % cluster.count], &one, cluster.now, &out) == HR_SERVED_ANSWERED) {
+        note_answer(sent, &out);
+    }
+    return sent++;
+}
+
+/* Gives each core one turn, so that a message takes up to STEP_US. */
+static void step(void)
+{
+    for (uint32_t i = 0; i < cluster.count; i++) {
+        struct hr_core *core = cluster.cores[i];
+        const struct hr_packer empty = {.at = cluster.frame, .room = sizeof(cluster.frame)};
+        struct hr_call done;
+        if (hr_core_deadline(core) <= cluster.now.steady) {
+            hr_core_tick_region(core, cluster.now);
+            hr_core_tick(core, cluster.now);
+        }
+        for (struct hr_packer out = empty; hr_core_next_answer(core, cluster.now, &out, &done); out = empty) {
+            note_answer((uint32_t)done.msgid, &out);
+        }
+        (void)drain(&cluster, i);
+    }
+    cluster.now.wall.ns = cluster.now.steady += (hr_ns)STEP_US * 1000;
+}
+
+static void finish_all(void)
+{
+    for (uint32_t steps = 0; answered < sent; steps++) {
+        assert_true(steps < 10000);
+        step();
+    }
+    run_until_quiet(&cluster);
+}
+
+/* --- borrowing --- */
+
+/* Every 50 ms, the first `greedy` tenants ask 50 times at once and tenant 3 once if is_quiet. The first second, in
+ * which the bursts are spent, is not counted. */
+static void offer(uint32_t greedy, bool is_quiet, bool has_id, uint32_t ret_admitted[4])
+{
+    static uint8_t tenants[CALLS_MAX];
+    for (uint32_t round = 0; round < 100; round++) {
+        hr_ns next = cluster.now.steady + 50 * HR_NS_PER_MS;
+        sent = answered = 0;
+        for (uint32_t i = 0; i < 50 * greedy + is_quiet; i++) {
+            uint32_t id = round << 16 | i;
+            tenants[i] = (uint8_t)(i < 50 * greedy ? i % greedy : 3);
+            struct hr_params *params = params_for("t", tenants[i], 0);
+            params->id = (struct hr_span){(const char *)&id, sizeof(id)};
+            params->id_ttl_ms = 1;
+            params->present |= has_id ? BIT(ID) | BIT(ID_TTL_MS) : 0;
+            (void)start((uint32_t)hr_rng_below(&cluster.rng, CORES_MAX), params);
+        }
+        finish_all();
+        for (uint32_t i = 0; i < sent; i++) {
+            assert_false(answers[i].degraded);
+            ret_admitted[tenants[i]] += round >= 20 && answers[i].allowed;
+        }
+        assert_true(cluster.now.steady < next);
+        advance(&cluster, (uint64_t)(next - cluster.now.steady) / 1000);
+    }
+}
+
+static void a_quiet_tenant_is_not_starved(void **state)
+{
+    (void)state;
+    for (enum route route = FAST; route <= NODES; route++) {
+        for (int has_id = 0; has_id <= 1; has_id++) {
+            uint32_t admitted[4] = {0};
+            open_route(route, 1);
+            offer(3, true, has_id, admitted);
+            assert_int_equal(admitted[3], 4 * 20);
+            assert_true(admitted[0] >= 4 * 25 - 1 && admitted[1] >= 4 * 25 - 1 && admitted[2] >= 4 * 25 - 1);
+            assert_in_range(admitted[0] + admitted[1] + admitted[2] + admitted[3], 375, 425);
+            close_cluster(&cluster);
+        }
+    }
+}
+
+static void a_lone_tenant_gets_all_of_the_lender(void **state)
+{
+    (void)state;
+    for (enum route route = FAST; route <= NODES; route++) {
+        uint32_t admitted[4] = {0};
+        open_route(route, 1);
+        offer(1, false, false, admitted);
+        assert_in_range(admitted[0], 398, 402);
+        close_cluster(&cluster);
+    }
+}
+
+static struct hr_params *member(uint32_t pool, uint32_t key)
+{
+    struct hr_params *params = params_for("p", pool, 0);
+    add(params, "m", key);
+    add(params, "u", pool);
+    return params;
+}
+
+static uint64_t tallied(uint32_t limit, bool denied)
+{
+    uint64_t sum = 0;
+    for (uint32_t i = 0; i < cluster.count; i++) {
+        const struct hr_tally tally = hr_limiter_tally(cluster.cores[i]->limiter, limit);
+        sum += denied ? tally.denied : tally.admitted - tally.returned;
+    }
+    return sum;
+}
+
+static void expect_loans(uint32_t pool)
+{
+    for (uint32_t i = 0; i < 5; i++) { /* two of its own, and three loans */
+        const struct hr_response_decision *got = check(i, member(pool, 0));
+        assert_true(got->allowed && got->rows[2].allowed && got->rows[2].retry_after_ms == 0);
+        assert_int_equal(got->rows[1].remaining, 9 - i);
+        assert_int_equal(got->rows[2].remaining, i == 0);
+        assert_int_equal(got->rows[2].reset_after_ms, i == 0 ? 10000 : 20000);
+    }
+    for (uint32_t core = 0; core < CORES_MAX; core++) {
+        const struct hr_response_decision *got = check(core, member(pool, 0));
+        assert_true(!got->allowed && hr_span_equal(got->decided_by, HR_SPAN("member")) && got->rows[1].allowed);
+        assert_int_equal(got->retry_after_ms, 1000); /* a loan comes before its own token */
+        assert_int_equal(got->rows[0].remaining, 1000000 - 5);
+        assert_int_equal(got->rows[1].remaining, 5);
+    }
+    for (uint32_t i = 0; i < 5; i++) {
+        assert_true(check(i, member(pool, 1 + i / 2))->allowed);
+    }
+    const struct hr_response_decision *capped = check(0, member(pool, 4));
+    assert_true(!capped->allowed && hr_span_equal(capped->decided_by, HR_SPAN("pool")));
+    assert_int_equal(check(1, member(pool, 0))->retry_after_ms, 6000);
+}
+
+static void a_loan_leaves_half_and_the_lender_is_a_hard_cap(void **state)
+{
+    (void)state;
+    for (enum route route = FAST; route <= NODES; route++) {
+        open_route(route, 1);
+        for (uint32_t pool = 0; pool < 2 * KEYS; pool++) {
+            expect_loans(pool);
+        }
+        assert_int_equal(tallied(4, false), 2 * KEYS * 10);
+        assert_int_equal(tallied(4, true), 2 * KEYS * 4);
+        close_cluster(&cluster);
+    }
+}
+
+static void charges_stop_at_a_borrower_in_debt(void **state)
+{
+    (void)state;
+    for (enum route route = FAST; route <= NODES; route++) {
+        open_route(route, 1);
+        for (uint32_t pool = 0; pool < KEYS; pool++) {
+            struct hr_params *params = member(pool, 0);
+            for (uint32_t i = 0; i < 5; i++) {
+                call(i, HR_METHOD_CHARGE, params);
+            }
+            params->cost = 0;
+            const struct hr_response_decision *got = check(0, params);
+            assert_true(got->allowed && got->rows[1].remaining == 5);
+            assert_int_equal(got->rows[2].reset_after_ms, 30000);
+        }
+        close_cluster(&cluster);
+    }
+}
+
+/* Whichever owner is silent, a tenant keeps a part of its rate, and gets no more than a loan would have given it. */
+static void the_fallback_keeps_a_borrower_within_bounds(void **state)
+{
+    (void)state;
+    uint32_t degraded_loans = 0, degraded_refusals = 0;
+    open_route(NODES, 1);
+    for (uint32_t pool = 0; pool < 2 * KEYS; pool++) {
+        uint32_t admitted = 0;
+        bool is_degraded = false;
+        cluster.is_deaf[2] = true;
+        for (uint32_t i = 0; i < 8; i++) {
+            struct hr_params *params = params_for("p", pool, 0);
+            add(params, "m", 0);
+            const struct hr_response_decision *got = check(0, params);
+            admitted += got->allowed;
+            is_degraded |= got->degraded;
+        }
+        assert_in_range(admitted, 1, 5);
+        degraded_loans += is_degraded && admitted == 5;
+        degraded_refusals += is_degraded && admitted <= 2;
+        cluster.is_deaf[2] = false;
+        for (uint32_t i = 0; i < 100; i++) {
+            advance(&cluster, 10000);
+        }
+    }
+    assert_true(degraded_loans > 0 && degraded_refusals > 0);
+    close_cluster(&cluster);
+}
+
+/* --- waiting --- */
+
+static void expect_five_calls(enum hr_method method, const struct hr_params *params)
+{
+    static const int64_t delays_ms[] = {0, 0, 100, 200};
+    for (uint32_t i = 0; i < COUNT(delays_ms); i++) {
+        call(i, method, params);
+        assert_int_equal(last_decision(&cluster)->action, i < 2 ? HR_ALLOW : HR_DELAY);
+        assert_int_equal(last_decision(&cluster)->delay_ms, delays_ms[i]);
+    }
+    for (uint32_t core = 0; core < CORES_MAX; core++) {
+        call(core, method, params);
+        assert_false(last_decision(&cluster)->allowed);
+        assert_int_equal(last_decision(&cluster)->retry_after_ms, 50);
+    }
+}
+
+static void five_calls_at_once_get_four_turns(void **state)
+{
+    (void)state;
+    for (enum route route = FAST; route <= NODES; route++) {
+        open_route(route, 1);
+        for (uint32_t key = 0; key < KEYS; key++) {
+            struct hr_params *params = params_for("a", key, 250);
+            add(params, "u", key);
+            expect_five_calls(HR_METHOD_CHECK, params);
+            assert_int_equal(last_decision(&cluster)->rows[0].remaining, 1000000 - 4);
+            params->key = params->attributes[0].value;
+            params->rate = HR_SPAN("10/s");
+            params->burst = 2;
+            params->present = BIT(KEY) | BIT(RATE) | BIT(BURST) | BIT(MAX_WAIT_MS);
+            expect_five_calls(HR_METHOD_THROTTLE, params);
+        }
+        close_cluster(&cluster);
+    }
+}
+
+static void debt_is_kept_through_retries_and_refunds(void **state)
+{
+    (void)state;
+    for (enum route route = FAST; route <= NODES; route++) {
+        open_route(route, 1);
+        for (uint32_t key = 0; key < KEYS; key++) {
+            struct hr_params *params = params_for("a", key, 1000);
+            add(params, "u", key);
+            for (uint32_t i = 0; i < 4; i++) {
+                (void)check(i, params);
+            }
+            params->id = params->attributes[0].value;
+            params->present |= BIT(ID);
+            for (uint32_t core = 0; core < CORES_MAX; core++) {
+                assert_int_equal(check(core, params)->delay_ms, 300);
+            }
+            params->present = BIT(ATTRIBUTES) | BIT(COST);
+            call(key, HR_METHOD_REFUND, params);
+            assert_int_equal(check(key, params)->retry_after_ms, 300);
+            params->max_delay_ms = 5000; /* as a gateway asks */
+            params->present |= BIT(MAX_DELAY_MS);
+            assert_int_equal(check(key, params)->retry_after_ms, 300);
+        }
+        close_cluster(&cluster);
+    }
+}
+
+static void a_strict_cap_refuses_waiting(void **state)
+{
+    (void)state;
+    struct hr_fault fault;
+    for (enum route route = FAST; route <= NODES; route++) {
+        open_route(route, 1);
+        struct hr_params *params = params_for("a", 0, 1000);
+        add(params, "s", 0);
+        call(0, HR_METHOD_CHECK, params);
+        assert_true(hr_unpack_error(last_answer(&cluster).error, &fault) && fault.code == HR_CODE_INVALID_ARGUMENT);
+        assert_int_equal(check(1, params_for("a", 0, 0))->rows[0].remaining, 1);
+        close_cluster(&cluster);
+    }
+}
+
+static void the_fallback_lets_requests_wait_in_turn(void **state)
+{
+    (void)state;
+    uint32_t degraded = 0;
+    open_route(NODES, 1);
+    for (uint32_t key = 0; key < KEYS; key++) {
+        hr_ns last = 0;
+        cluster.is_deaf[2] = true;
+        for (uint32_t i = 0; i < 4; i++) {
+            const struct hr_response_decision *got = check(0, params_for("b", key, 5000));
+            hr_ns at = cluster.now.steady + got->delay_ms * HR_NS_PER_MS;
+            assert_true(got->allowed && at - last >= 332 * HR_NS_PER_MS);
+            degraded += got->degraded;
+            last = at;
+        }
+        cluster.is_deaf[2] = false;
+        for (uint32_t i = 0; i < 100; i++) {
+            advance(&cluster, 10000);
+        }
+    }
+    assert_true(degraded > 0);
+    close_cluster(&cluster);
+}
+
+static const struct {
+    const char *attribute;
+    int64_t rate, burst; /* the burst of a leaky bucket is its queue: its calls are one by one */
+} buckets[] = {{"a", 10, 2}, {"b", 3, 1}, {"c", 20, 1}};
+
+static int8_t keys_of[CALLS_MAX][COUNT(buckets)]; /* -1: the call does not have the attribute */
+
+static int compare_times(const void *a, const void *b)
+{
+    return (*(const hr_ns *)a > *(const hr_ns *)b) - (*(const hr_ns *)a < *(const hr_ns *)b);
+}
+
+/* No interval has more calls than the burst and its refill, if it is lengthened by the rounding of a delay and the
+ * trip of an answer. */
+static bool conforms(size_t bucket, int8_t key)
+{
+    static hr_ns times[CALLS_MAX];
+    int64_t count = 0;
+    for (uint32_t i = 0; i < sent; i++) {
+        if (answers[i].allowed && keys_of[i][bucket] == key) {
+            times[count++] = answers[i].at + answers[i].delay_ms * HR_NS_PER_MS;
+        }
+    }
+    qsort(times, (size_t)count, sizeof(times[0]), compare_times);
+    for (int64_t first = 0; first < count; first++) {
+        for (int64_t last = first; last < count; last++) {
+            hr_ns span = times[last] - times[first] + 3 * HR_NS_PER_MS;
+            if ((last - first + 1 - buckets[bucket].burst) * HR_NS_PER_S > span * buckets[bucket].rate) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+static void start_any(struct hr_rng *rng)
+{
+    struct hr_params *params = params_for("u", hr_rng_below(rng, KEYS), 1 + hr_rng_below(rng, 3000));
+    for (size_t i = 0; i < COUNT(buckets); i++) {
+        keys_of[sent][i] = hr_rng_chance(rng, 2, 3) ? (int8_t)hr_rng_below(rng, i == 1 ? 6 : 2) : -1;
+        if (keys_of[sent][i] >= 0) {
+            add(params, buckets[i].attribute, (uint64_t)keys_of[sent][i]);
+        }
+    }
+    params->attributes[0] = params->attributes[params->attribute_count - 1]; /* mostly without the quota */
+    params->attribute_count -= params->attribute_count > 1;
+    (void)start((uint32_t)hr_rng_below(rng, CORES_MAX), params);
+}
+
+static bool delayed_calls_conform(enum route route, uint64_t seed)
+{
+    struct hr_rng rng = {seed};
+    uint32_t delayed = 0, denied = 0;
+    open_route(route, seed);
+    for (uint32_t round = 0; round < 60; round++) {
+        for (uint64_t left = 1 + hr_rng_below(&rng, 16); left > 0; left--) {
+            start_any(&rng);
+            if (hr_rng_chance(&rng, 1, 3)) {
+                step();
+            }
+        }
+        finish_all();
+        for (uint64_t left = hr_rng_below(&rng, 80); left > 0; left--) {
+            advance(&cluster, 10000);
+        }
+    }
+    for (uint32_t i = 0; i < sent; i++) {
+        assert_false(answers[i].degraded);
+        delayed += answers[i].delay_ms > 0;
+        denied += !answers[i].allowed;
+    }
+    assert_true(delayed > 100 && denied > 10);
+    bool do_all = true;
+    for (size_t bucket = 0; bucket < COUNT(buckets); bucket++) {
+        for (int8_t key = 0; key < 6; key++) {
+            do_all &= conforms(bucket, key);
+        }
+    }
+    close_cluster(&cluster);
+    return do_all;
+}
+
+static void delayed_calls_conform_to_every_bucket(void **state)
+{
+    (void)state;
+    for (enum route route = FAST; route <= NODES; route++) {
+        for (uint64_t seed = 1; seed <= 6; seed++) {
+            if (!delayed_calls_conform(route, seed)) {
+                fail_msg("route %d, seed %d", (int)route, (int)seed);
+            }
+        }
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_quiet_tenant_is_not_starved),
+        cmocka_unit_test(a_lone_tenant_gets_all_of_the_lender),
+        cmocka_unit_test(a_loan_leaves_half_and_the_lender_is_a_hard_cap),
+        cmocka_unit_test(charges_stop_at_a_borrower_in_debt),
+        cmocka_unit_test(the_fallback_keeps_a_borrower_within_bounds),
+        cmocka_unit_test(five_calls_at_once_get_four_turns),
+        cmocka_unit_test(debt_is_kept_through_retries_and_refunds),
+        cmocka_unit_test(a_strict_cap_refuses_waiting),
+        cmocka_unit_test(the_fallback_lets_requests_wait_in_turn),
+        cmocka_unit_test(delayed_calls_conform_to_every_bucket),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
