@@ -68,6 +68,21 @@ class Methods(NodeCase):
         self.assertEqual([(bool(turn), round(turn.delay / day)) for turn in turns], [(True, 0), (True, 1), (False, 0)])
 
     @with_both_clients
+    def test_overrides(self, connect):
+        client, key = connect(), {"ten": new_key()}
+        self.assertIsNone(client.get_override("ten", key))
+        made = client.set_override("ten", key, 3, ttl=3600, note="Acme")
+        self.assertEqual((made["ttl_ms"], client.get_override("ten", key)["note"]), (3_600_000, "Acme"))
+        self.assertEqual(client.check(key).limits[0].limit, 30)
+        for first in (0, 600):
+            client.call("overrides.set_many", items=[{"limit": "job", "attributes": {"job": f"own-{i}"}, "amount": i}
+                                                     for i in range(first, first + 600)])
+        self.assertEqual(sorted(one["amount"] for one in client.list_overrides("job")), list(range(1200)))
+        self.assertEqual([client.delete_override("ten", key) for _ in range(2)], [True, False])
+        with self.assertRaisesRegex(headroom.InvalidArgument, "attribute ten is in the key"):
+            client.set_override("ten", {}, 3)
+
+    @with_both_clients
     def test_throttle_and_raw_calls(self, connect):
         client, key = connect(), new_key()
         self.assertEqual([bool(client.throttle(key, "2/d", algorithm="sliding_log")) for _ in range(3)],

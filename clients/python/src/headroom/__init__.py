@@ -14,6 +14,7 @@ from ._failover import Options
 from ._headers import response_headers
 from ._lease import Lease
 from ._methods import Attributes, Check
+from ._overrides import Override
 from ._sync import Client
 
 __all__ = [
@@ -28,6 +29,7 @@ __all__ = [
     "Lease",
     "Limit",
     "Options",
+    "Override",
     "Unauthorized",
     "Unavailable",
     "response_headers",

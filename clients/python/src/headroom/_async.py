@@ -8,7 +8,7 @@ import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Coroutine, Iterable, Sequence
 from typing import Any, Concatenate, ParamSpec, Self, TypeAlias, TypeVar, Unpack, cast
 
-from . import _methods
+from . import _methods, _overrides
 from ._decision import Decision
 from ._errors import Denied
 from ._failover import Exchange, Failover, Options, Steps
@@ -47,6 +47,10 @@ class AsyncClient:
     report = _awaitable(_methods.report)
     renew = _awaitable(_methods.renew)
     release = _awaitable(_methods.release)
+    set_override = _awaitable(_overrides.set_override)
+    get_override = _awaitable(_overrides.get_override)
+    delete_override = _awaitable(_overrides.delete_override)
+    list_overrides = _awaitable(_overrides.list_overrides)
     call = _awaitable(_methods.call)
     pipeline = _awaitable(_methods.pipeline)
 

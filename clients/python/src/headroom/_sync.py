@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import Future
 from typing import Concatenate, ParamSpec, Self, TypeVar, Unpack
 
-from . import _methods
+from . import _methods, _overrides
 from ._errors import Denied
 from ._failover import Exchange, Failover, Options, Steps
 from ._lease import Lease
@@ -47,6 +47,10 @@ class Client:
     report = _blocking(_methods.report)
     renew = _blocking(_methods.renew)
     release = _blocking(_methods.release)
+    set_override = _blocking(_overrides.set_override)
+    get_override = _blocking(_overrides.get_override)
+    delete_override = _blocking(_overrides.delete_override)
+    list_overrides = _blocking(_overrides.list_overrides)
     call = _blocking(_methods.call)
     pipeline = _blocking(_methods.pipeline)
 
