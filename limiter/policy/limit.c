@@ -91,8 +91,7 @@ struct hr_rule hr_rule_scale(const struct hr_rule *rule, uint32_t ppm)
     hr_assert(ppm <= HR_SCALE_PPM_MAX);
     hr_assert(!hr_algorithm_has_twin(rule->algorithm));
     struct hr_rule result = *rule;
-    result.capacity =
-        scaled(rule->capacity, ppm, hr_algorithm_has_log(rule->algorithm) ? HR_LOG_LIMIT_MAX : HR_COST_MAX);
+    result.capacity = scaled(rule->capacity, ppm, hr_rule_capacity_max(rule));
     if (rule->rate > 0) {
         uint64_t stretch = denominator_of(rule->rate, ppm);
         if (rule->period_ns > HR_PERIOD_NS_MAX / stretch || rule->rate > HR_COST_MAX / stretch) {
