@@ -48,6 +48,12 @@ static uint32_t numbers_left(const struct hr_versions *versions)
     return versions->free_inline_count + (versions->inline_first > floor ? versions->inline_first - floor : 0);
 }
 
+/* Every key may come with an amount of its own, so the last quarter of the numbers is for shared versions. */
+static bool is_scarce(const struct hr_versions *versions)
+{
+    return numbers_left(versions) < versions->inline_end / 4;
+}
+
 static uint16_t take_number(struct hr_versions *versions)
 {
     uint16_t number = versions->free_inline;
@@ -170,7 +176,7 @@ static struct hr_version *variant_of(struct hr_versions *versions, const struct 
         return &versions->versions[number];
     }
     struct hr_rule indexed = *rule;
-    if (numbers_left(versions) < versions->inline_end / 4) { /* every key may come with an amount of its own */
+    if (is_scarce(versions)) {
         indexed.capacity = rounded(rule->capacity);
         indexed.rate = rounded(rule->rate);
         identity.is_shared = indexed.capacity != rule->capacity || indexed.rate != rule->rate;
@@ -248,11 +254,17 @@ static struct hr_rule dormant_rule(const struct hr_counter_snapshot *snapshot)
 struct hr_version *hr_versions_dormant(struct hr_versions *versions, const struct hr_counter_snapshot *snapshot,
                                        bool is_unsaved, const struct hr_hash_key *secret, uint32_t pass)
 {
-    const struct hr_rule rule = dormant_rule(snapshot);
+    struct hr_rule rule = dormant_rule(snapshot);
     const uint64_t key[2] = {snapshot->limit.lo, snapshot->limit.hi ^ (uint64_t)snapshot->shape << 32};
     struct identity identity = {.account = HR_ACCOUNT_DORMANT, .durability = is_unsaved ? HR_MEMORY : HR_PERIODIC};
     memcpy(identity.name_key.bytes, key, sizeof(key));
     uint16_t number = find(versions, &rule, &identity, pass);
+    if (number == 0 && (versions->dormant_count >= HR_DORMANT_RULES_MAX / 2 || is_scarce(versions))) {
+        /* The limit's variants share a version. A counter that wakes gets its own numbers with its next request. */
+        memcpy(identity.name_key.bytes, (const uint64_t[2]){snapshot->limit.lo, snapshot->shape}, sizeof(key));
+        rule.rate = rounded(rule.rate);
+        number = find(versions, &rule, &identity, pass);
+    }
     if (number != 0) {
         return &versions->versions[number];
     }

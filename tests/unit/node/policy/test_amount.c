@@ -1,5 +1,6 @@
 /* A key's own amount, from a limits file to decisions. */
 #include "limiter/fallback/fallback.h"
+#include "limiter/policy/version.h"
 #include "tests/lib/policy_fixture.h"
 
 #define LIMIT(keys) "limits:\n- {name: a, key: org, " keys "}\n"
@@ -116,6 +117,11 @@ static void every_algorithm_keeps_what_was_spent_when_the_amount_changes(void **
         open_node(&node, files[i]);
         assert_true(take(&node, "org=a", 3) && take(&node, "org=a n=10", 4));
         hand_over(&node);
+        char lowered[128];
+        (void)snprintf(lowered, sizeof(lowered), "%s", files[i]);
+        *strchr(lowered, '4') = '2';
+        load(&node, lowered);
+        sweep(&node);
         assert_false(take(&node, "org=a n=7", 1) || take(&node, "org=a n=2", 1) || take(&node, "org=a", 1));
         assert_true(take(&node, "org=a n=20", 13));
         assert_false(take(&node, "org=a n=20", 1));
@@ -203,6 +209,32 @@ static void more_amounts_than_versions_stay_exact(void **state)
     }
 }
 
+static void counters_with_many_amounts_outlast_a_typo(void **state)
+{
+    (void)state;
+    enum { KEYS = HR_DORMANT_RULES_MAX + 1000 };
+    static const char *const files[] = {LIMIT("quota: 4/month" OWN), LIMIT("rate: 4/30d" OWN)};
+    struct hr_limiter_sizes sizes = ample_sizes();
+    char text[64];
+    sizes.counters_max = 4 * KEYS;
+    sizes.limits_max = HR_LIMITS_MAX;
+    for (size_t file = 0; file < 2; file++) {
+        open_sized(&node, files[file], sizes);
+        for (int i = 0; i < KEYS; i++) {
+            (void)snprintf(text, sizeof(text), "org=%d n=%d", i, 100 + i);
+            assert_true(take(&node, text, 100));
+        }
+        load(&node, "limits: []");
+        restart(&node, 0);
+        load(&node, files[file]);
+        for (int i = 0; i < KEYS; i++) {
+            (void)snprintf(text, sizeof(text), "org=%d n=%d", i, 100 + i);
+            assert_int_equal(remaining(&node, text), i);
+        }
+        close_node(&node);
+    }
+}
+
 static void a_file_that_cannot_work_says_why(void **state)
 {
     (void)state;
@@ -238,6 +270,7 @@ int main(void)
         cmocka_unit_test_teardown(regions_drain_a_bucket_at_its_own_rate, close_two),
         cmocka_unit_test_teardown(the_fallback_goes_by_the_amount, close_one),
         cmocka_unit_test(more_amounts_than_versions_stay_exact),
+        cmocka_unit_test(counters_with_many_amounts_outlast_a_typo),
         cmocka_unit_test(a_file_that_cannot_work_says_why),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
