@@ -75,6 +75,7 @@ refund-first    1 2 1 300 60s
 reset-keeps     1 2 1 300 60s
 reset-keeps     1 1 3 300 60s --faults none
 reset-blocks    1 1 3 300 60s --faults none --policy
+amount-lost     1 1 3 300 30s --faults none --keys 30 --limits chaos/defects/amounts.yaml
 report-lost     1 1 3 300 60s --faults none --policy
 breaker-alone   1 1 3 30 90s --faults none
 gauge-highest   1 1 3 30 90s --faults none

@@ -465,7 +465,8 @@ enum hr_err hr_resolve_part(struct hr_limiter *limiter, struct hr_resolved *reso
         set_limit(limiter, touched, limiter->versions.versions[number].limit);
         touched->id = part.at[i].id;
         touched->terms = part.at[i].terms;
-        if (touched->terms.override > touched->limit->override_count) {
+        bool is_fixed = hr_version_is_strict(touched->version) || hr_algorithm_has_twin(touched->limit->rule.algorithm);
+        if (touched->terms.override > touched->limit->override_count || (touched->terms.has_amount && is_fixed)) {
             return HR_E_NOT_FOUND;
         }
     }

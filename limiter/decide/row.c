@@ -84,7 +84,7 @@ static int64_t sanction_ms(const struct hr_touched *touched, const struct hr_con
 static int64_t reduced_retry_ms(const struct hr_touched *touched, int64_t reduced_ms, const struct hr_context *context)
 {
     struct hr_rule whole = touched->version->rule;
-    whole.capacity = hr_terms_rule(&touched->terms, touched->limit)->capacity;
+    whole.capacity = hr_terms_numbers(&touched->terms, touched->limit).capacity;
     int64_t whole_ms =
         has_room(touched, &whole, context) ? 0 : hr_state_retry_ms(touched->state, &whole, touched->cost, context);
     if (whole_ms == HR_NEVER_MS) {

@@ -195,6 +195,7 @@ static void note_touches(const struct hr_coordinator *coordinator, struct hr_tra
     txn->options = 0;
     for (uint32_t i = 0; i < touches->count; i++) {
         txn->counters[i].touch = touches->at[i];
+        txn->counters[i].touch.terms.has_amount &= hr_commit_region_level(coordinator->context) >= HR_AMOUNT_LEVEL;
         txn->counters[i].touch.terms.has_max_wait &= hr_commit_region_level(coordinator->context) >= HR_MAX_WAIT_LEVEL;
         if (touches->at[i].terms.options != 0 && hr_commit_region_level(coordinator->context) < HR_MAX_WAIT_LEVEL) {
             txn->counters[i].touch.terms.options = 0;

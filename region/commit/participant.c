@@ -212,6 +212,8 @@ static bool count_denial(struct hr_participant *participant, struct hr_hold *hol
         any_denies |= !participant->before.rows[i].allowed;
         has_effect |= hr_limit_counts_denial(participant->before.rows[i].limit);
         may_switch |= participant->before.rows[i].limit->override_count > 0 ||
+                      participant->before.rows[i].limit->amount_from.bytes > 0 ||
+                      participant->wire->counters[i].terms.has_amount ||
                       participant->wire->counters[i].terms.anchor_day != 0;
     }
     enum hr_held_result result = participant->before.allowed ? HR_HELD_YES : HR_HELD_NO;

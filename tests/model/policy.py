@@ -1,4 +1,5 @@
-"""The policy language, slow and plain: attributes, lists, signals, rules, costs, overrides, penalties and adjustments.
+"""The policy language, slow and plain: attributes, lists, signals, rules, costs, overrides, amounts, penalties and
+adjustments.
 
 Written from the language's definition, not from the engine. A policy is the limits file itself, as a dict; an op is a
 line of `headroom replay`. The counters are those of model.py. Time is in whole nanoseconds.
@@ -148,6 +149,14 @@ def scaled(rule, factor):
     return rule._replace(capacity=max(1, math.floor(rule.capacity * factor)), rate=max(1, int(rule.rate * factor)))
 
 
+def with_amount(rule, text, most):
+    """A bucket's burst keeps its proportion to the rate. The generator gives overrides the limit's period."""
+    amount = min(int(text.replace("k", "000")), most)
+    if not rule.algorithm.endswith("bucket"):
+        return rule._replace(capacity=amount, rate=amount)
+    return rule._replace(capacity=math.ceil(Fraction(rule.capacity, rule.rate) * amount), rate=amount)
+
+
 def is_slowed(counter, rule, now):
     return (isinstance(counter, model.Bucket) and counter.level(now) > 0 and
             Fraction(rule.rate, rule.period_ns) < Fraction(counter.rule.rate, counter.rule.period_ns))
@@ -252,6 +261,8 @@ class Limiter:
         override = self.first(spec.get("overrides", [])) or {}
         rule = rule_of({**spec, **override}, anchor)
         rule = scaled(rule, part(override["scale"])) if "scale" in override else rule
+        if given := self.values.get(spec.get("amount", {}).get("from")):
+            rule = with_amount(rule, given, spec["amount"].get("max", math.inf))
         step, _ = standing.step(True, self.now.steady)
         return scaled(rule, part(step["to"])) if step else rule
 

@@ -28,6 +28,7 @@ VALUES = {
     "plan": ("free", "free", "pro"),
     "items": (0, 1, 2, 3, 9),
     "depth": (1, 2),
+    "own": (6, 6, "14", 30, "1k", ""),  # amounts, which stay whole when a penalty halves them
 }
 BILLING_DAYS = {"ann": 31, "bob": 15}
 ENTRIES = {"users": ("ann", "bob"), "networks": ("192.0.2.0/25", "192.0.2.200", "2001:db8::/48")}
@@ -38,7 +39,7 @@ CONDITIONS = (
 )
 # What a run must have met, or it proves nothing.
 WANTED = ("allowed", "denied", "rule", "challenge", "block", "warning", "jittered", "shadow", "overridden", "charged",
-          "refunded", "reset", "retried", "not retried")
+          "refunded", "reset", "own amount", "retried", "not retried")
 
 
 def any_when(rnd, count=1):
@@ -79,7 +80,8 @@ def any_limit(rnd, name):
     overrides = [{"when": any_when(rnd), **rnd.choice((any_numbers(rnd, algorithm, period), {"scale": "50%"},
                                                        {"scale": "200%"}))} for _ in range(rnd.randint(1, 2))]
     features = {"when": any_when(rnd), "cost": any_cost(rnd), "overrides": overrides, "warn_at": "75%",
-                "jitter": "20%", "penalty": any_penalty(rnd)}
+                "jitter": "20%", "penalty": any_penalty(rnd),
+                "amount": {"from": "own", **rnd.choice(({}, {"max": 24}))}}
     limit.update({key: value for key, value in features.items() if rnd.random() < 0.4})
     rare = [{}, {}, {}, {"mode": "shadow"}, {"canary": "50%"} if limit["key"] else {},
             {"count_denied": True} if algorithm != "concurrency" else {}]
@@ -167,6 +169,7 @@ def count(met, limits, want, got):
     for wanted, row in zip(want.get("limits", []), got.get("limits", [])):
         met["jittered"] += row["retry_after_ms"] > wanted["retry_after_ms"]
         met["shadow"] += row["mode"] == "shadow"
+        met["own amount"] += row["limit"] in (6, 14, 30) and "amount" in limits[row["name"]]
         met["overridden"] += row["limit"] != policy.rule_of(limits[row["name"]], 1).capacity
 
 

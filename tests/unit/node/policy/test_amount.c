@@ -151,6 +151,7 @@ static void a_penalty_reduces_the_amount(void **state)
     assert_true(take(&node, "org=a n=100", 60));
     assert_false(take(&node, "org=a n=100", 60));
     assert_int_equal(limit_for("org=a n=100"), 50);
+    assert_int_equal(decision.retry_after_ms, 60000); /* the whole amount has room */
 }
 
 static void regions_drain_a_bucket_at_its_own_rate(void **state)
