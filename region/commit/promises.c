@@ -61,7 +61,7 @@ void hr_promises_make(const struct hr_commit_context *context, struct hr_transac
         struct hr_txn_counter *counter = &txn->counters[i];
         bool is_open = !counter->is_done && counter->block_use == HR_BLOCK_UNUSED &&
                        counter->touch.terms.options == 0 && !counter->touch.terms.has_amount &&
-                       !counter->touch.terms.has_amount && !counter->touch.terms.has_cost;
+                       !counter->touch.terms.has_cost;
         struct hr_hot_block *block = is_open ? block_of(context, txn, counter, now) : NULL;
         if (block != NULL) {
             use_block(context, txn, counter, block, now);
