@@ -161,6 +161,7 @@ request-starves   unit_node unit/node/core/cap_regions
 lost-usage-returns unit_node unit/node/core/cap_regions
 lone-forgets      unit_node unit/node/core/cap_regions
 ledger-dropped    unit_node unit/node/core/cap_regions
+deferred-unasked  unit_node unit/node/core/deferred_commits
 backup-unowned    unit_node unit/node/core/backup
 restore-no-totals unit_node unit/node/core/backup
 restore-twice     unit_node unit/node/core/backup
