@@ -196,6 +196,9 @@ sim --seed 98575958605319 --regions 2 --nodes 3 --lasts 120s --rps 50 --keys 30 
     --quotas --schedule "$folder/schedule"
 # Run-time overrides are set and deleted under faults.
 sim --seed "$first" --regions 2 --nodes 3 --workers 2 --rps 30 --lasts 90s --limits chaos/defects/overrides.yaml
+# A returning owner's counters are resent all through a one-way cut, and must not count as fresh when it ends.
+sim --workload mixed --seed 77952645189906 --regions 1 --nodes 2 --workers 2 --rps 3 --lasts 300s \
+    --faults stop,disk-fail,overtake,slow,loss,cut,cut-one-way,delay,pause
 
 tried=0
 end=$(($(date +%s) + 60))

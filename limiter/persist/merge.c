@@ -115,7 +115,7 @@ struct hr_cell *hr_merge_claim_cell(struct hr_limiter *limiter, const struct hr_
     return cell != NULL ? cell : hr_room_insert_cell(limiter, snapshot->id, version);
 }
 
-enum hr_err hr_limiter_merge(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
+enum hr_err hr_limiter_merge(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot, int64_t elapsed_ns,
                              bool predates_failover, struct hr_now now)
 {
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
@@ -127,7 +127,7 @@ enum hr_err hr_limiter_merge(struct hr_limiter *limiter, const struct hr_counter
         return err;
     }
     if (version->is_loose || snapshot->usage_bytes > 0) { /* its totals must be merged with its state */
-        return hr_limiter_merge_totals(limiter, snapshot, version, 0, now);
+        return hr_limiter_merge_totals(limiter, snapshot, version, elapsed_ns, now);
     }
     struct hr_cell *cell = hr_merge_claim_cell(limiter, snapshot, version);
     if (cell == NULL) {
@@ -139,7 +139,7 @@ enum hr_err hr_limiter_merge(struct hr_limiter *limiter, const struct hr_counter
     }
     version = found; /* the variant of the latest request */
     union hr_state theirs = {.quota = {0}};
-    hr_limiter_decode_snapshot(snapshot, version, 0, &context, &theirs);
+    hr_limiter_decode_snapshot(snapshot, version, elapsed_ns, &context, &theirs);
     (void)hr_cell_drop_note(limiter, cell);
     hr_merge_states(&cell->state, &theirs, predates_failover, version, &context);
     hr_table_mark_dirty(&limiter->table, cell);

@@ -18,9 +18,9 @@
 /* A counter that resets sooner than this is not merged, because it has mostly refilled during the outage. */
 #define HR_MERGE_RESET_MS_MIN 10000
 
-/* Errors as for hr_limiter_restore; the counter is then unchanged. */
+/* Merges a snapshot that was made `elapsed_ns` ago. Errors as for hr_limiter_restore; the counter is then unchanged. */
 HR_MUST enum hr_err hr_limiter_merge(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
-                                     bool predates_failover, struct hr_now now);
+                                     int64_t elapsed_ns, bool predates_failover, struct hr_now now);
 
 /* Merges if the counter exists here and can be merged; otherwise calls hr_limiter_apply (range.h). */
 HR_MUST enum hr_err hr_limiter_merge_or_apply(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,

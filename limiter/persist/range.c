@@ -241,7 +241,7 @@ enum hr_err hr_limiter_merge_or_apply(struct hr_limiter *limiter, const struct h
 {
     struct hr_counter_snapshot buffer;
     bool is_here = hr_table_find(&limiter->table, hr_limiter_localize(limiter, snapshot, &buffer)->id) != NULL;
-    enum hr_err err = is_here ? hr_limiter_merge(limiter, snapshot, false, now) : HR_E_NOT_FOUND;
+    enum hr_err err = is_here ? hr_limiter_merge(limiter, snapshot, 0, false, now) : HR_E_NOT_FOUND;
     return err == HR_E_NOT_FOUND ? hr_limiter_apply(limiter, snapshot, 0, now) : err;
 }
 

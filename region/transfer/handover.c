@@ -47,7 +47,7 @@ void hr_handover_review(struct hr_handover *handover)
 
 /* --- receiving --- */
 
-/* Applies one message. False: it was sent under a map not yet known here, and must be resent. */
+/* Applies one message. False: it must be resent, as when it was sent under a map not yet known here. */
 static bool deliver(struct hr_handover *handover, const struct hr_peer *peer, struct hr_span message, struct hr_now now)
 {
     struct hr_view *view = handover->hand.view;
@@ -71,8 +71,7 @@ static bool deliver(struct hr_handover *handover, const struct hr_peer *peer, st
         hr_migration_receive(&handover->migration, &delivery);
         break;
     case HR_HAND_MERGE:
-        hr_recovery_receive(&handover->recovery, delivery.head, &delivery.body, now);
-        break;
+        return hr_recovery_receive(&handover->recovery, peer, delivery.head, &delivery.body, now);
     case HR_HAND_RESEND:
         hr_migration_resend(&handover->migration, peer, delivery.head.partition);
         break;

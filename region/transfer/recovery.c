@@ -207,12 +207,15 @@ void hr_recovery_tick(struct hr_recovery *recovery, uint64_t budget, hr_ns now)
 
 /* --- receiving --- */
 
-void hr_recovery_receive(struct hr_recovery *recovery, struct hr_hand_head head, struct hr_le_reader *body,
-                         struct hr_now now)
+bool hr_recovery_receive(struct hr_recovery *recovery, const struct hr_peer *from, struct hr_hand_head head,
+                         struct hr_le_reader *body, struct hr_now now)
 {
     struct hr_hand *hand = recovery->hand;
     if (!hr_holdings_is_open(hand->holdings, head.partition)) {
-        return; /* the sender will learn of the newer map, and send it to the next holder */
+        return true; /* the sender will learn of the newer map, and send it to the next holder */
+    }
+    if (!hr_peer_is_heard(from, HR_HEARD_NS, now.steady)) {
+        return false;
     }
     struct hr_limiter *limiter = hr_holdings_limiter(hand->holdings, head.partition);
     struct hr_store_key key;
@@ -224,8 +227,10 @@ void hr_recovery_receive(struct hr_recovery *recovery, struct hr_hand_head head,
         if (is_forgotten || hr_partition_of(hand->counter.id) != head.partition) {
             err = HR_E_CORRUPT;
         } else {
-            hand->left_out += hr_limiter_merge(limiter, &hand->counter, predates_failover, now) == HR_E_FULL;
+            hr_ns age_ns = hr_clamp_time(hr_clamp_time(from->stamp) - hr_clamp_time(hand->counter.saved_at));
+            hand->left_out += hr_limiter_merge(limiter, &hand->counter, age_ns, predates_failover, now) == HR_E_FULL;
         }
     }
     hand->view->malformed += err == HR_E_CORRUPT;
+    return true;
 }

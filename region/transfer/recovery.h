@@ -64,8 +64,9 @@ void hr_recovery_resend(struct hr_recovery *recovery, const struct hr_peer *peer
 void hr_recovery_tick(struct hr_recovery *recovery, uint64_t budget, hr_ns now);
 void hr_recovery_pump(struct hr_recovery *recovery, struct hr_now now);
 
-/* A MERGE message. */
-void hr_recovery_receive(struct hr_recovery *recovery, struct hr_hand_head head, struct hr_le_reader *body,
-                         struct hr_now now);
+/* A MERGE message. It may have been resent all through a network fault, and only a recent heartbeat of its sender tells
+ * its age. False: there is none, and the message must be sent again. */
+bool hr_recovery_receive(struct hr_recovery *recovery, const struct hr_peer *from, struct hr_hand_head head,
+                         struct hr_le_reader *body, struct hr_now now);
 
 #endif

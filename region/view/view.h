@@ -31,6 +31,7 @@ struct hr_peer {
     hr_ns heartbeat_at, push_at; /* when it may next be sent a heartbeat, and the map */
     /* from its last heartbeat (struct hr_heartbeat) */
     uint64_t cluster_id, version;
+    hr_ns stamp;
     hr_node_set hears;
     bool is_leaving, is_stuck, is_mute, has_lease, has_held, is_recovering, is_discovering;
     uint8_t held[HR_PARTITION_SET_BYTES];

@@ -48,8 +48,27 @@ static uint64_t merge(struct fixture *from, struct fixture *to, bool predates_fa
 {
     struct hr_counter_snapshot snapshot;
     assert_true(take_out(from, HR_RANGE_MERGE, &snapshot));
-    assert_int_equal(hr_limiter_merge(to->limiter, &snapshot, predates_failover, to->now), HR_OK);
+    assert_int_equal(hr_limiter_merge(to->limiter, &snapshot, 0, predates_failover, to->now), HR_OK);
     return fixture_remaining(to, ANN, "l");
+}
+
+static void a_snapshot_that_was_held_up_has_drained(void **state)
+{
+    (void)state;
+    for (enum hr_algorithm algorithm = 0; algorithm < HR_QUOTA; algorithm++) {
+        struct fixture former, heir;
+        struct hr_counter_snapshot snapshot;
+        const struct hr_rule rule = any_rule(algorithm, 100);
+        open_node(&former, rule);
+        open_node(&heir, rule);
+        assert_true(fixture_take(&former, ANN, 60) && take_out(&former, HR_RANGE_MERGE, &snapshot));
+        fixture_pass(&heir, 2 * (hr_ns)rule.period_ns);
+        hr_ns elapsed_ns = heir.now.steady - former.now.steady;
+        assert_int_equal(hr_limiter_merge(heir.limiter, &snapshot, elapsed_ns, true, heir.now), HR_OK);
+        assert_int_equal(fixture_remaining(&heir, ANN, "l"), 100);
+        fixture_close(&former);
+        fixture_close(&heir);
+    }
 }
 
 /* More rounds than there are log blocks, so that a leak would show. */
@@ -141,7 +160,7 @@ static void an_invalid_snapshot_changes_nothing(void **state)
     open_node(&node, quota(100, HR_DAY, NULL));
     assert_true(fixture_take(&node, ANN, 60) && take_out(&node, HR_RANGE_MERGE, &snapshot));
     snapshot.words[1] = UINT64_MAX;
-    assert_int_equal(hr_limiter_merge(node.limiter, &snapshot, true, node.now), HR_E_CORRUPT);
+    assert_int_equal(hr_limiter_merge(node.limiter, &snapshot, 0, true, node.now), HR_E_CORRUPT);
     assert_int_equal(fixture_remaining(&node, ANN, "l"), 40);
     fixture_close(&node);
 }
@@ -216,6 +235,7 @@ static void ending_the_reserves_leaves_those_of_copies(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_snapshot_that_was_held_up_has_drained),
         cmocka_unit_test(the_greater_count_holds_for_every_algorithm),
         cmocka_unit_test(a_quota_adds_both_sides_and_keeps_refunds),
         cmocka_unit_test(another_period_is_not_charged),

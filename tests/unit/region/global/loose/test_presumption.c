@@ -244,7 +244,7 @@ static void a_returning_owner_brings_no_presumed_usage_back(void **state)
                          HR_RANGE_COUNTER);
         heal();
         for (int round = 0; round < 2; round++) {
-            assert_int_equal(hr_limiter_merge(a->limiter, &snapshot, false, a->now), HR_OK);
+            assert_int_equal(hr_limiter_merge(a->limiter, &snapshot, 0, false, a->now), HR_OK);
             run_ms(5000);
             assert_int_equal(fixture_remaining(a, ANN, "l"), 290);
             assert_int_equal(fixture_remaining(&world.regions[B], ANN, "l"), 290);
