@@ -65,6 +65,10 @@ static const char *refusal_of(const struct hr_limit *limit, uint64_t amount)
     if (hr_algorithm_has_twin(limit->rule.algorithm)) {
         return " is a retry budget, which has no amount to override";
     }
+    if (limit->is_stretched) {
+        return " has a rate with a fraction, so an amount would count per a longer period than the written one. Write "
+               "30/m for 0.5/s";
+    }
     return hr_algorithm_has_log(limit->rule.algorithm) && amount > HR_LOG_LIMIT_MAX
                ? " is a sliding log, whose amount is at most " HR_LITERAL(HR_LOG_LIMIT_MAX)
                : NULL;

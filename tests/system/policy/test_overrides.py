@@ -22,6 +22,7 @@ OTHERS = ("name: org, key: org, algorithm: sliding_log, rate: 10 per 366d, "
           "name: world, key: team, algorithm: token_bucket, rate: 10 per 366d, scope: global, cap: loose",
           "name: jobs, key: job, shard_by: tenant, slots: 2, ttl: 1h",
           "name: all, when: {route: all}, rate: 10 per 366d",
+          "name: half, key: till, rate: 0.5/s",
           "name: strict, key: shop, rate: 10/s, scope: global")
 FILE = "attributes: {user: {fold_case: true}}\n" + case.limits_file(DAILY, *OTHERS)
 
@@ -116,6 +117,7 @@ class Overrides(case.Case):
             "attribute user is in the key, but is missing": {"attributes": {"usr": "a"}},
             "attribute tenant is the limit's shard_by": {"limit": "jobs", "attributes": {"job": "a"}},
             "strict cap, which takes no override": {"limit": "strict", "attributes": {"shop": "a"}},
+            "half has a rate with a fraction": {"limit": "half", "attributes": {"till": "a"}},
             "limit all has no key": {"limit": "all"},
             "sliding log, whose amount is at most 100000": {"limit": "org", "attributes": {"org": 1}, "amount": "1M"},
             "amount must be .* without a period": {"amount": "5/s"},
