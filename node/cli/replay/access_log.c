@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "limiter/policy/address.h"
+#include "limiter/policy/match.h"
+#include "node/config/node/api_config.h"
 #include "node/door/common/path.h"
 #include "node/door/common/value.h"
 #include "node/text/time_text.h"
@@ -109,7 +111,6 @@ static struct hr_span take_field(struct hr_span *rest)
     return (struct hr_span){field.at, (size_t)(rest->at - field.at)};
 }
 
-/* Of a forwarded-for list, the last entry: only that one was added by a proxy of the site's own. */
 static struct hr_span last_entry(struct hr_span field)
 {
     const char *comma = field.bytes > 0 ? memrchr(field.at, ',', field.bytes) : NULL;
@@ -120,6 +121,31 @@ static bool is_address(struct hr_span text)
 {
     struct hr_cidr address;
     return hr_ip_parse_endpoint(text, &address);
+}
+
+static bool is_private(struct hr_span text)
+{
+    struct hr_api_config defaults;
+    bool is = false;
+    hr_api_config_init(&defaults);
+    for (uint32_t i = 0; i < defaults.proxy_count; i++) {
+        is |= hr_cidr_matches(&defaults.proxies[i], text);
+    }
+    return is;
+}
+
+/* A forwarded-for list is read from the right, since a client can forge its start. Private addresses after a public one
+ * are the site's own proxies. */
+static struct hr_span client_in(struct hr_span list)
+{
+    const struct hr_span last = last_entry(list);
+    struct hr_span entry = last;
+    for (const char *comma;
+         list.bytes > 0 && (comma = memrchr(list.at, ',', list.bytes)) != NULL && is_private(entry);) {
+        list.bytes = (size_t)(comma - list.at);
+        entry = last_entry(list);
+    }
+    return entry.at == last.at || (is_address(entry) && !is_private(entry)) ? entry : last;
 }
 
 /* The length of ":PORT" at the end; 0 if there is none. */
@@ -144,7 +170,7 @@ static void parse_head(struct hr_span head, struct hr_access_line *line)
 {
     struct hr_span first = take_field(&head), second = take_field(&head);
     bool has_host = is_virtual_host(first, second);
-    line->client = last_entry(has_host ? second : first);
+    line->client = client_in(has_host ? second : first);
     if (has_host) {
         line->host = (struct hr_span){first.at, first.bytes - port_bytes(first)};
     }
@@ -185,19 +211,22 @@ static const char *parse_tail(struct hr_span tail, struct hr_access_line *line)
     if (take_quoted(&tail, &line->referer)) {
         (void)take_quoted(&tail, &line->user_agent);
     }
-    line->last = last_entry(field_of(tail, HR_ACCESS_FIELD_LAST));
+    line->forwarded = client_in(field_of(tail, 1));
+    if (!is_address(line->forwarded)) {
+        line->forwarded = client_in(field_of(tail, HR_ACCESS_FIELD_LAST));
+    }
     return NULL;
 }
 
 /* A request that did not come through the balancer has "-" in the named field, and keeps its usual client. */
 static void choose_client(struct hr_span text, uint32_t ip_field, struct hr_access_line *line)
 {
-    struct hr_span named = last_entry(field_of(text, ip_field));
+    struct hr_span named = client_in(field_of(text, ip_field));
     if (ip_field != 0 && !hr_span_equal(named, HR_SPAN("-"))) {
         line->client = named.bytes > 0 ? named : HR_SPAN("-");
     }
     line->has_address = is_address(line->client);
-    line->is_forwarded = ip_field == 0 && is_address(line->last) && !hr_span_equal(line->last, line->client);
+    line->is_forwarded = ip_field == 0 && is_address(line->forwarded) && !hr_span_equal(line->forwarded, line->client);
 }
 
 /* The client chooses the user's name, and may put a time into it. But both servers escape quotes there, so the first

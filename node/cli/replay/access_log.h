@@ -2,7 +2,7 @@
  *
  *     [HOST[:PORT]] CLIENT IDENT USER [TIME] "REQUEST" STATUS BYTES ["REFERER" "USER-AGENT"] [more fields]
  *
- * CLIENT may be a forwarded-for list, whose last entry counts. Its port is dropped.
+ * CLIENT may be a forwarded-for list, whose last public address counts. Its port is dropped.
  *
  * The attributes are those of forward auth (ip, method, path, host), and user, referer and user_agent. A field that was
  * logged as `-` is absent. A request line that is not HTTP still gives a request, without method and path.
@@ -27,9 +27,9 @@ struct hr_access_line {
     bool has_fraction; /* the log tells the time more exactly than to the second */
     uint32_t status;   /* 100 to 599, or 0: none was logged */
     struct hr_span host, client, user, request, referer, user_agent;
-    struct hr_span last; /* the last entry of the last of the further fields */
-    bool has_address;    /* the client is an address */
-    bool is_forwarded;   /* no field was named, and `last` is another address, as behind a load balancer */
+    struct hr_span forwarded; /* the client according to the first or else the last of the further fields */
+    bool has_address;         /* the client is an address */
+    bool is_forwarded;        /* no field was named, and `forwarded` is another address, as behind a load balancer */
 };
 
 /* NULL, or why this is not a line of an access log. ip_field: the number of the field that has the client, from 1, or

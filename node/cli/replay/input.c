@@ -275,8 +275,8 @@ uint32_t hr_input_warnings(const struct hr_input *input, struct hr_problem ret_w
         {input->late, "lines too far out of order were decided at a later time than their own",
          "give the oldest log first", ""},
         {input->without_address, "lines whose client is no address", "name the right field with --ip-field", ""},
-        {input->forwarded, "lines that end with another address than their client's",
-         "if the log was written behind a load balancer, add --ip-field last", ""},
+        {input->forwarded, "lines that also have another address than their client's",
+         "behind a load balancer, name that field with --ip-field, as last or by its number", ""},
     };
     uint32_t count = 0;
     for (size_t i = 0; i < HR_INPUT_WARNINGS_MAX; i++) {

@@ -73,8 +73,8 @@ class Logs(Runs):
                       for second in (1, 2))
         limits = "limits: [{name: per-ip, key: ip, rate: 1/h}]"
         for field, admitted, warning in (
-                (None, 1, "lines that end with another address than their client's: 2; if the log was written behind "
-                          "a load balancer, add --ip-field last"),
+                (None, 1, "lines that also have another address than their client's: 2; behind a load balancer, name "
+                          "that field with --ip-field, as last or by its number"),
                 ("last", 2, None), ("10", 2, None),
                 ("9", 1, "lines whose client is no address: 2; name the right field with --ip-field")):
             options = ("--ip-field", field) if field else ()
