@@ -46,9 +46,19 @@ static bool is_regular_expression(struct hr_span text, bool is_request_line)
 {
     static const char *const parts[] = {".+", "\\d", "\\w", "\\.", "\\/", "[0-9", "[a-z", "[A-Z", "[^", "(?", NULL};
     const struct hr_span after_root = {text.at + 1, text.bytes - 1};
-    return text.at[0] == '^' || text.at[text.bytes - 1] == '$' || has_any(text, parts) ||
-           (has(text, "|") && (is_request_line || has(text, "("))) ||
+    return text.at[0] == '^' || (text.bytes > 2 && HR_SPAN_IS(text, ".*")) || text.at[text.bytes - 1] == '$' ||
+           has_any(text, parts) || (has(text, "|") && (is_request_line || has(text, "("))) ||
            (is_request_line && (text.at[0] == '~' || has(after_root, "/.*")));
+}
+
+/* A colon within brackets is part of an IPv6 address. */
+static bool is_more_than_host(struct hr_span text, bool folds_case)
+{
+    bool is = has(text, "/") || has(text, text.at[0] == '[' ? "]:" : ":");
+    for (size_t i = 0; i < text.bytes && !folds_case; i++) {
+        is |= text.at[i] >= 'A' && text.at[i] <= 'Z';
+    }
+    return is;
 }
 
 /* What is wrong with a text or a glob, to follow "a value of NAME". NULL: nothing. */
@@ -64,6 +74,15 @@ static const char *doubt_of(struct hr_span attribute, struct hr_span text, bool 
     }
     if (is_method && !folds_case && is_lower_case_method(text)) {
         return "is not in upper case, as gateways and middleware send it";
+    }
+    if (is_method && has(text, " ")) {
+        return "is one text with a space in it; for several values write [a, b]";
+    }
+    if (hr_span_equal(attribute, HR_SPAN("host")) && is_more_than_host(text, folds_case)) {
+        return "is not a name in lower case without scheme and port, as gateways and middleware send it";
+    }
+    if (is_path && text.at[0] != '/' && text.at[0] != '*') {
+        return "does not begin with a slash, as gateways and middleware send it";
     }
     if (is_path && has_any(text, placeholders)) {
         return "has a placeholder, which is compared as text; write * in its place, as in /users/*";
