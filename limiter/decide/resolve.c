@@ -541,6 +541,7 @@ HR_APART static void prepare_with_terms(struct hr_limiter *limiter, const struct
     bool is_known = limiter->resolver->is_plain_by_file && can_prepare(limiter, request);
     if (is_known) {
         list_counters(limiter, prepared);
+        hr_limiter_fetch(limiter, prepared); /* so that the counters arrive from memory while the overrides do */
     }
     for (uint32_t i = 0; is_known && i < prepared->count && !hr_defect(OVERRIDE_UNSEEN); i++) {
         const struct hr_version *version = hr_limiter_version(limiter, prepared->limits[i]);
