@@ -221,7 +221,7 @@ class Limiter:
         self.lists = {name: List(spec["values"]) for name, spec in policy["lists"].items()}
         self.signals = {name: (Gauge if spec.get("gauge") else Breaker)(spec)
                         for name, spec in policy["signals"].items()}
-        self.counters, self.standings = {}, {}
+        self.counters, self.standings, self.overrides = {}, {}, {}
         self.now, self.values, self.keys = model.Now(0, 0), {}, {}
 
     def stage(self, attributes):
@@ -255,20 +255,29 @@ class Limiter:
         factors = [self.values.get(name, cost["default"]) for name in cost["from"]]
         return min(math.prod(map(int, factors)), cost.get("max", math.inf))
 
+    def place_of(self, spec):
+        return spec["name"], tuple(self.keys[name] for name in spec.get("key", []))
+
+    def override_of(self, spec):
+        amount, until = self.overrides.get(self.place_of(spec), (None, 0))
+        return amount if self.now.wall < until else None
+
     def numbers_of(self, spec, standing):
         anchor = spec.get("anchor_day", 1)
         anchor = int(self.values[anchor["from"]]) if isinstance(anchor, dict) else anchor
         override = self.first(spec.get("overrides", [])) or {}
         rule = rule_of({**spec, **override}, anchor)
         rule = scaled(rule, part(override["scale"])) if "scale" in override else rule
-        if given := self.values.get(spec.get("amount", {}).get("from")):
+        if given := self.override_of(spec):
+            rule = with_amount(rule, given, math.inf)
+        elif given := self.values.get(spec.get("amount", {}).get("from")):
             rule = with_amount(rule, given, spec["amount"].get("max", math.inf))
         step, _ = standing.step(True, self.now.steady)
         return scaled(rule, part(step["to"])) if step else rule
 
     def touch(self, spec, op):
         """With a copy of the counter, by this request's numbers."""
-        place = spec["name"], tuple(self.keys[name] for name in spec.get("key", []))
+        place = self.place_of(spec)
         standing = self.standings.setdefault(place, Standing(spec.get("penalty")))
         rule = self.numbers_of(spec, standing)
         counter = copy.copy(self.counters.get(place)) or model.COUNTERS[rule.algorithm](rule)
@@ -396,3 +405,16 @@ class Limiter:
     def lists_remove(self, op):
         self.edit_list(op, False)
         return {"removed": True}
+
+    def limit_of(self, op):
+        return next(spec for spec in self.policy["limits"] if spec["name"] == op["limit"])
+
+    def overrides_set(self, op):
+        until = self.now.wall + duration_ns(op["ttl"]) if "ttl" in op else math.inf
+        self.overrides[self.place_of(self.limit_of(op))] = op["amount"], until
+        return {"set": True}
+
+    def overrides_delete(self, op):
+        was_there = self.override_of(self.limit_of(op)) is not None
+        self.overrides.pop(self.place_of(self.limit_of(op)), None)
+        return {"deleted": was_there}

@@ -39,7 +39,7 @@ CONDITIONS = (
 )
 # What a run must have met, or it proves nothing.
 WANTED = ("allowed", "denied", "rule", "challenge", "block", "warning", "jittered", "shadow", "overridden", "charged",
-          "refunded", "reset", "own amount", "retried", "not retried")
+          "refunded", "reset", "own amount", "run-time override", "deleted", "retried", "not retried")
 
 
 def any_when(rnd, count=1):
@@ -112,13 +112,20 @@ def any_attributes(rnd, chance=0.9):
     return {**attributes, "billing_day": BILLING_DAYS[attributes.get("user", "ann").strip().lower()]}
 
 
+def any_override(rnd, limit, ttl):
+    """Its amounts occur nowhere else, and one is above an `amount`'s max."""
+    key = {"limit": limit["name"], **({"attributes": any_attributes(rnd, 1)} if "key" in limit else {})}
+    change = {"op": "overrides.set", "amount": rnd.choice(("18", "50")), **ttl}
+    return {**key, **rnd.choice((change, {"op": "overrides.delete"}))}
+
+
 def any_op(rnd, limits, ttl):
     request = {"attributes": any_attributes(rnd), "cost": rnd.choice((1, 1, 1, 1, 0, 2, 5, 30))}
     names = [limit["name"] for limit in limits]
     refundable = [limit["name"] for limit in limits if limit["algorithm"] != "sliding_log"]
     name = rnd.choice(sorted(ENTRIES))
-    kind = rnd.choices(("check", "peek", "charge", "refund", "reset", "report", "gauge", "list"),
-                       (60, 6, 4, 5 if refundable else 0, 2, 15, 2, 3))[0]
+    kind = rnd.choices(("check", "peek", "charge", "refund", "reset", "report", "gauge", "list", "override"),
+                       (60, 6, 4, 5 if refundable else 0, 2, 15, 2, 3, 3))[0]
     return {
         "check": lambda: request,
         "peek": lambda: {**request, "peek": True},
@@ -131,6 +138,7 @@ def any_op(rnd, limits, ttl):
         "gauge": lambda: {"op": "signals.set", "name": "cpu", "value": rnd.choice((10, 80, 80.5, 99))},
         "list": lambda: {"op": rnd.choice(("lists.add", "lists.remove")), "name": name,
                          "values": [rnd.choice(ENTRIES[name])], **ttl},
+        "override": lambda: any_override(rnd, rnd.choice(limits), ttl),
     }[kind]()
 
 
@@ -170,6 +178,7 @@ def count(met, limits, want, got):
         met["jittered"] += row["retry_after_ms"] > wanted["retry_after_ms"]
         met["shadow"] += row["mode"] == "shadow"
         met["own amount"] += row["limit"] in (6, 14, 30) and "amount" in limits[row["name"]]
+        met["run-time override"] += row["limit"] in (18, 50)
         met["overridden"] += row["limit"] != policy.rule_of(limits[row["name"]], 1).capacity
 
 
