@@ -115,6 +115,8 @@ backup-unowned    1 2 3 50 70s $acts/restore.txt
 copies-crowd      1 $memory
 arrival-crowded   1 $memory
 lost-loan-stays   1 3 2 50 60s $acts/lost.txt
+remembers-too-long 1 1 3 1000 30s --keys 10 --ids --faults none --limits chaos/defects/remember.yaml
+remembers-strikes  1 1 3 1000 30s --keys 10 --ids --faults none --limits chaos/defects/remember.yaml
 TABLE
 }
 

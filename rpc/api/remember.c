@@ -24,15 +24,15 @@ static bool only_time_helps(const struct hr_row *row)
            hr_row_mode(row) == HR_ENFORCE;
 }
 
-/* The part of a row's wait that is neither jitter, rounding nor an estimate. The anchor of a request with an id is
- * decided by its owner. */
+/* The part of a row's wait that is neither rounding nor an estimate. The anchor of a request with an id is decided by
+ * its owner. A wait with jitter must not be repeated, or the callers that got it would return together. */
 static uint32_t certain_ms(const struct hr_row *row, bool is_anchor)
 {
     if (row->retry_after_ms == HR_NEVER_MS || hr_defect(REMEMBERS_TOO_LONG)) {
         return UINT32_MAX;
     }
-    uint64_t wait_ms = hr_min((uint64_t)row->retry_after_ms, (uint64_t)UINT32_MAX);
-    uint64_t plain_ms = wait_ms == 0 ? 0 : (wait_ms - 1) * (HR_PPM - DRIFT_PPM) / (HR_PPM + row->limit->jitter_ppm);
+    uint64_t wait_ms = row->limit->jitter_ppm != 0 ? 0 : hr_min((uint64_t)row->retry_after_ms, (uint64_t)UINT32_MAX);
+    uint64_t plain_ms = wait_ms == 0 ? 0 : (wait_ms - 1) * (HR_PPM - DRIFT_PPM) / HR_PPM;
     uint64_t lag_ms = is_anchor || !hr_algorithm_can_be_hot(row->limit->rule.algorithm) ? 0 : HOT_LAG_MS;
     return plain_ms > lag_ms ? (uint32_t)(plain_ms - lag_ms) : 0;
 }

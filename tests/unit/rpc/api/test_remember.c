@@ -29,7 +29,7 @@ static uint32_t remember_ms(struct request *request)
     return hr_remember_ms(&request->decision, HR_REMEMBER_MS_MAX);
 }
 
-static void it_ends_before_the_shortest_wait_without_its_jitter(void **state)
+static void it_ends_before_the_shortest_wait_and_repeats_no_jitter(void **state)
 {
     (void)state;
     static const struct {
@@ -37,9 +37,10 @@ static void it_ends_before_the_shortest_wait_without_its_jitter(void **state)
         uint32_t jitter_ppm, remember_ms;
     } cases[] = {{60000, 0, 0, 250},
                  {HR_NEVER_MS, 0, 0, 250},
-                 {INT64_C(1) << 52, 0, HR_PPM, 250},
+                 {INT64_C(1) << 52, 0, 0, 250},
                  {100, 0, 0, 98},
-                 {100, 0, HR_PPM, 49},
+                 {60000, 0, 1, 0},
+                 {HR_NEVER_MS, 0, HR_PPM, 250},
                  {60000, 100, 0, 48},
                  {60000, 40, 0, 0},
                  {2, 0, 0, 0},
@@ -100,7 +101,7 @@ static void a_shadow_limit_prevents_it_only_if_it_denies(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(it_ends_before_the_shortest_wait_without_its_jitter),
+        cmocka_unit_test(it_ends_before_the_shortest_wait_and_repeats_no_jitter),
         cmocka_unit_test(a_limit_that_counts_denials_prevents_it_even_if_it_admits),
         cmocka_unit_test(a_denial_that_others_may_end_prevents_it),
         cmocka_unit_test(a_shadow_limit_prevents_it_only_if_it_denies),
