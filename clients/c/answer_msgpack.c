@@ -319,6 +319,18 @@ static struct hrc_texts read_texts(struct reader *reader, const msgpack_object *
     return texts;
 }
 
+static void read_hashes(struct reader *reader, const msgpack_object *array, struct hrc_condition *condition)
+{
+    reader->is_valid &= array->type == MSGPACK_OBJECT_ARRAY;
+    condition->hash_count = reader->is_valid ? array->via.array.size : 0;
+    condition->hashes = allocate(reader, condition->hash_count * sizeof(*condition->hashes));
+    for (size_t i = 0; condition->hashes != NULL && i < condition->hash_count; i++) {
+        const msgpack_object *hash = &array->via.array.ptr[i];
+        reader->is_valid &= hash->type == MSGPACK_OBJECT_POSITIVE_INTEGER;
+        condition->hashes[i] = reader->is_valid ? (uint32_t)hash->via.u64 : 0;
+    }
+}
+
 static void read_route(struct reader *reader, const msgpack_object *map, struct hrc_route *route)
 {
     const msgpack_object *when = find_typed(reader, map, "when", MSGPACK_OBJECT_MAP);
@@ -329,7 +341,7 @@ static void read_route(struct reader *reader, const msgpack_object *map, struct 
     route->when = allocate(reader, route->when_count * sizeof(*route->when));
     for (size_t i = 0; when != NULL && route->when != NULL && i < route->when_count; i++) {
         route->when[i].attribute = copy_text(reader, &when->via.map.ptr[i].key);
-        route->when[i].values = read_texts(reader, &when->via.map.ptr[i].val);
+        read_hashes(reader, &when->via.map.ptr[i].val, &route->when[i]);
     }
 }
 
@@ -343,6 +355,7 @@ bool hrc_decode_placement(struct msgpack_zone *arena, struct headroom_bytes resu
     }
     ret_placement->region = read_text(&reader, &map, "region");
     read_bin(&reader, find(&map, "owned"), ret_placement->owned, sizeof(ret_placement->owned));
+    read_bin(&reader, find(&map, "throttle_hash_key"), ret_placement->throttle_hash_key, HRC_HASH_KEY_BYTES);
     ret_placement->route_count = routes->via.array.size;
     ret_placement->routes = allocate(&reader, ret_placement->route_count * sizeof(struct hrc_route));
     for (size_t i = 0; ret_placement->routes != NULL && reader.is_valid && i < ret_placement->route_count; i++) {

@@ -65,6 +65,13 @@ void hrc_owner_forget(struct hrc_owner *owner)
     }
 }
 
+/* Two clusters may have a region of the same name, and share no counters. */
+static bool is_same_region(const struct hrc_placement *a, const struct hrc_placement *b)
+{
+    return strcmp(a->region, b->region) == 0 &&
+           memcmp(a->throttle_hash_key, b->throttle_hash_key, HRC_HASH_KEY_BYTES) == 0;
+}
+
 struct hrc_owner *hrc_owners_find(const struct hrc_owners *owners, unsigned current,
                                   const struct headroom_request *request)
 {
@@ -75,7 +82,7 @@ struct hrc_owner *hrc_owners_find(const struct hrc_owners *owners, unsigned curr
     }
     for (unsigned i = 0; i < owners->count; i++) {
         const struct hrc_placement *placement = &owners->all[i].placement;
-        if (hrc_placement_owns(placement, partition) && strcmp(placement->region, own->region) == 0) {
+        if (hrc_placement_owns(placement, partition) && is_same_region(placement, own)) {
             return &owners->all[i];
         }
     }

@@ -17,7 +17,8 @@ struct hrc_texts {
 
 struct hrc_condition {
     const char *attribute;
-    struct hrc_texts values;
+    uint32_t *hashes; /* of the values that it accepts */
+    size_t hash_count;
 };
 
 struct hrc_route {
@@ -32,6 +33,7 @@ struct hrc_placement {
     const char *region; /* NULL: the node has told nothing */
     struct hrc_route *routes;
     size_t route_count;
+    uint8_t throttle_hash_key[HRC_HASH_KEY_BYTES]; /* also of the conditions; each cluster has its own */
     uint8_t owned[HRC_PARTITIONS / 8];
 };
 

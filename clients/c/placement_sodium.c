@@ -26,7 +26,29 @@ static bool is_among(const char *text, const char *const *texts, size_t count)
     return false;
 }
 
-static bool applies(const struct hrc_route *route, const struct headroom_request *request)
+static uint32_t hash_of(const uint8_t *key, const void *text, size_t size)
+{
+    uint8_t digest[crypto_shorthash_siphashx24_BYTES];
+    (void)crypto_shorthash_siphashx24(digest, text, size, key); /* it cannot fail */
+    return (uint32_t)digest[7] << 24 | (uint32_t)digest[6] << 16 | (uint32_t)digest[5] << 8 | digest[4];
+}
+
+static bool holds(const struct hrc_condition *condition, const uint8_t *key, const char *value)
+{
+    if (value == NULL || strlen(value) > VALUE_BYTES_MAX) {
+        return false;
+    }
+    const uint32_t hash = hash_of(key, value, strlen(value));
+    for (size_t i = 0; i < condition->hash_count; i++) {
+        if (condition->hashes[i] == hash) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool applies(const struct hrc_placement *placement, const struct hrc_route *route,
+                    const struct headroom_request *request)
 {
     bool does = request->limit_count == 0 || is_among(route->limit, request->limits, request->limit_count);
     for (size_t i = 0; does && i < route->by.count; i++) {
@@ -34,14 +56,14 @@ static bool applies(const struct hrc_route *route, const struct headroom_request
     }
     for (size_t i = 0; does && i < route->when_count; i++) {
         const struct hrc_condition *condition = &route->when[i];
-        does = is_among(value_of(request, condition->attribute), condition->values.at, condition->values.count);
+        does = holds(condition, placement->throttle_hash_key, value_of(request, condition->attribute));
     }
     return does;
 }
 
-static bool hash(const struct hrc_route *route, const struct headroom_request *request, unsigned *ret_partition)
+static bool partition_of(const struct hrc_route *route, const struct headroom_request *request, unsigned *ret_partition)
 {
-    uint8_t text[VALUE_BYTES_MAX + 2 * VALUES_MAX] = {0}, digest[crypto_shorthash_siphashx24_BYTES];
+    uint8_t text[VALUE_BYTES_MAX + 2 * VALUES_MAX] = {0};
     size_t size = 0;
     for (size_t i = 0; i < route->by.count; i++) {
         const char *value = value_of(request, route->by.at[i]);
@@ -55,8 +77,7 @@ static bool hash(const struct hrc_route *route, const struct headroom_request *r
             text[size++] = (uint8_t)value[k];
         }
     }
-    (void)crypto_shorthash_siphashx24(digest, text, size, route->hash_key); /* it cannot fail */
-    *ret_partition = (unsigned)(digest[7] << 4 | digest[6] >> 4);
+    *ret_partition = hash_of(route->hash_key, text, size) >> 20;
     return true;
 }
 
@@ -64,8 +85,8 @@ bool hrc_placement_partition(const struct hrc_placement *placement, const struct
                              unsigned *ret_partition)
 {
     for (size_t i = 0; placement->region != NULL && i < placement->route_count; i++) {
-        if (applies(&placement->routes[i], request)) {
-            return hash(&placement->routes[i], request, ret_partition);
+        if (applies(placement, &placement->routes[i], request)) {
+            return partition_of(&placement->routes[i], request, ret_partition);
         }
     }
     return false;

@@ -40,7 +40,8 @@ static enum fit fit_of(const struct hr_limit *limit)
     return FIT_KNOWN;
 }
 
-static void pack_conditions(struct hr_packer *out, const struct hr_limit *limit)
+/* Values are sent as hashes: they may be API keys, and the role `check` may not read the limits. */
+static void pack_conditions(struct hr_packer *out, const struct hr_limit *limit, struct hr_hash_key key)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < condition_count(limit); i++) {
@@ -53,7 +54,8 @@ static void pack_conditions(struct hr_packer *out, const struct hr_limit *limit)
             hr_pack_text(out, condition->attribute);
             hr_pack_array(out, condition->pattern_count);
             for (uint32_t k = 0; k < condition->pattern_count; k++) {
-                hr_pack_text(out, condition->patterns[k].text);
+                const struct hr_span value = condition->patterns[k].text;
+                hr_pack_whole(out, hr_keyed_hash(&key, value.at, value.bytes).hi >> 32);
             }
         }
     }
@@ -65,8 +67,9 @@ static void pack_key(struct hr_packer *out, struct hr_span name, struct hr_hash_
     hr_pack_bin(out, (struct hr_span){(const char *)key.bytes, sizeof(key.bytes)});
 }
 
-static void pack_route(struct hr_packer *out, const struct hr_limit *limit, struct hr_hash_key key)
+static void pack_route(struct hr_packer *out, const struct hr_limiter *limiter, uint32_t index)
 {
+    const struct hr_limit *limit = &hr_limiter_set(limiter)->limits[index];
     bool has_tenant = limit->shard_by.bytes > 0;
     uint32_t count = has_tenant ? 1 : limit->key_count;
     hr_pack_map(out, 4);
@@ -78,8 +81,8 @@ static void pack_route(struct hr_packer *out, const struct hr_limit *limit, stru
         hr_pack_text(out, has_tenant ? limit->shard_by : limit->key[i]);
     }
     hr_pack_text(out, HR_SPAN("when"));
-    pack_conditions(out, limit);
-    pack_key(out, HR_SPAN("hash_key"), key);
+    pack_conditions(out, limit, hr_limiter_throttle_partition_key(limiter));
+    pack_key(out, HR_SPAN("hash_key"), hr_limiter_partition_key(limiter, index));
 }
 
 static void pack_routes(struct hr_packer *out, const struct hr_limiter *limiter)
@@ -95,7 +98,7 @@ static void pack_routes(struct hr_packer *out, const struct hr_limiter *limiter)
     }
     hr_pack_array(out, count);
     for (uint32_t i = 0; i < count; i++) {
-        pack_route(out, &set->limits[limits[i]], hr_limiter_partition_key(limiter, limits[i]));
+        pack_route(out, limiter, limits[i]);
     }
 }
 

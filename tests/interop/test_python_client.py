@@ -13,7 +13,7 @@ import programs
 
 TESTS = pathlib.Path(__file__).resolve().parent / "python_client"
 PACKAGE = TESTS.parents[2] / "clients" / "python"
-APART = ["test_faults", "test_direct"]  # They mostly wait, so they run beside the rest.
+APART = ["test_faults", "test_direct", "test_direct_setups"]  # They mostly wait, so they run beside the rest.
 GROUPS = [*([name] for name in APART),
           [file.stem for file in sorted(TESTS.glob("test_*.py")) if file.stem not in APART]]
 OFFLINE = ["--quiet", "--no-index", "--no-deps", "--no-build-isolation", "--no-cache-dir"]

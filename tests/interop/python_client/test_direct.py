@@ -16,7 +16,7 @@ import msgpack
 from headroom import _methods
 from headroom._denials import Denials
 from headroom._failover import Exchange
-from headroom._placement import _partition
+from headroom._placement import _hash, _partition
 from headroom._wire import Address
 from support import BUILD, KINDS, PATIENT, ROOT, NodeCase, address, cluster, new_key, until, with_both_clients
 from test_core import CHECK, CLOSED, OK, REFUSED, SILENT, Script
@@ -43,10 +43,10 @@ SHAPES = {
 }
 
 
-def requests_of(node, method):
+def requests_of(node, method, token="none"):
     """How many such calls the node has had from clients."""
     with contextlib.closing(http.client.HTTPConnection(node.host, node.http_port, timeout=30)) as connection:
-        connection.request("GET", "/metrics")
+        connection.request("GET", "/metrics", headers={"Authorization": f"Bearer {token}"})
         page = connection.getresponse().read().decode()
     return sum(map(int, re.findall(rf'^headroom_requests_total{{method="{method}"}} (\d+)$', page, re.MULTILINE)))
 
@@ -100,7 +100,8 @@ class Rules(unittest.TestCase):
     def test_the_partitions_of_the_manual(self):
         key = bytes(range(16))
         self.assertIn(f"`k1` is in partition {_partition(key, bytes([2, 0]) + b'k1')}, and the throttle key `k1` in "
-                      f"{_partition(key, b'k1')}.", (ROOT / "docs" / "PROTOCOL.md").read_text())
+                      f"{_partition(key, b'k1')}. The latter's hash is {_hash(key, b'k1')}.",
+                      (ROOT / "docs" / "PROTOCOL.md").read_text())
 
     def test_an_owner_that_degrades_is_left(self):
         self.run_for(48)
@@ -110,7 +111,8 @@ class Rules(unittest.TestCase):
     def test_placements_that_cannot_be_used(self):
         good = self.placements[B]
         for placement in ({}, None, [], {**good, "region": "us"}, {**good, "owned": b"\xff"}, {**good, "routes": [1]},
-                          {**good, "throttle_hash_key": "k" * 16}, "UNIMPLEMENTED: x", "PERMISSION_DENIED: x"):
+                          {**good, "throttle_hash_key": "k" * 16}, {**good, "throttle_hash_key": b"k" * 16},
+                          "UNIMPLEMENTED: x", "PERMISSION_DENIED: x"):
             self.setUp()
             self.placements[B] = placement
             self.assertEqual(self.run_for(100)[B, "check"], 0, placement)

@@ -26,20 +26,20 @@ def _text(value: object) -> bytes:
 
 
 @functools.lru_cache(maxsize=4096)
+def _hash(hash_key: bytes, text: bytes) -> int:
+    return siphash_first_half(hash_key, text) >> 32
+
+
 def _partition(hash_key: bytes, text: bytes) -> int:
-    return siphash_first_half(hash_key, text) >> 52
+    return _hash(hash_key, text) >> 20
 
 
 @dataclass(frozen=True, slots=True)
 class _Route:
     limit: str
     by: Sequence[str]
-    when: Mapping[str, frozenset[bytes]]
+    when: Mapping[str, frozenset[int]]
     hash_key: bytes
-
-    def applies(self, attributes: Mapping[str, object], limits: Sequence[str] | None) -> bool:
-        return (all(attributes.get(name) is not None for name in self.by) and (not limits or self.limit in limits)
-                and all(name in attributes and _text(attributes[name]) in values for name, values in self.when.items()))
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +56,7 @@ class _Placement:
         """None if the node tells nothing, or nothing that can be used."""
         try:
             routes = [_Route(route["limit"], tuple(map(str, route["by"])),
-                             {name: frozenset(map(_text, values)) for name, values in route["when"].items()},
+                             {name: frozenset(hashes) for name, hashes in route["when"].items()},
                              route["hash_key"]) for route in result["routes"]]
             placement = cls(result["region"], result["owned"], routes, result["throttle_hash_key"])
         except (KeyError, TypeError, AttributeError):
@@ -76,12 +76,24 @@ class _Placement:
         if not isinstance(attributes, dict) or not isinstance(limits, list | tuple | None):
             return None
         for route in self.routes:
-            if route.applies(attributes, limits):
+            if self._applies(route, attributes, limits):
                 values = [_text(attributes[name]) for name in route.by]
                 if sum(map(len, values)) > HASHED_BYTES_MAX:
                     return None
                 return _partition(route.hash_key, b"".join(len(one).to_bytes(2, "little") + one for one in values))
         return None
+
+    def shares_region(self, other: Self) -> bool:
+        """Two clusters may have a region of the same name, and share no counters. Their hash keys differ."""
+        return self.region == other.region and self.throttle_hash_key == other.throttle_hash_key
+
+    def _applies(self, route: _Route, attributes: Mapping[str, object], limits: Sequence[str] | None) -> bool:
+        return (all(attributes.get(name) is not None for name in route.by) and (not limits or route.limit in limits)
+                and all(self._is_among(attributes.get(name), hashes) for name, hashes in route.when.items()))
+
+    def _is_among(self, value: object, hashes: frozenset[int]) -> bool:
+        return (value is not None and len(text := _text(value)) <= HASHED_BYTES_MAX
+                and _hash(self.throttle_hash_key, text) in hashes)
 
 
 class Owners:
@@ -126,6 +138,6 @@ class Owners:
         if not own or (partition := own.partition_of(method, params)) is None or own.owns(partition):
             return None
         for node, placement in self._placements.items():
-            if placement and placement.owns(partition) and placement.region == own.region:
+            if placement and placement.owns(partition) and placement.shares_region(own):
                 return node
         return None
