@@ -12,6 +12,7 @@ import ssl
 import subprocess
 import tempfile
 import threading
+import time
 import unittest
 
 import gateway
@@ -38,6 +39,9 @@ limits:
   - {{name: loaded, key: loaded, rate: 1/d, overrides: [{{when: {{signal.load: {{above: 5}}}}, rate: 9/d}}]}}
   - {{name: loose, key: loose, quota: 1/year, scope: global, cap: loose}}
   - {{name: spread, key: spread, rate: 1/d, jitter: 50%}}
+  - {{name: waits, key: waits, rate: 10/s, burst: 1}}
+  - {{name: tenant, key: tenant, rate: 1/d, borrow_from: backend}}
+  - {{name: backend, key: backend, rate: 10/s, burst: 4}}
   - {{name: lease, key: lease, rate: 1/d}}
 """
 
@@ -216,6 +220,20 @@ class Plain(RegionCase):
             attributes = {"once": new_key(), "own": 1}
             until("it is remembered", lambda c=client, attributes=attributes: c.check(attributes).remembered)
             self.assertTrue(client.check({**attributes, "own": 9}))
+
+    def test_no_denial_is_remembered_beyond_a_turn_or_a_loan(self):
+        """Both come within 100 ms, sooner than the longest time that a denial is remembered."""
+        for client in self.clients():
+            for attributes, options in (({"waits": new_key()}, {"max_wait": 0.3}),
+                                        ({"tenant": new_key(), "backend": new_key()}, {})):
+                def remembered(client=client, attributes=attributes, options=options):
+                    decisions = (client.check(attributes, **options) for _ in range(20))
+                    return next(([one] for one in decisions if one.remembered), None)
+
+                wait = until("it is remembered", remembered)[0].retry_after
+                self.assertLessEqual(wait, 0.101)
+                time.sleep(wait + 0.001)
+                self.assertTrue(client.check(attributes, **options))
 
     def test_callers_that_are_denied_together_get_their_own_jitter(self):
         for client in self.clients():
