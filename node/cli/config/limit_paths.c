@@ -19,12 +19,13 @@ static const char *const tenant_names[] = {
     "org",     "org_id",     "organization", "tenant", "tenant_id", "customer", "customer_id",
     "account", "account_id", "workspace",    "team",   "project",   NULL};
 static const char *const member_names[] = {"api_key", "key", "token", "user", "user_id", NULL};
+static const char *const caller_names[] = {"ip", "client_ip", "remote_address", "client", "client_id", NULL};
 
 /* The limits that could share an owner with one whose key is a single attribute, the tenant. */
 struct group {
     const struct hr_limit *tenant;
     struct hr_span member; /* an attribute that probably belongs to one tenant, or empty */
-    uint32_t count;        /* of the limits that may apply together with the tenant's */
+    uint32_t count;        /* of its limits */
 };
 
 /* The first of `names` that is in the limit's key, or empty. */
@@ -36,22 +37,41 @@ static struct hr_span find_in_key(const struct hr_limit *limit, const char *cons
     return *names == NULL ? HR_SPAN("") : hr_span_of(*names);
 }
 
+/* True if the limit may apply together with the tenant's, and a node would let its counters move. */
+static bool may_join(const struct hr_limit *limit, const struct hr_limit *tenant)
+{
+    return limit == tenant ||
+           (!hr_placement_is_guarded(limit) && !hr_when_excludes((struct hr_when){tenant->when, tenant->when_count},
+                                                                 (struct hr_when){limit->when, limit->when_count}));
+}
+
+static bool is_in_group(const struct hr_limit *limit, const struct group *group)
+{
+    return may_join(limit, group->tenant) &&
+           (hr_limit_has_in_key(limit, group->tenant->key[0]) || hr_limit_has_in_key(limit, group->member));
+}
+
 static struct group group_of(const struct hr_limits_file *file, const struct hr_limit *tenant)
 {
     struct group group = {.tenant = tenant, .member = HR_SPAN("")};
-    const struct hr_when when = {tenant->when, tenant->when_count};
     bool has_members = find_in_key(tenant, tenant_names).bytes > 0;
     for (const struct hr_limit *limit = file->limits; limit < file->limits + file->limit_count; limit++) {
-        if (hr_when_excludes(when, (struct hr_when){limit->when, limit->when_count})) {
-            continue;
-        }
-        bool has_tenant = hr_limit_has_in_key(limit, tenant->key[0]);
-        if (!has_tenant && has_members && group.member.bytes == 0) {
+        if (has_members && group.member.bytes == 0 && may_join(limit, tenant) &&
+            !hr_limit_has_in_key(limit, tenant->key[0])) {
             group.member = find_in_key(limit, member_names);
         }
-        group.count += has_tenant || hr_limit_has_in_key(limit, group.member);
+        group.count += is_in_group(limit, &group);
     }
     return group;
+}
+
+/* True if the key is one attribute that names a caller. One with few values, such as `method`, would leave most nodes
+ * idle. */
+static bool is_per_caller(const struct hr_limit *limit)
+{
+    return limit->key_count == 1 &&
+           (find_in_key(limit, tenant_names).bytes > 0 || find_in_key(limit, member_names).bytes > 0 ||
+            find_in_key(limit, caller_names).bytes > 0);
 }
 
 /* The largest group; of equal ones, that of a limit whose counters must not move. An author who uses shard_by needs no
@@ -64,7 +84,7 @@ static struct group best_group(const struct hr_limits_file *file)
         if (limit->shard_by.bytes > 0) {
             return (struct group){.count = 0};
         }
-        if (limit->key_count != 1 || tried++ >= CANDIDATES_MAX) {
+        if (!is_per_caller(limit) || tried++ >= CANDIDATES_MAX) {
             continue;
         }
         const struct group group = group_of(file, limit);
@@ -93,9 +113,16 @@ static void print_tip(const struct hr_limits_file *file, const char *before, con
     } else {
         (void)printf("set `shard_by: %.*s`", TEXT(tenant));
     }
-    (void)printf(" on the limits by %.*s%s%.*s: a check then needs one node for them, not several. Counters that move "
-                 "start afresh%s",
-                 TEXT(tenant), group.member.bytes > 0 ? " or " : "", TEXT(group.member), after);
+    uint32_t named = 0;
+    for (const struct hr_limit *limit = file->limits; limit < file->limits + file->limit_count; limit++) {
+        if (is_in_group(limit, &group)) {
+            named++;
+            (void)printf("%s%.*s", named == 1 ? " on " : named < group.count ? ", " : " and ", TEXT(limit->name));
+        }
+    }
+    (void)printf(": a check then needs one node for them, not several. Counters that move start afresh, and their "
+                 "run-time overrides must be set again%s",
+                 after);
 }
 
 /* --- the limits --- */

@@ -53,14 +53,22 @@ class Config(cli.Case):
         key, org = "name: a, key: api_key, rate: 9/s", "name: b, key: org, quota: 9/month"
         tip = self.lines_for(key, org)[2]
         self.assertEqual(tip, "tip: if each api_key belongs to one org, set `shard_by: {attribute: org, with: b}` on "
-                              "the limits by org or api_key: a check then needs one node for them, not several. "
-                              "Counters that move start afresh")
+                              "a and b: a check then needs one node for them, not several. Counters that move start "
+                              "afresh, and their run-time overrides must be set again")
         self.assertEqual("tip: " + json.loads(self.prints("config", "check", "--json", "l.yaml"))["tip"], tip)
         self.assertIn("tip: set `shard_by: api_key` on", self.lines_for(key, "name: b, key: api_key, slots: 9")[2])
         taken = ", " + tip.split("`")[1]
         for limits in ((key + taken, org + taken), (key, "name: b, rate: 9/s"), ("name: a, key: ip, rate: 9/s", org),
-                       (key + ", when: {plan: free}", org + ", when: {plan: pro}")):
+                       (key + ", when: {plan: free}", org + ", when: {plan: pro}"),
+                       ("name: a, key: method, rate: 9/s", "name: b, key: [method, path], rate: 9/s")):
             self.assertEqual(self.lines_for(*limits)[2:], [])
+
+    def test_the_tip_leaves_out_limits_whose_counters_a_node_refuses_to_move(self):
+        key, org = "name: a, key: api_key, rate: 9/s", "name: b, key: org, quota: 9/month"
+        for kept in ("key: api_key, quota: 9/day", "key: org, quota: 9/day", "key: [org, path], rate: 9/24h"):
+            tip = self.lines_for(key, org, f"name: c, {kept}", "name: d, key: org, rate: 9/m")[4]
+            self.assertIn("`shard_by: {attribute: org, with: b}` on a, b and d: ", tip)
+        self.assertEqual(self.lines_for("name: a, key: api_key, quota: 9/day", org)[2:], [])
 
     def test_a_limits_file_is_counted(self):
         path = self.write("l.yaml", LIMITS)
