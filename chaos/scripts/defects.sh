@@ -174,6 +174,8 @@ claim-forgets     unit_chaos unit/chaos/sim/retries
 claim-twice       unit_chaos unit/chaos/sim/retries
 duplicate-kept    unit_chaos unit/chaos/sim/retries
 reorder-forgets   unit_chaos unit/chaos/sim/retries
+upgrade-forgets   unit_node unit/node/core/anchors
+cross-forgets     unit_node unit/node/core/anchors
 lease-lost        unit_chaos unit/chaos/sim/retries
 release-undone    unit_chaos unit/chaos/sim/retries
 copies-crowd      unit_region unit/region/transfer/migration

@@ -33,7 +33,7 @@ static struct hr_anchor anchor_of(const struct hr_router *router, struct hr_chec
     if (now < router->reordered_until) {
         anchor.earlier = hr_earlier_order_anchor(&router->order, router->config.limiter, limits, is_keyed);
     }
-    if (anchor.earlier == anchor.at && router->level_changed_until != 0 &&
+    if (anchor.earlier == anchor.at && router->level_changed_until != 0 && !hr_defect(UPGRADE_FORGETS) &&
         now < router->level_changed_until + ttl_ms * HR_NS_PER_MS) {
         anchor.earlier = is_keyed ? 0 : keyed;
     }
