@@ -50,7 +50,8 @@ static void end_claim(struct hr_core *core, const struct hr_cross_request_asker 
     if (!asker->has_claim) {
         return;
     }
-    if (!is_decided || !join_rows(core, asker, allowed, now)) {
+    hr_core_wake_retries(core);
+    if (!is_decided || hr_defect(CROSS_FORGETS) || !join_rows(core, asker, allowed, now)) {
         hr_replies_abandon(core->parts.replies, asker->id);
         return;
     }

@@ -141,6 +141,7 @@ static void finish_claim(struct hr_core *core, const struct hr_coordinator_done 
     if (!done->has_id || !reply_key(core, done->verb, done->params, &key)) {
         return;
     }
+    hr_core_wake_retries(core);
     answer = hr_hold_verb_adjusts(done->verb) ? HR_SPAN("") : answer;
     if (!is_decided) {
         hr_replies_abandon(core->parts.replies, key);

@@ -169,19 +169,21 @@ bool hr_core_has_answer(const struct hr_core *core)
 
 bool hr_core_next_answer(struct hr_core *core, struct hr_now now, struct hr_packer *out, struct hr_call *ret_call)
 {
-    while (hr_shard_next_answer(core->shard, now, out, ret_call)) {
-        if (take_answer(core, ret_call, now, out)) {
+    do {
+        while (hr_shard_next_answer(core->shard, now, out, ret_call)) {
+            if (take_answer(core, ret_call, now, out)) {
+                return true;
+            }
+        }
+        if (core->router == NULL) {
+            return false;
+        }
+        if (next_cross_request_answer(core, now, out, ret_call)) {
             return true;
         }
-    }
-    if (core->router == NULL) {
-        return false;
-    }
-    if (next_cross_request_answer(core, now, out, ret_call)) {
-        return true;
-    }
+        hr_core_run_local(core, now);
+    } while (hr_shard_has_answer(core->shard)); /* a request that has ended may have woken its retry */
     struct hr_asker asker;
-    hr_core_run_local(core, now);
     if (!hr_router_next_answer(core->router, out, &asker)) {
         return false;
     }

@@ -291,6 +291,7 @@ enum hr_err hr_replies_begin(struct hr_replies *replies, struct hr_id128 id, hr_
         }
         *ret_state = HR_REPLY_NEW;
     } else if (slot->is_pending) {
+        replies->has_met_claim = true;
         *ret_state = HR_REPLY_PENDING;
     } else {
         *ret_state = HR_REPLY_KNOWN;

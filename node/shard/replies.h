@@ -93,6 +93,7 @@ struct hr_replies {
     uint32_t unsaved;       /* the oldest answer not yet put into a batch; HR_SLOT_NONE: none */
     uint32_t unconfirmed;   /* the oldest answer that the store has not confirmed */
     bool has_first_anchors; /* set by the core: the region is below HR_KEYED_ANCHOR_LEVEL */
+    bool has_met_claim;     /* a retry has found its id pending since the core cleared this */
     uint32_t pending_count, known_count;
     uint64_t known_bytes;
     uint64_t evicted_count; /* answers dropped before their ttl had passed */

@@ -226,6 +226,27 @@ static void checks_with_ids_use_the_blocks_of_a_first_limit(void **state)
     assert_int_equal(peek_all(0), 1000000 - spent);
 }
 
+/* The first try is too large for a block and for its anchor, so it waits for the other owner's row without a hold. Its
+ * retry fits the block and reaches the shard, where it finds the id pending. */
+static void a_retry_is_answered_as_soon_as_its_first_try(void **state)
+{
+    (void)state;
+    open_hot(QUOTA("1000000"));
+    for (uint32_t id = 0; id < 12; id++) {
+        struct hr_params params = costing(1001);
+        params.present |= BIT(ID) | BIT(ID_TTL_MS);
+        params.id = (struct hr_span){(const char *)&id, sizeof(id)};
+        params.id_ttl_ms = 20;
+        uint64_t answered = seen.admitted + seen.denied;
+        send(id % 3, HR_METHOD_CHECK, params);
+        seen.sent--;
+        params.cost = 1;
+        send(id % 3, HR_METHOD_CHECK, params);
+        pass(2 * MS);
+        assert_int_equal(seen.admitted + seen.denied, answered + 2);
+    }
+}
+
 static void a_sequential_caller_sees_every_unit(void **state)
 {
     (void)state;
@@ -493,6 +514,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(requests_under_a_hot_counter_need_no_hold),
         TEST(checks_with_ids_use_the_blocks_of_a_first_limit),
+        TEST(a_retry_is_answered_as_soon_as_its_first_try),
         TEST(a_sequential_caller_sees_every_unit),
         TEST(answers_are_exact_again_after_the_load),
         TEST(a_quota_admits_all_of_its_units_before_it_denies),
