@@ -652,8 +652,26 @@ static void ask(struct hr_coordinator *coordinator, struct hr_transaction *txn, 
     }
 }
 
+static bool is_anchor_at(const struct hr_coordinator *coordinator, const struct hr_transaction *txn,
+                         enum hr_place_kind kind, hr_ns now)
+{
+    return hr_place_of(&coordinator->context->config.places, txn->request.anchor, now).kind == kind;
+}
+
+/* True if the anchor was handed over between two attempts. The check has to follow it: its new owner knows nothing of
+ * the claim on the id, and would decide a retry again. */
+static bool has_lost_anchor(const struct hr_coordinator *coordinator, const struct hr_transaction *txn, hr_ns now)
+{
+    return txn->had_anchor && !txn->is_denied && now < txn->request.retry_until &&
+           is_anchor_at(coordinator, txn, HR_PLACE_AT, now);
+}
+
 static void begin(struct hr_coordinator *coordinator, struct hr_transaction *txn, struct hr_now now)
 {
+    if (has_lost_anchor(coordinator, txn, now.steady)) {
+        complete(coordinator, txn, HR_TXN_MOVING, now);
+        return;
+    }
     if (!hr_txn_is_current(coordinator->context, txn)) {
         if (txn->is_changed || txn->is_denied) { /* under the old limits; must not be repeated */
             complete(coordinator, txn, txn->is_denied ? HR_TXN_DENIED : HR_TXN_ADJUSTED, now);
@@ -699,6 +717,7 @@ enum hr_err hr_coordinator_begin(struct hr_coordinator *coordinator, const struc
     }
     txn->request = *request;
     txn->began_at = now.steady;
+    txn->had_anchor = request->id_ttl_ms != 0 && is_anchor_at(coordinator, txn, HR_PLACE_HERE, now.steady);
     txn->priority = ++coordinator->context->clock;
     coordinator->context->counts.coordinated++;
     note_touches(coordinator, txn, request->touches);

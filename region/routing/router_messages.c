@@ -74,6 +74,14 @@ static void receive_call(struct hr_router *router, uint64_t from, const struct h
     hr_job_start(router, job, NULL, now.steady + left / OWNER_TIME_PARTS, now.steady);
 }
 
+/* True if the call may have gone by way of the check's earlier anchor. That owner returns it if the anchor is on this
+ * node, and otherwise uses up the hop that a moving partition may need. So the check is sent again at once if the
+ * detour brings no decision; its id makes that safe. */
+static bool is_detour(const struct hr_job *job)
+{
+    return job->has_looked_back && !job->was_returned && job->silent == 0;
+}
+
 /* Retries a call that got NOT_NOW, under a new id. Each retry has a longer deadline, so that an owner with a slow store
  * can finish. After a silent call the job is not retried, because NOT_NOW could refer to either call. */
 static void ask_again(struct hr_router *router, struct hr_job *job, hr_ns now)
@@ -84,6 +92,13 @@ static void ask_again(struct hr_router *router, struct hr_job *job, hr_ns now)
     job->id += router->config.jobs_max;
     if (now >= job->defer_until) {
         hr_job_give_up_on_target(router, job, now);
+        return;
+    }
+    bool is_back = is_detour(job);
+    job->was_returned = true;
+    if (is_back) {
+        job->deadline = 0;
+        hr_job_make_ready(router, job);
         return;
     }
     hr_job_defer_for_move(router, job, now);
@@ -97,7 +112,7 @@ static void receive_answer(struct hr_router *router, const struct hr_wire_answer
     if (job == NULL || job->state != HR_JOB_ASKING || job->hops > 0) {
         return;
     }
-    if (wire->verdict == HR_VERDICT_NOT_NOW) {
+    if (wire->verdict == HR_VERDICT_NOT_NOW || (wire->verdict == HR_VERDICT_FAULT && is_detour(job))) {
         ask_again(router, job, now);
     } else {
         hr_job_answer_pieces(router, job, bytes, wire->verdict);

@@ -488,20 +488,24 @@ static enum touch locate(struct hr_router *router, const struct hr_job *job, str
 }
 
 /* Looks for a check's remembered answer at its earlier anchor: here, or by sending the check there.
- * An owner without the answer passes the check on. True: the job is answered or sent. */
+ * An owner looks even while a counter is moving, because the check comes only once. Without the answer it passes the
+ * check on. True: the job is answered or sent. */
 static bool look_back(struct hr_router *router, struct hr_job *job, const struct route *route, struct hr_anchor anchor,
                       hr_ns now)
 {
     const struct hr_router_config *config = &router->config;
     struct hr_span answer;
-    if (anchor.earlier == anchor.at || job->has_looked_back || router->params.peek || route->is_moving) {
+    if (anchor.earlier == anchor.at || job->has_looked_back || router->params.peek) {
         return false;
     }
-    job->has_looked_back = job->is_claimable = true;
     if (config->find_answer(config->places.context, router->params.id, now, &answer)) {
         hr_job_answer(router, job, answer, HR_VERDICT_RESULT);
         return true;
     }
+    if (route->is_moving) {
+        return false;
+    }
+    job->has_looked_back = job->is_claimable = true;
     const struct hr_place earlier = hr_place_of(&config->places, router->touches.at[anchor.earlier].counter, now);
     bool asks = earlier.kind == HR_PLACE_AT && job->hops == 0 && job->silent == 0;
     if (asks) {

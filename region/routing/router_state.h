@@ -45,6 +45,7 @@ struct hr_job {
     bool is_claimable;    /* a check with an id: if two nodes admit it, one undoes that (region/fallback/hints.h) */
     bool has_asked_twice; /* a second member was silent too */
     bool has_looked_back; /* for its id, at its earlier anchor */
+    bool was_returned;    /* a call has come back without a decision */
     struct hr_buffer params, answer;
     hr_ns deadline, resume_at, defer_until; /* deadline 0: not started */
     hr_ns extra_wait_ns;                    /* added to the deadline after a NOT_NOW */

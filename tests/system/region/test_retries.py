@@ -151,5 +151,33 @@ class Retries(case.Case):
         self.assertLessEqual(set(denied), {"shared"})
 
 
+class HandOver(case.Case):
+    def test_two_tries_get_one_answer_while_a_node_joins_and_leaves(self):
+        """Limits without a key come first, so that the checks also look at their earlier anchor."""
+        region = self.region(case.limits_file("name: all, quota: 1M/year", "name: new, quota: 1M/year, mode: shadow",
+                                              "name: user, key: [user], quota: 1M/year",
+                                              "name: org, key: [org], quota: 1M/year"), deadline="5s", workers=3).start()
+        pool, guest, sent = self.pool(region.nodes * 2), region.add(), 0
+
+        def visit():
+            for _ in range(6):
+                guest.start()
+                region.settle()
+                guest.stop()
+
+        with concurrent.futures.ThreadPoolExecutor() as threads:
+            visits = threads.submit(visit)
+            while not visits.done():
+                requests = [case.check({"user": str(i % 500), "org": str(i % 3)}, id=str(i), id_ttl_ms=10000)
+                            for i in range(sent, sent + 30)]
+                sent += len(requests)
+                answers = pool.ask_all([(self.dice.randrange(6), "check", one) for one in requests * 2])
+                self.assertEqual(case.admitted(answers), len(answers))
+                self.assertEqual(answers[:30], answers[30:])
+                time.sleep(0.01)  # keeps the load light
+            visits.result()
+        self.assertEqual(case.remaining(region.nodes[0], {"user": "last"}), 1_000_000 - sent)
+
+
 if __name__ == "__main__":
     case.main()

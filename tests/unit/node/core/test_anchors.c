@@ -11,7 +11,8 @@
 
 static struct cluster cluster;
 
-/* Sends a check with the id and the key `number` through a core. Returns what `all` has left by its answer. */
+/* Sends a check with the id and the key `number` through a core. No time may pass until its answer.
+ * Returns what `all` has left by that. */
 static uint64_t check(uint32_t index, uint32_t number, uint64_t cost)
 {
     char text[16];
@@ -22,10 +23,7 @@ static uint64_t check(uint32_t index, uint32_t number, uint64_t cost)
                                      .cost = cost,
                                      .id = name};
     send_call(&cluster, index, HR_METHOD_CHECK, &params);
-    for (uint32_t ms = 0; cluster.answer.wanted == 0; ms++) {
-        assert_in_range(ms, 0, 5);
-        advance(&cluster, 1000);
-    }
+    assert_true(cluster.answer.wanted > 0);
     assert_true(last_decision(&cluster)->allowed && !last_decision(&cluster)->degraded);
     return last_decision(&cluster)->rows[0].remaining;
 }
@@ -97,6 +95,33 @@ static void retries_are_found_after_the_protocol_level_has_risen(void **state)
     }
 }
 
+static struct hr_place is_moving(const void *context, uint32_t partition, hr_ns now)
+{
+    (void)context, (void)partition, (void)now;
+    return (struct hr_place){.kind = HR_PLACE_MOVING};
+}
+
+/* The last start of an upgrade raises the level, and also makes partitions move. */
+static void the_earlier_anchor_answers_while_it_is_handed_over(void **state)
+{
+    (void)state;
+    open_cluster(&cluster, NODES, ALL PER_KEY, 1);
+    pass_seconds(66);
+    for (uint32_t i = 0; i < CORES_MAX; i++) {
+        cluster.cores[i]->router->has_keyed_anchors = false;
+    }
+    check_everywhere(0);
+    pass_seconds(1);
+    for (uint32_t i = 0; i < CORES_MAX; i++) {
+        if (cluster.cores[i]->parts.replies->known_count == IDS) {
+            cluster.cores[i]->router->config.places.of = is_moving;
+            check_everywhere(0);
+            return;
+        }
+    }
+    fail_msg("no node has all answers");
+}
+
 static void retries_are_found_after_a_limit_with_a_key_was_appended(void **state)
 {
     (void)state;
@@ -122,6 +147,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(new_ids_cross_between_workers_without_a_call, close_all),
         cmocka_unit_test(retries_are_found_after_the_protocol_level_has_risen),
+        cmocka_unit_test_teardown(the_earlier_anchor_answers_while_it_is_handed_over, close_all),
         cmocka_unit_test_teardown(retries_are_found_after_a_limit_with_a_key_was_appended, close_all),
     };
     choose_defect();
