@@ -13,7 +13,7 @@ RUN cmake --preset release -DBUILD_TESTING=OFF \
 FROM debian:12-slim
 RUN apt-get update \
  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-      libjansson4 liblmdb0 libmaxminddb0 libmbedtls14 libmsgpackc2 libncursesw6 libnghttp2-14 libnng1 \
+      libcsv3 libjansson4 liblmdb0 libmaxminddb0 libmbedtls14 libmsgpackc2 libncursesw6 libnghttp2-14 libnng1 \
       libprotobuf-c1 libsodium23 libssl3 libutf8proc2 libuv1 libyaml-0-2 tzdata zlib1g \
  && rm -rf /var/lib/apt/lists/* \
  && groupadd --gid 10001 headroom \

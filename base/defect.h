@@ -151,7 +151,9 @@
     X(AMOUNT_LOST, "amount-lost", "an owner ignores the amount that a coordinator sends")                    \
     X(REMEMBERS_TOO_LONG, "remembers-too-long", "clients may remember a denial beyond its wait")             \
     X(REMEMBERS_STRIKES, "remembers-strikes", "clients may remember denials that a limit counts")            \
-    X(ROWS_OLDER, "rows-older", "rows of an earlier boot are accepted")
+    X(ROWS_OLDER, "rows-older", "rows of an earlier boot are accepted")                                      \
+    X(PREVIOUS_UNSENT, "previous-unsent", "a closed period is not reported to other regions again")          \
+    X(PREVIOUS_LOST, "previous-lost", "a period is lost if the record of its closing was not written")
 
 enum hr_defect {
     HR_DEFECT_NONE,

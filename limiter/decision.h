@@ -10,13 +10,19 @@ enum hr_action { HR_ALLOW, HR_DELAY, HR_DENY };
 /* The cause of a decision, other than a counter's level. On the wire: never renumbered. */
 enum hr_reason { HR_REASON_NONE, HR_REASON_RULE, HR_REASON_CHALLENGE, HR_REASON_BLOCK };
 
-/* One limit that the request touched. */
+/* One limit that the request touched, in a decision or in a reading (adjust/reading.h). */
 struct hr_row {
     const struct hr_limit *limit;
-    bool allowed;            /* this limit alone would admit */
-    bool has_lease;          /* a concurrency limit that granted slots */
-    bool wants_share;        /* a global cap denies only because this region has less than the whole cap */
-    bool is_shared;          /* a strict cap over several regions: `elsewhere` is set */
+    bool allowed;   /* this limit alone would admit */
+    bool has_lease; /* a concurrency limit that granted slots */
+    union {
+        bool wants_share; /* a global cap denies only because this region has less than the whole cap */
+        bool is_estimate; /* of a reading: its numbers may differ from what was spent */
+    };
+    union {
+        bool is_shared;  /* a strict cap over several regions: `elsewhere` is set */
+        bool is_unknown; /* the same of a reading, which then has only the capacity */
+    };
     bool is_shadow;          /* in shadow for this key, whatever the limit's mode: see hr_row_mode */
     bool has_capacity;       /* `capacity` replaces the limit's own: see hr_row_capacity */
     bool warning;            /* it admits, and the request takes it to warn_at or beyond */
@@ -24,10 +30,14 @@ struct hr_row {
     struct hr_id128 counter; /* the counter's id */
     uint64_t capacity;
     uint64_t window_ms; /* the period of the capacity, if hr_request.wants_windows; 0 for slots */
-    uint64_t remaining;
+    union {
+        uint64_t remaining;
+        uint64_t used; /* of a reading; may exceed the capacity */
+    };
     union {
         uint64_t elsewhere;   /* if is_shared: the part of `remaining` that other regions are believed to hold */
         int64_t loan_wait_ms; /* of a lender (decide/loan.h): until it can lend the cost; may be HR_NEVER_MS */
+        uint64_t previous;    /* of a reading: `used` of the last period, if the limit has keep_previous */
     };
     int64_t retry_after_ms; /* 0 if allowed, HR_NEVER_MS if no wait helps */
     int64_t reset_after_ms;

@@ -58,7 +58,7 @@ void hr_stats_count_quota(struct hr_stats *stats, const struct hr_cell *cell, co
                           const struct hr_context *context)
 {
     uint64_t used = hr_state_spent(&cell->state, &version->rule, context);
-    if (used == 0 || version->is_share || !is_own(stats, cell->id, context->now)) {
+    if (used == 0 || version->is_share || hr_id_is_previous(cell->id) || !is_own(stats, cell->id, context->now)) {
         return;
     }
     uint64_t remaining = hr_usage_excess(version->rule.capacity, used);

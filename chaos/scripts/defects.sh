@@ -143,6 +143,8 @@ TABLE
 # defect, and the program and unit test that must fail with it
 unit_table() {
     cat <<TABLE
+previous-lost     unit/limiter/unit_limiter unit/limiter/memory/previous
+previous-unsent   unit/region/unit_region unit/region/global/loose/previous
 one-key           unit/gossip/unit_gossip unit/gossip/message/envelope
 key-unbound       unit/gossip/unit_gossip unit/gossip/message/envelope
 loan-empties      unit_node unit/node/core/sharing

@@ -43,7 +43,7 @@ static const char text_with_caps[] =
 static const char text_loose[] =
     "limits:\n"
     "  - {name: rate, algorithm: token_bucket, rate: 5/s, burst: 100, " LOOSE
-    "  - {name: day, algorithm: quota, quota: 1000/day, durability: periodic, " LOOSE
+    "  - {name: day, algorithm: quota, quota: 1000/day, durability: periodic, keep_previous: true, " LOOSE
     "  - {name: month, when: {plan: metered}, algorithm: quota, quota: 400/month, " LOOSE
     "  - {name: fixed, when: {plan: free}, algorithm: fixed_window, rate: 150/m, " LOOSE
     "  - {name: sliding, when: {plan: team}, algorithm: sliding_window, rate: 150/m, " LOOSE
@@ -60,9 +60,11 @@ static const char text_loose[] =
 static const char text_quotas[] =
     "limits:\n"
     "  - {name: strict, key: customer, when: {plan: [strict, both]}, quota: 150/month, scope: global}\n"
-    "  - {name: loose, key: customer, when: {plan: loose}, quota: 100/month, scope: global, cap: loose}\n"
+    "  - {name: loose, key: customer, when: {plan: loose}, quota: 100/month, scope: global, cap: loose,\n"
+    "     keep_previous: true}\n"
     "  - {name: regional, key: customer, when: {plan: [regional, both]}, quota: 100/month}\n"
-    "  - {name: periodic, key: customer, when: {plan: periodic}, quota: 60/day, durability: periodic}\n"
+    "  - {name: periodic, key: customer, when: {plan: periodic}, quota: 60/day, durability: periodic, keep_previous: "
+    "true}\n"
     "  - {name: slow, key: customer, when: {plan: slow}, rate: 60/24h}\n"
     "  - {name: rate, when: {plan: rate}, rate: 30/s, burst: 60, scope: global}\n";
 
@@ -82,7 +84,7 @@ static const char text_policy[] =
             "  - {name: requests, key: api_key, rate: 10/s, burst: 40, jitter: 20%, warn_at: 80%,\n"
             "     cost: [{when: {route: reports.run}, cost: 5}, {when: {route: batch}, cost: {from: items, max: 6}}],\n"
             "     overrides: [{when: {api_key: {in: large}}, rate: 40/s, burst: 120}]}\n"
-            "  - {name: tokens, key: tenant, quota: 20k/hour, cost: {from: [items, depth]},\n"
+            "  - {name: tokens, key: tenant, quota: 20k/hour, keep_previous: true, cost: {from: [items, depth]},\n"
             "     overrides: [{when: {tenant: {in: large}}, scale: 400%}]}\n"
             "  - {name: logins, key: api_key, when: {route: auth.login}, algorithm: sliding_log, rate: 4/m,\n"
             "     penalty: {within: 1m, on_status: [401],\n"

@@ -548,6 +548,8 @@ static void judge(struct hr_sim *sim, uint32_t slot, struct hr_span answer)
     } else if (ask->is_release) {
         hr_sim_compare_release(sim, ask);
         judge_release(sim, ask, message.result);
+    } else if (ask->is_usage) {
+        hr_sim_balance_judge_usage(sim, ask, message.result);
     } else if (sim->bounds != NULL) {
         judge_in_cluster(sim, ask, message.result);
     } else {
@@ -610,6 +612,9 @@ static struct hr_span pack_params(struct hr_sim *sim, const struct hr_sim_query 
         sim->params.id = write_id(ask->id, id);
     } else if (ask->override.limit != 0) {
         sim->params = *ask->part->unpacked;
+    } else if (ask->is_usage) {
+        sim->params = *sim->universe->shapes[ask->shape].unpacked;
+        sim->params.present = HR_PARAM_BIT(HR_PARAM_ATTRIBUTES);
     } else if (ask->whole_of != NULL) {
         sim->params = *sim->universe->shapes[ask->shape].unpacked;
         sim->params.cost = ask->whole_of->rule.capacity;
@@ -674,7 +679,9 @@ static void serve(struct hr_sim *sim, uint32_t slot)
     const struct hr_call call = {
         .connection = 1,
         .msgid = slot,
-        .method = ask->is_release ? HR_METHOD_RELEASE : methods[ask->adjusts],
+        .method = ask->is_release ? HR_METHOD_RELEASE
+                  : ask->is_usage ? HR_METHOD_USAGE
+                                  : methods[ask->adjusts],
         .params = is_plain ? sim->universe->shapes[ask->shape].params : pack_params(sim, ask, room, sizeof(room)),
     };
     uint32_t node = ask->node;

@@ -48,6 +48,7 @@ struct hr_sim_query {
     bool is_turned_away; /* its node did not answer requests yet, so it cost nothing */
     bool is_look;        /* an audit's, for this invariant: */
     enum hr_check check;
+    bool is_usage;                   /* an audit's that asks `usage` instead of peeking */
     const struct hr_limit *whole_of; /* an audit's that is no peek: it asks for the whole of this limit */
     uint64_t id;                     /* 0: none */
     uint64_t crashes;                /* of the node, when it was asked */
@@ -303,6 +304,7 @@ void hr_sim_balance_note(struct hr_sim *sim, enum hr_loose_event event, const st
 void hr_sim_check_sides(struct hr_sim *sim);
 void hr_sim_check_room(struct hr_sim *sim, const struct hr_sim_member *member); /* one that is up */
 void hr_sim_balance_audit(struct hr_sim *sim, uint32_t done);
+void hr_sim_balance_judge_usage(struct hr_sim *sim, const struct hr_sim_query *ask, struct hr_span result);
 
 /* sim_faults.c */
 HR_MUST enum hr_err hr_sim_faults_init(struct hr_sim *sim);

@@ -287,6 +287,38 @@ bool hrc_decode_flag(struct msgpack_zone *arena, struct headroom_bytes result, c
     return reader.is_valid;
 }
 
+static const struct headroom_limit_usage *read_usage(struct reader *reader, const msgpack_object *map)
+{
+    struct headroom_limit_usage *usage = allocate(reader, sizeof(*usage));
+    if (usage == NULL) {
+        return NULL;
+    }
+    usage->name = read_text(reader, map, "name");
+    usage->used = find(map, "used") != NULL ? read_integer(reader, map, "used") : -1;
+    usage->previous = find(map, "previous") != NULL ? read_integer(reader, map, "previous") : -1;
+    usage->limit = read_integer(reader, map, "limit");
+    usage->reset_after_ms = read_integer(reader, map, "reset_after_ms");
+    usage->estimate = read_flag(reader, map, "estimate");
+    reader->is_valid &= usage->name != NULL;
+    return usage;
+}
+
+bool hrc_decode_usage(struct msgpack_zone *arena, struct headroom_bytes result,
+                      const struct headroom_limit_usage *const **ret_limits, size_t *ret_count)
+{
+    msgpack_object map;
+    struct reader reader = begin(arena, result, &map);
+    const msgpack_object *array = find_typed(&reader, &map, "limits", MSGPACK_OBJECT_ARRAY);
+    size_t count = array != NULL ? array->via.array.size : 0;
+    const struct headroom_limit_usage **limits = count > 0 ? allocate(&reader, count * sizeof(*limits)) : NULL;
+    for (size_t i = 0; limits != NULL && reader.is_valid && i < count; i++) {
+        limits[i] = read_usage(&reader, &array->via.array.ptr[i]);
+    }
+    *ret_limits = limits;
+    *ret_count = reader.is_valid ? count : 0;
+    return reader.is_valid && array != NULL;
+}
+
 bool hrc_decode_renewal(struct msgpack_zone *arena, struct headroom_bytes result, int64_t *ret_ttl_ms)
 {
     msgpack_object map;

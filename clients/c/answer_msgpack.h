@@ -31,6 +31,8 @@ enum hrc_message hrc_decode_message(struct msgpack_zone *arena, struct headroom_
 bool hrc_decode_decision(struct msgpack_zone *arena, struct headroom_bytes result,
                          struct headroom_decision *ret_decision);
 bool hrc_decode_flag(struct msgpack_zone *arena, struct headroom_bytes result, const char *key, bool *ret_flag);
+bool hrc_decode_usage(struct msgpack_zone *arena, struct headroom_bytes result,
+                      const struct headroom_limit_usage *const **ret_limits, size_t *ret_count);
 
 /* A denial that came `age_ms` ago, with its waits counted down. */
 bool hrc_decode_remembered(struct msgpack_zone *arena, struct headroom_bytes result, int64_t age_ms,

@@ -297,6 +297,21 @@ enum headroom_status headroom_report(struct headroom *client, const struct headr
     return client->error.status;
 }
 
+enum headroom_status headroom_usage(struct headroom *client, const struct headroom_request *request,
+                                    const struct headroom_limit_usage *const **ret_limits, size_t *ret_count)
+{
+    struct headroom_request copy;
+    struct hrc_call call = hrc_call_begin(client, "usage", OTHER_TIMEOUT_MS);
+    *ret_count = 0;
+    if (begin_request(client, request, &copy)) {
+        hrc_encode_usage(&client->params, &copy);
+        if (run_encoded(client, &call) && !hrc_decode_usage(client->arena, call.result, ret_limits, ret_count)) {
+            (void)fail_to_decode(client);
+        }
+    }
+    return client->error.status;
+}
+
 /* Anything but one whole value would corrupt the stream. */
 static bool is_one_value(struct headroom_bytes bytes)
 {

@@ -127,6 +127,19 @@ enum headroom_status headroom_release(struct headroom *client, const char *lease
 #define HEADROOM_REPORT_TIMEOUT (-1)
 enum headroom_status headroom_report(struct headroom *client, const struct headroom_request *request, int status);
 
+struct headroom_limit_usage {
+    const char *name;
+    int64_t used;     /* may exceed `limit`; -1: a strict global cap, whose total no region knows */
+    int64_t previous; /* `used` of the last period; -1: the limit has no keep_previous */
+    int64_t limit, reset_after_ms;
+    bool estimate; /* it may differ from what was spent, as while a region is cut off */
+};
+
+/* What the request's key has used of each limit. It charges nothing, and needs the role `read`. The *ret_count results
+ * are valid until the next call. */
+enum headroom_status headroom_usage(struct headroom *client, const struct headroom_request *request,
+                                    const struct headroom_limit_usage *const **ret_limits, size_t *ret_count);
+
 struct headroom_bytes {
     const void *data;
     size_t size;

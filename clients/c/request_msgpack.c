@@ -102,6 +102,16 @@ void hrc_encode_report(struct hrc_buffer *out, const struct headroom_request *re
     }
 }
 
+void hrc_encode_usage(struct hrc_buffer *out, const struct headroom_request *request)
+{
+    msgpack_packer packer = begin(out);
+    msgpack_pack_map(&packer, request->limit_count > 0 ? 2 : 1);
+    pack_attributes(&packer, request);
+    if (request->limit_count > 0) {
+        pack_limits(&packer, request);
+    }
+}
+
 void hrc_encode_pair(struct hrc_buffer *out, const char *key, const char *value)
 {
     msgpack_packer packer = begin(out);

@@ -20,6 +20,7 @@ struct hrc_params {
 
 void hrc_encode_params(struct hrc_buffer *out, const struct hrc_params *params);
 void hrc_encode_report(struct hrc_buffer *out, const struct headroom_request *request, int status);
+void hrc_encode_usage(struct hrc_buffer *out, const struct headroom_request *request);
 
 /* A map of one text. */
 void hrc_encode_pair(struct hrc_buffer *out, const char *key, const char *value);

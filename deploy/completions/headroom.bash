@@ -11,6 +11,7 @@ _headroom_options() {
     check) echo "--cost --max-wait --id $ask $common" ;;
     charge) echo "--cost --limits --id $ask $common" ;;
     refund) echo "--cost --limits --age --id $ask $common" ;;
+    usage) echo "--limits --keys --attribute --csv $ask $common" ;;
     report) echo "--status $ask $common" ;;
     lists) echo "--ttl $ask $common" ;;
     override) echo "--ttl --note --id $ask $common" ;;
@@ -38,14 +39,14 @@ _headroom_options() {
 _headroom() {
     local word=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD - 1]} command=${COMP_WORDS[1]}
     local commands='audit backup bench charge check config explain limits lists local members override peek'
-    commands+=' refund region release reload renew replay report reset restore signals status test token top'
+    commands+=' refund region release reload renew replay report reset restore signals status test token top usage'
     COMPREPLY=()
     if [ "$COMP_CWORD" -eq 1 ]; then
         mapfile -t COMPREPLY < <(compgen -W "$commands --help --version" -- "$word")
         return
     fi
     case $command:$previous in
-    charge:--limits | refund:--limits | reset:--limits) return ;; # names, not a file
+    charge:--limits | refund:--limits | reset:--limits | usage:--limits) return ;; # names, not a file
     esac
     case $previous in
     --format)
@@ -53,7 +54,7 @@ _headroom() {
         return
         ;;
     --limits | --config | --file | --secret-file | --against | --overrides | --append | --tls-ca | --tls-cert | \
-        --tls-key | put | diff | import)
+        --tls-key | --keys | put | diff | import)
         mapfile -t COMPREPLY < <(compgen -f -- "$word")
         return
         ;;

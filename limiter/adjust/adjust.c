@@ -8,6 +8,7 @@
 #include "limiter/decide/penalty.h"
 #include "limiter/decide/resolve.h"
 #include "limiter/decide/throttle.h"
+#include "limiter/memory/previous.h"
 
 /* --- selecting counters --- */
 
@@ -21,6 +22,7 @@ static bool concerns(struct hr_adjustment adjustment, const struct hr_limit *lim
     case HR_ADJUST_NONE: /* older nodes route refunds and resets by all the counters that they touch */
     case HR_ADJUST_REFUND:
     case HR_ADJUST_RESET:
+    case HR_ADJUST_USAGE:
         break;
     }
     return true;
@@ -28,11 +30,9 @@ static bool concerns(struct hr_adjustment adjustment, const struct hr_limit *lim
 
 static struct hr_request with_purpose(const struct hr_request *request, enum hr_adjust_kind kind)
 {
-    static const enum hr_purpose purposes[] = {[HR_ADJUST_NONE] = HR_FOR_CHECK,
-                                               [HR_ADJUST_REFUND] = HR_FOR_CHARGE,
-                                               [HR_ADJUST_CHARGE] = HR_FOR_CHARGE,
-                                               [HR_ADJUST_RESET] = HR_FOR_RESET,
-                                               [HR_ADJUST_REPORT] = HR_FOR_REPORT};
+    static const enum hr_purpose purposes[] = {
+        [HR_ADJUST_NONE] = HR_FOR_CHECK,  [HR_ADJUST_REFUND] = HR_FOR_CHARGE, [HR_ADJUST_CHARGE] = HR_FOR_CHARGE,
+        [HR_ADJUST_RESET] = HR_FOR_RESET, [HR_ADJUST_REPORT] = HR_FOR_REPORT, [HR_ADJUST_USAGE] = HR_FOR_USAGE};
     struct hr_request copy = *request;
     copy.purpose = purposes[kind];
     copy.peek = copy.peek && kind == HR_ADJUST_NONE;
@@ -96,6 +96,13 @@ static enum hr_err refund(struct hr_limiter *limiter, struct hr_resolved *resolv
                           struct hr_context *context)
 {
     const hr_ns age_ns = (hr_ns)hr_min(request->age_ms, HR_PERIOD_NS_MAX / HR_NS_PER_MS) * HR_NS_PER_MS;
+    for (struct hr_touched *touched = resolved->at; touched < resolved->at + resolved->count; touched++) {
+        if (touched->version->keeps_previous && age_ns > 0) {
+            hr_previous_close(limiter, touched->id);
+            touched->id = hr_previous_id_at(limiter, touched->version, touched->id, touched->terms,
+                                            (context->now.wall.ns - age_ns) / HR_NS_PER_S);
+        }
+    }
     enum hr_err err = open_all(limiter, resolved, request, HR_ADJUST_REFUND, context);
     uint64_t excess[HR_TOUCHED_MAX] = {0};
     bool any = false;
@@ -187,6 +194,7 @@ static enum hr_err adjust(struct hr_limiter *limiter, struct hr_resolved *resolv
     case HR_ADJUST_REPORT:
         return report(limiter, resolved, adjustment.status, &context);
     case HR_ADJUST_NONE:
+    case HR_ADJUST_USAGE:
         break;
     }
     return HR_E_NOT_FOUND;

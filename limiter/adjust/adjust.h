@@ -24,6 +24,8 @@ enum hr_adjust_kind {
     HR_ADJUST_RESET,
     /* Counts a strike for each penalty whose on_status has the status. See also hr_limiter_report_signals. */
     HR_ADJUST_REPORT,
+    /* Changes nothing, but is routed like the others. It is carried out by reading.h. */
+    HR_ADJUST_USAGE,
 };
 
 struct hr_adjustment {

@@ -30,7 +30,7 @@ static uint64_t units_left(const struct hr_touched *touched, hr_ns age_ns, const
     }
     bool counts;
     hr_ns now = context->now.steady;
-    if (!hr_version_has_cell(touched->version)) {
+    if (!hr_version_has_cell(touched->version) || hr_id_is_previous(touched->id)) {
         counts = true;
     } else if (hr_algorithm_has_calendar(
                    rule->algorithm)) { /* with an anchor day each counter has a period of its own */

@@ -53,6 +53,24 @@ static int64_t entry_period(const struct hr_quota_clock *clock)
     return clock->has_floor && clock->floor > clock->current.number ? clock->floor : clock->current.number;
 }
 
+bool hr_quota_is_over(const struct hr_quota_clock *clock, int64_t period)
+{
+    return period < entry_period(clock);
+}
+
+int64_t hr_quota_period_at(const struct hr_rule *rule, uint8_t anchor_day, int64_t at_s)
+{
+    int64_t number = hr_period_at(rule->zone, rule->unit, hr_max(at_s, (int64_t)0)).number;
+    return rule->unit == HR_ANCHORED_MONTH ? hr_anchored_month(hr_floor_div(number, HR_ANCHORS), anchor_day) : number;
+}
+
+int64_t hr_quota_next_period(const struct hr_quota_clock *clock, const struct hr_rule *rule, int64_t period)
+{
+    uint8_t own = hr_quota_anchor_of(period);
+    return hr_quota_period_at(rule, own != 0 ? own : clock->anchor_day,
+                              hr_period_numbered(rule->zone, rule->unit, period).end_s);
+}
+
 bool hr_quota_is_current(const struct hr_quota *quota, const struct hr_rule *rule, const struct hr_quota_clock *clock)
 {
     return rule->unit != HR_ANCHORED_MONTH && quota->period == clock->current.number &&

@@ -11,6 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/hash.h"
 #include "base/units.h"
 #include "limiter/calendar/calendar.h"
 #include "limiter/policy/limit.h"
@@ -49,6 +50,26 @@ void hr_quota_set_anchor(struct hr_quota *quota, const struct hr_quota_clock *cl
 
 /* Extracts the anchor day from the number of an anchored month. */
 uint8_t hr_quota_anchor_of(int64_t period);
+
+/* True if a counter of this period counts as untouched. */
+bool hr_quota_is_over(const struct hr_quota_clock *clock, int64_t period);
+
+/* The number of the period that contains at_s, for a counter with this anchor day; and of the one after `period`. */
+int64_t hr_quota_period_at(const struct hr_rule *rule, uint8_t anchor_day, int64_t at_s);
+int64_t hr_quota_next_period(const struct hr_quota_clock *clock, const struct hr_rule *rule, int64_t period);
+
+/* The id under which a counter's previous period is kept (memory/previous.h). It has the counter's place in the table,
+ * and 48 bits by which it is recognized in any record or report. The result is stored, so it must never change. */
+static inline struct hr_id128 hr_previous_id(struct hr_id128 id)
+{
+    const uint64_t mask = UINT64_C(0xffffffffffff), tag = UINT64_C(0x6265666f7265);
+    return (struct hr_id128){id.hi, (id.lo & ~mask) | ((id.hi ^ tag) & mask)};
+}
+
+static inline bool hr_id_is_previous(struct hr_id128 id)
+{
+    return hr_previous_id(id).lo == id.lo;
+}
 
 /* True if the counter is in the clock's period, so that advance would not change it. */
 bool hr_quota_is_current(const struct hr_quota *quota, const struct hr_rule *rule, const struct hr_quota_clock *clock);

@@ -13,6 +13,13 @@
 #include "limiter/decide/wait.h"
 #include "limiter/memory/room.h"
 
+/* A quota in shadow also counts what it would have denied, because that was spent and may go on a bill. */
+static bool counts_excess(const struct hr_touched *touched)
+{
+    return touched->mode == HR_SHADOW && hr_algorithm_has_calendar(touched->version->rule.algorithm) &&
+           hr_model_allows_debt(touched->version) && touched->state->quota.used + touched->cost <= HR_COST_MAX;
+}
+
 /* Charges an admitted request to each counter that it fits: all enforced ones, and each shadow one as if it were
  * enforced. */
 static enum hr_err charge_all(struct hr_limiter *limiter, struct hr_resolved *resolved,
@@ -22,7 +29,7 @@ static enum hr_err charge_all(struct hr_limiter *limiter, struct hr_resolved *re
     bool any = false;
     for (uint32_t i = 0; i < resolved->count; i++) {
         struct hr_touched *touched = &resolved->at[i];
-        touched->is_charged = touched->fits && touched->cost > 0;
+        touched->is_charged = (touched->fits || counts_excess(touched)) && touched->cost > 0;
         any |= touched->is_charged;
     }
     if (!any) {
@@ -81,8 +88,9 @@ HR_APART static void book_denied(struct hr_limiter *limiter, struct hr_resolved 
 {
     for (uint32_t i = 0; i < resolved->count; i++) {
         struct hr_touched *touched = &resolved->at[i];
-        if (!touched->limit->count_denied || touched->cost == 0 || hr_touched_is_barred(touched) ||
-            (touched->fits ? is_admitted : touched->is_presumed) || !hr_model_allows_debt(touched->version)) {
+        if (!touched->limit->count_denied || touched->cost == 0 || touched->is_charged ||
+            hr_touched_is_barred(touched) || (touched->fits ? is_admitted : touched->is_presumed) ||
+            !hr_model_allows_debt(touched->version)) {
             continue;
         }
         if (hr_counter_book(limiter, resolved, touched, touched->cost, context) == HR_OK && !touched->fits) {

@@ -4,6 +4,7 @@
 #include "base/inline.h"
 #include "limiter/decide/model.h"
 #include "limiter/decide/penalty.h"
+#include "limiter/memory/previous.h"
 #include "limiter/memory/room.h"
 
 /* --- terms --- */
@@ -128,6 +129,9 @@ enum hr_err hr_counter_open_all(struct hr_limiter *limiter, struct hr_resolved *
 {
     hr_sweep_due(limiter, context->now);
     for (uint32_t i = 0; i < resolved->count; i++) {
+        if (resolved->at[i].version->keeps_previous && !request->peek) {
+            hr_previous_close(limiter, resolved->at[i].id);
+        }
         enum hr_err err = apply_terms(limiter, resolved, &resolved->at[i], request->cost, context);
         if (err != HR_OK) {
             return err;

@@ -18,6 +18,9 @@ HR_MUST enum hr_err hr_counter_open_all(struct hr_limiter *limiter, struct hr_re
 static inline void hr_counter_write_back(struct hr_touched *touched)
 {
     if (touched->cell != NULL && touched->state == &touched->fresh) {
+        if ((touched->cell->flags & HR_CELL_ASSUMED) != 0 && touched->fresh.quota.used == 0) {
+            touched->cell->flags &= (uint16_t)~HR_CELL_ASSUMED;
+        }
         touched->cell->state = touched->fresh;
         touched->state = &touched->cell->state;
     }

@@ -5,6 +5,7 @@
 #include "limiter/decide/check.h"
 #include "limiter/decide/model.h"
 #include "limiter/decide/resolve.h"
+#include "limiter/memory/previous.h"
 
 static struct hr_touch touch_of(const struct hr_limiter *limiter, uint32_t limit, struct hr_id128 counter)
 {
@@ -171,6 +172,8 @@ void hr_limiter_keep_denied(struct hr_limiter *limiter, const struct hr_taken *t
 struct hr_u128 hr_limiter_give_back(struct hr_limiter *limiter, const struct hr_taken *taken, struct hr_now now)
 {
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
+    struct hr_taken closed;
+    taken = hr_previous_follow(limiter, taken, &closed);
     struct hr_cell *slowed = taken->slowed_from == 0 ? NULL : hr_cell_find(limiter, taken->counter, &context);
     struct hr_version *before = slowed == NULL ? NULL : version_before(limiter, slowed, taken);
     struct hr_u128 moved = hr_model_undo(limiter, taken, &context);

@@ -42,11 +42,11 @@ const char *hr_limiter_fault(const struct hr_limiter *limiter)
 
 /* --- matching --- */
 
-/* A rule can deny only a check. A reset ignores rules, so it also clears the counters of exempt clients. */
+/* A rule can deny only a check. A reset or a reading ignores rules, and so reaches exempt clients too. */
 static const struct hr_access_rule *rule_for(const struct hr_staged *staged, enum hr_purpose purpose)
 {
     bool is_exempt = staged->rule != NULL && staged->rule->action == HR_ACCESS_ALLOW;
-    return purpose == HR_FOR_CHECK || (is_exempt && purpose != HR_FOR_RESET) ? staged->rule : NULL;
+    return purpose == HR_FOR_CHECK || (is_exempt && purpose < HR_FOR_RESET) ? staged->rule : NULL;
 }
 
 static void stage(struct hr_limiter *limiter, const struct hr_request *request)
@@ -227,7 +227,7 @@ static bool is_touched(const struct hr_resolved *resolved, uint32_t limit)
     return false;
 }
 
-/* A reset addresses a key of the limits that it names, regardless of their conditions and of the rules. */
+/* A reset or a reading addresses a key of the limits that it names, regardless of their conditions and of the rules. */
 HR_APART static enum hr_err touch_named(struct hr_limiter *limiter, struct hr_resolved *resolved,
                                         const struct hr_request *request)
 {
@@ -289,7 +289,8 @@ static enum hr_err read_terms(struct hr_limiter *limiter, struct hr_resolved *re
         struct hr_touched *touched = &resolved->at[i];
         if (!touched->version->has_terms || read_terms_of(limiter, touched, request->purpose) == HR_OK) {
             resolved->at[count++] = *touched;
-        } else if (hr_limit_is_enforced_for(touched->limit, &limiter->resolver->staged)) {
+        } else if (request->purpose == HR_FOR_USAGE ||
+                   hr_limit_is_enforced_for(touched->limit, &limiter->resolver->staged)) {
             return HR_E_INVALID;
         }
     }
@@ -444,10 +445,25 @@ HR_APART static enum hr_err resolve_both_paths(struct hr_limiter *limiter, struc
                    : HR_OK;
 }
 
+/* A reading shows the amount in force, so it needs the terms, which a reset does not. */
+HR_APART static enum hr_err resolve_named(struct hr_limiter *limiter, struct hr_resolved *resolved,
+                                          const struct hr_request *request)
+{
+    enum hr_err err = touch_named(limiter, resolved, request);
+    if (err != HR_OK || request->purpose != HR_FOR_USAGE) {
+        return err;
+    }
+    err = read_terms(limiter, resolved, request);
+    if (limiter->live.overrides != NULL) {
+        apply_overrides(limiter, resolved);
+    }
+    return err;
+}
+
 enum hr_err hr_resolve(struct hr_limiter *limiter, struct hr_resolved *resolved, const struct hr_request *request)
 {
-    if (request->purpose == HR_FOR_RESET && request->limit_count > 0) {
-        return touch_named(limiter, resolved, request);
+    if (request->purpose >= HR_FOR_RESET && request->limit_count > 0) {
+        return resolve_named(limiter, resolved, request);
     }
     return request->other_path.bytes > 0 ? resolve_both_paths(limiter, resolved, request)
                                          : resolve(limiter, resolved, request);

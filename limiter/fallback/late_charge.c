@@ -3,6 +3,7 @@
 #include "base/defect.h"
 #include "limiter/decide/model.h"
 #include "limiter/fallback/fallback.h"
+#include "limiter/memory/previous.h"
 #include "limiter/memory/room.h"
 #include "limiter/persist/range.h"
 #include "limiter/regional/regional.h"
@@ -21,7 +22,10 @@ static bool is_over(const struct hr_late_charge *charge, const struct hr_version
     const struct hr_rule *rule = &version->rule;
     hr_ns period_ns = (hr_ns)rule->period_ns;
     if (hr_algorithm_has_calendar(rule->algorithm)) {
-        return charge->period != version->clock.current.number;
+        int64_t current = version->clock.current.number;
+        return charge->period != current &&
+               !(version->keeps_previous && charge->period > 0 && charge->period < current &&
+                 hr_quota_next_period(&version->clock, rule, charge->period) >= current);
     }
     if (hr_algorithm_resets_each_period(rule->algorithm)) {
         return charge->since / period_ns < now / period_ns;
@@ -97,6 +101,18 @@ static void start_under_terms(struct hr_limiter *limiter, struct hr_cell *cell, 
     }
 }
 
+/* For keep_previous: redirects a charge of the last period. False: it was booked before that period ended. */
+static bool choose_period(struct hr_limiter *limiter, struct hr_counter *counter, struct hr_id128 receipt,
+                          int64_t period)
+{
+    struct hr_version *version = hr_limiter_fallback_version(limiter, counter->name);
+    hr_previous_close(limiter, counter->id);
+    hr_previous_close(limiter, receipt);
+    counter->id = hr_previous_id_at(limiter, version, counter->id, counter->terms,
+                                    hr_period_numbered(version->rule.zone, version->rule.unit, period).begin_s);
+    return hr_table_find(&limiter->table, hr_previous_id(receipt)) == NULL;
+}
+
 enum hr_err hr_limiter_book_charge(struct hr_limiter *limiter, struct hr_counter counter, struct hr_id128 ticket,
                                    struct hr_late_charge charge, struct hr_now now)
 {
@@ -110,6 +126,9 @@ enum hr_err hr_limiter_book_charge(struct hr_limiter *limiter, struct hr_counter
     }
     const struct hr_rule *rule = &version->rule;
     const struct hr_id128 receipt_id = hr_limiter_sibling_id(limiter, counter.id, ticket);
+    if (version->keeps_previous && !choose_period(limiter, &counter, receipt_id, charge.period)) {
+        return HR_OK;
+    }
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     bool has_room = (!hr_algorithm_has_log(rule->algorithm) ||
                      hr_room_claim(limiter, counter.id, version, HR_POOL_LOG_BLOCKS, 2)) &&
@@ -177,5 +196,7 @@ bool hr_limiter_is_unadopted(struct hr_limiter *limiter, struct hr_id128 lease)
 void hr_limiter_drop_receipt(struct hr_limiter *limiter, struct hr_id128 counter, struct hr_id128 ticket,
                              struct hr_now now)
 {
-    hr_limiter_apply_forgotten(limiter, hr_limiter_sibling_id(limiter, counter, ticket), now);
+    const struct hr_id128 receipt = hr_limiter_sibling_id(limiter, counter, ticket);
+    hr_limiter_apply_forgotten(limiter, receipt, now);
+    hr_limiter_apply_forgotten(limiter, hr_previous_id(receipt), now);
 }

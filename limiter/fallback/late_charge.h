@@ -1,6 +1,7 @@
 /* Late charge: units that the fallback admitted (fallback.h), booked on the real counter afterwards.
  *
- * A charge ages as the units would have on the real counter, so units of a past period are not charged.
+ * A charge ages as the units would have on the real counter, so units of a past period are not charged. With
+ * keep_previous, those of the last period are charged to that period.
  *
  * Booking is idempotent. It leaves a receipt: a fully spent counter of the same limit in the same partition. So the
  * receipt is saved, replicated and handed over with the counter, and lasts as long as the charge counts.
@@ -18,7 +19,8 @@ struct hr_late_charge {
     int64_t period; /* of a quota: the number of the calendar period */
 };
 
-/* Removes the expired units: all of them, if the limit is gone or counts slots. Units may be added afterwards. */
+/* Removes the expired units: all of them, if the limit is gone or counts slots. Units may be added afterwards, if the
+ * charge is of the same period as an empty one that is aged now. */
 void hr_limiter_age_charge(struct hr_limiter *limiter, struct hr_counter counter, struct hr_late_charge *charge,
                            struct hr_now now);
 

@@ -9,6 +9,7 @@
 #include "limiter/loose/refunds.h"
 #include "limiter/loose/relearn.h"
 #include "limiter/loose/slots.h"
+#include "limiter/memory/previous.h"
 #include "limiter/memory/room.h"
 
 /* --- finding the counter --- */
@@ -54,6 +55,9 @@ static struct hr_cell *cell_for(struct hr_limiter *limiter, const struct hr_usag
         report->rule.name == 0 ? throttle_version(limiter, &report->rule) : limit_version(limiter, &report->rule);
     if (number == 0) {
         return NULL;
+    }
+    if (limiter->versions.versions[number].keeps_previous) {
+        hr_previous_close(limiter, report->id);
     }
     struct hr_cell *cell = hr_table_find(&limiter->table, report->id);
     cell = cell != NULL ? cell : hr_room_insert_cell(limiter, report->id, &limiter->versions.versions[number]);
@@ -333,7 +337,7 @@ static uint64_t overshoot(const struct hr_usage_counter *counter)
 {
     const struct hr_rule *rule = &counter->version->rule;
     bool has_presumed_slots = counter->kind == HR_USAGE_SLOTS && counter->pool->side.silent_weight > 0;
-    if (rule->algorithm == HR_STRIKES || has_presumed_slots) {
+    if (rule->algorithm == HR_STRIKES || has_presumed_slots || hr_id_is_previous(counter->cell->id)) {
         return 0;
     }
     uint64_t spent = hr_state_spent(&counter->cell->state, rule, counter->context);

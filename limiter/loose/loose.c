@@ -1,6 +1,7 @@
 #include "limiter/loose/loose.h"
 
 #include "limiter/loose/slots.h"
+#include "limiter/memory/previous.h"
 #include "limiter/memory/room.h"
 #include "limiter/regional/regional.h"
 
@@ -57,6 +58,9 @@ bool hr_loose_reset(struct hr_limiter *limiter, const struct hr_version *loose, 
                     struct hr_context *context)
 {
     bool is_on = hr_usage_is_on(&limiter->usage);
+    if (loose != NULL && loose->keeps_previous) {
+        hr_previous_close(limiter, id);
+    }
     if (is_on && loose != NULL && !hr_algorithm_has_leases(loose->rule.algorithm) &&
         hr_table_find(&limiter->table, id) == NULL) {
         hr_sweep_due(limiter, context->now);

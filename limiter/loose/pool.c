@@ -88,6 +88,18 @@ uint32_t hr_usage_insert(struct hr_usage_pool *pool, struct hr_id128 id)
     return index;
 }
 
+uint32_t hr_usage_rename(struct hr_usage_pool *pool, struct hr_id128 from, struct hr_id128 to)
+{
+    uint32_t *link = link_to(pool, from), *head = head_of(pool, to), index = *link;
+    hr_assert(index != 0 && hr_usage_find(pool, to) == 0);
+    struct hr_usage *record = hr_usage_at(pool, index);
+    *link = record->next;
+    record->id = to;
+    record->next = *head;
+    *head = index;
+    return index;
+}
+
 static uint64_t bit_of(uint32_t index)
 {
     return UINT64_C(1) << (index % 64);

@@ -127,14 +127,15 @@ struct hr_usage_releases {
 struct hr_usage_pool {
     struct hr_usage_regions regions; /* count 0: loose caps are decided as regional limits */
     struct hr_usage_side side;
-    bool has_old_member; /* some node of the cluster does not support loose caps */
-    bool is_mixed;       /* some node of the cluster is below protocol level 3, so only what it can read is written */
-    bool is_suspended;   /* a node of the region cannot read records, so none is created or saved */
-    bool is_weightless;  /* this region has weight 0, and may be stopped for good at any time */
-    bool has_presumed;   /* some record may hold presumed units */
-    bool needs_resync;   /* reports may have been booked under a limit of the same name and another key */
-    uint8_t *records;    /* index 0 is none */
-    uint8_t *estimates;  /* by the same index; valid if the record has_estimate */
+    bool has_old_member;  /* some node of the cluster does not support loose caps */
+    bool is_mixed;        /* some node of the cluster is below protocol level 3, so only what it can read is written */
+    bool is_suspended;    /* a node of the region cannot read records, so none is created or saved */
+    bool is_weightless;   /* this region has weight 0, and may be stopped for good at any time */
+    bool has_presumed;    /* some record may hold presumed units */
+    bool has_all_regions; /* every region that can spend is heard, and has caught up since its last silence */
+    bool needs_resync;    /* reports may have been booked under a limit of the same name and another key */
+    uint8_t *records;     /* index 0 is none */
+    uint8_t *estimates;   /* by the same index; valid if the record has_estimate */
     uint32_t record_bytes, estimate_bytes;
     uint32_t used, end, free_head; /* records from `end` on were never used */
     uint32_t *heads;
@@ -178,6 +179,9 @@ void hr_usage_prefetch(const struct hr_usage_pool *pool, struct hr_id128 id);
 /* A zero-filled record for a counter that has none. */
 uint32_t hr_usage_insert(struct hr_usage_pool *pool, struct hr_id128 id);
 void hr_usage_erase(struct hr_usage_pool *pool, struct hr_id128 id);
+
+/* Gives the record of `from` to `to`, which has none. Returns its index, which does not change. */
+uint32_t hr_usage_rename(struct hr_usage_pool *pool, struct hr_id128 from, struct hr_id128 to);
 
 struct hr_usage_totals hr_usage_totals(const struct hr_usage *record, uint32_t region);
 void hr_usage_set_totals(struct hr_usage *record, uint32_t region, struct hr_usage_totals totals);

@@ -63,8 +63,25 @@ static bool has_recent_parts(const struct hr_usage_counter *counter)
            counter->context->now.steady < estimate_of(counter)->until;
 }
 
+/* When a period is closed (memory/previous.h), its record takes along the parts that the next period goes on with. */
+static void inherit_parts(const struct hr_usage_counter *counter)
+{
+    const struct hr_usage_pool *pool = counter->pool;
+    uint32_t closed = hr_usage_find(pool, hr_previous_id(counter->record->id));
+    uint8_t observed = closed == 0 ? 0 : hr_usage_observed_regions(pool, closed) & pool->side.silent;
+    for (uint32_t region = 0; region < pool->regions.count; region++) {
+        if (has(observed, region)) {
+            estimate_of(counter)->regions[region].part = hr_usage_estimate_at(pool, closed)->regions[region].part;
+            estimate_of(counter)->observed = observed;
+        }
+    }
+}
+
 void hr_usage_observe(const struct hr_usage_counter *counter)
 {
+    if (counter->version->keeps_previous && !counter->record->has_estimate) {
+        inherit_parts(counter);
+    }
     const struct hr_usage_side *side = &counter->pool->side;
     uint8_t observed = hr_usage_observed_regions(counter->pool, counter->index), unseen = side->silent & ~observed;
     if (unseen == 0 || counter->record->on_partition != HR_PARTITION_OBSERVED) {

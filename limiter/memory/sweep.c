@@ -4,6 +4,7 @@
 #include "base/minmax.h"
 #include "limiter/loose/usage.h"
 #include "limiter/memory/cell.h"
+#include "limiter/memory/previous.h"
 #include "limiter/strict/allocations.h"
 
 /* While cells are unsettled, the accounts are out of date and lookups cost more. So a step takes this many times its
@@ -67,6 +68,10 @@ static bool sweep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct 
     hr_versions_keep_inline(&limiter->versions, cell->version, limiter->sweep.pass);
     if (version == NULL) {
         return forget(limiter, cell, context);
+    }
+    if (version->keeps_previous && hr_previous_is_due(cell, version, context) &&
+        !may_be_current(limiter, cell, version) && hr_cell_can_drop(limiter, cell)) {
+        hr_previous_close(limiter, cell->id);
     }
     if (hr_state_is_untouched(&cell->state, &version->rule, context) && !may_be_current(limiter, cell, version) &&
         !hr_cell_keeps_refund(cell, version) && !hr_usage_is_needed(cell, version, context) &&

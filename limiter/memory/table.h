@@ -46,6 +46,7 @@ struct hr_cell {
 #define HR_CELL_MARK 4U     /* which of two refreshes it was last saved in (save.h) */
 #define HR_CELL_FLIPPED 16U /* it is dormant, and the last snapshot received was live; or the reverse (dormant.h) */
 #define HR_CELL_LOWERED 32U /* above its capacity only because that was lowered, which is not debt */
+#define HR_CELL_ASSUMED 64U /* quota: its count includes reserved units that a failed owner may not have spent */
 
 /* Dirty cells are found by block, with one bit for each block that may hold one. Blocks are small, so that few clean
  * cells are read when dirty ones are sparse. */

@@ -5,6 +5,7 @@
 #include "limiter/loose/codec.h"
 #include "limiter/loose/merge.h"
 #include "limiter/memory/accounts.h"
+#include "limiter/memory/previous.h"
 #include "limiter/memory/room.h"
 #include "limiter/persist/merge.h"
 #include "limiter/persist/range.h"
@@ -183,6 +184,7 @@ enum hr_err hr_limiter_merge_backup(struct hr_limiter *limiter, const struct hr_
     const struct hr_counter_snapshot *local = hr_limiter_localize(limiter, snapshot, &buffer);
     struct hr_version *version = NULL;
     enum hr_err err = hr_limiter_check_snapshot(limiter, local, &version);
+    local = err == HR_OK ? hr_previous_close_snapshot(limiter, version, local, &buffer) : local;
     if (err != HR_OK || (!local->is_dormant && has_expired(local, version, elapsed_ns, context))) {
         return err;
     }

@@ -1,5 +1,6 @@
 #include "limiter/persist/merge.h"
 
+#include "limiter/memory/previous.h"
 #include "limiter/memory/room.h"
 #include "limiter/persist/backup.h"
 #include "limiter/persist/restore.h"
@@ -25,7 +26,8 @@ bool hr_merge_is_worthwhile(const struct hr_limiter *limiter, const struct hr_ce
     bool is_sanctioned = version->rule.algorithm == HR_STRIKES && hr_strikes_is_sanctioned(&cell->state.strikes);
     return hr_limiter_durability(limiter, version) != HR_MEMORY &&
            (!is_global(limiter, cell, version) || version->is_loose || (cell->flags & HR_CELL_USAGE) != 0) &&
-           (is_sanctioned || hr_state_reset_ms(&cell->state, &version->rule, context) >= HR_MERGE_RESET_MS_MIN);
+           (is_sanctioned || (version->keeps_previous && cell->state.quota.used > 0) ||
+            hr_state_reset_ms(&cell->state, &version->rule, context) >= HR_MERGE_RESET_MS_MIN);
 }
 
 void hr_merge_note_failover(struct hr_cell *cell, const struct hr_version *version)
@@ -43,7 +45,8 @@ void hr_merge_save_recent(const struct hr_cell *cell, const struct hr_version *v
     if (is_quota(version) && snapshot->period_ns == 0) {
         snapshot->words[2] = (uint64_t)cell->state.quota.recent;
     } else if (is_quota(version)) {
-        snapshot->entries[0] = (struct hr_entry_snapshot){.age_ns = (uint64_t)cell->state.quota.recent};
+        snapshot->entries[0] =
+            (struct hr_entry_snapshot){(uint64_t)cell->state.quota.recent, (cell->flags & HR_CELL_ASSUMED) != 0};
         snapshot->entry_count = 1;
     }
 }
@@ -126,6 +129,7 @@ enum hr_err hr_limiter_merge(struct hr_limiter *limiter, const struct hr_counter
     if (err != HR_OK) {
         return err;
     }
+    snapshot = hr_previous_close_snapshot(limiter, version, snapshot, &buffer);
     if (version->is_loose || snapshot->usage_bytes > 0) { /* its totals must be merged with its state */
         return hr_limiter_merge_totals(limiter, snapshot, version, elapsed_ns, now);
     }

@@ -2,6 +2,7 @@
 
 #include "base/defect.h"
 #include "limiter/loose/usage.h"
+#include "limiter/memory/previous.h"
 #include "limiter/memory/room.h"
 #include "limiter/persist/merge.h"
 #include "limiter/persist/restore.h"
@@ -111,8 +112,9 @@ static bool export_counter(struct hr_limiter *limiter, struct hr_cell *cell, enu
     if (purpose == HR_RANGE_EXACT) {
         hr_merge_save_recent(cell, version, ret_counter);
     }
-    return ret_counter->reserved_units > 0 || hr_cell_keeps_refund(cell, version) ||
-           !hr_state_is_untouched(&cell->state, &version->rule, context) || hr_usage_is_needed(cell, version, context);
+    return ret_counter->reserved_units > 0 || hr_previous_is_due(cell, version, context) ||
+           hr_cell_keeps_refund(cell, version) || !hr_state_is_untouched(&cell->state, &version->rule, context) ||
+           hr_usage_is_needed(cell, version, context);
 }
 
 /* Exports the next lease of the cursor's counter. Updates the counter first, which drops expired leases. */
@@ -191,7 +193,8 @@ enum hr_err hr_limiter_apply(struct hr_limiter *limiter, const struct hr_counter
     if (err != HR_OK) {
         return err;
     }
-    cell->flags = (uint16_t)((flags & ~HR_CELL_USAGE) | (cell->flags & HR_CELL_USAGE) | HR_CELL_APPLIED);
+    const uint16_t restored = HR_CELL_USAGE | HR_CELL_ASSUMED;
+    cell->flags = (uint16_t)((flags & ~restored) | (cell->flags & restored) | HR_CELL_APPLIED);
     hr_limiter_note_flipped(limiter, cell, snapshot == &buffer);
     hr_merge_restore_recent(cell, hr_cell_version(limiter, cell), snapshot);
     keep_reserved(limiter, cell, snapshot->reserved_units, &context);
@@ -267,7 +270,7 @@ void hr_limiter_apply_forgotten(struct hr_limiter *limiter, struct hr_id128 coun
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_cell *cell = hr_limiter_find_forgotten(limiter, counter);
     /* If it stays, it overstates spending until the sweep drops it. */
-    if (cell != NULL && hr_cell_can_drop(limiter, cell)) {
+    if (cell != NULL && !hr_previous_rescue(limiter, cell) && hr_cell_can_drop(limiter, cell)) {
         hr_cell_drop(limiter, cell, &context);
     }
 }

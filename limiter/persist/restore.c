@@ -5,6 +5,7 @@
 #include "base/minmax.h"
 #include "limiter/loose/codec.h"
 #include "limiter/loose/usage.h"
+#include "limiter/memory/previous.h"
 #include "limiter/memory/room.h"
 #include "limiter/persist/save.h"
 
@@ -117,7 +118,7 @@ void hr_limiter_restore_forgotten(struct hr_limiter *limiter, struct hr_id128 co
 {
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_cell *cell = hr_limiter_find_forgotten(limiter, counter);
-    if (cell != NULL) {
+    if (cell != NULL && !hr_previous_rescue(limiter, cell)) {
         hr_cell_erase(limiter, cell, &context);
     }
 }
@@ -141,10 +142,15 @@ void hr_limiter_charge_reserved(struct hr_cell *cell, struct hr_version *version
                                 struct hr_context *context)
 {
     const struct hr_rule *rule = &version->rule;
-    if (units == 0) {
+    if (units == 0 || hr_id_is_previous(cell->id)) {
         return;
     }
     hr_context_select(context, version);
+    cell->flags |= hr_algorithm_has_calendar(rule->algorithm) ? HR_CELL_ASSUMED : 0;
+    if (hr_previous_is_due(cell, version, context)) { /* closing ends a reserve, so they were not spent later */
+        cell->state.quota.used = hr_min(cell->state.quota.used + units, HR_COST_MAX);
+        return;
+    }
     hr_state_advance(&cell->state, rule, context);
     /* The former owner cannot have spent more than was left. A bucket may also have had a fraction of a token. */
     uint64_t left = hr_state_remaining(&cell->state, rule, context) + hr_algorithm_is_bucket(rule->algorithm);
@@ -238,11 +244,19 @@ enum hr_err hr_limiter_restore_state(struct hr_limiter *limiter, const struct hr
     if (hr_algorithm_has_log(version->rule.algorithm) && !make_log_room(limiter, snapshot, version)) {
         return hr_room_error(limiter, version);
     }
+    struct hr_cell *old = version->keeps_previous ? hr_table_find(&limiter->table, snapshot->id) : NULL;
+    if (old != NULL && old->state.quota.period != (int64_t)snapshot->words[0]) {
+        (void)hr_previous_rescue(limiter, old);
+    }
     struct hr_cell *cell = fresh_cell(limiter, snapshot->id, version, context);
     if (cell == NULL) {
         return hr_room_error(limiter, version);
     }
     cell->flags = (uint16_t)(HR_CELL_STORED | limiter->changes.refresh.mark);
+    if (snapshot->entry_count > 0 && snapshot->entries[0].cost != 0 &&
+        hr_algorithm_has_calendar(version->rule.algorithm)) {
+        cell->flags |= HR_CELL_ASSUMED;
+    }
     hr_usage_restore(&limiter->usage, cell, snapshot, context->now.steady);
     hr_limiter_decode_snapshot(snapshot, version, elapsed_ns, context, &cell->state);
     hr_usage_follow_clock(&limiter->usage, cell, snapshot,

@@ -57,6 +57,9 @@ bool hr_limiter_snapshot_of(struct hr_limiter *limiter, struct hr_cell *cell, st
     snapshot->entry_count = 0; /* the array is not cleared, for speed: most counters have no entries */
     save_rule(version, snapshot);
     hr_algorithm(version->rule.algorithm)->save(&cell->state, &version->rule, context, snapshot);
+    if ((cell->flags & HR_CELL_ASSUMED) != 0 && hr_algorithm_has_calendar(version->rule.algorithm)) {
+        snapshot->entries[snapshot->entry_count++] = (struct hr_entry_snapshot){.cost = 1};
+    }
     snapshot->usage_bytes = 0;
     if (cell->flags & HR_CELL_USAGE) {
         hr_usage_save(&limiter->usage, cell, snapshot);

@@ -38,7 +38,8 @@ struct hr_counter_snapshot {
      * Quota: period, used, the zone's id. */
     uint64_t words[3];
     uint32_t entry_count;
-    struct hr_entry_snapshot entries[HR_SNAPSHOT_ENTRIES_MAX]; /* sliding log, oldest first */
+    struct hr_entry_snapshot
+        entries[HR_SNAPSHOT_ENTRIES_MAX]; /* log, oldest first; quota: a cost means HR_CELL_ASSUMED */
     uint8_t usage_bytes;
     uint8_t usage[HR_SNAPSHOT_USAGE_BYTES_MAX]; /* loose caps: limiter/loose/codec.h */
 };

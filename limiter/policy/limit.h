@@ -158,6 +158,7 @@ struct hr_limit {
     bool count_denied;                 /* a denied request is charged too */
     bool audit;                        /* log every decision that touches the limit */
     bool hidden;                       /* response headers leave it out */
+    bool keep_previous;                /* quota: the count of the last period can be read (memory/previous.h) */
     bool has_canary;
     uint32_t canary_ppm; /* if has_canary: the fraction of keys that is enforced, 0 to HR_PPM */
     uint32_t warn_ppm;   /* 0: never */
@@ -203,6 +204,7 @@ enum hr_purpose {
     HR_FOR_CHARGE, /* or a refund */
     HR_FOR_REPORT, /* no cost is read */
     HR_FOR_RESET,  /* no cost is read, and no rule applies */
+    HR_FOR_USAGE,  /* likewise, but the other terms are read */
 };
 
 /* The cost for the limits that have this attribute in their key (terms_of.h). */

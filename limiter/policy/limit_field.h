@@ -75,7 +75,10 @@
     X(HR_FIELD_AMOUNT, "amount", 3, limit->amount_from.bytes > 0, CUSTOM,                                              \
       .not_strict = "its amount is divided among the regions in advance, and cannot depend on the request")            \
     X(HR_FIELD_BORROW_FROM, "borrow_from", 3, limit->borrow_from.bytes > 0, CUSTOM,                                    \
-      .not_strict = "a key that borrows gets more than the cap")
+      .not_strict = "a key that borrows gets more than the cap")                                                       \
+    X(HR_FIELD_KEEP_PREVIOUS, "keep_previous", 3, limit->keep_previous, BOOL(keep_previous),                           \
+      .parameter_of = HR_HAS_CALENDAR, .is_fast = true,                                                                \
+      .not_strict = "no region knows what all regions together have spent")
 /* clang-format on */
 
 enum hr_limit_field {

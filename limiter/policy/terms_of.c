@@ -212,6 +212,8 @@ enum hr_err hr_terms_of(const struct hr_limit *limit, const struct hr_staged *st
     if (purpose == HR_FOR_CHECK || purpose == HR_FOR_CHARGE) {
         err = err != HR_OK ? err : read_cost(limit, staged, &terms, ret_fault);
         err = err != HR_OK ? err : read_anchor_day(limit, staged, &terms, ret_fault);
+    } else if (purpose == HR_FOR_USAGE) {
+        err = err != HR_OK ? err : read_anchor_day(limit, staged, &terms, ret_fault);
     }
     if (err == HR_OK) {
         *ret_terms = terms;

@@ -314,6 +314,7 @@ void hr_versions_follow(struct hr_versions *versions, struct hr_version *variant
     variant->key_shape = base->key_shape;
     variant->shape = base->shape;
     variant->is_loose = base->is_loose;
+    variant->keeps_previous = base->keeps_previous && !is_strikes;
     variant->has_variants = base->has_variants;
     variant->on_partition = is_strikes ? HR_PARTITION_WHOLE : base->on_partition;
     variant->durability = is_strikes ? HR_PERIODIC : base->durability;

@@ -54,6 +54,7 @@ struct hr_version {
     bool is_deleted;            /* retired by the last load, because its name was deleted at run time */
     bool has_variants;          /* its limit has, by the limits file; an amount (terms.h) can give one to any limit */
     bool is_shared;             /* a variant for all numbers that round alike (hr_versions_variant) */
+    bool keeps_previous;        /* the limit has keep_previous, and these are not its strikes */
     bool same_calendar;         /* quota: the successor has the same unit and zone */
 };
 
@@ -86,6 +87,7 @@ static inline void hr_version_set_options(struct hr_version *version, const stru
     version->path = hr_limit_path(limit);
     version->has_variants = hr_limit_has_variants(limit);
     version->is_loose = hr_limit_is_loose(limit);
+    version->keeps_previous = limit->keep_previous;
     version->on_partition = (uint8_t)limit->on_partition;
 }
 

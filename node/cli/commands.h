@@ -26,6 +26,7 @@ int hr_cmd_replay(int argc, char **argv);
 int hr_cmd_report_status(int argc, char **argv);
 int hr_cmd_reset(int argc, char **argv);
 int hr_cmd_restore(int argc, char **argv);
+int hr_cmd_show_usage(int argc, char **argv);
 int hr_cmd_signals(int argc, char **argv);
 int hr_cmd_status(int argc, char **argv);
 int hr_cmd_test(int argc, char **argv);

@@ -28,6 +28,7 @@ static const struct hr_command commands[] = {
     {"test", "run test cases against a limits file", hr_cmd_test},
     {"token", "make a token for a client", hr_cmd_token},
     {"top", "show what a node decides, live", hr_cmd_top},
+    {"usage", "print what keys have used of their limits", hr_cmd_show_usage},
 };
 
 int main(int argc, char **argv)

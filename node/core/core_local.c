@@ -2,6 +2,7 @@
 
 #include "node/core/core_state.h"
 #include "rpc/api/message.h"
+#include "rpc/api/usage.h"
 
 /* Extracts the result from a response just packed for `job`. False: it is an error response. */
 static bool strip_head(uint64_t job, struct hr_span response, struct hr_span *ret_result)
@@ -224,7 +225,9 @@ static void answer_coordinated(struct hr_core *core, const struct hr_coordinator
         hr_router_fail(core->router, done->job, done->code, done->error_text);
         return;
     }
-    if (hr_hold_verb_adjusts(done->verb)) {
+    if (done->verb == HR_HOLD_USAGE) {
+        hr_pack_usage(&out, done->decision);
+    } else if (hr_hold_verb_adjusts(done->verb)) {
         hr_pack_adjustment(&out, hr_hold_verb_method(done->verb), done->refunded, done->degraded);
     } else {
         const struct hr_decision_form form = {core->parts.origin, done->detail, done->degraded};

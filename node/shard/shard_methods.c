@@ -1,9 +1,11 @@
 #include <string.h>
 
+#include "limiter/adjust/reading.h"
 #include "limiter/fallback/anchor.h"
 #include "node/shard/shard_state.h"
 #include "region/place.h"
 #include "rpc/api/compact.h"
+#include "rpc/api/usage.h"
 
 /* --- decisions --- */
 
@@ -369,6 +371,17 @@ static enum hr_err throttle(struct hr_shard *shard, uint64_t msgid, struct hr_no
     return err;
 }
 
+static enum hr_err usage(struct hr_shard *shard, uint64_t msgid, struct hr_now now, struct hr_packer *out)
+{
+    const struct hr_request request = hr_params_request(&shard->asked.params, 0);
+    enum hr_err err = hr_limiter_read(shard->limiter, &request, now, &shard->decision);
+    if (err == HR_OK) {
+        hr_pack_result_head(out, msgid);
+        hr_pack_usage(out, &shard->decision);
+    }
+    return err;
+}
+
 enum hr_err hr_shard_execute(struct hr_shard *shard, const struct hr_call *call, const struct hr_hot_plan *plan,
                              struct hr_now now, struct hr_progress *progress, bool may_wait, struct hr_packer *out)
 {
@@ -400,6 +413,8 @@ enum hr_err hr_shard_execute(struct hr_shard *shard, const struct hr_call *call,
     case HR_METHOD_RESET:
     case HR_METHOD_REPORT:
         return hr_shard_adjust(shard, call, now, out);
+    case HR_METHOD_USAGE:
+        return usage(shard, call->msgid, now, out);
     default:
         return HR_E_NOT_FOUND;
     }

@@ -58,7 +58,8 @@ enum hr_txn_outcome hr_adjustment_finish(struct hr_commit_context *context, stru
     if (!txn->is_degraded) {
         return HR_TXN_ADJUSTED;
     }
-    bool may_be_repeated = verb == HR_HOLD_RESET || (!txn->is_changed && !has_doubt(txn));
+    bool needs_all = verb == HR_HOLD_RESET || verb == HR_HOLD_USAGE;
+    bool may_be_repeated = needs_all || (!txn->is_changed && !has_doubt(txn));
     if (outcome != HR_TXN_ADJUSTED && may_be_repeated) {
         txn->is_degraded = false;
         return outcome;
@@ -66,10 +67,42 @@ enum hr_txn_outcome hr_adjustment_finish(struct hr_commit_context *context, stru
     if (verb == HR_HOLD_CHARGE) {
         defer_charges(context, txn, now);
     }
-    if (verb == HR_HOLD_RESET || (verb == HR_HOLD_REFUND && !txn->is_changed)) {
+    if (needs_all || (verb == HR_HOLD_REFUND && !txn->is_changed)) {
         txn->code = HR_CODE_UNAVAILABLE;
         txn->error_text = "a counter's owner is unreachable";
         return HR_TXN_FAULT;
     }
     return HR_TXN_ADJUSTED;
+}
+
+void hr_adjustment_answer_usage(const struct hr_decision *reading, struct hr_wire_held *ret_held)
+{
+    ret_held->row_count = reading->row_count;
+    for (uint32_t i = 0; i < reading->row_count; i++) {
+        const struct hr_row *row = &reading->rows[i];
+        ret_held->rows[i] = (struct hr_held_row){.allowed = true,
+                                                 .wants_share = row->is_estimate,
+                                                 .is_shared = row->is_unknown,
+                                                 .has_capacity = true,
+                                                 .capacity = hr_row_capacity(row),
+                                                 .remaining_before = row->previous,
+                                                 .remaining_after = row->used,
+                                                 .reset_after_ms = row->reset_after_ms};
+    }
+}
+
+void hr_adjustment_collect_usage(const struct hr_transaction *txn, struct hr_decision *ret_reading)
+{
+    ret_reading->row_count = txn->counter_count;
+    for (uint32_t i = 0; i < txn->counter_count; i++) {
+        const struct hr_held_row *held = &txn->counters[i].row;
+        ret_reading->rows[i] = (struct hr_row){.limit = txn->counters[i].touch.limit,
+                                               .is_estimate = held->wants_share,
+                                               .is_unknown = held->is_shared || !txn->counters[i].has_row,
+                                               .has_capacity = true,
+                                               .capacity = held->capacity,
+                                               .previous = held->remaining_before,
+                                               .used = held->remaining_after,
+                                               .reset_after_ms = held->reset_after_ms};
+    }
 }

@@ -861,6 +861,10 @@ bool hr_coordinator_next_done(struct hr_coordinator *coordinator, struct hr_now 
         ret_done->is_moving = !hr_txn_decision(txn, &coordinator->touches, now, &coordinator->decision) &&
                               !hr_txn_is_current(coordinator->context, txn);
     }
+    if (txn->request.verb == HR_HOLD_USAGE && txn->outcome == HR_TXN_ADJUSTED) {
+        ret_done->is_moving = !hr_txn_is_current(coordinator->context, txn);
+        hr_adjustment_collect_usage(txn, &coordinator->decision);
+    }
     if (is_moving || !ret_done->is_moving) {
         count_done(coordinator, txn);
     }

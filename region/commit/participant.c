@@ -2,7 +2,9 @@
 
 #include "base/defect.h"
 #include "limiter/adjust/adjust.h"
+#include "limiter/adjust/reading.h"
 #include "limiter/decide/loan.h"
+#include "region/commit/adjustment.h"
 #include "region/commit/conflict.h"
 #include "region/commit/deferred.h"
 #include "rpc/api/params.h"
@@ -361,6 +363,20 @@ static bool adjust(struct hr_participant *participant, struct hr_hold *hold, str
     return answer_plainly(participant, hold, result, 0);
 }
 
+/* A reading changes nothing, so a resent HOLD is simply read again. */
+static bool read_usage(struct hr_participant *participant, struct hr_hold *hold, struct hr_now now)
+{
+    const struct hr_counters part = {participant->wire->counters, participant->wire->counter_count};
+    enum hr_err err = hr_limiter_read_part(participant->context->config.limiter, part, now, &participant->before);
+    if (err != HR_OK) {
+        return fail(participant, hold, err, now);
+    }
+    begin_held(participant, HR_HELD_NOTHING, 0);
+    hr_adjustment_answer_usage(&participant->before, &participant->held);
+    answer(participant, hold);
+    return true;
+}
+
 static enum hr_place_kind place_of_all(const struct hr_participant *participant, uint64_t coordinator, hr_ns now)
 {
     enum hr_place_kind kind = HR_PLACE_HERE;
@@ -391,7 +407,8 @@ static bool try_hold(struct hr_participant *participant, struct hr_hold *hold, s
                                  .is_trial = participant->wire->verb != HR_HOLD_PEEK,
                                  .brief = !participant->wire->detail};
     if (hr_hold_verb_adjusts(participant->wire->verb)) {
-        return adjust(participant, hold, now);
+        return participant->wire->verb == HR_HOLD_USAGE ? read_usage(participant, hold, now)
+                                                        : adjust(participant, hold, now);
     }
     enum hr_err err = decide(participant, &request, now, &none);
     if (err != HR_OK) {

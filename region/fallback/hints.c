@@ -230,7 +230,7 @@ static void end_claim(struct hr_late_charges *charges, struct hr_late_entry *cla
         hint->is_held_back = false;
         if (hint->verb == HR_LATE_CHARGES_CHARGE && !is_duplicate) {
             hr_limiter_age_charge(charges->config.limiter, entry->counter, &hint->charge, now);
-            hr_late_charges_add(charges, entry->counter, hint->charge.units, call, now);
+            hr_late_add(charges, entry->counter, hint->charge, call, now);
         }
         if (hint->verb == HR_LATE_CHARGES_CHARGE || !is_duplicate) {
             finish(entry);

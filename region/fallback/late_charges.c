@@ -93,9 +93,38 @@ static void add_doubt(struct hr_late_charges *charges, struct hr_late_entry *acc
     account->in_doubt += cost;
 }
 
+static void add_closed(struct hr_late_entry *account, struct hr_late_charge charge)
+{
+    charge.units = hr_min(charge.units + account->closed.units, HR_COST_MAX);
+    account->closed = charge;
+}
+
+/* Afterwards `open` is of the current period. */
+static void age_account(struct hr_late_charges *charges, struct hr_late_entry *account, struct hr_now now)
+{
+    struct hr_late_charge empty = {0}, *all[] = {&empty, &account->open, &account->sent, &account->closed};
+    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
+        hr_limiter_age_charge(charges->config.limiter, account->counter, all[i], now);
+    }
+    if (account->open.units > 0 && account->open.period != empty.period) {
+        add_closed(account, account->open);
+        account->open = empty;
+    }
+}
+
 void hr_late_charges_add(struct hr_late_charges *charges, struct hr_counter counter, uint64_t cost,
                          struct hr_unanswered call, struct hr_now now)
 {
+    struct hr_late_charge charge = {0};
+    hr_limiter_age_charge(charges->config.limiter, counter, &charge, now);
+    charge.units = cost;
+    hr_late_add(charges, counter, charge, call, now);
+}
+
+void hr_late_add(struct hr_late_charges *charges, struct hr_counter counter, struct hr_late_charge charge,
+                 struct hr_unanswered call, struct hr_now now)
+{
+    const uint64_t cost = charge.units;
     uint32_t slot = hr_id_index_find(&charges->index, counter.id);
     if (slot == HR_SLOT_NONE && charges->count == charges->config.entries_max) {
         charges->dropped += cost;
@@ -104,7 +133,11 @@ void hr_late_charges_add(struct hr_late_charges *charges, struct hr_counter coun
     struct hr_late_entry *account =
         slot != HR_SLOT_NONE ? &charges->entries[slot] : hr_late_insert(charges, counter.id, counter, now.steady);
     account->counter = counter; /* the latest terms */
-    hr_limiter_age_charge(charges->config.limiter, counter, &account->open, now);
+    age_account(charges, account, now);
+    if (charge.period < account->open.period) {
+        add_closed(account, charge);
+        return;
+    }
     account->open.units = account->open.units + cost < HR_COST_MAX ? account->open.units + cost : HR_COST_MAX;
     if (call.member != 0 && cost > 0) {
         add_doubt(charges, account, cost, call, now.steady);
@@ -228,13 +261,18 @@ static bool serve(struct hr_late_charges *charges, struct hr_late_charges_item *
 
 /* --- as the sender --- */
 
-/* Moves what is not in doubt into a new charge. */
+/* Moves the last period's units into a new charge, or else what is not in doubt. */
 static void begin_charge(struct hr_late_charges *charges, struct hr_late_entry *account)
 {
     hr_assert(account->state == HR_LATE_IDLE);
-    hr_assert(account->open.units > account->in_doubt);
     account->state = HR_LATE_CHARGING;
     account->ticket = (struct hr_id128){charges->config.self, ++charges->serial};
+    if (account->closed.units > 0) {
+        account->sent = account->closed;
+        account->closed.units = 0;
+        return;
+    }
+    hr_assert(account->open.units > account->in_doubt);
     account->sent = account->open;
     account->sent.units -= account->in_doubt;
     account->open.units = account->in_doubt;
@@ -244,7 +282,7 @@ static void begin_charge(struct hr_late_charges *charges, struct hr_late_entry *
 static bool next_item(struct hr_late_charges *charges, struct hr_late_entry *account, hr_ns now,
                       struct hr_late_charges_item *ret_item)
 {
-    if (account->state == HR_LATE_IDLE && account->open.units > account->in_doubt) {
+    if (account->state == HR_LATE_IDLE && (account->open.units > account->in_doubt || account->closed.units > 0)) {
         begin_charge(charges, account);
     }
     *ret_item = (struct hr_late_charges_item){
@@ -270,8 +308,7 @@ static void step_account(struct hr_late_charges *charges, struct hr_late_entry *
 {
     hr_assert(account->state != HR_LATE_DOUBTING);
     struct hr_late_charges_item item;
-    hr_limiter_age_charge(charges->config.limiter, account->counter, &account->open, now);
-    hr_limiter_age_charge(charges->config.limiter, account->counter, &account->sent, now);
+    age_account(charges, account, now);
     account->state = account->sent.units == 0 ? HR_LATE_IDLE : account->state;
     const struct hr_place owner = hr_place_of(&charges->config.places, account->counter.id, now.steady);
     if (owner.kind == HR_PLACE_AT && next_item(charges, account, now.steady, &item)) {
@@ -387,7 +424,7 @@ bool hr_late_charges_tick(struct hr_late_charges *charges, struct hr_now now)
         } else {
             step_account(charges, entry, now);
         }
-        if (entry->state == HR_LATE_IDLE && entry->open.units == 0 && entry->in_doubt == 0) {
+        if (entry->state == HR_LATE_IDLE && entry->open.units + entry->closed.units == 0 && entry->in_doubt == 0) {
             erase(charges, entry);
         }
     }

@@ -31,6 +31,7 @@ struct hr_late_entry {
         struct {
             struct hr_id128 ticket;
             struct hr_late_charge open, sent;
+            struct hr_late_charge closed; /* what was `open` when the period of a quota with keep_previous ended */
             uint64_t in_doubt; /* of an account, the part of `open` that is held back; of a doubt, the call's cost */
             uint64_t asked;    /* of a doubt: the member that did not answer */
         };
@@ -73,6 +74,10 @@ struct hr_late_entry *hr_late_find(const struct hr_late_charges *charges, struct
 /* The table has room, and the key is new. No other entry moves. */
 struct hr_late_entry *hr_late_insert(struct hr_late_charges *charges, struct hr_id128 key, struct hr_counter counter,
                                      hr_ns now);
+
+/* hr_late_charges_add for a charge that has just been aged, and may be of the last period. */
+void hr_late_add(struct hr_late_charges *charges, struct hr_counter counter, struct hr_late_charge charge,
+                 struct hr_unanswered call, struct hr_now now);
 
 void hr_late_queue(struct hr_late_charges *charges, uint64_t to, const struct hr_late_charges_item *item);
 void hr_late_flush(struct hr_late_charges *charges, hr_ns now);

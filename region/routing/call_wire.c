@@ -143,7 +143,7 @@ enum hr_method hr_hold_verb_method(enum hr_hold_verb verb)
     static const enum hr_method methods[] = {
         [HR_HOLD_TAKE] = HR_METHOD_CHECK,    [HR_HOLD_PEEK] = HR_METHOD_CHECK,    [HR_HOLD_DENIED] = HR_METHOD_CHECK,
         [HR_HOLD_REFUND] = HR_METHOD_REFUND, [HR_HOLD_CHARGE] = HR_METHOD_CHARGE, [HR_HOLD_RESET] = HR_METHOD_RESET,
-        [HR_HOLD_REPORT] = HR_METHOD_REPORT};
+        [HR_HOLD_REPORT] = HR_METHOD_REPORT, [HR_HOLD_USAGE] = HR_METHOD_USAGE};
     return methods[verb];
 }
 
@@ -158,6 +158,8 @@ enum hr_hold_verb hr_hold_verb_of(enum hr_method method, bool peek)
         return HR_HOLD_RESET;
     case HR_METHOD_REPORT:
         return HR_HOLD_REPORT;
+    case HR_METHOD_USAGE:
+        return HR_HOLD_USAGE;
     default:
         return peek ? HR_HOLD_PEEK : HR_HOLD_TAKE;
     }
@@ -244,7 +246,7 @@ enum hr_err hr_wire_get_hold(struct hr_span body, struct hr_wire_hold *ret_hold)
     ret_hold->cost = hr_le_read_u64(&in);
     ret_hold->age_ms = (verb & VERB_HAS_AGE) != 0 ? hr_le_read_u64(&in) : 0;
     ret_hold->status = ret_hold->verb == HR_HOLD_REPORT ? hr_le_read_u16(&in) : 0;
-    bool is_valid = (verb & VERB_MASK) <= HR_HOLD_REPORT && ret_hold->age_ms <= HR_PERIOD_NS_MAX / HR_NS_PER_MS &&
+    bool is_valid = (verb & VERB_MASK) <= HR_HOLD_USAGE && ret_hold->age_ms <= HR_PERIOD_NS_MAX / HR_NS_PER_MS &&
                     ret_hold->status <= HR_STATUS_TIMEOUT && ret_hold->left_us <= HR_CALL_LEFT_US_MAX &&
                     ret_hold->cost <= HR_COST_MAX && get_counters(&in, (verb & VERB_HAS_TERMS) != 0, ret_hold) &&
                     (in.failed || verb == verb_of(ret_hold));

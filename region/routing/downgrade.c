@@ -21,7 +21,8 @@ bool hr_downgrade_is_possible(enum hr_method method, const struct hr_params *par
     /* Without its key_costs a check is still a decision, but a charge or refund would go to the wrong limits. */
     uint64_t binding = method == HR_METHOD_CHECK ? 0 : params->present & BIT(KEY_COSTS);
     uint64_t lost = ((essential & ~hr_params_with(HR_HINT)) | binding) & unknown_keys(method, level);
-    return lost == 0 && (level > 0 || method < HR_METHOD_PEER);
+    return lost == 0 && (level > 0 || method < HR_METHOD_PEER) &&
+           (level >= HR_USAGE_LEVEL || method != HR_METHOD_USAGE);
 }
 
 static bool has_capital(struct hr_span name)

@@ -72,7 +72,10 @@ enum hr_role { HR_ROLE_CHECK, HR_ROLE_READ, HR_ROLE_ADMIN, HR_ROLE_PEER, HR_ROLE
     X(OVERRIDES_SET_MANY, "overrides.set_many", NONE, ADMIN, P(ITEMS), 0)                                            \
     X(OVERRIDES_GET, "overrides.get", NONE, READ, 0, P(LIMIT) | P(ATTRIBUTES) | P(ID))                               \
     X(OVERRIDES_DELETE, "overrides.delete", NONE, ADMIN, 0, P(LIMIT) | P(ATTRIBUTES) | P(ID))                        \
-    X(OVERRIDES_LIST, "overrides.list", NONE, READ, 0, P(LIMIT) | P(AFTER) | P(COUNT_MAX))
+    X(OVERRIDES_LIST, "overrides.list", NONE, READ, 0, P(LIMIT) | P(AFTER) | P(COUNT_MAX))                           \
+    X(USAGE, "usage", ATTRIBUTES, READ, P(ATTRIBUTES), P(LIMITS))
+
+#define HR_USAGE_LEVEL 3 /* the first protocol level whose nodes can be asked for it */
 
 /* Methods that take a throttle's `key` in place of `attributes`: required and optional parameters of that form. */
 #define HR_KEY_FORM_LIST(X)                                           \

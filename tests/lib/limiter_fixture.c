@@ -171,6 +171,7 @@ static void fill_limit(const struct fixture_limit *from, struct part_of_set *par
                                .scope = from->scope,
                                .cap = from->cap,
                                .on_partition = from->on_partition,
+                               .keep_previous = from->keep_previous,
                                .durability = from->durability};
     const char *rest = part->key;
     struct hr_span word;

@@ -32,6 +32,7 @@ struct fixture_limit {
     enum hr_scope scope;
     enum hr_cap_mode cap;
     enum hr_on_partition on_partition;
+    bool keep_previous;
 };
 
 struct fixture {

@@ -19,7 +19,7 @@ libraries="
     msgpack _msgpack    nng/ _nng           sodium _sodium      uv.h _uv          uv/ _uv
     xxhash.h _xxhash    yaml.h _yaml        mbedtls/ _mbedtls   openssl/ _openssl
     nghttp2/ _nghttp2   protobuf-c/ _protobuf                   maxminddb _maxminddb
-    utf8proc.h _utf8proc                    zlib.h _zlib"
+    utf8proc.h _utf8proc                    zlib.h _zlib    csv.h _csv"
 
 folders=
 for layer in $layers; do

@@ -475,7 +475,7 @@ class Limiter:
     def row(self, limit, key, counter, fit, spends, cost, serial, now):
         retry_ms = 0 if fit else counter.retry_ms(cost, now)
         lease = None
-        if fit and spends:
+        if spends and (fit or (limit.shadow and isinstance(counter, Quota) and counter.used(now) + cost < 2**53)):
             limit.counters[key] = counter
             if limit.rule.algorithm == "concurrency":
                 lease = counter.take(cost, now, serial)

@@ -16,7 +16,7 @@ import calendar
 import copy
 import ipaddress
 import math
-from collections import namedtuple
+from collections import Counter, namedtuple
 from datetime import datetime, timezone
 from fractions import Fraction
 
@@ -222,6 +222,7 @@ class Limiter:
         self.signals = {name: (Gauge if spec.get("gauge") else Breaker)(spec)
                         for name, spec in policy["signals"].items()}
         self.counters, self.standings, self.overrides = {}, {}, {}
+        self.ledger = Counter()  # what each quota has spent, by place and period
         self.now, self.values, self.keys = model.Now(0, 0), {}, {}
 
     def stage(self, attributes):
@@ -285,7 +286,7 @@ class Limiter:
             if hasattr(counter, name):
                 setattr(counter, name, copy.copy(getattr(counter, name)))
         counter.reshape(rule, self.now)
-        cost = self.cost_of(spec, op.get("cost", 1)) if op.get("op") not in ("reset", "report") else 0
+        cost = self.cost_of(spec, op.get("cost", 1)) if op.get("op") not in ("reset", "report", "usage") else 0
         is_shadow = spec.get("mode") == "shadow" or ("canary" in spec and not self.is_in_canary(place))
         return Touch(spec, place, counter, cost, standing, is_shadow)
 
@@ -298,7 +299,11 @@ class Limiter:
         """The answer, as far as the definition fixes it."""
         self.now = model.Now(op["at_us"] * 1000, op["at_us"] * 1000)
         self.stage(op.get("attributes", {}))
-        return getattr(self, op.get("op", "check").replace(".", "_"))(op)
+        answer = getattr(self, op.get("op", "check").replace(".", "_"))(op)
+        for place, counter in self.counters.items():
+            if isinstance(counter, model.Quota):
+                self.ledger[place, counter.current(self.now)] = counter.used(self.now)
+        return answer
 
     # -------------------------------------------------------- check
 
@@ -334,7 +339,8 @@ class Limiter:
             before = self.counters.get(touch.place)
             keeps_rate = is_slowed(before, counter.rule, now) and not (fit and allowed and touch.cost > 0)
             kept = self.counters[touch.place] = before if keeps_rate else counter
-            if touch.cost > 0 and step is None and ((fit and allowed) or spec.get("count_denied")):
+            counts_excess = allowed and touch.is_shadow and isinstance(counter, model.Quota)
+            if touch.cost > 0 and (counts_excess or (step is None and ((fit and allowed) or spec.get("count_denied")))):
                 kept.take(touch.cost, now, *([0] if isinstance(counter, model.Concurrency) else []))
             if keeps_rate:
                 rule, counter = counter.rule, copy.copy(kept)
@@ -369,8 +375,42 @@ class Limiter:
     def refund(self, op):
         touches = self.adjusted(op)
         self.counters.update({touch.place: touch.counter for touch in touches})
-        return {"refunded": any([refund(touch.counter, touch.cost, op.get("age_ms", 0) * 10**6, self.now)
+        age_ns = op.get("age_ms", 0) * 10**6
+        return {"refunded": any([refund(touch.counter, touch.cost, age_ns, self.now) or self.refund_late(touch, age_ns)
                                  for touch in touches])}
+
+    def last_period(self, touch):
+        return touch.counter.rule.calendar.period(touch.counter.current(self.now)[0] - 1)
+
+    def refund_late(self, touch, age_ns):
+        """With keep_previous, a charge of the last period is refunded there."""
+        if not touch.spec.get("keep_previous"):
+            return False
+        begin, end = period = self.last_period(touch)
+        units = min(touch.cost, self.ledger[touch.place, period]) if begin <= self.now.wall - age_ns < end else 0
+        self.ledger[touch.place, period] -= units
+        return units > 0
+
+    def usage(self, op):
+        """Rules do not apply, nor do the conditions of the limits that it names."""
+        specs = {spec["name"]: spec for spec in self.policy["limits"]}
+        touches = [self.touch(specs[name], op) for name in op["limits"]] if "limits" in op else self.touches(op)
+        return {"usage": [self.usage_row(touch) for touch in touches]}
+
+    def usage_row(self, touch):
+        counter, now = touch.counter, self.now
+        row = {"name": touch.spec["name"], "limit": counter.rule.capacity, "reset_after_ms": counter.reset_ms(now)}
+        if isinstance(counter, model.Bucket):
+            row["used"] = -(-counter.level(now) // counter.rule.period_ns)
+        elif isinstance(counter, model.SlidingWindow):
+            row["used"] = counter.rule.capacity - counter.room(now) // counter.rule.period_ns
+        else:
+            row["used"] = counter.used(now)
+        if isinstance(counter, model.Quota):
+            row["reset_after_ms"] = model.ms_up(counter.wait_ns(0, now))
+        if touch.spec.get("keep_previous"):
+            row["previous"] = self.ledger[touch.place, self.last_period(touch)]
+        return row
 
     def reset(self, op):
         """For the limits that it names, whatever their conditions say."""

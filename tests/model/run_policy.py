@@ -39,7 +39,8 @@ CONDITIONS = (
 )
 # What a run must have met, or it proves nothing.
 WANTED = ("allowed", "denied", "rule", "challenge", "block", "warning", "jittered", "shadow", "overridden", "charged",
-          "refunded", "reset", "own amount", "run-time override", "deleted", "retried", "not retried")
+          "refunded", "reset", "own amount", "run-time override", "deleted", "above its limit", "previous",
+          "retried", "not retried")
 
 
 def any_when(rnd, count=1):
@@ -86,6 +87,8 @@ def any_limit(rnd, name):
     rare = [{}, {}, {}, {"mode": "shadow"}, {"canary": "50%"} if limit["key"] else {},
             {"count_denied": True} if algorithm != "concurrency" else {}]
     limit.update(rnd.choice(rare))
+    if algorithm == "quota" and rnd.random() < 0.7:
+        limit["keep_previous"] = True
     if period == "month":
         limit["anchor_day"] = {"from": "billing_day"} if "user" in limit["key"] else rnd.choice((1, 15, 30))
     return {key: value for key, value in limit.items() if value != []}
@@ -124,9 +127,11 @@ def any_op(rnd, limits, ttl):
     names = [limit["name"] for limit in limits]
     refundable = [limit["name"] for limit in limits if limit["algorithm"] != "sliding_log"]
     name = rnd.choice(sorted(ENTRIES))
-    kind = rnd.choices(("check", "peek", "charge", "refund", "reset", "report", "gauge", "list", "override"),
-                       (60, 6, 4, 5 if refundable else 0, 2, 15, 2, 3, 3))[0]
+    kind = rnd.choices(("usage", "check", "peek", "charge", "refund", "reset", "report", "gauge", "list", "override"),
+                       (8, 60, 6, 4, 5 if refundable else 0, 2, 15, 2, 3, 3))[0]
     return {
+        "usage": lambda: {"op": "usage", **rnd.choice(({"attributes": request["attributes"]},
+                                                       {"attributes": any_attributes(rnd, 1), "limits": names}))},
         "check": lambda: request,
         "peek": lambda: {**request, "peek": True},
         "charge": lambda: {"op": "charge", **request, "limits": rnd.sample(names, rnd.randint(1, len(names)))},
@@ -163,6 +168,8 @@ def row_differs(want, got):
 
 
 def differs(want, got):
+    if "usage" in want:
+        return want["usage"] != got["limits"]
     if "limits" not in want:
         return want != got
     waits = [row["retry_after_ms"] for row in got["limits"] if row["mode"] == "enforce"]
@@ -174,6 +181,9 @@ def differs(want, got):
 def count(met, limits, want, got):
     met.update(key for key, value in got.items() if value is True)
     met.update([got.get("reason"), "denied" if got.get("allowed") is False else None])
+    for row in want.get("usage", []):
+        met["above its limit"] += row["used"] > row["limit"]
+        met["previous"] += row.get("previous", 0) > 0
     for wanted, row in zip(want.get("limits", []), got.get("limits", [])):
         met["jittered"] += row["retry_after_ms"] > wanted["retry_after_ms"]
         met["shadow"] += row["mode"] == "shadow"
@@ -211,7 +221,7 @@ def run_episode(headroom, seed, met):
 
     limiter = policy.Limiter(file, is_in_canary)
     for i, (op, got) in enumerate(zip(ops, answers, strict=True)):
-        modes = {row["name"]: row["mode"] for row in got.get("limits", [])}
+        modes = {row["name"]: row["mode"] for row in got.get("limits", []) if "mode" in row}
         want = limiter.run(op)
         if differs(want, got):
             told = [f"{json.dumps(op)}\n    -> {json.dumps(answer)}" for op, answer in zip(ops[:i + 1], answers)]

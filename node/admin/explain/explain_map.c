@@ -94,6 +94,10 @@ static uint32_t pack_terms(struct hr_packer *out, const struct hr_explain *expla
         hr_pack_number_field(out, "anchor_day", terms->anchor_day != 0 ? terms->anchor_day : limit->anchor_day);
         count++;
     }
+    if (limit->keep_previous) {
+        pack_flag(out, "keep_previous", true);
+        count++;
+    }
     if (limit->retry_when.count > 0) {
         pack_flag(out, "retry", terms->is_retry);
         count++;

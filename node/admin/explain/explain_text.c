@@ -196,6 +196,9 @@ static void print_terms(FILE *out, const struct hr_explain *explain, const struc
         (void)fprintf(out, "  the month begins on day %d\n",
                       terms->anchor_day != 0 ? terms->anchor_day : limit->anchor_day);
     }
+    if (limit->keep_previous) {
+        (void)fputs("  the count of the last period is kept\n", out);
+    }
     if (limit->retry_when.count > 0) {
         (void)fputs(terms->is_retry ? "  a retry\n" : "  a first try\n", out);
         print_when(out, explain->staged, limit->retry_when, "    ");

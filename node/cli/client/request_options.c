@@ -41,6 +41,12 @@ static bool parse_ms(const char *text, uint64_t *ret_ms)
     return true;
 }
 
+struct hr_option hr_request_limits_option(const char *help, struct hr_params *params)
+{
+    const char *must = "be 1 to " HR_LITERAL(HR_SELECTED_MAX) " names of limits, with commas between them";
+    return (struct hr_option){"limits", "NAMES", help, .parse = parse_limits, .to = params, .must = must};
+}
+
 static bool parse_age(const char *text, void *to)
 {
     struct hr_params *params = to;
@@ -66,12 +72,12 @@ int hr_request_parse(const struct hr_request_command *command, int argc, char **
                      struct hr_params *ret_params)
 {
     const char *cost_option = NULL;
+    struct hr_option limits = hr_request_limits_option(command->limits, ret_params);
+    limits.is_required = command->required == HR_PARAM_BIT(HR_PARAM_LIMITS);
     const struct hr_option options[] = {
         {"cost", "N", command->cost, .number = &ret_params->cost, .max = HR_COST_MAX, .given = &cost_option,
          .is_required = command->required == HR_PARAM_BIT(HR_PARAM_COST)},
-        {"limits", "NAMES", command->limits, .parse = parse_limits, .to = ret_params,
-         .must = "be 1 to " HR_LITERAL(HR_SELECTED_MAX) " names of limits, with commas between them",
-         .is_required = command->required == HR_PARAM_BIT(HR_PARAM_LIMITS)},
+        limits,
         {"age", "TIME", command->age, .parse = parse_age, .to = ret_params,
          .must = "be a time with a unit, such as 250ms or 90s"},
         {"max-wait", "TIME", command->max_wait, .parse = parse_max_wait, .to = ret_params,

@@ -3,6 +3,10 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/assert.h"
+#include "rpc/api/usage.h"
+#include "rpc/msgpack/to_json.h"
+
 /* The longest row, every name and number at its largest: the bound in the header must hold it. */
 _Static_assert(
     sizeof("{\"name\":\"\",\"allowed\":false,\"mode\":\"enforce\",\"limit\":,\"remaining\":,\"retry_after_ms\":,"
@@ -140,6 +144,16 @@ size_t hr_answer_flag(const char *key, bool value, char *ret_line)
     char *at = put_text(PUT(ret_line, "{\""), key);
     at = put_bool(PUT(at, "\":"), value);
     return (size_t)(PUT(at, "}\n") - ret_line);
+}
+
+size_t hr_answer_usage(const struct hr_decision *reading, char *ret_line)
+{
+    char bytes[HR_ANSWER_BYTES_MAX];
+    struct hr_packer packed = {.at = bytes, .room = sizeof(bytes)}, json = {.at = ret_line, .room = sizeof(bytes) - 1};
+    hr_pack_usage(&packed, reading);
+    enum hr_err err = hr_value_to_json(hr_packer_bytes(&packed), &json);
+    hr_assert(err == HR_OK && hr_packer_fits(&json));
+    return (size_t)(PUT(ret_line + json.wanted, "\n") - ret_line);
 }
 
 const char *hr_action_name(enum hr_action action)

@@ -17,6 +17,7 @@
  * NUL follows. */
 size_t hr_answer_decision(const struct hr_decision *decision, char *ret_line);
 size_t hr_answer_flag(const char *key, bool value, char *ret_line);
+size_t hr_answer_usage(const struct hr_decision *reading, char *ret_line);
 
 /* A decision that begins with the key "line": for input whose lines are answered in another order than they came. */
 size_t hr_answer_numbered(const struct hr_decision *decision, uint64_t line, char *ret_line);

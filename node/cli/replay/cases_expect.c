@@ -155,6 +155,13 @@ static const struct want_keys row_keys = {
      HR_WANT_ROW_RETRY, HR_WANT_ROW_RESET},
 };
 
+static const struct want_keys usage_keys = {"what is expected of a usage", 0, {0}};
+static const struct want_keys usage_row_keys = {
+    "what is expected of a limit's usage",
+    4,
+    {HR_WANT_ROW_USED, HR_WANT_ROW_PREVIOUS, HR_WANT_ROW_LIMIT, HR_WANT_ROW_RESET},
+};
+
 /* An empty map looks like a check, and checks nothing. */
 static bool is_something(struct hr_cases_reader *r, hr_doc_node map, const char *what)
 {
@@ -220,7 +227,8 @@ static bool read_rows(struct hr_cases_reader *r, hr_doc_node rows, struct hr_cas
         if (hr_span_equal(hr_doc_text(r->doc, value), HR_SPAN("untouched"))) {
             step->wants[step->want_count++] =
                 (struct hr_want){HR_WANT_ROW_TOUCHED, limit, false, hr_doc_line(r->doc, value)};
-        } else if (!read_want_map(r, value, &row_keys, limit, step, NULL)) {
+        } else if (!read_want_map(r, value, step->op.kind == HR_OP_USAGE ? &usage_row_keys : &row_keys, limit, step,
+                                  NULL)) {
             return false;
         }
     }
@@ -249,14 +257,15 @@ bool hr_cases_read_expect(struct hr_cases_reader *r, hr_doc_node expect, struct 
     if (step->wants == NULL) {
         return false;
     }
-    if (step->op.kind != HR_OP_CHECK) {
+    bool is_usage = step->op.kind == HR_OP_USAGE;
+    if (step->op.kind != HR_OP_CHECK && !is_usage) {
         return read_want_map(r, expect, &op_keys, NULL, step, NULL);
     }
-    if (step->times > 1) {
+    if (step->times > 1 && !is_usage) {
         return read_want_map(r, expect, &counts_keys, NULL, step, NULL);
     }
     hr_doc_node rows = 0;
-    if (!read_want_map(r, expect, &decision_keys, NULL, step, &rows)) {
+    if (!read_want_map(r, expect, is_usage ? &usage_keys : &decision_keys, NULL, step, &rows)) {
         return false;
     }
     return rows == 0 || read_rows(r, rows, step);

@@ -47,6 +47,8 @@ enum hr_want_kind {
     X(HR_WANT_ROW_MODE, "mode", HR_WANT_MODE)            \
     X(HR_WANT_ROW_LIMIT, "limit", HR_WANT_COUNT)         \
     X(HR_WANT_ROW_REMAINING, "remaining", HR_WANT_COUNT) \
+    X(HR_WANT_ROW_USED, "used", HR_WANT_COUNT)           \
+    X(HR_WANT_ROW_PREVIOUS, "previous", HR_WANT_COUNT)   \
     X(HR_WANT_ROW_RETRY, "retry_after_ms", HR_WANT_WAIT) \
     X(HR_WANT_ROW_RESET, "reset_after_ms", HR_WANT_COUNT)
 

@@ -205,7 +205,9 @@ static bool print_answer(struct run *run, const struct hr_op *op, const struct h
     if (room == NULL) {
         return fault_at_output(run);
     }
-    if (outcome->decision == NULL) {
+    if (outcome->reading != NULL) {
+        hr_sink_wrote(run->sink, hr_answer_usage(outcome->reading, room));
+    } else if (outcome->decision == NULL) {
         hr_sink_wrote(run->sink, hr_answer_flag(hr_op_form(op->kind)->result, outcome->is_done, room));
     } else if (run->options.format.is_access_log) {
         hr_sink_wrote(run->sink, hr_answer_numbered(outcome->decision, op->request.serial, room));

@@ -126,7 +126,7 @@ static void compare(struct run *run, const struct hr_want *want, int64_t got)
 /* What came of a step, as values that can be compared. */
 
 struct outcome {
-    const struct hr_decision *decision; /* of the last request; an empty one after any other op */
+    const struct hr_decision *decision; /* of the last request, or a reading; empty after any other op */
     uint64_t allowed, denied;
     bool is_done; /* any of the ops */
 };
@@ -152,6 +152,10 @@ static int64_t row_value(const struct hr_row *row, enum hr_want_field field)
         return (int64_t)hr_row_capacity(row);
     case HR_WANT_ROW_REMAINING:
         return (int64_t)row->remaining;
+    case HR_WANT_ROW_USED:
+        return (int64_t)row->used;
+    case HR_WANT_ROW_PREVIOUS:
+        return (int64_t)row->previous;
     case HR_WANT_ROW_RETRY:
         return row->retry_after_ms;
     default:
@@ -193,6 +197,8 @@ static void compare_row(struct run *run, const struct hr_want *want, const struc
         compare(run, want, row != NULL);
     } else if (row == NULL) {
         differ(run, want, run->json ? "null" : "nothing: the request did not touch it");
+    } else if (want->field == HR_WANT_ROW_PREVIOUS && !row->limit->keep_previous) {
+        differ(run, want, run->json ? "null" : "nothing: the limit has no keep_previous");
     } else {
         compare(run, want, row_value(row, want->field));
     }
@@ -233,6 +239,7 @@ static bool run_step(struct run *run, const struct hr_case_step *step, struct ou
             return false;
         }
         outcome->is_done |= one.is_done;
+        outcome->decision = one.reading != NULL ? one.reading : outcome->decision;
         if (one.decision != NULL) {
             outcome->decision = one.decision;
             outcome->allowed += one.decision->allowed;

@@ -13,6 +13,7 @@ static const struct hr_op_form forms[HR_OP_KIND_COUNT] = {
     [HR_OP_REFUND] = {"refund", "refunded", F(ATTRIBUTES) | F(COST), F(LIMITS) | F(AGE_MS) | F(ID)},
     [HR_OP_RESET] = {"reset", "reset", F(ATTRIBUTES) | F(LIMITS), 0},
     [HR_OP_REPORT] = {"report", "reported", F(ATTRIBUTES) | F(STATUS), 0},
+    [HR_OP_USAGE] = {"usage", NULL, F(ATTRIBUTES), F(LIMITS)},
     [HR_OP_SIGNALS_SET] = {"signals.set", "set", F(NAME) | F(VALUE), 0},
     [HR_OP_LISTS_ADD] = {"lists.add", "added", F(NAME) | F(VALUES), F(TTL)},
     [HR_OP_LISTS_REMOVE] = {"lists.remove", "removed", F(NAME) | F(VALUES), F(TTL)},
@@ -49,7 +50,7 @@ bool hr_op_kind_parse(struct hr_span name, enum hr_op_kind *ret_kind, struct hr_
             return true;
         }
     }
-    return refuse(ret_problem, "op must be check, release, renew, charge, refund, reset, report, signals.set, "
+    return refuse(ret_problem, "op must be check, release, renew, charge, refund, reset, report, usage, signals.set, "
                                "lists.add, lists.remove, overrides.set or overrides.delete");
 }
 

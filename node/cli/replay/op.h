@@ -48,6 +48,7 @@ enum hr_op_kind {
     HR_OP_REFUND,
     HR_OP_RESET,
     HR_OP_REPORT,
+    HR_OP_USAGE,
     HR_OP_SIGNALS_SET,
     HR_OP_LISTS_ADD,
     HR_OP_LISTS_REMOVE,
@@ -58,7 +59,7 @@ enum hr_op_kind {
 
 struct hr_op_form {
     const char *name;
-    const char *result;          /* the key of its answer, a boolean; NULL for a check */
+    const char *result;          /* the key of its answer, a boolean; NULL for a check or a usage */
     unsigned required, optional; /* a bit for each field */
 };
 

@@ -6,6 +6,7 @@
 
 #include "base/minmax.h"
 #include "limiter/adjust/adjust.h"
+#include "limiter/adjust/reading.h"
 #include "limiter/override/overrides.h"
 #include "limiter/signal/live.h"
 #include "node/config/limits/list_entry.h"
@@ -239,6 +240,9 @@ static enum hr_err call_limiter(struct hr_replay *replay, const struct hr_op *op
     if (op->kind == HR_OP_CHECK) {
         return hr_limiter_check(replay->limiter, &op->request, now, &replay->decision);
     }
+    if (op->kind == HR_OP_USAGE) {
+        return hr_limiter_read(replay->limiter, &op->request, now, &replay->decision);
+    }
     return hr_limiter_adjust(replay->limiter, &op->request, (struct hr_adjustment){kinds[op->kind], op->status}, now);
 }
 
@@ -395,6 +399,7 @@ enum hr_err hr_replay_run(struct hr_replay *replay, const struct hr_op *op, stru
     if (err != HR_OK && err != HR_E_NOT_FOUND) {
         return err;
     }
-    *ret_outcome = (struct hr_replay_outcome){op->kind == HR_OP_CHECK ? &replay->decision : NULL, err == HR_OK};
+    *ret_outcome = (struct hr_replay_outcome){op->kind == HR_OP_CHECK ? &replay->decision : NULL,
+                                              op->kind == HR_OP_USAGE ? &replay->decision : NULL, err == HR_OK};
     return HR_OK;
 }

@@ -32,6 +32,7 @@ void hr_replay_close(struct hr_replay *replay);
 
 struct hr_replay_outcome {
     const struct hr_decision *decision; /* of a check, borrowed until the next call; else NULL */
+    const struct hr_decision *reading;  /* of a usage, likewise */
     bool is_done;                       /* the answer of any other op */
 };
 

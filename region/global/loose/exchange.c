@@ -347,6 +347,7 @@ static void update_pools(struct hr_loose *loose, const struct hr_cap_standing *s
     for (uint32_t worker = 0; worker < loose->config.worker_count; worker++) {
         struct hr_usage_pool *pool = pool_of(loose, worker);
         pool->side = loose->peers.side;
+        pool->has_all_regions = loose->is_healed && pool->side.silent == 0;
         pool->is_weightless = standing->weights[loose->config.regions.self] == 0;
         for (uint32_t round = 0; round < (loose->phase == RUNNING ? 1 : HR_USAGE_LAZY_ROUNDS); round++) {
             hr_usage_promote(pool, loose->lazy_round + round);

@@ -117,6 +117,8 @@ MESSAGES = {
         "attributes": {"api_key": "k1"}, "limits": ["key-rps"]}]]),
     "request_report": ("how a request ended", [0, 19, "report", [{
         "attributes": {"api_key": "k1"}, "status": "timeout"}]]),
+    "request_usage": ("what one key has used of one limit", [0, 30, "usage", [{
+        "attributes": {"api_key": "k1"}, "limits": ["key-rps"]}]]),
     "request_signals_set": ("a gauge", [0, 20, "signals.set", [{"name": "cpu", "value": "-0.850000"}]]),
     "request_lists_add": ("two entries for ten minutes", [0, 21, "lists.add", [{
         "name": "tor", "values": ["a", "b"], "ttl": "600000ms"}]]),

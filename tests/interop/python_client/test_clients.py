@@ -99,6 +99,13 @@ class Methods(NodeCase):
         self.assertEqual(client.check_many([]), [])
 
     @with_both_clients
+    def test_usage_shows_a_debt(self, connect):
+        client, key = connect(), {"ten": new_key()}
+        self.assertTrue(client.charge(key, cost=13))
+        usage = client.usage(key)["ten"]
+        self.assertEqual((usage.used, usage.limit, usage.previous, usage.estimate), (13, 10, None, False))
+
+    @with_both_clients
     def test_a_long_pipeline_keeps_its_order(self, connect):
         key = new_key()
         *results, error = connect().pipeline([*(("throttle", {"key": f"{key}{n}", "rate": f"{n % 50 + 1}/d"})

@@ -40,6 +40,18 @@ static void print_decision(const struct headroom_decision *decision)
     }
 }
 
+static enum headroom_status print_usage(struct headroom *client, const struct headroom_request *request)
+{
+    const struct headroom_limit_usage *const *limits;
+    size_t count;
+    enum headroom_status status = headroom_usage(client, request, &limits, &count);
+    for (size_t i = 0; i < count; i++) {
+        printf("%s=%" PRId64 "\t%s_previous=%" PRId64 "\t", limits[i]->name, limits[i]->used, limits[i]->name,
+               limits[i]->previous);
+    }
+    return status;
+}
+
 static void run(struct headroom *client, const struct command *command)
 {
     const char *value = strcmp(command->text, "NULL") == 0 ? NULL : command->text;
@@ -61,6 +73,7 @@ static void run(struct headroom *client, const struct command *command)
         : strcmp(name, "charge") == 0  ? headroom_charge(client, &request, cost, &done)
         : strcmp(name, "refund") == 0  ? headroom_refund(client, &request, cost, &done)
         : strcmp(name, "report") == 0  ? headroom_report(client, &request, (int)command->number)
+        : strcmp(name, "usage") == 0   ? print_usage(client, &request)
         : strcmp(name, "renew") == 0   ? headroom_renew(client, command->text, &ttl_ms)
         : strcmp(name, "release") == 0 ? headroom_release(client, command->text, &done)
         : strcmp(name, "call") == 0

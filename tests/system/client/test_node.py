@@ -71,6 +71,7 @@ class Node(app.Case):
             call = self.client(self.answer_dropper(node), app.address(node))
             self.assert_has(call(name, "k1", cost), status=app.OK, node=app.address(node))
             self.assert_has(call("peek", "k1", 0), units=app.BURST - spent)
+            self.assert_has(call("usage", "k1"), status=app.OK, units=spent, units_previous=-1)
 
     def test_a_node_that_resumes_does_not_run_abandoned_requests(self):
         node = self.start()

@@ -16,6 +16,7 @@ from ._lease import Lease
 from ._methods import Attributes, Check
 from ._overrides import Override
 from ._sync import Client
+from ._usage import Usage
 
 __all__ = [
     "AsyncClient",
@@ -32,5 +33,6 @@ __all__ = [
     "Override",
     "Unauthorized",
     "Unavailable",
+    "Usage",
     "response_headers",
 ]

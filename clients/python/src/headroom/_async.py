@@ -45,6 +45,7 @@ class AsyncClient:
     refund = _awaitable(_methods.refund)
     reset = _awaitable(_methods.reset)
     report = _awaitable(_methods.report)
+    usage = _awaitable(_methods.usage)
     renew = _awaitable(_methods.renew)
     release = _awaitable(_methods.release)
     set_override = _awaitable(_overrides.set_override)

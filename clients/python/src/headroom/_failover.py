@@ -28,10 +28,10 @@ log = logging.getLogger("headroom")
 DECIDES = frozenset({"check", "check_many", "throttle"})
 TAKES_ID = frozenset({"check", "charge", "refund"})
 IDEMPOTENT = frozenset({"renew", "release", "reset", "explain", "status", "members", "hot_keys", "limits.list",
-                        "limits.get", "overrides.get", "overrides.list", "placement"})
+                        "limits.get", "overrides.get", "overrides.list", "placement", "usage"})
 ROUTED = frozenset({"check", "throttle"})
 # No other method leaves remembered denials in force. A release frees only slots, whose denials are not remembered.
-KEEPS_DENIALS = DECIDES | {"charge", "report", "renew", "release"}
+KEEPS_DENIALS = DECIDES | {"charge", "report", "renew", "release", "usage"}
 TRANSIENT = frozenset({"UNAVAILABLE", "DEADLINE_EXCEEDED"})
 IDS_FULL = "too many request ids"
 # How an older node, or a newer one in its region, refuses the id of a throttle.

@@ -8,6 +8,7 @@ from typing import Any, Literal, Required, TypeAlias, TypedDict
 from ._decision import Decision
 from ._errors import Error, Unavailable
 from ._failover import Failover, Steps
+from ._usage import Usage
 
 Attributes: TypeAlias = Mapping[str, str | bytes | int | uuid.UUID | IPv4Address | IPv6Address | None]
 """What limits know of a request. None stands for an absent attribute."""
@@ -75,6 +76,12 @@ def reset(core: Failover, /, attributes: Attributes, *, limits: Sequence[str]) -
 def report(core: Failover, /, attributes: Attributes, status: int | Literal["timeout"]) -> Steps[bool]:
     """Tells breakers and penalties how a request ended."""
     return _confirmed(core, "reported", (yield from core.call("report", _select(attributes, None, status=status))))
+
+
+def usage(core: Failover, /, attributes: Attributes, *, limits: Sequence[str] | None = None) -> Steps[dict[str, Usage]]:
+    """What a key has used, by the name of the limit. Charges nothing. Raises every error, whatever `fail` says."""
+    result = yield from call(core, "usage", **_select(attributes, limits))
+    return {row["name"]: Usage.from_wire(row) for row in result["limits"]}
 
 
 def renew(core: Failover, /, lease: str) -> Steps[bool]:

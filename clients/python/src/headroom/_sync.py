@@ -45,6 +45,7 @@ class Client:
     refund = _blocking(_methods.refund)
     reset = _blocking(_methods.reset)
     report = _blocking(_methods.report)
+    usage = _blocking(_methods.usage)
     renew = _blocking(_methods.renew)
     release = _blocking(_methods.release)
     set_override = _blocking(_overrides.set_override)

@@ -7,14 +7,30 @@
 
 #include "limiter/adjust/adjust.h"
 #include "region/fallback/late_charges.h"
-#include "tests/lib/limiter_fixture.h"
+#include "tests/lib/reading.h"
 
-static struct hr_place without_owner(const void *context, uint32_t partition, hr_ns now)
+static enum hr_place_kind owner;
+
+static struct hr_place place_of(const void *context, uint32_t partition, hr_ns now)
 {
     (void)context;
     (void)partition;
     (void)now;
-    return (struct hr_place){.kind = HR_PLACE_NOBODY};
+    return (struct hr_place){.kind = owner};
+}
+
+/* No counter has an owner at first. */
+static struct hr_late_charges *new_charges(const struct fixture *fixture, void **ret_memory)
+{
+    const struct hr_late_charges_config config = {
+        .entries_max = 8, .calls_max = 8, .self = 1, .limiter = fixture->limiter, .places = {.of = place_of}};
+    struct hr_bump bump = {0};
+    owner = HR_PLACE_NOBODY;
+    assert_null(hr_late_charges_init(&config, &bump));
+    *ret_memory = aligned_alloc(64, (bump.taken + 63) / 64 * 64);
+    assert_non_null(*ret_memory);
+    memset(*ret_memory, 0, bump.taken);
+    return hr_late_charges_init(&config, &(struct hr_bump){.at = *ret_memory});
 }
 
 static void an_unanswered_charge_of_nothing_does_not_outlive_its_account(void **state)
@@ -30,15 +46,8 @@ static void an_unanswered_charge_of_nothing_does_not_outlive_its_account(void **
                      HR_OK);
     assert_int_equal(touches.count, 1);
 
-    const struct hr_late_charges_config config = {
-        .entries_max = 8, .calls_max = 8, .self = 1, .limiter = fixture.limiter, .places = {.of = without_owner}};
-    struct hr_bump bump = {0};
-    assert_null(hr_late_charges_init(&config, &bump));
-    void *memory = aligned_alloc(64, (bump.taken + 63) / 64 * 64);
-    assert_non_null(memory);
-    memset(memory, 0, bump.taken);
-    struct hr_late_charges *charges = hr_late_charges_init(&config, &(struct hr_bump){.at = memory});
-
+    void *memory;
+    struct hr_late_charges *charges = new_charges(&fixture, &memory);
     const struct hr_counter counter = hr_touch_counter(&touches.at[0]);
     hr_late_charges_add(charges, counter, 1, (struct hr_unanswered){0}, fixture.now);
     hr_late_charges_add(charges, counter, 0, (struct hr_unanswered){.member = 2, .origin = 1, .id = 7}, fixture.now);
@@ -51,8 +60,36 @@ static void an_unanswered_charge_of_nothing_does_not_outlive_its_account(void **
     fixture_close(&fixture);
 }
 
+static void an_outage_over_midnight_is_charged_to_both_days(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    static struct hr_touches touches;
+    const struct fixture_limit limit = {.name = "all", .rule = quota(100, HR_DAY, NULL), .keep_previous = true};
+    fixture_open_ample(&fixture);
+    fixture_load(&fixture, &limit, 1);
+    assert_int_equal(hr_limiter_touches(fixture.limiter, &(struct hr_request){.cost = 1}, &touches), HR_OK);
+    void *memory;
+    struct hr_late_charges *charges = new_charges(&fixture, &memory);
+    fixture_pass(&fixture, SECONDS(6399));
+    hr_late_charges_add(charges, hr_touch_counter(&touches.at[0]), 30, (struct hr_unanswered){0}, fixture.now);
+    fixture_pass(&fixture, SECONDS(2));
+    hr_late_charges_add(charges, hr_touch_counter(&touches.at[0]), 4, (struct hr_unanswered){0}, fixture.now);
+    owner = HR_PLACE_HERE;
+    fixture_pass(&fixture, SECONDS(1));
+    assert_true(hr_late_charges_tick(charges, fixture.now));
+    assert_usage(&fixture, "user=ann", 4, 30);
+    assert_int_equal(hr_late_charges_counts(charges).entries, 0);
+    assert_int_equal(fixture_counters(&fixture), 2);
+    free(memory);
+    fixture_close(&fixture);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(an_unanswered_charge_of_nothing_does_not_outlive_its_account)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_unanswered_charge_of_nothing_does_not_outlive_its_account),
+        cmocka_unit_test(an_outage_over_midnight_is_charged_to_both_days),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -368,7 +368,7 @@ static void a_value_out_of_bounds_is_refused(void **state)
         {1, 53, 3},    /* more than the first text has */
         {1, 66, 16},   /* the same of one that is empty */
         {2, 20, 0xff}, /* a deadline of an hour */
-        {2, 21, 7},    /* no verb */
+        {2, 21, 8},    /* no verb */
         {2, 29, 0x80}, /* more than any cost */
         {2, 30, 0},    /* no counter */
         {2, 30, 129},  /* too many */

@@ -59,6 +59,7 @@ static const struct {
     [HR_FIELD_BORROW_FROM] = {RATE "borrow_from: b", HR_PATH_GENERAL},
     [HR_FIELD_HIDDEN] = {RATE "hidden: true", HR_PATH_FAST},
     [HR_FIELD_AMOUNT] = {RATE "amount: {from: rps, max: 10k}", HR_PATH_GENERAL},
+    [HR_FIELD_KEEP_PREVIOUS] = {"quota: 1/month, keep_previous: true", HR_PATH_FAST},
 };
 
 static struct hr_limits_file *parse(const char *keys)

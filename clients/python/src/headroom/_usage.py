@@ -1,0 +1,26 @@
+"""The answer to `usage`. Times are in seconds."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any, Self
+
+
+@dataclass(frozen=True, slots=True)
+class Usage:
+    """What a key has used of one limit."""
+
+    name: str
+    used: int | None
+    """May exceed `limit`. None for a strict global cap, whose total no region knows."""
+    limit: int
+    reset_after: float | None
+    previous: int | None = None
+    """`used` of the last period. None without `keep_previous`."""
+    estimate: bool = False
+    """The figures may differ from what was spent, as while a region is cut off."""
+
+    @classmethod
+    def from_wire(cls, row: Mapping[str, Any]) -> Self:
+        reset_ms = row["reset_after_ms"]
+        return cls(row["name"], row["used"], row["limit"], None if reset_ms is None else reset_ms / 1000,
+                   row.get("previous"), row.get("estimate", False))

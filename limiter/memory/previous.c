@@ -1,0 +1,173 @@
+#include "limiter/memory/previous.h"
+
+#include "base/defect.h"
+#include "base/inline.h"
+#include "base/minmax.h"
+#include "limiter/loose/merge.h"
+
+static bool is_last_period(const struct hr_version *version, int64_t period)
+{
+    return hr_quota_is_over(&version->clock, period) &&
+           !hr_quota_is_over(&version->clock, hr_quota_next_period(&version->clock, &version->rule, period));
+}
+
+bool hr_previous_is_due(const struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context)
+{
+    const struct hr_quota *quota = &cell->state.quota;
+    hr_assert(!version->keeps_previous || context->clock == &version->clock);
+    return version->keeps_previous && !hr_id_is_previous(cell->id) &&
+           (quota->used > 0 || quota->recent < 0 || (cell->flags & HR_CELL_USAGE) != 0) &&
+           is_last_period(version, quota->period);
+}
+
+/* Other regions have ignored the reports that arrived after the period's end, so they get the totals again. */
+static void move_totals(struct hr_limiter *limiter, struct hr_id128 from, int64_t period, struct hr_cell *to)
+{
+    uint32_t index = hr_usage_rename(&limiter->usage, from, to->id);
+    struct hr_usage *record = hr_usage_at(&limiter->usage, index);
+    record->period = record->period == period ? to->state.quota.period : record->period;
+    to->flags |= HR_CELL_USAGE;
+    if (!hr_defect(PREVIOUS_UNSENT)) {
+        const struct hr_usage_counter counter = {.pool = &limiter->usage, .record = record, .index = index};
+        hr_usage_want_resync(&counter, hr_usage_other_regions(&limiter->usage));
+    }
+}
+
+/* A reserve that is being raised cannot be freed, and stays with the cell. */
+static void rename_cell(struct hr_limiter *limiter, struct hr_cell *cell)
+{
+    if ((cell->flags & HR_CELL_STORED) != 0 && limiter->sizes.saves) {
+        hr_forgotten_add(&limiter->changes.forgotten, cell->id);
+    }
+    cell->id = hr_previous_id(cell->id);
+    if (cell->reserve != 0 && hr_reserve_is_raising(&limiter->reserves, cell->reserve)) {
+        limiter->reserves.reserves[cell->reserve].counter = cell->id;
+    } else if (cell->reserve != 0) {
+        hr_reserve_free(&limiter->reserves, cell->reserve);
+        cell->reserve = 0;
+    }
+}
+
+/* Moves a cell that is due to `kept`, the cell of its previous period, or makes it that cell. */
+static void close_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_cell *kept, int64_t next_period)
+{
+    const uint16_t moving = HR_CELL_USAGE | HR_CELL_OUTSTANDING | HR_CELL_ASSUMED | HR_CELL_FLIPPED;
+    const struct hr_cell before = *cell;
+    struct hr_version *version = hr_cell_version(limiter, cell);
+    bool is_copy = cell->reserve != 0 && limiter->reserves.reserves[cell->reserve].is_copy;
+    uint64_t assumed = is_copy ? hr_reserve_bound(&limiter->reserves, cell->reserve) : 0; /* until the owner's record */
+    hr_quota_clock_forget(&version->clock, &version->rule, &before.state.quota);
+    hr_quota_clock_forget(&hr_limiter_base(limiter, version)->clock, &version->rule, &before.state.quota);
+    cell->flags &= (uint16_t)~moving;
+    if (kept == NULL) {
+        rename_cell(limiter, cell);
+        kept = cell;
+    } else {
+        hr_usage_forget(&limiter->usage, kept);
+        hr_cell_set_version(limiter, kept, version);
+    }
+    kept->state.quota = (struct hr_quota){next_period, hr_min(before.state.quota.used + assumed, HR_COST_MAX),
+                                          before.state.quota.recent};
+    kept->flags =
+        (uint16_t)((kept->flags & ~moving) | (assumed > 0 ? HR_CELL_ASSUMED : before.flags & HR_CELL_ASSUMED));
+    kept->flags |= before.flags & HR_CELL_APPLIED; /* or the end of a hand-over would drop it */
+    hr_cell_note_imported(limiter, kept, version);
+    if ((before.flags & HR_CELL_USAGE) != 0) {
+        move_totals(limiter, before.id, before.state.quota.period, kept);
+    }
+    if ((before.flags & HR_CELL_OUTSTANDING) != 0) {
+        hr_outstanding_follow(limiter, before.id, kept);
+    }
+}
+
+/* Both cells hold the same period only after records have arrived from a store or an owner. Then the greater count
+ * wins if may_replace, and else the closed one. True if the cell itself now holds the previous period. */
+static bool close_if_due(struct hr_limiter *limiter, struct hr_cell *cell, bool may_replace)
+{
+    struct hr_context context = hr_limiter_context(limiter, limiter->now), other = context;
+    const struct hr_version *version = hr_cell_update(limiter, cell, &context);
+    if (version == NULL || !hr_previous_is_due(cell, version, &context)) {
+        return false;
+    }
+    int64_t next_period = hr_quota_next_period(&version->clock, &version->rule, cell->state.quota.period);
+    struct hr_cell *kept = hr_table_find(&limiter->table, hr_previous_id(cell->id));
+    bool is_closed =
+        kept != NULL && hr_cell_update(limiter, kept, &other) != NULL && kept->state.quota.period >= next_period;
+    if (!is_closed || (may_replace && kept->state.quota.used < cell->state.quota.used)) {
+        close_cell(limiter, cell, kept, next_period);
+    }
+    if (kept != NULL) {
+        cell->state = (union hr_state){.quota = {0}};
+        hr_cell_note_converted(limiter, cell, version);
+    }
+    return kept == NULL;
+}
+
+HR_APART void hr_previous_close(struct hr_limiter *limiter, struct hr_id128 id)
+{
+    struct hr_cell *cell = hr_table_first_with_hi(&limiter->table, id.hi);
+    for (; cell->version != 0 && cell->id.hi == id.hi; cell++) {
+        (void)close_if_due(limiter, cell, true);
+    }
+}
+
+bool hr_previous_rescue(struct hr_limiter *limiter, struct hr_cell *cell)
+{
+    return hr_cell_version(limiter, cell)->keeps_previous && !hr_defect(PREVIOUS_LOST) &&
+           close_if_due(limiter, cell, false);
+}
+
+struct hr_id128 hr_previous_id_at(struct hr_limiter *limiter, struct hr_version *version, struct hr_id128 id,
+                                  struct hr_terms terms, int64_t at_s)
+{
+    struct hr_context context = hr_limiter_context(limiter, limiter->now);
+    const struct hr_rule *rule = &version->rule;
+    const struct hr_cell *cell = hr_cell_find(limiter, id, &context);
+    cell = cell != NULL ? cell : hr_cell_find(limiter, hr_previous_id(id), &context);
+    union hr_state state = cell != NULL ? cell->state : (union hr_state){.quota = {0}};
+    hr_context_select(&context, version);
+    if (rule->unit == HR_ANCHORED_MONTH) {
+        hr_quota_set_anchor(&state.quota, context.clock, terms.anchor_day);
+    }
+    hr_state_advance(&state, rule, &context);
+    int64_t then = hr_quota_period_at(rule, hr_quota_anchor_of(state.quota.period), at_s);
+    return hr_quota_next_period(context.clock, rule, then) == state.quota.period ? hr_previous_id(id) : id;
+}
+
+const struct hr_taken *hr_previous_follow(const struct hr_limiter *limiter, const struct hr_taken *taken,
+                                          struct hr_taken *buffer)
+{
+    const struct hr_version *version = &limiter->versions.versions[taken->version];
+    const struct hr_cell *kept = version->keeps_previous && version->in_use && !version->is_retired
+                                     ? hr_table_find(&limiter->table, hr_previous_id(taken->counter))
+                                     : NULL;
+    if (kept == NULL ||
+        kept->state.quota.period != hr_quota_next_period(&version->clock, &version->rule, taken->mark)) {
+        return taken;
+    }
+    *buffer = *taken;
+    buffer->counter = kept->id;
+    buffer->mark = kept->state.quota.period;
+    return buffer;
+}
+
+const struct hr_counter_snapshot *hr_previous_close_snapshot(struct hr_limiter *limiter, struct hr_version *version,
+                                                             const struct hr_counter_snapshot *snapshot,
+                                                             struct hr_counter_snapshot *buffer)
+{
+    if (!version->keeps_previous) {
+        return snapshot;
+    }
+    hr_previous_close(limiter, snapshot->id);
+    struct hr_context context = hr_limiter_context(limiter, limiter->now);
+    union hr_state state = {.quota = {0}};
+    hr_context_select(&context, version);
+    hr_algorithm(HR_QUOTA)->restore(&state, &version->rule, &(struct hr_restoring){.snapshot = snapshot}, &context);
+    if (hr_id_is_previous(snapshot->id) || !is_last_period(version, state.quota.period)) {
+        return snapshot;
+    }
+    *buffer = *snapshot;
+    buffer->id = hr_previous_id(buffer->id);
+    buffer->words[0] = (uint64_t)hr_quota_next_period(&version->clock, &version->rule, state.quota.period);
+    return buffer;
+}

@@ -1,0 +1,41 @@
+/* Previous: keeps what a quota with keep_previous has spent in its last period (docs/adr/0049).
+ *
+ * When a period is over, its counter is closed: the cell gets the id hr_previous_id and the number of the following
+ * period. From then on it is an ordinary counter of the same limit, which no request resolves to. So it is saved,
+ * copied, merged and shared between regions like any other, and it expires with that following period. Closing needs no
+ * memory and moves no cell.
+ *
+ * Whatever may advance, replace or drop a counter closes it first. Private to the limiter. */
+#ifndef HR_LIMITER_MEMORY_PREVIOUS_H
+#define HR_LIMITER_MEMORY_PREVIOUS_H
+
+#include "limiter/memory/cell.h"
+#include "limiter/policy/terms.h"
+
+/* True if an up-to-date cell holds the last period, and is not closed yet. Its version is selected in the context. */
+bool hr_previous_is_due(const struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context);
+
+/* Closes the counter if it is due. `id` is its own or that of its previous period. */
+void hr_previous_close(struct hr_limiter *limiter, struct hr_id128 id);
+
+/* Call before a record from the store or the owner replaces or deletes a cell. The record of the closed counter may not
+ * have been written, so the cell is closed, unless that record has arrived. True: the cell now holds the previous
+ * period, and must stay. */
+bool hr_previous_rescue(struct hr_limiter *limiter, struct hr_cell *cell);
+
+/* The id of the counter for what was spent at Unix second at_s: that of the previous period if at_s lies in it, else
+ * `id`. The counter has been closed if it was due. */
+struct hr_id128 hr_previous_id_at(struct hr_limiter *limiter, struct hr_version *version, struct hr_id128 id,
+                                  struct hr_terms terms, int64_t at_s);
+
+/* A charge as it must be undone: if its counter has been closed since, a copy in `buffer` for the previous period. */
+const struct hr_taken *hr_previous_follow(const struct hr_limiter *limiter, const struct hr_taken *taken,
+                                          struct hr_taken *buffer);
+
+/* Before a snapshot of this version is merged: closes the counter here. If the snapshot holds the last period, returns
+ * a copy in `buffer` that is closed too. `buffer` may be the snapshot. */
+const struct hr_counter_snapshot *hr_previous_close_snapshot(struct hr_limiter *limiter, struct hr_version *version,
+                                                             const struct hr_counter_snapshot *snapshot,
+                                                             struct hr_counter_snapshot *buffer);
+
+#endif

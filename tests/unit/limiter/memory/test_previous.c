@@ -1,0 +1,347 @@
+/* The reading of a daily quota with keep_previous, wherever its counter goes. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "limiter/adjust/adjust.h"
+#include "limiter/fallback/late_charge.h"
+#include "limiter/hot/outstanding.h"
+#include "limiter/persist/backup.h"
+#include "limiter/persist/merge.h"
+#include "limiter/persist/range.h"
+#include "limiter/persist/save.h"
+#include "tests/lib/chosen_defect.h"
+#include "tests/lib/reading.h"
+
+#define ANN "user=ann"
+#define TO_MIDNIGHT SECONDS(6400) /* from FIXTURE_START_S */
+
+static const struct hr_range everything = {0, UINT64_MAX};
+static struct fixture_limit limit;
+static struct fixture node, other;
+
+static struct {
+    uint32_t count;
+    struct {
+        struct hr_counter_snapshot snapshot;
+        bool is_forgotten;
+    } at[64];
+} records;
+
+static void open_node(struct fixture *fixture, uint32_t counters_max)
+{
+    fixture_open(fixture, (struct hr_limiter_sizes){.counters_max = counters_max,
+                                                    .leases_max = 8,
+                                                    .log_blocks_max = 8,
+                                                    .limits_max = 4,
+                                                    .reserves_max = 8,
+                                                    .saves = true,
+                                                    .never_evicts = true});
+    fixture_load(fixture, &limit, 1);
+}
+
+static int set_up(void **state)
+{
+    (void)state;
+    limit =
+        (struct fixture_limit){.name = "l", .key = "user", .rule = quota(1000, HR_DAY, NULL), .keep_previous = true};
+    records.count = 0;
+    open_node(&node, 16);
+    open_node(&other, 16);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    fixture_close(&node);
+    fixture_close(&other);
+    return 0;
+}
+
+static void pass(int64_t ns)
+{
+    fixture_pass(&node, ns);
+    fixture_pass(&other, ns);
+}
+
+static enum hr_err adjust(enum hr_adjust_kind kind, uint64_t cost, int64_t age_ns)
+{
+    struct fixture_request asked;
+    fixture_request(ANN, cost, &asked);
+    asked.request.age_ms = (uint64_t)(age_ns / HR_NS_PER_MS);
+    return hr_limiter_adjust(node.limiter, &asked.request, (struct hr_adjustment){.kind = kind}, node.now);
+}
+
+static struct hr_counter counter_of_ann(void)
+{
+    struct fixture_request asked;
+    static struct hr_touches touches;
+    fixture_request(ANN, 1, &asked);
+    assert_int_equal(hr_limiter_touches(node.limiter, &asked.request, &touches), HR_OK);
+    return hr_touch_counter(&touches.at[0]);
+}
+
+/* As the shard writes them: deletions, then raises, then changes. */
+static void flush(void)
+{
+    while (hr_limiter_next_forgotten(node.limiter, &records.at[records.count].snapshot.id)) {
+        records.at[records.count++].is_forgotten = true;
+    }
+    while (hr_limiter_next_raise(node.limiter, node.now, &records.at[records.count].snapshot) ||
+           hr_limiter_next_changed(node.limiter, node.now, &records.at[records.count].snapshot)) {
+        records.at[records.count++].is_forgotten = false;
+    }
+    hr_limiter_finish_raises(node.limiter, true, node.now.steady);
+    assert_true(records.count < COUNT(records.at) / 2);
+}
+
+/* Starts `other` anew from the first records: as its store, or as the owner's standby that then takes over. */
+static void replay(uint32_t count, bool is_standby)
+{
+    fixture_close(&other);
+    open_node(&other, 16);
+    other.now = node.now;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct hr_counter_snapshot *snapshot = &records.at[i].snapshot;
+        if (records.at[i].is_forgotten) {
+            (is_standby ? hr_limiter_apply_forgotten : hr_limiter_restore_forgotten)(other.limiter, snapshot->id,
+                                                                                     other.now);
+        } else {
+            assert_int_equal(
+                (is_standby ? hr_limiter_apply : hr_limiter_restore)(other.limiter, snapshot, 0, other.now), HR_OK);
+        }
+    }
+    hr_limiter_range_take_over(other.limiter, everything, other.now.steady);
+}
+
+static struct hr_counter_snapshot export_first(enum hr_range_purpose purpose)
+{
+    struct hr_range_cursor cursor;
+    struct hr_counter_snapshot snapshot;
+    struct hr_lease_snapshot lease;
+    hr_range_cursor_init(&cursor, everything);
+    assert_int_equal(hr_limiter_range_next(node.limiter, &cursor, purpose, node.now, &snapshot, &lease),
+                     HR_RANGE_COUNTER);
+    return snapshot;
+}
+
+static void debt_shows_and_reading_creates_no_counter(void **state)
+{
+    (void)state;
+    assert_usage(&node, ANN, 0, 0);
+    assert_int_equal(node.decision.rows[0].reset_after_ms, TO_MIDNIGHT / HR_NS_PER_MS);
+    assert_int_equal(fixture_counters(&node), 0);
+    assert_int_equal(adjust(HR_ADJUST_CHARGE, 1300, 0), HR_OK);
+    assert_usage(&node, ANN, 1300, 0);
+    assert_int_equal(hr_row_capacity(&node.decision.rows[0]), 1000);
+}
+
+static void a_quota_in_shadow_counts_what_it_would_deny(void **state)
+{
+    (void)state;
+    limit.mode = HR_SHADOW;
+    fixture_load(&node, &limit, 1);
+    for (int i = 0; i < 13; i++) {
+        assert_true(fixture_take(&node, ANN, 100));
+    }
+    assert_usage(&node, ANN, 1300, 0);
+}
+
+static void an_idle_key_has_its_last_period_for_one_period(void **state)
+{
+    (void)state;
+    assert_true(fixture_take(&node, ANN, 700));
+    pass(TO_MIDNIGHT);
+    assert_usage(&node, ANN, 0, 700);
+    fixture_sweep(&node);
+    pass(DAYS(1) - 1);
+    fixture_sweep(&node);
+    assert_usage(&node, ANN, 0, 700);
+    pass(1);
+    assert_usage(&node, ANN, 0, 0);
+    fixture_sweep(&node);
+    assert_int_equal(fixture_counters(&node), 0);
+}
+
+static void full_memory_loses_no_period(void **state)
+{
+    (void)state;
+    fixture_close(&node);
+    open_node(&node, 1);
+    assert_true(fixture_take(&node, ANN, 700));
+    pass(TO_MIDNIGHT);
+    assert_int_equal(fixture_try(&node, ANN, 1), HR_E_FULL);
+    assert_usage(&node, ANN, 0, 700);
+}
+
+static void a_crash_at_any_record_keeps_the_last_period(void **state)
+{
+    (void)state;
+    for (uint64_t day = 0; day < 3; day++) {
+        assert_true(fixture_take(&node, ANN, 700 - day));
+        flush();
+        uint32_t first = records.count;
+        pass(DAYS(1));
+        assert_true(fixture_take(&node, ANN, 5));
+        flush();
+        for (uint32_t count = 2 * first; count <= 2 * records.count + 1; count++) {
+            replay(count / 2, count % 2 == 1);
+            assert_int_equal(try_reading(&other, ANN), HR_OK);
+            assert_int_equal(other.decision.rows[0].previous, 700 - day + (day > 0 ? 5 : 0));
+        }
+    }
+}
+
+static void an_unclosed_period_is_handed_over_merged_and_restored(void **state)
+{
+    (void)state;
+    assert_true(fixture_take(&node, ANN, 700));
+    const struct hr_counter_snapshot backup = export_first(HR_RANGE_EXACT);
+    pass(TO_MIDNIGHT);
+    for (int way = 0; way < 3; way++) {
+        replay(0, false);
+        const struct hr_counter_snapshot snapshot = export_first(way == 0 ? HR_RANGE_EXACT : HR_RANGE_MERGE);
+        assert_int_equal(way == 0 ? hr_limiter_apply(other.limiter, &snapshot, 0, other.now) : HR_OK, HR_OK);
+        assert_true(fixture_take(&other, ANN, 5));
+        for (int again = 0; way > 0 && again < 2; again++) {
+            assert_int_equal(way == 1 ? hr_limiter_merge(other.limiter, &snapshot, 0, true, other.now)
+                                      : hr_limiter_merge_backup(other.limiter, &backup, TO_MIDNIGHT, other.now),
+                             HR_OK);
+        }
+        assert_usage(&other, ANN, 5, 700);
+    }
+    pass(DAYS(1));
+    replay(0, false);
+    assert_int_equal(hr_limiter_merge_backup(other.limiter, &backup, DAYS(1), other.now), HR_OK);
+    assert_usage(&other, ANN, 0, 0);
+}
+
+static void a_refund_or_an_abort_after_midnight_corrects_the_last_period(void **state)
+{
+    (void)state;
+    const struct hr_counter counter = counter_of_ann();
+    struct hr_taken taken;
+    uint32_t count;
+    pass(TO_MIDNIGHT - SECONDS(1));
+    assert_true(fixture_take(&node, ANN, 700));
+    assert_int_equal(hr_limiter_take_part(node.limiter, &(struct hr_request){.cost = 30},
+                                          (struct hr_counters){&counter, 1}, node.now, &node.decision, &taken, &count),
+                     HR_OK);
+    pass(SECONDS(2));
+    assert_true(fixture_take(&node, ANN, 50));
+    (void)hr_limiter_give_back(node.limiter, &taken, node.now);
+    assert_usage(&node, ANN, 50, 700);
+    assert_int_equal(adjust(HR_ADJUST_REFUND, 200, SECONDS(2)), HR_OK);
+    assert_int_equal(adjust(HR_ADJUST_REFUND, 10, MS(500)), HR_OK);
+    assert_int_equal(adjust(HR_ADJUST_REFUND, 10, DAYS(2)), HR_E_NOT_FOUND);
+    assert_usage(&node, ANN, 40, 500);
+    assert_int_equal(adjust(HR_ADJUST_RESET, 0, 0), HR_OK);
+    assert_usage(&node, ANN, 0, 500);
+}
+
+static void a_late_charge_is_booked_once_in_its_period(void **state)
+{
+    (void)state;
+    const struct hr_counter counter = counter_of_ann();
+    struct hr_late_charge charge = {0};
+    pass(TO_MIDNIGHT - SECONDS(1));
+    hr_limiter_age_charge(node.limiter, counter, &charge, node.now);
+    charge.units = 30;
+    assert_int_equal(hr_limiter_book_charge(node.limiter, counter, (struct hr_id128){1, 1}, charge, node.now), HR_OK);
+    pass(SECONDS(2));
+    for (uint64_t ticket = 2; ticket < 6; ticket++) {
+        assert_int_equal(
+            hr_limiter_book_charge(node.limiter, counter, (struct hr_id128){1, ticket / 2}, charge, node.now), HR_OK);
+    }
+    assert_usage(&node, ANN, 0, 60);
+}
+
+static void units_of_a_hot_block_are_recalled_first(void **state)
+{
+    (void)state;
+    static uint64_t memory[1024] __attribute__((aligned(64)));
+    static struct hr_outstanding_pool pool;
+    struct hr_bump bump = {.at = (void *)memory};
+    struct hr_outstanding_view view;
+    hr_outstanding_pool_init(&pool, 4, &bump);
+    hr_limiter_attach_outstanding(node.limiter, &pool);
+    struct hr_outstanding *record =
+        hr_outstanding_open(node.limiter, counter_of_ann(), hr_limiter_hot_digest(node.limiter, 0));
+    assert_true(hr_outstanding_view(node.limiter, record, 0, node.now, &view));
+    assert_true(hr_outstanding_grant(node.limiter, record, 200, node.now));
+    assert_int_equal(try_reading(&node, ANN), HR_E_PENDING);
+    pass(TO_MIDNIGHT);
+    assert_true(fixture_take(&node, ANN, 5));
+    assert_int_equal(try_reading(&node, ANN), HR_E_PENDING);
+    hr_outstanding_release(node.limiter, record, 200, node.now);
+    hr_outstanding_give_back(node.limiter, record, &(struct hr_unspent){150, view.window, node.now.steady}, node.now);
+    hr_outstanding_close(node.limiter, record);
+    assert_usage(&node, ANN, 5, 50);
+}
+
+static void take_reserved(uint64_t cost)
+{
+    while (fixture_try(&node, ANN, cost) == HR_E_PENDING) {
+        flush();
+    }
+    assert_true(node.decision.allowed);
+    flush();
+}
+
+static void reserved_units_show_only_after_a_crash_and_as_an_estimate(void **state)
+{
+    (void)state;
+    limit.durability = HR_RESERVED;
+    fixture_load(&node, &limit, 1);
+    for (uint64_t day = 0; day < 3; day++, pass(DAYS(1))) {
+        take_reserved(300);
+        take_reserved(1);
+        assert_usage(&node, ANN, 301, day == 0 ? 0 : 301);
+        assert_false(node.decision.rows[0].is_estimate);
+        replay(records.count, day == 1);
+        assert_int_equal(try_reading(&other, ANN), HR_OK);
+        assert_in_range(other.decision.rows[0].used, 301, 301 + 300);
+        assert_int_equal(other.decision.rows[0].previous, day == 0 ? 0 : 301);
+        assert_true(other.decision.rows[0].is_estimate);
+    }
+}
+
+static void the_mark_of_an_estimate_is_stored_and_ends_with_its_period(void **state)
+{
+    (void)state;
+    assert_true(fixture_take(&node, ANN, 700));
+    flush();
+    records.at[0].snapshot.reserved_units = 10;
+    assert_int_equal(hr_limiter_restore(node.limiter, &records.at[0].snapshot, 0, node.now), HR_OK);
+    records.at[0].snapshot = export_first(HR_RANGE_EXACT);
+    replay(1, false);
+    for (uint64_t day = 0; day < 3; day++, pass(DAYS(1))) {
+        assert_true(fixture_take(&other, ANN, 1));
+        assert_usage(&other, ANN, day == 0 ? 711 : 1, day == 0 ? 0 : day == 1 ? 711 : 1);
+        assert_int_equal(other.decision.rows[0].is_estimate, day < 2);
+    }
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(debt_shows_and_reading_creates_no_counter),
+        TEST(a_quota_in_shadow_counts_what_it_would_deny),
+        TEST(an_idle_key_has_its_last_period_for_one_period),
+        TEST(full_memory_loses_no_period),
+        TEST(a_crash_at_any_record_keeps_the_last_period),
+        TEST(an_unclosed_period_is_handed_over_merged_and_restored),
+        TEST(a_refund_or_an_abort_after_midnight_corrects_the_last_period),
+        TEST(a_late_charge_is_booked_once_in_its_period),
+        TEST(units_of_a_hot_block_are_recalled_first),
+        TEST(reserved_units_show_only_after_a_crash_and_as_an_estimate),
+        TEST(the_mark_of_an_estimate_is_stored_and_ends_with_its_period),
+    };
+    choose_defect();
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
