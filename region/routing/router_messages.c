@@ -74,7 +74,7 @@ static void receive_call(struct hr_router *router, uint64_t from, const struct h
     hr_job_start(router, job, NULL, now.steady + left / OWNER_TIME_PARTS, now.steady);
 }
 
-/* True if the call may have gone by way of the check's earlier anchor. That owner returns it if the anchor is on this
+/* True if the call may have gone through the check's earlier anchor. That owner returns it if the anchor is on this
  * node, and otherwise uses up the hop that a moving partition may need. So the check is sent again at once if the
  * detour brings no decision; its id makes that safe. */
 static bool is_detour(const struct hr_job *job)

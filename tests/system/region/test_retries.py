@@ -156,7 +156,8 @@ class HandOver(case.Case):
         """Limits without a key come first, so that the checks also look at their earlier anchor."""
         region = self.region(case.limits_file("name: all, quota: 1M/year", "name: new, quota: 1M/year, mode: shadow",
                                               "name: user, key: [user], quota: 1M/year",
-                                              "name: org, key: [org], quota: 1M/year"), deadline="5s", workers=3).start()
+                                              "name: org, key: [org], quota: 1M/year"), deadline="5s",
+                             workers=3).start()
         pool, guest, sent = self.pool(region.nodes * 2), region.add(), 0
 
         def visit():
