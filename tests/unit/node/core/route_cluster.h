@@ -39,6 +39,7 @@ struct cluster {
     void *memory[CORES_MAX];
     size_t bytes[CORES_MAX];
     bool is_mute[CORES_MAX], is_deaf[CORES_MAX]; /* a node's packets are lost in flight out, or in */
+    bool loses_answers;                          /* to forwarded calls */
     char frame[HR_FRAME_BYTES_MAX];
     struct hr_packer answer;
     uint32_t fast, waited; /* requests that the fast path answered, and that went to another core */
@@ -105,7 +106,8 @@ static bool drain(struct cluster *cluster, uint32_t index)
             hr_core_receive_message(cluster->cores[packet.member], index, packet.kind, packet.bytes, cluster->now);
         } else {
             int to = packet.address.at[packet.address.bytes - 1] - '0';
-            if (!cluster->is_mute[index] && !cluster->is_deaf[to]) {
+            bool is_lost = cluster->loses_answers && packet.kind == HR_PEER_MESSAGE_ANSWER;
+            if (!is_lost && !cluster->is_mute[index] && !cluster->is_deaf[to]) {
                 hr_core_receive(cluster->cores[to], packet.bytes, cluster->now);
             }
         }

@@ -10,6 +10,7 @@ static const char limits_text[] =
     "limits:\n"
     "- {name: one, key: [a], quota: 1000/month, overrides: [{when: {pro: '1'}, quota: 2000/month}]}\n"
     "- {name: two, key: [a], quota: 1000/month, cost: {from: n, default: 7}}\n"
+    "- {name: alone, key: [c], quota: 1000/month}\n"
     "- {name: tries, key: [b], quota: 100/month, count_denied: true}\n"
     "- {name: small, key: [b], quota: 1/month, penalty: {within: 1h, steps: [{after: 2, do: block, for: 1h}]}}\n";
 
@@ -203,6 +204,37 @@ static void a_denial_is_booked_once(void **state)
     assert_true(repeated > 0);
 }
 
+static uint64_t silent_calls(void)
+{
+    return hr_router_counts(hr_core_router(cluster.cores[0])).silent;
+}
+
+/* One check follows the other while a node leaves, so one of them finds the old and the new owner silent. */
+static void a_check_is_degraded_if_its_counter_moves_between_silent_owners(void **state)
+{
+    uint32_t asked_twice = 0;
+    for (uint32_t round = 0; round < 2 * KEYS && asked_twice < 2; round++) {
+        const hr_ns end = cluster.now.steady + 500 * HR_NS_PER_MS;
+        cluster.loses_answers = true;
+        assert_false(hr_core_leave(cluster.cores[1 + round % 2], cluster.now));
+        pass_ms(7); /* so that the heartbeat which names the new owner arrives during a call */
+        while (cluster.now.steady < end) {
+            uint64_t before = silent_calls();
+            send_call(&cluster, 0, HR_METHOD_CHECK, params_for("c", round / 2, 1));
+            do {
+                assert_true(cluster.now.steady < end + HR_NS_PER_S);
+                pass_ms(1);
+            } while (cluster.answer.wanted == 0);
+            assert_false(hr_unpack_error(last_answer(&cluster).error, &(struct hr_fault){0}));
+            assert_true(silent_calls() < before + 2 || last_decision(&cluster)->degraded);
+            asked_twice += silent_calls() == before + 2;
+        }
+        tear_down(state);
+        set_up(state);
+    }
+    assert_int_equal(asked_twice, 2);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -215,6 +247,7 @@ int main(void)
         TEST(require_limit_denies_instead_of_degrading),
         TEST(the_fallback_charges_each_limit_its_own_cost),
         TEST(a_denial_is_booked_once),
+        TEST(a_check_is_degraded_if_its_counter_moves_between_silent_owners),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
