@@ -376,7 +376,8 @@ bool hr_ownership_hears_all(const struct hr_ownership *ownership, hr_ns now)
     const struct hr_view *view = &ownership->view;
     for (uint32_t i = 0; i < view->peer_count; i++) {
         const struct hr_peer *peer = &view->peers[i];
-        if (!hr_peer_is_heard(peer, 2 * HR_HEARTBEAT_NS, now) && hr_member_is_live(hr_view_member(view, peer))) {
+        if (peer->node != HR_NODE_NONE && !hr_peer_is_heard(peer, 2 * HR_HEARTBEAT_NS, now) &&
+            hr_member_is_live(hr_view_member(view, peer))) {
             return false;
         }
     }

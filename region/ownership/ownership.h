@@ -136,7 +136,8 @@ enum hr_wait_reason hr_ownership_refusal(const struct hr_ownership *ownership, h
 enum hr_standing hr_ownership_standing(const struct hr_ownership *ownership, uint32_t partition, hr_ns now,
                                        uint32_t *ret_member);
 
-/* True if every live node of the region has sent a heartbeat within the last two intervals. O(nodes). */
+/* True if every live node of the map has sent a heartbeat within the last two intervals. A node that has yet to join,
+ * or has left the map, owns nothing and gets no calls. O(nodes). */
 bool hr_ownership_hears_all(const struct hr_ownership *ownership, hr_ns now);
 
 /* The member's clock according to its heartbeats (place.h). */

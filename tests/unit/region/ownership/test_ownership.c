@@ -497,6 +497,25 @@ static void a_node_that_returns_is_answered_at_once(void **state)
     }
 }
 
+static void a_silent_newcomer_does_not_shorten_the_deadline_for_the_owners(void **state)
+{
+    (void)state;
+    struct sim *sim = region_new(1, 3);
+    const struct sim_node *node = &sim->nodes[0];
+    region_start(sim, 0);
+    region_start(sim, 1);
+    must_settle(sim, "at the start");
+    region_start(sim, 2);
+    region_set_pause(sim, 2, true);
+    region_run(sim, MS(300));
+    assert_true(hr_member_is_live(&node->all[2]));
+    assert_true(hr_ownership_hears_all(node->ownership, node->fixture.now.steady));
+    region_set_pause(sim, 1, true);
+    region_run(sim, MS(300));
+    assert_false(hr_ownership_hears_all(node->ownership, node->fixture.now.steady));
+    region_free(sim);
+}
+
 static void a_node_that_finds_nobody_says_so_before_long(void **state)
 {
     (void)state;
@@ -889,6 +908,7 @@ int main(void)
         cmocka_unit_test(a_forgotten_node_is_not_missed_in_a_majority),
         cmocka_unit_test(a_node_that_has_just_started_gives_nobody_up),
         cmocka_unit_test(a_node_that_returns_is_answered_at_once),
+        cmocka_unit_test(a_silent_newcomer_does_not_shorten_the_deadline_for_the_owners),
         cmocka_unit_test(a_node_that_finds_nobody_says_so_before_long),
         cmocka_unit_test(an_acknowledged_copy_outlives_its_owner),
         cmocka_unit_test(an_owner_that_comes_back_without_its_store_has_the_copies),
