@@ -78,18 +78,25 @@ struct hr_live *hr_limiter_live(struct hr_limiter *limiter)
     return &limiter->live;
 }
 
+static enum hr_err load_versions(struct hr_limiter *limiter, const struct hr_limit_set *set, struct hr_now now,
+                                 bool *ret_has_leaving)
+{
+    hr_limiter_spill_notes(limiter); /* their versions may retire */
+    *ret_has_leaving = hr_dormant_prepare_load(limiter, set, now);
+    return hr_versions_load(&limiter->versions, set, &limiter->counter_secret, now, limiter->sweep.pass);
+}
+
 enum hr_err hr_limiter_load(struct hr_limiter *limiter, const struct hr_limit_set *set, struct hr_now now)
 {
     if (set->limit_count > limiter->sizes.limits_max) {
         return HR_E_TOO_MANY;
     }
     now = hr_limiter_set_time(limiter, now);
-    bool has_leaving = hr_dormant_prepare_load(limiter, set, now);
-    hr_limiter_spill_notes(limiter); /* their versions may retire */
-    enum hr_err err = hr_versions_load(&limiter->versions, set, &limiter->counter_secret, now, limiter->sweep.pass);
+    bool has_leaving;
+    enum hr_err err = load_versions(limiter, set, now, &has_leaving);
     if (err == HR_E_FULL) { /* loads have outrun the sweep: run two full passes to free retired versions */
         hr_sweep_cells(limiter, 3 * (hr_table_cell_count(&limiter->table) + limiter->table.count), now);
-        err = hr_versions_load(&limiter->versions, set, &limiter->counter_secret, now, limiter->sweep.pass);
+        err = load_versions(limiter, set, now, &has_leaving); /* counters that woke may have made new variants */
     }
     if (err == HR_OK) {
         limiter->set = set;

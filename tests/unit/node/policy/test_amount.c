@@ -236,6 +236,25 @@ static void counters_with_many_amounts_outlast_a_typo(void **state)
     }
 }
 
+/* Nothing sweeps between the loads, so some find no free version and sweep the table themselves. */
+static void a_counter_with_an_amount_outlasts_loads_that_use_up_the_versions(void **state)
+{
+    (void)state;
+    static const char right[] = LIMIT("quota: 4/month" OWN);
+    static const char typo[] = "limits:\n- {name: b, key: org, quota: 4/month}\n";
+    struct hr_limiter_sizes sizes = ample_sizes();
+    for (sizes.limits_max = 2; sizes.limits_max < 6; sizes.limits_max++) { /* either load may be the one that sweeps */
+        open_sized(&node, right, sizes);
+        assert_true(take(&node, "org=a n=100", 60));
+        for (int i = 0; i < 40; i++) {
+            load(&node, typo);
+            load(&node, right);
+        }
+        assert_int_equal(remaining(&node, "org=a n=100"), 40);
+        close_node(&node);
+    }
+}
+
 static void a_file_that_cannot_work_says_why(void **state)
 {
     (void)state;
@@ -272,6 +291,7 @@ int main(void)
         cmocka_unit_test_teardown(the_fallback_goes_by_the_amount, close_one),
         cmocka_unit_test(more_amounts_than_versions_stay_exact),
         cmocka_unit_test(counters_with_many_amounts_outlast_a_typo),
+        cmocka_unit_test(a_counter_with_an_amount_outlasts_loads_that_use_up_the_versions),
         cmocka_unit_test(a_file_that_cannot_work_says_why),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
