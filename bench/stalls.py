@@ -1,5 +1,6 @@
 """Whether work on a million counters holds up requests. Each scenario fills real nodes, and then stops, adds, restarts
 or reloads them while one node is asked at a steady, low rate. Exit status 1: an answer was degraded or an error.
+The first error of each second is printed to stderr.
 
     python3 bench/stalls.py BUILD [SCENARIO...] [--workers N]
 
@@ -9,6 +10,7 @@ import concurrent.futures
 import dataclasses
 import json
 import pathlib
+import re
 import secrets
 import signal
 import subprocess
@@ -26,6 +28,7 @@ RATE = 2000  # checks a second
 PROBE_KEYS = 2000
 SETTLE_S = 4  # after the owners have their counters, for the standbys and the other region to get theirs
 REST_S = 3
+FIGURE = re.compile(r"(degraded|errors|p99|max)(?:,[a-z ]+:)? (\d+)")  # in the output of `headroom bench`
 
 MEMBER = """cluster: {{join: ["tcp://127.0.0.1:{join}"], secret_file: {secret}}}
 regions: {{{regions}}}
@@ -122,7 +125,8 @@ class Deployment:
         time.sleep(2 * SETTLE_S)
 
     def probe(self, event: Callable[[], None], node: Any) -> Seen:
-        argv = [str(self.build / "headroom"), "bench", "--json", "--node", f"127.0.0.1:{node.port}", "--seconds", "1",
+        """Reads the tool's text, because it does not name the first error with --json."""
+        argv = [str(self.build / "headroom"), "bench", "--node", f"127.0.0.1:{node.port}", "--seconds", "1",
                 "--file", str(self.folder / "probe"), "--rate", str(RATE), "--connections", "8", "--pipeline", "64"]
         seen, begin = Seen(), time.monotonic()
 
@@ -133,10 +137,11 @@ class Deployment:
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
             done = pool.submit(after_probe_has_begun)
             while not done.done():
-                second = json.loads(subprocess.run(argv, stdout=subprocess.PIPE, check=True).stdout)
+                text = subprocess.run(argv, stdout=subprocess.PIPE, text=True, check=True).stdout
+                second = {"degraded": 0} | {name: int(value) for name, value in FIGURE.findall(text)}
                 seen = Seen(time.monotonic() - begin, seen.degraded + second["degraded"],
-                            seen.errors + second["errors"], max(seen.p99_us, second["latency_us"]["p99"]),
-                            max(seen.slowest_us, second["latency_us"]["max"]))
+                            seen.errors + second["errors"], max(seen.p99_us, second["p99"]),
+                            max(seen.slowest_us, second["max"]))
             done.result()
         return seen
 
