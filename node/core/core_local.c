@@ -1,6 +1,7 @@
 #include <string.h>
 
 #include "node/core/core_state.h"
+#include "region/fallback/hints.h"
 #include "rpc/api/message.h"
 #include "rpc/api/usage.h"
 
@@ -145,7 +146,9 @@ static void finish_claim(struct hr_core *core, const struct hr_coordinator_done 
     hr_core_wake_retries(core);
     answer = hr_hold_verb_adjusts(done->verb) ? HR_SPAN("") : answer;
     if (!is_decided) {
+        const struct hr_id_claim request = {.id = key, .counter = done->anchor, .ttl_ms = core->params.id_ttl_ms};
         hr_replies_abandon(core->parts.replies, key);
+        hr_hints_note_undecided(hr_holds_late_charges(core->holds), &request, now);
         return;
     }
     hr_replies_finish(core->parts.replies, key, core->params.id_ttl_ms, answer, now);

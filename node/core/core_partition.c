@@ -1,5 +1,8 @@
+#include "base/le.h"
 #include "gossip/message/protocol_level.h"
 #include "node/core/core_state.h"
+#include "region/fallback/hints.h"
+#include "rpc/api/compact.h"
 
 /* A partition's extra state is the cap keeper's messages, then the remembered replies; their first byte differs. This
  * cursor bit marks the second phase. */
@@ -145,6 +148,24 @@ static bool next_reply(void *user, uint32_t partition, uint64_t *cursor, struct 
     return ret_reply->bytes > 0;
 }
 
+/* The table of ids keeps its own entry in place of the owner's, so the hints must learn that there were two. */
+static void note_rival(struct hr_core *core, uint32_t partition, struct hr_span reply, struct hr_now now)
+{
+    struct hr_id_claim first = {.counter.hi = (uint64_t)partition << 52,
+                                .ttl_ms = (uint16_t)(hr_reply_ttl_ns(reply) / HR_NS_PER_MS)};
+    struct hr_le_reader in = hr_le_reader_of(reply);
+    if (hr_le_read_u8(&in) == HR_REPLY_TTL_TAG) {
+        (void)hr_le_read_u16(&in);
+    }
+    first.id = hr_le_read_id(&in);
+    struct hr_span own, answer = hr_le_read_bytes(&in, in.bytes - in.used);
+    enum hr_err err = hr_replies_find(core->parts.replies, first.id, now.steady, &own);
+    if (!in.failed && first.ttl_ms != 0 && (err == HR_E_PENDING || (err == HR_OK && !hr_span_equal(own, answer))) &&
+        hr_is_admission(answer)) {
+        hr_hints_note_rival(hr_holds_late_charges(core->holds), &first, answer, now);
+    }
+}
+
 static void apply_reply(void *user, uint32_t partition, struct hr_span reply, hr_ns now)
 {
     struct hr_core *core = user;
@@ -156,6 +177,7 @@ static void apply_reply(void *user, uint32_t partition, struct hr_span reply, hr
         }
         return;
     }
+    note_rival(core_of(core, partition), partition, reply, core->now);
     (void)hr_replies_apply(core_of(core, partition)->parts.replies, partition, reply, now);
 }
 

@@ -147,8 +147,9 @@ static struct hr_id128 key_in_claim(struct hr_id128 ticket, uint32_t number)
     return hr_late_key(ticket, (struct hr_id128){0, number});
 }
 
-/* This worker marks its own claim too, because it may become the owner and then has the answer already. */
-bool hr_hints_claim(struct hr_late_charges *charges, const struct hr_claim *claim, uint32_t count_max,
+/* This worker marks its own claim too, because it may become the owner and then has the answer already. A standby may
+ * have got another claim's marker while it decided. Its own claim is then needed all the more, since it will lose. */
+bool hr_hints_claim(struct hr_late_charges *charges, const struct hr_id_claim *claim, uint32_t count_max,
                     struct hr_now now, struct hr_id128 *ret_ticket)
 {
     if (!has_room(charges, count_max + 1)) {
@@ -159,7 +160,9 @@ bool hr_hints_claim(struct hr_late_charges *charges, const struct hr_claim *clai
         .ticket = hr_late_key(claim->id, (struct hr_id128){charges->config.self, ++charges->serial}),
         .id = claim->id,
         .ttl_ms = claim->ttl_ms};
-    if (mark(charges, &own, now.steady)) {
+    const struct hr_id_table *ids = &charges->config.ids;
+    struct hr_span marker;
+    if (mark(charges, &own, now.steady) || ids->find(ids->user, marker_of(claim->id), now.steady, &marker) == HR_OK) {
         add(charges, own.ticket, own.counter, HR_LATE_CHARGES_CLAIM, now.steady)->claim = *claim;
         *ret_ticket = own.ticket;
         return true;
@@ -237,6 +240,40 @@ static void end_claim(struct hr_late_charges *charges, struct hr_late_entry *cla
         }
     }
     finish(claim);
+}
+
+static struct hr_id128 rival_of(struct hr_id128 id)
+{
+    return hr_late_key((struct hr_id128){3, 4}, id);
+}
+
+void hr_hints_note_undecided(struct hr_late_charges *charges, const struct hr_id_claim *request, hr_ns now)
+{
+    const struct hr_id_table *ids = &charges->config.ids;
+    struct hr_span answer;
+    if (ids->find(ids->user, rival_of(request->id), now, &answer) == HR_OK) {
+        (void)ids->add(ids->user, request->id, request->counter, request->ttl_ms, answer, now);
+    }
+}
+
+/* A marker without a ticket makes a claim lose that is opened later. */
+void hr_hints_note_rival(struct hr_late_charges *charges, const struct hr_id_claim *first, struct hr_span answer,
+                         struct hr_now now)
+{
+    const struct hr_id_table *ids = &charges->config.ids;
+    const struct hr_late_charges_item nobody = {.counter.id = first->counter, .id = first->id, .ttl_ms = first->ttl_ms};
+    struct hr_span found;
+    if (ids->find(ids->user, first->id, now.steady, &found) == HR_E_PENDING) {
+        (void)ids->add(ids->user, rival_of(first->id), first->counter, first->ttl_ms, answer, now.steady);
+    }
+    if (mark(charges, &nobody, now.steady) || ids->find(ids->user, marker_of(first->id), now.steady, &found) != HR_OK) {
+        return;
+    }
+    struct hr_le_reader marker = hr_le_reader_of(found);
+    struct hr_late_entry *own = hr_late_find(charges, hr_le_read_id(&marker));
+    if (own != NULL && own->state == HR_LATE_HINT && own->hint.verb == HR_LATE_CHARGES_CLAIM) {
+        end_claim(charges, own, true, (struct hr_unanswered){0}, now);
+    }
 }
 
 static void acknowledge(struct hr_late_charges *charges, struct hr_late_entry *entry, enum hr_late_charges_verb verb,

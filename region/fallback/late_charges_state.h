@@ -16,7 +16,7 @@ struct hr_hint {
     bool is_held_back;    /* a CHARGE or REFUND that waits for the verdict on its claim */
     uint32_t claim_count; /* of a CLAIM: how many wait for it */
     struct hr_late_charge charge;
-    struct hr_claim claim;
+    struct hr_id_claim claim;
     uint64_t sent_to;
     hr_ns resend_at;
 };

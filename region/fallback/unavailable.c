@@ -168,14 +168,23 @@ bool hr_unavailable_decide(struct hr_unavailable *fallback, struct hr_transactio
     return admits;
 }
 
-/* Opens a claim if the request has an id that another worker has to remember. */
+static bool is_anchor_owed(const struct hr_transaction *txn)
+{
+    bool is = false;
+    for (uint32_t i = 0; txn->is_falling_back && i < txn->counter_count; i++) {
+        is |= txn->counters[i].is_owed && hr_id128_equal(txn->counters[i].touch.counter, txn->request.anchor);
+    }
+    return is;
+}
+
+/* Opens a claim if the request has an id that another worker has to remember, or had to until a moment ago. */
 static bool open_claim(const struct hr_commit_context *context, const struct hr_transaction *txn, struct hr_now now,
                        struct hr_id128 *ret_ticket)
 {
     const struct hr_coordinator_request *request = &txn->request;
-    const struct hr_claim claim = {request->id, request->anchor, request->unanswered, request->id_ttl_ms};
+    const struct hr_id_claim claim = {request->id, request->anchor, request->unanswered, request->id_ttl_ms};
     enum hr_place_kind kind = hr_place_of(&context->config.places, claim.counter, now.steady).kind;
-    return request->id_ttl_ms != 0 && (kind == HR_PLACE_AT || kind == HR_PLACE_NOBODY) &&
+    return request->id_ttl_ms != 0 && (kind == HR_PLACE_AT || kind == HR_PLACE_NOBODY || is_anchor_owed(txn)) &&
            hr_hints_claim(context->late_charges, &claim, txn->counter_count, now, ret_ticket);
 }
 

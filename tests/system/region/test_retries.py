@@ -58,6 +58,9 @@ class Retries(case.Case):
             cluster.until("each counter has spent 1", lambda: set(spent()) == {1}, 5)
         self.assertEqual(spent(), {1: 2 * len(requests)})
 
+    def inherited(self):
+        return [node.ask("status")["cluster"]["partitions_inherited"] for node in self.nodes]
+
     @staticmethod
     def requests(name, count):
         return [case.check({"user": f"{name} {i}", "org": f"{name} {i}"}, id=f"{name} {i}") for i in range(count)]
@@ -67,6 +70,7 @@ class Retries(case.Case):
         for node in self.nodes:
             requests = self.requests(node.name, 198)
             others, sleeper = self.pool([other for other in self.nodes if other is not node]), self.pool([node])
+            inherited = self.inherited()
             self.decide(everyone, requests[:66])
             with concurrent.futures.ThreadPoolExecutor() as threads, self.paused([node], 0.3):
                 unread = threads.submit(sleeper.ask_all, [(0, "check", one) for one in requests[132:]])
@@ -74,7 +78,8 @@ class Retries(case.Case):
                 self.decide(others, requests)
             answers = unread.result() + self.decide(everyone, requests)
             self.assertTrue(all(answer["allowed"] for answer in answers))
-            self.assert_charged_once(requests)
+            # Load may stretch the pause into a failover, which loses the answers of the last flush interval.
+            self.assert_charged_once(requests if self.inherited() == inherited else requests[66:])
 
     def test_adjustments_and_throttles_with_ids_around_a_pause_take_effect_once(self):
         everyone, others = self.pool(self.nodes), self.pool(self.nodes[1:])

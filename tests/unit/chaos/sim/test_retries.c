@@ -115,6 +115,67 @@ static void two_nodes_that_decide_alone_charge_once(void **state)
     assert_both_spent(7);
 }
 
+static void a_standby_that_learns_of_a_claim_while_it_decides_charges_nothing(void **state)
+{
+    (void)state;
+    choose_both();
+    set_id(1);
+    region.nodes[2].drops[0] = KIND(CALL) | KIND(LATE_CHARGES);
+    region.nodes[2].drops[1] = KIND(CALL) | KIND(HELD);
+    region.nodes[1].drops[0] = KIND(CALL);
+    assert_int_equal(ask(2, 1, 7), 7);
+    const uint64_t hash = region.last_hash;
+    send_requests(1, 1, 7);
+    run_ms(HR_HEALTHY_DEADLINE_NS / HR_NS_PER_MS + 5); /* it has given up on the owner, and waits for node 2 */
+    assert_int_equal(region.answered, region.asked - 1);
+    pause_nodes(2);
+    region.nodes[2].drops[0] = region.nodes[2].drops[1] = 0;
+    run_ms(200); /* node 2's claim wins, and its marker is replicated */
+    pause_nodes(0);
+    run_ms(300);
+    assert_int_equal(region.admitted, 2);
+    assert_int_not_equal(region.last_hash, hash);
+    region.nodes[1].drops[0] = 0;
+    assert_both_spent(7);
+}
+
+/* The standby admits a retry before it has the owner's answer, or while that arrives, and then becomes the owner. */
+static void admit_twice_and_fail_over(bool is_deciding)
+{
+    choose_both();
+    set_id(1);
+    region.nodes[0].drops[1] = KIND(STREAM);
+    region.nodes[1].drops[0] = KIND(CALL) | KIND(LATE_CHARGES);
+    assert_int_equal(ask(0, 1, 7), 7);
+    region.nodes[2].drops[1] = is_deciding ? KIND(HELD) : 0;
+    send_requests(1, 1, 7);
+    run_ms(HR_HEALTHY_DEADLINE_NS / HR_NS_PER_MS + 5);
+    assert_int_equal(region.answered, region.asked - is_deciding);
+    pause_nodes(2);
+    region.nodes[0].drops[1] = region.nodes[2].drops[1] = 0;
+    run_ms(200);
+    pause_nodes(0);
+    run_ms(500);
+    assert_int_equal(region.admitted, 2);
+    assert_true(region.last.degraded);
+    crash(0);
+    region.params.present &= ~BIT(ID);
+    assert_remaining(QUOTA - 7);
+    assert_int_equal(region.last.rows[1].remaining, QUOTA - 7);
+}
+
+static void a_claim_loses_at_the_node_that_made_it(void **state)
+{
+    (void)state;
+    admit_twice_and_fail_over(false);
+}
+
+static void a_claim_loses_to_an_answer_that_came_while_it_was_decided(void **state)
+{
+    (void)state;
+    admit_twice_and_fail_over(true);
+}
+
 static void an_admission_after_a_remembered_denial_is_charged(void **state)
 {
     (void)state;
@@ -485,6 +546,9 @@ int main(void)
         TEST(the_standby_repeats_an_answer_of_the_paused_owner),
         TEST(a_second_admission_is_undone_at_every_owner),
         TEST(two_nodes_that_decide_alone_charge_once),
+        TEST(a_standby_that_learns_of_a_claim_while_it_decides_charges_nothing),
+        TEST(a_claim_loses_at_the_node_that_made_it),
+        TEST(a_claim_loses_to_an_answer_that_came_while_it_was_decided),
         TEST(an_admission_after_a_remembered_denial_is_charged),
         TEST(a_claim_outlives_the_owner),
         TEST(the_id_behind_a_limit_without_a_key_survives_its_anchors_owner),
