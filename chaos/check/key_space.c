@@ -307,7 +307,9 @@ static bool add_touch(struct maker *maker, const struct hr_match *match, uint32_
     if (hr_terms_mode(&terms, limit) == HR_ENFORCE) {
         uint32_t place = hr_variants_add(&maker->universe->variants, index, &terms);
         uint32_t variant = place != UINT32_MAX ? place : index, counter = number_counter(maker, match, index, variant);
-        maker->has_no_model[counter] |= place == UINT32_MAX;
+        bool may_wait = (shape->unpacked->present & HR_PARAM_BIT(HR_PARAM_MAX_WAIT_MS)) != 0 &&
+                        hr_algorithm_is_bucket(limit->rule.algorithm);
+        maker->has_no_model[counter] |= place == UINT32_MAX || may_wait;
         shape->touches[shape->touch_count++] =
             (struct hr_sim_touch){variant, counter, hr_terms_cost(&terms, shape->cost)};
         shape->holds |= limit->rule.algorithm == HR_CONCURRENCY;

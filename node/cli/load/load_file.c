@@ -19,10 +19,12 @@ void hr_load_pack_params(const struct hr_request *request, bool detail, struct h
         .cost = request->cost,
         .peek = request->peek,
         .detail = detail,
+        .max_wait_ms = request->max_wait_ms,
     };
     params.present |= request->cost != 1 ? HR_PARAM_BIT(HR_PARAM_COST) : 0;
     params.present |= request->peek ? HR_PARAM_BIT(HR_PARAM_PEEK) : 0;
     params.present |= request->limit_count > 0 ? HR_PARAM_BIT(HR_PARAM_LIMITS) : 0;
+    params.present |= request->has_max_wait ? HR_PARAM_BIT(HR_PARAM_MAX_WAIT_MS) : 0;
     params.present |= !detail ? HR_PARAM_BIT(HR_PARAM_DETAIL) : 0;
     for (uint32_t i = 0; i < request->attribute_count; i++) {
         params.attributes[i] = request->attributes[i];

@@ -126,6 +126,14 @@ class Simulated(Case):
         self.assertEqual(by_name(run)["other"]["decided"], 0)
         self.assertRegex("\n".join(run["not_checked"]), r"or no checks: 1\n.*after the run's end or too many: 1\n")
 
+    def test_recorded_requests_wait_for_tokens(self):
+        self.write("l.yaml", "limits: [{name: l, key: k, rate: 1/h}]")
+        self.write("r.jsonl", line(0, attributes={"k": "a"}, max_wait_ms=9_000_000) * 5 +
+                   line(60, attributes={"k": "b"}))
+        run = self.result(f"sim --limits l.yaml --requests r.jsonl {SMALL} --faults none")
+        self.assertEqual((run["central"]["decided"], run["admitted"], run["central"]["central_admitted"]), (5, 3, 3))
+        self.assertRegex("\n".join(run["not_checked"]), "not covered by the invariants: l")
+
     def test_a_short_file_is_repeated_and_a_key_keeps_its_region(self):
         self.write("l.yaml", PER_KEY)
         self.write("r.jsonl", "".join(line(i / 4, attributes={"k": "a", "trace": str(i)}) for i in range(4)))
