@@ -8,6 +8,7 @@
 #include "limiter/decide/penalty.h"
 #include "limiter/decide/resolve.h"
 #include "limiter/decide/throttle.h"
+#include "limiter/decide/wait.h"
 #include "limiter/memory/previous.h"
 
 /* --- selecting counters --- */
@@ -158,6 +159,7 @@ static enum hr_err reset(struct hr_limiter *limiter, const struct hr_resolved *r
         if (hr_algorithm_has_twin(touched->limit->rule.algorithm)) {
             any |= hr_model_reset(limiter, touched->version, hr_retry_budget_twin(touched->id), context);
         }
+        any |= hr_algorithm_is_bucket(touched->limit->rule.algorithm) && hr_wait_clear_queue(limiter, touched, context);
         any |= !hr_defect(RESET_KEEPS) && hr_model_reset(limiter, touched->version, touched->id, context);
     }
     return any ? HR_OK : HR_E_NOT_FOUND;

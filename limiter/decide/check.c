@@ -141,13 +141,20 @@ static bool judge_all(struct hr_limiter *limiter, struct hr_resolved *resolved, 
     bool lends = (options & (HR_TERM_BORROWS | HR_TERM_LENDS)) == 0 || hr_loan_judge_all(resolved, context, decision);
     hr_decision_reduce(decision, longest_delay_ms);
     decision->allowed &= lends; /* no row of this part denies, but the borrower's will */
-    if (decision->delay_ms > 0) {
-        hr_wait_note_delay(resolved);
-    }
     if (request->wants_windows) {
         add_windows(limiter, resolved, decision);
     }
     return all_fit;
+}
+
+/* A delayed request takes its turn from the queues. It is judged as a peek, since its demand has been counted. */
+HR_APART static bool judge_queued(struct hr_limiter *limiter, struct hr_resolved *resolved,
+                                  const struct hr_request *request, struct hr_context *context,
+                                  struct hr_decision *decision)
+{
+    struct hr_request peek = *request;
+    peek.peek = true;
+    return judge_all(limiter, resolved, &peek, context, decision);
 }
 
 HR_APART HR_FLAT enum hr_err hr_check_general(struct hr_limiter *limiter, struct hr_resolved *resolved,
@@ -159,6 +166,9 @@ HR_APART HR_FLAT enum hr_err hr_check_general(struct hr_limiter *limiter, struct
         return err;
     }
     bool all_fit = judge_all(limiter, resolved, request, &context, decision);
+    if (decision->delay_ms > 0 && hr_wait_note_delay(resolved)) {
+        all_fit = judge_queued(limiter, resolved, request, &context, decision);
+    }
     if (hr_limiter_has_outstanding(limiter) && hr_outstanding_delays_check(limiter, resolved, request)) {
         return HR_E_PENDING;
     }

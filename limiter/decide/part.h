@@ -83,8 +83,8 @@ HR_MUST enum hr_err hr_limiter_take_part(struct hr_limiter *limiter, const struc
 /* Commits a charge. A trial (limit.h) is counted as admitted here; other requests were counted when charged. */
 void hr_limiter_keep(struct hr_limiter *limiter, const struct hr_taken *taken);
 
-/* Makes a bucket's charge with HR_TERM_WAITS count from the end of the whole request's delay (wait.h), which begins now
- * and is at most UINT32_MAX ms. A part is not postponed when it is taken, since only its own delay is known then. */
+/* Books a bucket's charge with HR_TERM_WAITS in its queue (wait.h), for the end of the whole request's delay, which
+ * begins now and is at most UINT32_MAX ms. A part is not booked when taken, since only its own delay is known then. */
 void hr_limiter_postpone(struct hr_limiter *limiter, const struct hr_taken *taken, int64_t delay_ms, struct hr_now now);
 
 /* Counts the verdict on a row that has asked for a loan (loan.h), which its owner could not know. */

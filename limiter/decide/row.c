@@ -111,14 +111,16 @@ static int64_t delay_ms_of(const struct hr_touched *touched, const struct hr_con
     return has_room(touched, rule, context) ? 0 : hr_state_retry_ms(touched->state, rule, touched->cost, context);
 }
 
-/* By how much the delay exceeds the request's max_wait_ms. A cost of 0 takes no place in a leaky bucket's queue, so it
- * has none there. */
-static int64_t excess_delay_ms(const struct hr_touched *touched, const struct hr_context *context)
+/* The time until the delay is within the request's max_wait_ms. A cost of 0 takes no place in a leaky bucket's queue,
+ * so it has none there. */
+static int64_t excess_delay_ms(struct hr_limiter *limiter, const struct hr_touched *touched,
+                               const struct hr_context *context)
 {
     if (!touched->terms.has_max_wait || (touched->cost == 0 && !hr_touched_may_wait(touched))) {
         return 0;
     }
-    return hr_max(delay_ms_of(touched, context) - touched->terms.max_wait_ms, (int64_t)0);
+    return hr_max(delay_ms_of(touched, context) - touched->terms.max_wait_ms,
+                  hr_wait_turn(limiter, touched, context).retry_ms);
 }
 
 static int64_t level_retry_ms(const struct hr_touched *touched, const struct hr_context *context)
@@ -140,7 +142,7 @@ HR_APART static bool fits_without_presumed(struct hr_limiter *limiter, const str
         return false;
     }
     uint64_t capacity = has_twin(touched) ? budget_of(touched, context).capacity : rule->capacity;
-    uint64_t excess_ms = (uint64_t)excess_delay_ms(touched, context);
+    uint64_t excess_ms = (uint64_t)excess_delay_ms(limiter, touched, context);
     return (can_wait(touched, context) ||
             hr_state_spent(touched->state, rule, context) + touched->cost <= capacity + presumed) &&
            hr_u128_le(hr_u128_mul(excess_ms, rule->rate), hr_u128_mul(presumed, rule->period_ns / HR_NS_PER_MS));
@@ -164,7 +166,7 @@ HR_APART int64_t hr_row_retry_ms(struct hr_limiter *limiter, const struct hr_tou
     }
     context->clock = &touched->version->clock;
     int64_t wait_ms = touched->is_too_late ? 0 : level_retry_ms(touched, context);
-    wait_ms = wait_ms == HR_NEVER_MS ? wait_ms : hr_max(wait_ms, excess_delay_ms(touched, context));
+    wait_ms = wait_ms == HR_NEVER_MS ? wait_ms : hr_max(wait_ms, excess_delay_ms(limiter, touched, context));
     wait_ms = touched->is_presumed ? hr_min(wait_ms, (int64_t)HR_LOOSE_RETRY_MS) : wait_ms;
     bool has_jitter = touched->limit->jitter_ppm != 0 && wait_ms != HR_NEVER_MS;
     const struct hr_tally *tally = &hr_limiter_base(limiter, touched->version)->tally;
@@ -217,7 +219,7 @@ int64_t hr_row_judge(struct hr_limiter *limiter, struct hr_touched *touched, con
     touched->fits = !is_barred && (!hr_version_has_cell(touched->version) || has_room(touched, rule, context) ||
                                    can_wait(touched, context));
     hr_model_judge(limiter, touched, !request->peek && !request->only_reserves && !is_barred, context);
-    touched->is_too_late = touched->fits && excess_delay_ms(touched, context) > 0;
+    touched->is_too_late = touched->fits && excess_delay_ms(limiter, touched, context) > 0;
     touched->fits &= !touched->is_too_late;
     hr_row_init(ret_row, touched->limit, touched->id, touched->fits);
     ret_row->is_shadow = touched->terms.is_shadow;
@@ -233,5 +235,9 @@ int64_t hr_row_judge(struct hr_limiter *limiter, struct hr_touched *touched, con
     }
     ret_row->warning = touched->limit->warn_ppm != 0 && warns(touched, context);
     int64_t delay_ms = touched->mode == HR_ENFORCE ? delay_ms_of(touched, context) : 0;
-    return touched->terms.has_max_wait ? hr_min(delay_ms, (int64_t)touched->terms.max_wait_ms) : delay_ms;
+    if (!touched->terms.has_max_wait || touched->mode != HR_ENFORCE) {
+        return delay_ms;
+    }
+    delay_ms = hr_max(delay_ms, hr_wait_turn(limiter, touched, context).delay_ms);
+    return hr_min(delay_ms, (int64_t)touched->terms.max_wait_ms);
 }

@@ -1,8 +1,12 @@
 /* Wait: with max_wait_ms, a token bucket admits a cost whose tokens come within that time, and goes into debt.
  *
- * A request's delay is the longest of its buckets'. Every bucket then counts the cost as of the end of that delay.
- * Otherwise it would refill meanwhile, and admit a whole burst beside the delayed calls
- * (docs/adr/0050-borrowing-and-waiting.md). Private to the limiter. */
+ * A request's delay is the longest of its buckets'. Every bucket is charged at once, and also books the call in its
+ * queue, for the end of that delay. Delayed calls take their turns from the queues, so they do not bunch up. Calls that
+ * need no delay go before them (docs/adr/0050-borrowing-and-waiting.md).
+ *
+ * A queue is two more cells, each with a bucket's state, so they expire, are saved and are handed over like the bucket.
+ * `end` is the arrival time after the booked calls. `run` is the time from which they use the bucket's whole rate.
+ * Private to the limiter. */
 #ifndef HR_LIMITER_DECIDE_WAIT_H
 #define HR_LIMITER_DECIDE_WAIT_H
 
@@ -27,10 +31,21 @@ static inline bool hr_touched_may_wait(const struct hr_touched *touched)
            hr_algorithm_is_token_bucket(touched->version->rule.algorithm) && !hr_version_is_strict(touched->version);
 }
 
-/* Before the charge of a request that is delayed: sets HR_TERM_QUEUED. */
-void hr_wait_note_delay(struct hr_resolved *resolved);
+/* What an open counter's queue demands of the request. */
+struct hr_turn {
+    int64_t delay_ms;
+    int64_t retry_ms; /* 0 if the delay is within max_wait_ms */
+};
+struct hr_turn hr_wait_turn(struct hr_limiter *limiter, const struct hr_touched *touched,
+                            const struct hr_context *context);
 
-/* After it: postpones the charges of its buckets. */
+/* For a request that is delayed: sets HR_TERM_QUEUED. True if that is new, so that it must be judged again. */
+bool hr_wait_note_delay(struct hr_resolved *resolved);
+
+/* For a reset. True if the bucket had a queue. */
+bool hr_wait_clear_queue(struct hr_limiter *limiter, const struct hr_touched *touched, struct hr_context *context);
+
+/* After the charge of a delayed request: books it in the queues of its buckets. Invalidates pointers to cells. */
 void hr_wait_postpone_all(struct hr_limiter *limiter, const struct hr_resolved *resolved, int64_t delay_ms);
 
 #endif

@@ -18,6 +18,13 @@ tests:
       - {attributes: {account: b, provider: mail}, max_wait_ms: 2000, expect: {delay_ms: 1000}}
       - {attributes: {account: c, provider: mail}, max_wait_ms: 2000, expect: {delay_ms: 1100}}
 
+  - name: an account that waits does not hold up the others
+    steps:
+      - {attributes: {account: a, provider: mail}, expect: {allowed: true}}
+      - {attributes: {account: a, provider: mail}, max_wait_ms: 2000, expect: {delay_ms: 1000}}
+      - {at: 200ms, attributes: {account: b, provider: mail}, expect: {action: allow}}
+      - {attributes: {account: c, provider: mail}, max_wait_ms: 2000, expect: {action: allow}}
+
   - name: without max_wait_ms nobody waits
     steps:
       - {attributes: *call, times: 5, expect: {allowed: 2, denied: 3}}

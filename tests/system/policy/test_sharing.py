@@ -93,6 +93,13 @@ class Waiting(case.Case):
         with self.assertRaisesRegex(rpc.Refused, "INVALID_ARGUMENT: max_wait_ms"):
             region.nodes[0].ask("throttle", key="k", rate="1/h", max_wait_ms=-1)
 
+    def test_a_waiting_key_does_not_hold_up_a_shared_bucket(self):
+        nodes = self.region(LIMITS, deadline="1s").start().nodes
+        self.assertEqual([turn(node, account="a", tenant="a") for node in nodes], [0, 10, 20])
+        for key in KEYS:
+            self.assertEqual(turn(nodes[key % 3], account=key, tenant=key), 0)
+            self.assertEqual(nodes[key % 3].ask("check", attributes={"tenant": key})["action"], "allow")
+
     def test_debt_survives_a_handover_and_a_restart(self):
         region = self.region(LIMITS, deadline="1s").start()
         counters = [{name: key} for name in ("provider", "kept") for key in KEYS]

@@ -349,6 +349,71 @@ static void debt_is_kept_through_retries_and_refunds(void **state)
     }
 }
 
+static struct hr_params *slow_and(const char *shared, uint32_t slow_key, uint32_t shared_key, uint64_t max_wait_ms)
+{
+    struct hr_params *params = params_for("b", slow_key, max_wait_ms);
+    add(params, shared, shared_key);
+    return params;
+}
+
+/* One key books 3 calls a second for 3 s ahead, on a bucket of 10 or 20 a second. */
+static void expect_no_harm(const char *limit, const char *shared, uint32_t key)
+{
+    for (uint32_t i = 0; i < 10; i++) {
+        const struct hr_response_decision *got = check(i, slow_and(shared, key, key, 5000));
+        assert_true(got->allowed && (i < 9 || got->delay_ms >= 1900));
+        advance(&cluster, 100000);
+    }
+    static const uint64_t waits_ms[] = {0, 250, 5000};
+    for (size_t i = 0; i < COUNT(waits_ms); i++) {
+        assert_int_equal(check(key, params_for(shared, key, waits_ms[i]))->action, HR_ALLOW);
+        advance(&cluster, 100000);
+    }
+    /* Another key that must wait gets a turn only after those calls, but need not wait for them to be admitted. */
+    assert_true(check(0, params_for("b", KEYS + key, 0))->allowed);
+    const struct hr_response_decision *late = check(1, slow_and(shared, KEYS + key, key, 400));
+    assert_true(!late->allowed && late->retry_after_ms == 400);
+    advance(&cluster, 400000);
+    assert_int_equal(check(2, slow_and(shared, KEYS + key, key, 400))->action, HR_ALLOW);
+
+    struct hr_params *reset = params_for(shared, key, 0);
+    reset->present = BIT(ATTRIBUTES) | BIT(LIMITS);
+    reset->limits[reset->limit_count++] = hr_span_of(limit);
+    call(key, HR_METHOD_RESET, reset);
+    assert_int_equal(check(0, slow_and(shared, KEYS + key, key, 400))->delay_ms, 334);
+    advance(&cluster, 5000000);
+}
+
+static void a_waiting_key_does_not_hold_up_the_others(void **state)
+{
+    (void)state;
+    for (enum route route = FAST; route <= NODES; route++) {
+        open_route(route, 1);
+        for (uint32_t key = 0; key < KEYS; key++) {
+            expect_no_harm(key % 2 == 0 ? "paced" : "smooth", key % 2 == 0 ? "a" : "c", key);
+        }
+        close_cluster(&cluster);
+    }
+}
+
+static void a_call_does_not_go_beside_a_run_of_delayed_ones(void **state)
+{
+    (void)state;
+    for (enum route route = FAST; route <= NODES; route++) {
+        open_route(route, 1);
+        for (uint32_t key = 0; key < 4; key++) {
+            assert_true(check(key, params_for("b", key, 0))->allowed);
+            assert_true(check(key, params_for("b", key, 1000))->allowed);
+        }
+        for (uint32_t key = 0; key < 4; key++) {
+            assert_int_equal(check(key, slow_and("a", key, 0, 1000))->delay_ms, key < 2 ? 667 : 567 + 100 * key);
+        }
+        advance(&cluster, 700000);
+        assert_in_range(check(0, params_for("a", 0, 1000))->delay_ms, 266, 267);
+        close_cluster(&cluster);
+    }
+}
+
 static void a_strict_cap_refuses_waiting(void **state)
 {
     (void)state;
@@ -400,14 +465,14 @@ static int compare_times(const void *a, const void *b)
     return (*(const hr_ns *)a > *(const hr_ns *)b) - (*(const hr_ns *)a < *(const hr_ns *)b);
 }
 
-/* No interval has more calls than the burst and its refill, if it is lengthened by the rounding of a delay and the
- * trip of an answer. */
-static bool conforms(size_t bucket, int8_t key)
+/* No interval has more delayed calls, or more of the others, than the burst and its refill, if it is lengthened by the
+ * rounding of a delay and the trip of an answer. */
+static bool conforms(size_t bucket, int8_t key, bool are_delayed)
 {
     static hr_ns times[CALLS_MAX];
     int64_t count = 0;
     for (uint32_t i = 0; i < sent; i++) {
-        if (answers[i].allowed && keys_of[i][bucket] == key) {
+        if (answers[i].allowed && (answers[i].delay_ms > 0) == are_delayed && keys_of[i][bucket] == key) {
             times[count++] = answers[i].at + answers[i].delay_ms * HR_NS_PER_MS;
         }
     }
@@ -463,7 +528,7 @@ static bool delayed_calls_conform(enum route route, uint64_t seed)
     bool do_all = true;
     for (size_t bucket = 0; bucket < COUNT(buckets); bucket++) {
         for (int8_t key = 0; key < 6; key++) {
-            do_all &= conforms(bucket, key);
+            do_all &= conforms(bucket, key, true) && conforms(bucket, key, false);
         }
     }
     close_cluster(&cluster);
@@ -492,6 +557,8 @@ int main(void)
         cmocka_unit_test(the_fallback_keeps_a_borrower_within_bounds),
         cmocka_unit_test(five_calls_at_once_get_four_turns),
         cmocka_unit_test(debt_is_kept_through_retries_and_refunds),
+        cmocka_unit_test(a_waiting_key_does_not_hold_up_the_others),
+        cmocka_unit_test(a_call_does_not_go_beside_a_run_of_delayed_ones),
         cmocka_unit_test(a_strict_cap_refuses_waiting),
         cmocka_unit_test(the_fallback_lets_requests_wait_in_turn),
         cmocka_unit_test(delayed_calls_conform_to_every_bucket),
