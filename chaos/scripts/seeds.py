@@ -62,6 +62,7 @@ MODES = (
          faults=("all", "half", "cut"), workload="customers"),
     Mode("fitted", examples("global", "payments", "plans", "saas"), regions=(2, 3), nodes=(2, 3), rps=(100, 300),
          seconds=(60,), workload="fitted"),
+    Mode("amounts", samples("amounts", "overrides", "loans"), regions=(1, 1, 2), nodes=(2, 3), rps=(30, 100, 300)),
     Mode("operator", ("", "--caps", "--loose", "--quotas"), regions=(1, 2, 3), nodes=(2, 3), rps=(30, 100),
          more="--operator"),
     Mode("quotas", ("--quotas",), regions=(1, 2, 2, 3), nodes=(2, 3), rps=(30, 50), seconds=(90, 120),

@@ -84,6 +84,12 @@ static void the_same_options_give_the_same_trace_and_another_seed_another(void *
     hr_sim_outcome_deinit(&other);
 }
 
+/* It runs only under chaos/defects/overrides.yaml, which chaos/scripts/smoke.sh uses. */
+static bool needs_own_limits(enum hr_check check)
+{
+    return check == HR_CHECK_OVERRIDES;
+}
+
 static bool is_of_clusters(enum hr_check check)
 {
     return check >= HR_CHECK_DEGRADED && check != HR_CHECK_HEALS && check != HR_CHECK_POLICY &&
@@ -105,7 +111,8 @@ static void calm_nodes_lose_nothing_and_every_invariant_is_asked(void **state)
     assert_int_equal(calm->wrongly_admitted + calm->wrongly_denied, 0);
     for (enum hr_check check = 0; check < HR_CHECK_COUNT; check++) {
         bool needs_faults = check == HR_CHECK_DURABLE || check == HR_CHECK_CLOCKS;
-        if ((outcome.verdicts[check].checked == 0) != (needs_faults || is_of_clusters(check))) {
+        if ((outcome.verdicts[check].checked == 0) !=
+            (needs_faults || is_of_clusters(check) || needs_own_limits(check))) {
             fail_msg("%s was checked %llu times", hr_check_forms[check].name,
                      (unsigned long long)outcome.verdicts[check].checked);
         }
@@ -171,7 +178,8 @@ static void a_calm_region_loses_nothing_and_every_invariant_is_asked(void **stat
                           (check >= HR_CHECK_LOOSE_BOUND && check < HR_CHECK_ADJUSTS);
         bool needs_faults = check == HR_CHECK_CLOCKS || check == HR_CHECK_DEGRADED;
         bool needs_load = check == HR_CHECK_BLOCKS; /* chaos/scripts/hot.sh has it */
-        if (outcome.verdicts[check].checked == 0 && !needs_faults && !is_of_caps && !needs_load) {
+        if (outcome.verdicts[check].checked == 0 && !needs_faults && !is_of_caps && !needs_load &&
+            !needs_own_limits(check)) {
             fail_msg("%s was never checked", hr_check_forms[check].name);
         }
     }
