@@ -98,6 +98,21 @@ HR_APART static bool keeps_rate(const struct hr_touched *touched, const struct h
            !hr_u128_le(hr_u128_mul(from->rate, to->period_ns), hr_u128_mul(to->rate, from->period_ns));
 }
 
+int64_t hr_counter_wait_ms(struct hr_limiter *limiter, const struct hr_touched *touched, int64_t wait_ms)
+{
+    const struct hr_rule *own = &touched->version->rule;
+    const struct hr_rule *kept = touched->cell != NULL ? &hr_cell_version(limiter, touched->cell)->rule : own;
+    if (kept == own || wait_ms <= 0 || !hr_algorithm_is_bucket(own->algorithm) || touched->penalty.to_ppm != 0) {
+        return wait_ms;
+    }
+    struct hr_u128 slow = hr_u128_mul(own->rate, kept->period_ns), fast = hr_u128_mul(kept->rate, own->period_ns);
+    while (slow.hi != 0 || fast.hi != 0) {
+        slow = hr_u128_div_ceil(slow, 2);
+        fast = hr_u128_div(fast, 2);
+    }
+    return slow.lo < fast.lo ? (int64_t)hr_u128_div_ceil(hr_u128_mul((uint64_t)wait_ms, slow.lo), fast.lo).lo : wait_ms;
+}
+
 /* Only a bucket's state depends on the variant of its limit, and a bucket's state can be copied. */
 static void open_state(struct hr_limiter *limiter, struct hr_touched *touched, const struct hr_request *request,
                        struct hr_context *context)

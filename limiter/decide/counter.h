@@ -14,6 +14,9 @@
 HR_MUST enum hr_err hr_counter_open_all(struct hr_limiter *limiter, struct hr_resolved *resolved,
                                         const struct hr_request *request, struct hr_context *context);
 
+/* Converts a wait at the request's rate into the real one: a denied request does not slow a bucket's refill. */
+int64_t hr_counter_wait_ms(struct hr_limiter *limiter, const struct hr_touched *touched, int64_t wait_ms);
+
 /* Stores the working copy in the cell. Call it before the state changes. */
 static inline void hr_counter_write_back(struct hr_touched *touched)
 {

@@ -3,6 +3,7 @@
 #include "base/defect.h"
 #include "base/inline.h"
 #include "base/minmax.h"
+#include "limiter/decide/counter.h"
 #include "limiter/decide/model.h"
 #include "limiter/decide/wait.h"
 #include "limiter/memory/cell.h"
@@ -167,6 +168,7 @@ HR_APART int64_t hr_row_retry_ms(struct hr_limiter *limiter, const struct hr_tou
     context->clock = &touched->version->clock;
     int64_t wait_ms = touched->is_too_late ? 0 : level_retry_ms(touched, context);
     wait_ms = wait_ms == HR_NEVER_MS ? wait_ms : hr_max(wait_ms, excess_delay_ms(limiter, touched, context));
+    wait_ms = hr_counter_wait_ms(limiter, touched, wait_ms);
     wait_ms = touched->is_presumed ? hr_min(wait_ms, (int64_t)HR_LOOSE_RETRY_MS) : wait_ms;
     bool has_jitter = touched->limit->jitter_ppm != 0 && wait_ms != HR_NEVER_MS;
     const struct hr_tally *tally = &hr_limiter_base(limiter, touched->version)->tally;

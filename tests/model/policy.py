@@ -335,8 +335,9 @@ class Limiter:
         capacity = counter.rule.capacity
         warns = "warn_at" in spec and capacity - counter.remaining(now) + touch.cost >= part(spec["warn_at"]) * capacity
         _, reduced_until = touch.standing.step(True, now.steady)
+        before = self.counters.get(touch.place)
+        is_faster = is_slowed(before, counter.rule, now) and not reduced_until
         if not peek:
-            before = self.counters.get(touch.place)
             keeps_rate = is_slowed(before, counter.rule, now) and not (fit and allowed and touch.cost > 0)
             kept = self.counters[touch.place] = before if keeps_rate else counter
             counts_excess = allowed and touch.is_shadow and isinstance(counter, model.Quota)
@@ -348,6 +349,9 @@ class Limiter:
             if not fit and "penalty" in spec and (step is None or step["do"] != "block"):
                 touch.standing.strike(now.steady)
         retry_ms = 0 if fit else model.ms_up(until - now.steady) if step else counter.retry_ms(touch.cost, now)
+        if is_faster and not step and retry_ms > 0:
+            retry_ms = math.ceil(retry_ms * Fraction(counter.rule.rate, counter.rule.period_ns) /
+                                 Fraction(before.rule.rate, before.rule.period_ns))
         return {"name": spec["name"], "allowed": fit, "mode": "shadow" if touch.is_shadow else "enforce",
                 "limit": capacity, "remaining": 0 if step else counter.remaining(now), "retry_after_ms": retry_ms,
                 "reason": step and step["do"], "warns": warns,

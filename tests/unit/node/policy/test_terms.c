@@ -485,11 +485,34 @@ static void terms_survive_the_wire(void **state)
     assert_true(in.failed);
 }
 
+#define LOWERED(algorithm)                                                                                      \
+    "limits: [{name: a, key: org, algorithm: " algorithm ", rate: 60/m, overrides: [{when: {plan: pro}, rate: " \
+                                                         "60k/m}]}]"
+
+static void the_wait_after_a_lowered_rate_is_the_real_one(void **state)
+{
+    (void)state;
+    static const char *const files[] = {LOWERED("token_bucket"), LOWERED("leaky_bucket")};
+    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+        open_node(&node, files[i]);
+        assert_true(take(&node, "org=a plan=pro", 50059));
+        assert_false(take(&node, "org=a", 1));
+        assert_int_equal(decision.retry_after_ms, 50000);
+        pass(SECONDS(49));
+        assert_false(take(&node, "org=a", 1));
+        assert_int_equal(decision.retry_after_ms, 1000);
+        pass(SECONDS(1));
+        assert_true(take(&node, "org=a", 1));
+        close_node(&node);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(rules_decide_without_counters, close_one),
         cmocka_unit_test_teardown(a_critical_route_needs_an_enforced_limit, close_one),
+        cmocka_unit_test(the_wait_after_a_lowered_rate_is_the_real_one),
         cmocka_unit_test_teardown(no_shortcut_passes_a_rule, close_one),
         cmocka_unit_test_teardown(spellings_of_an_address_are_one_key, close_one),
         cmocka_unit_test_teardown(each_limit_takes_its_own_cost_or_none_does, close_one),
