@@ -195,6 +195,11 @@ static enum hr_err find_named(struct hr_limiter *limiter, struct hr_span name, u
     return HR_OK;
 }
 
+static enum hr_err refuse_without_tenant(struct hr_limiter *limiter, struct hr_span shard_by)
+{
+    return hr_resolve_refuse(limiter, "attribute ", shard_by, " is the limit's shard_by, but is missing");
+}
+
 static enum hr_err identify_by_key(struct hr_limiter *limiter, struct hr_touched *touched)
 {
     struct hr_resolver *resolver = limiter->resolver;
@@ -211,7 +216,7 @@ static enum hr_err identify_by_key(struct hr_limiter *limiter, struct hr_touched
     const struct hr_span shard_by = touched->limit->shard_by;
     const struct hr_span *tenant = shard_by.bytes > 0 ? hr_staged_key(&resolver->staged, shard_by) : NULL;
     if (shard_by.bytes > 0 && tenant == NULL) {
-        return hr_resolve_refuse(limiter, "attribute ", shard_by, " is the limit's shard_by, but is missing");
+        return refuse_without_tenant(limiter, shard_by);
     }
     touched->id = place(limiter, touched->version, touched->id, tenant, &(struct hashed_tenant){0});
     return HR_OK;
@@ -460,10 +465,27 @@ HR_APART static enum hr_err resolve_named(struct hr_limiter *limiter, struct hr_
     return err;
 }
 
+/* Without its tenant, a reading would find another counter than the key's requests do, and show 0. */
+HR_APART static enum hr_err resolve_reading(struct hr_limiter *limiter, struct hr_resolved *resolved,
+                                            const struct hr_request *request)
+{
+    enum hr_err err = resolve(limiter, resolved, request);
+    if (err == HR_OK && limiter->set->policy == NULL) {
+        stage(limiter, request);
+    }
+    for (uint32_t i = 0; err == HR_OK && i < resolved->count; i++) {
+        const struct hr_span shard_by = resolved->at[i].limit->shard_by;
+        if (shard_by.bytes > 0 && hr_staged_key(&limiter->resolver->staged, shard_by) == NULL) {
+            return refuse_without_tenant(limiter, shard_by);
+        }
+    }
+    return err;
+}
+
 enum hr_err hr_resolve(struct hr_limiter *limiter, struct hr_resolved *resolved, const struct hr_request *request)
 {
-    if (request->purpose >= HR_FOR_RESET && request->limit_count > 0) {
-        return resolve_named(limiter, resolved, request);
+    if (request->purpose >= HR_FOR_RESET && (request->limit_count > 0 || request->purpose == HR_FOR_USAGE)) {
+        return (request->limit_count > 0 ? resolve_named : resolve_reading)(limiter, resolved, request);
     }
     return request->other_path.bytes > 0 ? resolve_both_paths(limiter, resolved, request)
                                          : resolve(limiter, resolved, request);

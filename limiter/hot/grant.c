@@ -1,9 +1,10 @@
 /* Moves units between a hot counter and its record of outstanding units (outstanding.h). */
+#include "limiter/hot/grant.h"
+
 #include "base/assert.h"
 #include "limiter/decide/counter.h"
 #include "limiter/decide/model.h"
 #include "limiter/decide/resolve.h"
-#include "limiter/hot/outstanding.h"
 
 /* Opens the counter. NULL: it is dormant, or the record is void, or becomes void because its cell was evicted. */
 static struct hr_touched *open_counter(struct hr_limiter *limiter, struct hr_resolved *resolved,
@@ -70,6 +71,12 @@ bool hr_outstanding_view(struct hr_limiter *limiter, struct hr_outstanding *reco
                                              window_left_ns(touched, &context),
                                              hr_model_presumed(limiter, touched, &context) > 0};
     return true;
+}
+
+bool hr_outstanding_counts_excess(const struct hr_limiter *limiter, const struct hr_outstanding *record)
+{
+    const struct hr_limit *limit = &limiter->set->limits[limiter->versions.versions[record->version].limit];
+    return limit->mode == HR_SHADOW && hr_algorithm_has_calendar(limit->rule.algorithm);
 }
 
 bool hr_outstanding_grant(struct hr_limiter *limiter, struct hr_outstanding *record, uint64_t units, struct hr_now now)

@@ -4,12 +4,18 @@
 
 #define REPORT_EVERY_NS (60 * HR_NS_PER_S)
 
+/* A limit in shadow gives way to the others, unless its counts go on a bill. */
+static bool gives_way(const struct hr_limit *limit)
+{
+    return limit->mode == HR_SHADOW && !limit->keep_previous;
+}
+
 static enum hr_retention retention_of(const struct hr_limit *limit, const struct hr_version *version)
 {
     if (hr_version_is_strict(version)) { /* other regions rely on what a strict global counter has spent */
         return HR_RETAIN_ALWAYS;
     }
-    if (limit->mode == HR_SHADOW) {
+    if (gives_way(limit)) {
         return HR_RETAIN_SPARE;
     }
     return hr_limit_can_evict(limit) && limit->on_full == HR_FULL_EVICT ? HR_RETAIN_HEAVY : HR_RETAIN_ALWAYS;
@@ -41,7 +47,7 @@ void hr_limiter_open_accounts(struct hr_limiter *limiter)
         if (version->account != 0) {
             budget->accounts[version->account].retention = retention_of(limit, version);
         }
-        if (limit->mode == HR_ENFORCE) {
+        if (!gives_way(limit)) {
             count_user(budget, limit);
         }
     }

@@ -86,7 +86,7 @@ static bool close_if_due(struct hr_limiter *limiter, struct hr_cell *cell, bool 
 {
     struct hr_context context = hr_limiter_context(limiter, limiter->now), other = context;
     const struct hr_version *version = hr_cell_update(limiter, cell, &context);
-    if (version == NULL || !hr_previous_is_due(cell, version, &context)) {
+    if (version == NULL || version->is_dormant || !hr_previous_is_due(cell, version, &context)) {
         return false;
     }
     int64_t next_period = hr_quota_next_period(&version->clock, &version->rule, cell->state.quota.period);
@@ -155,7 +155,7 @@ const struct hr_counter_snapshot *hr_previous_close_snapshot(struct hr_limiter *
                                                              const struct hr_counter_snapshot *snapshot,
                                                              struct hr_counter_snapshot *buffer)
 {
-    if (!version->keeps_previous) {
+    if (!version->keeps_previous || version->is_dormant) {
         return snapshot;
     }
     hr_previous_close(limiter, snapshot->id);

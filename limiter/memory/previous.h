@@ -5,12 +5,30 @@
  * copied, merged and shared between regions like any other, and it expires with that following period. Closing needs no
  * memory and moves no cell.
  *
- * Whatever may advance, replace or drop a counter closes it first. Private to the limiter. */
+ * Whatever may advance, replace or drop a counter closes it first. A dormant counter is not closed: it stays due until
+ * its limit returns or the following period ends. Private to the limiter. */
 #ifndef HR_LIMITER_MEMORY_PREVIOUS_H
 #define HR_LIMITER_MEMORY_PREVIOUS_H
 
 #include "limiter/memory/cell.h"
 #include "limiter/policy/terms.h"
+
+/* The bits of the cost in the first entry of a quota's snapshot. They are stored, so they must never change. */
+#define HR_QUOTA_SAVED_ASSUMED 1U        /* HR_CELL_ASSUMED */
+#define HR_QUOTA_SAVED_KEEPS_PREVIOUS 2U /* tells a node that lacks the limit to keep the counter for another period \
+                                          */
+
+static inline bool hr_quota_snapshot_has(const struct hr_counter_snapshot *snapshot, uint32_t bit)
+{
+    return hr_algorithm_has_calendar((enum hr_algorithm)snapshot->algorithm) && snapshot->entry_count > 0 &&
+           (snapshot->entries[0].cost & bit) != 0;
+}
+
+static inline uint32_t hr_quota_saved_bits(const struct hr_cell *cell, const struct hr_version *version)
+{
+    return ((cell->flags & HR_CELL_ASSUMED) != 0 ? HR_QUOTA_SAVED_ASSUMED : 0) |
+           (version->keeps_previous ? HR_QUOTA_SAVED_KEEPS_PREVIOUS : 0);
+}
 
 /* True if an up-to-date cell holds the last period, and is not closed yet. Its version is selected in the context. */
 bool hr_previous_is_due(const struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context);

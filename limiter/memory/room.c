@@ -298,6 +298,24 @@ static bool claim_enforced(struct hr_limiter *limiter, struct hr_resolved *resol
     return true;
 }
 
+/* A new counter with keep_previous goes on a bill, so it gets room as an enforced one does. */
+static bool claim_shadow(struct hr_limiter *limiter, struct hr_resolved *resolved, const struct hr_touched *touched,
+                         const struct hr_context *context, struct claims *claims)
+{
+    if (!touched->version->keeps_previous || touched->cell != NULL) {
+        return add_claim(limiter, touched, context, claims);
+    }
+    const struct hr_eviction eviction = {.pool = HR_POOL_COUNTERS, .keep_all = resolved};
+    bool has_room = is_permitted(limiter, touched->version, HR_POOL_COUNTERS, HR_CLAIM_NEW_KEY) &&
+                    free_up(limiter, eviction, claims->total.of[HR_POOL_COUNTERS] + 1, context->now);
+    find_again(limiter, resolved);
+    claims->total.of[HR_POOL_COUNTERS] += has_room;
+    if (!has_room) {
+        count_refusal(limiter, touched, HR_POOL_COUNTERS);
+    }
+    return has_room;
+}
+
 static enum hr_err insert_new(struct hr_limiter *limiter, struct hr_resolved *resolved)
 {
     for (uint32_t i = 0; i < resolved->count; i++) {
@@ -321,7 +339,7 @@ HR_APART enum hr_err hr_room_make(struct hr_limiter *limiter, struct hr_resolved
     for (uint32_t i = 0; i < resolved->count; i++) {
         struct hr_touched *touched = &resolved->at[i];
         if (touched->is_charged && touched->mode == HR_SHADOW) { /* a shadow limit never changes the answer */
-            touched->is_charged = add_claim(limiter, touched, context, &claims);
+            touched->is_charged = claim_shadow(limiter, resolved, touched, context, &claims);
         }
     }
     return claims.total.of[HR_POOL_COUNTERS] > 0 ? insert_new(limiter, resolved) : HR_OK;

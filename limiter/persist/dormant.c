@@ -5,6 +5,7 @@
 #include "limiter/loose/codec.h"
 #include "limiter/loose/usage.h"
 #include "limiter/memory/accounts.h"
+#include "limiter/memory/previous.h"
 #include "limiter/persist/merge.h"
 #include "limiter/persist/restore.h"
 #include "limiter/persist/save.h"
@@ -74,7 +75,8 @@ static bool take_snapshot(struct hr_limiter *limiter, struct hr_cell *cell, stru
     const struct hr_version *version = hr_cell_version(limiter, cell);
     return hr_snapshot_is_long_lived(ret_snapshot) &&
            (!hr_state_is_untouched(&cell->state, &version->rule, context) || cell->reserve != 0 ||
-            hr_cell_keeps_refund(cell, version) || hr_usage_is_needed(cell, version, context));
+            hr_cell_keeps_refund(cell, version) || hr_usage_is_needed(cell, version, context) ||
+            hr_previous_is_due(cell, version, context));
 }
 
 static void keep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context)
@@ -90,6 +92,7 @@ static void keep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct h
         limiter->budget.accounts[HR_ACCOUNT_DORMANT].refused++;
         return;
     }
+    version->keeps_previous |= old->keeps_previous;
     version->is_waking = /* its limit may be back already */
         hr_versions_matching(&limiter->versions, snapshot.limit.lo, version->rule.algorithm, snapshot.shape) != 0;
     hr_merge_save_recent(cell, old, &snapshot);
@@ -131,6 +134,19 @@ static bool is_outdated(struct hr_limiter *limiter, const struct hr_cell *cell, 
     return version != NULL && hr_state_spent(&live->state, &version->rule, &context) > spent;
 }
 
+/* True for the count of a past period that the limit's new calendar would take for one of the current period. */
+static bool would_reopen(struct hr_limiter *limiter, const struct hr_cell *cell,
+                         const struct hr_counter_snapshot *flipped, struct hr_version *version,
+                         struct hr_context context)
+{
+    union hr_state state = {.quota = {0}};
+    if (!hr_previous_is_due(cell, hr_cell_version(limiter, cell), &context)) {
+        return false;
+    }
+    hr_limiter_decode_snapshot(flipped, version, 0, &context, &state);
+    return state.quota.period != cell->state.quota.period;
+}
+
 static void wake_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context)
 {
     struct hr_counter_snapshot snapshot;
@@ -141,7 +157,8 @@ static void wake_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct h
     hr_merge_save_recent(cell, hr_cell_version(limiter, cell), &snapshot);
     hr_snapshot_flip(&snapshot);
     if (hr_limiter_check_snapshot(limiter, &snapshot, &version) != HR_OK || /* strikes without a penalty */
-        is_outdated(limiter, cell, snapshot.id, *context)) {
+        is_outdated(limiter, cell, snapshot.id, *context) ||
+        would_reopen(limiter, cell, &snapshot, version, *context)) {
         relabel(limiter, cell, cell->id, context);
         return;
     }

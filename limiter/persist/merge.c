@@ -46,7 +46,7 @@ void hr_merge_save_recent(const struct hr_cell *cell, const struct hr_version *v
         snapshot->words[2] = (uint64_t)cell->state.quota.recent;
     } else if (is_quota(version)) {
         snapshot->entries[0] =
-            (struct hr_entry_snapshot){(uint64_t)cell->state.quota.recent, (cell->flags & HR_CELL_ASSUMED) != 0};
+            (struct hr_entry_snapshot){(uint64_t)cell->state.quota.recent, hr_quota_saved_bits(cell, version)};
         snapshot->entry_count = 1;
     }
 }

@@ -176,6 +176,7 @@ static enum hr_err check_dormant(struct hr_limiter *limiter, const struct hr_cou
         limiter->budget.accounts[HR_ACCOUNT_DORMANT].refused += limiter->versions.last_deleted != snapshot->limit.lo;
         return HR_E_NOT_FOUND;
     }
+    (*ret_version)->keeps_previous |= hr_quota_snapshot_has(snapshot, HR_QUOTA_SAVED_KEEPS_PREVIOUS);
     return HR_OK;
 }
 
@@ -253,8 +254,7 @@ enum hr_err hr_limiter_restore_state(struct hr_limiter *limiter, const struct hr
         return hr_room_error(limiter, version);
     }
     cell->flags = (uint16_t)(HR_CELL_STORED | limiter->changes.refresh.mark);
-    if (snapshot->entry_count > 0 && snapshot->entries[0].cost != 0 &&
-        hr_algorithm_has_calendar(version->rule.algorithm)) {
+    if (hr_quota_snapshot_has(snapshot, HR_QUOTA_SAVED_ASSUMED)) {
         cell->flags |= HR_CELL_ASSUMED;
     }
     hr_usage_restore(&limiter->usage, cell, snapshot, context->now.steady);

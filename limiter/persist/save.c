@@ -3,6 +3,7 @@
 #include "base/inline.h"
 #include "limiter/loose/codec.h"
 #include "limiter/memory/cell.h"
+#include "limiter/memory/previous.h"
 
 bool hr_limiter_is_urgent(const struct hr_limiter *limiter)
 {
@@ -57,8 +58,9 @@ bool hr_limiter_snapshot_of(struct hr_limiter *limiter, struct hr_cell *cell, st
     snapshot->entry_count = 0; /* the array is not cleared, for speed: most counters have no entries */
     save_rule(version, snapshot);
     hr_algorithm(version->rule.algorithm)->save(&cell->state, &version->rule, context, snapshot);
-    if ((cell->flags & HR_CELL_ASSUMED) != 0 && hr_algorithm_has_calendar(version->rule.algorithm)) {
-        snapshot->entries[snapshot->entry_count++] = (struct hr_entry_snapshot){.cost = 1};
+    if (hr_algorithm_has_calendar(version->rule.algorithm) && hr_quota_saved_bits(cell, version) != 0) {
+        snapshot->entries[snapshot->entry_count++] =
+            (struct hr_entry_snapshot){.cost = hr_quota_saved_bits(cell, version)};
     }
     snapshot->usage_bytes = 0;
     if (cell->flags & HR_CELL_USAGE) {

@@ -188,6 +188,15 @@ static bool open_claim(const struct hr_commit_context *context, const struct hr_
            hr_hints_claim(context->late_charges, &claim, txn->counter_count, now, ret_ticket);
 }
 
+/* A quota in shadow also counts what it would have denied (limiter/decide/check.c). */
+static bool is_excess(const struct hr_transaction *txn, const struct hr_txn_counter *counter)
+{
+    const struct hr_limit *limit = counter->touch.limit;
+    return txn->request.verb == HR_HOLD_TAKE && !counter->row.allowed &&
+           hr_terms_mode(&counter->touch.terms, limit) == HR_SHADOW &&
+           hr_algorithm_has_calendar(limit->rule.algorithm) && !hr_limit_is_strict(limit);
+}
+
 /* Records what the owners have to learn of an admitted request. */
 static void record_admission(const struct hr_commit_context *context, const struct hr_transaction *txn,
                              struct hr_now now)
@@ -197,17 +206,19 @@ static void record_admission(const struct hr_commit_context *context, const stru
     for (uint32_t i = 0; i < txn->counter_count; i++) {
         const struct hr_txn_counter *counter = &txn->counters[i];
         uint64_t cost = hr_terms_cost(&counter->touch.terms, txn->request.cost);
-        bool is_charged = (counter->owner != HR_TXN_NO_OWNER || counter->is_done) && counter->row.allowed;
+        bool has_owner = counter->owner != HR_TXN_NO_OWNER || counter->is_done;
+        bool is_charged = has_owner && (counter->row.allowed || is_excess(txn, counter));
+        bool is_owed = counter->is_owed || (!has_owner && is_excess(txn, counter));
         struct hr_counter name = name_of(counter);
         name.terms.has_max_wait = false; /* the charge may reach an older node, and does not wait or borrow */
         name.terms.options = 0;
-        if (cost == 0 || !(counter->is_owed || (is_charged && has_claim && !counter->row.has_lease))) {
+        if (cost == 0 || !(is_owed || (is_charged && has_claim && !counter->row.has_lease))) {
             continue;
         }
         if (counter->row.has_lease) {
             hr_hints_adopt(context->late_charges, name, counter->row.lease, cost, now);
         } else if (has_claim) {
-            hr_hints_add_to_claim(context->late_charges, ticket, name, cost, counter->is_owed, now);
+            hr_hints_add_to_claim(context->late_charges, ticket, name, cost, is_owed, now);
         } else {
             hr_late_charges_add(context->late_charges, name, cost, txn->request.unanswered, now);
         }

@@ -2,6 +2,7 @@
 
 #include "base/defect.h"
 #include "base/minmax.h"
+#include "limiter/hot/grant.h"
 
 /* A block expires this much later here than at its holder, because `now` is read before the message is. */
 #define GRACE_NS (10 * HR_NS_PER_MS)
@@ -144,14 +145,16 @@ static bool top_up(struct hr_grantor *grantor, struct hr_granted_block *block, u
 }
 
 /* Lets the holder deny locally, if possible. Never for a sliding window, where the holder cannot tell when there is
- * room again, nor with presumed usage, whose denials only the owner can mark. The view leaves out what open holds may
- * give back, so that the holder denies nothing that could fit. */
+ * room again, nor with presumed usage, whose denials only the owner can mark, nor for a quota in shadow, whose excess
+ * only the owner can count. The view leaves out what open holds may give back, so that the holder denies nothing that
+ * could fit. */
 static bool declare_exhausted(struct hr_grantor *grantor, struct hr_granted_block *block, struct hr_now now,
                               struct hr_outstanding_view *view)
 {
     struct hr_outstanding *record = block->record;
     if (record->units > 0 || view->has_presumed || view->level.remaining > view->rule->capacity / 2 ||
-        hr_algorithm_weighs_previous(view->rule->algorithm)) {
+        hr_algorithm_weighs_previous(view->rule->algorithm) ||
+        hr_outstanding_counts_excess(grantor->config.limiter, record)) {
         return false;
     }
     uint64_t held = grantor->config.held(grantor->config.user, record->counter.id);

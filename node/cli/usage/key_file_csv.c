@@ -25,13 +25,32 @@ static size_t count_of(struct hr_span text, const char *set)
     return count;
 }
 
+/* True for digits with the name of a month, or with AM or PM: MARCH1, 1-Mar, 5 PM. */
+static bool is_date_in_words(struct hr_span text)
+{
+    static const char *const words[] = {"january", "february",  "march",   "april",    "may",      "june", "july",
+                                        "august",  "september", "october", "november", "december", "am",   "pm"};
+    static const char around[] = "0123456789 .,:/-";
+    size_t begin = count_of(text, around), end = begin;
+    while (end < text.bytes && isalpha((unsigned char)text.at[end])) {
+        end++;
+    }
+    size_t letters = end - begin, after = count_of((struct hr_span){text.at + end, text.bytes - end}, around);
+    for (size_t i = 0; begin + after > 0 && end + after == text.bytes && i < sizeof(words) / sizeof(words[0]); i++) {
+        if ((letters >= 3 || letters == strlen(words[i])) && strncasecmp(text.at + begin, words[i], letters) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* True for a formula, and for what may be read as a number, a date or a truth value and written differently. */
 static bool needs_apostrophe(struct hr_span text)
 {
     if (count_of(text, "0123456789") == text.bytes) {
         return text.bytes > PLAIN_DIGITS_MAX || (text.bytes > 1 && text.at[0] == '0');
     }
-    return count_of(text, "=+-@' \t\r\n") > 0 ||
+    return count_of(text, "=+-@' \t\r\n") > 0 || is_date_in_words(text) ||
            (count_of(text, "0123456789.,($") > 0 && count_of(text, "0123456789.,:/+-()$% eE") == text.bytes) ||
            (text.bytes == 4 && strncasecmp(text.at, "true", 4) == 0) ||
            (text.bytes == 5 && strncasecmp(text.at, "false", 5) == 0);
@@ -272,6 +291,17 @@ void hr_key_file_free(struct hr_key_file *file)
 
 /* --- rows --- */
 
+/* A customer may be called Total, so only the last row of a table is suspected. */
+static bool is_sum_row(const struct hr_key_file *file, struct hr_span key)
+{
+    bool is_sum = is_spelling(key, HR_SPAN("total")) || is_spelling(key, HR_SPAN("totals")) ||
+                  is_spelling(key, HR_SPAN("grand total")) || is_spelling(key, HR_SPAN("sum"));
+    for (size_t at = file->next; is_sum && at < file->bytes; at++) {
+        is_sum = file->cells[at] == '\0' || file->cells[at] == ROW_END;
+    }
+    return is_sum && file->width > 1;
+}
+
 static const char *fault_of(const struct hr_key_file *file, const struct hr_key_row *row)
 {
     bool has_key = false;
@@ -282,6 +312,9 @@ static const char *fault_of(const struct hr_key_file *file, const struct hr_key_
         }
         if (file->columns[i].is_key && is_rounded_number(row->values[i])) {
             return "a spreadsheet has rounded this key: format its column as text";
+        }
+        if (file->columns[i].is_key && is_sum_row(file, row->values[i])) {
+            return "this looks like a row of totals: delete it, or move it up if it is a key";
         }
     }
     return has_key ? NULL : "the row has no key";

@@ -29,6 +29,8 @@ limits:
   - {{name: exports, key: [api_key], when: {{route: export}}, {DAILY}, amount: {{from: exports, max: 10k}}}}
   - {{name: rate, key: [org], rate: 100 per 360d}}
   - {{name: shared, key: [site], {DAILY.replace("1000", "1M")}}}
+  - {{name: metered, key: [meter], {DAILY}, mode: shadow}}
+  - {{name: placed, key: [user], rate: 100 per 360d, shard_by: team}}
 """
 KEYS = [f"k{i}" for i in range(12)]  # enough for every worker and node to own some counters
 
@@ -118,6 +120,25 @@ class Region(Figures):
         region.start()
         self.assertEqual(headroom(region.nodes[0], "restore", backup).returncode, 0)
         self.await_figures(region.nodes, 0, 1300)
+
+    def test_a_quota_in_shadow_counts_its_excess_while_the_owner_is_silent(self):
+        region = self.start(3, 1, "1s")
+        node = region.nodes[0]
+
+        def used(key):
+            try:
+                return node.ask("usage", attributes={"meter": key})["limits"][0]["used"]
+            except rpc.Refused:
+                return 0
+
+        region.nodes[2].kill()
+        client = node.client()
+        self.addCleanup(client.close)
+        for cost in (900, 400):
+            answers = client.ask_all([("check", {"attributes": {"meter": key}, "cost": cost}) for key in KEYS])
+            self.assertTrue(all(answer["allowed"] for answer in answers))
+        for key in KEYS:
+            cluster.until(f"{key} has used 1300", lambda key=key: used(key) == 1300)
 
     def test_hot_blocks_are_not_usage(self):
         region = self.start(3, 1, "5s")
@@ -213,6 +234,8 @@ class Command(case.Case):
                               ({"limits": ["rate"]}, "INVALID_ARGUMENT.*org")):
             with self.assertRaisesRegex(rpc.Refused, words):
                 self.node.ask("usage", attributes={"api_key": "k1"}, **params)
+        with self.assertRaisesRegex(rpc.Refused, "INVALID_ARGUMENT.*team.*shard_by"):
+            self.node.ask("usage", attributes={"user": "ann"})
         strict = pathlib.Path(self.folder, "strict.yaml")
         strict.write_text(case.limits_file("name: a, quota: 1/day, scope: global, keep_previous: true"), "utf-8")
         result = subprocess.run([os.path.join(case.OPTIONS.build, "headroom"), "config", "check", strict],
@@ -243,6 +266,14 @@ class Command(case.Case):
                      text.replace(";", ",").replace("\r\n", "\r").encode()):
             self.assertEqual([(row["api_key"], row["used"], row["limit"]) for row in self.table(keys)],
                              [("müller", "4", "5000"), ("'007", "7", "1000")])
+
+    def test_dates_in_words_stay_text_and_a_row_of_totals_is_no_key(self):
+        rows = self.table(b"api_key,Seats\nMARCH1,1\n1-Sep,1\n5 PM,1\nmarch,1\nmars1,1\nTotal,1\nGrand Total,6\n,\n",
+                          status=1)
+        self.assertEqual([(row["api_key"], row["used"]) for row in rows],
+                         [("'MARCH1", "0"), ("'1-Sep", "0"), ("'5 PM", "0"), ("march", "0"), ("mars1", "0"),
+                          ("Total", "0"), ("Grand Total", "")])
+        self.assertIn("row of totals", rows[-1]["note"])
 
     def test_a_failed_key_has_a_row_and_fails_the_command(self):
         rows = self.table(b"api_key,exports\n1.23457E+19,\nm\xfcller,\n,5\nk1,1,2\nk1,many\nk1,\n",

@@ -2,6 +2,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
@@ -325,6 +326,75 @@ static void the_mark_of_an_estimate_is_stored_and_ends_with_its_period(void **st
     }
 }
 
+static void load_with_name(const char *name)
+{
+    limit.name = name;
+    fixture_load(&node, &limit, 1);
+    fixture_sweep(&node);
+}
+
+static void a_period_that_ends_under_a_wrong_file_is_kept(void **state)
+{
+    (void)state;
+    assert_true(fixture_take(&node, ANN, 700));
+    load_with_name("typo");
+    pass(TO_MIDNIGHT);
+    fixture_sweep(&node);
+    flush();
+    load_with_name("l");
+    assert_usage(&node, ANN, 0, 700);
+
+    limit.name = "typo"; /* a restart with the wrong file */
+    replay(records.count, false);
+    fixture_sweep(&other);
+    limit.name = "l";
+    fixture_load(&other, &limit, 1);
+    assert_usage(&other, ANN, 0, 700);
+
+    assert_true(fixture_take(&node, ANN, 5));
+    pass(DAYS(1));
+    load_with_name("typo"); /* before the period is closed */
+    load_with_name("l");
+    assert_usage(&node, ANN, 0, 5);
+    load_with_name("typo");
+    pass(DAYS(2));
+    fixture_sweep(&node);
+    assert_int_equal(fixture_counters(&node), 0);
+}
+
+static void a_dormant_period_that_is_over_is_not_charged_to_another_calendar(void **state)
+{
+    (void)state;
+    assert_true(fixture_take(&node, ANN, 700));
+    load_with_name("typo");
+    pass(TO_MIDNIGHT);
+    limit.rule = quota(1000, HR_HOUR, NULL);
+    load_with_name("l");
+    assert_usage(&node, ANN, 0, 0);
+}
+
+static void a_flood_of_another_limit_takes_no_bill_from_a_quota_in_shadow(void **state)
+{
+    (void)state;
+    limit.mode = HR_SHADOW;
+    const struct fixture_limit limits[] = {limit,
+                                           {.name = "flooded", .key = "ip", .rule = any_rule(HR_TOKEN_BUCKET, 10)}};
+    fixture_close(&node);
+    fixture_open(&node,
+                 (struct hr_limiter_sizes){.counters_max = 200, .leases_max = 8, .log_blocks_max = 8, .limits_max = 4});
+    fixture_load(&node, limits, COUNT(limits));
+    assert_true(fixture_take(&node, ANN, 1300));
+    for (int i = 0; i < 1000; i++) {
+        char ip[32];
+        (void)snprintf(ip, sizeof(ip), "ip=%d", i);
+        assert_true(fixture_take(&node, ip, 1));
+    }
+    assert_true(fixture_take(&node, "user=bob", 7));
+    assert_usage(&node, ANN, 1300, 0);
+    assert_usage(&node, "user=bob", 7, 0);
+    assert_false(node.decision.rows[0].is_estimate);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -341,6 +411,9 @@ int main(void)
         TEST(units_of_a_hot_block_are_recalled_first),
         TEST(reserved_units_show_only_after_a_crash_and_as_an_estimate),
         TEST(the_mark_of_an_estimate_is_stored_and_ends_with_its_period),
+        TEST(a_period_that_ends_under_a_wrong_file_is_kept),
+        TEST(a_dormant_period_that_is_over_is_not_charged_to_another_calendar),
+        TEST(a_flood_of_another_limit_takes_no_bill_from_a_quota_in_shadow),
     };
     choose_defect();
     return cmocka_run_group_tests(tests, NULL, NULL);

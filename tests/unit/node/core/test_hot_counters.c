@@ -1,4 +1,5 @@
 /* Hot counters in a region of three cores. Requests are concurrent where several are sent before any message moves. */
+#include "limiter/adjust/reading.h"
 #include "tests/unit/node/core/route_cluster.h"
 
 #define MS UINT64_C(1000) /* advance() takes microseconds */
@@ -491,6 +492,20 @@ static void a_denial_by_a_block_has_jitter(void **state)
     assert_int_equal(totals().coordinated, coordinated);
 }
 
+/* The usage of the first limit, which has no key, at the node that counts the most. */
+static uint64_t used_by_all(void)
+{
+    static struct hr_decision reading;
+    const struct hr_request request = {.limit_count = 1, .limits = &HR_SPAN("all")};
+    uint64_t most = 0;
+    for (uint32_t i = 0; i < NODES; i++) {
+        struct hr_limiter *limiter = hr_shard_limiter(hr_core_shard(cluster.cores[i]));
+        assert_int_equal(hr_limiter_read(limiter, &request, cluster.now, &reading), HR_OK);
+        most = reading.rows[0].used > most ? reading.rows[0].used : most;
+    }
+    return most;
+}
+
 static void the_block_of_a_shadow_limit_counts_and_denies_nothing(void **state)
 {
     static const char *const files[] = {BUCKET("quota: 9000/month, mode: shadow"),
@@ -498,11 +513,12 @@ static void the_block_of_a_shadow_limit_counts_and_denies_nothing(void **state)
     for (uint32_t i = 0; i < COUNT(files); i++) {
         open_hot(files[i]);
         load(1100);
-        assert_int_equal(totals().blocks, 2);
         assert_int_equal(seen.admitted, seen.sent);
         assert_false(seen.last.rows[0].allowed);
         assert_int_equal(totals().admitted, 9000);
         assert_int_equal(totals().denied, seen.sent - 9000);
+        pass(500 * MS);
+        assert_int_equal(used_by_all(), seen.sent);
         (void)close_region(state);
     }
 }
