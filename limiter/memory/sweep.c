@@ -29,6 +29,18 @@ static bool forget(struct hr_limiter *limiter, struct hr_cell *cell, const struc
     return true;
 }
 
+/* For a cell whose limit is gone. If it has to wait for the store, its versions must outlast this pass. */
+static bool forget_retired(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_context *context)
+{
+    if (forget(limiter, cell, context)) {
+        return true;
+    }
+    for (uint16_t number = cell->version; number != 0; number = limiter->versions.versions[number].successor) {
+        limiter->versions.versions[number].retired_pass = limiter->sweep.pass;
+    }
+    return false;
+}
+
 /* Keeps an untouched counter for its reserved units. Otherwise an occasional client would wait for the store on every
  * request. */
 static bool is_worth_keeping(const struct hr_limiter *limiter, const struct hr_cell *cell,
@@ -67,7 +79,7 @@ static bool sweep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct 
     struct hr_version *version = hr_cell_update(limiter, hr_table_settle(&limiter->table, cell), context);
     hr_versions_keep_inline(&limiter->versions, cell->version, limiter->sweep.pass);
     if (version == NULL) {
-        return forget(limiter, cell, context);
+        return forget_retired(limiter, cell, context);
     }
     if (version->keeps_previous && hr_previous_is_due(cell, version, context) &&
         !may_be_current(limiter, cell, version) && hr_cell_can_drop(limiter, cell)) {

@@ -47,6 +47,7 @@ def draw_request(dice, policy, number):
     request = case.check(attributes, dice.choice((1, 1, 1, 1, 1, 2, 3, 5, 0, 7, 50, 1001)))
     kind = dice.random()
     if kind < 0.05:
+        # Its requests overlap, which could make a counter hot and `remaining` an estimate. So it has its own counters.
         return "check_many", {"requests": [request] * dice.randint(1, 6)}
     if kind < 0.15:
         return "refund", request
@@ -99,7 +100,7 @@ class Limiter:
 
 def of_run(params, run):
     if "requests" in params:
-        return {"requests": [of_run(request, run) for request in params["requests"]]}
+        return {"requests": [of_run(request, f"{run} many") for request in params["requests"]]}
     params = {key: f"{run} {value}" if key in ("id", "key") else value for key, value in params.items()}
     if "attributes" in params:
         params["attributes"] = {"run": run, **params["attributes"]}
