@@ -9,7 +9,7 @@
 #ifndef HR_LIMITER_OVERRIDE_OVERRIDE_TABLE_H
 #define HR_LIMITER_OVERRIDE_OVERRIDE_TABLE_H
 
-#include <stdalign.h>
+#include <assert.h>
 
 #include "base/bump.h"
 #include "base/err.h"
@@ -22,16 +22,18 @@
 
 /* Encoded, little-endian: id 16, amount 8, ends at 8, limit 8, version 8, shape 4, deleted 1, note's length 1, note. */
 struct hr_override_entry {
-    alignas(64) struct hr_id128 id; /* of the counter */
-    uint64_t amount;                /* 0 to HR_COST_MAX */
-    int64_t ends_at;                /* wall clock, ns: the end of its ttl, or the time of the deletion */
-    uint64_t limit;                 /* the limit_id.lo of the limit's name (policy/version.h) */
-    uint64_t version;               /* the writer's wall clock, raised above the version that it replaced */
-    uint32_t shape;                 /* of the limit's key when it was set */
+    struct hr_id128 id; /* of the counter */
+    uint64_t amount;    /* 0 to HR_COST_MAX */
+    int64_t ends_at;    /* wall clock, ns: the end of its ttl, or the time of the deletion */
+    uint64_t limit;     /* the limit_id.lo of the limit's name (policy/version.h) */
+    uint64_t version;   /* the writer's wall clock, raised above the version that it replaced */
+    uint32_t shape;     /* of the limit's key when it was set */
     bool is_deleted, is_unsent;
     uint8_t note_bytes;
     char note[HR_OVERRIDE_NOTE_BYTES_MAX]; /* a valid attribute value */
+    uint8_t padding[9];                    /* in the table, all that a lookup reads is then in one cache line */
 };
+static_assert(sizeof(struct hr_override_entry) == 128, "entries begin at cache lines");
 
 struct hr_override_index;
 
