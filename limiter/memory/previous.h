@@ -15,8 +15,7 @@
 
 /* The bits of the cost in the first entry of a quota's snapshot. They are stored, so they must never change. */
 #define HR_QUOTA_SAVED_ASSUMED 1U        /* HR_CELL_ASSUMED */
-#define HR_QUOTA_SAVED_KEEPS_PREVIOUS 2U /* tells a node that lacks the limit to keep the counter for another period \
-                                          */
+#define HR_QUOTA_SAVED_KEEPS_PREVIOUS 2U /* a node that lacks the limit keeps the counter for another period */
 
 static inline bool hr_quota_snapshot_has(const struct hr_counter_snapshot *snapshot, uint32_t bit)
 {

@@ -487,7 +487,7 @@ static void terms_survive_the_wire(void **state)
 
 #define LOWERED(algorithm)                                                                                      \
     "limits: [{name: a, key: org, algorithm: " algorithm ", rate: 60/m, overrides: [{when: {plan: pro}, rate: " \
-                                                         "60k/m}]}]"
+    "60k/m}]}]"
 
 static void the_wait_after_a_lowered_rate_is_the_real_one(void **state)
 {
