@@ -9,7 +9,7 @@ include(HeadroomVersion) # HEADROOM_BUILD
 include(HeadroomLlhttp)  # the library llhttp
 include(HeadroomLayer)   # headroom_layer(), headroom_program(), headroom_tests(), headroom_fuzzers()
 
-# Lowest first: a folder may use only itself and those above it in this list (docs/ARCHITECTURE.md).
+# Lowest first: a folder may use only itself and those above it in this list (docs/internals/architecture.md).
 add_subdirectory(clients/c)
 add_subdirectory(base)
 add_subdirectory(limiter)

@@ -1,5 +1,5 @@
 # docker build -t headroom .
-# docs/CONTAINERS.md explains how to run the image.
+# docs/operate/kubernetes.md explains how to run the image.
 
 FROM debian:12-slim AS build
 WORKDIR /src

@@ -1,7 +1,7 @@
 # The network, clocks and disks under every simulator.
 headroom_layer(world FOLDERS world USES hr_storage)
 
-# The simulator, its checkers and reports; and what breaks real processes (docs/CHAOS.md).
+# The simulator, its checkers and reports; and what breaks real processes (docs/guides/chaos.md).
 headroom_layer(chaos
   FOLDERS check cmd live load report sim
   USES hr_world hr_command jansson)

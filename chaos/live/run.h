@@ -3,7 +3,7 @@
  *
  * The cap. Over any time t a cap of rate R and burst B admits R t + B, over all regions together. Two faults may add
  * to that, by so much and no more: a node that is killed may have forgotten what it admitted just before
- * (docs/CONSISTENCY.md, durability periodic), and a clock that jumps ahead refills what that time refills.
+ * (docs/reference/guarantees.md, durability periodic), and a clock that jumps ahead refills what that time refills.
  *
  * Thread: the main one; the load has its own (chaos/live/run_load.h). Memory: one struct, the caller's, of some 200
  * KiB; heap for what is counted, which run->load has when hr_run is done: the caller frees it, and

@@ -4,7 +4,7 @@
 #include "chaos/live/run.h"
 
 #define FORGETS_NS (300 * HR_NS_PER_MS) /* a flush interval, the commit's time, and the standby's */
-#define CLOCK_ERROR_PPM 1000            /* between the machines' clocks, and ours (docs/CONSISTENCY.md) */
+#define CLOCK_ERROR_PPM 1000            /* between the machines' clocks, and ours (docs/reference/guarantees.md) */
 #define STRIKES_NS HR_NS_PER_S          /* between the time noted for a strike and its effect, either way */
 #define MILLION UINT64_C(1000000)
 

@@ -516,7 +516,8 @@ bool hr_scenario_parse(struct hr_span text, const char *path, struct hr_scenario
 
 /* --- its limits --- */
 
-/* Where a counter's owner cannot be asked, nothing is admitted: else the cap would not bind (docs/LIMITS.md). */
+/* Where a counter's owner cannot be asked, nothing is admitted: else the cap would not bind
+ * (docs/reference/limits-file.md). */
 static void write_cap(const struct hr_scenario *scenario, FILE *out)
 {
     (void)fprintf(

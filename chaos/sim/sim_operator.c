@@ -1,6 +1,6 @@
-/* The operator, who follows docs/runbook. The schedule says which limits file and weight each place should have at a
- * time. In each turn the operator takes at most one step towards that, and restarts one node at a time, so a procedure
- * takes as long as the cluster needs for it. */
+/* The operator, who follows docs/operate/runbook. The schedule says which limits file and weight each place should have
+ * at a time. In each turn the operator takes at most one step towards that, and restarts one node at a time, so a
+ * procedure takes as long as the cluster needs for it. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>

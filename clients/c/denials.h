@@ -1,4 +1,4 @@
-/* Denials: answers that a client repeats without asking (docs/PROTOCOL.md, "Remembered denials"). A request is its
+/* Denials: answers that a client repeats without asking (docs/reference/rpc.md, "Remembered denials"). A request is its
  * params, encoded without an id. Each has one slot, which a later denial of another request may take. */
 #ifndef HR_CLIENTS_C_DENIALS_H
 #define HR_CLIENTS_C_DENIALS_H

@@ -1,5 +1,5 @@
-/* Failover: gets one request answered by some node before a deadline. docs/PROTOCOL.md has the rules, which the Python
- * client follows too. */
+/* Failover: gets one request answered by some node before a deadline. docs/reference/rpc.md has the rules, which the
+ * Python client follows too. */
 #ifndef HR_CLIENTS_C_FAILOVER_H
 #define HR_CLIENTS_C_FAILOVER_H
 

@@ -1,4 +1,4 @@
-/* libheadroom: the C client of the Headroom rate limiter. The manual is C-CLIENT.md.
+/* libheadroom: the C client of the Headroom rate limiter. The manual is clients/c/README.md.
  *
  * Threads: a client is used by one thread at a time, so give each thread its own. Clients share nothing.
  * Every call blocks until it has an answer or its timeout has passed. No call raises a signal.
@@ -145,9 +145,9 @@ struct headroom_bytes {
     size_t size;
 };
 
-/* Calls any method of PROTOCOL.md. `params` is one MessagePack map, or empty; the result is one MessagePack value,
- * valid until the next call. The request is sent at most once, unless `flags` has HEADROOM_IDEMPOTENT, which is safe
- * for a `throttle` with an `id`. */
+/* Calls any method of docs/reference/rpc.md. `params` is one MessagePack map, or empty; the result is one MessagePack
+ * value, valid until the next call. The request is sent at most once, unless `flags` has HEADROOM_IDEMPOTENT, which is
+ * safe for a `throttle` with an `id`. */
 #define HEADROOM_IDEMPOTENT 1U
 enum headroom_status headroom_call(struct headroom *client, const char *method, struct headroom_bytes params,
                                    unsigned flags, struct headroom_bytes *ret_result);

@@ -1,4 +1,4 @@
-# Prometheus rules for Headroom. docs/MONITORING.md says what to do about each alert.
+# Prometheus rules for Headroom. docs/operate/monitoring.md says what to do about each alert.
 # After a change: promtool test rules alerts_test.yaml
 groups:
   - name: headroom-traffic

@@ -1,5 +1,5 @@
 /* Loan: a bucket with borrow_from, the borrower, admits a cost beyond its own tokens if another bucket of the request,
- * the lender, stays half full. Only the lender is charged then (docs/adr/0050-borrowing-and-waiting.md).
+ * the lender, stays half full. Only the lender is charged then (docs/internals/adr/0050-borrowing-and-waiting.md).
  *
  * Each of the two is judged alone, so they may have different owners. The borrower's row asks for a loan, the lender's
  * says when it can give one, and whoever has both rows combines them with hr_loan_retry_ms.

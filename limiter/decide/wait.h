@@ -2,7 +2,7 @@
  *
  * A request's delay is the longest of its buckets'. Every bucket is charged at once, and also books the call in its
  * queue, for the end of that delay. Delayed calls take their turns from the queues, so they do not bunch up. Calls that
- * need no delay go before them (docs/adr/0050-borrowing-and-waiting.md).
+ * need no delay go before them (docs/internals/adr/0050-borrowing-and-waiting.md).
  *
  * A queue is two more cells, each with a bucket's state, so they expire, are saved and are handed over like the bucket.
  * `end` is the arrival time after the booked calls. `run` is the time from which they use the bucket's whole rate.

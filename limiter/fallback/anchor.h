@@ -1,4 +1,4 @@
-/* Anchor: the counter of a check whose owner remembers the check's id (docs/adr/0044-the-anchor-of-an-id.md).
+/* Anchor: the counter of a check whose owner remembers the check's id (docs/internals/adr/0044-the-anchor-of-an-id.md).
  *
  * It is the first counter of a limit with a key, or else the first. A limit without a key is shared by many requests,
  * and only a counter that is no anchor can be spent from a hot block.

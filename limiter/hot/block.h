@@ -1,5 +1,5 @@
 /* Hot block: units of another node's counter that this node may spend alone for a short time, with an estimate of the
- * counter's level (docs/adr/0024-hot-counters.md). region/hot/holder.h requests and returns blocks.
+ * counter's level (docs/internals/adr/0024-hot-counters.md). region/hot/holder.h requests and returns blocks.
  *
  * A block of an exhausted counter has no units. Its level is then a lower bound of what the counter has spent, so a
  * request that does not fit it can be denied locally.

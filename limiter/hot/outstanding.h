@@ -1,5 +1,5 @@
 /* Outstanding units: what a counter's owner has granted to other nodes in hot blocks, and does not yet know to be spent
- * (docs/adr/0024-hot-counters.md).
+ * (docs/internals/adr/0024-hot-counters.md).
  *
  * Units are charged when they are granted, so the store, the standby and other regions count them like any others. Two
  * things are special while they are outstanding:

@@ -4,7 +4,7 @@
  * A record has one generation of totals for each region. Units that belong to none of those are its orphans: usage of a
  * region that was removed, and of a generation that was replaced, because its region lost its store or ran as two
  * groups. Two records are brought to the same generations, and then their orphans are merged by maximum. So a merge can
- * be repeated, and counts no unit twice (docs/adr/0041).
+ * be repeated, and counts no unit twice (docs/internals/adr/0041).
  *
  * In a period, orphans are exact, and their `generation` is the latest one among them. Of decaying usage, they are an
  * upper bound on what has not drained. Private to the limiter. */

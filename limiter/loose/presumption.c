@@ -1,4 +1,5 @@
-/* What the regions on the other side of a network partition are presumed to spend (usage.h, docs/adr/0040). */
+/* What the regions on the other side of a network partition are presumed to spend (usage.h, docs/internals/adr/0040).
+ */
 #include "base/defect.h"
 #include "base/minmax.h"
 #include "limiter/loose/usage.h"

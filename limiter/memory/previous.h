@@ -1,4 +1,4 @@
-/* Previous: keeps what a quota with keep_previous has spent in its last period (docs/adr/0049).
+/* Previous: keeps what a quota with keep_previous has spent in its last period (docs/internals/adr/0049).
  *
  * When a period is over, its counter is closed: the cell gets the id hr_previous_id and the number of the following
  * period. From then on it is an ordinary counter of the same limit, which no request resolves to. So it is saved,

@@ -1,4 +1,4 @@
-/* Override table: the amounts that overrides.set has given to single counters (docs/adr/0048).
+/* Override table: the amounts that overrides.set has given to single counters (docs/internals/adr/0048).
  *
  * Of two entries for one counter, the one with the greater version wins. A deleted or expired entry stays as a
  * tombstone, so that neither a node that was away nor a backup can bring an earlier one back. Only a full segment drops

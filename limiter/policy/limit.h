@@ -17,7 +17,7 @@
 #include "limiter/policy/address.h"
 #include "limiter/policy/status_set.h"
 
-/* Bounds that docs/LIMITS.md specifies. */
+/* Bounds that docs/reference/limits-file.md specifies. */
 #define HR_LIMIT_NAME_BYTES_MAX 64
 #define HR_ATTRIBUTES_MAX 32
 #define HR_ATTRIBUTE_NAME_BYTES_MAX 64

@@ -2,7 +2,7 @@
  *
  * Messages and records identify a global limit by a hash of its definition. The hash covers the name of the time zone;
  * at level 0 it covers the zone file's bytes. An alias maps the first number to the second, so that usage survives the
- * upgrade (docs/adr/0016). Merging tables is commutative and idempotent.
+ * upgrade (docs/internals/adr/0016). Merging tables is commutative and idempotent.
  *
  * Thread: one at a time. Pure. Memory: the struct; all zero is empty. */
 #ifndef HR_LIMITER_STRICT_CAP_ALIAS_H

@@ -1,4 +1,5 @@
-/* Entries of the decision log: one line of JSON each, with its newline (docs/AUDIT.md). Every line begins with
+/* Entries of the decision log: one line of JSON each, with its newline (docs/operate/monitoring.md). Every line begins
+ * with
  * {"ts":"..." and a time of fixed length, which searches rely on.
  *
  * Thread: any; an author belongs to one at a time. Pure. Memory: the packer's, which serves as a bounded text. */

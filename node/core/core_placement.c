@@ -1,4 +1,4 @@
-/* The method `placement`: what a client needs to send a request straight to its owner (docs/adr/0043). */
+/* The method `placement`: what a client needs to send a request straight to its owner (docs/internals/adr/0043). */
 #include "node/core/core_state.h"
 #include "region/view/partition_map.h"
 #include "rpc/api/message.h"

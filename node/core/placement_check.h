@@ -1,5 +1,5 @@
 /* Placement check: a node that has no copy of its last limits file cannot tell whether the present one changes a
- * `shard_by` and so reopens spent quotas. It asks the members of its region instead (docs/adr/0034).
+ * `shard_by` and so reopens spent quotas. It asks the members of its region instead (docs/internals/adr/0034).
  *
  * The node ignores a member's heartbeats and ownership messages, and replies to each with the question, until that
  * member's answer agrees with its limits. So it gets no lease and no partition from a member that it contradicts.

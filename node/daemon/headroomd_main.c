@@ -30,7 +30,7 @@ static int parse(int argc, char **argv, struct arguments *arguments)
 {
     const char *needs_dev = NULL;
     const struct hr_option options[] = {
-        {"config", "FILE", "the node file (docs/OPERATIONS.md)", .text = &arguments->config, .min = 1},
+        {"config", "FILE", "the node file (docs/reference/node-file.md)", .text = &arguments->config, .min = 1},
         {"dev", NULL, "one node on loopback, without a file; its data in a fresh temporary folder",
          .flag = &arguments->is_dev},
         {"data", "DIR", "keep the data there", .text = &arguments->data, .min = 1, .given = &needs_dev,

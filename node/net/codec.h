@@ -30,7 +30,7 @@
 struct hr_call_answer {
     uint64_t tag;                 /* as submitted */
     const struct hr_fault *fault; /* NULL: there is a result. UNAUTHENTICATED, PERMISSION_DENIED: the role check */
-    struct hr_span result;        /* one MessagePack value, as docs/PROTOCOL.md describes it */
+    struct hr_span result;        /* one MessagePack value, as docs/reference/rpc.md describes it */
 };
 
 /* A page for operators. Borrowed until the operation returns, or another page is asked for. */

@@ -1,5 +1,5 @@
 /* Replies: remembers the answers to requests with an idempotency id, so that a retry gets the first answer again and
- * consumes nothing (docs/PROTOCOL.md). Every request with an id goes through these steps:
+ * consumes nothing (docs/reference/rpc.md). Every request with an id goes through these steps:
  *
  *   hr_replies_begin   new id: claims it
  *                      pending id: its first request is still being decided; the retry must wait or be refused

@@ -1,7 +1,7 @@
 /* Hot counters: the owner of a counter that many requests share grants small blocks of its units to other nodes, which
- * spend them without a message (docs/adr/0024-hot-counters.md). Each worker is both a grantor (grantor.h) and a holder
- * (holder.h); this file combines the two for the core. region/routing/router_hot.c and region/commit/promises.h
- * use the blocks.
+ * spend them without a message (docs/internals/adr/0024-hot-counters.md). Each worker is both a grantor (grantor.h) and
+ * a holder (holder.h); this file combines the two for the core. region/routing/router_hot.c and
+ * region/commit/promises.h use the blocks.
  *
  * Thread: the worker's. Pure. Memory: handed in. Time: supplied. */
 #ifndef HR_REGION_HOT_HOT_H

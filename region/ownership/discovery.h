@@ -1,4 +1,4 @@
-/* Discovery: what a node does from its start until it answers requests (docs/adr/0036).
+/* Discovery: what a node does from its start until it answers requests (docs/internals/adr/0036).
  *
  * A node without a partition map waits to be sent one. If no peer has one, the node with the lowest id founds the
  * region, but only with evidence that there is none yet: it has met enough nodes, or is the first seed. It founds at

@@ -1,6 +1,6 @@
 /* Recovery: a node that lost partitions without handing them over may know of spending that no standby received. When
  * it learns that it was replaced, it sends those counters to the current holders, which merge them
- * (limiter/persist/merge.h; docs/adr/0014).
+ * (limiter/persist/merge.h; docs/internals/adr/0014).
  *
  * It keeps each partition until the holder has had time to store and replicate the result, and sends it again if the
  * holder changes or restarts first. Meanwhile its heartbeats ask that it be sent no partitions or copies, which would

@@ -22,7 +22,7 @@
 #include "rpc/msgpack/template.h"
 #include "rpc/msgpack/unpack.h"
 
-/* Bounds of docs/PROTOCOL.md. */
+/* Bounds of docs/reference/rpc.md. */
 #define HR_REQUESTS_MAX 1000      /* in one check_many */
 #define HR_SELECTED_MAX 32        /* names in `limits` */
 #define HR_VALUES_MAX 1000        /* `values` or `items` of one call, and a page of overrides.list */

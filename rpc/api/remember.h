@@ -1,4 +1,4 @@
-/* Remember: for how long a client may repeat a denial without asking again (docs/adr/0043).
+/* Remember: for how long a client may repeat a denial without asking again (docs/internals/adr/0043).
  *
  * Thread: any. Pure. */
 #ifndef HR_RPC_API_REMEMBER_H

@@ -1,4 +1,4 @@
-/* Reply: the results that callers get (docs/PROTOCOL.md). rpc/api/response.h reads them back.
+/* Reply: the results that callers get (docs/reference/rpc.md). rpc/api/response.h reads them back.
  *
  * What every decision of a node ends in, where it was made, is packed once, at start.
  *

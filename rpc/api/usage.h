@@ -1,4 +1,4 @@
-/* Usage: the result of the method `usage` (docs/PROTOCOL.md).
+/* Usage: the result of the method `usage` (docs/reference/rpc.md).
  *
  * Thread: any. Pure. Memory: the packer's. */
 #ifndef HR_RPC_API_USAGE_H

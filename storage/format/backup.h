@@ -1,5 +1,5 @@
-/* Backup file: a preamble and a chain of checksummed records. docs/STORAGE.md has the layout, and node/core/backup
- * reads and writes the payloads. A released layout never changes.
+/* Backup file: a preamble and a chain of checksummed records. docs/internals/storage.md has the layout, and
+ * node/core/backup reads and writes the payloads. A released layout never changes.
  *
  * Thread: any. Pure. Memory: the caller's; records point into the bytes that they were read from. */
 #ifndef HR_STORAGE_FORMAT_BACKUP_H

@@ -2,7 +2,7 @@
  *
  * Every commit is synced before it is answered. The memory map starts small and is doubled, up to map_bytes_max,
  * whenever a batch does not fit. What LMDB cannot recover from by itself (it gives up on a failed write of its meta
- * page) is answered by opening the environment anew. docs/STORAGE.md lists every fault and its answer.
+ * page) is answered by opening the environment anew. docs/internals/storage.md lists every fault and its answer.
  *
  * LMDB's own caveats: never on a network file system; one process at a time, which a lock on a file of its own
  * enforces. Thread: as storage.h says. The done callback comes on the store's own thread. */

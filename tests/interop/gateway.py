@@ -162,7 +162,7 @@ def with_tls(name, text):
     def side(hunk, other):
         return "".join(line[1:] for line in hunk.splitlines(keepends=True) if line[0] != other)
 
-    manual = (DOCS / "GATEWAYS.md").read_text() + (DOCS / "ENVOY.md").read_text()
+    manual = (DOCS / "guides/gateways.md").read_text() + (DOCS / "reference/envoy-and-redis.md").read_text()
     for diff in re.findall(rf"`{re.escape(name)}`[^\n]*:\n\n```diff\n(.*?)```", manual, re.DOTALL):
         for hunk in diff.split("@@\n"):
             assert text.count(side(hunk, "+")) == 1, f"{name} does not fit the manual's\n{hunk}"

@@ -12,7 +12,7 @@ import gateway
 from gateway import cluster, expect
 from test_gateways import BUILD, Fixtures
 
-SECTION = (gateway.DOCS / "GATEWAYS.md").read_text().partition("## Claims of a JWT")[2]
+SECTION = (gateway.DOCS / "guides/gateways.md").read_text().partition("## Claims of a JWT")[2]
 LINES, NODE_FILE, LIMITS = re.findall(r"```\w+\n(.*?)```", SECTION, re.DOTALL)[:3]
 
 

@@ -77,7 +77,7 @@ class Monitoring(case.Case):
     def test_each_alert_is_seen_to_fire_and_is_in_the_manual(self):
         tests = yaml.safe_load((MONITORING / "alerts_test.yaml").read_text())["tests"]
         fired = {step["alertname"] for test in tests for step in test.get("alert_rule_test", []) if step["exp_alerts"]}
-        documented = set(re.findall(r"`(Headroom\w+)`", (ROOT / "docs" / "MONITORING.md").read_text()))
+        documented = set(re.findall(r"`(Headroom\w+)`", (ROOT / "docs/operate/monitoring.md").read_text()))
         alerts = {rule["alert"] for rule in rules() if "alert" in rule}
         self.assertEqual(fired, alerts)
         self.assertEqual(documented, alerts)

@@ -8,7 +8,7 @@
 set -eu
 cd "${1:?usage: check_layers.sh ROOT}"
 
-# Lowest first. The order is that of docs/ARCHITECTURE.md.
+# Lowest first. The order is that of docs/internals/architecture.md.
 layers="clients/c base limiter rpc storage gossip region node/metrics
     node/shard node/core node/text node/config node/audit node/net node/door node/worker node/admin node/daemon node/cli
     chaos bench tests"

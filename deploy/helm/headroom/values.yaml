@@ -1,4 +1,4 @@
-# One release is one region. docs/CONTAINERS.md explains how to run it.
+# One release is one region. docs/operate/kubernetes.md explains how to run it.
 
 # Build it from the Dockerfile and push it to your registry. The tag defaults to the chart's appVersion.
 image: {repository: headroom, tag: "", pullPolicy: IfNotPresent}
@@ -54,7 +54,7 @@ auth: {existingSecret: "", key: tokens}
 tls: {existingSecret: "", listeners: [rpc, api, grpc, redis], clientAuth: false}
 
 # A Secret with ca.crt, tls.crt and tls.key for mutual TLS between nodes. In a running cluster, set `mode` to accept,
-# then prefer, then require, each in all regions before the next (docs/runbook/secrets.md).
+# then prefer, then require, each in all regions before the next (docs/operate/runbook/secrets.md).
 clusterTls: {existingSecret: "", mode: require}
 
 # A Secret with keys that authenticate nodes, and one or two of its keys: a node signs with the first and accepts both.
@@ -69,7 +69,7 @@ metrics:
 
 # --- nodes ---
 
-# Merged over the generated node file (docs/OPERATIONS.md), as {memory: {counters: 5M}}. A change restarts the pods.
+# Merged over the generated node file (docs/reference/node-file.md), as {memory: {counters: 5M}}. A change restarts the pods.
 nodeFile: {}
 
 # A number, or auto: as many as resources.limits.cpu has whole CPUs.

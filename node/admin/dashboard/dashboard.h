@@ -1,6 +1,6 @@
-/* Dashboard: the data behind the page at / of the operator's port (docs/adr/0028). Each node records a sample of its
- * own decisions every two seconds. The node that serves the page fetches those of the others, and the browser adds them
- * up. node/door/web/api.js describes the JSON.
+/* Dashboard: the data behind the page at / of the operator's port (docs/internals/adr/0028). Each node records a sample
+ * of its own decisions every two seconds. The node that serves the page fetches those of the others, and the browser
+ * adds them up. node/door/web/api.js describes the JSON.
  *
  * Thread: the state is the first worker's; others use it while all are paused. Memory: heap. */
 #ifndef HR_NODE_ADMIN_DASHBOARD_DASHBOARD_H

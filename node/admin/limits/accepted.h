@@ -1,6 +1,6 @@
 /* Accepted limits: the data folder holds a copy of the limits file that was last in force. A start is treated as a
  * reload from that copy, so it has the same guards, and a node whose file is refused serves with the copy
- * (docs/adr/0034).
+ * (docs/internals/adr/0034).
  *
  * Thread: the first worker's. Reads and writes files. */
 #ifndef HR_NODE_ADMIN_LIMITS_ACCEPTED_H

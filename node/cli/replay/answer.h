@@ -1,5 +1,5 @@
-/* Answer: a decision as the one line of compact JSON that users and scripts read (docs/PROTOCOL.md, without node and
- * region).
+/* Answer: a decision as the one line of compact JSON that users and scripts read (docs/reference/rpc.md, without node
+ * and region).
  *
  * Thread: any. Memory: the caller's. Integers only; no name in an answer needs escaping. */
 #ifndef HR_NODE_CLI_REPLAY_ANSWER_H

@@ -1,6 +1,6 @@
-/* Cases: the if-then tables of `headroom test` (docs/TESTING-LIMITS.md), read and checked against their limits file, so
- * that running them can only differ, never fail. Strict: whatever is unknown, impossible or without effect is a problem
- * with file, line and column.
+/* Cases: the if-then tables of `headroom test` (docs/guides/test-and-roll-out.md), read and checked against their
+ * limits file, so that running them can only differ, never fail. Strict: whatever is unknown, impossible or without
+ * effect is a problem with file, line and column.
  *
  * Thread: any, one call at a time. Memory: heap, freed by hr_cases_free. Reads the cases file and the limits file it
  * names. */

@@ -407,7 +407,7 @@ static void note_outcomes(struct hr_notes *notes, const struct hr_limits_file *f
     if (find_reader_of_outcomes(file, &subject)) {
         hr_notes_add(notes,
                      "%s needs reports of how requests ended; it never fires unless the application sends them, or "
-                     "nginx with Lua, Kong, or Envoy with envoy-metered.yaml (see GATEWAYS.md)",
+                     "nginx with Lua, Kong, or Envoy with envoy-metered.yaml (see docs/guides/gateways.md)",
                      subject.text);
     }
 }

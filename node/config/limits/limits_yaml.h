@@ -1,5 +1,5 @@
-/* Limits file: limits.yaml (docs/LIMITS.md) to a policy and valid limits. Strict: an unknown key, a duplicate name
- * or an impossible value is a problem with file, line and column; nothing half-loaded is ever returned.
+/* Limits file: limits.yaml (docs/reference/limits-file.md) to a policy and valid limits. Strict: an unknown key, a
+ * duplicate name or an impossible value is a problem with file, line and column; nothing half-loaded is ever returned.
  *
  * Thread: any, one call at a time. Memory: heap, freed by hr_limits_file_free. Reads the file, the lists and
  * databases that it names, and the machine's zoneinfo. */

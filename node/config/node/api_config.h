@@ -1,5 +1,5 @@
-/* The `api` section of a node file: how forward auth reads a gateway's requests and answers them (docs/HTTP.md).
- * Thread: any. Memory: plain data, the caller's. */
+/* The `api` section of a node file: how forward auth reads a gateway's requests and answers them
+ * (docs/reference/http.md). Thread: any. Memory: plain data, the caller's. */
 #ifndef HR_NODE_CONFIG_NODE_API_CONFIG_H
 #define HR_NODE_CONFIG_NODE_API_CONFIG_H
 

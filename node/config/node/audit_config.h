@@ -1,4 +1,4 @@
-/* The node file's `audit` section and `safe_attributes` (docs/AUDIT.md).
+/* The node file's `audit` section and `safe_attributes` (docs/operate/monitoring.md).
  *
  * Thread: any. Memory: plain data. */
 #ifndef HR_NODE_CONFIG_NODE_AUDIT_CONFIG_H

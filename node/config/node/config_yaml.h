@@ -1,6 +1,6 @@
 /* Node file: what one node is, where it listens, whom it joins, and how much it may use (see
- * docs/OPERATIONS.md). Strict: an unknown key, a key given twice or an impossible value is a problem with file, line
- * and column; nothing half-loaded is ever returned.
+ * docs/reference/node-file.md). Strict: an unknown key, a key given twice or an impossible value is a problem with
+ * file, line and column; nothing half-loaded is ever returned.
  *
  * Thread: any. Memory: one struct of plain data, the caller's; nothing in it has to be freed and it may be copied. It
  * is some 160 KiB: keep it off small stacks. Reads only the node file itself; limits and the secret are read by

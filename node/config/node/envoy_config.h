@@ -1,4 +1,4 @@
-/* The `envoy` section of a node file (docs/ENVOY.md).
+/* The `envoy` section of a node file (docs/reference/envoy-and-redis.md).
  * Thread: any. Memory: plain data. */
 #ifndef HR_NODE_CONFIG_NODE_ENVOY_CONFIG_H
 #define HR_NODE_CONFIG_NODE_ENVOY_CONFIG_H

@@ -1,4 +1,4 @@
-/* Backup: a node's part in `headroom backup` and `headroom restore` (docs/adr/0038).
+/* Backup: a node's part in `headroom backup` and `headroom restore` (docs/internals/adr/0038).
  *
  * The command keeps track of what is done, and repeats what is not. A node carries a step (step.h) out if it owns the
  * first of its parts that has an owner, and otherwise passes it to that owner. Settings are read and restored on the

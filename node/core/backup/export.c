@@ -1,4 +1,4 @@
-/* Writes the records of a backup. docs/STORAGE.md has their payloads. */
+/* Writes the records of a backup. docs/internals/storage.md has their payloads. */
 #include "limiter/persist/backup.h"
 #include "limiter/signal/live_codec.h"
 #include "node/core/backup/backup_state.h"

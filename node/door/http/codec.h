@@ -1,5 +1,5 @@
-/* The HTTP/1.1 codec (docs/HTTP.md). At HR_DOOR_API it serves the JSON API, forward auth, Envoy's JSON routes and the
- * pages; at HR_DOOR_OPERATOR only the pages.
+/* The HTTP/1.1 codec (docs/reference/http.md). At HR_DOOR_API it serves the JSON API, forward auth, Envoy's JSON routes
+ * and the pages; at HR_DOOR_OPERATOR only the pages.
  *
  *   codec.c         the connection: requests in, in order
  *   routes.c        what each path does

@@ -1,4 +1,4 @@
-/* The Redis door: RESP2 and RESP3, as far as clients of redis-cell need them (docs/REDIS.md). */
+/* The Redis door: RESP2 and RESP3, as far as clients of redis-cell need them (docs/reference/envoy-and-redis.md). */
 #ifndef HR_NODE_DOOR_RESP_CODEC_H
 #define HR_NODE_DOOR_RESP_CODEC_H
 

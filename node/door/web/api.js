@@ -67,7 +67,7 @@
  */
 
 /**
- * The results of `explain` and of a peek, as far as the page uses them (docs/PROTOCOL.md).
+ * The results of `explain` and of a peek, as far as the page uses them (docs/reference/rpc.md).
  * @typedef {{attribute: string, present: boolean, holds?: boolean}} Requirement
  * @typedef {{name: string, touched: boolean, key: Requirement[], when: Requirement[], error?: string, cost?: number,
  *            override?: number, amount?: number}} ExplainedLimit

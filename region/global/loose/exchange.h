@@ -1,5 +1,5 @@
 /* Exchange: carries the usage of loose caps between this node and the owners of its partitions in the other regions
- * (docs/adr/0011). No request waits for it, and it sends nothing until a loose cap is in use somewhere.
+ * (docs/internals/adr/0011). No request waits for it, and it sends nothing until a loose cap is in use somewhere.
  *
  * Each tick sends the reports that are due, in batches. An unacknowledged report marks its counter again. A report for
  * an unreachable region marks its partition, which is scanned when the region is back.

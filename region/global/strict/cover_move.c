@@ -192,7 +192,7 @@ static void send_units(const struct hr_cover *cover, struct hr_cover_window *win
 
 /* The part of its gain that this region may advance, and the region whose turn it is (`count` if all that lose share
  * are down). Those take turns, and each turn releases only as much gain as that region loses. So a debt that two
- * regions pay at once never uses up what a later debtor has spent already (docs/adr/0035). */
+ * regions pay at once never uses up what a later debtor has spent already (docs/internals/adr/0035). */
 static int64_t advance_max(const struct hr_cover *cover, const struct hr_cover_window *window, uint32_t *ret_debtor)
 {
     int64_t released = 0, gain = hr_cover_gain(cover, window, cover->self);

@@ -3,7 +3,7 @@
 below a comment that says it in words.
 
     write.py            writes them all
-    write.py --check    exits 1 if a file, or an example in docs/PROTOCOL.md, differs from what would be written
+    write.py --check    exits 1 if a file, or an example in docs/reference/rpc.md, differs from what would be written
 
 It knows nothing of Headroom's own encoder: the bytes are put together here from the tables of the MessagePack
 specification. A message's bytes never change once a release has spoken them; a new form is a new file.
@@ -15,7 +15,7 @@ import struct
 import sys
 
 HERE = pathlib.Path(__file__).resolve().parent
-PAGE = HERE.parents[2] / "docs" / "PROTOCOL.md"
+PAGE = HERE.parents[2] / "docs/reference/rpc.md"
 
 
 class Raw(bytes):

@@ -62,7 +62,7 @@ class Docs(NodeCase):
     def setUp(self):
         self.client = self.enterContext(headroom.Client(self.address, **PATIENT))
         self.api, self.key, self.guide, self.waits = self.enterContext(Api(self.client)), new_key(), {}, []
-        exec(code_of("docs/API-USERS.md"), self.guide)
+        exec(code_of("docs/guides/api-users.md"), self.guide)
         self.guide["time"] = types.SimpleNamespace(sleep=self.waits.append)
 
     def send(self, path, body=None, **options):

@@ -246,7 +246,7 @@ class Docs(Case):
 
     def test_the_manual(self):
         """A block that begins with `# NAME` is a file. The numbers of an output change with the product."""
-        text = (SOURCE / "docs" / "CHAOS.md").read_text(encoding="utf-8")
+        text = (SOURCE / "docs/guides/chaos.md").read_text(encoding="utf-8")
         for body, name in re.findall(r"(?ms)^```\w+\n(# (\S+)\n.*?)^```", text):
             self.write(name, body)
         examples = re.findall(r"(?m)^\$ (.*)\n((?:(?!\$ |```).*\n)*)", text)

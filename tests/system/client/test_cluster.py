@@ -74,7 +74,7 @@ class Faults(app.Case):
     def test_a_crash(self):
         node = self.start()[0]
         counts, excess = self.under_load(node.kill, self.region.settle)
-        self.assertLessEqual(max(excess.values()), counts["threads"])  # those in flight: see docs/CONSISTENCY.md
+        self.assertLessEqual(max(excess.values()), counts["threads"])  # those in flight: see docs/reference/guarantees.md
 
     def test_a_stall(self):
         node = self.start()[0]

@@ -46,7 +46,7 @@ def certify_server(folder, host, name="server"):
 
 def client_context(folder, certificate=None):
     context = ssl.create_default_context(cafile=pathlib.Path(folder, "doors-ca.pem"))
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # the CA that docs/SECURITY.md makes has no key usage
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # the CA that docs/operate/security.md makes has no key usage
     context.set_alpn_protocols(["h2", "http/1.1"])
     if certificate:
         context.load_cert_chain(pathlib.Path(folder, f"{certificate}.pem"), pathlib.Path(folder, f"{certificate}.key"))

@@ -10,7 +10,7 @@ import unittest
 from http_node import NodeCase, cluster, request
 
 HOURLY = "algorithm: sliding_log, rate: 2/h"
-MANUAL = pathlib.Path(__file__).resolve().parents[3] / "docs" / "HTTP.md"
+MANUAL = pathlib.Path(__file__).resolve().parents[3] / "docs/reference/http.md"
 
 
 def auth(headers=(), target="/v1/auth", method="GET"):

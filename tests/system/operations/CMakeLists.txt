@@ -1,2 +1,2 @@
-# The procedures of docs/runbook, as printed, on real nodes under load.
+# The procedures of docs/operate/runbook, as printed, on real nodes under load.
 headroom_scripts(operations region)

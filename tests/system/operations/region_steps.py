@@ -1,4 +1,4 @@
-"""Steps and checks that the tests of docs/runbook/regions.md share."""
+"""Steps and checks that the tests of docs/operate/runbook/regions.md share."""
 import customers
 import cluster
 import runbook

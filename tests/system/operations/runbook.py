@@ -1,4 +1,4 @@
-"""The code blocks of docs/runbook, for tests that follow its procedures as printed."""
+"""The code blocks of docs/operate/runbook, for tests that follow its procedures as printed."""
 import dataclasses
 import pathlib
 import re
@@ -21,7 +21,7 @@ class Block:
 def blocks(page, heading):
     """The sh and yaml blocks between this heading and the next, in order. Unpack the list into names, so that a test
     fails when the page gains a step."""
-    text = (SOURCE / "docs" / "runbook" / f"{page}.md").read_text(encoding="utf-8")
+    text = (SOURCE / "docs/operate/runbook" / f"{page}.md").read_text(encoding="utf-8")
     found, current = [], None
     for match in re.finditer(r"^#+ ([^\n]*)$|^ *```(\w*)\n(.*?)^ *```$", text, re.MULTILINE | re.DOTALL):
         if match[1] is not None:

@@ -1,4 +1,4 @@
-"""docs/runbook/backup.md, on regions under load."""
+"""docs/operate/runbook/backup.md, on regions under load."""
 import pathlib
 import shutil
 

@@ -1,4 +1,4 @@
-"""docs/runbook/limits.md: changes are seen beforehand, guarded at a start too, and undone."""
+"""docs/operate/runbook/limits.md: changes are seen beforehand, guarded at a start too, and undone."""
 import os
 import shutil
 import subprocess

@@ -1,4 +1,4 @@
-"""docs/runbook/secrets.md: turning on TLS between nodes."""
+"""docs/operate/runbook/secrets.md: turning on TLS between nodes."""
 import re
 import socket
 import struct

@@ -1,4 +1,4 @@
-"""docs/runbook/rollback.md: the counters of a name that is deleted do not stay dormant."""
+"""docs/operate/runbook/rollback.md: the counters of a name that is deleted do not stay dormant."""
 import customers
 import deployment
 import cluster

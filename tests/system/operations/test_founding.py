@@ -1,4 +1,4 @@
-"""docs/runbook/nodes.md: starting a cluster, and nodes that must not serve."""
+"""docs/operate/runbook/nodes.md: starting a cluster, and nodes that must not serve."""
 import contextlib
 import itertools
 import shutil

@@ -1,4 +1,4 @@
-"""docs/runbook/secrets.md: the secret, and the keys that authenticate nodes."""
+"""docs/operate/runbook/secrets.md: the secret, and the keys that authenticate nodes."""
 import re
 import subprocess
 

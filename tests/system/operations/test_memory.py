@@ -1,4 +1,4 @@
-"""docs/runbook/memory.md: standby copies give way to customers, and come back."""
+"""docs/operate/runbook/memory.md: standby copies give way to customers, and come back."""
 import contextlib
 import re
 import urllib.request

@@ -1,4 +1,4 @@
-"""docs/runbook/regions.md: a region is added to a lone one and retired again."""
+"""docs/operate/runbook/regions.md: a region is added to a lone one and retired again."""
 import customers
 import deployment
 import region_steps

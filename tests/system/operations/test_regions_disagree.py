@@ -1,4 +1,4 @@
-"""docs/runbook/regions.md: one region reloads other limits, and then the old ones."""
+"""docs/operate/runbook/regions.md: one region reloads other limits, and then the old ones."""
 import customers
 import deployment
 import cluster

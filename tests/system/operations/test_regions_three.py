@@ -1,4 +1,4 @@
-"""docs/runbook/regions.md: one region of three is retired or lost."""
+"""docs/operate/runbook/regions.md: one region of three is retired or lost."""
 import customers
 import deployment
 import region_steps

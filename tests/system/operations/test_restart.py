@@ -1,4 +1,4 @@
-"""docs/runbook/nodes.md: a rolling restart."""
+"""docs/operate/runbook/nodes.md: a rolling restart."""
 import customers
 import deployment
 import runbook

@@ -1,4 +1,4 @@
-"""docs/runbook/rollback.md: counts survive a wrong limits file."""
+"""docs/operate/runbook/rollback.md: counts survive a wrong limits file."""
 import re
 
 import customers

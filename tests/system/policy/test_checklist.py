@@ -1,4 +1,4 @@
-"""Each command of docs/CHECKLIST.md works on a real region, and takes its limit through the stages that it names."""
+"""Each command of docs/operate/checklist.md works on a real region, and takes its limit through the stages that it names."""
 import os
 import pathlib
 import re
@@ -19,7 +19,7 @@ class Checklist(case.Case):
         return sum(answer["limits"][0]["mode"] == "enforce" for answer in answers)
 
     def test_the_commands_lead_from_shadow_to_canary_to_enforced_and_back(self):
-        page = (ROOT / "docs" / "CHECKLIST.md").read_text()
+        page = (ROOT / "docs/operate/checklist.md").read_text()
         limit = re.search(r"```yaml\n(.*?)```", page, re.DOTALL)
         node = self.region("limits: []\n", 1, deadline="10s").start().nodes[0]
         pathlib.Path(self.folder, "per-address.yaml").write_text(limit[1])

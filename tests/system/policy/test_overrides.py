@@ -74,7 +74,7 @@ class Overrides(case.Case):
 
     def test_the_commands_of_the_docs(self):
         node = self.alone((EXAMPLE / "limits.yaml").read_text())
-        blocks = re.findall(r"```sh\n(.*?)```", (DOCS / "OVERRIDES.md").read_text(), re.DOTALL)
+        blocks = re.findall(r"```sh\n(.*?)```", (DOCS / "guides/plans-and-usage.md").read_text(), re.DOTALL)
         shown = [prints(node, *shlex.split(line)[1:], cwd=EXAMPLE) for line in "".join(blocks).splitlines()]
         was_set, got, explained, listed, deleted, imported, replayed = shown
         for table in (was_set, got, listed):

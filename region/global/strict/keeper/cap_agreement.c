@@ -1,5 +1,5 @@
 /* Each node publishes hashes of its configuration in the replicated map, and compares them with those of all others.
- * That shows who disagrees, and when all nodes have the same new weights (docs/adr/0035).
+ * That shows who disagrees, and when all nodes have the same new weights (docs/internals/adr/0035).
  *
  *    .node.ID   the fields of struct digest, 8 bytes each
  *    .weights   those of the newest epoch: struct hr_cap_weights

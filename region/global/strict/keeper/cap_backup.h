@@ -1,4 +1,5 @@
-/* Cap backup: the strict counters of one owned partition, as the payload of a backup record (docs/STORAGE.md).
+/* Cap backup: the strict counters of one owned partition, as the payload of a backup record
+ * (docs/internals/storage.md).
  *
  * A payload names the partition's log (hr_cap_mark.log). If that log is still in use, or the present one has the counts
  * of a lone region, an entry of the ledger knows everything that the backup does. Otherwise the ledger began empty
@@ -6,7 +7,7 @@
  * restore is idempotent.
  *
  * A forfeited window stays forfeited, because nobody knows what was spent between the backup and the loss. Only
- * hr_cap_backup_reclaim, at the operator's request, assumes that nothing was (docs/adr/0038).
+ * hr_cap_backup_reclaim, at the operator's request, assumes that nothing was (docs/internals/adr/0038).
  *
  * Thread: any worker's, while the others are paused. Pure. */
 #ifndef HR_REGION_GLOBAL_STRICT_KEEPER_CAP_BACKUP_H

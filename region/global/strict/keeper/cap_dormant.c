@@ -1,5 +1,5 @@
-/* Keeps the ledger entries of a limit that is not in force, so that a rollback finds them (docs/adr/0033). An entry
- * has only the number of its limit, so its expiry is inferred from the entry itself. */
+/* Keeps the ledger entries of a limit that is not in force, so that a rollback finds them (docs/internals/adr/0033). An
+ * entry has only the number of its limit, so its expiry is inferred from the entry itself. */
 #include "limiter/persist/missing_cap.h"
 #include "limiter/strict/allocations.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"

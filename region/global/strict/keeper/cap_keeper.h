@@ -4,10 +4,10 @@
  * Epochs. The rules that all regions must agree on (cap_rules.h) have a hash. An epoch is a rising number with such a
  * hash, published as the entry `.caps` of the replicated map (gossip/sync/replicated_map.h). A node whose limits change
  * proposes the next epoch. A node whose limits have the entry's hash moves to it. Any other node stays behind, which
- * keeps every region at the smaller of both shares (docs/adr/0005).
+ * keeps every region at the smaller of both shares (docs/internals/adr/0005).
  *
  * Agreement. Each node publishes hashes of its configuration. New weights begin an epoch only when all nodes have them,
- * and an epoch that some node never followed is given up when all have the same limits again (docs/adr/0035).
+ * and an epoch that some node never followed is given up when all have the same limits again (docs/internals/adr/0035).
  *
  * The log. Units are written to the store and the standby before they are spent or transferred (cap_ledger.h). A
  * partition whose entries may be incomplete forfeits the windows that had begun.

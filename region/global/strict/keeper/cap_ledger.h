@@ -1,6 +1,6 @@
 /* Cap ledger: the usage of every strict counter in this region, in 64 bytes each. It holds the partitions of which this
  * node is the owner or the standby. The store and handovers read from it, and the limiter's allocations are a cache in
- * front of it (docs/adr/0012).
+ * front of it (docs/internals/adr/0012).
  *
  * A bucket has one entry, and a count has one for each window. Only a window whose units have moved between regions has
  * transfer rows as well.

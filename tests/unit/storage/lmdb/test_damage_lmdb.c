@@ -146,7 +146,7 @@ static size_t choose_bit(const struct rig *rig, unsigned round)
 }
 
 /* Not so for the lowest byte of a meta page's transaction number: there a flip can make the older state look like the
- * next one, which nothing in the file contradicts (docs/STORAGE.md). */
+ * next one, which nothing in the file contradicts (docs/internals/storage.md). */
 static bool is_beyond_us(size_t bit)
 {
     return bit / 8 == META_TXN_AT || bit / 8 == PAGE_BYTES + META_TXN_AT;
@@ -334,7 +334,7 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(a_leaf_page_that_lies_about_its_free_space_is_refused, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_file_that_is_cut_short_is_refused, set_up, tear_down),
     };
-    rng.state = 1; /* the same flips every time: LMDB has weak places that no check finds (docs/STORAGE.md) */
+    rng.state = 1; /* the same flips every time: LMDB has weak places that no check finds (docs/internals/storage.md) */
     if (argc > 1) {
         rng.state = strtoull(argv[1], NULL, 10);
     }
