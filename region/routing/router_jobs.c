@@ -194,8 +194,8 @@ void hr_job_put_off(struct hr_router *router, struct hr_job *job)
     hr_job_answer(router, job, HR_SPAN(""), HR_VERDICT_NOT_NOW);
 }
 
-/* A check without an id makes a second call only if its counter has moved. If the new owner is silent too, it takes the
- * old one's place, so that on_unavailable decides and the late charge goes to the node that may have decided. */
+/* A check without an id makes a second call only if its counter has moved. If the new owner is silent too,
+ * on_unavailable decides. */
 void hr_job_give_up_on_target(struct hr_router *router, struct hr_job *job, hr_ns now)
 {
     bool may_fall_back = job->is_claimable || (job->method == HR_METHOD_CHECK && !job->has_asked_twice);
@@ -205,7 +205,7 @@ void hr_job_give_up_on_target(struct hr_router *router, struct hr_job *job, hr_n
         return;
     }
     job->has_asked_twice = job->silent != 0;
-    job->silent = job->silent != 0 && job->is_claimable ? job->silent : job->target;
+    job->silent = job->silent != 0 ? job->silent : job->target;
     job->deadline = now + router->config.deadline_ns;
     hr_job_make_ready(router, job);
 }

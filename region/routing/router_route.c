@@ -392,6 +392,10 @@ static uint64_t choose_target(const struct hr_router *router, struct hr_job *job
     if (job->is_claimable && (route->is_first_lost || job->spared != 0 || job->has_asked_twice)) {
         return stand_in(router, job, route, now);
     }
+    if (job->has_asked_twice && route->first == job->target) {
+        job->silent = job->target; /* of two silent members, the one that owns the counter verifies the late charge */
+        return 0;
+    }
     bool coordinates_here =
         route->is_any_here ? !has_id || job->spared != 0 : !has_id && job->silent != 0 && route->count > 1;
     return coordinates_here || route->first == self_of(router) ? 0 : route->first;
