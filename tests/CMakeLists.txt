@@ -84,7 +84,9 @@ headroom_lint(layers check_layers.sh "${PROJECT_SOURCE_DIR}")
 headroom_lint(banned check_banned.sh "${PROJECT_SOURCE_DIR}")
 add_test(NAME lint/cycles
   COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/lint/check_cycles.py" "${PROJECT_BINARY_DIR}")
-set_tests_properties(lint/cycles PROPERTIES LABELS lint)
+add_test(NAME lint/links
+  COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/lint/check_links.py" "${PROJECT_SOURCE_DIR}")
+set_tests_properties(lint/cycles lint/links PROPERTIES LABELS lint)
 if(NOT HEADROOM_SANITIZE)
   headroom_lint(purity check_purity.sh "${PROJECT_BINARY_DIR}")
 endif()

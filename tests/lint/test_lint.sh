@@ -181,6 +181,35 @@ if out=$(python3 "$lint/check_cycles.py" "$tree/build") || [ "${out#a call cycle
     fail "check_cycles.py on a cycle of five files: $out"
 fi
 
+# expect_links FILE TEXT [REPORT]: with TEXT in FILE, check_links.py prints REPORT and exits 1, or else nothing and 0.
+expect_links() {
+    rm -rf "$tree"
+    mkdir -p "$tree/docs"
+    printf '# A page\n## Why? The cap_1\n## Twice\n## Twice\n~~~\n# Code\n~~~\n' | tr '~' '\140' >"$tree/$page"
+    case $1 in
+    *.gz) printf '%b\n' "$2" | gzip ;;
+    *) printf '%b\n' "$2" ;;
+    esac >"$tree/$1"
+    status=0
+    out=$(python3 "$lint/check_links.py" "$tree") || status=$?
+    if [ "$out" != "${3:-}" ] || [ "$status" -ne $(($# - 2)) ]; then
+        fail "check_links.py on $2: exit $status, $out"
+    fi
+}
+
+# In halves, so that these lines are no findings themselves.
+page='docs''/a.md'
+gone='docs''/b.md'
+expect_links r.md "# R\n[a]($page#why-the-cap_1) [b]($page#twice-1) [c](#r) [d](docs) [e](https://a.example) \`[f](x)\`"
+expect_links r.md "\n[a]($gone)" "r.md:2: no such file: $gone"
+expect_links r.md "[a]($page#code)" "r.md:1: no such heading: $page#code"
+expect_links r.md '[a](#twice)' 'r.md:1: no such heading: #twice'
+expect_links r.md '[a]: b.png' 'r.md:1: no such file: b.png'
+expect_links r.md '[a](..)' 'r.md:1: outside the folder: ..'
+expect_links a.c "/* $page, \"A\n * page\", and $page#twice. */"
+expect_links a.c "/* $page, \"Once\" */" "a.c:1: no such heading: $page, \"Once\""
+expect_links a.1.gz ".Pa $gone ." "a.1.gz:1: no such file: $gone"
+
 if [ "$failures" -gt 0 ]; then
     echo "$failures failed"
     exit 1
