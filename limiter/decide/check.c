@@ -74,11 +74,10 @@ static void tally(struct hr_limiter *limiter, const struct hr_resolved *resolved
     }
 }
 
-void hr_limiter_count_loan(struct hr_limiter *limiter, const struct hr_touch *borrower, bool is_given, bool is_admitted)
+void hr_limiter_count_row(struct hr_limiter *limiter, const struct hr_touch *touch, bool allows, bool is_admitted)
 {
-    struct hr_version *version = hr_limiter_version(limiter, (uint32_t)(borrower->limit - limiter->set->limits));
-    tally_one(&version->tally, borrower->limit, hr_terms_mode(&borrower->terms, borrower->limit), is_given,
-              is_admitted);
+    struct hr_version *version = hr_limiter_version(limiter, (uint32_t)(touch->limit - limiter->set->limits));
+    tally_one(&version->tally, touch->limit, hr_terms_mode(&touch->terms, touch->limit), allows, is_admitted);
 }
 
 /* Charges limits with count_denied; the wait then includes this request's cost. Without memory the charge is lost, but

@@ -87,9 +87,8 @@ void hr_limiter_keep(struct hr_limiter *limiter, const struct hr_taken *taken);
  * begins now and is at most UINT32_MAX ms. A part is not booked when taken, since only its own delay is known then. */
 void hr_limiter_postpone(struct hr_limiter *limiter, const struct hr_taken *taken, int64_t delay_ms, struct hr_now now);
 
-/* Counts the verdict on a row that has asked for a loan (loan.h), which its owner could not know. */
-void hr_limiter_count_loan(struct hr_limiter *limiter, const struct hr_touch *borrower, bool is_given,
-                           bool is_admitted);
+/* Tallies a row whose owner could not know the verdict: it asked for a loan (loan.h), or the fallback decided it. */
+void hr_limiter_count_row(struct hr_limiter *limiter, const struct hr_touch *touch, bool allows, bool is_admitted);
 
 /* Another owner has denied the request, and the cost stays taken (count_denied). A bucket gets its rate back. */
 void hr_limiter_keep_denied(struct hr_limiter *limiter, const struct hr_taken *taken, struct hr_now now);

@@ -73,7 +73,7 @@ void hr_loans_finish(const struct hr_commit_context *context, struct hr_transact
         counter->row.retry_after_ms = retry_ms(txn, counter);
         counter->row.allowed = counter->row.retry_after_ms == 0;
         if (counts) {
-            hr_limiter_count_loan(context->config.limiter, &counter->touch, counter->row.allowed, is_admitted);
+            hr_limiter_count_row(context->config.limiter, &counter->touch, counter->row.allowed, is_admitted);
         }
     }
 }

@@ -225,9 +225,24 @@ static void record_admission(const struct hr_commit_context *context, const stru
     }
 }
 
+/* Counts the fallback's rows in the metrics of their limits. hr_loans_finish counts those that asked for a loan. */
+static void count_rows(const struct hr_commit_context *context, const struct hr_transaction *txn)
+{
+    bool is_admitted = txn->outcome == HR_TXN_ALLOWED;
+    bool counts = txn->is_falling_back && txn->request.verb == HR_HOLD_TAKE &&
+                  (is_admitted || txn->outcome == HR_TXN_DENIED) && hr_txn_is_current(context, txn);
+    for (uint32_t i = 0; counts && i < txn->counter_count; i++) {
+        const struct hr_txn_counter *counter = &txn->counters[i];
+        if (counter->owner == HR_TXN_NO_OWNER && counter->has_row && !counter->is_done && !counter->row.asks_loan) {
+            hr_limiter_count_row(context->config.limiter, &counter->touch, counter->row.allowed, is_admitted);
+        }
+    }
+}
+
 void hr_unavailable_finish(struct hr_unavailable *fallback, const struct hr_transaction *txn, bool commits,
                            struct hr_now now)
 {
+    count_rows(fallback->context, txn);
     if (commits) {
         record_admission(fallback->context, txn, now);
     }

@@ -3,6 +3,7 @@ import collections
 import json
 
 import door_clients as doors
+import scrape
 from door_clients import TOKENS, case, cluster
 
 ACTIVITY = "/dashboard/activity/"
@@ -60,6 +61,29 @@ class Dashboard(doors.Case):
         nodes[2].ask("check", attributes={"route": "/b"})
         cluster.until("the sample of n3's second run", lambda: readers[0].poll().sum("/b"))
         self.assertEqual(readers[0].sum("all"), [103, 30])
+
+    def test_degraded_decisions_count_in_their_limits(self):
+        limits = case.limits_file(*(f"name: {name}, key: [{name}], algorithm: token_bucket, rate: 9/day, "
+                                    f"on_unavailable: {name}" for name in ("local", "allow", "deny")))
+        nodes = self.nodes(size=3, limits=limits)
+        nodes[0].cluster.start()
+        nodes[2].kill()
+        nodes[1].kill()  # without a majority no other node takes their counters over
+        wanted = {}
+        for name in "local", "allow", "deny":
+            answers = self.closing(nodes[0].client()).ask_all(
+                [("check", case.check({name: f"k{i}"}, 10 if i < 20 else 1)) for i in range(100)])
+            self.assertTrue(any("degraded" in answer for answer in answers))
+            admitted = sum(answer["allowed"] for answer in answers)
+            wanted[name] = [admitted, 100 - admitted, 0]
+        nodes[0].http_port = doors.port(nodes[0], "http")
+        samples = scrape.Samples(nodes[:1])
+        for name, (admitted, denied, _) in wanted.items():
+            counted = [samples.sum("decisions_total", limit=name, result=result) for result in ("allowed", "denied")]
+            self.assertEqual(counted, [admitted, denied], name)
+        reader = Reader(self.closing(doors.Http(nodes[0], "http")))
+        cluster.until("all samples", lambda: sum(reader.poll().sum("all")) >= 300)
+        self.assertEqual({name: reader.sum(name) for name in wanted}, wanted)
 
     def test_data_needs_the_role_read_and_files_need_none(self):
         node = self.node(has_auth=True)
