@@ -1,8 +1,8 @@
 #!/bin/sh
-# try.sh [--keep] [--seconds N]: installs missing packages, builds Headroom, and starts three regions of two nodes on
-# loopback, 40 ms apart, with a loose limit per customer and a strict cap. Loads them in three phases of N seconds
-# (default 15): steady, with one region cut off, and healed. Then headroom-chaos compares a cluster with a central
-# limiter for 10,000 customers, and writes an HTML report.
+# try.sh [--keep] [--seconds N]: installs missing packages, builds Headroom in build/demo, and starts three regions
+# of two nodes on loopback, 40 ms apart, with a loose limit per customer and a strict cap. Loads them in three phases of
+# N seconds (default 10): steady, with one region cut off, and healed. Then headroom-chaos compares a cluster with a
+# central limiter for 10,000 customers, and writes an HTML report.
 # --keep leaves the first cluster running and prints its addresses, and those of its dashboards.
 # HEADROOM_BIN names a folder with built programs, to skip the build.
 set -eu
@@ -15,11 +15,14 @@ offered=600 # against the cap, a second, in each region
 per_minute=100 # for each customer, over all regions
 log=build/try.log
 keep=
-seconds=15
+seconds=10
 folder=
 cluster=
+ticker=
+loads=
 
 fail() {
+    [ -z "$ticker" ] || end failed
     echo "try.sh: $1" >&2
     exit "${2:-1}"
 }
@@ -46,13 +49,14 @@ read_options() {
     esac
 }
 
-# Copies its input to the log, and prints every tenth of a build.
+# Copies its input to the log, and prints every tenth of a build, and a dot for each package.
 progress() {
     shown=0
     while IFS= read -r line; do
         printf '%s\n' "$line" >>$log
         case $line in
         *'] Re-'*) ;;
+        Get:* | 'Setting up '*) printf . ;;
         '['[0-9]*/[0-9]*'] '*)
             line=${line%%]*}
             line=${line#?}
@@ -78,6 +82,21 @@ step() {
     echo ' done'
 }
 
+# begin WHAT: prints a dot a second until `end`.
+begin() {
+    printf '%s ' "$1"
+    while sleep 1 >/dev/null 2>&1 && kill -0 $$ 2>/dev/null; do printf .; done &
+    ticker=$!
+}
+
+# end RESULT
+end() {
+    kill "$ticker" 2>/dev/null || true
+    wait "$ticker" 2>/dev/null || true
+    ticker=
+    echo " $1"
+}
+
 build() {
     if [ -n "${HEADROOM_BIN:-}" ]; then
         headroom=$HEADROOM_BIN/headroom
@@ -86,12 +105,11 @@ build() {
     fi
     mkdir -p build
     : >$log
-    step 'installing missing packages' sh deploy/install-packages.sh build
-    step configuring cmake --preset release
-    step building env NINJA_STATUS='[%f/%t] ' cmake --build --preset release --parallel "$(nproc)" \
-        --target headroom headroomd headroom-chaos
-    headroom=build/release/headroom
-    chaos=build/release/headroom-chaos
+    step '[1/7] installing missing packages' sh deploy/install-packages.sh build
+    step '[2/7] building' env NINJA_STATUS='[%f/%t] ' sh -c \
+        "cmake --preset demo && cmake --build --preset demo --parallel $(nproc)"
+    headroom=build/demo/headroom
+    chaos=build/demo/headroom-chaos
 }
 
 # --- the cluster ---
@@ -136,6 +154,10 @@ start() {
 # Stops what was started, whatever has happened.
 stop() {
     trap - EXIT INT TERM
+    [ -z "$ticker" ] || end stopped
+    for one in $loads; do
+        kill "$one" 2>/dev/null || true
+    done
     if [ -n "$cluster" ]; then
         kill "$cluster" 2>/dev/null || true
         wait "$cluster" || true
@@ -182,16 +204,14 @@ number() {
     sed -n "s/.*\"$1\":\([0-9]*\).*/\1/p" "$2"
 }
 
-# row PHASE REGION LIMIT OFFERED ADMITTED DENIED NO-ANSWER CAP OVERSHOOT: one row of the table.
-row() {
-    printf '%-7s %-6s %-7s %8s %8s %8s %9s %8s %9s\n' "$@" | sed 's/ *$//' >>"$folder/table"
+# percent PART WHOLE
+percent() {
+    awk -v part="$1" -v whole="$2" 'BEGIN { printf "%.1f %%", 100 * part / whole }'
 }
 
-# report PHASE REGION LIMIT
-report() {
-    file=$folder/$1.$2.$3
-    row "$1" "$2" "$3" "$(($(number requests "$file") + $(number unsent "$file")))" "$(number allowed "$file")" \
-        "$(number denied "$file")" "$(($(number errors "$file") + $(number unsent "$file")))" '' ''
+# row PHASE OFFERED EU US AP ADMITTED CAP USED NO-ANSWER: one row of the table.
+row() {
+    printf '  %-7s %8s %6s %6s %6s %7s %11s %11s %10s\n' "$@" >>"$folder/table"
 }
 
 # sum KEY PHASE [LOAD]: over the regions; by default of the load against the cap.
@@ -208,15 +228,17 @@ sum() {
 report_cap() {
     admitted=$(sum allowed "$1")
     cap=$(awk -v seconds="$2" -v rate=$rate -v burst=$burst 'BEGIN { printf "%d", burst + rate * seconds }')
-    over=$((admitted > cap ? admitted - cap : 0))
-    [ $over -eq 0 ] || overshot=yes
-    row "$1" all world "$(($(sum requests "$1") + $(sum unsent "$1")))" "$admitted" "$(sum denied "$1")" \
-        "$(($(sum errors "$1") + $(sum unsent "$1")))" "$cap" $over
+    [ "$admitted" -le "$cap" ] || overshot=yes
+    cap_admitted=$((cap_admitted + admitted))
+    cap_allowed=$((cap_allowed + cap))
+    row "$1" "$(($(sum requests "$1") + $(sum unsent "$1")))" "$(number allowed "$folder/$1.eu.world")" \
+        "$(number allowed "$folder/$1.us.world")" "$(number allowed "$folder/$1.ap.world")" "$admitted" "$cap" \
+        "$(percent "$admitted" "$cap")" "$(($(sum errors "$1") + $(sum unsent "$1")))"
 }
 
 # customer_row PHASE WHO OFFERED ADMITTED ALLOWED
 customer_row() {
-    printf '%-7s %-34s %8s %8s %13s\n' "$@" >>"$folder/customers"
+    printf '  %-7s %-34s %8s %8s %13s\n' "$@" >>"$folder/customers"
 }
 
 # report_customers PHASE: the abuser's load has ended; the honest customers ask now.
@@ -229,8 +251,13 @@ report_customers() {
     for region in $regions; do
         served=$((served + $(seq -f "$1-$region-%g" 30 | ask "$region")))
     done
+    in_burst=$(seq 80 | sed "s/.*/$1/" | ask eu)
+    honest_admitted=$((honest_admitted + served + in_burst))
+    honest_sent=$((honest_sent + 90 + 80))
+    abuse_admitted=$((abuse_admitted + $(sum allowed "$1" abuser)))
+    abuse_sent=$((abuse_sent + sent))
     customer_row "$1" 'first requests, in all regions' 90 $served 90
-    customer_row "$1" 'one customer, a burst in eu' 80 "$(seq 80 | sed "s/.*/$1/" | ask eu)" 80
+    customer_row "$1" 'one customer, a burst in eu' 80 "$in_burst" 80
     customer_row "$1" 'one abuser, 20/s in every region' "$sent" "$(sum allowed "$1" abuser)" "$allowed"
 }
 
@@ -240,8 +267,7 @@ elapsed() {
 
 # phase NAME WHAT: loads all regions at once, and reports.
 phase() {
-    echo "$1: $seconds s, $2"
-    loads=
+    begin "$2"
     began=$(date +%s.%N)
     for region in $regions; do
         load "$1" "$region"
@@ -249,19 +275,69 @@ phase() {
     for one in $loads; do
         wait "$one" || fail "a load ended with an error in phase $1"
     done
+    loads=
     took=$(elapsed "$began")
-    for region in $regions; do
-        report "$1" "$region" world
-    done
     report_cap "$1" "$took"
     report_customers "$1"
+    end 'done'
 }
 
-# The same cut in a cluster of its own, with many customers.
+# The same cut in a cluster of its own, with many customers. Status 1 means that a check was violated.
 write_report() {
     mkdir -p build
-    "$chaos" run customers --seconds $((3 * seconds)) --report build/try.html >"$folder/chaos" ||
-        fail "headroom-chaos found a violation: $(cat "$folder/chaos")"
+    begin "[7/7] the same cut with 10,000 customers, for $((3 * seconds)) s"
+    status=0
+    "$chaos" run customers --seconds $((3 * seconds)) --report build/try.html >"$folder/chaos" 2>&1 || status=$?
+    [ $status -le 1 ] || fail "headroom-chaos could not run: $(cat "$folder/chaos")"
+    [ $status -eq 0 ] || violated=yes
+    end 'done'
+}
+
+# The rows of headroom-chaos's comparison as percentages of the requests.
+print_comparison() {
+    sed -n '/^compared with/,/^$/p' "$folder/chaos" | awk '
+        BEGIN {
+            name["calm"] = "steady"; name["faults"] = "cut"; name["after"] = "healed"; name["total"] = "total"
+            print "  phase   requests  same answer  wrongly admitted  wrongly denied"
+        }
+        $1 in name && $2 > 0 {
+            printf "  %-7s %8d %10.2f %% %15.2f %% %13.2f %%\n", name[$1], $2, 100 * ($2 - $5 - $6) / $2,
+                100 * $5 / $2, 100 * $6 / $2
+        }'
+}
+
+print_tables() {
+    echo
+    echo "A loose limit of $per_minute requests a minute for each customer, over all regions:"
+    cat "$folder/customers"
+    echo
+    echo "A strict cap of $rate requests a second with a burst of $burst, over all regions:"
+    cat "$folder/table"
+    echo
+    echo '10,000 customers with that loose limit, against one central limiter that is never cut off:'
+    print_comparison | tee "$folder/comparison"
+    echo "While regions are cut off, each has to estimate what a customer spends in the others."
+}
+
+print_verdict() {
+    echo
+    if [ -n "$overshot" ]; then
+        echo 'Verdict: FAILED. The regions admitted more than the strict cap allows.'
+    elif [ -n "$violated" ]; then
+        echo 'Verdict: FAILED. A check of the run with 10,000 customers did not hold; the report names it.'
+    elif [ $honest_admitted -lt $honest_sent ]; then
+        echo 'Verdict: the limits held, but some requests within them were denied. Is this machine overloaded?'
+    else
+        echo 'Verdict: the limits held through the cut, and every region kept serving.'
+    fi
+    echo "  Customers within their limit had $(percent $honest_admitted $honest_sent) of their requests admitted."
+    echo "  The abuser had $(percent $abuse_admitted $abuse_sent) admitted;" \
+        "the limit allows $(percent $abuse_allowed $abuse_sent)."
+    echo "  The regions together used $(percent $cap_admitted $cap_allowed) of the strict cap."
+    awk '$1 == "total" { print "  Of the answers to 10,000 customers, " $3 " % were those of a central limiter." }' \
+        "$folder/comparison"
+    echo
+    echo "The report with charts: $PWD/build/try.html"
 }
 
 read_options "$@"
@@ -270,44 +346,30 @@ trap stop EXIT
 trap 'exit 130' INT TERM
 build
 write_limits
-echo "starting three regions of two nodes, 40 ms apart"
+begin '[3/7] starting the regions eu, us and ap, of two nodes each, 40 ms apart'
 start
-overshot=
-row phase region limit offered admitted denied 'no answer' cap overshoot
+end 'done'
+overshot='' violated=''
+cap_admitted=0 cap_allowed=0 honest_admitted=0 honest_sent=0 abuse_admitted=0 abuse_sent=0 abuse_allowed=0
+row phase offered eu us ap 'in all' 'cap allows' 'of the cap' 'no answer'
 customer_row phase who offered admitted 'limit allows'
 abuse_began=$(date +%s.%N)
-abuse_allowed=0
-phase steady "all regions are connected"
+phase steady "[4/7] steady: $seconds s of load with all regions connected"
 "$headroom" local cut us --data "$folder/cluster"
-phase cut "the region us is cut off from the others"
+phase cut "[5/7] cut: $seconds s with the region us cut off from the others"
 "$headroom" local heal us --data "$folder/cluster"
-phase healed "us is connected again"
-echo "headroom-chaos run customers: $((3 * seconds)) s"
+phase healed "[6/7] healed: $seconds s with us connected again"
 write_report
-echo
-echo "Loose limit: $per_minute/m per customer over all regions. In a cut, each side keeps its share of what is left."
-echo
-cat "$folder/customers"
-echo
-printf '10,000 customers through the same cut, '
-sed -n '/^compared with/,/^$/p' "$folder/chaos"
-echo "Denials under 85 % come from the cut: each side presumes the other's usage until totals are exchanged again."
-echo
-echo "Strict cap: burst $burst, sustained rate $rate/s over all regions. It is never exceeded."
-echo
-cat "$folder/table"
+print_tables
+print_verdict
 
 if [ -n "$keep" ]; then
     trap - EXIT INT TERM
-    echo
-    echo "the cluster is running; rpc at: $(nodes_of rpc | tr '\n' ' ')"
+    echo "The cluster is running; rpc at: $(nodes_of rpc | tr '\n' ' ')"
     for region in $regions; do
-        echo "the dashboard of $region: http://$(nodes_of http "$region" | sed -n 1p)/"
+        echo "The dashboard of $region: http://$(nodes_of http "$region" | sed -n 1p)/"
     done
-    echo "files and logs are in $folder/cluster; stop it with: kill $cluster"
-    echo "the report: $PWD/build/try.html"
-    exit 0
+    echo "Files and logs are in $folder/cluster; stop it with: kill $cluster"
 fi
-echo
-echo "the report: $PWD/build/try.html"
-[ -z "$overshot" ] || fail 'more was admitted than the cap allows'
+echo "Next, write a limit of your own: docs/quickstart.md. The programs are in ${headroom%/*}."
+[ -z "$overshot$violated" ] || exit 1
