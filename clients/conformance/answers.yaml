@@ -1,0 +1,36 @@
+# For answers.json. A scenario's host chooses its limits, since a gRPC call cannot choose its path.
+rules:
+  - {name: closed, when: {host: closed}, action: deny}
+  - {name: private, when: {host: paths, path: "/private/*"}, action: deny}
+  - {name: open, when: {host: paths, path: [/health, "/public/*"]}, action: allow}
+limits:
+  - {name: burst, key: api_key, when: {host: two}, rate: 5/d, burst: 10}
+  - {name: two, key: api_key, when: {host: two}, algorithm: sliding_log, rate: 2/h}
+  - {name: watched, key: api_key, when: {host: two}, rate: 1/d, mode: shadow}
+  - {name: bucket, key: api_key, when: {host: hidden}, rate: 24/d}
+  - {name: backend, key: api_key, when: {host: hidden}, rate: 1/d, burst: 3, hidden: true}
+  - {name: tenant, key: api_key, when: {host: shared}, rate: 1/d, borrow_from: pool}
+  - {name: pool, key: api_key, when: {host: shared}, rate: 24/d, burst: 4, hidden: true}
+  - {name: never, key: api_key, when: {host: never}, rate: 0/s}
+  - {name: priced, key: api_key, when: {host: priced}, rate: 9/d, cost: {from: api_key}}
+  - {name: files, key: api_key, when: {host: paths, path: "/files/*"}, rate: 0/s}
+  - {name: others, key: api_key, when: {host: paths, path: "*health"}, rate: 1/d}
+  - {name: smooth, key: api_key, when: {host: smooth}, algorithm: leaky_bucket, rate: 5/s, burst: 5}
+  - {name: slow, key: api_key, when: {host: slow}, algorithm: leaky_bucket, rate: 1/h, burst: 5}
+  - {name: slot, key: api_key, when: {host: slot}, slots: 1, ttl: 1h}
+  - {name: guess, key: api_key, when: {host: guess, path: /guess}, rate: 100/s,
+     penalty: {within: 1h, on_status: [401], steps: [{after: 2, do: block, for: 1h}]}}
+  - {name: login, key: api_key, when: {host: login}, rate: 100/s,
+     penalty: {within: 1h, on_status: [401], steps: [{after: 2, do: block, for: 1h}]}}
+  - {name: crash, key: api_key, when: {host: crash}, rate: 100/s,
+     penalty: {within: 1h, on_status: [500], steps: [{after: 1, do: block, for: 1h}]}}
+  - {name: m0, key: api_key, when: {host: many}, rate: 20/d}
+  - {name: m1, key: api_key, when: {host: many}, rate: 20/d}
+  - {name: m2, key: api_key, when: {host: many}, rate: 19/d}
+  - {name: m3, key: api_key, when: {host: many}, rate: 19/d}
+  - {name: m4, key: api_key, when: {host: many}, rate: 18/d}
+  - {name: m5, key: api_key, when: {host: many}, rate: 18/d}
+  - {name: m6, key: api_key, when: {host: many}, rate: 17/d}
+  - {name: m7, key: api_key, when: {host: many}, rate: 17/d}
+  - {name: m8, key: api_key, when: {host: many}, rate: 16/d}
+  - {name: m9, key: api_key, when: {host: many}, rate: 16/d}

@@ -1,0 +1,147 @@
+"""Forward auth and the adapters' servers behind one interface. A request is a dictionary as in the suite's data."""
+import collections
+import contextlib
+import functools
+import http.client
+import json
+import socket
+import sys
+import types
+import urllib.parse
+
+import suite
+
+sys.path.insert(0, str(suite.INTEROP.parent / "lib" / "py"))
+import grpc_wire
+
+CLIENTS = {"asgi": "python", "express": "node", "fastify": "node", "http": "go", "grpc": "go"}
+API_KEYS = "attributes", "trusted_proxies", "x_ratelimit_headers"
+HTTP_STATUSES = {0: 200, 3: 400, 7: 403, 8: 429, 14: 503, 16: 401}  # by gRPC code
+
+Response = collections.namedtuple("Response", "status headers problem")
+
+
+def headers_of(request):
+    test = [("X-Test", request["test"])] if "test" in request else []
+    return [(name.encode(), suite.expand(text)) for name, text in [*request.get("headers", ()), *test]]
+
+
+def target_of(request):
+    return suite.expand(request.get("target", "/"))
+
+
+class Server:
+    def __init__(self, name, host, port):
+        self.name, self.address = name, (host, port)
+        self.held = contextlib.ExitStack()
+        """The connections of the responses that have not ended."""
+
+    def can_send(self, request):
+        return True
+
+
+class Http(Server):
+    def send(self, request):
+        return self.exchange(request, request.get("method", "GET").encode(), target_of(request))
+
+    def exchange(self, request, method, target, more=()):
+        headers = [(b"Host", request.get("host", "app.example").encode()), *headers_of(request), *more]
+        with contextlib.ExitStack() as stack:
+            connection = stack.enter_context(socket.create_connection(self.address, suite.ANSWER_S_MAX))
+            connection.sendall(b"\r\n".join([b"%s %s HTTP/1.1" % (method, target), *map(b": ".join, headers), b"\r\n"]))
+            response = stack.enter_context(http.client.HTTPResponse(connection))
+            try:
+                response.begin()
+            except ConnectionError:
+                return Response(None, {}, None)
+            if request.get("test") == "hold" and response.status == 200:
+                self.held.push(stack.pop_all())
+                body = b""
+            else:
+                body = response.read()
+            is_problem = response.headers.get_content_type() == "application/problem+json"
+            return Response(response.status, {name.lower(): response.getheader(name) for name in response.headers},
+                            json.loads(body) if is_problem else None)
+
+
+class ForwardAuth(Http):
+    """Plays a gateway and the application behind it."""
+
+    def __init__(self, node, reports):
+        host, port = node.api.split(":")
+        super().__init__("forward-auth", host, int(port))
+        self.reports = reports
+
+    def send(self, request):
+        line = [(b"X-Forwarded-Method", request.get("method", "GET").encode()),
+                (b"X-Forwarded-Uri", target_of(request))]
+        response = self.exchange(request, b"GET", b"/v1/auth", line)
+        if response.status != 200:
+            return response
+        status = int(request.get("test", 200))
+        if self.reports:
+            outcome = self.exchange(request, b"POST", b"/v1/outcome", [*line, (b"X-Headroom-Status", b"%d" % status)])
+            assert outcome.status == 200, outcome
+        return response._replace(status=status)
+
+
+class Grpc(Server):
+    def can_send(self, request):
+        """The path and the method are those of the call, and metadata is printable ASCII."""
+        return (not {"target", "method"} & request.keys()
+                and all(text.isascii() and text.decode().isprintable() for _, text in headers_of(request)))
+
+    def send(self, request):
+        holds = request.get("test") == "hold"
+        line = grpc_wire.call_headers(f"/grpc.health.v1.Health/{'Watch' if holds else 'Check'}",
+                                      **{":authority": request.get("host", "app.example")})
+        pairs = [*line.items(), *((name.decode().lower(), text.decode()) for name, text in headers_of(request))]
+        with contextlib.ExitStack() as stack:
+            connection = stack.enter_context(grpc_wire.Connection(*self.address, timeout=suite.ANSWER_S_MAX))
+            stream = connection.new_stream()
+            reply = connection.replies[stream]
+            connection.send(grpc_wire.header_frames(stream, types.SimpleNamespace(items=lambda: pairs))
+                            + grpc_wire.data_frames(stream, grpc_wire.prefixed(b"")))
+            connection.until(lambda _: reply.is_over or (holds and reply.body))
+            if not reply.is_over:
+                self.held.push(stack.pop_all())
+                return Response(200, reply.headers, None)
+        detail = urllib.parse.unquote(reply.headers.get("grpc-message", ""))
+        return Response(HTTP_STATUSES.get(reply.status, 500), reply.headers, {"detail": detail} if detail else None)
+
+
+def start(stack, names, options):
+    """The adapters' servers of these names, which end with the ExitStack."""
+    adapters = [stack.enter_context(suite.Adapter(CLIENTS.get(name, "node"), name, options)) for name in names]
+    return [(Grpc if name == "grpc" else Http)(name, "127.0.0.1", adapter.read())
+            for name, adapter in zip(names, adapters)]
+
+
+class Sites:
+    """For each set of options a node, with forward auth and the chosen servers before it. Each is started once."""
+
+    def __init__(self, stack, limits_file):
+        self.stack, self.limits = stack, (suite.DATA / limits_file).read_text(encoding="utf-8")
+        self.names = suite.chosen({"forward-auth": None, **CLIENTS})
+        self.started = functools.cache(self.start)
+
+    def of(self, group):
+        """The site for a group of the data, and the servers that run that group."""
+        site = self.started(json.dumps(group.get("options", {})))
+        has_reference = "forward-auth" in self.names and group.get("only") != "middleware"
+        return site, [site.reference] * has_reference + site.middleware
+
+    def start(self, text):
+        options = json.loads(text)
+        api = {key: options[key] for key in API_KEYS if key in options}
+        if "max_delay_ms" in options:
+            api["max_delay"] = f"{options['max_delay_ms']}ms"
+        region = suite.new_region(self.stack, self.limits, f"api: {json.dumps(api)}\n")
+        node = region.nodes[0]
+        nodes = [region.free_address() if options.get("nodes") == ["dead"] else suite.address(node)]
+        names = [name for name in self.names if name in CLIENTS and not (name == "grpc" and "mount" in options)]
+        node.start()
+        middleware = start(self.stack, names, {**options, "nodes": nodes})
+        suite.cluster.until("the node is ready", lambda: suite.gateway.is_ready(node))
+        return types.SimpleNamespace(node=node, middleware=middleware,
+                                     reference=ForwardAuth(node, options.get("report")))

@@ -1,0 +1,68 @@
+"""Forward auth and each middleware give the same statuses, headers and bodies, hold slots and report outcomes.
+
+    python3 test_answers.py BUILD [--only NAME]... [UNITTEST_ARGUMENT...]"""
+import contextlib
+import re
+import time
+import unittest
+
+import servers
+import suite
+
+
+class Answers(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.sites = servers.Sites(cls.enterClassContext(contextlib.ExitStack()), "answers.yaml")
+
+    def run_scenario(self, scenario):
+        site, chosen = self.sites.of(scenario)
+        for server in chosen:
+            if not all(map(server.can_send, scenario["steps"])):
+                continue
+            key = "key-" + suite.new_key()
+            with self.subTest(server.name), server.held:
+                for step in scenario["steps"]:
+                    if "until" in step:
+                        self.wait_for(site.node, step["until"], {"api_key": key, "host": scenario["host"]})
+                    elif "hang_up" in step:
+                        server.held.close()
+                    else:
+                        self.send(server, {"host": scenario["host"], "headers": [("X-Api-Key", key)], **step})
+
+    def wait_for(self, node, states, attributes):
+        def state(limit):
+            answer = node.ask("check", attributes={**attributes, "path": "/guess"}, limits=[limit], cost=0, peek=True)
+            return "blocked" if answer.get("reason") == "block" else answer["limits"][0]["remaining"]
+        suite.cluster.until(states, lambda: states == {limit: state(limit) for limit in states})
+
+    def send(self, server, step):
+        began_at = time.monotonic()
+        for _ in range(step.get("times", 1)):
+            response = server.send(step)
+            self.assertEqual(response.status, step.get("status", response.status), (step, response))
+            for name, expected in step.get("has", {}).items():
+                self.assert_alike(response.headers.get(name.lower()), expected, (name, step, response))
+            if "problem" in step and server.name != "grpc":
+                self.assertIsNotNone(response.problem, (step, response))
+                for name, expected in {"type": "about:blank", "status": str(step["status"]), **step["problem"]}.items():
+                    value = response.problem.get(name)
+                    self.assert_alike(value if value is None else str(value), expected, (name, step, response))
+        self.assertGreaterEqual((time.monotonic() - began_at) * 1000, step.get("takes_ms", 0))
+
+    def assert_alike(self, text, expected, context):
+        """In what is expected, ~N is a time that has counted down from N by at most 5%."""
+        if text is None or expected is None:
+            self.assertEqual(text, expected, context)
+            return
+        found = re.fullmatch(r"(\d+)".join(map(re.escape, re.split(r"~\d+", expected))), text)
+        self.assertTrue(found, context)
+        for number, most in zip(map(int, found.groups()), map(int, re.findall(r"~(\d+)", expected))):
+            self.assertTrue(0.95 * most <= number <= most, context)
+
+
+for one in suite.load("answers.json"):
+    suite.add_test(Answers, one["name"], lambda self, one=one: self.run_scenario(one))
+
+if __name__ == "__main__":
+    suite.main()

@@ -1,0 +1,87 @@
+"""Forward auth and each middleware derive the same attributes from a request.
+
+    python3 test_attributes.py BUILD [--only NAME]... [UNITTEST_ARGUMENT...]"""
+import contextlib
+import random
+import re
+import unittest
+
+import servers
+import suite
+
+
+def remaining(response):
+    found = re.findall(r'"(\w+)";r=(\d+)', response.headers.get("ratelimit", ""))
+    return {name: int(left) for name, left in found}
+
+
+def is_refused_by_the_server(response):
+    """Its HTTP parser or its router has answered before the middleware could."""
+    return response.status == 400 and response.problem is None
+
+
+def random_request(group, dice):
+    def text(part):
+        pieces = dice.choices(part["pieces"], k=dice.randint(1, part["most"]))
+        return part.get("start", "") + part.get("between", "").join(pieces)
+    return {"target": text(group["target"]),
+            "headers": [(part["name"], text(part)) for part in group["headers"]
+                        for _ in range(dice.randint(0, part["lines"]))]}
+
+
+class Attributes(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.sites = servers.Sites(cls.enterClassContext(contextlib.ExitStack()), "attributes.yaml")
+
+    def run_cases(self, group):
+        site, chosen = self.sites.of(group)
+        for server in chosen:
+            for case in filter(server.can_send, group["cases"]):
+                with self.subTest(server.name, case=case):
+                    self.run_case(site.node, server, case)
+
+    def run_case(self, node, server, case):
+        values = {name: suite.expand(text).decode() for name, text in case.get("gives", {}).items() if text}
+
+        def used():
+            return {name: suite.used(node, name, {name: value}) for name, value in values.items()}
+
+        before, response = used(), server.send(case)
+        if case.get("malformed") and is_refused_by_the_server(response):
+            return
+        if "refused" in case:
+            self.assertEqual((response.status, remaining(response)), (400, {}), response)
+            self.assertIn(case["refused"], response.problem["detail"])
+            self.assertNotRegex(str(response.problem), "first|second", "a value may be a secret")
+            return
+        self.assertEqual(used(), {name: count + 1 for name, count in before.items()}, response)
+        self.assertEqual(remaining(response).keys() & case["gives"].keys(), values.keys(), response)
+
+    def run_random(self, group):
+        site, _ = self.sites.of(group)
+        for server in site.middleware:
+            if server.can_send({"target": "/"}):
+                with self.subTest(server.name):
+                    dice = random.Random(1)
+                    compared = sum(self.compare(site.reference, server, random_request(group, dice))
+                                   for _ in range(group["requests"]))
+                    self.assertGreater(compared, group["requests"] / 2)
+
+    def compare(self, reference, server, request):
+        """The server charges the counters that forward auth has just charged. False: its middleware was not asked."""
+        theirs, ours = reference.send(request), server.send(request)
+        if is_refused_by_the_server(ours):
+            return False
+        self.assertEqual((ours.problem, remaining(ours)),
+                         (theirs.problem, {name: left - 1 for name, left in remaining(theirs).items()}), request)
+        return True
+
+
+for file in "paths", "addresses", "sources", "random":
+    run = Attributes.run_random if file == "random" else Attributes.run_cases
+    for one in suite.load(f"{file}.json"):
+        suite.add_test(Attributes, f"{file} {one['name']}", lambda self, run=run, one=one: run(self, one))
+
+if __name__ == "__main__":
+    suite.main()
