@@ -199,6 +199,9 @@ sim --seed "$first" --regions 2 --nodes 3 --workers 2 --rps 30 --lasts 90s --lim
 # A returning owner's counters are resent all through a one-way cut, and must not count as fresh when it ends.
 sim --workload mixed --seed 77952645189906 --regions 1 --nodes 2 --workers 2 --rps 3 --lasts 300s \
     --faults stop,disk-fail,overtake,slow,loss,cut,cut-one-way,delay,pause
+# Late charges of a long cut must leave a sliding window when timely ones would.
+sim --seed 144903976619726 --regions 1 --nodes 3 --workers 1 --rps 30 --lasts 300s \
+    --faults overtake,disk-slow,disk-full,step-wall,disk-fail,cut-one-way,twice,cut,swizzle
 
 tried=0
 end=$(($(date +%s) + 60))

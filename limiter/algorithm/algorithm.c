@@ -100,6 +100,14 @@ uint64_t hr_state_book(union hr_state *state, const struct hr_rule *rule, uint64
     return cost;
 }
 
+void hr_state_backdate(union hr_state *state, const struct hr_rule *rule, uint64_t cost, hr_ns at,
+                       const struct hr_context *context)
+{
+    if (cost > 0 && at < context->now.steady && ops(rule)->backdate != NULL) {
+        ops(rule)->backdate(state, rule, cost, at, context);
+    }
+}
+
 struct hr_room hr_state_needs_room(const union hr_state *state, const struct hr_rule *rule,
                                    const struct hr_context *context)
 {

@@ -112,6 +112,8 @@ struct hr_algorithm_ops {
     void (*advance)(union hr_state *state, const struct hr_rule *rule, const struct hr_context *context);
     void (*mark)(const union hr_state *state, const struct hr_rule *rule, struct hr_taken *taken);
     void (*clear)(union hr_state *state, const struct hr_context *context);
+    void (*backdate)(union hr_state *state, const struct hr_rule *rule, uint64_t cost, hr_ns at,
+                     const struct hr_context *context);
 
     /* Optional. By default retry_ms is reset_ms, adopt is advance, and the others are derived from spent. */
     int64_t (*retry_ms)(const union hr_state *state, const struct hr_rule *rule, uint64_t cost,
@@ -163,6 +165,11 @@ void hr_state_take(union hr_state *state, const struct hr_rule *rule, uint64_t c
 /* Charges a cost that was admitted elsewhere, even beyond the capacity. Returns the units charged: fewer if the state
  * saturates, and 0 for slots or for a log that cannot get a block. */
 uint64_t hr_state_book(union hr_state *state, const struct hr_rule *rule, uint64_t cost,
+                       const struct hr_context *context);
+
+/* Makes the cost of the latest take expire as if it had been taken at `at`, which is less than a period ago. Only
+ * sliding windows and logs date their units; for other algorithms it does nothing. */
+void hr_state_backdate(union hr_state *state, const struct hr_rule *rule, uint64_t cost, hr_ns at,
                        const struct hr_context *context);
 
 /* Units that count against the limit now, rounded up. May exceed the capacity. */

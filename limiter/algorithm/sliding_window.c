@@ -2,6 +2,7 @@
  * window began, a cost c fits if previous x (P - e) + (current + c) x P <= N x P. Each product is below 2^108. Without
  * takes the left side never grows, so a cost that fits keeps fitting. */
 #include "base/defect.h"
+#include "base/minmax.h"
 #include "limiter/algorithm/algorithm.h"
 
 static uint64_t elapsed_ns(const struct hr_rule *rule, hr_ns now)
@@ -77,6 +78,15 @@ static void give_back(union hr_state *state, const struct hr_rule *rule, uint64_
     hr_subtract(&state->sliding_window.previous, cost);
 }
 
+static void backdate(union hr_state *state, const struct hr_rule *rule, uint64_t cost, hr_ns at,
+                     const struct hr_context *context)
+{
+    struct hr_sliding_window *window = &state->sliding_window;
+    if (at / (int64_t)rule->period_ns < window->index) {
+        window->previous = hr_min(window->previous + hr_subtract(&window->current, cost), HR_COST_MAX);
+    }
+}
+
 static int64_t retry_ms(const union hr_state *state, const struct hr_rule *rule, uint64_t cost,
                         const struct hr_context *context)
 {
@@ -145,6 +155,7 @@ const struct hr_algorithm_ops hr_sliding_window_ops = {.allocation = HR_ALLOCATI
                                                        .spent = spent,
                                                        .take = take,
                                                        .give_back = give_back,
+                                                       .backdate = backdate,
                                                        .retry_ms = retry_ms,
                                                        .reset_ms = reset_ms,
                                                        .adopt = adopt,

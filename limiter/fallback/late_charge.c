@@ -101,6 +101,16 @@ static void start_under_terms(struct hr_limiter *limiter, struct hr_cell *cell, 
     }
 }
 
+static void book_as_of_admission(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_late_charge *charge,
+                                 const struct hr_context *context)
+{
+    const struct hr_rule *rule = &hr_cell_version(limiter, cell)->rule;
+    uint64_t before = hr_state_spent(&cell->state, rule, context);
+    hr_model_book(limiter, cell, charge->units, HR_ENFORCE, context);
+    uint64_t booked = hr_state_spent(&cell->state, rule, context) - before;
+    hr_state_backdate(&cell->state, rule, booked, charge->since, context);
+}
+
 /* For keep_previous: redirects a charge of the last period. False: it was booked before that period ended. */
 static bool choose_period(struct hr_limiter *limiter, struct hr_counter *counter, struct hr_id128 receipt,
                           int64_t period)
@@ -140,7 +150,7 @@ enum hr_err hr_limiter_book_charge(struct hr_limiter *limiter, struct hr_counter
     }
     if (hr_state_is_untouched(&receipt->state, rule, &context) || hr_defect(CHARGE_TWICE)) {
         start_under_terms(limiter, cell, counter.terms, &context);
-        hr_model_book(limiter, cell, charge.units, HR_ENFORCE, &context);
+        book_as_of_admission(limiter, cell, &charge, &context);
         hr_usage_note_take(receipt, version, 0, &context); /* so that a loose cap reports none of its units */
         (void)hr_state_book(&receipt->state, rule, charge.units > rule->capacity ? charge.units : rule->capacity,
                             &context);

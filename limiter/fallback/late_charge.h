@@ -1,7 +1,8 @@
 /* Late charge: units that the fallback admitted (fallback.h), booked on the real counter afterwards.
  *
  * A charge ages as the units would have on the real counter, so units of a past period are not charged. With
- * keep_previous, those of the last period are charged to that period.
+ * keep_previous, those of the last period are charged to that period. In a sliding window or log, all units of a charge
+ * expire with its first: dated any later, they would deny a customer who has stayed under the limit.
  *
  * Booking is idempotent. It leaves a receipt: a fully spent counter of the same limit in the same partition. So the
  * receipt is saved, replicated and handed over with the counter, and lasts as long as the charge counts.

@@ -170,6 +170,32 @@ static void book(uint64_t serial, struct hr_late_charge charge)
     assert_int_equal(hr_limiter_book_charge(fixture.limiter, counter, ticket, charge, fixture.now), HR_OK);
 }
 
+/* Bob's counter is charged at once, and Ann's 50 s late. Both make further requests in between. */
+static void a_late_charge_expires_when_a_timely_one_would(void **state)
+{
+    (void)state;
+    const enum hr_algorithm algorithms[] = {HR_SLIDING_WINDOW, HR_SLIDING_LOG};
+    for (uint32_t round = 0; round < 2 * 30; round++) {
+        struct hr_rule rule = any_rule(algorithms[round % 2], 100);
+        rule.period_ns = 60 * HR_NS_PER_S;
+        open_with(rule);
+        fixture_pass(&fixture, (hr_ns)round * HR_NS_PER_S);
+        const struct hr_late_charge charge = charge_of(30);
+        assert_true(fixture_take(&fixture, "user=bob", 30));
+        for (uint32_t second = 0; second < 190; second++) {
+            if (second < round / 2) {
+                assert_true(fixture_take(&fixture, "user=ann", 1) && fixture_take(&fixture, "user=bob", 1));
+            }
+            if (second == 50) {
+                book(0, charge);
+            }
+            assert_true(second < 50 || remaining() == fixture_remaining(&fixture, "user=bob", "a"));
+            fixture_pass(&fixture, HR_NS_PER_S);
+        }
+        fixture_close(&fixture);
+    }
+}
+
 static void a_ticket_is_booked_once_and_only_while_it_counts(void **state)
 {
     (void)state;
@@ -228,6 +254,7 @@ int main(void)
         cmocka_unit_test(a_short_rate_is_divided_among_live_nodes_and_stays_spent),
         cmocka_unit_test(only_a_cost_above_the_whole_limit_never_fits),
         cmocka_unit_test(an_allowance_stays_spent_when_the_limit_changes),
+        cmocka_unit_test(a_late_charge_expires_when_a_timely_one_would),
         cmocka_unit_test(a_ticket_is_booked_once_and_only_while_it_counts),
         cmocka_unit_test(a_bucket_repays_what_has_not_drained),
         cmocka_unit_test(a_lease_shows_that_the_fallback_granted_it_and_in_which_region),
