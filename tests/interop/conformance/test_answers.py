@@ -2,6 +2,7 @@
 
     python3 test_answers.py BUILD [--only NAME]... [UNITTEST_ARGUMENT...]"""
 import contextlib
+import math
 import re
 import time
 import unittest
@@ -48,6 +49,8 @@ class Answers(unittest.TestCase):
                 for name, expected in {"type": "about:blank", "status": str(step["status"]), **step["problem"]}.items():
                     value = response.problem.get(name)
                     self.assert_alike(value if value is None else str(value), expected, (name, step, response))
+                if (wait_ms := response.problem.get("retry_after_ms", -1)) > 0:
+                    self.assertEqual(response.headers["retry-after"], str(math.ceil(wait_ms / 1000)))
         self.assertGreaterEqual((time.monotonic() - began_at) * 1000, step.get("takes_ms", 0))
 
     def assert_alike(self, text, expected, context):

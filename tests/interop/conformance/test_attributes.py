@@ -43,6 +43,8 @@ class Attributes(unittest.TestCase):
 
     def run_case(self, node, server, case):
         values = {name: suite.expand(text).decode() for name, text in case.get("gives", {}).items() if text}
+        if "refused" in case:
+            values["ip"] = "127.0.0.1"
 
         def used():
             return {name: suite.used(node, name, {name: value}) for name, value in values.items()}
@@ -51,6 +53,7 @@ class Attributes(unittest.TestCase):
         if case.get("malformed") and is_refused_by_the_server(response):
             return
         if "refused" in case:
+            self.assertEqual(used(), before)
             self.assertEqual((response.status, remaining(response)), (400, {}), response)
             self.assertIn(case["refused"], response.problem["detail"])
             self.assertNotRegex(str(response.problem), "first|second", "a value may be a secret")
