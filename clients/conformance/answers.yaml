@@ -24,6 +24,9 @@ limits:
      penalty: {within: 1h, on_status: [401], steps: [{after: 2, do: block, for: 1h}]}}
   - {name: crash, key: api_key, when: {host: crash}, rate: 100/s,
      penalty: {within: 1h, on_status: [500], steps: [{after: 1, do: block, for: 1h}]}}
+  - {name: strict, key: api_key, when: {host: strict}, rate: 1/d,
+     penalty: {within: 1h, steps: [{after: 1, do: block, for: 2h}]}}
+  - {name: monthly, key: api_key, when: {host: full}, quota: 100/year}
   - {name: m0, key: api_key, when: {host: many}, rate: 20/d}
   - {name: m1, key: api_key, when: {host: many}, rate: 20/d}
   - {name: m2, key: api_key, when: {host: many}, rate: 19/d}

@@ -1,4 +1,4 @@
-"""Plays the scenarios of calls.json. All agents take each step together, so that they share the slow faults of nodes."""
+"""Plays the scenarios of calls.json. All agents take each step together, and so share the slow faults of nodes."""
 import contextlib
 import hashlib
 import itertools

@@ -4,6 +4,8 @@ import contextlib
 import functools
 import http.client
 import json
+import pathlib
+import re
 import socket
 import sys
 import types
@@ -127,11 +129,11 @@ class Sites:
 
     def of(self, group):
         """The site for a group of the data, and the servers that run that group."""
-        site = self.started(json.dumps(group.get("options", {})))
+        site = self.started(json.dumps(group.get("options", {})), group.get("counters", "20k"))
         has_reference = "forward-auth" in self.names and group.get("only") != "middleware"
         return site, [site.reference] * has_reference + site.middleware
 
-    def start(self, text):
+    def start(self, text, counters):
         options = json.loads(text)
         api = {key: options[key] for key in API_KEYS if key in options}
         if "max_delay_ms" in options:
@@ -140,6 +142,8 @@ class Sites:
         node = region.nodes[0]
         nodes = [region.free_address() if options.get("nodes") == ["dead"] else suite.address(node)]
         names = [name for name in self.names if name in CLIENTS and not (name == "grpc" and "mount" in options)]
+        file = pathlib.Path(node.file)
+        file.write_text(re.sub("memory: .*", f"memory: {{counters: {counters}}}", file.read_text()))
         node.start()
         middleware = start(self.stack, names, {**options, "nodes": nodes})
         suite.cluster.until("the node is ready", lambda: suite.gateway.is_ready(node))

@@ -11,6 +11,12 @@ import servers
 import suite
 
 
+def is_full(node, host):
+    """Sends a batch of new keys."""
+    requests = [{"attributes": {"api_key": suite.new_key(), "host": host}} for _ in range(500)]
+    return all("error" in answer for answer in node.ask("check_many", requests=requests))
+
+
 class Answers(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
@@ -26,6 +32,8 @@ class Answers(unittest.TestCase):
                 for step in scenario["steps"]:
                     if "until" in step:
                         self.wait_for(site.node, step["until"], {"api_key": key, "host": scenario["host"]})
+                    elif "fill" in step:
+                        suite.cluster.until("the node is full", lambda: is_full(site.node, scenario["host"]))
                     elif "hang_up" in step:
                         server.held.close()
                     else:

@@ -1,11 +1,9 @@
-"""The middleware under uvicorn, beside a real node's forward auth, and the FastAPI example."""
+"""What is special to the ASGI middleware, and the FastAPI example. clients/conformance/ has the rest."""
 import asyncio
 import contextlib
 import http.client
 import json
-import math
 import os
-import random
 import re
 import socket
 import subprocess
@@ -68,134 +66,6 @@ class MiddlewareCase(NodeCase):
                 response.begin()
                 return gateway.Response(response.status, {name.lower(): value for name, value in response.getheaders()},
                                         response.read())
-
-
-class SameAttributes(MiddlewareCase):
-    """Each attribute has a counter of its own. Both sides charge it only if they derive the same value."""
-    NAMES = "ip", "method", "path", "host", "api_key"
-    LIMITS = "limits:\n" + "".join(f"  - {{name: {name}, key: {name}, rate: 1/d, burst: 100000}}\n" for name in NAMES)
-    OPTIONS = {}
-    PATHS = [b"/", b"/", b"/", b"\\", b".", b"..", b"/../", b"a", b"Login", b"%2f", b"%5C", b"%2e", b"%2E%2e", b";",
-             b"%3b", b"?", b"#", b"%", b"%4", b"%25", b"%2561", b"%252F", b"%25252e", b"%2520",
-             b"%00", b"%0A", b"%ff", "é".encode(), b"\xc3", b"x" * 500,
-             "€".encode() * 170, b"http://h"]
-    ADDRESSES = [b"198.51.100.7", b"198.51.100.8:80", b"10.1.2.3", b"127.0.0.1", b"[2001:DB8:0::1]:80", b"fe80::1%eth0",
-                 b"::ffff:10.0.0.1", b"::1.2.3.4", b"fc00::1", b"unknown", b"", b"01.2.3.4", b"1.2.3", b"[", b"\xe9"]
-    HOSTS = [b"Shop.Example", b".", b":8080", b"[::1]", b"[", b"\xc9", b"h" * 600]
-    KEYS = [b"k", b"K", b" ", b"\xff", "€".encode() * 170, b"y" * 511]
-
-    def random_scope(self, dice):
-        def text(pieces, most, between=b""):
-            return between.join(dice.choices(pieces, k=dice.randint(1, most)))
-        headers = [("Host", text(self.HOSTS, 3)), ("X-Api-Key", text(self.KEYS, 4)),
-                   *(("X-Forwarded-For", text(self.ADDRESSES, 3, b" , ")) for _ in range(dice.randint(0, 3)))]
-        return scope_of(headers, text(self.PATHS, 9), dice.choice(["127.0.0.1", "127.0.0.9"]),
-                        method=dice.choice(["GET", "post"]))
-
-    def test_both_charge_the_same_counters(self):
-        def remaining(response):
-            items = [item.split(";") for item in response.headers["ratelimit"].split(", ")]
-            return {name: int(left.removeprefix("r=")) for name, left, _ in items}
-
-        dice, middleware = random.Random(1), self.wrap(**self.OPTIONS)
-        for _ in range(500):
-            scope = self.random_scope(dice)
-            responses = [self.forward_auth(scope), self.call(middleware, scope), self.forward_auth(scope)]
-            if responses[0].status == 400:
-                self.assertEqual(responses[1].body, responses[0].body, scope)
-                continue
-            before, ours, after = map(remaining, responses)
-            self.assertEqual((ours, after), tuple({name: left - n for name, left in before.items()} for n in (1, 2)),
-                             scope)
-
-
-class SameAttributesBehindNamedProxies(SameAttributes):
-    MORE = "api: {trusted_proxies: [127.0.0.1, private], attributes: {api_key: X-Other, host: X-Api-Key}}\n"
-    OPTIONS = {"trusted_proxies": ["127.0.0.1", "private"], "attributes": {"api_key": "X-Other", "host": "X-Api-Key"}}
-
-
-class SameAttributesFromOtherSources(SameAttributes):
-    OPTIONS = {"attributes": {"api_key": [{"query": "k"}, {"cookie": "k"}, {"bearer": True}, "X-Api-Key"]}}
-    MORE = f"api: {json.dumps(OPTIONS)}\n"
-    PIECES = [b"a", b"a", b"%61", b"+", b"%20", b"%2B", b'"', b"\\", b"\\141", b"\\4", b"%", b"%ff", b"=", b"#", b"?",
-              b"y" * 2000]
-
-    def random_scope(self, dice):
-        def value():
-            text = b"".join(dice.choices(self.PIECES, k=dice.choice([0, 1, 1, 2, 3])))
-            return dice.choice([b"%s", b"%s", b'"%s"']) % text
-
-        def pairs(separator):
-            return separator.join(dice.choice([b"k=", b"%6B=", b"K=", b" k = ", b"k"]) + value()
-                                  for _ in range(dice.randint(0, 2)))
-
-        headers = [("Host", b"h"), ("X-Api-Key", b"last"),
-                   *(("Cookie", pairs(b";")) for _ in range(dice.randint(0, 2))),
-                   *(("Authorization", dice.choice([b"Bearer ", b"bearer \t", b"Basic ", b"Bearer"]) + value())
-                     for _ in range(dice.randint(0, 2)))]
-        return scope_of(headers, query_string=pairs(b"&").replace(b" ", b"+"))
-
-    def test_a_bad_source_is_refused_at_once(self):
-        for attributes in ({"user": {"param": "a"}}, {"user": {"query": "a", "cookie": "b"}}, {"user": [["a"]]},
-                           {"user": {"bearer": False}}, {"ip": {"query": "ip"}}):
-            self.assertRaises(ValueError, self.wrap, attributes=attributes)
-
-
-class SameAnswers(MiddlewareCase):
-    MORE = "api: {x_ratelimit_headers: true, attributes: {user: X-User}}\n"
-    LIMITS = """rules:
-  - {name: closed, when: {path: /closed}, action: deny}
-  - {name: open, when: {path: /open}, action: allow}
-limits:
-  - {name: files, key: api_key, when: {path: "/files/*"}, rate: 0/s}
-  - {name: backend, key: api_key, when: {path: /two}, rate: 50/d, hidden: true}
-  - {name: two, key: api_key, when: {path: /two}, rate: 2/d,
-     penalty: {within: 1h, steps: [{after: 1, do: block, for: 2h}]}}
-  - {name: log, key: api_key, when: {path: /two}, algorithm: sliding_log, rate: 2/h}
-  - {name: slots, key: api_key, when: {path: /two}, slots: 3}
-  - {name: trial, key: api_key, when: {path: /two}, rate: 1/d, mode: shadow}
-  - {name: never, key: api_key, when: {path: /never}, rate: 0/s}
-  - {name: costly, key: api_key, when: {path: /costly}, rate: 9/d, cost: {from: tokens}}
-""" + "".join(f"  - {{name: l{n}, key: api_key, when: {{path: /many}}, rate: {20 - n // 2}/d}}\n" for n in range(10))
-
-    def test_status_headers_and_body(self):
-        middleware, statuses = self.wrap(x_ratelimit_headers=True), []
-        keys = new_key().encode(), new_key().encode()
-        began_at = time.monotonic()
-        for path in (b"/two", b"/two", b"/two", b"/two", b"/never", b"/closed", b"/many", b"/free", b"/costly",
-                     b"/files/../open", b"//open", b"/two;%2Fx", b"//files/%2e%2e/x", b"/x/../never", b"/x/../free"):
-            theirs = self.forward_auth(scope_of([("Host", b"h"), ("X-Api-Key", keys[0])], path))
-            ours = self.call(middleware, scope_of([("Host", b"h"), ("X-Api-Key", keys[1])], path))
-            self.assert_alike(ours, theirs, time.monotonic() - began_at)
-            statuses.append(ours.status)
-        self.assertEqual(statuses, [200, 200, 429, 429, 429, 403, 200, 200, 400, 400, 200, 400, 400, 429, 200])
-
-    def test_conflicting_headers(self):
-        for other in "X-Api-Key", "X_Api_Key", "X_User":
-            scope = scope_of([("Host", b"h"), ("X-Api-Key", b"a"), (other, b"b")])
-            ours = self.call(self.wrap(attributes={"user": "X-User"}), scope)
-            self.assertEqual(ours.status, 400)
-            self.assert_alike(ours, self.forward_auth(scope), 0)
-
-    def test_spellings_of_the_keys_header_are_one(self):
-        key, middleware = new_key().encode(), self.wrap()
-        scopes = [scope_of([(name, key)], b"/two") for name in ("X_Api_Key", "x.api-key", "X-Api-Key")]
-        self.assertEqual([self.call(middleware, scope).status for scope in scopes], [200, 200, 429])
-
-    def assert_alike(self, ours, theirs, slack):
-        """Times may differ by what the test has taken so far."""
-        def split(response):
-            headers = {name: value for name, value in response.headers.items()
-                       if name not in ("x-own", "content-length", "date", "cache-control")}
-            text = json.dumps([response.status, headers, response.body.decode()], sort_keys=True)
-            times = r'(;t=|retry-after": "|-reset": "|retry_after_ms\\":)(\d+)'
-            seconds = [int(number) / (1000 if "_ms" in name else 1) for name, number in re.findall(times, text)]
-            return re.sub(times, r"\1T", text), seconds
-
-        (our_text, our_times), (their_text, their_times) = split(ours), split(theirs)
-        self.assertEqual(our_text, their_text)
-        for one, other in zip(our_times, their_times):
-            self.assertAlmostEqual(one, other, delta=math.ceil(slack) if slack > 0.9 else 0.95)
 
 
 class Behaviour(MiddlewareCase):
@@ -273,6 +143,11 @@ limits:
         unix_socket = {**scope_of(forged, None, None), "path": "/a;b%20"}
         self.assertEqual(self.wrap()._attributes(unix_socket, {}),
                          {"ip": "198.51.100.7", "method": b"GET", "path": b"/a;b%20", "host": b""})
+
+    def test_a_bad_source_is_refused_at_once(self):
+        for attributes in ({"user": {"param": "a"}}, {"user": {"query": "a", "cookie": "b"}}, {"user": [["a"]]},
+                           {"user": {"bearer": False}}, {"ip": {"query": "ip"}}):
+            self.assertRaises(ValueError, self.wrap, attributes=attributes)
 
     def test_an_outage(self):
         nowhere = self.region.free_address()
