@@ -2,7 +2,7 @@
 
 # _headroom_options COMMAND: the options that it takes.
 _headroom_options() {
-    local common='--help --version' ask='--node --timeout --token --tls --tls-ca --tls-cert --tls-key --json'
+    local common='--help --version' ask='--node --profile --timeout --token --tls --tls-ca --tls-cert --tls-key --json'
     case $1 in
     audit)
         echo "--since --until --denied --admitted --changes --last --this-node --all-regions" \
@@ -19,6 +19,7 @@ _headroom_options() {
     release | renew | status | limits | signals) echo "$ask $common" ;;
     reload) echo "--config $ask $common" ;;
     explain | reset) echo "--limits $ask $common" ;;
+    init) echo "--name --add --as --data --listen --tls-name $common" ;;
     local) echo "--regions --nodes --limits --envoy-config --data --wan-delay --json $common" ;;
     members) echo "--partitions $ask $common" ;;
     region) echo "--lost $ask $common" ;;
@@ -38,7 +39,7 @@ _headroom_options() {
 
 _headroom() {
     local word=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD - 1]} command=${COMP_WORDS[1]}
-    local commands='audit backup bench charge check config explain limits lists local members override peek'
+    local commands='audit backup bench charge check config explain init limits lists local members override peek'
     commands+=' refund region release reload renew replay report reset restore signals status test token top usage'
     COMPREPLY=()
     if [ "$COMP_CWORD" -eq 1 ]; then
@@ -58,7 +59,7 @@ _headroom() {
         mapfile -t COMPREPLY < <(compgen -f -- "$word")
         return
         ;;
-    --data | --envoy-config)
+    --data | --envoy-config | --profile)
         mapfile -t COMPREPLY < <(compgen -d -- "$word")
         return
         ;;
@@ -101,6 +102,7 @@ _headroom() {
             mapfile -t COMPREPLY < <(compgen -f -- "$word")
         fi
         ;;
+    init:*) [ "$COMP_CWORD" -ne 2 ] || mapfile -t COMPREPLY < <(compgen -d -- "$word") ;;
     backup:* | restore:* | replay:* | test:*) mapfile -t COMPREPLY < <(compgen -f -- "$word") ;;
     esac
 }

@@ -8,6 +8,7 @@ static const struct hr_command commands[] = {
     {"check", "ask a node to decide a request", hr_cmd_check},
     {"config", "check a node file or a limits file", hr_cmd_config},
     {"explain", "show which limits apply to a request, and why", hr_cmd_explain},
+    {"init", "write the files of a cluster with TLS and tokens", hr_cmd_init},
     {"limits", "show, compare or change a node's limits", hr_cmd_limits},
     {"lists", "add entries to a list, or remove them", hr_cmd_lists},
     {"local", "start a whole cluster on loopback", hr_cmd_local},

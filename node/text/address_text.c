@@ -123,3 +123,14 @@ bool hr_address_is_wildcard(const struct hr_address *address)
     }
     return inet_pton(AF_INET6, address->host, &six) == 1 && IN6_IS_ADDR_UNSPECIFIED(&six);
 }
+
+bool hr_address_is_loopback(const struct hr_address *address)
+{
+    struct in6_addr six;
+    struct in_addr four;
+    if (inet_pton(AF_INET, address->host, &four) == 1) {
+        return ntohl(four.s_addr) >> 24 == 127;
+    }
+    return inet_pton(AF_INET6, address->host, &six) == 1 ? IN6_IS_ADDR_LOOPBACK(&six)
+                                                         : strcmp(address->host, "localhost") == 0;
+}

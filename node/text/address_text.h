@@ -35,4 +35,7 @@ size_t hr_address_text(const struct hr_address *address, char ret_text[HR_ADDRES
 /* Stands for all of a machine's addresses, so that one can listen there but nobody can connect to it: 0.0.0.0 or ::. */
 bool hr_address_is_wildcard(const struct hr_address *address);
 
+/* Only this machine reaches it: 127.x.x.x, ::1 or localhost. */
+bool hr_address_is_loopback(const struct hr_address *address);
+
 #endif

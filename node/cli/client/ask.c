@@ -1,7 +1,6 @@
 #include "node/cli/client/ask.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/units.h"
@@ -25,13 +24,19 @@ static bool parse_timeout(const char *text, void *timeout_ms)
 struct hr_operands hr_ask_parse(int argc, char **argv, const struct hr_help *help, const struct hr_option *own,
                                 struct hr_ask *ret_ask)
 {
-    *ret_ask = (struct hr_ask){.timeout_ms = 5000};
+    static struct hr_profile profile;
+    const char *folder = NULL;
+    *ret_ask = (struct hr_ask){.timeout_ms = 5000, .credentials.profile = &profile};
     struct hr_credentials *credentials = &ret_ask->credentials;
     const struct hr_option connection[] = {
         {"node", "HOST:PORT",
          "the node to ask (default: $HEADROOM_NODE, else " DEFAULT_NODE
          "); with several, separated by commas, the first that answers",
          .text = &ret_ask->node},
+        {"profile", "FOLDER",
+         "the files nodes, token and ca.pem, as headroom init writes them (default: $HEADROOM_PROFILE; if no node is "
+         "named, " HR_PROFILE_DEFAULT ")",
+         .text = &folder, .min = 1},
         {"timeout", "TIME", "how long to wait, such as 250ms or 5s (default 5s)", .parse = parse_timeout,
          .to = &ret_ask->timeout_ms, .must = "be a time from 1ms to 1h, as 250ms or 5s"},
         {"token", "TOKEN", "for a node with tokens (default: $HEADROOM_TOKEN, which ps does not show)",
@@ -46,16 +51,22 @@ struct hr_operands hr_ask_parse(int argc, char **argv, const struct hr_help *hel
         {"json", NULL, "print the answer as JSON", .flag = &ret_ask->json},
         {0},
     };
-    return hr_options_parse(argc, argv, help, own, connection);
+    const struct hr_operands operands = hr_options_parse(argc, argv, help, own, connection);
+    hr_profile_read(&profile, folder, ret_ask->node != NULL);
+    return operands;
 }
 
 static int find_nodes(const struct hr_ask *ask, const char **ret_list)
 {
-    const char *source = ask->node != NULL ? "--node" : "HEADROOM_NODE";
-    const char *list = ask->node != NULL ? ask->node : getenv("HEADROOM_NODE");
-    if (list == NULL || (ask->node == NULL && list[0] == '\0')) {
-        list = DEFAULT_NODE;
+    const struct hr_profile *profile = ask->credentials.profile;
+    const char *list =
+        ask->node != NULL ? ask->node : hr_profile_choose(profile, NULL, "HEADROOM_NODE", profile->nodes);
+    const char *source = list == profile->nodes ? "a node of the profile" : "HEADROOM_NODE";
+    if (profile->nodes_problem.what[0] != '\0') {
+        return hr_cmd_fail(&profile->nodes_problem);
     }
+    source = ask->node != NULL ? "--node" : source;
+    list = list != NULL ? list : DEFAULT_NODE;
     for (const char *at = list;; at++) {
         struct hr_address node;
         at += strspn(at, " ");

@@ -17,7 +17,7 @@
 
 /* The connection options. */
 struct hr_ask {
-    const char *node; /* one or several; NULL: HEADROOM_NODE, or else the default */
+    const char *node; /* one or several; NULL: HEADROOM_NODE, the profile's, or the default */
     uint32_t timeout_ms;
     bool json;
     struct hr_credentials credentials;

@@ -225,6 +225,7 @@ int hr_cmd_members(int argc, char **argv)
         {"partitions", NULL,
          "also print how many partitions each node of the region holds as owner and as standby; --json lists them",
          .flag = &with_partitions},
+        {"p", NULL, "", .flag = &with_partitions}, /* --profile would make this abbreviation ambiguous */
         {0},
     };
     const struct hr_operands operands = hr_ask_parse(argc, argv, &help, options, &ask);

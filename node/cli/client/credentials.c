@@ -1,20 +1,13 @@
 #include "node/cli/client/credentials.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "node/text/cmd.h"
 
-/* NULL: neither is set. */
-static const char *given_or(const char *given, const char *variable)
-{
-    const char *value = given != NULL ? given : getenv(variable);
-    return value != NULL && value[0] != '\0' ? value : NULL;
-}
-
 struct hr_span hr_credentials_token(const struct hr_credentials *credentials)
 {
-    const char *token = given_or(credentials->token, "HEADROOM_TOKEN");
+    const struct hr_profile *profile = credentials->profile;
+    const char *token = hr_profile_choose(profile, credentials->token, "HEADROOM_TOKEN", profile->token);
     if (token == NULL) {
         return HR_SPAN("");
     }
@@ -23,11 +16,12 @@ struct hr_span hr_credentials_token(const struct hr_credentials *credentials)
 
 static int find_tls(const struct hr_credentials *credentials, struct headroom_options *options)
 {
-    const char *flag = given_or(NULL, "HEADROOM_TLS");
+    const struct hr_profile *profile = credentials->profile;
+    const char *flag = hr_profile_choose(profile, NULL, "HEADROOM_TLS", NULL);
     bool is_on = credentials->tls || (flag != NULL && strcmp(flag, "0") != 0 && strcmp(flag, "false") != 0);
-    options->tls_ca = given_or(credentials->ca, "HEADROOM_TLS_CA");
-    options->tls_certificate = given_or(credentials->certificate, "HEADROOM_TLS_CERT");
-    options->tls_key = given_or(credentials->key, "HEADROOM_TLS_KEY");
+    options->tls_ca = hr_profile_choose(profile, credentials->ca, "HEADROOM_TLS_CA", profile->ca);
+    options->tls_certificate = hr_profile_choose(profile, credentials->certificate, "HEADROOM_TLS_CERT", NULL);
+    options->tls_key = hr_profile_choose(profile, credentials->key, "HEADROOM_TLS_KEY", NULL);
     if (options->tls_key != NULL && options->tls_certificate == NULL) {
         struct hr_problem problem;
         (void)hr_problem_set(&problem, "--tls-cert", "a key needs its certificate");
@@ -43,6 +37,9 @@ int hr_credentials_options(const struct hr_credentials *credentials, char token[
                            struct headroom_options *options)
 {
     struct hr_span given = hr_credentials_token(credentials);
+    if (given.bytes == 0 && credentials->profile->token_problem.what[0] != '\0') {
+        return hr_cmd_fail(&credentials->profile->token_problem);
+    }
     (void)snprintf(token, HR_CREDENTIALS_TOKEN_BYTES, "%.*s", (int)given.bytes, given.at);
     options->token = token;
     return find_tls(credentials, options);

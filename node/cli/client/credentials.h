@@ -1,10 +1,12 @@
-/* Credentials: how a command proves itself to a node, and checks the node: from its options, else the environment.
+/* Credentials: how a command proves itself to a node, and checks the node: from its options, else the environment
+ * or a profile.
  * Thread: the main one. */
 #ifndef HR_NODE_CLI_CLIENT_CREDENTIALS_H
 #define HR_NODE_CLI_CLIENT_CREDENTIALS_H
 
 #include "base/span.h"
 #include "clients/c/headroom.h"
+#include "node/cli/client/profile.h"
 #include "node/net/tls_openssl.h"
 #include "rpc/api/params.h"
 
@@ -13,6 +15,7 @@ struct hr_credentials {
     const char *token;
     const char *ca, *certificate, *key;
     bool tls;
+    const struct hr_profile *profile; /* never NULL */
 };
 
 /* Empty: there is none. */

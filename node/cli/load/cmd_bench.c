@@ -74,6 +74,8 @@ static int parse(int argc, char **argv, struct options *options)
          .max = HR_LOAD_CONNECTIONS_MAX},
         {"pipeline", "D", "requests in flight on each of them (default 1)", .number = &options->pipeline, .min = 1,
          .max = HR_LOAD_PIPELINE_MAX},
+        /* --profile would make this abbreviation ambiguous. */
+        {"p", "D", "", .number = &options->pipeline, .min = 1, .max = HR_LOAD_PIPELINE_MAX},
         {"requests", "N", "stop after N requests", .number = &options->requests, .min = 1, .max = REQUESTS_MAX},
         {"seconds", "S", "stop after S seconds (default 5)", .number = &options->seconds, .min = 1, .max = SECONDS_MAX},
         {"rate", "R",

@@ -1,6 +1,5 @@
 #include "node/config/node/config_yaml.h"
 
-#include <arpa/inet.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -739,20 +738,10 @@ const char *hr_node_config_doubt(const struct hr_node_config *config)
     return NULL;
 }
 
-static bool is_loopback(const char *host)
-{
-    struct in_addr v4;
-    struct in6_addr v6;
-    if (inet_pton(AF_INET, host, &v4) == 1) {
-        return ntohl(v4.s_addr) >> 24 == 127;
-    }
-    return inet_pton(AF_INET6, host, &v6) == 1 ? IN6_IS_ADDR_LOOPBACK(&v6) : strcmp(host, "localhost") == 0;
-}
-
 const char *hr_node_config_exposure(const struct hr_node_config *config)
 {
     if (config->tokens_file[0] != '\0' || config->door_tls[HR_DOOR_RPC].ca[0] != '\0' ||
-        is_loopback(config->listen.rpc.host)) {
+        hr_address_is_loopback(&config->listen.rpc)) {
         return NULL;
     }
     return "listen.rpc is not on loopback, and anyone who reaches it can change or delete limits; set auth.tokens_file";

@@ -12,8 +12,7 @@
 #include "node/text/file_bytes.h"
 
 #define PATH_BYTES 4096
-#define RANDOM_BYTES 32
-#define TEXT_BYTES (2 * RANDOM_BYTES + 1) /* hex digits and a newline */
+#define RANDOM_BYTES (HR_SECRET_TEXT_BYTES / 2)
 
 /* --- reading --- */
 
@@ -63,7 +62,7 @@ bool hr_secret_read(const char *path, struct hr_hash_key *ret_key, struct hr_pro
 
 /* --- creating --- */
 
-static bool make_text(char ret_text[TEXT_BYTES])
+bool hr_secret_make_text(char ret_text[HR_SECRET_TEXT_BYTES])
 {
     static const char digits[] = "0123456789abcdef";
     unsigned char random[RANDOM_BYTES];
@@ -74,7 +73,7 @@ static bool make_text(char ret_text[TEXT_BYTES])
         ret_text[2 * i] = digits[random[i] >> 4];
         ret_text[2 * i + 1] = digits[random[i] & 0xf];
     }
-    ret_text[TEXT_BYTES - 1] = '\n';
+    ret_text[HR_SECRET_TEXT_BYTES - 1] = '\n';
     explicit_bzero(random, sizeof(random));
     return true;
 }
@@ -82,8 +81,8 @@ static bool make_text(char ret_text[TEXT_BYTES])
 /* Writes and syncs a new secret. Closes fd. */
 static bool write_synced(int fd, const char *path, struct hr_problem *ret_problem)
 {
-    char text[TEXT_BYTES];
-    bool is_made = make_text(text);
+    char text[HR_SECRET_TEXT_BYTES];
+    bool is_made = hr_secret_make_text(text);
     if (!is_made) {
         (void)hr_problem_errno(ret_problem, path, "cannot get random bytes");
     }

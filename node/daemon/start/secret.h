@@ -17,6 +17,7 @@
 
 #define HR_SECRET_BYTES_MIN 16
 #define HR_SECRET_BYTES_MAX 4096
+#define HR_SECRET_TEXT_BYTES 65
 
 /* The key for a secret: its 128-bit BLAKE2b hash (RFC 7693). Pure. */
 struct hr_hash_key hr_secret_key(struct hr_span secret);
@@ -24,6 +25,9 @@ struct hr_hash_key hr_secret_key(struct hr_span secret);
 /* Reads a secret file's key. False: it cannot be read, is too short or too long, or is open to other users;
  * *ret_problem says which, and never quotes the secret. */
 HR_MUST bool hr_secret_read(const char *path, struct hr_hash_key *ret_key, struct hr_problem *ret_problem);
+
+/* Writes a new secret: 32 random bytes in hex and a newline, without a NUL. False: errno says why not. */
+HR_MUST bool hr_secret_make_text(char ret_text[HR_SECRET_TEXT_BYTES]);
 
 /* Reads the key of FOLDER/secret. If that file is missing, first creates and syncs it, with 32 random bytes in hex. If
  * several processes create it at once, all get the same key. A copy can serve as another node's secret_file. The folder

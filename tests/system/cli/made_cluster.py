@@ -1,0 +1,69 @@
+"""Real nodes that run from the folders of `headroom init`."""
+import json
+import os
+import random
+import shutil
+import subprocess
+import time
+
+import cli
+
+HEADROOMD = os.path.join(os.path.dirname(cli.HEADROOM), "headroomd")
+PORT = 17400  # below the ports that the kernel hands out
+
+
+class Case(cli.Case):
+    """Each test has loopback addresses of its own. A node runs from a copy of its folder, as on its machine."""
+
+    def setUp(self):
+        super().setUp()
+        self.network = "127.{}.{}".format(*random.SystemRandom().sample(range(1, 255), 2))
+        self.processes = {}
+
+    def hosts(self, *numbers):
+        return ",".join(f"{self.network}.{number}:{PORT}" for number in numbers)
+
+    def path(self, *parts):
+        return os.path.join(self.folder, *parts)
+
+    def read(self, *parts):
+        with open(self.path(*parts)) as file:
+            return file.read()
+
+    def replace(self, name, old, new):
+        text = self.read(name)
+        self.assertIn(old, text)
+        self.write(name, text.replace(old, new))
+
+    def start(self, *names):
+        for name in names:
+            if not os.path.exists(self.path(name)):
+                shutil.copytree(self.path("prod", "nodes", name), self.path(name))
+            with open(self.path(name, "log"), "ab") as log:
+                process = subprocess.Popen([HEADROOMD, "--config", self.path(name, "node.yaml")], stderr=log)
+            self.processes[name] = process
+            self.addCleanup(process.wait)
+            self.addCleanup(process.kill)
+
+    def kill(self, *names):
+        for name in names:
+            self.processes[name].kill()
+            self.processes[name].wait()
+
+    def at(self, name, *arguments):
+        """Runs a command as on that node. Returns what it printed."""
+        return self.run_headroom(*arguments, "--profile", f"{name}/client").stdout.decode()
+
+    def status(self, name):
+        return json.loads(self.at(name, "status", "--json") or "{}")
+
+    def until(self, ask, is_done):
+        deadline = time.monotonic() + 60
+        while not is_done(answer := ask()):
+            self.assertLess(time.monotonic(), deadline, answer)
+            time.sleep(0.1)
+        return answer
+
+    def until_ready(self, *names):
+        for name in names:
+            self.until(lambda name=name: self.status(name), lambda status: status.get("ready"))
