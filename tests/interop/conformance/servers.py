@@ -1,7 +1,6 @@
 """Forward auth and the adapters' servers behind one interface. A request is a dictionary as in the suite's data."""
 import collections
 import contextlib
-import functools
 import http.client
 import json
 import pathlib
@@ -120,32 +119,40 @@ def start(stack, names, options):
 
 
 class Sites:
-    """For each set of options a node, with forward auth and the chosen servers before it. Each is started once."""
+    """For each set of options in the groups a node, with forward auth and the chosen servers before it."""
 
-    def __init__(self, stack, limits_file):
+    def __init__(self, stack, limits_file, groups):
         self.stack, self.limits = stack, (suite.DATA / limits_file).read_text(encoding="utf-8")
         self.names = suite.chosen({"forward-auth": None, **CLIENTS})
-        self.started = functools.cache(self.start)
+        # A node takes seconds to get ready, so all start now. Servers start when they are needed.
+        self.nodes = {key: self.start_node(*json.loads(key)) for key in set(map(site_key, groups))}
+        self.sites = {}
 
     def of(self, group):
         """The site for a group of the data, and the servers that run that group."""
-        site = self.started(json.dumps(group.get("options", {})), group.get("counters", "20k"))
-        has_reference = "forward-auth" in self.names and group.get("only") != "middleware"
+        key = site_key(group)
+        if key not in self.sites:
+            self.sites[key] = self.start_site(self.nodes[key], group.get("options", {}))
+        site, has_reference = self.sites[key], "forward-auth" in self.names and group.get("only") != "middleware"
         return site, [site.reference] * has_reference + site.middleware
 
-    def start(self, text, counters):
-        options = json.loads(text)
+    def start_node(self, options, counters):
         api = {key: options[key] for key in API_KEYS if key in options}
         if "max_delay_ms" in options:
             api["max_delay"] = f"{options['max_delay_ms']}ms"
-        region = suite.new_region(self.stack, self.limits, f"api: {json.dumps(api)}\n")
-        node = region.nodes[0]
-        nodes = [region.free_address() if options.get("nodes") == ["dead"] else suite.address(node)]
-        names = [name for name in self.names if name in CLIENTS and not (name == "grpc" and "mount" in options)]
+        node = suite.new_region(self.stack, self.limits, f"api: {json.dumps(api)}\n").nodes[0]
         file = pathlib.Path(node.file)
         file.write_text(re.sub("memory: .*", f"memory: {{counters: {counters}}}", file.read_text()))
-        node.start()
+        return node.start()
+
+    def start_site(self, node, options):
+        nodes = [node.cluster.free_address() if options.get("nodes") == ["dead"] else suite.address(node)]
+        names = [name for name in self.names if name in CLIENTS and not (name == "grpc" and "mount" in options)]
         middleware = start(self.stack, names, {**options, "nodes": nodes})
         suite.cluster.until("the node is ready", lambda: suite.gateway.is_ready(node))
         return types.SimpleNamespace(node=node, middleware=middleware,
                                      reference=ForwardAuth(node, options.get("report")))
+
+
+def site_key(group):
+    return json.dumps([group.get("options", {}), group.get("counters", "20k")])

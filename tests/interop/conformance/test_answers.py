@@ -10,6 +10,8 @@ import unittest
 import servers
 import suite
 
+SCENARIOS = suite.load("answers.json")
+
 
 def is_full(node, host):
     """Sends a batch of new keys."""
@@ -20,7 +22,7 @@ def is_full(node, host):
 class Answers(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.sites = servers.Sites(cls.enterClassContext(contextlib.ExitStack()), "answers.yaml")
+        cls.sites = servers.Sites(cls.enterClassContext(contextlib.ExitStack()), "answers.yaml", SCENARIOS)
 
     def run_scenario(self, scenario):
         site, chosen = self.sites.of(scenario)
@@ -72,7 +74,7 @@ class Answers(unittest.TestCase):
             self.assertTrue(0.95 * most <= number <= most, context)
 
 
-for one in suite.load("answers.json"):
+for one in SCENARIOS:
     suite.add_test(Answers, one["name"], lambda self, one=one: self.run_scenario(one))
 
 if __name__ == "__main__":

@@ -9,6 +9,9 @@ import unittest
 import servers
 import suite
 
+GROUPS = {f"{file} {group['name']}": group for file in ("paths", "addresses", "sources", "random")
+          for group in suite.load(f"{file}.json")}
+
 
 def remaining(response):
     found = re.findall(r'"(\w+)";r=(\d+)', response.headers.get("ratelimit", ""))
@@ -32,7 +35,7 @@ def random_request(group, dice):
 class Attributes(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.sites = servers.Sites(cls.enterClassContext(contextlib.ExitStack()), "attributes.yaml")
+        cls.sites = servers.Sites(cls.enterClassContext(contextlib.ExitStack()), "attributes.yaml", GROUPS.values())
 
     def run_cases(self, group):
         site, chosen = self.sites.of(group)
@@ -81,10 +84,9 @@ class Attributes(unittest.TestCase):
         return True
 
 
-for file in "paths", "addresses", "sources", "random":
-    run = Attributes.run_random if file == "random" else Attributes.run_cases
-    for one in suite.load(f"{file}.json"):
-        suite.add_test(Attributes, f"{file} {one['name']}", lambda self, run=run, one=one: run(self, one))
+for title, one in GROUPS.items():
+    run = Attributes.run_cases if "cases" in one else Attributes.run_random
+    suite.add_test(Attributes, title, lambda self, run=run, one=one: run(self, one))
 
 if __name__ == "__main__":
     suite.main()
