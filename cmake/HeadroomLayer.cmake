@@ -1,9 +1,9 @@
 # headroom_layer(NAME [PURE] [FOLDERS folder...] [SOURCES file...] [USES layer-or-library...])
 #
-# Declares one folder of the table in docs/internals/architecture.md as the static library hr_NAME. USES names the layers below
-# it and outside libraries; a layer that is not declared yet is an error, so circles cannot be built. A PURE layer is
-# listed in HEADROOM_PURE_LAYERS: tests/lint/check_purity.sh holds its symbols against a deny-list. FOLDERS adds every
-# C file of those folders except *_main.c.
+# Declares one folder of the table in docs/internals/architecture.md as the static library hr_NAME. USES names the
+# layers below it and outside libraries; a layer that is not declared yet is an error, so circles cannot be built. A
+# PURE layer is listed in HEADROOM_PURE_LAYERS: tests/lint/check_purity.sh holds its symbols against a deny-list.
+# FOLDERS adds every C file of those folders except *_main.c.
 function(headroom_layer name)
   cmake_parse_arguments(arg "PURE" "" "FOLDERS;SOURCES;USES" ${ARGN})
   foreach(folder IN LISTS arg_FOLDERS)

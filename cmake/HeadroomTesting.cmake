@@ -10,7 +10,8 @@ if(NOT DEFINED BUILD_TESTING)
 endif()
 include(CTest)
 
-# headroom_label(LABEL test...): adds a label to tests of the current folder. docs/internals/testing.md says what each one means.
+# headroom_label(LABEL test...): adds a label to tests of the current folder.
+# docs/internals/testing.md says what each one means.
 function(headroom_label label)
   set_property(TEST ${ARGN} APPEND PROPERTY LABELS ${label})
 endfunction()

@@ -1,7 +1,7 @@
 #!/bin/sh
 # cap_schedules.sh STRICT-SIM COUNT [FIRST-SEED [JOBS]]: so many random fault schedules of one global cap over 2 to 8
-# regions (docs/guides/global-limits.md), in JOBS processes at a low priority. Prints those that break an invariant; a schedule
-# is run again by `STRICT-SIM seed rate|quota SEED`. Exit status: 0 none did.
+# regions (docs/guides/global-limits.md), in JOBS processes at a low priority. Prints those that break an invariant;
+# a schedule is run again by `STRICT-SIM seed rate|quota SEED`. Exit status: 0 none did.
 set -eu
 [ $# -ge 2 ] || {
     sed -n '2,4s/^# //p' "$0" >&2

@@ -114,7 +114,8 @@ has() {
 # example PYTHON: the client that docs/reference/rpc.md shows.
 example() {
     ran=1
-    sed -n '/^```python$/,/^```$/{/^```/!p}' "$here/../../docs/reference/rpc.md" | sed "s/7400/$port/" >"$folder/example.py"
+    sed -n '/^```python$/,/^```$/{/^```/!p}' "$here/../../docs/reference/rpc.md" |
+        sed "s/7400/$port/" >"$folder/example.py"
     if quietly 20 "$1" "$folder/example.py" && grep -q "'allowed': True" "$folder/quietly.log"; then
         echo "interop: docs/reference/rpc.md ok"
     else

@@ -15,8 +15,8 @@ export LC_ALL=C.UTF-8
 # Each has a bounded, reentrant or exact replacement: snprintf, memcpy, strtok_r, strtoull, hr_rng, a `now` parameter.
 banned='strcpy|strcat|sprintf|vsprintf|strncpy|strtok|gets|atoi|rand|time|localtime|gmtime|alloca'
 
-# Words that the glossary of docs/internals/architecture.md replaces. The second list has ordinary meanings too, so it is banned
-# only in the folders of the protocols. Released names keep these words, in strings and in `backquotes`.
+# Words that the glossary of docs/internals/architecture.md replaces. The second list has ordinary meanings too, so
+# it is banned only in the folders of the protocols. Released names keep these words, in strings and in `backquotes`.
 retired='tenure|charter|seat|lineage|pulse|stake|crew|errand|takings|stencil|image|spot|lane|(?<!half.)life|lives'
 retired="$retired|fact|units.ahead|giver|parcel|zombie|relief|bereft|restless|pricer|virgin"
 retired_in_protocols='letter|lead|home|(?<!-)way|word|settle|price|course|peace'

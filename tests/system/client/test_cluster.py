@@ -74,7 +74,8 @@ class Faults(app.Case):
     def test_a_crash(self):
         node = self.start()[0]
         counts, excess = self.under_load(node.kill, self.region.settle)
-        self.assertLessEqual(max(excess.values()), counts["threads"])  # those in flight: see docs/reference/guarantees.md
+        # Calls in flight may be charged twice: see docs/internals/bounds.md, "Retries".
+        self.assertLessEqual(max(excess.values()), counts["threads"])
 
     def test_a_stall(self):
         node = self.start()[0]

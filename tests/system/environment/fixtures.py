@@ -15,7 +15,7 @@ def openssl(folder, arguments):
 
 
 def certify(folder, name, key=ECDSA, usage=None, ca="ca"):
-    """Writes NAME.pem and NAME.key as docs/reference/node-file.md does, and the CA if it is new."""
+    """Writes NAME.pem and NAME.key as docs/operate/security.md does, and the CA if it is new."""
     if not Path(folder, f"{ca}.pem").exists():
         openssl(folder, f"req -x509 -newkey rsa:2048 -nodes -days 2 -subj /CN={ca} -keyout {ca}.key -out {ca}.pem")
     extension = f"-addext extendedKeyUsage={usage}" if usage else ""

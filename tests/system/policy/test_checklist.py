@@ -1,4 +1,4 @@
-"""Each command of docs/operate/checklist.md works on a real region, and takes its limit through the stages that it names."""
+"""Each command of docs/operate/checklist.md works on a real region, and takes its limit through the stages."""
 import os
 import pathlib
 import re
