@@ -1,0 +1,203 @@
+// Package headroomgrpc limits the calls of a gRPC server.
+//
+// A call is checked as Headroom's forward auth would check it at a gateway: its "method" is POST, its "path" the full
+// method name, its "host" the authority, and its "api_key" the metadata x-api-key. A refusal is ResourceExhausted for a
+// limit, PermissionDenied for a rule, InvalidArgument if the call cannot be checked, and Unavailable if the client fails
+// closed. The RateLimit headers and Retry-After are sent as header metadata, or with a refusal as trailer metadata.
+package headroomgrpc
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+
+	"headroom.example/headroom"
+	"headroom.example/headroom/internal/gate"
+)
+
+// Config configures a [Limiter]. Its zero value has the defaults of forward auth.
+type Config struct {
+	// Attributes adds attributes, or gives a default one other sources. The first source that has a value counts.
+	Attributes map[string][]Source
+
+	// Identify returns more attributes, or false to leave the call unchecked, as for health checks. An empty value stands
+	// for an absent attribute.
+	Identify func(ctx context.Context, fullMethod string) (attrs headroom.Attributes, check bool)
+
+	// TrustedProxies are the addresses, networks, "loopback" and "private" whose x-forwarded-for is believed. With nil, a
+	// peer on loopback or a private network is believed for the last entry. So set an empty list, []string{}, if clients
+	// come from such a network without a proxy, or through a balancer that only rewrites their source address: otherwise
+	// they can choose their "ip".
+	TrustedProxies []string
+
+	// MaxDelay is the longest wait for a leaky bucket. A call that would wait longer is denied. The default is 5 s.
+	MaxDelay time.Duration
+
+	// XRateLimitHeaders also sends x-ratelimit-limit, -remaining and -reset.
+	XRateLimitHeaders bool
+
+	// Report tells breakers and penalties how each admitted call ended, as the HTTP status of its code. A panic counts as
+	// 500. A caller that cancels, or whose own deadline passes, causes no failure.
+	Report bool
+
+	// Logger gets the causes that callers are not told. The default is slog.Default.
+	Logger *slog.Logger
+}
+
+// A Source is a place in a call that may hold an attribute. A call with two different values in one is refused.
+type Source = gate.Source
+
+// Metadata reads the metadata with this key.
+func Metadata(key string) Source { return gate.Header(key) }
+
+// Bearer reads the token of "authorization: Bearer TOKEN".
+func Bearer() Source { return gate.Bearer() }
+
+// FromContext returns the decision that has admitted the call with this context.
+func FromContext(ctx context.Context) (headroom.Decision, bool) { return gate.FromContext(ctx) }
+
+// A Limiter has the interceptors. They hold and renew a call's concurrency slots until its handler ends.
+type Limiter struct {
+	gate     *gate.Gate
+	identify func(context.Context, string) (headroom.Attributes, bool)
+}
+
+// New returns a limiter. It fails only for a bad configuration.
+func New(client *headroom.Client, cfg Config) (*Limiter, error) {
+	g, err := gate.New(client, gate.Config{
+		Attributes:        cfg.Attributes,
+		TrustedProxies:    cfg.TrustedProxies,
+		MaxDelay:          cfg.MaxDelay,
+		XRateLimitHeaders: cfg.XRateLimitHeaders,
+		Report:            cfg.Report,
+		Logger:            cfg.Logger,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &Limiter{g, cfg.Identify}, nil
+}
+
+// Unary is a [grpc.UnaryServerInterceptor].
+func (l *Limiter) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+	var reply any
+	err := l.serve(ctx, info.FullMethod, func(ctx context.Context) (err error) {
+		reply, err = next(ctx, req)
+		return err
+	})
+	return reply, err
+}
+
+// Stream is a [grpc.StreamServerInterceptor]. It checks a stream once, when it is opened.
+func (l *Limiter) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
+	return l.serve(stream.Context(), info.FullMethod, func(ctx context.Context) error {
+		return next(srv, streamWithContext{stream, ctx})
+	})
+}
+
+type streamWithContext struct {
+	grpc.ServerStream
+	ctx context.Context
+}
+
+func (s streamWithContext) Context() context.Context { return s.ctx }
+
+func (l *Limiter) serve(ctx context.Context, fullMethod string, next func(context.Context) error) error {
+	request := requestOf(ctx, fullMethod)
+	if l.identify != nil {
+		var check bool
+		if request.More, check = l.identify(ctx, fullMethod); !check {
+			return next(ctx)
+		}
+	}
+	pass, refusal := l.gate.Admit(ctx, request)
+	if refusal != nil {
+		if ctx.Err() != nil {
+			return status.FromContextError(ctx.Err()).Err()
+		}
+		grpc.SetTrailer(ctx, metadataOf(refusal.Header))
+		return status.Error(refusalCodes[refusal.Status], refusal.Detail)
+	}
+	outcome := http.StatusInternalServerError // Stays after a panic.
+	defer func() {
+		pass.Release()
+		if outcome != 0 {
+			pass.Report(outcome)
+		}
+	}()
+	grpc.SetHeader(ctx, metadataOf(pass.Header))
+	err := next(pass.NewContext(ctx))
+	outcome = outcomeOf(ctx, err)
+	return err
+}
+
+func requestOf(ctx context.Context, fullMethod string) *gate.Request {
+	md, _ := metadata.FromIncomingContext(ctx)
+	r := &gate.Request{Method: http.MethodPost, Path: fullMethod, Header: md}
+	if authority := md[":authority"]; len(authority) > 0 {
+		r.Host = authority[0]
+	}
+	if p, ok := peer.FromContext(ctx); ok && p.Addr != nil {
+		r.Peer = p.Addr.String()
+	}
+	return r
+}
+
+func metadataOf(h http.Header) metadata.MD {
+	md := metadata.MD{}
+	for name, values := range h {
+		md.Set(name, values...)
+	}
+	return md
+}
+
+// outcomeOf returns 0 if there is none. Callers choose their deadline, and must not be able to open a breaker with it.
+func outcomeOf(ctx context.Context, err error) int {
+	s, ok := status.FromError(err)
+	if !ok {
+		s = status.FromContextError(err)
+	}
+	outcome := cmp.Or(httpStatuses[s.Code()], http.StatusInternalServerError)
+	deadline, hasDeadline := ctx.Deadline()
+	callerIsGone := ctx.Err() != nil || hasDeadline && !time.Now().Before(deadline)
+	if callerIsGone && (outcome == headroom.StatusTimeout || outcome >= statusCanceled) {
+		return 0
+	}
+	return outcome
+}
+
+const statusCanceled = 499
+
+// httpStatuses follows google/rpc/code.proto. The codes that are missing are 500.
+var httpStatuses = map[codes.Code]int{
+	codes.OK:                 http.StatusOK,
+	codes.Canceled:           statusCanceled,
+	codes.InvalidArgument:    http.StatusBadRequest,
+	codes.DeadlineExceeded:   headroom.StatusTimeout,
+	codes.NotFound:           http.StatusNotFound,
+	codes.AlreadyExists:      http.StatusConflict,
+	codes.PermissionDenied:   http.StatusForbidden,
+	codes.ResourceExhausted:  http.StatusTooManyRequests,
+	codes.FailedPrecondition: http.StatusBadRequest,
+	codes.Aborted:            http.StatusConflict,
+	codes.OutOfRange:         http.StatusBadRequest,
+	codes.Unimplemented:      http.StatusNotImplemented,
+	codes.Unavailable:        http.StatusServiceUnavailable,
+	codes.Unauthenticated:    http.StatusUnauthorized,
+}
+
+var refusalCodes = map[int]codes.Code{
+	http.StatusTooManyRequests:     codes.ResourceExhausted,
+	http.StatusForbidden:           codes.PermissionDenied,
+	http.StatusBadRequest:          codes.InvalidArgument,
+	http.StatusServiceUnavailable:  codes.Unavailable,
+	http.StatusInternalServerError: codes.Internal,
+}

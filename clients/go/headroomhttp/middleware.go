@@ -1,0 +1,145 @@
+// Package headroomhttp limits the requests of a net/http server.
+//
+// Each request is checked with the attributes "ip", "method", "path", "host" and "api_key". Their values, the RateLimit
+// headers and the answers 429, 403, 400 and 503 are those of Headroom's forward auth, so one limits file serves both.
+package headroomhttp
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"headroom.example/headroom"
+	"headroom.example/headroom/internal/gate"
+)
+
+// Config configures [Middleware]. Its zero value has the defaults of forward auth.
+type Config struct {
+	// Attributes adds attributes, or gives a default one other sources. The first source that has a value counts, so list
+	// only those that the application reads, in its order. An empty list reads nothing.
+	Attributes map[string][]Source
+
+	// Identify returns more attributes, such as the plan of the signed-in user, or false to leave the request unchecked.
+	// An empty value stands for an absent attribute.
+	Identify func(*http.Request) (attrs headroom.Attributes, check bool)
+
+	// TrustedProxies are the addresses, networks, "loopback" and "private" whose X-Forwarded-For is believed. With nil, a
+	// peer on loopback or a private network is believed for the last entry. So set an empty list, []string{}, if clients
+	// come from such a network without a proxy, or through a balancer that only rewrites their source address: otherwise
+	// they can choose their "ip".
+	TrustedProxies []string
+
+	// MaxDelay is the longest wait for a leaky bucket. A request that would wait longer is denied. The default is 5 s.
+	MaxDelay time.Duration
+
+	// XRateLimitHeaders also sends X-RateLimit-Limit, -Remaining and -Reset.
+	XRateLimitHeaders bool
+
+	// Report tells breakers and penalties the status of each admitted request. A panic counts as 500, and a handler that
+	// has not answered by the deadline of its context as a timeout. An end user who hangs up causes no failure.
+	Report bool
+
+	// Logger gets the causes that end users are not told. The default is slog.Default.
+	Logger *slog.Logger
+}
+
+// A Source is a place in a request that may hold an attribute. Two different values in one source get 400.
+type Source = gate.Source
+
+// Header reads the header of this name.
+func Header(name string) Source { return gate.Header(name) }
+
+// Query reads the query parameter of this name.
+func Query(name string) Source { return gate.Query(name) }
+
+// Cookie reads the cookie of this name.
+func Cookie(name string) Source { return gate.Cookie(name) }
+
+// Bearer reads the token of "Authorization: Bearer TOKEN".
+func Bearer() Source { return gate.Bearer() }
+
+// Middleware returns a middleware that passes only admitted requests on. It fails only for a bad configuration.
+//
+// The attribute "path" is that of the request's URL, which the next handler routes on: inside [http.StripPrefix] it
+// lacks the prefix. Concurrency slots are held and renewed until the response is complete, the handler panics, or a
+// connection that it has hijacked is closed.
+func Middleware(client *headroom.Client, cfg Config) (func(http.Handler) http.Handler, error) {
+	g, err := gate.New(client, gate.Config{
+		Attributes:        cfg.Attributes,
+		TrustedProxies:    cfg.TrustedProxies,
+		MaxDelay:          cfg.MaxDelay,
+		XRateLimitHeaders: cfg.XRateLimitHeaders,
+		Report:            cfg.Report,
+		Logger:            cfg.Logger,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return func(next http.Handler) http.Handler { return &handler{cfg, g, next} }, nil
+}
+
+// FromContext returns the decision that has admitted the request with this context.
+func FromContext(ctx context.Context) (headroom.Decision, bool) { return gate.FromContext(ctx) }
+
+// AddHeaders adds RateLimit, RateLimit-Policy and Retry-After to h, for a handler that makes its own check.
+func AddHeaders(h http.Header, d headroom.Decision) { addAll(h, gate.Headers(d, false)) }
+
+type handler struct {
+	cfg  Config
+	gate *gate.Gate
+	next http.Handler
+}
+
+func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	request := gate.Request{
+		Method: r.Method, Host: r.Host, Path: writtenPath(r.URL), Query: r.URL.RawQuery, Peer: r.RemoteAddr, Header: r.Header,
+	}
+	if h.cfg.Identify != nil {
+		var check bool
+		if request.More, check = h.cfg.Identify(r); !check {
+			h.next.ServeHTTP(w, r)
+			return
+		}
+	}
+	if strings.Contains(request.Path, "#") || strings.Contains(request.Query, "#") {
+		// HTTP forbids it. Package http takes it for a letter and forward auth for the end, so no reading is safe.
+		http.Error(w, "400 Bad Request: the target has a fragment", http.StatusBadRequest)
+		return
+	}
+	pass, refusal := h.gate.Admit(r.Context(), &request)
+	if refusal != nil {
+		addAll(w.Header(), refusal.Header)
+		w.Header().Set("Content-Type", "application/problem+json")
+		w.WriteHeader(refusal.Status)
+		json.NewEncoder(w).Encode(refusal)
+		return
+	}
+	addAll(w.Header(), pass.Header)
+	r = r.WithContext(pass.NewContext(r.Context()))
+	if pass.HoldsSlots() || h.cfg.Report {
+		watch(h.next, w, r, pass)
+	} else {
+		h.next.ServeHTTP(w, r)
+	}
+}
+
+// writtenPath returns the path as the end user has escaped it. EscapedPath alone decodes a %2F if the path also has a
+// byte that should have been escaped.
+func writtenPath(u *url.URL) string {
+	if u.RawPath != "" {
+		if path, err := url.PathUnescape(u.RawPath); err == nil && path == u.Path {
+			return u.RawPath
+		}
+	}
+	return u.EscapedPath()
+}
+
+func addAll(to, from http.Header) {
+	for name, values := range from {
+		to[name] = append(to[name], values...)
+	}
+}

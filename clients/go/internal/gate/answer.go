@@ -1,0 +1,140 @@
+package gate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"math/bits"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"headroom.example/headroom"
+)
+
+const (
+	maxPolicies     = 8
+	maxFieldInteger = 999_999_999_999_999 // RFC 9651, 3.3.1
+	retryAfterFull  = 5 * time.Second
+)
+
+// A Refusal is an RFC 9457 problem, with its response headers.
+type Refusal struct {
+	Type         string          `json:"type"`
+	Title        string          `json:"title"`
+	Status       int             `json:"status"`
+	Detail       string          `json:"detail"`
+	Code         headroom.Code   `json:"code,omitempty"`
+	DecidedBy    *string         `json:"decided_by,omitempty"`
+	Reason       headroom.Reason `json:"reason,omitempty"`
+	RetryAfterMS *int64          `json:"retry_after_ms,omitempty"`
+
+	Header http.Header `json:"-"`
+}
+
+func problem(status int, code headroom.Code, detail string) *Refusal {
+	return &Refusal{Type: "about:blank", Title: http.StatusText(status), Status: status, Code: code, Detail: detail}
+}
+
+func invalid(message string) error {
+	return &headroom.Error{Code: headroom.CodeInvalidArgument, Message: message}
+}
+
+// refusal shows the end user no cause that names the nodes.
+func (g *Gate) refusal(err error) *Refusal {
+	var denied *headroom.DeniedError
+	var failed *headroom.Error
+	switch {
+	case errors.As(err, &denied) && denied.Decision.Failure == nil:
+		return g.denial(denied.Decision)
+	case errors.As(err, &failed) && failed.Code == headroom.CodeInvalidArgument:
+		return problem(http.StatusBadRequest, failed.Code, failed.Message)
+	case failed != nil && failed.Code == headroom.CodeResourceExhausted:
+		return g.denial(headroom.Decision{Reason: headroom.ReasonFull, RetryAfter: retryAfterFull})
+	case failed != nil && !errors.Is(err, headroom.ErrUnavailable):
+		g.log.Warn("cannot check a request", err)
+		return problem(http.StatusInternalServerError, headroom.CodeInternal, "the rate limiter refuses this server")
+	case denied == nil && !errors.Is(err, context.Canceled):
+		g.log.Warn("cannot check a request", err)
+	}
+	r := problem(http.StatusServiceUnavailable, headroom.CodeUnavailable, "the rate limiter cannot decide now")
+	r.Header = http.Header{"Retry-After": {"1"}}
+	return r
+}
+
+func (g *Gate) denial(d headroom.Decision) *Refusal {
+	r := problem(http.StatusTooManyRequests, "", "over the limit "+d.DecidedBy)
+	switch d.Reason {
+	case headroom.ReasonRule:
+		r = problem(http.StatusForbidden, "", "denied by the rule "+d.DecidedBy)
+	case headroom.ReasonFull:
+		r.Detail = "the rate limiter has no room for this request"
+	}
+	retryAfter := d.RetryAfter.Milliseconds()
+	r.DecidedBy, r.Reason, r.RetryAfterMS = &d.DecidedBy, d.Reason, &retryAfter
+	r.Header = Headers(d, g.cfg.XRateLimitHeaders)
+	return r
+}
+
+// Headers returns a decision's response headers (draft-ietf-httpapi-ratelimit-headers), in Go's canonical spelling.
+func Headers(d headroom.Decision, xRateLimit bool) http.Header {
+	h := http.Header{}
+	if !d.Allowed && d.RetryAfter > 0 {
+		h["Retry-After"] = []string{itoa(seconds(d.RetryAfter))}
+	}
+	limits := slices.DeleteFunc(slices.Clone(d.Limits), func(l headroom.Limit) bool { return l.Shadow || l.Hidden })
+	if len(limits) == 0 {
+		return h
+	}
+	slices.SortStableFunc(limits, func(a, b headroom.Limit) int { return cmp.Compare(slack(a), slack(b)) })
+	var policy, state, comma string
+	for _, l := range limits[:min(len(limits), maxPolicies)] {
+		window := `;qu="concurrent-requests"`
+		if l.Window > 0 {
+			window = ";w=" + itoa(seconds(l.Window))
+		}
+		policy += comma + `"` + l.Name + `";q=` + itoa(min(l.Limit, maxFieldInteger)) + window // No name needs an escape.
+		state += comma + `"` + l.Name + `";r=` + itoa(min(l.Remaining, maxFieldInteger)) + ";t=" + itoa(moreIn(l))
+		comma = ", "
+	}
+	h["Ratelimit-Policy"], h["Ratelimit"] = []string{policy}, []string{state}
+	if xRateLimit {
+		h["X-Ratelimit-Limit"] = []string{itoa(limits[0].Limit)}
+		h["X-Ratelimit-Remaining"] = []string{itoa(limits[0].Remaining)}
+		h["X-Ratelimit-Reset"] = []string{itoa(resetIn(limits[0]))}
+	}
+	return h
+}
+
+// slack orders limits: those that deny by their wait, the longest first, and then the others by what remains.
+func slack(l headroom.Limit) int64 {
+	if l.Allowed {
+		return l.Remaining
+	}
+	return math.MinInt64/2 - resetIn(l)
+}
+
+// resetIn tells, for a limit that denies, when a retry fits, so that it agrees with Retry-After.
+func resetIn(l headroom.Limit) int64 {
+	if !l.Allowed && l.RetryAfter > 0 {
+		return seconds(l.RetryAfter)
+	}
+	return seconds(l.ResetAfter)
+}
+
+// moreIn is the draft's "t". A bucket gains its next unit long before it is whole.
+func moreIn(l headroom.Limit) int64 {
+	if !l.Allowed || !l.Refills || l.Window <= 0 || l.ResetAfter <= 0 || l.Remaining < 0 || l.Remaining >= l.Limit {
+		return resetIn(l)
+	}
+	high, low := bits.Mul64(uint64(l.Limit-l.Remaining-1), uint64(l.Window.Milliseconds()))
+	laterMillis, _ := bits.Div64(high, low, uint64(l.Limit))
+	return seconds(max(l.ResetAfter-time.Duration(laterMillis)*time.Millisecond, time.Millisecond))
+}
+
+// seconds rounds up.
+func seconds(d time.Duration) int64 { return int64((max(d, 0) + time.Second - 1) / time.Second) }
+
+func itoa(n int64) string { return strconv.FormatInt(n, 10) }
