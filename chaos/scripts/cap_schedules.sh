@@ -1,6 +1,6 @@
 #!/bin/sh
 # cap_schedules.sh STRICT-SIM COUNT [FIRST-SEED [JOBS]]: so many random fault schedules of one global cap over 2 to 8
-# regions (docs/guides/global-limits.md), in JOBS processes at a low priority. Prints those that break an invariant;
+# regions (docs/internals/caps.md), in JOBS processes at a low priority. Prints those that break an invariant;
 # a schedule is run again by `STRICT-SIM seed rate|quota SEED`. Exit status: 0 none did.
 set -eu
 [ $# -ge 2 ] || {

@@ -1,7 +1,7 @@
 /* History: what each algorithm promises, computed the slow way from a list of all admissions, for tests.
  *
  * Nothing here is shared with the engine but the calendar: sums over the whole past, straight from the definitions of
- * docs/reference/limits-file.md. A run drives a counter and the history side by side through random requests and
+ * docs/internals/algorithms.md. A run drives a counter and the history side by side through random requests and
  * compares every number.
  */
 #ifndef HR_TESTS_LIB_HISTORY_H

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Holds `headroom replay` against a model of borrow_from and max_wait_ms, over random buckets and requests.
 
-The model is written from docs/guides/plans-and-usage.md, on the buckets of model.py. Apart from it, the times at which
+The model is written from docs/internals/algorithms.md, on the buckets of model.py. Apart from it, the times at which
 the delayed calls are made must conform to every bucket that does not borrow, and so must those of the other calls.
 
 The same seed gives the same episodes. Exit 0: all answers as wanted. 1: not; the first difference is printed.

@@ -5,7 +5,7 @@
 #include "limiter/override/overrides.h"
 #include "rpc/msgpack/pack_msgpack.h"
 
-/* Packs a current entry as a map (docs/guides/plans-and-usage.md). */
+/* Packs a current entry as a map (docs/internals/customers.md). */
 void hr_override_pack(const struct hr_limiter *limiter, const struct hr_override_entry *entry, struct hr_wall now,
                       struct hr_packer *out);
 

@@ -1,4 +1,4 @@
-/* Requests: one line of a requests file (docs/guides/test-and-roll-out.md) to an op. An unknown or repeated key, a
+/* Requests: one line of a requests file (docs/internals/replay.md) to an op. An unknown or repeated key, a
  * wrong type or a value out of its bounds is a problem in words; nothing half-read is ever returned.
  *
  * Thread: each decoder belongs to one. Memory: one block from the heap at the start, then none: whatever a line holds

@@ -143,7 +143,7 @@ per-ip                      1           3  ip=192.0.2.1
         table = result.stdout.decode()
         self.assertEqual((result.returncode, len(table.splitlines())), (0, 4))
         with open(os.path.join(cli.SOURCE, "docs/guides/test-and-roll-out.md")) as file:
-            self.assertIn("".join(f"    {line}\n" for line in table.splitlines()), file.read())
+            self.assertIn(f"\n{table}", file.read())
 
 
 if __name__ == "__main__":
