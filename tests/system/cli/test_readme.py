@@ -1,65 +1,118 @@
-"""What README.md shows in its `console` blocks is run, and must print what stands there, but for numbers and names of
-temporary files."""
+"""The commands in the `console` blocks of the README, the quickstart and the guides run as printed, and print what is
+shown, but for times, ports and temporary names. A line `...` stands for any lines."""
 import os
+import pathlib
 import re
+import shlex
+import shutil
 import subprocess
-import unittest
+import time
 
 import cli
 
-API, ANY_PORT = "127.0.0.1:7403", "127.0.0.1:0"
+SOURCE = pathlib.Path(cli.SOURCE)
+BUILD = os.path.dirname(cli.HEADROOM)
+ADDRESS = r"127\.0\.\d\.1:\d+"
+# Ports, process ids, folders, waits, and the node that happens to own a counter.
+VARYING = (ADDRESS + r"(?: \d+$)?|\S*headroom-dev-\w+|\b[\d.]+(?:ms|[smhd])(?: \d+[smh])?\b|(?<=;t=)\d+"
+           r"|(?<=Retry-After: )\d+|(?<=answered by us-)\d")
+WAIT_S = 60
 
 
-def shown():
-    """Each command of README.md with the lines that it prints."""
-    with open(os.path.join(cli.SOURCE, "README.md"), encoding="utf-8") as file:
-        blocks = re.findall(r"```console\n(.*?)```", file.read(), re.DOTALL)
-    commands = []
-    for line in "".join(blocks).splitlines():
-        if line.startswith("$ "):
-            commands.append((line[2:].replace("build/release/", os.path.dirname(cli.HEADROOM) + "/"), []))
-        else:
-            commands[-1][1].append(line)
-    return commands
+def steps(page):
+    """Each command of a page, with the lines that it prints. A block that begins with `# NAME` is a file to write."""
+    found = []
+    for kind, block in re.findall(r"```(\w+)\n(.*?)```", (SOURCE / page).read_text(encoding="utf-8"), re.DOTALL):
+        if kind == "console":
+            found += [(command, lines.splitlines())
+                      for command, lines in re.findall(r"(?m)^\$ (.*)\n((?:(?!\$ ).*\n)*)", block)]
+        elif name := re.match(r"# (\S+)\n", block):
+            found.append((f"printf %s {shlex.quote(block)} >{name[1]}", []))
+    return found
 
 
-def masked(lines):
-    """Without what differs from run to run, and the widths that follow from it."""
-    return [re.sub(r"headroom-dev-\w+|\d+(\.\d+)?(ms|s)?", "#", " ".join(line.split())) for line in lines]
+def masked(line):
+    return re.sub(VARYING, "#", " ".join(line.split()))
 
 
-class Readme(unittest.TestCase):
+def matches(printed, shown):
+    pattern = "".join("(?:.*\n)*" if line == "..." else re.escape(masked(line)) + "\n" for line in shown)
+    return re.fullmatch(pattern, "".join(masked(line) + "\n" for line in printed))
+
+
+class Pages(cli.Case):
+    """Runs in a copy of what the pages use of the source tree, after a build."""
+
     def setUp(self):
-        self.environment = dict(os.environ)
+        super().setUp()
+        shutil.copytree(SOURCE / "docs/examples", f"{self.folder}/docs/examples")
+        os.mkdir(f"{self.folder}/build")
+        os.symlink(BUILD, f"{self.folder}/build/demo")
+        self.environment = {**os.environ, "TMPDIR": self.folder}
+        self.setup = ""  # the commands so far that change the shell itself
+        self.addresses = {}  # the real address for each one on the page
+        self.server = None
+        self.addCleanup(self.stop)
 
-    def starts(self, command, lines):
-        """A node: it prints so much, and then serves all commands after it."""
-        command = command.replace(API, ANY_PORT)
-        node = subprocess.Popen(["sh", "-c", f"exec {command} --rpc {ANY_PORT}"], cwd=cli.SOURCE, text=True,
-                                stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
-        self.addCleanup(node.stdout.close)
-        self.addCleanup(node.wait)
-        self.addCleanup(node.terminate)
-        printed = [node.stdout.readline() for _ in lines]
-        self.assertEqual(masked(printed), masked(lines))
-        self.environment["HEADROOM_NODE"] = re.search(r"rpc (\S+),", printed[0])[1]
-        self.api = re.search(r"api http://(\S+),", printed[0])[1]
+    def stop(self):
+        if self.server:
+            self.server.terminate()
+            self.server.communicate(timeout=WAIT_S)
+            self.server = None
 
-    def prints(self, commands):
-        """Do they print what is shown?"""
-        for command, lines in commands:
-            result = subprocess.run(["sh", "-c", command.replace(API, self.api)], cwd=cli.SOURCE, text=True,
-                                    env=self.environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=120,
-                                    check=False)
-            if masked(result.stdout.splitlines()) != masked(lines):
-                return f"{command}\n{result.stdout}"
-        return None
+    def start(self, command, shown):
+        """Starts a node or a cluster in place of the last one. Tests run side by side, so a node takes free ports."""
+        self.stop()
+        if "headroomd" in command:
+            command = re.sub(ADDRESS, "127.0.0.1:0", command) + " --rpc 127.0.0.1:0"
+        self.server = subprocess.Popen(["sh", "-c", f"{self.setup}exec {command}"], cwd=self.folder, text=True,
+                                       env=self.environment, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+        printed = []
+        for line in self.server.stdout:
+            printed.append(line)
+            if "Ctrl-C" in line:
+                break
+        self.assertTrue(matches(printed, shown), "".join(printed))
+        for line in shown:
+            real = next((other for other in printed if masked(other) == masked(line)), "")
+            self.addresses.update(zip(re.findall(ADDRESS, line), re.findall(ADDRESS, real), strict=True))
+        self.environment["HEADROOM_NODE"] = re.search(ADDRESS, "".join(printed))[0]
 
-    def test_each_command_prints_what_is_shown(self):
-        commands = shown()
-        node = next(i for i, (command, _) in enumerate(commands) if "headroomd" in command)
-        self.starts(*commands.pop(node))
-        self.assertIsNone(self.prints(commands))
+    def expect(self, command, shown):
+        """A command that only reads is repeated until the other region's report has arrived."""
+        end = time.monotonic() + (WAIT_S if re.match(r"headroom (peek|usage) ", command) else 0)
+        command = re.sub(ADDRESS, lambda address: self.addresses[address[0]], command)
+        while True:
+            printed = subprocess.run(["sh", "-c", self.setup + command], cwd=self.folder, text=True,
+                                     env=self.environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                                     timeout=120, check=False).stdout
+            if matches(printed.splitlines(), shown):
+                return
+            self.assertLess(time.monotonic(), end, f"{command}\n{printed}")
+            time.sleep(0.05)
+
+    def follow(self, page):
+        """Runs a page from top to bottom, and returns the number of its steps."""
+        for command, shown in steps(page):
+            if re.search(r"headroomd |headroom local --", command):
+                self.start(command, shown)
+            else:
+                self.expect(command, shown)
+            if re.search(r"\b(export|cd) ", command):
+                self.setup += command + "\n"
+        return len(steps(page))
+
+    def test_the_readme(self):
+        self.assertGreaterEqual(self.follow("README.md"), 3)
+        self.assertIn((SOURCE / "docs/examples/first/limits.yaml").read_text(), (SOURCE / "README.md").read_text())
+
+    def test_the_quickstart(self):
+        self.assertGreaterEqual(self.follow("docs/quickstart.md"), 17)
+
+    def test_the_pages_that_need_no_node(self):
+        self.setup = 'export PATH="$PWD/build/demo:$PATH"; cd docs/examples\n'
+        self.assertGreaterEqual(self.follow("docs/guides/test-and-roll-out.md"), 5)
+        self.assertGreaterEqual(self.follow("docs/examples/README.md"), 2)
 
 
 if __name__ == "__main__":
