@@ -1,0 +1,44 @@
+import type { FastifyPluginAsync, FastifyReply, FastifyRequest } from "fastify";
+import type { Decision } from "./decision.js";
+import { Middleware, type MiddlewareOptions } from "./http/middleware.js";
+import { below, pathOf } from "./http/path.js";
+
+declare module "fastify" {
+  interface FastifyRequest {
+    headroom?: Decision;
+  }
+}
+
+export interface FastifyOptions extends MiddlewareOptions<FastifyRequest> {
+  /** A later hook lets `identify` see what authentication or the body's parser has found. Default: "onRequest". */
+  hook?: "onRequest" | "preValidation" | "preHandler";
+}
+
+/** A plugin for Fastify, which checks each request of its context and answers as forward auth does. */
+// eslint-disable-next-line @typescript-eslint/require-await -- Fastify reports the errors of an async plugin.
+export const headroom: FastifyPluginAsync<FastifyOptions> = async (app, { hook = "onRequest", ...options }) => {
+  const { routerOptions, ...config } = app.initialConfig;
+  const middleware = new Middleware(options.client ? options : { logger: app.log, ...options }, {
+    caseSensitive: routerOptions?.caseSensitive !== false && config.caseSensitive !== false,
+    strict: !routerOptions?.ignoreTrailingSlash && !config.ignoreTrailingSlash,
+  });
+
+  const admit = async (request: FastifyRequest, reply: FastifyReply): Promise<boolean> => {
+    const verdict = await middleware.admit(request, request.raw, reply.raw, below(app.prefix, pathOf(request.url)));
+    if (verdict.action === "drop") reply.hijack();
+    else if (verdict.action === "refuse") reply.code(verdict.status).headers(verdict.headers).send(verdict.body);
+    else reply.headers(verdict.headers).request.headroom = verdict.decision;
+    return verdict.action === "pass";
+  };
+
+  if (!app.hasRequestDecorator("headroom")) app.decorateRequest("headroom");
+  app.addHook(hook as "onRequest", (request, reply, done) => {
+    admit(request, reply).then((passes) => {
+      if (passes) done();
+    }, done);
+  });
+  if (!options.client) app.addHook("onClose", () => middleware.client.close());
+};
+
+// As with fastify-plugin, the hook belongs to the context that registers the plugin.
+Object.assign(headroom, { [Symbol.for("skip-override")]: true, [Symbol.for("fastify.display-name")]: "headroom" });

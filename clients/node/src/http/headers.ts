@@ -1,0 +1,54 @@
+import type { Decision, Limit } from "../decision.js";
+
+const POLICIES_MAX = 8;
+/** RFC 9651, 3.3.1 */
+const FIELD_INTEGER_MAX = 999_999_999_999_999;
+
+/** `RateLimit-Policy`, `RateLimit` and `Retry-After`, as forward auth sends them; on request also `X-RateLimit-*`. */
+export function responseHeaders(decision: Decision, { xRateLimitHeaders = false } = {}): Record<string, string> {
+  const shown = decision.limits.filter((limit) => limit.mode === "enforce" && !limit.hidden);
+  const limits = shown.sort(tightestFirst).slice(0, POLICIES_MAX);
+  const headers: Record<string, string> = {};
+  if (limits.length > 0) {
+    headers["RateLimit-Policy"] = limits.map(policy).join(", ");
+    headers.RateLimit = limits.map(state).join(", ");
+  }
+  if (limits.length > 0 && xRateLimitHeaders) {
+    headers["X-RateLimit-Limit"] = String(limits[0].limit);
+    headers["X-RateLimit-Remaining"] = String(limits[0].remaining);
+    headers["X-RateLimit-Reset"] = String(reset(limits[0]));
+  }
+  if (!decision.allowed && decision.retryAfterMs) headers["Retry-After"] = String(seconds(decision.retryAfterMs));
+  return headers;
+}
+
+function seconds(ms: number): number {
+  return Math.ceil(ms / 1000);
+}
+
+/** For a limit that denies, when a retry fits, so that it agrees with Retry-After. */
+function reset(limit: Limit): number {
+  return Math.max(0, seconds(!limit.allowed && limit.retryAfterMs ? limit.retryAfterMs : limit.resetAfterMs));
+}
+
+/** The `t` of draft-ietf-httpapi-ratelimit-headers. A bucket gains its next unit long before it is whole. */
+function moreIn(row: Limit): number {
+  const { allowed, refills, windowMs, remaining, limit, resetAfterMs } = row;
+  if (!(allowed && refills && windowMs && resetAfterMs && remaining < limit && limit > 0)) return reset(row);
+  const laterMs = Number((BigInt(limit - remaining - 1) * BigInt(windowMs)) / BigInt(limit));
+  return seconds(Math.max(1, resetAfterMs - laterMs));
+}
+
+function tightestFirst(a: Limit, b: Limit): number {
+  if (a.allowed !== b.allowed) return a.allowed ? 1 : -1;
+  return a.allowed ? a.remaining - b.remaining : reset(b) - reset(a);
+}
+
+function policy({ name, limit, windowMs }: Limit): string {
+  const window = windowMs ? `w=${seconds(windowMs)}` : 'qu="concurrent-requests"';
+  return `"${name}";q=${Math.min(limit, FIELD_INTEGER_MAX)};${window}`; // No name needs an escape.
+}
+
+function state(limit: Limit): string {
+  return `"${limit.name}";r=${Math.min(limit.remaining, FIELD_INTEGER_MAX)};t=${moreIn(limit)}`;
+}
