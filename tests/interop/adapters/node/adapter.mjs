@@ -87,7 +87,8 @@ async function serveExpress(middleware) {
 const servers = {
   async express() {
     const { headroom } = await import("headroom-client/express");
-    await serveExpress(headroom(middlewareOptions));
+    // The application has no router that ignores letter case or a trailing slash, and neither does forward auth.
+    await serveExpress(headroom({ ...middlewareOptions, caseSensitive: true, strict: true }));
   },
 
   async "express-rate-limit"() {
