@@ -147,21 +147,33 @@ export class Middleware<Request> {
   /**
    * Spellings that reach one route share the counters of one: lower case, without a trailing slash. But a limit that
    * is written for "/getUser" must not miss that path, so a spelling stays if it meets all those limits and more.
-   * The node refuses a check, and charges nothing, if `otherPath` meets a limit that `path` does not.
    */
   async #checkSpellings(attributes: Attributes, raw: Raw): Promise<Checked> {
     const written = normalPath(raw);
     const withDots = normalPath(raw, true);
     const folded = this.#fold(written);
     if (withDots !== written) return this.#ask({ ...attributes, path: folded }, this.#fold(withDots));
-    for (const [path, otherPath] of folded === written ? [] : [[folded, written], [written, folded]]) {
-      try {
-        return await this.#ask({ ...attributes, path }, otherPath);
-      } catch (error) {
-        if (!hasCode(error, "INVALID_ARGUMENT")) throw error;
+    if (folded !== written) {
+      const usual = await this.#askIfCovers(attributes, folded, written);
+      if (usual) return usual;
+      const own = await this.#askIfCovers(attributes, written, folded);
+      if (own) {
+        const advice = "set fold_case for the attribute path, and write it without a trailing slash";
+        this.client.session.warn(`a limit on ${JSON.stringify(written)} misses other spellings`, advice);
+        return own;
       }
     }
     return this.#ask({ ...attributes, path: folded });
+  }
+
+  /** The node refuses the check, and charges nothing, if `otherPath` meets a limit that `path` does not. */
+  async #askIfCovers(attributes: Attributes, path: string, otherPath: string): Promise<Checked | undefined> {
+    try {
+      return await this.#ask({ ...attributes, path }, otherPath);
+    } catch (error) {
+      if (hasCode(error, "INVALID_ARGUMENT")) return undefined;
+      throw error;
+    }
   }
 
   #fold(path: string): string {

@@ -1,0 +1,179 @@
+import assert from "node:assert/strict";
+import { execFile, execFileSync } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import dns from "node:dns";
+import fs from "node:fs";
+import net from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { promisify } from "node:util";
+import { Client, DeniedError } from "headroom-client";
+import { listen, PATIENT, startNode, until } from "./support.mjs";
+
+const node = await startNode(`limits:
+  - {name: slow, key: slow, rate: 1/h}
+  - {name: own, key: own, rate: 5/d}
+  - {name: requests, key: llm, rate: 100 per 366d, cost: 1}
+  - {name: tokens, key: llm, rate: 1000 per 366d, cost: {from: tokens}}
+  - {name: streams, key: llm, slots: 1, cost: 1}
+  - {name: slot, key: slot, slots: 1}
+`);
+after(node.stop);
+const connect = (options) => new Client({ nodes: node.address, ...PATIENT, ...options });
+const client = connect();
+const used = async (attributes) => Object.fromEntries((await client.usage(attributes)).map((u) => [u.name, u.used]));
+const block = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+
+test("bad options and arguments are errors that name the cause", async () => {
+  assert.throws(() => new Client({ timeout: 2 }), /unknown option "timeout"/);
+  assert.throws(() => new Client(["127.0.0.1:7400"]), /\{ nodes \}/);
+  assert.throws(() => new Client({ nodes: "http://127.0.0.1" }), /HOST:PORT/);
+  assert.throws(() => new Client({ timeoutMs: "2000" }), /timeoutMs/);
+  const open = connect({ fail: "open" });
+  for (const slow of ["x".repeat(2000), "x".repeat(2 << 20), 1.5, () => {}]) {
+    await assert.rejects(open.check({ slow }), { code: "INVALID_ARGUMENT" });
+  }
+});
+
+test("numbers and bigints stand for their text, and null is absent", async () => {
+  const allowed = async (slow) => (await client.check({ slow })).allowed;
+  assert.deepEqual([await allowed(2 ** 40), await allowed(String(2 ** 40))], [true, false]);
+  assert.deepEqual([await allowed(2n ** 64n), await allowed("18446744073709551616")], [true, false]);
+  assert.deepEqual([await allowed(null), await allowed(undefined)], [true, true]);
+});
+
+test("concurrent calls share one connection and one write", async (t) => {
+  const fresh = connect();
+  await fresh.throttle("warm", "1/s");
+  const write = t.mock.method(net.Socket.prototype, "write");
+  const decisions = await Promise.all(Array.from({ length: 500 }, () => fresh.throttle("shared", "100 per 366d")));
+  assert.equal(decisions.filter((decision) => decision.allowed).length, 100);
+  assert.equal(write.mock.calls.filter((call) => call.this.remotePort === node.port).length, 1);
+});
+
+test("checkMany decides each request", async () => {
+  const [first, second] = [{ slow: randomUUID() }, { slow: randomUUID() }];
+  const decisions = await client.checkMany([{ attributes: first }, { attributes: second, cost: 2 }]);
+  assert.deepEqual(decisions.map((one) => [one.allowed, one.retryAfterMs]), [[true, 0], [false, null]]);
+});
+
+test("overrides, usage and reset", async () => {
+  const key = { own: randomUUID() };
+  const override = await client.setOverride("own", key, 7, { note: "trial" });
+  assert.deepEqual(await client.getOverride("own", key), override);
+  for await (const listed of client.listOverrides("own")) assert.deepEqual([listed.amount, listed.note], [7, "trial"]);
+  assert.equal((await client.check(key, { cost: 6 })).allowed, true);
+  assert.deepEqual(await used(key), { own: 6 });
+  assert.equal(await client.reset(key, { limits: ["own"] }), true);
+  assert.equal(await client.deleteOverride("own", key), true);
+  assert.equal(await client.getOverride("own", key), undefined);
+});
+
+test("a blocked event loop is no outage, while connecting, before the write or after it", async () => {
+  const fresh = connect({ timeoutMs: 4000 });
+  for (const when of [(run) => run(), (run) => run(), setImmediate]) {
+    const decision = fresh.check({ slow: randomUUID() });
+    await new Promise((resolve) => when(() => resolve(block(4100))));
+    assert.equal((await decision).limits[0].remaining, 0);
+  }
+});
+
+test("an idle client keeps no process alive, even with a lease, but a call does", async () => {
+  const script = `const client = new (require("headroom-client").Client)(${JSON.stringify({ nodes: node.address, ...PATIENT })});
+    client.lease({ slot: "held" }).then((lease) => console.log(lease.decision.limits[0].name));`;
+  const { stdout } = await promisify(execFile)(process.execPath, ["-e", script], { timeout: 30_000 });
+  assert.equal(stdout, "slot\n");
+});
+
+test("a numeric host is not looked up", async (t) => {
+  const lookup = t.mock.method(dns, "lookup");
+  await connect().check({ k: 1 });
+  assert.equal(lookup.mock.callCount(), 0);
+});
+
+test("the last addresses are used while DNS fails or hangs, and it is asked once at a time", async (t) => {
+  let answer = (callback) => callback(null, [{ address: "127.0.0.1" }]);
+  const lookup = t.mock.method(dns, "lookup", (_name, _options, callback) => setImmediate(answer, callback));
+  const named = connect({ nodes: `node.invalid:${node.port}` });
+  const hang = () => {};
+  for (const next of [(callback) => callback(new Error("EAI_AGAIN")), hang, hang, hang]) {
+    assert.equal((await named.check({ k: 1 })).node, "dev");
+    await named.close();
+    answer = next;
+  }
+  assert.equal(lookup.mock.callCount(), 3);
+});
+
+test("a busy thread pool does not hold up a reconnect", async (t) => {
+  const named = connect({ nodes: `localhost:${node.port}` });
+  await named.check({ k: 1 });
+  await named.close();
+  const fifo = join(tmpdir(), `headroom-${randomUUID()}`);
+  execFileSync("mkfifo", [fifo]);
+  const opening = Array.from({ length: 8 }, () => fs.promises.open(fifo, "r")); // Each holds a thread.
+  t.after(async () => {
+    const writer = fs.openSync(fifo, "r+");
+    for (const file of await Promise.all(opening)) await file.close();
+    fs.closeSync(writer);
+    fs.rmSync(fifo);
+  });
+  assert.equal((await named.check({ k: 1 })).node, "dev");
+});
+
+test("an abort rejects with its reason while the node is silent", async (t) => {
+  const controller = new AbortController();
+  const server = net.createServer((socket) => socket.on("data", () => controller.abort("enough")));
+  const silent = connect({ nodes: `127.0.0.1:${await listen(t, server)}` });
+  await assert.rejects(silent.check({ k: 1 }, { signal: controller.signal }), (reason) => reason === "enough");
+});
+
+test("what is aborted in flight is given back before close returns", async () => {
+  const key = { slot: randomUUID(), slow: randomUUID() };
+  for (const start of [(o) => client.wait(key, 1000, o), (o) => client.lease(key, o), (o) => client.reserve(key, 1, o)]) {
+    const controller = new AbortController();
+    const call = start({ signal: controller.signal });
+    controller.abort();
+    await assert.rejects(call, { name: "AbortError" });
+    await client.close();
+    assert.deepEqual(await used(key), { slow: 0, slot: 0 });
+  }
+});
+
+test("a wait longer than a timer's range does not end early", async () => {
+  const key = { own: randomUUID() };
+  await client.call("limits.put", { name: "rare", key: ["rare"], rate: "1 per 30d" });
+  const rare = { rare: key.own };
+  await client.check(rare);
+  const controller = new AbortController();
+  const waiting = client.wait(rare, Infinity, { signal: controller.signal });
+  await until(async () => (await used(rare)).rare === 2);
+  controller.abort();
+  await assert.rejects(waiting, { name: "AbortError" });
+  assert.deepEqual(await used(rare), { rare: 1 });
+});
+
+const fail = (error) => () => Promise.reject(error);
+for (const [name, handler, tokens] of [
+  ["settles less", (reservation) => reservation.settle(30), 30],
+  ["settles more, twice at once", (reservation) => Promise.all([reservation.settle(150), reservation.settle(9)]), 150],
+  ["settles and then fails", (reservation) => reservation.settle(30).then(fail(new Error("late"))), 30],
+  ["returns without settling", () => {}, 100],
+  ["fails", fail(new Error("the model is down")), 0],
+  ["settles a fraction", (reservation) => reservation.settle(0.5), 0],
+  ["is aborted", fail(AbortSignal.abort().reason), 100],
+]) {
+  test(`a handler that ${name} pays ${tokens} of an estimate of 100`, async () => {
+    const key = { llm: randomUUID() };
+    let own;
+    const run = (reservation) => (own = Promise.resolve(handler(reservation)));
+    const [outcome] = await Promise.allSettled([client.withReservation(key, 100, run, { costFrom: "tokens" })]);
+    assert.deepEqual([outcome], await Promise.allSettled([own]));
+    assert.deepEqual(await used({ ...key, tokens: 0 }), { requests: 1, tokens, streams: 0 });
+  });
+}
+
+test("an estimate that does not fit is denied, and its handler does not run", async () => {
+  const reserved = client.withReservation({ llm: randomUUID() }, 1001, assert.fail, { costFrom: "tokens" });
+  await assert.rejects(reserved, (error) => error instanceof DeniedError && error.decision.decidedBy === "tokens");
+});

@@ -1,0 +1,175 @@
+// What is special to Express and Fastify. clients/conformance has what all middleware shares.
+
+import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import http from "node:http";
+import http2 from "node:http2";
+import net from "node:net";
+import { after, test } from "node:test";
+import express5 from "express";
+import express4 from "express4";
+import fastify from "fastify";
+import { Client } from "headroom-client";
+import { headroom } from "headroom-client/express";
+import { headroom as plugin } from "headroom-client/fastify";
+import { get, listen, PATIENT, startNode, statuses, until } from "./support.mjs";
+
+const LIMITS = `limits:
+  - {name: login, key: api_key, when: {path: /login}, rate: 1/h}
+  - {name: camel, key: api_key, when: {path: /getUser}, rate: 1/h}
+  - {name: nested, key: api_key, when: {path: /v1/orders}, rate: 1/h}
+  - {name: users, key: api_key, when: {path: /users}, rate: 1/h}
+  - {name: user, key: api_key, when: {path: "/users/*"}, rate: 100/h}
+  - {name: plan, key: user, rate: 1/h}
+  - {name: site, key: api_key, when: {host: a.example}, rate: 1/h}
+  - {name: slots, key: api_key, when: {path: /hold}, slots: 3, ttl: 1h}
+  - {name: slot, key: api_key, when: {path: /one}, slots: 1, ttl: 1h}
+  - name: guesses
+    key: api_key
+    when: {path: /guess}
+    rate: 100/h
+    penalty: {within: 10m, on_status: [401], steps: [{after: 1, do: block, for: 15m}]}
+`;
+const node = await startNode(LIMITS);
+after(node.stop);
+const client = new Client({ nodes: node.address, ...PATIENT });
+const newKey = () => ({ "X-Api-Key": randomUUID() });
+const ok = (_request, response) => response.send("ok");
+
+/** Writes requests without waiting for answers. */
+function pipeline(port, paths, key) {
+  const socket = net.connect(port, "127.0.0.1");
+  socket.write(paths.map((path) => `GET ${path} HTTP/1.1\r\nHost: h\r\nX-Api-Key: ${key}\r\n\r\n`).join(""));
+  return socket.resume();
+}
+
+for (const [name, express] of Object.entries({ "Express 4": express4, "Express 5": express5 })) {
+  const serve = (t, app) => listen(t, http.createServer(app));
+
+  test(`${name}: all spellings of a route share its limit`, async (t) => {
+    const port = await serve(t, express().use(headroom({ client })).get(["/login", "/users"], ok));
+    const spellings = ["/LOGIN/", "/login", "/Login", "/login/", "http://h/LOGIN?x", "/login#x"];
+    assert.deepEqual(await statuses(port, spellings, newKey()), [200, 429, 429, 429, 429, 429]);
+    assert.deepEqual(await statuses(port, ["/users/", "/users"], newKey()), [200, 429]);
+  });
+
+  test(`${name}: a limit on a path with capitals holds, with a warning until fold_case covers all spellings`, async (t) => {
+    const folding = await startNode(`attributes: {path: {fold_case: true}}\n${LIMITS}`);
+    t.after(folding.stop);
+    for (const [{ address }, again, warning] of [[node, "/getUser", /fold_case/], [folding, "/GETUSER/", /^$/]]) {
+      let log = "";
+      const limit = headroom({ nodes: address, ...PATIENT, logger: { warn: (line) => (log += line) } });
+      const port = await serve(t, express().use(limit).get("/getUser", ok));
+      assert.deepEqual(await statuses(port, ["/getUser", again], newKey()), [200, 429]);
+      assert.match(log, warning);
+    }
+  });
+
+  test(`${name}: the path is the one within the application`, async (t) => {
+    const limit = headroom({ client, caseSensitive: true, strict: true });
+    const orders = () => express().use("/v1", express.Router().use(limit).get("/orders", ok));
+    const rewrite = (request, _response, next) => next(void (request.url = "/login"));
+    for (const [app, path] of [
+      [express().use("/login", limit).get("/login", ok), "/login"],
+      [express().use(rewrite, limit).get("/login", ok), "/signin"],
+      [orders(), "/v1/orders"],
+      [express().use("/:tenant/api", orders()), "/acme/api/v1/orders"],
+      [express().use("/a", express().use("/b", orders())), "/a/b/v1/orders"],
+      [express().use(["/a", "/b/c"], express().use(limit).get("/login", ok)), "/b/c/login"],
+    ]) {
+      assert.deepEqual(await statuses(await serve(t, app), [path, path], newKey()), [200, 429], path);
+    }
+  });
+
+  test(`${name}: identify adds attributes, skips a request, or fails it`, async (t) => {
+    const user = randomUUID().repeat(50);
+    const identify = async ({ path }) => (path === "/bad" ? assert.fail() : path === "/health" ? null : { user });
+    const app = express().set("env", "test").use(headroom({ client, identify }));
+    app.use((request, response) => response.status(request.headroom ? 201 : 200).end());
+    assert.deepEqual(await statuses(await serve(t, app), ["/", "/", "/health", "/bad"]), [201, 429, 200, 500]);
+  });
+
+  test(`${name}: a hang-up frees the slots of pipelined requests`, async (t) => {
+    let running = 0;
+    const port = await serve(t, express().use(headroom({ client }), () => running++));
+    const api_key = randomUUID();
+    const socket = pipeline(port, ["/hold", "/hold", "/hold"], api_key);
+    await until(() => running === 3);
+    socket.destroy();
+    await until(async () => (await client.usage({ api_key, path: "/hold" }))[0].used === 0);
+  });
+
+  test(`${name}: a status that comes after a hang-up is reported`, async (t) => {
+    const api_key = randomUUID();
+    const app = express().use(headroom({ client, report: true }), (_request, response) => {
+      once(response, "close").then(() => response.sendStatus(401));
+      socket.destroy();
+    });
+    const socket = pipeline(await serve(t, app), ["/guess"], api_key);
+    await until(async () => (await client.check({ api_key, path: "/guess" }, { peek: true })).reason === "block");
+  });
+
+  test(`${name}: one request after another never finds its own slot taken`, async (t) => {
+    const port = await serve(t, express().use(headroom({ client }), ok));
+    assert.deepEqual(await statuses(port, Array(50).fill("/one"), newKey()), Array(50).fill(200));
+  });
+}
+
+async function serveFastify(t, app) {
+  t.after(() => app.close());
+  await app.listen({ host: "127.0.0.1", port: 0 });
+  return app.server.address().port;
+}
+
+test("Fastify: spellings share a limit if the router takes them for one route", async (t) => {
+  const loose = { caseSensitive: false, ignoreTrailingSlash: true };
+  for (const [options, first] of [[{ routerOptions: loose }, [200, 429]], [loose, [200, 429]], [{}, [404, 200]]]) {
+    const port = await serveFastify(t, fastify(options).register(plugin, { client }).get("/login", ok));
+    assert.deepEqual(await statuses(port, ["/LOGIN/", "/login", "/%6Cogin"], newKey()), [...first, 429]);
+  }
+});
+
+test("Fastify: a prefix with a parameter is no part of the path, and other contexts are not limited", async (t) => {
+  const tenant = async (app) => app.register(plugin, { client }).get("/login", ok);
+  const port = await serveFastify(t, fastify().register(tenant, { prefix: "/t/:id" }).get("/login", ok));
+  assert.deepEqual(await statuses(port, ["/t/a/login", "/%74/b/login", "/login"], newKey()), [200, 429, 200]);
+});
+
+test("Fastify: a later hook sees what authentication has found", async (t) => {
+  const user = randomUUID();
+  const app = fastify().register(plugin, { client, hook: "preHandler", identify: (request) => ({ user: request.user }) });
+  app.get("/", { onRequest: async (request) => void (request.user = user) }, ok);
+  const port = await serveFastify(t, app);
+  assert.match((await get(port, "/")).headers.ratelimit, /^"plan";r=0/);
+});
+
+test("Fastify: inject is limited, and frees its slots", async (t) => {
+  const app = fastify().register(plugin, { nodes: node.address, ...PATIENT }).get("/*", ok);
+  t.after(() => app.close());
+  const headers = newKey();
+  const found = [];
+  for (const url of ["/login", "/login", "/one", "/one"]) found.push((await app.inject({ url, headers })).statusCode);
+  assert.deepEqual(found, [200, 429, 200, 200]);
+});
+
+test("Fastify: HTTP/2 has its authority as host, and frees its slots", async (t) => {
+  const port = await serveFastify(t, fastify({ http2: true }).register(plugin, { client }).get("/*", ok));
+  const session = http2.connect(`http://127.0.0.1:${port}`);
+  const key = newKey();
+  const found = [];
+  for (const authority of ["b.example", "A.example:443", "a.example"]) {
+    const stream = session.request({ ":path": "/one", ":authority": authority, ...key });
+    const [[headers]] = await Promise.all([once(stream, "response"), once(stream.resume(), "close")]);
+    found.push(headers[":status"]);
+  }
+  session.close();
+  assert.deepEqual(found, [200, 200, 429]);
+});
+
+test("bad options are errors at the start", async () => {
+  assert.throws(() => headroom({ trustedProxies: ["10.0.0/8"] }), /trusted proxy/);
+  assert.throws(() => headroom({ attributes: { user: { body: "id" } } }), /a source of user/);
+  assert.throws(() => headroom({ client, timeoutMs: 1 }), /timeoutMs/);
+  await assert.rejects(fastify().register(plugin, { maxDelayMs: -1 }).ready(), /maxDelayMs/);
+});
