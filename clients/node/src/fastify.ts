@@ -18,7 +18,8 @@ export interface FastifyOptions extends MiddlewareOptions<FastifyRequest> {
 // eslint-disable-next-line @typescript-eslint/require-await -- Fastify reports the errors of an async plugin.
 export const headroom: FastifyPluginAsync<FastifyOptions> = async (app, { hook = "onRequest", ...options }) => {
   const { routerOptions, ...config } = app.initialConfig;
-  const middleware = new Middleware(options.client ? options : { logger: app.log, ...options }, {
+  const logger = app.log.level ? app.log : console; // Failing open must show, also if Fastify's logger is off.
+  const middleware = new Middleware(options.client ? options : { logger, ...options }, {
     caseSensitive: routerOptions?.caseSensitive !== false && config.caseSensitive !== false,
     strict: !routerOptions?.ignoreTrailingSlash && !config.ignoreTrailingSlash,
   });

@@ -82,7 +82,7 @@ export function presentAttributes(attributes: Attributes): Fields {
 export function selectionParams(attributes: Attributes, { limits }: Selection): Fields {
   const present = presentAttributes(attributes);
   // For an anonymous visitor, rules and limits without a key still apply, but nodes refuse an empty map.
-  if (Object.keys(present).length === 0 && Object.keys(attributes).length > 0) present.no_attributes = true;
+  if (Object.keys(present).length === 0) present.no_attributes = true;
   return { attributes: present, limits };
 }
 

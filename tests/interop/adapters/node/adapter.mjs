@@ -117,7 +117,7 @@ const servers = {
       return reply.send(body);
     };
     const application = async (app) => {
-      await app.register(headroom, { ...middlewareOptions, logger: console });
+      await app.register(headroom, middlewareOptions);
       app.all("/*", handler).setNotFoundHandler(handler);
     };
     const server = fastify().register(application, { prefix: given.mount });
