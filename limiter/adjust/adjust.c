@@ -36,6 +36,7 @@ static struct hr_request with_purpose(const struct hr_request *request, enum hr_
         [HR_ADJUST_RESET] = HR_FOR_RESET, [HR_ADJUST_REPORT] = HR_FOR_REPORT, [HR_ADJUST_USAGE] = HR_FOR_USAGE};
     struct hr_request copy = *request;
     copy.purpose = purposes[kind];
+    copy.is_refund = kind == HR_ADJUST_REFUND;
     copy.peek = copy.peek && kind == HR_ADJUST_NONE;
     return copy;
 }

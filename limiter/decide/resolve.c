@@ -315,6 +315,25 @@ static void select_by_key_costs(struct hr_resolved *resolved, const struct hr_re
     resolved->count = count;
 }
 
+/* A settling charge or refund is only for the limits that were charged the estimate. */
+static enum hr_err select_settled(struct hr_resolver *resolver, struct hr_resolved *resolved,
+                                  const struct hr_request *request)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < resolved->count; i++) {
+        struct hr_touched *touched = &resolved->at[i];
+        enum hr_err err =
+            hr_terms_settle(touched->limit, &resolver->staged, request, &touched->terms, &resolver->fault);
+        if (err == HR_OK) {
+            resolved->at[count++] = *touched;
+        } else if (err == HR_E_INVALID && hr_limit_is_enforced_for(touched->limit, &resolver->staged)) {
+            return err;
+        }
+    }
+    resolved->count = count;
+    return HR_OK;
+}
+
 /* A limit's own cost goes first. */
 static void apply_key_costs(struct hr_resolved *resolved, const struct hr_request *request)
 {
@@ -330,7 +349,7 @@ static void apply_key_costs(struct hr_resolved *resolved, const struct hr_reques
 
 static bool needs_refining(const struct hr_resolver *resolver, const struct hr_request *request)
 {
-    return !resolver->is_match_plain || request->limit_count > 0 || request->key_costs != NULL;
+    return !resolver->is_match_plain || request->limit_count > 0 || request->key_costs != NULL || request->settles;
 }
 
 /* A run-time override goes before the amounts that the file gives, and those that it takes from the request. */
@@ -366,6 +385,7 @@ HR_APART static enum hr_err refine(struct hr_limiter *limiter, struct hr_resolve
         select_by_key_costs(resolved, request);
     }
     err = err != HR_OK || limiter->resolver->is_plain_by_file ? err : read_terms(limiter, resolved, request);
+    err = err == HR_OK && request->settles ? select_settled(limiter->resolver, resolved, request) : err;
     if (limiter->live.overrides != NULL) {
         apply_overrides(limiter, resolved);
     }

@@ -232,10 +232,13 @@ struct hr_request {
     uint64_t age_ms;    /* refund: time since the charge */
     bool is_denied;     /* another owner has denied the request */
     bool wants_windows; /* fill in the rows' window_ms */
+    bool settles;       /* charge or refund: `cost` corrects the estimate of an earlier check (terms_of.h) */
+    bool is_refund;
     bool has_max_wait;
     bool may_wait;             /* token buckets delay too, within max_wait_ms (decide/wait.h) */
     uint32_t max_wait_ms;      /* if has_max_wait: a limit denies what it would delay for longer */
     struct hr_span other_path; /* if not empty: how some servers read the attribute `path` */
+    struct hr_span cost_from;  /* if `settles`: the attribute that has the estimate; empty: the check's cost had it */
 };
 
 /* The fastest path that can decide a limit. The general path (decide/check.c) supports every limit. */

@@ -47,8 +47,16 @@ static bool read_whole(struct hr_span text, uint64_t *ret_number)
     return digits > 0 && at == text.bytes;
 }
 
+/* The actual amount, of which a settling request has the estimate and the difference. */
+static uint64_t actual_of(const struct hr_request *settling, uint64_t estimate)
+{
+    return settling->is_refund ? estimate - hr_min(estimate, settling->cost) : estimate + settling->cost;
+}
+
+/* With `settling`, its attribute cost_from counts with the actual amount. */
 static enum hr_err read_product(const struct hr_limit *limit, const struct hr_cost *cost,
-                                const struct hr_staged *staged, uint64_t *ret_cost, struct hr_request_fault *ret_fault)
+                                const struct hr_staged *staged, const struct hr_request *settling, uint64_t *ret_cost,
+                                struct hr_request_fault *ret_fault)
 {
     uint64_t product = 1;
     for (uint32_t i = 0; i < cost->from_count; i++) {
@@ -61,6 +69,9 @@ static enum hr_err read_product(const struct hr_limit *limit, const struct hr_co
             return attribute_error(limit, cost->from[i], HR_SPAN(" gives the cost, but is not a whole number"),
                                    ret_fault);
         }
+        if (settling != NULL && hr_span_equal(cost->from[i], settling->cost_from)) {
+            factor = actual_of(settling, factor);
+        }
         product = hr_u128_saturate(hr_u128_mul(product, factor), TOO_LARGE);
     }
     product = cost->max != 0 && product > cost->max ? cost->max : product;
@@ -71,18 +82,46 @@ static enum hr_err read_product(const struct hr_limit *limit, const struct hr_co
     return HR_OK;
 }
 
+static const struct hr_cost *find_cost(const struct hr_limit *limit, const struct hr_staged *staged)
+{
+    for (uint32_t i = 0; i < limit->cost_count; i++) {
+        if (hr_staged_holds(staged, limit->costs[i].when)) {
+            return &limit->costs[i];
+        }
+    }
+    return NULL;
+}
+
 static enum hr_err read_cost(const struct hr_limit *limit, const struct hr_staged *staged, struct hr_terms *terms,
                              struct hr_request_fault *ret_fault)
 {
-    for (uint32_t i = 0; i < limit->cost_count; i++) {
-        const struct hr_cost *cost = &limit->costs[i];
-        if (hr_staged_holds(staged, cost->when)) {
-            terms->has_cost = true;
-            terms->cost = cost->amount;
-            return cost->from_count == 0 ? HR_OK : read_product(limit, cost, staged, &terms->cost, ret_fault);
-        }
+    const struct hr_cost *cost = find_cost(limit, staged);
+    if (cost == NULL) {
+        return HR_OK;
     }
-    return HR_OK;
+    terms->has_cost = true;
+    terms->cost = cost->amount;
+    return cost->from_count == 0 ? HR_OK : read_product(limit, cost, staged, NULL, &terms->cost, ret_fault);
+}
+
+enum hr_err hr_terms_settle(const struct hr_limit *limit, const struct hr_staged *staged,
+                            const struct hr_request *request, struct hr_terms *terms,
+                            struct hr_request_fault *ret_fault)
+{
+    const struct hr_cost *cost = find_cost(limit, staged);
+    if (request->cost_from.bytes == 0) {
+        return cost == NULL ? HR_OK : HR_E_NOT_FOUND;
+    }
+    if (cost == NULL || cost->from_count == 0) {
+        return HR_E_NOT_FOUND;
+    }
+    uint64_t actual = 0;
+    enum hr_err err = read_product(limit, cost, staged, request, &actual, ret_fault);
+    if (err != HR_OK) {
+        return err;
+    }
+    terms->cost = request->is_refund ? terms->cost - actual : actual - terms->cost;
+    return terms->cost > 0 ? HR_OK : HR_E_NOT_FOUND;
 }
 
 static enum hr_err read_anchor_day(const struct hr_limit *limit, const struct hr_staged *staged, struct hr_terms *terms,

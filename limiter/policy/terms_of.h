@@ -38,4 +38,11 @@ bool hr_limit_satisfies_rule(const struct hr_limit *limit, const struct hr_stage
 HR_MUST enum hr_err hr_terms_of(const struct hr_limit *limit, const struct hr_staged *staged, enum hr_purpose purpose,
                                 struct hr_terms *ret_terms, struct hr_request_fault *ret_fault);
 
+/* Turns the terms of a check into those of the charge or refund that settles it: the cost becomes what the actual
+ * amount changes at this limit. HR_E_NOT_FOUND: nothing, as for a limit that counts requests. HR_E_INVALID: as above.
+ */
+HR_MUST enum hr_err hr_terms_settle(const struct hr_limit *limit, const struct hr_staged *staged,
+                                    const struct hr_request *request, struct hr_terms *terms,
+                                    struct hr_request_fault *ret_fault);
+
 #endif

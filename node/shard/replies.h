@@ -100,7 +100,8 @@ struct hr_replies {
     hr_ns evicted_before;   /* all answers that were finished before this time are gone */
 };
 
-#define HR_REPLIES_FULL_TEXT "too many request ids belong to undecided requests"
+/* Released clients know no detail codes: they look for "too many request ids" and "to remember". */
+#define HR_REPLIES_FULL_TEXT "too many request ids to remember: all belong to undecided requests" HR_DETAIL_IDS_FULL
 
 void hr_replies_init(struct hr_replies *replies, const struct hr_replies_sizes *sizes, struct hr_bump *bump);
 

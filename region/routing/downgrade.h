@@ -7,7 +7,8 @@
 
 #include "rpc/api/params.h"
 
-#define HR_DOWNGRADE_TEXT "an older node of this region does not support this request; upgrade every node first"
+#define HR_DOWNGRADE_TEXT \
+    "an older node of this region does not support this request; upgrade every node first" HR_DETAIL_OLDER_NODE
 
 /* True if the request can be expressed at that level. */
 bool hr_downgrade_is_possible(enum hr_method method, const struct hr_params *params, uint32_t level);

@@ -32,6 +32,10 @@ enum hr_code {
 #undef X
 };
 
+/* Detail codes end the message of a fault that clients tell apart from others of its code. They never change. */
+#define HR_DETAIL_IDS_FULL " [IDS_FULL]"
+#define HR_DETAIL_OLDER_NODE " [OLDER_NODE]"
+
 #define HR_CODE_COUNT (HR_CODE_INTERNAL + 1)
 #define HR_CODE_BYTES_MAX 20 /* of a name */
 #define HR_FAULT_BYTES_MAX 240

@@ -650,7 +650,7 @@ static bool read_pair(struct reading *r, uint64_t allowed)
     }
     enum hr_param param = find_param(key);
     if (param == HR_PARAM_COUNT || (allowed & HR_PARAM_BIT(param)) == 0) {
-        return refuse_quoting(r, "unknown key ", key);
+        return refuse_quoting(r, "unknown key ", key); /* part of the protocol: newer clients read the key from it */
     }
     if ((r->params->present & HR_PARAM_BIT(param)) != 0) {
         return refuse_quoting(r, "a key is given twice: ", key);
@@ -904,6 +904,8 @@ struct hr_request hr_params_request(const struct hr_params *params, uint64_t ser
         .may_wait = has_max_wait && params->max_wait_ms > 0,
         .max_wait_ms = (uint32_t)(has_max_wait ? params->max_wait_ms : params->max_delay_ms),
         .other_path = params->other_path,
+        .settles = params->settle || params->cost_from.bytes > 0,
+        .cost_from = params->cost_from,
     };
 }
 

@@ -136,6 +136,8 @@ enum hr_param_trait {
     X(NOTE, "note", note, text, (0, HR_OVERRIDE_NOTE_BYTES_MAX), HR_SPAN(""), 3, 0)                       \
     X(AFTER, "after", after, lease, (), (struct hr_id128){0}, 3, 0)                                       \
     X(COUNT_MAX, "count", count_max, whole16, (1, HR_VALUES_MAX), 100, 3, 0)                              \
+    X(SETTLE, "settle", settle, flag, (), false, 3, 0)                                                    \
+    X(COST_FROM, "cost_from", cost_from, name, (), HR_SPAN(""), 3, 0)                                     \
     X(OTHER_PATH, "other_path", other_path, text, (1, HR_ATTRIBUTE_VALUE_BYTES_MAX), HR_SPAN(""), 3, HR_HINT)
 
 #define HR_PARAM_ENUM(name, ...) HR_PARAM_##name,

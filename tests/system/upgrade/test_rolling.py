@@ -110,7 +110,7 @@ class Rolling(case.Case):
                 refusals.add(str(refusal))
         self.assertEqual(deciders, {new.name, old.name})
         self.assertEqual(refusals, {"UNAVAILABLE: an older node of this region does not support this request; "
-                                    "upgrade every node first"})
+                                    "upgrade every node first [OLDER_NODE]"})
 
     def test_a_region(self):
         self.upgrade_region("periodic", workers=1)
