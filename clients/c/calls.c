@@ -10,7 +10,6 @@
 #define CHECK_TIMEOUT_MS 2000
 #define OTHER_TIMEOUT_MS 5000 /* these must wait for a failover, while a check gets a degraded answer */
 #define FULL_RETRY_MS 5000    /* as in node/door/common/outage.h */
-#define PROBE_INTERVAL_MS 1000
 #define REMEMBER_MS_MAX 250
 #define ID_BYTES 16
 #define ID_TTL_MARGIN_MS 1000
@@ -70,9 +69,17 @@ static bool run(struct headroom *client, struct hrc_call *call, const struct hrc
     return run_encoded(client, call);
 }
 
+/* Only for a detail code, or for words that the protocol fixes (docs/reference/rpc.md, "Errors"). */
 static bool was_refused_for(const struct headroom *client, enum headroom_status status, const char *words)
 {
     return client->error.status == status && strstr(client->error.text, words) != NULL;
+}
+
+/* Nodes below protocol level 3 have no detail codes, and their wording cannot change. */
+static bool has_no_room_for_id(const struct headroom *client)
+{
+    return was_refused_for(client, HEADROOM_RESOURCE_EXHAUSTED, " [IDS_FULL]") ||
+           was_refused_for(client, HEADROOM_RESOURCE_EXHAUSTED, "to remember");
 }
 
 /* Runs a check, charge or refund under an id, so that retries consume nothing. */
@@ -94,7 +101,7 @@ static bool run_with_id(struct headroom *client, struct hrc_call *call, struct h
         is_done = run(client, call, &params);
     }
     /* A flood that fills a node's memory for ids must not switch the limits off. */
-    if (was_refused_for(client, HEADROOM_RESOURCE_EXHAUSTED, "to remember") && !call->is_in_doubt) {
+    if (has_no_room_for_id(client) && !call->is_in_doubt) {
         params.id = (struct headroom_bytes){0};
         call->delivery = HRC_ONCE;
         is_done = run(client, call, &params);
@@ -147,25 +154,14 @@ static bool take_decision(struct headroom *client, const struct hrc_call *call, 
     return true;
 }
 
-/* A circuit breaker: after a check has timed out without any answer, the next ones fail at once, except for one short
- * probe a second. Otherwise an outage would stall every request of the application for the whole timeout. */
 static bool ask_for_decision(struct headroom *client, const struct hrc_params *params)
 {
     struct hrc_call call = hrc_call_begin(client, "check", CHECK_TIMEOUT_MS);
     if (recall_denial(client, params, call.started_ms)) {
         return true;
     }
-    if (call.started_ms < client->probe_at_ms) {
-        return hrc_fail(&client->error, HEADROOM_TIMEOUT, "no node answered a moment ago (%s)", client->node);
-    }
-    if (client->probe_at_ms != 0) {
-        call.timeout_ms = hrc_min(call.timeout_ms, call.attempt_ms);
-    } else {
-        call.routed = params->request;
-    }
+    call.routed = params->request;
     bool is_done = params->peek ? run(client, &call, params) : run_with_id(client, &call, *params);
-    bool is_outage = client->error.status == HEADROOM_TIMEOUT && !call.was_answered && call.delivery == HRC_REPEATABLE;
-    client->probe_at_ms = is_outage ? hrc_now_ms() + PROBE_INTERVAL_MS : 0;
     return is_done && take_decision(client, &call, params);
 }
 
@@ -198,7 +194,7 @@ static enum headroom_status decide(struct headroom *client, const struct headroo
     }
     client->decision = (struct headroom_decision){.failure = failure,
                                                   .allowed = !client->fails_closed,
-                                                  .retry_after_ms = client->fails_closed ? PROBE_INTERVAL_MS : 0};
+                                                  .retry_after_ms = client->fails_closed ? HRC_PROBE_INTERVAL_MS : 0};
     return HEADROOM_OK;
 }
 

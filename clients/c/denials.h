@@ -1,5 +1,5 @@
-/* Denials: answers that a client repeats without asking (docs/reference/rpc.md, "Remembered denials"). A request is its
- * params, encoded without an id. Each has one slot, which a later denial of another request may take. */
+/* Denials: answers that a client repeats without asking (docs/internals/clients.md, "Remembered denials"). A request is
+ * its params, encoded without an id. Each has one slot, which a later denial of another request may take. */
 #ifndef HR_CLIENTS_C_DENIALS_H
 #define HR_CLIENTS_C_DENIALS_H
 

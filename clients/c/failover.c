@@ -23,9 +23,15 @@ enum outcome {
     LOST,     /* it was sent, and no answer came */
 };
 
+/* A probe is short until some node shows that it is back. */
+static int64_t timeout_of(const struct hrc_call *call)
+{
+    return call->probe_ms > 0 && !call->was_answered ? hrc_min(call->probe_ms, call->timeout_ms) : call->timeout_ms;
+}
+
 static int64_t deadline_of(const struct hrc_call *call)
 {
-    return call->started_ms + call->timeout_ms;
+    return call->started_ms + timeout_of(call);
 }
 
 /* --- one attempt --- */
@@ -137,7 +143,7 @@ static void ask_placement(struct headroom *client, const struct hrc_call *check)
 /* False: the current node is to be asked. It repeats an error that is the request's own. */
 static bool try_owner(struct headroom *client, struct hrc_call *call)
 {
-    if (call->routed == NULL || call->delivery != HRC_REPEATABLE || client->owners.count == 0) {
+    if (call->routed == NULL || call->probe_ms > 0 || call->delivery != HRC_REPEATABLE || client->owners.count == 0) {
         return false;
     }
     ask_placement(client, call);
@@ -224,17 +230,18 @@ static bool recover_from_refusal(struct headroom *client, const struct hrc_call 
 static bool has_time_left(const struct hrc_call *call)
 {
     return hrc_now_ms() - call->started_ms <
-           hrc_min(call->timeout_ms, call->is_in_doubt ? HRC_RESEND_MS_MAX : INT64_MAX);
+           hrc_min(timeout_of(call), call->is_in_doubt ? HRC_RESEND_MS_MAX : INT64_MAX);
 }
 
 static bool give_up(struct headroom *client, const struct hrc_call *call)
 {
     struct hrc_error *error = &client->error;
     if (error->status == HEADROOM_TIMEOUT) {
-        bool is_seconds = call->timeout_ms % 1000 == 0;
+        int64_t timeout_ms = timeout_of(call);
+        bool is_seconds = timeout_ms % 1000 == 0;
         size_t used = strlen(error->text);
         (void)snprintf(error->text + used, sizeof(error->text) - used, " within %lld%s",
-                       (long long)(is_seconds ? call->timeout_ms / 1000 : call->timeout_ms), is_seconds ? "s" : "ms");
+                       (long long)(is_seconds ? timeout_ms / 1000 : timeout_ms), is_seconds ? "s" : "ms");
     }
     hrc_error_locate(error, client->node);
     return false;
@@ -251,7 +258,7 @@ struct hrc_call hrc_call_begin(const struct headroom *client, const char *method
                              .attempt_ms = client->attempt_timeout_ms > 0 ? client->attempt_timeout_ms : attempt_ms};
 }
 
-bool hrc_call_run(struct headroom *client, struct hrc_call *call)
+static bool run_with_failover(struct headroom *client, struct hrc_call *call)
 {
     struct retries retries = {.pause_ms = PAUSE_MS_FIRST};
     bool may_retry = true;
@@ -276,4 +283,24 @@ bool hrc_call_run(struct headroom *client, struct hrc_call *call)
         }
     } while (may_retry && has_time_left(call));
     return give_up(client, call);
+}
+
+/* A circuit breaker: after a call has timed out without any answer, all calls fail at once, except for one short probe
+ * a second. Otherwise an outage would stall every request of the application for the whole timeout. */
+bool hrc_call_run(struct headroom *client, struct hrc_call *call)
+{
+    if (call->method == NULL) { /* the kernel accepts connections for a node that has stalled */
+        return run_with_failover(client, call);
+    }
+    if (call->started_ms < client->probe_at_ms) {
+        return hrc_fail(&client->error, HEADROOM_TIMEOUT, "no node answered a moment ago (%s)", client->node);
+    }
+    bool is_probe = client->probe_at_ms != 0;
+    call->probe_ms = is_probe && call->delivery != HRC_ONCE ? call->attempt_ms : 0;
+    bool is_done = run_with_failover(client, call);
+    /* A call that is sent once has tried one node only, so it cannot open the breaker. */
+    bool is_outage = client->error.status == HEADROOM_TIMEOUT && !call->was_answered &&
+                     (is_probe || call->delivery == HRC_REPEATABLE);
+    client->probe_at_ms = is_outage ? hrc_now_ms() + HRC_PROBE_INTERVAL_MS : 0;
+    return is_done;
 }

@@ -1,5 +1,5 @@
-/* Failover: gets one request answered by some node before a deadline. docs/reference/rpc.md has the rules, which the
- * Python client follows too. */
+/* Failover: gets one request answered by some node before a deadline. docs/internals/clients.md has the rules, which
+ * the Python client follows too. */
 #ifndef HR_CLIENTS_C_FAILOVER_H
 #define HR_CLIENTS_C_FAILOVER_H
 
@@ -10,6 +10,7 @@
 
 /* A node remembers an id for 60 s at most, so nothing is sent again later than this. */
 #define HRC_RESEND_MS_MAX 59000
+#define HRC_PROBE_INTERVAL_MS 1000 /* during an outage */
 
 enum hrc_delivery {
     HRC_REPEATABLE,  /* running it twice does no harm */
@@ -23,6 +24,7 @@ struct hrc_call {
     enum hrc_delivery delivery;
     int64_t started_ms, timeout_ms;
     int64_t attempt_ms; /* of the next attempt */
+    int64_t probe_ms;   /* not 0: the call probes an outage, and gives up so soon unless a node answers */
 
     const struct headroom_request *routed; /* a check that may go straight to its owner; else NULL */
     struct hrc_owner *owner;               /* the node that answered in that way, or NULL */

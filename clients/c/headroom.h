@@ -1,7 +1,8 @@
 /* libheadroom: the C client of the Headroom rate limiter. The manual is clients/c/README.md.
  *
  * Threads: a client is used by one thread at a time, so give each thread its own. Clients share nothing.
- * Every call blocks until it has an answer or its timeout has passed. No call raises a signal.
+ * Every call blocks until it has an answer or its timeout has passed. Once no node has answered in time, calls fail at
+ * once with HEADROOM_TIMEOUT, except for one probe a second. No call raises a signal.
  * Memory: arguments are borrowed for the call. What a call returns belongs to the client.
  * ABI: structs grow only at their end. Set `size` to the sizeof of those you pass in, and unused members to zero. */
 #ifndef HEADROOM_H

@@ -1,4 +1,4 @@
-/* Owners: what each listed node has said that it owns, and when to ask it again (docs/reference/rpc.md, "Direct
+/* Owners: what each listed node has said that it owns, and when to ask it again (docs/internals/clients.md, "Direct
  * routing"). They are in the order of the list of nodes. failover.c does the asking. */
 #ifndef HR_CLIENTS_C_OWNERS_H
 #define HR_CLIENTS_C_OWNERS_H

@@ -1,4 +1,4 @@
-/* Placement: one node's answer to `placement`, and the partition of a request (docs/reference/rpc.md, "Direct
+/* Placement: one node's answer to `placement`, and the partition of a request (docs/internals/clients.md, "Direct
  * routing"). */
 #ifndef HR_CLIENTS_C_PLACEMENT_H
 #define HR_CLIENTS_C_PLACEMENT_H

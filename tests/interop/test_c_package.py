@@ -12,6 +12,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "system"
 import cluster
 
 BUILD = os.path.abspath(sys.argv.pop(1))
+README = pathlib.Path(__file__).resolve().parents[2] / "clients" / "c" / "README.md"
 STRICT = ["-Wall", "-Wextra", "-Wpedantic", "-Werror"]
 LIMITS = "limits: [{name: daily, key: api_key, rate: 2/d}, {name: jobs, key: api_key, slots: 1}]"
 CXX_PROGRAM = """#include <headroom.h>
@@ -60,6 +61,14 @@ class Package(unittest.TestCase):
     def test_pkg_config(self):
         self.run_program("cc", "-std=c99", *STRICT, self.example, *self.flags(), "-o", "example")
         self.assert_limits("./example", "k1")
+
+    def test_the_readme(self):
+        code = re.search(r"```c\n(.*?)```", README.read_text(), re.DOTALL)[1]
+        nodes = f"{self.node.host}:{self.node.rpc_port}"
+        (self.folder / "app.c").write_text(re.sub(r"10\.0\.0\.\d:7400", nodes, code))
+        self.run_program("cc", *STRICT, "app.c", *self.flags())
+        self.assertEqual(self.run_program("./a.out"), "allowed\n")
+        self.assertRegex(self.run_program("./a.out"), r"^retry after \d+ ms")
 
     def test_find_package(self):
         self.run_program("cmake", "-G", "Ninja", "-S", self.example.parent, "-B", "built",

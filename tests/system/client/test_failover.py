@@ -11,7 +11,10 @@ import fake_node
 ALLOWED = {"allowed": True}
 ANSWERS = {"check": ALLOWED, "charge": {"charged": True}, "refund": {"refunded": True}, "release": {"released": True},
            "report": {"reported": True}, "status": {}}
-POOL_FULL = ValueError("RESOURCE_EXHAUSTED: too many request ids to remember")
+POOL_FULL = ValueError("RESOURCE_EXHAUSTED: in any words [IDS_FULL]")
+POOL_FULL_IN_RELEASES = [ValueError("RESOURCE_EXHAUSTED: " + words) for words in (
+    "too many requests with an id within 60 s for this node to remember",
+    "too many request ids to remember: send a shorter id_ttl_ms, or raise memory.replies")]
 
 
 def in_turn(*answers):
@@ -69,9 +72,10 @@ class Failover(app.Case):
         self.assert_has(self.client(self.node(raw=b"").address, self.node().address)("call", "status", 1), status=0)
 
     def test_a_full_pool_of_ids_is_not_an_outage(self):
-        node = self.node({"check": in_turn(POOL_FULL, {"allowed": False})})
-        self.assert_has(self.client(node.address)("check"), failure=app.OK, allowed=0)
-        self.assertEqual(node.asked[1], ("check", {"attributes": {"k": "k1"}, "cost": 1}))
+        for refusal in POOL_FULL, *POOL_FULL_IN_RELEASES:
+            node = self.node({"check": in_turn(refusal, {"allowed": False})})
+            self.assert_has(self.client(node.address)("check"), failure=app.OK, allowed=0)
+            self.assertEqual(node.asked[1], ("check", {"attributes": {"k": "k1"}, "cost": 1}))
 
     def test_an_id_is_not_dropped_if_it_is_the_callers_or_may_have_been_used(self):
         node = self.node({"charge": POOL_FULL})

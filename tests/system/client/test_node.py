@@ -38,6 +38,23 @@ class Node(app.Case):
         self.addCleanup(thread.join)
         return "127.0.0.1:%d" % listener.getsockname()[1]
 
+    def test_all_calls_share_one_breaker(self):
+        node = self.start()
+        lease = "0" * 32
+        calls = [("charge",), ("refund",), ("check",), ("usage",), ("report", "k1", 200), ("renew", lease),
+                 ("release", lease), ("call", "status", 0)]
+        for opener in calls[:3]:
+            call = self.client(app.address(node), timeout_ms=200)
+            node.pause()
+            try:
+                self.assertIn("within 200ms", call(*opener).error)
+                for arguments in calls:  # One call a second is a probe.
+                    cluster.until(f"{arguments[0]} fails at once",
+                                  lambda call=call, arguments=arguments: "a moment ago" in call(*arguments).error)
+            finally:
+                node.resume()
+            cluster.until("a charge closes the breaker", lambda call=call: call("charge").status == app.OK)
+
     def test_each_call_does_its_job(self):
         call = self.client(app.address(self.start()))
         taken = call("check", "k1", 5)
