@@ -4,6 +4,7 @@ against the installed wheel.
     python3 test_python_client.py BUILD [UNITTEST_ARGUMENT...]"""
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -13,7 +14,7 @@ import programs
 
 TESTS = pathlib.Path(__file__).resolve().parent / "python_client"
 PACKAGE = TESTS.parents[2] / "clients" / "python"
-APART = ["test_faults", "test_direct", "test_direct_setups"]  # They mostly wait, so they run beside the rest.
+APART = ["test_faults", "test_direct", "test_direct_setups", "test_admission"]  # They mostly wait, beside the rest.
 GROUPS = [*([name] for name in APART),
           [file.stem for file in sorted(TESTS.glob("test_*.py")) if file.stem not in APART]]
 OFFLINE = ["--quiet", "--no-index", "--no-deps", "--no-build-isolation", "--no-cache-dir"]
@@ -23,12 +24,13 @@ def run(*command):
     subprocess.run(command, check=True, env={**os.environ, "PIP_DISABLE_PIP_VERSION_CHECK": "1"})
 
 
-def files_of(package):
-    return {file.name: file.read_bytes() for file in package.iterdir() if file.is_file()}
+def files_of(folder):
+    return {file.relative_to(folder): file.read_bytes() for file in folder.rglob("*")
+            if file.is_file() and not re.search(r"__pycache__|\.dist-info", str(file))}
 
 
 def install(python, folder):
-    """The folder with the wheel's contents. The repository is a copy, so that uncommitted changes count."""
+    """The folders installed from a wheel and by git URL. The repository is a copy, so uncommitted changes count."""
     repository = folder / "repository"
     shutil.copytree(PACKAGE, repository / "clients" / "python", ignore=shutil.ignore_patterns("__pycache__"))
     git = ["git", "-C", repository, "-c", "user.name=test", "-c", "user.email=test@example.com"]
@@ -39,19 +41,21 @@ def install(python, folder):
     run(*pip, "wheel", *OFFLINE, "--wheel-dir", folder, repository / "clients" / "python")
     run(*pip, "install", *OFFLINE, "--target", folder / "wheel", *folder.glob("*.whl"))
     run(*pip, "install", *OFFLINE, "--target", folder / "git", f"git+file://{repository}#subdirectory=clients/python")
-    sources = files_of(PACKAGE / "src" / "headroom")
-    assert "py.typed" in sources
-    assert files_of(folder / "wheel" / "headroom") == files_of(folder / "git" / "headroom") == sources
+    sources = files_of(PACKAGE / "src")
+    assert pathlib.Path("headroom_client/py.typed") in sources
+    assert files_of(folder / "wheel") == files_of(folder / "git") == sources
     assert "Requires-Dist: msgpack" in next(folder.glob("wheel/*.dist-info/METADATA")).read_text()
-    return folder / "wheel"
+    return [str(folder / "wheel"), str(folder / "git")]
 
 
 def main(build, *arguments):
     python = programs.pypi(build, "python-client", TESTS / "requirements.txt") / "python"
     with tempfile.TemporaryDirectory() as folder:
-        path = [install(python, pathlib.Path(folder)), TESTS.parent]
+        installs = install(python, pathlib.Path(folder))
+        path = [installs[0], TESTS.parent, TESTS.parents[1] / "system" / "region"]
         environment = {"PATH": os.environ["PATH"], "PYTHONPATH": os.pathsep.join(map(str, path)),
                        "HEADROOM_BUILD": os.path.abspath(build), "OTEL_SDK_DISABLED": "true",
+                       "HEADROOM_INSTALLS": os.pathsep.join(installs),
                        **{name: value for name, value in os.environ.items() if name.endswith("SAN_OPTIONS")}}
         runs = [subprocess.Popen([python, "-B", "-m", "unittest", *names], cwd=TESTS, env=environment)
                 for names in ([arguments] if arguments else GROUPS)]

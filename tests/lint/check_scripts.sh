@@ -23,5 +23,6 @@ files '*.sh' '*.bash' .ci | xargs -r shellcheck --external-sources || status=1
 files '*.py' | xargs -r $tools/bin/ruff check || status=1
 # One at a time: they are separate programs, and two may have the same name.
 files '*.py' ':!tests' ':!clients/python' | xargs -r -n 1 $tools/bin/mypy --config-file tests/lint/mypy.ini || status=1
-$tools/bin/mypy --strict --cache-dir build/mypy-client clients/python/src/headroom clients/python/examples || status=1
+$tools/bin/mypy --strict --cache-dir build/mypy-client clients/python/src/headroom_client || status=1
+PYTHONPATH=clients/python/src $tools/bin/mypy --strict --cache-dir build/mypy-client clients/python/examples || status=1
 exit $status

@@ -4,9 +4,11 @@ import contextlib
 import logging
 import os
 import pathlib
+import re
 import socket
 import tempfile
 import threading
+import types
 import unittest
 import uuid
 
@@ -27,6 +29,10 @@ def address(node):
 
 def new_key():
     return uuid.uuid4().hex
+
+
+def code_of(page):
+    return "\n".join(re.findall(r"^```python\n(.*?)^```", (ROOT / page).read_text(), re.MULTILINE | re.DOTALL))
 
 
 class NodeCase(unittest.TestCase):
@@ -70,25 +76,32 @@ class Blocking:
         self.thread = threading.Thread(target=self.loop.run_forever, daemon=True)
         self.thread.start()
 
-    def wait(self, coroutine):
+    def run(self, coroutine):
         return asyncio.run_coroutine_threadsafe(coroutine, self.loop).result()
 
     def __getattr__(self, name):
-        return lambda *arguments, **options: self.wait(getattr(self.client, name)(*arguments, **options))
+        return lambda *arguments, **options: self.run(getattr(self.client, name)(*arguments, **options))
+
+    def lease(self, *arguments, **options):
+        return self.enter(self.client.lease(*arguments, **options))
 
     @contextlib.contextmanager
-    def lease(self, *arguments, **options):
-        context = self.client.lease(*arguments, **options)
-        lease = self.wait(context.__aenter__())
+    def reserve(self, *arguments, **options):
+        with self.enter(self.client.reserve(*arguments, **options)) as reservation:
+            yield types.SimpleNamespace(settle=lambda actual: self.run(reservation.settle(actual)))
+
+    @contextlib.contextmanager
+    def enter(self, context):
+        value = self.run(context.__aenter__())
         try:
-            yield lease
+            yield value
         except Exception as error:
-            self.wait(context.__aexit__(type(error), error, error.__traceback__))
+            self.run(context.__aexit__(type(error), error, error.__traceback__))
             raise
-        self.wait(context.__aexit__(None, None, None))
+        self.run(context.__aexit__(None, None, None))
 
     def close(self):
-        self.wait(self.client.aclose())
+        self.run(self.client.aclose())
         self.loop.call_soon_threadsafe(self.loop.stop)
         self.thread.join()
         self.loop.close()
@@ -113,6 +126,8 @@ class LossyRelay:
 
     def __init__(self, node):
         self.node, self.losses = node, 0
+        self.passes_answers = threading.Event()  # Until it is set, they are held back.
+        self.passes_answers.set()
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.address = f"127.0.0.1:{self.listener.getsockname()[1]}"
         threading.Thread(target=self.accept, daemon=True).start()
@@ -131,6 +146,8 @@ class LossyRelay:
                 if is_answer and self.losses > 0:
                     self.losses -= 1
                     break
+                if is_answer:
+                    self.passes_answers.wait()
                 sink.sendall(data)
             sink.shutdown(socket.SHUT_RDWR)
 

@@ -10,7 +10,9 @@ from headroom._wire import Address, Decoder
 from headroom.asgi import RateLimitMiddleware
 
 REFUSED, CLOSED, SILENT, OK = "refused", "closed", "silent", {"ok": True}
-FULL = "RESOURCE_EXHAUSTED: too many request ids to remember"
+FULL = "RESOURCE_EXHAUSTED: in any words [IDS_FULL]"
+FULL_IN_RELEASES = ["RESOURCE_EXHAUSTED: too many requests with an id within 60 s for this node to remember",
+                    "RESOURCE_EXHAUSTED: too many request ids to remember: send a shorter id_ttl_ms"]
 CHECK = {"attributes": {"k": "v"}}
 
 
@@ -87,7 +89,7 @@ class Rules(unittest.TestCase):
         self.assertEqual(len(script.attempts), 2)
 
     def test_older_nodes_get_a_throttle_without_its_id_and_only_once(self):
-        for refusal in 'INVALID_ARGUMENT: unknown key "id"', "UNAVAILABLE: an older node of this region does not":
+        for refusal in 'INVALID_ARGUMENT: unknown key "id"', "UNAVAILABLE: in any words [OLDER_NODE]":
             script = Script()
             self.assertEqual(script.call("throttle", {"key": "k"}, [refusal, OK]), OK)
             self.assertEqual(script.attempts[-1][1], {"key": "k"})
@@ -100,8 +102,9 @@ class Rules(unittest.TestCase):
 
     def test_a_full_pool_drops_the_id_only_if_nothing_is_in_doubt(self):
         script = Script()
-        self.assertEqual(script.call("check", CHECK, [REFUSED, FULL, OK]), OK)
-        self.assertEqual(script.attempts[-1][1], CHECK)
+        for full in FULL, *FULL_IN_RELEASES:
+            self.assertEqual(script.call("check", CHECK, [REFUSED, full, OK]), OK)
+            self.assertEqual(script.attempts[-1][1], CHECK)
         for events in [CLOSED, FULL, OK], [FULL, CLOSED, OK]:
             self.assertIsInstance(script.call("check", CHECK, events), headroom.Unavailable)
             self.assertEqual(len(script.attempts), 2)

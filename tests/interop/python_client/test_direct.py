@@ -101,7 +101,7 @@ class Rules(unittest.TestCase):
         key = bytes(range(16))
         self.assertIn(f"`k1` is in partition {_partition(key, bytes([2, 0]) + b'k1')}, and the throttle key `k1` in "
                       f"{_partition(key, b'k1')}. The latter's hash is {_hash(key, b'k1')}.",
-                      (ROOT / "docs/reference/rpc.md").read_text())
+                      (ROOT / "docs/internals/clients.md").read_text())
 
     def test_an_owner_that_degrades_is_left(self):
         self.run_for(48)

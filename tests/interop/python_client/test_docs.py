@@ -1,8 +1,5 @@
-"""The code in the client's README and in the guide for an API's users, as it is printed there."""
-import contextlib
+"""The code in the guide for an API's users, as it is printed there."""
 import http.server
-import io
-import re
 import threading
 import time
 import types
@@ -10,11 +7,7 @@ import urllib.error
 import urllib.request
 
 import headroom
-from support import PATIENT, ROOT, NodeCase, new_key
-
-
-def code_of(page):
-    return "\n".join(re.findall(r"^```python\n(.*?)^```", (ROOT / page).read_text(), re.MULTILINE | re.DOTALL))
+from support import PATIENT, NodeCase, code_of, new_key
 
 
 class Api(http.server.ThreadingHTTPServer):
@@ -56,7 +49,6 @@ class Docs(NodeCase):
     LIMITS = """limits:
   - {name: hourly, key: api_key, when: {path: /hourly}, rate: 1/h}
   - {name: never, key: api_key, when: {path: /never}, rate: 0/s}
-  - {name: streams, key: api_key, when: {path: "/live/*"}, slots: 1}
 """
 
     def setUp(self):
@@ -68,14 +60,6 @@ class Docs(NodeCase):
     def send(self, path, body=None, **options):
         request = urllib.request.Request(self.api.url + path, body, {"X-Api-Key": self.key})
         self.guide["send"](request, **options).close()
-
-    def test_the_readme(self):
-        names = {}
-        with contextlib.redirect_stdout(io.StringIO()) as output:
-            exec(re.sub(r"10\.0\.0\.\d:7400", self.address, code_of("clients/python/README.md")), names)
-        names["client"].close()
-        self.assertEqual(output.getvalue(), "working; slots lost: False\n100\n")
-        self.assertEqual(names["decision"].node, "n1")
 
     def test_retry_after_is_obeyed(self):
         began_at = time.monotonic()

@@ -3,17 +3,17 @@
 import asyncio
 import contextlib
 import functools
-import socket
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Coroutine, Iterable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Coroutine, Generator, Iterable, Sequence
 from typing import Any, Concatenate, ParamSpec, Self, TypeAlias, TypeVar, Unpack, cast
 
 from . import _methods, _overrides
+from ._admission import Admission, Estimate, Wait
 from ._decision import Decision
-from ._errors import Denied
+from ._errors import Denied, Error
 from ._failover import Exchange, Failover, Options, Steps
 from ._lease import Lease
-from ._sockets import CLOSED, reset_on_close, shuffled
+from ._sockets import CLOSED, Host, reset_on_close
 from ._wire import Address, Decoder
 
 P = ParamSpec("P")
@@ -36,6 +36,7 @@ class AsyncClient:
     def __init__(self, nodes: str | Iterable[str] = "127.0.0.1:7400", **options: Unpack[Options]) -> None:
         self._core = Failover(nodes, options)
         self._connections: dict[tuple[asyncio.AbstractEventLoop, Address], _Connection] = {}
+        self._hosts = {node: Host(node.host) for node in self._core.nodes}
         self._tasks: set[asyncio.Task[Any]] = set()
 
     check = _awaitable(_methods.check)
@@ -69,10 +70,23 @@ class AsyncClient:
         finally:
             await release()
 
+    async def wait(self, attributes: _methods.Attributes, timeout: float | None, *, cost: int = 1,
+                   limits: Sequence[str] | None = None) -> Decision:
+        """Returns when the call may go ahead. Raises `Denied` as soon as it is clear that this takes more than
+        `timeout` seconds. A cancellation gives the units back."""
+        return await self._admit(Wait(self._core, attributes, cost, limits, timeout))
+
+    def reserve(self, attributes: _methods.Attributes, estimate: int, *, cost_from: str | None = None,
+                limits: Sequence[str] | None = None) -> "_Reserving":
+        """Checks a request at an estimated cost and waits out its delay, or raises `Denied`. The estimate is the
+        request's cost, or the value of the attribute `cost_from`. Use it with `await` or `async with`."""
+        return _Reserving(self, Estimate(self._core, attributes, estimate, limits, cost_from))
+
     async def aclose(self) -> None:
-        """Finishes releases that are under way, and closes this event loop's connections. A later call opens anew."""
+        """Finishes releases and refunds that are under way, and closes this event loop's connections. A later call
+        opens anew."""
         loop = asyncio.get_running_loop()
-        if tasks := [task for task in self._tasks.copy() if task.get_loop() is loop]:
+        while tasks := [task for task in self._tasks.copy() if task.get_loop() is loop and not task.done()]:
             await asyncio.wait(tasks)
         for node in self._core.nodes:
             if connection := self._connections.get((loop, node)):
@@ -90,28 +104,29 @@ class AsyncClient:
         """Checks a request, and renews its slots until the returned function is called."""
         check = _methods.check(self._core, attributes, cost=cost, limits=limits, max_delay=max_delay,
                                other_path=other_path)
-        lease = Lease(self._core, await self._run(check, on_cancel=self._release_unwanted))
-        renewer = asyncio.create_task(self._renew(lease)) if lease._interval() else None
+        slots = _Slots(self, await self._run(check, on_cancel=lambda late: Lease(self._core, late)._release()))
+        slots.keep()
+        return slots.lease, slots.release
 
-        async def release() -> None:
-            nonlocal renewer
-            if renewer:
-                renewer.cancel()
-                renewer = None
-                # While the owner fails over, the release goes on in the background.
-                await asyncio.wait([self._spawn(self._run(lease._release()))], timeout=self._core.patience)
+    async def _admit(self, admission: Admission) -> Decision:
+        while not admission.decision:
+            pause = await self._run(admission.ask(), on_cancel=lambda _: admission.give_back())
+            try:
+                if pause:
+                    await asyncio.sleep(pause)
+            except asyncio.CancelledError:
+                await self._clean_up(admission.give_back())
+                raise
+        return admission.decision
 
-        return lease, release
+    async def _clean_up(self, steps: Steps[None]) -> None:
+        """While an owner fails over, the steps go on in the background."""
+        await asyncio.wait([self._spawn(self._run(steps))], timeout=self._core.patience)
 
-    async def _renew(self, lease: Lease) -> None:
-        while interval := lease._interval():
-            await asyncio.sleep(interval)
-            await self._run(lease._renew())
-
-    async def _release_unwanted(self, check: Steps[Decision], finished: asyncio.Event) -> None:
+    async def _undo(self, steps: Steps[T], finished: asyncio.Event, undo: Callable[[T], Steps[None]]) -> None:
         with contextlib.suppress(Exception):  # Its caller is gone.
             await finished.wait()
-            await self._run(Lease(self._core, await self._run(check))._release())
+            await self._run(undo(await self._run(steps)))
 
     def _spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         """A task that outlives its caller's cancellation."""
@@ -120,9 +135,8 @@ class AsyncClient:
         task.add_done_callback(self._tasks.discard)
         return task
 
-    async def _run(self, steps: Steps[T],
-                   on_cancel: Callable[[Steps[T], asyncio.Event], Coroutine[Any, Any, None]] | None = None) -> T:
-        """After a cancellation, `on_cancel` takes over the remaining steps in a task of its own."""
+    async def _run(self, steps: Steps[T], on_cancel: Callable[[T], Steps[None]] | None = None) -> T:
+        """With `on_cancel`, a task of its own finishes the steps after a cancellation, and has their result undone."""
         while True:
             try:
                 step = next(steps)
@@ -138,20 +152,98 @@ class AsyncClient:
                 await finished.wait()
             except asyncio.CancelledError:
                 if on_cancel:
-                    self._spawn(on_cancel(steps, finished))
+                    self._spawn(self._undo(steps, finished, on_cancel))
                 raise
 
     def _connection_to(self, node: Address) -> "_Connection":
         key = asyncio.get_running_loop(), node
         if key not in self._connections:
-            self._connections[key] = _Connection(self._core, node, on_end=lambda: self._connections.pop(key))
+            self._connections[key] = _Connection(self._core, node, self._hosts[node],
+                                                 on_end=lambda: self._connections.pop(key))
         return self._connections[key]
+
+
+class AsyncReservation:
+    """An admitted request whose cost is an estimate. As a context it renews its slots, and settles at the end unless
+    the block has: with 0 after an `Exception`, and else with the estimate."""
+
+    def __init__(self, client: AsyncClient, estimate: Estimate) -> None:
+        self.decision = estimate.decision
+        self._client, self._estimate = client, estimate
+        self._slots = _Slots(client, self.decision)
+
+    async def settle(self, actual: int) -> bool:
+        """Charges or refunds the difference, and releases the slots, also if the caller is cancelled meanwhile. False
+        if it was settled before, or if no node answered."""
+        if not (steps := self._estimate.settle(actual)):
+            return False
+        return await asyncio.shield(self._client._spawn(self._settle(steps)))
+
+    async def __aenter__(self) -> Self:
+        self._slots.keep()
+        return self
+
+    async def __aexit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
+        try:
+            await self.settle(self._estimate.amount_after(error))
+        except Error as problem:
+            self._client._core.warn(f"cannot settle a reservation: {problem}")
+
+    async def _settle(self, steps: Steps[bool]) -> bool:
+        try:
+            return await self._client._run(steps)
+        finally:
+            await self._slots.release()
+
+
+class _Reserving:
+    """Lets `reserve` follow both `await` and `async with`."""
+
+    def __init__(self, client: AsyncClient, estimate: Estimate) -> None:
+        self._client, self._estimate = client, estimate
+
+    def __await__(self) -> Generator[Any, None, AsyncReservation]:
+        yield from self._client._admit(self._estimate).__await__()
+        return AsyncReservation(self._client, self._estimate)
+
+    async def __aenter__(self) -> AsyncReservation:
+        self._reservation = await self
+        return await self._reservation.__aenter__()
+
+    async def __aexit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        await self._reservation.__aexit__(kind, error, traceback)
+
+
+class _Slots:
+    """The slots of a decision, and the task that renews them."""
+
+    def __init__(self, client: AsyncClient, decision: Decision) -> None:
+        self.lease = Lease(client._core, decision)
+        self._client = client
+        self._are_held = self.lease._interval() is not None
+        self._renewer: asyncio.Task[None] | None = None
+
+    def keep(self) -> None:
+        if self._are_held and not self._renewer:
+            self._renewer = asyncio.create_task(self._renew())
+
+    async def release(self) -> None:
+        if self._are_held:
+            self._are_held = False
+            if self._renewer:
+                self._renewer.cancel()
+            await self._client._clean_up(self.lease._release())
+
+    async def _renew(self) -> None:
+        while interval := self.lease._interval():
+            await asyncio.sleep(interval)
+            await self._client._run(self.lease._renew())
 
 
 class _Connection(asyncio.Protocol):
     """Its task connects, and ends with the connection. So the end of the event loop closes it too."""
 
-    def __init__(self, core: Failover, node: Address, on_end: Callable[[], object]) -> None:
+    def __init__(self, core: Failover, node: Address, host: Host, on_end: Callable[[], object]) -> None:
         self._loop = asyncio.get_running_loop()
         self._greeting = core.greeting
         self._batch: dict[Exchange, float] = {}  # To be written at the end of this turn; when each was started.
@@ -163,7 +255,7 @@ class _Connection(asyncio.Protocol):
         self._waiters: dict[Exchange, asyncio.Event] = {}
         self._timers: dict[Exchange, asyncio.TimerHandle] = {}
         self._exchanges: dict[int, Exchange] = {}  # By msgid.
-        self.task = self._loop.create_task(self._stay_open(core, node), name=f"headroom-{node}")
+        self.task = self._loop.create_task(self._stay_open(core, node, host), name=f"headroom-{node}")
         self.task.add_done_callback(lambda _: self._end(ConnectionError("the client was closed")))
 
     def start(self, exchange: Exchange) -> asyncio.Event:
@@ -230,14 +322,16 @@ class _Connection(asyncio.Protocol):
     def connection_lost(self, exc: Exception | None) -> None:
         self._end(ConnectionError(str(exc or CLOSED)))
 
-    async def _stay_open(self, core: Failover, node: Address) -> None:
+    async def _stay_open(self, core: Failover, node: Address, host: Host) -> None:
         try:
-            async with asyncio.timeout(core.timeout):
-                resolved = await self._loop.getaddrinfo(node.host, None, type=socket.SOCK_STREAM)
-            *others, last = shuffled(resolved)
-            for host in others:
+            if lookup := host.refresh():
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(host.patience(core.timeout)):
+                        await asyncio.wrap_future(lookup)
+            *others, last = host.addresses()
+            for address in others:
                 with contextlib.suppress(OSError):
-                    await self._connect(core, node, host, core.patience)
+                    await self._connect(core, node, address, core.patience)
                     break
             else:
                 await self._connect(core, node, last, core.timeout)

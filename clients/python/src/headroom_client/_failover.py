@@ -19,7 +19,7 @@ from dataclasses import dataclass, field
 from typing import Any, Literal, TypeAlias, TypedDict, TypeVar
 
 from ._denials import Denials
-from ._errors import Error, Unavailable, parse_error
+from ._errors import Error, Unavailable, parse_error, unknown_key
 from ._placement import Owners
 from ._wire import Address, encode
 
@@ -33,11 +33,8 @@ ROUTED = frozenset({"check", "throttle"})
 # No other method leaves remembered denials in force. A release frees only slots, whose denials are not remembered.
 KEEPS_DENIALS = DECIDES | {"charge", "report", "renew", "release", "usage"}
 TRANSIENT = frozenset({"UNAVAILABLE", "DEADLINE_EXCEEDED"})
-IDS_FULL = "too many request ids"
-# How an older node, or a newer one in its region, refuses the id of a throttle.
-NO_THROTTLE_IDS = ('unknown key "id"', "an older node of this region")
-# Keys that older nodes refuse and that a request can do without, by that refusal.
-HINTS = {f'unknown key "{key}"': key for key in ("id_ttl_ms", "windows", "max_wait_ms", "max_delay_ms", "other_path")}
+# Keys that older nodes refuse and that a request can do without.
+HINTS = frozenset({"id_ttl_ms", "windows", "max_wait_ms", "max_delay_ms", "other_path"})
 TIMEOUT_MAX = 59.0  # Nodes remember an id for a minute at most.
 PIPELINE_MAX = 256  # A node stops reading from a client that leaves many answers unread.
 RETURN_AFTER = 30.0  # Clients go back to their first node, so that the load evens out after a rolling restart.
@@ -119,7 +116,7 @@ class _Request:
             self.params.pop("id_ttl_ms", None)
             self.outcome = outcome
             self.has_generated_id = self.is_repeatable = False
-            self.met_older_node = outcome.message.startswith(NO_THROTTLE_IDS)
+            self.met_older_node = outcome.detail != "IDS_FULL"
         elif self.method == "throttle" and self._refuses_generated_id(outcome):
             self.outcome, self.is_done = Unavailable("UNAVAILABLE", f"its answer was lost, and then: {outcome}"), True
         elif outcome.code in TRANSIENT:
@@ -128,14 +125,15 @@ class _Request:
         elif outcome.code == "UNAUTHENTICATED" and not self.was_unauthenticated:
             # The node may have learnt the token since the connection was opened.
             self.outcome, self.was_unauthenticated = outcome, True
-        elif (hint := HINTS.get(outcome.message.rpartition("]: ")[2])) and self._drop(hint):
+        elif (key := unknown_key(outcome)) in HINTS and self._drop(key):
             self.outcome = outcome
         else:
             self.outcome, self.is_done = outcome, True
 
     def _refuses_generated_id(self, error: Error) -> bool:
-        refusals = (IDS_FULL, *NO_THROTTLE_IDS) if self.method == "throttle" else IDS_FULL
-        return self.has_generated_id and error.message.startswith(refusals)
+        # An older node, or a newer one in its region, cannot remember the id of a throttle.
+        is_too_old = self.method == "throttle" and (error.detail == "OLDER_NODE" or unknown_key(error) == "id")
+        return self.has_generated_id and (error.detail == "IDS_FULL" or is_too_old)
 
     def _drop(self, key: str) -> bool:
         """Removes a key from the request, or from each of a check_many's. False: it was not there."""
@@ -315,4 +313,4 @@ class Failover:
 def _describe(exchange: Exchange) -> str:
     if isinstance(exchange.problem, TimeoutError):
         return f"{exchange.node} did not answer in time"
-    return f"{exchange.node}: {exchange.problem}"
+    return f"{exchange.node}: {exchange.problem or 'the call was interrupted'}"

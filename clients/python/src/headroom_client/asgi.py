@@ -59,6 +59,8 @@ class RateLimitMiddleware:
         if isinstance(nodes, AsyncClient) and options:
             raise TypeError(f"give {min(options)!r} to the client, not to the middleware that shares it")
         self.app = app
+        # A FastAPI that is wrapped from outside puts its root path into the scope only after this middleware has run.
+        self._own_root: str = root if isinstance(root := getattr(app, "root_path", ""), str) else ""
         self.client = nodes if isinstance(nodes, AsyncClient) else AsyncClient(nodes, **options)
         specs: dict[str, _sources.Specs] = {**DEFAULT_HEADERS, **(attributes or {})}
         self._sources = {name: _sources.parse(name, spec) for name, spec in specs.items()}
@@ -123,7 +125,7 @@ class RateLimitMiddleware:
 
     async def _acquire(self, scope: Scope, attributes: Attributes, more: Attributes) -> tuple[Lease, Release]:
         """An allow rule must hold for the literal path too. It has charged nothing, so that check takes its place."""
-        target = b"/" if "path" in more else self._raw_values(scope)["path"]
+        target = b"/" if "path" in more else self._target(scope)
         lease, release = await self.client._acquire(attributes, max_delay=self._max_delay,
                                                     other_path=_normalize.other_path(target))
         if lease.decision and lease.decision.reason == "rule" and "path" not in more:
@@ -136,12 +138,18 @@ class RateLimitMiddleware:
         return [(name.lower().encode(), value.encode()) for name, value in
                 response_headers(decision, x_ratelimit=self._x_ratelimit_headers).items()]
 
+    def _target(self, scope: Scope) -> bytes:
+        """The path that the application routes on, as the client wrote it: without a root path or a mount."""
+        target = scope.get("raw_path") or quote(scope["path"], errors="replace").encode()
+        root = self._own_root or scope.get("root_path")
+        return _normalize.without_root(target, scope["path"], root) if root else target
+
     def _raw_values(self, scope: Scope) -> dict[str, bytes]:
         """All attributes but `ip`, as the client wrote them."""
         # The request line is the application's own. Headers such as X-Forwarded-Uri would let a client forge it.
         raw = {
             "method": scope.get("method", "GET").encode(),
-            "path": scope.get("raw_path") or quote(scope["path"], errors="replace").encode(),
+            "path": self._target(scope),
             "host": [b"", *_sources.header_values(scope, b"host")][-1],
         }
         for name, sources in self._sources.items():

@@ -9,14 +9,15 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from concurrent.futures import Future
 from typing import Concatenate, ParamSpec, Self, TypeVar, Unpack
 
 from . import _methods, _overrides
-from ._errors import Denied
+from ._admission import Admission, Estimate, Wait
+from ._decision import Decision
+from ._errors import Denied, Error
 from ._failover import Exchange, Failover, Options, Steps
 from ._lease import Lease
-from ._sockets import CLOSED, reset_on_close, shuffled
+from ._sockets import CLOSED, Host, reset_on_close
 from ._wire import Address, Decoder
 
 P = ParamSpec("P")
@@ -37,6 +38,7 @@ class Client:
     def __init__(self, nodes: str | Iterable[str] = "127.0.0.1:7400", **options: Unpack[Options]) -> None:
         self._core = Failover(nodes, options)
         self._idle = {node: deque[_Connection]() for node in self._core.nodes}
+        self._hosts = {node: Host(node.host) for node in self._core.nodes}
 
     check = _blocking(_methods.check)
     check_many = _blocking(_methods.check_many)
@@ -63,18 +65,27 @@ class Client:
         decision = self.check(attributes, cost=cost, limits=limits)
         if not decision:
             raise Denied(decision)
-        lease, ended, pid = Lease(self._core, decision), threading.Event(), os.getpid()
-        renewer = threading.Thread(target=self._renew, args=(lease, ended), name="headroom-lease", daemon=True)
-        if lease._interval():
-            renewer.start()
+        slots = _Slots(self, decision)
+        slots.keep()
         try:
             time.sleep(decision.delay)
-            yield lease
+            yield slots.lease
         finally:
-            if renewer.ident and os.getpid() == pid:  # After a fork the slots are still the parent's.
-                ended.set()
-                renewer.join()
-                self._run(lease._release())
+            slots.release()
+
+    def wait(self, attributes: _methods.Attributes, timeout: float | None, *, cost: int = 1,
+             limits: Sequence[str] | None = None) -> Decision:
+        """Returns when the call may go ahead. Raises `Denied` as soon as it is clear that this takes more than
+        `timeout` seconds. An interruption, such as KeyboardInterrupt, gives the units back."""
+        return self._admit(Wait(self._core, attributes, cost, limits, timeout))
+
+    def reserve(self, attributes: _methods.Attributes, estimate: int, *, cost_from: str | None = None,
+                limits: Sequence[str] | None = None) -> "Reservation":
+        """Checks a request at an estimated cost and waits out its delay, or raises `Denied`. The estimate is the
+        request's cost, or the value of the attribute `cost_from`."""
+        admission = Estimate(self._core, attributes, estimate, limits, cost_from)
+        self._admit(admission)
+        return Reservation(self, admission)
 
     def close(self) -> None:
         """Closes the idle connections. A later call opens a new one."""
@@ -88,26 +99,41 @@ class Client:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _renew(self, lease: Lease, ended: threading.Event) -> None:
-        while (interval := lease._interval()) and not ended.wait(interval):
-            self._run(lease._renew())
+    def _admit(self, admission: Admission) -> Decision:
+        try:
+            while not admission.decision:
+                time.sleep(self._run(admission.ask(), finishes=True))
+        except BaseException:
+            self._run(admission.give_back())
+            raise
+        return admission.decision
 
-    def _run(self, steps: Steps[T]) -> T:
+    def _run(self, steps: Steps[T], *, finishes: bool = False) -> T:
+        """With `finishes`, the steps run to their end before an interruption is raised, so their outcome is known."""
         while True:
             try:
                 step = next(steps)
             except StopIteration as end:
                 result: T = end.value
                 return result
-            if not isinstance(step, Exchange):
-                time.sleep(step)
-                continue
             try:
-                connection = self._take_idle(step.node) or _Connection(self._core, step)
-                connection.carry_out(step)
-                self._idle[step.node].append(connection)
-            except OSError as problem:
-                step.problem = problem
+                self._carry_out(step)
+            except BaseException:
+                if finishes:
+                    with contextlib.suppress(Denied, Error):
+                        self._run(steps)
+                raise
+
+    def _carry_out(self, step: Exchange | float) -> None:
+        if not isinstance(step, Exchange):
+            time.sleep(step)
+            return
+        try:
+            connection = self._take_idle(step.node) or _Connection(self._core, self._hosts[step.node], step)
+            connection.carry_out(step)
+            self._idle[step.node].append(connection)
+        except OSError as problem:
+            step.problem = problem
 
     def _take_idle(self, node: Address) -> "_Connection | None":
         while True:
@@ -120,9 +146,65 @@ class Client:
             connection.socket.close()
 
 
+class Reservation:
+    """An admitted request whose cost is an estimate. As a context it renews its slots, and settles at the end unless
+    the block has: with 0 after an `Exception`, and else with the estimate."""
+
+    def __init__(self, client: Client, estimate: Estimate) -> None:
+        self.decision = estimate.decision
+        self._client, self._estimate = client, estimate
+        self._slots = _Slots(client, self.decision)
+
+    def settle(self, actual: int) -> bool:
+        """Charges or refunds the difference, and releases the slots. False if it was settled before, or if no node
+        answered."""
+        if not (steps := self._estimate.settle(actual)):
+            return False
+        try:
+            return self._client._run(steps, finishes=True)
+        finally:
+            self._slots.release()
+
+    def __enter__(self) -> Self:
+        self._slots.keep()
+        return self
+
+    def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
+        try:
+            self.settle(self._estimate.amount_after(error))
+        except Error as problem:
+            self._client._core.warn(f"cannot settle a reservation: {problem}")
+
+
+class _Slots:
+    """The slots of a decision, and the thread that renews them."""
+
+    def __init__(self, client: Client, decision: Decision) -> None:
+        self.lease = Lease(client._core, decision)
+        self._client, self._pid = client, os.getpid()
+        self._ended = threading.Event()
+        self._renewer: threading.Thread | None = None
+
+    def keep(self) -> None:
+        if self.lease._interval() and not self._renewer:
+            self._renewer = threading.Thread(target=self._renew, name="headroom-lease", daemon=True)
+            self._renewer.start()
+
+    def release(self) -> None:
+        if os.getpid() == self._pid:  # After a fork the slots are still the parent's.
+            self._ended.set()
+            if self._renewer:
+                self._renewer.join()
+            self._client._run(self.lease._release())
+
+    def _renew(self) -> None:
+        while (interval := self.lease._interval()) and not self._ended.wait(interval):
+            self._client._run(self.lease._renew())
+
+
 class _Connection:
-    def __init__(self, core: Failover, exchange: Exchange) -> None:
-        self.socket = _connect(exchange)
+    def __init__(self, core: Failover, host: Host, exchange: Exchange) -> None:
+        self.socket = _connect(host, exchange)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if core.tls:
             self.socket = core.tls.wrap_socket(self.socket, server_hostname=exchange.node.host)
@@ -166,25 +248,12 @@ def _time_left(exchange: Exchange) -> float:
     return exchange.expires_at(now) - now
 
 
-def _connect(exchange: Exchange) -> socket.socket:
-    *others, last = _resolve(exchange.node.host, _time_left(exchange))
-    for host in others:
+def _connect(host: Host, exchange: Exchange) -> socket.socket:
+    if lookup := host.refresh():
+        with contextlib.suppress(TimeoutError):
+            lookup.result(host.patience(_time_left(exchange)))
+    *others, last = host.addresses()
+    for address in others:
         with contextlib.suppress(OSError):
-            return socket.create_connection((host, exchange.node.port), _time_left(exchange))
+            return socket.create_connection((address, exchange.node.port), _time_left(exchange))
     return socket.create_connection((last, exchange.node.port), _time_left(exchange))
-
-
-def _resolve(host: str, timeout: float) -> list[str]:
-    """Looks a name up in a thread, because `getaddrinfo` has no timeout."""
-    with contextlib.suppress(socket.gaierror):
-        return shuffled(socket.getaddrinfo(host, None, type=socket.SOCK_STREAM, flags=socket.AI_NUMERICHOST))
-    found = Future[list[str]]()
-
-    def look_up() -> None:
-        try:
-            found.set_result(shuffled(socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)))
-        except OSError as problem:
-            found.set_exception(problem)
-
-    threading.Thread(target=look_up, name="headroom-dns", daemon=True).start()
-    return found.result(timeout)

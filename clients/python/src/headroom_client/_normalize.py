@@ -5,7 +5,7 @@ import re
 import socket
 from collections.abc import Iterable, Sequence
 from ipaddress import ip_network
-from urllib.parse import unquote_to_bytes
+from urllib.parse import quote, unquote_to_bytes
 
 from ._errors import InvalidArgument
 from ._siphash import siphash_hex
@@ -106,6 +106,16 @@ def path(target: bytes, keeps_dots: bool = False) -> bytes:
     if goes_up and is_unclear:
         raise _unclear('".." and segments that servers split differently')
     return value((b"/" + b"/".join(names if ends_in_name else [*names, b""]))[:VALUE_BYTES_MAX])
+
+
+def without_root(target: bytes, decoded: str, root: str) -> bytes:
+    """What follows the prefix `root`, however the client has escaped that. `decoded` is the server's reading of the
+    target. If that has no such prefix, a proxy has removed it already."""
+    if not (decoded + "/").startswith(root + "/"):
+        return target
+    spellings = (b"(?:%s|%%(?i:%02x))" % (re.escape(bytes([byte])), byte) for byte in root.encode(errors="replace"))
+    match = re.match(b"".join(spellings) + rb"(?:/|%2[Ff]|\Z)", target)
+    return b"/" + target[match.end():] if match else quote(decoded[len(root):] or "/", errors="replace").encode()
 
 
 def other_path(target: bytes) -> bytes | None:

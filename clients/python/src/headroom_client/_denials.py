@@ -1,4 +1,4 @@
-"""Denials that a client repeats without asking, by the rules of docs/reference/rpc.md's "Remembered denials". No I/O."""
+"""Denials that a client repeats without asking, by the rules of docs/internals/clients.md. No I/O."""
 
 import math
 from collections.abc import Mapping

@@ -50,7 +50,8 @@ class Lease:
 
     def _call_each(self, method: str) -> Steps[list[tuple[str, Any]]]:
         """The calls that succeeded. A failure must not break the work that holds the lease, which expires by itself."""
-        leases = list(self._ttls)
+        if not (leases := list(self._ttls)):
+            return []
         outcomes = yield from self._core.pipeline((method, {"lease": lease}) for lease in leases)
         for outcome in outcomes:
             if isinstance(outcome, Error):

@@ -1,4 +1,4 @@
-"""Which node owns a request's counters, by the rules of docs/reference/rpc.md's "Direct routing". No I/O."""
+"""Which node owns a request's counters, by the rules of docs/internals/clients.md's "Direct routing". No I/O."""
 
 import functools
 import math

@@ -4,10 +4,11 @@
     if client.check({"api_key": key}):
         ...
 
-The middleware for FastAPI, Starlette and other ASGI applications is in `headroom.asgi`.
+The middleware for FastAPI, Starlette and other ASGI applications is in `headroom.asgi`. The names `headroom` and
+`headroom_client` stand for the same package.
 """
 
-from ._async import AsyncClient
+from ._async import AsyncClient, AsyncReservation
 from ._decision import Decision, Limit
 from ._errors import Denied, Error, InvalidArgument, Unauthorized, Unavailable
 from ._failover import Options
@@ -15,11 +16,12 @@ from ._headers import response_headers
 from ._lease import Lease
 from ._methods import Attributes, Check
 from ._overrides import Override
-from ._sync import Client
+from ._sync import Client, Reservation
 from ._usage import Usage
 
 __all__ = [
     "AsyncClient",
+    "AsyncReservation",
     "Attributes",
     "Check",
     "Client",
@@ -31,6 +33,7 @@ __all__ = [
     "Limit",
     "Options",
     "Override",
+    "Reservation",
     "Unauthorized",
     "Unavailable",
     "Usage",

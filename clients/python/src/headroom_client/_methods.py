@@ -34,7 +34,7 @@ def check(core: Failover, /, attributes: Attributes, *, cost: int = 1, limits: S
     to get the same answer when you repeat the call within a minute. With `max_wait`, buckets admit with a `delay` of up
     to so many seconds, which the caller waits out. `max_delay` only bounds the delay of leaky buckets.
     `other_path` is a second reading of the attribute `path`."""
-    params = _select(attributes, limits, cost=cost, peek=peek or None, id=id, windows=True, other_path=other_path,
+    params = select(attributes, limits, cost=cost, peek=peek or None, id=id, windows=True, other_path=other_path,
                      max_wait_ms=_ms(max_wait), max_delay_ms=_ms(max_delay))
     return (yield from _decide(core, "check", params))
 
@@ -58,29 +58,29 @@ def throttle(core: Failover, /, key: str, rate: str, *, cost: int = 1, burst: in
 def charge(core: Failover, /, attributes: Attributes, *, cost: int | None = None, limits: Sequence[str] | None = None,
            id: str | bytes | None = None) -> Steps[bool]:
     """Books a cost that is known only after the work, into debt if need be."""
-    return _confirmed(core, "charged", (yield from core.call("charge", _select(attributes, limits, cost=cost, id=id))))
+    return _confirmed(core, "charged", (yield from core.call("charge", select(attributes, limits, cost=cost, id=id))))
 
 
 def refund(core: Failover, /, attributes: Attributes, *, cost: int = 1, limits: Sequence[str] | None = None,
            age: float | None = None, id: str | bytes | None = None) -> Steps[bool]:
     """Gives a cost back. With `age`, the seconds since the charge, nothing is credited to a later window."""
-    params = _select(attributes, limits, cost=cost, age_ms=_ms(age), id=id)
+    params = select(attributes, limits, cost=cost, age_ms=_ms(age), id=id)
     return _confirmed(core, "refunded", (yield from core.call("refund", params)))
 
 
 def reset(core: Failover, /, attributes: Attributes, *, limits: Sequence[str]) -> Steps[bool]:
     """Clears one key's counters, leases and penalties in these limits."""
-    return _confirmed(core, "reset", (yield from core.call("reset", _select(attributes, limits))))
+    return _confirmed(core, "reset", (yield from core.call("reset", select(attributes, limits))))
 
 
 def report(core: Failover, /, attributes: Attributes, status: int | Literal["timeout"]) -> Steps[bool]:
     """Tells breakers and penalties how a request ended."""
-    return _confirmed(core, "reported", (yield from core.call("report", _select(attributes, None, status=status))))
+    return _confirmed(core, "reported", (yield from core.call("report", select(attributes, None, status=status))))
 
 
 def usage(core: Failover, /, attributes: Attributes, *, limits: Sequence[str] | None = None) -> Steps[dict[str, Usage]]:
     """What a key has used, by the name of the limit. Charges nothing. Raises every error, whatever `fail` says."""
-    result = yield from call(core, "usage", **_select(attributes, limits))
+    result = yield from call(core, "usage", **select(attributes, limits))
     return {row["name"]: Usage.from_wire(row) for row in result["limits"]}
 
 
@@ -108,7 +108,7 @@ def pipeline(core: Failover, /, calls: Iterable[tuple[str, Mapping[str, Any]]]) 
     return (yield from core.pipeline(calls))
 
 
-def _select(attributes: Attributes, limits: Sequence[str] | None, **more: object) -> dict[str, Any]:
+def select(attributes: Attributes, limits: Sequence[str] | None, **more: object) -> dict[str, Any]:
     if not isinstance(attributes, Mapping):
         raise TypeError(f"attributes is a mapping such as {{'api_key': 'k1'}}, not a {type(attributes).__name__}")
     present = {name: value for name, value in attributes.items() if value is not None}
@@ -122,14 +122,14 @@ def _select_one_of_many(request: Check) -> dict[str, Any]:
         raise TypeError("each request of check_many has the form {'attributes': {...}}")
     params = dict[str, Any]({"limits": None, **request})
     max_wait_ms = _ms(params.pop("max_wait", None))
-    return _select(**params, windows=True, max_wait_ms=max_wait_ms)
+    return select(**params, windows=True, max_wait_ms=max_wait_ms)
 
 
 def _ms(seconds: float | None) -> int | None:
     return None if seconds is None else round(seconds * 1000)
 
 
-def _is_outage(core: Failover, outcome: object) -> bool:
+def is_outage(core: Failover, outcome: object) -> bool:
     """Raises an error that the `fail` option does not cover."""
     if not isinstance(outcome, Error):
         return False
@@ -156,11 +156,11 @@ def _decision(core: Failover, outcome: Any) -> Decision:
     if isinstance(outcome, Error) and outcome.code == "RESOURCE_EXHAUSTED" and core.fail != "raise":
         core.warn(f"denying: {outcome}")
         return Decision.full()
-    if not _is_outage(core, outcome):
+    if not is_outage(core, outcome):
         return Decision.from_wire(outcome)
     allowed = core.fail == "open"
     return Decision(allowed, retry_after=0.0 if allowed else 1.0, degraded=True, failure=str(outcome))
 
 
 def _confirmed(core: Failover, key: str, outcome: Any) -> bool:
-    return not _is_outage(core, outcome) and bool(outcome[key])
+    return not is_outage(core, outcome) and bool(outcome[key])

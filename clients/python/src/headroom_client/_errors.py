@@ -1,6 +1,11 @@
 """The exceptions of this package."""
 
+import re
+
 from ._decision import Decision
+
+_DETAIL = re.compile(r" \[([A-Z_]+)\]\Z")
+_UNKNOWN_KEY = re.compile(r'(?:requests\[\d+\]: )?unknown key "(\w+)"')
 
 
 class Error(Exception):
@@ -10,6 +15,14 @@ class Error(Exception):
         super().__init__(code, message)
         self.code = code
         self.message = message
+
+    @property
+    def detail(self) -> str | None:
+        """The protocol's detail code, such as "IDS_FULL", if the error has one."""
+        if match := _DETAIL.search(self.message):
+            return match[1]
+        # Nodes below protocol level 3 have no detail codes, and their wording cannot change.
+        return "IDS_FULL" if self.code == "RESOURCE_EXHAUSTED" and "to remember" in self.message else None
 
     def __str__(self) -> str:
         return f"{self.code}: {self.message}"
@@ -28,7 +41,7 @@ class Unavailable(Error):
 
 
 class Denied(Exception):
-    """A lease was not granted."""
+    """A lease or a reservation was not granted, or a wait cannot end in time."""
 
     def __init__(self, decision: Decision) -> None:
         super().__init__(decision)
@@ -53,3 +66,9 @@ def parse_error(text: str) -> Error:
     """The exception for a node's `CODE: message`."""
     code, _, message = text.partition(": ")
     return _CLASSES.get(code, Error)(code, message)
+
+
+def unknown_key(error: Error) -> str | None:
+    """The key that a node is too old for. The protocol fixes the form of this message."""
+    match = _UNKNOWN_KEY.fullmatch(error.message) if error.code == "INVALID_ARGUMENT" else None
+    return match[1] if match else None

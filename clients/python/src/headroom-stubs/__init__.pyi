@@ -1,0 +1,1 @@
+from headroom_client import *  # noqa: F403

@@ -1,0 +1,1 @@
+from headroom_client.asgi import *  # noqa: F403
