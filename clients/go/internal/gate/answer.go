@@ -94,6 +94,8 @@ func Headers(d headroom.Decision, xRateLimit bool) http.Header {
 		window := `;qu="concurrent-requests"`
 		if l.Window > 0 {
 			window = ";w=" + itoa(seconds(l.Window))
+		} else if l.Name == "throttle" && l.Lease == "" {
+			window = "" // A node does not tell the window of a throttle.
 		}
 		policy += comma + `"` + l.Name + `";q=` + itoa(min(l.Limit, maxFieldInteger)) + window // No name needs an escape.
 		state += comma + `"` + l.Name + `";r=` + itoa(min(l.Remaining, maxFieldInteger)) + ";t=" + itoa(moreIn(l))

@@ -1,0 +1,130 @@
+"""The Go client: its own tests under the race detector, and its README's example outside the checkout, installed from
+a module zip and from a clone by git URL.
+
+    python3 test_go_client.py BUILD [UNITTEST_ARGUMENT...]"""
+import contextlib
+import http.client
+import os
+import pathlib
+import re
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+import zipfile
+
+import programs
+
+BUILD = pathlib.Path(sys.argv[1]).resolve()
+PACKAGE = pathlib.Path(__file__).resolve().parents[2] / "clients" / "go"
+MODULE, VERSION = "headroom.example/headroom", "v0.0.1"
+START_S_MAX = 60
+
+
+def readme_block(language):
+    return re.search(rf"```{language}\n(.*?)```", (PACKAGE / "README.md").read_text(), re.DOTALL)[1]
+
+
+def run(*command, cwd, **environment):
+    return subprocess.run(command, cwd=cwd, env={**os.environ, **environment}, check=True, text=True,
+                          stdout=subprocess.PIPE).stdout
+
+
+@contextlib.contextmanager
+def running(*command, **options):
+    with subprocess.Popen(command, text=True, **options) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+class OwnTests(unittest.TestCase):
+    def test_all_pass_and_none_is_skipped(self):
+        done = subprocess.run(["go", "test", "-race", "-count=1", "-v", "./..."], cwd=PACKAGE, check=False, text=True,
+                              env={**os.environ, "HEADROOMD": str(BUILD / "headroomd")}, stdout=subprocess.PIPE)
+        self.assertEqual(done.returncode, 0, done.stdout)
+        self.assertNotIn("--- SKIP", done.stdout)
+
+
+class Readme(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (self.folder / "limits.yaml").write_text(readme_block("yaml"))
+        node = self.enterContext(running(BUILD / "headroomd", "--dev", "--limits", "limits.yaml", "--data", "data",
+                                         "--rpc", "127.0.0.1:0", cwd=self.folder, stdout=subprocess.PIPE))
+        rpc = re.search(r"rpc ([\d.:]+)", node.stdout.readline())[1]
+
+        # The socket keeps the port from other tests. The example can bind it too, since this one does not listen.
+        reserved = self.enterContext(socket.socket())
+        reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        reserved.bind(("127.0.0.1", 0))
+        self.port = reserved.getsockname()[1]
+
+        self.app = self.folder / "app"
+        self.app.mkdir()
+        source = readme_block("go").replace("127.0.0.1:7400", rpc).replace(":8080", f":{self.port}")
+        (self.app / "main.go").write_text(source)
+
+        # Dependencies come from this machine's module cache, and the test's module stays out of that cache.
+        run("go", "mod", "download", cwd=PACKAGE)
+        cache = pathlib.Path(run("go", "env", "GOMODCACHE", cwd=PACKAGE).strip(), "cache", "download")
+        self.environment = {"GOPROXY": f"{(self.folder / 'proxy').as_uri()},{cache.as_uri()}", "GOSUMDB": "off",
+                            "GOMODCACHE": str(self.folder / "modules"), "GOFLAGS": "-modcacherw -buildvcs=false"}
+        self.in_app("go", "mod", "init", "app.example/app")
+
+    def in_app(self, *command):
+        return run(*command, cwd=self.app, **self.environment)
+
+    def test_from_a_module_zip(self):
+        versions = self.folder / "proxy" / MODULE / "@v"
+        versions.mkdir(parents=True)
+        (versions / "list").write_text(f"{VERSION}\n")
+        (versions / f"{VERSION}.info").write_text(f'{{"Version": "{VERSION}"}}')
+        shutil.copy(PACKAGE / "go.mod", versions / f"{VERSION}.mod")
+        with zipfile.ZipFile(versions / f"{VERSION}.zip", "w") as archive:
+            for file in filter(pathlib.Path.is_file, PACKAGE.rglob("*")):
+                archive.write(file, f"{MODULE}@{VERSION}/{file.relative_to(PACKAGE)}")
+        self.in_app("go", "mod", "tidy")
+        self.assertIn(f"{MODULE} {VERSION}", (self.app / "go.mod").read_text())
+        self.assert_example_limits()
+
+    def test_from_a_clone(self):
+        repository = self.folder / "repository"  # A copy, so that uncommitted changes count.
+        shutil.copytree(PACKAGE, repository / "clients" / "go")
+        git = ["git", "-c", "user.name=test", "-c", "user.email=test@example.com"]
+        run(*git, "init", "--quiet", cwd=repository)
+        run(*git, "add", ".", cwd=repository)
+        run(*git, "commit", "--quiet", "--no-gpg-sign", "--message", "test", cwd=repository)
+        self.in_app("sh", "-ec", readme_block("sh").replace("REPOSITORY_URL", repository.as_uri()))
+        self.assert_example_limits()
+
+    def assert_example_limits(self):
+        self.assertNotIn("grpc", self.in_app("go", "list", "-deps"))
+        self.in_app("go", "build")
+        self.enterContext(running(self.app / "app"))
+        answers = [self.get(key) for key in ("a", "a", "a", "b")]
+        self.assertEqual([status for status, _, _ in answers], [200, 200, 429, 200], answers)
+        self.assertEqual(answers[0][1:], ('"per-key";q=2;w=3600', b"hello\n"))
+
+    def get(self, key):
+        deadline = time.monotonic() + START_S_MAX
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.port, START_S_MAX)) as connection:
+            while connection.sock is None:
+                try:
+                    connection.connect()
+                except ConnectionRefusedError:
+                    self.assertLess(time.monotonic(), deadline, "the example does not listen")
+                    time.sleep(0.02)
+            connection.request("GET", "/", headers={"X-Api-Key": key})
+            response = connection.getresponse()
+            return response.status, response.getheader("RateLimit-Policy"), response.read()
+
+
+if __name__ == "__main__":
+    if not shutil.which("go"):
+        programs.skip("the Go client needs go")
+    unittest.main(argv=[sys.argv[0], *sys.argv[2:]])
