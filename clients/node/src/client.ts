@@ -17,7 +17,7 @@ import { abortable } from "./time.js";
 export type Check = Omit<CheckOptions, "signal"> & { attributes: Attributes };
 
 /**
- * A client for the nodes of one region. Make one and keep it: it connects on first use, and keeps no idle process alive.
+ * A client for the nodes of one region. Make one and keep it. It connects on first use.
  *
  * The methods that return a boolean return false if there was nothing to change, or no node answered.
  */

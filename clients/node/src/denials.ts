@@ -22,7 +22,8 @@ export class Denials {
       retryAfterMs: limit.retryAfterMs && left(limit.retryAfterMs),
       resetAfterMs: left(limit.resetAfterMs),
     }));
-    return { ...decision, retryAfterMs: decision.retryAfterMs && left(decision.retryAfterMs), limits, remembered: true };
+    const retryAfterMs = decision.retryAfterMs && left(decision.retryAfterMs);
+    return { ...decision, retryAfterMs, limits, remembered: true };
   }
 
   add(params: Fields, decision: Decision, askedAt: number, rememberMs: number): void {

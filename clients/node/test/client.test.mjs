@@ -13,6 +13,7 @@ import { listen, PATIENT, startNode, until } from "./support.mjs";
 
 const node = await startNode(`limits:
   - {name: slow, key: slow, rate: 1/h}
+  - {name: rare, key: rare, rate: 1 per 30d}
   - {name: own, key: own, rate: 5/d}
   - {name: requests, key: llm, rate: 100 per 366d, cost: 1}
   - {name: tokens, key: llm, rate: 1000 per 366d, cost: {from: tokens}}
@@ -62,7 +63,9 @@ test("overrides, usage and reset", async () => {
   const key = { own: randomUUID() };
   const override = await client.setOverride("own", key, 7, { note: "trial" });
   assert.deepEqual(await client.getOverride("own", key), override);
-  for await (const listed of client.listOverrides("own")) assert.deepEqual([listed.amount, listed.note], [7, "trial"]);
+  const listed = [];
+  for await (const { amount, note } of client.listOverrides("own")) listed.push([amount, note]);
+  assert.deepEqual(listed, [[7, "trial"]]);
   assert.equal((await client.check(key, { cost: 6 })).allowed, true);
   assert.deepEqual(await used(key), { own: 6 });
   assert.equal(await client.reset(key, { limits: ["own"] }), true);
@@ -80,7 +83,8 @@ test("a blocked event loop is no outage, while connecting, before the write or a
 });
 
 test("an idle client keeps no process alive, even with a lease, but a call does", async () => {
-  const script = `const client = new (require("headroom-client").Client)(${JSON.stringify({ nodes: node.address, ...PATIENT })});
+  const options = JSON.stringify({ nodes: node.address, ...PATIENT });
+  const script = `const client = new (require("headroom-client").Client)(${options});
     client.lease({ slot: "held" }).then((lease) => console.log(lease.decision.limits[0].name));`;
   const { stdout } = await promisify(execFile)(process.execPath, ["-e", script], { timeout: 30_000 });
   assert.equal(stdout, "slot\n");
@@ -130,9 +134,9 @@ test("an abort rejects with its reason while the node is silent", async (t) => {
 
 test("what is aborted in flight is given back before close returns", async () => {
   const key = { slot: randomUUID(), slow: randomUUID() };
-  for (const start of [(o) => client.wait(key, 1000, o), (o) => client.lease(key, o), (o) => client.reserve(key, 1, o)]) {
+  for (const [method, ...parameters] of [["wait", 1000], ["lease"], ["reserve", 1]]) {
     const controller = new AbortController();
-    const call = start({ signal: controller.signal });
+    const call = client[method](key, ...parameters, { signal: controller.signal });
     controller.abort();
     await assert.rejects(call, { name: "AbortError" });
     await client.close();
@@ -141,9 +145,7 @@ test("what is aborted in flight is given back before close returns", async () =>
 });
 
 test("a wait longer than a timer's range does not end early", async () => {
-  const key = { own: randomUUID() };
-  await client.call("limits.put", { name: "rare", key: ["rare"], rate: "1 per 30d" });
-  const rare = { rare: key.own };
+  const rare = { rare: randomUUID() };
   await client.check(rare);
   const controller = new AbortController();
   const waiting = client.wait(rare, Infinity, { signal: controller.signal });

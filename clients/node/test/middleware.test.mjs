@@ -54,7 +54,7 @@ for (const [name, express] of Object.entries({ "Express 4": express4, "Express 5
     assert.deepEqual(await statuses(port, ["/users/", "/users"], newKey()), [200, 429]);
   });
 
-  test(`${name}: a limit on a path with capitals holds, with a warning until fold_case covers all spellings`, async (t) => {
+  test(`${name}: a limit on a path with capitals holds, and warns unless fold_case is set`, async (t) => {
     const folding = await startNode(`attributes: {path: {fold_case: true}}\n${LIMITS}`);
     t.after(folding.stop);
     for (const [{ address }, again, warning] of [[node, "/getUser", /fold_case/], [folding, "/GETUSER/", /^$/]]) {
@@ -138,7 +138,8 @@ test("Fastify: a prefix with a parameter is no part of the path, and other conte
 
 test("Fastify: a later hook sees what authentication has found", async (t) => {
   const user = randomUUID();
-  const app = fastify().register(plugin, { client, hook: "preHandler", identify: (request) => ({ user: request.user }) });
+  const identify = (request) => ({ user: request.user });
+  const app = fastify().register(plugin, { client, hook: "preHandler", identify });
   app.get("/", { onRequest: async (request) => void (request.user = user) }, ok);
   const port = await serveFastify(t, app);
   assert.match((await get(port, "/")).headers.ratelimit, /^"plan";r=0/);

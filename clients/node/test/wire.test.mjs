@@ -30,7 +30,8 @@ function* pieces(bytes, roll) {
 
 test("every format is framed, wherever the stream is cut", () => {
   const sizes = [0, 1, 2, 4, 8, 15, 16, 31, 32, 255, 256, 65_535, 65_536];
-  const values = [null, true, false, 1.5, ...[1, 7, 8, 15, 16, 31, 32, 52].flatMap((bits) => [2 ** bits, -(2 ** bits)])];
+  const integers = [1, 7, 8, 15, 16, 31, 32, 52].flatMap((bits) => [2 ** bits, -(2 ** bits)]);
+  const values = [null, true, false, 1.5, ...integers];
   for (const size of sizes) {
     const map = Object.fromEntries(Array.from({ length: size }, (_, key) => [key, []]));
     values.push("x".repeat(size), Buffer.alloc(size), Array(size).fill(0), map, new ExtData(1, Buffer.alloc(size)));

@@ -28,5 +28,6 @@ export function denial(decision: Decision, headers: Record<string, string>): Ref
 
 function problem(status: number, headers: Record<string, string>, members: object): Refusal {
   const json = JSON.stringify({ type: "about:blank", title: STATUS_CODES[status], status, ...members });
-  return { status, headers: { ...headers, "Content-Type": "application/problem+json" }, body: Buffer.from(`${json}\n`) };
+  const body = Buffer.from(`${json}\n`); // To a text, Fastify would add a charset.
+  return { status, headers: { ...headers, "Content-Type": "application/problem+json" }, body };
 }

@@ -88,10 +88,14 @@ function allValues(head: Head, attribute: string, { kind, name }: ParsedSource):
     case "bearer":
       return headerValues(head, name).map((line) => /^bearer[ \t]+(.*)/is.exec(line)?.[1] ?? "");
     case "query":
-      return valuesNamed(name, /^[^?#]*\?([^#]*)/.exec(head.url ?? "")?.[1].split("&") ?? [], formDecode).map(formDecode);
+      return valuesNamed(name, queryOf(head).split("&"), formDecode).map(formDecode);
     case "cookie":
       return valuesNamed(name, headerValues(head, "cookie").join(";").split(";"), trimBlanks).map(cookieDecode);
   }
+}
+
+function queryOf({ url = "" }: Head): Raw {
+  return /^[^?#]*\?([^#]*)/.exec(url)?.[1] ?? "";
 }
 
 function valuesNamed(name: Raw, pairs: Raw[], readName: (raw: Raw) => Raw): Raw[] {

@@ -58,13 +58,13 @@ export class Frames {
 
   #endHeader(format: number): void {
     let children = 0;
-    if (format < 0x80 || format >= 0xe0) this.#bodyBytesLeft = 0;
-    else if (format < 0x90) children = 2 * (format & 0x0f);
-    else if (format < 0xa0) children = format & 0x0f;
-    else if (format < 0xc0) this.#bodyBytesLeft = format & 0x1f;
-    else if (format >= 0xde) children = 2 * this.#length;
-    else if (format >= 0xdc) children = this.#length;
-    else if (format >= 0xc4) this.#bodyBytesLeft = FIXED_BYTES[format - 0xc4] + this.#length;
+    if (format < 0x80 || format >= 0xe0) this.#bodyBytesLeft = 0; // fixint
+    else if (format < 0x90) children = 2 * (format & 0x0f); // fixmap
+    else if (format < 0xa0) children = format & 0x0f; // fixarray
+    else if (format < 0xc0) this.#bodyBytesLeft = format & 0x1f; // fixstr
+    else if (format >= 0xde) children = 2 * this.#length; // map
+    else if (format >= 0xdc) children = this.#length; // array
+    else if (format >= 0xc4) this.#bodyBytesLeft = FIXED_BYTES[format - 0xc4] + this.#length; // bin, ext, number, str
 
     const missing = this.#missing;
     missing[missing.length - 1]--;
