@@ -367,10 +367,11 @@ static void every_key_is_found_by_its_name_alone(void **state)
             changed[at] ^= 0x20;
             assert_false(is_key((struct hr_span){changed, keys[i].bytes}));
             const struct hr_span prefix = {keys[i].at, at};
-            assert_int_equal(is_key(prefix),
-                             hr_span_equal(prefix, HR_SPAN("id")) || hr_span_equal(prefix, HR_SPAN("key")) ||
-                                 hr_span_equal(prefix, HR_SPAN("limit")) || hr_span_equal(prefix, HR_SPAN("count")) ||
-                                 hr_span_equal(prefix, HR_SPAN("value")));
+            bool is_listed = false;
+            for (size_t other = 0; other < COUNT(keys); other++) {
+                is_listed = is_listed || hr_span_equal(prefix, keys[other]);
+            }
+            assert_int_equal(is_key(prefix), is_listed);
         }
     }
 }
