@@ -3,7 +3,7 @@
 below a comment that says it in words.
 
     write.py            writes them all
-    write.py --check    exits 1 if a file, or an example in docs/reference/rpc.md, differs from what would be written
+    write.py --check    exits 1 if a file, or an example in the manual, differs from what would be written
 
 It knows nothing of Headroom's own encoder: the bytes are put together here from the tables of the MessagePack
 specification. A message's bytes never change once a release has spoken them; a new form is a new file.
@@ -15,7 +15,7 @@ import struct
 import sys
 
 HERE = pathlib.Path(__file__).resolve().parent
-PAGE = HERE.parents[2] / "docs/reference/rpc.md"
+PAGES = [HERE.parents[2] / page for page in ("docs/reference/rpc.md", "docs/internals/clients.md")]
 
 
 class Raw(bytes):
@@ -184,19 +184,19 @@ def differing_files():
             yield path
 
 
-def differing_examples():
+def differing_examples(page):
     """The examples of the page: hexadecimal lines, indented, below a line that ends in (`NAME`):"""
-    examples = re.findall(r"\(`(\w+)`\):\n\n((?:    [0-9a-f]+\n)+)", PAGE.read_text())
+    examples = re.findall(r"\(`(\w+)`\):\n\n((?:    [0-9a-f]+\n)+)", page.read_text())
     if not examples:
-        yield f"{PAGE}: no examples"
+        yield f"{page}: no examples"
     for name, text in examples:
         if name not in MESSAGES or text.split() != lines_of(MESSAGES[name][1]):
-            yield f"{PAGE}: {name}"
+            yield f"{page}: {name}"
 
 
 def main():
     if "--check" in sys.argv[1:]:
-        differing = [*differing_files(), *differing_examples()]
+        differing = [*differing_files(), *(what for page in PAGES for what in differing_examples(page))]
         for what in differing:
             print(f"{what} differs")
         return 1 if differing else 0
