@@ -1,4 +1,4 @@
-/* Fallback bound: what docs/reference/guarantees.md allows `on_unavailable: local` to admit of one counter, in a whole
+/* Fallback bound: what docs/internals/bounds.md allows `on_unavailable: local` to admit of one counter, in a whole
  * region, during one outage. It shares no code with the limiter. Thread: any. */
 #ifndef HR_CHAOS_CHECK_FALLBACK_BOUND_H
 #define HR_CHAOS_CHECK_FALLBACK_BOUND_H

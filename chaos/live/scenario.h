@@ -1,6 +1,5 @@
 /* Scenario: what `headroom-chaos run` does to a cluster of real nodes, and what must hold all the same. A YAML file,
- * read strictly, as a node's own; those that come with the program are such texts too (docs/guides/chaos.md has an
- * example).
+ * read strictly, as a node's own; the built-in scenarios are such texts too. docs/guides/chaos.md has an example.
  *
  *   cluster: {regions: [eu, us, ap], nodes: 2, delay: 80ms}
  *   cap:     {rate: 900/s, burst: 900, reserve: 20%}        # one limit over all regions

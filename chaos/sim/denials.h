@@ -1,5 +1,5 @@
-/* Denials: what the clients of each region remember (docs/reference/rpc.md, "Remembered denials"), and whether they are
- * right to. Some of the requests that a client would deny from memory are sent all the same, and must be denied.
+/* Denials: what the clients of each region remember (docs/internals/clients.md, "Remembered denials"), and whether
+ * they are right to. Some of the requests that a client would deny from memory are sent anyway, and must be denied.
  *
  * Thread: one at a time. Memory: heap, an entry for each region and request, and a byte for each counter. */
 #ifndef HR_CHAOS_SIM_DENIALS_H

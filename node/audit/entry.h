@@ -1,6 +1,5 @@
-/* Entries of the decision log: one line of JSON each, with its newline (docs/operate/monitoring.md). Every line begins
- * with
- * {"ts":"..." and a time of fixed length, which searches rely on.
+/* Entries of the decision log: one line of JSON each, with its newline (docs/internals/observability.md). Every line
+ * begins with {"ts":"..." and a time of fixed length, which searches rely on.
  *
  * Thread: any; an author belongs to one at a time. Pure. Memory: the packer's, which serves as a bounded text. */
 #ifndef HR_NODE_AUDIT_ENTRY_H

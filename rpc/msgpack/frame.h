@@ -14,7 +14,7 @@
 #include "base/err.h"
 #include "base/span.h"
 
-/* Bounds of docs/reference/rpc.md. */
+/* Bounds of docs/internals/clients.md. */
 #define HR_FRAME_BYTES_MAX (UINT32_C(1) << 20)
 #define HR_NESTING_MAX 16
 

@@ -1,4 +1,4 @@
-/* The node file's `audit` section and `safe_attributes` (docs/operate/monitoring.md).
+/* The node file's `audit` section and `safe_attributes` (docs/reference/logs.md).
  *
  * Thread: any. Memory: plain data. */
 #ifndef HR_NODE_CONFIG_NODE_AUDIT_CONFIG_H

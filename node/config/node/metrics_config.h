@@ -1,4 +1,4 @@
-/* The `metrics` section of a node file: which attributes become labels (docs/operate/monitoring.md).
+/* The `metrics` section of a node file: which attributes become labels (docs/reference/metrics.md).
  * Thread: any. Memory: plain data, the caller's. */
 #ifndef HR_NODE_CONFIG_NODE_METRICS_CONFIG_H
 #define HR_NODE_CONFIG_NODE_METRICS_CONFIG_H
