@@ -727,13 +727,38 @@ bool hr_doc_is_node_config(const struct hr_doc *doc)
     return false;
 }
 
+static bool has_remote_seed(const struct hr_node_config *config)
+{
+    for (uint32_t i = 0; i < config->join_count; i++) {
+        if (!hr_address_is_loopback(&config->joins[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 const char *hr_node_config_doubt(const struct hr_node_config *config)
 {
-    if (config->listen.gossip.host[0] == '\0') {
-        return NULL;
+    const struct hr_endpoints *listen = &config->listen, *advertise = &config->advertise;
+    if (listen->gossip.host[0] == '\0') {
+        return config->region_count > 1 || config->bootstrap_expect > 1
+                   ? "regions or cluster.bootstrap_expect call for other nodes, but without listen.gossip this one is "
+                     "alone"
+                   : NULL;
     }
-    if (hr_address_is_wildcard(&config->advertise.gossip) || hr_address_is_wildcard(&config->advertise.rpc)) {
+    if (hr_address_is_wildcard(&advertise->gossip) || hr_address_is_wildcard(&advertise->rpc)) {
         return "nodes on other machines cannot reach this one at 0.0.0.0 or ::; give its addresses in advertise";
+    }
+    if (hr_address_is_loopback(&advertise->gossip) && !has_remote_seed(config)) {
+        return NULL; /* the cluster is on one machine */
+    }
+    if (hr_address_is_loopback(&listen->gossip) || hr_address_is_loopback(&advertise->gossip)) {
+        return "gossip is on loopback, where nodes on other machines cannot reach it; set listen.gossip and "
+               "advertise.gossip";
+    }
+    if (hr_address_is_loopback(&listen->rpc) || hr_address_is_loopback(&advertise->rpc)) {
+        return "RPC is on loopback, where the region's other nodes cannot send requests and counters; set listen.rpc "
+               "and advertise.rpc";
     }
     return NULL;
 }

@@ -99,14 +99,31 @@ class Config(cli.Case):
                              "  - {name: small, algorithm: gcra, rate: 2/s, scope: global}\n"
                              "  - {name: large, algorithm: gcra, rate: 3/s, scope: global}\n"
                              "  - {name: here, algorithm: gcra, rate: 2/s}\n")
-        path = self.write("n.yaml", NODE + "limits: l.yaml\nregions: {eu: {}, us: {}, ap: {}}\n")
+        node = NODE + self.gossip("127.0.0.1") + "limits: l.yaml\n"
+        path = self.write("n.yaml", node + "regions: {eu: {}, us: {}, ap: {}}\n")
         note = ("the global limit small holds 2 for 3 regions: less than one each, "
                 "so no region is guaranteed a reserve")
         self.assertEqual(self.summary(path),
                          f"n.yaml: ok, node eu-1 in region eu\nl.yaml: ok, 3 limits\nnote: {note}\n")
         self.assertIn(f'],"notes":["{note}"]}}', self.prints("config", "check", "--json", path))
-        path = self.write("n.yaml", NODE + "limits: l.yaml\nregions: {eu: {}, us: {}}\n")
+        path = self.write("n.yaml", node + "regions: {eu: {}, us: {}}\n")
         self.assertNotIn("note", self.prints("config", "check", path))
+
+    def gossip(self, host, seed="127.0.0.1"):
+        os.chmod(os.path.join(self.folder, self.write("secret", "s" * 16)), 0o600)
+        return f"listen: {{gossip: 'tcp://{host}:7401'}}\ncluster: {{secret_file: secret, join: ['tcp://{seed}:1']}}\n"
+
+    def test_a_node_file_that_cannot_work_in_a_cluster_is_noted(self):
+        for note, text in [
+            ("RPC is on loopback", self.gossip("10.0.0.1")),
+            ("RPC is on loopback", self.gossip("10.0.0.1") + "advertise: {rpc: '10.0.0.1:7400'}\n"),
+            ("gossip is on loopback", self.gossip("[::1]", seed="eu-2.example")),
+            ("gossip is on loopback", self.gossip("localhost") + "advertise: {gossip: 'tcp://10.0.0.1:7401'}\n"),
+            ("without listen.gossip this one is alone", "regions: {eu: {}, us: {}}\n"),
+            ("without listen.gossip this one is alone", "cluster: {bootstrap_expect: 2}\n"),
+        ]:
+            with self.subTest(text=text):
+                self.assertRegex(self.prints("config", "check", self.write("n.yaml", NODE + text)), f"note: .*{note}")
 
     def test_a_network_that_is_compared_as_a_text_is_noted(self):
         path = self.write("l.yaml", "limits:\n"

@@ -510,7 +510,10 @@ static void a_node_that_nobody_can_reach_is_doubted(void **state)
         {"listen: {gossip: \"tcp://[::]:1\"}\n", true},
         {"listen: {gossip: \"tcp://10.0.0.1:1\", rpc: \"0.0.0.0:1\"}\n", true},
         {"listen: {gossip: \"tcp://10.0.0.1:1\", rpc: \"10.0.0.1:2\"}\n", false},
-        {"listen: {gossip: \"tcp://0.0.0.0:1\"}\nadvertise: {gossip: \"tcp://10.0.0.1:1\"}\n", false},
+        {"listen: {gossip: \"tcp://0.0.0.0:1\"}\nadvertise: {gossip: \"tcp://10.0.0.1:1\"}\n", true},
+        {"listen: {gossip: \"tcp://0.0.0.0:1\", rpc: \"[::]:2\"}\nadvertise: {gossip: \"tcp://a:1\", rpc: \"a:2\"}\n",
+         false},
+        {"listen: {gossip: \"tcp://127.0.0.2:1\"}\n", false},
     };
     for (size_t i = 0; i < COUNT_OF(rows); i++) {
         char text[256];
