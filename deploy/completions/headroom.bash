@@ -43,7 +43,7 @@ _headroom() {
     commands+=' refund region release reload renew replay report reset restore signals status test token top usage'
     COMPREPLY=()
     if [ "$COMP_CWORD" -eq 1 ]; then
-        mapfile -t COMPREPLY < <(compgen -W "$commands --help --version" -- "$word")
+        mapfile -t COMPREPLY < <(compgen -W "$commands help version --help --version" -- "$word")
         return
     fi
     case $command:$previous in
@@ -70,6 +70,7 @@ _headroom() {
     esac
     case $command:$word in
     *:-*) mapfile -t COMPREPLY < <(compgen -W "$(_headroom_options "$command")" -- "$word") ;;
+    help:*) [ "$COMP_CWORD" -ne 2 ] || mapfile -t COMPREPLY < <(compgen -W "$commands connection" -- "$word") ;;
     limits:*)
         [ "$COMP_CWORD" -ne 2 ] || mapfile -t COMPREPLY < <(compgen -W 'list get diff put delete revert' -- "$word")
         ;;

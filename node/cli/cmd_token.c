@@ -12,6 +12,7 @@ static const struct hr_help help = {
               "\n"
               "ROLE is check (decisions, charges and leases), read (status and metrics) or admin (everything).\n",
     .after = "Exit status: 0 done, 2 wrong usage or a file that cannot be written.\n",
+    .subcommands = "new",
 };
 
 /* An editor may have left the last line without its end. */

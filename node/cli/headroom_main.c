@@ -7,6 +7,7 @@ static const struct hr_command commands[] = {
     {"charge", "book the cost of work that is done", hr_cmd_charge},
     {"check", "ask a node to decide a request", hr_cmd_check},
     {"config", "check a node file or a limits file", hr_cmd_config},
+    {"connection", NULL, hr_cmd_connection},
     {"explain", "show which limits apply to a request, and why", hr_cmd_explain},
     {"init", "write the files of a cluster with TLS and tokens", hr_cmd_init},
     {"limits", "show, compare or change a node's limits", hr_cmd_limits},

@@ -53,6 +53,10 @@ static int parse(int argc, char **argv, struct arguments *arguments)
          .given = &needs_dev},
         {0},
     };
+    static char help_option[] = "--help", version_option[] = "--version";
+    if (argc == 2 && (strcmp(argv[1], "help") == 0 || strcmp(argv[1], "version") == 0)) {
+        argv[1] = argv[1][0] == 'h' ? help_option : version_option;
+    }
     const struct hr_operands operands = hr_options_parse(argc, argv, &help, options, NULL);
     if (operands.count > 0) {
         return hr_cmd_usage("unexpected argument: %s", operands.at[0]);

@@ -7,6 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "node/text/suggestion.h"
+
 /* For error lines. Each is set once. */
 static const char *program_name = "headroom";
 static const char *command_name = "";
@@ -52,13 +54,43 @@ static int print_help(const struct hr_program *program)
 {
     (void)printf("usage: %s COMMAND %s\n\n", program->name, program->arguments);
     for (size_t i = 0; i < program->command_count; i++) {
-        (void)printf("  %-8s %s\n", program->commands[i].name, program->commands[i].summary);
+        if (program->commands[i].summary != NULL) {
+            (void)printf("  %-8s %s\n", program->commands[i].name, program->commands[i].summary);
+        }
     }
-    (void)printf("\n  --help     print this help; see also %s COMMAND --help\n"
-                 "  --version  print the version\n\n"
+    (void)printf("\n  --help     print this help; also -h and help. For one command: %s help COMMAND\n"
+                 "  --version  print the version; also version\n\n"
                  "Exit status: %s\n",
                  program->name, program->exits);
     return HR_EXIT_DONE;
+}
+
+static bool is_help(const char *word)
+{
+    return strcmp(word, "help") == 0 || strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0;
+}
+
+static bool is_version(const char *word)
+{
+    return strcmp(word, "version") == 0 || strcmp(word, "--version") == 0;
+}
+
+static int run_command(const struct hr_program *program, int argc, char **argv)
+{
+    const char *name = argv[0];
+    struct hr_suggestion suggestion = {.typed = hr_span_of(name + strspn(name, "-"))};
+    for (size_t i = 0; i < program->command_count; i++) {
+        if (strcmp(name, program->commands[i].name) == 0) {
+            command_name = name;
+            return program->commands[i].run(argc, argv);
+        }
+        if (name[0] != '-') {
+            hr_suggestion_offer(&suggestion, hr_span_of(program->commands[i].name));
+        }
+    }
+    hr_suggestion_offer(&suggestion, HR_SPAN("help"));
+    hr_suggestion_offer(&suggestion, HR_SPAN("version"));
+    return hr_cmd_usage("unknown %s %s%s", name[0] == '-' ? "option" : "command", name, suggestion.text);
 }
 
 static int run(const struct hr_program *program, int argc, char **argv)
@@ -66,20 +98,17 @@ static int run(const struct hr_program *program, int argc, char **argv)
     if (argc < 2) {
         return hr_cmd_usage("no command was given");
     }
-    const char *name = argv[1];
-    if (strcmp(name, "--help") == 0) {
-        return print_help(program);
-    }
-    if (strcmp(name, "--version") == 0) {
+    if (is_version(argv[1])) {
         return hr_cmd_version();
     }
-    for (size_t i = 0; i < program->command_count; i++) {
-        if (strcmp(name, program->commands[i].name) == 0) {
-            command_name = name;
-            return program->commands[i].run(argc - 1, argv + 1);
-        }
+    if (!is_help(argv[1])) {
+        return run_command(program, argc - 1, argv + 1);
     }
-    return hr_cmd_usage("unknown %s %s", name[0] == '-' ? "option" : "command", name);
+    if (argc == 2 || argv[2][0] == '-' || is_help(argv[2]) || is_version(argv[2])) {
+        return print_help(program);
+    }
+    char option[] = "--help";
+    return run_command(program, 2, (char *[]){argv[2], option, NULL});
 }
 
 void hr_cmd_begin(const char *program)

@@ -17,7 +17,7 @@ enum hr_exit {
 
 struct hr_command {
     const char *name;
-    const char *summary;
+    const char *summary;               /* NULL: a topic of the help, which is not listed */
     int (*run)(int argc, char **argv); /* gets its name as argv[0], and returns the exit status */
 };
 

@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "limiter/policy/amount_text.h"
+#include "node/text/suggestion.h"
 
 #define ROWS_MAX 32
 #define HELP_COLUMNS 100
@@ -20,12 +21,13 @@ struct parser {
     const struct hr_option *rows[ROWS_MAX];
     bool is_given[ROWS_MAX];
     bool ends_section[ROWS_MAX];
+    bool is_brief[ROWS_MAX];
     struct option getopt_rows[ROWS_MAX + 1];
 };
 
 static void add_table(struct parser *parser, const struct hr_option *table)
 {
-    bool has_heading = false;
+    bool has_heading = false, is_brief = false;
     for (const struct hr_option *row = table; row != NULL && row->name != NULL; row++) {
         if (row->help != NULL) {
             hr_assert(parser->count < ROWS_MAX);
@@ -33,6 +35,8 @@ static void add_table(struct parser *parser, const struct hr_option *table)
             parser->rows[i] = row;
             parser->getopt_rows[i] = (struct option){row->name, row->value != NULL ? required_argument : no_argument,
                                                      NULL, FIRST_CODE + (int)i};
+            is_brief |= row->is_brief;
+            parser->is_brief[i] = is_brief;
             has_heading |= row->heading != NULL;
             parser->ends_section[i] = has_heading && row[1].name == NULL;
         }
@@ -67,16 +71,28 @@ static void print_wrapped(const char *text, int indent)
     (void)putchar('\n');
 }
 
+static void print_brief(const struct parser *parser)
+{
+    for (uint32_t i = 0; i < parser->count; i++) {
+        if (parser->rows[i]->is_brief) {
+            (void)printf("\n%s\n ", parser->rows[i]->heading);
+        }
+        if (parser->is_brief[i]) {
+            (void)printf(" --%s%s", parser->rows[i]->name, parser->ends_section[i] ? "\n" : "");
+        }
+    }
+}
+
 static int print_help(const struct parser *parser, const struct hr_help *help)
 {
     int indent = 0;
     for (uint32_t i = 0; i < parser->count; i++) {
-        indent = label_width(parser->rows[i]) > indent ? label_width(parser->rows[i]) : indent;
+        indent = !parser->is_brief[i] && label_width(parser->rows[i]) > indent ? label_width(parser->rows[i]) : indent;
     }
     (void)printf("%s\n", help->before);
     for (uint32_t i = 0; i < parser->count; i++) {
         const struct hr_option *row = parser->rows[i];
-        if (row->help[0] == '\0') {
+        if (row->help[0] == '\0' || parser->is_brief[i]) {
             continue;
         }
         if (row->heading != NULL) {
@@ -87,6 +103,7 @@ static int print_help(const struct parser *parser, const struct hr_help *help)
         print_wrapped(row->help, indent);
         (void)fputs(parser->ends_section[i] ? "\n" : "", stdout);
     }
+    print_brief(parser);
     if (help->after != NULL) {
         (void)printf("\n%s", help->after);
     }
@@ -137,7 +154,7 @@ static int store(const struct hr_option *row, const char *text)
 }
 
 /* Reports an argument that getopt_long rejected with `code`. */
-static int reject(int code, const char *argument)
+static int reject(const struct parser *parser, int code, const char *argument)
 {
     if (code == ':') {
         return hr_cmd_usage("option %s needs a value", argument);
@@ -145,7 +162,35 @@ static int reject(int code, const char *argument)
     if (optopt >= FIRST_CODE) {
         return hr_cmd_usage("option %s takes no value", argument);
     }
-    return optopt != 0 ? hr_cmd_usage("unknown option -%c", optopt) : hr_cmd_usage("unknown option %s", argument);
+    if (optopt != 0) {
+        return hr_cmd_usage("unknown option -%c", optopt);
+    }
+    const char *name = argument + strspn(argument, "-");
+    struct hr_suggestion suggestion = {.typed = {name, strcspn(name, "=")}, .prefix = "--"};
+    for (uint32_t i = 0; i < parser->count; i++) {
+        hr_suggestion_offer(&suggestion, hr_span_of(parser->rows[i]->name));
+    }
+    return hr_cmd_usage("unknown option %s%s", argument, suggestion.text);
+}
+
+/* Exits if `word` is "help" or a mistyped subcommand. The command itself reports any other word. */
+static void check_subcommand(const struct parser *parser, const struct hr_help *help, const char *word)
+{
+    struct hr_suggestion suggestion = {.typed = hr_span_of(word)};
+    if (strcmp(word, "help") == 0) {
+        exit(hr_cmd_end(print_help(parser, help)));
+    }
+    for (const char *at = help->subcommands; *at != '\0'; at += strspn(at, " ")) {
+        const struct hr_span known = {at, strcspn(at, " ")};
+        if (hr_span_equal(known, suggestion.typed)) {
+            return;
+        }
+        hr_suggestion_offer(&suggestion, known);
+        at += known.bytes;
+    }
+    if (suggestion.text[0] != '\0') {
+        exit(hr_cmd_end(hr_cmd_usage("unknown subcommand %s%s", word, suggestion.text)));
+    }
 }
 
 struct hr_operands hr_options_parse(int argc, char **argv, const struct hr_help *help, const struct hr_option *own,
@@ -162,9 +207,9 @@ struct hr_operands hr_options_parse(int argc, char **argv, const struct hr_help 
     add_table(&parser, shared);
     add_table(&parser, standard);
     /* The ":" silences getopt's own messages. */
-    for (int code; (code = getopt_long(argc, argv, ":", parser.getopt_rows, NULL)) != -1;) {
+    for (int code; (code = getopt_long(argc, argv, ":h", parser.getopt_rows, NULL)) != -1;) {
         if (code < FIRST_CODE) {
-            exit(hr_cmd_end(reject(code, argv[optind - 1])));
+            exit(hr_cmd_end(code == 'h' ? print_help(&parser, help) : reject(&parser, code, argv[optind - 1])));
         }
         parser.is_given[code - FIRST_CODE] = true;
         int status = store(parser.rows[code - FIRST_CODE], optarg);
@@ -179,6 +224,9 @@ struct hr_operands hr_options_parse(int argc, char **argv, const struct hr_help 
         if (parser.rows[i]->is_required && !parser.is_given[i]) {
             exit(hr_cmd_end(hr_cmd_usage("--%s %s is missing", parser.rows[i]->name, parser.rows[i]->value)));
         }
+    }
+    if (help->subcommands != NULL && optind < argc) {
+        check_subcommand(&parser, help, argv[optind]);
     }
     return (struct hr_operands){argv + optind, optind < argc ? (uint32_t)(argc - optind) : 0};
 }

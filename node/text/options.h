@@ -33,11 +33,13 @@ struct hr_option {
     bool is_required;
     const char **given;  /* if not NULL, is set to `name` when the option is given */
     const char *heading; /* if not NULL, starts a section of the help */
+    bool is_brief;       /* the help only names it and the rest of its table, after all others; needs a heading */
 };
 
 /* The text of --help before and after the option list. */
 struct hr_help {
     const char *before, *after;
+    const char *subcommands; /* with spaces between them, to correct a mistyped one; NULL: there are none */
 };
 
 /* The arguments that are not options. */

@@ -4,12 +4,19 @@
 #include <string.h>
 
 #include "base/units.h"
+#include "node/cli/commands.h"
 #include "node/text/time_text.h"
 #include "node/text/value_text.h"
 #include "rpc/api/response.h"
 
 #define DEFAULT_NODE "127.0.0.1:7400"
 #define TIMEOUT_MS_MAX 3600000
+
+static const struct hr_help connection_help = {
+    .before = "Every command that asks a node takes these options.\n",
+    .after = "An option overrides the environment, and that overrides $HEADROOM_PROFILE. With --profile the\n"
+             "environment is ignored.\n",
+};
 
 static bool parse_timeout(const char *text, void *timeout_ms)
 {
@@ -26,13 +33,16 @@ struct hr_operands hr_ask_parse(int argc, char **argv, const struct hr_help *hel
 {
     static struct hr_profile profile;
     const char *folder = NULL;
+    bool is_brief = help != &connection_help;
     *ret_ask = (struct hr_ask){.timeout_ms = 5000, .credentials.profile = &profile};
     struct hr_credentials *credentials = &ret_ask->credentials;
     const struct hr_option connection[] = {
+        {"json", NULL, "print the answer as JSON", .flag = &ret_ask->json},
         {"node", "HOST:PORT",
          "the node to ask (default: $HEADROOM_NODE, else " DEFAULT_NODE
          "); with several, separated by commas, the first that answers",
-         .text = &ret_ask->node},
+         .text = &ret_ask->node, .is_brief = is_brief,
+         .heading = is_brief ? "Connection options, which `headroom help connection` explains:" : NULL},
         {"profile", "FOLDER",
          "the files nodes, token and ca.pem, as headroom init writes them (default: $HEADROOM_PROFILE; if no node is "
          "named, " HR_PROFILE_DEFAULT ")",
@@ -48,12 +58,18 @@ struct hr_operands hr_ask_parse(int argc, char **argv, const struct hr_help *hel
          .text = &credentials->certificate},
         {"tls-key", "FILE", "its key (default: $HEADROOM_TLS_KEY, else the certificate's file)",
          .text = &credentials->key},
-        {"json", NULL, "print the answer as JSON", .flag = &ret_ask->json},
         {0},
     };
     const struct hr_operands operands = hr_options_parse(argc, argv, help, own, connection);
     hr_profile_read(&profile, folder, ret_ask->node != NULL);
     return operands;
+}
+
+int hr_cmd_connection(int argc, char **argv)
+{
+    struct hr_ask ask;
+    (void)hr_ask_parse(argc, argv, &connection_help, NULL, &ask);
+    return hr_cmd_usage("connection is a topic of the help, not a command");
 }
 
 static int find_nodes(const struct hr_ask *ask, const char **ret_list)

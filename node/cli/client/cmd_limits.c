@@ -27,6 +27,7 @@ static const struct hr_help help = {
               "and overrule the limits file until revert hands the name back to it.\n",
     .after = "Exit status: 0 done, 1 diff found counts that would restart or end, 2 wrong usage, an invalid\n"
              "or refused limit, or no limit of that name, 3 the node did not answer.\n",
+    .subcommands = "list get diff put delete revert",
 };
 
 /* Printing */

@@ -10,6 +10,7 @@ static const struct hr_help help = {
               "Changes a list of the limits file in the whole cluster. The change survives restarts.\n"
               "A value is a text, an address, or a network such as 192.0.2.0/24; at most 1000 at a time.\n",
     .after = "Exit status: 0 done, 2 wrong usage or no such list, 3 the node did not answer.\n",
+    .subcommands = "add remove",
 };
 
 static void pack_values(struct hr_packer *packer, char *const *values, uint32_t count)

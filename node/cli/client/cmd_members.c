@@ -9,14 +9,15 @@
 #include "rpc/msgpack/pairs.h"
 
 static const struct hr_help help = {
-    .before = "usage: headroom members [--partitions] [OPTION...]\n"
+    .before = "usage: headroom members [--all] [--partitions] [OPTION...]\n"
               "       headroom members forget NAME [OPTION...]\n"
               "\n"
-              "Lists the cluster's nodes as one node sees them, including those that are dead or have left.\n"
+              "Lists the cluster's nodes as one node sees them, by region and name.\n"
               "A dead node still counts when its region's majority is computed, until you forget it.\n"
               "Forget only a node that will not come back.\n",
     .after = "Exit status: 0 done, 2 wrong usage, or no dead node of that name, 3 the node did not\n"
              "answer.\n",
+    .subcommands = "forget",
 };
 
 enum { NAME, REGION, STATE, RPC, GOSSIP, TEXT_COUNT };

@@ -25,6 +25,7 @@ static const struct hr_help help = {
         "  {\"limit\": \"per-key\", \"attributes\": {\"api_key\": \"k1\"}, \"amount\": 600, \"note\": \"Acme\"}\n",
     .after = "Exit status: 0 done, 1 there was nothing to delete, 2 wrong usage or no such limit or override,\n"
              "3 the node did not answer.\n",
+    .subcommands = "set get delete list import",
 };
 
 /* --- printing --- */

@@ -12,6 +12,7 @@ static const struct hr_help help = {
               "no longer wait for it. Stop all of its nodes first. What they have admitted from that share\n"
               "without reporting it, or still admit, comes on top of every strict cap.\n",
     .after = "Exit status: 0 done, 2 wrong usage, or no such other region, 3 the node did not answer.\n",
+    .subcommands = "remove",
 };
 
 static int remove_region(const struct hr_ask *ask, const char *name)

@@ -36,6 +36,7 @@ static const struct hr_help help = {
               "data folder is here. For a limits file alone, `headroom limits diff` asks a running node.\n"
               "FILE may also be a folder or file of envoyproxy/ratelimit, as envoy.config names it.\n",
     .after = "Exit status: 0 valid, 2 invalid or unreadable.\n",
+    .subcommands = "check",
 };
 
 static void note_doubt(struct hr_notes *notes, const char *doubt)

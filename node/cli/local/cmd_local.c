@@ -26,6 +26,7 @@ static const struct hr_help help = {
               "and heal restores both.\n",
     .after = "Exit status: 0 stopped cleanly, 1 a node exited unexpectedly or had to be killed, 2 wrong usage or an\n"
              "invalid limits file, 3 a node did not come up.\n",
+    .subcommands = "cut mute deaf heal",
 };
 
 #define FILE_PATH_BYTES (HR_CONFIG_PATH_BYTES_MAX + 8)

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/minmax.h"
+#include "node/text/suggestion.h"
 #include "node/text/time_text.h"
 
 /* The largest valid line is a list of values that fills it. With jansson's nodes and scratch around them, that is below
@@ -286,7 +287,11 @@ static bool read_pair(struct reading *r, const char *key, json_t *value)
             return json_is_null(value) || read_field(r, (enum hr_op_field)field, value);
         }
     }
-    hr_problem_what(r->problem, "unknown key \"%.80s\"", key);
+    struct hr_suggestion suggestion = hr_suggestion_among(hr_span_of(key), (const char *[]){"at", "at_us", "op"}, 3);
+    for (unsigned field = 0; field < HR_FIELD_COUNT; field++) {
+        hr_suggestion_offer(&suggestion, hr_span_of(hr_op_field_name((enum hr_op_field)field)));
+    }
+    hr_problem_what(r->problem, "unknown key \"%.80s\"%s", key, suggestion.text);
     return false;
 }
 

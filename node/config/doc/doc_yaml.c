@@ -7,6 +7,7 @@
 
 #include "base/utf8.h"
 #include "node/text/file_bytes.h"
+#include "node/text/suggestion.h"
 
 #define NODES_COUNT_FIRST 16 /* each limit that was put keeps a document of its own */
 #define NO_BREAK_SPACE "\xc2\xa0"
@@ -712,9 +713,11 @@ static bool fault_of_key(const struct hr_doc *doc, hr_doc_node key, const struct
         return hr_doc_fault(doc, key, ret_problem, "the key \"%.*s\" has a no-break space in it; type a plain one",
                             hr_doc_shown(text), text.at);
     }
+    const struct hr_suggestion suggestion = hr_suggestion_among(text, keys->names, keys->count);
+    bool is_typo = suggestion.text[0] != '\0';
     join_words(keys, names);
-    return hr_doc_fault(doc, key, ret_problem, "unknown key \"%.*s\" in %s; expected: %s", hr_doc_shown(text), text.at,
-                        keys->what, names);
+    return hr_doc_fault(doc, key, ret_problem, "unknown key \"%.*s\" in %s%s%s", hr_doc_shown(text), text.at,
+                        keys->what, is_typo ? suggestion.text : "; expected: ", is_typo ? "" : names);
 }
 
 /* The values found so far tell a key that comes twice; only where it first stood has to be looked for. */
@@ -830,8 +833,8 @@ bool hr_doc_choice(const struct hr_doc *doc, hr_doc_node node, const struct hr_d
     if (!find_word(words, text, ret_index)) {
         char names[NAMES_BYTES_MAX];
         join_words(words, names);
-        return hr_doc_fault(doc, node, ret_problem, "%s must be one of %s, not \"%.*s\"", words->what, names,
-                            hr_doc_shown(text), text.at);
+        return hr_doc_fault(doc, node, ret_problem, "%s must be one of %s, not \"%.*s\"%s", words->what, names,
+                            hr_doc_shown(text), text.at, hr_suggestion_among(text, words->names, words->count).text);
     }
     return true;
 }

@@ -14,7 +14,7 @@ class Completion(cli.Case):
         self.assertIn("check", self.commands)
 
     def options(self, command):
-        return set(re.findall(r"(?m)^ +(--[a-z-]+)", self.prints(command, "--help")))
+        return set(" ".join(re.findall(r"(?m)^ +((?: --[a-z-]+)+)", self.prints(command, "--help"))).split())
 
     def complete(self, *words):
         script = os.path.join(cli.SOURCE, "deploy", "completions", "headroom.bash")
@@ -30,7 +30,7 @@ class Completion(cli.Case):
             return file.read()
 
     def test_bash_offers_every_command_and_no_other(self):
-        self.assertEqual(self.complete(""), set(self.commands) | {"--help", "--version"})
+        self.assertEqual(self.complete(""), set(self.commands) | {"help", "version", "--help", "--version"})
         self.assertEqual(self.complete("re"),
                          {"refund", "region", "release", "reload", "renew", "replay", "report", "reset", "restore"})
 

@@ -25,7 +25,7 @@ class Usage(cli.Case):
     def test_wrong_usage_is_one_line_and_status_2(self):
         for message, *arguments in [
             ("no command was given (see headroom --help)",),
-            ("unknown command repaly (see headroom --help)", "repaly"),
+            ("unknown command frobnicate (see headroom --help)", "frobnicate"),
             ("unknown option --limits (see headroom --help)", "--limits"),
             ("--limits FILE is missing (see headroom replay --help)", "replay"),
             ("unknown option --bogus (see headroom replay --help)", "replay", "--bogus"),
@@ -39,6 +39,57 @@ class Usage(cli.Case):
         ]:
             with self.subTest(arguments=arguments):
                 self.assertEqual(self.fails(2, message, *arguments), "")
+
+    def test_a_mistyped_command_or_option_gets_a_suggestion(self):
+        for message, *arguments in [
+            ("unknown command repaly; did you mean replay? (see headroom --help)", "repaly"),
+            ("unknown command STATUS; did you mean status? (see headroom --help)", "STATUS"),
+            ("unknown command member; did you mean members? (see headroom --help)", "help", "member"),
+            ("unknown command conf; did you mean config? (see headroom --help)", "conf"),
+            ("unknown command hlep; did you mean help? (see headroom --help)", "hlep"),
+            ("unknown command ls (see headroom --help)", "ls"),
+            (f"unknown command {'s' * 200} (see headroom --help)", "s" * 200),
+            ("unknown option --cots=2; did you mean --cost? (see headroom check --help)", "check", "--cots=2"),
+            ("unknown option --max_wait; did you mean --max-wait? (see headroom check --help)", "check", "--max_wait"),
+            ("unknown subcommand lsit; did you mean list? (see headroom limits --help)", "limits", "lsit"),
+            ("unknown subcommand chek; did you mean check? (see headroom config --help)", "config", "chek", "f"),
+        ]:
+            with self.subTest(arguments=arguments):
+                self.fails(2, message, *arguments)
+
+    def test_a_mistyped_key_or_value_gets_a_suggestion(self):
+        for message, text in [
+            ('unknown key "brust" in a limit; did you mean burst? (f:1:20)', "limits: [{name: a, brust: 1}]"),
+            ('unknown key "lisen" in a node file; did you mean listen? (f:2:1)', "node: {}\nlisen: {}"),
+            ('mode must be one of enforce, shadow, not "shadw"; did you mean shadow? (f:1:37)',
+             "limits: [{name: a, rate: 1/s, mode: shadw}]"),
+            ('unknown key "descriptor" in a file; did you mean descriptors? (f:2:1)', "domain: d\ndescriptor: []"),
+        ]:
+            with self.subTest(text=text):
+                self.fails(2, message, "config", "check", self.write("f", text))
+        self.fails(2, 'unknown key "atributes"; did you mean attributes? (r:1)', "replay", "--limits",
+                   self.write("f", "limits: []"), self.write("r", '{"at_us": 0, "atributes": {}}'))
+
+    def test_help_and_version_have_their_ordinary_spellings(self):
+        for program, command in [("headroom", "limits"), ("headroom-chaos", "run"), ("headroomd", None)]:
+            def output(*arguments, program=program):
+                path = os.path.join(os.path.dirname(cli.HEADROOM), program)
+                return subprocess.run([path, *arguments], capture_output=True, check=True, text=True).stdout
+
+            with self.subTest(program=program):
+                self.assertTrue(output("--help").startswith(f"usage: {program} "))
+                self.assertEqual({output("-h"), output("help")}, {output("--help")})
+                self.assertEqual(output("version"), output("--version"))
+                if command:
+                    self.assertEqual({output("help", command), output(command, "-h")}, {output(command, "--help")})
+        self.assertEqual(self.prints("limits", "help"), self.prints("limits", "--help"))
+
+    def test_connection_options_take_two_lines_after_a_commands_own(self):
+        self.assertIn("  --version        print the version\n\n"
+                      "Connection options, which `headroom help connection` explains:\n"
+                      "  --node --profile --timeout --token --tls --tls-ca --tls-cert --tls-key\n\nExit status",
+                      self.prints("help", "check"))
+        self.assertRegex(self.prints("help", "connection"), r"\n  --tls-ca FILE +use TLS")
 
     def test_counters_is_a_number_in_range(self):
         for value in ["0", "-1", "1.5", "1k", "", " 1", "1000000001", "99999999999999999999"]:

@@ -4,6 +4,7 @@
 
 #include "node/door/envoy/config/scalar.h"
 #include "node/door/envoy/metadata_jansson.h"
+#include "node/text/suggestion.h"
 
 enum key {
     KEY_DOMAIN,
@@ -90,7 +91,8 @@ static bool read_key(const struct reader *r, hr_doc_node node, const char *what,
             return true;
         }
     }
-    return hr_doc_fault(r->doc, node, r->problem, "unknown key \"%.*s\" in %s", hr_doc_shown(text), text.at, what);
+    return hr_doc_fault(r->doc, node, r->problem, "unknown key \"%.*s\" in %s%s", hr_doc_shown(text), text.at, what,
+                        hr_suggestion_among(text, key_names, KEY_COUNT).text);
 }
 
 static bool refuse_float(const struct reader *r, hr_doc_node node)

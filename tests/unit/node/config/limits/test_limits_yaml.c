@@ -88,7 +88,7 @@ static const struct {
     {"limits:\n", "limits must be a list, not nothing", "f:1:8"},
     {"limits: {}\n", "limits must be a list, not a map of keys and values", "f:1:9"},
     {"limits: 3\n", "limits must be a list, not a single value", "f:1:9"},
-    {"limit: []\n", "unknown key \"limit\" in a limits file; expected: " SECTIONS, "f:1:1"},
+    {"limit: []\n", "unknown key \"limit\" in a limits file; did you mean limits?", "f:1:1"},
     {"limits: []\nversion: 1\n", "unknown key \"version\" in a limits file; expected: " SECTIONS, "f:2:1"},
     {"limits: []\nlimits: []\n", "\"limits\" is given twice; first on line 1", "f:2:1"},
     {"limits: []\n---\nlimits: []\n", "a second YAML document begins here; a file holds one", "f:2:1"},
@@ -112,7 +112,7 @@ static const struct {
     {LIMIT, "a limit needs \"rate\", \"quota\", \"slots\" or \"retry_when\"", "f:2:5"},
     {LIMIT "    algorithm: leaky\n",
      "algorithm must be one of token_bucket, gcra, leaky_bucket, fixed_window, sliding_window, sliding_log, quota, "
-     "concurrency, retry_budget, not \"leaky\"",
+     "concurrency, retry_budget, not \"leaky\"; did you mean leaky_bucket?",
      "f:3:16"},
     {LIMIT "    algorithm:\n", "algorithm has no value", "f:3:15"},
     {LIMIT "    algorithm: [gcra]\n", "algorithm must be a single value, not a list", "f:3:16"},
