@@ -21,7 +21,7 @@ _headroom_options() {
     explain | reset) echo "--limits $ask $common" ;;
     init) echo "--name --add --as --data --listen --tls-name $common" ;;
     local) echo "--regions --nodes --limits --envoy-config --data --wan-delay --json $common" ;;
-    members) echo "--partitions $ask $common" ;;
+    members) echo "--all --partitions $ask $common" ;;
     region) echo "--lost $ask $common" ;;
     backup) echo "$ask $common" ;;
     restore) echo "--reclaim-shares $ask $common" ;;

@@ -1,5 +1,6 @@
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "gossip/swim/member.h"
@@ -33,7 +34,7 @@ struct row {
 struct table {
     uint64_t view;
     bool has_partitions;
-    uint32_t count;
+    uint32_t count, hidden_count;
     struct row rows[HR_MEMBERS_MAX];
 };
 
@@ -139,6 +140,35 @@ static enum hr_err read_table(struct hr_span result, struct table *table)
 
 /* --- printing --- */
 
+/* Numbers count by their value, so eu-2 comes before eu-10. */
+static int compare_names(struct hr_span a, struct hr_span b)
+{
+    char left[HR_MEMBER_NAME_BYTES_MAX + 1], right[HR_MEMBER_NAME_BYTES_MAX + 1];
+    (void)snprintf(left, sizeof(left), "%.*s", (int)a.bytes, a.bytes > 0 ? a.at : "");
+    (void)snprintf(right, sizeof(right), "%.*s", (int)b.bytes, b.bytes > 0 ? b.at : "");
+    return strverscmp(left, right);
+}
+
+static int compare_rows(const void *a, const void *b)
+{
+    const struct row *left = a, *right = b;
+    int order = compare_names(left->texts[REGION], right->texts[REGION]);
+    return order != 0 ? order : compare_names(left->texts[NAME], right->texts[NAME]);
+}
+
+/* A forgotten node has the same state as one that stopped cleanly. */
+static void hide_departed(struct table *table)
+{
+    uint32_t kept = 0;
+    for (const struct row *row = table->rows; row < table->rows + table->count; row++) {
+        if (!hr_span_equal(row->texts[STATE], HR_SPAN("left")) || row->owned + row->stood_by > 0) {
+            table->rows[kept++] = *row;
+        }
+    }
+    table->hidden_count = table->count - kept;
+    table->count = kept;
+}
+
 /* Names and addresses are ASCII: bytes are columns. */
 static int width_of(const struct table *table, int column)
 {
@@ -175,9 +205,13 @@ static void print_table(const struct table *table)
         }
         (void)putchar('\n');
     }
+    if (table->hidden_count > 0) {
+        (void)printf("--all shows %" PRIu32 " more that left or %s forgotten\n", table->hidden_count,
+                     table->hidden_count == 1 ? "was" : "were");
+    }
 }
 
-static enum hr_err print(const struct hr_ask *ask, struct hr_span result)
+static enum hr_err print(const struct hr_ask *ask, bool shows_all, struct hr_span result)
 {
     static struct table table;
     if (ask->json) {
@@ -187,6 +221,10 @@ static enum hr_err print(const struct hr_ask *ask, struct hr_span result)
     }
     enum hr_err err = read_table(result, &table);
     if (err == HR_OK) {
+        if (!shows_all) {
+            hide_departed(&table);
+        }
+        qsort(table.rows, table.count, sizeof(table.rows[0]), compare_rows);
         print_table(&table);
     }
     return err;
@@ -194,7 +232,7 @@ static enum hr_err print(const struct hr_ask *ask, struct hr_span result)
 
 /* --- asking --- */
 
-static int list_members(const struct hr_ask *ask, bool with_partitions)
+static int list_members(const struct hr_ask *ask, bool shows_all, bool with_partitions)
 {
     struct hr_client client;
     struct hr_span result;
@@ -202,7 +240,7 @@ static int list_members(const struct hr_ask *ask, bool with_partitions)
     params.present = with_partitions ? HR_PARAM_BIT(HR_PARAM_PARTITIONS) : 0;
     int status = hr_ask_once(ask, &client, HR_METHOD_MEMBERS, &params, &result);
     if (status == HR_EXIT_DONE) {
-        status = print(ask, result) == HR_OK ? HR_EXIT_DONE : hr_ask_garbage(&client);
+        status = print(ask, shows_all, result) == HR_OK ? HR_EXIT_DONE : hr_ask_garbage(&client);
         hr_client_close(&client);
     }
     return status;
@@ -221,8 +259,9 @@ static int forget_member(const struct hr_ask *ask, const char *name)
 int hr_cmd_members(int argc, char **argv)
 {
     struct hr_ask ask;
-    bool with_partitions = false;
+    bool shows_all = false, with_partitions = false;
     const struct hr_option options[] = {
+        {"all", NULL, "also list the nodes that have left or were forgotten, as --json does", .flag = &shows_all},
         {"partitions", NULL,
          "also print how many partitions each node of the region holds as owner and as standby; --json lists them",
          .flag = &with_partitions},
@@ -231,7 +270,7 @@ int hr_cmd_members(int argc, char **argv)
     };
     const struct hr_operands operands = hr_ask_parse(argc, argv, &help, options, &ask);
     if (operands.count == 0) {
-        return list_members(&ask, with_partitions);
+        return list_members(&ask, shows_all, with_partitions);
     }
     if (strcmp(operands.at[0], "forget") != 0) {
         return hr_cmd_usage("expected forget or no argument, not %s", operands.at[0]);

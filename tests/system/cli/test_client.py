@@ -51,6 +51,19 @@ class Client(cli.Case):
 
 
 class Members(Client):
+    def test_members_are_sorted_and_those_that_left_are_hidden(self):
+        rows = [("a-1", "us", "alive"), ("eu-10", "eu", "dead"), ("eu-3", "eu", "left"), ("eu-2", "eu", "alive")]
+        members = [{"name": name, "region": region, "state": state, "rpc": "r", "gossip": "g"}
+                   for name, region, state in rows]
+        self.node({"members": {"view": 1, "members": members, "partitions": {"owners": [3, 3, 0], "standbys": []}}})
+        lines = self.prints("members", "--p").splitlines()[2:]
+        self.assertEqual([(line.split()[0], line.split()[-2]) for line in lines[:-1]],
+                         [("eu-2", "2"), ("eu-10", "0"), ("a-1", "1")])
+        self.assertEqual(lines[-1], "--all shows 1 more that left or was forgotten")
+        self.assertEqual([line.split()[0] for line in self.prints("members", "--all").splitlines()[2:]],
+                         ["eu-2", "eu-3", "eu-10", "a-1"])
+        self.assertEqual(json.loads(self.prints("members", "--json"))["members"], members)
+
     def test_members_are_a_table_for_people(self):
         node = self.node({"members": MEMBERS})
         self.assertEqual(self.prints("members"),
