@@ -209,7 +209,7 @@ static bool fit_table(struct table *table, struct hr_span array)
     return count > 0;
 }
 
-static enum hr_err print_list(FILE *out, struct hr_span map, int indent);
+static enum hr_err print_list(FILE *out, struct hr_span map, int indent, const char *skipped);
 
 /* As a table where its items are alike, else item by item. */
 static enum hr_err print_array(FILE *out, struct hr_span array, int indent)
@@ -228,7 +228,7 @@ static enum hr_err print_array(FILE *out, struct hr_span array, int indent)
         if (err == HR_OK && is_table) {
             print_row(out, &table, item, indent);
         } else if (err == HR_OK && head_of(item).kind == HR_KIND_MAP) {
-            err = print_list(out, item, indent);
+            err = print_list(out, item, indent, NULL);
         } else if (err == HR_OK) {
             (void)fprintf(out, "%*s", indent, "");
             err = hr_value_print_flow(out, item);
@@ -254,26 +254,34 @@ static enum hr_err print_pair(FILE *out, const struct hr_pair *pair, int indent,
     if (head.length == 0) {
         return HR_OK;
     }
-    return head.kind == HR_KIND_MAP ? print_list(out, pair->value, indent + 2)
+    return head.kind == HR_KIND_MAP ? print_list(out, pair->value, indent + 2, NULL)
                                     : print_array(out, pair->value, indent + 2);
 }
 
-/* Goes no deeper than HR_NESTING_MAX: see hr_value_print. */
-static enum hr_err print_list(FILE *out, struct hr_span map, int indent) /* NOLINT(misc-no-recursion) */
+/* Goes no deeper than HR_NESTING_MAX: see hr_value_print_except. */
+/* NOLINTNEXTLINE(misc-no-recursion) */
+static enum hr_err print_list(FILE *out, struct hr_span map, int indent, const char *skipped)
 {
     struct hr_pairs pairs;
     struct hr_pair pair;
     int width = key_width(map);
     enum hr_err err = hr_pairs_begin(&pairs, map);
     while (err == HR_OK && (err = hr_pairs_next(&pairs, &pair)) == HR_OK) {
-        err = print_pair(out, &pair, indent, width);
+        if (skipped == NULL || !hr_span_equal(pair.key, hr_span_of(skipped))) {
+            err = print_pair(out, &pair, indent, width);
+        }
     }
     return err == HR_E_NOT_FOUND ? HR_OK : err;
 }
 
-enum hr_err hr_value_print(FILE *out, struct hr_span map)
+enum hr_err hr_value_print_except(FILE *out, struct hr_span map, const char *key)
 {
     struct hr_unpacker in = {map};
     enum hr_err err = hr_unpack_skip(&in, &map); /* it is whole, and nested no deeper than may be */
-    return err == HR_OK ? print_list(out, map, 0) : err;
+    return err == HR_OK ? print_list(out, map, 0, key) : err;
+}
+
+enum hr_err hr_value_print(FILE *out, struct hr_span map)
+{
+    return hr_value_print_except(out, map, NULL);
 }

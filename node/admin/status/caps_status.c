@@ -12,7 +12,18 @@ static void pack_flag(struct hr_packer *out, const char *key, bool flag)
     hr_pack_bool(out, flag);
 }
 
-static void pack_regions(struct hr_packer *out, const struct hr_cap_status *status)
+static bool has_live_node(const struct hr_members *members, struct hr_span region)
+{
+    for (uint32_t i = 0; members != NULL && i < members->count; i++) {
+        if (hr_member_is_live(&members->all[i]) && hr_span_equal(hr_span_of(members->all[i].region), region)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Regions send nothing about caps while no counter borrows or lends, so membership then tells whether one is up. */
+static void pack_regions(struct hr_packer *out, const struct hr_cap_status *status, const struct hr_members *members)
 {
     hr_pack_text(out, HR_SPAN("regions"));
     hr_pack_array(out, status->region_count - 1);
@@ -24,7 +35,8 @@ static void pack_regions(struct hr_packer *out, const struct hr_cap_status *stat
         hr_pack_map(out, 4);
         hr_pack_text(out, HR_SPAN("name"));
         hr_pack_text(out, status->regions[k].name);
-        pack_flag(out, "up", status->regions[k].is_up);
+        pack_flag(out, "up",
+                  status->regions[k].is_up || (status->hot == 0 && has_live_node(members, status->regions[k].name)));
         pack_flag(out, "removed", status->regions[k].is_stopped);
         hr_pack_text(out, HR_SPAN("word_age_ms"));
         if (age < 0) {
@@ -92,6 +104,6 @@ void hr_pack_caps_status(const struct hr_core *core, const struct hr_limit_set *
     pack_number(out, "letters_sent", status.counts.messages_out);
     pack_number(out, "letters_received", status.counts.messages_in);
     pack_number(out, "bytes_sent", status.counts.bytes_out);
-    pack_regions(out, &status);
+    pack_regions(out, &status, hr_core_members(core));
     pack_limits(keeper, set, now, out);
 }

@@ -167,20 +167,44 @@ void hr_add_pools(const struct hr_control *control, uint32_t worker, hr_ns now,
     }
 }
 
-static void pack_warning(const struct hr_metrics_pool *totals, struct hr_packer *out)
+static void add_workers(const struct hr_control *control, hr_ns now, struct hr_metrics_pool totals[HR_NODE_POOLS],
+                        struct hr_metrics_memory *spare)
 {
-    char text[HR_NODE_POOLS * 128] = "";
+    for (uint32_t worker = 0; worker < control->worker_count; worker++) {
+        hr_add_pools(control, worker, now, totals);
+        hr_add_spare_memory(control, worker, now, spare);
+    }
+}
+
+static void write_warning(const struct hr_metrics_pool *totals, struct hr_memory_shortage *shortage)
+{
     for (int i = 0, used = 0; i < HR_NODE_POOLS; i++) {
         if (totals[i].percent >= HIGH_PERCENT) {
-            used += snprintf(text + used, sizeof(text) - (size_t)used, "%s%s %u%% full: %s", used > 0 ? "; " : "",
-                             pools[i].name, totals[i].percent, pools[i].advice);
+            used += snprintf(shortage->warning + used, sizeof(shortage->warning) - (size_t)used, "%s%s %u%% full: %s",
+                             used > 0 ? "; " : "", pools[i].name, totals[i].percent, pools[i].advice);
         }
     }
+}
+
+struct hr_memory_shortage hr_memory_shortage(const struct hr_control *control, hr_ns now)
+{
+    struct hr_metrics_pool totals[HR_NODE_POOLS] = {0};
+    struct hr_metrics_memory spare = {0};
+    add_workers(control, now, totals, &spare);
+    struct hr_memory_shortage shortage = {.copies_missing = spare.copies_missing};
+    write_warning(totals, &shortage);
+    return shortage;
+}
+
+static void pack_warning(const struct hr_metrics_pool *totals, struct hr_packer *out)
+{
+    struct hr_memory_shortage shortage = {.warning = ""};
+    write_warning(totals, &shortage);
     hr_pack_key(out, "warning");
-    if (text[0] == '\0') {
+    if (shortage.warning[0] == '\0') {
         hr_pack_nil(out);
     } else {
-        hr_pack_text(out, hr_span_of(text));
+        hr_pack_text(out, hr_span_of(shortage.warning));
     }
 }
 
@@ -189,10 +213,7 @@ void hr_pack_memory_status(const struct hr_control *control, hr_ns now, struct h
     struct hr_metrics_pool totals[HR_NODE_POOLS] = {0};
     struct hr_metrics_memory spare = {0};
     uint64_t evicted = 0, refused = 0;
-    for (uint32_t worker = 0; worker < control->worker_count; worker++) {
-        hr_add_pools(control, worker, now, totals);
-        hr_add_spare_memory(control, worker, now, &spare);
-    }
+    add_workers(control, now, totals, &spare);
     for (uint32_t i = 0; i <= hr_catalog_set(control->catalog)->limit_count; i++) {
         struct hr_account_report report = hr_total_account(control, i);
         evicted += report.evicted;

@@ -37,4 +37,10 @@ void hr_add_spare_memory(const struct hr_control *control, uint32_t worker, hr_n
 struct hr_account_report hr_total_account(const struct hr_control *control, uint32_t limit);
 void hr_pack_memory_status(const struct hr_control *control, hr_ns now, struct hr_packer *out);
 
+struct hr_memory_shortage {
+    char warning[HR_NODE_POOLS * 128]; /* the pools that are nearly full, each with advice; empty: none */
+    uint64_t copies_missing;
+};
+struct hr_memory_shortage hr_memory_shortage(const struct hr_control *control, hr_ns now);
+
 #endif

@@ -6,6 +6,7 @@
 #include "node/admin/lists/live_status.h"
 #include "node/admin/overrides/overrides_api.h"
 #include "node/admin/status/caps_status.h"
+#include "node/admin/status/health.h"
 #include "node/admin/status/loose_status.h"
 #include "node/admin/status/memory_status.h"
 #include "node/admin/status/readiness.h"
@@ -135,7 +136,7 @@ void hr_status_pack(struct hr_control *control, uint64_t msgid, struct hr_now no
     const uint32_t number_count = sizeof(numbers) / sizeof(numbers[0]);
     const enum hr_wait_reason reason = hr_core_wait_reason(control->cores[0]);
     hr_pack_result_head(out, msgid);
-    hr_pack_map(out, number_count + 14 + (reason != HR_WAIT_NONE));
+    hr_pack_map(out, number_count + 15 + (reason != HR_WAIT_NONE));
     hr_pack_text_field(out, "node", control->config->name);
     hr_pack_text_field(out, "region", control->config->region);
     hr_pack_text_field(out, "version", HEADROOM_VERSION);
@@ -163,6 +164,8 @@ void hr_status_pack(struct hr_control *control, uint64_t msgid, struct hr_now no
     hr_pack_key(out, "lists");
     hr_pack_lists_status(control->cores[0], hr_catalog_set(control->catalog)->policy, now.wall, out);
     pack_by_limit(control, out);
+    hr_pack_key(out, "problems");
+    hr_pack_problems(control, now, out);
 }
 
 void hr_status_pack_hot_keys(struct hr_control *control, uint64_t msgid, struct hr_packer *out)

@@ -3,18 +3,52 @@
 #include "node/cli/client/ask.h"
 #include "node/cli/commands.h"
 #include "node/text/value_text.h"
+#include "rpc/msgpack/pairs.h"
 
 static const struct hr_help help = {
     .before = "usage: headroom status [OPTION...]\n"
               "\n"
-              "Prints a node's state: decisions, limits, memory, store and cluster.\n",
-    .after = "Exit status: 0 done, 2 wrong usage, 3 the node did not answer.\n",
+              "Says whether a node is healthy and, if not, what to do. Then prints its state: decisions,\n"
+              "limits, memory, store and cluster. docs/reference/cli-and-status.md explains each key.\n",
+    .after = "Exit status: 0 it answered, healthy or not, 2 wrong usage, 3 the node did not answer.\n",
 };
+
+static enum hr_err print_text(const char *before, struct hr_span map, const char *key, const char *after)
+{
+    struct hr_span text;
+    enum hr_err err = hr_unpack_text(&(struct hr_unpacker){hr_pairs_find(map, hr_span_of(key))}, &text);
+    if (err == HR_OK) {
+        (void)fputs(before, stdout);
+        hr_text_print(stdout, text);
+        (void)fputs(after, stdout);
+    }
+    return err;
+}
+
+/* Prints nothing for a node of a release that does not judge its health. */
+static enum hr_err print_health(struct hr_span result)
+{
+    struct hr_unpacker in = {hr_pairs_find(result, HR_SPAN("problems"))};
+    uint32_t count = 0;
+    if (hr_unpack_array(&in, &count) != HR_OK) {
+        return HR_OK;
+    }
+    enum hr_err err = print_text("", result, "node", count == 0 ? " is healthy.\n" : " needs attention:\n");
+    for (uint32_t i = 0; i < count && err == HR_OK; i++) {
+        struct hr_span problem = {0};
+        err = hr_unpack_skip(&in, &problem);
+        err = err == HR_OK ? print_text("  - ", problem, "what", "\n") : err;
+        err = err == HR_OK ? print_text("    ", problem, "advice", "\n") : err;
+    }
+    (void)fputc('\n', stdout);
+    return err;
+}
 
 static enum hr_err print(const struct hr_ask *ask, struct hr_span result)
 {
     if (!ask->json) {
-        return hr_value_print(stdout, result);
+        enum hr_err err = print_health(result);
+        return err == HR_OK ? hr_value_print_except(stdout, result, "problems") : err;
     }
     enum hr_err err = hr_value_print_json(stdout, result);
     (void)fputc('\n', stdout);

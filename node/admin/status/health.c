@@ -1,0 +1,226 @@
+#include "node/admin/status/health.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "node/admin/fields.h"
+#include "node/admin/metrics/metrics_cluster.h"
+#include "node/admin/status/memory_status.h"
+#include "node/admin/status/readiness.h"
+#include "node/admin/status/totals.h"
+#include "region/global/loose/exchange.h"
+
+#define PROBLEMS_MAX 32
+#define DEAD_SHOWN_MAX 8
+#define S_PER_DAY 86400
+#define EXPIRY_WARNING_DAYS 14 /* as in the alert HeadroomCertificateExpiring */
+
+#define START_OTHERS "Start the other nodes of the region, or repair the network."
+#define RELOAD "then run: systemctl reload headroomd"
+
+struct problems {
+    uint32_t count;
+    struct {
+        const char *kind, *advice;
+        char what[sizeof(struct hr_problem) + 64];
+    } all[PROBLEMS_MAX];
+};
+
+__attribute__((format(printf, 4, 5))) static void add(struct problems *problems, const char *kind, const char *advice,
+                                                      const char *format, ...)
+{
+    if (problems->count == PROBLEMS_MAX) {
+        return;
+    }
+    uint32_t i = problems->count++;
+    problems->all[i].kind = kind;
+    problems->all[i].advice = advice;
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(problems->all[i].what, sizeof(problems->all[i].what), format, args);
+    va_end(args);
+}
+
+static const char *advice_for(enum hr_wait_reason reason)
+{
+    switch (reason) {
+    case HR_WAIT_SEEDS:
+    case HR_WAIT_EXPECTED:
+        return "Start the other nodes. If they run, check that they reach each other's listen.gossip and listen.rpc, "
+               "and read their logs.";
+    case HR_WAIT_REFUSED:
+        return "Give this node the secret, cluster.name and cluster.tls of the others, and restart it.";
+    case HR_WAIT_MEMBERS:
+        return "Start those nodes. For each that is gone for good, run: headroom members forget NAME";
+    case HR_WAIT_MAJORITY:
+        return START_OTHERS;
+    case HR_WAIT_NONE:
+    case HR_WAIT_DISCOVERY:
+    case HR_WAIT_STORE_LOST:
+    case HR_WAIT_OWNERS:
+        break;
+    }
+    return "Wait a few seconds.";
+}
+
+static void check_readiness(const struct hr_control *control, hr_ns now, struct problems *problems)
+{
+    const struct hr_ownership *ownership = hr_core_ownership(control->cores[0]);
+    const enum hr_wait_reason reason = hr_core_wait_reason(control->cores[0]);
+    if (control->is_draining) {
+        add(problems, "stopping", "Send requests to another node.", "It is stopping.");
+    } else if (!hr_is_ready(control) || reason != HR_WAIT_NONE) {
+        add(problems, "not_ready", advice_for(reason), "It is not ready: %s.",
+            reason != HR_WAIT_NONE ? hr_wait_reason_text(reason) : "it is starting");
+    } else if (ownership != NULL && !hr_ownership_has_majority(ownership, now)) {
+        add(problems, "no_majority", START_OTHERS,
+            "It is not part of a majority of its region, so on_unavailable decides its requests.");
+    }
+}
+
+static void check_store(const struct hr_control *control, hr_ns now, struct problems *problems)
+{
+    int64_t lag_ns = now - hr_total_oldest_change(control, now);
+    enum hr_err fault = control->store == NULL
+                            ? HR_OK
+                            : hr_store_watch_fault(control->watch, lag_ns, control->config->flush_interval_ns);
+    if (fault != HR_OK) {
+        add(problems, "store_failing", "Make room in node.data, or repair the disk, before you restart the node.",
+            "It cannot write to its store, and serves from memory: %s.", hr_err_text(fault));
+    }
+}
+
+static void check_members(const struct hr_members *members, struct problems *problems)
+{
+    char names[DEAD_SHOWN_MAX * (HR_MEMBER_NAME_BYTES_MAX + 2) + 1];
+    uint32_t count = 0;
+    for (size_t i = 0, used = 0; members != NULL && i < members->count; i++) {
+        if (members->all[i].state == HR_MEMBER_DEAD && count++ < DEAD_SHOWN_MAX) {
+            used += (size_t)snprintf(names + used, sizeof(names) - used, "%s%s", used > 0 ? ", " : "",
+                                     members->all[i].name);
+        }
+    }
+    if (count > 0) {
+        add(problems, "member_down",
+            "Start each, or repair the network. For one that is gone for good, run: headroom members forget NAME",
+            "%" PRIu32 " %s down or cut off: %s%s.", count, count == 1 ? "node is" : "nodes are", names,
+            count > DEAD_SHOWN_MAX ? " and more" : "");
+    }
+}
+
+static void check_regions(const struct hr_control *control, hr_ns now, struct problems *problems)
+{
+    struct hr_metrics_region regions[HR_REGIONS_MAX];
+    const struct hr_loose_status loose = hr_loose_status(hr_core_loose(control->cores[0]));
+    uint32_t count = hr_metrics_read_regions(control, now, regions);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct hr_span name = regions[i].name;
+        /* `regions` leaves this node's own out, and `in_contact` does not. */
+        bool is_silent = loose.is_active && (loose.in_contact >> (i + (i >= loose.regions->self)) & 1) == 0;
+        if (regions[i].is_expected && (regions[i].live_nodes == 0 || is_silent)) {
+            add(problems, "region_unreachable",
+                "Start its nodes, or open listen.gossip between the regions. If it is lost for good, see "
+                "docs/operate/runbook/regions.md.",
+                "The region %.*s %s, so global limits are not shared with it.", (int)name.bytes, name.at,
+                regions[i].live_nodes == 0 ? "has no node in reach" : "does not answer for all of its counters");
+        }
+    }
+}
+
+static void check_agreement(const struct hr_core *first, struct problems *problems)
+{
+    static const char *const subjects[HR_CAP_TOPICS] = {[HR_CAP_TOPIC_STRICT] = "strict caps",
+                                                        [HR_CAP_TOPIC_LOOSE] = "loose caps",
+                                                        [HR_CAP_TOPIC_REGIONS] = "regions or weights"};
+    for (enum hr_cap_topic topic = 0; topic < HR_CAP_TOPICS && hr_core_caps(first) != NULL; topic++) {
+        const struct hr_cap_dissent dissent = hr_cap_keeper_dissent(hr_core_caps(first), topic);
+        if (dissent.count > 0) {
+            add(problems, "nodes_disagree",
+                topic == HR_CAP_TOPIC_REGIONS ? "Give all node files the same regions, and restart those nodes in turn."
+                                              : "Give all nodes the same limits file, " RELOAD,
+                "%s%s other %s than this node.", hr_core_members(first)->all[dissent.member].name,
+                dissent.count == 1 ? " has" : " and more nodes have", subjects[topic]);
+        }
+    }
+}
+
+static void check_files(const struct hr_control *control, struct problems *problems)
+{
+    if (control->has_reload_fault) {
+        add(problems, "limits_refused", "Correct the file, " RELOAD,
+            "It refused the limits file, and keeps the earlier limits: %s (%s)", control->reload_fault.what,
+            control->reload_fault.where);
+    }
+    if (control->refused != NULL) {
+        add(problems, "put_refused", "Put a limit that fits, or run: headroom limits revert NAME",
+            "It cannot apply the limit %s that was put: %s", control->refused->name, control->refused->problem.what);
+    }
+    if (control->has_door_fault) {
+        add(problems, "files_refused", "For the reason, run: headroom reload",
+            "It refused its tokens, certificates or envoy.config, and keeps the earlier ones.");
+    }
+}
+
+static void check_memory(const struct hr_control *control, hr_ns now, struct problems *problems)
+{
+    const struct hr_memory_shortage shortage = hr_memory_shortage(control, now);
+    const char *advice = "Change the node file and restart the node, or add a node: docs/operate/runbook/memory.md.";
+    if (shortage.warning[0] != '\0') {
+        add(problems, "memory_short", advice, "Memory is short: %s.", shortage.warning);
+    }
+    if (shortage.copies_missing > 0) {
+        add(problems, "copies_missing", advice,
+            "The standby copies of %" PRIu64 " partitions do not fit: raise memory.counters.", shortage.copies_missing);
+    }
+}
+
+/* Only the certificate that expires first is named, because one file usually serves all listeners. */
+static void check_certificates(const struct hr_control *control, struct hr_wall now, struct problems *problems)
+{
+    struct hr_metrics_tally all[HR_DOOR_COUNT + 1];
+    const struct hr_metrics_tally *first = NULL;
+    uint32_t count = hr_metrics_read_certificates(&control->doors, all).count;
+    for (uint32_t i = 0; i < count; i++) {
+        first = first == NULL || all[i].count <= first->count ? &all[i] : first;
+    }
+    int64_t left_s = first == NULL ? INT64_MAX : (int64_t)first->count - now.ns / HR_NS_PER_S;
+    if (first != NULL && left_s < (int64_t)EXPIRY_WARNING_DAYS * S_PER_DAY) {
+        char when[32] = "has expired";
+        if (left_s > 0) {
+            (void)snprintf(when, sizeof(when), "expires within %d day%s", (int)(left_s / S_PER_DAY) + 1,
+                           left_s < S_PER_DAY ? "" : "s");
+        }
+        add(problems, "certificate_expiring", "Replace it and restart the node: docs/operate/security.md.",
+            "The certificate for %.*s, or its CA, %s.", (int)first->name.bytes, first->name.at, when);
+    }
+}
+
+static void check_clock(const struct hr_ownership *ownership, struct problems *problems)
+{
+    uint64_t off_s = ownership == NULL ? 0 : hr_clock_off_s(hr_ownership_clock_doubt(ownership));
+    if (off_s > 0) {
+        add(problems, "clock_wrong", "Run NTP on all machines.", "Its clock is %" PRIu64 " s off its region's.", off_s);
+    }
+}
+
+void hr_pack_problems(const struct hr_control *control, struct hr_now now, struct hr_packer *out)
+{
+    struct problems problems = {.count = 0};
+    check_readiness(control, now.steady, &problems);
+    check_store(control, now.steady, &problems);
+    check_members(control->cluster != NULL ? control->cluster->members : NULL, &problems);
+    check_regions(control, now.steady, &problems);
+    check_files(control, &problems);
+    check_agreement(control->cores[0], &problems);
+    check_memory(control, now.steady, &problems);
+    check_certificates(control, now.wall, &problems);
+    check_clock(hr_core_ownership(control->cores[0]), &problems);
+    hr_pack_array(out, problems.count);
+    for (uint32_t i = 0; i < problems.count; i++) {
+        hr_pack_map(out, 3);
+        hr_pack_text_field(out, "kind", problems.all[i].kind);
+        hr_pack_text_field(out, "what", problems.all[i].what);
+        hr_pack_text_field(out, "advice", problems.all[i].advice);
+    }
+}
