@@ -3,8 +3,11 @@ import json
 import os
 import random
 import shutil
+import ssl
 import subprocess
 import time
+import urllib.error
+import urllib.request
 
 import cli
 
@@ -35,12 +38,13 @@ class Case(cli.Case):
         self.assertIn(old, text)
         self.write(name, text.replace(old, new))
 
-    def start(self, *names):
+    def start(self, *names, **environment):
         for name in names:
             if not os.path.exists(self.path(name)):
                 shutil.copytree(self.path("prod", "nodes", name), self.path(name))
             with open(self.path(name, "log"), "ab") as log:
-                process = subprocess.Popen([HEADROOMD, "--config", self.path(name, "node.yaml")], stderr=log)
+                process = subprocess.Popen([HEADROOMD, "--config", self.path(name, "node.yaml")], stderr=log,
+                                           env=os.environ | environment)
             self.processes[name] = process
             self.addCleanup(process.wait)
             self.addCleanup(process.kill)
@@ -56,6 +60,20 @@ class Case(cli.Case):
 
     def status(self, name):
         return json.loads(self.at(name, "status", "--json") or "{}")
+
+    def post(self, number, method, token, body):
+        """Returns the HTTP status."""
+        context = ssl.create_default_context(cafile=self.path("prod/clients/eu/check/ca.pem"))
+        context.verify_flags |= ssl.VERIFY_X509_STRICT  # the default from Python 3.13 on
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}),
+                                             urllib.request.HTTPSHandler(context=context))
+        request = urllib.request.Request(f"https://{self.network}.{number}:{PORT + 3}/v1/{method}",
+                                         json.dumps(body).encode(), {"Authorization": f"Bearer {token}"})
+        try:
+            with opener.open(request, timeout=30) as response:
+                return response.status
+        except urllib.error.HTTPError as error:
+            return error.code
 
     def until(self, ask, is_done):
         deadline = time.monotonic() + 60

@@ -6,11 +6,8 @@ import os
 import resource
 import shutil
 import signal
-import ssl
 import subprocess
 import unittest.mock
-import urllib.error
-import urllib.request
 
 import cli
 import made_cluster
@@ -156,19 +153,6 @@ class Cluster(made_cluster.Case):
         members = json.loads(self.at(name, "members", "--json") or '{"members": []}')["members"]
         return sorted(member["name"] for member in members if member["state"] == "alive")
 
-    def post(self, token):
-        context = ssl.create_default_context(cafile=self.path("prod/clients/eu/check/ca.pem"))
-        context.verify_flags |= ssl.VERIFY_X509_STRICT  # the default from Python 3.13 on
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}),
-                                             urllib.request.HTTPSHandler(context=context))
-        request = urllib.request.Request(f"https://{self.network}.1:{made_cluster.PORT + 3}/v1/check",
-                                         b'{"attributes": {"api_key": "http"}}', {"Authorization": f"Bearer {token}"})
-        try:
-            with opener.open(request, timeout=30) as response:
-                return response.status
-        except urllib.error.HTTPError as error:
-            return error.code
-
     def test_two_regions_of_three_start_in_any_order_and_grow(self):
         self.prints("init", "prod", f"eu={self.hosts(1, 2, 3)}", f"us={self.hosts(4, 5, 6)}", "--data", "data")
         self.start("us-3")
@@ -179,7 +163,8 @@ class Cluster(made_cluster.Case):
         self.until(lambda: self.alive("eu-1"), lambda alive: alive == names)
         for region in ("eu", "us"):
             self.prints("check", "--profile", f"prod/clients/{region}/check", f"api_key={region}")
-        self.assertEqual((self.post(self.read("prod/clients/eu/check/token").strip()), self.post("wrong")), (200, 401))
+        for token, status in [(self.read("prod/clients/eu/check/token").strip(), 200), ("wrong", 401)]:
+            self.assertEqual(self.post(1, "check", token, {"attributes": {"api_key": "http"}}), status)
         for role, command, status in [("read", "status", 0), ("check", "status", 2), ("read", "reload", 2),
                                       ("admin", "reload", 0)]:
             result = self.run_headroom(command, "--profile", f"prod/clients/eu/{role}")

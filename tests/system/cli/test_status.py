@@ -1,0 +1,156 @@
+"""headroom status and members on real nodes: the first lines, and the table of keys in the manual."""
+import json
+import os
+import re
+import resource
+import signal
+import subprocess
+
+import cli
+import made_cluster
+
+LIMITS = """
+lists: {banned: {values: [a]}}
+signals: {cpu: {gauge: true, ttl: 30s}}
+limits:
+  - {name: loose, key: [k], rate: 10/m, scope: global, cap: loose}
+  - {name: strict, key: [s], rate: 10/m, scope: global}
+  - {name: quota, key: [q], algorithm: quota, quota: 5/year}
+"""
+
+
+def paths(value, parent=""):
+    """The dotted path of each key. The items of a list have the list's path."""
+    if isinstance(value, list):
+        return set().union(*(paths(item, parent) for item in value))
+    if isinstance(value, dict):
+        return {path for key, item in value.items() for path in {parent + key} | paths(item, f"{parent}{key}.")}
+    return set()
+
+
+def manual_table(heading):
+    with open(os.path.join(cli.SOURCE, "docs/reference/cli-and-status.md")) as file:
+        section = file.read().split(f"\n## {heading}\n")[1].split("\n## ")[0]
+    rows = [line.split("|")[1:-1] for line in section.splitlines() if line.startswith("| ")][2:]
+    return [[re.findall(r"`([^`]+)`", cell) for cell in row] for row in rows]
+
+
+class Case(made_cluster.Case):
+    def init(self, *regions, more=""):
+        self.prints("init", "prod", *regions, "--data", "data")
+        for name in os.listdir(self.path("prod/nodes")):
+            self.write(f"prod/nodes/{name}/limits.yaml", LIMITS)
+            self.write(f"prod/nodes/{name}/node.yaml", self.read(f"prod/nodes/{name}/node.yaml") + more)
+
+    def until_healthy(self, *names):
+        for name in names:
+            self.until(lambda name=name: self.at(name, "status"),
+                       lambda text, name=name: text.startswith(f"{name} is healthy.\n\nnode "))
+
+    def until_told(self, name, kind, what, advice):
+        """Waits until the node has the problem, and status opens with it. `what` and `advice` are patterns."""
+        lines = rf"\A{name} needs attention:\n(.+\n)*  - {what}\n    .*{advice}.*\n(.+\n)*\nnode "
+        self.until(lambda: self.at(name, "status"), re.compile(lines).search)
+        self.assertIn(kind, [problem["kind"] for problem in self.status(name)["problems"]])
+        self.assertIn([kind], [row[0] for row in manual_table("Health")])
+
+
+class Cluster(Case):
+    def test_a_new_cluster_is_healthy_and_the_manual_has_its_keys(self):
+        self.init(f"eu={self.hosts(1, 2)}", f"us={self.hosts(3)}")
+        os.mkdir(self.path("no-zones"))
+        self.start("eu-1", TZDIR=self.path("no-zones"))
+        self.until_told("eu-1", "not_ready", "It is not ready: fewer nodes than .*", "Start the other nodes")
+        seen = paths(self.status("eu-1"))
+        self.start("eu-2")
+        self.until_told("eu-1", "region_unreachable", "The region us has no node in reach, .*", "Start its nodes")
+        self.start("us-1")
+        self.until_healthy("eu-1", "eu-2", "us-1")
+        idle = self.status("eu-1")
+        self.assertTrue(idle["caps"]["regions"][0]["up"])
+        self.assertNotIn("problems", self.at("eu-1", "status"))
+
+        self.write("put.yaml", "limits: [{name: zoned, algorithm: quota, quota: 1/day, time_zone: Asia/Tokyo}]")
+        self.prints("limits", "put", "put.yaml", "--profile", "eu-2/client")
+        self.until_told("eu-1", "put_refused", "It cannot apply the limit zoned that was put: .*", "limits revert")
+        seen |= paths(idle) | paths(self.status("eu-1"))
+        documented = [f"{parent[0]}.{key}" if parent else key for parent, keys, _ in manual_table("Keys of status")
+                      for key in keys]
+        self.assertEqual(len(documented), len(set(documented)))
+        self.assertEqual(set(documented) | {path.rpartition(".")[0] for path in documented} - {""}, seen)
+
+        self.replace("us-1/limits.yaml", "[s], rate: 10/m", "[s], rate: 20/m")
+        self.at("us-1", "reload")
+        self.until_told("eu-2", "nodes_disagree", "us-1 has other strict caps than this node.", "same limits file")
+        self.kill("us-1")
+        self.until_told("eu-2", "region_unreachable", "The region us has no node in reach, .*", "Start its nodes")
+        self.assertFalse(self.status("eu-2")["caps"]["regions"][0]["up"])
+
+    def test_a_dead_node_a_lost_majority_and_a_wrong_clock(self):
+        self.init(f"eu={self.hosts(1, 2, 3)}", more="chaos: true\n")
+        self.start("eu-3", "eu-2", "eu-1")
+        self.until_healthy("eu-1", "eu-2", "eu-3")
+        self.until(lambda: self.at("eu-3", "members"), lambda text: text.count(" alive ") == 3)
+        self.assertEqual(re.findall(r"(?m)^eu-\d", self.at("eu-3", "members")), ["eu-1", "eu-2", "eu-3"])
+        admin = self.read("eu-2/client/token").strip()
+        self.assertEqual(self.post(2, "chaos.clock", admin, {"wall_offset_ms": 7_200_000}), 200)
+        self.until_told("eu-2", "clock_wrong", r"Its clock is 7\d\d\d s off its region's.", "NTP")
+        self.kill("eu-2")
+        self.until_told("eu-1", "member_down", "1 node is down or cut off: eu-2.", "headroom members forget NAME")
+        self.assertEqual(self.at("eu-1", "members", "forget", "eu-2"), "forgotten\n")
+        self.until_healthy("eu-1")
+        self.assertNotIn("eu-2", self.at("eu-1", "members"))
+        self.assertRegex(self.at("eu-1", "members", "--all"), r"\neu-2 +eu +left ")
+        self.kill("eu-3")
+        self.until_told("eu-1", "no_majority", "It is not part of a majority of its region, .*", "Start the other")
+
+
+class Node(Case):
+    def test_refused_files_short_memory_a_failing_store_and_a_stop(self):
+        self.init(f"eu={self.hosts(1)}", more="memory: {counters: 1000}\n")
+        self.replace("prod/nodes/eu-1/node.yaml", "  region: eu\n", "  region: eu\n  shutdown_delay: 5m\n")
+        self.start("eu-1")
+        self.until_healthy("eu-1")
+        tokens = self.read("eu-1/tokens")
+        self.write("eu-1/limits.yaml", "limits: [{name: a, rat: 1/s}]")
+        self.write("eu-1/tokens", "nonsense")
+        self.at("eu-1", "reload")
+        self.until_told("eu-1", "limits_refused", r"It refused the limits file, .* did you mean rate\? \(.*:1:20\)",
+                        "systemctl reload")
+        self.until_told("eu-1", "files_refused", "It refused its tokens, .*", "headroom reload")
+        self.write("eu-1/limits.yaml", LIMITS)
+        self.write("eu-1/tokens", tokens)
+        self.at("eu-1", "reload")
+        self.until_healthy("eu-1")
+
+        node = self.processes["eu-1"]
+        resource.prlimit(node.pid, resource.RLIMIT_FSIZE, (0, 0))
+        self.write("keys", "".join(json.dumps({"attributes": {"q": str(i)}}) + "\n" for i in range(950)))
+        self.at("eu-1", "bench", "--file", "keys", "--requests", "950", "--pipeline", "16")
+        self.until_told("eu-1", "memory_short", r"Memory is short: counters \d+% full: raise memory.counters.",
+                        "add a node")
+        self.until_told("eu-1", "store_failing", "It cannot write to its store, .*", "before you restart")
+        node.send_signal(signal.SIGTERM)
+        self.until_told("eu-1", "stopping", "It is stopping.", "another node")
+
+    def test_a_certificate_that_expires_soon(self):
+        self.init(f"eu={self.hosts(1)}")
+        subprocess.run(["openssl", "req", "-x509", "-key", "node.key", "-out", "node.pem", "-subj", "/CN=eu-1",
+                        "-addext", f"subjectAltName=IP:{self.network}.1", "-CA", "ca.pem", "-CAkey", "../../ca/ca.key",
+                        "-days", "13"], cwd=self.path("prod/nodes/eu-1"), capture_output=True, check=True)
+        self.start("eu-1")
+        self.until_told("eu-1", "certificate_expiring",
+                        "The certificate for cluster, or its CA, expires within 1[34] days.", "Replace it")
+
+
+class Manual(cli.Case):
+    def test_the_manual_has_every_command_and_connection_option(self):
+        commands = {names.split()[0] for row in manual_table("Commands") for names in row[0]}
+        self.assertEqual(commands, {*re.findall(r"(?m)^  ([a-z]+) +\w", self.prints("help")), "help", "version"})
+        options = {names.split()[0] for row in manual_table("Connection options") for names in row[0]}
+        self.assertEqual(options | {"--help", "--version"},
+                         set(re.findall(r"(?m)^  (--[a-z-]+)", self.prints("help", "connection"))))
+
+
+if __name__ == "__main__":
+    cli.main()
