@@ -47,6 +47,15 @@ static struct hr_late_charges_counts sum_ledgers(struct hr_core *const *cores, u
     return sum;
 }
 
+static uint64_t sum_open_holds(struct hr_core *const *cores, uint32_t count)
+{
+    uint64_t sum = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        sum += hr_holds_open_count(hr_core_holds(cores[i]));
+    }
+    return sum;
+}
+
 static struct hr_hot_counts sum_hot(struct hr_core *const *cores, uint32_t count)
 {
     struct hr_hot_counts sum = {0};
@@ -93,6 +102,7 @@ void hr_pack_region_status(struct hr_core *const *cores, uint32_t core_count, st
         {"requests_kept", router.kept},
         {"requests_led", holds.coordinated},
         {"requests_degraded", holds.degraded},
+        {"holds_open", sum_open_holds(cores, core_count)},
         {"fallback_pending", ledger.entries},
         {"fallback_charged", ledger.charged},
         {"fallback_dropped", ledger.dropped},

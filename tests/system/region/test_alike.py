@@ -4,6 +4,7 @@ import json
 import random
 
 import case
+import cluster
 import rpc
 
 KINDS = ((1, 1), (1, 2), (3, 1), (3, 2))  # nodes, and workers of each
@@ -71,8 +72,9 @@ def draw_requests(dice, policy):
 class Limiter:
     """What clients see of some nodes. Leases go by the order in which they were given."""
 
-    def __init__(self, clients, seed):
+    def __init__(self, clients, observers, seed):
         self.clients = clients
+        self.observers = observers  # one for each node
         self.dice = random.Random(seed)
         self.leases = []
 
@@ -85,9 +87,16 @@ class Limiter:
             answer = self.dice.choice(self.clients).ask(method, **of_run(params, run))
         except rpc.Refused as refusal:
             return str(refusal)
+        if method == "check" and not answer["allowed"]:
+            self.wait_for_aborts()
         if method == "check_many":  # they are decided in any order
             return sorted(self.plain(one)["allowed"] for one in answer)
         return self.plain(answer)
+
+    def wait_for_aborts(self):
+        """A denial is answered while its aborts travel. Until they arrive, `remaining` counts the held units."""
+        for observer in self.observers:
+            cluster.until("no hold is open", lambda node=observer: node.ask("status")["cluster"]["holds_open"] == 0)
 
     def plain(self, answer):
         """Without what tells one limiter from another."""
@@ -134,7 +143,8 @@ class Alike(case.Case):
 
     def start(self, file, nodes, workers):
         region = self.region(file, nodes, workers=workers, deadline="5s").start()
-        return Limiter(self.pool(region.nodes * CONNECTIONS).clients, self.dice.random())
+        return Limiter(self.pool(region.nodes * CONNECTIONS).clients, self.pool(region.nodes).clients,
+                       self.dice.random())
 
     def compare(self, requests):
         """Of untouched counters. How many requests there were up to the first difference, and what it is."""
