@@ -1,4 +1,5 @@
-# Prometheus rules for Headroom. docs/operate/monitoring.md says what to do about each alert.
+# Prometheus rules for Headroom. The annotation `runbook` names the page that says what to do about an alert: in the
+# source, or in /usr/share/doc/headroom.
 # After a change: promtool test rules alerts_test.yaml
 groups:
   - name: headroom-traffic
@@ -40,6 +41,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests in {{ $labels.region }} are denied."
+          runbook: docs/operate/troubleshooting.md#many-requests-are-denied
       - alert: HeadroomQuotaExhaustion
         expr: |
           limit:headroom_quota_exhausted:ratio_rate5m > 0.25
@@ -48,12 +50,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Keys have used up the quota {{ $labels.limit }}; it denies {{ $value | humanizePercentage }} of its requests."
+          runbook: docs/operate/troubleshooting.md#many-requests-are-denied
       - alert: HeadroomShardImbalance
         expr: shard:headroom_shard_imbalance:ratio > 1.5 and shard:headroom_shard_decisions:rate5m > 1000
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: 'Worker {{ $labels.shard }} of {{ $labels.instance }} has {{ printf "%.1f" $value }} times its share of the load.'
+          runbook: docs/operate/troubleshooting.md#load-is-high-or-uneven
       - alert: HeadroomTrafficSpike
         expr: |
           region:headroom_answers:rate5m / (region:headroom_answers:baseline1h > 1) > 3
@@ -62,12 +66,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Traffic in {{ $labels.region }} is over three times that of the last hour."
+          runbook: docs/operate/troubleshooting.md#load-is-high-or-uneven
       - alert: HeadroomTrafficDrop
         expr: region:headroom_answers:rate5m / (region:headroom_answers:baseline1h > 10) < 0.25
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "Traffic in {{ $labels.region }} is under a quarter of that of the last hour."
+          runbook: docs/operate/troubleshooting.md#nothing-is-limited
 
   - name: headroom-cluster
     rules:
@@ -83,6 +89,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the answers in {{ $labels.region }} are made without the counter's owner."
+          runbook: docs/operate/troubleshooting.md#answers-are-degraded
       - alert: HeadroomRegionSilent
         expr: |
           max by (job, region, peer_region) (
@@ -92,6 +99,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.region }} hears no node of {{ $labels.peer_region }}."
+          runbook: docs/operate/troubleshooting.md#a-region-is-silent
       - alert: HeadroomGlobalLimitsStale
         expr: |
           max by (job, region, peer_region) (
@@ -101,30 +109,41 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.region }} gets no reports about global limits from {{ $labels.peer_region }}."
+          runbook: docs/operate/troubleshooting.md#a-region-is-silent
       - alert: HeadroomNoMajority
         expr: headroom_has_majority == 0
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} is not part of a majority of its region."
+          runbook: docs/operate/troubleshooting.md#a-node-has-no-majority
       - alert: HeadroomNodesDisagree
         expr: max by (job, about) (headroom_disagreeing_nodes) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "Nodes have different files; they disagree about: {{ $labels.about }}."
+          runbook: docs/operate/runbook/regions.md#nodes-disagree
       - alert: HeadroomNodeDead
         expr: max by (job) (headroom_members{state="dead"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "Dead nodes: {{ $value }}."
+          runbook: docs/operate/troubleshooting.md#a-node-is-down
+      # The targets that have ever answered as a node. The rule renews itself for as long as the target is configured.
+      - record: instance:headroom_node:seen
+        expr: |
+          group by (job, instance) (headroom_node_info)
+          or (group by (job, instance) (last_over_time(instance:headroom_node:seen[1d])) and on (job, instance) up)
+      # A target that has never answered can be recognized only by the name of its job.
       - alert: HeadroomScrapeFailing
-        expr: up == 0 and on (job, instance) last_over_time(headroom_node_info[1d])
+        expr: up == 0 and on (job, instance) (instance:headroom_node:seen or up{job=~".*headroom.*"})
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not answer at /metrics."
+          runbook: docs/operate/troubleshooting.md#a-node-is-down
 
   - name: headroom-node
     rules:
@@ -134,69 +153,81 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The pool {{ $labels.pool }} of {{ $labels.instance }} is {{ $value | humanizePercentage }} full."
+          runbook: docs/operate/troubleshooting.md#memory-is-nearly-full
       - alert: HeadroomCopiesMissing
         expr: headroom_copies_missing > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has no room for the standby copies of {{ $value }} partitions."
+          runbook: docs/operate/runbook/memory.md#get-missing-copies-back
       - alert: HeadroomDormantCountersDropped
         expr: increase(headroom_dormant_dropped_total[10m]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} drops the counters of removed limits; a rollback will not find them."
+          runbook: docs/operate/runbook/rollback.md#when-dormant-counters-are-lost
       - alert: HeadroomCountersLeftOut
         expr: increase(headroom_left_out_total[10m]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has no room for the counters of other nodes."
+          runbook: docs/operate/troubleshooting.md#memory-is-nearly-full
       - alert: HeadroomRequestsFailing
         expr: rate(headroom_errors_total{code=~"UNAVAILABLE|RESOURCE_EXHAUSTED|INTERNAL"}[2m]) > 0
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} answers requests with {{ $labels.code }}."
+          runbook: docs/operate/troubleshooting.md#requests-or-connections-fail
       - alert: HeadroomConnectionsRefused
         expr: rate(headroom_connections_refused_total[2m]) > 0
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} refuses connections to {{ $labels.listener }}."
+          runbook: docs/operate/troubleshooting.md#requests-or-connections-fail
       - alert: HeadroomStoreFailing
         expr: rate(headroom_store_failures_total[2m]) > 0
         for: 3m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot write to its disk."
+          runbook: docs/operate/troubleshooting.md#the-disk-is-full
       - alert: HeadroomAuditEntriesLost
         expr: increase(headroom_audit_entries_total{result="lost"}[10m]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has lost entries of its decision log."
+          runbook: docs/operate/troubleshooting.md#the-disk-is-full
       - alert: HeadroomReloadFailed
         expr: headroom_limits_last_reload_successful == 0 or headroom_files_last_reload_successful == 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has refused a changed file, and runs on the old one."
+          runbook: docs/operate/runbook/limits.md#when-a-node-refuses-the-file
       - alert: HeadroomLimitsOverruled
         expr: max by (job) (headroom_limits_overruled) > 0
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: "Limits of the file that a put or a delete overrules: {{ $value }}."
+          runbook: docs/operate/runbook/limits.md#override-a-limit-at-run-time
       - alert: HeadroomCertificateExpiring
         expr: headroom_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "The certificate for {{ $labels.listener }} on {{ $labels.instance }} expires within 14 days."
+          runbook: docs/operate/runbook/secrets.md#renew-a-certificate
       - alert: HeadroomClockWrong
         expr: headroom_clock_off_seconds > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "The clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} off its region's."
+          runbook: docs/operate/troubleshooting.md#a-clock-is-wrong
       - alert: HeadroomBreakerOpen
         expr: |
           max by (job, region, signal) (
@@ -206,3 +237,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The breaker {{ $labels.signal }} in {{ $labels.region }} has not closed for five minutes."
+          runbook: docs/operate/troubleshooting.md#many-requests-are-denied

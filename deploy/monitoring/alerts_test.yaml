@@ -145,7 +145,9 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {severity: warning, job: h, region: eu}
-            exp_annotations: {summary: "25% of the requests in eu are denied."}
+            exp_annotations:
+              summary: "25% of the requests in eu are denied."
+              runbook: docs/operate/troubleshooting.md#many-requests-are-denied
 
   - name: many keys have used up a quota
     interval: 1m
@@ -161,7 +163,9 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {severity: warning, job: h, limit: monthly}
-            exp_annotations: {summary: "Keys have used up the quota monthly; it denies 5% of its requests."}
+            exp_annotations:
+              summary: "Keys have used up the quota monthly; it denies 5% of its requests."
+              runbook: docs/operate/troubleshooting.md#many-requests-are-denied
 
   - name: a strict quota, whose keys are not counted, is used up
     interval: 1m
@@ -175,7 +179,9 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {severity: warning, job: h, limit: monthly}
-            exp_annotations: {summary: "Keys have used up the quota monthly; it denies 50% of its requests."}
+            exp_annotations:
+              summary: "Keys have used up the quota monthly; it denies 50% of its requests."
+              runbook: docs/operate/troubleshooting.md#many-requests-are-denied
 
   - name: one worker has most of the load
     interval: 1m
@@ -196,7 +202,9 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: {severity: warning, job: h, region: eu, instance: a, shard: "0"}
-            exp_annotations: {summary: "Worker 0 of a has 1.8 times its share of the load."}
+            exp_annotations:
+              summary: "Worker 0 of a has 1.8 times its share of the load."
+              runbook: docs/operate/troubleshooting.md#load-is-high-or-uneven
 
   - name: traffic rises tenfold and stays there
     interval: 1m
@@ -210,7 +218,9 @@ tests:
         eval_time: 76m
         exp_alerts:
           - exp_labels: {severity: warning, job: h, region: eu}
-            exp_annotations: {summary: "Traffic in eu is over three times that of the last hour."}
+            exp_annotations:
+              summary: "Traffic in eu is over three times that of the last hour."
+              runbook: docs/operate/troubleshooting.md#load-is-high-or-uneven
       - {alertname: HeadroomTrafficSpike, eval_time: 150m, exp_alerts: []}
 
   - name: traffic ends
@@ -225,7 +235,9 @@ tests:
         eval_time: 78m
         exp_alerts:
           - exp_labels: {severity: warning, job: h, region: eu}
-            exp_annotations: {summary: "Traffic in eu is under a quarter of that of the last hour."}
+            exp_annotations:
+              summary: "Traffic in eu is under a quarter of that of the last hour."
+              runbook: docs/operate/troubleshooting.md#nothing-is-limited
       - {alertname: HeadroomTrafficDrop, eval_time: 150m, exp_alerts: []}
 
   - name: the fallback decides for ten minutes
@@ -241,7 +253,9 @@ tests:
         eval_time: 16m
         exp_alerts:
           - exp_labels: {severity: critical, job: h, region: eu}
-            exp_annotations: {summary: "50% of the answers in eu are made without the counter's owner."}
+            exp_annotations:
+              summary: "50% of the answers in eu are made without the counter's owner."
+              runbook: docs/operate/troubleshooting.md#answers-are-degraded
       - {alertname: HeadroomDegradedAnswers, eval_time: 25m, exp_alerts: []}
 
   - name: a region is silent once no node hears it
@@ -257,7 +271,9 @@ tests:
         eval_time: 14m
         exp_alerts:
           - exp_labels: {severity: critical, job: h, region: eu, peer_region: us}
-            exp_annotations: {summary: "eu hears no node of us."}
+            exp_annotations:
+              summary: "eu hears no node of us."
+              runbook: docs/operate/troubleshooting.md#a-region-is-silent
       - {alertname: HeadroomRegionSilent, eval_time: 22m, exp_alerts: []}
 
   - name: usage reports stop
@@ -271,7 +287,9 @@ tests:
         eval_time: 9m
         exp_alerts:
           - exp_labels: {severity: warning, job: h, region: eu, peer_region: us}
-            exp_annotations: {summary: "eu gets no reports about global limits from us."}
+            exp_annotations:
+              summary: "eu gets no reports about global limits from us."
+              runbook: docs/operate/troubleshooting.md#a-region-is-silent
 
   - name: one region has another strict cap for a while
     interval: 1m
@@ -284,7 +302,9 @@ tests:
         eval_time: 22m
         exp_alerts:
           - exp_labels: {severity: warning, job: h, about: strict}
-            exp_annotations: {summary: "Nodes have different files; they disagree about: strict."}
+            exp_annotations:
+              summary: "Nodes have different files; they disagree about: strict."
+              runbook: docs/operate/runbook/regions.md#nodes-disagree
       - {alertname: HeadroomNodesDisagree, eval_time: 28m, exp_alerts: []}
 
   - name: a node stays dead
@@ -298,7 +318,9 @@ tests:
         eval_time: 12m
         exp_alerts:
           - exp_labels: {severity: warning, job: h}
-            exp_annotations: {summary: "Dead nodes: 1."}
+            exp_annotations:
+              summary: "Dead nodes: 1."
+              runbook: docs/operate/troubleshooting.md#a-node-is-down
 
   - name: a node cannot be scraped
     interval: 1m
@@ -311,7 +333,37 @@ tests:
         eval_time: 12m
         exp_alerts:
           - exp_labels: {severity: warning, job: h, instance: a}
-            exp_annotations: {summary: "a does not answer at /metrics."}
+            exp_annotations:
+              summary: "a does not answer at /metrics."
+              runbook: docs/operate/troubleshooting.md#a-node-is-down
+
+  - name: a node cannot be scraped for over a day, and is then removed
+    interval: 4m
+    input_series:
+      - {series: 'headroom_node_info{job="h", instance="a", region="eu"}', values: '1x5 stale'}
+      - {series: 'up{job="h", instance="a"}', values: '1x5 0x400 stale'}
+    alert_rule_test:
+      - alertname: HeadroomScrapeFailing
+        eval_time: 26h
+        exp_alerts:
+          - exp_labels: {severity: warning, job: h, instance: a}
+            exp_annotations:
+              summary: "a does not answer at /metrics."
+              runbook: docs/operate/troubleshooting.md#a-node-is-down
+      - {alertname: HeadroomScrapeFailing, eval_time: 28h, exp_alerts: []}
+
+  - name: a node has never answered, as when Prometheus lacks a token
+    interval: 1m
+    input_series:
+      - {series: 'up{job="headroom", instance="a"}', values: '0x10'}
+    alert_rule_test:
+      - alertname: HeadroomScrapeFailing
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: headroom, instance: a}
+            exp_annotations:
+              summary: "a does not answer at /metrics."
+              runbook: docs/operate/troubleshooting.md#a-node-is-down
 
   - name: a pool fills
     interval: 1m
@@ -323,7 +375,9 @@ tests:
         eval_time: 12m
         exp_alerts:
           - exp_labels: {severity: warning, job: h, instance: a, pool: leases}
-            exp_annotations: {summary: "The pool leases of a is 90% full."}
+            exp_annotations:
+              summary: "The pool leases of a is 90% full."
+              runbook: docs/operate/troubleshooting.md#memory-is-nearly-full
 
   - name: copies give way, briefly in a restart and then for long
     interval: 1m
@@ -335,7 +389,9 @@ tests:
         eval_time: 22m
         exp_alerts:
           - exp_labels: {severity: warning, job: h, instance: a}
-            exp_annotations: {summary: "a has no room for the standby copies of 700 partitions."}
+            exp_annotations:
+              summary: "a has no room for the standby copies of 700 partitions."
+              runbook: docs/operate/runbook/memory.md#get-missing-copies-back
 
   - name: dormant counters give way
     interval: 1m
@@ -347,7 +403,9 @@ tests:
         eval_time: 7m
         exp_alerts:
           - exp_labels: {severity: warning, job: h, instance: a}
-            exp_annotations: {summary: "a drops the counters of removed limits; a rollback will not find them."}
+            exp_annotations:
+              summary: "a drops the counters of removed limits; a rollback will not find them."
+              runbook: docs/operate/runbook/rollback.md#when-dormant-counters-are-lost
       - {alertname: HeadroomDormantCountersDropped, eval_time: 20m, exp_alerts: []}
 
   - name: copies find no room
@@ -360,7 +418,9 @@ tests:
         eval_time: 7m
         exp_alerts:
           - exp_labels: {severity: warning, job: h, instance: a}
-            exp_annotations: {summary: "a has no room for the counters of other nodes."}
+            exp_annotations:
+              summary: "a has no room for the counters of other nodes."
+              runbook: docs/operate/troubleshooting.md#memory-is-nearly-full
       - {alertname: HeadroomCountersLeftOut, eval_time: 20m, exp_alerts: []}
 
   - name: requests keep failing
@@ -373,7 +433,9 @@ tests:
         eval_time: 12m
         exp_alerts:
           - exp_labels: {severity: critical, job: h, instance: a, code: UNAVAILABLE}
-            exp_annotations: {summary: "a answers requests with UNAVAILABLE."}
+            exp_annotations:
+              summary: "a answers requests with UNAVAILABLE."
+              runbook: docs/operate/troubleshooting.md#requests-or-connections-fail
 
   - name: connections keep being refused
     interval: 1m
@@ -385,7 +447,9 @@ tests:
         eval_time: 12m
         exp_alerts:
           - exp_labels: {severity: critical, job: h, instance: a, listener: rpc}
-            exp_annotations: {summary: "a refuses connections to rpc."}
+            exp_annotations:
+              summary: "a refuses connections to rpc."
+              runbook: docs/operate/troubleshooting.md#requests-or-connections-fail
 
   - name: the disk is full
     interval: 1m
@@ -397,7 +461,9 @@ tests:
         eval_time: 10m
         exp_alerts:
           - exp_labels: {severity: critical, job: h, instance: a}
-            exp_annotations: {summary: "a cannot write to its disk."}
+            exp_annotations:
+              summary: "a cannot write to its disk."
+              runbook: docs/operate/troubleshooting.md#the-disk-is-full
 
   - name: the decision log loses entries
     interval: 1m
@@ -410,7 +476,9 @@ tests:
         eval_time: 7m
         exp_alerts:
           - exp_labels: {severity: warning, job: h, instance: a, result: lost}
-            exp_annotations: {summary: "a has lost entries of its decision log."}
+            exp_annotations:
+              summary: "a has lost entries of its decision log."
+              runbook: docs/operate/troubleshooting.md#the-disk-is-full
       - {alertname: HeadroomAuditEntriesLost, eval_time: 20m, exp_alerts: []}
 
   - name: a limits file is refused
@@ -423,7 +491,9 @@ tests:
         eval_time: 12m
         exp_alerts:
           - exp_labels: {severity: warning, job: h, instance: a}
-            exp_annotations: {summary: "a has refused a changed file, and runs on the old one."}
+            exp_annotations:
+              summary: "a has refused a changed file, and runs on the old one."
+              runbook: docs/operate/runbook/limits.md#when-a-node-refuses-the-file
 
   - name: a certificate is refused
     interval: 1m
@@ -435,7 +505,9 @@ tests:
         eval_time: 12m
         exp_alerts:
           - exp_labels: {severity: warning, job: h, instance: a}
-            exp_annotations: {summary: "a has refused a changed file, and runs on the old one."}
+            exp_annotations:
+              summary: "a has refused a changed file, and runs on the old one."
+              runbook: docs/operate/runbook/limits.md#when-a-node-refuses-the-file
 
   - name: a node loses its majority, and another only restarts
     interval: 1m
@@ -448,7 +520,9 @@ tests:
         eval_time: 9m
         exp_alerts:
           - exp_labels: {severity: critical, job: h, instance: a}
-            exp_annotations: {summary: "a is not part of a majority of its region."}
+            exp_annotations:
+              summary: "a is not part of a majority of its region."
+              runbook: docs/operate/troubleshooting.md#a-node-has-no-majority
 
   - name: a put stays in force over the file
     interval: 1m
@@ -460,7 +534,9 @@ tests:
         eval_time: 70m
         exp_alerts:
           - exp_labels: {severity: warning, job: h}
-            exp_annotations: {summary: "Limits of the file that a put or a delete overrules: 2."}
+            exp_annotations:
+              summary: "Limits of the file that a put or a delete overrules: 2."
+              runbook: docs/operate/runbook/limits.md#override-a-limit-at-run-time
 
   - name: one certificate expires in 13 days, and another in 15
     interval: 1m
@@ -472,7 +548,9 @@ tests:
         eval_time: 10m
         exp_alerts:
           - exp_labels: {severity: warning, job: h, instance: a, listener: cluster}
-            exp_annotations: {summary: "The certificate for cluster on a expires within 14 days."}
+            exp_annotations:
+              summary: "The certificate for cluster on a expires within 14 days."
+              runbook: docs/operate/runbook/secrets.md#renew-a-certificate
 
   - name: a clock is two hours off
     interval: 1m
@@ -484,7 +562,9 @@ tests:
         eval_time: 12m
         exp_alerts:
           - exp_labels: {severity: warning, job: h, instance: a}
-            exp_annotations: {summary: "The clock of a is 2h 0m 0s off its region's."}
+            exp_annotations:
+              summary: "The clock of a is 2h 0m 0s off its region's."
+              runbook: docs/operate/troubleshooting.md#a-clock-is-wrong
 
   - name: a breaker does not close
     interval: 1m
@@ -497,4 +577,6 @@ tests:
         eval_time: 12m
         exp_alerts:
           - exp_labels: {severity: warning, job: h, region: eu, signal: payments}
-            exp_annotations: {summary: "The breaker payments in eu has not closed for five minutes."}
+            exp_annotations:
+              summary: "The breaker payments in eu has not closed for five minutes."
+              runbook: docs/operate/troubleshooting.md#many-requests-are-denied

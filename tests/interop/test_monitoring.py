@@ -57,6 +57,7 @@ def dashboard_queries():
             selector, label = re.fullmatch(r"label_values\((.*), (\w+)\)", variable["query"]).groups()
             queries.append(f"count by ({label}) ({selector})")
     values = {"__rate_interval": "1m", "job": "headroom", "region": "(eu|us)", "instance": ".+"}
+    values |= {one["name"]: one["query"] for one in dashboard["templating"]["list"] if one["type"] == "textbox"}
     return [re.sub(r"\$(\w+)", lambda match: values[match[1]], query) for query in queries]
 
 
@@ -81,13 +82,17 @@ class Monitoring(case.Case):
         alerts = {rule["alert"] for rule in rules() if "alert" in rule}
         self.assertEqual(fired, alerts)
         self.assertEqual(documented, alerts)
+        for rule in rules():  # tests/lint/check_links.py checks that the page and the heading exist
+            if "alert" in rule:
+                self.assertRegex(rule["annotations"]["runbook"], r"^docs/operate/\S+\.md#\S+$")
 
     def start_prometheus(self, nodes):
         """With the shipped files, but faster: the baseline of an hour does not begin ten minutes ago."""
         folder, self.address = pathlib.Path(self.folder), f"{cluster.own_host()}:{PORT}"
         config = yaml.safe_load((MONITORING / "prometheus.yaml").read_text())
         config["global"] = {"scrape_interval": "1s", "evaluation_interval": "1s"}
-        config["scrape_configs"][0]["static_configs"] = [{"targets": [f"{n.host}:{n.http_port}" for n in nodes]}]
+        config["scrape_configs"][0]["static_configs"] = [  # with a label of each target, as in Kubernetes
+            {"targets": [f"{node.host}:{node.http_port}"], "labels": {"pod": node.name}} for node in nodes]
         (folder / "prometheus.yaml").write_text(json.dumps(config))
         (folder / "alerts.yaml").write_text((MONITORING / "alerts.yaml").read_text().replace("offset 10m", "offset 1s"))
         with open(folder / "prometheus.log", "wb") as log:
@@ -108,12 +113,15 @@ class Monitoring(case.Case):
         except OSError:
             return False
 
-    def has_data(self, query):
+    def series(self, query):
         try:
             answer = json.loads(self.get("/api/v1/query?" + urllib.parse.urlencode({"query": query})))
         except urllib.error.HTTPError as refusal:
             self.fail(f"{query}: {refusal.read().decode()}")
-        return any(math.isfinite(float(series["value"][1])) for series in answer["data"]["result"])
+        return answer["data"]["result"]
+
+    def has_data(self, query):
+        return any(math.isfinite(float(series["value"][1])) for series in self.series(query))
 
     def send_traffic(self, pool):
         user = {"user": f"u{self.dice.random()}", "route": '/a"\\\n', "plan": "free"}
@@ -144,6 +152,8 @@ class Monitoring(case.Case):
             cluster.until("every query has data", all_have_data)
         except AssertionError as failure:
             self.fail("\n".join([str(failure), *waiting]))
+        by_pod = [query for query in dashboard_queries() if any("pod" in one["metric"] for one in self.series(query))]
+        self.assertEqual(by_pod, [])
         groups = json.loads(self.get("/api/v1/rules"))["data"]["groups"]
         self.assertEqual([rule for group in groups for rule in group["rules"] if rule["health"] == "err"], [])
         for node in nodes:
