@@ -1,7 +1,12 @@
-# The documentation, the service, and a package for Debian: cd build/release && cpack -G DEB
+# The manual, the service, and a package for Debian, which is the target `deb` (docs/operate/install.md).
 
-install(DIRECTORY "${PROJECT_SOURCE_DIR}/docs/" DESTINATION "${CMAKE_INSTALL_DOCDIR}" PATTERN man EXCLUDE)
-install(DIRECTORY "${PROJECT_SOURCE_DIR}/deploy/monitoring" DESTINATION "${CMAKE_INSTALL_DATADIR}/headroom")
+install(CODE "set(source [[${PROJECT_SOURCE_DIR}]])
+              set(destination [[${CMAKE_INSTALL_DOCDIR}]])
+              cmake_path(ABSOLUTE_PATH destination BASE_DIRECTORY \"\${CMAKE_INSTALL_PREFIX}\")")
+install(SCRIPT "${CMAKE_CURRENT_LIST_DIR}/install_manual.cmake")
+# These are read by programs, so they are not with the manual, which small systems leave out.
+install(DIRECTORY deploy/gateways deploy/monitoring deploy/sample DESTINATION "${CMAKE_INSTALL_DATADIR}/headroom"
+        PATTERN README.md EXCLUDE)
 install(FILES "${PROJECT_SOURCE_DIR}/deploy/systemd/headroomd.service" DESTINATION lib/systemd/system)
 install(FILES "${PROJECT_SOURCE_DIR}/deploy/systemd/headroom.conf" DESTINATION lib/sysusers.d)
 
@@ -13,8 +18,17 @@ set(CPACK_STRIP_FILES ON)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION net)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
-set(CPACK_DEBIAN_PACKAGE_DEPENDS tzdata)
-set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA
-    "${PROJECT_SOURCE_DIR}/deploy/debian/postinst" "${PROJECT_SOURCE_DIR}/deploy/debian/triggers")
+set(CPACK_DEBIAN_PACKAGE_DEPENDS "passwd, tzdata")
+set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA postinst prerm postrm triggers)
+list(TRANSFORM CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA PREPEND "${PROJECT_SOURCE_DIR}/deploy/debian/")
+set(CPACK_INSTALL_DEFAULT_DIRECTORY_PERMISSIONS # whatever the builder's umask
+    OWNER_READ OWNER_WRITE OWNER_EXECUTE GROUP_READ GROUP_EXECUTE WORLD_READ WORLD_EXECUTE)
 set(CPACK_PROJECT_CONFIG_FILE "${PROJECT_SOURCE_DIR}/deploy/debian/release.cmake")
 include(CPack)
+
+# Earlier packages are deleted, so that headroom_*.deb names one file.
+add_custom_target(deb
+  COMMAND sh -c "rm -f headroom_*.deb"
+  COMMAND "${CMAKE_CPACK_COMMAND}" -G DEB
+  WORKING_DIRECTORY "${PROJECT_BINARY_DIR}" VERBATIM)
+add_dependencies(deb headroom headroomd headroom-chaos libheadroom)
