@@ -94,17 +94,27 @@ class Container(cluster.Server):
         ip("link set lo up", "link set eth0 up", add_address(version, number, "eth0"), namespace=self.namespace)
 
     def start(self, command, environment, mounts, user):
+        self.environment = {"PATH": f"{self.image.build}:/usr/sbin:/usr/bin", **environment}
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(
                 ["nsenter", f"--net=/run/netns/{self.namespace}", "unshare", "--mount", "--pid", "--kill-child",
                  "sh", "-c", self.image.script(mounts, user, command)], stdin=subprocess.DEVNULL, stdout=log,
-                stderr=log, env={"PATH": f"{self.image.build}:/usr/sbin:/usr/bin", **environment})
+                stderr=log, env=self.environment)
         return self
 
     def signal(self, number):
         pid = self.process.pid
         for child in pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text(encoding="ascii").split():
             os.kill(int(child), number)
+
+    def execute(self, command):
+        """As `docker exec` does: with the mounts, the network, the user and the environment of its process."""
+        pid = pathlib.Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children").read_text().strip()
+        status = dict(line.split(":", 1) for line in pathlib.Path(f"/proc/{pid}/status").read_text().splitlines())
+        uid, gid, group = (status[name].split()[0] for name in ("Uid", "Gid", "Groups"))
+        return subprocess.run(["nsenter", f"--target={pid}", "--mount", "--net", "--root", "setpriv", f"--reuid={uid}",
+                               f"--regid={gid}", f"--groups={group}", *command], env=self.environment, text=True,
+                              capture_output=True, check=False)
 
     def wait(self):
         """Its exit status. Its address is gone then."""

@@ -28,7 +28,7 @@ EVERYTHING = {
                "services": {"count": 5, "annotations": {"example.com/hostname": "${POD_NAME}.eu.example"}}},
     "limitsFiles": {"banned.txt": " a\r\n\tb"}, "listeners": {"grpc": True, "redis": True},
     "auth": {"existingSecret": "tokens"}, "clusterTls": {"existingSecret": "nodes", "mode": "accept"},
-    "authKeys": {"existingSecret": "keys", "keys": ["secret", "key-1"]},
+    "authKeys": {"existingSecret": "keys", "keys": ["secret", "key-1"]}, "clientProfile": {"existingSecret": "client"},
     "tls": {"existingSecret": "server", "listeners": ["rpc", "http"], "clientAuth": True},
     "workers": "auto", "resources": {"limits": {"cpu": 2}}, "persistence": {"storageClass": "fast"}, "ipv6": True,
     "affinity": {"nodeAffinity": {}}, "nodeSelector": {"pool": "a"}, "tolerations": [{"operator": "Exists"}],
@@ -157,7 +157,8 @@ class Values(unittest.TestCase):
 
     def test_values_that_are_reused_from_an_earlier_chart_give_the_same_objects(self):
         values = {"secret": {"value": "0123456789abcdef"}, "clusterTls": {"existingSecret": "nodes"}}
-        earlier = values | {"authKeys": None, "clusterTls": {"existingSecret": "nodes", "mode": None}}
+        earlier = values | {"authKeys": None, "clientProfile": None,
+                            "clusterTls": {"existingSecret": "nodes", "mode": None}}
         self.assertEqual(self.helm.render("eu", earlier), self.helm.render("eu", values))
 
     def test_limits_have_no_default(self):

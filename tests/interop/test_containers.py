@@ -15,11 +15,13 @@ import chart
 import containers
 import kubelet
 import programs
+import yaml
 from containers import cluster
 
 BUILD = sys.argv[1]
 HELM = chart.Helm(BUILD)
 COMPOSE = programs.conda(BUILD, "docker-compose", "5.5.1")
+KUBECTL = programs.conda(BUILD, "kubernetes-client", "1.34.3", "kubectl")
 DOCKERFILE = (chart.ROOT / "Dockerfile").read_text(encoding="utf-8")
 IMAGE_USER = [int(number) for number in re.search(r"^USER (\d+):(\d+)$", DOCKERFILE, re.MULTILINE).group(1, 2, 2)]
 IMAGE_COMMAND = json.loads(re.search(r"^CMD (.*)$", DOCKERFILE, re.MULTILINE).group(1))
@@ -55,8 +57,8 @@ def until_ready(pods):
 def certificate(folder):
     """As cert-manager stores a self-signed one."""
     subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
-                    "-subj", "/CN=headroom", "-addext", "subjectAltName=DNS:headroom", "-keyout", "key",
-                    "-out", "crt"], cwd=folder, check=True, capture_output=True)
+                    "-subj", "/CN=headroom", "-addext", "subjectAltName=DNS:headroom,DNS:eu-headroom.limits.svc",
+                    "-keyout", "key", "-out", "crt"], cwd=folder, check=True, capture_output=True)
     crt, key = (pathlib.Path(folder, name).read_bytes() for name in ("crt", "key"))
     return {"ca.crt": crt, "tls.crt": crt, "tls.key": key}
 
@@ -170,6 +172,33 @@ class Chart(Case):
         pod.tls = ssl.create_default_context(cadata=server["ca.crt"].decode())
         cluster.until("both are renewed", lambda: pod.get(port, "/metrics", True, "second") == 200)
         self.assertEqual(pod.get(port, "/metrics", True, "scraper"), 401)
+
+    def test_the_manual_s_commands_work_with_tokens_and_tls(self):
+        page = (chart.ROOT / "docs/operate/kubernetes.md").read_text(encoding="utf-8")
+        creation, commands = re.findall(r"```sh\n(.*?)```", page, re.DOTALL)
+        eu = self.install("eu", yaml.safe_load(re.search(r"```yaml\n(.*?)```", page, re.DOTALL)[1]))
+        server = certificate(self.folder)
+        (self.folder / "ca.pem").write_bytes(server["ca.crt"])
+        dry_run = f'kubectl() {{ {KUBECTL} "$@" --dry-run=client -o yaml; echo ---; }}\n'
+        created = programs.run(["sh", "-ec", dry_run + creation], cwd=self.folder,
+                               env={"PATH": f"{self.image.build}:/usr/bin", "HOME": str(self.folder)})
+        eu.objects |= {("Secret", one["metadata"]["name"]): one for one in yaml.safe_load_all(created) if one}
+        eu.objects |= kubelet.secret("headroom-server", server) | kubelet.secret("headroom-nodes", server)
+        eu.tls = ssl.create_default_context(cadata=server["ca.crt"].decode())
+        eu.token = (self.folder / "token").read_text().strip()
+        eu.create(0, 1, 2)
+        self.image.publish([*eu.records(), ("eu-headroom.limits.svc", eu.pods[0].host)])
+        until_ready(eu.running())
+        containers.settle(eu.running())
+
+        eu.pods[2].kill()
+        members, forget = (line.removeprefix("kubectl -n limits exec eu-headroom-0 -- ").split()
+                           for line in commands.splitlines())
+        pod = eu.pods[0]
+        self.assertEqual(pod.execute(members).stderr, "")
+        cluster.until("it is dead", lambda: re.search(r"eu-headroom-2 .* dead", pod.execute(members).stdout))
+        done = pod.execute(forget)
+        self.assertEqual(done.returncode, 0, done.stderr)
 
     def test_a_secret_with_the_default_mode_is_refused_with_the_remedy(self):
         eu = self.install("eu", {})

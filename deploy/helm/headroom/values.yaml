@@ -49,6 +49,9 @@ service: {type: ClusterIP, annotations: {}}
 # A Secret with a tokens file. Without one, whoever reaches the rpc port can change limits.
 auth: {existingSecret: "", key: tokens}
 
+# A Secret with the profile that `kubectl exec POD -- headroom ...` uses: `nodes`, `token`, and with TLS `ca.pem`.
+clientProfile: {existingSecret: ""}
+
 # A Secret with tls.crt and tls.key, and the listeners that use it: rpc, api, grpc, redis, http. With clientAuth they
 # require a client certificate from its ca.crt; http never does, since the kubelet has none.
 tls: {existingSecret: "", listeners: [rpc, api, grpc, redis], clientAuth: false}

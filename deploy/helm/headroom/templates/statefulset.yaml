@@ -74,7 +74,7 @@ spec:
             - {name: node, mountPath: /etc/headroom/node, readOnly: true}
             - {name: limits, mountPath: /etc/headroom/limits, readOnly: true}
             - {name: secret, mountPath: /etc/headroom/secret, readOnly: true}
-            {{- range $volume, $source := dict "auth" .Values.auth "auth-keys" .Values.authKeys "tls" .Values.tls "cluster-tls" .Values.clusterTls }}
+            {{- range $volume, $source := dict "auth" .Values.auth "auth-keys" .Values.authKeys "client" .Values.clientProfile "tls" .Values.tls "cluster-tls" .Values.clusterTls }}
             {{- if ($source).existingSecret }}
             - {name: {{ $volume }}, mountPath: /etc/headroom/{{ $volume }}, readOnly: true}
             {{- end }}
@@ -100,7 +100,7 @@ spec:
             items:
               - {key: {{ quote $.Values.auth.key }}, path: tokens}
         {{- end }}
-        {{- range $volume, $source := dict "auth-keys" .Values.authKeys "tls" .Values.tls "cluster-tls" .Values.clusterTls }}
+        {{- range $volume, $source := dict "auth-keys" .Values.authKeys "client" .Values.clientProfile "tls" .Values.tls "cluster-tls" .Values.clusterTls }}
         {{- with ($source).existingSecret }}
         - name: {{ $volume }}
           secret: {secretName: {{ quote . }}, defaultMode: 288}
