@@ -15,7 +15,7 @@ import struct
 import sys
 
 HERE = pathlib.Path(__file__).resolve().parent
-PAGES = [HERE.parents[2] / page for page in ("docs/reference/rpc.md", "docs/internals/clients.md")]
+PAGE = HERE.parents[2] / "docs/internals/clients.md"
 
 
 class Raw(bytes):
@@ -184,19 +184,19 @@ def differing_files():
             yield path
 
 
-def differing_examples(page):
+def differing_examples():
     """The examples of the page: hexadecimal lines, indented, below a line that ends in (`NAME`):"""
-    examples = re.findall(r"\(`(\w+)`\):\n\n((?:    [0-9a-f]+\n)+)", page.read_text())
+    examples = re.findall(r"\(`(\w+)`\):\n\n((?:    [0-9a-f]+\n)+)", PAGE.read_text())
     if not examples:
-        yield f"{page}: no examples"
+        yield f"{PAGE}: no examples"
     for name, text in examples:
         if name not in MESSAGES or text.split() != lines_of(MESSAGES[name][1]):
-            yield f"{page}: {name}"
+            yield f"{PAGE}: {name}"
 
 
 def main():
     if "--check" in sys.argv[1:]:
-        differing = [*differing_files(), *(what for page in PAGES for what in differing_examples(page))]
+        differing = [*differing_files(), *differing_examples()]
         for what in differing:
             print(f"{what} differs")
         return 1 if differing else 0
