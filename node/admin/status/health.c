@@ -191,7 +191,7 @@ static void check_certificates(const struct hr_control *control, struct hr_wall 
             (void)snprintf(when, sizeof(when), "expires within %d day%s", (int)(left_s / S_PER_DAY) + 1,
                            left_s < S_PER_DAY ? "" : "s");
         }
-        add(problems, "certificate_expiring", "Replace it and restart the node: docs/operate/security.md.",
+        add(problems, "certificate_expiring", "Replace it and restart the node: docs/operate/runbook/secrets.md.",
             "The certificate for %.*s, or its CA, %s.", (int)first->name.bytes, first->name.at, when);
     }
 }
