@@ -29,7 +29,8 @@ LIMITS = """limits:
 # The README's servers listen on any free port of loopback, and print it.
 LISTEN = {
     "app.listen(3000);": 'const server = app.listen(0, "127.0.0.1", () => console.log(server.address()));',
-    "app.listen({ port: 3000 });": 'app.listen({ host: "127.0.0.1" }).then(() => console.log(app.server.address()));',
+    "app.listen({ port: 3000 });":
+        'app.listen({ host: "127.0.0.1", port: 0 }).then(() => console.log(app.server.address()));',
 }
 
 
