@@ -213,7 +213,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Limits of the file that a put or a delete overrules: {{ $value }}."
-          runbook: docs/operate/runbook/limits.md#override-a-limit-at-run-time
+          runbook: docs/operate/runbook/limits.md#change-a-limit-at-run-time
       - alert: HeadroomCertificateExpiring
         expr: headroom_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 5m

@@ -536,7 +536,7 @@ tests:
           - exp_labels: {severity: warning, job: h}
             exp_annotations:
               summary: "Limits of the file that a put or a delete overrules: 2."
-              runbook: docs/operate/runbook/limits.md#override-a-limit-at-run-time
+              runbook: docs/operate/runbook/limits.md#change-a-limit-at-run-time
 
   - name: one certificate expires in 13 days, and another in 15
     interval: 1m

@@ -77,7 +77,7 @@ class Cluster(deployment.Case):
         people.count()
 
     def test_a_revert_hands_a_name_back_to_the_file(self):
-        put, delete, revert = runbook.blocks("limits", "Override a limit at run time")
+        put, delete, revert = runbook.blocks("limits", "Change a limit at run time")
         where, people = self.start()
         first, second, third = where.of("eu")
         with people.load():
