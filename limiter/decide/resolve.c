@@ -403,10 +403,8 @@ HR_APART static enum hr_err set_max_wait(struct hr_limiter *limiter, struct hr_r
                                          const struct hr_request *request)
 {
     for (uint32_t i = 0; request->may_wait && i < resolved->count; i++) {
-        const struct hr_limit *limit = resolved->at[i].limit;
-        if (hr_wait_concerns(request, limit) && hr_limit_is_strict(limit) && limit->mode == HR_ENFORCE) {
-            return hr_resolve_refuse(limiter, "max_wait_ms: limit ", limit->name,
-                                     " is a strict cap, which cannot be spent ahead; use cap: loose");
+        if (hr_wait_is_refused(request, resolved->at[i].limit, &limiter->resolver->fault)) {
+            return HR_E_INVALID;
         }
     }
     hr_wait_set_terms(resolved, request);

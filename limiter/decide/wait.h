@@ -11,14 +11,8 @@
 #define HR_LIMITER_DECIDE_WAIT_H
 
 #include "limiter/limiter.h"
+#include "limiter/policy/terms_of.h"
 #include "limiter/resolved.h"
-
-/* True if the request's longest wait is a term of this limit's counters. */
-static inline bool hr_wait_concerns(const struct hr_request *request, const struct hr_limit *limit)
-{
-    return request->has_max_wait && (request->may_wait ? hr_algorithm_is_bucket(limit->rule.algorithm)
-                                                       : hr_algorithm_delays(limit->rule.algorithm));
-}
 
 /* For a request with has_max_wait. */
 void hr_wait_set_terms(struct hr_resolved *resolved, const struct hr_request *request);

@@ -259,3 +259,16 @@ enum hr_err hr_terms_of(const struct hr_limit *limit, const struct hr_staged *st
     }
     return err;
 }
+
+bool hr_wait_is_refused(const struct hr_request *request, const struct hr_limit *limit,
+                        struct hr_request_fault *ret_fault)
+{
+    bool is_refused =
+        request->may_wait && hr_wait_concerns(request, limit) && hr_limit_is_strict(limit) && limit->mode == HR_ENFORCE;
+    if (is_refused) {
+        const struct hr_span parts[] = {HR_SPAN("max_wait_ms: limit "), limit->name,
+                                        HR_SPAN(" is a strict cap, which cannot be spent ahead; use cap: loose")};
+        hr_request_fault_set(ret_fault, parts, sizeof(parts) / sizeof(parts[0]));
+    }
+    return is_refused;
+}

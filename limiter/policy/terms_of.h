@@ -38,6 +38,17 @@ bool hr_limit_satisfies_rule(const struct hr_limit *limit, const struct hr_stage
 HR_MUST enum hr_err hr_terms_of(const struct hr_limit *limit, const struct hr_staged *staged, enum hr_purpose purpose,
                                 struct hr_terms *ret_terms, struct hr_request_fault *ret_fault);
 
+/* True if the request's longest wait is a term of this limit's counters. */
+static inline bool hr_wait_concerns(const struct hr_request *request, const struct hr_limit *limit)
+{
+    return request->has_max_wait && (request->may_wait ? hr_algorithm_is_bucket(limit->rule.algorithm)
+                                                       : hr_algorithm_delays(limit->rule.algorithm));
+}
+
+/* True, with *ret_fault, if the request offers to wait for a limit that cannot be spent ahead. */
+bool hr_wait_is_refused(const struct hr_request *request, const struct hr_limit *limit,
+                        struct hr_request_fault *ret_fault);
+
 /* Turns the terms of a check into those of the charge or refund that settles it: the cost becomes what the actual
  * amount changes at this limit. HR_E_NOT_FOUND: nothing, as for a limit that counts requests. HR_E_INVALID: as above.
  */

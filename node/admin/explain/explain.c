@@ -31,8 +31,9 @@ void hr_explain_limit(const struct hr_explain *explain, const struct hr_limit *l
 {
     ret_limit->terms = (struct hr_terms){0};
     ret_limit->is_touched = is_touched(explain, limit);
-    ret_limit->is_invalid = ret_limit->is_touched && hr_terms_of(limit, explain->staged, HR_FOR_CHECK,
-                                                                 &ret_limit->terms, &ret_limit->fault) != HR_OK;
+    ret_limit->is_invalid = ret_limit->is_touched && (hr_terms_of(limit, explain->staged, HR_FOR_CHECK,
+                                                                  &ret_limit->terms, &ret_limit->fault) != HR_OK ||
+                                                      hr_wait_is_refused(explain->request, limit, &ret_limit->fault));
     ret_limit->run_time =
         ret_limit->is_touched && explain->limiter != NULL
             ? hr_override_of_request(explain->limiter, limit, explain->request, explain->staged->now.wall)

@@ -107,6 +107,10 @@ static uint32_t pack_terms(struct hr_packer *out, const struct hr_explain *expla
         hr_pack_text(out, limit->borrow_from);
         count++;
     }
+    if (hr_wait_concerns(explain->request, limit)) {
+        hr_pack_number_field(out, "max_wait_ms", explain->request->max_wait_ms);
+        count++;
+    }
     if (limit->has_canary) {
         hr_pack_text_field(out, "mode", hr_terms_mode(terms, limit) == HR_SHADOW ? "shadow" : "enforce");
         count++;

@@ -208,6 +208,11 @@ static void print_terms(FILE *out, const struct hr_explain *explain, const struc
         hr_text_print(out, limit->borrow_from);
         (void)fputs(", if that is touched, enforced and stays half full\n", out);
     }
+    if (hr_wait_concerns(explain->request, limit)) {
+        (void)fputs("  delays for at most ", out);
+        print_period(out, (uint64_t)explain->request->max_wait_ms * HR_NS_PER_MS);
+        (void)fputs(limit->borrow_from.bytes > 0 ? ", but only without its lender\n" : "\n", out);
+    }
     if (limit->has_canary) {
         (void)fputs("  canary of ", out);
         print_percent(out, limit->canary_ppm);

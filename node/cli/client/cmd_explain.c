@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "node/admin/explain/explain.h"
-#include "node/cli/client/ask.h"
+#include "node/cli/client/request_options.h"
 #include "node/cli/commands.h"
 #include "node/config/limits/limits_yaml.h"
 #include "node/text/value_text.h"
@@ -138,7 +138,11 @@ int hr_cmd_explain(int argc, char **argv)
     struct hr_params params = {.cost = 1};
     struct hr_problem problem;
     const char *path = NULL;
-    const struct hr_option options[] = {{"limits", "FILE", "the limits file; no node is asked", .text = &path}, {0}};
+    const struct hr_option options[] = {
+        {"limits", "FILE", "the limits file; no node is asked", .text = &path},
+        hr_request_max_wait_option("show which limits may delay a check with this option", &params),
+        {0},
+    };
     int status = hr_ask_attributes(hr_ask_parse(argc, argv, &help, options, &ask), &params);
     if (status != HR_EXIT_DONE || path == NULL) {
         return status != HR_EXIT_DONE ? status : explain_at_node(&ask, &params);

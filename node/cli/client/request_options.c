@@ -61,6 +61,12 @@ static bool parse_max_wait(const char *text, void *to)
     return parse_ms(text, &params->max_wait_ms);
 }
 
+struct hr_option hr_request_max_wait_option(const char *help, struct hr_params *params)
+{
+    const char *must = "be a time with a unit, such as 250ms or 90s";
+    return (struct hr_option){"max-wait", "TIME", help, .parse = parse_max_wait, .to = params, .must = must};
+}
+
 static bool parse_status(const char *text, void *to)
 {
     struct hr_params *params = to;
@@ -80,8 +86,7 @@ int hr_request_parse(const struct hr_request_command *command, int argc, char **
         limits,
         {"age", "TIME", command->age, .parse = parse_age, .to = ret_params,
          .must = "be a time with a unit, such as 250ms or 90s"},
-        {"max-wait", "TIME", command->max_wait, .parse = parse_max_wait, .to = ret_params,
-         .must = "be a time with a unit, such as 250ms or 90s"},
+        hr_request_max_wait_option(command->max_wait, ret_params),
         {"status", "STATUS", command->status, .parse = parse_status, .to = ret_params,
          .must = "be a number from 0 to 999, such as 503, or timeout",
          .is_required = command->required == HR_PARAM_BIT(HR_PARAM_STATUS)},

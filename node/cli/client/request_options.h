@@ -16,7 +16,8 @@ struct hr_request_command {
 HR_MUST int hr_request_parse(const struct hr_request_command *command, int argc, char **argv, struct hr_ask *ret_ask,
                              struct hr_params *ret_params);
 
-/* The row of --limits, for a command with a table of its own. */
+/* The rows of --limits and --max-wait, for a command with a table of its own. */
 struct hr_option hr_request_limits_option(const char *help, struct hr_params *params);
+struct hr_option hr_request_max_wait_option(const char *help, struct hr_params *params);
 
 #endif

@@ -158,6 +158,18 @@ class Explain(cli.Case):
         self.assertIn("  amount from rpm, at its max: limit 1667, 10000 per 1m\n", explain("rpm=1M"))
         self.assertRegex(explain("rpm=600", "--json"), '"amount": ?600, ?"limit": ?100')
 
+    def test_max_wait_shows_at_the_buckets(self):
+        self.write("l.yaml", "limits: [{name: all, rate: 9/s}, {name: own, key: [k], rate: 1/s, borrow_from: all},"
+                             " {name: leaky, algorithm: leaky_bucket, rate: 1/s}, {name: day, quota: 9/day}]")
+        explain = "explain", "--limits", "l.yaml", "k=a"
+        for option, waits in [([], [None] * 4), (["--max-wait", "2s"], [2000, 2000, 2000, None]),
+                              (["--max-wait", "0s"], [None, None, 0, None])]:
+            limits = json.loads(self.prints(*explain, *option, "--json"))["limits"]
+            self.assertEqual([limit.get("max_wait_ms") for limit in limits], waits)
+        self.assertRegex(self.prints(*explain, "--max-wait", "250ms"),
+                         r"\Aall: touched\n.*\n  delays for at most 250ms\nown: touched\n.*\n.*\n"
+                         r"  delays for at most 250ms, but only without its lender\n")
+
     def test_text_shows_the_rules_cost_and_override(self):
         text = self.prints("explain", "--limits", SAAS, "org=acme", "plan=pro", "route=batch", "items=7")
         self.assertEqual(text, """\

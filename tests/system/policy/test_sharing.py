@@ -93,6 +93,20 @@ class Waiting(case.Case):
         with self.assertRaisesRegex(rpc.Refused, "INVALID_ARGUMENT: max_wait_ms"):
             region.nodes[0].ask("throttle", key="k", rate="1/h", max_wait_ms=-1)
 
+    def test_explain_says_which_limits_delay_and_refuses_as_a_check_does(self):
+        node = self.region(case.limits_file(
+            "name: bucket, key: [k], rate: 1/h",
+            "name: window, key: [k], algorithm: fixed_window, rate: 9/h",
+            "name: strict, key: [s], rate: 1/h, scope: global")).start().nodes[0]
+        explained = node.ask("explain", attributes={"k": "a"}, max_wait_ms=250)["limits"]
+        self.assertEqual({limit["name"]: limit.get("max_wait_ms") for limit in explained},
+                         {"bucket": 250, "window": None, "strict": None})
+        error, = (limit["error"] for limit in node.ask("explain", attributes={"s": "a"}, max_wait_ms=250)["limits"]
+                  if limit["touched"])
+        with self.assertRaises(rpc.Refused) as refusal:
+            node.ask("check", attributes={"s": "a"}, max_wait_ms=250)
+        self.assertEqual(str(refusal.exception), f"INVALID_ARGUMENT: {error}")
+
     def test_a_waiting_key_does_not_hold_up_a_shared_bucket(self):
         nodes = self.region(LIMITS, deadline="1s").start().nodes
         self.assertEqual([turn(node, account="a", tenant="a") for node in nodes], [0, 10, 20])
