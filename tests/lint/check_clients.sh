@@ -1,0 +1,37 @@
+#!/bin/sh
+# check_clients.sh: gofmt, go vet and staticcheck on the Go client; tsc --strict and eslint on the Node client. Their
+# tests, adapters and benchmarks are checked too. The Node client is checked in a copy, build/lint-node.
+set -eu
+cd "$(CDPATH='' cd -- "$(dirname -- "$0")/../.." && pwd)"
+staticcheck=honnef.co/go/tools/cmd/staticcheck@v0.8.2
+copy=build/lint-node
+status=0
+
+for tool in go gofmt npm; do
+    command -v $tool >/dev/null || {
+        echo "check_clients.sh needs $tool: install Go 1.26 and Node.js 20, or later" >&2
+        exit 1
+    }
+done
+
+for module in clients/go tests/interop/adapters/go bench/middleware_go; do
+    if gofmt -l $module | grep .; then
+        echo "these files need gofmt"
+        status=1
+    fi
+    go vet -C $module ./... || status=1
+    go run -C $module $staticcheck ./... || status=1
+done
+
+if ! cmp -s clients/node/package-lock.json $copy/node_modules/installed.json; then
+    mkdir -p $copy
+    cp clients/node/package.json clients/node/package-lock.json $copy
+    (cd $copy && npm ci --silent --prefer-offline --ignore-scripts --no-audit --no-fund)
+    cp clients/node/package-lock.json $copy/node_modules/installed.json
+fi
+find $copy -mindepth 1 -maxdepth 1 ! -name node_modules -exec rm -rf {} +
+tar -C clients/node --exclude node_modules --exclude dist -cf - . | tar -C $copy -xf -
+cp tests/interop/adapters/node/adapter.mjs bench/middleware_node/app.mjs $copy
+(cd $copy && node_modules/.bin/tsc --strict) || status=1
+(cd $copy && node_modules/.bin/eslint --max-warnings 0 .) || status=1
+exit $status
