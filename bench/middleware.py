@@ -1,5 +1,6 @@
 """The latency that each middleware adds to a route, beside its ecosystem's usual limiter on Redis. The applications
-run on one processor; the node, Redis and the client on the other. They take turns in each round.
+run on one processor; the node, Redis and the client on the other. They take turns in each round. It
+needs redis-server, go and npm. docs/internals/measuring.md#middleware has the method.
 
     python3 bench/middleware.py build/release [ROUNDS [REQUESTS]]"""
 import contextlib
@@ -21,7 +22,7 @@ import programs  # noqa: E402  its folder is known only now
 
 KEYS = 100
 LIMITS = "limits: [{name: per-key, key: [api_key], algorithm: fixed_window, rate: 1M/h}]\n"
-WARM_UP_REQUESTS = 5000  # Node.js compiles what has run often.
+WARM_UP_REQUESTS = 20000  # Node.js needs about 15,000 requests to reach its final speed.
 # Each framework's applications, and a header that shows the limiter at work.
 OURS, THEIRS = b"\r\nratelimit: ", b"ratelimit-remaining: "
 APPS = {
