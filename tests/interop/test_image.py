@@ -1,0 +1,56 @@
+"""Builds the Dockerfile with buildah and runs the image. A debootstrap root takes the place of the base image, so no
+registry is needed. It compiles a release, which takes minutes.
+
+    python3 test_image.py BUILD"""
+import json
+import pathlib
+import re
+import subprocess
+import sys
+import tempfile
+import unittest
+
+import containers
+import machines
+from containers import cluster
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+BUILD = sys.argv[1]
+
+
+class Image(unittest.TestCase):
+    def test_it_builds_and_serves_as_its_user(self):
+        machines.enter_mount_namespace()
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        machines.run(["mount", "-n", "-t", "tmpfs", "images", folder])
+        self.addCleanup(machines.run, ["umount", "-n", "--lazy", folder])
+        buildah = ["buildah", f"--root={folder}/root", f"--runroot={folder}/run", "--storage-driver=vfs"]
+
+        [base] = set(re.findall(r"^FROM (\S+)", (ROOT / "Dockerfile").read_text(), re.MULTILINE))
+        machines.run([*buildah, "from", "--name=base", "scratch"])
+        machines.run([*buildah, "add", "base", machines.bare_root(BUILD), "/"])
+        machines.run([*buildah, "commit", "--rm", "--disable-compression", "base", base])
+        subprocess.run([*buildah, "build", "--isolation=chroot", "--pull-never", "--format=docker", "--tag=headroom",
+                        ROOT], check=True)
+        config = json.loads(machines.run([*buildah, "inspect", "headroom"]))["Docker"]["config"]
+
+        containers.enter_namespaces()
+        machines.run([*buildah, "from", "--pull-never", "--name=node", "headroom"])
+        inside = [*buildah, "run", "--isolation=chroot",
+                  f"--volume={ROOT}/deploy/compose/limits:/etc/headroom/limits:ro", "node", "--"]
+        node = self.enterContext(subprocess.Popen(["unshare", "--pid", "--kill-child", "--mount-proc", *inside,
+                                                   *config["Cmd"]], stdin=subprocess.DEVNULL))
+        self.addCleanup(node.kill)
+
+        def is_healthy():
+            self.assertIsNone(node.poll())
+            return subprocess.run([*inside, *config["Healthcheck"]["Test"][1:]], check=False).returncode == 0
+
+        cluster.until("the health check passes", is_healthy)
+        self.assertEqual(machines.run([*inside, "id", "-u"]), "10001\n")
+        answer = json.loads(machines.run([*inside, "headroom", "check", "--json", "api_key=k"]))
+        self.assertEqual((answer["allowed"], answer["limits"][0]["name"]), (True, "per-key"))
+
+
+if __name__ == "__main__":
+    unittest.main(argv=sys.argv[:1], verbosity=2)
