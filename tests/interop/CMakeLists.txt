@@ -7,13 +7,15 @@ add_test(NAME interop/promtool
          COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/promtool.py" "${PROJECT_BINARY_DIR}")
 set_tests_properties(interop/promtool PROPERTIES LABELS interop TIMEOUT 300 SKIP_RETURN_CODE 77)
 
+add_subdirectory(conformance)
+
 # Real gateways and third-party clients at the front doors.
 headroom_scripts(interop interop)
 
 # Every commit is tested with the project's own clients and one real proxy, without its cases that wait for timeouts.
 # All other tests here are slow.
 get_directory_property(others TESTS)
-list(REMOVE_ITEM others interop/c_package interop/python_client)
+list(REMOVE_ITEM others interop/c_package interop/go_client interop/node_client interop/python_client)
 headroom_label(slow ${others})
 add_test(NAME interop/caddy
          COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/test_gateways.py" "${PROJECT_BINARY_DIR}"
