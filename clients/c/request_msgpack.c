@@ -34,7 +34,7 @@ static void pack_attributes(msgpack_packer *packer, const struct headroom_reques
         count += request->attributes[i].value != NULL;
     }
     pack_text(packer, "attributes");
-    if (count == 0 && request->attribute_count > 0) {
+    if (count == 0) {
         /* Rules and limits without a key still apply, but nodes refuse an empty map. */
         msgpack_pack_map(packer, 1);
         pack_text(packer, "no_attributes");

@@ -43,6 +43,7 @@ class Methods(NodeCase):
         client = connect(fail="raise")
         self.assertTrue(client.check({"ten": None}))
         self.assertTrue(client.report({"ten": None}, 200))
+        self.assertTrue(client.wait({}, 0))
 
     @with_both_clients
     def test_adjustments(self, connect):

@@ -112,7 +112,7 @@ def select(attributes: Attributes, limits: Sequence[str] | None, **more: object)
     if not isinstance(attributes, Mapping):
         raise TypeError(f"attributes is a mapping such as {{'api_key': 'k1'}}, not a {type(attributes).__name__}")
     present = {name: value for name, value in attributes.items() if value is not None}
-    if attributes and not present:  # Rules and limits without a key still apply, but nodes refuse an empty map.
+    if not present:  # Rules and limits without a key still apply, but nodes refuse an empty map.
         present = {"no_attributes": True}
     return {"attributes": present, "limits": [limits] if isinstance(limits, str) else limits, **more}
 
