@@ -23,7 +23,8 @@ export function headroom({ caseSensitive = false, strict = false, ...options }: 
   const middleware = new Middleware(options, { caseSensitive, strict });
 
   const admit = async (request: Request, response: Response): Promise<boolean> => {
-    const verdict = await middleware.admit(request, request, response, routedPath(request));
+    const target = { sent: request.originalUrl, path: routedPath(request, handler), url: request.url };
+    const verdict = await middleware.admit(request, request, response, target);
     if (verdict.action === "drop" || response.headersSent) return false;
     for (const [name, value] of Object.entries(verdict.headers)) response.setHeader(name, value);
     if (verdict.action === "refuse") response.status(verdict.status).end(verdict.body);
@@ -31,19 +32,32 @@ export function headroom({ caseSensitive = false, strict = false, ...options }: 
     return verdict.action === "pass";
   };
 
-  return (request, response, next) => {
+  const handler: RequestHandler = (request, response, next) => {
     admit(request, response).then((passes) => {
       if (passes) next();
     }, next);
   };
+  return handler;
 }
 
 /** The path within the application: without the prefix that it is mounted on, but with those of its own routers. */
-function routedPath({ app, baseUrl, url, originalUrl }: Request): string {
+function routedPath({ app, baseUrl, url, originalUrl }: Request, handler: RequestHandler): string {
   const rest = pathOf(url);
-  if (baseUrl === "") return rest;
+  if (baseUrl === "" || ("parent" in app && isAtRoot(app, handler))) return rest;
   const isSlashAdded = rest === "/" && !pathOf(originalUrl).endsWith("/");
   return below(mountOf(app) ?? baseUrl, baseUrl) + (isSlashAdded ? "" : rest);
+}
+
+/** What is mounted on "/" has `slash` in Express 5, and `fast_slash` in Express 4. */
+interface Router {
+  stack: { handle: unknown; slash?: boolean; regexp?: { fast_slash?: boolean } }[];
+}
+
+/** An application that is mounted twice knows only its last `mountpath`, which is not needed in this case. */
+function isAtRoot(app: Application, handler: RequestHandler): boolean {
+  const routers = app as unknown as { _router?: Router; router: Router }; // Express 4 throws for the second.
+  const { stack } = routers._router ?? routers.router;
+  return stack.some(({ handle, slash, regexp }) => handle === handler && (slash ?? regexp?.fast_slash));
 }
 
 /** It is undefined for a list or a regular expression, whose segments cannot be counted. */

@@ -24,8 +24,13 @@ export const headroom: FastifyPluginAsync<FastifyOptions> = async (app, { hook =
     strict: !routerOptions?.ignoreTrailingSlash && !config.ignoreTrailingSlash,
   });
 
+  // The types of routerOptions lack this one.
+  const hasSemicolonQuery = [routerOptions, config].some((one) => Reflect.get(one ?? {}, "useSemicolonDelimiter"));
+
   const admit = async (request: FastifyRequest, reply: FastifyReply): Promise<boolean> => {
-    const verdict = await middleware.admit(request, request.raw, reply.raw, below(app.prefix, pathOf(request.url)));
+    const url = hasSemicolonQuery ? request.url.replace(/[;?]/, "?") : request.url;
+    const target = { sent: request.url, path: below(app.prefix, pathOf(url)), url };
+    const verdict = await middleware.admit(request, request.raw, reply.raw, target);
     if (verdict.action === "drop") reply.hijack();
     else if (verdict.action === "refuse") reply.code(verdict.status).headers(verdict.headers).send(verdict.body);
     else reply.headers(verdict.headers).request.headroom = verdict.decision;

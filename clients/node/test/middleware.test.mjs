@@ -49,9 +49,16 @@ for (const [name, express] of Object.entries({ "Express 4": express4, "Express 5
 
   test(`${name}: all spellings of a route share its limit`, async (t) => {
     const port = await serve(t, express().use(headroom({ client })).get(["/login", "/users"], ok));
-    const spellings = ["/LOGIN/", "/login", "/Login", "/login/", "http://h/LOGIN?x", "/login#x"];
-    assert.deepEqual(await statuses(port, spellings, newKey()), [200, 429, 429, 429, 429, 429]);
+    const spellings = ["/LOGIN/", "/login", "/Login", "/login/", "http://h/LOGIN?x"];
+    assert.deepEqual(await statuses(port, spellings, newKey()), [200, 429, 429, 429, 429]);
     assert.deepEqual(await statuses(port, ["/users/", "/users"], newKey()), [200, 429]);
+  });
+
+  test(`${name}: a target that only Express's lenient parser takes to a route is refused`, async (t) => {
+    const app = express().use("/api", express().use(headroom({ client })).get("/login", ok));
+    const port = await serve(t, app.use(headroom({ client })).get("/login", ok));
+    const targets = ["/login#x", "//a@b/login#", "/\\a@b\\login#", "http://h/api\\login", "x://a@h/api\\login"];
+    assert.deepEqual(await statuses(port, targets, newKey()), Array(5).fill(400));
   });
 
   test(`${name}: a limit on a path with capitals holds, and warns unless fold_case is set`, async (t) => {
@@ -69,6 +76,7 @@ for (const [name, express] of Object.entries({ "Express 4": express4, "Express 5
   test(`${name}: the path is the one within the application`, async (t) => {
     const limit = headroom({ client, caseSensitive: true, strict: true });
     const orders = () => express().use("/v1", express.Router().use(limit).get("/orders", ok));
+    const twice = express().use(limit).get("/login", ok);
     const rewrite = (request, _response, next) => next(void (request.url = "/login"));
     for (const [app, path] of [
       [express().use("/login", limit).get("/login", ok), "/login"],
@@ -77,6 +85,7 @@ for (const [name, express] of Object.entries({ "Express 4": express4, "Express 5
       [express().use("/:tenant/api", orders()), "/acme/api/v1/orders"],
       [express().use("/a", express().use("/b", orders())), "/a/b/v1/orders"],
       [express().use(["/a", "/b/c"], express().use(limit).get("/login", ok)), "/b/c/login"],
+      [express().use("/api/v1", twice).use("/api", twice), "/api/v1/login"],
     ]) {
       assert.deepEqual(await statuses(await serve(t, app), [path, path], newKey()), [200, 429], path);
     }
@@ -127,6 +136,16 @@ test("Fastify: spellings share a limit if the router takes them for one route", 
   for (const [options, first] of [[{ routerOptions: loose }, [200, 429]], [loose, [200, 429]], [{}, [404, 200]]]) {
     const port = await serveFastify(t, fastify(options).register(plugin, { client }).get("/login", ok));
     assert.deepEqual(await statuses(port, ["/LOGIN/", "/login", "/%6Cogin"], newKey()), [...first, 429]);
+  }
+});
+
+test("Fastify: a semicolon starts the query if the router takes it so", async (t) => {
+  const options = { useSemicolonDelimiter: true };
+  for (const app of [fastify({ routerOptions: options }), fastify(options)]) {
+    app.register(plugin, { client, attributes: { api_key: { query: "key" } } }).get("/login", ok);
+    const key = randomUUID();
+    const targets = [`/login?key=${key}`, `/login;key=${key}`, `/login;/x&key=${key}`, `/login;x/../y&key=${key}`];
+    assert.deepEqual(await statuses(await serveFastify(t, app), targets), [200, 429, 429, 429]);
   }
 });
 

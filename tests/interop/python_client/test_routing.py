@@ -14,12 +14,14 @@ class Routing(NodeCase):
     LIMITS = """limits:
   - {name: login, key: api_key, when: {method: POST, path: /login}, rate: 2/d}
   - {name: visits, key: ip, when: {path: /visit}, rate: 2/d}
+  - {name: resets, key: api_key, when: {path: "/users/*/reset"}, rate: 0/d}
 """
 
     def application(self, middleware=None, **options):
         app = fastapi.FastAPI(**options)
         app.post("/login")(lambda: "in")
         app.post("/visit")(lambda: "hello")
+        app.post("/users/{name}/reset")(lambda: "sent")
         if middleware is not False:
             app.add_middleware(RateLimitMiddleware, nodes=self.address, **PATIENT, **middleware or {})
         return app
@@ -72,6 +74,12 @@ class Routing(NodeCase):
                 self.assertEqual(gateway.ask(server, "/login%0A", method="POST").status, 400)
         with self.serve(self.mounted("/v1")) as server:  # The outer application may find no mount for it.
             self.assertIn(gateway.ask(server, "/v1/login%0A", method="POST").status, (400, 404))
+
+    def test_a_fragment_is_refused(self):
+        """With h11, uvicorn takes "#" for a letter of the path."""
+        with self.serve(self.application(), http="h11") as server:
+            self.assertEqual([gateway.ask(server, path, [("X-Api-Key", new_key())], method="POST").status
+                              for path in ("/users/a/reset", "/users/a#/reset", "/visit?#&key=k")], [429, 400, 400])
 
     def test_without_trusted_proxies_a_client_behind_a_balancer_cannot_choose_its_address(self):
         for options, expected in ({}, [200, 200, 200]), ({"trusted_proxies": []}, [200, 200, 429]):

@@ -9,9 +9,9 @@ import type { Attributes, ClientOptions } from "../options.js";
 import { sleep } from "../time.js";
 import { hasEnded, onEnd, onStatus } from "./ending.js";
 import { responseHeaders } from "./headers.js";
-import { literalPath, normalPath, pathOf } from "./path.js";
+import { isWellFormed, literalPath, normalPath, pathOf } from "./path.js";
 import { Proxies } from "./proxies.js";
-import { badRequest, denial, type Refusal } from "./refusal.js";
+import { badRequest, denial, MALFORMED, type Refusal } from "./refusal.js";
 import { firstValue, headerValues, type ParsedSource, parseSources, type Sources } from "./sources.js";
 import { type Raw, toHost, toRaw, toValue } from "./values.js";
 
@@ -40,6 +40,13 @@ export interface Routing {
   caseSensitive: boolean;
   /** A trailing slash makes another route. */
   strict: boolean;
+}
+
+/** A request's target: as it was sent, and the path and URL that the application takes its route and query from. */
+export interface Target {
+  sent: Raw;
+  path: Raw;
+  url: Raw;
 }
 
 export type Verdict =
@@ -84,17 +91,18 @@ export class Middleware<Request> {
     this.client = clientOf(others);
   }
 
-  /** `path` is what the application routes on. The verdict "drop" is for a client that has hung up. */
-  async admit(request: Request, message: IncomingMessage, response: ServerResponse, path: Raw): Promise<Verdict> {
+  /** The verdict "drop" is for a client that has hung up. */
+  async admit(request: Request, message: IncomingMessage, response: ServerResponse, target: Target): Promise<Verdict> {
     const { socket } = message;
     const peer = socket.remoteAddress;
     // A connection that was reset has no peer any more. It must not be trusted like a Unix socket.
     if (!peer && (socket.destroyed || socket.localAddress)) return { action: "drop" };
     const identified = await this.#options.identify?.(request);
     if (identified === null) return { action: "pass", headers: {} };
+    if (!isWellFormed(target.sent)) return { action: "refuse", ...MALFORMED };
     let checked: Checked;
     try {
-      checked = await this.#check(message, peer, path, identified ?? {});
+      checked = await this.#check(message, peer, target, identified ?? {});
     } catch (error) {
       if (hasCode(error, "INVALID_ARGUMENT")) return { action: "refuse", ...badRequest(error) };
       if (!(error instanceof HeadroomError && error.isOutage)) throw error;
@@ -116,12 +124,12 @@ export class Middleware<Request> {
     return { action: "refuse", ...denial(decision, responseHeaders(decision, this.#options)) };
   }
 
-  async #check(message: IncomingMessage, peer: string | undefined, routed: Raw, more: Attributes): Promise<Checked> {
+  async #check(message: IncomingMessage, peer: string | undefined, target: Target, more: Attributes): Promise<Checked> {
     // The request line is the application's own. Headers such as X-Forwarded-Uri would let a client forge it.
     const authority = headerValues(message, ":authority").at(0) ?? headerValues(message, "host").at(-1) ?? "";
-    const raw: Record<string, Raw> = { method: message.method ?? "", path: routed, host: authority };
+    const raw: Record<string, Raw> = { method: message.method ?? "", path: target.path, host: authority };
     for (const [name, sources] of this.#sources) {
-      const value = firstValue(message, name, sources);
+      const value = firstValue({ url: target.url, rawHeaders: message.rawHeaders }, name, sources);
       if (value) raw[name] = name === "path" ? pathOf(value) : value;
     }
     const { method, path, host, ...others } = raw;

@@ -4,10 +4,19 @@ import { invalidArgument } from "../errors.js";
 import { percentDecode, type Raw, toValue, VALUE_BYTES_MAX } from "./values.js";
 
 const PLAIN = /^(?:\/[\w~-][\w~.-]*)*\/?$/;
+const ABSOLUTE = /^https?:\/\/(?:[\w.-]+|\[[\da-f:.]+\])(?::\d*)?(?:\/[\w.~%/!$&()*+,;=:@-]*(?:\?|$)|$)/i;
 const ESCAPE = /%((?:25)*)([0-9a-f]{2})/gi;
 const SEPARATOR = /([/\\]|%(?:25)*(?:2f|5c))/i;
 // eslint-disable-next-line no-control-regex -- Control characters are what it looks for.
 const CONTROL = /[\x00-\x1f\x7f]|%00/;
+
+/**
+ * Node's HTTP parser accepts more targets than HTTP allows, and routers guess at those: Express takes both
+ * `//a@b/login#` and `http://h/api\login` to a route.
+ */
+export function isWellFormed(target: Raw): boolean {
+  return !/[\s#]/.test(target) && (target.startsWith("/") || target === "*" || ABSOLUTE.test(target));
+}
 
 /** The path of a request target, without the query and, of an absolute URL, the scheme and host. */
 export function pathOf(target: Raw): Raw {

@@ -10,6 +10,13 @@ export interface Refusal {
   body: Buffer;
 }
 
+/** Plain text, because it stands for the answer of a stricter HTTP parser. */
+export const MALFORMED: Refusal = {
+  status: 400,
+  headers: { "Content-Type": "text/plain" },
+  body: Buffer.from("400 Bad Request: the target is malformed\n"),
+};
+
 export function badRequest({ message, code }: HeadroomError): Refusal {
   return problem(400, {}, { detail: message, code });
 }

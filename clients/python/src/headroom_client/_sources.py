@@ -84,7 +84,7 @@ def _all_values(scope: Mapping[str, Any], attribute: str, source: Source) -> Ite
     elif source.kind == "bearer":
         yield from (found[1] for line in header_values(scope, source.name) if (found := _BEARER.match(line)))
     elif source.kind == "query":
-        pairs = (pair.partition(b"=") for pair in scope.get("query_string", b"").partition(b"#")[0].split(b"&"))
+        pairs = (pair.partition(b"=") for pair in scope.get("query_string", b"").split(b"&"))
         yield from (_form_decoded(value) for name, _, value in pairs if _form_decoded(name) == source.name)
     else:
         pairs = (pair.partition(b"=") for line in header_values(scope, b"cookie") for pair in line.split(b";"))

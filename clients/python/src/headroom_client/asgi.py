@@ -90,6 +90,11 @@ class RateLimitMiddleware:
         if more is None:
             await self.app(scope, receive, send)
             return
+        if b"#" in (scope.get("raw_path") or b"") + scope.get("query_string", b""):
+            # HTTP forbids it. This server takes it for a letter and forward auth for the end, so no reading is safe.
+            await _respond(scope, receive, send, 400, [(b"content-type", b"text/plain")],
+                           b"400 Bad Request: the target has a fragment\n")
+            return
         try:
             attributes = self._attributes(scope, more)
             lease, release = await self._acquire(scope, attributes, more)
@@ -260,14 +265,18 @@ async def _refuse_in_outage(scope: Scope, receive: Receive, send: Send) -> None:
 
 async def _refuse(scope: Scope, receive: Receive, send: Send, status: int, headers: Headers, **members: object) -> None:
     """Answers with an RFC 9457 problem."""
+    problem = {"type": "about:blank", "title": HTTPStatus(status).phrase, "status": status, **members}
+    await _respond(scope, receive, send, status, [(b"content-type", b"application/problem+json"), *headers],
+                   json.dumps(problem, separators=(",", ":")).encode() + b"\n")
+
+
+async def _respond(scope: Scope, receive: Receive, send: Send, status: int, headers: Headers, body: bytes) -> None:
     if scope["type"] == "websocket":
         await receive()  # websocket.connect
         if "websocket.http.response" not in (scope.get("extensions") or {}):
             await send({"type": "websocket.close"})  # The server answers 403.
             return
-    problem = {"type": "about:blank", "title": HTTPStatus(status).phrase, "status": status, **members}
-    body = json.dumps(problem, separators=(",", ":")).encode() + b"\n"
     kind = "websocket.http.response" if scope["type"] == "websocket" else "http.response"
-    await send({"type": f"{kind}.start", "status": status, "headers": [
-        (b"content-type", b"application/problem+json"), (b"content-length", b"%d" % len(body)), *headers]})
+    await send({"type": f"{kind}.start", "status": status,
+                "headers": [(b"content-length", b"%d" % len(body)), *headers]})
     await send({"type": f"{kind}.body", "body": body})
