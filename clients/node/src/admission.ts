@@ -1,5 +1,6 @@
 /** Checks that end when the caller may go ahead, and that give their units back if it is aborted before. */
 
+import { inspect } from "node:util";
 import type { Decision } from "./decision.js";
 import { DeniedError, hasCode } from "./errors.js";
 import { Lease } from "./lease.js";
@@ -56,7 +57,7 @@ export class Admission {
     };
     // With an age, a bucket's refill would swallow the refund of a call that has not had its turn.
     const refunds = [refund(true), refund(false, Math.floor(performance.now() - this.answeredAt))];
-    await Promise.all([this.lease.release(), ...refunds.map((one) => this.session.quietly("give units back", one))]);
+    await Promise.all([this.lease.release(), this.session.cleanUp("give units back", Promise.all(refunds))]);
   }
 }
 
@@ -66,7 +67,9 @@ export async function wait(
   timeoutMs: number,
   { cost, limits, signal }: CostOptions,
 ): Promise<Decision> {
-  if (!(timeoutMs >= 0)) throw new RangeError(`timeoutMs is a number of at least 0, not ${timeoutMs}`);
+  if (typeof timeoutMs !== "number" || !(timeoutMs >= 0)) {
+    throw new RangeError(`timeoutMs is a number of at least 0, not ${inspect(timeoutMs)}`);
+  }
   const deadline = performance.now() + timeoutMs;
   const check = (more: CheckOptions) => Admission.check(session, attributes, { cost, limits, signal, ...more });
   const left = () => Math.min(Math.max(Math.floor(deadline - performance.now()), 0), WAIT_MS_MAX);
@@ -84,7 +87,7 @@ export async function wait(
     let { decision } = admission;
     if (decision.allowed && decision.delayMs > leftMs) {
       await admission.giveBack(); // An older node has ignored the bound.
-      throw new DeniedError(decision);
+      throw new DeniedError({ ...decision, allowed: false, retryAfterMs: decision.delayMs, delayMs: 0, limits: [] });
     }
     if (decision.allowed) {
       await admission.proceed(signal);

@@ -174,5 +174,6 @@ export class Client {
 }
 
 function overrideParams(limit: string, attributes: Attributes): Fields {
-  return { limit, attributes: Object.keys(attributes).length > 0 ? presentAttributes(attributes) : undefined };
+  const present = presentAttributes(attributes);
+  return { limit, attributes: Object.keys(attributes).length > 0 ? present : undefined };
 }

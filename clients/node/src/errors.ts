@@ -31,7 +31,8 @@ export class DeniedError extends Error {
   override name = "DeniedError";
 
   constructor(readonly decision: Decision) {
-    super(decision.failure ?? `denied by ${decision.decidedBy ?? "a node that is full"}`);
+    const decider = decision.decidedBy ?? (decision.reason === "full" ? "a node that is full" : "a limit");
+    super(decision.failure ?? `denied by ${decider}`);
   }
 }
 

@@ -74,6 +74,6 @@ export class Lease {
       return this.#session.call("release", { lease });
     });
     this.#held.clear();
-    await this.#session.quietly("release a lease", Promise.all(releases));
+    if (releases.length > 0) await this.#session.cleanUp("release a lease", Promise.all(releases));
   }
 }

@@ -72,6 +72,9 @@ export function wholeMs(ms: number | undefined): number | undefined {
 }
 
 export function presentAttributes(attributes: Attributes): Fields {
+  // A text or a Map would pass for attributes that no limit has, and be admitted.
+  const type = Object.prototype.toString.call(attributes);
+  if (type !== "[object Object]") throw new TypeError(`attributes is an object such as { api_key: "k1" }, not ${type}`);
   const present: Fields = {};
   for (const [name, value] of Object.entries(attributes)) {
     if (value != null) present[name] = typeof value === "bigint" ? value.toString() : value;

@@ -95,6 +95,17 @@ export class Session {
     }
   }
 
+  /** Like `quietly`, but waits no longer than for one node. During an outage the work goes on in the background. */
+  cleanUp(what: string, work: Promise<unknown>): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = setTimeout(resolve, this.#failover.patienceMs);
+      void this.quietly(what, work).then(() => {
+        clearTimeout(timer);
+        resolve();
+      });
+    });
+  }
+
   close(): Promise<void> {
     return this.#failover.close();
   }

@@ -31,10 +31,22 @@ test("bad options and arguments are errors that name the cause", async () => {
   assert.throws(() => new Client(["127.0.0.1:7400"]), /\{ nodes \}/);
   assert.throws(() => new Client({ nodes: "http://127.0.0.1" }), /HOST:PORT/);
   assert.throws(() => new Client({ timeoutMs: "2000" }), /timeoutMs/);
+  for (const attributes of ["k1", new Map([["slow", "k1"]]), ["k1"], Promise.resolve({}), undefined]) {
+    await assert.rejects(client.check(attributes), /attributes is an object/);
+  }
+  await assert.rejects(client.wait({}, "5000"), /timeoutMs/);
   const open = connect({ fail: "open" });
   for (const slow of ["x".repeat(2000), "x".repeat(2 << 20), 1.5, () => {}]) {
     await assert.rejects(open.check({ slow }), { code: "INVALID_ARGUMENT" });
   }
+});
+
+test("a deeply nested value does not cost other calls their connection", async () => {
+  const nested = (depth) => (depth === 0 ? [] : [nested(depth - 1)]);
+  const fresh = connect();
+  const bad = Array.from({ length: 40 }, (_, depth) => fresh.check({ slow: nested(depth) }).catch(({ code }) => code));
+  assert.equal((await fresh.check({})).node, "dev");
+  assert.deepEqual(new Set(await Promise.all(bad)), new Set(["INVALID_ARGUMENT"]));
 });
 
 test("numbers and bigints stand for their text, and null is absent", async () => {
@@ -142,6 +154,31 @@ test("what is aborted in flight is given back before close returns", async () =>
     await client.close();
     assert.deepEqual(await used(key), { slow: 0, slot: 0 });
   }
+});
+
+test("what is aborted during its delay is given back before close returns", async (t) => {
+  const key = { rare: randomUUID() };
+  await client.check(key);
+  const controller = new AbortController();
+  const waiting = assert.rejects(client.wait(key, Infinity, { signal: controller.signal }), { name: "AbortError" });
+  await until(async () => (await used(key)).rare === 2);
+  await client.close();
+  const write = t.mock.method(net.Socket.prototype, "write");
+  controller.abort();
+  await client.close();
+  assert.ok(write.mock.calls.some((call) => call.arguments[0].includes("refund")));
+  assert.deepEqual(await used(key), { rare: 1 });
+  await waiting;
+});
+
+test("an outage of more nodes than one call can try still makes later calls fail at once", async (t) => {
+  const nodes = [];
+  for (let i = 0; i < 7; i++) nodes.push(`127.0.0.1:${await listen(t, net.createServer())}`);
+  const silent = connect({ nodes, timeoutMs: 400 });
+  await assert.rejects(silent.check({}), { code: "UNAVAILABLE" });
+  const connects = t.mock.method(net, "connect");
+  await assert.rejects(silent.check({}), { code: "UNAVAILABLE" });
+  assert.equal(connects.mock.callCount(), 0);
 });
 
 test("a wait longer than a timer's range does not end early", async () => {

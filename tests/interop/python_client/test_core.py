@@ -132,6 +132,27 @@ class Rules(unittest.TestCase):
             script.now += rest
             self.assertEqual([script.call("check", CHECK, [OK]) for _ in range(2)], [OK, OK])
 
+    def test_an_outage_of_more_nodes_than_one_call_can_try(self):
+        script = Script("a,b,c,d,e,f,g")
+        script.call("check", CHECK, [SILENT])
+        self.assertIsInstance(script.call("check", CHECK, [OK]), headroom.Unavailable)
+
+    def test_a_lost_report_or_a_node_that_answers_too_late_is_no_outage(self):
+        for method, events in ("report", [CLOSED]), ("charge", [*["UNAVAILABLE: x"] * 30, SILENT]):
+            script = Script("balancer")
+            self.assertIsInstance(script.call(method, CHECK, events), headroom.Unavailable)
+            self.assertEqual(script.call("check", CHECK, [OK]), OK)
+
+    def test_a_request_for_which_a_node_would_close_the_connection_is_not_sent(self):
+        script, value = Script(), {}
+        for levels in range(5, 40):  # The message, its params, their map and the attributes are four.
+            check = {"attributes": {"k": value}}
+            if levels <= 16:
+                self.assertEqual(script.call("check", check, [OK]), OK)
+            else:
+                self.assertRaisesRegex(headroom.InvalidArgument, "16 levels", script.call, "check", check, [OK])
+            value = [[value], (value,), {"k": value}][levels % 3]
+
     def test_any_faults_end_by_the_deadline_and_repeat_only_one_id(self):
         dice = random.Random(1)
         for _ in range(2000):

@@ -1,3 +1,4 @@
+import { setImmediate } from "node:timers/promises";
 import { HeadroomError } from "../errors.js";
 import { sleep } from "../time.js";
 import type { Address } from "./address.js";
@@ -12,6 +13,8 @@ import { parseError } from "./wire.js";
 const RETURN_AFTER_MS = 30_000;
 /** Twice as long as an owner waits for another, since the current node can take over. */
 const DIRECT_PATIENCE_MS = 200;
+/** So many nodes stand for all, since a call has no time for many more silent ones. */
+const OUTAGE_NODES = 3;
 
 export interface FailoverOptions extends Pick<Settings, "tls" | "token"> {
   timeoutMs: number;
@@ -22,14 +25,16 @@ export interface FailoverOptions extends Pick<Settings, "tls" | "token"> {
 
 /** Takes each call to a node of the region, and to the next if that one fails. */
 export class Failover {
+  /** A node that sends nothing for so long is left. */
+  readonly patienceMs: number;
   readonly #connections = new Map<Address, Connection>();
   readonly #clock: LoopClock;
   readonly #settings: Settings;
   readonly #owners: Owners | undefined;
-  readonly #patienceMs: number;
   readonly #first: Address;
   #current: Address;
   #returnAt = 0;
+  #answers = 0;
   /** While all nodes fail, calls fail at once with this reason, but for one probe now and then. */
   #outage: { reason: string; probeAt: number } | undefined;
 
@@ -37,11 +42,11 @@ export class Failover {
     private readonly nodes: Address[],
     private readonly options: FailoverOptions,
   ) {
-    this.#patienceMs = options.timeoutMs / 4;
-    this.#clock = new LoopClock(this.#patienceMs / 8, () => {
+    this.patienceMs = options.timeoutMs / 4;
+    this.#clock = new LoopClock(this.patienceMs / 8, () => {
       for (const connection of this.#connections.values()) connection.expire();
     });
-    this.#settings = { ...options, clock: this.#clock, lookupWaitMs: Math.min(50, this.#patienceMs / 4) };
+    this.#settings = { ...options, clock: this.#clock, lookupWaitMs: Math.min(50, this.patienceMs / 4) };
     this.#owners = options.direct && nodes.length > 1 ? new Owners(nodes) : undefined;
     this.#first = this.#current = nodes[Math.floor(Math.random() * nodes.length)];
   }
@@ -72,6 +77,7 @@ export class Failover {
   }
 
   async close(): Promise<void> {
+    await setImmediate(); // A wait that has just been aborted starts its refund first.
     await this.#clock.idle();
     for (const connection of this.#connections.values()) connection.close("was left by close()");
   }
@@ -80,15 +86,17 @@ export class Failover {
     const startedAt = performance.now();
     if (this.#outage) {
       if (startedAt < this.#outage.probeAt) return new HeadroomError("UNAVAILABLE", this.#outage.reason);
-      this.#outage.probeAt = startedAt + this.#patienceMs; // This call is the probe.
+      this.#outage.probeAt = startedAt + this.patienceMs; // This call is the probe.
     }
     if (startedAt >= this.#returnAt) this.#current = this.#first;
     const failures = new Map<Address, string>();
+    const answers = this.#answers;
     await this.#clock.during(async () => {
       if (this.#owners && !this.#outage) await this.#tryOwner(this.#owners, call, deadline, failures);
       await this.#tryInTurn(call, deadline, failures);
     });
-    if (failures.size === this.nodes.length) {
+    // A call that is done although its answer was lost has made only one attempt.
+    if (!call.isDone && this.#answers === answers && failures.size >= Math.min(this.nodes.length, OUTAGE_NODES)) {
       const now = performance.now();
       const pauseMs = Math.min(Math.max(now - startedAt, 100), 1000);
       this.#outage = { reason: [...failures.values()].join("; "), probeAt: now + pauseMs };
@@ -109,8 +117,8 @@ export class Failover {
   }
 
   async #askPlacement(owners: Owners, node: Address): Promise<void> {
-    const call = new Call("placement", {}, this.#patienceMs);
-    await this.#attempt(node, call, this.#clock.now + this.#patienceMs);
+    const call = new Call("placement", {}, this.patienceMs);
+    await this.#attempt(node, call, this.#clock.now + this.patienceMs);
     owners.learn(node, call.outcome);
   }
 
@@ -147,10 +155,12 @@ export class Failover {
     }
     if (call.wasUnauthenticated) connection.authenticate();
     // What cannot be sent again gains nothing from giving up early.
-    const patienceMs = Math.min(this.#patienceMs * (call.isRepeatable ? 1 : 2), patienceMsMax);
+    const patienceMs = Math.min(this.patienceMs * (call.isRepeatable ? 1 : 2), patienceMsMax);
     const outcome = await connection.send({ method: call.method, params: call.params, patienceMs, deadline });
     call.record(outcome);
-    return outcome instanceof NoAnswer ? outcome : undefined;
+    if (outcome instanceof NoAnswer) return outcome;
+    this.#answers++;
+    return undefined;
   }
 
   /** The next node in the ring, but one that has failed only if all have. */

@@ -5,10 +5,12 @@ import { HeadroomError, invalidArgument, messageOf } from "../errors.js";
 import type { Fields } from "./shape.js";
 
 const REQUEST_BYTES_MAX = 1 << 20;
+/** A node closes the connection on a deeper request, which would fail the other calls on it too. */
+const DEPTH_MAX = 16;
 const ERROR_LENGTH_MAX = 4096;
 
 // Both keep 64-bit integers as numbers, which is exact: the protocol's integers stay below 2^53.
-const encoder = new Encoder({ ignoreUndefined: true });
+const encoder = new Encoder({ ignoreUndefined: true, maxDepth: DEPTH_MAX });
 const decoder = new Decoder();
 
 export function encodeRequest(msgid: number, method: string, params: Fields): Uint8Array {

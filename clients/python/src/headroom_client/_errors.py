@@ -48,7 +48,8 @@ class Denied(Exception):
         self.decision = decision
 
     def __str__(self) -> str:
-        return self.decision.failure or f"denied by {self.decision.decided_by or 'a node that is full'}"
+        decider = self.decision.decided_by or ("a node that is full" if self.decision.reason == "full" else "a limit")
+        return self.decision.failure or f"denied by {decider}"
 
 
 _CLASSES: dict[str, type[Error]] = {

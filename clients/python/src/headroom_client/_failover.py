@@ -39,6 +39,7 @@ TIMEOUT_MAX = 59.0  # Nodes remember an id for a minute at most.
 PIPELINE_MAX = 256  # A node stops reading from a client that leaves many answers unread.
 RETURN_AFTER = 30.0  # Clients go back to their first node, so that the load evens out after a rolling restart.
 THROTTLE_IDS_AFTER = 30.0  # Once a throttle's id is refused, throttles have none for so long. It saves a round trip.
+OUTAGE_NODES = 3  # So many nodes stand for all, since a call has no time for many more silent ones.
 WARNING_INTERVAL = 5.0
 PLACEMENT_WAIT = 0.05  # A call that asks a silent node for its placement is late by no more than this.
 DIRECT_PATIENCE = 0.2  # Twice as long as an owner waits for another, since the current node can take over.
@@ -176,6 +177,7 @@ class Failover:
         self._msgids = itertools.count(1)
         self._first = self._current = random.SystemRandom().choice(self.nodes)
         self._outage: str | None = None
+        self._answers = 0
         self._probe_at = self._return_at = self._warn_at = self._throttle_ids_at = -math.inf
 
     def warn(self, message: str) -> None:
@@ -230,7 +232,7 @@ class Failover:
             yield from self._retry(requests[start:start + PIPELINE_MAX], deadline)
 
     def _retry(self, pending: list[_Request], deadline: float) -> Steps[None]:
-        started_at = self.clock()
+        started_at, answers = self.clock(), self._answers
         if started_at >= self._return_at:
             self._current = self._first
         failures: dict[Address, str] = {}
@@ -254,7 +256,8 @@ class Failover:
                 refusals += not isinstance(exchange.problem, TimeoutError)
                 failures[node] = _describe(exchange)
                 node = self._leave(node, failures)
-        if len(failures) == len(self.nodes):
+        # A request that is done although its answer was lost has had only one attempt.
+        if pending and self._answers == answers and len(failures) >= min(len(self.nodes), OUTAGE_NODES):
             self._begin_outage("; ".join(failures.values()), self.clock() - started_at)
 
     def _ask_placement(self, owners: Owners, deadline: float) -> Steps[None]:
@@ -283,6 +286,7 @@ class Failover:
         patience = self.patience * (1 if all(one.is_repeatable for one in requests) else 2)
         exchange = Exchange(node, data, msgids, min(patience, patience_max), deadline)
         yield exchange
+        self._answers += len(exchange.answers)
         for msgid, request in zip(msgids, requests):
             if msgid in exchange.answers:
                 request.answer(exchange.answers[msgid])

@@ -1,7 +1,7 @@
 """Node addresses and MessagePack-RPC messages. No I/O."""
 
 import uuid
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from ipaddress import IPv4Address, IPv6Address
 from typing import Any, NamedTuple, Self
 from urllib.parse import urlsplit
@@ -13,6 +13,7 @@ from ._errors import InvalidArgument, parse_error
 DEFAULT_PORT = 7400
 REQUEST_BYTES_MAX = 1 << 20
 RESPONSE_BYTES_MAX = 64 << 20
+DEPTH_MAX = 16
 
 
 class Address(NamedTuple):
@@ -43,13 +44,26 @@ def _plain(value: object) -> object:
     raise TypeError(f"a value of type {type(value).__name__} cannot be sent")
 
 
+def _fits(values: Iterable[object], levels: int) -> bool:
+    for value in values:
+        if value is None or isinstance(value, (str, int, bytes)):  # The usual case, for speed.
+            continue
+        if isinstance(value, (dict, list, tuple, Mapping)) and not (
+                levels and _fits(value.values() if isinstance(value, (dict, Mapping)) else value, levels - 1)):
+            return False
+    return True
+
+
 def encode(msgid: int, method: str, params: Mapping[str, object]) -> bytes:
     try:
         message: bytes = msgpack.packb((0, msgid, method, (params,)), default=_plain)
     except (TypeError, ValueError, OverflowError) as problem:
         raise InvalidArgument("INVALID_ARGUMENT", str(problem)) from None
-    if len(message) > REQUEST_BYTES_MAX:  # The node would close the connection, which looks like an outage.
+    # In both cases the node would close the connection, which looks like an outage to every call on it.
+    if len(message) > REQUEST_BYTES_MAX:
         raise InvalidArgument("INVALID_ARGUMENT", f"the request is over {REQUEST_BYTES_MAX} bytes")
+    if not _fits(params.values(), DEPTH_MAX - 3):  # The message, its params and their map are the first levels.
+        raise InvalidArgument("INVALID_ARGUMENT", f"the request has over {DEPTH_MAX} levels")
     return message
 
 
