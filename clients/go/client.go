@@ -83,8 +83,8 @@ type Client struct {
 	region  *region
 	denials atomic.Pointer[denials]
 
-	mu     sync.RWMutex
-	closed bool
+	mu     sync.RWMutex // Orders the closing of closed and the start of calls.
+	closed chan struct{}
 	calls  sync.WaitGroup
 }
 
@@ -100,7 +100,7 @@ func New(cfg Config) (*Client, error) {
 		cfg.Nodes = []string{"127.0.0.1"}
 	}
 	cfg.Token = strings.TrimSpace(cfg.Token)
-	c := &Client{cfg: cfg, log: warn.Logger{To: cfg.Logger}}
+	c := &Client{cfg: cfg, log: warn.Logger{To: cfg.Logger}, closed: make(chan struct{})}
 	c.denials.Store(new(denials))
 	var err error
 	if c.region, err = newRegion(&c.cfg, &c.log); err != nil {
@@ -110,21 +110,33 @@ func New(cfg Config) (*Client, error) {
 }
 
 // Close waits for the calls that are under way, also in the background, and closes the connections. Later calls return
-// [ErrClosed]. Leases that are still held expire.
+// [ErrClosed], and so do those that are waiting for their turn; [Client.Wait] and [Client.Reserve] give their units
+// back first. Leases that are still held expire.
 func (c *Client) Close() error {
 	c.mu.Lock()
-	c.closed = true
+	if !c.isClosed() {
+		close(c.closed)
+	}
 	c.mu.Unlock()
 	c.calls.Wait()
 	c.region.close()
 	return nil
 }
 
+func (c *Client) isClosed() bool {
+	select {
+	case <-c.closed:
+		return true
+	default:
+		return false
+	}
+}
+
 // enter registers a call that Close must wait for.
 func (c *Client) enter() error {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	if c.closed {
+	if c.isClosed() {
 		return ErrClosed
 	}
 	c.calls.Add(1)
@@ -169,17 +181,17 @@ func run[T any](ctx context.Context, c *Client, work func() (T, error), undo fun
 }
 
 // cleanUp runs work, but waits for it no longer than for one node. During a failover it goes on in the background.
+// Its caller has called enter.
 func (c *Client) cleanUp(work func()) {
 	ctx, cancel := context.WithTimeout(context.Background(), c.cfg.patience())
 	defer cancel()
-	if c.enter() == nil {
-		go func() {
-			defer c.calls.Done()
-			defer cancel()
-			work()
-		}()
-		<-ctx.Done()
-	}
+	c.calls.Add(1)
+	go func() {
+		defer c.calls.Done()
+		defer cancel()
+		work()
+	}()
+	<-ctx.Done()
 }
 
 // call makes a call that is no decision.
@@ -197,7 +209,7 @@ func complete[T any](c *Client, method string, params wire.Params, read func(*wi
 	return outcomeOf(r, read)
 }
 
-func sleep(ctx context.Context, d time.Duration) error {
+func (c *Client) sleep(ctx context.Context, d time.Duration) error {
 	if d <= 0 {
 		return nil
 	}
@@ -206,5 +218,7 @@ func sleep(ctx context.Context, d time.Duration) error {
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
+	case <-c.closed:
+		return cmp.Or(ctx.Err(), ErrClosed)
 	}
 }

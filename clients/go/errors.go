@@ -102,7 +102,10 @@ func (e *DeniedError) Error() string {
 	if e.Decision.Failure != nil {
 		return e.Decision.Failure.Error()
 	}
-	return "headroom: denied by " + cmp.Or(e.Decision.DecidedBy, "a node that is full")
+	if e.Decision.Reason == ReasonFull {
+		return "headroom: denied by a node that is full"
+	}
+	return "headroom: denied by " + cmp.Or(e.Decision.DecidedBy, "a limit")
 }
 
 // Unwrap returns the outage, if the client has failed closed.

@@ -43,7 +43,7 @@ func (c *Client) Acquire(ctx context.Context, attrs Attributes, opts ...Option) 
 	}
 	l := c.newLease(d)
 	l.startRenewing()
-	if err := sleep(ctx, d.Delay); err != nil {
+	if err := c.sleep(ctx, d.Delay); err != nil {
 		l.Release()
 		return nil, err
 	}
@@ -67,7 +67,10 @@ func (l *Lease) Release() {
 	if len(l.slots) > 0 {
 		l.release.Do(func() {
 			close(l.released)
-			l.client.cleanUp(func() { l.client.releaseSlots(Decision{Limits: l.slots}) })
+			if l.client.enter() == nil {
+				defer l.client.calls.Done()
+				l.client.cleanUp(func() { l.client.releaseSlots(Decision{Limits: l.slots}) })
+			}
 		})
 	}
 }

@@ -48,6 +48,10 @@ func (c *Client) Reserve(ctx context.Context, attrs Attributes, estimate int64, 
 		params["cost"] = estimate
 	}
 
+	if err := c.enter(); err != nil {
+		return nil, err
+	}
+	defer c.calls.Done()
 	d, err := c.decide(ctx, "check", params, func(d Decision) { c.giveBack(params, d, time.Now()) })
 	if err != nil {
 		return nil, err

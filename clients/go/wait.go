@@ -27,6 +27,10 @@ func (c *Client) Wait(ctx context.Context, attrs Attributes, opts ...Option) (De
 	if params["id"] != nil || params["peek"] != nil {
 		return Decision{}, invalidArgument("Wait takes neither ID nor Peek")
 	}
+	if err := c.enter(); err != nil {
+		return Decision{}, err
+	}
+	defer c.calls.Done()
 	timeLeft := waitBudget(ctx, params["max_wait_ms"])
 	delete(params, "max_wait_ms")
 	giveBack := func(d Decision) { c.giveBack(params, d, time.Now()) }
@@ -50,7 +54,7 @@ func (c *Client) Wait(ctx context.Context, attrs Attributes, opts ...Option) (De
 		if d.RetryAfter < 0 || pause > timeLeft() {
 			return Decision{}, &DeniedError{d}
 		}
-		if err := sleep(ctx, pause); err != nil {
+		if err := c.sleep(ctx, pause); err != nil {
 			return Decision{}, err
 		}
 	}
@@ -74,7 +78,7 @@ func (c *Client) awaitTurn(ctx context.Context, params wire.Params, d Decision, 
 	admitted := time.Now()
 	if d.Delay > max(bound, 0) {
 		err = &DeniedError{Decision{RetryAfter: d.Delay, DecidedBy: d.DecidedBy, Node: d.Node, Region: d.Region}}
-	} else if err = sleep(ctx, d.Delay); err == nil {
+	} else if err = c.sleep(ctx, d.Delay); err == nil {
 		return d, nil
 	}
 	c.cleanUp(func() { c.giveBack(params, d, admitted) })

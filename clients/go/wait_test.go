@@ -25,6 +25,30 @@ func TestWaitKnowsTheDeadlineOfItsContext(t *testing.T) {
 	wantUsed(t, client, "hourly", 1)
 }
 
+func TestCloseGivesBackTheUnitsOfAWait(t *testing.T) {
+	for want, cancels := range map[error]bool{context.Canceled: true, headroom.ErrClosed: false} {
+		node := nodetest.Start(t, `limits: [{name: daily, key: api_key, rate: 1/d}]`)
+		client, observer := nodetest.Client(t, headroom.Config{}, node), nodetest.Client(t, headroom.Config{}, node)
+		_, err := client.Check(t.Context(), key)
+		check(t, err)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		errs := make(chan error, 1)
+		go func() {
+			_, err := client.Wait(ctx, key)
+			errs <- err
+		}()
+		nodetest.Eventually(t, "Wait has its turn", func() bool { return nodetest.Used(t, observer, "daily") == 2 })
+		if cancels {
+			cancel()
+		}
+		client.Close()
+		wantUsed(t, observer, "daily", 1)
+		nodetest.Eventually(t, "Wait returns", func() bool { return len(errs) > 0 })
+		wantError(t, <-errs, want)
+	}
+}
+
 func TestWaitGetsASlotThatIsFreed(t *testing.T) {
 	relay := nodetest.NewRelay(t, nodetest.Start(t, limits))
 	client := nodetest.Client(t, headroom.Config{}, relay.Address)
