@@ -47,6 +47,16 @@ class Names(NodeCase):
         self.dns = "slow"
         self.assertIn("in time", connect(self.by_name, fail="open", timeout=0.2).check({"k": "k"}).failure)
 
+    def test_a_name_is_looked_up_if_no_thread_can_start(self):
+        """As in an atexit handler, from Python 3.12 on."""
+        def start(thread, real=threading.Thread.start):
+            if thread.name == "headroom-dns":
+                raise RuntimeError("can't create new thread at interpreter shutdown")
+            real(thread)
+
+        with unittest.mock.patch("threading.Thread.start", start), headroom.Client(self.by_name, **PATIENT) as client:
+            self.assertTrue(client.charge({"k": new_key()}))
+
     def test_connecting_needs_no_thread_of_the_default_pool(self):
         async def check(nodes):
             loop, is_done = asyncio.get_running_loop(), threading.Event()

@@ -9,6 +9,10 @@ import sys
 from support import ROOT, NodeCase, code_of
 
 INSTALLS = os.environ["HEADROOM_INSTALLS"].split(os.pathsep)  # from a wheel, and from a git URL
+OLD_PICKLE = (b"\x80\x04\x95k\x00\x00\x00\x00\x00\x00\x00\x8c\x12headroom._decision\x94\x8c\x08Decision\x93)"
+              b"\x81](\x88G\x00\x00\x00\x00\x00\x00\x00\x00G\x00\x00\x00\x00\x00\x00"
+              b"\x00\x00NN\x89h\x00\x8c\x05Limit\x93)\x81](\x8c\x01a\x88\x8c\x07enforce"
+              b"K\x05K\x04K\x00K\x01NNN\x89eb\x85NN\x89Neb.")
 
 
 class Package(NodeCase):
@@ -32,6 +36,13 @@ class Package(NodeCase):
 import headroom.asgi, headroom_client.asgi
 from headroom.asgi import RateLimitMiddleware
 assert headroom is headroom_client and RateLimitMiddleware is headroom_client.asgi.RateLimitMiddleware""")
+
+    def test_a_decision_that_version_0_1_has_pickled(self):
+        self.assertEqual(self.run_python(INSTALLS[0], f"""import pickle
+decision = pickle.loads({OLD_PICKLE!r})
+import headroom
+print(type(decision) is headroom.Decision, decision.remembered, decision.limits[0].name, decision.limits[0].hidden)
+"""), "True False a False\n")
 
     def test_another_project_keeps_its_package_named_headroom(self):
         site = pathlib.Path(shutil.copytree(INSTALLS[0], self.folder / "site"))

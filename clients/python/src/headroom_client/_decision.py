@@ -7,6 +7,11 @@ from typing import Any, Literal, Self
 FULL_RETRY_AFTER = 5.0  # As in node/door/common/outage.h.
 
 
+def _unpickle(self: Any, values: list[object]) -> None:
+    """The pickles of an earlier version lack the last fields, which get their defaults."""
+    self.__init__(*values)
+
+
 def _wait(ms: int) -> float | None:
     return None if ms < 0 else ms / 1000
 
@@ -34,6 +39,8 @@ class Limit:
     """Its units return one by one over `window`."""
     hidden: bool = False
     """Response headers leave it out."""
+
+    __setstate__ = _unpickle
 
     @classmethod
     def from_wire(cls, row: Mapping[str, Any]) -> Self:
@@ -76,6 +83,8 @@ class Decision:
     """Why no node decided. If this is set, `allowed` comes from the client's `fail` option."""
     remembered: bool = field(default=False, compare=False)
     """The client has repeated a recent denial of the same request, without asking a node."""
+
+    __setstate__ = _unpickle
 
     def __bool__(self) -> bool:
         return self.allowed

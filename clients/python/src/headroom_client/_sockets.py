@@ -31,7 +31,10 @@ class Host:
         if not self._is_numeric and (not self._lookup or self._lookup.done() or self._pid != os.getpid()):
             lookup = Future[None]()
             lookup.set_running_or_notify_cancel()  # A caller that stops waiting cannot cancel it for the others.
-            threading.Thread(target=self._look_up, args=(lookup,), name="headroom-dns", daemon=True).start()
+            try:
+                threading.Thread(target=self._look_up, args=(lookup,), name="headroom-dns", daemon=True).start()
+            except RuntimeError:  # The interpreter is exiting, or has no room for another thread.
+                self._look_up(lookup)
             self._lookup, self._pid = lookup, os.getpid()
         return self._lookup
 
