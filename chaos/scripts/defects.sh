@@ -96,7 +96,6 @@ dormant-swept     1 2 2 50 60s $acts/reloads.txt
 dormant-refused   1 2 2 50 60s $acts/restarts.txt
 rekey-unsynced    1 2 2 50 60s $acts/reloads.txt
 founds-alone      1 2 3 50 50s $acts/seeds.txt
-override-by-clock unit/gossip/unit_gossip unit/gossip/sync/override_exchange
 epoch-stuck       1 2 2 50 60s $acts/lower.txt
 debt-forgiven     1 2 2 50 75s $acts/weight.txt
 lone-forgets      1 2 2 50 60s $acts/add.txt
@@ -143,8 +142,9 @@ TABLE
 # defect, and the program and unit test that must fail with it
 unit_table() {
     cat <<TABLE
-previous-lost     unit/limiter/unit_limiter unit/limiter/memory/previous
-previous-unsent   unit/region/unit_region unit/region/global/loose/previous
+override-by-clock unit/gossip/unit_gossip unit/gossip/sync/override_exchange
+previous-lost     unit_limiter unit/limiter/memory/previous
+previous-unsent   unit_region unit/region/global/loose/previous
 one-key           unit/gossip/unit_gossip unit/gossip/message/envelope
 key-unbound       unit/gossip/unit_gossip unit/gossip/message/envelope
 loan-empties      unit_node unit/node/core/sharing
