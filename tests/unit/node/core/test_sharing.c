@@ -1,6 +1,7 @@
 /* borrow_from and max_wait_ms on every route, with many requests in flight at once. Tests run over several keys or
  * seeds, so that the counters are on every combination of cores. */
 #include "node/core/core_state.h"
+#include "tests/lib/chosen_defect.h"
 #include "tests/unit/node/core/route_cluster.h"
 
 #define CALLS_MAX 8192
@@ -563,5 +564,6 @@ int main(void)
         cmocka_unit_test(the_fallback_lets_requests_wait_in_turn),
         cmocka_unit_test(delayed_calls_conform_to_every_bucket),
     };
+    choose_defect();
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
