@@ -832,7 +832,7 @@ static void the_bound_holds_when_limits_change_amid_new_weights(void **state)
 {
     static struct other_set slower[2];
     (void)state;
-    for (uint64_t seed = 62; seed < 65; seed++) {
+    for (uint64_t seed = 73; seed < 76; seed++) { /* one seed in five finds the defect skipped-is-low */
         struct world *world = open_regions(seed, WEIGHTS(2, 2, 1));
         uint32_t cut_off = (uint32_t)seed % REGIONS, cut_at = 80 + (uint32_t)hr_rng_below(&world->rng, 250);
         uint32_t loads_at[2 * REGIONS];
