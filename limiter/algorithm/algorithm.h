@@ -168,7 +168,8 @@ uint64_t hr_state_book(union hr_state *state, const struct hr_rule *rule, uint64
                        const struct hr_context *context);
 
 /* Makes the cost of the latest take expire as if it had been taken at `at`, which is less than a period ago. Only
- * sliding windows and logs date their units; for other algorithms it does nothing. */
+ * sliding windows and logs date their units; for other algorithms it does nothing. A log needs the room
+ * for one more entry than it had before that take. */
 void hr_state_backdate(union hr_state *state, const struct hr_rule *rule, uint64_t cost, hr_ns at,
                        const struct hr_context *context);
 

@@ -237,16 +237,6 @@ static bool ends_before(const struct hr_log_block *block, hr_ns at)
     return block->count == 0 || block->at_ns[block->first + block->count - 1] < at;
 }
 
-/* The slot of the oldest entry from `at` on, in a block that does not end before `at`. */
-static uint32_t first_slot_from(const struct hr_log_block *block, hr_ns at)
-{
-    uint32_t slot = block->first;
-    while (block->at_ns[slot] < at) {
-        slot++;
-    }
-    return slot;
-}
-
 static void remove_entry(struct hr_log_block *block, uint32_t slot)
 {
     uint32_t last = (uint32_t)block->first + block->count - 1;
@@ -350,25 +340,29 @@ static int64_t reset_ms(const union hr_state *state, const struct hr_rule *rule,
     return hr_ms_ceil(block->at_ns[block->first + block->count - 1] + (hr_ns)rule->period_ns - context->now.steady);
 }
 
-/* Entries stay in order of time, so the cost joins the oldest entry from `at` on, if there is one. */
+/* Entries stay in order of time, so each later one moves up by one slot. O(entries). */
 static void backdate(union hr_state *state, const struct hr_rule *rule, uint64_t cost, hr_ns at,
                      const struct hr_context *context)
 {
     struct hr_sliding_log *log = &state->sliding_log;
     struct hr_log_pool *pool = context->logs;
     hr_sliding_log_give_back(log, pool, cost);
-    uint32_t index = log->head;
-    while (index != 0 && ends_before(&pool->blocks[index], at)) {
-        index = pool->blocks[index].next;
+    for (uint32_t index = log->head; index != 0; index = pool->blocks[index].next) {
+        struct hr_log_block *block = &pool->blocks[index];
+        for (uint32_t slot = block->first; slot < (uint32_t)block->first + block->count; slot++) {
+            const hr_ns later_at = block->at_ns[slot];
+            const uint32_t later_cost = block->cost[slot];
+            if (later_at > at) {
+                block->at_ns[slot] = at;
+                block->cost[slot] = (uint32_t)cost;
+                block->cost_sum = block->cost_sum - later_cost + (uint32_t)cost;
+                log->used = log->used - later_cost + (uint32_t)cost;
+                at = later_at;
+                cost = later_cost;
+            }
+        }
     }
-    if (index == 0) {
-        hr_sliding_log_take(log, pool, cost, at); /* into the slot that give_back has freed */
-        return;
-    }
-    struct hr_log_block *block = &pool->blocks[index];
-    block->cost[first_slot_from(block, at)] += (uint32_t)cost;
-    block->cost_sum += (uint32_t)cost;
-    log->used += (uint32_t)cost;
+    hr_sliding_log_take(log, pool, cost, at);
 }
 
 static bool undo(union hr_state *state, const struct hr_rule *rule, const struct hr_taken *taken,
@@ -386,7 +380,10 @@ static bool undo(union hr_state *state, const struct hr_rule *rule, const struct
         return false;
     }
     struct hr_log_block *block = &pool->blocks[index];
-    uint32_t slot = first_slot_from(block, at);
+    uint32_t slot = block->first;
+    while (block->at_ns[slot] < at) {
+        slot++; /* the block does not end before `at` */
+    }
     if (block->at_ns[slot] != at) {
         return false;
     }

@@ -170,12 +170,14 @@ static void book(uint64_t serial, struct hr_late_charge charge)
     assert_int_equal(hr_limiter_book_charge(fixture.limiter, counter, ticket, charge, fixture.now), HR_OK);
 }
 
-/* Bob's counter is charged at once, and Ann's 50 s late. Both make further requests in between. */
+/* Bob's counter is charged at once, and Ann's 50 s late. Both make further requests in between, from the
+ * start or only just before the charge arrives. */
 static void a_late_charge_expires_when_a_timely_one_would(void **state)
 {
     (void)state;
     const enum hr_algorithm algorithms[] = {HR_SLIDING_WINDOW, HR_SLIDING_LOG};
-    for (uint32_t round = 0; round < 2 * 30; round++) {
+    for (uint32_t round = 0; round < 2 * 2 * 30; round++) {
+        const uint32_t requests = round / 4, first = round / 2 % 2 == 0 ? 0 : 50 - requests;
         struct hr_rule rule = any_rule(algorithms[round % 2], 100);
         rule.period_ns = 60 * HR_NS_PER_S;
         open_with(rule);
@@ -183,7 +185,7 @@ static void a_late_charge_expires_when_a_timely_one_would(void **state)
         const struct hr_late_charge charge = charge_of(30);
         assert_true(fixture_take(&fixture, "user=bob", 30));
         for (uint32_t second = 0; second < 190; second++) {
-            if (second < round / 2) {
+            if (second >= first && second < first + requests) {
                 assert_true(fixture_take(&fixture, "user=ann", 1) && fixture_take(&fixture, "user=bob", 1));
             }
             if (second == 50) {
