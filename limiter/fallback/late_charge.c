@@ -1,6 +1,7 @@
 #include "limiter/fallback/late_charge.h"
 
 #include "base/defect.h"
+#include "base/minmax.h"
 #include "limiter/decide/model.h"
 #include "limiter/fallback/fallback.h"
 #include "limiter/memory/previous.h"
@@ -101,6 +102,7 @@ static void start_under_terms(struct hr_limiter *limiter, struct hr_cell *cell, 
     }
 }
 
+/* What a loose cap presumes on top keeps the present time, because it is given back by that time. */
 static void book_as_of_admission(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_late_charge *charge,
                                  const struct hr_context *context)
 {
@@ -108,7 +110,7 @@ static void book_as_of_admission(struct hr_limiter *limiter, struct hr_cell *cel
     uint64_t before = hr_state_spent(&cell->state, rule, context);
     hr_model_book(limiter, cell, charge->units, HR_ENFORCE, context);
     uint64_t booked = hr_state_spent(&cell->state, rule, context) - before;
-    hr_state_backdate(&cell->state, rule, booked, charge->since, context);
+    hr_state_backdate(&cell->state, rule, hr_min(booked, charge->units), charge->since, context);
 }
 
 /* For keep_previous: redirects a charge of the last period. False: it was booked before that period ended. */

@@ -1,4 +1,5 @@
 /* Loose caps: what is presumed for silent regions, how it denies, and when it is given back. */
+#include "limiter/fallback/late_charge.h"
 #include "limiter/persist/merge.h"
 #include "tests/lib/chosen_defect.h"
 #include "tests/unit/region/global/loose/world.h"
@@ -253,6 +254,29 @@ static void a_returning_owner_brings_no_presumed_usage_back(void **state)
     }
 }
 
+/* The charge has expired when the cut ends, and the later usage has not. */
+static void a_late_charge_in_a_cut_gives_back_no_real_unit(void **state)
+{
+    (void)state;
+    static struct hr_touches touches;
+    struct fixture *a = &world.regions[A];
+    struct fixture_request request;
+    struct hr_rule rule = slow(HR_SLIDING_LOG, 300);
+    rule.period_ns = SECONDS(60);
+    start(rule);
+    cut();
+    fixture_request(ANN, 1, &request);
+    assert_int_equal(hr_limiter_touches(a->limiter, &request.request, &touches), HR_OK);
+    const struct hr_counter counter = hr_touch_counter(&touches.at[0]);
+    const struct hr_late_charge charge = {.units = 10, .since = a->now.steady - SECONDS(59)};
+    assert_int_equal(hr_limiter_book_charge(a->limiter, counter, (struct hr_id128){1, 1}, charge, a->now), HR_OK);
+    assert_int_equal(take(A, 30), 30);
+    run_ms(2000);
+    heal();
+    assert_int_equal(fixture_remaining(a, ANN, "l"), 300 - 30);
+    finish();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -266,6 +290,7 @@ int main(void)
         cmocka_unit_test(a_region_that_fell_silent_later_does_not_inherit_what_was_presumed),
         cmocka_unit_test(a_log_gives_back_no_real_unit_for_what_was_presumed_anew),
         cmocka_unit_test(a_returning_owner_brings_no_presumed_usage_back),
+        cmocka_unit_test(a_late_charge_in_a_cut_gives_back_no_real_unit),
     };
     choose_defect();
     return cmocka_run_group_tests(tests, NULL, NULL);
