@@ -15,6 +15,8 @@
 #define ASKED_PART 50
 #define DEMAND_CHUNKS (200 * 1024)
 
+#define BOOT_STEPS 999983U /* a prime, because the boots of two nodes may differ by a round number */
+
 static const struct hr_cover_window NO_WINDOW = {.label = HR_COVER_NO_LABEL};
 
 struct hr_cover_window *hr_cover_window(struct hr_cover *cover, int64_t label)
@@ -296,10 +298,11 @@ static void restart_row(struct hr_cover_row *row)
 }
 
 /* The nodes of a region cannot number its boots in order, and a peer ignores a boot below the one that it knows. Only
- * the owner gets here, so the boot that the peer knows has ended. */
+ * the owner gets here, so the boot that the peer knows has ended. The step depends on the owner's own boot, or two
+ * owners in turn could take the same number, and both receive the loans that were sent to it. */
 static void overtake_boot(const struct hr_cover *cover, struct hr_cover_window *window, uint64_t known_boot)
 {
-    window->boot = known_boot + 1;
+    window->boot = known_boot + 1 + cover->boot % BOOT_STEPS;
     window->is_dirty = true;
     for (uint32_t k = 0; k < cover->rule->count; k++) {
         if (k != cover->self) {

@@ -54,25 +54,49 @@ static uint64_t permission_after(struct hr_cover *cover, uint64_t known_boot, in
     return cover->escrow->permission;
 }
 
-static void a_boot_below_the_one_that_a_peer_knows_is_raised(void **state)
+static void begin_boot(struct hr_cover *cover, struct hr_escrow *escrow, uint64_t boot)
 {
-    (void)state;
-    struct hr_escrow escrow = {.label = 1};
     const struct hr_cap_context context = {0};
     const struct hr_cover_begin begin = {.before = &EVEN,
                                          .rule = &EVEN,
                                          .epoch = 2,
                                          .is_adopted = true,
-                                         .boot = 5,
+                                         .boot = boot,
                                          .forfeits_until = HR_COVER_NO_LABEL,
-                                         .escrow = &escrow,
+                                         .escrow = escrow,
                                          .when = {.label = 1, .length_ns = 3600 * HR_NS_PER_S}};
+    *escrow = (struct hr_escrow){.label = 1};
+    hr_cover_init(cover, &begin, &context);
+}
+
+static void a_boot_below_the_one_that_a_peer_knows_is_raised(void **state)
+{
+    (void)state;
+    struct hr_escrow escrow;
     struct hr_cover cover;
-    hr_cover_init(&cover, &begin, &context);
+    begin_boot(&cover, &escrow, 5);
     assert_int_equal(permission_after(&cover, 5, 20), 520);
     assert_int_equal(permission_after(&cover, 90, 100), 520); /* the earlier owner may have spent those */
     assert_int_equal(permission_after(&cover, 5, 30), 520);
-    assert_int_equal(permission_after(&cover, 91, 7), 527);
+    const uint64_t raised = cover.windows[hr_cover_place(1)].boot;
+    assert_true(raised > 90);
+    assert_int_equal(permission_after(&cover, raised, 7), 527);
+}
+
+/* The second owner first gets a late record, or one from a region that never heard of the first owner. */
+static void two_owners_that_raise_their_boots_do_not_share_a_loan(void **state)
+{
+    (void)state;
+    struct hr_escrow escrow;
+    struct hr_cover cover;
+    begin_boot(&cover, &escrow, 5);
+    assert_int_equal(permission_after(&cover, 90, 100), 500);
+    const uint64_t first = cover.windows[hr_cover_place(1)].boot;
+    assert_int_equal(permission_after(&cover, first, 7), 507);
+
+    begin_boot(&cover, &escrow, 6);
+    assert_int_equal(permission_after(&cover, 90, 100), 500);
+    assert_int_equal(permission_after(&cover, first, 7), 500);
 }
 
 int main(void)
@@ -81,6 +105,7 @@ int main(void)
         cmocka_unit_test(a_region_with_nothing_to_spare_has_spent_its_share),
         cmocka_unit_test(a_share_that_is_changing_regions_is_not_spent),
         cmocka_unit_test(a_boot_below_the_one_that_a_peer_knows_is_raised),
+        cmocka_unit_test(two_owners_that_raise_their_boots_do_not_share_a_loan),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
