@@ -24,7 +24,7 @@ HR_MUST enum hr_err hr_limiter_merge(struct hr_limiter *limiter, const struct hr
 
 /* Merges if the counter exists here and can be merged; otherwise calls hr_limiter_apply (range.h). */
 HR_MUST enum hr_err hr_limiter_merge_or_apply(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
-                                              struct hr_now now);
+                                              int64_t elapsed_ns, struct hr_now now);
 
 /* The rest is internal to the limiter. `version` is the cell's version. */
 

@@ -219,18 +219,19 @@ static bool is_new_debt(const struct hr_limiter *limiter, const struct hr_cell *
 
 /* Most copies only change a debt. Those go through the journal like an owner's changes, which visits the cell once. */
 enum hr_err hr_limiter_apply_and_save(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
-                                      struct hr_now now)
+                                      int64_t elapsed_ns, struct hr_now now)
 {
     struct hr_cell *cell = hr_table_find(&limiter->table, snapshot->id);
     if (cell == NULL || !is_new_debt(limiter, cell, snapshot)) {
-        enum hr_err err = hr_limiter_apply(limiter, snapshot, 0, now);
+        enum hr_err err = hr_limiter_apply(limiter, snapshot, elapsed_ns, now);
         if (err == HR_OK) {
             hr_limiter_save_again(limiter, snapshot->id);
         }
         return err;
     }
     const struct hr_version *version = hr_cell_version(limiter, cell);
-    struct hr_u128 untouched = hr_u128_mul((uint64_t)hr_limiter_set_time(limiter, now).steady, version->rule.rate);
+    hr_ns saved_at = hr_clamp_time(hr_limiter_set_time(limiter, now).steady - elapsed_ns);
+    struct hr_u128 untouched = hr_u128_mul((uint64_t)saved_at, version->rule.rate);
     if (!hr_defect(COPY_STALE)) {
         cell->state.gcra.arrival = hr_u128_add(untouched, (struct hr_u128){0, snapshot->words[1]});
     }
@@ -240,12 +241,12 @@ enum hr_err hr_limiter_apply_and_save(struct hr_limiter *limiter, const struct h
 }
 
 enum hr_err hr_limiter_merge_or_apply(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
-                                      struct hr_now now)
+                                      int64_t elapsed_ns, struct hr_now now)
 {
     struct hr_counter_snapshot buffer;
     bool is_here = hr_table_find(&limiter->table, hr_limiter_localize(limiter, snapshot, &buffer)->id) != NULL;
-    enum hr_err err = is_here ? hr_limiter_merge(limiter, snapshot, 0, false, now) : HR_E_NOT_FOUND;
-    return err == HR_E_NOT_FOUND ? hr_limiter_apply(limiter, snapshot, 0, now) : err;
+    enum hr_err err = is_here ? hr_limiter_merge(limiter, snapshot, elapsed_ns, false, now) : HR_E_NOT_FOUND;
+    return err == HR_E_NOT_FOUND ? hr_limiter_apply(limiter, snapshot, elapsed_ns, now) : err;
 }
 
 void hr_limiter_apply_lease_end(struct hr_limiter *limiter, struct hr_id128 lease, struct hr_now now)

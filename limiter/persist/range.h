@@ -63,9 +63,9 @@ HR_MUST enum hr_err hr_limiter_apply(struct hr_limiter *limiter, const struct hr
 HR_MUST enum hr_err hr_limiter_apply_lease(struct hr_limiter *limiter, const struct hr_lease_snapshot *snapshot,
                                            int64_t elapsed_ns, struct hr_now now);
 
-/* For a standby: hr_limiter_apply of a snapshot that was just made, and the counter is also saved. */
+/* For a standby: hr_limiter_apply, and the counter is also saved. */
 HR_MUST enum hr_err hr_limiter_apply_and_save(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
-                                              struct hr_now now);
+                                              int64_t elapsed_ns, struct hr_now now);
 
 /* Bracket a full copy of a range. Counters that the copy lacks are dropped only at the end, so an interrupted copy
  * leaves no gap. `end` returns false if some could not be dropped yet; call it again later. */

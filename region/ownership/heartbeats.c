@@ -82,7 +82,8 @@ void hr_heartbeats_receive(struct hr_heartbeats *heartbeats, struct hr_peer *pee
         return; /* late or duplicate */
     }
     note_stamp(stamps, heartbeat.stamp, now);
-    peer->stamp = heartbeat.stamp;
+    peer->boot = heartbeat.boot;
+    peer->clock = stamps->clock;
     note_contact(peer, heartbeat.hears_receiver, now);
     note_status(heartbeats, peer, &heartbeat);
     hr_grants_receive(heartbeats->grants, peer, &heartbeat, &heartbeats->voter->ballot, now);

@@ -74,17 +74,17 @@ static void note_applied(const struct hr_delivery *delivery, struct hr_id128 id,
 /* Replicated changes are stored too, so that they survive a restart while the holder is unreachable. Those of a
  * migration are saved when it ends. */
 static enum hr_err apply_counter(const struct hr_delivery *delivery, const struct hr_counter_snapshot *counter,
-                                 bool is_merged)
+                                 hr_ns age_ns, bool is_merged)
 {
     struct hr_limiter *limiter = limiter_of(delivery->hand, counter->id);
     if (is_shed(delivery, counter->id) || (is_copy(delivery) && hr_limiter_skips_copy(limiter, counter))) {
         return HR_E_NOT_FOUND;
     }
     if (delivery->head.kind == HR_HAND_COPY) {
-        return hr_limiter_apply_and_save(limiter, counter, delivery->now);
+        return hr_limiter_apply_and_save(limiter, counter, age_ns, delivery->now);
     }
-    return is_merged ? hr_limiter_merge_or_apply(limiter, counter, delivery->now)
-                     : hr_limiter_apply(limiter, counter, 0, delivery->now);
+    return is_merged ? hr_limiter_merge_or_apply(limiter, counter, age_ns, delivery->now)
+                     : hr_limiter_apply(limiter, counter, age_ns, delivery->now);
 }
 
 /* Prefetches the cells of the segment's next counters. */
@@ -107,6 +107,7 @@ static void apply_counters(struct hr_delivery *delivery, bool is_merged)
     }
     enum hr_err err = hr_segment_open(&record, &hand->reader);
     struct hr_segment_reader ahead = hand->reader;
+    const hr_ns age_ns = hr_hand_age(hand, delivery->from, ahead.saved_at, delivery->now.steady);
     for (uint32_t i = 0; err == HR_OK && (err = hr_segment_next(&hand->reader, &hand->counter, &is_forgotten)) == HR_OK;
          i++) {
         if (i % FETCHED_TOGETHER == 0) {
@@ -117,7 +118,7 @@ static void apply_counters(struct hr_delivery *delivery, bool is_merged)
         } else if (is_forgotten) {
             hr_limiter_apply_forgotten(limiter_of(hand, hand->counter.id), hand->counter.id, delivery->now);
         } else {
-            note_applied(delivery, hand->counter.id, apply_counter(delivery, &hand->counter, is_merged));
+            note_applied(delivery, hand->counter.id, apply_counter(delivery, &hand->counter, age_ns, is_merged));
         }
     }
     hand->view->malformed += err == HR_E_CORRUPT;
@@ -141,8 +142,9 @@ static bool apply_lease(struct hr_delivery *delivery)
             return false;
         }
         if (may_apply(delivery, lease->counter) && !is_shed(delivery, lease->counter)) {
+            hr_ns age_ns = hr_hand_age(hand, delivery->from, lease->saved_at, delivery->now.steady);
             note_applied(delivery, lease->counter,
-                         hr_limiter_apply_lease(limiter_of(hand, lease->counter), lease, 0, delivery->now));
+                         hr_limiter_apply_lease(limiter_of(hand, lease->counter), lease, age_ns, delivery->now));
         }
         return true;
     case HR_HAND_LEASE_END:

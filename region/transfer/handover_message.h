@@ -73,6 +73,10 @@ uint64_t hr_hand_put(struct hr_hand *hand, const struct hr_peer *peer, const str
 bool hr_hand_read_head(struct hr_le_reader *reader, struct hr_hand_head *ret_head, uint64_t *ret_cluster_id,
                        uint64_t *ret_version);
 
+/* A lower bound on the age of what the peer has saved at that time on its own clock. Its stream may have held the
+ * message up for as long as a link was cut. */
+hr_ns hr_hand_age(const struct hr_hand *hand, const struct hr_peer *peer, hr_ns saved_at, hr_ns now);
+
 /* True if so little is queued that another partition would not wait for room. */
 bool hr_hand_is_queue_short(const struct hr_hand *hand, const struct hr_peer *peer);
 

@@ -227,7 +227,7 @@ bool hr_recovery_receive(struct hr_recovery *recovery, const struct hr_peer *fro
         if (is_forgotten || hr_partition_of(hand->counter.id) != head.partition) {
             err = HR_E_CORRUPT;
         } else {
-            hr_ns age_ns = hr_clamp_time(hr_clamp_time(from->stamp) - hr_clamp_time(hand->counter.saved_at));
+            hr_ns age_ns = hr_hand_age(hand, from, hand->counter.saved_at, now.steady);
             hand->left_out += hr_limiter_merge(limiter, &hand->counter, age_ns, predates_failover, now) == HR_E_FULL;
         }
     }

@@ -8,6 +8,7 @@
 #include "base/units.h"
 #include "gossip/message/outbox.h"
 #include "gossip/message/protocol_level.h"
+#include "region/place.h"
 #include "region/view/partition_map.h"
 
 /* A node counts as silent after this long without a heartbeat. */
@@ -31,7 +32,8 @@ struct hr_peer {
     hr_ns heartbeat_at, push_at; /* when it may next be sent a heartbeat, and the map */
     /* from its last heartbeat (struct hr_heartbeat) */
     uint64_t cluster_id, version;
-    hr_ns stamp;
+    uint64_t boot;
+    struct hr_heard clock; /* the best recent sample of that boot's steady clock */
     hr_node_set hears;
     bool is_leaving, is_stuck, is_mute, has_lease, has_held, is_recovering, is_discovering;
     uint8_t held[HR_PARTITION_SET_BYTES];

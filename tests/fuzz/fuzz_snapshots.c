@@ -54,7 +54,7 @@ static void apply(uint8_t how, struct hr_counter_snapshot *snapshot)
     }
     enum hr_err err = how == 0   ? hr_limiter_restore(limiter, snapshot, 0, now)
                       : how == 1 ? hr_limiter_apply(limiter, snapshot, 0, now)
-                      : how == 2 ? hr_limiter_apply_and_save(limiter, snapshot, now)
+                      : how == 2 ? hr_limiter_apply_and_save(limiter, snapshot, 0, now)
                                  : hr_limiter_merge(limiter, snapshot, 0, false, now);
     require(err == HR_OK || err == HR_E_CORRUPT || err == HR_E_NOT_FOUND || err == HR_E_FULL);
 }

@@ -608,7 +608,7 @@ static uint32_t copy_changes(struct fixture *from, struct fixture *standby)
     struct hr_counter_snapshot snapshot;
     uint32_t count = 0;
     for (; hr_limiter_next_changed(from->limiter, from->now, &snapshot); count++) {
-        assert_int_equal(hr_limiter_apply_and_save(standby->limiter, &snapshot, standby->now), HR_OK);
+        assert_int_equal(hr_limiter_apply_and_save(standby->limiter, &snapshot, 0, standby->now), HR_OK);
     }
     return count;
 }

@@ -190,6 +190,56 @@ static void copies_give_way_to_customers_and_come_back(void **state)
     region_free(sim);
 }
 
+#define BUCKETS 100
+
+/* The node that answers for a customer's bucket. Its fixture then has the decision of a peek. */
+static struct fixture *owner_of_bucket(struct sim *sim, const char *customer)
+{
+    (void)fixture_peek(&sim->nodes[0].fixture, customer, 1);
+    uint32_t owner = region_owner(sim, hr_partition_of(sim->nodes[0].fixture.decision.rows[0].counter));
+    assert_true(owner < sim->node_count);
+    return &sim->nodes[owner].fixture;
+}
+
+/* Node 2 leaves, and its link to another node is cut while partitions are on their way. */
+static void a_bucket_refills_while_its_hand_over_is_held_up(void **state)
+{
+    (void)state;
+    struct fixture_limit limit = {.name = "b", .key = "user", .rule = any_rule(HR_TOKEN_BUCKET, 1000)};
+    limit.rule.rate = 1;
+    limit.rule.period_ns = MS(100);
+    char customers[BUCKETS][16];
+    for (uint32_t round = 0; round < 4; round++) {
+        struct sim *sim = start_region(1 + round, 3);
+        for (uint32_t i = 0; i < 3; i++) {
+            fixture_load(&sim->nodes[i].fixture, &limit, 1);
+        }
+        for (uint32_t key = 0, count = 0; count < BUCKETS; key++) {
+            snprintf(customers[count], sizeof(customers[count]), "user=%u", key);
+            struct fixture *owner = owner_of_bucket(sim, customers[count]);
+            count += owner == &sim->nodes[2].fixture && fixture_take(owner, customers[count], 1000);
+        }
+        const hr_ns spent_at = sim->now;
+        const struct hr_migration_peer *peers = sim->nodes[2].ownership->handover.migration.peers;
+        region_run(sim, MS(500));
+        region_leave(sim, 2);
+        while (peers[0].give_at + peers[1].give_at == 0 && sim->nodes[2].is_up) {
+            region_run(sim, SIM_STEP_NS);
+        }
+        region_cut(sim, 2, round % 2, true);
+        region_run(sim, round < 2 ? MS(900) : SECONDS(10));
+        region_heal(sim);
+        region_run(sim, SECONDS(5));
+        assert_true(region_settle(sim, SECONDS(20)));
+        const uint64_t gained = (uint64_t)((sim->now - spent_at) / MS(100));
+        for (uint32_t i = 0; i < BUCKETS; i++) {
+            uint64_t remaining = fixture_remaining(owner_of_bucket(sim, customers[i]), customers[i], "b");
+            assert_in_range(remaining, gained - 1, gained + 1);
+        }
+        region_free(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -198,6 +248,7 @@ int main(void)
         cmocka_unit_test(copies_give_way_to_customers_and_come_back),
         cmocka_unit_test(changes_are_replicated_while_the_full_copy_waits),
         cmocka_unit_test(a_leave_right_after_a_restart_keeps_the_majority),
+        cmocka_unit_test(a_bucket_refills_while_its_hand_over_is_held_up),
     };
     choose_defect();
     return cmocka_run_group_tests(tests, NULL, NULL);
