@@ -12,11 +12,16 @@ add_subdirectory(conformance)
 # Real gateways and third-party clients at the front doors.
 headroom_scripts(interop interop)
 
-# Every commit is tested with the project's own clients and one real proxy, without its cases that wait for timeouts.
-# All other tests here are slow.
+# Every commit is tested with the project's own clients, the demo, the install guide, and one real proxy without its
+# cases that wait for timeouts. All other tests here are slow.
 get_directory_property(others TESTS)
 list(REMOVE_ITEM others interop/c_package interop/go_client interop/node_client interop/python_client)
+list(REMOVE_ITEM others interop/demo interop/install)
 headroom_label(slow ${others})
+headroom_label(long interop/image) # it compiles a release
+if(HEADROOM_SANITIZE) # such a build is not for packaging
+  set_tests_properties(interop/install PROPERTIES DISABLED ON)
+endif()
 add_test(NAME interop/caddy
          COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/test_gateways.py" "${PROJECT_BINARY_DIR}"
                  Caddy.test_limit Caddy.test_evasion Caddy.test_headers Caddy.test_odd_requests_are_refused
