@@ -305,7 +305,7 @@ static bool has_stricter_rule(const struct hr_cap_keeper *keeper)
 
 /* Publishes this node's epoch, follows the cluster's, or proposes this node's changed limits. The next epoch waits
  * until all regions have adopted the current one, unless no node has the current one's limits any more, or this node
- * has stricter ones. */
+ * has stricter ones, or is back at the adopted ones. */
 static void follow(struct hr_cap_keeper *keeper)
 {
     uint64_t hash;
@@ -319,9 +319,9 @@ static void follow(struct hr_cap_keeper *keeper)
         write_map_entry(keeper);
         return;
     }
+    bool gives_up = keeper->has_changed && (has_stricter_rule(keeper) || keeper->local_hash == keeper->adopted.hash);
     /* A node that lingered would take the others' reports about the next epoch as adoption of its own. */
-    bool is_obsolete =
-        is_agreed || (number > keeper->current.number && is_mine) || (keeper->has_changed && has_stricter_rule(keeper));
+    bool is_obsolete = is_agreed || (number > keeper->current.number && is_mine) || gives_up;
     if (!hr_caps_is_adopted(keeper->caps) && (!is_obsolete || must_finish(keeper))) {
         return;
     }

@@ -450,6 +450,33 @@ static void a_lower_cap_holds_while_an_earlier_change_waits(void **state)
     close_world(world);
 }
 
+/* AP is cut off before the mistake, or at different stages of its adoption. */
+static void a_lower_cap_is_undone_while_a_region_is_unreachable(void **state)
+{
+    static struct other_set lower;
+    (void)state;
+    for (int ms = 0; ms <= 60; ms += 20) {
+        struct world *world = open_regions(22, WEIGHTS(1, 1, 1));
+        spend_in_all(world);
+        const uint64_t before = held_in(world, US, QUOTA, 0);
+        reload(world, US, with_limit(world, QUOTA, TOTAL / 10, &lower));
+        if (ms > 0) {
+            reload_all(world, &lower.set);
+            idle(world, ms);
+        }
+        cut(world, AP, true);
+        idle(world, 8000);
+        assert_in_range(held_in(world, US, QUOTA, 0), 0, TOTAL / 10);
+        reload_all(world, &world->set);
+        idle(world, 1000);
+        assert_int_equal(held_in(world, US, QUOTA, 0), before);
+        cut(world, AP, false);
+        await_adoption(world);
+        assert_exact(world);
+        close_world(world);
+    }
+}
+
 /* The node stops at different stages of the raise. */
 static void a_node_that_was_stopped_does_not_use_a_raise_that_was_undone(void **state)
 {
@@ -875,6 +902,7 @@ int main(void)
         cmocka_unit_test(a_typo_in_one_region_is_reported_and_undone),
         cmocka_unit_test(usage_above_a_lowered_quota_does_not_hold_up_new_weights),
         cmocka_unit_test(a_lower_cap_holds_while_an_earlier_change_waits),
+        cmocka_unit_test(a_lower_cap_is_undone_while_a_region_is_unreachable),
         cmocka_unit_test(a_node_that_was_stopped_does_not_use_a_raise_that_was_undone),
         cmocka_unit_test(a_node_that_left_does_not_hold_up_a_raise),
         cmocka_unit_test(one_request_can_spend_most_of_what_is_left),
