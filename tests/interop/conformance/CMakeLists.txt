@@ -3,4 +3,3 @@ headroom_scripts(conformance interop)
 
 add_executable(conformance_adapter ../adapters/c/adapter_jansson.c)
 target_link_libraries(conformance_adapter PRIVATE headroom_options libheadroom jansson)
-headroom_label(slow conformance/calls)
