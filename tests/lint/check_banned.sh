@@ -28,7 +28,7 @@ machine='(^|[^A-Za-z0-9_.}-])/(ho''me|ro''ot|wo''rk|Us''ers)(/|$)'
 
 # find_files TEST...: the project's files that pass find's tests; not seeds of fuzzers, nor what was built.
 find_files() {
-    find . \( -name .git -o -path ./build -o -name '.*_cache' -o -name corpus \
+    find . \( -name .git -o -path ./build -o -name '.*_cache' -o -name corpus -o -name node_modules \
         -o -type d -exec test -e '{}/CMakeCache.txt' \; \) -prune \
         -o -type f \( "$@" \) -print | sed 's|^\./||' | sort
 }
