@@ -90,8 +90,11 @@ export function selectionParams(attributes: Attributes, { limits }: Selection): 
 }
 
 export function checkParams(attributes: Attributes, options: CheckOptions): Fields {
+  const selection = selectionParams(attributes, options);
   return {
-    ...selectionParams(attributes, options),
+    // V8 is slow with an object that starts as a spread and then gains keys.
+    attributes: selection.attributes,
+    limits: selection.limits,
     cost: options.cost,
     peek: options.peek,
     id: options.id,

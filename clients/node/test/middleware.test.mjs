@@ -7,6 +7,7 @@ import http from "node:http";
 import http2 from "node:http2";
 import net from "node:net";
 import { after, test } from "node:test";
+import { decodeMultiStream, encode } from "@msgpack/msgpack";
 import express5 from "express";
 import express4 from "express4";
 import fastify from "fastify";
@@ -124,6 +125,28 @@ for (const [name, express] of Object.entries({ "Express 4": express4, "Express 5
     assert.deepEqual(await statuses(port, Array(50).fill("/one"), newKey()), Array(50).fill(200));
   });
 }
+
+test("a release that hangs does not hold up its address's next request until it fails", async (t) => {
+  let releases = 0;
+  const relay = net.createServer((socket) => {
+    const upstream = net.connect(node.port, "127.0.0.1").on("error", () => socket.destroy());
+    upstream.pipe(socket).on("close", () => upstream.destroy());
+    const forward = async () => {
+      for await (const request of decodeMultiStream(socket)) {
+        if (request[2] === "release") releases++;
+        else upstream.write(encode(request));
+      }
+    };
+    forward().catch(() => socket.destroy());
+  });
+  const warnings = [];
+  const options = { nodes: `127.0.0.1:${await listen(t, relay)}`, timeoutMs: 12_000 };
+  const limit = headroom({ ...options, logger: { warn: (warning) => warnings.push(warning) } });
+  const port = await listen(t, http.createServer(express5().use(limit, ok)));
+  await get(port, "/one", newKey());
+  await until(() => releases > 0);
+  assert.deepEqual([await statuses(port, ["/"], newKey()), warnings], [[200], []]);
+});
 
 async function serveFastify(t, app) {
   t.after(() => app.close());

@@ -127,18 +127,20 @@ export class Middleware<Request> {
   async #check(message: IncomingMessage, peer: string | undefined, target: Target, more: Attributes): Promise<Checked> {
     // The request line is the application's own. Headers such as X-Forwarded-Uri would let a client forge it.
     const authority = headerValues(message, ":authority").at(0) ?? headerValues(message, "host").at(-1) ?? "";
-    const raw: Record<string, Raw> = { method: message.method ?? "", path: target.path, host: authority };
-    for (const [name, sources] of this.#sources) {
-      const value = firstValue({ url: target.url, rawHeaders: message.rawHeaders }, name, sources);
-      if (value) raw[name] = name === "path" ? pathOf(value) : value;
-    }
-    const { method, path, host, ...others } = raw;
     const attributes: Record<string, Attributes[string]> = {
       ip: this.#proxies.client(peer, headerValues(message, this.#ipHeader)),
-      method: toValue(method).toUpperCase(),
-      host: toHost(host),
+      method: toValue(message.method ?? "").toUpperCase(),
+      host: toHost(authority),
+      path: undefined,
     };
-    for (const [name, value] of Object.entries(others)) attributes[name] = toValue(value);
+    let { path } = target;
+    for (const [name, sources] of this.#sources) {
+      const value = firstValue({ url: target.url, rawHeaders: message.rawHeaders }, name, sources);
+      if (!value) continue;
+      if (name === "path") path = pathOf(value);
+      else if (name === "host") attributes.host = toHost(value);
+      else attributes[name] = name === "method" ? toValue(value).toUpperCase() : toValue(value);
+    }
     for (const [name, value] of Object.entries(more)) {
       attributes[name] = typeof value === "string" ? toValue(toRaw(value)) : value;
     }

@@ -35,7 +35,7 @@ export class Call {
     params: Fields,
     timeoutMs: number,
   ) {
-    this.params = { ...params };
+    this.params = Object.assign({}, params); // V8 is slow to add keys to a spread.
     this.isRepeatable = IDEMPOTENT.has(method) || params.id != null || params.peek === true;
     const adjusts = (method === "charge" || method === "refund") && "attributes" in params;
     if (!this.isRepeatable && (method === "check" || method === "throttle" || adjusts)) {
