@@ -384,6 +384,13 @@ bool hr_ownership_hears_all(const struct hr_ownership *ownership, hr_ns now)
     return true;
 }
 
+bool hr_ownership_is_in_contact(const struct hr_ownership *ownership, uint64_t member, hr_ns span, hr_ns now)
+{
+    uint8_t slot = hr_view_find(&ownership->view, member);
+    hr_ns at = slot == HR_PEER_NONE ? -1 : ownership->view.peers[slot].contact_at;
+    return at >= 0 && now - at <= span;
+}
+
 struct hr_heard hr_ownership_heard(const struct hr_ownership *ownership, uint64_t member)
 {
     uint8_t slot = hr_view_find(&ownership->view, member);

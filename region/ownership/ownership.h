@@ -140,6 +140,9 @@ enum hr_standing hr_ownership_standing(const struct hr_ownership *ownership, uin
  * or has left the map, owns nothing and gets no calls. O(nodes). */
 bool hr_ownership_hears_all(const struct hr_ownership *ownership, hr_ns now);
 
+/* True if this node and the member, a node of its region, have heard each other within `span`. */
+bool hr_ownership_is_in_contact(const struct hr_ownership *ownership, uint64_t member, hr_ns span, hr_ns now);
+
 /* The member's clock according to its heartbeats (place.h). */
 struct hr_heard hr_ownership_heard(const struct hr_ownership *ownership, uint64_t member);
 

@@ -3,7 +3,9 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
+#include "base/minmax.h"
 #include "node/admin/fields.h"
 #include "node/admin/metrics/metrics_cluster.h"
 #include "node/admin/status/memory_status.h"
@@ -12,7 +14,8 @@
 #include "region/global/loose/exchange.h"
 
 #define PROBLEMS_MAX 32
-#define DEAD_SHOWN_MAX 8
+#define NAMES_SHOWN_MAX 8
+#define SILENT_NS (3 * HR_NS_PER_S) /* by then, gossip suspects a node that has crashed */
 #define S_PER_DAY 86400
 #define EXPIRY_WARNING_DAYS 14 /* as in the alert HeadroomCertificateExpiring */
 
@@ -50,7 +53,7 @@ static const char *advice_for(enum hr_wait_reason reason)
         return "Start the other nodes. If they run, check that they reach each other's listen.gossip and listen.rpc, "
                "and read their logs.";
     case HR_WAIT_REFUSED:
-        return "Give this node the secret, cluster.name and cluster.tls of the others, and restart it.";
+        return "Give this node the secret, keys, CA and cluster settings of the others, and restart it.";
     case HR_WAIT_MEMBERS:
         return "Start those nodes. For each that is gone for good, run: headroom members forget NAME";
     case HR_WAIT_MAJORITY:
@@ -91,22 +94,57 @@ static void check_store(const struct hr_control *control, hr_ns now, struct prob
     }
 }
 
-static void check_members(const struct hr_members *members, struct problems *problems)
+/* The first few names in alphabetical order, as `headroom members` has them. */
+struct names {
+    uint32_t count;
+    const char *first[NAMES_SHOWN_MAX + 1];
+};
+
+static void names_add(struct names *names, const char *name)
 {
-    char names[DEAD_SHOWN_MAX * (HR_MEMBER_NAME_BYTES_MAX + 2) + 1];
-    uint32_t count = 0;
-    for (size_t i = 0, used = 0; members != NULL && i < members->count; i++) {
-        if (members->all[i].state == HR_MEMBER_DEAD && count++ < DEAD_SHOWN_MAX) {
-            used += (size_t)snprintf(names + used, sizeof(names) - used, "%s%s", used > 0 ? ", " : "",
-                                     members->all[i].name);
+    uint32_t i = hr_min(names->count, (uint32_t)NAMES_SHOWN_MAX);
+    for (names->count++; i > 0 && strverscmp(name, names->first[i - 1]) < 0; i--) {
+        names->first[i] = names->first[i - 1];
+    }
+    names->first[i] = name;
+}
+
+static void add_names(struct problems *problems, const char *kind, const char *advice, const char *state,
+                      const struct names *names)
+{
+    char text[NAMES_SHOWN_MAX * (HR_MEMBER_NAME_BYTES_MAX + 2) + 1];
+    for (size_t i = 0, used = 0; i < names->count && i < NAMES_SHOWN_MAX; i++) {
+        used += (size_t)snprintf(text + used, sizeof(text) - used, "%s%s", i > 0 ? ", " : "", names->first[i]);
+    }
+    if (names->count > 0) {
+        add(problems, kind, advice, "%" PRIu32 " %s %s: %s%s.", names->count,
+            names->count == 1 ? "node is" : "nodes are", state, text,
+            names->count > NAMES_SHOWN_MAX ? " and more" : "");
+    }
+}
+
+/* Gossip has its own port, so a member can be alive although its region cannot work with it. */
+static void check_members(const struct hr_control *control, hr_ns now, struct problems *problems)
+{
+    const struct hr_members *members = control->cluster != NULL ? control->cluster->members : NULL;
+    const struct hr_ownership *ownership = control->is_draining ? NULL : hr_core_ownership(control->cores[0]);
+    struct names dead = {0}, silent = {0};
+    for (uint32_t i = 0; members != NULL && i < members->count; i++) {
+        const struct hr_member *member = &members->all[i];
+        if (member->state == HR_MEMBER_DEAD) {
+            names_add(&dead, member->name);
+        } else if (member->state == HR_MEMBER_ALIVE && i != members->self && ownership != NULL &&
+                   strcmp(member->region, members->all[members->self].region) == 0 &&
+                   !hr_ownership_is_in_contact(ownership, member->id, SILENT_NS, now)) {
+            names_add(&silent, member->name);
         }
     }
-    if (count > 0) {
-        add(problems, "member_down",
-            "Start each, or repair the network. For one that is gone for good, run: headroom members forget NAME",
-            "%" PRIu32 " %s down or cut off: %s%s.", count, count == 1 ? "node is" : "nodes are", names,
-            count > DEAD_SHOWN_MAX ? " and more" : "");
-    }
+    add_names(problems, "member_down",
+              "Start each, or repair the network. For one that is gone for good, run: headroom members forget NAME",
+              "down or cut off", &dead);
+    add_names(problems, "member_silent",
+              "Open listen.rpc between the nodes of the region, and check the rpc addresses in: headroom members",
+              "alive, but out of reach by RPC", &silent);
 }
 
 static void check_regions(const struct hr_control *control, hr_ns now, struct problems *problems)
@@ -165,7 +203,8 @@ static void check_files(const struct hr_control *control, struct problems *probl
 static void check_memory(const struct hr_control *control, hr_ns now, struct problems *problems)
 {
     const struct hr_memory_shortage shortage = hr_memory_shortage(control, now);
-    const char *advice = "Change the node file and restart the node, or add a node: docs/operate/runbook/memory.md.";
+    const char *advice = "Start any node that is down. If none is, change the node file and restart, or add a node: "
+                         "docs/operate/runbook/memory.md.";
     if (shortage.warning[0] != '\0') {
         add(problems, "memory_short", advice, "Memory is short: %s.", shortage.warning);
     }
@@ -209,8 +248,10 @@ void hr_pack_problems(const struct hr_control *control, struct hr_now now, struc
     struct problems problems = {.count = 0};
     check_readiness(control, now.steady, &problems);
     check_store(control, now.steady, &problems);
-    check_members(control->cluster != NULL ? control->cluster->members : NULL, &problems);
-    check_regions(control, now.steady, &problems);
+    check_members(control, now.steady, &problems);
+    if (hr_core_wait_reason(control->cores[0]) != HR_WAIT_REFUSED) { /* else the other regions are not to blame */
+        check_regions(control, now.steady, &problems);
+    }
     check_files(control, &problems);
     check_agreement(control->cores[0], &problems);
     check_memory(control, now.steady, &problems);

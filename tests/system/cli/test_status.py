@@ -104,6 +104,26 @@ class Cluster(Case):
         self.kill("eu-3")
         self.until_told("eu-1", "no_majority", "It is not part of a majority of its region, .*", "Start the other")
 
+    def test_a_closed_rpc_port_and_names_in_order(self):
+        self.init(f"eu={self.hosts(1, 2, 3)}")
+        for number in (1, 2, 3):
+            advertised = f'advertise:\n  rpc: "{self.network}.{number}:'
+            self.replace(f"prod/nodes/eu-{number}/node.yaml", f"{advertised}{made_cluster.PORT}",
+                         f"{advertised}{made_cluster.PORT + 9}")
+        self.start("eu-1", "eu-3")
+        self.until_told("eu-1", "member_silent", "1 node is alive, but out of reach by RPC: eu-3.", "listen.rpc")
+        self.start("eu-2")
+        self.until_told("eu-1", "member_silent", "2 nodes are alive, but out of reach by RPC: eu-2, eu-3.", "Open")
+        self.kill("eu-2", "eu-3")
+        self.until_told("eu-1", "member_down", "2 nodes are down or cut off: eu-2, eu-3.", "Start each")
+
+    def test_a_node_with_a_wrong_secret_blames_no_other_region(self):
+        self.init(f"eu={self.hosts(1, 2)}", f"us={self.hosts(3)}")
+        self.write("prod/nodes/eu-2/secret", "another secret, long enough\n")
+        self.start("eu-1", "eu-2", "us-1")
+        status = self.until(lambda: self.status("eu-2"), lambda status: "another secret" in status.get("waiting", ""))
+        self.assertEqual([problem["kind"] for problem in status["problems"]], ["not_ready"])
+
 
 class Node(Case):
     def test_refused_files_short_memory_a_failing_store_and_a_stop(self):

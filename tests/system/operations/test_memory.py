@@ -28,6 +28,10 @@ def pool(node, name):
     return next(one for one in node.ask("status")["memory"]["pools"] if one["name"] == name)
 
 
+def problems(node):
+    return {problem["kind"]: problem["advice"] for problem in node.ask("status")["problems"]}
+
+
 class Memory(deployment.Case):
     def spend(self, node, keys, left):
         """One unit of a regional and of a strict quota for each key. The id makes a retry safe."""
@@ -64,6 +68,7 @@ class Memory(deployment.Case):
                 cluster.until(f"{node.name} warns", lambda node=node: "copies_missing" in node.read_log())
                 cluster.until("strict copies arrive", lambda node=node: pool(node, "strict_counters")["used"] >= OLD)
                 self.assertGreater(metric(node, "headroom_copies_missing"), 0)
+                self.assertIn("Start any node that is down", problems(node)["copies_missing"])
             self.spend(first, range(OLD, OLD + NEW), customers.QUOTA - 1)
         people.assert_none_denied()
         return where, people, stopped
@@ -71,6 +76,7 @@ class Memory(deployment.Case):
     def expect_all_copies(self, where, people):
         cluster.until("the copies are back", lambda: not any(missing(node) for node in where.of("eu")) and
                       sum(pool(node, "counters")["used"] for node in where.of("eu")) == 2 * (OLD + NEW + 20))
+        self.assertNotIn("copies_missing", problems(where.of("eu")[0]))
         self.spend(where.of("eu")[0], range(OLD + NEW), customers.QUOTA - 2)
         people.count()
 
