@@ -90,6 +90,9 @@ static int run_command(const struct hr_program *program, int argc, char **argv)
     }
     hr_suggestion_offer(&suggestion, HR_SPAN("help"));
     hr_suggestion_offer(&suggestion, HR_SPAN("version"));
+    if (name[0] == '-' && suggestion.text[0] == '\0' && argc > 1) {
+        return hr_cmd_usage("the command goes first, before options such as %s", name);
+    }
     return hr_cmd_usage("unknown %s %s%s", name[0] == '-' ? "option" : "command", name, suggestion.text);
 }
 

@@ -169,7 +169,7 @@ static void print_rows(FILE *out, const struct hr_response_decision *decision, b
 {
     const struct widths widths = measure(decision);
     if (decision->row_count == 0) {
-        (void)fputs(has_reason(decision, HR_REASON_RULE) ? "" : "  no limit touches this request\n", out);
+        (void)fputs(has_reason(decision, HR_REASON_RULE) ? "" : "  no limit applies to this request\n", out);
         return;
     }
     (void)fprintf(out, "  %-*s          %*s  %*s  %*s  %*s\n", widths.name, "limit", widths.remaining, "remaining",

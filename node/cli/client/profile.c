@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "node/text/file_bytes.h"
@@ -55,6 +56,12 @@ void hr_profile_read(struct hr_profile *profile, const char *folder, bool has_no
         folder = HR_PROFILE_DEFAULT;
     }
     (void)snprintf(path, sizeof(path), "%s/nodes", folder);
+    struct stat file;
+    if (stat(path, &file) == 0 ? S_ISDIR(file.st_mode) : errno == ENOENT || errno == ENOTDIR) {
+        (void)hr_problem_set(&profile->nodes_problem, folder,
+                             "a profile is a folder with the file nodes, such as prod/clients/eu/admin");
+        return;
+    }
     read_words(path, profile->nodes, &profile->nodes_problem);
     (void)snprintf(path, sizeof(path), "%s/token", folder);
     if (!is_missing(path)) {

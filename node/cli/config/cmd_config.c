@@ -1,6 +1,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <libgen.h>
+#include <limits.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -34,7 +35,7 @@ static const struct hr_help help = {
               "hot, or what prevents that. A tip says where shard_by would save a two-phase commit.\n"
               "With a node file, the limits are also held against those that the node last accepted, if its\n"
               "data folder is here. For a limits file alone, `headroom limits diff` asks a running node.\n"
-              "FILE may also be a folder or file of envoyproxy/ratelimit, as envoy.config names it.\n",
+              "FILE may also be a folder with a node.yaml, or a folder or file of envoyproxy/ratelimit.\n",
     .after = "Exit status: 0 valid, 2 invalid or unreadable.\n",
     .subcommands = "check",
 };
@@ -344,6 +345,11 @@ static int check_node(const char *path, bool is_json)
 /* The file is read once more by the reader of its kind, which is short work beside a person's reading of the answer. */
 static int check(const char *path, bool is_json)
 {
+    char inside[PATH_MAX];
+    (void)snprintf(inside, sizeof(inside), "%s%snode.yaml", path, path[strlen(path) - 1] == '/' ? "" : "/");
+    if (access(inside, F_OK) == 0 && !is_envoy_config(inside)) {
+        return check_node(inside, is_json);
+    }
     if (is_envoy_config(path)) {
         return check_envoy(path, is_json);
     }

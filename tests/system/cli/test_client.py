@@ -182,7 +182,7 @@ class Check(Client):
     def test_a_nodes_text_cannot_move_the_cursor(self):
         self.node({"check": {**ALLOWED, "node": "a\033[2J\u009b\n", "limits": []}})
         self.assertEqual(self.prints("check", "a=1"),
-                         "allowed\n  no limit touches this request\nanswered by a?[2J?? in eu\n")
+                         "allowed\n  no limit applies to this request\nanswered by a?[2J?? in eu\n")
         self.assertIn('"node":"a\\u001b[2J\\u009b\\n"', self.prints("check", "a=1", "--json"))
 
     def test_wrong_usage(self):

@@ -75,6 +75,11 @@ class Guides(cli.Case):
         self.addCleanup(node.terminate)
         return re.search(r"rpc (\S+),", node.stdout.readline())[1]
 
+    def test_explain_takes_a_cost_with_and_without_a_node(self):
+        node = self.serve("limits: [{name: a, rate: 9/s, cost: [{when: {route: x}, cost: 2}]}]")
+        for source in (["--node", node], ["--limits", "limits.yaml"]):
+            self.assertIn("  cost 7, the request's own\n", self.prints("explain", "route=y", "--cost", "7", *source))
+
     def test_the_commands_of_write_limits_work_with_the_file_before_them(self):
         printed, limits = [], ""
         for kind, text in blocks(DOCS / "guides/write-limits.md"):

@@ -27,6 +27,8 @@ class Usage(cli.Case):
             ("no command was given (see headroom --help)",),
             ("unknown command frobnicate (see headroom --help)", "frobnicate"),
             ("unknown option --limits (see headroom --help)", "--limits"),
+            ("the command goes first, before options such as --profile (see headroom --help)",
+             "--profile", "p", "status"),
             ("--limits FILE is missing (see headroom replay --help)", "replay"),
             ("unknown option --bogus (see headroom replay --help)", "replay", "--bogus"),
             ("unknown option -x (see headroom replay --help)", "replay", "-x"),

@@ -101,10 +101,10 @@ static void a_denial_for_ever_says_so(void **state)
     (void)state;
     assert_prints(&never, &plain,
                   "denied by k, do not retry: the cost exceeds the whole limit\n"
-                  "  no limit touches this request\nanswered by n in r\n");
+                  "  no limit applies to this request\nanswered by n in r\n");
     assert_prints(&never, &peek,
                   "would be denied by k, do not retry: the cost exceeds the whole limit\n"
-                  "  no limit touches this request\nanswered by n in r\n");
+                  "  no limit applies to this request\nanswered by n in r\n");
 }
 
 static void a_delay_is_told_and_controls_are_held_off(void **state)
@@ -112,7 +112,7 @@ static void a_delay_is_told_and_controls_are_held_off(void **state)
     static const struct hr_decision_look plain = {false, false};
     (void)state;
     assert_prints(&delayed, &plain,
-                  "allowed after a delay of 500ms\n  no limit touches this request\n"
+                  "allowed after a delay of 500ms\n  no limit applies to this request\n"
                   "answered by n?[2J?? in r\"\\\xc3\xa9\n");
 }
 
