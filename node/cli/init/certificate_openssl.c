@@ -61,7 +61,34 @@ static bool identity_init(struct identity *identity, const char *organization, c
     return is_made;
 }
 
-static bool add_hosts(X509 *certificate, const char *const *hosts)
+/* Takes the name, which may be NULL after an error. */
+static bool add_once(GENERAL_NAMES *names, GENERAL_NAME *name)
+{
+    for (int i = 0; name != NULL && i < sk_GENERAL_NAME_num(names); i++) {
+        if (GENERAL_NAME_cmp(sk_GENERAL_NAME_value(names, i), name) == 0) {
+            GENERAL_NAME_free(name);
+            return true;
+        }
+    }
+    return name != NULL && sk_GENERAL_NAME_push(names, name) > 0;
+}
+
+static bool add_shared_hosts(GENERAL_NAMES *names, struct hr_file_bytes sibling)
+{
+    BIO *text = BIO_new_mem_buf(sibling.at, (int)sibling.bytes);
+    X509 *certificate = text != NULL ? PEM_read_bio_X509(text, NULL, NULL, NULL) : NULL;
+    GENERAL_NAMES *its = certificate != NULL ? X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL) : NULL;
+    bool is_added = certificate != NULL;
+    for (int i = 1; is_added && i < sk_GENERAL_NAME_num(its); i++) {
+        is_added = add_once(names, GENERAL_NAME_dup(sk_GENERAL_NAME_value(its, i)));
+    }
+    GENERAL_NAMES_free(its);
+    X509_free(certificate);
+    BIO_free(text);
+    return is_added;
+}
+
+static bool add_hosts(X509 *certificate, const char *const *hosts, struct hr_file_bytes sibling)
 {
     GENERAL_NAMES *names = GENERAL_NAMES_new();
     bool is_added = names != NULL;
@@ -69,8 +96,9 @@ static bool add_hosts(X509 *certificate, const char *const *hosts)
         ASN1_OCTET_STRING *address = a2i_IPADDRESS(*hosts);
         GENERAL_NAME *name = a2i_GENERAL_NAME(NULL, NULL, NULL, address != NULL ? GEN_IPADD : GEN_DNS, *hosts, 0);
         ASN1_OCTET_STRING_free(address);
-        is_added = name != NULL && sk_GENERAL_NAME_push(names, name) > 0;
+        is_added = add_once(names, name);
     }
+    is_added = is_added && (sibling.at == NULL || add_shared_hosts(names, sibling));
     is_added = is_added && X509_add1_ext_i2d(certificate, NID_subject_alt_name, names, 0, X509V3_ADD_DEFAULT) == 1;
     GENERAL_NAMES_free(names);
     return is_added;
@@ -140,11 +168,13 @@ bool hr_certificate_new_ca(const char *cluster, struct hr_certificate *ret_ca, s
 }
 
 bool hr_certificate_new_node(const struct hr_certificate *ca, const char *node, const char *const *hosts,
-                             struct hr_certificate *ret_node, struct hr_problem *ret_problem)
+                             struct hr_file_bytes sibling, struct hr_certificate *ret_node,
+                             struct hr_problem *ret_problem)
 {
     struct identity issuer = {0}, subject = {0};
     bool has_issuer = decode(ca, &issuer);
-    bool is_made = has_issuer && identity_init(&subject, "Headroom", node) && add_hosts(subject.certificate, hosts) &&
+    bool is_made = has_issuer && identity_init(&subject, "Headroom", node) &&
+                   add_hosts(subject.certificate, hosts, sibling) &&
                    sign(subject.certificate, &issuer, node_extensions) && encode(&subject, ret_node);
     identity_deinit(&subject);
     identity_deinit(&issuer);

@@ -19,8 +19,10 @@ struct hr_certificate {
 /* These return false with ret_problem->what set. */
 HR_MUST bool hr_certificate_new_ca(const char *cluster, struct hr_certificate *ret_ca, struct hr_problem *ret_problem);
 
-/* A certificate for servers and clients. `hosts` are valid names or IP addresses, and end with NULL. */
+/* A certificate for servers and clients. `hosts` are valid names or IP addresses, and end with NULL; the first is the
+ * node's own. `sibling` is another node's certificate, or empty: the new one gets all its names but the first. */
 HR_MUST bool hr_certificate_new_node(const struct hr_certificate *ca, const char *node, const char *const *hosts,
-                                     struct hr_certificate *ret_node, struct hr_problem *ret_problem);
+                                     struct hr_file_bytes sibling, struct hr_certificate *ret_node,
+                                     struct hr_problem *ret_problem);
 
 #endif

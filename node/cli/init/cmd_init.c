@@ -19,6 +19,7 @@ static const struct hr_help help = {
     .after = "Exit status: 0 done, 2 wrong usage or a file that cannot be written; then nothing was changed.\n",
 };
 
+#define SERVICE_DATA "/var/lib/headroom"
 #define NAME_MUST "be 1 to 64 of a-z, 0-9 and -"
 
 static bool parse_name(const char *text, void *name)
@@ -77,7 +78,8 @@ static void print_before_start(const struct hr_init_plan *plan)
     const char *first = plan->nodes[0].name;
     (void)printf(
         "\nThe new limits.yaml and tokens are copies of those in %s/nodes/%s, and node.yaml has the defaults.\n"
-        "If you have changed these files on the running nodes, make the same changes here first.\n",
+        "If you have changed these files on the running nodes, make the same changes here first, and add\n"
+        "any lists, databases and keys that they name.\n",
         plan->folder, first);
     if (plan->region_count > plan->old_region_count) {
         (void)printf("\nPut this line into every other node file, on the machines and in %s/nodes, and restart those\n"
@@ -114,6 +116,11 @@ static void print_instructions(const struct hr_init_plan *plan)
             (void)printf("note: %s has fewer than three nodes, so it cannot survive the loss of one\n", region->name);
         }
     }
+    if (strcmp(plan->data, SERVICE_DATA) != 0 && strncmp(plan->data, SERVICE_DATA "/", sizeof(SERVICE_DATA)) != 0) {
+        (void)puts("note: the service may write only to " SERVICE_DATA
+                   ". Make the --data folder for the user headroom,\n"
+                   "      and allow it with ReadWritePaths= in: systemctl edit headroomd");
+    }
     if (plan->old_node_count > 0) {
         print_before_start(plan);
     }
@@ -128,18 +135,19 @@ static void print_instructions(const struct hr_init_plan *plan)
 
 int hr_cmd_init(int argc, char **argv)
 {
-    static struct hr_init_plan plan = {.cluster = "headroom", .data = "/var/lib/headroom"};
+    static struct hr_init_plan plan = {.cluster = "headroom"};
     const char *cluster = NULL, *name = NULL;
     bool is_adding = false;
     const struct hr_option options[] = {
         {"name", "NAME", "the name of a new cluster (default headroom)", .parse = parse_name, .to = &cluster,
          .must = NAME_MUST},
-        {"add", NULL, "add nodes, or a region, to the cluster in FOLDER", .flag = &is_adding},
+        {"add", NULL, "add nodes, or a region, to the cluster in FOLDER; they get its --data and --tls-name",
+         .flag = &is_adding},
         {"as", "NAME",
          "the name of the one node to add (default: REGION-NUMBER). To replace a machine or a certificate, first "
          "move the old folder out of FOLDER/nodes",
          .parse = parse_name, .to = &name, .must = NAME_MUST},
-        {"data", "PATH", "where the nodes keep their data (default /var/lib/headroom)", .text = &plan.data, .min = 1},
+        {"data", "PATH", "where the nodes keep their data (default " SERVICE_DATA ")", .text = &plan.data, .min = 1},
         {"listen", "IP", "the address to listen on (default: 0.0.0.0, :: for an IPv6 host, or a loopback host itself)",
          .parse = parse_listen, .to = &plan.listen, .must = "be an IP address without a port"},
         {"tls-name", "HOST", "one more name for the certificates, such as a load balancer's; may be repeated",
@@ -163,6 +171,7 @@ int hr_cmd_init(int argc, char **argv)
         (void)snprintf(plan.cluster, sizeof(plan.cluster), "%s", cluster);
     }
     int status = is_adding ? hr_init_plan_load(&plan) : HR_EXIT_DONE;
+    plan.data = plan.data != NULL ? plan.data : SERVICE_DATA;
     if (status == HR_EXIT_DONE) {
         status = hr_init_plan_add(&plan, (struct hr_operands){operands.at + 1, operands.count - 1}, name);
     }

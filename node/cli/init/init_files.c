@@ -48,6 +48,7 @@ struct writer {
     /* What all nodes share. */
     struct hr_certificate ca;
     struct hr_file_bytes secret, tokens, limits, role_tokens[ROLE_COUNT];
+    struct hr_file_bytes sibling; /* with --add, the first node's certificate */
 };
 
 /* Files and folders */
@@ -179,6 +180,7 @@ static void read_shared(struct writer *w)
     read_file(w, "ca.pem", &w->ca.certificate);
     read_file(w, "ca.key", &w->ca.key);
     go_to(w, "nodes", first->name);
+    read_file(w, "node.pem", &w->sibling);
     read_file(w, "secret", &w->secret);
     read_file(w, "tokens", &w->tokens);
     read_file(w, "limits.yaml", &w->limits);
@@ -259,11 +261,13 @@ static void write_region(struct writer *w, const struct hr_region_config *region
 static void write_certificate(struct writer *w, const struct hr_init_node *node)
 {
     struct hr_certificate made = {0};
-    const char *hosts[HR_INIT_TLS_NAMES_MAX + 5] = {node->rpc.host, "localhost", "127.0.0.1", "::1"};
+    /* A gateway verifies all nodes by one name, and the recipes use the last of these. */
+    const char *hosts[HR_INIT_TLS_NAMES_MAX + 6] = {node->rpc.host, "localhost", "127.0.0.1", "::1",
+                                                    "headroom.internal"};
     for (uint32_t i = 0; i < w->plan->tls_name_count; i++) {
-        hosts[4 + i] = w->plan->tls_names[i].host;
+        hosts[5 + i] = w->plan->tls_names[i].host;
     }
-    if (!w->has_failed && !hr_certificate_new_node(&w->ca, node->name, hosts, &made, &w->problem)) {
+    if (!w->has_failed && !hr_certificate_new_node(&w->ca, node->name, hosts, w->sibling, &made, &w->problem)) {
         w->has_failed = true;
         hr_problem_where(&w->problem, "%s/ca", w->plan->folder);
     }
@@ -310,8 +314,8 @@ static void writer_deinit(struct writer *w)
         }
         free(path);
     }
-    char *const texts[] = {w->ca.certificate.at, w->ca.key.at,         w->secret.at,         w->tokens.at,
-                           w->limits.at,         w->role_tokens[0].at, w->role_tokens[1].at, w->role_tokens[2].at};
+    char *const texts[] = {w->ca.certificate.at, w->ca.key.at,         w->secret.at,         w->tokens.at, w->limits.at,
+                           w->role_tokens[0].at, w->role_tokens[1].at, w->role_tokens[2].at, w->sibling.at};
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
         free(texts[i]);
     }

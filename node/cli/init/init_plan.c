@@ -1,6 +1,7 @@
 #include "node/cli/init/init_plan.h"
 
 #include <arpa/inet.h>
+#include <ctype.h>
 #include <dirent.h>
 #include <limits.h>
 #include <stdlib.h>
@@ -32,7 +33,12 @@ bool hr_init_host_parse(struct hr_span text, struct hr_address *ret_address)
     } else if (host[strlen(host) - 1] == '.') {
         host[strlen(host) - 1] = '\0';
     }
-    return ret_address->port > 0 && ret_address->port <= UINT16_MAX - HR_INIT_REDIS;
+    for (char *at = host; *at != '\0'; at++) {
+        *at = (char)tolower((unsigned char)*at);
+    }
+    bool is_range =
+        host[strspn(host, "0123456789.-")] == '\0' && strchr(host, '.') != NULL && strchr(host, '-') != NULL;
+    return !is_range && ret_address->port > 0 && ret_address->port <= UINT16_MAX - HR_INIT_REDIS;
 }
 
 /* plan->region_count if there is no such region. */
@@ -66,6 +72,19 @@ static bool has_regions_of(const struct hr_init_plan *plan, const struct hr_node
     return is_same;
 }
 
+/* New nodes get the options that the first was written with, unless others are given. */
+static void take_options(struct hr_init_plan *plan, const struct hr_node_config *first, const char *path)
+{
+    size_t folder_bytes = (size_t)(strrchr(path, '/') + 1 - path); /* the loader puts it before a relative path */
+    (void)snprintf(plan->old_data, sizeof(plan->old_data), "%s",
+                   first->data + (strncmp(first->data, path, folder_bytes) == 0 ? folder_bytes : 0));
+    plan->data = plan->data != NULL ? plan->data : plan->old_data;
+    if (plan->listen.host[0] == '\0' && strcmp(first->listen.rpc.host, "::") == 0 &&
+        strchr(first->advertise.rpc.host, ':') == NULL) {
+        plan->listen = first->listen.rpc;
+    }
+}
+
 static int load_node(struct hr_init_plan *plan, const char *folder_name)
 {
     static struct hr_node_config config;
@@ -79,6 +98,7 @@ static int load_node(struct hr_init_plan *plan, const char *folder_name)
         memcpy(plan->cluster, config.cluster, sizeof(plan->cluster));
         memcpy(plan->regions, config.regions, sizeof(plan->regions));
         plan->region_count = plan->old_region_count = config.region_count;
+        take_options(plan, &config, path);
     } else if (!has_regions_of(plan, &config)) {
         hr_problem_what(&problem, "%s and %s differ in \"regions\"; give all node files the line that the cluster runs",
                         plan->nodes[0].name, config.name);
@@ -94,9 +114,10 @@ static int load_node(struct hr_init_plan *plan, const char *folder_name)
     return HR_EXIT_DONE;
 }
 
-static int is_visible(const struct dirent *entry)
+/* A file, such as an archive of a node's folder, is no node. */
+static int may_be_node(const struct dirent *entry)
 {
-    return entry->d_name[0] != '.';
+    return entry->d_name[0] != '.' && entry->d_type != DT_REG;
 }
 
 int hr_init_plan_load(struct hr_init_plan *plan)
@@ -104,7 +125,7 @@ int hr_init_plan_load(struct hr_init_plan *plan)
     char path[PATH_MAX];
     struct dirent **entries = NULL;
     (void)snprintf(path, sizeof(path), "%s/nodes", plan->folder);
-    int count = scandir(path, &entries, is_visible, versionsort), status = HR_EXIT_DONE;
+    int count = scandir(path, &entries, may_be_node, versionsort), status = HR_EXIT_DONE;
     if (count < 0) {
         return hr_cmd_fail_errno("--add needs the folder that init wrote", path);
     }
@@ -154,6 +175,11 @@ static unsigned next_number(const struct hr_init_plan *plan, const char *region)
     return (unsigned)highest + 1;
 }
 
+static const char *without_localhost(const char *host)
+{
+    return strcmp(host, "localhost") == 0 ? "127.0.0.1" : host;
+}
+
 static int check_against(const struct hr_init_plan *plan, const struct hr_init_node *node,
                          const struct hr_init_node *other)
 {
@@ -162,7 +188,12 @@ static int check_against(const struct hr_init_plan *plan, const struct hr_init_n
         return hr_cmd_usage("there is a node %s already; to replace it, move its folder out of %s/nodes first",
                             node->name, plan->folder);
     }
-    if (strcasecmp(host, other->rpc.host) == 0 && abs(node->rpc.port - other->rpc.port) <= HR_INIT_API) {
+    bool is_same_host = strcasecmp(without_localhost(host), without_localhost(other->rpc.host)) == 0;
+    if (!is_same_host && other >= plan->nodes + plan->old_node_count && plan->listen.host[0] != '\0' &&
+        !hr_address_is_wildcard(&plan->listen)) {
+        return hr_cmd_usage("%s and %s cannot both listen on %s", other->rpc.host, host, plan->listen.host);
+    }
+    if (is_same_host && abs(node->rpc.port - other->rpc.port) <= HR_INIT_API) {
         return hr_cmd_usage(
             "%s has the node %s already; a second one there needs HOST:PORT, with four ports of its own", host,
             other->name);
@@ -251,7 +282,7 @@ static struct hr_address listen_address(const struct hr_init_plan *plan, const s
     const char *host = node->rpc.host;
     if (address.host[0] == '\0') {
         if (hr_address_is_loopback(&node->rpc)) {
-            host = strcmp(host, "localhost") == 0 ? "127.0.0.1" : host;
+            host = without_localhost(host);
         } else {
             host = strchr(host, ':') != NULL ? "::" : "0.0.0.0";
         }

@@ -25,6 +25,7 @@ struct hr_init_node {
 /* The regions and nodes that the folder has already come first. */
 struct hr_init_plan {
     const char *folder, *data;
+    char old_data[HR_CONFIG_PATH_BYTES_MAX + 1];
     char cluster[HR_CONFIG_NAME_BYTES_MAX + 1];
     struct hr_address listen; /* without a host: it follows from each node's own */
     uint32_t tls_name_count, region_count, old_region_count, node_count, old_node_count;
@@ -36,7 +37,7 @@ struct hr_init_plan {
 /* Reads HOST or HOST:PORT; an IPv6 address needs brackets only before a port. */
 HR_MUST bool hr_init_host_parse(struct hr_span text, struct hr_address *ret_address);
 
-/* Takes the cluster's name, regions and nodes from the node files in plan->folder. */
+/* Takes the cluster's name, regions, nodes and unset options from the node files in plan->folder. */
 HR_MUST int hr_init_plan_load(struct hr_init_plan *plan);
 
 /* Adds the nodes of REGION=HOST,... operands. `name` is the name of the only one, or NULL to number them. */

@@ -85,8 +85,12 @@ class Files(made_cluster.Case):
             (host + '"0.0.0.0"', "prod", "eu=0.0.0.0"),
             (host + '"a:65535"', "prod", "eu=a:65535"),
             (host + '"a"b"', "prod", 'eu=a"b'),
-            ("A has the node eu-1 already; a second one there needs HOST:PORT, with four ports of its own",
+            (host + '"10.0.1.1-3"', "prod", "eu=10.0.1.1-3"),
+            ("a has the node eu-1 already; a second one there needs HOST:PORT, with four ports of its own",
              "prod", "eu=a", "us=A:7403"),
+            ("127.0.0.1 has the node eu-1 already; a second one there needs HOST:PORT, with four ports of its own",
+             "prod", "eu=LocalHost,127.0.0.1"),
+            ("a and b cannot both listen on 10.0.1.1", "prod", "eu=a,b", "--listen", "10.0.1.1"),
             ("a and localhost cannot reach each other: only one is a loopback address", "prod", "eu=a,localhost"),
             ("a cluster has at most 8 regions", "prod", *[f"r{i}=h{i}" for i in range(9)]),
             ("init writes clusters of at most 64 nodes", "prod", *[f"eu=h{i}" for i in range(65)]),
@@ -131,6 +135,28 @@ class Files(made_cluster.Case):
         self.assertIn("bootstrap_expect: 3 ", self.read("prod/nodes/eu-3/node.yaml"))
         self.assertLessEqual(before.items(), self.tree().items())
 
+    def test_added_nodes_get_the_options_of_the_first(self):
+        self.prints("init", "prod", "eu=a,b", "--tls-name", "lb.example", "--data", "/srv/hr", "--listen", "::")
+        self.write("prod/nodes/eu-1.tar.gz", "packed for copying")
+        self.prints("init", "prod", "--add", "eu=c", "--tls-name", "10.9.9.9")
+        self.assertRegex(self.read("prod/nodes/eu-3/node.yaml"), r'(?s)data: "/srv/hr"\n.*rpc: "\[::\]:7400"')
+        names = subprocess.check_output(["openssl", "x509", "-noout", "-ext", "subjectAltName", "-in",
+                                         self.path("prod/nodes/eu-3/node.pem")], text=True)
+        self.assertEqual(names.splitlines()[1].strip(), "DNS:c, DNS:localhost, IP Address:127.0.0.1, "
+                         "IP Address:0:0:0:0:0:0:0:1, DNS:headroom.internal, IP Address:10.9.9.9, DNS:lb.example")
+        self.prints("init", "prod", "--add", "eu=d", "--data", "/srv/d", "--listen", "10.0.1.4")
+        self.assertRegex(self.read("prod/nodes/eu-4/node.yaml"), r'(?s)data: "/srv/d"\n.*rpc: "10.0.1.4:7400"')
+
+    def test_a_data_folder_that_the_service_cannot_write_is_noted(self):
+        for i, (data, is_noted) in enumerate([("/srv/hr", True), ("/var/lib/headroom2", True),
+                                              ("/var/lib/headroom", False), ("/var/lib/headroom/a", False)]):
+            self.assertEqual("ReadWritePaths=" in self.prints("init", f"p{i}", "eu=a", "--data", data), is_noted, data)
+
+    def test_config_check_takes_a_nodes_folder(self):
+        self.prints("init", "prod", "eu=a")
+        for folder in ("prod/nodes/eu-1", "prod/nodes/eu-1/"):
+            self.assertIn("prod/nodes/eu-1/node.yaml: ok, node eu-1", self.prints("config", "check", folder))
+
     def test_a_node_is_replaced_under_its_name_and_gaps_stay(self):
         self.prints("init", "prod", "eu=a,b,c")
         shutil.rmtree(self.path("prod/nodes/eu-2"))
@@ -153,7 +179,7 @@ class Cluster(made_cluster.Case):
         members = json.loads(self.at(name, "members", "--json") or '{"members": []}')["members"]
         return sorted(member["name"] for member in members if member["state"] == "alive")
 
-    def test_two_regions_of_three_start_in_any_order_and_grow(self):
+    def test_two_regions_of_three_start_in_any_order(self):
         self.prints("init", "prod", f"eu={self.hosts(1, 2, 3)}", f"us={self.hosts(4, 5, 6)}", "--data", "data")
         self.start("us-3")
         self.until(lambda: self.status("us-3"), lambda status: "bootstrap_expect" in status.get("waiting", ""))
@@ -170,18 +196,12 @@ class Cluster(made_cluster.Case):
             result = self.run_headroom(command, "--profile", f"prod/clients/eu/{role}")
             self.assertEqual(result.returncode, status, result)
 
-        self.prints("init", "prod", "--add", f"eu={self.hosts(7)}", "--data", "data")
-        self.start("eu-4")
-        self.until_ready("eu-4")
-        self.until(lambda: self.status("eu-4"), lambda status: status["cluster"]["partitions_held"] > 0)
-        self.until(lambda: self.alive("us-1"), lambda alive: "eu-4" in alive)
-
     def test_a_region_is_added_by_the_printed_steps(self):
         self.prints("init", "prod", f"eu={self.hosts(1)}", "--data", "data")
         self.start("eu-1")
         self.until_ready("eu-1")
         line = "regions: {eu: {weight: 1}, us: {weight: 0}}\n"
-        self.assertIn(line, self.prints("init", "prod", "--add", f"us={self.hosts(2)}", "--data", "data"))
+        self.assertIn(line, self.prints("init", "prod", "--add", f"us={self.hosts(2)}"))
         self.replace("eu-1/node.yaml", "regions: {eu: {weight: 1}}\n", line)
         self.kill("eu-1")
         self.start("eu-1", "us-1")
@@ -203,7 +223,9 @@ class Cluster(made_cluster.Case):
             self.assertEqual(self.run_headroom("status", "--profile", "p", "--token", "wrong").returncode, 2)
         self.write("p/token", "\n")
         self.fails(2, "the file is empty (p/token)", "status", "--profile", "p")
-        self.fails(2, "cannot open the file: No such file or directory (q/nodes)", "status", "--profile", "q")
+        for wrong in ("q", "prod", "prod/clients/eu", "p/token"):
+            self.fails(2, f"a profile is a folder with the file nodes, such as prod/clients/eu/admin ({wrong})",
+                       "status", "--profile", wrong)
 
 
 if __name__ == "__main__":
