@@ -8,5 +8,9 @@ rule_files: [alerts.yaml]
 
 scrape_configs:
   - job_name: headroom
+    # For nodes from `headroom init`, copy the profile `read` to /etc/prometheus/headroom, and add:
+    # scheme: https
+    # tls_config: {ca_file: /etc/prometheus/headroom/ca.pem}
+    # authorization: {credentials_file: /etc/prometheus/headroom/token}
     static_configs:
       - targets: ["127.0.0.1:7402"]
