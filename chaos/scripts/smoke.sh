@@ -194,6 +194,10 @@ sim --seed 98575958604971 --regions 2 --nodes 3 --lasts 90s --rps 200 --keys 500
 printf '%s\n' "10000 22708 lose-region eu" "40240 7516 reload-rename us" >"$folder/schedule"
 sim --seed 98575958605319 --regions 2 --nodes 3 --lasts 120s --rps 50 --keys 30 --flush 100ms --workers 3 --route 100 \
     --quotas --schedule "$folder/schedule"
+# A lone node restarts twice after a quota with keep_previous has closed a period.
+printf '%s\n' "48861 496 stop us" "56495 42132 stop us-1" >"$folder/schedule"
+sim --seed 144701276741780 --regions 4 --nodes 1 --lasts 120s --rps 30 --keys 1000 --flush 10ms --workers 1 --route 0 \
+    --policy --schedule "$folder/schedule"
 # Run-time overrides are set and deleted under faults.
 sim --seed "$first" --regions 2 --nodes 3 --workers 2 --rps 30 --lasts 90s --limits chaos/defects/overrides.yaml
 # A returning owner's counters are resent all through a one-way cut, and must not count as fresh when it ends.

@@ -145,15 +145,20 @@ bool hr_cell_can_drop(const struct hr_limiter *limiter, const struct hr_cell *ce
     return (cell->flags & HR_CELL_STORED) == 0 || limiter->changes.forgotten.count < HR_FORGOTTEN_MAX;
 }
 
+void hr_cell_forget_record(struct hr_limiter *limiter, const struct hr_cell *cell)
+{
+    if ((cell->flags & HR_CELL_STORED) != 0 && limiter->sizes.saves && !limiter->changes.is_loading) {
+        hr_forgotten_add(&limiter->changes.forgotten, cell->id);
+    }
+}
+
 static void free_record(struct hr_limiter *limiter, const struct hr_cell *cell)
 {
     hr_assert(hr_cell_can_drop(limiter, cell));
     if (cell->reserve != 0) {
         hr_reserve_free(&limiter->reserves, cell->reserve);
     }
-    if ((cell->flags & HR_CELL_STORED) != 0 && limiter->sizes.saves) {
-        hr_forgotten_add(&limiter->changes.forgotten, cell->id);
-    }
+    hr_cell_forget_record(limiter, cell);
 }
 
 void hr_cell_drop(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_context *context)

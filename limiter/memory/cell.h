@@ -115,6 +115,10 @@ void hr_cell_clear(struct hr_limiter *limiter, struct hr_cell *cell, const struc
 /* Takes a cell out of the table, but leaves its reserve and its stored record. Invalidates pointers to cells. */
 void hr_cell_erase(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_context *context);
 
+/* Has the cell's record deleted, unless the store is being loaded: the deletion would be written behind a later record
+ * that brings the counter back. */
+void hr_cell_forget_record(struct hr_limiter *limiter, const struct hr_cell *cell);
+
 /* hr_cell_drop also frees the reserve and has the record deleted. It needs hr_cell_can_drop, which is false while a
  * raise is pending or the ring of forgotten counters is full. */
 bool hr_cell_can_drop(const struct hr_limiter *limiter, const struct hr_cell *cell);

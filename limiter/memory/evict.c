@@ -118,12 +118,10 @@ static void sample_pool(struct hr_limiter *limiter, struct sample *sample)
 }
 
 /* Eviction never waits for the store. A record that is not deleted stays valid, and is dropped when the store's log is
- * folded. No record is deleted while the store is being loaded: a later record may bring the counter back. */
+ * folded. */
 static void drop(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_context *context)
 {
-    if ((cell->flags & HR_CELL_STORED) != 0 && limiter->sizes.saves && !limiter->changes.is_loading) {
-        hr_forgotten_add(&limiter->changes.forgotten, cell->id);
-    }
+    hr_cell_forget_record(limiter, cell);
     hr_cell_erase(limiter, cell, context);
 }
 

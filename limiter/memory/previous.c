@@ -36,9 +36,7 @@ static void move_totals(struct hr_limiter *limiter, struct hr_id128 from, int64_
 /* A reserve that is being raised cannot be freed, and stays with the cell. */
 static void rename_cell(struct hr_limiter *limiter, struct hr_cell *cell)
 {
-    if ((cell->flags & HR_CELL_STORED) != 0 && limiter->sizes.saves) {
-        hr_forgotten_add(&limiter->changes.forgotten, cell->id);
-    }
+    hr_cell_forget_record(limiter, cell);
     cell->id = hr_previous_id(cell->id);
     if (cell->reserve != 0 && hr_reserve_is_raising(&limiter->reserves, cell->reserve)) {
         limiter->reserves.reserves[cell->reserve].counter = cell->id;

@@ -118,9 +118,11 @@ void hr_limiter_restore_forgotten(struct hr_limiter *limiter, struct hr_id128 co
 {
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_cell *cell = hr_limiter_find_forgotten(limiter, counter);
+    limiter->changes.is_loading = true;
     if (cell != NULL && !hr_previous_rescue(limiter, cell)) {
         hr_cell_erase(limiter, cell, &context);
     }
+    limiter->changes.is_loading = false;
 }
 
 /* Claims the log blocks that the snapshot needs in addition to those that the counter holds. */

@@ -86,17 +86,22 @@ static struct hr_counter counter_of_ann(void)
 }
 
 /* As the shard writes them: deletions, then raises, then changes. */
-static void flush(void)
+static void flush_of(struct fixture *from)
 {
-    while (hr_limiter_next_forgotten(node.limiter, &records.at[records.count].snapshot.id)) {
+    while (hr_limiter_next_forgotten(from->limiter, &records.at[records.count].snapshot.id)) {
         records.at[records.count++].is_forgotten = true;
     }
-    while (hr_limiter_next_raise(node.limiter, node.now, &records.at[records.count].snapshot) ||
-           hr_limiter_next_changed(node.limiter, node.now, &records.at[records.count].snapshot)) {
+    while (hr_limiter_next_raise(from->limiter, from->now, &records.at[records.count].snapshot) ||
+           hr_limiter_next_changed(from->limiter, from->now, &records.at[records.count].snapshot)) {
         records.at[records.count++].is_forgotten = false;
     }
-    hr_limiter_finish_raises(node.limiter, true, node.now.steady);
+    hr_limiter_finish_raises(from->limiter, true, from->now.steady);
     assert_true(records.count < COUNT(records.at) / 2);
+}
+
+static void flush(void)
+{
+    flush_of(&node);
 }
 
 /* Starts `other` anew from the first records: as its store, or as the owner's standby that then takes over. */
@@ -115,7 +120,9 @@ static void replay(uint32_t count, bool is_standby)
                 (is_standby ? hr_limiter_apply : hr_limiter_restore)(other.limiter, snapshot, 0, other.now), HR_OK);
         }
     }
-    hr_limiter_range_take_over(other.limiter, everything, other.now.steady);
+    if (is_standby) {
+        hr_limiter_range_take_over(other.limiter, everything, other.now.steady);
+    }
 }
 
 static struct hr_counter_snapshot export_first(enum hr_range_purpose purpose)
@@ -193,6 +200,22 @@ static void a_crash_at_any_record_keeps_the_last_period(void **state)
             assert_int_equal(try_reading(&other, ANN), HR_OK);
             assert_int_equal(other.decision.rows[0].previous, 700 - day + (day > 0 ? 5 : 0));
         }
+    }
+}
+
+/* Each start reads the closing again. It must not write the deletion again, behind the new period's record. */
+static void restarts_of_an_idle_key_keep_both_periods(void **state)
+{
+    (void)state;
+    assert_true(fixture_take(&node, ANN, 700));
+    flush();
+    pass(DAYS(1));
+    assert_true(fixture_take(&node, ANN, 5));
+    flush();
+    for (int start = 0; start < 3; start++) {
+        replay(records.count, false);
+        assert_usage(&other, ANN, 5, 700);
+        flush_of(&other);
     }
 }
 
@@ -405,6 +428,7 @@ int main(void)
         TEST(an_idle_key_has_its_last_period_for_one_period),
         TEST(full_memory_loses_no_period),
         TEST(a_crash_at_any_record_keeps_the_last_period),
+        TEST(restarts_of_an_idle_key_keep_both_periods),
         TEST(an_unclosed_period_is_handed_over_merged_and_restored),
         TEST(a_refund_or_an_abort_after_midnight_corrects_the_last_period),
         TEST(a_late_charge_is_booked_once_in_its_period),
