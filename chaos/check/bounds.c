@@ -533,6 +533,7 @@ void hr_bounds_lose_region(struct hr_bounds *bounds, uint32_t region)
 {
     for (uint32_t i = 0; i < bounds->config.universe->counter_count; i++) {
         forget_all(bounds, &bounds->regions[region], i);
+        bounds->regions[region].bounds[i].outage.degraded = 0; /* or end_outage would charge it to the new count */
     }
 }
 

@@ -190,6 +190,8 @@ printf '%s\n' "7059 12937 disk-full us" "15042 61550 disk-full eu-3" "22986 4183
     "48833 31167 stop eu" "58322 21390 stop us-3" >"$folder/schedule"
 sim --seed 98575958604971 --regions 2 --nodes 3 --lasts 90s --rps 200 --keys 5000 --flush 100ms --workers 1 \
     --route 100 --loose --workload customers --schedule "$folder/schedule"
+# A quota is deleted and restored during an outage, and its new count lacks what the fallback admitted before.
+sim --seed 144701276741710 --regions 3 --nodes 2 --workers 2 --lasts 90s --operator
 # A strict quota is missing from the limits while the last region restarts as a lone one.
 printf '%s\n' "10000 22708 lose-region eu" "40240 7516 reload-rename us" >"$folder/schedule"
 sim --seed 98575958605319 --regions 2 --nodes 3 --lasts 120s --rps 50 --keys 30 --flush 100ms --workers 3 --route 100 \
