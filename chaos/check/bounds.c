@@ -106,6 +106,8 @@ struct region {
 struct alone {
     struct hr_model model;
     hr_ns span; /* as in struct bound */
+    /* By how much requests have exceeded a worker's part of the limit, since the model was untouched. */
+    uint64_t excess_sum, excess_max;
 };
 
 struct hr_bounds {
@@ -958,6 +960,16 @@ static enum hr_err admitted(struct hr_bounds *bounds, const struct hr_bounds_que
     return err != HR_OK ? err : charge_low(bounds, query, touch, lease);
 }
 
+/* Each worker's allowance admits one request that costs more than the worker's part of the limit. Notes this request,
+ * and returns the most that such requests can have added to the node's part. */
+static uint64_t note_excess(struct alone *alone, uint64_t cost, uint64_t capacity, uint32_t workers)
+{
+    uint64_t excess = minus(cost, capacity / workers);
+    alone->excess_sum += excess;
+    alone->excess_max = hr_max(alone->excess_max, excess);
+    return hr_min(alone->excess_sum, workers * alone->excess_max);
+}
+
 /* By a node alone, in part at least. */
 static enum hr_err admitted_alone(struct hr_bounds *bounds, const struct hr_bounds_query *query,
                                   const struct hr_sim_touch *touch)
@@ -976,14 +988,18 @@ static enum hr_err admitted_alone(struct hr_bounds *bounds, const struct hr_boun
     low.rate *= 2;
     hr_model_advance(model, &low, now);
     alone->span = is_untouched(model, &low) || span > alone->span ? span : alone->span;
-    low.capacity = 2 * slackened(bounds, &bounds->regions[query->region], touch->limit, alone->span).capacity;
+    if (hr_model_remaining(model, &low, now) == low.capacity) {
+        alone->excess_sum = alone->excess_max = 0;
+    }
+    uint64_t excess = note_excess(alone, touch->cost, limit->rule.capacity, bounds->config.workers);
+    low.capacity = 2 * slackened(bounds, &bounds->regions[query->region], touch->limit, alone->span).capacity + excess;
     int bytes;
     const char *name = short_name(limit, &bytes);
     hr_checker_note(bounds->config.checker, HR_CHECK_DEGRADED, hr_model_fits(model, &low, touch->cost, now), query->at,
                     "%.*s, counter %u: node %u, alone, admitted a request of cost %" PRIu64 " with %" PRIu64
-                    " of twice %" PRIu64 " left",
+                    " of twice %" PRIu64 " left (and %" PRIu64 " more for large requests)",
                     bytes, name, touch->counter, query->node, touch->cost, hr_model_remaining(model, &low, now),
-                    limit->rule.capacity);
+                    limit->rule.capacity, excess);
     hr_ns at = is_bucket(&low) ? query->at : query->sent; /* as early as can be, where that says when it is over */
     return hr_model_charge(model, &low, touch->cost, steady(fast(at)), NO_LEASE);
 }

@@ -25,9 +25,10 @@
  * and that of a bucket once it has been untouched, or full, since then.
  *
  * An answer that says `degraded` was decided, in part at least, by a node that could not ask. What one node admits so
- * is held to twice the limit: once for what owners decided of it, once for the node's own part. What the whole region
- * admits during an outage is held to fallback_bound.h. After the outage a quota must show what the fallback admitted
- * exactly once, also if it was retried with its id, unless a process ended or a right moved.
+ * is held to twice the limit: once for what owners decided of it, once for the node's own part, which one request for
+ * each worker may exceed. What the whole region admits during an outage is held to fallback_bound.h. After the outage a
+ * quota must show what the fallback admitted exactly once, also if it was retried with its id, unless a process ended
+ * or a right moved.
  *
  * A `charge` counts like an admitted request that needs no room. A refund or reset lowers the low bound when it is
  * sent, and the high bound when it is answered, unless a fault or another request makes its effect uncertain.

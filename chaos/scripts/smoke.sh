@@ -202,6 +202,9 @@ sim --seed 144701276741780 --regions 4 --nodes 1 --lasts 120s --rps 30 --keys 10
     --policy --schedule "$folder/schedule"
 # Run-time overrides are set and deleted under faults.
 sim --seed "$first" --regions 2 --nodes 3 --workers 2 --rps 30 --lasts 90s --limits chaos/defects/overrides.yaml
+# Each worker of a node without a copy admits one request that costs the whole burst.
+sim --seed 144701276742057 --regions 1 --nodes 2 --workers 3 --rps 1000 --lasts 90s \
+    --limits chaos/defects/stored.yaml --faults crash,stop,pause,disk-slow,disk-fail,disk-full
 # A returning owner's counters are resent all through a one-way cut, and must not count as fresh when it ends.
 sim --workload mixed --seed 77952645189906 --regions 1 --nodes 2 --workers 2 --rps 3 --lasts 300s \
     --faults stop,disk-fail,overtake,slow,loss,cut,cut-one-way,delay,pause

@@ -46,7 +46,7 @@ static const struct hr_shape *find_shape(const struct hr_key_space *universe)
     return NULL;
 }
 
-static int set_up_with(void **state, const char *text, uint32_t regions)
+static int set_up_with(void **state, const char *text, uint32_t regions, uint32_t workers)
 {
     struct fixture *fixture = calloc(1, sizeof(*fixture));
     struct hr_problem problem = {{0}, {0}};
@@ -59,7 +59,8 @@ static int set_up_with(void **state, const char *text, uint32_t regions)
     const struct hr_checker_config checker = {fixture->universe, 3, 100 * HR_NS_PER_MS};
     fixture->checker = hr_checker_new(&checker);
     assert_non_null(fixture->checker);
-    const struct hr_bounds_config bounds = {fixture->universe, fixture->checker, regions, 3, marks_of, fixture, 1};
+    const struct hr_bounds_config bounds = {fixture->universe, fixture->checker, regions, 3,
+                                            marks_of,          fixture,          workers};
     fixture->bounds = hr_bounds_new(&bounds);
     fixture->shape = find_shape(fixture->universe);
     assert_non_null(fixture->bounds);
@@ -70,28 +71,33 @@ static int set_up_with(void **state, const char *text, uint32_t regions)
 
 static int set_up(void **state)
 {
-    return set_up_with(state, slots_text, 1);
+    return set_up_with(state, slots_text, 1, 1);
 }
 
 static int set_up_bucket(void **state)
 {
-    return set_up_with(state, bucket_text, 1);
+    return set_up_with(state, bucket_text, 1, 1);
+}
+
+static int set_up_bucket_and_four_workers(void **state)
+{
+    return set_up_with(state, bucket_text, 1, 4);
 }
 
 static int set_up_cap(void **state)
 {
-    return set_up_with(state, cap_text, 2);
+    return set_up_with(state, cap_text, 2, 1);
 }
 
 static int set_up_log(void **state)
 {
-    return set_up_with(state, log_text, 1);
+    return set_up_with(state, log_text, 1, 1);
 }
 
 static int set_up_quota(void **state)
 {
     return set_up_with(state, "limits:\n  - {name: jobs, algorithm: quota, quota: 200/month, durability: reserved}\n",
-                       1);
+                       1, 1);
 }
 
 static int tear_down(void **state)
@@ -275,6 +281,37 @@ static uint64_t violations(const struct fixture *fixture, enum hr_check check)
     return hr_checker_verdicts(fixture->checker)[check].violated;
 }
 
+/* How many degraded admissions of that cost pass at one instant. The first that fails is charged too. */
+static uint32_t count_admitted_alone(struct fixture *fixture, hr_ns at, uint64_t cost, uint32_t most)
+{
+    struct hr_sim_touch touch = fixture->shape->touches[0];
+    touch.cost = cost;
+    const struct hr_shape shape = {.cost = cost, .touch_count = 1, .touches = &touch};
+    const struct hr_bounds_query asked = {.shape = &shape, .sent = at, .at = at};
+    const struct hr_response_decision decision = told(true, 0);
+    uint64_t before = violations(fixture, HR_CHECK_DEGRADED);
+    for (uint32_t count = 0; count < most; count++) {
+        hr_bounds_ask(fixture->bounds, &asked);
+        assert_int_equal(hr_bounds_answer(fixture->bounds, &asked, &decision), HR_OK);
+        if (violations(fixture, HR_CHECK_DEGRADED) > before) {
+            return count;
+        }
+    }
+    return most;
+}
+
+/* The burst is 20, so a worker's part is 5. Without large requests a node may admit twice 21, with the rounding. */
+static void each_worker_may_admit_one_request_beyond_its_part(void **state)
+{
+    struct fixture *fixture = *state;
+    pass(fixture, S, 60 * S, 0);
+    pass(fixture, 60 * S, 300 * S, 1);
+    assert_int_equal(count_admitted_alone(fixture, 100 * S, 20, 100), 4 + 1); /* the owner may have decided one */
+    assert_int_equal(count_admitted_alone(fixture, 200 * S, 5, 100), 42 / 5);
+    assert_int_equal(count_admitted_alone(fixture, 300 * S, 20, 1), 1);
+    assert_int_equal(count_admitted_alone(fixture, 300 * S, 1, 100), 42 - 5);
+}
+
 /* Spends 180 of the 200; several faults begin at 70 s. */
 static void spend_before_an_outage(struct fixture *fixture)
 {
@@ -422,6 +459,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_bucket_that_has_been_full_owes_no_more_than_that, set_up_bucket, tear_down),
         cmocka_unit_test_setup_teardown(what_a_node_decided_alone_is_over_a_period_after_it_was_asked, set_up_log,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(each_worker_may_admit_one_request_beyond_its_part,
+                                        set_up_bucket_and_four_workers, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
