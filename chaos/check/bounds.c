@@ -535,7 +535,16 @@ void hr_bounds_lose_region(struct hr_bounds *bounds, uint32_t region)
 {
     for (uint32_t i = 0; i < bounds->config.universe->counter_count; i++) {
         forget_all(bounds, &bounds->regions[region], i);
-        bounds->regions[region].bounds[i].outage.degraded = 0; /* or end_outage would charge it to the new count */
+    }
+}
+
+/* The high model keeps its charges, and so the duplicates among them. */
+void hr_bounds_restart_counter(struct hr_bounds *bounds, uint32_t counter)
+{
+    for (uint32_t i = 0; i < bounds->config.regions; i++) {
+        struct outage_count *count = &bounds->regions[i].bounds[counter].outage;
+        *count = (struct outage_count){.duplicate = count->duplicate};
+        forget_all(bounds, &bounds->regions[i], counter);
     }
 }
 

@@ -80,9 +80,11 @@ void hr_bounds_forget_memory(struct hr_bounds *bounds, uint32_t region);
 /* The regions' shares of strict caps are not equal at this time, or are changing. */
 void hr_bounds_change_shares(struct hr_bounds *bounds, hr_ns at);
 
-/* The region's counts are gone, with what its fallback has admitted so far: limits were deleted, or the region is lost
- * for good, and the others cannot know what it spent of strict caps. */
+/* A region is gone for good, and the others cannot know what it spent of strict caps. */
 void hr_bounds_lose_region(struct hr_bounds *bounds, uint32_t region);
+
+/* The counter's limit is deleted, so no region need remember what it has admitted, even during the present outage. */
+void hr_bounds_restart_counter(struct hr_bounds *bounds, uint32_t counter);
 
 /* One request of a client, in flight or answered. */
 struct hr_bounds_query {

@@ -637,8 +637,10 @@ static void forget_deleted(struct hr_sim *sim)
     for (uint32_t i = 0; i < sim->node_count; i++) {
         has_deleted |= (sim->members[i].overruled >> HR_EDIT_DROP & 1) != 0 && !sim->members[i].is_held;
     }
-    for (uint32_t i = 0; i < sim->options->shape.regions && has_deleted; i++) {
-        hr_bounds_lose_region(sim->bounds, i);
+    for (uint32_t i = 0; i < sim->universe->counter_count && has_deleted; i++) {
+        if (hr_edit_changes(HR_EDIT_DROP, &sim->universe->limits->limits[sim->universe->counter_limits[i]])) {
+            hr_bounds_restart_counter(sim->bounds, i);
+        }
     }
     sim->loose.condition.may_lose_all |= has_deleted;
     if (has_deleted && sim->balance != NULL) {
