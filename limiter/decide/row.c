@@ -200,7 +200,7 @@ bool hr_row_warns(const struct hr_limit *limit, uint64_t capacity, uint64_t rema
 
 HR_APART static bool warns(const struct hr_touched *touched, struct hr_context *context)
 {
-    struct hr_row before = {0};
+    struct hr_row before = {.limit = touched->limit};
     hr_row_report(touched, context, &before);
     if (has_twin(touched) && !touched->terms.is_retry) {
         return false;
