@@ -601,12 +601,12 @@ static void write_requests(struct writing w, struct hr_requests requests)
 /* HR_PARAM_COUNT: no parameter has this key. */
 static enum hr_param find_param(struct hr_span text)
 {
-#define X(name, key, ...)                                         \
-    if (text.bytes == sizeof(key) - 1 && HR_SPAN_IS(text, key)) { \
-        return HR_PARAM_##name;                                   \
+#pragma GCC unroll 64 /* so that each comparison is with a constant */
+    for (enum hr_param param = 0; param < HR_PARAM_COUNT; param++) {
+        if (hr_span_equal(text, table[param].key)) {
+            return param;
+        }
     }
-    HR_PARAM_LIST(X)
-#undef X
     return HR_PARAM_COUNT;
 }
 
@@ -799,11 +799,11 @@ void hr_params_encode(const struct hr_params *params, struct hr_packer *packer)
 #define IS_NUMBER(field) _Generic(from->field, bool : true, uint16_t : true, uint64_t : true, default : false)
 #define IF_NUMBER(name, key, field, ...) | (IS_NUMBER(field) ? P(name) : 0)
 
+#define IS_OF_CHECK(name) ((P(name) & HR_CHECK_PARAMS & ~P(ATTRIBUTES)) != 0)
+
 /* Copies a check's flags and numbers between hr_params and hr_alike, and resets its other fields. */
 #define COPY_FIELD(name, key, field, type, bounds, preset, ...) \
-    if ((P(name) & HR_CHECK_PARAMS & ~P(ATTRIBUTES)) != 0) {    \
-        to->field = IS_NUMBER(field) ? from->field : (preset);  \
-    }
+    to->field = !IS_OF_CHECK(name) ? to->field : IS_NUMBER(field) ? from->field : (preset);
 
 static void learn(struct hr_alike *to, struct hr_span map, const struct hr_params *from)
 {
