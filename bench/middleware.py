@@ -2,7 +2,8 @@
 run on one processor; the node, Redis and the client on the other. They take turns in each round. It
 needs redis-server, go and npm. docs/internals/measuring.md#middleware has the method.
 
-    python3 bench/middleware.py build/release [ROUNDS [REQUESTS]]"""
+    python3 bench/middleware.py build/release [--rounds N] [--requests N]"""
+import argparse
 import contextlib
 import os
 import pathlib
@@ -111,7 +112,7 @@ def measure(framework: str, apps: list[lab.Server], rounds: int, requests: int) 
             for name in added]
 
 
-def main(build: pathlib.Path, rounds: int = 15, requests: int = 300) -> None:
+def main(build: pathlib.Path, rounds: int, requests: int) -> None:
     commands, rows = build_apps(build), []
     os.sched_setaffinity(0, {int(lab.CLIENT_CPU)})
     for framework, names in APPS.items():
@@ -128,4 +129,8 @@ def main(build: pathlib.Path, rounds: int = 15, requests: int = 300) -> None:
 
 
 if __name__ == "__main__":
-    main(pathlib.Path(sys.argv[1]).resolve(), *map(int, sys.argv[2:]))
+    parser = argparse.ArgumentParser()
+    parser.add_argument("build", type=lambda text: pathlib.Path(text).resolve())
+    parser.add_argument("--rounds", type=int, default=15)
+    parser.add_argument("--requests", type=int, default=300)
+    main(**vars(parser.parse_args()))
