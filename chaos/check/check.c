@@ -333,8 +333,7 @@ enum hr_err hr_checker_decide(struct hr_checker *checker, const struct hr_decide
     struct domain *domain = &checker->domains[decided->domain];
     for (uint32_t i = 0; i < decided->shape->touch_count; i++) {
         const struct hr_sim_touch *touch = &decided->shape->touches[i];
-        hr_model_advance(&domain->models[touch->counter], &checker->config.universe->limits->limits[touch->limit].rule,
-                         decided->now);
+        advance(domain, &domain->models[touch->counter], &limit_of(checker, touch->counter)->rule, decided->now);
     }
     if (told->allowed) {
         return check_admitted(checker, decided, told);

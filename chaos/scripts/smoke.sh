@@ -200,6 +200,10 @@ sim --seed 1 --regions 1 --nodes 2 --lasts 90s --keys 3 --limits "$folder/limits
 printf '%s\n' "10000 22708 lose-region eu" "40240 7516 reload-rename us" >"$folder/schedule"
 sim --seed 98575958605319 --regions 2 --nodes 3 --lasts 120s --rps 50 --keys 30 --flush 100ms --workers 3 --route 100 \
     --quotas --schedule "$folder/schedule"
+# The clock steps into the next period and back, so that every key of a quota goes on in that period.
+echo "817040 199 step-wall eu 3435676" >"$folder/schedule"
+sim --seed 13340185181817 --regions 1 --nodes 1 --lasts 830s --rps 100 --keys 100 --flush 10ms --workers 2 --route 100 \
+    --policy --schedule "$folder/schedule"
 # A lone node restarts twice after a quota with keep_previous has closed a period.
 printf '%s\n' "48861 496 stop us" "56495 42132 stop us-1" >"$folder/schedule"
 sim --seed 144701276741780 --regions 4 --nodes 1 --lasts 120s --rps 30 --keys 1000 --flush 10ms --workers 1 --route 0 \
