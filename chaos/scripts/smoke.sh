@@ -216,6 +216,9 @@ sim --seed 144701276742057 --regions 1 --nodes 2 --workers 3 --rps 1000 --lasts 
 # A returning owner's counters are resent all through a one-way cut, and must not count as fresh when it ends.
 sim --workload mixed --seed 77952645189906 --regions 1 --nodes 2 --workers 2 --rps 3 --lasts 300s \
     --faults stop,disk-fail,overtake,slow,loss,cut,cut-one-way,delay,pause
+# A lossy link holds up the adoption of a lease, which must still end with its ttl.
+sim --seed 13340185182244 --regions 1 --nodes 3 --workers 1 --rps 10 --lasts 300s \
+    --limits docs/examples/route-cost/limits.yaml --faults stop,step-wall,drift,slow,cut,disk-fail,clog,loss,pause
 # Late charges of a long cut must leave a sliding window when timely ones would.
 sim --seed 144903976619726 --regions 1 --nodes 3 --workers 1 --rps 30 --lasts 300s \
     --faults overtake,disk-slow,disk-full,step-wall,disk-fail,cut-one-way,twice,cut,swizzle

@@ -402,6 +402,8 @@ void hr_late_charges_receive(struct hr_late_charges *charges, uint64_t from, str
         return;
     }
     for (uint32_t i = 0; i < HR_LATE_CHARGES_ITEMS_MAX && hr_wire_get_late_charges_item(&in, &item) == HR_OK; i++) {
+        /* Units age in transit too, or a slow message would make them count beyond their period or ttl. */
+        item.age_ns = hr_clamp_time(item.age_ns + age_ns);
         receive_item(charges, from, &item, now);
     }
     hr_late_flush(charges, now.steady);
