@@ -289,8 +289,15 @@ bool hr_cap_fill_as_dormant(const struct hr_cap_keeper *keeper, const struct hr_
     }
     struct hr_cap_rules then = {.region_count = rules->region_count};
     hr_cap_rules_set_weights(&then, weights.of, weights.skips_weightless);
-    hr_cap_rule_fill_under(&then, *rule, ret_limit);
-    return !hr_cap_rules_have_same_weights(&then, rules);
+    /* The regions that are left had only their part of the total. */
+    struct hr_cap_rule part = *rule;
+    int64_t known = 0;
+    for (uint32_t k = 0; k < then.region_count; k++) {
+        known += then.weights[k];
+    }
+    part.total = (uint64_t)hr_mul_div((int64_t)rule->total, known, known + weights.of_unknown);
+    hr_cap_rule_fill_under(&then, part, ret_limit);
+    return weights.of_unknown > 0 || !hr_cap_rules_have_same_weights(&then, rules);
 }
 
 /* A node follows the weights of the newest epoch whatever its file says, so that a change that has begun also ends. The
@@ -306,7 +313,7 @@ bool hr_cap_choose_weights(struct hr_cap_keeper *keeper)
         hr_cap_rules_set_weights(&keeper->local, keeper->config.regions.weights, false);
         return true;
     }
-    if (published.are_usable && published.epoch > own->number) {
+    if (published.are_usable && published.of_unknown == 0 && published.epoch > own->number) {
         hr_cap_rules_set_weights(&keeper->local, published.of, published.skips_weightless);
         return false;
     }

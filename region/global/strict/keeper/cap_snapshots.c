@@ -254,8 +254,10 @@ struct hr_cap_weights hr_cap_weights_decode(struct hr_span bytes, const struct h
     weights.skips_weightless = hr_le_read_u8(&reader) != 0;
     while (!reader.failed && reader.used < reader.bytes) {
         uint32_t region = hr_cap_tags_find(tags, hr_le_read_u32(&reader)), weight = hr_le_read_u32(&reader);
-        reader.failed |= weight > INT32_MAX || (weight > 0 && region == tags->count);
-        if (weight > 0 && !reader.failed) {
+        reader.failed |= weight > INT32_MAX;
+        if (region == tags->count) {
+            weights.of_unknown += weight;
+        } else if (weight > 0 && !reader.failed) {
             weights.of[region] = weight;
             weights.are_usable = true;
         }

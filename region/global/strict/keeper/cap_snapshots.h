@@ -73,11 +73,12 @@ size_t hr_cap_share_encode(const struct hr_share_snapshot *share, uint8_t out[HR
 HR_MUST enum hr_err hr_cap_share_decode(struct hr_span bytes, struct hr_share_snapshot *ret_share);
 
 /* The weights of an epoch, as nodes publish them: epoch 4, skips_weightless 1; then for each region tag 4, weight 4.
- * They are not usable if they are malformed, or if a region that is not among `tags` has a weight. */
+ * They are not usable if they are malformed, or if no region among `tags` has a weight. */
 struct hr_cap_weights {
     uint32_t epoch; /* 0: there are none */
     bool skips_weightless, are_usable;
     uint32_t of[HR_REGIONS_MAX];
+    int64_t of_unknown; /* the sum for regions that are not among `tags` */
 };
 struct hr_cap_weights hr_cap_weights_decode(struct hr_span bytes, const struct hr_cap_tags *tags);
 

@@ -24,6 +24,10 @@ static void look_up_limit(struct hr_cap_keeper *keeper, uint32_t number, struct 
         limit->is_gone = !is_loaded && keeper->is_begun && hr_cap_rules_find(&keeper->current.rules, number) == NULL;
         limit->is_dormant = limit->is_gone && hr_cap_dormant_is_kept(keeper, number) && !hr_defect(DORMANT_SWEPT);
         limit->is_in_force = is_loaded && hr_cap_limit_in_force(keeper, number, &limit->rules);
+        if (!limit->is_in_force) { /* a write-off needs only the weights */
+            hr_cap_rule_fill(&keeper->current.rules, &(struct hr_cap_rule){.kind = HR_CAP_COVER_WINDOWS},
+                             &limit->rules);
+        }
         limit->is_guard = limit->is_in_force && limit->rules.is_cover && !limit->rules.cover.has_windows;
         hr_cap_note_dormant_weights(keeper, number, limit->is_dormant);
         limit->label = hr_limiter_window(keeper->config.limiters[0], number, keeper->now).label;
@@ -46,15 +50,19 @@ static bool has_expired(struct hr_cap_keeper *keeper, const struct hr_cap_entry 
     return limit->rules.cover.has_windows ? entry->window.label < limit->label - 1 : entry->window.rows == 0;
 }
 
-/* False if the count is overdrawn and there is no room to promote it yet. */
+/* False if the count is overdrawn and there is no room to promote it yet. A lost region is written off even
+ * if the limit is not in force, since nobody knows that it was lost once its name is removed. */
 static bool check_count(struct hr_cap_keeper *keeper, struct hr_cap_entry *entry, const struct swept_limit *limit)
 {
     struct hr_cover_snapshot snapshot;
-    if (entry->is_checked || !limit->is_in_force || entry->slot == HR_CAP_SLOT_BUCKET ||
-        entry->window.label < limit->label) {
+    if (entry->is_checked || entry->slot == HR_CAP_SLOT_BUCKET ||
+        (limit->is_in_force && entry->window.label < limit->label)) {
         return true;
     }
     hr_cap_count_write_off(keeper, entry, &limit->rules.cover);
+    if (!limit->is_in_force) {
+        return true;
+    }
     hr_cap_ledger_read_window(&keeper->ledger, entry, &snapshot);
     snapshot.charged = entry->window.used;
     if (!hr_caps_is_overdrawn(keeper->caps, entry->id, &limit->rules, &snapshot)) {

@@ -721,6 +721,41 @@ static void a_quota_that_missed_new_weights_is_settled_when_it_returns(void **st
     close_world(world);
 }
 
+/* EU has borrowed from AP, for some customers more than its new base share covers. AP has reported customer 0. */
+static void a_quota_that_missed_the_loss_of_a_region_is_settled_when_it_returns(void **state)
+{
+    static struct other_set without;
+    (void)state;
+    for (int keeps_name = 0; keeps_name < 2; keeps_name++) {
+        struct world *world = open_regions(39, WEIGHTS(1, 1, 1));
+        assert_int_equal(hr_limit_set_build(&without.set, world->limits, 1, without.memory, sizeof(without.memory)),
+                         HR_OK);
+        must_charge(world, AP, 0, held_in(world, AP, QUOTA, 0));
+        idle(world, 2000);
+        must_charge(world, AP, 0, held_in(world, AP, QUOTA, 0));
+        for (uint32_t customer = 1; customer < CUSTOMERS; customer++) {
+            must_charge(world, US, customer, 70);
+            must_charge(world, EU, customer, 5 * customer);
+        }
+        idle(world, 25000);
+        spent[0] += held_in(world, AP, QUOTA, 0); /* what it has borrowed counts as spent */
+        reload_all(world, &without.set);
+        await_adoption(world);
+        idle(world, 2000);
+        lose_ap(world);
+        if (!keeps_name) {
+            world->setting.weights[AP] = ABSENT;
+            restart_all(world, WEIGHTS(ABSENT, 1, 1));
+            await_adoption(world);
+        }
+        reload_all(world, &world->set);
+        await_adoption(world);
+        idle(world, 2000);
+        assert_exact(world);
+        close_world(world);
+    }
+}
+
 static void a_region_that_missed_new_weights_does_not_seem_to_have_them(void **state)
 {
     static struct other_set lower[2];
@@ -914,6 +949,7 @@ int main(void)
         cmocka_unit_test(a_region_that_lacks_a_quota_for_a_moment_keeps_its_count),
         cmocka_unit_test(a_new_quota_waits_for_the_store),
         cmocka_unit_test(a_quota_that_missed_new_weights_is_settled_when_it_returns),
+        cmocka_unit_test(a_quota_that_missed_the_loss_of_a_region_is_settled_when_it_returns),
         cmocka_unit_test(a_region_that_missed_new_weights_does_not_seem_to_have_them),
         cmocka_unit_test(a_node_that_joins_during_a_change_waits_for_it),
         cmocka_unit_test(a_gained_burst_stays_empty_on_new_nodes_and_over_another_change),
