@@ -204,6 +204,9 @@ sim --seed 98575958605319 --regions 2 --nodes 3 --lasts 120s --rps 50 --keys 30 
 echo "817040 199 step-wall eu 3435676" >"$folder/schedule"
 sim --seed 13340185181817 --regions 1 --nodes 1 --lasts 830s --rps 100 --keys 100 --flush 10ms --workers 2 --route 100 \
     --policy --schedule "$folder/schedule"
+# A strict quota is missing from the limits from before a region is declared lost until its name is removed.
+sim --seed 13340185181442 --regions 3 --nodes 2 --workers 2 --rps 30 --lasts 90s --operator --keys 30 --quotas \
+    --faults none
 # A lone node restarts twice after a quota with keep_previous has closed a period.
 printf '%s\n' "48861 496 stop us" "56495 42132 stop us-1" >"$folder/schedule"
 sim --seed 144701276741780 --regions 4 --nodes 1 --lasts 120s --rps 30 --keys 1000 --flush 10ms --workers 1 --route 0 \
