@@ -319,7 +319,8 @@ static void follow(struct hr_cap_keeper *keeper)
         write_map_entry(keeper);
         return;
     }
-    bool gives_up = keeper->has_changed && (has_stricter_rule(keeper) || keeper->local_hash == keeper->adopted.hash);
+    bool is_undone = keeper->local_hash == keeper->adopted.hash && !hr_defect(EPOCH_STUCK);
+    bool gives_up = keeper->has_changed && (has_stricter_rule(keeper) || is_undone);
     /* A node that lingered would take the others' reports about the next epoch as adoption of its own. */
     bool is_obsolete = is_agreed || (number > keeper->current.number && is_mine) || gives_up;
     if (!hr_caps_is_adopted(keeper->caps) && (!is_obsolete || must_finish(keeper))) {
