@@ -6,6 +6,7 @@
 
 #include "chaos/check/customers.h"
 #include "chaos/sim/notation.h"
+#include "chaos/sim/schedule.h"
 #include "node/config/doc/doc_yaml.h"
 
 #define MILLION 1000000
@@ -436,15 +437,31 @@ static bool add_fault(const struct reader *r, hr_doc_node map, const struct hr_f
     return true;
 }
 
+static bool refuse_incidents(const struct reader *r, hr_doc_node map)
+{
+    if (hr_doc_kind(r->doc, map) != HR_DOC_MAP) {
+        return true; /* the reader of its fields reports that */
+    }
+    for (enum hr_strike strike = HR_BASIC_KINDS; strike < HR_FAULT_KINDS; strike++) {
+        const char *name = hr_strike_forms[strike].name;
+        if (hr_doc_find(r->doc, map, hr_span_of(name)) != 0) {
+            return hr_doc_fault(r->doc, map, r->problem,
+                                "run cannot inject %s: it is only simulated, by headroom-chaos sim --schedule", name);
+        }
+    }
+    return true;
+}
+
 static bool read_fault(const struct reader *r, hr_doc_node map)
 {
     static const struct hr_doc_keys keys = {"a fault", FAULT_KEYS, fault_keys};
     hr_doc_node values[FAULT_KEYS];
     struct hr_fault_plan fault = {0};
-    return hr_doc_fields(r->doc, map, &keys, values, r->problem) && read_deed(r, map, values, &fault) &&
-           read_time(r, values[AT], "at", &fault.at) && read_time(r, values[FOR], "for", &fault.lasts) &&
-           read_time(r, values[EVERY], "every", &fault.every) && read_time(r, values[UNTIL], "until", &fault.until) &&
-           check_times(r, map, &fault) && add_fault(r, map, &fault);
+    return refuse_incidents(r, map) && hr_doc_fields(r->doc, map, &keys, values, r->problem) &&
+           read_deed(r, map, values, &fault) && read_time(r, values[AT], "at", &fault.at) &&
+           read_time(r, values[FOR], "for", &fault.lasts) && read_time(r, values[EVERY], "every", &fault.every) &&
+           read_time(r, values[UNTIL], "until", &fault.until) && check_times(r, map, &fault) &&
+           add_fault(r, map, &fault);
 }
 
 static bool read_faults(const struct reader *r, hr_doc_node list)

@@ -80,13 +80,13 @@ static void put_verdicts(const struct hr_sim_outcome *outcome, FILE *out)
 
 static enum hr_page_track track_of(enum hr_strike strike)
 {
-    if (strike <= HR_STRIKE_SLOW || strike >= HR_FAULT_KINDS) {
+    if (strike <= HR_STRIKE_SLOW || strike >= HR_STRIKE_REBOOT) {
         return HR_PAGE_PROCESS;
     }
     if (strike <= HR_STRIKE_DRIFT) {
         return HR_PAGE_CLOCK;
     }
-    return strike <= HR_STRIKE_DISK_FULL ? HR_PAGE_DISK : HR_PAGE_NETWORK;
+    return hr_strike_is_of_links(strike) ? HR_PAGE_NETWORK : HR_PAGE_DISK;
 }
 
 static struct hr_page_fault fault_at(const void *of, uint32_t index)

@@ -10,9 +10,14 @@ first=${3:-600}
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
 
+# The faults of a seed that names none. Incidents would change the runs that found something.
+basic=crash,stop,pause,slow,step-wall,drift,disk-slow,disk-fail,disk-full
+basic=$basic,cut,cut-one-way,loss,delay,twice,overtake,narrow,clog,swizzle
+faults=$basic
+
 sim() {
     status=0
-    "$chaos" sim --workload mixed --lasts 60s --rps 100 "$@" >"$folder/told" || status=$?
+    "$chaos" sim --workload mixed --lasts 60s --rps 100 ${faults:+--faults "$faults"} "$@" >"$folder/told" || status=$?
     cat "$folder/told"
     sed -n 's/^faults //p' "$folder/told" >>"$folder/struck"
     [ "$status" -eq 0 ]
@@ -226,6 +231,13 @@ sim --seed 13340185182244 --regions 1 --nodes 3 --workers 1 --rps 10 --lasts 300
 sim --seed 144903976619726 --regions 1 --nodes 3 --workers 1 --rps 30 --lasts 300s \
     --faults overtake,disk-slow,disk-full,step-wall,disk-fail,cut-one-way,twice,cut,swizzle
 
+# Each kind of incident, on its own.
+for kind in dead-flow dead-flow-rpc congest disk-hang reboot power-loss lose-majority wipe-majority limits-missing \
+    limits-lower; do
+    sim --seed 1 --regions 2 --nodes 3 --rps 50 --faults "$kind"
+done
+
+faults=
 tried=0
 end=$(($(date +%s) + 60))
 while [ "$tried" -lt "$seeds" ] && { [ "$tried" -eq 0 ] || [ "$(date +%s)" -lt "$end" ]; }; do

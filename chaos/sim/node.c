@@ -535,7 +535,7 @@ static bool find_peer(struct hr_sim_node *node, const struct hr_packet *packet, 
     return false;
 }
 
-/* Is there room for whatever a worker may write to another? */
+/* True if every ring from this worker has room for the longest message. */
 static bool has_room(struct hr_sim_node *node, uint32_t from)
 {
     bool has = true;

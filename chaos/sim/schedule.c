@@ -64,6 +64,15 @@ bool hr_schedule_has_actions(const struct hr_schedule *schedule)
     return has;
 }
 
+bool hr_schedule_has_wrong_limits(const struct hr_schedule *schedule)
+{
+    bool has = false;
+    for (uint32_t i = 0; i < schedule->count; i++) {
+        has |= hr_strike_is_wrong_limits(schedule->all[i].strike);
+    }
+    return has;
+}
+
 uint32_t hr_schedule_count_open(const struct hr_schedule *schedule, hr_ns at)
 {
     uint32_t count = 0;
@@ -84,6 +93,66 @@ void hr_schedule_deinit(struct hr_schedule *schedule)
     *schedule = (struct hr_schedule){0};
 }
 
+/* --- incidents --- */
+
+/* A region resumes this long after nodes with empty stores have made it a majority (docs/operate/runbook/nodes.md). */
+#define REPAIR_NS (15 * HR_NS_PER_S)
+
+static bool is_reboot(enum hr_strike strike)
+{
+    return strike == HR_STRIKE_REBOOT || strike == HR_STRIKE_POWER_LOSS;
+}
+
+static bool is_of_majority(enum hr_strike strike)
+{
+    return strike == HR_STRIKE_LOSE_MAJORITY || strike == HR_STRIKE_WIPE_MAJORITY;
+}
+
+hr_ns hr_striking_returns_at(const struct hr_striking *striking, struct hr_sim_shape shape, uint64_t seed,
+                             uint32_t node)
+{
+    if (!hr_sim_place_holds(striking->places[0], shape, node)) {
+        return striking->from;
+    }
+    struct hr_rng rng = hr_random_fork(seed ^ (uint64_t)striking->from, 14);
+    uint32_t rank = (node + (uint32_t)hr_rng_below(&rng, shape.nodes)) % shape.nodes;
+    if (is_reboot(striking->strike)) {
+        hr_ns gap_ns = hr_min(striking->number * HR_NS_PER_MS, (striking->until - striking->from) / shape.nodes);
+        return striking->until - gap_ns * rank;
+    }
+    if (is_of_majority(striking->strike) && rank <= shape.nodes / 2) {
+        return striking->until - (striking->strike == HR_STRIKE_WIPE_MAJORITY ? REPAIR_NS : 0);
+    }
+    return striking->from;
+}
+
+/* NULL, or why this cluster cannot have the incident. */
+static const char *check_incident(const struct hr_striking *striking, struct hr_sim_shape shape)
+{
+    enum hr_strike strike = striking->strike;
+    const struct hr_sim_place a = striking->places[0], b = striking->places[1];
+    if (hr_strike_is_dead_flow(strike) &&
+        (a.kind != HR_SIM_PLACE_NODE || b.kind != HR_SIM_PLACE_NODE || a.index == b.index)) {
+        return "this fault needs two nodes: the sender and the receiver";
+    }
+    if (strike == HR_STRIKE_DEAD_FLOW_RPC && hr_sim_region_of(shape, a.index) != hr_sim_region_of(shape, b.index)) {
+        return "this fault needs two nodes of one region";
+    }
+    if ((is_reboot(strike) || is_of_majority(strike)) && a.kind == HR_SIM_PLACE_NODE) {
+        return "this fault needs a region, or all";
+    }
+    if (is_of_majority(strike) && shape.nodes < 3) {
+        return "this fault needs at least three nodes in a region";
+    }
+    if (hr_strike_is_wrong_limits(strike) && shape.nodes < 2) {
+        return "this fault needs at least two nodes in a region";
+    }
+    if (strike == HR_STRIKE_WIPE_MAJORITY && striking->until - striking->from <= REPAIR_NS) {
+        return "this fault must last longer than the 15s that its repair takes";
+    }
+    return NULL;
+}
+
 /* --- drawn from a seed --- */
 
 #define GAP_MIN_NS HR_NS_PER_S
@@ -97,7 +166,8 @@ static const int64_t ranges[HR_STRIKE_COUNT][2] = {
     [HR_STRIKE_DRIFT] = {-500, 500},       [HR_STRIKE_DISK_SLOW] = {20, 3000},
     [HR_STRIKE_LOSS] = {10000, 500000},    [HR_STRIKE_DELAY] = {5, 2000},
     [HR_STRIKE_TWICE] = {10000, 500000},   [HR_STRIKE_OVERTAKE] = {10000, 500000},
-    [HR_STRIKE_NARROW] = {20000, 2000000},
+    [HR_STRIKE_NARROW] = {20000, 2000000}, [HR_STRIKE_CONGEST] = {200, 20000},
+    [HR_STRIKE_REBOOT] = {500, 5000},      [HR_STRIKE_POWER_LOSS] = {500, 5000},
 };
 
 /* What this seed is like: runs differ in kind, not only in degree, as some faults are switched off altogether (Groce
@@ -113,10 +183,10 @@ static struct swarm draw_swarm(const struct hr_schedule_wish *wish)
 {
     struct swarm swarm = {.rng = hr_random_fork(wish->seed, 1)};
     hr_random_waits_init(&swarm.waits);
-    for (uint32_t i = 0; i < HR_FAULT_KINDS; i++) {
+    for (uint32_t i = 0; i < HR_BASIC_KINDS; i++) {
         swarm.strikes |= hr_rng_chance(&swarm.rng, 1, 2) ? wish->strikes & HR_STRIKE_BIT(i) : 0;
     }
-    swarm.strikes = swarm.strikes == 0 ? wish->strikes & HR_FAULT_MASK : swarm.strikes;
+    swarm.strikes = swarm.strikes == 0 ? wish->strikes & HR_BASIC_MASK : swarm.strikes;
     hr_ns gap_max = (wish->until - wish->from) / STRIKES_MIN;
     gap_max = gap_max < GAP_MIN_NS ? GAP_MIN_NS : gap_max > GAP_MAX_NS ? GAP_MAX_NS : gap_max;
     swarm.gap = hr_random_between(&swarm.rng, GAP_MIN_NS, gap_max);
@@ -127,7 +197,7 @@ static struct swarm draw_swarm(const struct hr_schedule_wish *wish)
 static enum hr_strike draw_strike(struct swarm *swarm)
 {
     for (;;) {
-        enum hr_strike strike = (enum hr_strike)hr_rng_below(&swarm->rng, HR_FAULT_KINDS);
+        enum hr_strike strike = (enum hr_strike)hr_rng_below(&swarm->rng, HR_BASIC_KINDS);
         if ((swarm->strikes & HR_STRIKE_BIT(strike)) != 0) {
             return strike;
         }
@@ -186,6 +256,81 @@ static enum hr_err add_swizzle(struct hr_schedule *schedule, struct swarm *swarm
     return HR_OK;
 }
 
+#define INCIDENT_GAP_MAX_NS (300 * HR_NS_PER_S)
+#define INCIDENT_TRIES 16 /* to draw one that fits the cluster and the time that is left */
+
+/* The shortest and longest time of each incident, in seconds. A real node closes a dead rpc connection after 2 s. */
+static const int64_t incident_seconds[HR_FAULT_KINDS][2] = {
+    [HR_STRIKE_DEAD_FLOW] = {10, 60},     [HR_STRIKE_DEAD_FLOW_RPC] = {1, 2},   [HR_STRIKE_CONGEST] = {10, 60},
+    [HR_STRIKE_DISK_HANG] = {10, 60},     [HR_STRIKE_REBOOT] = {4, 20},         [HR_STRIKE_POWER_LOSS] = {4, 20},
+    [HR_STRIKE_LOSE_MAJORITY] = {20, 90}, [HR_STRIKE_WIPE_MAJORITY] = {20, 90}, [HR_STRIKE_LIMITS_MISSING] = {5, 40},
+    [HR_STRIKE_LIMITS_LOWER] = {5, 40},
+};
+
+/* Incidents excuse much, so half of the seeds that have basic faults get none. */
+static uint64_t draw_incident_kinds(struct hr_rng *rng, const struct hr_schedule_wish *wish)
+{
+    uint64_t wished = wish->strikes & HR_INCIDENT_MASK, kinds = wished & hr_rng_next(rng);
+    if (hr_rng_chance(rng, 1, 2) && (wish->strikes & HR_BASIC_MASK) != 0) {
+        return 0;
+    }
+    return kinds != 0 ? kinds : wished;
+}
+
+static void draw_incident_places(struct hr_rng *rng, struct hr_sim_shape shape, struct hr_striking *incident)
+{
+    uint32_t node = (uint32_t)hr_rng_below(rng, shape.regions * shape.nodes), region = hr_sim_region_of(shape, node);
+    uint32_t peer = incident->strike == HR_STRIKE_DEAD_FLOW_RPC
+                        ? region * shape.nodes + (uint32_t)hr_rng_below(rng, shape.nodes)
+                        : (uint32_t)hr_rng_below(rng, shape.regions * shape.nodes);
+    bool may_be_wide = incident->strike == HR_STRIKE_CONGEST || incident->strike == HR_STRIKE_DISK_HANG;
+    if (is_reboot(incident->strike) || is_of_majority(incident->strike) || (may_be_wide && hr_rng_chance(rng, 1, 2))) {
+        incident->places[0] = (struct hr_sim_place){HR_SIM_PLACE_REGION, region};
+        incident->places[1] = (struct hr_sim_place){HR_SIM_PLACE_REGION, hr_sim_region_of(shape, peer)};
+    } else {
+        incident->places[0] = (struct hr_sim_place){HR_SIM_PLACE_NODE, node};
+        incident->places[1] = (struct hr_sim_place){HR_SIM_PLACE_NODE, peer};
+    }
+}
+
+/* False: none of these kinds fits. */
+static bool draw_incident(struct hr_rng *rng, const struct hr_schedule_wish *wish, uint64_t kinds, hr_ns from,
+                          struct hr_striking *ret_incident)
+{
+    for (uint32_t i = 0; i < INCIDENT_TRIES; i++) {
+        struct hr_striking incident = {.from = from - from % HR_NS_PER_MS};
+        do {
+            incident.strike = (enum hr_strike)hr_random_between(rng, HR_BASIC_KINDS, HR_FAULT_KINDS - 1);
+        } while ((kinds & HR_STRIKE_BIT(incident.strike)) == 0);
+        const int64_t *seconds = incident_seconds[incident.strike];
+        hr_ns lasts = hr_random_between(rng, seconds[0] * 1000, seconds[1] * 1000) * HR_NS_PER_MS;
+        incident.until = hr_min(incident.from + lasts, wish->until - wish->until % HR_NS_PER_MS);
+        incident.number = hr_random_between(rng, ranges[incident.strike][0], ranges[incident.strike][1]);
+        draw_incident_places(rng, wish->shape, &incident);
+        if (incident.until - incident.from >= seconds[0] * HR_NS_PER_S && !is_idle(&incident) &&
+            check_incident(&incident, wish->shape) == NULL) {
+            *ret_incident = incident;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The first incident begins in the first half of the time for faults. Later ones may overlap it. */
+static enum hr_err draw_incidents(struct hr_schedule *schedule, const struct hr_schedule_wish *wish)
+{
+    struct hr_rng rng = hr_random_fork(wish->seed, 13);
+    uint64_t kinds = draw_incident_kinds(&rng, wish);
+    hr_ns gap_ns = hr_min(hr_max((wish->until - wish->from) / 2, GAP_MIN_NS), INCIDENT_GAP_MAX_NS);
+    hr_ns at = wish->from + hr_random_between(&rng, 0, gap_ns);
+    enum hr_err err = HR_OK;
+    for (; err == HR_OK && kinds != 0 && at < wish->until; at += hr_random_between(&rng, GAP_MIN_NS, 2 * gap_ns)) {
+        struct hr_striking incident;
+        err = draw_incident(&rng, wish, kinds, at, &incident) ? hr_schedule_add(schedule, &incident) : HR_OK;
+    }
+    return err;
+}
+
 #define ACTIONS_FROM_NS (10 * HR_NS_PER_S) /* by then customers have spent something */
 #define ACTIONS_END_NS (8 * HR_NS_PER_S)   /* before the faults end, so that the audit finds the cluster at rest */
 #define RESTART_NS HR_NS_PER_S             /* about, for each node */
@@ -209,8 +354,8 @@ static hr_ns time_for(enum hr_strike strike, struct hr_sim_shape shape)
 static struct hr_striking draw_action(struct hr_rng *rng, const struct hr_schedule_wish *wish, hr_ns from)
 {
     struct hr_striking action = {.from = from, .number = hr_random_between(rng, 2, WEIGHT_MAX)};
-    do {
-        action.strike = (enum hr_strike)hr_rng_below(rng, HR_STRIKE_COUNT);
+    do { /* the range omits as many values as there are incidents, so a new kind of those changes no seed's actions */
+        action.strike = (enum hr_strike)hr_random_between(rng, HR_FAULT_KINDS - HR_BASIC_KINDS, HR_STRIKE_COUNT - 1);
     } while ((wish->strikes & HR_ACTION_MASK & HR_STRIKE_BIT(action.strike)) == 0);
     if (action.strike == HR_STRIKE_SHORT_MEMORY) { /* after further faults one node may have to hold all counters */
         action.number = (wish->strikes & HR_FAULT_MASK) == 0 && wish->shape.nodes > 2 ? SHORT_MEMORY_PERCENT : 200;
@@ -268,6 +413,7 @@ enum hr_err hr_schedule_draw(struct hr_schedule *schedule, const struct hr_sched
             err = hr_schedule_add(schedule, &striking);
         }
     }
+    err = err != HR_OK ? err : draw_incidents(schedule, wish);
     return err == HR_E_TOO_MANY ? HR_OK : err;
 }
 
@@ -433,7 +579,7 @@ static const char *parse_words(const struct hr_span *words, uint32_t count, stru
                        !number_is_good(ret_striking->strike, ret_striking->number))) {
         return "the amount is out of range, or not in the unit that headroom-chaos list shows";
     }
-    return NULL;
+    return check_incident(ret_striking, shape);
 }
 
 /* As in a scenario, a fault of the network that names one region is between it and each other region. */

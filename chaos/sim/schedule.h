@@ -45,7 +45,21 @@
     X(NARROW, "narrow", 2, "B/s", "the bandwidth between two places is limited")                                \
     X(CLOG, "clog", 2, "", "packets between two places are held back until the fault ends")                     \
     X(SWIZZLE, "swizzle", 1, "", "the nodes of a region are clogged one by one, and released in another order") \
+    HR_INCIDENT_LIST(X)                                                                                         \
     HR_ACTION_LIST(X)
+
+/* Incidents are faults that are rarer and last longer. A seed draws them apart from the basic faults above. */
+#define HR_INCIDENT_LIST(X)                                                                                        \
+    X(DEAD_FLOW, "dead-flow", 2, "", "one node's gossip connection to another loses everything, without a reset")  \
+    X(DEAD_FLOW_RPC, "dead-flow-rpc", 2, "", "the same for one direction of the connection within a region")       \
+    X(CONGEST, "congest", 2, "B/s", "packets between two places wait in a bounded queue, in order")                \
+    X(DISK_HANG, "disk-hang", 1, "", "no sync of the disk completes until the fault ends")                         \
+    X(REBOOT, "reboot", 1, "ms", "a region's nodes stop cleanly together, and return this far apart")              \
+    X(POWER_LOSS, "power-loss", 1, "ms", "a region's nodes are killed together, and return this far apart")        \
+    X(LOSE_MAJORITY, "lose-majority", 1, "", "a majority of a region is killed, and returns with its stores")      \
+    X(WIPE_MAJORITY, "wipe-majority", 1, "", "the same, but it returns with empty stores, 15 s before the end")    \
+    X(LIMITS_MISSING, "limits-missing", 1, "", "a node is restarted with a file that lacks quotas and long rates") \
+    X(LIMITS_LOWER, "limits-lower", 1, "", "a node is restarted with a tenth of its quotas and strict buckets")
 
 /* The same for what an operator does (sim_operator.c). From RESTART on, actions take rolling restarts; from
  * SHORT_MEMORY on they name a region, and from RESTORE on they need a second one. */
@@ -79,16 +93,34 @@ enum hr_strike {
         HR_STRIKE_COUNT,
 };
 
-/* Faults come first, and operator actions after them. The masks have a bit for each kind. */
+/* Basic faults come first, then incidents, then operator actions. The masks have a bit for each kind. */
+#define HR_BASIC_KINDS ((uint32_t)HR_STRIKE_DEAD_FLOW)
 #define HR_FAULT_KINDS ((uint32_t)HR_STRIKE_LOSE_STORE)
 #define HR_STRIKE_BIT(strike) (UINT64_C(1) << (strike))
 #define HR_FAULT_MASK (HR_STRIKE_BIT(HR_FAULT_KINDS) - 1)
+#define HR_BASIC_MASK (HR_STRIKE_BIT(HR_BASIC_KINDS) - 1)
+#define HR_INCIDENT_MASK (HR_FAULT_MASK & ~HR_BASIC_MASK)
 #define HR_ACTION_MASK ((HR_STRIKE_BIT(HR_STRIKE_COUNT) - 1) & ~HR_FAULT_MASK)
+
+static inline bool hr_strike_is_wrong_limits(enum hr_strike strike)
+{
+    return strike == HR_STRIKE_LIMITS_MISSING || strike == HR_STRIKE_LIMITS_LOWER;
+}
+
+static inline bool hr_strike_is_dead_flow(enum hr_strike strike)
+{
+    return strike == HR_STRIKE_DEAD_FLOW || strike == HR_STRIKE_DEAD_FLOW_RPC;
+}
+
+static inline bool hr_strike_is_of_links(enum hr_strike strike)
+{
+    return strike >= HR_STRIKE_CUT && strike <= HR_STRIKE_CONGEST;
+}
 
 /* True if the operator carries it out step by step. All other kinds take effect at once. */
 static inline bool hr_strike_is_procedure(enum hr_strike strike)
 {
-    return strike >= HR_STRIKE_RELOAD;
+    return strike >= HR_STRIKE_RELOAD || hr_strike_is_wrong_limits(strike);
 }
 
 struct hr_strike_form {
@@ -106,6 +138,11 @@ struct hr_striking {
     int64_t number;
 };
 
+/* When a node returns from a `reboot`, `power-loss`, `lose-majority` or `wipe-majority`. The seed orders the nodes of a
+ * region. The result is `from` for a node that is spared, and for every other kind. */
+hr_ns hr_striking_returns_at(const struct hr_striking *striking, struct hr_sim_shape shape, uint64_t seed,
+                             uint32_t node);
+
 #define HR_SCHEDULE_MAX 65536
 
 struct hr_schedule {
@@ -121,11 +158,12 @@ struct hr_schedule_wish {
     uint64_t strikes; /* bits of enum hr_strike that may be drawn */
 };
 
-/* Draws it: which of the strikes this seed has at all, how often, how long and how hard. Operator actions have their
- * own generator, so they leave a seed's faults as they are. HR_E_MEMORY. */
+/* Draws it: which of the strikes this seed has at all, how often, how long and how hard. Incidents and operator actions
+ * have their own generators, so they leave a seed's other lines as they are. HR_E_MEMORY. */
 HR_MUST enum hr_err hr_schedule_draw(struct hr_schedule *schedule, const struct hr_schedule_wish *wish);
 
 bool hr_schedule_has_actions(const struct hr_schedule *schedule);
+bool hr_schedule_has_wrong_limits(const struct hr_schedule *schedule);
 
 /* The faults, not actions, that have begun before that time and have not ended. */
 uint32_t hr_schedule_count_open(const struct hr_schedule *schedule, hr_ns at);

@@ -166,7 +166,7 @@ static void end_cleanly(struct hr_sim *sim, uint32_t node)
     struct hr_sim_member *member = &sim->members[node];
     struct hr_now now = hr_sim_now(sim, member);
     send_packets(sim, node, now); /* it says that it leaves */
-    if (member->disk.state.is_failing || member->disk.state.is_full) {
+    if (member->disk.state.is_failing || member->disk.state.is_full || member->disk.state.is_hung) {
         hr_sim_crash(sim, node);
         return;
     }
@@ -520,7 +520,8 @@ static enum hr_err init(struct hr_sim *sim, struct hr_problem *problem)
     err = err != HR_OK ? err : hr_sim_clients_init(sim);
     err = err != HR_OK || options->traffic == NULL ? err : start_traffic(sim);
     err = err != HR_OK ? err : hr_sim_overrides_init(sim);
-    err = err != HR_OK || !options->has_operator ? err : hr_sim_operator_init(sim);
+    bool needs_operator = options->has_operator || hr_schedule_has_wrong_limits(sim->schedule);
+    err = err != HR_OK || !needs_operator ? err : hr_sim_operator_init(sim);
     return err != HR_OK ? err : hr_sim_faults_init(sim);
 }
 
@@ -601,6 +602,9 @@ static void carry_out(struct hr_sim *sim, const struct hr_sim_event *event)
     case HR_SIM_BEGIN:
     case HR_SIM_END:
         hr_sim_strike(sim, (uint32_t)event->what, event->kind == HR_SIM_BEGIN);
+        break;
+    case HR_SIM_RETURN:
+        hr_sim_return(sim, event->who);
         break;
     case HR_SIM_AUDIT:
         on_audit(sim, event->who, (enum hr_check)event->what);

@@ -1,10 +1,14 @@
+/* Makes the nodes, disks, clocks and links of a simulated cluster follow the schedule. */
 #include <stdlib.h>
 
+#include "base/minmax.h"
 #include "chaos/sim/sim_state.h"
 
 /* A healthy disk's sync. */
 #define SYNC_MIN_NS HR_NS_PER_MS
 #define SYNC_MAX_NS (8 * HR_NS_PER_MS)
+
+#define CONGESTED_QUEUE_BYTES (128U << 10) /* a socket's send buffer */
 
 #define STANDALONE_SETTLES_NS (8 * HR_NS_PER_S) /* longer than a round of signals */
 
@@ -29,6 +33,21 @@ static struct hr_sim_link healthy_link(const struct hr_sim *sim, uint32_t from, 
     return (struct hr_sim_link){.delay_ns = delay_ns, .jitter_ns = delay_ns / 20};
 }
 
+static hr_ns returns_at(const struct hr_sim *sim, const struct hr_striking *striking, uint32_t node)
+{
+    return hr_striking_returns_at(striking, sim->options->shape, sim->options->seed, node);
+}
+
+static void plan_returns(struct hr_sim *sim, const struct hr_striking *striking)
+{
+    for (uint32_t node = 0; node < sim->node_count; node++) {
+        hr_ns at = returns_at(sim, striking, node);
+        if (at > striking->from && at < striking->until) {
+            hr_sim_put(sim, at, HR_SIM_RETURN, node, 0);
+        }
+    }
+}
+
 enum hr_err hr_sim_faults_init(struct hr_sim *sim)
 {
     uint32_t count = sim->node_count;
@@ -46,13 +65,16 @@ enum hr_err hr_sim_faults_init(struct hr_sim *sim)
     for (uint32_t i = 0; i < sim->schedule->count; i++) {
         hr_sim_put(sim, sim->schedule->all[i].from, HR_SIM_BEGIN, 0, i);
         hr_sim_put(sim, sim->schedule->all[i].until, HR_SIM_END, 0, i);
+        plan_returns(sim, &sim->schedule->all[i]);
     }
     return sim->err;
 }
 
 /* --- nodes --- */
 
-static void add_to_node(struct condition *condition, const struct hr_striking *striking)
+static void set_links_from(struct hr_sim *sim, uint32_t from);
+
+static void add_to_node(struct condition *condition, const struct hr_striking *striking, bool is_away)
 {
     int64_t number = striking->number;
     switch ((int)striking->strike) {
@@ -64,6 +86,17 @@ static void add_to_node(struct condition *condition, const struct hr_striking *s
         break;
     case HR_STRIKE_STOP:
         condition->is_stopped = true;
+        break;
+    case HR_STRIKE_REBOOT:
+        condition->is_stopped |= is_away;
+        break;
+    case HR_STRIKE_POWER_LOSS:
+    case HR_STRIKE_LOSE_MAJORITY:
+        condition->is_down |= is_away;
+        break;
+    case HR_STRIKE_WIPE_MAJORITY:
+        condition->is_down |= is_away;
+        condition->is_wiped |= is_away;
         break;
     case HR_STRIKE_PAUSE:
         condition->is_paused = true;
@@ -86,6 +119,9 @@ static void add_to_node(struct condition *condition, const struct hr_striking *s
     case HR_STRIKE_DISK_FULL:
         condition->disk.is_full = true;
         break;
+    case HR_STRIKE_DISK_HANG:
+        condition->disk.is_hung = true;
+        break;
     default:
         break; /* of links, or the operator's */
     }
@@ -94,11 +130,11 @@ static void add_to_node(struct condition *condition, const struct hr_striking *s
 static struct condition condition_of(const struct hr_sim *sim, uint32_t node)
 {
     struct condition condition = {.is_stopped = sim->members[node].is_held,
-                                  .disk = {SYNC_MIN_NS, SYNC_MAX_NS, false, false}};
+                                  .disk = {.sync_min_ns = SYNC_MIN_NS, .sync_max_ns = SYNC_MAX_NS}};
     for (uint32_t i = 0; i < sim->active_count; i++) {
         const struct hr_striking *striking = &sim->schedule->all[sim->active[i]];
         if (hr_sim_place_holds(striking->places[0], sim->options->shape, node)) {
-            add_to_node(&condition, striking);
+            add_to_node(&condition, striking, sim->at < returns_at(sim, striking, node));
         }
     }
     int64_t max = HR_SIM_DRIFT_PPM_MAX / 2; /* two clocks may differ by twice that */
@@ -120,7 +156,8 @@ static void set_clock(struct hr_sim *sim, uint32_t node, const struct condition 
     hr_checker_stepped(sim->checker, hr_sim_domain(sim, node), hr_sim_now(sim, member));
 }
 
-/* Who is not done with leaving when it is to be there again has been too slow, and is killed. */
+/* A node that is still stopping when it is due to start is killed. A start syncs the store, so it waits for a disk that
+ * hangs. */
 static void set_boot(struct hr_sim *sim, uint32_t node, const struct condition *condition)
 {
     struct hr_sim_member *member = &sim->members[node];
@@ -135,7 +172,10 @@ static void set_boot(struct hr_sim *sim, uint32_t node, const struct condition *
     }
     if (condition->is_stopped && is_up && !member->is_leaving && !member->is_paused) {
         hr_sim_leave(sim, node);
-    } else if (!condition->is_stopped && !condition->is_down && !is_up && !member->is_paused) {
+    } else if (!condition->is_stopped && !condition->is_down && !is_up && !member->is_paused &&
+               !condition->disk.is_hung) {
+        member->started_at = sim->at;
+        set_links_from(sim, node); /* its connections are new */
         hr_sim_start(sim, node);
     }
 }
@@ -145,6 +185,9 @@ static void set_node(struct hr_sim *sim, uint32_t node)
     struct hr_sim_member *member = &sim->members[node];
     struct condition condition = condition_of(sim, node);
     member->slow_ns = condition.slow_ns;
+    if (member->disk.state.is_hung && !condition.disk.is_hung && member->disk.is_overdue) {
+        hr_sim_put(sim, sim->at, HR_SIM_SYNC, node, member->node.boots);
+    }
     member->disk.state = condition.disk;
     set_clock(sim, node, &condition);
     bool was_paused = member->is_paused;
@@ -155,9 +198,22 @@ static void set_node(struct hr_sim *sim, uint32_t node)
     }
 }
 
+void hr_sim_return(struct hr_sim *sim, uint32_t node)
+{
+    hr_sim_note_regions(sim);
+    set_node(sim, node);
+    hr_sim_note_regions(sim);
+}
+
 /* --- links --- */
 
-static void add_to_link(struct hr_sim_link *link, const struct hr_striking *striking)
+static void narrow(struct hr_sim_link *link, uint64_t bytes_per_s)
+{
+    link->bytes_per_s = link->bytes_per_s == 0 ? bytes_per_s : hr_min(link->bytes_per_s, bytes_per_s);
+}
+
+/* A dead flow ends early if its sender starts again, which opens a new connection. */
+static void add_to_link(struct hr_sim_link *link, const struct hr_striking *striking, hr_ns sender_started_at)
 {
     uint64_t number = (uint64_t)striking->number;
     switch ((int)striking->strike) {
@@ -178,7 +234,18 @@ static void add_to_link(struct hr_sim_link *link, const struct hr_striking *stri
         link->overtake_ppm += (uint32_t)number;
         break;
     case HR_STRIKE_NARROW:
-        link->bytes_per_s = link->bytes_per_s == 0 || number < link->bytes_per_s ? number : link->bytes_per_s;
+        narrow(link, number);
+        break;
+    case HR_STRIKE_CONGEST:
+        narrow(link, number);
+        link->keeps_order = true;
+        link->queue_bytes = CONGESTED_QUEUE_BYTES;
+        break;
+    case HR_STRIKE_DEAD_FLOW:
+        link->is_dead[HR_CHANNEL_GOSSIP] |= sender_started_at <= striking->from;
+        break;
+    case HR_STRIKE_DEAD_FLOW_RPC:
+        link->is_dead[HR_CHANNEL_PEER] |= sender_started_at <= striking->from;
         break;
     case HR_STRIKE_CLOG:
     case HR_STRIKE_SWIZZLE:
@@ -197,8 +264,8 @@ static bool is_on_link(const struct hr_striking *striking, struct hr_sim_shape s
     if (hr_sim_place_holds(a, shape, from) && hr_sim_place_holds(b, shape, to)) {
         return true;
     }
-    return striking->strike != HR_STRIKE_CUT_ONE_WAY && hr_sim_place_holds(a, shape, to) &&
-           hr_sim_place_holds(b, shape, from);
+    bool is_one_way = striking->strike == HR_STRIKE_CUT_ONE_WAY || hr_strike_is_dead_flow(striking->strike);
+    return !is_one_way && hr_sim_place_holds(a, shape, to) && hr_sim_place_holds(b, shape, from);
 }
 
 static void set_link(struct hr_sim *sim, uint32_t from, uint32_t to)
@@ -211,7 +278,7 @@ static void set_link(struct hr_sim *sim, uint32_t from, uint32_t to)
     for (uint32_t i = 0; i < sim->active_count; i++) {
         const struct hr_striking *striking = &sim->schedule->all[sim->active[i]];
         if (is_on_link(striking, sim->options->shape, from, to)) {
-            add_to_link(link, striking);
+            add_to_link(link, striking, sim->members[from].started_at);
         }
     }
     if (was_narrow != 0 && (link->bytes_per_s == 0 || link->bytes_per_s > was_narrow)) {
@@ -222,9 +289,11 @@ static void set_link(struct hr_sim *sim, uint32_t from, uint32_t to)
     }
 }
 
-static bool is_of_links(enum hr_strike strike)
+static void set_links_from(struct hr_sim *sim, uint32_t from)
 {
-    return strike >= HR_STRIKE_CUT && strike < HR_FAULT_KINDS;
+    for (uint32_t to = 0; to < sim->node_count; to++) {
+        set_link(sim, from, to);
+    }
 }
 
 /* A cluster's regions are looked at before anything changes for the worse, and again when it has. */
@@ -263,9 +332,7 @@ static void set_active(struct hr_sim *sim, uint32_t index, bool begins)
 void hr_sim_apply_faults(struct hr_sim *sim)
 {
     for (uint32_t node = 0; node < sim->node_count; node++) {
-        for (uint32_t to = 0; to < sim->node_count; to++) {
-            set_link(sim, node, to);
-        }
+        set_links_from(sim, node);
     }
     for (uint32_t node = 0; node < sim->node_count && sim->err == HR_OK; node++) {
         set_node(sim, node);
@@ -281,22 +348,20 @@ void hr_sim_strike(struct hr_sim *sim, uint32_t index, bool begins)
         hr_sim_operator_begin(sim, &sim->schedule->all[index]);
     }
     for (uint32_t node = 0; node < sim->node_count && sim->err == HR_OK; node++) {
-        if (!is_of_links(strike)) {
+        if (hr_strike_is_of_links(strike)) {
+            set_links_from(sim, node);
+        } else {
             set_node(sim, node);
-            continue;
-        }
-        for (uint32_t to = 0; to < sim->node_count; to++) {
-            set_link(sim, node, to);
         }
     }
     hr_sim_note_regions(sim);
 }
 
-/* Does it strike this node: itself, or a link of its to another of its region? */
+/* True if the fault strikes the node itself, or one of its links within its region. */
 static bool strikes_node(const struct hr_sim *sim, const struct hr_striking *striking, uint32_t node)
 {
     struct hr_sim_shape shape = sim->options->shape;
-    if (!is_of_links(striking->strike)) {
+    if (!hr_strike_is_of_links(striking->strike)) {
         return !hr_strike_is_procedure(striking->strike) && hr_sim_place_holds(striking->places[0], shape, node);
     }
     uint32_t first = hr_sim_region_of(shape, node) * shape.nodes;

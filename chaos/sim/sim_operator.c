@@ -72,14 +72,16 @@ static const struct hr_striking *find_action(const struct hr_sim *sim, enum hr_s
 static struct hr_sim_file wanted_file(const struct hr_sim *sim, uint32_t node)
 {
     static const enum hr_edit edits[HR_STRIKE_COUNT] = {
-        [HR_STRIKE_RELOAD] = HR_EDIT_HARMLESS,    [HR_STRIKE_RELOAD_LOWER] = HR_EDIT_LOWER,
-        [HR_STRIKE_RELOAD_DROP] = HR_EDIT_DROP,   [HR_STRIKE_RELOAD_RENAME] = HR_EDIT_RENAME,
-        [HR_STRIKE_RELOAD_REKEY] = HR_EDIT_REKEY, [HR_STRIKE_RESTART_DROP] = HR_EDIT_DROP,
+        [HR_STRIKE_RELOAD] = HR_EDIT_HARMLESS,     [HR_STRIKE_RELOAD_LOWER] = HR_EDIT_LOWER,
+        [HR_STRIKE_RELOAD_DROP] = HR_EDIT_DROP,    [HR_STRIKE_RELOAD_RENAME] = HR_EDIT_RENAME,
+        [HR_STRIKE_RELOAD_REKEY] = HR_EDIT_REKEY,  [HR_STRIKE_RESTART_DROP] = HR_EDIT_DROP,
+        [HR_STRIKE_LIMITS_MISSING] = HR_EDIT_DROP, [HR_STRIKE_LIMITS_LOWER] = HR_EDIT_LOWER,
     };
     for (uint32_t i = sim->active_count; i-- > 0;) {
         const struct hr_striking *action = active_at(sim, i);
         if (edits[action->strike] != HR_EDIT_NONE && hr_sim_place_holds(action->places[0], sim->options->shape, node)) {
-            return (struct hr_sim_file){edits[action->strike], action->strike == HR_STRIKE_RESTART_DROP};
+            bool needs_restart = action->strike == HR_STRIKE_RESTART_DROP || hr_strike_is_wrong_limits(action->strike);
+            return (struct hr_sim_file){edits[action->strike], needs_restart};
         }
     }
     return (struct hr_sim_file){HR_EDIT_NONE, sim->members[node].file.needs_restart}; /* undone as it was done */
@@ -726,7 +728,7 @@ enum hr_err hr_sim_operator_init(struct hr_sim *sim)
     ops->counters_max = sim->members[0].node.config.counters_max;
     leave_out_new_regions(sim);
     hr_sim_put(sim, TURN_NS, HR_SIM_OPERATOR, 0, 0);
-    return hr_sim_balance_init(sim);
+    return sim->options->has_operator ? hr_sim_balance_init(sim) : HR_OK;
 }
 
 void hr_sim_operator_deinit(struct hr_sim *sim)

@@ -45,7 +45,8 @@ enum hr_err hr_sim_overrides_init(struct hr_sim *sim)
     while (limit < end && !hr_span_equal(limit->name, HR_SPAN(LIMIT))) {
         limit++;
     }
-    if (limit == end || sim->bounds == NULL || sim->options->has_operator) {
+    if (limit == end || sim->bounds == NULL || sim->options->has_operator ||
+        hr_schedule_has_wrong_limits(sim->schedule)) {
         return HR_OK;
     }
     size_t bytes = (sizeof(*sim->overrides) + sim->node_count * sizeof(struct stored) + 63) / 64 * 64;

@@ -37,6 +37,7 @@ enum hr_sim_kind {
     HR_SIM_OPERATOR,  /* the operator's turn */
     HR_SIM_BALANCE,   /* what: the number of audits of quotas so far */
     HR_SIM_OVERRIDES, /* an override is changed, or peeked at */
+    HR_SIM_RETURN,    /* who: a node that returns before its fault ends */
 };
 
 /* A request of a client, from when it is made until its answer has been judged. */
@@ -309,6 +310,7 @@ void hr_sim_balance_judge_usage(struct hr_sim *sim, const struct hr_sim_query *a
 /* sim_faults.c */
 HR_MUST enum hr_err hr_sim_faults_init(struct hr_sim *sim);
 void hr_sim_strike(struct hr_sim *sim, uint32_t index, bool begins);
+void hr_sim_return(struct hr_sim *sim, uint32_t node);
 void hr_sim_apply_faults(struct hr_sim *sim); /* after the operator has held, released or isolated a node */
 void hr_sim_note_regions(struct hr_sim *sim); /* before and after anything changes for a region */
 

@@ -10,7 +10,8 @@
 
 void hr_sim_disk_init(struct hr_sim_disk *disk, uint64_t seed)
 {
-    *disk = (struct hr_sim_disk){.state = {SYNC_MIN_NS, SYNC_MAX_NS, false, false}, .rng = hr_random_fork(seed, 3)};
+    *disk = (struct hr_sim_disk){.state = {.sync_min_ns = SYNC_MIN_NS, .sync_max_ns = SYNC_MAX_NS},
+                                 .rng = hr_random_fork(seed, 3)};
 }
 
 void hr_sim_disk_deinit(struct hr_sim_disk *disk)
@@ -74,7 +75,8 @@ static struct hr_store_result sync_one(struct hr_sim_disk *disk)
 
 bool hr_sim_disk_sync(struct hr_sim_disk *disk, struct hr_store_result *ret_result)
 {
-    if (disk->count == 0) {
+    disk->is_overdue = disk->count > 0 && disk->state.is_hung;
+    if (disk->count == 0 || disk->is_overdue) {
         return false;
     }
     *ret_result = sync_one(disk);
@@ -88,4 +90,5 @@ void hr_sim_disk_crash(struct hr_sim_disk *disk)
     }
     disk->lost += disk->count;
     disk->first = disk->count = 0;
+    disk->is_overdue = false;
 }

@@ -1,5 +1,5 @@
 /* Disk: one simulated node's store. What is committed becomes durable only after a latency, one batch after another, as
- * a disk syncs; until then a crash loses it. It may be slow, full, or fail its syncs.
+ * a disk syncs; until then a crash loses it. It may be slow, full, hang, or fail its syncs.
  *
  * Thread: one at a time. Memory: heap. */
 #ifndef HR_CHAOS_WORLD_DISK_H
@@ -20,6 +20,7 @@ struct hr_sim_disk_state {
     hr_ns sync_min_ns, sync_max_ns; /* how long one batch takes */
     bool is_full;                   /* no put fits */
     bool is_failing;                /* every sync fails */
+    bool is_hung;                   /* no sync completes */
 };
 
 struct hr_sim_batch {
@@ -33,7 +34,8 @@ struct hr_sim_disk {
     struct hr_rng rng;
     struct hr_sim_batch waiting[HR_SIM_BATCHES_MAX]; /* a ring */
     uint32_t first, count;
-    uint64_t lost; /* batches, by crashes */
+    bool is_overdue; /* a sync was due while the disk hung, and has not completed */
+    uint64_t lost;   /* batches, by crashes */
 };
 
 /* A new and empty one, with the latency of a healthy one. */
@@ -45,7 +47,8 @@ void hr_sim_disk_deinit(struct hr_sim_disk *disk);
 HR_MUST enum hr_err hr_sim_disk_commit(struct hr_sim_disk *disk, uint64_t ticket, const struct hr_store_batch *batch,
                                        hr_ns *ret_took_ns);
 
-/* Syncs the oldest batch. False: a crash came first, there is none. */
+/* Syncs the oldest batch. False: a crash came first and there is none; or the disk hangs, and the call is to be
+ * repeated when it no longer does. */
 bool hr_sim_disk_sync(struct hr_sim_disk *disk, struct hr_store_result *ret_result);
 
 /* The process dies. What was not synced is lost, but for a first part of it that may have reached the platter: each

@@ -27,6 +27,7 @@ struct flight {
     uint32_t from, to;
     enum hr_peer_channel channel;
     uint32_t bytes;
+    bool keeps_order; /* as its link did when it was sent */
     hr_ns arrives;
     uint64_t order; /* in which they were launched */
     uint8_t at[];
@@ -246,6 +247,10 @@ static struct flight *copy(struct hr_net *net, const struct hr_sim_packet *packe
 static void send_one(struct hr_net *net, struct path *path, const struct hr_sim_packet *packet, hr_ns now)
 {
     hr_ns at = now;
+    if (path->link.queue_bytes > 0 && path->bytes + packet->bytes.bytes > path->link.queue_bytes) {
+        net->counts.refused++;
+        return;
+    }
     if (path->link.clogs == 0 && !draw_arrival(net, path, packet->channel, (uint32_t)packet->bytes.bytes, now, &at)) {
         net->counts.lost++;
         return;
@@ -256,6 +261,7 @@ static void send_one(struct hr_net *net, struct path *path, const struct hr_sim_
         return;
     }
     path->bytes += flight->bytes;
+    flight->keeps_order = path->link.keeps_order;
     if (path->link.clogs > 0) {
         *path->held_end = flight;
         path->held_end = &flight->next;
@@ -264,11 +270,16 @@ static void send_one(struct hr_net *net, struct path *path, const struct hr_sim_
     launch(net, flight, at);
 }
 
+static bool is_cut(const struct hr_sim_link *link, enum hr_peer_channel channel)
+{
+    return link->cuts > 0 || link->is_dead[channel];
+}
+
 void hr_net_send(struct hr_net *net, const struct hr_sim_packet *packet, hr_ns now)
 {
     struct path *path = path_of(net, packet->from, packet->to);
     net->counts.sent++;
-    if (path->link.cuts > 0) {
+    if (is_cut(&path->link, packet->channel)) {
         net->counts.cut++;
         return;
     }
@@ -335,7 +346,7 @@ bool hr_net_receive(struct hr_net *net, hr_ns now, struct hr_sim_packet *ret_pac
         }
         let_go(net, net->handed_out);
         net->handed_out = flight;
-        if (path_of(net, flight->from, flight->to)->link.cuts > 0) {
+        if (is_cut(&path_of(net, flight->from, flight->to)->link, flight->channel)) {
             net->counts.cut++;
             continue;
         }
@@ -403,7 +414,7 @@ void hr_net_widen(struct hr_net *net, uint32_t from, uint32_t to, hr_ns now)
     path->free_at = path->in_order = now;
     for (uint32_t i = 0; i < count; i++) {
         hr_ns at = departure(path, late[i]->bytes, now) + draw_delay(net, &path->link);
-        if (late[i]->channel != HR_CHANNEL_GOSSIP) {
+        if (late[i]->channel != HR_CHANNEL_GOSSIP || late[i]->keeps_order) {
             path->in_order = at = hr_max(at, path->in_order);
         }
         launch(net, late[i], at);

@@ -24,17 +24,19 @@
 
 /* All zero: a perfect link. */
 struct hr_sim_link {
-    hr_ns delay_ns;        /* the least there is */
-    hr_ns jitter_ns;       /* on top of it, exponential with this mean */
-    hr_ns spread_ns;       /* on top of both, uniform from 0 to this */
-    uint32_t loss_ppm;     /* of packets */
-    uint32_t twice_ppm;    /* delivered a second time, later */
-    uint32_t overtake_ppm; /* held back for up to overtake_ns */
-    hr_ns overtake_ns;     /* 0: ten times delay and jitter */
-    bool keeps_order;      /* the gossip channel loses and doubles packets, but does not reorder them */
-    uint64_t bytes_per_s;  /* 0: no bound */
-    uint32_t cuts;         /* faults that cut it now; 0: none does */
-    uint32_t clogs;        /* faults that hold all packets back; they are delivered when none does any more */
+    hr_ns delay_ns;                    /* the least there is */
+    hr_ns jitter_ns;                   /* on top of it, exponential with this mean */
+    hr_ns spread_ns;                   /* on top of both, uniform from 0 to this */
+    uint32_t loss_ppm;                 /* of packets */
+    uint32_t twice_ppm;                /* delivered a second time, later */
+    uint32_t overtake_ppm;             /* held back for up to overtake_ns */
+    hr_ns overtake_ns;                 /* 0: ten times delay and jitter */
+    bool keeps_order;                  /* the gossip channel loses and doubles packets, but does not reorder them */
+    uint64_t bytes_per_s;              /* 0: no bound */
+    uint32_t queue_bytes;              /* a packet that would put more under way is dropped; 0: 8 MiB */
+    bool is_dead[HR_CHANNEL_PEER + 1]; /* this channel loses everything, and the other one works */
+    uint32_t cuts;                     /* faults that cut it now; 0: none does */
+    uint32_t clogs; /* faults that hold all packets back; they are delivered when none does any more */
 };
 
 struct hr_sim_packet {

@@ -32,6 +32,13 @@ _headroom_chaos() {
         mapfile -t COMPREPLY < <(compgen -W 'fitted mixed customers' -- "$word")
         return
         ;;
+    --faults)
+        local faults='none crash stop pause slow step-wall drift disk-slow disk-fail disk-full cut cut-one-way loss
+            delay twice overtake narrow clog swizzle dead-flow dead-flow-rpc congest disk-hang reboot power-loss
+            lose-majority wipe-majority limits-missing limits-lower'
+        mapfile -t COMPREPLY < <(compgen -P "${word%"${word##*,}"}" -W "$faults" -- "${word##*,}")
+        return
+        ;;
     --format)
         mapfile -t COMPREPLY < <(compgen -W 'jsonl combined' -- "$word")
         return

@@ -107,6 +107,8 @@ static void a_mistake_is_refused_at_its_place(void **state)
         {"cluster: {regions: 9}\n", "regions must be a number from 1 to 8", "s.yaml:1:20"},
         {"faults: [{at: 1s}]\n", "a fault needs one of cut,", "s.yaml:1:10"},
         {"faults: [{cut: us, kill: us-1}]\n", "a fault needs one of cut,", "s.yaml:1:10"},
+        {"faults: [{at: 1s, reboot: us}]\n", "run cannot inject reboot: it is only simulated", "s.yaml:1:10"},
+        {"faults: [{disk-hang: us-1}]\n", "run cannot inject disk-hang", "s.yaml:1:10"},
         {"faults: [{cut: de}]\n", "cut needs a region of the cluster", "s.yaml:1:16"},
         {"faults: [{kill: de}]\n", "kill needs a node (such as us-1 or us-owner) or a region of the cluster",
          "s.yaml:1:17"},

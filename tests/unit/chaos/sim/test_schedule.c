@@ -97,6 +97,71 @@ static void operator_actions_leave_the_faults_of_a_seed_as_they_are(void **state
     }
 }
 
+static void incidents_leave_the_other_lines_of_a_seed_as_they_are(void **state)
+{
+    (void)state;
+    uint32_t seeds_with_incidents = 0;
+    for (uint64_t seed = 0; seed < 40; seed++) {
+        struct hr_schedule others = draw(seed, HR_BASIC_MASK | HR_ACTION_MASK);
+        struct hr_schedule all = draw(seed, HR_FAULT_MASK | HR_ACTION_MASK), rest = {0};
+        for (uint32_t i = 0; i < all.count; i++) {
+            if ((HR_STRIKE_BIT(all.all[i].strike) & HR_INCIDENT_MASK) == 0) {
+                assert_int_equal(hr_schedule_add(&rest, &all.all[i]), HR_OK);
+            }
+        }
+        seeds_with_incidents += all.count > rest.count;
+        char *text = print(&others), *text_of_rest = print(&rest);
+        assert_string_equal(text, text_of_rest);
+        free(text);
+        free(text_of_rest);
+        hr_schedule_deinit(&others);
+        hr_schedule_deinit(&all);
+        hr_schedule_deinit(&rest);
+    }
+    assert_in_range(seeds_with_incidents, 10, 30);
+}
+
+/* A bit for each second at which a node of `us` returns. Nodes of other regions must be spared. */
+static uint64_t return_seconds(const char *line, uint64_t seed, uint32_t *ret_spared)
+{
+    struct hr_schedule schedule = {0};
+    struct hr_problem problem;
+    uint64_t seconds = 0;
+    *ret_spared = 0;
+    assert_true(hr_schedule_parse(&schedule, hr_span_of(line), "text", shape, &problem));
+    for (uint32_t node = 0; node < shape.regions * shape.nodes; node++) {
+        hr_ns at = hr_striking_returns_at(schedule.all, shape, seed, node);
+        assert_true(hr_sim_region_of(shape, node) == 1 || at == schedule.all->from);
+        *ret_spared += hr_sim_region_of(shape, node) == 1 && at == schedule.all->from;
+        seconds |= at == schedule.all->from ? 0 : UINT64_C(1) << at / HR_NS_PER_S;
+    }
+    hr_schedule_deinit(&schedule);
+    return seconds;
+}
+
+static void nodes_return_apart_from_a_reboot_and_one_of_three_outlives_a_majority(void **state)
+{
+    static const struct {
+        const char *line;
+        uint64_t seconds;
+        uint32_t spared;
+    } rows[] = {
+        {"10s 10s reboot us 2s", 1 << 16 | 1 << 18 | 1 << 20, 0},
+        {"10s 3s power-loss us 5s", 1 << 11 | 1 << 12 | 1 << 13, 0},
+        {"5s 20s lose-majority us", 1 << 25, 1},
+        {"5s 20s wipe-majority us", 1 << 10, 1},
+        {"5s 20s crash us", 0, 3},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        for (uint64_t seed = 0; seed < 5; seed++) {
+            uint32_t spared;
+            assert_int_equal(return_seconds(rows[i].line, seed, &spared), rows[i].seconds);
+            assert_int_equal(spared, rows[i].spared);
+        }
+    }
+}
+
 static void a_line_says_where_and_when(void **state)
 {
     (void)state;
@@ -175,6 +240,14 @@ static void a_wrong_line_is_named(void **state)
         "1 2 loss eu us 1e5",
         "1 2 loss eu us 99999999999",
         "1 2 drift eu 1001",
+        "1 2 dead-flow eu us",
+        "1 2 dead-flow eu-1",
+        "1 2 dead-flow eu-1 eu-1",
+        "1 2 dead-flow-rpc eu-1 us-1",
+        "1 2 reboot eu-1 2s",
+        "1 2 reboot eu",
+        "1 2 lose-majority eu-1",
+        "1s 15s wipe-majority eu",
         "1 2 retire eu-1",
         "1 2 weight all 2",
         "1 2 weight eu 0",
@@ -201,6 +274,8 @@ int main(void)
         cmocka_unit_test(what_is_drawn_lies_within_its_time_and_reads_back_from_its_text),
         cmocka_unit_test(only_what_is_wished_for_is_drawn),
         cmocka_unit_test(operator_actions_leave_the_faults_of_a_seed_as_they_are),
+        cmocka_unit_test(incidents_leave_the_other_lines_of_a_seed_as_they_are),
+        cmocka_unit_test(nodes_return_apart_from_a_reboot_and_one_of_three_outlives_a_majority),
         cmocka_unit_test(a_line_says_where_and_when),
         cmocka_unit_test(durations_percentages_and_regions_are_written_as_in_a_scenario),
         cmocka_unit_test(a_wrong_line_is_named),

@@ -148,11 +148,31 @@ static void a_disk_that_is_full_or_fails_says_so_and_keeps_what_it_has(void **st
     commit_one(&disk, 1);
     assert_true(hr_sim_disk_sync(&disk, &result));
     assert_int_equal(result.err, HR_E_FULL);
-    disk.state = (struct hr_sim_disk_state){1, 1, false, true};
+    disk.state = (struct hr_sim_disk_state){.sync_min_ns = 1, .sync_max_ns = 1, .is_failing = true};
     commit_one(&disk, 2);
     assert_true(hr_sim_disk_sync(&disk, &result));
     assert_int_equal(result.err, HR_E_IO);
     assert_int_equal(count_of(&disk), 0);
+    hr_sim_disk_deinit(&disk);
+}
+
+static void a_disk_that_hangs_acknowledges_nothing_and_then_completes(void **state)
+{
+    (void)state;
+    struct hr_sim_disk disk;
+    struct hr_store_result result;
+    hr_sim_disk_init(&disk, SEED);
+    commit_one(&disk, 7);
+    disk.state.is_hung = true;
+    assert_false(hr_sim_disk_sync(&disk, &result));
+    assert_true(disk.is_overdue);
+    assert_int_equal(count_of(&disk), 0);
+    disk.state.is_hung = false;
+    assert_true(hr_sim_disk_sync(&disk, &result));
+    assert_int_equal(result.ticket, 7);
+    assert_int_equal(result.err, HR_OK);
+    assert_false(disk.is_overdue);
+    assert_int_equal(count_of(&disk), 1);
     hr_sim_disk_deinit(&disk);
 }
 
@@ -162,6 +182,7 @@ int main(void)
         cmocka_unit_test(a_platter_holds_the_last_value_of_each_key_in_the_order_of_keys),
         cmocka_unit_test(what_was_synced_survives_a_crash_and_the_rest_at_most_in_order),
         cmocka_unit_test(a_disk_that_is_full_or_fails_says_so_and_keeps_what_it_has),
+        cmocka_unit_test(a_disk_that_hangs_acknowledges_nothing_and_then_completes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

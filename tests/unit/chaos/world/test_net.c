@@ -195,6 +195,68 @@ static void what_queued_up_on_a_narrow_link_goes_on_at_once_when_it_is_wide_agai
     }
 }
 
+/* 4,000 bytes a second are offered to a link of 1,000. */
+static void the_delay_of_a_congested_link_grows_until_its_queue_is_full(void **state)
+{
+    (void)state;
+    struct hr_net *net = hr_net_new(2, SEED);
+    struct hr_sim_packet got;
+    hr_ns delay_max = 0;
+    uint32_t received = 0, last = 0;
+    *hr_net_link(net, 0, 1) = (struct hr_sim_link){.bytes_per_s = 1000, .queue_bytes = 400, .keeps_order = true};
+    for (uint32_t i = 1; i <= COUNT; i++) {
+        hr_net_send(net, &(struct hr_sim_packet){0, 1, HR_CHANNEL_GOSSIP, {(const char *)&i, sizeof(i)}},
+                    i * HR_NS_PER_MS);
+        while (hr_net_receive(net, i * HR_NS_PER_MS, &got)) {
+            uint32_t number;
+            memcpy(&number, got.bytes.at, sizeof(number));
+            assert_true(number > last);
+            assert_true((i - number) * HR_NS_PER_MS >= delay_max);
+            delay_max = (i - number) * HR_NS_PER_MS;
+            last = number;
+            received++;
+        }
+    }
+    assert_in_range(delay_max, 390 * HR_NS_PER_MS, 400 * HR_NS_PER_MS);
+    assert_in_range(received, COUNT / 4 - 1, COUNT / 4);
+    assert_int_equal(received + receive_all(net).count + hr_net_counts(net).refused, COUNT);
+    hr_net_free(net);
+}
+
+static void the_backlog_of_a_congested_link_stays_in_order_when_it_is_wide_again(void **state)
+{
+    (void)state;
+    struct hr_net *net = hr_net_new(2, SEED);
+    *hr_net_link(net, 0, 1) = (struct hr_sim_link){.bytes_per_s = 1, .keeps_order = true};
+    send_all(net, HR_CHANNEL_GOSSIP);
+    *hr_net_link(net, 0, 1) = (struct hr_sim_link){.jitter_ns = HR_NS_PER_MS};
+    hr_net_widen(net, 0, 1, 2 * HR_NS_PER_S);
+    assert_true(hr_net_deadline(net) < 3 * HR_NS_PER_S);
+    struct received received = receive_all(net);
+    assert_int_equal(received.count, COUNT);
+    assert_int_equal(received.out_of_order, 0);
+    hr_net_free(net);
+}
+
+static void a_dead_flow_spares_the_other_channel_and_the_other_direction(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < 2; i++) {
+        enum hr_peer_channel dead = i == 0 ? HR_CHANNEL_GOSSIP : HR_CHANNEL_PEER;
+        struct hr_net *net = hr_net_new(2, SEED);
+        struct hr_sim_packet got;
+        send_all(net, dead);
+        hr_net_link(net, 0, 1)->is_dead[dead] = true;
+        send_all(net, dead);
+        assert_int_equal(receive_all(net).count, 0);
+        send_all(net, i == 0 ? HR_CHANNEL_PEER : HR_CHANNEL_GOSSIP);
+        assert_int_equal(receive_all(net).count, COUNT);
+        hr_net_send(net, &(struct hr_sim_packet){1, 0, dead, HR_SPAN("a")}, 0);
+        assert_true(hr_net_receive(net, 0, &got));
+        hr_net_free(net);
+    }
+}
+
 static void a_node_that_dies_takes_its_packets_along(void **state)
 {
     (void)state;
@@ -229,6 +291,9 @@ int main(void)
         cmocka_unit_test(a_clog_holds_everything_back_and_then_lets_it_go),
         cmocka_unit_test(a_narrow_link_takes_its_time_for_each_byte),
         cmocka_unit_test(what_queued_up_on_a_narrow_link_goes_on_at_once_when_it_is_wide_again),
+        cmocka_unit_test(the_delay_of_a_congested_link_grows_until_its_queue_is_full),
+        cmocka_unit_test(the_backlog_of_a_congested_link_stays_in_order_when_it_is_wide_again),
+        cmocka_unit_test(a_dead_flow_spares_the_other_channel_and_the_other_direction),
         cmocka_unit_test(a_node_that_dies_takes_its_packets_along),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,140 @@
+/* Each kind of incident has its effect on a simulated cluster. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "chaos/sim/sim.h"
+
+#define ROOMY "limits: [{name: q, key: user, quota: 3000/month}]"
+#define SPENT "limits: [{name: q, key: user, quota: 20/month}]"
+
+struct result {
+    struct hr_sim_counts counts;
+    struct hr_sim_net_counts net;
+    struct hr_comparison faults; /* the decisions while they last */
+};
+
+/* One region of three nodes, for 50 s. */
+static struct result run(const char *limits_text, const char *schedule_text)
+{
+    struct hr_problem problem;
+    struct hr_schedule schedule = {0};
+    struct hr_sim_outcome outcome;
+    struct hr_limits_file *limits = hr_limits_file_parse(hr_span_of(limits_text), "limits", &problem);
+    assert_non_null(limits);
+    const struct hr_sim_options options = {.seed = 1,
+                                           .shape = {1, 3},
+                                           .lasts_ns = 50 * HR_NS_PER_S,
+                                           .rps = 100,
+                                           .keys = 10,
+                                           .flush_interval_ns = 100 * HR_NS_PER_MS,
+                                           .workers = 1,
+                                           .limits = limits};
+    assert_true(hr_schedule_parse(&schedule, hr_span_of(schedule_text), "schedule", options.shape, &problem));
+    assert_true(hr_sim_run(&options, &schedule, false, &outcome, &problem));
+    if (outcome.first != HR_CHECK_COUNT) {
+        fail_msg("%s: %s", schedule_text, outcome.verdicts[outcome.first].first);
+    }
+    const struct result result = {outcome.counts, outcome.net, outcome.central.all[HR_PHASE_FAULTS]};
+    hr_sim_outcome_deinit(&outcome);
+    hr_schedule_deinit(&schedule);
+    hr_limits_file_free(limits);
+    return result;
+}
+
+static uint64_t undecided(struct result result)
+{
+    return result.counts.lost + result.counts.refused;
+}
+
+/* With a gap of 5 s the region has a majority again 5 s before the last node returns. */
+static void a_region_serves_before_the_last_node_of_a_reboot_returns(void **state)
+{
+    (void)state;
+    const struct result together = run(ROOMY, "15s 20s stop eu"), apart = run(ROOMY, "15s 20s reboot eu 5s");
+    assert_int_equal(apart.counts.crashes, 0);
+    assert_true(undecided(apart) > 500);
+    assert_true(apart.faults.decided > together.faults.decided + 100);
+}
+
+static void a_power_loss_kills_every_node(void **state)
+{
+    (void)state;
+    const struct result result = run(ROOMY, "15s 20s power-loss eu 5s");
+    assert_int_equal(result.counts.crashes, 3);
+    assert_true(result.faults.decided > 100);
+}
+
+static void a_dead_flow_loses_the_packets_of_one_connection(void **state)
+{
+    (void)state;
+    const struct result gossip = run(ROOMY, "15s 10s dead-flow eu-1 eu-2");
+    const struct result rpc = run(ROOMY, "15s 2s dead-flow-rpc eu-1 eu-2");
+    assert_true(gossip.net.cut > 0);
+    assert_int_equal(gossip.faults.decided - gossip.faults.admitted, 0);
+    assert_true(rpc.net.cut > 0);
+    assert_true(rpc.counts.degraded > gossip.counts.degraded);
+}
+
+static void a_dead_flow_ends_when_its_sender_restarts(void **state)
+{
+    (void)state;
+    const struct result brief = run(ROOMY, "15s 3s dead-flow eu-1 eu-2\n16s 2s crash eu-1");
+    const struct result outlasting = run(ROOMY, "15s 25s dead-flow eu-1 eu-2\n16s 2s crash eu-1");
+    assert_int_equal(outlasting.net.cut, brief.net.cut);
+}
+
+static void congestion_makes_owners_late_and_loses_nothing_that_fits_the_queue(void **state)
+{
+    (void)state;
+    const struct result fits = run(ROOMY, "15s 1s congest eu-1 eu-2 500");
+    assert_true(fits.counts.degraded > run(ROOMY, "").counts.degraded);
+    assert_int_equal(fits.net.cut + fits.net.lost + fits.net.refused, 0);
+    assert_true(run(ROOMY, "15s 10s congest eu-1 eu-2 500").net.refused > 0);
+}
+
+static void no_batch_is_acknowledged_while_the_disks_hang(void **state)
+{
+    (void)state;
+    const struct result ended = run(ROOMY, "0s 30s disk-hang eu"), endless = run(ROOMY, "0s 60s disk-hang eu");
+    assert_int_equal(endless.counts.syncs + endless.counts.syncs_failed, 0);
+    assert_true(ended.counts.syncs > 100);
+    assert_int_equal(ended.counts.syncs_failed + ended.counts.batches_lost, 0);
+}
+
+static void nodes_decide_by_a_wrong_limits_file(void **state)
+{
+    (void)state;
+    assert_true(run(SPENT, "15s 20s limits-missing eu-1").faults.wrongly_admitted > 100);
+    assert_true(
+        run("limits: [{name: q, key: user, quota: 1000/month}]", "15s 20s limits-lower eu").faults.wrongly_denied >
+        100);
+}
+
+static void a_lost_majority_forgets_counts_only_without_its_disks(void **state)
+{
+    (void)state;
+    const struct result kept = run(SPENT, "15s 17s lose-majority eu"), wiped = run(SPENT, "15s 17s wipe-majority eu");
+    assert_int_equal(kept.counts.crashes, 2);
+    assert_int_equal(wiped.counts.crashes, 2);
+    assert_true(kept.counts.degraded > 100);
+    assert_true(wiped.counts.admitted > kept.counts.admitted);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_region_serves_before_the_last_node_of_a_reboot_returns),
+        cmocka_unit_test(a_power_loss_kills_every_node),
+        cmocka_unit_test(a_dead_flow_loses_the_packets_of_one_connection),
+        cmocka_unit_test(a_dead_flow_ends_when_its_sender_restarts),
+        cmocka_unit_test(congestion_makes_owners_late_and_loses_nothing_that_fits_the_queue),
+        cmocka_unit_test(no_batch_is_acknowledged_while_the_disks_hang),
+        cmocka_unit_test(nodes_decide_by_a_wrong_limits_file),
+        cmocka_unit_test(a_lost_majority_forgets_counts_only_without_its_disks),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
