@@ -230,6 +230,10 @@ sim --seed 13340185182244 --regions 1 --nodes 3 --workers 1 --rps 10 --lasts 300
 # Late charges of a long cut must leave a sliding window when timely ones would.
 sim --seed 144903976619726 --regions 1 --nodes 3 --workers 1 --rps 30 --lasts 300s \
     --faults overtake,disk-slow,disk-full,step-wall,disk-fail,cut-one-way,twice,cut,swizzle
+# Three clocks pair fixed windows in a circle, and totals that are relayed with a refund must not go round it.
+echo "limits: [{name: fixed, algorithm: fixed_window, rate: 30 per 10s, key: [customer], scope: global, cap: loose}]" \
+    >"$folder/limits.yaml"
+sim --seed 4 --regions 3 --nodes 2 --rps 200 --faults none --limits "$folder/limits.yaml"
 
 # Each kind of incident, on its own.
 for kind in dead-flow dead-flow-rpc congest disk-hang reboot power-loss lose-majority wipe-majority limits-missing \

@@ -484,6 +484,19 @@ void hr_loose_members_changed(struct hr_loose *loose)
     hr_loose_peers_sync(&loose->peers);
 }
 
+/* A snapshot or a resync also relays what its sender has heard from others. Between fixed windows that are not aligned,
+ * those totals could go round the regions into the next window, and from there into every later one. */
+static void drop_misaligned_totals(const struct hr_loose *loose, struct hr_usage_report *report)
+{
+    bool relays = report->snapshot != NULL || report->is_resync;
+    bool is_window = report->rule.algorithm == HR_FIXED_WINDOW && (hr_ns)report->rule.period > 0;
+    if (relays && is_window &&
+        !hr_loose_peers_are_aligned(&loose->peers, hr_partition_of(report->id), (hr_ns)report->rule.period)) {
+        report->snapshot = NULL;
+        report->is_resync = false;
+    }
+}
+
 /* Accepts usage only from owner to owner: a delayed message of an earlier owner must not overrule its successor. */
 static bool import(struct hr_loose *loose, uint32_t member, const struct hr_usage_report *report,
                    const struct hr_usage_origin *origin, struct hr_now now)
@@ -513,6 +526,7 @@ static void import_all(struct hr_loose *loose, uint32_t member, uint64_t ticket,
             loose->counts.malformed++;
             return;
         }
+        drop_misaligned_totals(loose, &report);
         if (import(loose, member, &report, origin, now)) {
             loose->counts.received++;
         } else {

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/defect.h"
+#include "base/minmax.h"
 #include "gossip/message/generation.h"
 #include "gossip/message/protocol_level.h"
 
@@ -139,6 +140,8 @@ struct hr_usage_origin hr_loose_peers_receive(struct hr_loose_peers *peers, uint
     struct hr_loose_region *region = &peers->regions[peer->region];
     bool is_reordered = head->number <= peer->number, has_echo = head->echo != 0 && head->echo <= now;
     hr_ns round_trip_ns = has_echo ? clamp(now - head->echo - head->held_ns, HR_PERIOD_NS_MAX) : 0;
+    /* The message took at most one round trip. The rest of its apparent delay is clock skew. */
+    hr_ns delay_ns = now - head->sent_at, skew_ns = delay_ns - clamp(delay_ns, round_trip_ns);
     if (!is_reordered) {
         peer->number = head->number;
         peer->stamp = head->sent_at;
@@ -148,6 +151,7 @@ struct hr_usage_origin hr_loose_peers_receive(struct hr_loose_peers *peers, uint
         peer->heard_at = now;
         peer->contact_at = has_echo ? head->echo : 0;
         peer->round_trip_ns = round_trip_ns;
+        peer->skew_ns = skew_ns;
     }
     region->is_stale |= head->is_last && !peer->has_stopped;
     peer->has_stopped |= head->is_last;
@@ -160,17 +164,28 @@ struct hr_usage_origin hr_loose_peers_receive(struct hr_loose_peers *peers, uint
     update_contact(peers, peer, now);
     update_routes(peers, peer->region);
     region->heard_at = region->has_owners ? now : region->heard_at;
-
-    /* The message took at most one round trip. The rest of its apparent delay is clock skew. */
-    hr_ns delay_ns = now - head->sent_at;
     return (struct hr_usage_origin){
         .region = peer->region,
         .age_ns = head->span_ns + round_trip_ns,
-        .skew_ns = delay_ns - clamp(delay_ns, round_trip_ns),
+        .skew_ns = skew_ns,
         .silence_ns = now < region->healing_until ? region->silence_ns : 0,
         .echo = has_echo ? head->echo : 0,
         .is_reordered = is_reordered,
     };
+}
+
+bool hr_loose_peers_are_aligned(const struct hr_loose_peers *peers, uint32_t partition, hr_ns window_ns)
+{
+    hr_assert(partition < HR_PARTITIONS && window_ns > 0);
+    for (uint32_t region = 0; region < peers->config.count; region++) {
+        const struct hr_loose_route route = peers->regions[region].routes[partition];
+        hr_ns offset_ns = route.claim == 0 ? 0 : peers->all[route.member].skew_ns % window_ns;
+        offset_ns = offset_ns < 0 ? -offset_ns : offset_ns;
+        if (hr_min(offset_ns, window_ns - offset_ns) > (window_ns - 1) / 4) {
+            return false;
+        }
+    }
+    return true;
 }
 
 /* --- sides --- */

@@ -36,6 +36,7 @@ struct hr_loose_peer {
     hr_ns heard_at, sent_at;
     hr_ns contact_at; /* when this node sent the latest message that the peer has echoed */
     hr_ns round_trip_ns;
+    hr_ns skew_ns;        /* as in hr_usage_origin */
     uint32_t map_version; /* 0: its map has not arrived */
     hr_ns map_at;
 };
@@ -85,6 +86,12 @@ void hr_loose_peers_sync(struct hr_loose_peers *peers);
 /* Processes the head of a peer's message. Returns how to book its reports. */
 struct hr_usage_origin hr_loose_peers_receive(struct hr_loose_peers *peers, uint32_t member,
                                               const struct hr_loose_head *head, hr_ns now);
+
+/* Each region pairs a fixed window of another with its own nearest one. If the windows begin at different times, the
+ * pairs of three regions can contradict each other: A's k with B's k, B's k with C's k, and C's k with A's k + 1. True
+ * if that cannot happen, because the windows of all owners of the partition begin less than a quarter of their length
+ * from this node's, and so less than half of it from each other. */
+bool hr_loose_peers_are_aligned(const struct hr_loose_peers *peers, uint32_t partition, hr_ns window_ns);
 
 /* Brings contact, routes and side up to date. */
 void hr_loose_peers_tick(struct hr_loose_peers *peers, const struct hr_cap_standing *standing, hr_ns now);

@@ -224,6 +224,27 @@ static void loose_caps_serve_honest_customers_and_limit_abusers(void **state)
     hr_sim_outcome_deinit(&outcome);
 }
 
+/* This seed has owners in three regions whose clocks are 3.5 s, 4.7 s and 8.2 s apart. */
+static void a_refund_carries_no_usage_into_later_windows_where_clocks_differ(void **state)
+{
+    static const char text[] = "limits: [{name: fixed, algorithm: fixed_window, rate: 30 per 10s, key: [customer], "
+                               "scope: global, cap: loose}]";
+    struct fixture *fixture = *state;
+    struct hr_problem problem;
+    struct hr_sim_outcome outcome;
+    hr_limits_file_free(fixture->limits);
+    fixture->limits = hr_limits_file_parse(hr_span_of(text), "text", &problem);
+    assert_non_null(fixture->limits);
+    fixture->options.limits = fixture->limits;
+    fixture->options.shape = (struct hr_sim_shape){3, 2};
+    fixture->options.lasts_ns = 60 * HR_NS_PER_S;
+    fixture->options.rps = 200;
+    fixture->options.keys = 1000;
+    hold_under(fixture, 4, &outcome);
+    assert_true(outcome.verdicts[HR_CHECK_LOOSE_SERVES].checked > 1000);
+    hr_sim_outcome_deinit(&outcome);
+}
+
 static void a_policy_holds_on_one_node_and_in_a_region(void **state)
 {
     struct fixture *fixture = *state;
@@ -416,6 +437,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_backlog_that_the_fallback_admits_is_charged_in_full, set_up, tear_down),
         cmocka_unit_test_setup_teardown(loose_caps_serve_honest_customers_and_limit_abusers, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_refund_carries_no_usage_into_later_windows_where_clocks_differ, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(a_policy_holds_on_one_node_and_in_a_region, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_same_options_give_the_same_trace_and_another_seed_another, set_up,
                                         tear_down),

@@ -22,6 +22,7 @@ static struct hr_cap_standing standing;
 static hr_ns now;
 static struct {
     bool is_mute, is_deaf;
+    hr_ns behind_ns;    /* its clock */
     uint32_t disagrees; /* added to the hash of its side */
     struct hr_loose_head head;
     uint8_t map[HR_PARTITIONS];
@@ -40,7 +41,7 @@ static void run_ms(int ms)
         for (uint32_t member = EU_1; member < MEMBERS; member++) {
             struct hr_loose_head *head = &nodes[member].head;
             head->number++;
-            head->sent_at = now - MS(40);
+            head->sent_at = now - MS(40) - nodes[member].behind_ns;
             head->echo = nodes[member].is_deaf ? head->echo : now - MS(80);
             head->side = peers.side_hash + nodes[member].disagrees;
             head->map = nodes[member].map;
@@ -214,6 +215,24 @@ static void rejected_and_unanswered_reports_are_due_again(void **state)
     fixture_close(&fixture);
 }
 
+static void windows_are_aligned_if_every_owner_is_within_a_quarter_of_one(void **state)
+{
+    static const struct {
+        int64_t behind_ms;
+        bool is_aligned;
+    } rows[] = {{0, true},     {2400, true},   {-2400, true}, {2600, false}, {-2600, false}, {5000, false},
+                {7400, false}, {-7400, false}, {7600, true},  {20000, true}, {-24000, false}};
+    (void)state;
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        start();
+        nodes[EU_2].behind_ns = SECONDS(5); /* it owns nothing */
+        nodes[US_1].behind_ns = rows[i].behind_ms * HR_NS_PER_MS;
+        run_ms(100);
+        assert_int_equal(hr_loose_peers_are_aligned(&peers, 9, SECONDS(10)), rows[i].is_aligned);
+        assert_true(hr_loose_peers_are_aligned(&peers, 9, SECONDS(3600)));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -224,6 +243,7 @@ int main(void)
         cmocka_unit_test(a_failover_is_no_partition_but_a_missing_owner_becomes_one),
         cmocka_unit_test(a_restarted_owner_gets_a_resync_and_an_old_node_nothing),
         cmocka_unit_test(rejected_and_unanswered_reports_are_due_again),
+        cmocka_unit_test(windows_are_aligned_if_every_owner_is_within_a_quarter_of_one),
     };
     choose_defect();
     return cmocka_run_group_tests(tests, NULL, NULL);
