@@ -234,6 +234,10 @@ sim --seed 144903976619726 --regions 1 --nodes 3 --workers 1 --rps 30 --lasts 30
 echo "limits: [{name: fixed, algorithm: fixed_window, rate: 30 per 10s, key: [customer], scope: global, cap: loose}]" \
     >"$folder/limits.yaml"
 sim --seed 4 --regions 3 --nodes 2 --rps 200 --faults none --limits "$folder/limits.yaml"
+# A log has a late charge in a partition, and giving back what was presumed for it must not take a newer real unit.
+printf '%s\n' "23663 42021 cut-one-way us us-3" "56078 23922 cut-one-way eu ap-1" >"$folder/schedule"
+sim --seed 121207316429413 --regions 3 --nodes 3 --lasts 90s --keys 1000 --flush 100ms --workers 1 --route 100 --loose \
+    --schedule "$folder/schedule"
 
 # Each kind of incident, on its own.
 for kind in dead-flow dead-flow-rpc congest disk-hang reboot power-loss lose-majority wipe-majority limits-missing \

@@ -111,6 +111,9 @@ static void book_as_of_admission(struct hr_limiter *limiter, struct hr_cell *cel
     hr_model_book(limiter, cell, charge->units, HR_ENFORCE, context);
     uint64_t booked = hr_state_spent(&cell->state, rule, context) - before;
     hr_state_backdate(&cell->state, rule, hr_min(booked, charge->units), charge->since, context);
+    if (booked > charge->units) {
+        hr_usage_note_backdated(cell, context);
+    }
 }
 
 /* For keep_previous: redirects a charge of the last period. False: it was booked before that period ended. */

@@ -90,9 +90,10 @@ union hr_usage_buffer {
 
 /* What a record needs only around a network partition. It is kept apart, so that its pages are rarely touched. */
 struct hr_usage_estimate {
-    uint64_t expiring; /* sliding window and log: presumed units that are left to expire */
-    hr_ns until;       /* when those have expired; fixed window and quota: how long the last period's parts apply */
-    uint8_t observed;  /* bit per silent region whose part is fixed */
+    uint64_t expiring;  /* sliding window and log: presumed units that are left to expire */
+    hr_ns until;        /* when those have expired; fixed window and quota: how long the last period's parts apply */
+    uint8_t observed;   /* bit per silent region whose part is fixed */
+    uint32_t backdated; /* sliding log: at most so many entries hold only presumed units; it is not saved */
     struct {
         uint64_t basis; /* the units of other regions since it became silent, for which it is presumed to spend too */
         uint32_t part;  /* on_partition: observed: its part of the counter's usage when it became silent */

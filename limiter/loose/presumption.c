@@ -173,6 +173,7 @@ static void book_presumed(struct hr_usage_counter *counter, uint64_t units)
     bool is_log = hr_usage_is_log(counter->version->rule.algorithm);
     if (is_log && counter->record->presumed == 0) {
         counter->record->presumed_at = counter->context->now.steady;
+        estimate_of(counter)->backdated = 0;
     }
     hr_usage_enter_window(counter);
     uint64_t level_max = is_log ? HR_LOG_LIMIT_MAX : HR_COST_MAX;
@@ -194,6 +195,16 @@ void hr_usage_presume(struct hr_usage_counter *counter, uint64_t units)
     if (counter->pool->side.silent_weight > 0 && ratio_of(counter).silent > 0) {
         add_basis(counter, counter->pool->side.silent, units);
         book_presumed(counter, hr_usage_presumption(counter, hr_usage_excess(hr_usage_net(counter), units), units));
+    }
+}
+
+void hr_usage_note_backdated(const struct hr_cell *cell, const struct hr_context *context)
+{
+    struct hr_usage_pool *pool = context->usage;
+    uint32_t index = (cell->flags & HR_CELL_USAGE) != 0 ? hr_usage_find(pool, cell->id) : 0;
+    if (index != 0 && hr_usage_at(pool, index)->presumed > 0) {
+        struct hr_usage_estimate *estimate = hr_usage_open_estimate(pool, index);
+        estimate->backdated += estimate->backdated < UINT32_MAX;
     }
 }
 
@@ -260,17 +271,31 @@ uint64_t hr_usage_presumed(const struct hr_usage_counter *counter)
 }
 
 /* In a log, presumed units share their entries with the real ones that caused them. The oldest are taken, so that
- * no real unit expires early. */
+ * no real unit expires early. Thinning leaves a unit in each entry, also in one whose real units were backdated. Those
+ * units are taken from the oldest end of the log instead, and so is whatever else thinning could not take. */
+static void unbook_from_log(struct hr_usage_counter *counter)
+{
+    const struct hr_usage *record = counter->record;
+    struct hr_sliding_log *log = &counter->cell->state.sliding_log;
+    uint64_t backdated = record->has_estimate ? estimate_of(counter)->backdated : 0;
+    uint64_t kept = hr_usage_excess(log->used, record->presumed);
+    (void)hr_sliding_log_thin(log, counter->context->logs, record->presumed_at,
+                              hr_usage_excess(record->presumed, backdated));
+    hr_sliding_log_keep_newest(log, counter->context->logs, (uint32_t)kept);
+    counter->level = hr_usage_excess(counter->level, record->presumed);
+    if (backdated > 0) {
+        estimate_of(counter)->backdated = 0;
+    }
+}
+
 static void unbook_presumed(struct hr_usage_counter *counter)
 {
     struct hr_usage *record = counter->record;
     if (hr_usage_is_log(counter->version->rule.algorithm)) {
-        uint64_t removed = hr_sliding_log_thin(&counter->cell->state.sliding_log, counter->context->logs,
-                                               record->presumed_at, record->presumed);
-        record->presumed -= removed;
-        counter->level -= removed;
+        unbook_from_log(counter);
+    } else {
+        hr_usage_unbook(counter, record->presumed);
     }
-    hr_usage_unbook(counter, record->presumed);
     record->presumed = 0;
 }
 

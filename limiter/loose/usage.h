@@ -135,6 +135,9 @@ uint64_t hr_usage_presumption(const struct hr_usage_counter *counter, uint64_t f
 void hr_usage_presume(struct hr_usage_counter *counter, uint64_t units);
 void hr_usage_unpresume(struct hr_usage_counter *counter, uint64_t units);
 
+/* Call after units were moved to an earlier time, without the presumed units that they caused. */
+void hr_usage_note_backdated(const struct hr_cell *cell, const struct hr_context *context);
+
 /* Takes units that a region of the other side has reported for presumed ones. Returns how many need no booking. */
 uint64_t hr_usage_replace_presumed(const struct hr_usage_counter *counter, uint32_t region, uint64_t units);
 

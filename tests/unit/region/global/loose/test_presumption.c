@@ -254,10 +254,9 @@ static void a_returning_owner_brings_no_presumed_usage_back(void **state)
     }
 }
 
-/* The charge has expired when the cut ends, and the later usage has not. */
-static void a_late_charge_in_a_cut_gives_back_no_real_unit(void **state)
+/* Cuts A off, and books there 10 units of a log of 300 a minute that the fallback admitted 59 s ago. */
+static void cut_and_charge_late(void)
 {
-    (void)state;
     static struct hr_touches touches;
     struct fixture *a = &world.regions[A];
     struct fixture_request request;
@@ -270,10 +269,33 @@ static void a_late_charge_in_a_cut_gives_back_no_real_unit(void **state)
     const struct hr_counter counter = hr_touch_counter(&touches.at[0]);
     const struct hr_late_charge charge = {.units = 10, .since = a->now.steady - SECONDS(59)};
     assert_int_equal(hr_limiter_book_charge(a->limiter, counter, (struct hr_id128){1, 1}, charge, a->now), HR_OK);
+}
+
+/* The charge has expired when the cut ends, and the later usage has not. */
+static void a_late_charge_in_a_cut_gives_back_no_real_unit(void **state)
+{
+    (void)state;
+    cut_and_charge_late();
     assert_int_equal(take(A, 30), 30);
     run_ms(2000);
     heal();
-    assert_int_equal(fixture_remaining(a, ANN, "l"), 300 - 30);
+    assert_int_equal(fixture_remaining(&world.regions[A], ANN, "l"), 300 - 30);
+    finish();
+}
+
+/* What was presumed for the charge is alone in its entry, which is 30 s older than that of the real units. */
+static void a_late_charge_in_a_cut_makes_no_real_unit_expire_early(void **state)
+{
+    (void)state;
+    cut_and_charge_late();
+    run_ms(30000);
+    assert_int_equal(take(A, 30), 30);
+    heal();
+    assert_int_equal(fixture_remaining(&world.regions[A], ANN, "l"), 300 - 30);
+    run_ms(59000);
+    assert_int_equal(fixture_remaining(&world.regions[A], ANN, "l"), 300 - 30);
+    run_ms(1000);
+    assert_int_equal(fixture_remaining(&world.regions[A], ANN, "l"), 300);
     finish();
 }
 
@@ -291,6 +313,7 @@ int main(void)
         cmocka_unit_test(a_log_gives_back_no_real_unit_for_what_was_presumed_anew),
         cmocka_unit_test(a_returning_owner_brings_no_presumed_usage_back),
         cmocka_unit_test(a_late_charge_in_a_cut_gives_back_no_real_unit),
+        cmocka_unit_test(a_late_charge_in_a_cut_makes_no_real_unit_expire_early),
     };
     choose_defect();
     return cmocka_run_group_tests(tests, NULL, NULL);
