@@ -84,7 +84,7 @@ static inline bool hr_sim_node_is_up(const struct hr_sim_node *node)
 enum hr_served hr_sim_node_serve(struct hr_sim_node *node, const struct hr_call *call, struct hr_now now,
                                  struct hr_packer *out);
 
-/* Has it nothing to be taken out? Then *ret_deadline is when to come back. */
+/* True if the node has no output to take. *ret_deadline is then the time of its next turn. */
 bool hr_sim_node_is_quiet(const struct hr_sim_node *node, struct hr_now now, hr_ns *ret_deadline);
 
 bool hr_sim_node_has_answer(const struct hr_sim_node *node);
