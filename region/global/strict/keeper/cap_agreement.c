@@ -64,8 +64,8 @@ void hr_cap_agreement_load(struct hr_cap_keeper *keeper, const struct hr_limit_s
     agreement->strict_hash = agreement->loose_hash = 0;
     agreement->has_same_rules = false;
     agreement->review_at = keeper->now.steady;
-    for (uint32_t i = 0; i < keeper->local.count; i++) {
-        const struct hr_cap_rule *rule = &keeper->local.at[i];
+    for (uint32_t i = 0; i < keeper->local.rules.count; i++) {
+        const struct hr_cap_rule *rule = &keeper->local.rules.at[i];
         const uint64_t values[] = {rule->total, rule->rate, rule->reserve_permille, rule->slack_permille,
                                    rule->has_log};
         agreement->strict_hash += hr_plain_hash(values, sizeof(values), rule->number);
@@ -86,10 +86,10 @@ static void wanted_weights(const struct hr_cap_keeper *keeper, uint32_t ret_weig
     const struct hr_cap_regions *regions = &keeper->config.regions;
     uint32_t any = 0;
     for (uint32_t k = 0; k < HR_REGIONS_MAX; k++) {
-        any |= ret_weights[k] = (keeper->stopped >> k & 1) != 0 ? 0 : regions->weights[k];
+        any |= ret_weights[k] = (keeper->peers.stopped >> k & 1) != 0 ? 0 : regions->weights[k];
     }
     for (uint32_t k = 0; k < regions->count && any == 0; k++) {
-        ret_weights[k] = (keeper->stopped >> k & 1) == 0;
+        ret_weights[k] = (keeper->peers.stopped >> k & 1) == 0;
     }
 }
 
@@ -98,16 +98,17 @@ static struct digest own_digest(const struct hr_cap_keeper *keeper)
     const struct hr_members *members = keeper->config.members;
     uint32_t weights[HR_REGIONS_MAX];
     wanted_weights(keeper, weights);
-    bool is_adopted = keeper->adopted.number == keeper->current.number && keeper->current.hash == keeper->local_hash;
+    bool is_adopted = keeper->epochs.adopted.number == keeper->epochs.current.number &&
+                      keeper->epochs.current.hash == keeper->local.hash;
     return (struct digest){{
         [HR_CAP_TOPIC_STRICT] = keeper->agreement.strict_hash,
         [HR_CAP_TOPIC_LOOSE] = keeper->agreement.loose_hash,
-        [HR_CAP_TOPIC_REGIONS] = hr_plain_hash(weights, sizeof(weights), keeper->local.names),
+        [HR_CAP_TOPIC_REGIONS] = hr_plain_hash(weights, sizeof(weights), keeper->local.rules.names),
         [GENERATION] = hr_generation_of(members->all[members->self].incarnation),
-        [RULES_HASH] = keeper->local_hash,
-        [EPOCH] = keeper->current.number,
-        [ADOPTED_EPOCH] = is_adopted ? keeper->current.number : 0,
-        [HAS_OWN_WEIGHTS] = memcmp(weights, keeper->adopted.rules.weights, sizeof(weights)) == 0,
+        [RULES_HASH] = keeper->local.hash,
+        [EPOCH] = keeper->epochs.current.number,
+        [ADOPTED_EPOCH] = is_adopted ? keeper->epochs.current.number : 0,
+        [HAS_OWN_WEIGHTS] = memcmp(weights, keeper->epochs.adopted.rules.weights, sizeof(weights)) == 0,
     }};
 }
 
@@ -164,9 +165,9 @@ static void poll_member(const struct hr_cap_keeper *keeper, const struct digest 
 {
     const struct hr_member *member = &keeper->config.members->all[index];
     struct hr_span name = hr_span_of(member->region);
-    uint32_t region = hr_cap_tags_find(&keeper->tags, hr_cap_tag_of(name));
+    uint32_t region = hr_cap_tags_find(&keeper->peers.tags, hr_cap_tag_of(name));
     struct digest other;
-    if (member->state == HR_MEMBER_LEFT || (keeper->stopped >> region & 1) != 0) {
+    if (member->state == HR_MEMBER_LEFT || (keeper->peers.stopped >> region & 1) != 0) {
         return;
     }
     bool is_known = read_digest(keeper, member, &other), is_live = hr_member_is_live(member);
@@ -193,8 +194,8 @@ static bool are_regions_running(const struct hr_cap_keeper *keeper, uint32_t run
 {
     bool are = true;
     for (uint32_t k = 0; k < keeper->config.regions.count; k++) {
-        bool is_needed = keeper->config.regions.weights[k] > 0 || keeper->current.rules.weights[k] > 0;
-        are &= !is_needed || ((running | keeper->stopped) >> k & 1) != 0;
+        bool is_needed = keeper->config.regions.weights[k] > 0 || keeper->epochs.current.rules.weights[k] > 0;
+        are &= !is_needed || ((running | keeper->peers.stopped) >> k & 1) != 0;
     }
     return are;
 }
@@ -203,7 +204,7 @@ void hr_cap_agreement_tick(struct hr_cap_keeper *keeper)
 {
     struct hr_cap_agreement *agreement = &keeper->agreement;
     hr_ns now = keeper->now.steady;
-    if (!keeper->is_loaded || now < agreement->review_at) {
+    if (!keeper->epochs.is_loaded || now < agreement->review_at) {
         return;
     }
     const struct digest own = own_digest(keeper);
@@ -235,7 +236,7 @@ static struct hr_cap_weights read_weights(const struct hr_cap_keeper *keeper, st
 {
     struct hr_span value = HR_SPAN("");
     (void)hr_replicated_map_find(keeper->config.replicated_map, name, &value);
-    return hr_cap_weights_decode(value, &keeper->tags);
+    return hr_cap_weights_decode(value, &keeper->peers.tags);
 }
 
 static void publish_weights_of(struct hr_cap_keeper *keeper, struct hr_span name, const struct hr_cap_epoch *epoch)
@@ -247,8 +248,8 @@ static void publish_weights_of(struct hr_cap_keeper *keeper, struct hr_span name
     }
     hr_le_write_u32(&writer, epoch->number);
     hr_le_write_u8(&writer, epoch->rules.skips_weightless);
-    for (uint32_t k = 0; k < keeper->tags.count; k++) {
-        hr_le_write_u32(&writer, keeper->tags.of[k]);
+    for (uint32_t k = 0; k < keeper->peers.tags.count; k++) {
+        hr_le_write_u32(&writer, keeper->peers.tags.of[k]);
         hr_le_write_u32(&writer, epoch->rules.weights[k]);
     }
     (void)hr_cap_publish(keeper, name, &writer);
@@ -256,8 +257,8 @@ static void publish_weights_of(struct hr_cap_keeper *keeper, struct hr_span name
 
 void hr_cap_publish_weights(struct hr_cap_keeper *keeper)
 {
-    publish_weights_of(keeper, MAP_ENTRY_ADOPTED, &keeper->adopted);
-    publish_weights_of(keeper, MAP_ENTRY_WEIGHTS, &keeper->current);
+    publish_weights_of(keeper, MAP_ENTRY_ADOPTED, &keeper->epochs.adopted);
+    publish_weights_of(keeper, MAP_ENTRY_WEIGHTS, &keeper->epochs.current);
 }
 
 /* A node that has just started may not have the map yet. A limit that leaves while the weights change is not settled,
@@ -266,16 +267,16 @@ void hr_cap_note_dormant_weights(struct hr_cap_keeper *keeper, uint32_t number, 
 {
     char text[NAME_BYTES_MAX];
     const struct hr_span name = name_of(HR_SPAN(MAP_ENTRY_DORMANT), number, text);
-    const struct hr_cap_rules *adopted = &keeper->adopted.rules;
+    const struct hr_cap_rules *adopted = &keeper->epochs.adopted.rules;
     const uint32_t published = read_weights(keeper, name).epoch;
     bool is_adopted = hr_cap_rules_find(adopted, number) != NULL;
-    if (published != 0 && is_adopted && keeper->adopted.number > published &&
-        keeper->adopted.number == keeper->current.number) {
+    if (published != 0 && is_adopted && keeper->epochs.adopted.number > published &&
+        keeper->epochs.adopted.number == keeper->epochs.current.number) {
         uint8_t none = 0;
         (void)hr_cap_publish(keeper, name, &(struct hr_le_writer){.at = &none});
     } else if (published == 0 && is_dormant && keeper->now.steady - keeper->started_at > keeper->lease_void &&
-               (!is_adopted || !hr_cap_rules_have_same_weights(adopted, &keeper->current.rules))) {
-        publish_weights_of(keeper, name, &keeper->adopted);
+               (!is_adopted || !hr_cap_rules_have_same_weights(adopted, &keeper->epochs.current.rules))) {
+        publish_weights_of(keeper, name, &keeper->epochs.adopted);
     }
 }
 
@@ -305,27 +306,27 @@ bool hr_cap_fill_as_dormant(const struct hr_cap_keeper *keeper, const struct hr_
  * is in force at once, so it has adopted weights. */
 bool hr_cap_choose_weights(struct hr_cap_keeper *keeper)
 {
-    const struct hr_cap_epoch *own = keeper->next.number != 0 ? &keeper->next : &keeper->current;
+    const struct hr_cap_epoch *own = keeper->epochs.next.number != 0 ? &keeper->epochs.next : &keeper->epochs.current;
     const struct hr_cap_weights published =
         read_weights(keeper, own->number == 0 && !hr_defect(JOINS_ADOPTED) ? MAP_ENTRY_ADOPTED : MAP_ENTRY_WEIGHTS);
     uint32_t weights[HR_REGIONS_MAX] = {0}, self = keeper->config.regions.self;
     if (hr_cluster_level(keeper->config.members) < HR_CAP_AGREEMENT_LEVEL) { /* older nodes go by their files */
-        hr_cap_rules_set_weights(&keeper->local, keeper->config.regions.weights, false);
+        hr_cap_rules_set_weights(&keeper->local.rules, keeper->config.regions.weights, false);
         return true;
     }
     if (published.are_usable && published.of_unknown == 0 && published.epoch > own->number) {
-        hr_cap_rules_set_weights(&keeper->local, published.of, published.skips_weightless);
+        hr_cap_rules_set_weights(&keeper->local.rules, published.of, published.skips_weightless);
         return false;
     }
     if (own->number != 0 && keeper->agreement.steady_since >= keeper->now.steady - keeper->lease_void) {
-        hr_cap_rules_set_weights(&keeper->local, own->rules.weights, own->rules.skips_weightless);
+        hr_cap_rules_set_weights(&keeper->local.rules, own->rules.weights, own->rules.skips_weightless);
         return false;
     }
-    if (own->number == 0 && keeper->was_lone) {
+    if (own->number == 0 && keeper->past.was_lone) {
         weights[self] = hr_max(1U, keeper->config.regions.weights[self]);
     } else {
         wanted_weights(keeper, weights);
     }
-    hr_cap_rules_set_weights(&keeper->local, weights, true);
+    hr_cap_rules_set_weights(&keeper->local.rules, weights, true);
     return true;
 }

@@ -66,14 +66,14 @@ enum hr_cap_export hr_cap_backup_export(struct hr_cap_keeper *keeper, uint32_t p
         return HR_CAP_EXPORT_STALE;
     }
     uint32_t at = *cursor == 0 ? list->first : (uint32_t)*cursor;
-    hr_le_write_u64(out, keeper->marks[partition].log);
+    hr_le_write_u64(out, keeper->partitions.marks[partition].log);
     for (; at != 0 && out->used + ENTRY_BYTES <= out->bytes_max; at = keeper->ledger.entries[at].sibling) {
         const struct hr_cap_entry *entry = &keeper->ledger.entries[at];
         if (!is_worth_saving(keeper, entry)) {
             continue;
         }
         const struct hr_cap_saved saved = saved_of(keeper, entry);
-        bool is_dormant = hr_cap_rules_find(&keeper->local, entry->limit) == NULL;
+        bool is_dormant = hr_cap_rules_find(&keeper->local.rules, entry->limit) == NULL;
         hr_le_write_id(out, saved.id);
         hr_le_write_u32(out, saved.limit);
         hr_le_write_u8(out, (saved.is_bucket ? FLAG_BUCKET : 0) | (is_dormant ? FLAG_DORMANT : 0));
@@ -113,9 +113,9 @@ bool hr_cap_backup_read(struct hr_le_reader *in, struct hr_cap_saved *ret_saved)
 bool hr_cap_backup_is_ready(const struct hr_cap_keeper *keeper)
 {
     struct hr_cap_limit limit;
-    bool is_ready = keeper->origin != HR_CAP_ORIGIN_UNKNOWN || keeper->contact_at < 0;
-    for (uint32_t i = 0; i < keeper->local.count && is_ready; i++) {
-        is_ready = hr_cap_limit_in_force(keeper, keeper->local.at[i].number, &limit);
+    bool is_ready = keeper->past.origin != HR_CAP_ORIGIN_UNKNOWN || keeper->peers.contact_at < 0;
+    for (uint32_t i = 0; i < keeper->local.rules.count && is_ready; i++) {
+        is_ready = hr_cap_limit_in_force(keeper, keeper->local.rules.at[i].number, &limit);
     }
     return is_ready;
 }
@@ -233,7 +233,8 @@ static enum hr_err restore_window(struct hr_cap_keeper *keeper, const struct hr_
         struct hr_escrow escrow = {.label = saved->label};
         hr_caps_size_count(keeper->caps, saved->id, limit, &window, &escrow, keeper->now.steady);
         window.lost = escrow.elsewhere.spent;
-        window.boot = limit->cover.has_log ? keeper->marks[hr_partition_of(saved->id)].log : keeper->config.incarnation;
+        window.boot = limit->cover.has_log ? keeper->partitions.marks[hr_partition_of(saved->id)].log
+                                           : keeper->config.incarnation;
     }
     return add_to_window(keeper, saved, &window, limit->cover.has_log);
 }
@@ -243,7 +244,7 @@ static enum hr_err restore_dormant(struct hr_cap_keeper *keeper, const struct hr
 {
     if (!saved->is_bucket) {
         struct hr_cover_snapshot window = read_window(keeper, saved);
-        window.boot = keeper->marks[hr_partition_of(saved->id)].log;
+        window.boot = keeper->partitions.marks[hr_partition_of(saved->id)].log;
         return add_to_window(keeper, saved, &window, true);
     }
     struct hr_cap_entry *entry = hr_cap_ledger_get(&keeper->ledger, saved->id, saved->limit, HR_CAP_SLOT_BUCKET);
@@ -264,7 +265,7 @@ enum hr_err hr_cap_backup_restore(struct hr_cap_keeper *keeper, uint64_t log, co
     struct hr_cap_limit limit;
     keeper->now = now;
     hr_cap_partition_sync(keeper, partition);
-    bool is_loaded = hr_cap_rules_find(&keeper->local, saved->limit) != NULL;
+    bool is_loaded = hr_cap_rules_find(&keeper->local.rules, saved->limit) != NULL;
     if (is_loaded ? !hr_cap_limit_in_force(keeper, saved->limit, &limit) || limit.is_cover == saved->is_bucket
                   : !saved->is_dormant) {
         return HR_E_NOT_FOUND;
@@ -272,11 +273,12 @@ enum hr_err hr_cap_backup_restore(struct hr_cap_keeper *keeper, uint64_t log, co
     const struct hr_cap_entry *entry = hr_cap_ledger_find(
         &keeper->ledger, saved->id, saved->limit, saved->is_bucket ? HR_CAP_SLOT_BUCKET : hr_cover_place(saved->label));
     bool has_record = entry != NULL && (saved->is_bucket || entry->window.label >= saved->label);
-    bool is_unbroken = log == keeper->marks[partition].log || (keeper->marks[partition].log & HR_CAP_LOG_OF_LONE) != 0;
+    bool is_unbroken = log == keeper->partitions.marks[partition].log ||
+                       (keeper->partitions.marks[partition].log & HR_CAP_LOG_OF_LONE) != 0;
     if (has_record && (is_unbroken || !is_loaded) && !hr_defect(RESTORE_TWICE)) {
         return HR_OK;
     }
-    if (!hr_cap_ledger_admits(&keeper->ledger, &keeper->local, saved->id, saved->limit)) {
+    if (!hr_cap_ledger_admits(&keeper->ledger, &keeper->local.rules, saved->id, saved->limit)) {
         return HR_E_FULL;
     }
     if (!is_loaded) {
@@ -288,7 +290,7 @@ enum hr_err hr_cap_backup_restore(struct hr_cap_keeper *keeper, uint64_t log, co
 bool hr_cap_backup_is_stored(const struct hr_cap_keeper *keeper, uint32_t partition)
 {
     const struct hr_cap_entry *entry = NULL;
-    bool is_stored = !keeper->marks_are_unsaved && !keeper->marks_are_writing;
+    bool is_stored = !keeper->store.marks.is_unsaved && !keeper->store.marks.is_writing;
     while (is_stored && (entry = hr_cap_ledger_next(&keeper->ledger, partition, entry)) != NULL) {
         is_stored = !entry->is_unsaved && !entry->is_writing;
     }
@@ -299,7 +301,7 @@ bool hr_cap_backup_is_stored(const struct hr_cap_keeper *keeper, uint32_t partit
 
 bool hr_cap_backup_has_forfeited(const struct hr_cap_keeper *keeper, uint32_t partition, struct hr_wall since)
 {
-    return keeper->local.count > 0 && keeper->marks[partition].lost_at_ns > since.ns;
+    return keeper->local.rules.count > 0 && keeper->partitions.marks[partition].lost_at_ns > since.ns;
 }
 
 static void reclaim_window(struct hr_cap_keeper *keeper, struct hr_cap_entry *entry)
@@ -321,11 +323,11 @@ void hr_cap_backup_reclaim(struct hr_cap_keeper *keeper, uint32_t partition, str
     struct hr_cap_entry *entry = NULL;
     keeper->now = now;
     hr_cap_partition_sync(keeper, partition);
-    keeper->marks[partition].lost_at_ns = 0;
-    if (keeper->holding[partition] != HR_HOLDING) {
+    keeper->partitions.marks[partition].lost_at_ns = 0;
+    if (keeper->partitions.holding[partition] != HR_HOLDING) {
         return; /* the owner sends its entries */
     }
-    keeper->marks_are_unsaved = true;
+    keeper->store.marks.is_unsaved = true;
     keeper->caps->ownerships[partition].has_lost_log = false;
     while ((allocation = hr_limiter_next_in_group(hr_cap_limiter_of(keeper, partition), partition, allocation)) !=
            NULL) {

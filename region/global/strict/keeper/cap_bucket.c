@@ -11,7 +11,7 @@
 
 bool hr_cap_bucket_is_logged(const struct hr_cap_keeper *keeper, uint32_t limit)
 {
-    const struct hr_cap_rule *rule = hr_cap_rules_find(&keeper->local, limit);
+    const struct hr_cap_rule *rule = hr_cap_rules_find(&keeper->local.rules, limit);
     return rule != NULL && rule->logs_level;
 }
 
@@ -38,14 +38,14 @@ void hr_cap_bucket_saved(const struct hr_cap_entry *entry, const struct hr_lend_
 /* Before the burst was spread, one region held all of it and may have spent what is now this region's base share. */
 static hr_ns base_share_since(const struct hr_cap_keeper *keeper, struct hr_id128 id, const struct hr_lend_rule *rule)
 {
-    if (!rule->is_spread || keeper->spread_at == HR_CAP_LONG_AGO) {
+    if (!rule->is_spread || keeper->epochs.spread_at == HR_CAP_LONG_AGO) {
         return HR_CAP_LONG_AGO;
     }
     struct hr_lend_rule pooled = *rule;
     struct hr_lend_base_shares base_shares;
     pooled.is_spread = false;
     hr_lend_base_shares_of(&pooled, id.lo, &base_shares);
-    return base_shares.depth[keeper->config.regions.self] > 0 ? HR_CAP_LONG_AGO : keeper->spread_at;
+    return base_shares.depth[keeper->config.regions.self] > 0 ? HR_CAP_LONG_AGO : keeper->epochs.spread_at;
 }
 
 /* A region's part of all weights, in billionths. */
@@ -61,8 +61,8 @@ static int64_t part_of(const struct hr_cap_rules *rules, uint32_t region)
 /* The weights before an earlier change still count while some bucket has not had time to fill what it gained then. */
 void hr_cap_bucket_note_reweighed(struct hr_cap_keeper *keeper)
 {
-    struct hr_cap_reweighed *last = &keeper->reweighed;
-    const struct hr_cap_rules *rules = &keeper->current.rules;
+    struct hr_cap_reweighed *last = &keeper->epochs.reweighed;
+    const struct hr_cap_rules *rules = &keeper->epochs.current.rules;
     uint32_t self = keeper->config.regions.self;
     bool is_filling = false;
     for (const struct hr_cap_rule *rule = last->rules.at; rule < last->rules.at + last->rules.count; rule++) {
@@ -70,11 +70,11 @@ void hr_cap_bucket_note_reweighed(struct hr_cap_keeper *keeper)
                       keeper->now.steady - last->at <
                           hr_mul_div((int64_t)rule->total, (int64_t)rule->period_ns, (int64_t)rule->rate);
     }
-    if (!is_filling || part_of(&keeper->adopted.rules, self) < part_of(&last->rules, last->self)) {
-        last->rules = keeper->adopted.rules;
+    if (!is_filling || part_of(&keeper->epochs.adopted.rules, self) < part_of(&last->rules, last->self)) {
+        last->rules = keeper->epochs.adopted.rules;
         last->self = self;
     }
-    last->epoch = keeper->current.number;
+    last->epoch = keeper->epochs.current.number;
     last->at = keeper->now.steady;
     last->rules.count = rules->count;
     memcpy(last->rules.at, rules->at, sizeof(rules->at));
@@ -104,13 +104,14 @@ static void load(const struct hr_cap_keeper *keeper, struct hr_allocation *alloc
     struct hr_share *share = &allocation->share;
     const struct hr_cap_entry *entry = entry_of(keeper, allocation);
     uint32_t partition = hr_partition_of(allocation->id);
-    hr_ns since = is_logged ? keeper->marks[partition].logged_since : hr_caps_known_since(keeper->caps, partition);
+    hr_ns since =
+        is_logged ? keeper->partitions.marks[partition].logged_since : hr_caps_known_since(keeper->caps, partition);
     struct hr_cap_level known = entry != NULL ? entry->bucket.exact : (struct hr_cap_level){0, since};
     known.at = hr_max(known.at, base_share_since(keeper, allocation->id, rule));
     share->is_fresh = share->wants_notice = false;
     if (known.at == HR_CAP_LONG_AGO) {
         share->level = rule->depth; /* sizing cuts this down to the base share */
-        share->at = keeper->reweighed.epoch != 0 ? keeper->reweighed.at - 1 : share->at;
+        share->at = keeper->epochs.reweighed.epoch != 0 ? keeper->epochs.reweighed.at - 1 : share->at;
         share->lent_until = hr_min(share->lent_until, share->at); /* that may lie before the clock's zero */
         return;
     }
@@ -138,7 +139,7 @@ void hr_cap_bucket_refresh(struct hr_cap_keeper *keeper, struct hr_allocation *a
         share->floor = share->renew_level = 0;
         share->floor_until = is_logged ? 0 : INT64_MAX;
     }
-    refill_until_reweighed(&keeper->reweighed, allocation);
+    refill_until_reweighed(&keeper->epochs.reweighed, allocation);
     hr_caps_size_bucket(keeper->caps, allocation->id, limit, share, keeper->now.steady);
 }
 

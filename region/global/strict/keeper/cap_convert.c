@@ -126,12 +126,13 @@ static bool find_rules(struct hr_cap_keeper *keeper)
     struct hr_cap_conversion *conversion = &keeper->conversion;
     const struct hr_cap_rules before = conversion->rules;
     bool has_new = false;
-    conversion->rules = keeper->current.rules; /* for its regions */
+    conversion->rules = keeper->epochs.current.rules; /* for its regions */
     conversion->rules.count = 0;
     for (uint32_t i = 0; i < conversion->limit_count && conversion->rules.count < HR_CAP_RULES_MAX; i++) {
         uint32_t number = hr_usage_strict_number(keeper->config.limiters[0], i);
         const struct hr_cap_rule *known = hr_cap_rules_find(&before, number);
-        const struct hr_cap_rule *rule = known != NULL ? known : hr_cap_rules_find(&keeper->current.rules, number);
+        const struct hr_cap_rule *rule =
+            known != NULL ? known : hr_cap_rules_find(&keeper->epochs.current.rules, number);
         if (rule != NULL) {
             add_rule(conversion, rule, i);
             has_new |= known == NULL;
@@ -145,7 +146,7 @@ static void begin(struct hr_cap_keeper *keeper)
     keeper->conversion.began_at = keeper->now.steady;
     for (uint32_t partition = 0; partition < HR_PARTITIONS; partition++) {
         keeper->conversion.is_done[partition] = false;
-        if (keeper->holding[partition] == HR_HOLDING) {
+        if (keeper->partitions.holding[partition] == HR_HOLDING) {
             convert_cached(keeper, partition);
         }
     }
@@ -174,7 +175,7 @@ void hr_cap_convert_tick(struct hr_cap_keeper *keeper)
     for (uint32_t i = 0, entries = 0; conversion->rules.count > 0 && i < HR_PARTITIONS && entries < ENTRIES_PER_TICK;
          i++) {
         uint32_t partition = conversion->next++ % HR_PARTITIONS;
-        if (keeper->holding[partition] != HR_HOLDING) {
+        if (keeper->partitions.holding[partition] != HR_HOLDING) {
             conversion->is_done[partition] = false;
         } else if (!conversion->is_done[partition]) {
             entries += convert_partition(keeper, partition);
@@ -187,5 +188,6 @@ bool hr_cap_convert_needs(const struct hr_cap_keeper *keeper, const struct hr_ca
     const struct hr_cap_conversion *conversion = &keeper->conversion;
     uint32_t partition = hr_partition_of(entry->id);
     return hr_cap_rules_find(&conversion->rules, entry->limit) != NULL && !conversion->is_done[partition] &&
-           (keeper->holding[partition] == HR_HOLDING || keeper->now.steady - conversion->began_at < COPY_KEPT_NS);
+           (keeper->partitions.holding[partition] == HR_HOLDING ||
+            keeper->now.steady - conversion->began_at < COPY_KEPT_NS);
 }

@@ -71,7 +71,7 @@ void hr_cap_count_write_off(struct hr_cap_keeper *keeper, struct hr_cap_entry *e
 {
     uint32_t regions = rule->has_windows ? 0 : UINT32_C(1) << keeper->config.regions.self;
     for (uint32_t k = 0; k < rule->count && !hr_defect(LOST_LOAN_STAYS); k++) {
-        regions |= rule->weights[k] == 0 ? keeper->stopped & UINT32_C(1) << k : 0;
+        regions |= rule->weights[k] == 0 ? keeper->peers.stopped & UINT32_C(1) << k : 0;
     }
     hr_cap_ledger_write_off(&keeper->ledger, entry, regions, rule, keeper->config.regions.self);
 }

@@ -16,7 +16,7 @@ static struct hr_limiter *limiter_of(const struct hr_cap_keeper *keeper, struct 
 
 static bool is_own(const struct hr_cap_keeper *keeper, struct hr_id128 id)
 {
-    return keeper->holding[hr_partition_of(id)] == HR_HOLDING;
+    return keeper->partitions.holding[hr_partition_of(id)] == HR_HOLDING;
 }
 
 static void size_at_base_share(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
@@ -51,9 +51,9 @@ void hr_cap_counter_saved(struct hr_cap_keeper *keeper, const struct hr_cap_entr
 static struct hr_allocation *promote(struct hr_cap_keeper *keeper, struct hr_id128 id, uint32_t number)
 {
     struct hr_cap_limit limit;
-    if (hr_cap_rules_find(&keeper->local, limit_of(number)) == NULL ||
+    if (hr_cap_rules_find(&keeper->local.rules, limit_of(number)) == NULL ||
         !hr_cap_limit_in_force(keeper, limit_of(number), &limit) ||
-        !hr_cap_ledger_admits(&keeper->ledger, &keeper->local, id, limit_of(number))) {
+        !hr_cap_ledger_admits(&keeper->ledger, &keeper->local.rules, id, limit_of(number))) {
         return NULL;
     }
     struct hr_allocation *allocation = hr_limiter_allocation(limiter_of(keeper, id), id, limit_of(number), keeper->now);
@@ -117,7 +117,7 @@ static struct hr_allocation *demote(struct hr_cap_keeper *keeper, struct hr_id12
 static void keep_window(void *context, struct hr_id128 id, uint32_t number, const struct hr_cover_snapshot *snapshot)
 {
     struct hr_cap_keeper *keeper = context;
-    const struct hr_cap_rule *rule = hr_cap_rules_find(&keeper->current.rules, number);
+    const struct hr_cap_rule *rule = hr_cap_rules_find(&keeper->epochs.current.rules, number);
     bool is_blank = snapshot->charged == 0 && !hr_cap_needs_rows(snapshot);
     (void)demote(keeper, id, number);
     if (is_blank && hr_cap_ledger_find(&keeper->ledger, id, number, hr_cover_place(snapshot->label)) == NULL) {
@@ -155,7 +155,7 @@ struct hr_caps_host hr_cap_counter_host(struct hr_cap_keeper *keeper)
 /* Promotes the counter if there is room, and schedules a visit. True if it is promoted. */
 static bool touch(struct hr_cap_keeper *keeper, struct hr_allocation *allocation, const struct hr_cap_limit *limit)
 {
-    keeper->may_write = true;
+    keeper->store.may_write = true;
     return hr_caps_touch(keeper->caps, allocation->id, limit->number, keeper->now.steady) == HR_OK &&
            hr_allocation_is_promoted(allocation);
 }
@@ -194,7 +194,7 @@ static bool admit(void *context, struct hr_allocation *allocation, struct hr_now
     keeper->now = now;
     if (allocation->kind != HR_ALLOCATION_GUARD && allocation->is_sized &&
         hr_cap_limit_in_force(keeper, allocation->number, &limit)) {
-        has_room = hr_cap_ledger_admits(&keeper->ledger, &keeper->local, allocation->id, allocation->number) &&
+        has_room = hr_cap_ledger_admits(&keeper->ledger, &keeper->local.rules, allocation->id, allocation->number) &&
                    (limit.is_cover ? hr_cap_count_open(keeper, allocation, &limit.cover)
                                    : hr_cap_bucket_is_logged(keeper, allocation->number) ||
                                          hr_cap_bucket_open(keeper, allocation, &limit.lend));

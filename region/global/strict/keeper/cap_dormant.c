@@ -33,11 +33,11 @@ void hr_cap_dormant_load(struct hr_cap_keeper *keeper, const struct hr_limit_set
         if (deleted != NULL) {
             *deleted = 0;
         }
-        staying += hr_cap_rules_find(&keeper->local, number) != NULL;
+        staying += hr_cap_rules_find(&keeper->local.rules, number) != NULL;
     }
     /* The exact counts are in the limiters' caches, and can be written back only under their rules. */
-    for (uint32_t p = 0; staying < keeper->local.count && p < HR_PARTITIONS; p++) {
-        if (keeper->holding[p] == HR_HOLDING) {
+    for (uint32_t p = 0; staying < keeper->local.rules.count && p < HR_PARTITIONS; p++) {
+        if (keeper->partitions.holding[p] == HR_HOLDING) {
             hr_cap_partition_flush(keeper, p);
         }
     }

@@ -41,8 +41,8 @@ static bool knows_all_regions(const struct hr_cap_keeper *keeper)
     const struct hr_cap_regions *regions = &keeper->config.regions;
     bool knows = keeper->now.steady - keeper->started_at > keeper->lease_void;
     for (uint32_t k = 0; k < regions->count; k++) {
-        knows &= k == regions->self || regions->weights[k] == 0 || (keeper->stopped >> k & 1) != 0 ||
-                 keeper->candidates_hash[k] != 0;
+        knows &= k == regions->self || regions->weights[k] == 0 || (keeper->peers.stopped >> k & 1) != 0 ||
+                 keeper->peers.candidates_hash[k] != 0;
     }
     return knows;
 }
@@ -51,56 +51,60 @@ static bool knows_all_regions(const struct hr_cap_keeper *keeper)
  * switches in an epoch, once no older node is left. */
 static bool should_spread(const struct hr_cap_keeper *keeper)
 {
-    const struct hr_cap_rules *rules = &keeper->current.rules;
+    const struct hr_cap_rules *rules = &keeper->epochs.current.rules;
     uint64_t agreed;
-    if (keeper->plain_hash == keeper->spread_hash || hr_cluster_level(keeper->config.members) < SPREAD_LEVEL) {
+    if (keeper->local.plain_hash == keeper->local.spread_hash ||
+        hr_cluster_level(keeper->config.members) < SPREAD_LEVEL) {
         return false;
     }
     (void)read_map_entry(keeper, &agreed);
-    if (agreed == keeper->spread_hash || keeper->current.hash == keeper->spread_hash) {
+    if (agreed == keeper->local.spread_hash || keeper->epochs.current.hash == keeper->local.spread_hash) {
         return true;
     }
-    bool runs_without = agreed == keeper->plain_hash;
-    for (uint32_t i = 0; keeper->current.number != 0 && i < rules->count; i++) {
+    bool runs_without = agreed == keeper->local.plain_hash;
+    for (uint32_t i = 0; keeper->epochs.current.number != 0 && i < rules->count; i++) {
         runs_without |= !rules->at[i].spreads && hr_cap_rule_can_spread(rules, &rules->at[i]);
     }
-    return !runs_without || (keeper->is_begun && knows_all_regions(keeper));
+    return !runs_without || (keeper->epochs.is_begun && knows_all_regions(keeper));
 }
 
-static void set_spreading(struct hr_cap_keeper *keeper, bool spreads)
+static void set_spreading(struct hr_cap_local *local, bool spreads)
 {
-    hr_cap_rules_spread(&keeper->local, spreads);
-    keeper->local_hash = spreads ? keeper->spread_hash : keeper->plain_hash;
+    hr_cap_rules_spread(&local->rules, spreads);
+    local->hash = spreads ? local->spread_hash : local->plain_hash;
 }
 
 static void review_spreading(struct hr_cap_keeper *keeper)
 {
+    struct hr_cap_local *local = &keeper->local;
     uint64_t agreed;
     bool spreads = should_spread(keeper);
-    if (keeper->local_hash != (spreads ? keeper->spread_hash : keeper->plain_hash)) {
+    if (local->hash != (spreads ? local->spread_hash : local->plain_hash)) {
         uint32_t number = read_map_entry(keeper, &agreed); /* a node with outdated limits must not propose them */
-        keeper->has_changed |= number == 0 || agreed == keeper->plain_hash || agreed == keeper->spread_hash;
-        set_spreading(keeper, spreads);
+        local->has_changed |= number == 0 || agreed == local->plain_hash || agreed == local->spread_hash;
+        set_spreading(local, spreads);
     }
 }
 
 static void hash_local(struct hr_cap_keeper *keeper)
 {
-    hr_cap_rules_spread(&keeper->local, false);
-    keeper->plain_hash = hr_cap_rules_hash(&keeper->local);
-    hr_cap_rules_spread(&keeper->local, true);
-    keeper->spread_hash = hr_cap_rules_hash(&keeper->local);
-    set_spreading(keeper, should_spread(keeper));
+    struct hr_cap_local *local = &keeper->local;
+    hr_cap_rules_spread(&local->rules, false);
+    local->plain_hash = hr_cap_rules_hash(&local->rules);
+    hr_cap_rules_spread(&local->rules, true);
+    local->spread_hash = hr_cap_rules_hash(&local->rules);
+    set_spreading(local, should_spread(keeper));
 }
 
 static void review_weights(struct hr_cap_keeper *keeper)
 {
+    struct hr_cap_local *local = &keeper->local;
     uint32_t before[HR_REGIONS_MAX];
-    bool skipped = keeper->local.skips_weightless;
-    memcpy(before, keeper->local.weights, sizeof(before));
+    bool skipped = local->rules.skips_weightless;
+    memcpy(before, local->rules.weights, sizeof(before));
     bool proposes = hr_cap_choose_weights(keeper);
-    if (skipped != keeper->local.skips_weightless || memcmp(before, keeper->local.weights, sizeof(before)) != 0) {
-        keeper->has_changed |= proposes;
+    if (skipped != local->rules.skips_weightless || memcmp(before, local->rules.weights, sizeof(before)) != 0) {
+        local->has_changed |= proposes;
         keeper->agreement.has_same_rules = false;
         hash_local(keeper);
     }
@@ -108,13 +112,14 @@ static void review_weights(struct hr_cap_keeper *keeper)
 
 void hr_cap_epoch_load(struct hr_cap_keeper *keeper, const struct hr_limit_set *set)
 {
+    struct hr_cap_local *local = &keeper->local;
     /* Limits beyond the maximum have no share in any region, which is safe. The config check reports them. */
     (void)hr_cap_rules_of(keeper->config.limiters[0], set, &keeper->config.regions, keeper->config.saves,
-                          &keeper->local);
-    uint64_t before = keeper->plain_hash;
+                          &local->rules);
+    uint64_t before = local->plain_hash;
     hash_local(keeper);
-    keeper->has_changed |= keeper->is_loaded && before != keeper->plain_hash;
-    keeper->is_loaded = true;
+    local->has_changed |= keeper->epochs.is_loaded && before != local->plain_hash;
+    keeper->epochs.is_loaded = true;
 }
 
 /* True if spreading is turned on or off for an otherwise unchanged limit. */
@@ -137,33 +142,34 @@ static bool moves_base_shares(const struct hr_cap_rules *from, const struct hr_c
 static bool is_moving_shares(const struct hr_cap_keeper *keeper)
 {
     return !hr_caps_is_adopted(keeper->caps) &&
-           (keeper->has_returning_count || moves_base_shares(&keeper->adopted.rules, &keeper->current.rules));
+           (keeper->epochs.has_returning_count ||
+            moves_base_shares(&keeper->epochs.adopted.rules, &keeper->epochs.current.rules));
 }
 
 /* Base shares that are being moved must stay the same in the next epoch. */
 static bool must_finish(const struct hr_cap_keeper *keeper)
 {
-    return is_moving_shares(keeper) && (moves_base_shares(&keeper->current.rules, &keeper->local) ||
+    return is_moving_shares(keeper) && (moves_base_shares(&keeper->epochs.current.rules, &keeper->local.rules) ||
                                         hr_cluster_level(keeper->config.members) < HR_CAP_AGREEMENT_LEVEL);
 }
 
 bool hr_cap_epoch_is_due(const struct hr_cap_keeper *keeper, uint32_t number)
 {
-    const struct hr_cap_rule *rule = hr_cap_rules_find(&keeper->local, number);
-    bool is_next = keeper->next.number != 0 && hr_cap_rules_find(&keeper->next.rules, number) != NULL;
-    return rule != NULL && !rule->is_shadow && keeper->config.saves && keeper->is_begun &&
-           (is_next || (keeper->has_changed && !must_finish(keeper)));
+    const struct hr_cap_rule *rule = hr_cap_rules_find(&keeper->local.rules, number);
+    bool is_next = keeper->epochs.next.number != 0 && hr_cap_rules_find(&keeper->epochs.next.rules, number) != NULL;
+    return rule != NULL && !rule->is_shadow && keeper->config.saves && keeper->epochs.is_begun &&
+           (is_next || (keeper->local.has_changed && !must_finish(keeper)));
 }
 
 bool hr_cap_limit_in_force(const struct hr_cap_keeper *keeper, uint32_t number, struct hr_cap_limit *ret_limit)
 {
-    const struct hr_cap_rules *rules = &keeper->current.rules;
+    const struct hr_cap_rules *rules = &keeper->epochs.current.rules;
     const struct hr_cap_rule *rule =
-        keeper->current.number == 0 || !keeper->is_begun ? NULL : hr_cap_rules_find(rules, number);
+        keeper->epochs.current.number == 0 || !keeper->epochs.is_begun ? NULL : hr_cap_rules_find(rules, number);
     if (rule == NULL) {
-        rules = &keeper->local;
+        rules = &keeper->local.rules;
         rule = hr_cap_rules_find(rules, number);
-        if (rule == NULL || rule->kind != HR_CAP_LEND || (rule->spreads && !keeper->is_begun) ||
+        if (rule == NULL || rule->kind != HR_CAP_LEND || (rule->spreads && !keeper->epochs.is_begun) ||
             is_moving_shares(keeper)) {
             return false;
         }
@@ -172,17 +178,10 @@ bool hr_cap_limit_in_force(const struct hr_cap_keeper *keeper, uint32_t number, 
     return true;
 }
 
-void hr_cap_epoch_begin_check(struct hr_cap_keeper *keeper)
-{
-    keeper->unchecked = HR_PARTITIONS;
-    memset(keeper->is_check_current, 0, sizeof(keeper->is_check_current));
-    hr_caps_set_checking(keeper->caps, true);
-}
-
 void hr_cap_epoch_check_counts(struct hr_cap_keeper *keeper)
 {
     if (is_moving_shares(keeper)) {
-        hr_cap_epoch_begin_check(keeper);
+        hr_cap_sweep_begin_check(keeper);
     }
 }
 
@@ -190,8 +189,8 @@ static void write_map_entry(struct hr_cap_keeper *keeper)
 {
     uint8_t bytes[12];
     struct hr_le_writer writer = hr_le_writer_of(bytes, sizeof(bytes));
-    hr_le_write_u32(&writer, keeper->current.number);
-    hr_le_write_u64(&writer, keeper->current.hash);
+    hr_le_write_u32(&writer, keeper->epochs.current.number);
+    hr_le_write_u64(&writer, keeper->epochs.current.hash);
     (void)hr_cap_publish(keeper, MAP_ENTRY_EPOCH, &writer);
 }
 
@@ -199,25 +198,26 @@ static void write_map_entry(struct hr_cap_keeper *keeper)
  * region that is still at the adopted weights may be using a new limit under those. */
 static bool configure(struct hr_cap_keeper *keeper, const struct hr_cap_epoch *epoch)
 {
-    const struct hr_cap_rules *rules = &epoch->rules, *before = &keeper->adopted.rules;
+    struct hr_cap_epochs *epochs = &keeper->epochs;
+    const struct hr_cap_rules *rules = &epoch->rules, *before = &epochs->adopted.rules;
     for (uint32_t i = 0; i < rules->count; i++) {
-        hr_cap_rule_fill(rules, &rules->at[i], &keeper->limits[i]);
+        hr_cap_rule_fill(rules, &rules->at[i], &epochs->limits[i]);
     }
-    if (hr_caps_configure(keeper->caps, epoch->number, keeper->limits, rules->count, keeper->now.steady) != HR_OK) {
+    if (hr_caps_configure(keeper->caps, epoch->number, epochs->limits, rules->count, keeper->now.steady) != HR_OK) {
         return false;
     }
-    keeper->has_returning_count = false;
+    epochs->has_returning_count = false;
     for (uint32_t i = 0; i < rules->count && !hr_caps_is_adopted(keeper->caps); i++) {
         if (hr_cap_rules_find(before, rules->at[i].number) == NULL &&
-            hr_cap_fill_as_dormant(keeper, rules, &rules->at[i], &keeper->limits[i])) {
-            hr_caps_assume_before(keeper->caps, &keeper->limits[i]);
-            keeper->has_returning_count = true;
+            hr_cap_fill_as_dormant(keeper, rules, &rules->at[i], &epochs->limits[i])) {
+            hr_caps_assume_before(keeper->caps, &epochs->limits[i]);
+            epochs->has_returning_count = true;
         }
     }
-    bool is_reweighing = keeper->adopted.number != 0 && !hr_cap_rules_have_same_weights(before, rules);
+    bool is_reweighing = epochs->adopted.number != 0 && !hr_cap_rules_have_same_weights(before, rules);
     for (uint32_t i = 0; i < rules->count && is_reweighing && !hr_defect(NEW_LIMIT_GAINS); i++) {
-        hr_cap_rule_fill_under(before, rules->at[i], &keeper->limits[i]);
-        hr_caps_assume_before(keeper->caps, &keeper->limits[i]);
+        hr_cap_rule_fill_under(before, rules->at[i], &epochs->limits[i]);
+        hr_caps_assume_before(keeper->caps, &epochs->limits[i]);
     }
     return true;
 }
@@ -225,45 +225,49 @@ static bool configure(struct hr_cap_keeper *keeper, const struct hr_cap_epoch *e
 /* Comes before the next epoch can begin, which is compared with `adopted`. */
 static void note_adoption(struct hr_cap_keeper *keeper)
 {
-    if (!hr_caps_is_adopted(keeper->caps) || keeper->adopted.number == keeper->current.number) {
+    struct hr_cap_epochs *epochs = &keeper->epochs;
+    if (!hr_caps_is_adopted(keeper->caps) || epochs->adopted.number == epochs->current.number) {
         return;
     }
-    if (keeper->adopted.number != 0 &&
-        !hr_cap_rules_have_same_weights(&keeper->adopted.rules, &keeper->current.rules)) {
+    if (epochs->adopted.number != 0 &&
+        !hr_cap_rules_have_same_weights(&epochs->adopted.rules, &epochs->current.rules)) {
         hr_cap_bucket_note_reweighed(keeper);
     }
-    keeper->adopted = keeper->current;
-    keeper->adopted_is_unsaved = keeper->config.saves;
+    epochs->adopted = epochs->current;
+    keeper->store.adopted.is_unsaved = keeper->config.saves;
 }
 
 void hr_cap_epoch_written(struct hr_cap_keeper *keeper)
 {
-    keeper->next_is_unsaved = keeper->next_is_writing = false;
+    struct hr_cap_epochs *epochs = &keeper->epochs;
+    keeper->store.next.is_unsaved = keeper->store.next.is_writing = false;
     note_adoption(keeper);
     if (!hr_caps_is_adopted(keeper->caps)) {
         hr_caps_abandon_epoch(keeper->caps);
-        keeper->current = keeper->adopted;
-    } else if (keeper->stopped != 0 && !hr_cap_rules_have_same_weights(&keeper->next.rules, &keeper->current.rules)) {
+        epochs->current = epochs->adopted;
+    } else if (keeper->peers.stopped != 0 &&
+               !hr_cap_rules_have_same_weights(&epochs->next.rules, &epochs->current.rules)) {
         hr_caps_demote_all(keeper->caps); /* loans of a lost region are written off in the ledger */
     }
-    if (configure(keeper, &keeper->next)) {
-        keeper->current = keeper->next;
+    if (configure(keeper, &epochs->next)) {
+        epochs->current = epochs->next;
         hr_cap_epoch_check_counts(keeper);
     }
-    keeper->next.number = 0;
+    epochs->next.number = 0;
 }
 
 /* An epoch is stored before it is announced: after a crash this node must not use more than it has reported. The first
  * lowers nothing, and requests are waiting for it; it is stored before any of their charges. */
 static void begin(struct hr_cap_keeper *keeper, uint32_t number)
 {
-    hr_assert(keeper->next.number == 0);
-    keeper->next.number = number;
-    keeper->next.hash = keeper->local_hash;
-    keeper->next.rules = keeper->local;
-    keeper->has_changed = false;
-    keeper->next_is_unsaved = true;
-    if (!keeper->config.saves || keeper->current.number == 0) {
+    struct hr_cap_epochs *epochs = &keeper->epochs;
+    hr_assert(epochs->next.number == 0);
+    epochs->next.number = number;
+    epochs->next.hash = keeper->local.hash;
+    epochs->next.rules = keeper->local.rules;
+    keeper->local.has_changed = false;
+    keeper->store.next.is_unsaved = true;
+    if (!keeper->config.saves || epochs->current.number == 0) {
         hr_cap_epoch_written(keeper);
         note_adoption(keeper);
     }
@@ -273,29 +277,31 @@ static void begin(struct hr_cap_keeper *keeper, uint32_t number)
  * number is the same on all nodes with the same limits. */
 static void begin_all(struct hr_cap_keeper *keeper)
 {
-    keeper->is_begun = true;
-    if (keeper->adopted.number == 0) { /* the first epoch is adopted at once */
-        keeper->adopted = keeper->current;
+    struct hr_cap_epochs *epochs = &keeper->epochs;
+    epochs->is_begun = true;
+    if (epochs->adopted.number == 0) { /* the first epoch is adopted at once */
+        epochs->adopted = epochs->current;
     }
-    if (keeper->adopted.number != 0) {
-        bool is_in_force = configure(keeper, &keeper->adopted);
-        bool is_amid = keeper->current.number > keeper->adopted.number;
-        if (!is_in_force || (is_amid && !configure(keeper, &keeper->current)) || !is_amid) {
-            keeper->current = keeper->adopted;
+    if (epochs->adopted.number != 0) {
+        bool is_in_force = configure(keeper, &epochs->adopted);
+        bool is_amid = epochs->current.number > epochs->adopted.number;
+        if (!is_in_force || (is_amid && !configure(keeper, &epochs->current)) || !is_amid) {
+            epochs->current = epochs->adopted;
         }
-        keeper->has_changed = keeper->current.hash != keeper->local_hash;
+        keeper->local.has_changed = epochs->current.hash != keeper->local.hash;
         hr_cap_epoch_check_counts(keeper);
         return;
     }
     /* The weights of a region with a past must prevail over those that a new region has begun with. */
-    begin(keeper, number_after(0, keeper->was_lone ? 2 : 1, keeper->local_hash));
+    begin(keeper, number_after(0, keeper->past.was_lone ? 2 : 1, keeper->local.hash));
 }
 
 /* True if this node has loaded a cap that the current epoch lacks or would exceed. */
 static bool has_stricter_rule(const struct hr_cap_keeper *keeper)
 {
-    for (const struct hr_cap_rule *rule = keeper->local.at; rule < keeper->local.at + keeper->local.count; rule++) {
-        const struct hr_cap_rule *old = hr_cap_rules_find(&keeper->current.rules, rule->number);
+    for (const struct hr_cap_rule *rule = keeper->local.rules.at;
+         rule < keeper->local.rules.at + keeper->local.rules.count; rule++) {
+        const struct hr_cap_rule *old = hr_cap_rules_find(&keeper->epochs.current.rules, rule->number);
         if (old == NULL || rule->total < old->total || rule->rate < old->rate) {
             return true;
         }
@@ -310,28 +316,29 @@ static void follow(struct hr_cap_keeper *keeper)
 {
     uint64_t hash;
     uint32_t number = read_map_entry(keeper, &hash);
-    bool is_mine = hash == keeper->local_hash;
+    bool is_mine = hash == keeper->local.hash;
     /* What a node published before it began the newest epoch says nothing about that epoch. */
     bool is_agreed =
         keeper->agreement.has_same_rules && keeper->agreement.newest_epoch >= number && !hr_defect(EPOCH_STUCK);
     hr_cap_publish_weights(keeper);
-    if (number < keeper->current.number) {
+    if (number < keeper->epochs.current.number) {
         write_map_entry(keeper);
         return;
     }
-    bool is_undone = keeper->local_hash == keeper->adopted.hash && !hr_defect(EPOCH_STUCK);
-    bool gives_up = keeper->has_changed && (has_stricter_rule(keeper) || is_undone);
+    bool is_undone = keeper->local.hash == keeper->epochs.adopted.hash && !hr_defect(EPOCH_STUCK);
+    bool gives_up = keeper->local.has_changed && (has_stricter_rule(keeper) || is_undone);
     /* A node that lingered would take the others' reports about the next epoch as adoption of its own. */
-    bool is_obsolete = is_agreed || (number > keeper->current.number && is_mine) || gives_up;
+    bool is_obsolete = is_agreed || (number > keeper->epochs.current.number && is_mine) || gives_up;
     if (!hr_caps_is_adopted(keeper->caps) && (!is_obsolete || must_finish(keeper))) {
         return;
     }
-    if (number > keeper->current.number && is_mine) {
+    if (number > keeper->epochs.current.number && is_mine) {
         begin(keeper, number);
-    } else if ((keeper->has_changed && keeper->local_hash != keeper->current.hash) || (is_agreed && !is_mine)) {
-        bool has_same_weights = hr_cap_rules_have_same_weights(&keeper->current.rules, &keeper->local);
+    } else if ((keeper->local.has_changed && keeper->local.hash != keeper->epochs.current.hash) ||
+               (is_agreed && !is_mine)) {
+        bool has_same_weights = hr_cap_rules_have_same_weights(&keeper->epochs.current.rules, &keeper->local.rules);
         begin(keeper, number_after(number, has_same_weights || hr_defect(WEIGHTS_OUTRUN) ? 1 : WEIGHTS_STEP,
-                                   keeper->local_hash));
+                                   keeper->local.hash));
     }
 }
 
@@ -340,28 +347,29 @@ static void follow(struct hr_cap_keeper *keeper)
 static bool may_begin(const struct hr_cap_keeper *keeper)
 {
     uint64_t hash;
-    bool knows_weights = read_map_entry(keeper, &hash) != 0 || keeper->has_history;
-    bool knows_spreading = keeper->plain_hash == keeper->spread_hash || keeper->contact_at >= 0;
-    return (knows_weights && knows_spreading) || keeper->current.number != 0 ||
+    bool knows_weights = read_map_entry(keeper, &hash) != 0 || keeper->past.has_history;
+    bool knows_spreading = keeper->local.plain_hash == keeper->local.spread_hash || keeper->peers.contact_at >= 0;
+    return (knows_weights && knows_spreading) || keeper->epochs.current.number != 0 ||
            keeper->now.steady - keeper->started_at > LOOK_NS;
 }
 
 void hr_cap_epoch_tick(struct hr_cap_keeper *keeper)
 {
-    if (!keeper->is_loaded) {
+    struct hr_cap_epochs *epochs = &keeper->epochs;
+    if (!epochs->is_loaded) {
         return;
     }
     review_weights(keeper);
     review_spreading(keeper);
-    if (!keeper->is_begun && may_begin(keeper)) {
+    if (!epochs->is_begun && may_begin(keeper)) {
         begin_all(keeper);
     }
-    if (!keeper->is_begun || keeper->next.number != 0 || keeper->current.number == 0) {
+    if (!epochs->is_begun || epochs->next.number != 0 || epochs->current.number == 0) {
         return; /* the epoch is being stored */
     }
-    if (keeper->adopted.number != 0 && keeper->adopted.number != keeper->current.number &&
-        changes_spreading(&keeper->adopted.rules, &keeper->current.rules)) {
-        keeper->spread_at = keeper->now.steady;
+    if (epochs->adopted.number != 0 && epochs->adopted.number != epochs->current.number &&
+        changes_spreading(&epochs->adopted.rules, &epochs->current.rules)) {
+        epochs->spread_at = keeper->now.steady;
     }
     note_adoption(keeper);
     follow(keeper);

@@ -62,7 +62,7 @@ static uint64_t hash_candidates(const struct hr_candidate *candidates, uint32_t 
 static void set_owners(struct hr_cap_keeper *keeper, uint32_t region, const struct hr_candidate *candidates)
 {
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        uint8_t owner = keeper->map.owner[p];
+        uint8_t owner = keeper->peers.placement.owner[p];
         uint64_t member = owner == HR_CANDIDATE_NONE ? 0 : candidates[owner].id;
         enum hr_err err = hr_caps_set_owner(keeper->caps, region, p, member);
         (void)err; /* with too many partners, the previous one stays */
@@ -77,23 +77,23 @@ static void follow_region(struct hr_cap_keeper *keeper, uint32_t region)
     memcpy(text, name->at, name->bytes < sizeof(text) ? name->bytes : sizeof(text) - 1);
     uint32_t count = hr_partition_candidates(keeper->config.members, text, candidates);
     uint64_t hash = hash_candidates(candidates, count);
-    if (count == 0 || hash == keeper->candidates_hash[region]) {
+    if (count == 0 || hash == keeper->peers.candidates_hash[region]) {
         return; /* keep the last partners: they may still use their loans */
     }
-    keeper->candidates_hash[region] = hash;
-    if (keeper->contact_at < 0) {
-        keeper->contact_at = keeper->now.steady;
+    keeper->peers.candidates_hash[region] = hash;
+    if (keeper->peers.contact_at < 0) {
+        keeper->peers.contact_at = keeper->now.steady;
     }
-    hr_placement_build(&keeper->map, candidates, count);
+    hr_placement_build(&keeper->peers.placement, candidates, count);
     set_owners(keeper, region, candidates);
 }
 
 static void follow_members(struct hr_cap_keeper *keeper)
 {
-    if (keeper->view == keeper->config.members->view) {
+    if (keeper->peers.members_view == keeper->config.members->view) {
         return;
     }
-    keeper->view = keeper->config.members->view;
+    keeper->peers.members_view = keeper->config.members->view;
     hr_caps_set_older_peers(keeper->caps, hr_cluster_level(keeper->config.members) < HR_CAP_AGREEMENT_LEVEL);
     for (uint32_t k = 0; k < keeper->config.regions.count; k++) {
         if (k != keeper->config.regions.self) {
@@ -150,20 +150,21 @@ static void learn_origin(struct hr_cap_keeper *keeper)
     uint64_t cluster_id = hr_ownership_cluster_id(keeper->config.ownership);
     struct hr_span value = HR_SPAN("");
     bool has_map_entry = find_map_entry(keeper, MAP_ENTRY_BEGUN, self, &value);
-    if (cluster_id == 0 || (keeper->origin != HR_CAP_ORIGIN_UNKNOWN && has_map_entry)) {
+    if (cluster_id == 0 || (keeper->past.origin != HR_CAP_ORIGIN_UNKNOWN && has_map_entry)) {
         return;
     }
-    if (keeper->origin != HR_CAP_ORIGIN_UNKNOWN) { /* the entry was lost: restore it */
+    if (keeper->past.origin != HR_CAP_ORIGIN_UNKNOWN) { /* the entry was lost: restore it */
         (void)write_map_entry(keeper, MAP_ENTRY_BEGUN, self, cluster_id);
         return;
     }
     struct hr_le_reader reader = hr_le_reader_of(value);
-    bool is_known = has_map_entry || (keeper->contact_at >= 0 && keeper->now.steady - keeper->contact_at > ORIGIN_NS);
+    bool is_known =
+        has_map_entry || (keeper->peers.contact_at >= 0 && keeper->now.steady - keeper->peers.contact_at > ORIGIN_NS);
     if (!is_known) {
         return;
     }
     bool is_new = !has_map_entry || hr_le_read_u64(&reader) == cluster_id;
-    keeper->origin = is_new ? HR_CAP_ORIGIN_NEW : HR_CAP_ORIGIN_OLD;
+    keeper->past.origin = is_new ? HR_CAP_ORIGIN_NEW : HR_CAP_ORIGIN_OLD;
     if (!has_map_entry) {
         (void)write_map_entry(keeper, MAP_ENTRY_BEGUN, self, cluster_id);
     }
@@ -175,7 +176,7 @@ static void learn_stopped(struct hr_cap_keeper *keeper)
 {
     struct hr_span value;
     for (uint32_t k = 0; k < keeper->config.regions.count; k++) {
-        bool is_known = (keeper->stopped >> k & 1) != 0;
+        bool is_known = (keeper->peers.stopped >> k & 1) != 0;
         bool is_published = find_map_entry(keeper, MAP_ENTRY_STOPPED, k, &value) && value.bytes > 0;
         if (k == keeper->config.regions.self || (!is_known && !is_published)) {
             continue;
@@ -183,8 +184,8 @@ static void learn_stopped(struct hr_cap_keeper *keeper)
         if (!is_published) {
             (void)write_map_entry(keeper, MAP_ENTRY_STOPPED, k, 1);
         }
-        keeper->stopped |= UINT32_C(1) << k;
-        keeper->marks_are_unsaved |= !is_known;
+        keeper->peers.stopped |= UINT32_C(1) << k;
+        keeper->store.marks.is_unsaved |= !is_known;
         hr_caps_declare_stopped(keeper->caps, k);
     }
 }
@@ -192,14 +193,15 @@ static void learn_stopped(struct hr_cap_keeper *keeper)
 struct hr_cap_standing hr_cap_keeper_standing(const struct hr_cap_keeper *keeper)
 {
     const uint32_t *file = keeper->config.regions.weights;
-    const uint32_t *current = keeper->current.number != 0 ? keeper->current.rules.weights : file;
-    const uint32_t *adopted = keeper->adopted.number != 0 ? keeper->adopted.rules.weights : current;
-    struct hr_cap_standing standing = {.lost = keeper->stopped};
+    const uint32_t *current = keeper->epochs.current.number != 0 ? keeper->epochs.current.rules.weights : file;
+    const uint32_t *adopted = keeper->epochs.adopted.number != 0 ? keeper->epochs.adopted.rules.weights : current;
+    struct hr_cap_standing standing = {.lost = keeper->peers.stopped};
     for (uint32_t k = 0; k < keeper->config.regions.count; k++) {
         standing.weights[k] = current[k];
         standing.steady |= file[k] > 0 && current[k] > 0 && adopted[k] > 0 ? UINT32_C(1) << k : 0;
     }
-    if (keeper->current.number == 0) { /* a new region cannot know whether the others have given it its weight yet */
+    if (keeper->epochs.current.number ==
+        0) { /* a new region cannot know whether the others have given it its weight yet */
         standing.steady &= ~(UINT32_C(1) << keeper->config.regions.self);
     }
     return standing;
@@ -207,7 +209,7 @@ struct hr_cap_standing hr_cap_keeper_standing(const struct hr_cap_keeper *keeper
 
 uint32_t hr_cap_keeper_removed(const struct hr_cap_keeper *keeper)
 {
-    return keeper->stopped;
+    return keeper->peers.stopped;
 }
 
 enum hr_err hr_cap_keeper_remove_region(struct hr_cap_keeper *keeper, struct hr_span region, struct hr_now now)
@@ -258,17 +260,17 @@ struct hr_cap_keeper *hr_cap_keeper_init(const struct hr_cap_keeper_config *conf
     }
     keeper->config = *config;
     keeper->config.worker_count = config->worker_count == 0 ? 1 : config->worker_count;
-    keeper->tags = keeper->unnamed_tags = keeper->stored_tags = hr_cap_tags_of(&config->regions);
-    keeper->local.region_count = config->regions.count;
-    hr_cap_rules_set_weights(&keeper->local, config->regions.weights, false);
+    keeper->peers.tags = keeper->store.unnamed_tags = keeper->store.stored_tags = hr_cap_tags_of(&config->regions);
+    keeper->local.rules.region_count = config->regions.count;
+    hr_cap_rules_set_weights(&keeper->local.rules, config->regions.weights, false);
     keeper->agreement.steady_since = INT64_MAX;
     keeper->caps = made;
     keeper->now = now;
     keeper->started_at = now.steady;
     keeper->lease_void = hr_cap_times_of(caps.tick, caps.lease).lease_void;
-    keeper->spread_at = HR_CAP_LONG_AGO;
-    keeper->drained_at = INT64_MAX;
-    keeper->contact_at = -1;
+    keeper->epochs.spread_at = HR_CAP_LONG_AGO;
+    keeper->store.drained_at = INT64_MAX;
+    keeper->peers.contact_at = -1;
     keeper->generation = hr_caps_generation(made);
     hr_cap_keeper_join(keeper, config->limiters[0]);
     return keeper;
@@ -287,14 +289,14 @@ void hr_cap_keeper_load(struct hr_cap_keeper *keeper, const struct hr_limit_set 
 
 bool hr_cap_keeper_is_starting(const struct hr_cap_keeper *keeper)
 {
-    return keeper->local.count > 0 && keeper->origin == HR_CAP_ORIGIN_UNKNOWN;
+    return keeper->local.rules.count > 0 && keeper->past.origin == HR_CAP_ORIGIN_UNKNOWN;
 }
 
 void hr_cap_keeper_drain(struct hr_cap_keeper *keeper, struct hr_now now)
 {
     keeper->now = now;
-    if (keeper->drained_at == INT64_MAX) {
-        keeper->drained_at = now.steady;
+    if (keeper->store.drained_at == INT64_MAX) {
+        keeper->store.drained_at = now.steady;
         hr_cap_partitions_sync(keeper);
         hr_cap_partitions_reload(keeper);
     }
@@ -307,7 +309,7 @@ void hr_cap_keeper_receive(struct hr_cap_keeper *keeper, uint64_t from, struct h
     uint32_t hot = hr_caps_hot_count(keeper->caps), generation = hr_caps_generation(keeper->caps);
     enum hr_err err = hr_caps_receive(keeper->caps, from, body, now.steady);
     (void)err; /* counted in hr_caps_counts */
-    keeper->may_write = true;
+    keeper->store.may_write = true;
     bool has_new_incarnation =
         hot > 0 && hr_caps_hot_count(keeper->caps) < hot && hr_caps_generation(keeper->caps) != generation;
     if (has_new_incarnation) {
@@ -332,7 +334,7 @@ static void tick_caps(struct hr_cap_keeper *keeper)
     hr_cap_partitions_sync(keeper);
     hr_caps_set_ownership_lease(keeper->caps, hr_ownership_counts(keeper->config.ownership, now).has_lease);
     hr_caps_tick(keeper->caps, now, keeper->config.outbox);
-    keeper->may_write = true;
+    keeper->store.may_write = true;
 }
 
 void hr_cap_keeper_tick(struct hr_cap_keeper *keeper, struct hr_now now)
@@ -340,8 +342,8 @@ void hr_cap_keeper_tick(struct hr_cap_keeper *keeper, struct hr_now now)
     keeper->now = now;
     /* A region's first partition map must not be missed: only under that map do partitions start without history. */
     uint64_t version = hr_ownership_counts(keeper->config.ownership, now.steady).version;
-    bool is_due = now.steady >= keeper->sync_at || version != keeper->map_version;
-    keeper->map_version = version;
+    bool is_due = now.steady >= keeper->sync_at || version != keeper->partitions.map_version;
+    keeper->partitions.map_version = version;
     if (is_due) {
         keeper->sync_at = now.steady + SYNC_NS;
         hr_cap_partitions_sync(keeper);

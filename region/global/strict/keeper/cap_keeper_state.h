@@ -18,6 +18,7 @@
 #include "base/le.h"
 #include "limiter/strict/allocations.h"
 #include "region/global/strict/caps_base.h"
+#include "region/global/strict/keeper/cap_epoch.h"
 #include "region/global/strict/keeper/cap_keeper.h"
 #include "region/global/strict/keeper/cap_ledger.h"
 #include "region/global/strict/keeper/cap_snapshots.h"
@@ -55,21 +56,64 @@ struct hr_cap_mark {
     uint32_t buckets_epoch; /* the assignment for which all of those are here; 0: none */
 };
 
-/* An epoch with its rules. The number has a count in the upper bits and part of the hash in the lower ones, so that
- * concurrent proposals of different rules get different numbers. */
-#define HR_CAP_EPOCH_HASH_BITS 12
-struct hr_cap_epoch {
-    uint32_t number; /* 0: none */
-    uint64_t hash;
-    struct hr_cap_rules rules;
+/* The other regions. */
+struct hr_cap_peers {
+    struct hr_cap_tags tags;                  /* of all regions, this one included */
+    uint32_t stopped;                         /* a bit for each region that an operator has declared lost */
+    hr_ns contact_at;                         /* when a node of another region was first seen; -1: not yet */
+    uint64_t members_view;                    /* when the partners were last chosen */
+    uint64_t candidates_hash[HR_REGIONS_MAX]; /* of each region's nodes at that time; 0: none is known */
+    struct hr_placement placement;            /* scratch */
 };
 
-/* The last change of weights. What a region gains of a burst arrives empty, because another may have spent it. */
-struct hr_cap_reweighed {
-    uint32_t epoch;            /* 0: there was none */
-    hr_ns at;                  /* when it was adopted */
-    struct hr_cap_rules rules; /* the limits at that time, and the weights before */
-    uint32_t self;             /* this region's number among those weights */
+/* What this node knows of its region's past. */
+struct hr_cap_past {
+    enum hr_cap_origin origin;
+    bool was_lone;    /* this region knew no other until now, as far as this node can tell */
+    bool has_history; /* this node has a partition that was in use before */
+};
+
+struct hr_cap_partitions {
+    uint8_t holding[HR_PARTITIONS]; /* enum hr_holding, as last passed to the caps */
+    struct hr_cap_mark marks[HR_PARTITIONS];
+    uint64_t map_version;    /* at the last tick */
+    uint64_t ownership_hash; /* of the ownership counts at the last scan of all partitions */
+    hr_ns walk_at;           /* time of the next scan, even if that hash is unchanged */
+};
+
+struct hr_cap_sweep {
+    uint32_t next;                        /* partition */
+    uint32_t unchecked;                   /* partitions still to be checked for counts that the new epoch overdraws */
+    bool is_check_current[HR_PARTITIONS]; /* the is_checked flags of its entries belong to the running check */
+};
+
+/* Both flags are set if a record has changed again since it was put into the pending batch. */
+struct hr_cap_record_state {
+    bool is_unsaved, is_writing;
+};
+
+struct hr_cap_store {
+    /* Found at start */
+    bool had_caps, had_ownership;    /* records of a keeper; a partition map */
+    struct hr_cap_tags unnamed_tags; /* the regions of stored rows that are not named */
+    struct hr_cap_tags stored_tags;  /* the regions of the stored marks and epochs */
+    int64_t uptime_before_ns;        /* of the store, up to its last write before this start */
+
+    /* To be written */
+    bool has_started; /* nothing is written before hr_cap_lone_start has seen the store as it was */
+    hr_ns retry_at;   /* after a batch has failed */
+    hr_ns drained_at; /* INT64_MAX: the node is not stopping */
+    struct hr_cap_record_state next, adopted, marks; /* those two epochs, and the marks of all partitions */
+    bool may_write;                                  /* the caps may have something to write */
+    uint32_t next_backlog;                           /* partition */
+
+    /* The pending batch */
+    bool may_be_stored; /* it may complete a partition with is_storing */
+    struct hr_cap_entry *writing[HR_CAP_BATCH_ENTRIES_MAX];
+    uint32_t writing_count;
+    struct hr_caps_write writes[HR_CAP_WRITES_MAX];
+    uint32_t write_count;
+    uint8_t bytes[HR_RECORD_PAYLOAD_BYTES_MAX]; /* scratch */
 };
 
 /* Limits that have changed from strict to loose. */
@@ -103,61 +147,24 @@ struct hr_cap_agreement {
 
 struct hr_cap_keeper {
     struct hr_cap_keeper_config config;
-    struct hr_cap_tags tags;
     struct hr_caps *caps;
     struct hr_now now; /* of the current event */
-    hr_ns started_at, sync_at, lease_void;
+    hr_ns started_at, sync_at;
+    hr_ns lease_void;    /* the time after which a loan has certainly lapsed */
     uint32_t generation; /* of the caps, when the allocations were last invalidated */
 
-    /* Epochs */
-    struct hr_cap_epoch adopted, current, next; /* next: being written */
-    struct hr_cap_rules local;                  /* of the limits loaded here */
-    uint64_t local_hash;
-    uint64_t plain_hash, spread_hash; /* of `local` without and with spreading; equal if no limit is small enough */
-    hr_ns spread_at;                  /* when an upgrade spread the pooled bursts; HR_CAP_LONG_AGO: never */
-    struct hr_cap_reweighed reweighed;
-    struct hr_cap_agreement agreement;
-    uint32_t unchecked;                   /* partitions still to be checked for counts that the new epoch overdraws */
-    bool is_check_current[HR_PARTITIONS]; /* the is_checked flags of its entries belong to the running check */
-    bool is_loaded, is_begun, has_changed;
-    bool has_returning_count; /* `current` has a count that was dormant under other weights */
-    bool adopted_is_unsaved, next_is_unsaved, next_is_writing, adopted_is_writing;
-    struct hr_cap_limit limits[HR_CAP_RULES_MAX];
-    uint32_t stopped; /* a bit for each region */
-
-    /* Members and partitions */
-    uint64_t view; /* of the members */
-    uint64_t candidates_hash[HR_REGIONS_MAX];
-    struct hr_placement map;
-    uint8_t holding[HR_PARTITIONS]; /* enum hr_holding, as last passed to the caps */
-    uint64_t map_version;           /* at the last tick */
-    uint64_t ownership_hash;        /* of the ownership counts at the last scan of all partitions */
-    hr_ns walk_at;                  /* time of the next scan, even if that hash is unchanged */
-
-    /* Storage */
-    enum hr_cap_origin origin;
-    struct hr_cap_tags unnamed_tags; /* the regions of stored rows that are not named */
-    struct hr_cap_tags stored_tags;  /* the regions of the stored marks and epochs */
-    bool has_started, has_stored_caps, has_stored_ownership;
-    bool was_lone;    /* this region knew no other until now, as far as this node can tell */
-    bool has_history; /* this node has a partition that was in use before */
-    hr_ns contact_at; /* when a node of another region was first seen; -1: not yet */
-    struct hr_cap_ledger ledger;
-    struct hr_cap_conversion conversion;
-    struct hr_cap_dormant dormant;
-    struct hr_cap_mark marks[HR_PARTITIONS];
-    int64_t uptime_before_ns; /* of the store, up to its last write before this start */
-    hr_ns retry_at;           /* after a batch has failed */
-    hr_ns drained_at;         /* INT64_MAX: the node is not stopping */
-    bool may_write;           /* the caps may have something to write */
-    bool marks_are_unsaved, marks_are_writing;
-    bool may_be_stored;            /* a partition with is_storing may be complete */
-    uint32_t sweep_at, backlog_at; /* partitions */
-    struct hr_cap_entry *writing[HR_CAP_BATCH_ENTRIES_MAX];
-    uint32_t writing_count;
-    struct hr_caps_write writes[HR_CAP_WRITES_MAX];
-    uint32_t write_count;
-    uint8_t bytes[HR_RECORD_PAYLOAD_BYTES_MAX];
+    /* One struct for each job, and the file that does it */
+    struct hr_cap_peers peers;           /* cap_keeper.c */
+    struct hr_cap_past past;             /* cap_keeper.c, cap_lone.c */
+    struct hr_cap_local local;           /* cap_epoch.c */
+    struct hr_cap_epochs epochs;         /* cap_epoch.c */
+    struct hr_cap_agreement agreement;   /* cap_agreement.c */
+    struct hr_cap_partitions partitions; /* cap_partition.c */
+    struct hr_cap_ledger ledger;         /* cap_ledger.c */
+    struct hr_cap_sweep sweep;           /* cap_sweep.c */
+    struct hr_cap_conversion conversion; /* cap_convert.c */
+    struct hr_cap_dormant dormant;       /* cap_dormant.c */
+    struct hr_cap_store store;           /* cap_store.c */
 };
 
 /* The worker that serves a partition, and its limiter. */
@@ -188,7 +195,7 @@ static inline void hr_cap_unlock(const struct hr_cap_keeper *keeper)
 /* The clock of stored buckets. It stops while the node is down, so a step of the wall clock cannot refill a bucket. */
 static inline int64_t hr_cap_uptime_ns(const struct hr_cap_keeper *keeper)
 {
-    return hr_clamp_time(keeper->uptime_before_ns + (keeper->now.steady - keeper->started_at));
+    return hr_clamp_time(keeper->store.uptime_before_ns + (keeper->now.steady - keeper->started_at));
 }
 
 /* cap_agreement.c. publish writes an entry of the replicated map. Writing fails only if the map is full, and callers
@@ -217,9 +224,8 @@ void hr_cap_epoch_tick(struct hr_cap_keeper *keeper);
 void hr_cap_epoch_written(struct hr_cap_keeper *keeper);
 
 /* Starts a check of all partitions for overdrawn counts, if the epoch being adopted moves base shares between
- * regions. The second starts it in any case. */
+ * regions. */
 void hr_cap_epoch_check_counts(struct hr_cap_keeper *keeper);
-void hr_cap_epoch_begin_check(struct hr_cap_keeper *keeper);
 
 /* The rules that size a limit's counters. A bucket that is in no epoch yet gets its base share under this node's own
  * rules; a count waits for the epoch. False if there are no rules. */
@@ -332,5 +338,8 @@ bool hr_cap_dormant_has_ended(struct hr_cap_keeper *keeper, const struct hr_cap_
 
 /* cap_sweep.c: checks some partitions for expired or overdrawn entries. */
 void hr_cap_sweep(struct hr_cap_keeper *keeper);
+
+/* Starts a check of all partitions for overdrawn counts. */
+void hr_cap_sweep_begin_check(struct hr_cap_keeper *keeper);
 
 #endif

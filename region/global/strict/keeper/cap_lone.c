@@ -12,16 +12,16 @@
 
 static void note_lone_past(struct hr_cap_keeper *keeper)
 {
-    keeper->was_lone = true;
-    keeper->origin = keeper->origin == HR_CAP_ORIGIN_UNKNOWN ? HR_CAP_ORIGIN_NEW : keeper->origin;
+    keeper->past.was_lone = true;
+    keeper->past.origin = keeper->past.origin == HR_CAP_ORIGIN_UNKNOWN ? HR_CAP_ORIGIN_NEW : keeper->past.origin;
 }
 
 void hr_cap_lone_trust(struct hr_cap_keeper *keeper, uint32_t partition, enum hr_cap_trust trust)
 {
     uint32_t epoch = hr_ownership_epoch(keeper->config.ownership, partition);
     hr_cap_ledger_end_partition(&keeper->ledger, partition);
-    keeper->marks_are_unsaved |= keeper->marks[partition].trust == HR_CAP_TRUST_OWN;
-    keeper->marks[partition] = (struct hr_cap_mark){
+    keeper->store.marks.is_unsaved |= keeper->partitions.marks[partition].trust == HR_CAP_TRUST_OWN;
+    keeper->partitions.marks[partition] = (struct hr_cap_mark){
         .trust = (uint8_t)trust,
         .epoch = epoch,
         .log = hr_cap_next_log(keeper) | HR_CAP_LOG_OF_LONE,
@@ -29,24 +29,25 @@ void hr_cap_lone_trust(struct hr_cap_keeper *keeper, uint32_t partition, enum hr
         .buckets_since = HR_CAP_LONG_AGO,
         .buckets_epoch = epoch,
     };
-    keeper->sync_at = keeper->is_begun ? keeper->sync_at : keeper->now.steady; /* begin before the partition is owned */
-    keeper->has_history = true;
+    keeper->sync_at =
+        keeper->epochs.is_begun ? keeper->sync_at : keeper->now.steady; /* begin before the partition is owned */
+    keeper->past.has_history = true;
     note_lone_past(keeper);
 }
 
 /* A keeper's first batch has its marks, so a store that was used without them is a lone node's. */
 void hr_cap_lone_start(struct hr_cap_keeper *keeper)
 {
-    bool was_used = keeper->has_stored_ownership;
-    keeper->has_started = keeper->marks_are_unsaved = true;
+    bool was_used = keeper->store.had_ownership;
+    keeper->store.has_started = keeper->store.marks.is_unsaved = true;
     for (uint32_t worker = 0; worker < keeper->config.worker_count; worker++) {
         was_used |= hr_limiter_usage(keeper->config.limiters[worker]).counters > 0;
     }
-    if (!was_used || keeper->has_stored_caps) {
+    if (!was_used || keeper->store.had_caps) {
         return;
     }
     note_lone_past(keeper);
-    for (uint32_t p = 0; keeper->has_stored_ownership && p < HR_PARTITIONS; p++) {
+    for (uint32_t p = 0; keeper->store.had_ownership && p < HR_PARTITIONS; p++) {
         if (hr_ownership_holding(keeper->config.ownership, p) != HR_HOLDING_NOT) {
             hr_cap_lone_trust(keeper, p, HR_CAP_TRUST_OWN);
         }
@@ -62,7 +63,7 @@ static int64_t spent_elsewhere(const struct hr_cover_snapshot *snapshot)
 /* NULL if there is no room. */
 static struct hr_cap_entry *take_window(struct hr_cap_keeper *keeper, const struct hr_lone_usage *usage)
 {
-    const struct hr_cap_rule *rule = hr_cap_rules_find(&keeper->local, usage->number);
+    const struct hr_cap_rule *rule = hr_cap_rules_find(&keeper->local.rules, usage->number);
     struct hr_cap_ledger *ledger = &keeper->ledger;
     struct hr_cap_entry *entry = hr_cap_ledger_find(ledger, usage->id, usage->number, hr_cover_place(usage->label));
     struct hr_cover_snapshot snapshot = {.label = usage->label};
@@ -102,10 +103,10 @@ static bool take_cell(void *context, const struct hr_lone_usage *usage)
 {
     struct hr_cap_keeper *keeper = context;
     uint32_t partition = hr_partition_of(usage->id);
-    keeper->marks[partition].has_cells = true;
+    keeper->partitions.marks[partition].has_cells = true;
     if ((usage->is_bucket ? take_bucket(keeper, usage) : take_window(keeper, usage)) == NULL) {
-        keeper->marks[partition].lost_at_ns = hr_max(1, keeper->now.wall.ns);
-        keeper->marks[partition].logged_since = keeper->now.steady;
+        keeper->partitions.marks[partition].lost_at_ns = hr_max(1, keeper->now.wall.ns);
+        keeper->partitions.marks[partition].logged_since = keeper->now.steady;
         hr_caps_forfeit(keeper->caps, partition, keeper->now.steady);
     }
     return false;
@@ -119,20 +120,20 @@ static bool clear_cell(void *context, const struct hr_lone_usage *usage)
         hr_cap_ledger_find(&keeper->ledger, usage->id, usage->number,
                            usage->is_bucket ? HR_CAP_SLOT_BUCKET : hr_cover_place(usage->label));
     bool is_saved = entry == NULL || (!entry->is_unsaved && !entry->is_writing);
-    keeper->marks[hr_partition_of(usage->id)].has_cells |= !is_saved;
+    keeper->partitions.marks[hr_partition_of(usage->id)].has_cells |= !is_saved;
     return is_saved;
 }
 
 static void visit_cells(struct hr_cap_keeper *keeper, uint32_t partition, hr_lone_visit *visit)
 {
     const struct hr_range range = {hr_partition_first(partition), hr_partition_last(partition)};
-    keeper->marks[partition].has_cells = false;
+    keeper->partitions.marks[partition].has_cells = false;
     hr_lone_visit_range(hr_cap_limiter_of(keeper, partition), range, visit, keeper, keeper->now);
 }
 
 void hr_cap_lone_take(struct hr_cap_keeper *keeper, uint32_t partition)
 {
-    if (keeper->local.count > 0 && !hr_defect(LONE_FORGETS)) {
+    if (keeper->local.rules.count > 0 && !hr_defect(LONE_FORGETS)) {
         visit_cells(keeper, partition, take_cell);
     }
 }
@@ -140,7 +141,7 @@ void hr_cap_lone_take(struct hr_cap_keeper *keeper, uint32_t partition)
 /* A lone standby keeps its copy of the ledger in these cells, and would empty them too. */
 void hr_cap_lone_clear(struct hr_cap_keeper *keeper, uint32_t partition)
 {
-    if (keeper->marks[partition].has_cells && keeper->holding[partition] == HR_HOLDING &&
+    if (keeper->partitions.marks[partition].has_cells && keeper->partitions.holding[partition] == HR_HOLDING &&
         !keeper->agreement.has_lone_member) {
         visit_cells(keeper, partition, clear_cell);
     }

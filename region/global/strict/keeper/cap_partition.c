@@ -19,11 +19,11 @@ static bool is_trusted(const struct hr_cap_mark *mark, uint32_t epoch)
  * that map, so there a mark from an earlier start shows that history exists. */
 static struct hr_cap_mark fresh_mark(const struct hr_cap_keeper *keeper, const struct hr_cap_mark *old)
 {
-    bool has_past = old->log != 0 && keeper->origin != HR_CAP_ORIGIN_UNKNOWN;
+    bool has_past = old->log != 0 && keeper->past.origin != HR_CAP_ORIGIN_UNKNOWN;
     bool is_founded = !has_past && hr_ownership_counts(keeper->config.ownership, keeper->now.steady).version == 1;
     return (struct hr_cap_mark){
         .log = hr_cap_next_log(keeper),
-        .is_origin_pending = is_founded && keeper->origin != HR_CAP_ORIGIN_OLD,
+        .is_origin_pending = is_founded && keeper->past.origin != HR_CAP_ORIGIN_OLD,
         .is_founded = is_founded,
         .lost_at_ns = hr_max(1, keeper->now.wall.ns),
         .logged_since = keeper->now.steady,
@@ -80,10 +80,10 @@ static void refund_entry(struct hr_cap_keeper *keeper, struct hr_cap_entry *entr
 
 static void resolve_origin(struct hr_cap_keeper *keeper, uint32_t partition)
 {
-    struct hr_cap_mark *mark = &keeper->marks[partition];
+    struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
     struct hr_cap_entry *entry = NULL;
     mark->is_origin_pending = false;
-    if (keeper->origin != HR_CAP_ORIGIN_NEW) {
+    if (keeper->past.origin != HR_CAP_ORIGIN_NEW) {
         return;
     }
     /* Only the owner changes entries, not a standby. */
@@ -99,9 +99,9 @@ static void resolve_origin(struct hr_cap_keeper *keeper, uint32_t partition)
 /* Returns true if all buckets without a log are here. */
 static bool own_in_caps(struct hr_cap_keeper *keeper, uint32_t partition)
 {
-    struct hr_cap_mark *mark = &keeper->marks[partition];
+    struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
     hr_ns now = keeper->now.steady;
-    bool is_new = mark->is_founded && keeper->origin == HR_CAP_ORIGIN_NEW;
+    bool is_new = mark->is_founded && keeper->past.origin == HR_CAP_ORIGIN_NEW;
     bool inherits = !is_new && mark->buckets_epoch == mark->epoch;
     hr_caps_own(keeper->caps, partition, now, is_new, mark->log);
     if (inherits) {
@@ -118,9 +118,9 @@ static bool own_in_caps(struct hr_cap_keeper *keeper, uint32_t partition)
 /* Takes over a partition: updates its mark and passes its history to the caps. */
 static void own(struct hr_cap_keeper *keeper, uint32_t partition)
 {
-    struct hr_cap_mark *mark = &keeper->marks[partition];
+    struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
     uint32_t epoch = hr_ownership_epoch(keeper->config.ownership, partition);
-    if (!is_trusted(mark, epoch) && keeper->was_lone &&
+    if (!is_trusted(mark, epoch) && keeper->past.was_lone &&
         hr_region_level(keeper->config.members) < HR_CAP_AGREEMENT_LEVEL) {
         hr_cap_lone_trust(keeper, partition, HR_CAP_TRUST_COPY); /* an older lone node does not say that it is one */
     } else if (!is_trusted(mark, epoch)) {
@@ -130,23 +130,23 @@ static void own(struct hr_cap_keeper *keeper, uint32_t partition)
     bool was_own = mark->trust == HR_CAP_TRUST_OWN;
     mark->trust = HR_CAP_TRUST_OWN;
     mark->epoch = epoch;
-    if (mark->is_origin_pending && keeper->origin != HR_CAP_ORIGIN_UNKNOWN) {
+    if (mark->is_origin_pending && keeper->past.origin != HR_CAP_ORIGIN_UNKNOWN) {
         resolve_origin(keeper, partition);
     }
     mark->logged_since = hr_min(mark->logged_since, keeper->now.steady);
     take_over_entries(keeper, partition, !was_own, own_in_caps(keeper, partition));
     hr_cap_lone_take(keeper, partition);
-    keeper->has_history |= !mark->is_origin_pending;
+    keeper->past.has_history |= !mark->is_origin_pending;
     mark->is_storing |= !was_own && keeper->ledger.partitions[partition].has_backlog;
-    keeper->marks_are_unsaved = true;
+    keeper->store.marks.is_unsaved = true;
     hr_cap_epoch_check_counts(keeper);
 }
 
 void hr_cap_partition_distrust(struct hr_cap_keeper *keeper, uint32_t partition)
 {
-    keeper->marks[partition].trust = HR_CAP_TRUST_NONE;
-    keeper->marks[partition].is_coming = false;
-    keeper->marks_are_unsaved = true;
+    keeper->partitions.marks[partition].trust = HR_CAP_TRUST_NONE;
+    keeper->partitions.marks[partition].is_coming = false;
+    keeper->store.marks.is_unsaved = true;
 }
 
 bool hr_cap_write_back(struct hr_cap_keeper *keeper, struct hr_allocation *allocation)
@@ -190,8 +190,8 @@ static bool trim(struct hr_cap_entry *entry)
 /* Stops spending and lending in the partition. Afterwards the ledger has the exact usage of its counters. */
 static void disown(struct hr_cap_keeper *keeper, uint32_t partition)
 {
-    hr_assert(keeper->holding[partition] == HR_HOLDING);
-    struct hr_cap_mark *mark = &keeper->marks[partition];
+    hr_assert(keeper->partitions.holding[partition] == HR_HOLDING);
+    struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
     struct hr_cap_entry *entry = NULL;
     mark->epoch = mark->buckets_epoch = hr_ownership_epoch(keeper->config.ownership, partition);
     mark->buckets_since = hr_caps_known_since(keeper->caps, partition);
@@ -208,20 +208,20 @@ static void disown(struct hr_cap_keeper *keeper, uint32_t partition)
 void hr_cap_partitions_resolve_origin(struct hr_cap_keeper *keeper)
 {
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        if (keeper->marks[p].is_origin_pending && keeper->holding[p] == HR_HOLDING) {
+        if (keeper->partitions.marks[p].is_origin_pending && keeper->partitions.holding[p] == HR_HOLDING) {
             disown(keeper, p);
             own(keeper, p);
-        } else if (keeper->marks[p].is_origin_pending) {
+        } else if (keeper->partitions.marks[p].is_origin_pending) {
             resolve_origin(keeper, p);
         }
     }
-    keeper->marks_are_unsaved = true;
+    keeper->store.marks.is_unsaved = true;
 }
 
 /* A copy is trusted only while this node is the standby, is becoming it, or has to pass the copy on. */
 static void review_copy(struct hr_cap_keeper *keeper, uint32_t partition)
 {
-    struct hr_cap_mark *mark = &keeper->marks[partition];
+    struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
     const struct hr_ownership *ownership = keeper->config.ownership;
     uint32_t self = keeper->config.members->self;
     bool is_close =
@@ -230,7 +230,7 @@ static void review_copy(struct hr_cap_keeper *keeper, uint32_t partition)
     bool has_any = mark->trust != HR_CAP_TRUST_NONE || mark->is_coming || (first != NULL && !first->is_over);
     is_close |= mark->trust != HR_CAP_TRUST_OWN && hr_ownership_source(ownership, partition) == self;
     if (has_any && !is_close && hr_ownership_cluster_id(ownership) != 0) {
-        keeper->marks_are_unsaved |= mark->trust == HR_CAP_TRUST_OWN;
+        keeper->store.marks.is_unsaved |= mark->trust == HR_CAP_TRUST_OWN;
         mark->trust = HR_CAP_TRUST_NONE;
         mark->is_coming = false;
         hr_cap_ledger_end_partition(&keeper->ledger, partition);
@@ -239,14 +239,14 @@ static void review_copy(struct hr_cap_keeper *keeper, uint32_t partition)
 
 static void lose(struct hr_cap_keeper *keeper, uint32_t partition, enum hr_holding holding)
 {
-    if (keeper->holding[partition] == HR_HOLDING) {
+    if (keeper->partitions.holding[partition] == HR_HOLDING) {
         disown(keeper, partition);
     }
     if (holding == HR_HOLDING_NOT) {
-        keeper->marks[partition].is_founded = false;
-        keeper->marks[partition].trust = HR_CAP_TRUST_NONE;
+        keeper->partitions.marks[partition].is_founded = false;
+        keeper->partitions.marks[partition].trust = HR_CAP_TRUST_NONE;
         hr_cap_ledger_end_partition(&keeper->ledger, partition);
-        keeper->marks_are_unsaved = true;
+        keeper->store.marks.is_unsaved = true;
     }
 }
 
@@ -254,26 +254,26 @@ void hr_cap_partition_sync(struct hr_cap_keeper *keeper, uint32_t partition)
 {
     const struct hr_ownership *ownership = keeper->config.ownership;
     enum hr_holding holding = hr_ownership_holding(ownership, partition);
-    struct hr_cap_mark *mark = &keeper->marks[partition];
-    if (!keeper->has_started) {
+    struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
+    if (!keeper->store.has_started) {
         hr_cap_lone_start(keeper);
     }
-    if (holding == keeper->holding[partition]) {
+    if (holding == keeper->partitions.holding[partition]) {
         if (holding == HR_HOLDING && mark->epoch != hr_ownership_epoch(ownership, partition)) {
             mark->epoch = hr_ownership_epoch(ownership, partition); /* reassigned to this node */
-            keeper->marks_are_unsaved = true;
+            keeper->store.marks.is_unsaved = true;
         }
         return;
     }
     if (holding == HR_HOLDING) {
-        if (keeper->holding[partition] == HR_HOLDING_GIVING) { /* the handover was cancelled */
+        if (keeper->partitions.holding[partition] == HR_HOLDING_GIVING) { /* the handover was cancelled */
             mark->epoch = mark->buckets_epoch = hr_ownership_epoch(ownership, partition);
         }
         own(keeper, partition);
     } else {
         lose(keeper, partition, holding);
     }
-    keeper->holding[partition] = (uint8_t)holding;
+    keeper->partitions.holding[partition] = (uint8_t)holding;
 }
 
 void hr_cap_partitions_sync(struct hr_cap_keeper *keeper)
@@ -281,14 +281,14 @@ void hr_cap_partitions_sync(struct hr_cap_keeper *keeper)
     const struct hr_ownership_counts counts = hr_ownership_counts(keeper->config.ownership, keeper->now.steady);
     const uint64_t values[] = {counts.version, counts.held, counts.given, counts.taken};
     uint64_t hash = hr_plain_hash(values, sizeof(values), hr_ownership_cluster_id(keeper->config.ownership));
-    if (hash == keeper->ownership_hash && keeper->now.steady < keeper->walk_at) {
+    if (hash == keeper->partitions.ownership_hash && keeper->now.steady < keeper->partitions.walk_at) {
         return;
     }
-    keeper->ownership_hash = hash;
-    keeper->walk_at = keeper->now.steady + WALK_NS;
+    keeper->partitions.ownership_hash = hash;
+    keeper->partitions.walk_at = keeper->now.steady + WALK_NS;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         hr_cap_partition_sync(keeper, p);
-        if (keeper->holding[p] == HR_HOLDING_NOT) {
+        if (keeper->partitions.holding[p] == HR_HOLDING_NOT) {
             review_copy(keeper, p);
         }
     }
@@ -297,8 +297,8 @@ void hr_cap_partitions_sync(struct hr_cap_keeper *keeper)
 void hr_cap_partitions_reload(struct hr_cap_keeper *keeper)
 {
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        if (keeper->holding[p] == HR_HOLDING) {
-            keeper->marks[p].is_founded = false;
+        if (keeper->partitions.holding[p] == HR_HOLDING) {
+            keeper->partitions.marks[p].is_founded = false;
             disown(keeper, p);
             own(keeper, p);
         }

@@ -6,16 +6,16 @@ void hr_cap_keeper_status(const struct hr_cap_keeper *keeper, hr_ns now, struct 
     const struct hr_cap_regions *regions = &keeper->config.regions;
     hr_cap_lock(keeper);
     *ret_status = (struct hr_cap_status){
-        .origin = keeper->origin,
-        .epoch = keeper->current.number >> HR_CAP_EPOCH_HASH_BITS,
-        .is_adopted =
-            keeper->current.number != 0 && hr_caps_is_adopted(keeper->caps) && keeper->agreement.has_same_weights,
-        .is_agreed = keeper->current.hash == keeper->local_hash,
+        .origin = keeper->past.origin,
+        .epoch = keeper->epochs.current.number >> HR_CAP_EPOCH_HASH_BITS,
+        .is_adopted = keeper->epochs.current.number != 0 && hr_caps_is_adopted(keeper->caps) &&
+                      keeper->agreement.has_same_weights,
+        .is_agreed = keeper->epochs.current.hash == keeper->local.hash,
         .hot = hr_caps_hot_count(keeper->caps),
         .hot_max = keeper->config.hot_max,
         .counters = keeper->ledger.counter_count,
         .counters_max = keeper->config.counters_max,
-        .dormant = hr_cap_ledger_count_dormant(&keeper->ledger, &keeper->local),
+        .dormant = hr_cap_ledger_count_dormant(&keeper->ledger, &keeper->local.rules),
         .dormant_dropped = keeper->dormant.dropped,
         .region_count = regions->count,
         .self = regions->self,
@@ -23,7 +23,7 @@ void hr_cap_keeper_status(const struct hr_cap_keeper *keeper, hr_ns now, struct 
     };
     for (uint32_t k = 0; k < regions->count; k++) {
         ret_status->regions[k].name = regions->names[k];
-        ret_status->regions[k].is_stopped = (keeper->stopped >> k & 1) != 0;
+        ret_status->regions[k].is_stopped = (keeper->peers.stopped >> k & 1) != 0;
         ret_status->regions[k].contact_age_ns = -1;
         for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
             const struct hr_cap_link *link = hr_caps_link(keeper->caps, k, p);
@@ -76,12 +76,12 @@ static void describe_cap(const struct hr_cap_keeper *keeper, const struct hr_cap
                          struct hr_cap_limit_status *ret_status)
 {
     *ret_status = (struct hr_cap_limit_status){.is_global = cap->number != 0};
-    const struct hr_cap_rule *rule = hr_cap_rules_find(&keeper->current.rules, cap->number);
+    const struct hr_cap_rule *rule = hr_cap_rules_find(&keeper->epochs.current.rules, cap->number);
     if (rule == NULL || cap->number == 0) {
         return;
     }
     const struct hr_cap_regions *regions = &keeper->config.regions;
-    const uint32_t *weights = keeper->current.rules.weights;
+    const uint32_t *weights = keeper->epochs.current.rules.weights;
     uint64_t whole = rule->kind == HR_CAP_LEND ? rule->rate : rule->total, sum = 0;
     for (uint32_t k = 0; k < regions->count; k++) {
         sum += weights[k];

@@ -65,17 +65,18 @@ static bool has_room(const struct hr_store_batch *batch)
 
 static void put_entry(struct hr_cap_keeper *keeper, struct hr_store_batch *batch, struct hr_cap_entry *entry)
 {
+    struct hr_cap_store *store = &keeper->store;
     hr_assert(has_room(batch));
     struct hr_store_key key = key_of_entry(entry, false);
-    (void)put(batch, &key, keeper->bytes, hr_cap_entry_encode(keeper, entry, keeper->bytes));
-    size_t bytes = hr_cap_entry_encode_receipts(keeper, entry, keeper->bytes);
+    (void)put(batch, &key, store->bytes, hr_cap_entry_encode(keeper, entry, store->bytes));
+    size_t bytes = hr_cap_entry_encode_receipts(keeper, entry, store->bytes);
     if (bytes > 0) {
         key = key_of_entry(entry, true);
-        entry->has_stored_receipts = put(batch, &key, keeper->bytes, bytes);
+        entry->has_stored_receipts = put(batch, &key, store->bytes, bytes);
     }
     entry->is_local = entry->is_unsaved = false;
     entry->is_stored = entry->is_writing = true;
-    keeper->writing[keeper->writing_count++] = entry;
+    store->writing[store->writing_count++] = entry;
 }
 
 /* If the batch fails, the records stay until the next start. At worst they overstate the usage. */
@@ -88,10 +89,11 @@ static void delete_entry(struct hr_store_batch *batch, struct hr_cap_entry *entr
 
 static void put_promoted(struct hr_cap_keeper *keeper, struct hr_store_batch *batch)
 {
-    while (keeper->may_write && keeper->write_count < HR_CAP_WRITES_MAX && has_room(batch)) {
-        struct hr_caps_write *write = &keeper->writes[keeper->write_count];
-        keeper->may_write = hr_caps_next_write(keeper->caps, write);
-        if (!keeper->may_write) {
+    struct hr_cap_store *store = &keeper->store;
+    while (store->may_write && store->write_count < HR_CAP_WRITES_MAX && has_room(batch)) {
+        struct hr_caps_write *write = &store->writes[store->write_count];
+        store->may_write = hr_caps_next_write(keeper->caps, write);
+        if (!store->may_write) {
             return;
         }
         struct hr_cap_entry *entry =
@@ -101,7 +103,7 @@ static void put_promoted(struct hr_cap_keeper *keeper, struct hr_store_batch *ba
             return;
         }
         put_entry(keeper, batch, entry);
-        keeper->write_count++;
+        store->write_count++;
     }
 }
 
@@ -129,16 +131,17 @@ static bool put_partition(struct hr_cap_keeper *keeper, struct hr_store_batch *b
     }
     hr_cap_ledger_reap(&keeper->ledger, partition);
     hr_cap_ledger_set_backlog(&keeper->ledger, partition, false);
-    keeper->may_be_stored |= keeper->marks[partition].is_storing;
+    keeper->store.may_be_stored |= keeper->partitions.marks[partition].is_storing;
     return true;
 }
 
 static void put_backlog(struct hr_cap_keeper *keeper, struct hr_store_batch *batch)
 {
-    bool is_late = keeper->now.steady - keeper->drained_at > DRAIN_NS;
-    for (uint32_t i = 0; i < HR_PARTITIONS && keeper->ledger.backlog_count > 0; i++, keeper->backlog_at++) {
-        uint32_t p = keeper->backlog_at % HR_PARTITIONS;
-        bool is_wanted = keeper->ledger.partitions[p].has_backlog && (!is_late || keeper->marks[p].is_storing);
+    bool is_late = keeper->now.steady - keeper->store.drained_at > DRAIN_NS;
+    for (uint32_t i = 0; i < HR_PARTITIONS && keeper->ledger.backlog_count > 0; i++, keeper->store.next_backlog++) {
+        uint32_t p = keeper->store.next_backlog % HR_PARTITIONS;
+        bool is_wanted =
+            keeper->ledger.partitions[p].has_backlog && (!is_late || keeper->partitions.marks[p].is_storing);
         if (is_wanted && !put_partition(keeper, batch, p)) {
             return;
         }
@@ -148,10 +151,10 @@ static void put_backlog(struct hr_cap_keeper *keeper, struct hr_store_batch *bat
 static size_t encode_marks(const struct hr_cap_keeper *keeper, uint32_t half, uint8_t *out)
 {
     struct hr_le_writer writer = hr_le_writer_of(out, HR_RECORD_PAYLOAD_BYTES_MAX);
-    hr_le_write_u8(&writer, (uint8_t)keeper->origin);
-    hr_le_write_u32(&writer, keeper->stopped);
+    hr_le_write_u8(&writer, (uint8_t)keeper->past.origin);
+    hr_le_write_u32(&writer, keeper->peers.stopped);
     for (uint32_t p = half * MARKS_PER_RECORD; p < (half + 1) * MARKS_PER_RECORD; p++) {
-        const struct hr_cap_mark *mark = &keeper->marks[p];
+        const struct hr_cap_mark *mark = &keeper->partitions.marks[p];
         bool is_own = mark->trust == HR_CAP_TRUST_OWN && !mark->is_storing;
         hr_le_write_u8(&writer, (uint8_t)((is_own ? MARK_OWN | MARK_FLOORS : 0) |
                                           (mark->is_origin_pending ? MARK_ORIGIN_PENDING : 0)));
@@ -167,14 +170,14 @@ static size_t encode_since(const struct hr_cap_keeper *keeper, uint8_t *out)
     struct hr_le_writer writer = hr_le_writer_of(out, HR_RECORD_PAYLOAD_BYTES_MAX);
     hr_le_write_i64(&writer, hr_cap_uptime_ns(keeper));
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        hr_le_write_i64(&writer, hr_cap_offset_of(keeper->marks[p].logged_since, keeper->now.steady));
+        hr_le_write_i64(&writer, hr_cap_offset_of(keeper->partitions.marks[p].logged_since, keeper->now.steady));
     }
     return writer.used;
 }
 
 static size_t encode_regions(const struct hr_cap_keeper *keeper, uint8_t *out)
 {
-    const struct hr_cap_tags *const lists[] = {&keeper->unnamed_tags, &keeper->tags};
+    const struct hr_cap_tags *const lists[] = {&keeper->store.unnamed_tags, &keeper->peers.tags};
     struct hr_le_writer writer = hr_le_writer_of(out, HR_RECORD_PAYLOAD_BYTES_MAX);
     for (size_t i = 0; i < 2; i++) {
         hr_le_write_u8(&writer, (uint8_t)lists[i]->count);
@@ -187,65 +190,69 @@ static size_t encode_regions(const struct hr_cap_keeper *keeper, uint8_t *out)
 
 static void put_marks(struct hr_cap_keeper *keeper, struct hr_store_batch *batch)
 {
+    struct hr_cap_store *store = &keeper->store;
     struct hr_store_key key = key_of_part(KEY_REGIONS, 0);
-    bool is_put = put(batch, &key, keeper->bytes, encode_regions(keeper, keeper->bytes));
+    bool is_put = put(batch, &key, store->bytes, encode_regions(keeper, store->bytes));
     key = key_of_part(KEY_SINCE, 0);
-    is_put = is_put && put(batch, &key, keeper->bytes, encode_since(keeper, keeper->bytes));
+    is_put = is_put && put(batch, &key, store->bytes, encode_since(keeper, store->bytes));
     for (uint32_t half = 0; half < MARK_HALVES && is_put; half++) {
         key = key_of_part(KEY_MARKS, (uint8_t)half);
-        is_put = put(batch, &key, keeper->bytes, encode_marks(keeper, half, keeper->bytes));
+        is_put = put(batch, &key, store->bytes, encode_marks(keeper, half, store->bytes));
     }
-    keeper->marks_are_unsaved = !is_put;
-    keeper->marks_are_writing = is_put;
+    store->marks.is_unsaved = !is_put;
+    store->marks.is_writing = is_put;
 }
 
 static void put_uptime(struct hr_cap_keeper *keeper, struct hr_store_batch *batch)
 {
     const struct hr_store_key key = key_of_part(KEY_UPTIME, 0);
-    struct hr_le_writer writer = hr_le_writer_of(keeper->bytes, 8);
+    struct hr_le_writer writer = hr_le_writer_of(keeper->store.bytes, 8);
     hr_le_write_i64(&writer, hr_cap_uptime_ns(keeper));
-    (void)put(batch, &key, keeper->bytes, writer.used); /* with an older uptime, buckets refill a little less */
+    (void)put(batch, &key, keeper->store.bytes, writer.used); /* with an older uptime, buckets refill a little less */
 }
 
 static bool put_epoch(struct hr_cap_keeper *keeper, uint8_t slot, const struct hr_cap_epoch *epoch,
                       struct hr_store_batch *batch)
 {
     struct hr_store_key key = key_of_part(KEY_RULES, slot);
-    struct hr_le_writer writer = hr_le_writer_of(keeper->bytes, 4);
+    struct hr_le_writer writer = hr_le_writer_of(keeper->store.bytes, 4);
     hr_le_write_u32(&writer, epoch->number);
-    size_t bytes = 4 + hr_cap_rules_encode(&epoch->rules, keeper->bytes + 4);
-    return put(batch, &key, keeper->bytes, bytes);
+    size_t bytes = 4 + hr_cap_rules_encode(&epoch->rules, keeper->store.bytes + 4);
+    return put(batch, &key, keeper->store.bytes, bytes);
 }
 
 static bool put_reweighed(struct hr_cap_keeper *keeper, struct hr_store_batch *batch)
 {
+    const struct hr_cap_reweighed *reweighed = &keeper->epochs.reweighed;
     struct hr_store_key key = key_of_part(KEY_REWEIGHED, 0);
-    struct hr_le_writer writer = hr_le_writer_of(keeper->bytes, 13);
-    hr_le_write_i64(&writer, hr_cap_uptime_ns(keeper) - (keeper->now.steady - keeper->reweighed.at));
-    hr_le_write_u32(&writer, keeper->reweighed.epoch);
-    hr_le_write_u8(&writer, (uint8_t)keeper->reweighed.self);
-    return put(batch, &key, keeper->bytes, 13 + hr_cap_rules_encode(&keeper->reweighed.rules, keeper->bytes + 13));
+    struct hr_le_writer writer = hr_le_writer_of(keeper->store.bytes, 13);
+    hr_le_write_i64(&writer, hr_cap_uptime_ns(keeper) - (keeper->now.steady - reweighed->at));
+    hr_le_write_u32(&writer, reweighed->epoch);
+    hr_le_write_u8(&writer, (uint8_t)reweighed->self);
+    return put(batch, &key, keeper->store.bytes, 13 + hr_cap_rules_encode(&reweighed->rules, keeper->store.bytes + 13));
 }
 
 bool hr_cap_keeper_next_batch(struct hr_cap_keeper *keeper, struct hr_store_batch *batch, struct hr_now now)
 {
-    hr_assert(keeper->writing_count == 0);
+    const struct hr_cap_epochs *epochs = &keeper->epochs;
+    struct hr_cap_store *store = &keeper->store;
+    hr_assert(store->writing_count == 0);
     keeper->now = now;
-    if (!keeper->has_started || (now.steady < keeper->retry_at && keeper->drained_at == INT64_MAX)) {
+    if (!store->has_started || (now.steady < store->retry_at && store->drained_at == INT64_MAX)) {
         return false;
     }
-    if (keeper->next_is_unsaved && put_epoch(keeper, 1, &keeper->next, batch)) {
-        keeper->next_is_unsaved = false;
-        keeper->next_is_writing = true;
+    if (store->next.is_unsaved && put_epoch(keeper, 1, &epochs->next, batch)) {
+        store->next.is_unsaved = false;
+        store->next.is_writing = true;
     }
-    if (keeper->adopted_is_unsaved && (keeper->reweighed.epoch == 0 || put_reweighed(keeper, batch)) &&
-        (keeper->adopted.number == 0 || put_epoch(keeper, 0, &keeper->adopted, batch)) &&
-        (keeper->next.number != 0 || put_epoch(keeper, 1, &keeper->current, batch))) {
-        keeper->adopted_is_unsaved = false;
-        keeper->adopted_is_writing = true;
+    if (store->adopted.is_unsaved && (epochs->reweighed.epoch == 0 || put_reweighed(keeper, batch)) &&
+        (epochs->adopted.number == 0 || put_epoch(keeper, 0, &epochs->adopted, batch)) &&
+        (epochs->next.number != 0 || put_epoch(keeper, 1, &epochs->current, batch))) {
+        store->adopted.is_unsaved = false;
+        store->adopted.is_writing = true;
     }
-    if (keeper->marks_are_unsaved) { /* first: no record may be deleted while a stored mark says its partition is
-                                        complete */
+    /* Marks precede entries: no record may be deleted while a stored mark says that its partition is complete. */
+    if (store->marks.is_unsaved) {
         put_marks(keeper, batch);
     }
     put_promoted(keeper, batch);
@@ -259,8 +266,9 @@ bool hr_cap_keeper_next_batch(struct hr_cap_keeper *keeper, struct hr_store_batc
 
 static void finish_entry_writes(struct hr_cap_keeper *keeper, bool is_durable)
 {
-    for (uint32_t i = 0; i < keeper->writing_count; i++) {
-        struct hr_cap_entry *entry = keeper->writing[i];
+    struct hr_cap_store *store = &keeper->store;
+    for (uint32_t i = 0; i < store->writing_count; i++) {
+        struct hr_cap_entry *entry = store->writing[i];
         if (!is_durable && entry->limit != 0 && !entry->is_over) {
             hr_cap_ledger_save(&keeper->ledger, entry);
             hr_cap_ledger_set_backlog(&keeper->ledger, hr_partition_of(entry->id), true);
@@ -269,34 +277,40 @@ static void finish_entry_writes(struct hr_cap_keeper *keeper, bool is_durable)
             hr_cap_counter_saved(keeper, entry);
         }
     }
-    keeper->writing_count = 0;
-    for (uint32_t p = 0; keeper->may_be_stored && p < HR_PARTITIONS; p++) {
-        if (keeper->marks[p].is_storing && !keeper->ledger.partitions[p].has_backlog) {
-            keeper->marks[p].is_storing = false;
-            keeper->marks_are_unsaved = true;
+    store->writing_count = 0;
+    for (uint32_t p = 0; store->may_be_stored && p < HR_PARTITIONS; p++) {
+        if (keeper->partitions.marks[p].is_storing && !keeper->ledger.partitions[p].has_backlog) {
+            keeper->partitions.marks[p].is_storing = false;
+            store->marks.is_unsaved = true;
         }
     }
-    keeper->may_be_stored = false;
+    store->may_be_stored = false;
+}
+
+static void finish_record_write(struct hr_cap_record_state *record, bool is_durable)
+{
+    record->is_unsaved |= record->is_writing && !is_durable;
+    record->is_writing = false;
 }
 
 void hr_cap_keeper_persisted(struct hr_cap_keeper *keeper, bool is_durable, struct hr_now now)
 {
+    struct hr_cap_store *store = &keeper->store;
     keeper->now = now;
-    for (uint32_t i = 0; i < keeper->write_count; i++) {
-        hr_caps_written(keeper->caps, &keeper->writes[i], is_durable, now.steady);
+    for (uint32_t i = 0; i < store->write_count; i++) {
+        hr_caps_written(keeper->caps, &store->writes[i], is_durable, now.steady);
     }
-    keeper->may_write |= keeper->write_count > 0;
-    keeper->write_count = 0;
+    store->may_write |= store->write_count > 0;
+    store->write_count = 0;
     finish_entry_writes(keeper, is_durable);
     if (!is_durable) {
-        keeper->retry_at = now.steady + RETRY_NS;
-        keeper->next_is_unsaved |= keeper->next_is_writing;
-        keeper->adopted_is_unsaved |= keeper->adopted_is_writing;
-        keeper->marks_are_unsaved |= keeper->marks_are_writing;
-    } else if (keeper->next_is_writing) {
+        store->retry_at = now.steady + RETRY_NS;
+    } else if (store->next.is_writing) {
         hr_cap_epoch_written(keeper);
     }
-    keeper->next_is_writing = keeper->adopted_is_writing = keeper->marks_are_writing = false;
+    finish_record_write(&store->next, is_durable);
+    finish_record_write(&store->adopted, is_durable);
+    finish_record_write(&store->marks, is_durable);
 }
 
 /* --- restoring --- */
@@ -315,8 +329,8 @@ static enum hr_err restore_regions(struct hr_cap_keeper *keeper, struct hr_le_re
     if (!hr_le_is_at_end(reader)) {
         return HR_E_CORRUPT;
     }
-    keeper->unnamed_tags = lists[0];
-    keeper->stored_tags = lists[1];
+    keeper->store.unnamed_tags = lists[0];
+    keeper->store.stored_tags = lists[1];
     return HR_OK;
 }
 
@@ -324,18 +338,18 @@ static enum hr_err restore_regions(struct hr_cap_keeper *keeper, struct hr_le_re
 static bool renumber_rules(struct hr_cap_keeper *keeper, struct hr_cap_rules *rules)
 {
     uint32_t weights[HR_REGIONS_MAX] = {0}, any = 0;
-    if (rules->region_count != keeper->stored_tags.count ||
-        memcmp(&keeper->stored_tags, &keeper->tags, sizeof(keeper->tags)) == 0) {
+    if (rules->region_count != keeper->store.stored_tags.count ||
+        memcmp(&keeper->store.stored_tags, &keeper->peers.tags, sizeof(keeper->peers.tags)) == 0) {
         return false;
     }
-    for (uint32_t k = 0; k < keeper->tags.count; k++) {
-        uint32_t stored = hr_cap_tags_find(&keeper->stored_tags, keeper->tags.of[k]);
+    for (uint32_t k = 0; k < keeper->peers.tags.count; k++) {
+        uint32_t stored = hr_cap_tags_find(&keeper->store.stored_tags, keeper->peers.tags.of[k]);
         any |= weights[k] = stored < rules->region_count ? rules->weights[stored] : 0;
     }
     rules->names = hr_cap_names_hash(&keeper->config.regions);
-    rules->region_count = keeper->tags.count;
+    rules->region_count = keeper->peers.tags.count;
     hr_cap_rules_set_weights(rules, weights, true);
-    keeper->adopted_is_unsaved |= any != 0;
+    keeper->store.adopted.is_unsaved |= any != 0;
     return any != 0;
 }
 
@@ -347,7 +361,7 @@ static enum hr_err restore_marks(struct hr_cap_keeper *keeper, uint32_t half, st
         return HR_E_CORRUPT;
     }
     for (uint32_t p = half * MARKS_PER_RECORD; p < (half + 1) * MARKS_PER_RECORD; p++) {
-        struct hr_cap_mark *mark = &keeper->marks[p];
+        struct hr_cap_mark *mark = &keeper->partitions.marks[p];
         uint8_t flags = hr_le_read_u8(reader);
         mark->trust = flags & MARK_OWN ? HR_CAP_TRUST_OWN : HR_CAP_TRUST_NONE;
         mark->is_origin_pending = (flags & MARK_ORIGIN_PENDING) != 0;
@@ -358,27 +372,27 @@ static enum hr_err restore_marks(struct hr_cap_keeper *keeper, uint32_t half, st
         mark->lost_at_ns = hr_le_read_i64(reader);
     }
     if (!hr_le_is_at_end(reader)) {
-        memset(keeper->marks, 0, sizeof(keeper->marks));
+        memset(keeper->partitions.marks, 0, sizeof(keeper->partitions.marks));
         return HR_E_CORRUPT;
     }
-    keeper->origin = (enum hr_cap_origin)origin;
-    for (uint32_t k = 0; k < keeper->tags.count; k++) {
-        uint32_t stored = hr_cap_tags_find(&keeper->stored_tags, keeper->tags.of[k]);
-        keeper->stopped |= stored < keeper->stored_tags.count ? (stopped >> stored & 1) << k : 0;
+    keeper->past.origin = (enum hr_cap_origin)origin;
+    for (uint32_t k = 0; k < keeper->peers.tags.count; k++) {
+        uint32_t stored = hr_cap_tags_find(&keeper->store.stored_tags, keeper->peers.tags.of[k]);
+        keeper->peers.stopped |= stored < keeper->store.stored_tags.count ? (stopped >> stored & 1) << k : 0;
     }
     return HR_OK;
 }
 
 static enum hr_err restore_epoch(struct hr_cap_keeper *keeper, uint32_t slot, struct hr_span payload)
 {
-    struct hr_cap_epoch *epoch = slot == 0 ? &keeper->adopted : &keeper->current;
+    struct hr_cap_epoch *epoch = slot == 0 ? &keeper->epochs.adopted : &keeper->epochs.current;
     struct hr_le_reader reader = hr_le_reader_of(payload);
     uint32_t number = hr_le_read_u32(&reader);
     struct hr_span rules = hr_le_read_bytes(&reader, reader.bytes - reader.used);
     if (reader.failed || slot > 1 || number == 0 || hr_cap_rules_decode(rules, &epoch->rules) != HR_OK ||
         (epoch->rules.names != hr_cap_names_hash(&keeper->config.regions) && !renumber_rules(keeper, &epoch->rules))) {
         epoch->number = 0;
-        keeper->has_changed = true;
+        keeper->local.has_changed = true;
         return reader.failed || slot > 1 ? HR_E_CORRUPT : HR_OK; /* rules for unknown regions are dropped */
     }
     epoch->number = number;
@@ -389,7 +403,7 @@ static enum hr_err restore_epoch(struct hr_cap_keeper *keeper, uint32_t slot, st
 /* The uptime is negative if the change was before this store was created. */
 static enum hr_err restore_reweighed(struct hr_cap_keeper *keeper, struct hr_le_reader *reader)
 {
-    struct hr_cap_reweighed *reweighed = &keeper->reweighed;
+    struct hr_cap_reweighed *reweighed = &keeper->epochs.reweighed;
     int64_t uptime_ns = hr_le_read_i64(reader);
     reweighed->epoch = hr_le_read_u32(reader);
     reweighed->self = hr_le_read_u8(reader);
@@ -399,7 +413,7 @@ static enum hr_err restore_reweighed(struct hr_cap_keeper *keeper, struct hr_le_
         reweighed->epoch = reweighed->rules.count = 0;
         return HR_E_CORRUPT;
     }
-    reweighed->at = hr_cap_instant_of(hr_min(0, uptime_ns - keeper->uptime_before_ns), keeper->now.steady);
+    reweighed->at = hr_cap_instant_of(hr_min(0, uptime_ns - keeper->store.uptime_before_ns), keeper->now.steady);
     return HR_OK;
 }
 
@@ -409,7 +423,7 @@ static enum hr_err restore_uptime(struct hr_cap_keeper *keeper, struct hr_le_rea
     if (!hr_le_is_at_end(reader) || uptime_ns < 0 || uptime_ns > HR_TIME_NS_MAX / 2) {
         return HR_E_CORRUPT;
     }
-    keeper->uptime_before_ns = uptime_ns;
+    keeper->store.uptime_before_ns = uptime_ns;
     return HR_OK;
 }
 
@@ -418,10 +432,10 @@ static enum hr_err restore_since(struct hr_cap_keeper *keeper, struct hr_le_read
     if (reader->bytes != sizeof(int64_t) * (1 + HR_PARTITIONS)) {
         return HR_E_CORRUPT;
     }
-    hr_ns age = hr_max(0, keeper->uptime_before_ns - hr_clamp_time(hr_le_read_i64(reader)));
+    hr_ns age = hr_max(0, keeper->store.uptime_before_ns - hr_clamp_time(hr_le_read_i64(reader)));
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         hr_ns since = hr_cap_instant_of(hr_le_read_i64(reader), keeper->now.steady - age);
-        keeper->marks[p].logged_since = keeper->marks[p].has_floors ? since : INT64_MAX;
+        keeper->partitions.marks[p].logged_since = keeper->partitions.marks[p].has_floors ? since : INT64_MAX;
     }
     return HR_OK;
 }
@@ -432,7 +446,7 @@ static enum hr_err restore_entry(struct hr_cap_keeper *keeper, const struct hr_r
         return HR_E_CORRUPT;
     }
     uint32_t partition = (uint32_t)((uint8_t)record->key.at[2] << 4 | (uint8_t)record->key.at[3] >> 4);
-    const struct hr_cap_mark *mark = &keeper->marks[partition];
+    const struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
     struct hr_cap_entry *entry = NULL;
     enum hr_err err = hr_cap_entry_apply(keeper, partition, record->payload, true, &entry);
     if (err == HR_E_FULL || err == HR_E_CORRUPT) {
@@ -452,7 +466,7 @@ enum hr_err hr_cap_keeper_restore(struct hr_cap_keeper *keeper, const struct hr_
         return HR_E_CORRUPT;
     }
     struct hr_le_reader reader = hr_le_reader_of(record->payload);
-    keeper->has_stored_caps = true;
+    keeper->store.had_caps = true;
     switch (record->key.at[1]) {
     case KEY_REGIONS:
         return restore_regions(keeper, &reader);
@@ -475,7 +489,7 @@ enum hr_err hr_cap_keeper_restore(struct hr_cap_keeper *keeper, const struct hr_
 
 void hr_cap_keeper_note_stored_ownership(struct hr_cap_keeper *keeper)
 {
-    keeper->has_stored_ownership = true;
+    keeper->store.had_ownership = true;
 }
 
 void hr_cap_lone_restore(const struct hr_cap_lone_source *source, const struct hr_record *record, struct hr_now now)

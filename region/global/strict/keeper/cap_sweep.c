@@ -1,4 +1,6 @@
 /* The sweep over the ledger: ends expired entries, and promotes counts that a new epoch overdraws. */
+#include <string.h>
+
 #include "base/defect.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
@@ -19,13 +21,14 @@ struct swept_limit {
 static void look_up_limit(struct hr_cap_keeper *keeper, uint32_t number, struct swept_limit *limit)
 {
     if (limit->number != number) {
-        bool is_loaded = hr_cap_rules_find(&keeper->local, number) != NULL;
+        bool is_loaded = hr_cap_rules_find(&keeper->local.rules, number) != NULL;
         limit->number = number;
-        limit->is_gone = !is_loaded && keeper->is_begun && hr_cap_rules_find(&keeper->current.rules, number) == NULL;
+        limit->is_gone =
+            !is_loaded && keeper->epochs.is_begun && hr_cap_rules_find(&keeper->epochs.current.rules, number) == NULL;
         limit->is_dormant = limit->is_gone && hr_cap_dormant_is_kept(keeper, number) && !hr_defect(DORMANT_SWEPT);
         limit->is_in_force = is_loaded && hr_cap_limit_in_force(keeper, number, &limit->rules);
         if (!limit->is_in_force) { /* a write-off needs only the weights */
-            hr_cap_rule_fill(&keeper->current.rules, &(struct hr_cap_rule){.kind = HR_CAP_COVER_WINDOWS},
+            hr_cap_rule_fill(&keeper->epochs.current.rules, &(struct hr_cap_rule){.kind = HR_CAP_COVER_WINDOWS},
                              &limit->rules);
         }
         limit->is_guard = limit->is_in_force && limit->rules.is_cover && !limit->rules.cover.has_windows;
@@ -93,7 +96,7 @@ static void check_guard(void *context, struct hr_id128 id, uint32_t number)
     snapshot.charged = guard_used(keeper, id, number);
     if (hr_caps_is_overdrawn(keeper->caps, id, &limit, &snapshot) &&
         !hr_caps_promote_overdrawn(keeper->caps, id, number, keeper->now.steady)) {
-        keeper->unchecked = HR_PARTITIONS;
+        keeper->sweep.unchecked = HR_PARTITIONS;
     }
 }
 
@@ -112,18 +115,19 @@ static uint32_t sweep_partition(struct hr_cap_keeper *keeper, uint32_t partition
 {
     struct hr_cap_entry *entry = NULL;
     uint32_t count = 0;
-    bool is_owner = keeper->holding[partition] == HR_HOLDING, checks = is_owner && keeper->unchecked > 0;
+    bool is_owner = keeper->partitions.holding[partition] == HR_HOLDING,
+         checks = is_owner && keeper->sweep.unchecked > 0;
     if (checks) {
         hr_cap_partition_flush(keeper, partition);
     }
-    keeper->unchecked -= keeper->unchecked > 0;
+    keeper->sweep.unchecked -= keeper->sweep.unchecked > 0;
     for (; (entry = hr_cap_ledger_next(&keeper->ledger, partition, entry)) != NULL; count++) {
         look_up_limit(keeper, entry->limit, limit);
-        entry->is_checked &= keeper->is_check_current[partition];
+        entry->is_checked &= keeper->sweep.is_check_current[partition];
         if (entry->is_over || has_expired(keeper, entry, limit)) {
             hr_cap_ledger_end(&keeper->ledger, entry);
         } else if (checks && !check_count(keeper, entry, limit)) {
-            keeper->unchecked = HR_PARTITIONS;
+            keeper->sweep.unchecked = HR_PARTITIONS;
         } else if (is_owner && limit->is_guard && limit->rules.cover.weights[keeper->config.regions.self] == 0) {
             return_guard(keeper, entry);
         }
@@ -132,7 +136,7 @@ static uint32_t sweep_partition(struct hr_cap_keeper *keeper, uint32_t partition
         const struct hr_range range = {hr_partition_first(partition), hr_partition_last(partition)};
         hr_limiter_visit_guards(hr_cap_limiter_of(keeper, partition), range, check_guard, keeper);
     }
-    keeper->is_check_current[partition] = true;
+    keeper->sweep.is_check_current[partition] = true;
     hr_cap_ledger_reap(&keeper->ledger, partition);
     hr_cap_lone_clear(keeper, partition);
     return count;
@@ -142,9 +146,16 @@ static uint32_t count_copies(const struct hr_cap_keeper *keeper)
 {
     uint32_t count = 0;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        count += keeper->holding[p] == HR_HOLDING_NOT ? keeper->ledger.partitions[p].counter_count : 0;
+        count += keeper->partitions.holding[p] == HR_HOLDING_NOT ? keeper->ledger.partitions[p].counter_count : 0;
     }
     return count;
+}
+
+void hr_cap_sweep_begin_check(struct hr_cap_keeper *keeper)
+{
+    keeper->sweep.unchecked = HR_PARTITIONS;
+    memset(keeper->sweep.is_check_current, 0, sizeof(keeper->sweep.is_check_current));
+    hr_caps_set_checking(keeper->caps, true);
 }
 
 void hr_cap_sweep(struct hr_cap_keeper *keeper)
@@ -153,15 +164,15 @@ void hr_cap_sweep(struct hr_cap_keeper *keeper)
         keeper->ledger.counter_count > keeper->config.counters_max / 2 ? count_copies(keeper) : 0;
     struct swept_limit limit = {0};
     if (hr_caps_take_check_request(keeper->caps)) {
-        hr_cap_epoch_begin_check(keeper);
+        hr_cap_sweep_begin_check(keeper);
     }
-    bool hurries = keeper->unchecked > 0 || keeper->ledger.counter_count > keeper->config.counters_max / 4 * 3;
+    bool hurries = keeper->sweep.unchecked > 0 || keeper->ledger.counter_count > keeper->config.counters_max / 4 * 3;
     uint32_t most = hurries ? SWEEP_ENTRIES_HURRIED : SWEEP_ENTRIES, entries = 0;
     for (uint32_t i = 0; i < SWEEP_PARTITIONS && entries < most; i++) {
-        entries += sweep_partition(keeper, keeper->sweep_at++ % HR_PARTITIONS, &limit);
+        entries += sweep_partition(keeper, keeper->sweep.next++ % HR_PARTITIONS, &limit);
     }
     /* A node that has just started may not have its partitions back yet. */
-    if (keeper->unchecked == 0 && keeper->now.steady - keeper->started_at > keeper->lease_void) {
+    if (keeper->sweep.unchecked == 0 && keeper->now.steady - keeper->started_at > keeper->lease_void) {
         hr_caps_set_checking(keeper->caps, false);
     }
 }

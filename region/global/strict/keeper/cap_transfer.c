@@ -33,15 +33,16 @@ static void write_of(const struct hr_cap_keeper *keeper, const struct hr_cap_ent
     ret_write->window = entry->slot;
     hr_cap_ledger_read_window(&keeper->ledger, entry, &ret_write->snapshot);
     if (ret_write->snapshot.boot == 0) {
-        ret_write->snapshot.boot = keeper->marks[hr_partition_of(entry->id)].log;
+        ret_write->snapshot.boot = keeper->partitions.marks[hr_partition_of(entry->id)].log;
     }
 }
 
 /* NULL while some node of the region cannot read named rows. */
 static const struct hr_cap_tags *tags_for(const struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry)
 {
-    return entry->window.rows != 0 && hr_region_level(keeper->config.members) >= HR_CAP_AGREEMENT_LEVEL ? &keeper->tags
-                                                                                                        : NULL;
+    return entry->window.rows != 0 && hr_region_level(keeper->config.members) >= HR_CAP_AGREEMENT_LEVEL
+               ? &keeper->peers.tags
+               : NULL;
 }
 
 size_t hr_cap_entry_encode(const struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry,
@@ -119,20 +120,20 @@ enum hr_err hr_cap_entry_apply(struct hr_cap_keeper *keeper, uint32_t partition,
     struct hr_cap_floor_snapshot floor;
     struct hr_cap_entry *entry;
     struct hr_cap_tags named;
-    const struct hr_cap_tags *unnamed = is_stored ? &keeper->unnamed_tags : &keeper->tags;
+    const struct hr_cap_tags *unnamed = is_stored ? &keeper->store.unnamed_tags : &keeper->peers.tags;
     uint32_t self = keeper->config.regions.self;
     if (hr_cap_snapshot_decode(bytes, &write, &named) == HR_OK && hr_partition_of(write.id) == partition) {
-        hr_cap_snapshot_renumber(&write.snapshot, named.count > 0 ? &named : unnamed, &keeper->tags, self);
+        hr_cap_snapshot_renumber(&write.snapshot, named.count > 0 ? &named : unnamed, &keeper->peers.tags, self);
         entry = hr_cap_ledger_put_window(&keeper->ledger, write.id, write.limit, &write.snapshot);
     } else if (hr_cap_floor_decode(bytes, &floor) == HR_OK && hr_partition_of(floor.id) == partition) {
-        hr_ns age = is_stored ? hr_max(0, keeper->uptime_before_ns - floor.uptime_ns) : 0;
+        hr_ns age = is_stored ? hr_max(0, keeper->store.uptime_before_ns - floor.uptime_ns) : 0;
         entry = put_floor(keeper, &floor, keeper->now.steady - age);
     } else if (hr_cap_receipts_decode(bytes, &write) == HR_OK && hr_partition_of(write.id) == partition) {
         entry = hr_cap_ledger_find(&keeper->ledger, write.id, write.limit, write.window);
         if (entry == NULL) {
             return HR_E_NOT_FOUND;
         }
-        hr_cap_snapshot_renumber(&write.snapshot, unnamed, &keeper->tags, self);
+        hr_cap_snapshot_renumber(&write.snapshot, unnamed, &keeper->peers.tags, self);
         add_receipts(keeper, entry, &write.snapshot);
         entry->has_stored_receipts |= is_stored;
     } else {
@@ -151,14 +152,15 @@ enum hr_err hr_cap_entry_apply(struct hr_cap_keeper *keeper, uint32_t partition,
 /* Buckets without a log are sent in a handover but not in a copy, since the owner may spend them at any time. */
 static bool gives_buckets(const struct hr_cap_keeper *keeper, uint32_t partition)
 {
-    return keeper->holding[partition] == HR_HOLDING_GIVING && keeper->marks[partition].buckets_epoch != 0;
+    return keeper->partitions.holding[partition] == HR_HOLDING_GIVING &&
+           keeper->partitions.marks[partition].buckets_epoch != 0;
 }
 
 /* A share record cannot express a loan, so the time applies to the whole partition. */
 static hr_ns shares_since(const struct hr_cap_keeper *keeper, uint32_t partition)
 {
     const struct hr_cap_entry *entry = NULL;
-    hr_ns since = keeper->marks[partition].buckets_since;
+    hr_ns since = keeper->partitions.marks[partition].buckets_since;
     while ((entry = hr_cap_ledger_next(&keeper->ledger, partition, entry)) != NULL) {
         if (entry->slot == HR_CAP_SLOT_BUCKET && entry->is_floor_lent && !entry->is_over) {
             since = hr_max(since, entry->bucket.floor.at);
@@ -169,7 +171,7 @@ static hr_ns shares_since(const struct hr_cap_keeper *keeper, uint32_t partition
 
 static size_t write_begin(const struct hr_cap_keeper *keeper, uint32_t partition, uint8_t *out)
 {
-    const struct hr_cap_mark *mark = &keeper->marks[partition];
+    const struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
     bool has_buckets = gives_buckets(keeper, partition);
     hr_ns since = has_buckets ? shares_since(keeper, partition) : keeper->now.steady;
     struct hr_le_writer writer = hr_le_writer_of(out, HR_CAP_MESSAGE_BYTES_MAX);
@@ -186,13 +188,13 @@ static size_t write_floors(const struct hr_cap_keeper *keeper, uint32_t partitio
 {
     struct hr_le_writer writer = hr_le_writer_of(out, HR_CAP_MESSAGE_BYTES_MAX);
     hr_le_write_u8(&writer, TAG_FLOORS);
-    hr_le_write_i64(&writer, hr_cap_offset_of(keeper->marks[partition].logged_since, keeper->now.steady));
-    hr_le_write_i64(&writer, hr_cap_offset_of(keeper->marks[partition].buckets_since, keeper->now.steady));
-    if (keeper->reweighed.epoch != 0 && hr_region_level(keeper->config.members) >= HR_CAP_AGREEMENT_LEVEL) {
-        hr_le_write_u32(&writer, keeper->reweighed.epoch);
-        hr_le_write_i64(&writer, hr_cap_offset_of(keeper->reweighed.at, keeper->now.steady));
-        hr_le_write_u8(&writer, (uint8_t)keeper->reweighed.self);
-        hr_cap_rules_write_weights(&writer, &keeper->reweighed.rules);
+    hr_le_write_i64(&writer, hr_cap_offset_of(keeper->partitions.marks[partition].logged_since, keeper->now.steady));
+    hr_le_write_i64(&writer, hr_cap_offset_of(keeper->partitions.marks[partition].buckets_since, keeper->now.steady));
+    if (keeper->epochs.reweighed.epoch != 0 && hr_region_level(keeper->config.members) >= HR_CAP_AGREEMENT_LEVEL) {
+        hr_le_write_u32(&writer, keeper->epochs.reweighed.epoch);
+        hr_le_write_i64(&writer, hr_cap_offset_of(keeper->epochs.reweighed.at, keeper->now.steady));
+        hr_le_write_u8(&writer, (uint8_t)keeper->epochs.reweighed.self);
+        hr_cap_rules_write_weights(&writer, &keeper->epochs.reweighed.rules);
     }
     return writer.used;
 }
@@ -247,7 +249,7 @@ static size_t write_step(struct hr_cap_keeper *keeper, uint32_t partition, struc
         at->writes_shares = gives_buckets(keeper, partition) && hr_region_level(keeper->config.members) == 0;
         return write_begin(keeper, partition, out);
     }
-    if (keeper->marks[partition].trust == HR_CAP_TRUST_NONE) {
+    if (keeper->partitions.marks[partition].trust == HR_CAP_TRUST_NONE) {
         at->step = STEP_DONE; /* without TAG_END the receiver trusts nothing */
         return 0;
     }
@@ -287,14 +289,14 @@ bool hr_cap_keeper_is_message(struct hr_span bytes)
 
 static void take_begin(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_le_reader *reader)
 {
-    struct hr_cap_mark *mark = &keeper->marks[partition];
+    struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
     uint8_t flags = hr_le_read_u8(reader);
     uint64_t log = hr_le_read_u64(reader);
     int64_t ago_ns = hr_le_read_i64(reader), buckets_ago_ns = hr_le_read_i64(reader);
     bool is_origin_pending = (flags & BEGIN_ORIGIN_PENDING) != 0, has_buckets = (flags & BEGIN_BUCKETS) != 0;
     hr_ns since = buckets_ago_ns < 0 ? HR_CAP_LONG_AGO : hr_cap_instant_of(-buckets_ago_ns, keeper->now.steady);
     hr_cap_ledger_end_partition(&keeper->ledger, partition);
-    keeper->marks_are_unsaved |= mark->trust == HR_CAP_TRUST_OWN;
+    keeper->store.marks.is_unsaved |= mark->trust == HR_CAP_TRUST_OWN;
     *mark = (struct hr_cap_mark){
         .is_coming = hr_le_is_at_end(reader) && log != 0,
         .is_origin_pending = is_origin_pending,
@@ -310,19 +312,19 @@ static void take_begin(struct hr_cap_keeper *keeper, uint32_t partition, struct 
 /* A node that has not seen a change of weights assumes that all its limits existed then. */
 static bool take_reweighed(struct hr_cap_keeper *keeper, struct hr_le_reader *reader)
 {
-    struct hr_cap_reweighed *reweighed = &keeper->reweighed;
+    struct hr_cap_reweighed *reweighed = &keeper->epochs.reweighed;
     uint32_t epoch = hr_le_read_u32(reader);
     if (epoch <= reweighed->epoch || hr_defect(GAIN_STARTS_FULL)) {
         return !reader->failed;
     }
     reweighed->at = hr_cap_instant_of(hr_min(0, hr_le_read_i64(reader)), keeper->now.steady);
     reweighed->self = hr_le_read_u8(reader);
-    reweighed->rules = keeper->local;
+    reweighed->rules = keeper->local.rules;
     bool is_valid = hr_cap_rules_read_weights(reader, &reweighed->rules) && hr_le_is_at_end(reader) &&
                     reweighed->self < reweighed->rules.region_count;
     reweighed->epoch = is_valid ? epoch : 0;
-    reweighed->rules.count = is_valid ? keeper->local.count : 0;
-    keeper->adopted_is_unsaved = keeper->config.saves;
+    reweighed->rules.count = is_valid ? keeper->local.rules.count : 0;
+    keeper->store.adopted.is_unsaved = keeper->config.saves;
     return is_valid;
 }
 
@@ -345,7 +347,7 @@ static bool take_share(struct hr_cap_keeper *keeper, uint32_t partition, struct 
         .id = share.id,
         .limit = share.number,
         .level = share.level,
-        .is_lent = keeper->now.steady - keeper->marks[partition].buckets_since < keeper->lease_void,
+        .is_lent = keeper->now.steady - keeper->partitions.marks[partition].buckets_since < keeper->lease_void,
     };
     return put_floor(keeper, &floor, keeper->now.steady) != NULL;
 }
@@ -353,7 +355,7 @@ static bool take_share(struct hr_cap_keeper *keeper, uint32_t partition, struct 
 /* False if the copy is now incomplete. */
 static bool take(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message)
 {
-    struct hr_cap_mark *mark = &keeper->marks[partition];
+    struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
     struct hr_le_reader reader = hr_le_reader_of(message);
     struct hr_cap_entry *entry;
     switch (hr_le_read_u8(&reader)) {
@@ -383,7 +385,7 @@ void hr_cap_keeper_apply(struct hr_cap_keeper *keeper, uint32_t partition, struc
     keeper->now = now;
     hr_cap_partition_sync(keeper, partition);
     /* Messages about a partition that this node holds are outdated. */
-    if (keeper->holding[partition] == HR_HOLDING_NOT && !take(keeper, partition, message)) {
+    if (keeper->partitions.holding[partition] == HR_HOLDING_NOT && !take(keeper, partition, message)) {
         hr_cap_partition_distrust(keeper, partition);
     }
 }

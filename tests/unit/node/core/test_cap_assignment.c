@@ -100,7 +100,7 @@ static void set_up(struct fixture *fixture)
     memset(fixture->memory, 0, bytes);
     bump.at = fixture->memory;
     fixture->keeper = hr_cap_keeper_init(&config, &bump, NOW);
-    fixture->keeper->origin = HR_CAP_ORIGIN_OLD;
+    fixture->keeper->past.origin = HR_CAP_ORIGIN_OLD;
     said.version = 12;
 }
 
@@ -118,7 +118,7 @@ static void keep_snapshot(struct hr_cap_keeper *keeper, enum hr_cap_trust trust,
                                   .snapshot = {.label = 3, .boot = LOG, .charged = 10, .count = 2}};
     assert_int_equal(hr_partition_of(write.id), PARTITION);
     assert_non_null(hr_cap_ledger_put_window(&keeper->ledger, write.id, write.limit, &write.snapshot));
-    keeper->marks[PARTITION] = (struct hr_cap_mark){.trust = (uint8_t)trust, .epoch = epoch, .log = LOG};
+    keeper->partitions.marks[PARTITION] = (struct hr_cap_mark){.trust = (uint8_t)trust, .epoch = epoch, .log = LOG};
 }
 
 static bool has_snapshot(struct hr_cap_keeper *keeper)
@@ -144,7 +144,7 @@ static void what_a_node_wrote_is_believed_only_under_the_same_assignment(void **
         struct fixture fixture;
         set_up(&fixture);
         struct hr_cap_keeper *keeper = fixture.keeper;
-        const struct hr_cap_mark *mark = &keeper->marks[PARTITION];
+        const struct hr_cap_mark *mark = &keeper->partitions.marks[PARTITION];
         keep_snapshot(keeper, rows[i].trust, rows[i].mark);
         said.epoch = rows[i].assignment;
         hr_cap_partition_sync(keeper, PARTITION);
@@ -177,8 +177,8 @@ static void only_a_new_region_begins_without_a_past(void **state)
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         struct fixture fixture;
         set_up(&fixture);
-        const struct hr_cap_mark *mark = &fixture.keeper->marks[PARTITION];
-        fixture.keeper->origin = rows[i].origin;
+        const struct hr_cap_mark *mark = &fixture.keeper->partitions.marks[PARTITION];
+        fixture.keeper->past.origin = rows[i].origin;
         said.version = rows[i].version;
         hr_cap_partition_sync(fixture.keeper, PARTITION);
         if ((mark->lost_at_ns != 0) != rows[i].forgets || mark->is_origin_pending != rows[i].is_origin_pending) {
@@ -194,11 +194,11 @@ static void a_lone_node_that_misses_an_entry_does_not_begin_anew(void **state)
     struct fixture fixture;
     (void)state;
     set_up(&fixture);
-    fixture.keeper->origin = HR_CAP_ORIGIN_NEW;
+    fixture.keeper->past.origin = HR_CAP_ORIGIN_NEW;
     said.version = said.epoch = 1;
     keep_snapshot(fixture.keeper, HR_CAP_TRUST_NONE, 1);
     hr_cap_partition_sync(fixture.keeper, PARTITION);
-    assert_int_equal(fixture.keeper->marks[PARTITION].lost_at_ns, NOW.wall.ns);
+    assert_int_equal(fixture.keeper->partitions.marks[PARTITION].lost_at_ns, NOW.wall.ns);
     tear_down(&fixture);
 }
 
