@@ -234,8 +234,8 @@ int64_t hr_caps_forfeits_until(const struct hr_caps_ownership *ownership, bool h
     return last_window_of_earlier_boot(has_log ? ownership->lost_at : ownership->since, when, now);
 }
 
-/* Rows without a log end with the ownership. Nodes that start in the same second have the same incarnation, so the
- * time at which the ownership began tells their boots apart. */
+/* The boot number for rows that are not logged, which last only as long as the ownership. Nodes that start in the same
+ * second have the same incarnation, so the time at which the ownership began is added to tell them apart. */
 static uint64_t boot_without_log(const struct hr_caps *caps, const struct hr_caps_ownership *ownership)
 {
     return caps->incarnation + (uint64_t)(hr_max(ownership->since, caps->started_at) - caps->started_at) / 1000;

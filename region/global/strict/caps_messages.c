@@ -13,7 +13,7 @@
  * have been silent for as long, by when its introductions have expired. */
 #define IDLE_NS (KEEP_NS / 2 + HR_NS_PER_S)
 
-/* The same while a region loses its weight. It may be stopped as soon as that is adopted. */
+/* IDLE_NS for a region that is losing its weight, which may be stopped as soon as the epoch is adopted. */
 #define RETIRING_IDLE_NS HR_NS_PER_S
 
 /* A count that was promoted only for an epoch may be demoted this long after its last record. */
@@ -65,7 +65,7 @@ static void mark_partners_of(struct hr_caps *caps, struct hr_caps_counter *count
     }
 }
 
-/* A flag is set at once, but cleared only after a complete turn. */
+/* A flag is set as soon as one counter needs it, but cleared only after all counters have been visited. */
 static void update_link_flags(struct hr_caps *caps)
 {
     bool is_whole = caps->turn.count == 0;
@@ -309,7 +309,7 @@ static void move_cover(struct hr_caps *caps, struct hr_caps_counter *counter, co
 {
     struct hr_cover *cover = &counter->cover;
     bool has_units = hr_cover_estimate(cover) || hr_escrow_remaining(cover->escrow) > 0;
-    /* Requests for a count that is exhausted everywhere do not hold a slot that others need. */
+    /* When promoted counters are scarce, requests do not keep a count promoted that is exhausted in all regions. */
     if (cover->escrow->asked > 0 && (has_units || !hr_caps_is_crowded(caps))) {
         counter->asked_at = context->now;
     }

@@ -93,8 +93,10 @@ bool hr_cover_others_spare_at_most(const struct hr_cover *cover, const struct hr
     return true;
 }
 
-/* A region does without its reserve if the others have only theirs, and keeps its debt if they have nothing at all, as
- * after the total was lowered below the usage. */
+/* True if this region has lowered its share of the window as far as the epoch requires. A region that has spent more
+ * than its new share waits for the others to pay that debt, unless they have nothing left, as after the total was
+ * lowered below the usage. One that lacks only its reserve waits unless the others have no more than their own
+ * reserves. */
 bool hr_cover_is_down(const struct hr_cover *cover, const struct hr_cover_window *window)
 {
     int64_t gain = hr_cover_gain(cover, window, cover->self), rights = hr_cover_rights(cover, window);
@@ -297,9 +299,10 @@ static void restart_row(struct hr_cover_row *row)
     row->in = row->out = row->out_durable = row->out_writing = row->received = 0;
 }
 
-/* The nodes of a region cannot number its boots in order, and a peer ignores a boot below the one that it knows. Only
- * the owner gets here, so the boot that the peer knows has ended. The step depends on the owner's own boot, or two
- * owners in turn could take the same number, and both receive the loans that were sent to it. */
+/* Takes a boot number above the one that a peer knows, since the peer ignores lower ones and the nodes of a region
+ * cannot number their boots in order. This is safe because only the owner gets here, so the known boot has ended. The
+ * step depends on the owner's own boot: otherwise two successive owners could take the same number, and both receive
+ * the loans that were sent to it. */
 static void overtake_boot(const struct hr_cover *cover, struct hr_cover_window *window, uint64_t known_boot)
 {
     window->boot = known_boot + 1 + cover->boot % BOOT_STEPS;
@@ -440,8 +443,8 @@ int64_t hr_cover_spent(const struct hr_cover *cover, const struct hr_cover_windo
     return units;
 }
 
-/* A node below protocol level 3 reports only what it can spare. With nothing to spare, it has its reserve only if it
- * sent this region all the rest. */
+/* The usage of region k. A node below protocol level 3 reports only what it can spare, so its usage is inferred. If it
+ * can spare nothing, its reserve counts as unspent only if it has sent all its other units to this region. */
 static struct hr_cover_usage usage_of(const struct hr_cover *cover, const struct hr_cover_window *window, uint32_t k)
 {
     const struct hr_cover_row *row = &window->rows[k];
@@ -457,7 +460,8 @@ static struct hr_cover_usage usage_of(const struct hr_cover *cover, const struct
     return (struct hr_cover_usage){.spent = units - rights, .kept = hr_max(0, hr_min(rights, reserve))};
 }
 
-/* Only what is reported as spent counts. Units in transit, and a share that is changing regions, are worth a wait. */
+/* Estimates what the other regions have left. Only units that are reported as spent count as gone: a client should wait
+ * for units in transit, and for a share that is changing regions. */
 bool hr_cover_estimate(struct hr_cover *cover)
 {
     const struct hr_cover_window *window = hr_cover_window(cover, cover->when.label);

@@ -190,9 +190,10 @@ static void send_units(const struct hr_cover *cover, struct hr_cover_window *win
     }
 }
 
-/* The part of its gain that this region may advance, and the region whose turn it is (`count` if all that lose share
- * are down). Those take turns, and each turn releases only as much gain as that region loses. So a debt that two
- * regions pay at once never uses up what a later debtor has spent already (docs/internals/adr/0035). */
+/* The part of its gain that this region may pay out before the epoch is adopted. Regions that lose share are paid one
+ * after the other; *ret_debtor is the one whose turn it is, or `count` if all have lowered. Each turn releases only as
+ * much gain as that region loses, so a debt that two regions both pay cannot use up the units that a later debtor has
+ * spent already (docs/internals/adr/0035). */
 static int64_t advance_max(const struct hr_cover *cover, const struct hr_cover_window *window, uint32_t *ret_debtor)
 {
     int64_t released = 0, gain = hr_cover_gain(cover, window, cover->self);
@@ -211,8 +212,8 @@ static int64_t advance_max(const struct hr_cover *cover, const struct hr_cover_w
     return gain;
 }
 
-/* Without this, an epoch would wait for the end of the window whenever a region has spent more than its new base share
- * and the others have spent their old ones. A reserve is used last. */
+/* Sends units to regions that have spent more than their new base shares. Otherwise the epoch would wait for the end of
+ * the window whenever the others have spent their old shares. Reserves are sent only if no region has other units. */
 static void pay_debts(struct hr_cover *cover, struct hr_cover_window *window, const struct hr_cap_context *context)
 {
     uint32_t debtor;
@@ -232,8 +233,8 @@ static void pay_debts(struct hr_cover *cover, struct hr_cover_window *window, co
     }
 }
 
-/* Reports of different moments can all say "nothing left" while units are in transit between those regions. So a
- * debtor waits, and asks again. */
+/* Decides when a debt cannot be paid. All regions may report that they have nothing left while units are in transit
+ * between them, so the debtor waits for one loan lease and then asks for new reports. */
 static void watch_debt(const struct hr_cover *cover, struct hr_cover_window *window,
                        const struct hr_cap_context *context)
 {

@@ -261,8 +261,9 @@ void hr_cap_publish_weights(struct hr_cap_keeper *keeper)
     publish_weights_of(keeper, MAP_ENTRY_WEIGHTS, &keeper->epochs.current);
 }
 
-/* A node that has just started may not have the map yet. A limit that leaves while the weights change is not settled,
- * although the adopted epoch still has it. */
+/* A node that has just started publishes nothing, since it may not have received the replicated map yet. A limit that
+ * is removed while the weights change counts as dormant under the adopted weights, although the adopted epoch still has
+ * it: the change does not settle its counts. */
 void hr_cap_note_dormant_weights(struct hr_cap_keeper *keeper, uint32_t number, bool is_dormant)
 {
     char text[NAME_BYTES_MAX];
@@ -301,9 +302,10 @@ bool hr_cap_fill_as_dormant(const struct hr_cap_keeper *keeper, const struct hr_
     return weights.of_unknown > 0 || !hr_cap_rules_have_same_weights(&then, rules);
 }
 
-/* A node follows the weights of the newest epoch whatever its file says, so that a change that has begun also ends. The
- * wait before a change covers the last node's restart, and the time in which that node adopts no epoch. A first epoch
- * is in force at once, so it has adopted weights. */
+/* A node takes the weights of the newest epoch whatever its file says, so that a change that has begun also ends. It
+ * proposes those of its file only after all nodes have agreed for `lease_void`, during which a node that has just
+ * restarted adopts no epoch. A node without an epoch takes the adopted weights, since its first epoch is in force at
+ * once. */
 bool hr_cap_choose_weights(struct hr_cap_keeper *keeper)
 {
     const struct hr_cap_epoch *own = keeper->epochs.next.number != 0 ? &keeper->epochs.next : &keeper->epochs.current;

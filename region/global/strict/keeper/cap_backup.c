@@ -192,8 +192,9 @@ static struct hr_cover_snapshot read_window(const struct hr_cap_keeper *keeper, 
     return window;
 }
 
-/* Adds what the region's own row does not show as restored yet. The used units come with as many received ones, so the
- * share falls by `units` in all. Those are part of what a forfeit has taken already, and move from there. */
+/* Adds a backup's usage to a window. The region's own row records what earlier restores have added, so a repeat changes
+ * nothing. Used units are booked both as charged and as received, so the share falls by `units` in all. A forfeit has
+ * subtracted those units already, and is reduced by as much. */
 static enum hr_err add_to_window(struct hr_cap_keeper *keeper, const struct hr_cap_saved *saved,
                                  struct hr_cover_snapshot *window, bool has_log)
 {
@@ -239,7 +240,8 @@ static enum hr_err restore_window(struct hr_cap_keeper *keeper, const struct hr_
     return add_to_window(keeper, saved, &window, limit->cover.has_log);
 }
 
-/* Nothing is spent of a dormant counter, so the backup has all its usage, and it forfeits nothing. */
+/* A dormant counter cannot have been spent since the backup, so the backup has all its usage and nothing is
+ * forfeited. */
 static enum hr_err restore_dormant(struct hr_cap_keeper *keeper, const struct hr_cap_saved *saved, int64_t elapsed_ns)
 {
     if (!saved->is_bucket) {

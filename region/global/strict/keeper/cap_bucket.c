@@ -58,7 +58,8 @@ static int64_t part_of(const struct hr_cap_rules *rules, uint32_t region)
     return hr_mul_div(rules->weights[region], 1000000000, sum);
 }
 
-/* The weights before an earlier change still count while some bucket has not had time to fill what it gained then. */
+/* If some bucket is still filling what it gained in an earlier change, the weights from before that change are kept,
+ * unless this region's part was smaller under the adopted ones. */
 void hr_cap_bucket_note_reweighed(struct hr_cap_keeper *keeper)
 {
     struct hr_cap_reweighed *last = &keeper->epochs.reweighed;

@@ -66,7 +66,8 @@ static void load(struct hr_cap_keeper *keeper, struct hr_allocation *allocation)
     }
 }
 
-/* The region's own row has the regions that were removed from the node file. */
+/* Writes off the loans of lost regions. For counts without windows it includes the region's own row, which holds the
+ * sum of the regions that were removed from the node file. */
 void hr_cap_count_write_off(struct hr_cap_keeper *keeper, struct hr_cap_entry *entry, const struct hr_cover_rule *rule)
 {
     uint32_t regions = rule->has_windows ? 0 : UINT32_C(1) << keeper->config.regions.self;

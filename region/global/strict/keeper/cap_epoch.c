@@ -12,8 +12,9 @@
 #define SPREAD_LEVEL 1
 #define LOOK_NS (3 * HR_NS_PER_S)
 
-/* New weights skip ahead. A region that is cut off before it hears of them may begin epochs with the old weights, and
- * its reports about those must not pass for having lowered to the new ones. */
+/* An epoch with new weights raises the count by this much. A region that is cut off before it hears of them may begin
+ * epochs with the old weights. Those must have lower numbers, or its reports would count as having lowered to the new
+ * weights. */
 #define WEIGHTS_STEP 100U
 
 static uint32_t number_after(uint32_t epoch, uint32_t step, uint64_t hash)
@@ -146,7 +147,9 @@ static bool is_moving_shares(const struct hr_cap_keeper *keeper)
             moves_base_shares(&keeper->epochs.adopted.rules, &keeper->epochs.current.rules));
 }
 
-/* Base shares that are being moved must stay the same in the next epoch. */
+/* True if the current epoch must be adopted before the next begins. Some region may have adopted the base shares that
+ * it moves, so it can be abandoned only for an epoch with the same base shares, and only if all nodes can abandon
+ * one. */
 static bool must_finish(const struct hr_cap_keeper *keeper)
 {
     return is_moving_shares(keeper) && (moves_base_shares(&keeper->epochs.current.rules, &keeper->local.rules) ||
@@ -194,8 +197,9 @@ static void write_map_entry(struct hr_cap_keeper *keeper)
     (void)hr_cap_publish(keeper, MAP_ENTRY_EPOCH, &writer);
 }
 
-/* A count that returns was spent under the weights of its time, and is settled as if they changed with this epoch. A
- * region that is still at the adopted weights may be using a new limit under those. */
+/* Puts an epoch in force in the caps; false if they refuse it. Limits that the adopted epoch lacks get rules to be
+ * lowered from. A count that was dormant gets the weights under which it was spent. While the weights change, other new
+ * limits get the adopted ones, since a region that has not begun this epoch may be using the limit under those. */
 static bool configure(struct hr_cap_keeper *keeper, const struct hr_cap_epoch *epoch)
 {
     struct hr_cap_epochs *epochs = &keeper->epochs;

@@ -95,7 +95,7 @@ struct hr_cap_entry *hr_cap_ledger_find(const struct hr_cap_ledger *ledger, stru
     return entry == NULL || entry->is_over ? NULL : entry;
 }
 
-/* An account lasts while it holds something. Returns 0 if none is free. */
+/* Finds or opens the limit's account, which is free again once it has no entries. Returns 0 if none is free. */
 static uint16_t account_of(struct hr_cap_ledger *ledger, uint32_t limit)
 {
     uint32_t from = 0;

@@ -161,7 +161,7 @@ static void set_cell(const struct hr_cap_lone_source *source, const struct hr_lo
     }
 }
 
-/* The other regions had weight 0 last, so all that they have spent was lent by this one. */
+/* The other regions had weight 0 before they were removed, so all that they have spent was lent by this one. */
 void hr_cap_lone_apply(const struct hr_cap_lone_source *source, struct hr_span bytes, struct hr_now now)
 {
     struct hr_caps_write write;

@@ -30,8 +30,8 @@ static struct hr_cap_mark fresh_mark(const struct hr_cap_keeper *keeper, const s
     };
 }
 
-/* No earlier owner is spending, so its floors end now. Buckets without a log are outdated unless it handed them
- * over. */
+/* The previous owner has stopped spending, so a floor that it logged for the future ends now. A bucket without a log is
+ * outdated unless that owner handed it over. */
 static void take_over_bucket(struct hr_cap_keeper *keeper, struct hr_cap_entry *entry, bool is_handed_over)
 {
     entry->is_local = !hr_cap_bucket_is_logged(keeper, entry->limit);
@@ -57,8 +57,8 @@ static void take_over_entries(struct hr_cap_keeper *keeper, uint32_t partition, 
     }
 }
 
-/* The region turns out to be new, so a counter that was used before that was known has lost nothing. A bucket can only
- * have spent or lent what was refilled since. */
+/* Undoes the forfeit of a counter that was used before the region turned out to be new. A bucket started empty then, so
+ * it can only have spent or lent what was refilled in `doubt_ns`. */
 static void refund_entry(struct hr_cap_keeper *keeper, struct hr_cap_entry *entry, hr_ns doubt_ns)
 {
     struct hr_cap_limit limit;

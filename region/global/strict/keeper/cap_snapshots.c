@@ -87,7 +87,8 @@ static int64_t add_units(int64_t a, int64_t b)
     return hr_min(a + b, UNITS_MAX);
 }
 
-/* The last row that is added stays recognizable by its boot, in case that region returns. */
+/* Adds a removed region's row to `sum`. The sum takes that row's boot and transfers, so that they can be recognized if
+ * the region returns; the earlier ones move into the bases. */
 static void add_row(struct hr_cover_snapshot_row *sum, const struct hr_cover_snapshot_row *row)
 {
     if (row->boot != 0 || row->out + row->out_base + row->in + row->in_base != 0) {

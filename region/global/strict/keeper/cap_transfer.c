@@ -156,7 +156,8 @@ static bool gives_buckets(const struct hr_cap_keeper *keeper, uint32_t partition
            keeper->partitions.marks[partition].buckets_epoch != 0;
 }
 
-/* A share record cannot express a loan, so the time applies to the whole partition. */
+/* The time since which the partition's buckets have not been lent. A share record cannot express a loan, so the latest
+ * loan of any bucket counts for all. */
 static hr_ns shares_since(const struct hr_cap_keeper *keeper, uint32_t partition)
 {
     const struct hr_cap_entry *entry = NULL;
