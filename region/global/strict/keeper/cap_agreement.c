@@ -204,7 +204,7 @@ void hr_cap_agreement_tick(struct hr_cap_keeper *keeper)
 {
     struct hr_cap_agreement *agreement = &keeper->agreement;
     hr_ns now = keeper->now.steady;
-    if (!keeper->epochs.is_loaded || now < agreement->review_at) {
+    if (keeper->epochs.phase == HR_CAP_PHASE_UNLOADED || now < agreement->review_at) {
         return;
     }
     const struct digest own = own_digest(keeper);
@@ -308,7 +308,8 @@ bool hr_cap_fill_as_dormant(const struct hr_cap_keeper *keeper, const struct hr_
  * once. */
 bool hr_cap_choose_weights(struct hr_cap_keeper *keeper)
 {
-    const struct hr_cap_epoch *own = keeper->epochs.next.number != 0 ? &keeper->epochs.next : &keeper->epochs.current;
+    const struct hr_cap_epoch *own =
+        keeper->epochs.phase == HR_CAP_PHASE_STORING ? &keeper->epochs.next : &keeper->epochs.current;
     const struct hr_cap_weights published =
         read_weights(keeper, own->number == 0 && !hr_defect(JOINS_ADOPTED) ? MAP_ENTRY_ADOPTED : MAP_ENTRY_WEIGHTS);
     uint32_t weights[HR_REGIONS_MAX] = {0}, self = keeper->config.regions.self;

@@ -17,6 +17,24 @@
  * weights. */
 #define WEIGHTS_STEP 100U
 
+/* The diagram is in cap_epoch.h. */
+static const bool TRANSITIONS[HR_CAP_PHASES][HR_CAP_PHASES] = {
+    [HR_CAP_PHASE_UNLOADED] = {[HR_CAP_PHASE_STARTING] = true},
+    [HR_CAP_PHASE_STARTING] =
+        {[HR_CAP_PHASE_STORING] = true, [HR_CAP_PHASE_ADOPTED] = true, [HR_CAP_PHASE_LOWERING] = true},
+    [HR_CAP_PHASE_ADOPTED] = {[HR_CAP_PHASE_STORING] = true},
+    [HR_CAP_PHASE_STORING] = {[HR_CAP_PHASE_ADOPTED] = true, [HR_CAP_PHASE_LOWERING] = true},
+    [HR_CAP_PHASE_LOWERING] = {[HR_CAP_PHASE_ADOPTED] = true, [HR_CAP_PHASE_STORING] = true},
+};
+
+static void enter(struct hr_cap_epochs *epochs, enum hr_cap_phase phase)
+{
+    hr_assert(TRANSITIONS[epochs->phase][phase]);
+    hr_assert(phase != HR_CAP_PHASE_ADOPTED || epochs->current.number == epochs->adopted.number);
+    hr_assert(phase != HR_CAP_PHASE_LOWERING || epochs->current.number > epochs->adopted.number);
+    epochs->phase = phase;
+}
+
 static uint32_t number_after(uint32_t epoch, uint32_t step, uint64_t hash)
 {
     uint32_t mask = (UINT32_C(1) << HR_CAP_EPOCH_HASH_BITS) - 1;
@@ -66,7 +84,7 @@ static bool should_spread(const struct hr_cap_keeper *keeper)
     for (uint32_t i = 0; keeper->epochs.current.number != 0 && i < rules->count; i++) {
         runs_without |= !rules->at[i].spreads && hr_cap_rule_can_spread(rules, &rules->at[i]);
     }
-    return !runs_without || (keeper->epochs.is_begun && knows_all_regions(keeper));
+    return !runs_without || (hr_cap_epochs_have_begun(&keeper->epochs) && knows_all_regions(keeper));
 }
 
 static void set_spreading(struct hr_cap_local *local, bool spreads)
@@ -119,8 +137,11 @@ void hr_cap_epoch_load(struct hr_cap_keeper *keeper, const struct hr_limit_set *
                           &local->rules);
     uint64_t before = local->plain_hash;
     hash_local(keeper);
-    local->has_changed |= keeper->epochs.is_loaded && before != local->plain_hash;
-    keeper->epochs.is_loaded = true;
+    if (keeper->epochs.phase == HR_CAP_PHASE_UNLOADED) {
+        enter(&keeper->epochs, HR_CAP_PHASE_STARTING);
+    } else {
+        local->has_changed |= before != local->plain_hash;
+    }
 }
 
 /* True if spreading is turned on or off for an otherwise unchanged limit. */
@@ -159,21 +180,22 @@ static bool must_finish(const struct hr_cap_keeper *keeper)
 bool hr_cap_epoch_is_due(const struct hr_cap_keeper *keeper, uint32_t number)
 {
     const struct hr_cap_rule *rule = hr_cap_rules_find(&keeper->local.rules, number);
-    bool is_next = keeper->epochs.next.number != 0 && hr_cap_rules_find(&keeper->epochs.next.rules, number) != NULL;
-    return rule != NULL && !rule->is_shadow && keeper->config.saves && keeper->epochs.is_begun &&
+    bool is_next =
+        keeper->epochs.phase == HR_CAP_PHASE_STORING && hr_cap_rules_find(&keeper->epochs.next.rules, number) != NULL;
+    return rule != NULL && !rule->is_shadow && keeper->config.saves && hr_cap_epochs_have_begun(&keeper->epochs) &&
            (is_next || (keeper->local.has_changed && !must_finish(keeper)));
 }
 
 bool hr_cap_limit_in_force(const struct hr_cap_keeper *keeper, uint32_t number, struct hr_cap_limit *ret_limit)
 {
     const struct hr_cap_rules *rules = &keeper->epochs.current.rules;
+    bool has_begun = hr_cap_epochs_have_begun(&keeper->epochs);
     const struct hr_cap_rule *rule =
-        keeper->epochs.current.number == 0 || !keeper->epochs.is_begun ? NULL : hr_cap_rules_find(rules, number);
+        has_begun && keeper->epochs.current.number != 0 ? hr_cap_rules_find(rules, number) : NULL;
     if (rule == NULL) {
         rules = &keeper->local.rules;
         rule = hr_cap_rules_find(rules, number);
-        if (rule == NULL || rule->kind != HR_CAP_LEND || (rule->spreads && !keeper->epochs.is_begun) ||
-            is_moving_shares(keeper)) {
+        if (rule == NULL || rule->kind != HR_CAP_LEND || (rule->spreads && !has_begun) || is_moving_shares(keeper)) {
             return false;
         }
     }
@@ -226,7 +248,7 @@ static bool configure(struct hr_cap_keeper *keeper, const struct hr_cap_epoch *e
     return true;
 }
 
-/* Comes before the next epoch can begin, which is compared with `adopted`. */
+/* Makes `current` the adopted epoch if the caps have found that all regions have lowered to it. */
 static void note_adoption(struct hr_cap_keeper *keeper)
 {
     struct hr_cap_epochs *epochs = &keeper->epochs;
@@ -241,12 +263,22 @@ static void note_adoption(struct hr_cap_keeper *keeper)
     keeper->store.adopted.is_unsaved = keeper->config.saves;
 }
 
+/* Call it once the caps have `current`. They adopt a first epoch at once. */
+static void enter_current(struct hr_cap_keeper *keeper)
+{
+    note_adoption(keeper);
+    enter(&keeper->epochs, hr_caps_is_adopted(keeper->caps) ? HR_CAP_PHASE_ADOPTED : HR_CAP_PHASE_LOWERING);
+    hr_cap_epoch_check_counts(keeper);
+}
+
 void hr_cap_epoch_written(struct hr_cap_keeper *keeper)
 {
     struct hr_cap_epochs *epochs = &keeper->epochs;
-    keeper->store.next.is_unsaved = keeper->store.next.is_writing = false;
-    note_adoption(keeper);
+    hr_assert(epochs->phase == HR_CAP_PHASE_STORING);
+    keeper->store.next = (struct hr_cap_record_state){0};
+    note_adoption(keeper); /* `current` may have been adopted during the write */
     if (!hr_caps_is_adopted(keeper->caps)) {
+        hr_assert(!is_moving_shares(keeper) || !moves_base_shares(&epochs->current.rules, &epochs->next.rules));
         hr_caps_abandon_epoch(keeper->caps);
         epochs->current = epochs->adopted;
     } else if (keeper->peers.stopped != 0 &&
@@ -255,9 +287,8 @@ void hr_cap_epoch_written(struct hr_cap_keeper *keeper)
     }
     if (configure(keeper, &epochs->next)) {
         epochs->current = epochs->next;
-        hr_cap_epoch_check_counts(keeper);
     }
-    epochs->next.number = 0;
+    enter_current(keeper);
 }
 
 /* An epoch is stored before it is announced: after a crash this node must not use more than it has reported. The first
@@ -265,7 +296,7 @@ void hr_cap_epoch_written(struct hr_cap_keeper *keeper)
 static void begin(struct hr_cap_keeper *keeper, uint32_t number)
 {
     struct hr_cap_epochs *epochs = &keeper->epochs;
-    hr_assert(epochs->next.number == 0);
+    enter(epochs, HR_CAP_PHASE_STORING);
     epochs->next.number = number;
     epochs->next.hash = keeper->local.hash;
     epochs->next.rules = keeper->local.rules;
@@ -273,38 +304,35 @@ static void begin(struct hr_cap_keeper *keeper, uint32_t number)
     keeper->store.next.is_unsaved = true;
     if (!keeper->config.saves || epochs->current.number == 0) {
         hr_cap_epoch_written(keeper);
-        note_adoption(keeper);
     }
 }
 
-/* At start: configures the stored epochs, adopted and then current. With none stored, begins a first epoch, whose
- * number is the same on all nodes with the same limits. */
-static void begin_all(struct hr_cap_keeper *keeper)
+/* Puts the stored epochs in force, adopted and then current. With none stored, begins a first epoch, whose number is
+ * the same on all nodes with the same limits. */
+static void start(struct hr_cap_keeper *keeper)
 {
     struct hr_cap_epochs *epochs = &keeper->epochs;
-    epochs->is_begun = true;
     if (epochs->adopted.number == 0) { /* the first epoch is adopted at once */
         epochs->adopted = epochs->current;
     }
-    if (epochs->adopted.number != 0) {
-        bool is_in_force = configure(keeper, &epochs->adopted);
-        bool is_amid = epochs->current.number > epochs->adopted.number;
-        if (!is_in_force || (is_amid && !configure(keeper, &epochs->current)) || !is_amid) {
-            epochs->current = epochs->adopted;
-        }
-        keeper->local.has_changed = epochs->current.hash != keeper->local.hash;
-        hr_cap_epoch_check_counts(keeper);
+    if (epochs->adopted.number == 0) {
+        /* The weights of a region with a past must prevail over those that a new region has begun with. */
+        begin(keeper, number_after(0, keeper->past.was_lone ? 2 : 1, keeper->local.hash));
         return;
     }
-    /* The weights of a region with a past must prevail over those that a new region has begun with. */
-    begin(keeper, number_after(0, keeper->past.was_lone ? 2 : 1, keeper->local.hash));
+    if (!configure(keeper, &epochs->adopted) || epochs->current.number <= epochs->adopted.number ||
+        !configure(keeper, &epochs->current)) {
+        epochs->current = epochs->adopted;
+    }
+    keeper->local.has_changed = epochs->current.hash != keeper->local.hash;
+    enter_current(keeper);
 }
 
 /* True if this node has loaded a cap that the current epoch lacks or would exceed. */
 static bool has_stricter_rule(const struct hr_cap_keeper *keeper)
 {
-    for (const struct hr_cap_rule *rule = keeper->local.rules.at;
-         rule < keeper->local.rules.at + keeper->local.rules.count; rule++) {
+    const struct hr_cap_rules *rules = &keeper->local.rules;
+    for (const struct hr_cap_rule *rule = rules->at; rule < rules->at + rules->count; rule++) {
         const struct hr_cap_rule *old = hr_cap_rules_find(&keeper->epochs.current.rules, rule->number);
         if (old == NULL || rule->total < old->total || rule->rate < old->rate) {
             return true;
@@ -313,42 +341,98 @@ static bool has_stricter_rule(const struct hr_cap_keeper *keeper)
     return false;
 }
 
-/* Publishes this node's epoch, follows the cluster's, or proposes this node's changed limits. The next epoch waits
- * until all regions have adopted the current one, unless no node has the current one's limits any more, or this node
- * has stricter ones, or is back at the adopted ones. */
+/* True if all nodes have this node's rules. What a node published before it began the cluster's epoch does not count.
+ */
+static bool is_unanimous(const struct hr_cap_keeper *keeper, uint32_t cluster_epoch)
+{
+    return keeper->agreement.has_same_rules && keeper->agreement.newest_epoch >= cluster_epoch &&
+           !hr_defect(EPOCH_STUCK);
+}
+
+/* True if changed rules need not wait for the adoption of the current epoch: all nodes have them, or they are stricter,
+ * or they are the adopted ones again. */
+static bool may_abandon(const struct hr_cap_keeper *keeper, uint32_t cluster_epoch)
+{
+    return is_unanimous(keeper, cluster_epoch) || has_stricter_rule(keeper) ||
+           (keeper->local.hash == keeper->epochs.adopted.hash && !hr_defect(EPOCH_STUCK));
+}
+
+enum step {
+    STEP_WAIT,
+    STEP_PUBLISH, /* make the current epoch the cluster's */
+    STEP_JOIN,    /* begin the cluster's epoch */
+    STEP_PROPOSE, /* begin a later one, with this node's rules */
+};
+
+/* `number` and `hash` are those of the cluster's epoch. */
+static enum step choose_step(const struct hr_cap_keeper *keeper, uint32_t number, uint64_t hash)
+{
+    const struct hr_cap_epochs *epochs = &keeper->epochs;
+    const struct hr_cap_local *local = &keeper->local;
+    hr_assert(epochs->phase == HR_CAP_PHASE_ADOPTED || epochs->phase == HR_CAP_PHASE_LOWERING);
+    hr_assert((epochs->phase == HR_CAP_PHASE_ADOPTED) == hr_caps_is_adopted(keeper->caps));
+    if (number < epochs->current.number) {
+        return STEP_PUBLISH;
+    }
+    if (epochs->phase == HR_CAP_PHASE_LOWERING && must_finish(keeper)) {
+        return STEP_WAIT;
+    }
+    /* Also while lowering: otherwise the others' reports about the later epoch would count as adoption of this one. */
+    if (number > epochs->current.number && hash == local->hash) {
+        return STEP_JOIN;
+    }
+    if (hash != local->hash && is_unanimous(keeper, number)) {
+        return STEP_PROPOSE; /* no node has the rules of the cluster's epoch any more */
+    }
+    if (!local->has_changed || local->hash == epochs->current.hash) {
+        return STEP_WAIT;
+    }
+    return epochs->phase == HR_CAP_PHASE_ADOPTED || may_abandon(keeper, number) ? STEP_PROPOSE : STEP_WAIT;
+}
+
+static void propose(struct hr_cap_keeper *keeper, uint32_t cluster_epoch)
+{
+    bool has_same_weights = hr_cap_rules_have_same_weights(&keeper->epochs.current.rules, &keeper->local.rules);
+    uint32_t step = has_same_weights || hr_defect(WEIGHTS_OUTRUN) ? 1 : WEIGHTS_STEP;
+    begin(keeper, number_after(cluster_epoch, step, keeper->local.hash));
+}
+
+/* Compares this node's epoch and rules with the cluster's epoch, and takes the step that brings them together. */
 static void follow(struct hr_cap_keeper *keeper)
 {
     uint64_t hash;
     uint32_t number = read_map_entry(keeper, &hash);
-    bool is_mine = hash == keeper->local.hash;
-    /* What a node published before it began the newest epoch says nothing about that epoch. */
-    bool is_agreed =
-        keeper->agreement.has_same_rules && keeper->agreement.newest_epoch >= number && !hr_defect(EPOCH_STUCK);
     hr_cap_publish_weights(keeper);
-    if (number < keeper->epochs.current.number) {
+    switch (choose_step(keeper, number, hash)) {
+    case STEP_WAIT:
+        break;
+    case STEP_PUBLISH:
         write_map_entry(keeper);
-        return;
-    }
-    bool is_undone = keeper->local.hash == keeper->epochs.adopted.hash && !hr_defect(EPOCH_STUCK);
-    bool gives_up = keeper->local.has_changed && (has_stricter_rule(keeper) || is_undone);
-    /* A node that lingered would take the others' reports about the next epoch as adoption of its own. */
-    bool is_obsolete = is_agreed || (number > keeper->epochs.current.number && is_mine) || gives_up;
-    if (!hr_caps_is_adopted(keeper->caps) && (!is_obsolete || must_finish(keeper))) {
-        return;
-    }
-    if (number > keeper->epochs.current.number && is_mine) {
+        break;
+    case STEP_JOIN:
         begin(keeper, number);
-    } else if ((keeper->local.has_changed && keeper->local.hash != keeper->epochs.current.hash) ||
-               (is_agreed && !is_mine)) {
-        bool has_same_weights = hr_cap_rules_have_same_weights(&keeper->epochs.current.rules, &keeper->local.rules);
-        begin(keeper, number_after(number, has_same_weights || hr_defect(WEIGHTS_OUTRUN) ? 1 : WEIGHTS_STEP,
-                                   keeper->local.hash));
+        break;
+    case STEP_PROPOSE:
+        propose(keeper, number);
+        break;
+    }
+}
+
+static void watch_lowering(struct hr_cap_keeper *keeper)
+{
+    struct hr_cap_epochs *epochs = &keeper->epochs;
+    if (changes_spreading(&epochs->adopted.rules, &epochs->current.rules)) {
+        epochs->spread_at = keeper->now.steady;
+    }
+    if (hr_caps_is_adopted(keeper->caps)) {
+        note_adoption(keeper);
+        enter(epochs, HR_CAP_PHASE_ADOPTED);
     }
 }
 
 /* A first epoch is in force at once, so a node without one must first learn the cluster's weights, and whether it
  * spreads. A node that has counters to serve does not wait for the weights. */
-static bool may_begin(const struct hr_cap_keeper *keeper)
+static bool may_start(const struct hr_cap_keeper *keeper)
 {
     uint64_t hash;
     bool knows_weights = read_map_entry(keeper, &hash) != 0 || keeper->past.has_history;
@@ -360,21 +444,18 @@ static bool may_begin(const struct hr_cap_keeper *keeper)
 void hr_cap_epoch_tick(struct hr_cap_keeper *keeper)
 {
     struct hr_cap_epochs *epochs = &keeper->epochs;
-    if (!epochs->is_loaded) {
+    if (epochs->phase == HR_CAP_PHASE_UNLOADED) {
         return;
     }
     review_weights(keeper);
     review_spreading(keeper);
-    if (!epochs->is_begun && may_begin(keeper)) {
-        begin_all(keeper);
+    if (epochs->phase == HR_CAP_PHASE_STARTING && may_start(keeper)) {
+        start(keeper);
     }
-    if (!epochs->is_begun || epochs->next.number != 0 || epochs->current.number == 0) {
-        return; /* the epoch is being stored */
+    if (epochs->phase == HR_CAP_PHASE_LOWERING) {
+        watch_lowering(keeper);
     }
-    if (epochs->adopted.number != 0 && epochs->adopted.number != epochs->current.number &&
-        changes_spreading(&epochs->adopted.rules, &epochs->current.rules)) {
-        epochs->spread_at = keeper->now.steady;
+    if (epochs->phase == HR_CAP_PHASE_ADOPTED || epochs->phase == HR_CAP_PHASE_LOWERING) {
+        follow(keeper);
     }
-    note_adoption(keeper);
-    follow(keeper);
 }

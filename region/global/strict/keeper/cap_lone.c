@@ -29,8 +29,9 @@ void hr_cap_lone_trust(struct hr_cap_keeper *keeper, uint32_t partition, enum hr
         .buckets_since = HR_CAP_LONG_AGO,
         .buckets_epoch = epoch,
     };
-    keeper->sync_at =
-        keeper->epochs.is_begun ? keeper->sync_at : keeper->now.steady; /* begin before the partition is owned */
+    if (!hr_cap_epochs_have_begun(&keeper->epochs)) { /* an epoch must begin before the partition is owned */
+        keeper->sync_at = keeper->now.steady;
+    }
     keeper->past.has_history = true;
     note_lone_past(keeper);
 }

@@ -247,7 +247,7 @@ bool hr_cap_keeper_next_batch(struct hr_cap_keeper *keeper, struct hr_store_batc
     }
     if (store->adopted.is_unsaved && (epochs->reweighed.epoch == 0 || put_reweighed(keeper, batch)) &&
         (epochs->adopted.number == 0 || put_epoch(keeper, 0, &epochs->adopted, batch)) &&
-        (epochs->next.number != 0 || put_epoch(keeper, 1, &epochs->current, batch))) {
+        (epochs->phase == HR_CAP_PHASE_STORING || put_epoch(keeper, 1, &epochs->current, batch))) {
         store->adopted.is_unsaved = false;
         store->adopted.is_writing = true;
     }

@@ -23,8 +23,8 @@ static void look_up_limit(struct hr_cap_keeper *keeper, uint32_t number, struct 
     if (limit->number != number) {
         bool is_loaded = hr_cap_rules_find(&keeper->local.rules, number) != NULL;
         limit->number = number;
-        limit->is_gone =
-            !is_loaded && keeper->epochs.is_begun && hr_cap_rules_find(&keeper->epochs.current.rules, number) == NULL;
+        limit->is_gone = !is_loaded && hr_cap_epochs_have_begun(&keeper->epochs) &&
+                         hr_cap_rules_find(&keeper->epochs.current.rules, number) == NULL;
         limit->is_dormant = limit->is_gone && hr_cap_dormant_is_kept(keeper, number) && !hr_defect(DORMANT_SWEPT);
         limit->is_in_force = is_loaded && hr_cap_limit_in_force(keeper, number, &limit->rules);
         if (!limit->is_in_force) { /* a write-off needs only the weights */
