@@ -153,7 +153,22 @@
     X(REMEMBERS_STRIKES, "remembers-strikes", "clients may remember denials that a limit counts")            \
     X(ROWS_OLDER, "rows-older", "rows of an earlier boot are accepted")                                      \
     X(PREVIOUS_UNSENT, "previous-unsent", "a closed period is not reported to other regions again")          \
-    X(PREVIOUS_LOST, "previous-lost", "a period is lost if the record of its closing was not written")
+    X(PREVIOUS_LOST, "previous-lost", "a period is lost if the record of its closing was not written")       \
+    X(STORE_DOUBLED, "store-doubled", "a counter from the store has spent twice as much")                    \
+    X(STORE_EMPTIED, "store-emptied", "a counter from the store has spent nothing")                          \
+    X(STORE_AGED, "store-aged", "a counter from the store is a period older")                                \
+    X(COPY_DOUBLED, "copy-doubled", "a counter in a standby's copy has spent twice as much")                 \
+    X(COPY_EMPTIED, "copy-emptied", "a counter in a standby's copy has spent nothing")                       \
+    X(COPY_AGED, "copy-aged", "a counter in a standby's copy is a period older")                             \
+    X(HANDOVER_DOUBLED, "handover-doubled", "a counter in a handover has spent twice as much")               \
+    X(HANDOVER_EMPTIED, "handover-emptied", "a counter in a handover has spent nothing")                     \
+    X(HANDOVER_AGED, "handover-aged", "a counter in a handover is a period older")                           \
+    X(RETURNING_DOUBLED, "returning-doubled", "a counter from a returning owner has spent twice as much")    \
+    X(RETURNING_EMPTIED, "returning-emptied", "a counter from a returning owner has spent nothing")          \
+    X(RETURNING_AGED, "returning-aged", "a counter from a returning owner is a period older")                \
+    X(BACKUP_DOUBLED, "backup-doubled", "a counter from a backup has spent twice as much")                   \
+    X(BACKUP_EMPTIED, "backup-emptied", "a counter from a backup has spent nothing")                         \
+    X(BACKUP_AGED, "backup-aged", "a counter from a backup is a period older")
 
 enum hr_defect {
     HR_DEFECT_NONE,

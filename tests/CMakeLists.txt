@@ -82,6 +82,7 @@ add_subdirectory(system/workers)
 headroom_lint(planted test_lint.sh)
 headroom_lint(layers check_layers.sh "${PROJECT_SOURCE_DIR}")
 headroom_lint(banned check_banned.sh "${PROJECT_SOURCE_DIR}")
+headroom_lint(ages check_ages.sh "${PROJECT_SOURCE_DIR}")
 add_test(NAME lint/cycles
   COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/lint/check_cycles.py" "${PROJECT_BINARY_DIR}")
 add_test(NAME lint/links

@@ -59,8 +59,7 @@ static struct hr_cell *cell_for(struct hr_limiter *limiter, const struct hr_usag
     if (limiter->versions.versions[number].keeps_previous) {
         hr_previous_close(limiter, report->id);
     }
-    struct hr_cell *cell = hr_table_find(&limiter->table, report->id);
-    cell = cell != NULL ? cell : hr_room_insert_cell(limiter, report->id, &limiter->versions.versions[number]);
+    struct hr_cell *cell = hr_room_cell(limiter, report->id, &limiter->versions.versions[number]);
     const struct hr_version *version = cell == NULL ? NULL : hr_cell_update(limiter, cell, context);
     if (version == NULL || !is_compatible(&version->rule, &report->rule)) {
         return NULL;

@@ -156,7 +156,6 @@ const struct hr_counter_snapshot *hr_previous_close_snapshot(struct hr_limiter *
     if (!version->keeps_previous || version->is_dormant) {
         return snapshot;
     }
-    hr_previous_close(limiter, snapshot->id);
     struct hr_context context = hr_limiter_context(limiter, limiter->now);
     union hr_state state = {.quota = {0}};
     hr_context_select(&context, version);

@@ -49,8 +49,8 @@ struct hr_id128 hr_previous_id_at(struct hr_limiter *limiter, struct hr_version 
 const struct hr_taken *hr_previous_follow(const struct hr_limiter *limiter, const struct hr_taken *taken,
                                           struct hr_taken *buffer);
 
-/* Before a snapshot of this version is merged: closes the counter here. If the snapshot holds the last period, returns
- * a copy in `buffer` that is closed too. `buffer` may be the snapshot. */
+/* Before a snapshot of this version is merged: if it holds the last period, returns a closed copy in `buffer`. `buffer`
+ * may be the snapshot. */
 const struct hr_counter_snapshot *hr_previous_close_snapshot(struct hr_limiter *limiter, struct hr_version *version,
                                                              const struct hr_counter_snapshot *snapshot,
                                                              struct hr_counter_snapshot *buffer);

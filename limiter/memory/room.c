@@ -118,6 +118,12 @@ struct hr_cell *hr_room_insert_cell(struct hr_limiter *limiter, struct hr_id128 
     return hr_room_claim(limiter, id, version, HR_POOL_COUNTERS, 1) ? insert(limiter, id, version) : NULL;
 }
 
+struct hr_cell *hr_room_cell(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_version *version)
+{
+    struct hr_cell *cell = hr_table_find(&limiter->table, id);
+    return cell != NULL ? cell : hr_room_insert_cell(limiter, id, version);
+}
+
 struct hr_cell *hr_room_for_booking(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context)
 {
     const struct hr_version *version = hr_cell_version(limiter, cell);

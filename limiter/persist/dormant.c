@@ -124,7 +124,7 @@ static void keep_under(struct hr_limiter *limiter, struct hr_cell *cell, struct 
     *left = retired;
 }
 
-/* A counter can have a cell with a shape and one without (restore.c), and the first of them may be live already. */
+/* A counter can have a cell with a shape and one without (receive.c), and the first of them may be live already. */
 static bool is_outdated(struct hr_limiter *limiter, const struct hr_cell *cell, struct hr_id128 live_id,
                         struct hr_context context)
 {
@@ -265,14 +265,4 @@ void hr_limiter_clear_dormant(struct hr_limiter *limiter, struct hr_span name, s
             hr_table_mark_dirty(&limiter->table, cell);
         }
     }
-}
-
-bool hr_limiter_skips_copy(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot)
-{
-    struct hr_counter_snapshot buffer;
-    if (!hr_pool_is_tight(hr_limiter_pool_use(limiter, HR_POOL_COUNTERS))) {
-        return false;
-    }
-    snapshot = hr_limiter_localize(limiter, snapshot, &buffer);
-    return snapshot->is_dormant && hr_table_find(&limiter->table, snapshot->id) == NULL;
 }

@@ -16,10 +16,6 @@
 #include "limiter/limiter.h"
 #include "limiter/persist/snapshot.h"
 
-/* True if a standby should skip this counter, because it would be dormant here and the table is nearly full. Its owner
- * sends it again when it wakes. */
-bool hr_limiter_skips_copy(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot);
-
 /* Empties the dormant counters of a limit's name, and schedules them for saving. For a start: it visits every cell. */
 void hr_limiter_clear_dormant(struct hr_limiter *limiter, struct hr_span name, struct hr_now now);
 

@@ -1,16 +1,17 @@
 #include "limiter/persist/merge.h"
 
+#include "base/defect.h"
+#include "base/minmax.h"
+#include "limiter/loose/codec.h"
+#include "limiter/loose/merge.h"
 #include "limiter/memory/previous.h"
-#include "limiter/memory/room.h"
-#include "limiter/persist/backup.h"
-#include "limiter/persist/restore.h"
 
 static bool is_quota(const struct hr_version *version)
 {
     return hr_algorithm_has_calendar(version->rule.algorithm);
 }
 
-static bool is_global(const struct hr_limiter *limiter, const struct hr_cell *cell, const struct hr_version *version)
+bool hr_merge_is_global(const struct hr_limiter *limiter, const struct hr_cell *cell, const struct hr_version *version)
 {
     if (version->rule.algorithm == HR_STRIKES) {
         return version->is_loose; /* under a strict cap, each region counts its own strikes */
@@ -25,7 +26,7 @@ bool hr_merge_is_worthwhile(const struct hr_limiter *limiter, const struct hr_ce
 {
     bool is_sanctioned = version->rule.algorithm == HR_STRIKES && hr_strikes_is_sanctioned(&cell->state.strikes);
     return hr_limiter_durability(limiter, version) != HR_MEMORY &&
-           (!is_global(limiter, cell, version) || version->is_loose || (cell->flags & HR_CELL_USAGE) != 0) &&
+           (!hr_merge_is_global(limiter, cell, version) || version->is_loose || (cell->flags & HR_CELL_USAGE) != 0) &&
            (is_sanctioned || (version->keeps_previous && cell->state.quota.used > 0) ||
             hr_state_reset_ms(&cell->state, &version->rule, context) >= HR_MERGE_RESET_MS_MIN);
 }
@@ -106,46 +107,80 @@ void hr_merge_states(union hr_state *state, union hr_state *theirs, bool predate
     }
 }
 
-struct hr_cell *hr_merge_claim_cell(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
-                                    const struct hr_version *version)
+/* Books the growth of a period's totals. The rest of the saved count is presumed, refunded since, or of regions that
+ * are gone; only the last stays in `theirs`. */
+static void merge_period(struct hr_usage_counter *counter, const struct hr_usage *saved, union hr_state *theirs)
 {
-    uint32_t blocks = (snapshot->entry_count + HR_LOG_BLOCK_ENTRIES - 1) / HR_LOG_BLOCK_ENTRIES;
-    if (hr_algorithm_has_log(version->rule.algorithm) &&
-        !hr_room_claim(limiter, snapshot->id, version, HR_POOL_LOG_BLOCKS, blocks)) {
-        return NULL;
+    hr_usage_find_orphans(counter);
+    uint64_t before = hr_usage_net(counter), refunded = 0, saved_refunds = 0;
+    if (!hr_defect(RESTORE_NO_TOTALS)) {
+        (void)hr_usage_merge_period(counter, saved, true);
     }
-    struct hr_cell *cell = hr_table_find(&limiter->table, snapshot->id);
-    return cell != NULL ? cell : hr_room_insert_cell(limiter, snapshot->id, version);
+    if (hr_usage_net(counter) > before) {
+        (void)hr_usage_book(counter, hr_usage_net(counter) - before);
+        hr_usage_want_resync(counter, hr_usage_other_regions(counter->pool));
+    }
+    for (uint32_t region = 0; region <= hr_usage_orphans(counter->pool); region++) {
+        refunded += hr_usage_totals(counter->record, region).refunded;
+        saved_refunds += hr_usage_totals(saved, region).refunded;
+    }
+    hr_state_give_back(theirs, &counter->version->rule,
+                       hr_min(saved->presumed + hr_usage_excess(refunded, saved_refunds), HR_COST_MAX),
+                       counter->context);
 }
 
-enum hr_err hr_limiter_merge(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot, int64_t elapsed_ns,
-                             bool predates_failover, struct hr_now now)
+/* What was presumed for silent regions is taken out of `theirs`, or it would stay as real usage. In a log it shares
+ * its entries with real units. */
+static void merge_decaying(struct hr_usage_counter *counter, const struct hr_usage *saved, union hr_state *theirs)
 {
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
-    struct hr_version *version = NULL;
-    struct hr_counter_snapshot buffer;
-    snapshot = hr_limiter_localize(limiter, snapshot, &buffer);
-    enum hr_err err = hr_limiter_check_snapshot(limiter, snapshot, &version);
-    if (err != HR_OK) {
-        return err;
+    const struct hr_rule *rule = &counter->version->rule;
+    if (hr_algorithm_has_log(rule->algorithm)) {
+        (void)hr_sliding_log_thin(&theirs->sliding_log, counter->context->logs, 0, saved->presumed);
+    } else if (saved->presumed > 0) {
+        hr_state_give_back(theirs, rule, saved->presumed, counter->context);
     }
-    snapshot = hr_previous_close_snapshot(limiter, version, snapshot, &buffer);
-    if (version->is_loose || snapshot->usage_bytes > 0) { /* its totals must be merged with its state */
-        return hr_limiter_merge_totals(limiter, snapshot, version, elapsed_ns, now);
+    hr_usage_merge_saved(counter, saved, hr_state_spent(theirs, rule, counter->context));
+}
+
+bool hr_merge_usage(struct hr_cell *cell, const struct hr_version *version, union hr_state *theirs,
+                    const struct hr_counter_snapshot *snapshot, const struct hr_context *context)
+{
+    const struct hr_rule *rule = &version->rule;
+    bool may_be_loose = hr_version_is_strict(version) || version->is_dormant || snapshot->limit.lo == HR_INLINE_MARK;
+    bool is_loose = version->is_loose || (may_be_loose && snapshot->usage_bytes > 0);
+    if (!is_loose || !hr_usage_is_on(context->usage)) {
+        return true;
     }
-    struct hr_cell *cell = hr_merge_claim_cell(limiter, snapshot, version);
-    if (cell == NULL) {
-        return hr_room_error(limiter, version);
+    union hr_usage_buffer saved = {.room = {0}};
+    bool is_periodic = hr_usage_kind_of(rule->algorithm) == HR_USAGE_PERIODIC;
+    if (rule->unit == HR_ANCHORED_MONTH && hr_state_is_untouched(&cell->state, rule, context)) {
+        hr_quota_set_anchor(&cell->state.quota, context->clock, hr_quota_anchor_of(theirs->quota.period));
     }
-    struct hr_version *found = hr_cell_update(limiter, cell, &context);
-    if (!hr_limiter_is_of_limit(limiter, found, version) || is_global(limiter, cell, version)) {
-        return HR_E_NOT_FOUND;
+    hr_state_advance(&cell->state, rule, context);
+    if (is_periodic && hr_usage_period_of(theirs, rule) != hr_usage_period_of(&cell->state, rule)) {
+        return false;
     }
-    version = found; /* the variant of the latest request */
-    union hr_state theirs = {.quota = {0}};
-    hr_limiter_decode_snapshot(snapshot, version, elapsed_ns, &context, &theirs);
-    (void)hr_cell_drop_note(limiter, cell);
-    hr_merge_states(&cell->state, &theirs, predates_failover, version, &context);
-    hr_table_mark_dirty(&limiter->table, cell);
-    return HR_OK;
+    struct hr_usage_counter counter = hr_usage_open(cell, version, context);
+    if (snapshot->usage_bytes > 0) {
+        (void)hr_usage_read(snapshot, &counter.pool->regions, &saved.record); /* the snapshot has been checked */
+    } else if (is_periodic) {
+        const struct hr_usage_totals own = {.spent = hr_state_spent(theirs, rule, context)};
+        hr_usage_set_totals(&saved.record, counter.pool->regions.self, own);
+    }
+    if (hr_usage_epoch_replaces(counter.record->epoch, saved.record.epoch) ||
+        (saved.record.is_in_strict_share && !version->is_loose)) {
+        return false;
+    }
+    if (counter.record->on_partition == HR_PARTITION_SHARE) {
+        counter.record->on_partition = saved.record.on_partition;
+    }
+    if (hr_usage_epoch_replaces(saved.record.epoch, counter.record->epoch)) {
+        counter.record->epoch = saved.record.epoch;
+    }
+    if (is_periodic) {
+        merge_period(&counter, &saved.record, theirs);
+    } else if (!hr_defect(RESTORE_NO_TOTALS)) {
+        merge_decaying(&counter, &saved.record, theirs);
+    }
+    return true;
 }

@@ -1,12 +1,12 @@
-/* Merge: adds to a counter the spending of a former owner that never reached this node. Merging is idempotent, so it
- * needs no exactly-once delivery.
+/* Merge: adds to a counter the spending of a former owner or a backup that never reached this node. Merging is
+ * idempotent, so it needs no exactly-once delivery.
  *
  * In general the greater of the two counts wins. A quota also tracks its net change since the last failover
  * (hr_quota.recent). A snapshot from before that failover includes none of this change, so the two are added: neither
  * side's spending is lost, and no refund is undone. `recent` moves with a handover, but is not stored or replicated. If
  * it is lost it is 0, and the greater count wins again.
  *
- * Thread: the limiter's. Pure. */
+ * Private to the limiter; merges arrive through receive.h. */
 #ifndef HR_LIMITER_PERSIST_MERGE_H
 #define HR_LIMITER_PERSIST_MERGE_H
 
@@ -18,23 +18,19 @@
 /* A counter that resets sooner than this is not merged, because it has mostly refilled during the outage. */
 #define HR_MERGE_RESET_MS_MIN 10000
 
-/* Merges a snapshot that was made `elapsed_ns` ago. Errors as for hr_limiter_restore; the counter is then unchanged. */
-HR_MUST enum hr_err hr_limiter_merge(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
-                                     int64_t elapsed_ns, bool predates_failover, struct hr_now now);
+/* `version` is the cell's version in all of these. */
 
-/* Merges if the counter exists here and can be merged; otherwise calls hr_limiter_apply (range.h). */
-HR_MUST enum hr_err hr_limiter_merge_or_apply(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
-                                              int64_t elapsed_ns, struct hr_now now);
-
-/* The rest is internal to the limiter. `version` is the cell's version. */
+bool hr_merge_is_global(const struct hr_limiter *limiter, const struct hr_cell *cell, const struct hr_version *version);
 
 /* True if a former owner should send this counter. Strict caps reconcile through their own protocol. */
 bool hr_merge_is_worthwhile(const struct hr_limiter *limiter, const struct hr_cell *cell,
                             const struct hr_version *version, const struct hr_context *context);
 
-/* Finds or inserts the counter's cell, and claims log blocks for the snapshot in addition to its own. NULL: no room. */
-struct hr_cell *hr_merge_claim_cell(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
-                                    const struct hr_version *version);
+/* Before hr_merge_states: a loose counter takes each region's greater total, so that later reports of the same usage
+ * add nothing. False: `theirs` does not count, because its period is over, it has been reset, or a strict entry has it.
+ */
+bool hr_merge_usage(struct hr_cell *cell, const struct hr_version *version, union hr_state *theirs,
+                    const struct hr_counter_snapshot *snapshot, const struct hr_context *context);
 
 /* Merges a decoded snapshot into a state, and takes over or frees its log blocks. */
 void hr_merge_states(union hr_state *state, union hr_state *theirs, bool predates_failover,

@@ -1,9 +1,7 @@
 #include "limiter/persist/range.h"
 
-#include "base/defect.h"
 #include "limiter/loose/usage.h"
 #include "limiter/memory/previous.h"
-#include "limiter/memory/room.h"
 #include "limiter/persist/merge.h"
 #include "limiter/persist/restore.h"
 #include "limiter/persist/save.h"
@@ -156,114 +154,6 @@ enum hr_range_kind hr_limiter_range_next(struct hr_limiter *limiter, struct hr_r
             return HR_RANGE_COUNTER;
         }
     }
-}
-
-/* --- import --- */
-
-/* Keeps a copy's reserved units, to be charged on takeover. Charged now, they would drain long before the owner spends
- * them, which it does without replicating. They are charged now only if the pool is short of room. Units that this node
- * reserved as a former owner are discarded. */
-static void keep_reserved(struct hr_limiter *limiter, struct hr_cell *cell, uint64_t units, struct hr_context *context)
-{
-    if (cell->reserve == 0 && units > 0 && !hr_cell_version(limiter, cell)->is_dormant &&
-        hr_reserve_pool_has_room(&limiter->reserves)) {
-        hr_room_add_reserve(limiter, cell);
-    }
-    if (cell->reserve != 0) {
-        hr_reserve_copy(&limiter->reserves, cell->reserve, units);
-    } else {
-        hr_limiter_charge_reserved(cell, hr_cell_version(limiter, cell), units, context);
-    }
-}
-
-enum hr_err hr_limiter_apply(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot, int64_t elapsed_ns,
-                             struct hr_now now)
-{
-    hr_sweep_due(limiter, hr_limiter_set_time(limiter, now));
-    struct hr_counter_snapshot buffer;
-    snapshot = hr_limiter_localize(limiter, snapshot, &buffer);
-    struct hr_cell *old = hr_table_find(&limiter->table, snapshot->id);
-    if (old != NULL && hr_cell_drop_note(limiter, old)) {
-        hr_table_mark_dirty(&limiter->table, old); /* so that the new state is saved instead of the journal's */
-    }
-    uint16_t flags = old == NULL ? 0 : old->flags;
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
-    struct hr_cell *cell;
-    enum hr_err err = hr_limiter_restore_state(limiter, snapshot, elapsed_ns, &context, &cell);
-    if (err != HR_OK) {
-        return err;
-    }
-    const uint16_t restored = HR_CELL_USAGE | HR_CELL_ASSUMED;
-    cell->flags = (uint16_t)((flags & ~restored) | (cell->flags & restored) | HR_CELL_APPLIED);
-    hr_limiter_note_flipped(limiter, cell, snapshot == &buffer);
-    hr_merge_restore_recent(cell, hr_cell_version(limiter, cell), snapshot);
-    keep_reserved(limiter, cell, snapshot->reserved_units, &context);
-    return HR_OK;
-}
-
-/* True if the snapshot only changes the debt of an existing, stored bucket with the same rule. */
-static bool is_new_debt(const struct hr_limiter *limiter, const struct hr_cell *cell,
-                        const struct hr_counter_snapshot *snapshot)
-{
-    const struct hr_version *version = hr_cell_version(limiter, cell);
-    const struct hr_rule *rule = &version->rule;
-    bool has_only_debt = snapshot->words[0] == 0 && snapshot->reserved_units == 0 && snapshot->usage_bytes == 0 &&
-                         cell->reserve == 0 && (cell->flags & (HR_CELL_USAGE | HR_CELL_FLIPPED)) == 0;
-    bool has_same_rule = !version->is_retired && version->base == 0 &&
-                         (snapshot->shape == 0 || snapshot->shape == version->shape) &&
-                         hr_id128_equal(snapshot->limit, version->limit_id) && snapshot->algorithm == rule->algorithm &&
-                         snapshot->rate == rule->rate && snapshot->period_ns == rule->period_ns;
-    return has_only_debt && has_same_rule && hr_algorithm_is_bucket(rule->algorithm) &&
-           hr_algorithm(rule->algorithm)->is_valid(snapshot) && hr_limiter_durability(limiter, version) != HR_MEMORY;
-}
-
-/* Most copies only change a debt. Those go through the journal like an owner's changes, which visits the cell once. */
-enum hr_err hr_limiter_apply_and_save(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
-                                      int64_t elapsed_ns, struct hr_now now)
-{
-    struct hr_cell *cell = hr_table_find(&limiter->table, snapshot->id);
-    if (cell == NULL || !is_new_debt(limiter, cell, snapshot)) {
-        enum hr_err err = hr_limiter_apply(limiter, snapshot, elapsed_ns, now);
-        if (err == HR_OK) {
-            hr_limiter_save_again(limiter, snapshot->id);
-        }
-        return err;
-    }
-    const struct hr_version *version = hr_cell_version(limiter, cell);
-    hr_ns saved_at = hr_clamp_time(hr_limiter_set_time(limiter, now).steady - elapsed_ns);
-    struct hr_u128 untouched = hr_u128_mul((uint64_t)saved_at, version->rule.rate);
-    if (!hr_defect(COPY_STALE)) {
-        cell->state.gcra.arrival = hr_u128_add(untouched, (struct hr_u128){0, snapshot->words[1]});
-    }
-    cell->flags |= HR_CELL_APPLIED;
-    hr_cell_note_change(limiter, cell, version);
-    return HR_OK;
-}
-
-enum hr_err hr_limiter_merge_or_apply(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
-                                      int64_t elapsed_ns, struct hr_now now)
-{
-    struct hr_counter_snapshot buffer;
-    bool is_here = hr_table_find(&limiter->table, hr_limiter_localize(limiter, snapshot, &buffer)->id) != NULL;
-    enum hr_err err = is_here ? hr_limiter_merge(limiter, snapshot, elapsed_ns, false, now) : HR_E_NOT_FOUND;
-    return err == HR_E_NOT_FOUND ? hr_limiter_apply(limiter, snapshot, elapsed_ns, now) : err;
-}
-
-void hr_limiter_apply_lease_end(struct hr_limiter *limiter, struct hr_id128 lease, struct hr_now now)
-{
-    (void)hr_limiter_release(limiter, lease, now); /* it may have ended here already */
-}
-
-enum hr_err hr_limiter_apply_lease(struct hr_limiter *limiter, const struct hr_lease_snapshot *snapshot,
-                                   int64_t elapsed_ns, struct hr_now now)
-{
-    hr_limiter_apply_lease_end(limiter, snapshot->id, now);
-    enum hr_err err = hr_limiter_restore_lease(limiter, snapshot, elapsed_ns, now);
-    struct hr_cell *cell = err == HR_OK ? hr_table_find(&limiter->table, snapshot->counter) : NULL;
-    if (cell != NULL) {
-        cell->flags |= HR_CELL_APPLIED;
-    }
-    return err;
 }
 
 void hr_limiter_apply_forgotten(struct hr_limiter *limiter, struct hr_id128 counter, struct hr_now now)

@@ -1,5 +1,5 @@
-/* Range: exports, imports and drops all counters and slot leases in a range of ids. Migration and replication of
- * partitions are built on it.
+/* Range: exports, takes over and drops all counters and slot leases in a range of ids. Migration and replication of
+ * partitions are built on it and on receive.h.
  *
  * The cells of a range are adjacent in the table, so the cost is proportional to the range's contents. Leases go with
  * their counter. Counters of inline rules are included; their snapshots carry the rule's capacity instead of a limit id
@@ -55,26 +55,13 @@ enum hr_range_kind hr_limiter_range_next(struct hr_limiter *limiter, struct hr_r
                                          enum hr_range_purpose purpose, struct hr_now now,
                                          struct hr_counter_snapshot *ret_counter, struct hr_lease_snapshot *ret_lease);
 
-/* Replace the local state with a snapshot that was made `elapsed_ns` ago. The result is a copy: its reserved units are
- * charged on takeover, and a counter is not saved. A lease is saved, so that its end is saved too. Errors as for
- * hr_limiter_restore; the old state then remains. */
-HR_MUST enum hr_err hr_limiter_apply(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
-                                     int64_t elapsed_ns, struct hr_now now);
-HR_MUST enum hr_err hr_limiter_apply_lease(struct hr_limiter *limiter, const struct hr_lease_snapshot *snapshot,
-                                           int64_t elapsed_ns, struct hr_now now);
-
-/* For a standby: hr_limiter_apply, and the counter is also saved. */
-HR_MUST enum hr_err hr_limiter_apply_and_save(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
-                                              int64_t elapsed_ns, struct hr_now now);
-
 /* Bracket a full copy of a range. Counters that the copy lacks are dropped only at the end, so an interrupted copy
  * leaves no gap. `end` returns false if some could not be dropped yet; call it again later. */
 void hr_limiter_range_begin(struct hr_limiter *limiter, struct hr_range range);
 bool hr_limiter_range_end(struct hr_limiter *limiter, struct hr_range range, struct hr_now now);
 
-/* Remove a counter or lease that has ended at the owner. */
+/* Removes a counter that has ended at the owner. */
 void hr_limiter_apply_forgotten(struct hr_limiter *limiter, struct hr_id128 counter, struct hr_now now);
-void hr_limiter_apply_lease_end(struct hr_limiter *limiter, struct hr_id128 lease, struct hr_now now);
 
 /* Marks everything in the range to be saved. */
 void hr_limiter_range_own(struct hr_limiter *limiter, struct hr_range range);

@@ -1,4 +1,5 @@
-/* Restore: the steps of hr_limiter_restore (save.h), which copies and merges share. Private to the limiter. */
+/* Restore: turns a snapshot into a version and a state, for arrivals (receive.h) and for counters that become dormant
+ * or wake (dormant.h). Private to the limiter. */
 #ifndef HR_LIMITER_PERSIST_RESTORE_H
 #define HR_LIMITER_PERSIST_RESTORE_H
 
@@ -11,21 +12,14 @@ const struct hr_counter_snapshot *hr_limiter_localize(const struct hr_limiter *l
                                                       const struct hr_counter_snapshot *snapshot,
                                                       struct hr_counter_snapshot *buffer);
 
-/* Call after a snapshot was restored or applied. A flipped counter is saved under the id that it has here. */
-void hr_limiter_note_flipped(struct hr_limiter *limiter, struct hr_cell *cell, bool is_flipped);
-
 /* The cell that a tombstone ends: the one whose last snapshot had this id. NULL: none. */
 struct hr_cell *hr_limiter_find_forgotten(struct hr_limiter *limiter, struct hr_id128 counter);
 
-/* The first step of hr_limiter_restore: restores a counter from its snapshot, without the reserved units. */
-HR_MUST enum hr_err hr_limiter_restore_state(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
-                                             int64_t elapsed_ns, struct hr_context *context, struct hr_cell **ret_cell);
-
-/* Parts of that step. `check` finds the limit in force and validates the snapshot. `decode` fills an untouched state; a
- * log needs free blocks. */
+/* Finds the limit in force and validates the snapshot. Errors as for hr_limiter_receive. */
 HR_MUST enum hr_err hr_limiter_check_snapshot(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
                                               struct hr_version **ret_version);
 
+/* Fills an untouched state from a valid snapshot, and selects the version in the context. A log needs free blocks. */
 void hr_limiter_decode_snapshot(const struct hr_counter_snapshot *snapshot, struct hr_version *version,
                                 int64_t elapsed_ns, struct hr_context *context, union hr_state *state);
 

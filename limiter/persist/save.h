@@ -1,4 +1,4 @@
-/* Save and restore: takes changed counters and slot leases out of a limiter one by one, and loads them back.
+/* Save: takes changed counters and slot leases out of a limiter one by one. They come back through receive.h.
  *
  * A limiter with sizes.saves tracks its changes. The caller drains them in this order, and then reports the outcome:
  *   1. forgotten counters, whose records are obsolete
@@ -68,16 +68,6 @@ void hr_limiter_forget_again(struct hr_limiter *limiter, struct hr_id128 counter
  * time. */
 void hr_limiter_begin_refresh(struct hr_limiter *limiter);
 bool hr_limiter_is_refreshing(const struct hr_limiter *limiter);
-
-/* Restore a counter or a lease that was saved `elapsed_ns` ago. A later record of a counter replaces an earlier one.
- * Restore leases after counters. HR_E_NOT_FOUND: the limit is gone or has another algorithm. HR_E_FULL: no room. */
-HR_MUST enum hr_err hr_limiter_restore(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
-                                       int64_t elapsed_ns, struct hr_now now);
-HR_MUST enum hr_err hr_limiter_restore_lease(struct hr_limiter *limiter, const struct hr_lease_snapshot *snapshot,
-                                             int64_t elapsed_ns, struct hr_now now);
-
-/* At start: prefetches the table slot of a counter that is about to be restored. */
-void hr_limiter_prepare_restore(const struct hr_limiter *limiter, struct hr_id128 counter);
 
 /* At start: removes a counter that an earlier record has restored. */
 void hr_limiter_restore_forgotten(struct hr_limiter *limiter, struct hr_id128 counter, struct hr_now now);

@@ -85,8 +85,7 @@ bool hr_lone_set(struct hr_limiter *limiter, const struct hr_lone_usage *usage, 
     if (!usage->is_bucket && usage->label != current_label(version, &context)) {
         return true;
     }
-    struct hr_cell *cell = hr_table_find(&limiter->table, usage->id);
-    cell = cell != NULL ? cell : hr_room_insert_cell(limiter, usage->id, version);
+    struct hr_cell *cell = hr_room_cell(limiter, usage->id, version);
     if (cell == NULL || hr_cell_update(limiter, cell, &context) != version) {
         return true;
     }

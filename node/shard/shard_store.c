@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/defect.h"
+#include "limiter/persist/receive.h"
 #include "node/shard/counter_log.h"
 #include "node/shard/shard_state.h"
 #include "region/place.h"
@@ -319,7 +320,7 @@ static enum hr_err read_some(const struct hr_shard *shard, struct hr_segment_rea
     while (count < RESTORED_TOGETHER &&
            (err = hr_segment_next(reader, &some[count].snapshot, &some[count].is_forgotten)) == HR_OK) {
         if (hr_slice_has(shard->log->slice, hr_place_partition(some[count].snapshot.id))) {
-            hr_limiter_prepare_restore(shard->limiter, some[count++].snapshot.id);
+            hr_limiter_prepare_receive(shard->limiter, some[count++].snapshot.id);
         }
     }
     *ret_count = count;
@@ -331,8 +332,8 @@ static void restore_one(struct hr_shard *shard, const struct restored *one, int6
     if (one->is_forgotten) {
         hr_limiter_restore_forgotten(shard->limiter, one->snapshot.id, now);
     } else {
-        enum hr_err err = hr_limiter_restore(shard->limiter, &one->snapshot, elapsed_ns, now);
-        shard->counts.restored_without_room += err == HR_E_FULL;
+        const struct hr_arrival arrival = {HR_FROM_STORE, hr_age_measured(elapsed_ns), .counter = &one->snapshot};
+        shard->counts.restored_without_room += hr_limiter_receive(shard->limiter, &arrival, now) == HR_E_FULL;
     }
 }
 
@@ -385,7 +386,8 @@ void hr_shard_restore_lease(struct hr_shard *shard, const struct hr_lease_snapsh
         shard->counts.records++;
         return;
     }
-    enum hr_err err = hr_limiter_restore_lease(shard->limiter, snapshot, elapsed_ns, now);
+    const struct hr_arrival arrival = {HR_FROM_STORE, hr_age_measured(elapsed_ns), .lease = snapshot};
+    enum hr_err err = hr_limiter_receive(shard->limiter, &arrival, now);
     shard->counts.restored += err == HR_OK;
     shard->counts.restored_without_room += err == HR_E_FULL;
 }

@@ -1,9 +1,6 @@
 #include "region/transfer/delivery.h"
 
 #include "base/assert.h"
-#include "limiter/persist/dormant.h"
-#include "limiter/persist/merge.h"
-#include "limiter/persist/save.h"
 #include "region/transfer/shedding.h"
 #include "storage/format/snapshots.h"
 
@@ -55,13 +52,13 @@ static bool is_copy(const struct hr_delivery *delivery)
     return !(delivery->head.flags & HR_HAND_GIVES);
 }
 
-static bool is_shed(const struct hr_delivery *delivery, struct hr_id128 id)
+/* `id` is the counter's, also for a lease. */
+static void receive(const struct hr_delivery *delivery, struct hr_id128 id, const struct hr_arrival *arrival)
 {
-    return is_copy(delivery) && hr_shedding_is_missing(delivery->hand, hr_partition_of(id));
-}
-
-static void note_applied(const struct hr_delivery *delivery, struct hr_id128 id, enum hr_err err)
-{
+    if (is_copy(delivery) && hr_shedding_is_missing(delivery->hand, hr_partition_of(id))) {
+        return;
+    }
+    enum hr_err err = hr_limiter_receive(limiter_of(delivery->hand, id), arrival, delivery->now);
     if (err == HR_OK || err == HR_E_NOT_FOUND) { /* a counter without a limit is irrelevant */
         return;
     }
@@ -71,32 +68,16 @@ static void note_applied(const struct hr_delivery *delivery, struct hr_id128 id,
     }
 }
 
-/* Replicated changes are stored too, so that they survive a restart while the holder is unreachable. Those of a
- * migration are saved when it ends. */
-static enum hr_err apply_counter(const struct hr_delivery *delivery, const struct hr_counter_snapshot *counter,
-                                 hr_ns age_ns, bool is_merged)
-{
-    struct hr_limiter *limiter = limiter_of(delivery->hand, counter->id);
-    if (is_shed(delivery, counter->id) || (is_copy(delivery) && hr_limiter_skips_copy(limiter, counter))) {
-        return HR_E_NOT_FOUND;
-    }
-    if (delivery->head.kind == HR_HAND_COPY) {
-        return hr_limiter_apply_and_save(limiter, counter, age_ns, delivery->now);
-    }
-    return is_merged ? hr_limiter_merge_or_apply(limiter, counter, age_ns, delivery->now)
-                     : hr_limiter_apply(limiter, counter, age_ns, delivery->now);
-}
-
 /* Prefetches the cells of the segment's next counters. */
 static void fetch_counters(const struct hr_hand *hand, struct hr_segment_reader *ahead)
 {
     struct hr_id128 id;
     for (uint32_t i = 0; i < FETCHED_TOGETHER && hr_segment_next_id(ahead, &id) == HR_OK; i++) {
-        hr_limiter_prepare_restore(limiter_of(hand, id), id);
+        hr_limiter_prepare_receive(limiter_of(hand, id), id);
     }
 }
 
-static void apply_counters(struct hr_delivery *delivery, bool is_merged)
+static void apply_counters(struct hr_delivery *delivery, enum hr_source source)
 {
     struct hr_hand *hand = delivery->hand;
     struct hr_store_key key;
@@ -107,7 +88,8 @@ static void apply_counters(struct hr_delivery *delivery, bool is_merged)
     }
     enum hr_err err = hr_segment_open(&record, &hand->reader);
     struct hr_segment_reader ahead = hand->reader;
-    const hr_ns age_ns = hr_hand_age(hand, delivery->from, ahead.saved_at, delivery->now.steady);
+    const struct hr_arrival arrival = {source, hr_hand_age(hand, delivery->from, ahead.saved_at, delivery->now.steady),
+                                       .counter = &hand->counter};
     for (uint32_t i = 0; err == HR_OK && (err = hr_segment_next(&hand->reader, &hand->counter, &is_forgotten)) == HR_OK;
          i++) {
         if (i % FETCHED_TOGETHER == 0) {
@@ -118,14 +100,14 @@ static void apply_counters(struct hr_delivery *delivery, bool is_merged)
         } else if (is_forgotten) {
             hr_limiter_apply_forgotten(limiter_of(hand, hand->counter.id), hand->counter.id, delivery->now);
         } else {
-            note_applied(delivery, hand->counter.id, apply_counter(delivery, &hand->counter, age_ns, is_merged));
+            receive(delivery, hand->counter.id, &arrival);
         }
     }
     hand->view->malformed += err == HR_E_CORRUPT;
 }
 
 /* False: it is malformed. */
-static bool apply_lease(struct hr_delivery *delivery)
+static bool apply_lease(struct hr_delivery *delivery, enum hr_source source)
 {
     struct hr_hand *hand = delivery->hand;
     struct hr_le_reader *body = &delivery->body;
@@ -141,15 +123,14 @@ static bool apply_lease(struct hr_delivery *delivery)
         if (hr_lease_decode(&record, lease) != HR_OK) {
             return false;
         }
-        if (may_apply(delivery, lease->counter) && !is_shed(delivery, lease->counter)) {
-            hr_ns age_ns = hr_hand_age(hand, delivery->from, lease->saved_at, delivery->now.steady);
-            note_applied(delivery, lease->counter,
-                         hr_limiter_apply_lease(limiter_of(hand, lease->counter), lease, age_ns, delivery->now));
+        if (may_apply(delivery, lease->counter)) {
+            const struct hr_age age = hr_hand_age(hand, delivery->from, lease->saved_at, delivery->now.steady);
+            receive(delivery, lease->counter, &(struct hr_arrival){source, age, .lease = lease});
         }
         return true;
     case HR_HAND_LEASE_END:
         if (may_apply(delivery, id)) {
-            hr_limiter_apply_lease_end(limiter_of(hand, id), id, delivery->now);
+            (void)hr_limiter_release(limiter_of(hand, id), id, delivery->now); /* it may have ended here already */
         }
         return true;
     case HR_HAND_LEASE_NONE:
@@ -162,12 +143,12 @@ static bool apply_lease(struct hr_delivery *delivery)
     }
 }
 
-void hr_delivery_apply_snapshots(struct hr_delivery *delivery, bool is_merged)
+void hr_delivery_apply_snapshots(struct hr_delivery *delivery, enum hr_source source)
 {
     struct hr_le_reader *body = &delivery->body;
-    apply_counters(delivery, is_merged);
+    apply_counters(delivery, source);
     while (!body->failed && body->used < body->bytes) {
-        if (!apply_lease(delivery)) {
+        if (!apply_lease(delivery, source)) {
             body->failed = true;
         }
     }

@@ -23,9 +23,8 @@ bool hr_delivery_is_wanted(const struct hr_delivery *delivery);
 /* True if the sender may replicate changes of this partition to this node. */
 bool hr_delivery_may_copy(const struct hr_delivery *delivery, uint32_t partition);
 
-/* is_merged: the counters are merged with the local ones, instead of replacing them. A copy for which there
- * is no room is noted as missing (shedding.h). */
-void hr_delivery_apply_snapshots(struct hr_delivery *delivery, bool is_merged);
+/* A copy for which there is no room is noted as missing (shedding.h). */
+void hr_delivery_apply_snapshots(struct hr_delivery *delivery, enum hr_source source);
 
 void hr_delivery_apply_reply(struct hr_delivery *delivery);
 

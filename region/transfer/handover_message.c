@@ -44,13 +44,14 @@ uint64_t hr_hand_put(struct hr_hand *hand, const struct hr_peer *peer, const str
     return hr_stream_put(&hand->streams[peer->slot], (struct hr_span){(char *)hand->message, writer->used});
 }
 
-hr_ns hr_hand_age(const struct hr_hand *hand, const struct hr_peer *peer, hr_ns saved_at, hr_ns now)
+struct hr_age hr_hand_age(const struct hr_hand *hand, const struct hr_peer *peer, hr_ns saved_at, hr_ns now)
 {
     if (peer->boot != hand->streams[peer->slot].peer_boot) {
-        return 0;
+        return hr_age_measured(0);
     }
     hr_ns since = hr_clamp_time(now - peer->clock.at);
-    return hr_clamp_time(hr_clamp_time(peer->clock.stamp) - hr_clamp_time(saved_at) + since - since / HR_CLOCKS_APART);
+    return hr_age_measured(hr_clamp_time(peer->clock.stamp) - hr_clamp_time(saved_at) + since -
+                           since / HR_CLOCKS_APART);
 }
 
 bool hr_hand_is_queue_short(const struct hr_hand *hand, const struct hr_peer *peer)

@@ -5,6 +5,7 @@
 #define HR_REGION_TRANSFER_HANDOVER_MESSAGE_H
 
 #include "base/le.h"
+#include "limiter/persist/receive.h"
 #include "region/transfer/replies.h"
 #include "region/transfer/stream.h"
 #include "region/view/holdings.h"
@@ -75,7 +76,7 @@ bool hr_hand_read_head(struct hr_le_reader *reader, struct hr_hand_head *ret_hea
 
 /* A lower bound on the age of what the peer has saved at that time on its own clock. Its stream may have held the
  * message up for as long as a link was cut. */
-hr_ns hr_hand_age(const struct hr_hand *hand, const struct hr_peer *peer, hr_ns saved_at, hr_ns now);
+struct hr_age hr_hand_age(const struct hr_hand *hand, const struct hr_peer *peer, hr_ns saved_at, hr_ns now);
 
 /* True if so little is queued that another partition would not wait for room. */
 bool hr_hand_is_queue_short(const struct hr_hand *hand, const struct hr_peer *peer);

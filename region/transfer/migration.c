@@ -308,11 +308,11 @@ void hr_migration_pump(struct hr_migration *migration, const struct hr_peer *pee
 
 /* --- receiving --- */
 
-static void begin_arrival(struct hr_migration *migration, const struct hr_delivery *delivery, struct hr_arrival *in)
+static void begin_arrival(struct hr_migration *migration, const struct hr_delivery *delivery, struct hr_incoming *in)
 {
     struct hr_holdings *holdings = migration->hand->holdings;
     const struct hr_hand_head *head = &delivery->head;
-    *in = (struct hr_arrival){
+    *in = (struct hr_incoming){
         .is_active = hr_delivery_is_wanted(delivery),
         .is_merged = (head->flags & HR_HAND_GIVES) && migration->recovery->may_have_held[head->partition],
         .flags = head->flags,
@@ -333,7 +333,7 @@ static void begin_arrival(struct hr_migration *migration, const struct hr_delive
     }
 }
 
-static void end_arrival(struct hr_migration *migration, struct hr_delivery *delivery, const struct hr_arrival *in)
+static void end_arrival(struct hr_migration *migration, struct hr_delivery *delivery, const struct hr_incoming *in)
 {
     struct hr_hand *hand = migration->hand;
     uint32_t p = in->partition;
@@ -363,14 +363,15 @@ static void end_arrival(struct hr_migration *migration, struct hr_delivery *deli
 void hr_migration_receive(struct hr_migration *migration, struct hr_delivery *delivery)
 {
     const struct hr_hand_head *head = &delivery->head;
-    struct hr_arrival *in = &migration->peers[delivery->from->slot].in;
+    struct hr_incoming *in = &migration->peers[delivery->from->slot].in;
     bool is_expected = in->is_active && in->partition == head->partition && in->epoch == head->epoch &&
                        in->flags == head->flags && hr_delivery_is_wanted(delivery);
     in->is_active &= head->kind != HR_HAND_END;
     if (head->kind == HR_HAND_BEGIN) {
         begin_arrival(migration, delivery, in);
     } else if (is_expected && head->kind == HR_HAND_SNAPSHOTS) {
-        hr_delivery_apply_snapshots(delivery, in->is_merged);
+        enum hr_source given = in->is_merged ? HR_FROM_HANDBACK : HR_FROM_HANDOVER;
+        hr_delivery_apply_snapshots(delivery, in->flags & HR_HAND_GIVES ? given : HR_FROM_FULL_COPY);
     } else if (is_expected && head->kind == HR_HAND_REPLY) {
         hr_delivery_apply_reply(delivery);
     } else if (is_expected) {

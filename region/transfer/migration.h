@@ -18,7 +18,7 @@ struct hr_departure {
 };
 
 /* An incoming transfer that the map called for when it began. */
-struct hr_arrival {
+struct hr_incoming {
     bool is_active;
     bool is_merged; /* merged with the local counters instead of replacing them (recovery.h) */
     uint8_t flags;
@@ -30,7 +30,7 @@ struct hr_migration {
     struct hr_recovery *recovery;
     struct hr_migration_peer {
         struct hr_departure out;
-        struct hr_arrival in;
+        struct hr_incoming in;
         bool has_given, has_copied; /* no partition is left to hand over, or to copy */
         hr_ns give_at, copy_at;     /* when the pauses earned by hand-overs and by full copies end */
     } peers[HR_REGION_NODES_MAX];

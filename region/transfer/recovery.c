@@ -1,7 +1,6 @@
 #include "region/transfer/recovery.h"
 
 #include "base/assert.h"
-#include "limiter/persist/merge.h"
 
 /* The holder must stay the holder for this long after it acknowledged a merge: five default flush intervals. */
 #define CONFIRM_NS (500 * HR_NS_PER_MS)
@@ -227,8 +226,10 @@ bool hr_recovery_receive(struct hr_recovery *recovery, const struct hr_peer *fro
         if (is_forgotten || hr_partition_of(hand->counter.id) != head.partition) {
             err = HR_E_CORRUPT;
         } else {
-            hr_ns age_ns = hr_hand_age(hand, from, hand->counter.saved_at, now.steady);
-            hand->left_out += hr_limiter_merge(limiter, &hand->counter, age_ns, predates_failover, now) == HR_E_FULL;
+            const struct hr_arrival arrival = {HR_FROM_RETURNING_OWNER,
+                                               hr_hand_age(hand, from, hand->counter.saved_at, now.steady),
+                                               .counter = &hand->counter, .predates_failover = predates_failover};
+            hand->left_out += hr_limiter_receive(limiter, &arrival, now) == HR_E_FULL;
         }
     }
     hand->view->malformed += err == HR_E_CORRUPT;

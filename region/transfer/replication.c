@@ -213,7 +213,7 @@ static void take_replies(struct hr_delivery *delivery)
 void hr_replication_receive(struct hr_delivery *delivery)
 {
     if (delivery->head.kind == HR_HAND_COPY) {
-        hr_delivery_apply_snapshots(delivery, false);
+        hr_delivery_apply_snapshots(delivery, HR_FROM_COPY);
     } else if (delivery->head.kind == HR_HAND_REPLIES) {
         take_replies(delivery);
     } else if (hr_delivery_may_copy(delivery, delivery->head.partition)) {

@@ -10,6 +10,7 @@
 #include "limiter/persist/range.h"
 #include "limiter/persist/save.h"
 #include "storage/format/segment.h"
+#include "tests/lib/arrivals.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -52,10 +53,8 @@ static void apply(uint8_t how, struct hr_counter_snapshot *snapshot)
         snapshot->limit = hr_versions_limit_id(&secret, limits[snapshot->limit.lo - 1].name);
         snapshot->shape = 0;
     }
-    enum hr_err err = how == 0   ? hr_limiter_restore(limiter, snapshot, 0, now)
-                      : how == 1 ? hr_limiter_apply(limiter, snapshot, 0, now)
-                      : how == 2 ? hr_limiter_apply_and_save(limiter, snapshot, 0, now)
-                                 : hr_limiter_merge(limiter, snapshot, 0, false, now);
+    const enum hr_source sources[] = {HR_FROM_STORE, HR_FROM_HANDOVER, HR_FROM_COPY, HR_FROM_RETURNING_OWNER};
+    enum hr_err err = receive_counter(limiter, sources[how], snapshot, 0, now);
     require(err == HR_OK || err == HR_E_CORRUPT || err == HR_E_NOT_FOUND || err == HR_E_FULL);
 }
 

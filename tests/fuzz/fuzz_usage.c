@@ -10,6 +10,7 @@
 #include "limiter/persist/save.h"
 #include "region/global/loose/in_flight.h"
 #include "region/global/loose/peers.h"
+#include "tests/lib/arrivals.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -78,7 +79,7 @@ static void restore(uint8_t algorithm, struct hr_span usage)
                                            .period_ns = version->rule.period_ns};
     snapshot.usage_bytes = (uint8_t)hr_min(usage.bytes, sizeof(snapshot.usage));
     memcpy(snapshot.usage, usage.at, snapshot.usage_bytes);
-    require(hr_limiter_restore(limiter, &snapshot, 0, now) != HR_E_NOT_FOUND);
+    require(receive_counter(limiter, HR_FROM_STORE, &snapshot, 0, now) != HR_E_NOT_FOUND);
 }
 
 static void spend(uint8_t algorithm, uint64_t cost, bool is_refund)

@@ -17,6 +17,7 @@
 #include "limiter/persist/range.h"
 #include "limiter/persist/save.h"
 #include "node/config/limits/limits_yaml.h"
+#include "tests/lib/arrivals.h"
 
 #define SECONDS(n) ((n)*HR_NS_PER_S)
 #define MINUTES(n) SECONDS((n)*INT64_C(60))
@@ -191,7 +192,7 @@ static inline void restart(struct policy_node *node, int64_t downtime_ns)
     pass(downtime_ns);
     open_sized(&next, node->text, node->sizes);
     while (hr_limiter_next_changed(node->limiter, then, &snapshot)) {
-        assert_int_equal(hr_limiter_restore(next.limiter, &snapshot, downtime_ns, now), HR_OK);
+        assert_int_equal(receive_counter(next.limiter, HR_FROM_STORE, &snapshot, downtime_ns, now), HR_OK);
     }
     close_node(node);
     *node = next;
@@ -210,8 +211,8 @@ static inline void hand_over(struct policy_node *node)
     hr_range_cursor_init(&cursor, all);
     while ((kind = hr_limiter_range_next(node->limiter, &cursor, HR_RANGE_EXACT, now, &counter, &lease)) !=
            HR_RANGE_END) {
-        assert_int_equal(kind == HR_RANGE_LEASE ? hr_limiter_apply_lease(next.limiter, &lease, 0, now)
-                                                : hr_limiter_apply(next.limiter, &counter, 0, now),
+        assert_int_equal(kind == HR_RANGE_LEASE ? receive_lease(next.limiter, HR_FROM_HANDOVER, &lease, 0, now)
+                                                : receive_counter(next.limiter, HR_FROM_HANDOVER, &counter, 0, now),
                          HR_OK);
     }
     hr_limiter_range_accept(next.limiter, all, now.steady);

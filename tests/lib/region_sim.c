@@ -15,6 +15,7 @@
 #include "limiter/persist/save.h"
 #include "storage/format/segment.h"
 #include "storage/format/snapshots.h"
+#include "tests/lib/arrivals.h"
 
 #define OUTBOX_BYTES (2U << 20)
 #define BATCH_BYTES (1U << 20)
@@ -147,10 +148,11 @@ static void load_disk(struct sim *sim, struct sim_node *node, hr_ns down_ns)
     struct hr_record record;
     size_t offset = 0;
     for (uint32_t i = 0; i < node->disk.counter_count; i++) {
-        assert_int_equal(hr_limiter_restore(node->fixture.limiter, &node->disk.counters[i], down_ns, now), HR_OK);
+        assert_int_equal(receive_counter(node->fixture.limiter, HR_FROM_STORE, &node->disk.counters[i], down_ns, now),
+                         HR_OK);
     }
     for (uint32_t i = 0; i < node->disk.lease_count; i++) {
-        assert_int_equal(hr_limiter_restore_lease(node->fixture.limiter, &node->disk.leases[i], 0, now), HR_OK);
+        assert_int_equal(receive_lease(node->fixture.limiter, HR_FROM_STORE, &node->disk.leases[i], 0, now), HR_OK);
     }
     while (hr_batch_next(&node->disk.ownership, &offset, &op)) {
         assert_int_equal(hr_record_decode(op.key, op.value, &record), HR_OK);

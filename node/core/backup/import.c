@@ -1,5 +1,5 @@
 /* Restores the records of a backup. Each function returns false if the payload is malformed. */
-#include "limiter/persist/backup.h"
+#include "limiter/persist/receive.h"
 #include "limiter/signal/live_codec.h"
 #include "node/core/backup/backup_state.h"
 #include "node/core/core_state.h"
@@ -13,7 +13,7 @@ struct importing {
     struct hr_le_reader in;
     struct hr_le_writer *notes;
     struct hr_now now;
-    int64_t elapsed_ns;
+    struct hr_age age;
 };
 
 static void note(const struct importing *i, enum hr_err err, uint64_t limit)
@@ -66,7 +66,7 @@ static bool import_gauges(struct importing *i)
             uint64_t version;
             i->in = change;
             signal = hr_signal_change_read(&i->first->all[worker]->live->signals, &i->in,
-                                           hr_clamp_time(i->now.steady - i->elapsed_ns), &version);
+                                           hr_clamp_time(i->now.steady - hr_age_ns(i->age)), &version);
         } while (++worker < i->first->slice.count);
         if (signal == HR_SIGNAL_NONE && !i->in.failed) {
             hr_backup_note(i->notes, HR_BACKUP_NO_SIGNAL, 0);
@@ -87,7 +87,8 @@ static bool import_counters(struct importing *i)
         if (is_forgotten || hr_partition_of(counter.id) != i->record->part) {
             return false;
         }
-        note(i, hr_limiter_merge_backup(i->core->limiter, &counter, i->elapsed_ns, i->now), counter.limit.lo);
+        const struct hr_arrival arrival = {HR_FROM_BACKUP, i->age, .counter = &counter};
+        note(i, hr_limiter_receive(i->core->limiter, &arrival, i->now), counter.limit.lo);
     }
     return err == HR_E_NOT_FOUND;
 }
@@ -103,7 +104,8 @@ static bool import_leases(struct importing *i)
             hr_partition_of(lease.counter) != i->record->part) {
             return false;
         }
-        enum hr_err err = hr_limiter_restore_lease(i->core->limiter, &lease, i->elapsed_ns, i->now);
+        const struct hr_arrival arrival = {HR_FROM_BACKUP, i->age, .lease = &lease};
+        enum hr_err err = hr_limiter_receive(i->core->limiter, &arrival, i->now);
         note(i, err == HR_E_NOT_FOUND ? HR_OK : err, lease.limit.lo); /* it has ended, or is here already */
     }
     return true;
@@ -118,7 +120,7 @@ static bool import_strict(struct importing *i)
         if (hr_partition_of(saved.id) != i->record->part) {
             return false;
         }
-        note(i, caps == NULL ? HR_E_INVALID : hr_cap_backup_restore(caps, log, &saved, i->elapsed_ns, i->now),
+        note(i, caps == NULL ? HR_E_INVALID : hr_cap_backup_restore(caps, log, &saved, hr_age_ns(i->age), i->now),
              saved.limit);
     }
     return !i->in.failed;
@@ -159,7 +161,7 @@ void hr_backup_import(struct hr_core *first, const struct hr_backup_record *reco
         .in = hr_le_reader_of(record->payload),
         .notes = notes,
         .now = now,
-        .elapsed_ns = hr_clamp_time(hr_clamp_time(now.wall.ns) - record->saved_at.ns),
+        .age = hr_age_measured(hr_clamp_time(now.wall.ns) - record->saved_at.ns),
     };
     if (!import_payload(&importing)) {
         hr_backup_note(notes, HR_BACKUP_INVALID, 0);

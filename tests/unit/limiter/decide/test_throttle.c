@@ -10,6 +10,7 @@
 #include "limiter/decide/throttle_key.h"
 #include "limiter/persist/range.h"
 #include "limiter/persist/save.h"
+#include "tests/lib/arrivals.h"
 #include "tests/lib/limiter_fixture.h"
 
 static const struct hr_limiter_sizes node_sizes = {
@@ -100,7 +101,7 @@ static void a_counter_survives_a_restart(void **state)
         fixture_open(&after, node_sizes);
         assert_true(throttle(&before, "k", any_rule(algorithm, 1)));
         assert_true(hr_limiter_next_changed(before.limiter, before.now, &snapshot));
-        assert_int_equal(hr_limiter_restore(after.limiter, &snapshot, 0, after.now), HR_OK);
+        assert_int_equal(receive_counter(after.limiter, HR_FROM_STORE, &snapshot, 0, after.now), HR_OK);
         assert_false(throttle(&after, "k", any_rule(algorithm, 1)));
         fixture_close(&before);
         fixture_close(&after);
@@ -116,7 +117,7 @@ static void a_counter_from_an_older_node_still_counts(void **state)
     assert_true(throttle(&fixture, "other", daily(1)));
     assert_true(hr_limiter_next_changed(fixture.limiter, fixture.now, &snapshot));
     snapshot.id = hr_limiter_inline_counter(fixture.limiter, HR_SPAN("k"));
-    assert_int_equal(hr_limiter_apply(fixture.limiter, &snapshot, 0, fixture.now), HR_OK);
+    assert_int_equal(receive_counter(fixture.limiter, HR_FROM_HANDOVER, &snapshot, 0, fixture.now), HR_OK);
     assert_true(throttle(&fixture, "k", any_rule(HR_TOKEN_BUCKET, 1)));
     assert_false(throttle(&fixture, "k", daily(1)));
     fixture_close(&fixture);

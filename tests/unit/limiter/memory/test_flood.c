@@ -11,6 +11,7 @@
 #include "limiter/memory/accounts.h"
 #include "limiter/persist/range.h"
 #include "limiter/persist/save.h"
+#include "tests/lib/arrivals.h"
 #include "tests/lib/limiter_fixture.h"
 
 #define ROOM 1000U
@@ -226,7 +227,8 @@ static uint32_t copy_changes(struct fixture *from, struct fixture *to, bool is_r
     struct hr_counter_snapshot snapshot;
     uint32_t left_out = 0;
     while (hr_limiter_next_changed(from->limiter, from->now, &snapshot)) {
-        left_out += (is_restart ? hr_limiter_restore : hr_limiter_apply)(to->limiter, &snapshot, 0, to->now) != HR_OK;
+        left_out +=
+            receive_counter(to->limiter, is_restart ? HR_FROM_STORE : HR_FROM_HANDOVER, &snapshot, 0, to->now) != HR_OK;
     }
     return left_out;
 }

@@ -13,6 +13,7 @@
 #include "limiter/persist/merge.h"
 #include "limiter/persist/range.h"
 #include "limiter/persist/save.h"
+#include "tests/lib/arrivals.h"
 #include "tests/lib/chosen_defect.h"
 #include "tests/lib/reading.h"
 
@@ -117,7 +118,8 @@ static void replay(uint32_t count, bool is_standby)
                                                                                      other.now);
         } else {
             assert_int_equal(
-                (is_standby ? hr_limiter_apply : hr_limiter_restore)(other.limiter, snapshot, 0, other.now), HR_OK);
+                receive_counter(other.limiter, is_standby ? HR_FROM_FULL_COPY : HR_FROM_STORE, snapshot, 0, other.now),
+                HR_OK);
         }
     }
     if (is_standby) {
@@ -228,18 +230,19 @@ static void an_unclosed_period_is_handed_over_merged_and_restored(void **state)
     for (int way = 0; way < 3; way++) {
         replay(0, false);
         const struct hr_counter_snapshot snapshot = export_first(way == 0 ? HR_RANGE_EXACT : HR_RANGE_MERGE);
-        assert_int_equal(way == 0 ? hr_limiter_apply(other.limiter, &snapshot, 0, other.now) : HR_OK, HR_OK);
+        assert_int_equal(way == 0 ? receive_counter(other.limiter, HR_FROM_HANDOVER, &snapshot, 0, other.now) : HR_OK,
+                         HR_OK);
         assert_true(fixture_take(&other, ANN, 5));
         for (int again = 0; way > 0 && again < 2; again++) {
-            assert_int_equal(way == 1 ? hr_limiter_merge(other.limiter, &snapshot, 0, true, other.now)
-                                      : hr_limiter_merge_backup(other.limiter, &backup, TO_MIDNIGHT, other.now),
+            assert_int_equal(way == 1 ? receive_returned(other.limiter, &snapshot, 0, true, other.now)
+                                      : receive_counter(other.limiter, HR_FROM_BACKUP, &backup, TO_MIDNIGHT, other.now),
                              HR_OK);
         }
         assert_usage(&other, ANN, 5, 700);
     }
     pass(DAYS(1));
     replay(0, false);
-    assert_int_equal(hr_limiter_merge_backup(other.limiter, &backup, DAYS(1), other.now), HR_OK);
+    assert_int_equal(receive_counter(other.limiter, HR_FROM_BACKUP, &backup, DAYS(1), other.now), HR_OK);
     assert_usage(&other, ANN, 0, 0);
 }
 
@@ -339,7 +342,7 @@ static void the_mark_of_an_estimate_is_stored_and_ends_with_its_period(void **st
     assert_true(fixture_take(&node, ANN, 700));
     flush();
     records.at[0].snapshot.reserved_units = 10;
-    assert_int_equal(hr_limiter_restore(node.limiter, &records.at[0].snapshot, 0, node.now), HR_OK);
+    assert_int_equal(receive_counter(node.limiter, HR_FROM_STORE, &records.at[0].snapshot, 0, node.now), HR_OK);
     records.at[0].snapshot = export_first(HR_RANGE_EXACT);
     replay(1, false);
     for (uint64_t day = 0; day < 3; day++, pass(DAYS(1))) {

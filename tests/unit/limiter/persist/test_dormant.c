@@ -13,6 +13,7 @@
 #include "limiter/persist/dormant.h"
 #include "limiter/persist/range.h"
 #include "limiter/persist/save.h"
+#include "tests/lib/arrivals.h"
 #include "tests/lib/limiter_fixture.h"
 #include "tests/lib/zoneinfo.h"
 
@@ -57,7 +58,7 @@ static void hand_over(struct fixture *from, struct fixture *to)
     hr_limiter_range_begin(to->limiter, everything);
     while (hr_limiter_range_next(from->limiter, &cursor, HR_RANGE_EXACT, from->now, &snapshot, &lease) !=
            HR_RANGE_END) {
-        enum hr_err err = hr_limiter_apply(to->limiter, &snapshot, 0, to->now);
+        enum hr_err err = receive_counter(to->limiter, HR_FROM_HANDOVER, &snapshot, 0, to->now);
         assert_true(err == HR_OK || err == HR_E_NOT_FOUND);
     }
     assert_true(hr_limiter_range_end(to->limiter, everything, to->now));
@@ -107,7 +108,8 @@ static void restart(struct fixture *node, struct log *log, const struct fixture_
         if (log->at[i].is_forgotten) {
             hr_limiter_restore_forgotten(node->limiter, snapshot->id, now);
         } else {
-            enum hr_err err = hr_limiter_restore(node->limiter, snapshot, now.steady - snapshot->saved_at, now);
+            enum hr_err err =
+                receive_counter(node->limiter, HR_FROM_STORE, snapshot, now.steady - snapshot->saved_at, now);
             assert_true(err == HR_OK || err == HR_E_NOT_FOUND);
         }
     }
@@ -341,13 +343,13 @@ static void a_dormant_counter_with_an_impossible_period_is_refused(void **state)
     open_node(&node, NULL);
     struct hr_counter_snapshot snapshot = {
         .limit = {1, 2}, .algorithm = HR_SLIDING_LOG, .period_ns = INT64_MAX, .entry_count = 1, .entries = {{0, 1}}};
-    assert_int_equal(hr_limiter_apply(node.limiter, &snapshot, 0, node.now), HR_E_CORRUPT);
+    assert_int_equal(receive_counter(node.limiter, HR_FROM_HANDOVER, &snapshot, 0, node.now), HR_E_CORRUPT);
     snapshot.algorithm = HR_STRIKES;
-    assert_int_equal(hr_limiter_apply(node.limiter, &snapshot, 0, node.now), HR_E_CORRUPT);
+    assert_int_equal(receive_counter(node.limiter, HR_FROM_HANDOVER, &snapshot, 0, node.now), HR_E_CORRUPT);
     snapshot.period_ns = DAYS(1);
-    assert_int_equal(hr_limiter_apply(node.limiter, &snapshot, 0, node.now), HR_OK);
+    assert_int_equal(receive_counter(node.limiter, HR_FROM_HANDOVER, &snapshot, 0, node.now), HR_OK);
     snapshot = (struct hr_counter_snapshot){.algorithm = HR_QUOTA, .rate = HR_MONTH, .words = {(uint64_t)-5, 1}};
-    assert_int_equal(hr_limiter_apply(node.limiter, &snapshot, 0, node.now), HR_E_CORRUPT);
+    assert_int_equal(receive_counter(node.limiter, HR_FROM_HANDOVER, &snapshot, 0, node.now), HR_E_CORRUPT);
     fixture_close(&node);
 }
 
@@ -384,7 +386,7 @@ static void the_rules_of_dormant_counters_are_bounded(void **state)
     struct hr_counter_snapshot *snapshot = &log->at[0].snapshot;
     for (uint32_t i = 0; i < 2 * HR_DORMANT_RULES_MAX; i++) {
         snapshot->limit.lo++;
-        enum hr_err err = hr_limiter_restore(node.limiter, snapshot, 0, node.now);
+        enum hr_err err = receive_counter(node.limiter, HR_FROM_STORE, snapshot, 0, node.now);
         assert_true(err == HR_OK || err == HR_E_NOT_FOUND);
     }
     const struct hr_pool_use rules = hr_limiter_throttle_rates(node.limiter);

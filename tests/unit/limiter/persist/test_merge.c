@@ -9,6 +9,7 @@
 #include "limiter/persist/merge.h"
 #include "limiter/persist/range.h"
 #include "limiter/persist/save.h"
+#include "tests/lib/arrivals.h"
 #include "tests/lib/limiter_fixture.h"
 #include "tests/lib/zoneinfo.h"
 
@@ -40,7 +41,7 @@ static void transfer(struct fixture *from, struct fixture *to, enum hr_range_pur
 {
     struct hr_counter_snapshot snapshot;
     assert_true(take_out(from, purpose, &snapshot));
-    assert_int_equal(hr_limiter_apply(to->limiter, &snapshot, 0, to->now), HR_OK);
+    assert_int_equal(receive_counter(to->limiter, HR_FROM_HANDOVER, &snapshot, 0, to->now), HR_OK);
 }
 
 /* Returns what remains afterwards. */
@@ -48,7 +49,7 @@ static uint64_t merge(struct fixture *from, struct fixture *to, bool predates_fa
 {
     struct hr_counter_snapshot snapshot;
     assert_true(take_out(from, HR_RANGE_MERGE, &snapshot));
-    assert_int_equal(hr_limiter_merge(to->limiter, &snapshot, 0, predates_failover, to->now), HR_OK);
+    assert_int_equal(receive_returned(to->limiter, &snapshot, 0, predates_failover, to->now), HR_OK);
     return fixture_remaining(to, ANN, "l");
 }
 
@@ -64,7 +65,7 @@ static void a_snapshot_that_was_held_up_has_drained(void **state)
         assert_true(fixture_take(&former, ANN, 60) && take_out(&former, HR_RANGE_MERGE, &snapshot));
         fixture_pass(&heir, 2 * (hr_ns)rule.period_ns);
         hr_ns elapsed_ns = heir.now.steady - former.now.steady;
-        assert_int_equal(hr_limiter_merge(heir.limiter, &snapshot, elapsed_ns, true, heir.now), HR_OK);
+        assert_int_equal(receive_returned(heir.limiter, &snapshot, elapsed_ns, true, heir.now), HR_OK);
         assert_int_equal(fixture_remaining(&heir, ANN, "l"), 100);
         fixture_close(&former);
         fixture_close(&heir);
@@ -160,7 +161,7 @@ static void an_invalid_snapshot_changes_nothing(void **state)
     open_node(&node, quota(100, HR_DAY, NULL));
     assert_true(fixture_take(&node, ANN, 60) && take_out(&node, HR_RANGE_MERGE, &snapshot));
     snapshot.words[1] = UINT64_MAX;
-    assert_int_equal(hr_limiter_merge(node.limiter, &snapshot, 0, true, node.now), HR_E_CORRUPT);
+    assert_int_equal(receive_returned(node.limiter, &snapshot, 0, true, node.now), HR_E_CORRUPT);
     assert_int_equal(fixture_remaining(&node, ANN, "l"), 40);
     fixture_close(&node);
 }
@@ -185,7 +186,7 @@ static void a_hand_over_across_midnight_leaves_yesterday_behind(void **state)
             snapshot.period_ns++; /* the sender has other tzdata */
         }
         fixture_pass(&to, SECONDS(3600));
-        assert_int_equal(hr_limiter_apply(to.limiter, &snapshot, 0, to.now), HR_OK);
+        assert_int_equal(receive_counter(to.limiter, HR_FROM_HANDOVER, &snapshot, 0, to.now), HR_OK);
         assert_int_equal(fixture_remaining(&to, ANN, "l"), 100);
         fixture_close(&from);
         fixture_close(&to);
@@ -221,11 +222,11 @@ static void ending_the_reserves_leaves_those_of_copies(void **state)
     open_node(&standby, quota(100, HR_DAY, NULL));
     assert_true(fixture_take(&owner, ANN, 60) && take_out(&owner, HR_RANGE_UPPER_BOUND, &snapshot));
     snapshot.reserved_units = 10;
-    assert_int_equal(hr_limiter_apply(standby.limiter, &snapshot, 0, standby.now), HR_OK);
+    assert_int_equal(receive_counter(standby.limiter, HR_FROM_HANDOVER, &snapshot, 0, standby.now), HR_OK);
     hr_limiter_end_reserves(standby.limiter);
     snapshot.id.hi++;
     snapshot.reserved_units = 1;
-    assert_int_equal(hr_limiter_apply(standby.limiter, &snapshot, 0, standby.now), HR_OK);
+    assert_int_equal(receive_counter(standby.limiter, HR_FROM_HANDOVER, &snapshot, 0, standby.now), HR_OK);
     hr_limiter_range_take_over(standby.limiter, everything, standby.now.steady);
     assert_int_equal(fixture_remaining(&standby, ANN, "l"), 30);
     fixture_close(&owner);

@@ -14,6 +14,7 @@
 #include "limiter/limiter_state.h"
 #include "limiter/persist/range.h"
 #include "limiter/persist/save.h"
+#include "tests/lib/arrivals.h"
 #include "tests/lib/limiter_fixture.h"
 
 #define USERS 60
@@ -71,8 +72,8 @@ static uint32_t move(struct fixture *from, struct fixture *to, struct hr_range r
             lease_counter = lease.counter;
             hr_limiter_apply_forgotten(to->limiter, lease_counter, to->now);
         }
-        assert_int_equal(kind == HR_RANGE_COUNTER ? hr_limiter_apply(to->limiter, &counter, 0, to->now)
-                                                  : hr_limiter_apply_lease(to->limiter, &lease, 0, to->now),
+        assert_int_equal(kind == HR_RANGE_COUNTER ? receive_counter(to->limiter, HR_FROM_HANDOVER, &counter, 0, to->now)
+                                                  : receive_lease(to->limiter, HR_FROM_HANDOVER, &lease, 0, to->now),
                          HR_OK);
         assert_true(++count < 5000);
     }
@@ -174,7 +175,7 @@ static void ids_that_share_their_first_word_all_come_once(void **state)
                      HR_RANGE_COUNTER);
     for (uint64_t lo = 9; lo > 0; lo--) {
         counter.id = (struct hr_id128){id.hi, lo};
-        assert_int_equal(hr_limiter_apply(fixture.limiter, &counter, 0, fixture.now), HR_OK);
+        assert_int_equal(receive_counter(fixture.limiter, HR_FROM_HANDOVER, &counter, 0, fixture.now), HR_OK);
     }
     hr_range_cursor_init(&cursor, (struct hr_range){id.hi, id.hi});
     for (uint64_t lo = 1; lo < 10; lo++) {
@@ -249,7 +250,7 @@ static void store_raises(struct fixture *from, struct fixture *to)
 {
     struct hr_counter_snapshot snapshot;
     while (hr_limiter_next_raise(from->limiter, from->now, &snapshot)) {
-        assert_int_equal(hr_limiter_apply(to->limiter, &snapshot, 0, to->now), HR_OK);
+        assert_int_equal(receive_counter(to->limiter, HR_FROM_HANDOVER, &snapshot, 0, to->now), HR_OK);
     }
     hr_limiter_finish_raises(from->limiter, true, from->now.steady);
 }
@@ -367,7 +368,7 @@ static void leases_move_with_their_ids_and_what_is_left_of_their_time(void **sta
     fixture_pass(&to, SECONDS(25)); /* the first ran out at 100 s, 80 have passed */
     assert_int_equal(fixture_remaining(&to, "user=a", "l"), CAPACITY - 70 + 10);
     (void)hr_limiter_release(from.limiter, leases[5], from.now);
-    hr_limiter_apply_lease_end(to.limiter, leases[5], to.now);
+    (void)hr_limiter_release(to.limiter, leases[5], to.now);
     assert_int_equal(fixture_remaining(&to, "user=a", "l"), CAPACITY - 70 + 20);
     fixture_close(&from);
     fixture_close(&to);
@@ -451,7 +452,7 @@ static void a_lease_comes_to_a_counter_that_was_of_another_algorithm(void **stat
         hr_range_cursor_init(&cursor, all);
         assert_int_equal(hr_limiter_range_next(from.limiter, &cursor, HR_RANGE_EXACT, from.now, &counter, &lease),
                          HR_RANGE_LEASE);
-        assert_int_equal(hr_limiter_apply_lease(to.limiter, &lease, 0, to.now), HR_OK);
+        assert_int_equal(receive_lease(to.limiter, HR_FROM_HANDOVER, &lease, 0, to.now), HR_OK);
         assert_int_equal(fixture_remaining(&to, "user=a", "l"), CAPACITY - 10);
         assert_true(hr_limiter_release(to.limiter, lease.id, to.now));
         assert_int_equal(fixture_remaining(&to, "user=a", "l"), CAPACITY);
@@ -608,7 +609,7 @@ static uint32_t copy_changes(struct fixture *from, struct fixture *standby)
     struct hr_counter_snapshot snapshot;
     uint32_t count = 0;
     for (; hr_limiter_next_changed(from->limiter, from->now, &snapshot); count++) {
-        assert_int_equal(hr_limiter_apply_and_save(standby->limiter, &snapshot, 0, standby->now), HR_OK);
+        assert_int_equal(receive_counter(standby->limiter, HR_FROM_COPY, &snapshot, 0, standby->now), HR_OK);
     }
     return count;
 }

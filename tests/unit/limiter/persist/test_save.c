@@ -10,6 +10,7 @@
 #include "base/rng.h"
 #include "limiter/limiter_state.h"
 #include "limiter/persist/save.h"
+#include "tests/lib/arrivals.h"
 #include "tests/lib/limiter_fixture.h"
 
 #define SNAPSHOTS_MAX 64
@@ -105,7 +106,7 @@ static void put_back_it_is_never_fuller(void **state)
             }
             fixture_pass(&whole, down_ns);
             back.now = whole.now;
-            assert_int_equal(hr_limiter_restore(back.limiter, &snapshots[0], down_ns, back.now), HR_OK);
+            assert_int_equal(receive_counter(back.limiter, HR_FROM_STORE, &snapshots[0], down_ns, back.now), HR_OK);
             for (int i = 0; i < 20; i++) {
                 uint64_t left = fixture_remaining(&back, "user=a", "l"),
                          left_whole = fixture_remaining(&whole, "user=a", "l");
@@ -153,7 +154,7 @@ static void no_snapshot_breaks_a_limiter(void **state)
                 (struct hr_entry_snapshot){hr_rng_next(&rng) >> hr_rng_below(&rng, 64), (uint32_t)hr_rng_next(&rng)};
         }
         int64_t elapsed_ns = (int64_t)hr_rng_next(&rng) >> hr_rng_below(&rng, 64);
-        enum hr_err err = hr_limiter_restore(fixture.limiter, &snapshot, elapsed_ns, fixture.now);
+        enum hr_err err = receive_counter(fixture.limiter, HR_FROM_STORE, &snapshot, elapsed_ns, fixture.now);
         assert_true(err == HR_OK || err == HR_E_CORRUPT || err == HR_E_NOT_FOUND);
         restored += err == HR_OK;
         fixture_pass(&fixture, SECONDS(50));
@@ -181,12 +182,14 @@ static void what_has_no_limit_any_more_or_no_room_is_left_out(void **state)
     assert_int_equal(drain(&fixture, snapshots), 8);
     open_saving(&small, 4);
     fixture_load(&small, &other, 1);
-    assert_int_equal(hr_limiter_restore(small.limiter, &snapshots[0], 0, small.now), HR_E_NOT_FOUND);
+    assert_int_equal(receive_counter(small.limiter, HR_FROM_STORE, &snapshots[0], 0, small.now), HR_E_NOT_FOUND);
     fixture_load(&small, &same, 1);
     for (int i = 0; i < 8; i++) {
-        assert_int_equal(hr_limiter_restore(small.limiter, &snapshots[i], 0, small.now), i < 4 ? HR_OK : HR_E_FULL);
+        assert_int_equal(receive_counter(small.limiter, HR_FROM_STORE, &snapshots[i], 0, small.now),
+                         i < 4 ? HR_OK : HR_E_FULL);
     }
-    assert_int_equal(hr_limiter_restore(small.limiter, &snapshots[0], 0, small.now), HR_OK); /* it is there */
+    assert_int_equal(receive_counter(small.limiter, HR_FROM_STORE, &snapshots[0], 0, small.now),
+                     HR_OK); /* it is there */
     fixture_close(&fixture);
     fixture_close(&small);
 }
@@ -214,8 +217,9 @@ static void a_change_of_rate_before_a_crash_gives_nothing_back(void **state)
     open_saving(&back, 64);
     fixture_load(&back, &fast, 1);
     back.now = fixture.now;
-    assert_int_equal(hr_limiter_restore(back.limiter, &snapshots[0], back.now.steady - snapshots[0].saved_at, back.now),
-                     HR_OK);
+    assert_int_equal(
+        receive_counter(back.limiter, HR_FROM_STORE, &snapshots[0], back.now.steady - snapshots[0].saved_at, back.now),
+        HR_OK);
     assert_int_equal(fixture_remaining(&back, "user=a", "l"), 19);
     fixture_close(&fixture);
     fixture_close(&back);
@@ -265,8 +269,8 @@ static void the_last_record_of_a_counter_counts(void **state)
         assert_true(fixture_take(&fixture, "user=a", 20));
         assert_int_equal(drain(&fixture, late), 1);
         back.now = fixture.now;
-        assert_int_equal(hr_limiter_restore(back.limiter, &early[0], 0, back.now), HR_OK);
-        assert_int_equal(hr_limiter_restore(back.limiter, &late[0], 0, back.now), HR_OK);
+        assert_int_equal(receive_counter(back.limiter, HR_FROM_STORE, &early[0], 0, back.now), HR_OK);
+        assert_int_equal(receive_counter(back.limiter, HR_FROM_STORE, &late[0], 0, back.now), HR_OK);
         assert_int_equal(fixture_remaining(&back, "user=a", "l"), 50);
         hr_limiter_restore_forgotten(back.limiter, late[0].id, back.now);
         hr_limiter_restore_forgotten(back.limiter, late[0].id, back.now);
@@ -422,7 +426,7 @@ static void reserved_units_never_leave_a_counter_owing_more_than_it_holds(void *
         assert_int_equal(drain(&from, snapshots), 1);
         snapshots[0].reserved_units = 26;
         to.now = from.now;
-        assert_int_equal(hr_limiter_restore(to.limiter, &snapshots[0], 0, to.now), HR_OK);
+        assert_int_equal(receive_counter(to.limiter, HR_FROM_STORE, &snapshots[0], 0, to.now), HR_OK);
         if (fixture_remaining(&to, "user=a", "l") != 0) {
             fail_msg("algorithm %u", algorithm);
         }
@@ -446,7 +450,7 @@ static void what_is_put_back_by_a_clock_that_is_ahead_stays_in_its_period(void *
     assert_true(fixture_take(&from, "user=a", 90));
     assert_int_equal(drain(&from, snapshots), 1);
     to.now.wall.ns += DAYS(400);
-    assert_int_equal(hr_limiter_restore(to.limiter, &snapshots[0], 0, to.now), HR_OK);
+    assert_int_equal(receive_counter(to.limiter, HR_FROM_STORE, &snapshots[0], 0, to.now), HR_OK);
     hr_limiter_set_common_wall(to.limiter, (struct hr_common_wall){.is_awaited = true});
     fixture_sweep(&to);
     assert_int_equal(fixture_counters(&to), 1);

@@ -1,5 +1,6 @@
 /* max_hold of concurrency limits. */
 #include "storage/format/snapshots.h"
+#include "tests/lib/arrivals.h"
 #include "tests/lib/policy_fixture.h"
 
 #define SOCKETS(more) "limits:\n- {name: sockets, key: [user], slots: 1, ttl: 30s" more "}\n"
@@ -35,7 +36,7 @@ static size_t restart_with_lease(int64_t downtime_s)
         HR_RECORD_LEASE, hr_store_key_span(&key), {(const char *)payload, hr_lease_encode(&snapshot, payload)}};
     restart(&node, SECONDS(downtime_s));
     assert_int_equal(hr_lease_decode(&record, &snapshot), HR_OK);
-    assert_int_equal(hr_limiter_restore_lease(node.limiter, &snapshot, SECONDS(downtime_s), now), HR_OK);
+    assert_int_equal(receive_lease(node.limiter, HR_FROM_STORE, &snapshot, SECONDS(downtime_s), now), HR_OK);
     return record.payload.bytes;
 }
 

@@ -2,6 +2,7 @@
 #include "limiter/adjust/adjust.h"
 #include "limiter/fallback/fallback.h"
 #include "limiter/persist/merge.h"
+#include "tests/lib/arrivals.h"
 #include "tests/lib/chosen_defect.h"
 #include "tests/lib/policy_fixture.h"
 
@@ -203,10 +204,10 @@ static void a_former_owners_block_is_merged(void **state)
     report(&regions[0], "user=ann", 6);
     report(&regions[1], "user=ann", 1);
     assert_true(hr_limiter_next_changed(regions[0].limiter, now, &snapshot));
-    assert_int_equal(hr_limiter_merge(regions[1].limiter, &snapshot, 0, true, now), HR_OK);
+    assert_int_equal(receive_returned(regions[1].limiter, &snapshot, 0, true, now), HR_OK);
     assert_int_equal(reason(&regions[1]), HR_REASON_BLOCK);
     snapshot.words[1] = UINT64_MAX;
-    assert_int_equal(hr_limiter_merge(regions[1].limiter, &snapshot, 0, true, now), HR_E_CORRUPT);
+    assert_int_equal(receive_returned(regions[1].limiter, &snapshot, 0, true, now), HR_E_CORRUPT);
 }
 
 static void a_reset_clears_strikes_and_steps(void **state)

@@ -878,7 +878,7 @@ static void a_standby_keeps_its_copy_under_the_next_map(void **state)
 
 /* A message of member 2's stream that hands a partition over, by the partition map whose version is the epoch, as it
  * would stand in the next message. */
-static void one_hand(struct one *one, enum hr_hand_kind kind, uint64_t number, struct hr_arrival what)
+static void one_hand(struct one *one, enum hr_hand_kind kind, uint64_t number, struct hr_incoming what)
 {
     uint8_t bytes[HR_STREAM_HEAD_BYTES + 4 + HR_HAND_HEAD_BYTES];
     struct hr_le_writer writer = hr_le_writer_of(bytes, sizeof(bytes));
@@ -903,7 +903,7 @@ static void what_is_handed_over_late_or_early_is_not_taken(void **state)
 {
     (void)state;
     struct one one;
-    struct hr_arrival what = {.flags = HR_HAND_GIVES | HR_HAND_EMPTY, .partition = 1, .epoch = 2};
+    struct hr_incoming what = {.flags = HR_HAND_GIVES | HR_HAND_EMPTY, .partition = 1, .epoch = 2};
     one_open(&one);
     make_three(3);
     map.assignments[1] = (struct hr_assignment){.epoch = 3, .owner = SELF, .source = 2, .standby = 0};
@@ -932,7 +932,7 @@ static void what_does_not_come_with_a_partition_is_not_kept(void **state)
         fixture_load(&one.fixture, &limit, 1);
         assert_true(fixture_take(&one.fixture, "user=a", 7));
         uint32_t p = hr_partition_of(one.fixture.decision.rows[0].counter);
-        struct hr_arrival what = {.flags = HR_HAND_GIVES | (is_empty ? HR_HAND_EMPTY : 0), .partition = p, .epoch = 3};
+        struct hr_incoming what = {.flags = HR_HAND_GIVES | (is_empty ? HR_HAND_EMPTY : 0), .partition = p, .epoch = 3};
         make_three(3);
         map.assignments[p] = (struct hr_assignment){.epoch = 3, .owner = SELF, .source = 2, .standby = 0};
         one_hear(&one, 0, HR_VOTE_PARTITION_MAP, 0, &map);

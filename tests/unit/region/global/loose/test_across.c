@@ -1,4 +1,5 @@
 /* Loose caps forget nothing across regions: lost stores, second groups, removed regions, refunds and releases. */
+#include "tests/lib/arrivals.h"
 #include "tests/lib/chosen_defect.h"
 #include "tests/unit/region/global/loose/world.h"
 
@@ -132,7 +133,7 @@ static void the_usage_of_two_groups_in_a_region_adds_up_once(void **state)
         assert_int_equal(hr_limiter_range_next(stray.limiter, &cursor, HR_RANGE_MERGE, stray.now, &snapshot, &lease),
                          HR_RANGE_COUNTER);
         for (uint64_t round = 0; round < 2; round++) {
-            assert_int_equal(hr_limiter_merge(world.regions[A].limiter, &snapshot, 0, false, world.regions[A].now),
+            assert_int_equal(receive_returned(world.regions[A].limiter, &snapshot, 0, false, world.regions[A].now),
                              HR_OK);
             take(A, 10);
             run_ms(5000);

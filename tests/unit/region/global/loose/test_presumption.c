@@ -1,6 +1,7 @@
 /* Loose caps: what is presumed for silent regions, how it denies, and when it is given back. */
 #include "limiter/fallback/late_charge.h"
 #include "limiter/persist/merge.h"
+#include "tests/lib/arrivals.h"
 #include "tests/lib/chosen_defect.h"
 #include "tests/unit/region/global/loose/world.h"
 
@@ -245,7 +246,7 @@ static void a_returning_owner_brings_no_presumed_usage_back(void **state)
                          HR_RANGE_COUNTER);
         heal();
         for (int round = 0; round < 2; round++) {
-            assert_int_equal(hr_limiter_merge(a->limiter, &snapshot, 0, false, a->now), HR_OK);
+            assert_int_equal(receive_returned(a->limiter, &snapshot, 0, false, a->now), HR_OK);
             run_ms(5000);
             assert_int_equal(fixture_remaining(a, ANN, "l"), 290);
             assert_int_equal(fixture_remaining(&world.regions[B], ANN, "l"), 290);

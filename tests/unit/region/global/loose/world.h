@@ -16,6 +16,7 @@
 #include "limiter/persist/save.h"
 #include "region/global/loose/wire.h"
 #include "storage/format/segment.h"
+#include "tests/lib/arrivals.h"
 #include "tests/lib/limiter_fixture.h"
 
 enum { A, B, C, REGIONS };
@@ -224,7 +225,7 @@ static inline void copy_through_segment(struct fixture *from, struct fixture *to
     hr_range_cursor_init(&cursor, ALL_IDS);
     while ((kind = hr_limiter_range_next(from->limiter, &cursor, HR_RANGE_EXACT, from->now, &counter, &lease)) ==
            HR_RANGE_LEASE) {
-        assert_int_equal(hr_limiter_apply_lease(to->limiter, &lease, 0, from->now), HR_OK);
+        assert_int_equal(receive_lease(to->limiter, HR_FROM_HANDOVER, &lease, 0, from->now), HR_OK);
     }
     if (kind == HR_RANGE_COUNTER) {
         struct hr_segment_writer writer;
@@ -239,7 +240,7 @@ static inline void copy_through_segment(struct fixture *from, struct fixture *to
             HR_RECORD_COUNTER, hr_store_key_span(&key), {(const char *)bytes, writer.used}};
         assert_int_equal(hr_segment_open(&record, &reader), HR_OK);
         assert_int_equal(hr_segment_next(&reader, &read, &is_forgotten), HR_OK);
-        assert_int_equal(hr_limiter_apply(to->limiter, &read, 0, from->now), HR_OK);
+        assert_int_equal(receive_counter(to->limiter, HR_FROM_HANDOVER, &read, 0, from->now), HR_OK);
     }
 }
 

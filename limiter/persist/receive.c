@@ -1,0 +1,416 @@
+#include "limiter/persist/receive.h"
+
+#include "base/defect.h"
+#include "limiter/loose/codec.h"
+#include "limiter/memory/accounts.h"
+#include "limiter/memory/previous.h"
+#include "limiter/memory/room.h"
+#include "limiter/persist/merge.h"
+#include "limiter/persist/planted.h"
+#include "limiter/persist/restore.h"
+
+enum join {
+    REPLACE,
+    MERGE,
+    MERGE_OR_REPLACE, /* merges if the counter is here and can be merged */
+};
+
+struct source {
+    enum join join;
+    bool is_stored;   /* the store has it. Its reserved units were this node's, and are charged at once. */
+    bool is_streamed; /* the owner sends it. Its reserved units are charged on takeover. */
+    bool is_optional; /* a dormant counter is left out if the table is nearly full; its owner sends it when it wakes */
+    bool may_evict;   /* otherwise it takes only free room */
+    bool saves;       /* a replaced counter is marked for saving, as every merged one is; a range is saved at its end */
+};
+
+static const struct source sources[HR_SOURCE_COUNT] = {
+    [HR_FROM_STORE] = {REPLACE, .is_stored = true, .may_evict = true},
+    [HR_FROM_COPY] = {REPLACE, .is_streamed = true, .is_optional = true, .may_evict = true, .saves = true},
+    [HR_FROM_FULL_COPY] = {REPLACE, .is_streamed = true, .is_optional = true, .may_evict = true},
+    [HR_FROM_HANDOVER] = {REPLACE, .is_streamed = true, .may_evict = true},
+    [HR_FROM_HANDBACK] = {MERGE_OR_REPLACE, .is_streamed = true, .may_evict = true},
+    [HR_FROM_RETURNING_OWNER] = {MERGE, .may_evict = true, .saves = true},
+    [HR_FROM_BACKUP] = {MERGE, .saves = true},
+};
+
+/* One arrival on its way in. */
+struct intake {
+    struct hr_limiter *limiter;
+    const struct hr_arrival *arrival;
+    const struct source *source;
+    struct hr_context context;
+    hr_ns age_ns;
+    const struct hr_counter_snapshot *snapshot; /* under the id that the counter has here */
+    struct hr_version *version;                 /* in force, with the numbers that it was saved under */
+    bool has_totals;                            /* a merge must consider the regions' totals too */
+    bool merges;
+};
+
+static struct hr_cell *find(const struct intake *in)
+{
+    return hr_table_find(&in->limiter->table, in->snapshot->id);
+}
+
+/* --- a bucket's new debt --- */
+
+/* True if the snapshot only changes the debt of an existing, stored bucket with the same rule. */
+static bool is_new_debt(const struct hr_limiter *limiter, const struct hr_cell *cell,
+                        const struct hr_counter_snapshot *snapshot)
+{
+    const struct hr_version *version = hr_cell_version(limiter, cell);
+    const struct hr_rule *rule = &version->rule;
+    bool has_only_debt = snapshot->words[0] == 0 && snapshot->reserved_units == 0 && snapshot->usage_bytes == 0 &&
+                         cell->reserve == 0 && (cell->flags & (HR_CELL_USAGE | HR_CELL_FLIPPED)) == 0;
+    bool has_same_rule = !version->is_retired && version->base == 0 &&
+                         (snapshot->shape == 0 || snapshot->shape == version->shape) &&
+                         hr_id128_equal(snapshot->limit, version->limit_id) && snapshot->algorithm == rule->algorithm &&
+                         snapshot->rate == rule->rate && snapshot->period_ns == rule->period_ns;
+    return has_only_debt && has_same_rule && hr_algorithm_is_bucket(rule->algorithm) &&
+           hr_algorithm(rule->algorithm)->is_valid(snapshot) && hr_limiter_durability(limiter, version) != HR_MEMORY;
+}
+
+/* Most copies only change a debt. Those go through the journal like an owner's changes, which visits the cell once. */
+static bool take_new_debt(const struct intake *in)
+{
+    struct hr_cell *cell = find(in);
+    if (cell == NULL || !is_new_debt(in->limiter, cell, in->snapshot)) {
+        return false;
+    }
+    const struct hr_version *version = hr_cell_version(in->limiter, cell);
+    hr_ns saved_at = hr_clamp_time(in->context.now.steady - in->age_ns);
+    struct hr_u128 untouched = hr_u128_mul((uint64_t)saved_at, version->rule.rate);
+    if (!hr_defect(COPY_STALE)) {
+        cell->state.gcra.arrival = hr_u128_add(untouched, (struct hr_u128){0, in->snapshot->words[1]});
+    }
+    cell->flags |= HR_CELL_APPLIED;
+    hr_cell_note_change(in->limiter, cell, version);
+    return true;
+}
+
+/* --- identity --- */
+
+static bool is_unwanted(const struct intake *in)
+{
+    if (in->source->is_stored) {
+        return in->snapshot->usage_bytes > 0 && in->limiter->usage.regions.ignores_store;
+    }
+    return in->source->is_optional && in->snapshot->is_dormant &&
+           hr_pool_is_tight(hr_limiter_pool_use(in->limiter, HR_POOL_COUNTERS)) && find(in) == NULL;
+}
+
+/* The version of a cell that the snapshot can be merged into; else NULL. Strict caps reconcile through their own
+ * protocol. */
+static struct hr_version *merged_version(struct intake *in, struct hr_cell *cell)
+{
+    struct hr_version *version = hr_cell_update(in->limiter, cell, &in->context);
+    bool is_mergeable = hr_limiter_is_of_limit(in->limiter, version, in->version) &&
+                        (in->has_totals || !hr_merge_is_global(in->limiter, cell, version));
+    return is_mergeable ? version : NULL;
+}
+
+static bool should_merge(struct intake *in)
+{
+    if (in->source->join == REPLACE) {
+        return false;
+    }
+    struct hr_cell *cell = find(in);
+    if (in->source->join == MERGE_OR_REPLACE) {
+        return cell != NULL && merged_version(in, cell) != NULL;
+    }
+    return cell != NULL || !in->snapshot->is_dormant || !in->has_totals; /* a merge needs the limit's calendar */
+}
+
+/* A sliding log cannot be decoded without room for it, so it counts as unexpired. */
+static bool has_expired(struct intake *in)
+{
+    union hr_state state = {.quota = {0}};
+    if (in->snapshot->is_dormant || hr_algorithm_has_log(in->version->rule.algorithm)) {
+        return false;
+    }
+    hr_limiter_decode_snapshot(in->snapshot, in->version, in->age_ns, &in->context, &state);
+    return hr_state_is_untouched(&state, &in->version->rule, &in->context);
+}
+
+/* --- opening the cell --- */
+
+static uint32_t log_blocks_of(const struct intake *in)
+{
+    uint32_t entries = hr_algorithm_has_log(in->version->rule.algorithm) ? in->snapshot->entry_count : 0;
+    return (entries + HR_LOG_BLOCK_ENTRIES - 1) / HR_LOG_BLOCK_ENTRIES;
+}
+
+/* Counters that may be evicted leave a tenth for the others, and for the copies that other nodes send meanwhile. */
+static bool has_free_room(const struct intake *in)
+{
+    const struct hr_pool_use cells = hr_limiter_pool_use(in->limiter, HR_POOL_COUNTERS);
+    const struct hr_pool_use blocks = hr_limiter_pool_use(in->limiter, HR_POOL_LOG_BLOCKS);
+    bool is_evictable = in->limiter->budget.accounts[in->version->account].retention != HR_RETAIN_ALWAYS;
+    return (cells.used + (is_evictable ? cells.max / 10 : 0) < cells.max || find(in) != NULL) &&
+           blocks.used + log_blocks_of(in) <= blocks.max;
+}
+
+/* A log that is replaced frees its blocks first; one that is merged keeps them. */
+static bool claim_log_blocks(const struct intake *in)
+{
+    uint32_t needed = log_blocks_of(in), freed = 0;
+    const struct hr_cell *cell = needed == 0 || in->merges ? NULL : find(in);
+    if (cell != NULL && hr_algorithm_has_log(hr_cell_version(in->limiter, cell)->rule.algorithm)) {
+        const struct hr_sliding_log *log = &cell->state.sliding_log;
+        freed = log->head == 0 ? 0 : log->head == log->tail ? 1 : 2; /* 2 stands for two or more */
+    }
+    return needed <= freed ||
+           hr_room_claim(in->limiter, in->snapshot->id, in->version, HR_POOL_LOG_BLOCKS, needed - freed);
+}
+static_assert(HR_SNAPSHOT_ENTRIES_MAX <= 2 * HR_LOG_BLOCK_ENTRIES, "a received log needs at most two blocks");
+
+/* A cell that is replaced by a snapshot of its own period stays open, because the snapshot is the later of the two. */
+static void close_period(const struct intake *in)
+{
+    struct hr_cell *cell = in->merges ? NULL : find(in);
+    if (in->merges) {
+        hr_previous_close(in->limiter, in->snapshot->id);
+    } else if (cell != NULL && cell->state.quota.period != (int64_t)in->snapshot->words[0]) {
+        (void)hr_previous_rescue(in->limiter, cell);
+    }
+}
+
+/* Removes a cell that the arrival makes obsolete. Before protocol level 3 snapshots have no shape, so a counter that
+ * has records of both kinds has two dormant ids. And a deleted limit may have left a cell under the same id. */
+static void remove_obsolete(struct intake *in)
+{
+    const enum hr_algorithm algorithm = (enum hr_algorithm)in->snapshot->algorithm;
+    if (!in->merges && in->snapshot->is_dormant && in->snapshot->shape != 0) {
+        struct hr_id128 id = in->snapshot->id;
+        id.lo ^= hr_dormant_id_mask(algorithm, in->snapshot->shape) ^ hr_dormant_id_mask(algorithm, 0);
+        struct hr_cell *cell = hr_table_find(&in->limiter->table, id);
+        if (cell != NULL && cell->reserve == 0) {
+            hr_cell_erase(in->limiter, cell, &in->context);
+        }
+    } else if (in->merges && in->has_totals) {
+        struct hr_cell *cell = find(in);
+        if (cell != NULL && hr_cell_update(in->limiter, cell, &in->context) == NULL &&
+            hr_cell_can_drop(in->limiter, cell)) {
+            hr_cell_drop(in->limiter, cell, &in->context);
+        }
+    }
+}
+
+/* Closes the counter's last period, makes room, and finds or inserts its cell. */
+static enum hr_err open_cell(struct intake *in, struct hr_cell **ret_cell)
+{
+    if (in->version->keeps_previous) {
+        close_period(in);
+    }
+    if (!in->source->may_evict && !has_free_room(in)) {
+        return HR_E_FULL;
+    }
+    if (in->merges && in->has_totals && !hr_version_has_cell(in->version) && in->snapshot->algorithm != HR_STRIKES &&
+        in->snapshot->usage_bytes == 0) {
+        return HR_E_INVALID;
+    }
+    remove_obsolete(in);
+    struct hr_cell *cell = claim_log_blocks(in) ? hr_room_cell(in->limiter, in->snapshot->id, in->version) : NULL;
+    if (cell == NULL) {
+        return hr_room_error(in->limiter, in->version);
+    }
+    *ret_cell = cell;
+    return HR_OK;
+}
+
+/* --- replacing and merging --- */
+
+/* Keeps a copy's reserved units, to be charged on takeover. Charged now, they would drain long before the owner spends
+ * them, which it does without replicating. They are charged now only if the pool is short of room. Units that this node
+ * reserved as a former owner are discarded. */
+static void keep_reserved(struct intake *in, struct hr_cell *cell)
+{
+    const uint64_t units = in->snapshot->reserved_units;
+    if (cell->reserve == 0 && units > 0 && !in->version->is_dormant &&
+        hr_reserve_pool_has_room(&in->limiter->reserves)) {
+        hr_room_add_reserve(in->limiter, cell);
+    }
+    if (cell->reserve != 0) {
+        hr_reserve_copy(&in->limiter->reserves, cell->reserve, units);
+    } else {
+        hr_limiter_charge_reserved(cell, in->version, units, &in->context);
+    }
+}
+
+static void replace_state(struct intake *in, struct hr_cell *cell)
+{
+    struct hr_limiter *limiter = in->limiter;
+    const struct hr_counter_snapshot *snapshot = in->snapshot;
+    const hr_ns now = in->context.now.steady;
+    if (hr_cell_drop_note(limiter, cell)) {
+        hr_table_mark_dirty(&limiter->table, cell); /* so that the new state is saved instead of the journal's */
+    }
+    hr_state_clear(&cell->state, &hr_cell_version(limiter, cell)->rule, &in->context);
+    hr_cell_set_version(limiter, cell, in->version);
+    cell->flags =
+        (uint16_t)(in->source->is_stored ? HR_CELL_STORED | limiter->changes.refresh.mark
+                                         : (cell->flags & ~(HR_CELL_ASSUMED | HR_CELL_FLIPPED)) | HR_CELL_APPLIED);
+    cell->flags |= hr_quota_snapshot_has(snapshot, HR_QUOTA_SAVED_ASSUMED) ? HR_CELL_ASSUMED : 0;
+    hr_usage_restore(&limiter->usage, cell, snapshot, now);
+    hr_limiter_decode_snapshot(snapshot, in->version, in->age_ns, &in->context, &cell->state);
+    hr_usage_follow_clock(&limiter->usage, cell, snapshot, hr_clamp_time(now - in->age_ns));
+    if (in->source->is_stored) {
+        hr_limiter_charge_reserved(cell, in->version, snapshot->reserved_units, &in->context);
+    } else {
+        hr_merge_restore_recent(cell, in->version, snapshot);
+        keep_reserved(in, cell);
+    }
+}
+
+/* A record that has another id or scope than its counter has here is written again. HR_CELL_FLIPPED lets a later
+ * tombstone from the same source find the cell; a source that merges sends none. */
+static void save_replaced(const struct intake *in, struct hr_cell *cell)
+{
+    bool is_flipped = in->snapshot->is_dormant != in->arrival->counter->is_dormant && in->source->join != MERGE;
+    bool has_other_scope =
+        in->source->is_stored && in->snapshot->shape != 0 && in->snapshot->shape != in->version->shape;
+    cell->flags |= is_flipped ? HR_CELL_FLIPPED : 0;
+    in->limiter->changes.has_flipped |= is_flipped;
+    if (in->source->saves) {
+        hr_table_mark_dirty(&in->limiter->table, cell);
+    } else if (is_flipped || has_other_scope) {
+        hr_cell_note_imported(in->limiter, cell, in->version);
+    }
+}
+
+static enum hr_err merge_state(struct intake *in, struct hr_cell *cell)
+{
+    struct hr_version *version = merged_version(in, cell); /* the variant of the latest request */
+    if (version == NULL) {
+        return HR_E_NOT_FOUND;
+    }
+    union hr_state theirs = {.quota = {0}};
+    hr_limiter_decode_snapshot(in->snapshot, version, in->age_ns, &in->context, &theirs);
+    if (hr_state_is_untouched(&theirs, &version->rule, &in->context) ||
+        !hr_merge_usage(cell, version, &theirs, in->snapshot, &in->context)) {
+        hr_state_clear(&theirs, &version->rule, &in->context);
+        return HR_OK;
+    }
+    (void)hr_cell_drop_note(in->limiter, cell);
+    hr_merge_states(&cell->state, &theirs, in->arrival->predates_failover && !in->has_totals, version, &in->context);
+    hr_cell_note_imported(in->limiter, cell, version);
+    return HR_OK;
+}
+
+static enum hr_err receive_counter(struct intake *in)
+{
+    struct hr_limiter *limiter = in->limiter;
+    const bool is_backup = in->arrival->source == HR_FROM_BACKUP;
+    struct hr_counter_snapshot buffer;
+    struct hr_cell *cell = NULL;
+    if (in->arrival->source == HR_FROM_COPY && take_new_debt(in)) {
+        return HR_OK;
+    }
+    in->snapshot = hr_limiter_localize(limiter, in->snapshot, &buffer);
+    if (is_unwanted(in)) {
+        return HR_E_NOT_FOUND;
+    }
+    if (in->source->is_streamed) { /* a standby has no requests that would do the sweeping for its insertions */
+        hr_sweep_due(limiter, in->context.now);
+    }
+    enum hr_err err = hr_limiter_check_snapshot(limiter, in->snapshot, &in->version);
+    if (err != HR_OK) {
+        return err;
+    }
+    in->has_totals = is_backup || in->version->is_loose || in->snapshot->usage_bytes > 0;
+    in->merges = should_merge(in);
+    if (in->merges) {
+        in->snapshot = hr_previous_close_snapshot(limiter, in->version, in->snapshot, &buffer);
+    }
+    if (!in->source->may_evict && has_expired(in)) {
+        return HR_OK;
+    }
+    err = open_cell(in, &cell);
+    if (err == HR_OK && in->merges) {
+        err = merge_state(in, cell);
+    } else if (err == HR_OK) {
+        replace_state(in, cell);
+        save_replaced(in, cell);
+    }
+    return is_backup && in->snapshot->is_dormant && !in->arrival->counter->is_dormant ? HR_E_NOT_FOUND : err;
+}
+
+/* --- slot leases --- */
+
+/* Finds or inserts the cell of a concurrency counter, and keeps its leases. Clears a cell that another limit of the
+ * same name left behind, whose state is not a list of leases. NULL: no room. */
+static struct hr_cell *open_leases(struct intake *in, struct hr_id128 id)
+{
+    struct hr_limiter *limiter = in->limiter;
+    struct hr_cell *cell = hr_room_cell(limiter, id, in->version);
+    if (cell != NULL && !hr_limiter_is_of_limit(limiter, hr_cell_update(limiter, cell, &in->context), in->version)) {
+        hr_state_clear(&cell->state, &hr_cell_version(limiter, cell)->rule, &in->context);
+        hr_cell_set_version(limiter, cell, in->version);
+        hr_cell_note_converted(limiter, cell, in->version);
+    }
+    return cell;
+}
+
+/* A lease is saved whatever its source, so that its end is saved too. */
+static enum hr_err receive_lease(struct intake *in, const struct hr_lease_snapshot *snapshot)
+{
+    struct hr_limiter *limiter = in->limiter;
+    if (in->source->is_streamed) { /* the owner's lease replaces an earlier copy */
+        (void)hr_limiter_release(limiter, snapshot->id, in->context.now);
+    }
+    uint16_t number = hr_versions_in_force(&limiter->versions, snapshot->limit);
+    struct hr_version *version = in->version = &limiter->versions.versions[number];
+    if (number == 0 || !hr_algorithm_has_leases(version->rule.algorithm) || snapshot->remaining_ns <= in->age_ns ||
+        hr_lease_find(&limiter->leases, snapshot->id) != 0) {
+        return HR_E_NOT_FOUND;
+    }
+    struct hr_rule remaining_rule = version->rule;
+    remaining_rule.ttl_ns = (uint64_t)(snapshot->remaining_ns - in->age_ns);
+    if (snapshot->slots < 1 || snapshot->slots > HR_COST_MAX || !hr_period_is_valid(remaining_rule.ttl_ns)) {
+        return HR_E_CORRUPT;
+    }
+    /* An enforced limit may use even the last free lease, because the slots are already held. */
+    bool has_room = hr_room_claim(limiter, snapshot->counter, version, HR_POOL_LEASES, 1);
+    if (!has_room && hr_room_error(limiter, version) == HR_E_NOT_FOUND) {
+        return HR_E_NOT_FOUND;
+    }
+    struct hr_cell *cell = open_leases(in, snapshot->counter);
+    if (cell == NULL || !hr_lease_pool_has_room_for(&limiter->leases, snapshot->id)) {
+        return hr_room_error(limiter, version);
+    }
+    struct hr_grant grant = {
+        .lease = snapshot->id, .counter = snapshot->counter, .account = version->account, .is_saved = true};
+    uint32_t lease = hr_concurrency_take(&cell->state.concurrency, &remaining_rule, &limiter->leases, snapshot->slots,
+                                         grant, in->context.now.steady);
+    limiter->leases.leases[lease].granted_at -= snapshot->age_ns + in->age_ns;
+    cell->flags |= in->source->is_streamed ? HR_CELL_APPLIED : 0;
+    return HR_OK;
+}
+
+enum hr_err hr_limiter_receive(struct hr_limiter *limiter, const struct hr_arrival *arrival, struct hr_now now)
+{
+    hr_assert(arrival->source < HR_SOURCE_COUNT);
+    hr_assert((arrival->counter == NULL) != (arrival->lease == NULL));
+    hr_assert(!arrival->predates_failover || arrival->source == HR_FROM_RETURNING_OWNER);
+    arrival = hr_planted(arrival);
+    struct intake in = {
+        .limiter = limiter,
+        .arrival = arrival,
+        .source = &sources[arrival->source],
+        .context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now)),
+        .age_ns = hr_age_ns(arrival->age),
+        .snapshot = arrival->counter,
+    };
+    if (arrival->lease != NULL) {
+        return receive_lease(&in, arrival->lease);
+    }
+    limiter->changes.is_loading = in.source->is_stored;
+    enum hr_err err = receive_counter(&in);
+    limiter->changes.is_loading = false;
+    return err;
+}
+
+void hr_limiter_prepare_receive(const struct hr_limiter *limiter, struct hr_id128 counter)
+{
+    hr_table_prefetch(&limiter->table, counter);
+}
