@@ -9,6 +9,7 @@
 #include "limiter/loose/refunds.h"
 #include "limiter/loose/relearn.h"
 #include "limiter/loose/slots.h"
+#include "limiter/memory/cell_check.h"
 #include "limiter/memory/previous.h"
 #include "limiter/memory/room.h"
 
@@ -387,5 +388,6 @@ bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *r
     }
     import_totals(limiter, &counter, report, origin);
     note_overshoot(limiter, &counter, before);
+    hr_cell_check(limiter, cell);
     return true;
 }

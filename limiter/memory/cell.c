@@ -6,6 +6,7 @@
 #include "base/inline.h"
 #include "base/minmax.h"
 #include "limiter/loose/usage.h"
+#include "limiter/memory/cell_check.h"
 
 void hr_cell_note_converted(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_version *version)
 {
@@ -47,6 +48,7 @@ HR_APART struct hr_version *hr_cell_convert(struct hr_limiter *limiter, struct h
     cell->version = number;
     hr_cell_note_converted(limiter, cell, version);
     hr_cell_note_lowered(cell, old, version, *context);
+    hr_cell_check(limiter, cell);
     return version;
 }
 

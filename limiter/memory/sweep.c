@@ -3,7 +3,7 @@
 #include "base/inline.h"
 #include "base/minmax.h"
 #include "limiter/loose/usage.h"
-#include "limiter/memory/cell.h"
+#include "limiter/memory/cell_check.h"
 #include "limiter/memory/previous.h"
 #include "limiter/strict/allocations.h"
 
@@ -77,6 +77,7 @@ static bool sweep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct 
         return false;
     }
     struct hr_version *version = hr_cell_update(limiter, hr_table_settle(&limiter->table, cell), context);
+    hr_cell_check(limiter, cell);
     hr_versions_keep_inline(&limiter->versions, cell->version, limiter->sweep.pass);
     if (version == NULL) {
         return forget_retired(limiter, cell, context);
@@ -102,6 +103,7 @@ static bool sweep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct 
         hr_table_mark_dirty(&limiter->table, cell);
     }
     refresh_cell(limiter, cell);
+    hr_cell_check(limiter, cell);
     return false;
 }
 

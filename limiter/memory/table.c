@@ -292,6 +292,12 @@ void hr_table_mark_dirty(struct hr_table *table, struct hr_cell *cell)
     mark_block_of(table, cell);
 }
 
+bool hr_table_is_block_dirty(const struct hr_table *table, const struct hr_cell *cell)
+{
+    uint64_t block = (uint64_t)(cell - table->cells) / HR_TABLE_BLOCK_CELLS;
+    return (table->dirty[block / 64] >> (block % 64) & 1) != 0;
+}
+
 /* Cells [from, end) have moved, perhaps into another block. */
 static void mark_moved(struct hr_table *table, const struct hr_cell *from, const struct hr_cell *end)
 {

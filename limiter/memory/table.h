@@ -161,6 +161,9 @@ struct hr_table_erased hr_table_erase_where(struct hr_table *table, const struct
 /* Marks the cell as changed since its last save. */
 void hr_table_mark_dirty(struct hr_table *table, struct hr_cell *cell);
 
+/* True if hr_table_next_dirty will look at the cell. */
+bool hr_table_is_block_dirty(const struct hr_table *table, const struct hr_cell *cell);
+
 /* The next dirty cell, cyclically; NULL: there is none. The caller clears its HR_CELL_DIRTY. O(blocks / 64) if few are
  * dirty. */
 struct hr_cell *hr_table_next_dirty(struct hr_table *table);

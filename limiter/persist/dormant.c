@@ -5,6 +5,7 @@
 #include "limiter/loose/codec.h"
 #include "limiter/loose/usage.h"
 #include "limiter/memory/accounts.h"
+#include "limiter/memory/cell_check.h"
 #include "limiter/memory/previous.h"
 #include "limiter/persist/merge.h"
 #include "limiter/persist/restore.h"
@@ -189,6 +190,7 @@ static void settle(void *user, struct hr_cell *first)
         if (hr_cell_version(limiter, cell)->is_waking && !hr_defect(DORMANT_STAYS)) {
             wake_cell(limiter, cell, &context);
         }
+        hr_cell_check(limiter, cell);
     }
     limiter->table.settler = settle;
 }

@@ -3,6 +3,7 @@
 #include "base/defect.h"
 #include "limiter/loose/codec.h"
 #include "limiter/memory/accounts.h"
+#include "limiter/memory/cell_check.h"
 #include "limiter/memory/previous.h"
 #include "limiter/memory/room.h"
 #include "limiter/persist/merge.h"
@@ -85,6 +86,7 @@ static bool take_new_debt(const struct intake *in)
     }
     cell->flags |= HR_CELL_APPLIED;
     hr_cell_note_change(in->limiter, cell, version);
+    hr_cell_check(in->limiter, cell);
     return true;
 }
 
@@ -332,6 +334,9 @@ static enum hr_err receive_counter(struct intake *in)
         replace_state(in, cell);
         save_replaced(in, cell);
     }
+    if (cell != NULL) {
+        hr_cell_check(limiter, cell);
+    }
     return is_backup && in->snapshot->is_dormant && !in->arrival->counter->is_dormant ? HR_E_NOT_FOUND : err;
 }
 
@@ -384,6 +389,7 @@ static enum hr_err receive_lease(struct intake *in, const struct hr_lease_snapsh
                                          grant, in->context.now.steady);
     limiter->leases.leases[lease].granted_at -= snapshot->age_ns + in->age_ns;
     cell->flags |= in->source->is_streamed ? HR_CELL_APPLIED : 0;
+    hr_cell_check(limiter, cell);
     return HR_OK;
 }
 

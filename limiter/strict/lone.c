@@ -1,7 +1,7 @@
 #include "limiter/strict/lone.h"
 
 #include "base/minmax.h"
-#include "limiter/memory/cell.h"
+#include "limiter/memory/cell_check.h"
 #include "limiter/memory/room.h"
 
 static int64_t current_label(const struct hr_version *version, const struct hr_context *context)
@@ -99,5 +99,6 @@ bool hr_lone_set(struct hr_limiter *limiter, const struct hr_lone_usage *usage, 
     } else {
         hr_cell_note_imported(limiter, cell, version);
     }
+    hr_cell_check(limiter, cell);
     return true;
 }
