@@ -1,6 +1,5 @@
-/* Known faults: what rate limiters in use today got wrong in arithmetic, time, calendars and keys. Each test is named
- * for a kind of fault and holds for all algorithms that could have it. In brackets: the rows of the list of known
- * faults that it stands for. */
+/* Faults that are common in rate limiters, in arithmetic, time, calendars and keys. Each test shows that one of them
+ * is absent, in all algorithms that could have it. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -44,7 +43,7 @@ static const struct hr_row *row(const struct fixture *fixture)
 
 /* ---- Rates ---- */
 
-/* An operator's precedence made a month of 10^18 ms: the bucket never filled again. [B1] */
+/* A bucket refills in proportion to time for short and very long periods; no unit conversion overflows. */
 static void half_a_period_brings_half_the_tokens_back_for_any_period(void **state)
 {
     (void)state;
@@ -64,8 +63,7 @@ static void half_a_period_brings_half_the_tokens_back_for_any_period(void **stat
     }
 }
 
-/* Resets that came out as now, as 700 ms for a second's worth, as 27 s in the past, as 3 s for 2; that left out earlier
- * hits, or were not there before the limit was hit. [B3, B4, 1, 2, 26] */
+/* The reset time counts all earlier hits, is never in the past, and is given before the limit is reached. */
 static void reset_is_the_time_until_full_also_after_many_hits(void **state)
 {
     (void)state;
@@ -103,8 +101,7 @@ static void reset_is_the_time_until_full_also_after_many_hits(void **state)
     }
 }
 
-/* Rates above a thousand or a million a second were refused, divided by zero, or never limited; a limit of 6000 did not
- * limit, and one of 1000 showed 1000 of 1001 for ever. [B18, 20, 21] */
+/* Rates far above one token per millisecond or microsecond are accepted, and limit exactly. */
 static void any_rate_is_held_to_the_token(void **state)
 {
     (void)state;
@@ -133,7 +130,7 @@ static void any_rate_is_held_to_the_token(void **state)
     }
 }
 
-/* Whole-token refills lost the fraction at each hit: with a hit each second, 10 per 30 s gave back nothing. [3] */
+/* A hit does not discard the fraction of a token that has refilled, so frequent hits do not stop the refill. */
 static void tokens_come_back_while_hits_keep_arriving(void **state)
 {
     (void)state;
@@ -155,9 +152,8 @@ static void tokens_come_back_while_hits_keep_arriving(void **state)
     }
 }
 
-/* Limit 3 per second and a hit each 100 ms: twice as many came through, by jumping back to full each second. Others let
- * too many pass at a boundary, or on first use. Over no interval may a bucket admit more than burst + rate x time, or a
- * log more than N in one period. [4, 93] */
+/* In no interval does a bucket admit more than burst + rate x time, or a log more than N in one period, also on first
+ * use and across boundaries. */
 static void no_interval_admits_more_than_the_definition(void **state)
 {
     (void)state;
@@ -188,8 +184,7 @@ static void no_interval_admits_more_than_the_definition(void **state)
     }
 }
 
-/* 1000 per hour gave 2000 in the first hour: a burst and a refill, which is what a bucket promises. Who wants no more
- * than N in any hour has a sliding log. [84] */
+/* A bucket of N per period admits its burst and its refill in the first period. A sliding log admits N. */
 static void a_bucket_gives_burst_and_refill_and_a_sliding_log_never_more_than_n_a_period(void **state)
 {
     (void)state;
@@ -210,7 +205,7 @@ static void a_bucket_gives_burst_and_refill_and_a_sliding_log_never_more_than_n_
     }
 }
 
-/* Waits that ignored the burst were too long; others too short. [31] */
+/* The wait of a denial is neither too long nor too short. */
 static void a_wait_ends_at_the_earliest_millisecond_at_which_the_request_passes(void **state)
 {
     (void)state;
@@ -236,8 +231,7 @@ static void a_wait_ends_at_the_earliest_millisecond_at_which_the_request_passes(
     }
 }
 
-/* A quantity above the limit: limited, with no wait given and a remaining that was not so. One oversized call pinned a
- * user everywhere. [30, 72, 73] */
+/* A cost above the capacity is denied with a wait of "never", and takes nothing. */
 static void more_than_there_ever_is_is_answered_by_never_and_charged_nowhere(void **state)
 {
     (void)state;
@@ -254,7 +248,7 @@ static void more_than_there_ever_is_is_answered_by_never_and_charged_nowhere(voi
     }
 }
 
-/* Limit 10, used 8, a call of 5: it was denied and yet stored, so that the 2 that were left were gone. [B16, 68] */
+/* A request that is too large for what remains leaves that for smaller ones. */
 static void a_denied_request_takes_nothing_from_those_after_it(void **state)
 {
     (void)state;
@@ -273,8 +267,7 @@ static void a_denied_request_takes_nothing_from_those_after_it(void **state)
     }
 }
 
-/* Remaining always showed full, or a reset came only once the limit was hit. Each number of a run of hits, by hand. [1,
- * 26, 28] */
+/* The verdict, remaining units and times of a sequence of hits equal precomputed values. */
 static void every_field_of_every_answer_is_as_worked_out_by_hand(void **state)
 {
     (void)state;
@@ -305,7 +298,7 @@ static void every_field_of_every_answer_is_as_worked_out_by_hand(void **state)
     fixture_close(&fixture);
 }
 
-/* An amount of zero meant one. [37] */
+/* A cost of zero is not treated as one. */
 static void an_amount_of_zero_asks_and_takes_nothing(void **state)
 {
     (void)state;
@@ -321,8 +314,7 @@ static void an_amount_of_zero_asks_and_takes_nothing(void **state)
     }
 }
 
-/* A count of 0 crashed one server, meant "unlimited" in one back end and "deny all" in another, and came about by a
- * burst derived as a tenth of 5: here it is no rule at all. [22, 32, 63] */
+/* A rule with a number of 0 is refused; it means neither "unlimited" nor "deny all". */
 static void a_rule_of_nothing_is_an_error_and_has_no_second_meaning(void **state)
 {
     (void)state;
@@ -343,8 +335,7 @@ static void a_rule_of_nothing_is_an_error_and_has_no_second_meaning(void **state
 
 /* ---- Changes of a limit ---- */
 
-/* Limit 2, three hits, then 10: the token was taken and the answer still was "over". Denials that were counted kept a
- * raised limit shut. [B6, 7, 34] */
+/* Denied requests are not counted, so they do not use up a limit that is raised afterwards. */
 static void a_raised_limit_admits_at_once_however_many_were_denied_before(void **state)
 {
     (void)state;
@@ -361,8 +352,7 @@ static void a_raised_limit_admits_at_once_however_many_were_denied_before(void *
     }
 }
 
-/* Lowering 100 to 10 had no effect until the reset or the next period; lowering below what was left stopped the refill
- * for good. [6, 91, 92] */
+/* A lowered limit applies before the next period, and a counter that is above it still refills. */
 static void a_lowered_limit_holds_at_once_and_still_refills(void **state)
 {
     (void)state;
@@ -381,8 +371,7 @@ static void a_lowered_limit_holds_at_once_and_still_refills(void **state)
     }
 }
 
-/* A raise by reload, usage above the old value: an endpoint panicked for good. No number may wrap around, whatever
- * changes. [50] */
+/* No number in an answer wraps around or exceeds the limit, however the limit changes. */
 static void numbers_stay_within_the_limit_through_any_changes(void **state)
 {
     (void)state;
@@ -409,7 +398,7 @@ static void numbers_stay_within_the_limit_through_any_changes(void **state)
     }
 }
 
-/* A period cut so short that the counter had already run out recursed until the stack was full. [10] */
+/* A counter that is older than its shortened period simply expires. */
 static void a_period_that_is_cut_below_the_age_of_a_counter_is_one_plain_step(void **state)
 {
     (void)state;
@@ -428,7 +417,7 @@ static void a_period_that_is_cut_below_the_age_of_a_counter_is_one_plain_step(vo
     }
 }
 
-/* Modes of reconfiguration that never reached the new rate. [82] */
+/* After a reload, each algorithm admits at the new rate. */
 static void a_changed_rate_is_reached_by_every_algorithm(void **state)
 {
     (void)state;
@@ -452,8 +441,7 @@ static void a_changed_rate_is_reached_by_every_algorithm(void **state)
 
 /* ---- Windows and time ---- */
 
-/* Only some window lengths could be said. Any length has its own boundaries, multiples of itself in Unix time. [38, 83]
- */
+/* A window of any length begins at the multiples of that length in Unix time. */
 static void a_window_may_have_any_length_and_begins_at_its_multiples(void **state)
 {
     (void)state;
@@ -473,8 +461,7 @@ static void a_window_may_have_any_length_and_begins_at_its_multiples(void **stat
     }
 }
 
-/* Expiry in whole seconds let a minute's count leak into the next one, and a count of window 1 stood in window 2. [B12,
- * 89] */
+/* No count passes from one fixed window into the next. */
 static void a_window_starts_empty_to_the_nanosecond(void **state)
 {
     (void)state;
@@ -495,8 +482,7 @@ static void a_window_starts_empty_to_the_nanosecond(void **state)
     }
 }
 
-/* At 8000 a second counters vanished in the middle of a command; with seconds taken for milliseconds they stayed a
- * thousand times too long. A counter is there exactly while it differs from a new one. [23, 41, 58] */
+/* The sweep keeps a counter exactly as long as it differs from a new one. */
 static void a_counter_neither_vanishes_while_it_counts_nor_stays_when_it_does_not(void **state)
 {
     (void)state;
@@ -520,8 +506,7 @@ static void a_counter_neither_vanishes_while_it_counts_nor_stays_when_it_does_no
     }
 }
 
-/* A clock set back shut everything until the old time returned; one that stepped by 11 s made a caller wait 13 s or
- * refilled for free. [86, 87] */
+/* A step of the wall clock in either direction neither blocks nor refills a rate. */
 static void steps_of_the_wall_clock_change_no_rate(void **state)
 {
     (void)state;
@@ -548,7 +533,7 @@ static void steps_of_the_wall_clock_change_no_rate(void **state)
     }
 }
 
-/* A refill that hung on a background task ended with it. [91] */
+/* Refill is computed from the elapsed time, and needs no background work. */
 static void a_counter_that_nobody_looked_at_for_a_year_is_full(void **state)
 {
     (void)state;
@@ -565,7 +550,7 @@ static void a_counter_that_nobody_looked_at_for_a_year_is_full(void **state)
     }
 }
 
-/* Remaining jumped about: while nothing flows back it only falls, by what was taken. [60] */
+/* While nothing refills, the remaining units fall by exactly the cost of each request. */
 static void remaining_falls_by_what_is_taken_and_by_nothing_else(void **state)
 {
     (void)state;
@@ -585,8 +570,7 @@ static void remaining_falls_by_what_is_taken_and_by_nothing_else(void **state)
 
 /* ---- Calendars ---- */
 
-/* A calendar minute lasted milliseconds, for its code was taken for a length; months and years were not those of the
- * calendar. [B1, B10, 9, 39] */
+/* Quotas end with the calendar's periods, including leap years and months of every length. */
 static void a_calendar_quota_lasts_its_whole_calendar_period(void **state)
 {
     (void)state;
@@ -624,8 +608,7 @@ static void a_calendar_quota_lasts_its_whole_calendar_period(void **state)
     }
 }
 
-/* A day reset at 08:00 in China; a day of 25 hours gave a lock of 24.5; an hour that daylight saving skips was looked
- * for in vain. [59, 88] */
+/* Periods follow the limit's time zone, including days of 23 and 25 hours, and skipped and repeated hours. */
 static void days_and_hours_are_those_of_the_limits_own_zone(void **state)
 {
     (void)state;
@@ -661,8 +644,7 @@ static void days_and_hours_are_those_of_the_limits_own_zone(void **state)
 
 /* ---- Keys, and more than one limit ---- */
 
-/* Names and values that were joined by a character met where it stood elsewhere; two rules for one client shared a
- * counter. [B9, B14, 64] */
+/* Names and values that are equal when concatenated still have separate counters, as do two limits with one key. */
 static void no_two_limits_or_keys_share_a_counter_by_how_they_are_written(void **state)
 {
     (void)state;
@@ -689,8 +671,7 @@ static void no_two_limits_or_keys_share_a_counter_by_how_they_are_written(void *
     fixture_close(&fixture);
 }
 
-/* A call that the user's limit denied still used up the site's; an earlier shared limit was charged and never given
- * back when a later one denied. [33, 96] */
+/* A request that one limit denies is charged to no other, whatever their order. */
 static void limits_that_admit_are_not_charged_where_another_denies_in_any_order(void **state)
 {
     (void)state;
@@ -715,8 +696,7 @@ static void limits_that_admit_are_not_charged_where_another_denies_in_any_order(
     }
 }
 
-/* A denial carried the numbers of a limit that had passed (12 s) while the hourly one denied (50 min), and could not be
- * told by rule. [47, 49] */
+/* The name and the wait of a denial come from a limit that denied, not from one that admitted. */
 static void a_denial_names_the_limit_that_denied_and_waits_for_the_longest(void **state)
 {
     (void)state;
@@ -740,7 +720,7 @@ static void a_denial_names_the_limit_that_denied_and_waits_for_the_longest(void 
 
 /* ---- Leases ---- */
 
-/* Clients that crashed kept their slots for ever; refreshing under contention lost locks that were held. [94] */
+/* A lease that is not renewed expires, and one that is renewed survives any contention. */
 static void slots_of_a_dead_client_come_free_and_those_of_a_live_one_never_do(void **state)
 {
     (void)state;
