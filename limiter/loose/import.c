@@ -1,6 +1,7 @@
 /* Books the reports of other regions. */
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/defect.h"
 #include "base/minmax.h"
 #include "limiter/decide/penalty.h"
@@ -72,12 +73,13 @@ static struct hr_cell *cell_for(struct hr_limiter *limiter, const struct hr_usag
     return hr_room_for_booking(limiter, cell, context);
 }
 
-/* The report's period in this node's numbering: clocks that differ by whole windows still share the nearest one. */
+/* The report's period in this node's numbering: period + round(skew / length). Calendars are the same everywhere. */
 static int64_t local_period(const struct hr_usage_report *report, const struct hr_usage_origin *origin)
 {
     if (hr_algorithm_has_calendar(report->rule.algorithm)) {
         return report->period;
     }
+    hr_assert(hr_period_is_valid(report->rule.period)); /* it equals that of the local rule */
     hr_ns length = (hr_ns)report->rule.period, half = origin->skew_ns < 0 ? -length / 2 : length / 2;
     return (int64_t)((uint64_t)report->period + (uint64_t)((origin->skew_ns + half) / length));
 }
@@ -107,6 +109,7 @@ static uint64_t replace_presumed(const struct hr_usage_counter *counter, uint64_
                                  const struct hr_usage_origin *origin)
 {
     uint64_t replaced = is_same_side(counter, origin) ? 0 : hr_usage_replace_presumed(counter, origin->region, units);
+    hr_assert(replaced <= units);
     return hr_defect(USAGE_TWICE) ? 2 * units : units - replaced;
 }
 
@@ -144,7 +147,10 @@ static void import_periodic(struct hr_usage_counter *counter, const struct hr_us
 /* --- usage that decays --- */
 
 /* Offsets recent units against the refill that this bucket has lost since, while it was full. Without this, a steady
- * stream below the rate would arrive as bursts and empty a small bucket. */
+ * stream below the rate would arrive as bursts and empty a small bucket. In the unit of arrival times (gcra.h):
+ *
+ *     paid    = min(units x period, lost refill, age x rate)
+ *     arrival = arrival + units x period - paid */
 static void book_in_bucket(struct hr_usage_counter *counter, uint64_t units, hr_ns age_ns)
 {
     const struct hr_rule *rule = &counter->version->rule;
@@ -157,6 +163,7 @@ static void book_in_bucket(struct hr_usage_counter *counter, uint64_t units, hr_
 
 static void book_in_window(struct hr_usage_counter *counter, uint64_t units, int64_t period)
 {
+    hr_assert(hr_algorithm_weighs_previous(counter->version->rule.algorithm));
     struct hr_sliding_window *window = &counter->cell->state.sliding_window;
     if (period >= window->index) {
         (void)hr_usage_book(counter, units);
@@ -194,8 +201,31 @@ static bool is_new_generation(const struct hr_usage_counter *counter, const stru
     return hr_usage_totals(counter->record, origin->region).generation != report->totals.generation;
 }
 
-/* Growth beyond the report's fresh units belongs to reports that did not arrive. It counts as far as it has not
- * drained at the sender; after a partition it causes no debt. */
+/* How many of the units of reports that never arrived are booked now. They replace presumed units first.
+ *
+ *     undrained = the sender's own units - fresh; 0 for a log after a partition that outlasted its period
+ *     counted   = missed in a bucket, where even drained units have used up refill; else min(missed, undrained)
+ *     room      = capacity - level after a partition, which must cause no debt; unbounded otherwise, and for strikes
+ *     late      = min(counted - replaced presumed units, undrained, room) */
+static uint64_t late_units(const struct hr_usage_counter *counter, uint64_t missed, uint64_t fresh,
+                           const struct hr_usage_report *report, const struct hr_usage_origin *origin)
+{
+    const struct hr_rule *rule = &counter->version->rule;
+    bool may_have_expired = hr_usage_is_log(rule->algorithm) && origin->silence_ns > (hr_ns)report->rule.period;
+    bool is_bounded = origin->silence_ns > 0 && (rule->algorithm != HR_STRIKES || hr_defect(STRIKES_STAY));
+    const uint64_t undrained = may_have_expired ? 0 : hr_usage_excess(report->own, fresh);
+    const uint64_t counted = hr_algorithm_is_bucket(rule->algorithm) ? missed : hr_min(missed, undrained);
+    const uint64_t unreplaced = replace_presumed(counter, counted, origin);
+    const uint64_t room = is_bounded ? hr_usage_excess(rule->capacity, counter->level) : UINT64_MAX;
+    return hr_min(hr_min(unreplaced, undrained), room);
+}
+
+/* Books by how much the sender's totals have grown.
+ *
+ *     units  = growth of spent - growth of refunded; a refund if that is negative
+ *     fresh  = min(units, what the sender has spent since its previous report)
+ *     missed = units - fresh; if this counter may have booked and forgotten them, at most the sender's level - its own
+ *     booked = fresh - replaced presumed units + late_units(missed) */
 static void import_growth(struct hr_usage_counter *counter, const struct hr_usage_report *report,
                           const struct hr_usage_origin *origin)
 {
@@ -212,16 +242,9 @@ static void import_growth(struct hr_usage_counter *counter, const struct hr_usag
     uint64_t units = growth.spent - growth.refunded, fresh = hr_min(units, report->fresh);
     book_decaying(counter, replace_presumed(counter, fresh, origin), report, origin);
 
-    uint64_t late = was_forgotten ? missing(counter, units - fresh, report) : units - fresh;
-    bool may_have_expired = hr_usage_is_log(report->rule.algorithm) && origin->silence_ns > (hr_ns)report->rule.period;
-    uint64_t undrained = may_have_expired ? 0 : hr_usage_excess(report->own, fresh);
-    if (!hr_algorithm_is_bucket(counter->version->rule.algorithm)) {
-        late = hr_min(late, undrained); /* in a bucket, even drained units have used up refill */
-    }
-    late = hr_min(replace_presumed(counter, late, origin), undrained);
-    if (origin->silence_ns > 0 && (report->rule.algorithm != HR_STRIKES || hr_defect(STRIKES_STAY))) {
-        late = hr_min(late, hr_usage_excess(counter->version->rule.capacity, counter->level));
-    }
+    const uint64_t missed = was_forgotten ? missing(counter, units - fresh, report) : units - fresh;
+    const uint64_t late = late_units(counter, missed, fresh, report, origin);
+    hr_assert(fresh + late <= units); /* no unit is booked twice */
     book_decaying(counter, late, report, origin);
     if (is_same_side(counter, origin)) {
         hr_usage_presume(counter, fresh + late);
@@ -246,6 +269,7 @@ static void import_refunds(struct hr_usage_counter *counter, const struct hr_usa
 static void import_decaying(struct hr_usage_counter *counter, const struct hr_usage_report *report,
                             const struct hr_usage *theirs, const struct hr_usage_origin *origin)
 {
+    hr_assert(counter->kind != HR_USAGE_PERIODIC && counter->kind != HR_USAGE_SLOTS);
     struct hr_usage_report expected = *report;
     uint64_t before = counter->level;
     bool was_forgotten = report->is_repeat && is_new_generation(counter, report, origin);
@@ -266,7 +290,8 @@ static void import_decaying(struct hr_usage_counter *counter, const struct hr_us
     }
 }
 
-/* A report with a snapshot brings the steps for as many strikes as its sender has. They end when they do there. */
+/* A report with a snapshot has the sanctions for the strikes that its sender knows, with their remaining times. So only
+ * strikes beyond those escalate the penalty here. */
 static void import_strikes(struct hr_limiter *limiter, struct hr_usage_counter *counter,
                            const struct hr_usage_report *report, const struct hr_usage *theirs,
                            const struct hr_usage_origin *origin)
@@ -313,6 +338,8 @@ static uint64_t fingerprint(const struct hr_usage_counter *counter)
 static void import_totals(struct hr_limiter *limiter, struct hr_usage_counter *counter,
                           const struct hr_usage_report *report, const struct hr_usage_origin *origin)
 {
+    hr_assert(hr_id128_equal(counter->record->id, report->id));
+    hr_assert(hr_algorithm_is_same(counter->version->rule.algorithm, report->rule.algorithm));
     uint64_t before = fingerprint(counter), known = hr_usage_known(counter);
     union hr_usage_buffer theirs = {.room = {0}};
     read_record(counter->pool, report, origin->region, &theirs.record);
@@ -352,6 +379,8 @@ static void note_overshoot(struct hr_limiter *limiter, const struct hr_usage_cou
 bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *report,
                      const struct hr_usage_origin *origin, struct hr_now now)
 {
+    hr_assert(!report->is_release);
+    hr_assert(origin->region < limiter->usage.regions.count);
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_cell *cell = cell_for(limiter, report, &context);
     if (cell == NULL) {

@@ -1,5 +1,6 @@
 #include "limiter/loose/merge.h"
 
+#include "base/assert.h"
 #include "base/defect.h"
 #include "base/minmax.h"
 
@@ -78,6 +79,8 @@ void hr_usage_want_resync(const struct hr_usage_counter *counter, uint8_t region
 struct hr_usage_totals hr_usage_merge_totals(const struct hr_usage_counter *counter, uint32_t region,
                                              struct hr_usage_totals reported)
 {
+    hr_assert(counter->kind != HR_USAGE_PERIODIC);
+    hr_assert(region < counter->pool->regions.count);
     struct hr_usage_totals known = hr_usage_totals(counter->record, region);
     if (known.generation != reported.generation) {
         add_orphaned_units(counter, hr_usage_totals_net(known));
@@ -125,13 +128,13 @@ static uint64_t catch_up(const struct hr_usage_counter *counter, const struct hr
 void hr_usage_cancel_refunds(const struct hr_usage_counter *counter, const struct hr_usage *theirs, bool may_adopt,
                              uint32_t sender, uint64_t own)
 {
+    hr_assert(counter->kind != HR_USAGE_PERIODIC);
     struct hr_usage_totals lacking = {0};
     for (uint32_t region = 0; region < counter->pool->regions.count; region++) {
         hr_usage_add_totals(&lacking, lead(counter, theirs, region, may_adopt));
     }
     lacking.spent = lacking.refunded = hr_min(lacking.spent, lacking.refunded);
-    /* Usage that has left its region's counter is not booked anyway, so a refund must not be set against other usage.
-     */
+    /* Usage that has drained at the sender will not be booked here. If there is any, the refunds cancel that first. */
     bool has_left = lead(counter, theirs, sender, may_adopt).spent > own;
     (void)catch_up(counter, theirs, may_adopt, lacking, has_left ? sender : sender + 1);
 }
@@ -142,6 +145,7 @@ void hr_usage_refund_previous(struct hr_usage_counter *counter, const struct hr_
     union hr_state *state = &counter->cell->state;
     const struct hr_usage_totals most = {.refunded = hr_usage_excess(state->sliding_window.previous, previous)};
     state->sliding_window.previous -= catch_up(counter, theirs, may_adopt, most, 0);
+    hr_assert(state->sliding_window.previous <= HR_COST_MAX); /* the subtraction did not wrap */
     counter->level = hr_state_spent(state, &counter->version->rule, counter->context);
 }
 
@@ -176,6 +180,7 @@ static struct hr_usage_totals merge_region(struct hr_usage_totals ours, struct h
 
 bool hr_usage_merge_period(const struct hr_usage_counter *counter, const struct hr_usage *theirs, bool is_whole)
 {
+    hr_assert(counter->kind == HR_USAGE_PERIODIC);
     struct hr_usage *record = counter->record;
     const struct hr_usage_regions *regions = &counter->pool->regions;
     const struct hr_usage_totals own = hr_usage_totals(record, regions->self), before = orphans_of(counter);
@@ -191,6 +196,7 @@ bool hr_usage_merge_period(const struct hr_usage_counter *counter, const struct 
     }
     const struct hr_usage_totals merged = hr_usage_totals(record, regions->self);
     bool has_recovered = exceeds(merged, own) || (merged.generation != own.generation && own.generation != 0);
+    hr_assert(merged.generation >= own.generation || hr_usage_totals_are_empty(own));
     if (has_recovered) {
         record->unreported = 0;
     }
@@ -204,6 +210,7 @@ bool hr_usage_merge_period(const struct hr_usage_counter *counter, const struct 
  * because the others may know greater totals of it. */
 void hr_usage_merge_saved(struct hr_usage_counter *counter, const struct hr_usage *saved, uint64_t level)
 {
+    hr_assert(counter->kind != HR_USAGE_PERIODIC);
     const struct hr_usage_regions *regions = &counter->pool->regions;
     uint64_t units = level, apart = hr_usage_totals_net(hr_usage_totals(saved, hr_usage_orphans(counter->pool)));
     bool has_totals = false;

@@ -1,5 +1,6 @@
 #include "limiter/memory/previous.h"
 
+#include "base/assert.h"
 #include "base/defect.h"
 #include "base/inline.h"
 #include "base/minmax.h"
@@ -49,6 +50,8 @@ static void rename_cell(struct hr_limiter *limiter, struct hr_cell *cell)
 /* Moves a cell that is due to `kept`, the cell of its previous period, or makes it that cell. */
 static void close_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_cell *kept, int64_t next_period)
 {
+    hr_assert(!hr_id_is_previous(cell->id));
+    hr_assert(kept == NULL || hr_id128_equal(kept->id, hr_previous_id(cell->id)));
     const uint16_t moving = HR_CELL_USAGE | HR_CELL_OUTSTANDING | HR_CELL_ASSUMED | HR_CELL_FLIPPED;
     const struct hr_cell before = *cell;
     struct hr_version *version = hr_cell_version(limiter, cell);

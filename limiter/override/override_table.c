@@ -147,6 +147,7 @@ uint32_t hr_override_table_list(const struct hr_override_table *overrides, struc
 
 static void add_to_index(struct hr_override_index *index, struct hr_id128 id, uint32_t position)
 {
+    hr_assert(position < HR_OVERRIDE_SEGMENT_MAX);
     uint64_t at = id.lo % SLOTS;
     while (index->slots[at] != 0) {
         at = (at + 1) % SLOTS;
@@ -163,6 +164,7 @@ static bool ends_before(const struct hr_override_entry *a, const struct hr_overr
 static struct hr_override_entry *evict(struct hr_override_table *overrides, const struct hr_override_entry *entry,
                                        struct hr_wall now)
 {
+    hr_assert(overrides->table.segments[hr_override_segment_of(entry->id)].count == HR_OVERRIDE_SEGMENT_MAX);
     struct hr_override_index *index = &overrides->indexes[hr_override_segment_of(entry->id)];
     struct hr_override_entry *all = entries_of(overrides, hr_override_segment_of(entry->id)), *first = all;
     for (uint32_t i = 1; i < HR_OVERRIDE_SEGMENT_MAX; i++) {
@@ -184,6 +186,8 @@ static struct hr_override_entry *evict(struct hr_override_table *overrides, cons
 static void put(struct hr_override_table *overrides, struct hr_override_entry *place,
                 const struct hr_override_entry *entry, struct hr_wall now)
 {
+    hr_assert(place == find(overrides, entry->id));
+    hr_assert(entry->version <= VERSION_MAX && entry->note_bytes <= sizeof(entry->note));
     const uint32_t number = hr_override_segment_of(entry->id);
     struct hr_live_segment *segment = &overrides->table.segments[number];
     if (place == NULL && segment->count < HR_OVERRIDE_SEGMENT_MAX) {
@@ -197,6 +201,7 @@ static void put(struct hr_override_table *overrides, struct hr_override_entry *p
         hr_live_table_account(&overrides->table, segment, checksum_of(place), -1);
     }
     *place = *entry;
+    hr_assert(find(overrides, entry->id) == place);
     hr_live_table_account(&overrides->table, segment, checksum_of(entry), 1);
     segment->due_at = INT64_MIN;
     segment->is_unsent |= entry->is_unsent;
@@ -204,7 +209,8 @@ static void put(struct hr_override_table *overrides, struct hr_override_entry *p
     overrides->limits[entry->limit / 64 % 16] |= (uint64_t)!entry->is_deleted << (entry->limit % 64);
 }
 
-/* A change supersedes the entry that this node has, however far ahead the clock of that entry's writer was. */
+/* version = max(now, old version + 1), so a change supersedes the entry that this node has, however far ahead the clock
+ * of that entry's writer was. */
 static void put_own(struct hr_override_table *overrides, const struct hr_override_entry *change, struct hr_wall now)
 {
     struct hr_override_entry entry = *change, *old = find(overrides, change->id);
@@ -212,6 +218,7 @@ static void put_own(struct hr_override_table *overrides, const struct hr_overrid
     if (old != NULL && old->version >= entry.version && !hr_defect(OVERRIDE_BY_CLOCK)) {
         entry.version = hr_min(old->version + 1, VERSION_MAX);
     }
+    hr_assert(old == NULL || entry.version > old->version || old->version == VERSION_MAX);
     entry.is_unsent = true;
     put(overrides, old, &entry, now);
 }

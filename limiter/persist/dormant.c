@@ -45,6 +45,9 @@ static uint64_t release_reserve(struct hr_limiter *limiter, struct hr_cell *cell
 static void flip_cell(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_counter_snapshot *flipped,
                       struct hr_version *version, struct hr_context *context)
 {
+    hr_assert(flipped->is_dormant == version->is_dormant);
+    hr_assert(version->is_dormant != hr_cell_version(limiter, cell)->is_dormant);
+    hr_assert(flipped->id.lo != cell->id.lo);
     struct hr_cell *other = hr_table_find(&limiter->table, flipped->id);
     const struct hr_cell before = *cell;
     uint64_t reserved = release_reserve(limiter, cell);
@@ -93,6 +96,7 @@ static void keep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct h
         limiter->budget.accounts[HR_ACCOUNT_DORMANT].refused++;
         return;
     }
+    hr_assert(version->account == HR_ACCOUNT_DORMANT); /* it takes no room from limits in force */
     version->keeps_previous |= old->keeps_previous;
     version->is_waking = /* its limit may be back already */
         hr_versions_matching(&limiter->versions, snapshot.limit.lo, version->rule.algorithm, snapshot.shape) != 0;
@@ -116,6 +120,7 @@ static struct hr_version *left_under(const struct hr_limiter *limiter, const str
 static void keep_under(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_version *left,
                        struct hr_context *context)
 {
+    hr_assert(left->is_retired && left->is_leaving);
     const struct hr_version retired = *left;
     left->is_retired = false;
     left->clock.is_zone_absent = left->clock.absent_zone_digest != 0;
@@ -150,6 +155,7 @@ static bool would_reopen(struct hr_limiter *limiter, const struct hr_cell *cell,
 
 static void wake_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context)
 {
+    hr_assert(hr_cell_version(limiter, cell)->is_dormant);
     struct hr_counter_snapshot snapshot;
     struct hr_version *version;
     if (!take_snapshot(limiter, cell, context, &snapshot)) {

@@ -1,5 +1,6 @@
 #include "limiter/persist/merge.h"
 
+#include "base/assert.h"
 #include "base/defect.h"
 #include "base/minmax.h"
 #include "limiter/loose/codec.h"
@@ -62,9 +63,14 @@ void hr_merge_restore_recent(struct hr_cell *cell, const struct hr_version *vers
     }
 }
 
+/* Within one period, with `recent` as the net change here since the failover:
+ *
+ *     known = used - recent, if their count predates the failover or recent is negative; else used
+ *     used  = used + max(0, their count - known) */
 static void merge_quota(union hr_state *state, const struct hr_quota *theirs, bool predates_failover,
                         const struct hr_rule *rule, const struct hr_context *context)
 {
+    hr_assert(theirs->used <= HR_COST_MAX);
     union hr_state merged = *state; /* work on a copy: a quota enters a new period only if it is charged */
     if (rule->unit == HR_ANCHORED_MONTH && hr_state_is_untouched(state, rule, context)) {
         hr_quota_set_anchor(&merged.quota, context->clock, hr_quota_anchor_of(theirs->period));
@@ -74,12 +80,14 @@ static void merge_quota(union hr_state *state, const struct hr_quota *theirs, bo
     uint64_t known = merged.quota.used - (uint64_t)(predates_failover || recent < 0 ? recent : 0);
     if (theirs->period == merged.quota.period && theirs->used > known) {
         (void)hr_state_book(&merged, rule, theirs->used - known, context);
+        hr_assert(merged.quota.period == theirs->period);
         merged.quota.recent = recent;
         *state = merged;
     }
 }
 
-/* Charges the difference now. Replacing the state with theirs could lose newer entries of a log or window. */
+/* Charges max(0, their spent units - those spent here) now. Replacing the state with theirs could lose newer entries of
+ * a log or window. */
 static void merge_rate(union hr_state *state, union hr_state *theirs, const struct hr_rule *rule,
                        const struct hr_context *context)
 {
@@ -91,15 +99,19 @@ static void merge_rate(union hr_state *state, union hr_state *theirs, const stru
     if (rule->algorithm == HR_STRIKES) {
         hr_strikes_merge_sanctions(&state->strikes, &theirs->strikes);
     }
+    const uint64_t own = hr_state_spent(state, rule, context);
     uint64_t missing = hr_state_spent(theirs, rule, context);
-    hr_subtract(&missing, hr_state_spent(state, rule, context));
+    hr_subtract(&missing, own);
     hr_state_clear(theirs, rule, context);
     (void)hr_state_book(state, rule, missing, context);
+    hr_assert(hr_state_spent(state, rule, context) >= own); /* a merge never lowers a counter */
 }
 
 void hr_merge_states(union hr_state *state, union hr_state *theirs, bool predates_failover,
                      const struct hr_version *version, const struct hr_context *context)
 {
+    hr_assert(!hr_algorithm_has_leases(version->rule.algorithm));
+    hr_assert(context->clock == &version->clock);
     if (is_quota(version)) {
         merge_quota(state, &theirs->quota, predates_failover, &version->rule, context);
     } else {

@@ -319,6 +319,7 @@ static enum hr_err receive_counter(struct intake *in)
     if (err != HR_OK) {
         return err;
     }
+    hr_assert(!in->version->is_retired && in->version->is_dormant == in->snapshot->is_dormant);
     in->has_totals = is_backup || in->version->is_loose || in->snapshot->usage_bytes > 0;
     in->merges = should_merge(in);
     if (in->merges) {

@@ -1,4 +1,5 @@
 /* Writes the records of a backup. docs/internals/storage.md has their payloads. */
+#include "base/assert.h"
 #include "limiter/persist/backup.h"
 #include "limiter/signal/live_codec.h"
 #include "node/core/backup/backup_state.h"
@@ -121,6 +122,7 @@ static bool fill_counters(struct filling *f, struct hr_le_writer *out)
             leases.count++;
         }
     }
+    hr_assert(!leases.payload.failed);
     f->payload.used = segment.used;
     flush(&leases, HR_BACKUP_LEASES, out);
     return kind == HR_RANGE_END;
@@ -153,6 +155,7 @@ static bool write_record(struct hr_core *first, struct hr_backup_cursor *cursor,
         }
         next = end == HR_CAP_EXPORT_MORE ? kind : next;
     }
+    hr_assert(!f.payload.failed); /* each fill function stops while the largest item still fits */
     flush(&f, kind, out);
     cursor->at = next == kind ? cursor->at : 0;
     cursor->kind = next;

@@ -1,4 +1,5 @@
 /* Restores the records of a backup. Each function returns false if the payload is malformed. */
+#include "base/assert.h"
 #include "limiter/persist/receive.h"
 #include "limiter/signal/live_codec.h"
 #include "node/core/backup/backup_state.h"
@@ -77,6 +78,7 @@ static bool import_gauges(struct importing *i)
 
 static bool import_counters(struct importing *i)
 {
+    hr_assert(hr_slice_has(i->core->slice, i->record->part));
     const struct hr_store_key key = hr_segment_key(0);
     struct hr_segment_reader reader;
     struct hr_counter_snapshot counter;
@@ -93,7 +95,7 @@ static bool import_counters(struct importing *i)
     return err == HR_E_NOT_FOUND;
 }
 
-/* A node that was running at the time of the backup knows better which leases have been released since. */
+/* Skipped on a node that was already running at the time of the backup: it would bring back released leases. */
 static bool import_leases(struct importing *i)
 {
     while (!hr_le_is_at_end(&i->in) && i->first->backup->started_at.wall.ns > i->record->saved_at.ns) {
@@ -154,6 +156,10 @@ static bool import_payload(struct importing *i)
 void hr_backup_import(struct hr_core *first, const struct hr_backup_record *record, struct hr_le_writer *notes,
                       struct hr_now now)
 {
+    /* hr_backup_record_read has checked both. */
+    hr_assert(record->part < HR_BACKUP_PARTS);
+    hr_assert((record->kind >= HR_BACKUP_COUNTERS && record->kind <= HR_BACKUP_STRICT) ==
+              (record->part != HR_BACKUP_SETTINGS));
     struct importing importing = {
         .first = first,
         .core = record->part == HR_BACKUP_SETTINGS ? first : first->all[hr_slice_of(record->part, first->slice.count)],
