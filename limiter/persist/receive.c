@@ -120,7 +120,7 @@ static bool should_merge(struct intake *in)
     if (in->source->join == MERGE_OR_REPLACE) {
         return cell != NULL && merged_version(in, cell) != NULL;
     }
-    return cell != NULL || !in->snapshot->is_dormant || !in->has_totals; /* a merge needs the limit's calendar */
+    return cell != NULL || !in->snapshot->is_dormant; /* a new dormant counter cannot know the period to merge in */
 }
 
 /* A sliding log cannot be decoded without room for it, so it counts as unexpired. */

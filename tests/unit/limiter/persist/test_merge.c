@@ -233,6 +233,25 @@ static void ending_the_reserves_leaves_those_of_copies(void **state)
     fixture_close(&standby);
 }
 
+static void a_quota_of_another_zone_is_kept_by_a_node_that_lacks_its_limit(void **state)
+{
+    (void)state;
+    static struct hr_zone zone;
+    struct fixture former, heir;
+    struct hr_counter_snapshot snapshot;
+    zoneinfo_load("Asia/Shanghai", &zone);
+    const struct fixture_limit limit = {.name = "l", .key = "user", .rule = quota(100, HR_DAY, &zone)};
+    open_node(&former, limit.rule);
+    open_node(&heir, limit.rule);
+    fixture_load(&heir, &limit, 0);
+    assert_true(fixture_take(&former, ANN, 60) && take_out(&former, HR_RANGE_MERGE, &snapshot));
+    assert_int_equal(receive_returned(heir.limiter, &snapshot, 0, true, heir.now), HR_OK);
+    fixture_load(&heir, &limit, 1);
+    assert_int_equal(fixture_remaining(&heir, ANN, "l"), 40);
+    fixture_close(&former);
+    fixture_close(&heir);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -245,6 +264,7 @@ int main(void)
         cmocka_unit_test(a_hand_over_across_midnight_leaves_yesterday_behind),
         cmocka_unit_test(a_zoned_quota_hands_over_what_it_spent_since_a_failover),
         cmocka_unit_test(ending_the_reserves_leaves_those_of_copies),
+        cmocka_unit_test(a_quota_of_another_zone_is_kept_by_a_node_that_lacks_its_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
