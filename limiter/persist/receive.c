@@ -189,7 +189,7 @@ static void remove_obsolete(struct intake *in)
         if (cell != NULL && cell->reserve == 0) {
             hr_cell_erase(in->limiter, cell, &in->context);
         }
-    } else if (in->merges && in->has_totals) {
+    } else if (in->merges) {
         struct hr_cell *cell = find(in);
         if (cell != NULL && hr_cell_update(in->limiter, cell, &in->context) == NULL &&
             hr_cell_can_drop(in->limiter, cell)) {

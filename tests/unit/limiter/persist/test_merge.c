@@ -252,6 +252,21 @@ static void a_quota_of_another_zone_is_kept_by_a_node_that_lacks_its_limit(void 
     fixture_close(&heir);
 }
 
+static void a_cell_of_a_removed_limit_does_not_block_a_merge(void **state)
+{
+    (void)state;
+    struct fixture former, heir;
+    const struct fixture_limit limit = {.name = "l", .key = "user", .rule = any_rule(HR_SLIDING_WINDOW, 100)};
+    open_node(&former, limit.rule);
+    open_node(&heir, limit.rule);
+    assert_true(fixture_take(&former, ANN, 60) && fixture_take(&heir, ANN, 5));
+    fixture_load(&heir, &limit, 0);
+    fixture_load(&heir, &limit, 1);
+    assert_int_equal(merge(&former, &heir, true), 40);
+    fixture_close(&former);
+    fixture_close(&heir);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -265,6 +280,7 @@ int main(void)
         cmocka_unit_test(a_zoned_quota_hands_over_what_it_spent_since_a_failover),
         cmocka_unit_test(ending_the_reserves_leaves_those_of_copies),
         cmocka_unit_test(a_quota_of_another_zone_is_kept_by_a_node_that_lacks_its_limit),
+        cmocka_unit_test(a_cell_of_a_removed_limit_does_not_block_a_merge),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
