@@ -151,7 +151,11 @@ static void merge_decaying(struct hr_usage_counter *counter, const struct hr_usa
     } else if (saved->presumed > 0) {
         hr_state_give_back(theirs, rule, saved->presumed, counter->context);
     }
+    const bool was_untouched = hr_state_is_untouched(&counter->cell->state, rule, counter->context);
     hr_usage_merge_saved(counter, saved, hr_state_spent(theirs, rule, counter->context));
+    if (was_untouched) { /* what that has booked as new is in `theirs` with its true ages, and merge_rate takes those */
+        hr_state_clear(&counter->cell->state, rule, counter->context);
+    }
 }
 
 bool hr_merge_usage(struct hr_cell *cell, const struct hr_version *version, union hr_state *theirs,

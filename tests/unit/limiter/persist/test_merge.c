@@ -267,6 +267,35 @@ static void a_cell_of_a_removed_limit_does_not_block_a_merge(void **state)
     fixture_close(&heir);
 }
 
+static void a_loose_log_keeps_its_ages_in_an_empty_counter(void **state)
+{
+    (void)state;
+    struct fixture nodes[2], *former = &nodes[0], *heir = &nodes[1];
+    struct hr_counter_snapshot snapshot;
+    const struct fixture_limit limit = {.name = "l",
+                                        .key = "user",
+                                        .rule = any_rule(HR_SLIDING_LOG, 100),
+                                        .durability = HR_PERIODIC,
+                                        .scope = HR_SCOPE_GLOBAL,
+                                        .cap = HR_CAP_LOOSE};
+    for (size_t i = 0; i < COUNT(nodes); i++) {
+        fixture_open(&nodes[i], (struct hr_limiter_sizes){.counters_max = 16,
+                                                          .log_blocks_max = 4,
+                                                          .limits_max = 2,
+                                                          .saves = true,
+                                                          .regions = {.count = 2, .tags = {11, 22}}});
+        fixture_load(&nodes[i], &limit, 1);
+    }
+    assert_true(fixture_take(former, ANN, 60) && take_out(former, HR_RANGE_MERGE, &snapshot));
+    fixture_pass(heir, SECONDS(99));
+    assert_int_equal(receive_returned(heir->limiter, &snapshot, SECONDS(99), true, heir->now), HR_OK);
+    assert_int_equal(fixture_remaining(heir, ANN, "l"), 40);
+    fixture_pass(heir, SECONDS(2));
+    assert_int_equal(fixture_remaining(heir, ANN, "l"), 100);
+    fixture_close(former);
+    fixture_close(heir);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -281,6 +310,7 @@ int main(void)
         cmocka_unit_test(ending_the_reserves_leaves_those_of_copies),
         cmocka_unit_test(a_quota_of_another_zone_is_kept_by_a_node_that_lacks_its_limit),
         cmocka_unit_test(a_cell_of_a_removed_limit_does_not_block_a_merge),
+        cmocka_unit_test(a_loose_log_keeps_its_ages_in_an_empty_counter),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
