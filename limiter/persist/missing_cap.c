@@ -1,7 +1,6 @@
 #include "limiter/persist/missing_cap.h"
 
 #include "base/minmax.h"
-#include "limiter/persist/receive.h"
 
 #define ZONE_S_MAX (INT64_C(14) * 3600) /* the greatest distance from UTC */
 #define SOME_ZONE 1U /* in place of a zone's digest: the count is kept until its period is over in every zone */
@@ -36,18 +35,4 @@ bool hr_missing_cap_snapshot(const struct hr_lone_usage *usage, struct hr_now no
         .words = {(uint64_t)usage->label, hr_min((uint64_t)usage->spent, HR_COST_MAX)},
     };
     return true;
-}
-
-enum hr_err hr_limiter_restore(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
-                               int64_t elapsed_ns, struct hr_now now)
-{
-    return hr_limiter_receive(
-        limiter, &(struct hr_arrival){HR_FROM_STORE, hr_age_measured(elapsed_ns), .counter = snapshot}, now);
-}
-
-enum hr_err hr_limiter_apply(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot, int64_t elapsed_ns,
-                             struct hr_now now)
-{
-    return hr_limiter_receive(
-        limiter, &(struct hr_arrival){HR_FROM_HANDOVER, hr_age_measured(elapsed_ns), .counter = snapshot}, now);
 }

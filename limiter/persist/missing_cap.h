@@ -16,10 +16,4 @@ bool hr_missing_cap_unit(int64_t label, struct hr_wall now, enum hr_calendar_uni
 bool hr_missing_cap_snapshot(const struct hr_lone_usage *usage, struct hr_now now,
                              struct hr_counter_snapshot *ret_snapshot);
 
-/* For the ledger of strict caps, which passes no age. */
-HR_MUST enum hr_err hr_limiter_restore(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
-                                       int64_t elapsed_ns, struct hr_now now);
-HR_MUST enum hr_err hr_limiter_apply(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
-                                     int64_t elapsed_ns, struct hr_now now);
-
 #endif

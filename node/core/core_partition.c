@@ -166,14 +166,15 @@ static void note_rival(struct hr_core *core, uint32_t partition, struct hr_span 
     }
 }
 
-static void apply_reply(void *user, uint32_t partition, struct hr_span reply, hr_ns now)
+static void apply_reply(void *user, uint32_t partition, struct hr_span reply, struct hr_age age, hr_ns now)
 {
     struct hr_core *core = user;
     if (hr_cap_keeper_is_message(reply)) {
         if (core->caps != NULL) {
-            hr_cap_keeper_apply(core->caps, partition, reply, core->now);
+            hr_cap_keeper_apply(core->caps, partition, reply, age, core->now);
         } else if (hr_ownership_holding(core->ownership, partition) == HR_HOLDING_NOT) {
-            hr_cap_lone_apply(&(struct hr_cap_lone_source){core->limiters, core->slice.count, false}, reply, core->now);
+            hr_cap_lone_apply(&(struct hr_cap_lone_source){core->limiters, core->slice.count, false}, reply, age,
+                              core->now);
         }
         return;
     }
@@ -191,5 +192,9 @@ static bool is_busy(void *user, uint32_t partition)
 
 struct hr_ownership_replies hr_core_ownership_replies(struct hr_core *core)
 {
-    return (struct hr_ownership_replies){.next = next_reply, .apply = apply_reply, .is_busy = is_busy, .user = core};
+    return (struct hr_ownership_replies){.next = next_reply,
+                                         .written_at = hr_cap_message_uptime_ns,
+                                         .apply = apply_reply,
+                                         .is_busy = is_busy,
+                                         .user = core};
 }

@@ -155,11 +155,12 @@ void hr_delivery_apply_snapshots(struct hr_delivery *delivery, enum hr_source so
     delivery->hand->view->malformed += body->failed;
 }
 
-void hr_delivery_apply_reply(struct hr_delivery *delivery)
+void hr_delivery_apply_reply(const struct hr_delivery *delivery, uint32_t partition, struct hr_span reply)
 {
     const struct hr_ownership_replies *replies = &delivery->hand->replies;
+    const hr_ns now = delivery->now.steady;
     if (replies->apply != NULL) {
-        struct hr_span reply = hr_le_read_bytes(&delivery->body, delivery->body.bytes - delivery->body.used);
-        replies->apply(replies->user, delivery->head.partition, reply, delivery->now.steady);
+        replies->apply(replies->user, partition, reply, hr_hand_reply_age(delivery->hand, delivery->from, reply, now),
+                       now);
     }
 }

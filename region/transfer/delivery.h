@@ -26,6 +26,12 @@ bool hr_delivery_may_copy(const struct hr_delivery *delivery, uint32_t partition
 /* A copy for which there is no room is noted as missing (shedding.h). */
 void hr_delivery_apply_snapshots(struct hr_delivery *delivery, enum hr_source source);
 
-void hr_delivery_apply_reply(struct hr_delivery *delivery);
+void hr_delivery_apply_reply(const struct hr_delivery *delivery, uint32_t partition, struct hr_span reply);
+
+/* Reads the rest of the message. */
+static inline struct hr_span hr_delivery_rest(struct hr_delivery *delivery)
+{
+    return hr_le_read_bytes(&delivery->body, delivery->body.bytes - delivery->body.used);
+}
 
 #endif

@@ -1,9 +1,14 @@
 #include "region/transfer/handover_message.h"
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "storage/format/snapshots.h"
 
 #define QUEUE_BYTES_MAX (64U << 10)
+
+/* A sample of a peer's clock is used for this long. That bounds the error if its machine was frozen, clock and all. */
+#define REPLY_STAMP_NS_MAX (60 * HR_NS_PER_S)
+
 #define LEASE_PUT_BYTES (1 + 16 + HR_LEASE_BYTES_MAX)
 #define LEASE_ID_BYTES (1 + 16)
 
@@ -44,14 +49,34 @@ uint64_t hr_hand_put(struct hr_hand *hand, const struct hr_peer *peer, const str
     return hr_stream_put(&hand->streams[peer->slot], (struct hr_span){(char *)hand->message, writer->used});
 }
 
+/* The least that a peer's clock shows, since_ns after its `stamp` arrived here. */
+static hr_ns peer_time(hr_ns stamp, hr_ns since_ns)
+{
+    since_ns = hr_clamp_time(since_ns);
+    return hr_clamp_time(stamp) + hr_min(since_ns - since_ns / HR_CLOCKS_APART, HR_TIME_NS_MAX - hr_clamp_time(stamp));
+}
+
 struct hr_age hr_hand_age(const struct hr_hand *hand, const struct hr_peer *peer, hr_ns saved_at, hr_ns now)
 {
     if (peer->boot != hand->streams[peer->slot].peer_boot) {
         return hr_age_measured(0);
     }
-    hr_ns since = hr_clamp_time(now - peer->clock.at);
-    return hr_age_measured(hr_clamp_time(peer->clock.stamp) - hr_clamp_time(saved_at) + since -
-                           since / HR_CLOCKS_APART);
+    return hr_age_measured(peer_time(peer->clock.stamp, now - peer->clock.at) - hr_clamp_time(saved_at));
+}
+
+struct hr_age hr_hand_reply_age(struct hr_hand *hand, const struct hr_peer *peer, struct hr_span reply, hr_ns now)
+{
+    struct hr_stream *stream = &hand->streams[peer->slot];
+    const hr_ns written_at = hand->replies.written_at == NULL ? -1 : hand->replies.written_at(reply);
+    if (written_at < 0) {
+        return hr_age_measured(0);
+    }
+    if (stream->reply_at == 0 || now - stream->reply_at > REPLY_STAMP_NS_MAX ||
+        written_at > peer_time(stream->reply_stamp, now - stream->reply_at)) {
+        stream->reply_stamp = written_at;
+        stream->reply_at = now;
+    }
+    return hr_age_measured(peer_time(stream->reply_stamp, now - stream->reply_at) - written_at);
 }
 
 bool hr_hand_is_queue_short(const struct hr_hand *hand, const struct hr_peer *peer)

@@ -78,6 +78,10 @@ bool hr_hand_read_head(struct hr_le_reader *reader, struct hr_hand_head *ret_hea
  * message up for as long as a link was cut. */
 struct hr_age hr_hand_age(const struct hr_hand *hand, const struct hr_peer *peer, hr_ns saved_at, hr_ns now);
 
+/* The same for an item of hr_ownership_replies. Its clock is known only from the peer's earlier items, so the result is
+ * how much longer it took than the fastest of those in the last minute, and 0 if there was none. */
+struct hr_age hr_hand_reply_age(struct hr_hand *hand, const struct hr_peer *peer, struct hr_span reply, hr_ns now);
+
 /* True if so little is queued that another partition would not wait for room. */
 bool hr_hand_is_queue_short(const struct hr_hand *hand, const struct hr_peer *peer);
 

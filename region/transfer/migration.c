@@ -373,7 +373,7 @@ void hr_migration_receive(struct hr_migration *migration, struct hr_delivery *de
         enum hr_source given = in->is_merged ? HR_FROM_HANDBACK : HR_FROM_HANDOVER;
         hr_delivery_apply_snapshots(delivery, in->flags & HR_HAND_GIVES ? given : HR_FROM_FULL_COPY);
     } else if (is_expected && head->kind == HR_HAND_REPLY) {
-        hr_delivery_apply_reply(delivery);
+        hr_delivery_apply_reply(delivery, head->partition, hr_delivery_rest(delivery));
     } else if (is_expected) {
         end_arrival(migration, delivery, in);
     }

@@ -195,16 +195,14 @@ void hr_replication_skip_batches(struct hr_replication *replication, const struc
 /* The age of copied replies is ignored: they are kept for their full time from now. */
 static void take_replies(struct hr_delivery *delivery)
 {
-    const struct hr_ownership_replies *replies = &delivery->hand->replies;
-    struct hr_le_reader *body = &delivery->body;
-    const struct hr_record record = {HR_RECORD_REPLY, {"", 0}, hr_le_read_bytes(body, body->bytes - body->used)};
+    const struct hr_record record = {HR_RECORD_REPLY, {"", 0}, hr_delivery_rest(delivery)};
     struct hr_reply_segment segment;
     struct hr_span bytes;
     uint16_t partition;
     enum hr_err err = hr_reply_segment_open(&record, &segment);
     while (err == HR_OK && (err = hr_reply_segment_next(&segment, &partition, &bytes)) == HR_OK) {
-        if (replies->apply != NULL && partition < HR_PARTITIONS && hr_delivery_may_copy(delivery, partition)) {
-            replies->apply(replies->user, partition, bytes, delivery->now.steady);
+        if (partition < HR_PARTITIONS && hr_delivery_may_copy(delivery, partition)) {
+            hr_delivery_apply_reply(delivery, partition, bytes);
         }
     }
     delivery->hand->view->malformed += err == HR_E_CORRUPT;
@@ -217,6 +215,6 @@ void hr_replication_receive(struct hr_delivery *delivery)
     } else if (delivery->head.kind == HR_HAND_REPLIES) {
         take_replies(delivery);
     } else if (hr_delivery_may_copy(delivery, delivery->head.partition)) {
-        hr_delivery_apply_reply(delivery);
+        hr_delivery_apply_reply(delivery, delivery->head.partition, hr_delivery_rest(delivery));
     }
 }

@@ -24,6 +24,7 @@ bool hr_stream_open(struct hr_stream *stream, uint64_t peer_boot)
     stream->awaited = 1;
     stream->resend_at = INT64_MAX;
     stream->resend_after = HR_STREAM_RESEND_NS_MIN;
+    stream->reply_at = 0;
     stream->repeats = 0;
     stream->owes_ack = true;
     return true;

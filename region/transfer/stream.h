@@ -46,6 +46,7 @@ struct hr_stream {
     uint64_t ends[HR_STREAM_MESSAGES_MAX]; /* each message's end offset, by number */
     uint64_t awaited;                      /* the number of the peer's next message */
     hr_ns resend_at, resend_after;
+    hr_ns reply_stamp, reply_at; /* hr_hand_reply_age: a time on the peer's clock, and when it arrived; 0: none yet */
     uint32_t repeats;
     bool owes_ack;
 };

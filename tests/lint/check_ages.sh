@@ -6,7 +6,7 @@ set -eu
 cd "${1:?usage: check_ages.sh ROOT}"
 
 # The type itself, the planted defects, the store, the stream, and backups.
-allowed='limiter/persist/age.h|limiter/persist/planted.c|limiter/persist/missing_cap.c'
+allowed='limiter/persist/age.h|limiter/persist/planted.c|region/global/strict/keeper/cap_store.c'
 allowed="$allowed|node/shard/shard_store.c|region/transfer/handover_message.c|node/core/backup/import.c"
 
 if grep -rnE --include='*.[ch]' 'hr_age_measured *\(|is_measured|\(struct hr_age\)' \

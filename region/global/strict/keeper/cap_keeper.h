@@ -29,6 +29,7 @@
 #include "gossip/swim/member.h"
 #include "gossip/sync/replicated_map.h"
 #include "limiter/limiter.h"
+#include "limiter/persist/age.h"
 #include "region/global/strict/caps.h"
 #include "region/global/strict/keeper/cap_rules.h"
 #include "region/ownership/ownership.h"
@@ -108,10 +109,14 @@ void hr_cap_keeper_note_stored_ownership(struct hr_cap_keeper *keeper);
 #define HR_CAP_MESSAGE_BYTES_MAX 512U
 size_t hr_cap_keeper_next_message(struct hr_cap_keeper *keeper, uint32_t partition, uint64_t *cursor,
                                   uint8_t out[HR_CAP_MESSAGE_BYTES_MAX], struct hr_now now);
-void hr_cap_keeper_apply(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message, struct hr_now now);
+void hr_cap_keeper_apply(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message, struct hr_age age,
+                         struct hr_now now);
 
 /* True if the first byte of a transfer message is one of the keeper's tags. */
 bool hr_cap_keeper_is_message(struct hr_span bytes);
+
+/* The writer's uptime in a bucket's message or record. -1 for any other, whose age does not matter. */
+hr_ns hr_cap_message_uptime_ns(struct hr_span bytes);
 
 /* A node that knows no other region has no keeper, and counts strict caps in ordinary counters. It sends the tag with
  * each partition, and passes a keeper's messages and records to hr_cap_lone_apply, which books those that hold usage.
@@ -122,7 +127,8 @@ struct hr_cap_lone_source {
     uint32_t worker_count;
     bool is_stored;
 };
-void hr_cap_lone_apply(const struct hr_cap_lone_source *source, struct hr_span bytes, struct hr_now now);
+void hr_cap_lone_apply(const struct hr_cap_lone_source *source, struct hr_span bytes, struct hr_age age,
+                       struct hr_now now);
 
 /* The same for an HR_RECORD_CAP record. The caller deletes these records once the counters are stored. */
 void hr_cap_lone_restore(const struct hr_cap_lone_source *source, const struct hr_record *record, struct hr_now now);

@@ -286,7 +286,7 @@ size_t hr_cap_entry_encode_receipts(const struct hr_cap_keeper *keeper, const st
 /* Decodes any of those into the ledger. HR_E_CORRUPT, also if it is of another partition. HR_E_FULL. HR_E_NOT_FOUND for
  * receipts without a snapshot. */
 HR_MUST enum hr_err hr_cap_entry_apply(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span bytes,
-                                       bool is_stored, struct hr_cap_entry **ret_entry);
+                                       struct hr_age age, bool is_stored, struct hr_cap_entry **ret_entry);
 
 /* cap_convert.c. from_loose charges a counter that was just sized with its usage under a loose cap. tick moves ledger
  * entries to loose counters, and must see new limits before the epoch does. needs is true until an entry has moved. */

@@ -4,7 +4,7 @@
  */
 #include "base/defect.h"
 #include "limiter/persist/missing_cap.h"
-#include "limiter/persist/save.h"
+#include "limiter/persist/receive.h"
 #include "limiter/strict/lone.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
@@ -151,19 +151,22 @@ void hr_cap_lone_clear(struct hr_cap_keeper *keeper, uint32_t partition)
 /* --- from the ledger to cells --- */
 
 /* Without room for a dormant counter, it is lost like any other. */
-static void set_cell(const struct hr_cap_lone_source *source, const struct hr_lone_usage *usage, struct hr_now now)
+static void set_cell(const struct hr_cap_lone_source *source, const struct hr_lone_usage *usage, struct hr_age age,
+                     struct hr_now now)
 {
     struct hr_limiter *limiter = source->limiters[hr_slice_of(hr_partition_of(usage->id), source->worker_count)];
     struct hr_counter_snapshot snapshot;
     if (!hr_lone_set(limiter, usage, !source->is_stored, now) && hr_missing_cap_snapshot(usage, now, &snapshot)) {
-        enum hr_err err = source->is_stored ? hr_limiter_restore(limiter, &snapshot, 0, now)
-                                            : hr_limiter_apply(limiter, &snapshot, 0, now);
+        const struct hr_arrival arrival = {source->is_stored ? HR_FROM_STORE : HR_FROM_HANDOVER, age,
+                                           .counter = &snapshot};
+        enum hr_err err = hr_limiter_receive(limiter, &arrival, now);
         (void)err;
     }
 }
 
 /* The other regions had weight 0 before they were removed, so all that they have spent was lent by this one. */
-void hr_cap_lone_apply(const struct hr_cap_lone_source *source, struct hr_span bytes, struct hr_now now)
+void hr_cap_lone_apply(const struct hr_cap_lone_source *source, struct hr_span bytes, struct hr_age age,
+                       struct hr_now now)
 {
     struct hr_caps_write write;
     struct hr_cap_tags tags;
@@ -182,9 +185,9 @@ void hr_cap_lone_apply(const struct hr_cap_lone_source *source, struct hr_span b
                                        .number = floor.limit,
                                        .is_bucket = true,
                                        .level = floor.level,
-                                       .age_ns = hr_clamp_time(-floor.offset)};
+                                       .age_ns = hr_clamp_time(-hr_cap_instant_of(floor.offset, -hr_age_ns(age)))};
     } else {
         return;
     }
-    set_cell(source, &usage, now);
+    set_cell(source, &usage, age, now);
 }

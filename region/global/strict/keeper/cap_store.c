@@ -448,7 +448,9 @@ static enum hr_err restore_entry(struct hr_cap_keeper *keeper, const struct hr_r
     uint32_t partition = (uint32_t)((uint8_t)record->key.at[2] << 4 | (uint8_t)record->key.at[3] >> 4);
     const struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
     struct hr_cap_entry *entry = NULL;
-    enum hr_err err = hr_cap_entry_apply(keeper, partition, record->payload, true, &entry);
+    const struct hr_age age =
+        hr_age_measured(keeper->store.uptime_before_ns - hr_cap_message_uptime_ns(record->payload));
+    enum hr_err err = hr_cap_entry_apply(keeper, partition, record->payload, age, true, &entry);
     if (err == HR_E_FULL || err == HR_E_CORRUPT) {
         hr_cap_partition_distrust(keeper, partition);
     }
@@ -495,6 +497,6 @@ void hr_cap_keeper_note_stored_ownership(struct hr_cap_keeper *keeper)
 void hr_cap_lone_restore(const struct hr_cap_lone_source *source, const struct hr_record *record, struct hr_now now)
 {
     if (record->key.bytes == ENTRY_KEY_BYTES && record->key.at[1] == KEY_ENTRY) {
-        hr_cap_lone_apply(source, record->payload, now);
+        hr_cap_lone_apply(source, record->payload, hr_age_measured(0), now); /* only a keeper tracks the uptime */
     }
 }

@@ -113,8 +113,8 @@ static void add_receipts(struct hr_cap_keeper *keeper, const struct hr_cap_entry
                                    snapshot); /* without room, the senders report them again */
 }
 
-enum hr_err hr_cap_entry_apply(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span bytes, bool is_stored,
-                               struct hr_cap_entry **ret_entry)
+enum hr_err hr_cap_entry_apply(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span bytes,
+                               struct hr_age age, bool is_stored, struct hr_cap_entry **ret_entry)
 {
     struct hr_caps_write write;
     struct hr_cap_floor_snapshot floor;
@@ -126,8 +126,7 @@ enum hr_err hr_cap_entry_apply(struct hr_cap_keeper *keeper, uint32_t partition,
         hr_cap_snapshot_renumber(&write.snapshot, named.count > 0 ? &named : unnamed, &keeper->peers.tags, self);
         entry = hr_cap_ledger_put_window(&keeper->ledger, write.id, write.limit, &write.snapshot);
     } else if (hr_cap_floor_decode(bytes, &floor) == HR_OK && hr_partition_of(floor.id) == partition) {
-        hr_ns age = is_stored ? hr_max(0, keeper->store.uptime_before_ns - floor.uptime_ns) : 0;
-        entry = put_floor(keeper, &floor, keeper->now.steady - age);
+        entry = put_floor(keeper, &floor, keeper->now.steady - hr_age_ns(age));
     } else if (hr_cap_receipts_decode(bytes, &write) == HR_OK && hr_partition_of(write.id) == partition) {
         entry = hr_cap_ledger_find(&keeper->ledger, write.id, write.limit, write.window);
         if (entry == NULL) {
@@ -288,6 +287,12 @@ bool hr_cap_keeper_is_message(struct hr_span bytes)
     return bytes.bytes > 0 && memchr(tags, bytes.at[0], sizeof(tags)) != NULL;
 }
 
+hr_ns hr_cap_message_uptime_ns(struct hr_span bytes)
+{
+    struct hr_cap_floor_snapshot floor;
+    return hr_cap_floor_decode(bytes, &floor) == HR_OK ? floor.uptime_ns : -1;
+}
+
 static void take_begin(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_le_reader *reader)
 {
     struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
@@ -354,7 +359,7 @@ static bool take_share(struct hr_cap_keeper *keeper, uint32_t partition, struct 
 }
 
 /* False if the copy is now incomplete. */
-static bool take(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message)
+static bool take(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message, struct hr_age age)
 {
     struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
     struct hr_le_reader reader = hr_le_reader_of(message);
@@ -375,18 +380,19 @@ static bool take(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_spa
         mark->is_coming = false;
         return true;
     default: {
-        enum hr_err err = hr_cap_entry_apply(keeper, partition, message, false, &entry);
+        enum hr_err err = hr_cap_entry_apply(keeper, partition, message, age, false, &entry);
         return err == HR_OK || err == HR_E_NOT_FOUND;
     }
     }
 }
 
-void hr_cap_keeper_apply(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message, struct hr_now now)
+void hr_cap_keeper_apply(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message, struct hr_age age,
+                         struct hr_now now)
 {
     keeper->now = now;
     hr_cap_partition_sync(keeper, partition);
     /* Messages about a partition that this node holds are outdated. */
-    if (keeper->partitions.holding[partition] == HR_HOLDING_NOT && !take(keeper, partition, message)) {
+    if (keeper->partitions.holding[partition] == HR_HOLDING_NOT && !take(keeper, partition, message, age)) {
         hr_cap_partition_distrust(keeper, partition);
     }
 }
