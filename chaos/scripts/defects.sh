@@ -196,6 +196,21 @@ release-once      unit_region unit/region/global/loose/across
 strikes-stay      unit_node unit/node/policy/penalty
 penalty-stays     unit_node unit/node/policy/penalty
 weight-splits     unit_region unit/region/global/loose/peers
+store-doubled     unit_region unit/region/transfer/arrivals
+store-emptied     unit_region unit/region/transfer/arrivals
+store-aged        unit_region unit/region/transfer/arrivals
+copy-doubled      unit_region unit/region/transfer/arrivals
+copy-emptied      unit_region unit/region/transfer/arrivals
+copy-aged         unit_region unit/region/transfer/arrivals
+handover-doubled  unit_region unit/region/transfer/arrivals
+handover-emptied  unit_region unit/region/transfer/arrivals
+handover-aged     unit_region unit/region/transfer/arrivals
+returning-doubled unit_region unit/region/transfer/arrivals
+returning-emptied unit_region unit/region/transfer/arrivals
+returning-aged    unit_region unit/region/transfer/arrivals
+backup-doubled    unit_region unit/region/transfer/arrivals
+backup-emptied    unit_region unit/region/transfer/arrivals
+backup-aged       unit_region unit/region/transfer/arrivals
 TABLE
 }
 
