@@ -20,6 +20,7 @@
 
 /* `version` is the cell's version in all of these. */
 
+/* True for a counter that regions share, under a loose or a strict cap. */
 bool hr_merge_is_global(const struct hr_limiter *limiter, const struct hr_cell *cell, const struct hr_version *version);
 
 /* True if a former owner should send this counter. Strict caps reconcile through their own protocol. */

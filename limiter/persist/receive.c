@@ -123,7 +123,8 @@ static bool should_merge(struct intake *in)
     return cell != NULL || !in->snapshot->is_dormant; /* a new dormant counter cannot know the period to merge in */
 }
 
-/* A sliding log cannot be decoded without room for it, so it counts as unexpired. */
+/* An expired counter must not use up free room. A sliding log cannot be decoded without room, so it never counts as
+ * expired here. */
 static bool has_expired(struct intake *in)
 {
     union hr_state state = {.quota = {0}};
