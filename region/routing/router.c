@@ -112,7 +112,7 @@ bool hr_router_take(struct hr_router *router, const struct hr_asker *asker, stru
         return false;
     }
     job->asker = *asker;
-    hr_job_start(router, job, known, now.steady + hr_router_wait_ns(router, known), now.steady);
+    hr_job_start(router, job, known, now.steady + hr_router_wait_ns(router, known), now);
     return true;
 }
 
@@ -215,14 +215,14 @@ static void tick_job(struct hr_router *router, struct hr_job *job, hr_ns now)
         hr_job_make_ready(router, job);
     } else if (job->state == HR_JOB_ASKING && job->hops == 0 && now >= job->deadline && !hr_defect(SILENCE_WAITS)) {
         hr_job_give_up_on_target(router, job, now);
-    } else if (job->awaits_store && job->state == HR_JOB_LOCAL && hr_job_is_late(job, now)) {
+    } else if (job->state == HR_JOB_PARKED && hr_job_is_late(job, now)) {
         hr_job_put_off(router, job);
     }
 }
 
 static hr_ns wake_of(const struct hr_job *job)
 {
-    bool has_deadline = job->state == HR_JOB_ASKING || (job->state == HR_JOB_LOCAL && job->awaits_store);
+    bool has_deadline = job->state == HR_JOB_ASKING || job->state == HR_JOB_PARKED;
     return job->state == HR_JOB_DEFERRED ? job->resume_at : has_deadline ? job->deadline : INT64_MAX;
 }
 

@@ -20,7 +20,7 @@
  *    of one loop turn to one member share a message.
  *
  * hr_router_next_ready returns READY jobs in batches, so that the core can decode them together. hr_router_route then
- * says what this node has to do for each:
+ * says what this node has to do for each, by the rules of route.h:
  *
  *   DEFERRED <---> READY ---> LOCAL (shard or coordinator) ---> ANSWERED
  *                    |                                             ^

@@ -61,7 +61,7 @@ const struct hr_hot_plan *hr_router_plan(struct hr_router *router, const struct 
 static bool is_in_flight(struct hr_router *router, uint64_t id)
 {
     const struct hr_job *job = hr_job_find(router, id);
-    return job != NULL && (job->state == HR_JOB_ASKING || job->state == HR_JOB_LOCAL);
+    return job != NULL && (job->state == HR_JOB_ASKING || job->state == HR_JOB_LOCAL || job->state == HR_JOB_PARKED);
 }
 
 /* Counts the job's demand for a remote counter. True: the counter is hot. */
@@ -83,7 +83,7 @@ static bool count_demand(struct hr_router *router, const struct hr_job *job, str
 static bool may_use_blocks(const struct hr_router *router, const struct hr_job *job, const struct hr_known *known)
 {
     return router->config.hot != NULL && job->method == HR_METHOD_CHECK && !known->peek && known->cost > 0 &&
-           job->silent == 0 && hr_hot_is_on(router->config.hot);
+           hr_job_silent_member(job) == 0 && hr_hot_is_on(router->config.hot);
 }
 
 void hr_router_note_forward(struct hr_router *router, const struct hr_job *job, const struct hr_known *known,

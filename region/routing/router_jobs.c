@@ -14,7 +14,6 @@ uint32_t hr_job_index(const struct hr_router *router, const struct hr_job *job)
 struct hr_job *hr_job_new(struct hr_router *router, enum hr_method method, const struct hr_pieces *params)
 {
     struct hr_buffer kept;
-
     if (router->slots.count == router->config.jobs_max || hr_pieces_bytes(params) > HR_CALL_PARAMS_BYTES_MAX ||
         !hr_buffer_store_pieces(&router->buffers, params, &kept)) {
         router->counts.refused++;
@@ -22,7 +21,6 @@ struct hr_job *hr_job_new(struct hr_router *router, enum hr_method method, const
     }
     uint32_t fresh = router->slots.fresh, index = hr_slots_take(&router->slots);
     if (index == fresh) {
-
         router->jobs[index].id = router->config.first_id / router->config.jobs_max * router->config.jobs_max + index;
     }
     struct hr_job *job = &router->jobs[index];
@@ -49,6 +47,12 @@ struct hr_job *hr_job_find(struct hr_router *router, uint64_t id)
 {
     struct hr_job *job = &router->jobs[id % router->config.jobs_max];
     return job->state != HR_JOB_FREE && job->state != HR_JOB_OVER && job->id == id ? job : NULL;
+}
+
+struct hr_job *hr_job_find_local(const struct hr_router *router, uint64_t id)
+{
+    struct hr_job *job = &router->jobs[id % router->config.jobs_max];
+    return job->id == id && (job->state == HR_JOB_LOCAL || job->state == HR_JOB_PARKED) ? job : NULL;
 }
 
 static void push_job(struct hr_router *router, struct hr_job_list *list, struct hr_job *job)
@@ -194,26 +198,24 @@ void hr_job_put_off(struct hr_router *router, struct hr_job *job)
     hr_job_answer(router, job, HR_SPAN(""), HR_VERDICT_NOT_NOW);
 }
 
-/* A check without an id makes a second call only if its counter has moved. If the new owner is silent too,
- * on_unavailable decides. */
+/* A check survives two silent members, because on_unavailable can still decide it. Other requests survive one. */
 void hr_job_give_up_on_target(struct hr_router *router, struct hr_job *job, hr_ns now)
 {
-    bool may_fall_back = job->is_claimable || (job->method == HR_METHOD_CHECK && !job->has_asked_twice);
+    hr_assert(job->state == HR_JOB_ASKING && job->hops == 0);
     router->counts.silent++;
-    if (job->silent != 0 && !may_fall_back) {
+    if (job->tried.count == (job->method == HR_METHOD_CHECK ? HR_TRIED_MAX : 1)) {
         hr_job_fail(router, job, HR_CODE_DEADLINE_EXCEEDED, "the nodes that own its counters did not answer in time");
         return;
     }
-    job->has_asked_twice = job->silent != 0;
-    job->silent = job->silent != 0 ? job->silent : job->target;
+    job->tried.members[job->tried.count++] = job->target;
     job->deadline = now + router->config.deadline_ns;
     hr_job_make_ready(router, job);
 }
 
 void hr_router_done(struct hr_router *router, uint64_t id, struct hr_span bytes, bool is_fault)
 {
-    struct hr_job *job = hr_job_find(router, id);
-    if (job != NULL && job->state == HR_JOB_LOCAL) {
+    struct hr_job *job = hr_job_find_local(router, id);
+    if (job != NULL) {
         if (job->hops > 0 && !router->config.is_one_process && hr_is_admission(bytes)) {
             hr_late_charges_note_admitted(hr_holds_late_charges(router->config.holds), job->origin, job->origin_id);
         }
@@ -223,23 +225,23 @@ void hr_router_done(struct hr_router *router, uint64_t id, struct hr_span bytes,
 
 void hr_router_fail(struct hr_router *router, uint64_t id, enum hr_code code, const char *error_text)
 {
-    struct hr_job *job = hr_job_find(router, id);
-    if (job != NULL && job->state == HR_JOB_LOCAL) {
+    struct hr_job *job = hr_job_find_local(router, id);
+    if (job != NULL) {
         hr_job_fail(router, job, code, error_text);
     }
 }
 
 bool hr_router_is_in_time(const struct hr_router *router, uint64_t id, hr_ns now)
 {
-    const struct hr_job *job = &router->jobs[id % router->config.jobs_max];
-    return job->id == id && job->state == HR_JOB_LOCAL && !hr_job_is_late(job, now);
+    const struct hr_job *job = hr_job_find_local(router, id);
+    return job != NULL && !hr_job_is_late(job, now);
 }
 
 void hr_router_wait_for_store(struct hr_router *router, uint64_t id)
 {
-    struct hr_job *job = hr_job_find(router, id);
-    if (job != NULL && job->state == HR_JOB_LOCAL && job->hops > 0) {
-        job->awaits_store = true;
+    struct hr_job *job = hr_job_find_local(router, id);
+    if (job != NULL && job->hops > 0) {
+        job->state = HR_JOB_PARKED;
         hr_router_wake_by(router, job->deadline);
     }
 }

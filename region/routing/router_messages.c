@@ -67,11 +67,11 @@ static void receive_call(struct hr_router *router, uint64_t from, const struct h
     job->hops = call->hops;
     job->origin = origin;
     job->origin_id = call->id;
-    job->spared = call->silent;
+    job->tried = (struct hr_tried){call->silent != 0, {call->silent}};
     job->via = from;
     job->takes_compact = call->takes_compact;
     job->expires_at = now.steady + left;
-    hr_job_start(router, job, NULL, now.steady + left / OWNER_TIME_PARTS, now.steady);
+    hr_job_start(router, job, NULL, now.steady + left / OWNER_TIME_PARTS, now);
 }
 
 /* True if the call may have gone through the check's earlier anchor. That owner returns it if the anchor is on this
@@ -79,14 +79,14 @@ static void receive_call(struct hr_router *router, uint64_t from, const struct h
  * detour brings no decision; its id makes that safe. */
 static bool is_detour(const struct hr_job *job)
 {
-    return job->has_looked_back && !job->was_returned && job->silent == 0;
+    return job->has_looked_back && !job->was_returned && job->tried.count == 0;
 }
 
 /* Retries a call that got NOT_NOW, under a new id. Each retry has a longer deadline, so that an owner with a slow store
  * can finish. After a silent call the job is not retried, because NOT_NOW could refer to either call. */
 static void ask_again(struct hr_router *router, struct hr_job *job, hr_ns now)
 {
-    if (job->silent != 0) {
+    if (job->tried.count > 0) {
         return;
     }
     job->id += router->config.jobs_max;
@@ -181,7 +181,7 @@ static void write_job(struct hr_router *router, const struct hr_job *job, hr_ns 
     const struct hr_wire_call call = {
         .id = is_own ? job->id : job->origin_id,
         .origin = is_own ? 0 : job->origin,
-        .silent = is_own ? job->silent : job->spared,
+        .silent = job->tried.members[0],
         .hops = (uint8_t)(job->hops + 1),
         .method = job->method,
         .left_us = left < HR_CALL_LEFT_US_MAX ? (uint32_t)left : HR_CALL_LEFT_US_MAX,

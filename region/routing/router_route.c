@@ -129,7 +129,7 @@ bool hr_router_is_here(struct hr_router *router, enum hr_method method, struct h
     return is_here;
 }
 
-/* --- routing --- */
+/* --- taking a step --- */
 
 /* Requests that wait for a dead owner must leave jobs for the others. */
 hr_ns hr_router_wait_ns(const struct hr_router *router, const struct hr_known *known)
@@ -183,8 +183,8 @@ static void defer_or_return(struct hr_router *router, struct hr_job *job, const 
 
 void hr_router_defer(struct hr_router *router, uint64_t id, const char *why, struct hr_now now)
 {
-    struct hr_job *job = hr_job_find(router, id);
-    if (job != NULL && job->state == HR_JOB_LOCAL) {
+    struct hr_job *job = hr_job_find_local(router, id);
+    if (job != NULL) {
         defer_or_return(router, job, why, now.steady);
     }
 }
@@ -238,55 +238,6 @@ static void ask(struct hr_router *router, struct hr_job *job, uint64_t member, h
     hr_job_put_out(router, job);
 }
 
-static uint64_t self_of(const struct hr_router *router)
-{
-    return router->config.self;
-}
-
-/* Where a request's counters are. If it has an id, its anchor counts as the first. */
-struct route {
-    bool is_moving, is_all_here, is_any_here;
-    bool is_passed_on;  /* the sender has just handed the first counter over, and this node has not learnt of it yet */
-    bool is_first_lost; /* the first counter's owner, which remembers ids, is unreachable */
-    uint32_t count;
-    uint64_t first; /* the first reachable owner, possibly this node; 0: none */
-    struct hr_id128 first_counter;
-};
-
-static void add_to_route(struct hr_router *router, const struct hr_job *job, struct hr_id128 id, hr_ns now,
-                         struct route *route)
-{
-    bool is_first = route->count++ == 0;
-    struct hr_place place = hr_place_of(&router->config.places, id, now);
-    bool is_silent = hr_place_is_at_node_of(&place, job->silent);
-    bool can_ask = place.kind == HR_PLACE_HERE || (place.kind == HR_PLACE_AT && !is_silent);
-    route->first_counter = is_first ? id : route->first_counter;
-    route->is_moving |= place.kind == HR_PLACE_MOVING;
-    route->is_passed_on |= is_first && hr_place_is_at_node_of(&place, job->via);
-    route->is_first_lost |= is_first && !can_ask;
-    route->is_all_here &= place.kind == HR_PLACE_HERE;
-    route->is_any_here |= place.kind == HR_PLACE_HERE;
-    if (can_ask && route->first == 0) {
-        route->first = place.kind == HR_PLACE_HERE ? self_of(router) : place.member;
-    }
-}
-
-/* The position of the counter that is located nth: the anchor changes places with the first. */
-static uint32_t anchor_first(uint32_t n, uint32_t anchor)
-{
-    return n == 0 ? anchor : n == anchor ? 0 : n;
-}
-
-/* True if the request is denied now but might fit if other holds abort. */
-static bool is_held_up(struct hr_router *router, struct hr_job *job, struct hr_now now)
-{
-    return job->method == HR_METHOD_CHECK &&
-           hr_conflict_on_request(hr_holds_participant(router->config.holds), &router->touches) &&
-           is_denied(router, &router->params, now) &&
-           hr_conflict_may_clear(hr_holds_participant(router->config.holds), &router->decision, &router->touches,
-                                 router->params.cost, &job->denial);
-}
-
 /* Makes the job local work. False: it is too late. */
 static bool hand_out(struct hr_router *router, struct hr_job *job, enum hr_local_kind kind, hr_ns now,
                      struct hr_local *ret_local)
@@ -296,44 +247,29 @@ static bool hand_out(struct hr_router *router, struct hr_job *job, enum hr_local
         return false;
     }
     job->state = HR_JOB_LOCAL;
-    job->awaits_store = false;
     *ret_local = (struct hr_local){
         .kind = kind,
         .job = job->id,
         .method = job->method,
         .params = hr_buffer_bytes(&router->buffers, job->params),
         .takes_compact = job->takes_compact && hr_holds_region_level(router->config.holds) >= HR_COMPACT_LEVEL,
+        .plan = kind == HR_LOCAL_SERVE && router->plan.count > 0 ? &router->plan : NULL,
     };
     return true;
-}
-
-static struct hr_known known_of(const struct hr_params *params)
-{
-    return (struct hr_known){.cost = params->cost,
-                             .has_id = params->id.bytes > 0,
-                             .peek = params->peek,
-                             .detail = params->detail,
-                             .windows = params->windows,
-                             .id_ttl_ms = params->id_ttl_ms};
-}
-
-static struct hr_unanswered unanswered_of(const struct hr_router *router, const struct hr_job *job)
-{
-    return job->hops > 0 ? (struct hr_unanswered){job->spared, job->origin, job->origin_id}
-                         : (struct hr_unanswered){job->silent, self_of(router), job->id};
 }
 
 /* Passes the job to the coordinator, with its counters in router->touches. */
 static bool coordinate(struct hr_router *router, struct hr_job *job, const struct hr_known *known, hr_ns now,
                        struct hr_local *ret_local)
 {
+    hr_assert(router->touches.count > 0);
     if (!hand_out(router, job, HR_LOCAL_COORDINATOR, now, ret_local)) {
         return false;
     }
     router->counts.coordinated++;
     hr_router_note_coordinator(router, job, known, now);
     bool is_check = job->method == HR_METHOD_CHECK; /* only other methods are sure to be in router->params */
-    uint32_t anchor = hr_router_anchor_of_touches(router, job, known, now).at;
+    bool is_own = job->hops == 0;
     ret_local->coordinator = (struct hr_coordinator_request){
         .job = job->id,
         .verb = hr_hold_verb_of(job->method, known->peek),
@@ -342,67 +278,132 @@ static bool coordinate(struct hr_router *router, struct hr_job *job, const struc
         .age_ms = is_check ? 0 : router->params.age_ms,
         .has_id = known->has_id,
         .detail = known->detail,
-        .anchor = router->touches.count > 0 ? router->touches.at[anchor].counter : (struct hr_id128){0, 0},
+        .anchor = router->touches.at[hr_router_anchor_of_touches(router, job, known, now).at].counter,
         .cost = known->cost,
         .touches = &router->touches,
         .params = ret_local->params,
         .deadline = job->deadline,
-        .unanswered = unanswered_of(router, job),
+        .unanswered = {job->tried.members[0], is_own ? router->config.self : job->origin,
+                       is_own ? job->id : job->origin_id},
         .expires_at = job->expires_at,
-        .retry_until = job->hops == 0 ? job->defer_until : INT64_MAX,
+        .retry_until = is_own ? job->defer_until : INT64_MAX,
     };
     return true;
 }
 
-/* Passes a request whose counters are all local to the shard, unless it has to wait for a hold. Shortly before
- * its deadline the coordinator takes over, which knows how to end such a wait. */
-static bool serve(struct hr_router *router, struct hr_job *job, struct hr_now now, struct hr_local *ret_local)
+/* Answers a request for one key or lease. Only a release can wait for the owner's return. */
+static void answer_without_owner(struct hr_router *router, struct hr_job *job, struct hr_now now)
 {
-    bool queues = job->method == HR_METHOD_CHECK && may_have_to_queue(router);
-    if (!queues && !is_held_up(router, job, now)) {
-        return hand_out(router, job, HR_LOCAL_SERVE, now.steady, ret_local);
+    struct hr_packer out = {.at = router->rewritten, .room = sizeof(router->rewritten)};
+    if (job->method == HR_METHOD_RELEASE && hr_holds_region_level(router->config.holds) >= HR_HINTS_LEVEL &&
+        hr_hints_release(hr_holds_late_charges(router->config.holds), router->params.lease, now)) {
+        hr_pack_adjustment(&out, job->method, true, true);
+        hr_job_answer(router, job, hr_packer_bytes(&out), HR_VERDICT_RESULT);
+        return;
     }
-    if (!queues && now.steady + router->config.deadline_ns / LAST_PARTS < job->deadline) {
-        hr_holds_query_blockers(router->config.holds, &router->decision);
-        defer(router, job, now.steady);
-        return false;
-    }
-    const struct hr_known known = known_of(&router->params);
-    return coordinate(router, job, &known, now.steady, ret_local);
+    hr_job_fail(router, job, hr_job_silent_member(job) != 0 ? HR_CODE_DEADLINE_EXCEEDED : HR_CODE_UNAVAILABLE,
+                "the owning node is unreachable");
 }
 
-/* The member that decides a check with an id in place of its anchor's owner: its standby, which has a copy of
- * the remembered answers and will be the next owner. 0: this worker. */
-static uint64_t stand_in(const struct hr_router *router, const struct hr_job *job, const struct route *route, hr_ns now)
+/* True: *ret_local is work for this node. */
+static bool take_step(struct hr_router *router, struct hr_job *job, struct hr_step step, const struct hr_known *known,
+                      struct hr_now now, struct hr_local *ret_local)
 {
-    const struct hr_place copy = hr_place_of_copy(&router->config.places, route->first_counter, now);
-    bool can_ask = job->hops == 0 && !job->has_asked_twice && copy.kind == HR_PLACE_AT &&
-                   !hr_place_is_at_node_of(&copy, job->silent) && !hr_defect(STANDBY_UNASKED) &&
-                   hr_holds_region_level(router->config.holds) >= HR_HINTS_LEVEL;
+    switch (step.kind) {
+    case HR_STEP_SERVE:
+        return hand_out(router, job, HR_LOCAL_SERVE, now.steady, ret_local);
+    case HR_STEP_COORDINATE:
+        job->tried.members[0] = step.member != 0 ? step.member : job->tried.members[0];
+        return coordinate(router, job, known, now.steady, ret_local);
+    case HR_STEP_FORWARD:
+    case HR_STEP_ASK_STANDBY:
+        ask(router, job, step.member, now.steady);
+        break;
+    case HR_STEP_DEFER_FOR_MOVE:
+        hr_job_defer_for_move(router, job, now.steady);
+        break;
+    case HR_STEP_DEFER_FOR_ADOPTION:
+        defer_or_return(router, job, "its lease has not reached the owner yet", now.steady);
+        break;
+    case HR_STEP_DEFER_FOR_HOLDS:
+        hr_holds_query_blockers(router->config.holds, &router->decision);
+        defer(router, job, now.steady);
+        break;
+    case HR_STEP_FAIL_NO_OWNER:
+        answer_without_owner(router, job, now);
+        break;
+    case HR_STEP_FAIL_NO_ANCHOR:
+        hr_job_fail(router, job, HR_CODE_UNAVAILABLE, "the node that remembers its id is unreachable; send it again");
+        break;
+    case HR_STEP_FAIL_OLDER_NODE:
+        hr_job_fail(router, job, HR_CODE_UNAVAILABLE, HR_DOWNGRADE_TEXT);
+        break;
+    }
+    return false;
+}
+
+/* --- building a route --- */
+
+static struct hr_route empty_route(const struct hr_router *router, const struct hr_job *job, bool has_id)
+{
+    return (struct hr_route){.kind = job->method == HR_METHOD_CHECK ? HR_ROUTE_CHECK : HR_ROUTE_ADJUSTMENT,
+                             .has_id = has_id,
+                             .is_forwarded = job->hops > 0,
+                             .self = router->config.self,
+                             .tried = job->tried};
+}
+
+/* 0: the counter has no standby that can be asked. */
+static uint64_t standby_of(const struct hr_router *router, const struct hr_job *job, struct hr_id128 counter, hr_ns now)
+{
+    const struct hr_place copy = hr_place_of_copy(&router->config.places, counter, now);
+    bool can_ask = copy.kind == HR_PLACE_AT && !hr_place_is_at_node_of(&copy, hr_job_silent_member(job)) &&
+                   !hr_defect(STANDBY_UNASKED) && hr_holds_region_level(router->config.holds) >= HR_HINTS_LEVEL;
     return can_ask ? copy.member : 0;
 }
 
-/* The member that is to coordinate or decide the request. 0: this worker. After a silent owner, a request with several
- * counters is coordinated here if possible: a call to a second silent node would end in an error instead of
- * on_unavailable. */
-static uint64_t choose_target(const struct hr_router *router, struct hr_job *job, const struct route *route,
-                              bool has_id, hr_ns now)
+static void add_to_route(const struct hr_router *router, const struct hr_job *job, struct hr_id128 counter, hr_ns now,
+                         struct hr_route *route)
 {
-    job->is_claimable = has_id && job->method == HR_METHOD_CHECK;
-    if (job->is_claimable && (route->is_first_lost || job->spared != 0 || job->has_asked_twice)) {
-        return stand_in(router, job, route, now);
+    const struct hr_place place = hr_place_of(&router->config.places, counter, now);
+    bool is_here = place.kind == HR_PLACE_HERE;
+    bool can_ask = is_here || (place.kind == HR_PLACE_AT && !hr_place_is_at_node_of(&place, hr_job_silent_member(job)));
+    if (route->count++ == 0) {
+        route->is_passed_on = hr_place_is_at_node_of(&place, job->via);
+        route->is_first_lost = !can_ask;
+        route->standby = !can_ask && route->has_id ? standby_of(router, job, counter, now) : 0;
     }
-    if (job->has_asked_twice && route->first == job->target) {
-        job->silent = job->target; /* of two silent members, the one that owns the counter verifies the late charge */
-        return 0;
+    route->is_moving |= place.kind == HR_PLACE_MOVING;
+    route->here_count += is_here;
+    if (can_ask && route->owner == 0) {
+        route->owner = is_here ? route->self : place.member;
     }
-    bool coordinates_here =
-        route->is_any_here ? !has_id || job->spared != 0 : !has_id && job->silent != 0 && route->count > 1;
-    return coordinates_here || route->first == self_of(router) ? 0 : route->first;
 }
 
-/* True if any of the counters has an open hold. is_held_up makes the exact test. */
-static bool may_be_held_up(const struct hr_router *router, const struct hr_prepared *counters)
+/* The position of the counter that is located nth: the anchor changes places with the first. */
+static uint32_t anchor_first(uint32_t n, uint32_t anchor)
+{
+    return n == 0 ? anchor : n == anchor ? 0 : n;
+}
+
+/* --- routing by prepared counters --- */
+
+/* Locates the counters whose bits are not set in `left_out`. */
+static struct hr_route route_of_known(const struct hr_router *router, const struct hr_job *job,
+                                      const struct hr_known *known, uint32_t anchor, uint32_t left_out, hr_ns now)
+{
+    struct hr_route route = empty_route(router, job, known->has_id);
+    route.may_be_hot = true;
+    for (uint32_t n = 0; n < known->counters.count; n++) {
+        uint32_t i = anchor_first(n, anchor);
+        if ((left_out >> i & 1) == 0) {
+            add_to_route(router, job, known->counters.ids[i], now, &route);
+        }
+    }
+    return route;
+}
+
+static bool has_open_hold(const struct hr_router *router, const struct hr_prepared *counters)
 {
     for (uint32_t i = 0; i < counters->count; i++) {
         if (hr_holds_has(router->config.holds, counters->ids[i])) {
@@ -412,90 +413,43 @@ static bool may_be_held_up(const struct hr_router *router, const struct hr_prepa
     return false;
 }
 
-/* Locates the counters whose bits are not set in `left_out`. A request without an id may have been sent here for a
- * later counter, because its first is hot. */
-static struct route route_of(struct hr_router *router, const struct hr_job *job, const struct hr_known *known,
-                             uint32_t anchor, uint32_t left_out, hr_ns now)
-{
-    struct route route = {.is_all_here = true};
-    for (uint32_t n = 0; n < known->counters.count; n++) {
-        uint32_t i = anchor_first(n, anchor);
-        if ((left_out >> i & 1) == 0) {
-            add_to_route(router, job, known->counters.ids[i], now, &route);
-        }
-    }
-    route.is_moving |= route.is_passed_on && (known->has_id || !route.is_any_here);
-    return route;
-}
-
-/* The next step for a request whose counters are known. */
-enum known_step {
-    KNOWN_GONE,  /* it has been forwarded or deferred */
-    KNOWN_SERVE, /* the shard decides it, with router->plan */
-    KNOWN_COORDINATOR,
-    KNOWN_READ, /* it may have to wait for a hold, or look back for its id */
-};
-
-/* Only the node that the client asked routes around all hot counters. Nodes may disagree on which are hot, and would
+/* Chooses a check's step without decoding it, and fills router->plan. False: the params are needed, to look back for
+ * its id or to tell whether a hold is in its way.
+ *
+ * Only the node that the client asked routes around all hot counters. Nodes may disagree on which are hot, and would
  * otherwise send the request back and forth. */
-static enum known_step route_by_known(struct hr_router *router, struct hr_job *job, const struct hr_known *known,
-                                      hr_ns now)
+static bool choose_by_known(struct hr_router *router, const struct hr_job *job, const struct hr_known *known, hr_ns now,
+                            struct hr_step *ret_step)
 {
     const struct hr_anchor anchor = hr_router_anchor(router, known, now);
     if (anchor.earlier != anchor.at && !job->has_looked_back) {
-        return KNOWN_READ;
+        return false;
     }
     const struct hr_hot_counters found = hr_router_find_hot(router, known, anchor.at, now);
-    struct route route = route_of(router, job, known, anchor.at, found.by_block, now);
-    if (route.is_all_here) {
-        return !may_be_held_up(router, &known->counters) ? KNOWN_SERVE
-               : found.by_block != 0                     ? KNOWN_COORDINATOR
-                                                         : KNOWN_READ;
+    struct hr_route route = route_of_known(router, job, known, anchor.at, found.by_block, now);
+    if (hr_route_is_all_here(&route)) {
+        route.blocker = has_open_hold(router, &known->counters) ? HR_BLOCKER_COMMIT : HR_BLOCKER_NONE;
+        if (route.blocker != HR_BLOCKER_NONE && found.by_block == 0) {
+            return false;
+        }
+    } else if (found.hot != found.by_block && job->hops == 0 && job->tried.count == 0 && !route.is_moving) {
+        route = route_of_known(router, job, known, anchor.at, found.hot, now);
+        route.blocker = HR_BLOCKER_COMMIT;
     }
-    if (found.hot != found.by_block && job->hops == 0 && job->silent == 0 && !route.is_moving) {
-        route = route_of(router, job, known, anchor.at, found.hot, now);
+    *ret_step = hr_route_step(&route);
+    if (ret_step->kind == HR_STEP_FORWARD) {
+        hr_router_note_forward(router, job, known, found.hot, now);
     }
-    if (route.is_moving) {
-        hr_job_defer_for_move(router, job, now);
-        return KNOWN_GONE;
-    }
-    uint64_t target = choose_target(router, job, &route, known->has_id, now);
-    if (target == 0) {
-        return KNOWN_COORDINATOR;
-    }
-    hr_router_note_forward(router, job, known, found.hot, now);
-    ask(router, job, target, now);
-    return KNOWN_GONE;
+    return true;
 }
 
-/* Decodes a request and locates its counters. */
-static enum touch locate(struct hr_router *router, const struct hr_job *job, struct hr_now now, struct route *route,
-                         struct hr_anchor *ret_anchor)
-{
-    struct hr_fault fault;
-    struct hr_id128 one = {0, 0};
-    struct hr_span params = hr_buffer_bytes(&router->buffers, job->params);
-    enum touch touch = hr_params_decode(job->method, params, &router->params, &fault)
-                           ? find_counters(router, job->method, &router->params, now, &one)
-                           : TOUCH_NOTHING;
-    if (touch == TOUCH_COUNTERS) {
-        const struct hr_known known = known_of(&router->params);
-        *ret_anchor = hr_router_anchor_of_touches(router, job, &known, now.steady);
-        for (uint32_t n = 0; n < router->touches.count; n++) {
-            add_to_route(router, job, router->touches.at[anchor_first(n, ret_anchor->at)].counter, now.steady, route);
-        }
-    }
-    if (touch == TOUCH_ONE) {
-        add_to_route(router, job, one, now.steady, route);
-    }
-    return touch;
-}
+/* --- routing by params --- */
 
 /* Looks for a check's remembered answer at its earlier anchor: here, or by sending the check there.
  * An owner looks even while a counter is moving, because the check comes only once. Without the answer it passes the
  * check on. True: the job is answered or sent. */
-static bool look_back(struct hr_router *router, struct hr_job *job, const struct route *route, struct hr_anchor anchor,
-                      hr_ns now)
+static bool look_back(struct hr_router *router, struct hr_job *job, const struct hr_route *route,
+                      struct hr_anchor anchor, hr_ns now)
 {
     const struct hr_router_config *config = &router->config;
     struct hr_span answer;
@@ -509,73 +463,77 @@ static bool look_back(struct hr_router *router, struct hr_job *job, const struct
     if (route->is_moving) {
         return false;
     }
-    job->has_looked_back = job->is_claimable = true;
+    job->has_looked_back = true;
     const struct hr_place earlier = hr_place_of(&config->places, router->touches.at[anchor.earlier].counter, now);
-    bool asks = earlier.kind == HR_PLACE_AT && job->hops == 0 && job->silent == 0;
+    bool asks = earlier.kind == HR_PLACE_AT && job->hops == 0 && job->tried.count == 0;
     if (asks) {
         ask(router, job, earlier.member, now);
     }
     return asks;
 }
 
-/* Answers a request for one key or lease. Only a release can wait for the owner's return. */
-static void answer_without_owner(struct hr_router *router, struct hr_job *job, struct hr_now now)
+/* For a request whose counters are all here. One that waits for holds passes to the coordinator shortly before its
+ * deadline. With HR_BLOCKER_HOLDS, the denial is in router->decision. */
+static enum hr_blocker find_blocker(struct hr_router *router, struct hr_job *job, struct hr_now now)
 {
-    struct hr_packer out = {.at = router->rewritten, .room = sizeof(router->rewritten)};
-    if (job->method == HR_METHOD_RELEASE && hr_holds_region_level(router->config.holds) >= HR_HINTS_LEVEL &&
-        hr_hints_release(hr_holds_late_charges(router->config.holds), router->params.lease, now)) {
-        hr_pack_adjustment(&out, job->method, true, true);
-        hr_job_answer(router, job, hr_packer_bytes(&out), HR_VERDICT_RESULT);
-        return;
+    const struct hr_participant *participant = hr_holds_participant(router->config.holds);
+    if (job->method != HR_METHOD_CHECK) {
+        return awaits_adoption(router, job->method, router->params.lease, now.steady) ? HR_BLOCKER_ADOPTION
+                                                                                      : HR_BLOCKER_NONE;
     }
-    hr_job_fail(router, job, job->silent != 0 ? HR_CODE_DEADLINE_EXCEEDED : HR_CODE_UNAVAILABLE,
-                "the owning node is unreachable");
+    if (may_have_to_queue(router)) {
+        return HR_BLOCKER_COMMIT;
+    }
+    if (!hr_conflict_on_request(participant, &router->touches) || !is_denied(router, &router->params, now) ||
+        !hr_conflict_may_clear(participant, &router->decision, &router->touches, router->params.cost, &job->denial)) {
+        return HR_BLOCKER_NONE;
+    }
+    return now.steady + router->config.deadline_ns / LAST_PARTS < job->deadline ? HR_BLOCKER_HOLDS : HR_BLOCKER_COMMIT;
 }
 
-/* Routes a request by its params. True: *ret_local is work for this node. */
-static bool route_by_params(struct hr_router *router, struct hr_job *job, struct hr_now now, struct hr_local *ret_local)
+/* Decodes the request into router->params and *known, and chooses its step. An invalid request has no counters, so the
+ * shard gets it. False: the job has been answered or sent while looking back. */
+static bool choose_by_params(struct hr_router *router, struct hr_job *job, struct hr_now now, struct hr_known *known,
+                             struct hr_step *ret_step)
 {
-    struct route route = {.is_all_here = true};
+    const struct hr_params *params = &router->params;
+    struct hr_fault fault;
+    struct hr_id128 one = {0, 0};
     struct hr_anchor anchor = {0, 0};
-    enum touch touch = locate(router, job, now, &route, &anchor);
+    enum touch touch =
+        hr_params_decode(job->method, hr_buffer_bytes(&router->buffers, job->params), &router->params, &fault)
+            ? find_counters(router, job->method, params, now, &one)
+            : TOUCH_NOTHING;
+    *known = (struct hr_known){.cost = params->cost,
+                               .has_id = params->id.bytes > 0,
+                               .peek = params->peek,
+                               .detail = params->detail,
+                               .windows = params->windows,
+                               .id_ttl_ms = params->id_ttl_ms};
+    router->plan.count = 0;
+    struct hr_route route = empty_route(router, job, known->has_id);
+    if (touch == TOUCH_ONE) {
+        route.kind = HR_ROUTE_KEY_OR_LEASE;
+        add_to_route(router, job, one, now.steady, &route);
+    } else if (touch == TOUCH_COUNTERS) {
+        route.is_too_new = route.kind == HR_ROUTE_ADJUSTMENT &&
+                           !hr_downgrade_is_possible(job->method, params, hr_holds_region_level(router->config.holds));
+        anchor = hr_router_anchor_of_touches(router, job, known, now.steady);
+        for (uint32_t n = 0; n < router->touches.count; n++) {
+            add_to_route(router, job, router->touches.at[anchor_first(n, anchor.at)].counter, now.steady, &route);
+        }
+    }
     if (look_back(router, job, &route, anchor, now.steady)) {
         return false;
     }
-    if (route.is_moving || route.is_passed_on) {
-        hr_job_defer_for_move(router, job, now.steady);
-        return false;
+    if (hr_route_is_all_here(&route) && (touch != TOUCH_NOTHING || job->method == HR_METHOD_CHECK)) {
+        route.blocker = find_blocker(router, job, now);
     }
-    if (route.is_all_here && touch == TOUCH_ONE &&
-        awaits_adoption(router, job->method, route.first_counter, now.steady)) {
-        defer_or_return(router, job, "its lease has not reached the owner yet", now.steady);
-        return false;
-    }
-    if (route.is_all_here) {
-        return serve(router, job, now, ret_local);
-    }
-    /* Another node could not tell whether the other owners have had this charge or refund already. */
-    if (job->method != HR_METHOD_CHECK && touch == TOUCH_COUNTERS && router->params.id.bytes > 0 &&
-        route.is_first_lost) {
-        hr_job_fail(router, job, HR_CODE_UNAVAILABLE, "the node that remembers its id is unreachable; send it again");
-        return false;
-    }
-    uint64_t target = choose_target(router, job, &route, router->params.id.bytes > 0, now.steady);
-    if (target != 0) {
-        ask(router, job, target, now.steady);
-        return false;
-    }
-    if (touch == TOUCH_ONE) {
-        answer_without_owner(router, job, now);
-        return false;
-    }
-    if (job->method != HR_METHOD_CHECK &&
-        !hr_downgrade_is_possible(job->method, &router->params, hr_holds_region_level(router->config.holds))) {
-        hr_job_fail(router, job, HR_CODE_UNAVAILABLE, HR_DOWNGRADE_TEXT);
-        return false;
-    }
-    const struct hr_known known = known_of(&router->params);
-    return coordinate(router, job, &known, now.steady, ret_local);
+    *ret_step = hr_route_step(&route);
+    return true;
 }
+
+/* --- entry points --- */
 
 /* The job's stored hr_known, or NULL if it has none or the limits have changed. */
 static const struct hr_known *known_before(const struct hr_router *router, const struct hr_job *job)
@@ -588,6 +546,8 @@ static const struct hr_known *known_before(const struct hr_router *router, const
 bool hr_router_route(struct hr_router *router, uint64_t id, const struct hr_known *known, struct hr_now now,
                      struct hr_local *ret_local)
 {
+    struct hr_step step;
+    struct hr_known read;
     struct hr_job *job = hr_job_find(router, id);
     if (job == NULL || job->state != HR_JOB_READY) {
         return false;
@@ -601,18 +561,12 @@ bool hr_router_route(struct hr_router *router, uint64_t id, const struct hr_know
     if (router->config.hot != NULL && router->slots.count > 1) {
         hr_holder_note_concurrency(&router->config.hot->holder, now.steady);
     }
-    enum known_step step = known == NULL ? KNOWN_READ : route_by_known(router, job, known, now.steady);
-    if (step == KNOWN_GONE || (step == KNOWN_SERVE && !hand_out(router, job, HR_LOCAL_SERVE, now.steady, ret_local))) {
-        return false;
+    if (known != NULL && choose_by_known(router, job, known, now.steady, &step) &&
+        (step.kind != HR_STEP_COORDINATE ||
+         hr_limiter_touches_prepared(router->config.limiter, &known->counters, &router->touches))) {
+        return take_step(router, job, step, known, now, ret_local);
     }
-    if (step == KNOWN_SERVE) {
-        ret_local->plan = router->plan.count > 0 ? &router->plan : NULL;
-        return true;
-    }
-    bool needs_coordinator = step == KNOWN_COORDINATOR &&
-                             hr_limiter_touches_prepared(router->config.limiter, &known->counters, &router->touches);
-    return needs_coordinator ? coordinate(router, job, known, now.steady, ret_local)
-                             : route_by_params(router, job, now, ret_local);
+    return choose_by_params(router, job, now, &read, &step) && take_step(router, job, step, &read, now, ret_local);
 }
 
 uint32_t hr_router_next_ready(struct hr_router *router, struct hr_ready *ret_ready, uint32_t count_max)
@@ -631,14 +585,19 @@ uint32_t hr_router_next_ready(struct hr_router *router, struct hr_ready *ret_rea
     return count;
 }
 
-void hr_job_start(struct hr_router *router, struct hr_job *job, const struct hr_known *known, hr_ns deadline, hr_ns now)
+void hr_job_start(struct hr_router *router, struct hr_job *job, const struct hr_known *known, hr_ns deadline,
+                  struct hr_now now)
 {
+    struct hr_step step;
     if (known != NULL) {
         job->known = *known;
     }
     job->deadline = deadline;
     job->defer_until = deadline + HR_CALL_DEFER_NS;
-    if (known == NULL || route_by_known(router, job, known, now) != KNOWN_GONE) {
+    if (known == NULL || !choose_by_known(router, job, known, now.steady, &step) || step.kind == HR_STEP_SERVE ||
+        step.kind == HR_STEP_COORDINATE) {
         hr_job_make_ready(router, job);
+    } else {
+        (void)take_step(router, job, step, known, now, NULL);
     }
 }

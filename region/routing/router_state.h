@@ -3,7 +3,7 @@
  *   router_jobs.c      requests from arrival to answer
  *   router_anchor.c    where an id is remembered
  *   router_hot.c       hot counters
- *   router_route.c     where a request is decided
+ *   router_route.c     builds a request's route (route.h), and takes its step
  *   router_messages.c  calls and answers between nodes
  *   router.c           clients' requests and answers, and timers */
 #ifndef HR_REGION_ROUTING_ROUTER_STATE_H
@@ -14,6 +14,7 @@
 #include "region/commit/recent.h"
 #include "region/routing/buffer_pool.h"
 #include "region/routing/call_wire.h"
+#include "region/routing/route.h"
 #include "region/routing/router.h"
 #include "rpc/api/params.h"
 
@@ -27,6 +28,7 @@ enum hr_job_state {
     HR_JOB_READY,
     HR_JOB_DEFERRED,
     HR_JOB_LOCAL,
+    HR_JOB_PARKED, /* like LOCAL, for a remote job that waits for the store under its deadline */
     HR_JOB_ASKING,
     HR_JOB_ANSWERED,
     HR_JOB_OVER
@@ -41,9 +43,6 @@ struct hr_job {
     enum hr_call_verdict verdict;
     bool is_out;
     bool takes_compact;   /* remote: as in hr_wire_call */
-    bool awaits_store;    /* remote and LOCAL: the shard has parked it, and will call hr_router_is_in_time */
-    bool is_claimable;    /* a check with an id: if two nodes admit it, one undoes that (region/fallback/hints.h) */
-    bool has_asked_twice; /* a second member was silent too */
     bool has_looked_back; /* for its id, at its earlier anchor */
     bool was_returned;    /* a call has come back without a decision */
     struct hr_buffer params, answer;
@@ -51,8 +50,8 @@ struct hr_job {
     hr_ns extra_wait_ns;                    /* added to the deadline after a NOT_NOW */
     hr_ns expires_at;                       /* remote: when the origin stops waiting */
     uint64_t origin, origin_id;             /* remote: the origin, and its id for the call */
-    uint64_t target, silent;                /* ASKING: the member asked, and one that did not answer before */
-    uint64_t spared;         /* remote: the silent member, which may have executed it and is not asked again */
+    uint64_t target;                        /* the member that its call or answer goes to */
+    struct hr_tried tried;
     uint64_t via;            /* remote: the sender */
     struct hr_asker asker;   /* of a client's request */
     uint32_t gather;         /* index of its check_many; HR_ROUTER_NONE: it is no part of one */
@@ -61,6 +60,12 @@ struct hr_job {
     struct hr_denial denial; /* while it waits for holds */
     struct hr_known known;   /* valid if counters.is_known */
 };
+
+/* The member that this worker has found silent, and routes the job around; 0: none. */
+static inline uint64_t hr_job_silent_member(const struct hr_job *job)
+{
+    return job->hops == 0 ? job->tried.members[0] : 0;
+}
 
 /* A client's check_many, whose parts are jobs. */
 struct hr_gather {
@@ -117,6 +122,9 @@ void hr_job_free(struct hr_router *router, struct hr_job *job);
 
 /* NULL: the job is over. */
 struct hr_job *hr_job_find(struct hr_router *router, uint64_t id);
+
+/* NULL: the job is neither LOCAL nor PARKED. */
+struct hr_job *hr_job_find_local(const struct hr_router *router, uint64_t id);
 uint32_t hr_job_index(const struct hr_router *router, const struct hr_job *job);
 
 void hr_job_make_ready(struct hr_router *router, struct hr_job *job);
@@ -177,7 +185,7 @@ void hr_router_note_coordinator(struct hr_router *router, const struct hr_job *j
 
 /* Forwards the job at once if `known` (which may be NULL) shows that it is remote, and else makes it ready. */
 void hr_job_start(struct hr_router *router, struct hr_job *job, const struct hr_known *known, hr_ns deadline,
-                  hr_ns now);
+                  struct hr_now now);
 
 /* Defers a request for a moving partition. It waits without a deadline at the node that the client asked, which is the
  * first to learn where the partition went. */
