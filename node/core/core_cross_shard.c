@@ -34,11 +34,8 @@ static void pack_decision(const struct hr_core *core, const struct hr_cross_requ
 /* False: the id is not new, or its anchor has left this core. */
 static bool claim(struct hr_core *core, struct hr_cross_request_asker *asker, struct hr_now now)
 {
-    enum hr_reply_state state;
-    struct hr_span answer;
     asker->has_claim = hr_core_is_own(core, asker->counters[asker->form.anchor].id, now) &&
-                       hr_replies_begin(core->parts.replies, asker->id, now.steady, &state, &answer) == HR_OK &&
-                       state == HR_REPLY_NEW;
+                       hr_shard_claim(core->shard, asker->id, now.steady, NULL) == HR_ID_CLAIMED;
     return asker->has_claim;
 }
 
@@ -50,14 +47,14 @@ static void end_claim(struct hr_core *core, const struct hr_cross_request_asker 
     if (!asker->has_claim) {
         return;
     }
-    hr_core_wake_retries(core);
+    const struct hr_request_id id = {asker->id, asker->counters[asker->form.anchor].id, asker->form.id_ttl_ms};
     if (!is_decided || hr_defect(CROSS_FORGETS) || !join_rows(core, asker, allowed, now)) {
-        hr_replies_abandon(core->parts.replies, asker->id);
+        hr_shard_finish_and_wake(core->shard, &id, NULL, now.steady);
         return;
     }
     pack_decision(core, asker, &out);
-    hr_replies_finish(core->parts.replies, asker->id, asker->form.id_ttl_ms, hr_packer_bytes(&out), now.steady);
-    hr_replies_file(core->parts.replies, asker->id, hr_place_partition(asker->counters[asker->form.anchor].id));
+    const struct hr_span answer = hr_packer_bytes(&out);
+    hr_shard_finish_and_wake(core->shard, &id, &answer, now.steady);
     hr_shard_note_change(core->shard, now.steady);
 }
 

@@ -176,7 +176,7 @@ static void lay_out_routing(struct hr_core *core, const struct hr_core_config *c
         .members = members,
         .places = places,
         .outbox = &core->outbox,
-        .ids = hr_core_id_table(core),
+        .ids = hr_shard_id_table(core->shard),
         .request_serial = core->parts.serial,
         .first_serial = first,
         .self = core->self,

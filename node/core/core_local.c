@@ -60,44 +60,6 @@ static void serve_local(struct hr_core *core, const struct hr_call *call, const 
     }
 }
 
-static enum hr_err find_reply(void *user, struct hr_id128 id, hr_ns now, struct hr_span *ret_answer)
-{
-    const struct hr_core *core = user;
-    return hr_replies_find(core->parts.replies, id, now, ret_answer);
-}
-
-static bool add_reply(void *user, struct hr_id128 id, struct hr_id128 counter, uint16_t ttl_ms, struct hr_span answer,
-                      hr_ns now)
-{
-    struct hr_replies *replies = ((const struct hr_core *)user)->parts.replies;
-    enum hr_reply_state state;
-    struct hr_span known;
-    bool is_added = hr_replies_begin(replies, id, now, &state, &known) == HR_OK && state == HR_REPLY_NEW;
-    if (is_added) {
-        hr_replies_finish(replies, id, ttl_ms, answer, now);
-        hr_replies_file(replies, id, hr_place_partition(counter));
-    }
-    return is_added;
-}
-
-struct hr_id_table hr_core_id_table(struct hr_core *core)
-{
-    return (struct hr_id_table){find_reply, add_reply, core};
-}
-
-/* Computes the key of a request's idempotency id. False: it has none. */
-static bool reply_key(struct hr_core *core, enum hr_hold_verb verb, struct hr_span params, struct hr_id128 *ret_key)
-{
-    struct hr_fault fault;
-    enum hr_method method = hr_hold_verb_method(verb);
-    if (verb == HR_HOLD_PEEK || !hr_params_decode(method, params, &core->params, &fault) ||
-        core->params.id.bytes == 0) {
-        return false;
-    }
-    *ret_key = hr_shard_reply_key(core->shard, method, core->params.id);
-    return true;
-}
-
 /* Repeats the remembered reply for this id. An adjustment's reply is not stored, so it is packed again. */
 static void repeat(struct hr_core *core, const struct hr_local *local, const struct hr_span *reply)
 {
@@ -107,53 +69,44 @@ static void repeat(struct hr_core *core, const struct hr_local *local, const str
     } else {
         hr_pack_raw(&out, reply->at, reply->bytes);
     }
-    core->parts.counts->repeated++;
     hr_router_done(core->router, local->job, hr_packer_bytes(&out), false);
 }
 
-/* Marks the request's id, if any, as pending, and notes it in `request`. False: the request has been answered or
- * postponed instead. */
-static bool claim(struct hr_core *core, const struct hr_local *local, struct hr_now now,
-                  struct hr_coordinator_request *request)
+/* Claims the request's id, if it has one, and completes *id. False: the request has been answered or deferred. */
+static bool claim(struct hr_core *core, const struct hr_local *local, struct hr_now now, struct hr_request_id *id)
 {
-    struct hr_id128 key;
+    struct hr_fault fault;
     struct hr_span reply;
-    enum hr_reply_state state;
-    if (!local->coordinator.has_id || !reply_key(core, local->coordinator.verb, local->params, &key)) {
+    if (!local->has_id || !hr_params_decode(local->method, local->params, &core->params, &fault)) {
         return true;
     }
-    if (hr_replies_begin(core->parts.replies, key, now.steady, &state, &reply) != HR_OK) {
-        hr_router_fail(core->router, local->job, HR_CODE_RESOURCE_EXHAUSTED, HR_REPLIES_FULL_TEXT);
-        return false;
-    }
-    request->id = key;
-    request->id_ttl_ms = request->verb == HR_HOLD_TAKE ? core->params.id_ttl_ms : 0;
-    if (state == HR_REPLY_KNOWN) {
+    id->key = hr_shard_reply_key(core->shard, local->method, core->params.id);
+    id->ttl_ms = core->params.id_ttl_ms;
+    switch (hr_shard_claim(core->shard, id->key, now.steady, &reply)) {
+    case HR_ID_CLAIMED:
+        return true;
+    case HR_ID_KNOWN:
         repeat(core, local, &reply);
-    } else if (state == HR_REPLY_PENDING) {
+        break;
+    case HR_ID_PENDING:
         hr_router_defer(core->router, local->job, "an earlier request with this id is still being decided", now);
+        break;
+    case HR_ID_NO_ROOM:
+        hr_router_fail(core->router, local->job, HR_CODE_RESOURCE_EXHAUSTED, HR_REPLIES_FULL_TEXT);
+        break;
     }
-    return state == HR_REPLY_NEW;
+    return false;
 }
 
-static void finish_claim(struct hr_core *core, const struct hr_coordinator_done *done, bool is_decided,
-                         struct hr_span answer, hr_ns now)
+/* Ends the claim, if the request has an id. `answer` is NULL if the request changed nothing. */
+static void finish(struct hr_core *core, const struct hr_request_id *id, const struct hr_span *answer, hr_ns now)
 {
-    struct hr_id128 key;
-    if (!done->has_id || !reply_key(core, done->verb, done->params, &key)) {
+    if (id->ttl_ms == 0) {
         return;
     }
-    hr_core_wake_retries(core);
-    answer = hr_hold_verb_adjusts(done->verb) ? HR_SPAN("") : answer;
-    if (!is_decided) {
-        const struct hr_id_claim request = {.id = key, .counter = done->anchor, .ttl_ms = core->params.id_ttl_ms};
-        hr_replies_abandon(core->parts.replies, key);
-        hr_hints_note_undecided(hr_holds_late_charges(core->holds), &request, now);
-        return;
-    }
-    hr_replies_finish(core->parts.replies, key, core->params.id_ttl_ms, answer, now);
-    if (done->anchor.hi != 0) {
-        hr_replies_file(core->parts.replies, key, hr_place_partition(done->anchor));
+    hr_shard_finish_and_wake(core->shard, id, answer, now);
+    if (answer == NULL) {
+        hr_hints_note_undecided(hr_holds_late_charges(core->holds), id, now);
     }
 }
 
@@ -177,14 +130,12 @@ static void refuse_or_keep(struct hr_core *core, const struct hr_local *local, s
 static void coordinate(struct hr_core *core, const struct hr_local *local, struct hr_now now)
 {
     struct hr_coordinator_request request = local->coordinator;
-    if (!claim(core, local, now, &request)) {
+    if (!claim(core, local, now, &request.id)) {
         return;
     }
     request.wants_values = hr_observers_need_values(core->parts.observers, hr_observers_draw_for(local->job));
     if (hr_holds_coordinate(core->holds, &request, now) != HR_OK) {
-        const struct hr_coordinator_done none = {
-            .verb = local->coordinator.verb, .has_id = local->coordinator.has_id, .params = local->params};
-        finish_claim(core, &none, false, HR_SPAN(""), now.steady);
+        finish(core, &request.id, NULL, now.steady);
         refuse_or_keep(core, local, now);
     }
     hr_shard_note_change(core->shard, now.steady);
@@ -204,9 +155,8 @@ static void observe_coordinated(struct hr_core *core, const struct hr_coordinato
     struct hr_fault fault;
     const struct hr_final_decision decided = {&core->params, done->decision, hr_observers_draw_for(done->job),
                                               done->degraded};
-    bool lacks_values =
-        /* a sampling rate has just risen */
-        !done->has_values && hr_observers_need_values(core->parts.observers, decided.draw);
+    /* The rows lack their values if a sampling rate has risen since the request began. */
+    bool lacks_values = !done->has_values && hr_observers_need_values(core->parts.observers, decided.draw);
     if (done->verb == HR_HOLD_TAKE && !lacks_values && hr_observers_may_want(core->parts.observers, decided.draw) &&
         hr_params_decode(HR_METHOD_CHECK, done->params, &core->params, &fault)) {
         hr_observers_report(core->parts.observers, &decided, now);
@@ -218,13 +168,13 @@ static void answer_coordinated(struct hr_core *core, const struct hr_coordinator
 {
     struct hr_packer out = {.at = core->answer, .room = sizeof(core->answer)};
     if (done->is_moving) {
-        finish_claim(core, done, false, HR_SPAN(""), now.steady);
+        finish(core, &done->id, NULL, now.steady);
         hr_router_defer(core->router, done->job, "its counters are being moved, or wait for the store", now);
         return;
     }
     count_coordinated(core, done);
     if (done->is_fault) {
-        finish_claim(core, done, false, HR_SPAN(""), now.steady);
+        finish(core, &done->id, NULL, now.steady);
         hr_router_fail(core->router, done->job, done->code, done->error_text);
         return;
     }
@@ -237,8 +187,9 @@ static void answer_coordinated(struct hr_core *core, const struct hr_coordinator
         hr_pack_decision(&out, done->decision, &form);
         observe_coordinated(core, done, now);
     }
-    bool is_decided = !hr_hold_verb_adjusts(done->verb) || done->refunded;
-    finish_claim(core, done, is_decided, hr_packer_bytes(&out), now.steady);
+    bool adjusts = hr_hold_verb_adjusts(done->verb);
+    const struct hr_span remembered = adjusts ? HR_SPAN("") : hr_packer_bytes(&out);
+    finish(core, &done->id, !adjusts || done->refunded ? &remembered : NULL, now.steady);
     hr_router_done(core->router, done->job, hr_packer_bytes(&out), false);
 }
 

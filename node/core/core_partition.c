@@ -1,4 +1,3 @@
-#include "base/le.h"
 #include "gossip/message/protocol_level.h"
 #include "node/core/core_state.h"
 #include "region/fallback/hints.h"
@@ -149,20 +148,18 @@ static bool next_reply(void *user, uint32_t partition, uint64_t *cursor, struct 
 }
 
 /* The table of ids keeps its own entry in place of the owner's, so the hints must learn that there were two. */
-static void note_rival(struct hr_core *core, uint32_t partition, struct hr_span reply, struct hr_now now)
+static void note_rival(struct hr_core *core, uint32_t partition, struct hr_span bytes, struct hr_now now)
 {
-    struct hr_id_claim first = {.counter.hi = (uint64_t)partition << 52,
-                                .ttl_ms = (uint16_t)(hr_reply_ttl_ns(reply) / HR_NS_PER_MS)};
-    struct hr_le_reader in = hr_le_reader_of(reply);
-    if (hr_le_read_u8(&in) == HR_REPLY_TTL_TAG) {
-        (void)hr_le_read_u16(&in);
+    struct hr_moved_reply reply;
+    struct hr_span own;
+    if (!hr_reply_decode(bytes, &reply) || !hr_is_admission(reply.answer)) {
+        return;
     }
-    first.id = hr_le_read_id(&in);
-    struct hr_span own, answer = hr_le_read_bytes(&in, in.bytes - in.used);
-    enum hr_err err = hr_replies_find(core->parts.replies, first.id, now.steady, &own);
-    if (!in.failed && first.ttl_ms != 0 && (err == HR_E_PENDING || (err == HR_OK && !hr_span_equal(own, answer))) &&
-        hr_is_admission(answer)) {
-        hr_hints_note_rival(hr_holds_late_charges(core->holds), &first, answer, now);
+    enum hr_err err = hr_replies_find(core->parts.replies, reply.id, now.steady, &own);
+    if (err == HR_E_PENDING || (err == HR_OK && !hr_span_equal(own, reply.answer))) {
+        const struct hr_id128 in_partition = {(uint64_t)partition << 52, 1}; /* serves as the unknown anchor */
+        const struct hr_request_id id = {reply.id, in_partition, reply.ttl_ms};
+        hr_hints_note_rival(hr_holds_late_charges(core->holds), &id, reply.answer, now);
     }
 }
 

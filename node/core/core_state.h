@@ -126,24 +126,12 @@ void hr_core_pack_placement(struct hr_core *core, const struct hr_call *call, hr
 /* Runs the pending local work of the router, the holds and the caps. */
 void hr_core_run_local(struct hr_core *core, struct hr_now now);
 
-/* Call it when a claim on an id ends. Wakes the retries that the shard has parked because their id was pending. */
-static inline void hr_core_wake_retries(struct hr_core *core)
-{
-    if (core->parts.replies->has_met_claim) {
-        core->parts.replies->has_met_claim = false;
-        hr_shard_wake(core->shard);
-    }
-}
-
 /* Retries the requests that waited for a recall of hot blocks. */
 void hr_core_resume_recalled(struct hr_core *core, struct hr_now now);
 
 /* Describes a prepared call for the router. NULL: it was not prepared, or has too many counters. */
 const struct hr_known *hr_core_describe_call(const struct hr_core *core, const struct hr_call *call,
                                              struct hr_known *known);
-
-/* The shard's remembered answers, for hints (region/fallback/hints.h). */
-struct hr_id_table hr_core_id_table(struct hr_core *core);
 
 /* Passes the shard's complete response to a HR_CORE_ROUTED call to the router. */
 void hr_core_answer_routed(struct hr_core *core, uint64_t job, struct hr_span response);

@@ -383,6 +383,18 @@ hr_ns hr_reply_ttl_ns(struct hr_span bytes)
     return read_ttl_ms(&in) * HR_NS_PER_MS;
 }
 
+bool hr_reply_decode(struct hr_span bytes, struct hr_moved_reply *ret_reply)
+{
+    struct hr_le_reader in = hr_le_reader_of(bytes);
+    uint16_t ttl_ms = read_ttl_ms(&in);
+    const struct hr_id128 id = hr_le_read_id(&in);
+    if (in.failed || ttl_ms == 0 || bytes.bytes > HR_REPLY_MOVED_BYTES_MAX) {
+        return false;
+    }
+    *ret_reply = (struct hr_moved_reply){id, ttl_ms, hr_le_read_bytes(&in, in.bytes - in.used)};
+    return true;
+}
+
 /* --- partition transfer --- */
 
 void hr_replies_file(struct hr_replies *replies, struct hr_id128 id, uint32_t partition)
@@ -434,20 +446,14 @@ bool hr_replies_apply(struct hr_replies *replies, uint32_t partition, struct hr_
 {
     enum hr_reply_state state;
     struct hr_span known;
-    struct hr_le_reader in = hr_le_reader_of(bytes);
-    uint16_t ttl_ms = read_ttl_ms(&in);
-    struct hr_id128 id = hr_le_read_id(&in);
-    if (in.failed || ttl_ms == 0 || bytes.bytes > HR_REPLY_MOVED_BYTES_MAX) {
-        return false;
-    }
-    struct hr_span answer = hr_le_read_bytes(&in, in.bytes - in.used);
-    if (hr_replies_begin(replies, id, now, &state, &known) != HR_OK) {
+    struct hr_moved_reply reply;
+    if (!hr_reply_decode(bytes, &reply) || hr_replies_begin(replies, reply.id, now, &state, &known) != HR_OK) {
         return false;
     }
     if (state == HR_REPLY_NEW) {
-        hr_replies_finish(replies, id, ttl_ms, answer, now);
+        hr_replies_finish(replies, reply.id, reply.ttl_ms, reply.answer, now);
     }
-    hr_replies_file(replies, id, partition);
+    hr_replies_file(replies, reply.id, partition);
     return true;
 }
 

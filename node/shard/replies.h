@@ -1,5 +1,5 @@
 /* Replies: remembers the answers to requests with an idempotency id, so that a retry gets the first answer again and
- * consumes nothing (docs/reference/rpc.md). Every request with an id goes through these steps:
+ * consumes nothing (docs/reference/rpc.md). Every id goes through these steps (shard_ids.c):
  *
  *   hr_replies_begin   new id: claims it
  *                      pending id: its first request is still being decided; the retry must wait or be refused
@@ -93,7 +93,7 @@ struct hr_replies {
     uint32_t unsaved;       /* the oldest answer not yet put into a batch; HR_SLOT_NONE: none */
     uint32_t unconfirmed;   /* the oldest answer that the store has not confirmed */
     bool has_first_anchors; /* set by the core: the region is below HR_KEYED_ANCHOR_LEVEL */
-    bool has_met_claim;     /* a retry has found its id pending since the core cleared this */
+    bool has_met_claim;     /* a retry has found its id pending since hr_shard_finish_and_wake cleared this */
     uint32_t pending_count, known_count;
     uint64_t known_bytes;
     uint64_t evicted_count; /* answers dropped before their ttl had passed */
@@ -132,6 +132,15 @@ void hr_replies_file(struct hr_replies *replies, struct hr_id128 id, uint32_t pa
 
 /* The ttl of an encoded answer; 0: it is invalid. */
 hr_ns hr_reply_ttl_ns(struct hr_span bytes);
+
+struct hr_moved_reply {
+    struct hr_id128 id;
+    uint16_t ttl_ms;
+    struct hr_span answer; /* points into the encoding */
+};
+
+/* False: the encoding is invalid. */
+bool hr_reply_decode(struct hr_span bytes, struct hr_moved_reply *ret_reply);
 
 /* next: encodes a partition's next answer after *cursor (0 at first) and returns its size; 0: no more.
  * apply: adds an encoded answer, unless its id is present, with its whole ttl from now. False: it is invalid, or every

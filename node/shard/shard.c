@@ -194,14 +194,6 @@ struct hr_shard_parts hr_shard_parts(struct hr_shard *shard)
     };
 }
 
-struct hr_id128 hr_shard_reply_key(const struct hr_shard *shard, enum hr_method method, struct hr_span id)
-{
-    const struct hr_hash_key *secret = method == HR_METHOD_REFUND   ? &shard->refund_secret
-                                       : method == HR_METHOD_CHARGE ? &shard->charge_secret
-                                                                    : &shard->id_secret;
-    return hr_keyed_hash(secret, id.at, id.bytes);
-}
-
 void hr_shard_wake(struct hr_shard *shard)
 {
     hr_waiting_wake(&shard->waiting);

@@ -32,6 +32,7 @@
 #include "node/shard/replies.h"
 #include "node/shard/reply_log.h"
 #include "node/shard/waiting.h"
+#include "region/fallback/id_table.h"
 #include "rpc/api/fault.h"
 #include "rpc/api/message.h"
 #include "rpc/api/method.h"
@@ -219,6 +220,27 @@ struct hr_shard_parts hr_shard_parts(struct hr_shard *shard);
 
 /* The key of an idempotency id. It depends on the method, so a check, its charge and its refund may share an id. */
 struct hr_id128 hr_shard_reply_key(const struct hr_shard *shard, enum hr_method method, struct hr_span id);
+
+enum hr_id_state {
+    HR_ID_CLAIMED, /* the caller decides the request, and must finish the id */
+    HR_ID_KNOWN,   /* the id has an answer */
+    HR_ID_PENDING, /* another request has claimed it */
+    HR_ID_NO_ROOM, /* every slot has a pending id */
+};
+
+/* Claims an id unless it is in use. A known answer is valid until the next call on an id, and counts as repeated.
+ * ret_answer is NULL if the caller will not repeat it. */
+enum hr_id_state hr_shard_claim(struct hr_shard *shard, struct hr_id128 key, hr_ns now, struct hr_span *ret_answer);
+
+/* Ends a claim, and remembers the answer with the anchor's partition. `answer` is NULL if the request changed nothing;
+ * a retry then counts as new. */
+void hr_shard_finish(struct hr_shard *shard, const struct hr_request_id *id, const struct hr_span *answer, hr_ns now);
+
+/* The same for a request that was decided outside the shard. Also wakes the retries that wait here for a claim. */
+void hr_shard_finish_and_wake(struct hr_shard *shard, const struct hr_request_id *id, const struct hr_span *answer,
+                              hr_ns now);
+
+struct hr_id_table hr_shard_id_table(struct hr_shard *shard);
 
 /* A row's window_ms for a counter without terms; 0 if its limit is not in force. */
 uint64_t hr_shard_window_ms(const struct hr_shard *shard, struct hr_counter counter, struct hr_now now);

@@ -1,7 +1,6 @@
 /* The methods that change counters without a decision: refund, charge, reset and report. */
 #include "limiter/adjust/adjust.h"
 #include "node/shard/shard_state.h"
-#include "region/place.h"
 
 /* Answers with the key's state after the refund, which Redis and Envoy clients receive. */
 static enum hr_err refund_key(struct hr_shard *shard, uint64_t msgid, struct hr_now now, struct hr_packer *out)
@@ -33,15 +32,13 @@ static enum hr_err adjust(struct hr_shard *shard, enum hr_method method, struct 
     return hr_limiter_adjust(shard->limiter, &request, hr_method_adjustment(method, params->status), now);
 }
 
-/* The anchor of an adjustment's id is the first counter that it touched. */
-static void file_id(struct hr_shard *shard, enum hr_method method, struct hr_id128 key)
+/* The anchor of an adjustment is the first counter that it touches. */
+static struct hr_id128 anchor_of(struct hr_shard *shard, enum hr_method method)
 {
     struct hr_touches touches;
     const struct hr_request request = hr_params_request(&shard->asked.params, 0);
-    if (hr_limiter_touches_for(shard->limiter, &request, hr_method_adjustment(method, 0), &touches) == HR_OK &&
-        touches.count > 0) {
-        hr_replies_file(&shard->replies, key, hr_place_partition(touches.at[0].counter));
-    }
+    enum hr_err err = hr_limiter_touches_for(shard->limiter, &request, hr_method_adjustment(method, 0), &touches);
+    return err == HR_OK && touches.count > 0 ? touches.at[0].counter : (struct hr_id128){0, 0};
 }
 
 /* Only an id that changed something is remembered. No claim outlives the call: a request that must wait for the store
@@ -49,23 +46,17 @@ static void file_id(struct hr_shard *shard, enum hr_method method, struct hr_id1
 static enum hr_err adjust_once(struct hr_shard *shard, enum hr_method method, struct hr_now now)
 {
     const struct hr_params *params = &shard->asked.params;
-    const struct hr_id128 key = hr_shard_reply_key(shard, method, params->id);
-    enum hr_reply_state state;
-    struct hr_span reply;
-    if (hr_replies_begin(&shard->replies, key, now.steady, &state, &reply) != HR_OK) {
-        return HR_E_MEMORY;
-    }
-    if (state != HR_REPLY_NEW) {
-        shard->counts.repeated += state == HR_REPLY_KNOWN;
-        return state == HR_REPLY_KNOWN ? HR_OK : HR_E_PENDING;
+    struct hr_request_id id = {.key = hr_shard_reply_key(shard, method, params->id), .ttl_ms = params->id_ttl_ms};
+    struct hr_span answer = HR_SPAN("");
+    enum hr_id_state state = hr_shard_claim(shard, id.key, now.steady, &answer);
+    if (state != HR_ID_CLAIMED) {
+        return state == HR_ID_KNOWN ? HR_OK : hr_id_error(state);
     }
     enum hr_err err = adjust(shard, method, now);
-    if (err != HR_OK) {
-        hr_replies_abandon(&shard->replies, key);
-    } else {
-        hr_replies_finish(&shard->replies, key, params->id_ttl_ms, HR_SPAN(""), now.steady);
-        file_id(shard, method, key);
+    if (err == HR_OK) {
+        id.anchor = anchor_of(shard, method);
     }
+    hr_shard_finish(shard, &id, err == HR_OK ? &answer : NULL, now.steady);
     return err;
 }
 

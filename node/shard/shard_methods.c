@@ -3,7 +3,6 @@
 #include "limiter/adjust/reading.h"
 #include "limiter/fallback/anchor.h"
 #include "node/shard/shard_state.h"
-#include "region/place.h"
 #include "rpc/api/compact.h"
 #include "rpc/api/usage.h"
 
@@ -220,17 +219,14 @@ static struct hr_id128 reply_key(const struct hr_shard *shard, const struct hr_p
     return (struct hr_id128){id.hi ^ key.hi, id.lo ^ key.lo};
 }
 
-/* Stores the answer of shard->decision, so that it moves with the anchor's partition. */
-static void remember(struct hr_shard *shard, struct hr_id128 key, uint16_t ttl_ms, struct hr_span answer, hr_ns now)
+/* The anchor of shard->decision. */
+static struct hr_id128 anchor_of_decision(const struct hr_shard *shard)
 {
     const struct hr_row *rows = shard->decision.rows, *anchor = rows;
     for (uint32_t i = 1; i < shard->decision.row_count && !shard->replies.has_first_anchors; i++) {
         anchor = hr_anchor_prefers(rows[i].limit, anchor->limit) ? &rows[i] : anchor;
     }
-    hr_replies_finish(&shard->replies, key, ttl_ms, answer, now);
-    if (shard->decision.row_count > 0) {
-        hr_replies_file(&shard->replies, key, hr_place_partition(anchor->counter));
-    }
+    return shard->decision.row_count > 0 ? anchor->counter : (struct hr_id128){0, 0};
 }
 
 /* Decides a check, a throttle or one item of a check_many, and packs the decision. HR_E_PENDING: it must wait for the
@@ -240,19 +236,15 @@ static enum hr_err check_with_id(struct hr_shard *shard, const struct hr_shard_r
                                  struct hr_packer *out)
 {
     const struct hr_params *params = &asked->params;
-    const struct hr_id128 key = reply_key(shard, params);
-    enum hr_reply_state state = HR_REPLY_NEW;
-    struct hr_span reply = {"", 0};
-    if (!progress->has_claim) {
-        enum hr_err err = hr_replies_begin(&shard->replies, key, now.steady, &state, &reply);
-        if (err != HR_OK || state == HR_REPLY_PENDING) {
-            return err != HR_OK ? HR_E_MEMORY : HR_E_PENDING;
-        }
-    }
-    if (state == HR_REPLY_KNOWN) {
-        hr_pack_raw(out, reply.at, reply.bytes);
-        shard->counts.repeated++;
+    struct hr_request_id id = {.key = reply_key(shard, params), .ttl_ms = params->id_ttl_ms};
+    struct hr_span answer;
+    enum hr_id_state state = progress->has_claim ? HR_ID_CLAIMED : hr_shard_claim(shard, id.key, now.steady, &answer);
+    if (state == HR_ID_KNOWN) {
+        hr_pack_raw(out, answer.at, answer.bytes);
         return HR_OK;
+    }
+    if (state != HR_ID_CLAIMED) {
+        return hr_id_error(state);
     }
     enum hr_err err = is_throttle(params) ? decide_throttle(shard, params, now) : decide(shard, asked, plan, now);
     progress->has_claim = err == HR_E_PENDING;
@@ -262,12 +254,11 @@ static enum hr_err check_with_id(struct hr_shard *shard, const struct hr_shard_r
     size_t begin = out->wanted;
     if (err == HR_OK) {
         pack_decision(shard, params, out);
+        id.anchor = anchor_of_decision(shard);
     }
-    if (err == HR_OK && hr_packer_fits(out)) {
-        remember(shard, key, params->id_ttl_ms, (struct hr_span){out->at + begin, out->wanted - begin}, now.steady);
-    } else {
-        hr_replies_abandon(&shard->replies, key);
-    }
+    bool has_answer = err == HR_OK && hr_packer_fits(out);
+    hr_shard_finish(shard, &id, has_answer ? &(struct hr_span){out->at + begin, out->wanted - begin} : NULL,
+                    now.steady);
     return err;
 }
 

@@ -1,8 +1,8 @@
 /* Shard state, private to the files of node/shard.
  *
  * shard.c has the memory layout and periodic work. shard_serve.c accepts requests and keeps those that must wait.
- * shard_methods.c and shard_adjust.c execute them, with shard_inline_rule.c for those that have a key. shard_store.c
- * builds batches and restores from the store. */
+ * shard_methods.c and shard_adjust.c execute them, with shard_inline_rule.c for those that have a key. shard_ids.c
+ * claims and finishes ids. shard_store.c builds batches and restores from the store. */
 #ifndef HR_NODE_SHARD_SHARD_STATE_H
 #define HR_NODE_SHARD_SHARD_STATE_H
 
@@ -70,6 +70,12 @@ static inline void hr_shard_refuse(uint64_t msgid, const struct hr_fault *fault,
 {
     out->wanted = 0;
     hr_pack_error(out, msgid, fault);
+}
+
+/* The error of a request whose id is neither claimed nor known. */
+static inline enum hr_err hr_id_error(enum hr_id_state state)
+{
+    return state == HR_ID_PENDING ? HR_E_PENDING : HR_E_MEMORY;
 }
 
 /* --- shard_methods.c --- */

@@ -113,7 +113,7 @@ static void send_outcome(struct hr_coordinator *coordinator, const struct hr_tra
             hr_commit_send_outcome(coordinator->context, owner->member, &outcome);
         }
     }
-    if (txn->is_falling_back || (commits && txn->request.id_ttl_ms != 0)) {
+    if (txn->is_falling_back || (commits && hr_txn_is_claimed_check(txn))) {
         hr_unavailable_finish(&coordinator->fallback, txn, commits, now);
     }
 }
@@ -655,7 +655,7 @@ static void ask(struct hr_coordinator *coordinator, struct hr_transaction *txn, 
 static bool is_anchor_at(const struct hr_coordinator *coordinator, const struct hr_transaction *txn,
                          enum hr_place_kind kind, hr_ns now)
 {
-    return hr_place_of(&coordinator->context->config.places, txn->request.anchor, now).kind == kind;
+    return hr_place_of(&coordinator->context->config.places, txn->request.id.anchor, now).kind == kind;
 }
 
 /* True if the anchor was handed over between two attempts. The check has to follow it: its new owner knows nothing of
@@ -717,7 +717,7 @@ enum hr_err hr_coordinator_begin(struct hr_coordinator *coordinator, const struc
     }
     txn->request = *request;
     txn->began_at = now.steady;
-    txn->had_anchor = request->id_ttl_ms != 0 && is_anchor_at(coordinator, txn, HR_PLACE_HERE, now.steady);
+    txn->had_anchor = hr_txn_is_claimed_check(txn) && is_anchor_at(coordinator, txn, HR_PLACE_HERE, now.steady);
     txn->priority = ++coordinator->context->clock;
     coordinator->context->counts.coordinated++;
     note_touches(coordinator, txn, request->touches);
@@ -842,7 +842,7 @@ bool hr_coordinator_next_done(struct hr_coordinator *coordinator, struct hr_now 
     *ret_done = (struct hr_coordinator_done){
         .job = txn->request.job,
         .verb = txn->request.verb,
-        .has_id = txn->request.has_id,
+        .id = txn->request.id,
         .params = txn->request.params,
         .is_moving = is_moving,
         .is_fault = is_fault,
@@ -853,7 +853,6 @@ bool hr_coordinator_next_done(struct hr_coordinator *coordinator, struct hr_now 
         .refunded = txn->is_changed,
         .detail = txn->request.detail,
         .has_values = txn->request.detail || txn->request.wants_values,
-        .anchor = txn->request.anchor,
         .decision = &coordinator->decision,
     };
     if (is_decided && !is_fault) {

@@ -74,13 +74,11 @@ struct hr_participant;
 struct hr_coordinator_request {
     uint64_t job; /* the caller's id for the request */
     enum hr_hold_verb verb;
-    bool has_id, detail;    /* copied to hr_coordinator_done */
-    bool wants_values;      /* an observer needs the rows' numbers even without `detail` */
-    bool windows;           /* fill in the rows' window_ms */
-    uint16_t status;        /* of a report */
-    uint16_t id_ttl_ms;     /* of a check with an id; else 0 */
-    struct hr_id128 id;     /* its key in the table of ids */
-    struct hr_id128 anchor; /* the counter whose owner remembers the id; 0: the request touches none */
+    bool detail;             /* copied to hr_coordinator_done */
+    bool wants_values;       /* an observer needs the rows' numbers even without `detail` */
+    bool windows;            /* fill in the rows' window_ms */
+    uint16_t status;         /* of a report */
+    struct hr_request_id id; /* copied too */
     uint64_t cost, age_ms;
     const struct hr_touches *touches; /* under the current limits; borrowed for the call */
     struct hr_span params;            /* valid params of the verb's method */
@@ -93,7 +91,7 @@ struct hr_coordinator_request {
 struct hr_coordinator_done {
     uint64_t job;
     enum hr_hold_verb verb;
-    bool has_id;
+    struct hr_request_id id;
     struct hr_span params; /* the borrowed params, which the caller may now free */
     /* Nothing was done and the request may be retried: a counter is changing owners, its owner waits for the store, or
      * the limits have changed. */
@@ -105,7 +103,6 @@ struct hr_coordinator_done {
     bool refunded; /* a refund or another adjustment has changed a counter */
     bool detail;
     bool has_values;                    /* the rows have their numbers */
-    struct hr_id128 anchor;             /* as in the request */
     const struct hr_decision *decision; /* of a check; valid until the next call */
 };
 

@@ -78,6 +78,12 @@ struct hr_transaction {
     struct hr_txn_counter counters[HR_TOUCHED_MAX];
 };
 
+/* True for a check whose id has been claimed. An adjustment never leaves its id's owner, so it needs no hints. */
+static inline bool hr_txn_is_claimed_check(const struct hr_transaction *txn)
+{
+    return txn->request.id.ttl_ms != 0 && txn->request.verb == HR_HOLD_TAKE;
+}
+
 /* False: the limits have changed since its counters were resolved. */
 static inline bool hr_txn_is_current(const struct hr_commit_context *context, const struct hr_transaction *txn)
 {

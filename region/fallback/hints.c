@@ -16,38 +16,64 @@
 
 /* --- as the owner --- */
 
-static struct hr_id128 marker_of(struct hr_id128 id)
+static enum hr_err find(const struct hr_late_charges *charges, struct hr_id128 key, hr_ns now,
+                        struct hr_span *ret_bytes)
 {
-    return hr_late_key((struct hr_id128){1, 2}, id);
+    return charges->config.ids.find(charges->config.ids.user, key, now, ret_bytes);
 }
 
-/* Records the claim as its id's first admission. False: the table of ids is full, or has a marker already. */
-static bool mark(struct hr_late_charges *charges, const struct hr_late_charges_item *claim, hr_ns now)
+/* Adds an entry to the table of ids, with the id's anchor and ttl. False: the key is taken, or the table is full. */
+static bool store(const struct hr_late_charges *charges, struct hr_id128 key, const struct hr_request_id *id,
+                  struct hr_span bytes, hr_ns now)
 {
-    const struct hr_id_table *ids = &charges->config.ids;
-    uint8_t ticket[sizeof(claim->ticket)];
-    struct hr_le_writer out = hr_le_writer_of(ticket, sizeof(ticket));
-    hr_le_write_id(&out, claim->ticket);
-    return ids->add(ids->user, marker_of(claim->id), claim->counter.id, claim->ttl_ms,
-                    (struct hr_span){(const char *)ticket, sizeof(ticket)}, now);
+    const struct hr_request_id entry = {key, id->anchor, id->ttl_ms};
+    return charges->config.ids.add(charges->config.ids.user, &entry, bytes, now);
+}
+
+static struct hr_id128 marker_of(struct hr_id128 key)
+{
+    return hr_late_key((struct hr_id128){1, 2}, key);
+}
+
+/* Records the ticket as that of the id's first admission. False: the id has a marker already, or the table is full. */
+static bool mark(struct hr_late_charges *charges, const struct hr_request_id *id, struct hr_id128 ticket, hr_ns now)
+{
+    uint8_t bytes[sizeof(ticket)];
+    struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
+    hr_le_write_id(&out, ticket);
+    return store(charges, marker_of(id->key), id, (struct hr_span){(const char *)bytes, sizeof(bytes)}, now);
+}
+
+/* False: the id has no marker. */
+static bool find_marker(const struct hr_late_charges *charges, struct hr_id128 key, hr_ns now,
+                        struct hr_id128 *ret_ticket)
+{
+    struct hr_span bytes;
+    if (find(charges, marker_of(key), now, &bytes) != HR_OK) {
+        return false;
+    }
+    struct hr_le_reader in = hr_le_reader_of(bytes);
+    *ret_ticket = hr_le_read_id(&in);
+    return true;
 }
 
 /* A remembered denial has charged nothing, so a claim wins against it. An answer is stored only after its marker, or a
  * resent claim would take its own answer for an earlier admission. */
 static bool serve_claim(struct hr_late_charges *charges, struct hr_late_charges_item *item, hr_ns now)
 {
-    const struct hr_id_table *ids = &charges->config.ids;
+    const struct hr_request_id id = {item->id, item->counter.id, item->ttl_ms};
     struct hr_span found;
-    enum hr_err err = ids->find(ids->user, item->id, now, &found);
+    struct hr_id128 winner;
+    enum hr_err err = find(charges, id.key, now, &found);
     if (err == HR_E_PENDING) {
         return false;
     }
     bool is_first = err != HR_OK || !hr_is_admission(found);
-    if (ids->find(ids->user, marker_of(item->id), now, &found) == HR_OK) {
-        struct hr_le_reader marker = hr_le_reader_of(found);
-        is_first = hr_id128_equal(hr_le_read_id(&marker), item->ticket) || hr_defect(CLAIM_TWICE);
-    } else if (is_first && mark(charges, item, now) && item->answer.bytes > 0 && !hr_defect(CLAIM_FORGETS)) {
-        (void)ids->add(ids->user, item->id, item->counter.id, item->ttl_ms, item->answer, now);
+    if (find_marker(charges, id.key, now, &winner)) {
+        is_first = hr_id128_equal(winner, item->ticket) || hr_defect(CLAIM_TWICE);
+    } else if (is_first && mark(charges, &id, item->ticket, now) && item->answer.bytes > 0 &&
+               !hr_defect(CLAIM_FORGETS)) {
+        (void)store(charges, id.key, &id, item->answer, now);
     }
     item->verb = is_first ? HR_LATE_CHARGES_FIRST : HR_LATE_CHARGES_DUPLICATE;
     return true;
@@ -155,19 +181,15 @@ bool hr_hints_claim(struct hr_late_charges *charges, const struct hr_id_claim *c
     if (!has_room(charges, count_max + 1)) {
         return false;
     }
-    const struct hr_late_charges_item own = {
-        .counter.id = claim->counter,
-        .ticket = hr_late_key(claim->id, (struct hr_id128){charges->config.self, ++charges->serial}),
-        .id = claim->id,
-        .ttl_ms = claim->ttl_ms};
-    const struct hr_id_table *ids = &charges->config.ids;
-    struct hr_span marker;
-    if (mark(charges, &own, now.steady) || ids->find(ids->user, marker_of(claim->id), now.steady, &marker) == HR_OK) {
-        add(charges, own.ticket, own.counter, HR_LATE_CHARGES_CLAIM, now.steady)->claim = *claim;
-        *ret_ticket = own.ticket;
-        return true;
+    const struct hr_request_id *id = &claim->id;
+    const struct hr_id128 ticket = hr_late_key(id->key, (struct hr_id128){charges->config.self, ++charges->serial});
+    struct hr_id128 winner;
+    if (!mark(charges, id, ticket, now.steady) && !find_marker(charges, id->key, now.steady, &winner)) {
+        return false;
     }
-    return false;
+    add(charges, ticket, (struct hr_counter){.id = id->anchor}, HR_LATE_CHARGES_CLAIM, now.steady)->claim = *claim;
+    *ret_ticket = ticket;
+    return true;
 }
 
 void hr_hints_add_to_claim(struct hr_late_charges *charges, struct hr_id128 ticket, struct hr_counter counter,
@@ -247,30 +269,27 @@ static struct hr_id128 rival_of(struct hr_id128 id)
     return hr_late_key((struct hr_id128){3, 4}, id);
 }
 
-void hr_hints_note_undecided(struct hr_late_charges *charges, const struct hr_id_claim *request, hr_ns now)
+void hr_hints_note_undecided(struct hr_late_charges *charges, const struct hr_request_id *id, hr_ns now)
 {
-    const struct hr_id_table *ids = &charges->config.ids;
     struct hr_span answer;
-    if (ids->find(ids->user, rival_of(request->id), now, &answer) == HR_OK) {
-        (void)ids->add(ids->user, request->id, request->counter, request->ttl_ms, answer, now);
+    if (find(charges, rival_of(id->key), now, &answer) == HR_OK) {
+        (void)store(charges, id->key, id, answer, now);
     }
 }
 
 /* A marker without a ticket makes a claim lose that is opened later. */
-void hr_hints_note_rival(struct hr_late_charges *charges, const struct hr_id_claim *first, struct hr_span answer,
+void hr_hints_note_rival(struct hr_late_charges *charges, const struct hr_request_id *id, struct hr_span answer,
                          struct hr_now now)
 {
-    const struct hr_id_table *ids = &charges->config.ids;
-    const struct hr_late_charges_item nobody = {.counter.id = first->counter, .id = first->id, .ttl_ms = first->ttl_ms};
     struct hr_span found;
-    if (ids->find(ids->user, first->id, now.steady, &found) == HR_E_PENDING) {
-        (void)ids->add(ids->user, rival_of(first->id), first->counter, first->ttl_ms, answer, now.steady);
+    struct hr_id128 ticket;
+    if (find(charges, id->key, now.steady, &found) == HR_E_PENDING) {
+        (void)store(charges, rival_of(id->key), id, answer, now.steady);
     }
-    if (mark(charges, &nobody, now.steady) || ids->find(ids->user, marker_of(first->id), now.steady, &found) != HR_OK) {
+    if (mark(charges, id, (struct hr_id128){0, 0}, now.steady) || !find_marker(charges, id->key, now.steady, &ticket)) {
         return;
     }
-    struct hr_le_reader marker = hr_le_reader_of(found);
-    struct hr_late_entry *own = hr_late_find(charges, hr_le_read_id(&marker));
+    struct hr_late_entry *own = hr_late_find(charges, ticket);
     if (own != NULL && own->state == HR_LATE_HINT && own->hint.verb == HR_LATE_CHARGES_CLAIM) {
         end_claim(charges, own, true, (struct hr_unanswered){0}, now);
     }
@@ -306,13 +325,13 @@ void hr_hint_step(struct hr_late_charges *charges, struct hr_late_entry *entry, 
     }
     const struct hr_place owner = hr_place_of(&charges->config.places, entry->counter.id, now.steady);
     const hr_ns age_ns = hr_clamp_time(now.steady - hint->charge.since);
-    const int64_t ttl_ms = hint->claim.ttl_ms - hr_ms_ceil(age_ns);
+    const int64_t ttl_ms = hint->claim.id.ttl_ms - hr_ms_ceil(age_ns);
     struct hr_late_charges_item item = {.verb = hint->verb,
                                         .counter = entry->counter,
                                         .ticket = entry->key,
                                         .units = hint->charge.units,
                                         .age_ns = age_ns,
-                                        .id = hint->claim.id,
+                                        .id = hint->claim.id.key,
                                         .ttl_ms = (uint16_t)hr_max(ttl_ms, 0)};
     if (is_too_old(charges->config.members, owner) || (hint->verb == HR_LATE_CHARGES_CLAIM && ttl_ms <= 0)) {
         end_claim(charges, entry, false, hint->claim.call, now);

@@ -21,10 +21,8 @@
 
 /* An admitted request with an id. */
 struct hr_id_claim {
-    struct hr_id128 id;      /* the key of its answer in the table of ids */
-    struct hr_id128 counter; /* whose owner remembers the id */
+    struct hr_request_id id;
     struct hr_unanswered call;
-    uint16_t ttl_ms;
 };
 
 /* Opens a claim with room for so many charges. False: there is no room, and the caller must charge them itself. */
@@ -37,11 +35,11 @@ void hr_hints_add_to_claim(struct hr_late_charges *charges, struct hr_id128 tick
 
 /* Call when the owner's copy of an admission meets another answer to its id, or a request that is being decided. This
  * worker's admission is then the second, which it could not tell once it is the owner itself. */
-void hr_hints_note_rival(struct hr_late_charges *charges, const struct hr_id_claim *first, struct hr_span answer,
+void hr_hints_note_rival(struct hr_late_charges *charges, const struct hr_request_id *id, struct hr_span answer,
                          struct hr_now now);
 
 /* Call when a request with an id has ended undecided. An answer that came meanwhile becomes the id's. */
-void hr_hints_note_undecided(struct hr_late_charges *charges, const struct hr_id_claim *request, hr_ns now);
+void hr_hints_note_undecided(struct hr_late_charges *charges, const struct hr_request_id *id, hr_ns now);
 
 void hr_hints_adopt(struct hr_late_charges *charges, struct hr_counter counter, struct hr_id128 lease, uint64_t slots,
                     struct hr_now now);

@@ -17,17 +17,8 @@
 #include "gossip/message/outbox.h"
 #include "gossip/swim/member.h"
 #include "limiter/decide/part.h"
+#include "region/fallback/id_table.h"
 #include "region/place.h"
-
-/* This worker's table of ids, which remembers the answers to requests with one (node/shard/replies.h). */
-struct hr_id_table {
-    /* The answer is valid until the next call. HR_E_PENDING: the request is being decided. HR_E_NOT_FOUND. */
-    enum hr_err (*find)(void *user, struct hr_id128 id, hr_ns now, struct hr_span *ret_answer);
-    /* Stores an answer that moves with this counter's partition. False: the id is in the table, or that is full. */
-    bool (*add)(void *user, struct hr_id128 id, struct hr_id128 counter, uint16_t ttl_ms, struct hr_span answer,
-                hr_ns now);
-    void *user;
-};
 
 struct hr_late_charges_config {
     uint32_t entries_max; /* accounts, doubts and hints (hints.h), 1 or more */

@@ -172,7 +172,7 @@ static bool is_anchor_owed(const struct hr_transaction *txn)
 {
     bool is = false;
     for (uint32_t i = 0; txn->is_falling_back && i < txn->counter_count; i++) {
-        is |= txn->counters[i].is_owed && hr_id128_equal(txn->counters[i].touch.counter, txn->request.anchor);
+        is |= txn->counters[i].is_owed && hr_id128_equal(txn->counters[i].touch.counter, txn->request.id.anchor);
     }
     return is;
 }
@@ -181,10 +181,9 @@ static bool is_anchor_owed(const struct hr_transaction *txn)
 static bool open_claim(const struct hr_commit_context *context, const struct hr_transaction *txn, struct hr_now now,
                        struct hr_id128 *ret_ticket)
 {
-    const struct hr_coordinator_request *request = &txn->request;
-    const struct hr_id_claim claim = {request->id, request->anchor, request->unanswered, request->id_ttl_ms};
-    enum hr_place_kind kind = hr_place_of(&context->config.places, claim.counter, now.steady).kind;
-    return request->id_ttl_ms != 0 && (kind == HR_PLACE_AT || kind == HR_PLACE_NOBODY || is_anchor_owed(txn)) &&
+    const struct hr_id_claim claim = {txn->request.id, txn->request.unanswered};
+    enum hr_place_kind kind = hr_place_of(&context->config.places, claim.id.anchor, now.steady).kind;
+    return hr_txn_is_claimed_check(txn) && (kind == HR_PLACE_AT || kind == HR_PLACE_NOBODY || is_anchor_owed(txn)) &&
            hr_hints_claim(context->late_charges, &claim, txn->counter_count, now, ret_ticket);
 }
 

@@ -270,15 +270,16 @@ static bool coordinate(struct hr_router *router, struct hr_job *job, const struc
     hr_router_note_coordinator(router, job, known, now);
     bool is_check = job->method == HR_METHOD_CHECK; /* only other methods are sure to be in router->params */
     bool is_own = job->hops == 0;
+    enum hr_hold_verb verb = hr_hold_verb_of(job->method, known->peek);
+    ret_local->has_id = known->has_id && verb != HR_HOLD_PEEK;
     ret_local->coordinator = (struct hr_coordinator_request){
         .job = job->id,
-        .verb = hr_hold_verb_of(job->method, known->peek),
+        .verb = verb,
         .windows = known->windows,
         .status = is_check ? 0 : router->params.status,
         .age_ms = is_check ? 0 : router->params.age_ms,
-        .has_id = known->has_id,
         .detail = known->detail,
-        .anchor = router->touches.at[hr_router_anchor_of_touches(router, job, known, now).at].counter,
+        .id.anchor = router->touches.at[hr_router_anchor_of_touches(router, job, known, now).at].counter,
         .cost = known->cost,
         .touches = &router->touches,
         .params = ret_local->params,
