@@ -56,10 +56,16 @@ static struct hr_transaction *new_transaction(struct hr_coordinator *coordinator
     return txn;
 }
 
+/* True while the transaction may wait for owners or standbys. */
+static bool is_asking(const struct hr_transaction *txn)
+{
+    return txn->state == HR_TXN_ASKING || txn->state == HR_TXN_FALLING_BACK;
+}
+
 static struct hr_transaction *find_asking(const struct hr_coordinator *coordinator, uint64_t serial)
 {
     struct hr_transaction *txn = &coordinator->transactions[serial % coordinator->context->config.coordinators_max];
-    return txn->state == HR_TXN_ASKING && txn->serial == serial ? txn : NULL;
+    return is_asking(txn) && txn->serial == serial ? txn : NULL;
 }
 
 static struct hr_txn_owner *find_owner(struct hr_transaction *txn, uint64_t member)
@@ -113,9 +119,6 @@ static void send_outcome(struct hr_coordinator *coordinator, const struct hr_tra
             hr_commit_send_outcome(coordinator->context, owner->member, &outcome);
         }
     }
-    if (txn->is_falling_back || (commits && hr_txn_is_claimed_check(txn))) {
-        hr_unavailable_finish(&coordinator->fallback, txn, commits, now);
-    }
 }
 
 static enum hr_outcome_verb denial_verb(struct hr_coordinator *coordinator, const struct hr_transaction *txn)
@@ -151,7 +154,8 @@ void hr_coordinator_query(struct hr_coordinator *coordinator, uint64_t from, uin
 static void complete(struct hr_coordinator *coordinator, struct hr_transaction *txn, enum hr_txn_outcome outcome,
                      struct hr_now now)
 {
-    hr_assert(txn->state == HR_TXN_PAUSED || txn->state == HR_TXN_ASKING);
+    hr_assert(txn->state == HR_TXN_PAUSED || is_asking(txn));
+    bool has_fallen_back = txn->state == HR_TXN_FALLING_BACK;
     uint32_t number = (uint32_t)(txn - coordinator->transactions) + 1;
     txn->state = HR_TXN_DONE;
     txn->outcome = hr_hold_verb_adjusts(txn->request.verb)
@@ -166,6 +170,11 @@ static void complete(struct hr_coordinator *coordinator, struct hr_transaction *
                  : outcome == HR_TXN_DENIED ? denial_verb(coordinator, txn)
                                             : HR_OUTCOME_ABORT,
                  now);
+    if (has_fallen_back) {
+        hr_unavailable_finish(&coordinator->fallback, txn, now);
+    } else if (outcome == HR_TXN_ALLOWED && hr_txn_is_claimed_check(txn)) {
+        hr_unavailable_record_admission(coordinator->context, txn, now);
+    }
     txn->next = 0;
     if (coordinator->done_tail == 0) {
         coordinator->done_head = number;
@@ -292,6 +301,7 @@ static bool retry(struct hr_coordinator *coordinator, struct hr_transaction *txn
     if (resume_at >= txn->request.deadline) {
         return false;
     }
+    hr_assert(txn->state == HR_TXN_ASKING); /* the fallback begins only when no retry is possible */
     txn->state = HR_TXN_PAUSED;
     if (is_denial_booked(txn)) {
         keep_denial(txn);
@@ -414,7 +424,7 @@ static void give_up(struct hr_coordinator *coordinator, struct hr_transaction *t
 
 static void conclude(struct hr_coordinator *coordinator, struct hr_transaction *txn, struct hr_now now)
 {
-    hr_assert(txn->state == HR_TXN_ASKING);
+    hr_assert(is_asking(txn));
     enum hr_code code = HR_CODE_UNAVAILABLE;
     bool is_booked = is_denial_booked(txn);
     if (!is_booked && has_result(txn, HR_HELD_FAULT, &code)) {
@@ -735,7 +745,7 @@ void hr_coordinator_held(struct hr_coordinator *coordinator, uint64_t from, cons
     if (owner == NULL && held->result == HR_HELD_YES && from != coordinator->context->config.self) {
         answer_late(coordinator, from, held->serial); /* the attempt is over */
     }
-    if (owner == NULL || owner->has_answered || txn->is_falling_back) {
+    if (owner == NULL || owner->has_answered || txn->state == HR_TXN_FALLING_BACK) {
         return;
     }
     note_answer(coordinator, txn, owner, held);
@@ -746,7 +756,7 @@ void hr_coordinator_standby_held(struct hr_coordinator *coordinator, uint64_t fr
                                  struct hr_now now)
 {
     struct hr_transaction *txn = find_asking(coordinator, hr_unavailable_coordinator_serial(held->serial));
-    if (txn != NULL && txn->is_falling_back && !hr_unavailable_note_answer(txn, from, held)) {
+    if (txn != NULL && txn->state == HR_TXN_FALLING_BACK && !hr_unavailable_note_answer(txn, from, held)) {
         conclude(coordinator, txn, now);
     }
 }
@@ -763,7 +773,7 @@ static bool were_asked_late(const struct hr_transaction *txn)
 
 static void tick_asking(struct hr_coordinator *coordinator, struct hr_transaction *txn, struct hr_now now)
 {
-    if (txn->is_falling_back) {
+    if (txn->state == HR_TXN_FALLING_BACK) {
         if (now.steady >= txn->resend_at && !hr_unavailable_ask_again(&coordinator->fallback, txn, now.steady)) {
             conclude(coordinator, txn, now);
         }
@@ -795,7 +805,9 @@ static hr_ns next_at(const struct hr_transaction *txn)
     case HR_TXN_PAUSED:
         return txn->resume_at;
     case HR_TXN_ASKING:
-        return txn->is_falling_back || txn->resend_at < txn->request.deadline ? txn->resend_at : txn->request.deadline;
+        return hr_min(txn->resend_at, txn->request.deadline);
+    case HR_TXN_FALLING_BACK:
+        return txn->resend_at;
     case HR_TXN_DONE:
     case HR_TXN_FREE:
         break;
@@ -809,7 +821,7 @@ void hr_coordinator_tick(struct hr_coordinator *coordinator, struct hr_now now)
         struct hr_transaction *txn = &coordinator->transactions[coordinator->slots.order[i]];
         if (txn->state == HR_TXN_PAUSED && now.steady >= txn->resume_at) {
             begin(coordinator, txn, now);
-        } else if (txn->state == HR_TXN_ASKING) {
+        } else if (is_asking(txn)) {
             tick_asking(coordinator, txn, now);
         }
         hr_commit_wake_by(coordinator->context, next_at(txn));

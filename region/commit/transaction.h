@@ -4,8 +4,14 @@
 
 #include "region/commit/context.h"
 
-/* PAUSED <--> ASKING --> DONE (outcome sent, result not yet collected) --> FREE */
-enum hr_txn_state { HR_TXN_FREE, HR_TXN_PAUSED, HR_TXN_ASKING, HR_TXN_DONE };
+/* PAUSED <--> ASKING --> FALLING_BACK --> DONE --> FREE. Any of the first three may lead to DONE. */
+enum hr_txn_state {
+    HR_TXN_FREE,
+    HR_TXN_PAUSED,
+    HR_TXN_ASKING,
+    HR_TXN_FALLING_BACK, /* all owners have answered or are silent, and a counter has no owner (unavailable.h) */
+    HR_TXN_DONE,         /* the outcome is sent, and the result not yet collected */
+};
 
 enum hr_txn_outcome { HR_TXN_ALLOWED, HR_TXN_DENIED, HR_TXN_ADJUSTED, HR_TXN_FAULT, HR_TXN_MOVING };
 
@@ -57,7 +63,6 @@ struct hr_transaction {
     uint64_t priority;
     hr_ns resume_at, resend_at;
     bool is_degraded;
-    bool is_falling_back; /* all owners have answered or are silent, and a counter has no owner (unavailable.h) */
     enum hr_hold_verb fallback_verb;
     uint32_t standbys_awaited, standby_tries;
     bool is_changed;    /* an adjustment has changed a counter, in any attempt */

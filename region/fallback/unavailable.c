@@ -68,10 +68,11 @@ static uint64_t standby_for(const struct hr_unavailable *fallback, const struct 
 
 bool hr_unavailable_ask(struct hr_unavailable *fallback, struct hr_transaction *txn, bool admits, hr_ns now)
 {
-    if (txn->is_falling_back) {
+    if (txn->state == HR_TXN_FALLING_BACK) {
         return false;
     }
-    txn->is_falling_back = true;
+    hr_assert(txn->state == HR_TXN_ASKING);
+    txn->state = HR_TXN_FALLING_BACK;
     txn->fallback_verb = admits ? txn->request.verb : HR_HOLD_PEEK;
     txn->standby_tries = TRIES;
     for (uint32_t i = 0; i < txn->counter_count; i++) {
@@ -152,7 +153,7 @@ static void decide_here(struct hr_unavailable *fallback, struct hr_transaction *
 
 bool hr_unavailable_decide(struct hr_unavailable *fallback, struct hr_transaction *txn, bool admits, struct hr_now now)
 {
-    hr_assert(txn->is_falling_back);
+    hr_assert(txn->state == HR_TXN_FALLING_BACK);
     hr_assert(fallback->taken_count == 0);
     txn->is_degraded = true;
     for (uint32_t i = 0; i < txn->counter_count; i++) {
@@ -171,7 +172,7 @@ bool hr_unavailable_decide(struct hr_unavailable *fallback, struct hr_transactio
 static bool is_anchor_owed(const struct hr_transaction *txn)
 {
     bool is = false;
-    for (uint32_t i = 0; txn->is_falling_back && i < txn->counter_count; i++) {
+    for (uint32_t i = 0; txn->is_degraded && i < txn->counter_count; i++) {
         is |= txn->counters[i].is_owed && hr_id128_equal(txn->counters[i].touch.counter, txn->request.id.anchor);
     }
     return is;
@@ -196,9 +197,8 @@ static bool is_excess(const struct hr_transaction *txn, const struct hr_txn_coun
            hr_algorithm_has_calendar(limit->rule.algorithm) && !hr_limit_is_strict(limit);
 }
 
-/* Records what the owners have to learn of an admitted request. */
-static void record_admission(const struct hr_commit_context *context, const struct hr_transaction *txn,
-                             struct hr_now now)
+void hr_unavailable_record_admission(const struct hr_commit_context *context, const struct hr_transaction *txn,
+                                     struct hr_now now)
 {
     struct hr_id128 ticket;
     bool has_claim = open_claim(context, txn, now, &ticket);
@@ -228,8 +228,8 @@ static void record_admission(const struct hr_commit_context *context, const stru
 static void count_rows(const struct hr_commit_context *context, const struct hr_transaction *txn)
 {
     bool is_admitted = txn->outcome == HR_TXN_ALLOWED;
-    bool counts = txn->is_falling_back && txn->request.verb == HR_HOLD_TAKE &&
-                  (is_admitted || txn->outcome == HR_TXN_DENIED) && hr_txn_is_current(context, txn);
+    bool counts = txn->request.verb == HR_HOLD_TAKE && (is_admitted || txn->outcome == HR_TXN_DENIED) &&
+                  hr_txn_is_current(context, txn);
     for (uint32_t i = 0; counts && i < txn->counter_count; i++) {
         const struct hr_txn_counter *counter = &txn->counters[i];
         if (counter->owner == HR_TXN_NO_OWNER && counter->has_row && !counter->is_done && !counter->row.asks_loan) {
@@ -238,12 +238,12 @@ static void count_rows(const struct hr_commit_context *context, const struct hr_
     }
 }
 
-void hr_unavailable_finish(struct hr_unavailable *fallback, const struct hr_transaction *txn, bool commits,
-                           struct hr_now now)
+void hr_unavailable_finish(struct hr_unavailable *fallback, const struct hr_transaction *txn, struct hr_now now)
 {
+    bool commits = txn->outcome == HR_TXN_ALLOWED;
     count_rows(fallback->context, txn);
     if (commits) {
-        record_admission(fallback->context, txn, now);
+        hr_unavailable_record_admission(fallback->context, txn, now);
     }
     for (uint32_t i = 0; !commits && i < txn->counter_count; i++) {
         cancel(fallback, txn, i);

@@ -35,9 +35,13 @@ static inline uint64_t hr_unavailable_coordinator_serial(uint64_t serial)
  * follow before any other request is decided. */
 bool hr_unavailable_decide(struct hr_unavailable *fallback, struct hr_transaction *txn, bool admits, struct hr_now now);
 
-/* Turns the fallback's charges into late charges and hints on a commit, or undoes them. Also call it on the commit of
- * any check with an id. */
-void hr_unavailable_finish(struct hr_unavailable *fallback, const struct hr_transaction *txn, bool commits,
-                           struct hr_now now);
+/* Call when a transaction that has fallen back has its outcome. Records its admission, or undoes the fallback's
+ * charges. */
+void hr_unavailable_finish(struct hr_unavailable *fallback, const struct hr_transaction *txn, struct hr_now now);
+
+/* Records what owners have to learn of an admitted check, as late charges and hints. Without the fallback, that is only
+ * the claim on an id whose anchor is elsewhere. */
+void hr_unavailable_record_admission(const struct hr_commit_context *context, const struct hr_transaction *txn,
+                                     struct hr_now now);
 
 #endif
