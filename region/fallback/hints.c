@@ -1,16 +1,33 @@
+/* Two nodes may admit the same id while its anchor's owner is silent. Exactly one of them must stay charged.
+ *
+ * The admission that the owner learns of first wins, whichever was decided first. For a claim with the ticket T, the
+ * owner consults its table of ids, in this order:
+ *
+ *   the id is being decided     no verdict; the claim is resent
+ *   the id has a marker         FIRST if the marker holds T, else DUPLICATE
+ *   its answer is an admission  DUPLICATE: the owner has admitted the id itself
+ *   otherwise                   FIRST; it stores a marker that holds T, and then the claim's answer
+ *
+ * A claimant marks its own table too, because it may become the owner before the verdict. Its claim would then win
+ * against the old owner's admission. So the copy of that admission, a rival, makes the claim lose at once.
+ *
+ * A claim that has no verdict when its id expires counts as FIRST, so too little is never charged. */
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/defect.h"
 #include "base/minmax.h"
 #include "gossip/message/protocol_level.h"
 #include "limiter/adjust/adjust.h"
 #include "region/fallback/late_charges_state.h"
 #include "rpc/api/compact.h"
+#include "rpc/api/params.h"
 
 /* A hint is resent to the same owner after this fraction of its age, so that a silent one is not flooded. */
 #define RESEND_PARTS 4
 
-/* A renewal waits so many ticks for its lease's adoption. That is less than its client's node defers it. */
+/* A renewal waits at most ADOPTION_TICKS for its lease's adoption. That must be less than HR_CALL_DEFER_NS, after which
+ * the router fails the renewal. */
 #define ADOPTION_TICK_NS (32 * HR_NS_PER_MS)
 #define ADOPTION_TICKS 8
 
@@ -26,6 +43,7 @@ static enum hr_err find(const struct hr_late_charges *charges, struct hr_id128 k
 static bool store(const struct hr_late_charges *charges, struct hr_id128 key, const struct hr_request_id *id,
                   struct hr_span bytes, hr_ns now)
 {
+    hr_assert(id->ttl_ms >= 1 && id->ttl_ms <= HR_ID_TTL_MS_MAX); /* the decoders reject any other */
     const struct hr_request_id entry = {key, id->anchor, id->ttl_ms};
     return charges->config.ids.add(charges->config.ids.user, &entry, bytes, now);
 }
@@ -136,6 +154,7 @@ static void release_here(struct hr_late_charges *charges, struct hr_id128 lease,
 static bool serve(struct hr_late_charges *charges, struct hr_late_charges_item *item, struct hr_now now)
 {
     const enum hr_late_charges_verb verb = item->verb;
+    hr_assert(hr_late_charges_is_hint(verb));
     if (verb == HR_LATE_CHARGES_RELEASE) {
         release_here(charges, item->ticket, now);
     }
@@ -162,19 +181,26 @@ static bool has_room(const struct hr_late_charges *charges, uint32_t count)
 static struct hr_hint *add(struct hr_late_charges *charges, struct hr_id128 key, struct hr_counter counter,
                            enum hr_late_charges_verb verb, hr_ns now)
 {
+    hr_assert(has_room(charges, 1));
     struct hr_late_entry *entry = hr_late_insert(charges, key, counter, now);
     entry->state = HR_LATE_HINT;
     entry->hint = (struct hr_hint){.verb = verb, .charge.since = now};
     return &entry->hint;
 }
 
+static bool is_claim(const struct hr_late_entry *entry)
+{
+    return entry != NULL && entry->state == HR_LATE_HINT && entry->hint.verb == HR_LATE_CHARGES_CLAIM;
+}
+
+/* The key of a claim's charge or refund. */
 static struct hr_id128 key_in_claim(struct hr_id128 ticket, uint32_t number)
 {
     return hr_late_key(ticket, (struct hr_id128){0, number});
 }
 
-/* This worker marks its own claim too, because it may become the owner and then has the answer already. A standby may
- * have got another claim's marker while it decided. Its own claim is then needed all the more, since it will lose. */
+/* The claim is also opened if another marker has arrived while the request was decided. It will lose, and that undoes
+ * its charges. */
 bool hr_hints_claim(struct hr_late_charges *charges, const struct hr_id_claim *claim, uint32_t count_max,
                     struct hr_now now, struct hr_id128 *ret_ticket)
 {
@@ -195,7 +221,11 @@ bool hr_hints_claim(struct hr_late_charges *charges, const struct hr_id_claim *c
 void hr_hints_add_to_claim(struct hr_late_charges *charges, struct hr_id128 ticket, struct hr_counter counter,
                            uint64_t cost, bool is_owed, struct hr_now now)
 {
-    const struct hr_id128 key = key_in_claim(ticket, hr_late_find(charges, ticket)->hint.claim_count++);
+    struct hr_late_entry *claim = hr_late_find(charges, ticket);
+    hr_assert(is_claim(claim));
+    hr_assert(claim->hint.sent_to == 0); /* no verdict can be under way */
+    hr_assert(cost > 0);
+    const struct hr_id128 key = key_in_claim(ticket, claim->hint.claim_count++);
     struct hr_hint *hint =
         add(charges, key, counter, is_owed ? HR_LATE_CHARGES_CHARGE : HR_LATE_CHARGES_REFUND, now.steady);
     hr_limiter_age_charge(charges->config.limiter, counter, &hint->charge, now); /* notes the calendar period */
@@ -238,20 +268,26 @@ bool hr_hints_release(struct hr_late_charges *charges, struct hr_id128 lease, st
 
 /* --- delivery --- */
 
+/* Leaves the entry idle and empty, for the scan to remove. */
 static void finish(struct hr_late_entry *entry)
 {
+    hr_assert(entry->state == HR_LATE_HINT && !entry->hint.is_held_back);
     const struct hr_id128 key = entry->key;
     memset(entry, 0, sizeof(*entry));
     entry->key = key;
 }
 
-/* Ends a claim. Without a verdict, `call` is the unanswered call that may have charged the same counters. */
+/* Ends a claim. A winner's owed costs become late charges; a loser's refunds are released for sending. The rest is
+ * dropped. Without a verdict, `call` is the unanswered call that may have charged the same counters. */
 static void end_claim(struct hr_late_charges *charges, struct hr_late_entry *claim, bool is_duplicate,
                       struct hr_unanswered call, struct hr_now now)
 {
+    hr_assert(is_claim(claim));
     for (uint32_t i = 0; i < claim->hint.claim_count; i++) {
         struct hr_late_entry *entry = hr_late_find(charges, key_in_claim(claim->key, i));
+        hr_assert(entry != NULL && entry->state == HR_LATE_HINT && entry->hint.is_held_back);
         struct hr_hint *hint = &entry->hint;
+        hr_assert(hint->verb == HR_LATE_CHARGES_CHARGE || hint->verb == HR_LATE_CHARGES_REFUND);
         hint->is_held_back = false;
         if (hint->verb == HR_LATE_CHARGES_CHARGE && !is_duplicate) {
             hr_limiter_age_charge(charges->config.limiter, entry->counter, &hint->charge, now);
@@ -264,9 +300,10 @@ static void end_claim(struct hr_late_charges *charges, struct hr_late_entry *cla
     finish(claim);
 }
 
-static struct hr_id128 rival_of(struct hr_id128 id)
+/* The key under which a rival's answer is kept while its id is pending here. */
+static struct hr_id128 rival_of(struct hr_id128 key)
 {
-    return hr_late_key((struct hr_id128){3, 4}, id);
+    return hr_late_key((struct hr_id128){3, 4}, key);
 }
 
 void hr_hints_note_undecided(struct hr_late_charges *charges, const struct hr_request_id *id, hr_ns now)
@@ -277,7 +314,9 @@ void hr_hints_note_undecided(struct hr_late_charges *charges, const struct hr_re
     }
 }
 
-/* A marker without a ticket makes a claim lose that is opened later. */
+/* If this worker has claimed the id already, the marker names that claim, which ends as a duplicate. If the request is
+ * still being decided, it may open a claim later. The marker stored here has a zero ticket, which matches no claim, so
+ * that claim will lose. */
 void hr_hints_note_rival(struct hr_late_charges *charges, const struct hr_request_id *id, struct hr_span answer,
                          struct hr_now now)
 {
@@ -290,7 +329,7 @@ void hr_hints_note_rival(struct hr_late_charges *charges, const struct hr_reques
         return;
     }
     struct hr_late_entry *own = hr_late_find(charges, ticket);
-    if (own != NULL && own->state == HR_LATE_HINT && own->hint.verb == HR_LATE_CHARGES_CLAIM) {
+    if (is_claim(own)) {
         end_claim(charges, own, true, (struct hr_unanswered){0}, now);
     }
 }
@@ -299,7 +338,7 @@ static void acknowledge(struct hr_late_charges *charges, struct hr_late_entry *e
                         struct hr_now now)
 {
     bool is_duplicate = verb == HR_LATE_CHARGES_DUPLICATE;
-    if (entry->hint.verb == HR_LATE_CHARGES_CLAIM && (is_duplicate || verb == HR_LATE_CHARGES_FIRST)) {
+    if (is_claim(entry) && (is_duplicate || verb == HR_LATE_CHARGES_FIRST)) {
         end_claim(charges, entry, is_duplicate, (struct hr_unanswered){0}, now);
     } else if (!entry->hint.is_held_back && verb == hr_late_charges_acknowledgement(entry->hint.verb)) {
         /* The lease's release will go to the owner, so it must not keep a slot of this worker's allowance. */
@@ -320,9 +359,11 @@ static bool is_too_old(const struct hr_members *members, struct hr_place owner)
 void hr_hint_step(struct hr_late_charges *charges, struct hr_late_entry *entry, struct hr_now now)
 {
     struct hr_hint *hint = &entry->hint;
+    hr_assert(entry->state == HR_LATE_HINT);
     if (hint->is_held_back) {
         return;
     }
+    hr_assert(hr_late_charges_is_hint(hint->verb)); /* a CHARGE never outlasts its claim */
     const struct hr_place owner = hr_place_of(&charges->config.places, entry->counter.id, now.steady);
     const hr_ns age_ns = hr_clamp_time(now.steady - hint->charge.since);
     const int64_t ttl_ms = hint->claim.id.ttl_ms - hr_ms_ceil(age_ns);
@@ -333,8 +374,11 @@ void hr_hint_step(struct hr_late_charges *charges, struct hr_late_entry *entry, 
                                         .age_ns = age_ns,
                                         .id = hint->claim.id.key,
                                         .ttl_ms = (uint16_t)hr_max(ttl_ms, 0)};
-    if (is_too_old(charges->config.members, owner) || (hint->verb == HR_LATE_CHARGES_CLAIM && ttl_ms <= 0)) {
+    bool is_unsupported = is_too_old(charges->config.members, owner);
+    if (is_claim(entry) && (is_unsupported || ttl_ms <= 0)) {
         end_claim(charges, entry, false, hint->claim.call, now);
+    } else if (is_unsupported) {
+        finish(entry);
     } else if (owner.kind == HR_PLACE_HERE && serve(charges, &item, now)) {
         acknowledge(charges, entry, item.verb, now);
     } else if (owner.kind == HR_PLACE_AT && (owner.member != hint->sent_to || now.steady >= hint->resend_at)) {

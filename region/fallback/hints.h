@@ -8,7 +8,7 @@
  *   RELEASE  A client has released a lease.
  *
  * A claim that wins leaves a marker with its ticket in the table of ids. The marker is stored and replicated like an
- * answer, so a resent claim gets the same verdict, also from a later owner.
+ * answer, so a resent claim gets the same verdict, also from a later owner. hints.c opens with the rule.
  *
  * Thread: the worker's. Pure. Memory: that of the late charges. Time: supplied. */
 #ifndef HR_REGION_FALLBACK_HINTS_H
@@ -25,7 +25,7 @@ struct hr_id_claim {
     struct hr_unanswered call;
 };
 
-/* Opens a claim with room for so many charges. False: there is no room, and the caller must charge them itself. */
+/* Opens a claim with room for count_max charges. False: there is no room, and the caller must charge them itself. */
 bool hr_hints_claim(struct hr_late_charges *charges, const struct hr_id_claim *claim, uint32_t count_max,
                     struct hr_now now, struct hr_id128 *ret_ticket);
 
@@ -33,12 +33,12 @@ bool hr_hints_claim(struct hr_late_charges *charges, const struct hr_id_claim *c
 void hr_hints_add_to_claim(struct hr_late_charges *charges, struct hr_id128 ticket, struct hr_counter counter,
                            uint64_t cost, bool is_owed, struct hr_now now);
 
-/* Call when the owner's copy of an admission meets another answer to its id, or a request that is being decided. This
- * worker's admission is then the second, which it could not tell once it is the owner itself. */
+/* Call when the owner's copy of an admission arrives, and this worker has another answer to that id or is deciding it.
+ * This worker's admission then counts as the duplicate. */
 void hr_hints_note_rival(struct hr_late_charges *charges, const struct hr_request_id *id, struct hr_span answer,
                          struct hr_now now);
 
-/* Call when a request with an id has ended undecided. An answer that came meanwhile becomes the id's. */
+/* Call when a request with an id has ended undecided. If a rival arrived meanwhile, the id gets its answer. */
 void hr_hints_note_undecided(struct hr_late_charges *charges, const struct hr_request_id *id, hr_ns now);
 
 void hr_hints_adopt(struct hr_late_charges *charges, struct hr_counter counter, struct hr_id128 lease, uint64_t slots,

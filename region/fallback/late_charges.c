@@ -54,6 +54,7 @@ struct hr_late_entry *hr_late_insert(struct hr_late_charges *charges, struct hr_
                                      hr_ns now)
 {
     hr_assert(charges->count < charges->config.entries_max);
+    hr_assert(hr_late_find(charges, key) == NULL);
     struct hr_late_entry *entry = &charges->entries[charges->count];
     memset(entry, 0, sizeof(*entry));
     entry->key = key;
@@ -66,6 +67,7 @@ struct hr_late_entry *hr_late_insert(struct hr_late_charges *charges, struct hr_
 /* Moves the last entry into the gap. */
 static void erase(struct hr_late_charges *charges, struct hr_late_entry *entry)
 {
+    hr_assert(hr_late_find(charges, entry->key) == entry);
     const struct hr_late_entry *last = &charges->entries[--charges->count];
     hr_id_index_erase(&charges->index, entry->key);
     if (entry != last) {
@@ -99,7 +101,7 @@ static void add_closed(struct hr_late_entry *account, struct hr_late_charge char
     account->closed = charge;
 }
 
-/* Afterwards `open` is of the current period. */
+/* Ages all units of the account. Open units of an earlier period move to `closed`. */
 static void age_account(struct hr_late_charges *charges, struct hr_late_entry *account, struct hr_now now)
 {
     struct hr_late_charge empty = {0}, *all[] = {&empty, &account->open, &account->sent, &account->closed};
@@ -138,7 +140,7 @@ void hr_late_add(struct hr_late_charges *charges, struct hr_counter counter, str
         add_closed(account, charge);
         return;
     }
-    account->open.units = account->open.units + cost < HR_COST_MAX ? account->open.units + cost : HR_COST_MAX;
+    account->open.units = hr_min(account->open.units + cost, HR_COST_MAX);
     if (call.member != 0 && cost > 0) {
         add_doubt(charges, account, cost, call, now.steady);
     }
@@ -155,7 +157,7 @@ static struct hr_late_entry *account_of(const struct hr_late_charges *charges, c
 
 static void resolve(struct hr_late_entry *account, struct hr_late_entry *doubt, bool was_admitted)
 {
-    hr_assert(doubt->state == HR_LATE_DOUBTING);
+    hr_assert(doubt->state == HR_LATE_DOUBTING && doubt->in_doubt > 0);
     if (was_admitted) {
         account->open.units -= hr_min(doubt->in_doubt, account->open.units);
     }
@@ -203,6 +205,7 @@ void hr_late_flush(struct hr_late_charges *charges, hr_ns now)
         if (charges->outgoing[i].to != 0) {
             send_to(charges, charges->outgoing[i].to, now);
         }
+        hr_assert(charges->outgoing[i].to == 0); /* the first item of a message always fits */
     }
     charges->outgoing_count = 0;
 }
@@ -240,6 +243,7 @@ static bool has_admitted(const struct hr_late_charges *charges, struct hr_id128 
 static bool serve(struct hr_late_charges *charges, struct hr_late_charges_item *item, struct hr_now now)
 {
     uint8_t unused;
+    hr_assert(item->verb == HR_LATE_CHARGES_CHARGE || item->verb == HR_LATE_CHARGES_CLOSE);
     if (hr_place_of(&charges->config.places, item->counter.id, now.steady).kind != HR_PLACE_HERE) {
         return false;
     }
@@ -285,6 +289,8 @@ static bool next_item(struct hr_late_charges *charges, struct hr_late_entry *acc
     if (account->state == HR_LATE_IDLE && (account->open.units > account->in_doubt || account->closed.units > 0)) {
         begin_charge(charges, account);
     }
+    /* The owner would reject a message with more units, and an empty charge is never sent. */
+    hr_assert(account->state == HR_LATE_IDLE || (account->sent.units > 0 && account->sent.units <= HR_COST_MAX));
     *ret_item = (struct hr_late_charges_item){
         .verb = account->state == HR_LATE_CHARGING ? HR_LATE_CHARGES_CHARGE : HR_LATE_CHARGES_CLOSE,
         .counter = account->counter,
@@ -306,7 +312,7 @@ static void acknowledge(struct hr_late_charges *charges, struct hr_late_entry *a
 /* Queues at most one item. A charge that has aged to nothing needs no CLOSE: its receipt expires too. */
 static void step_account(struct hr_late_charges *charges, struct hr_late_entry *account, struct hr_now now)
 {
-    hr_assert(account->state != HR_LATE_DOUBTING);
+    hr_assert(account->state != HR_LATE_DOUBTING && account->state != HR_LATE_HINT);
     struct hr_late_charges_item item;
     age_account(charges, account, now);
     account->state = account->sent.units == 0 ? HR_LATE_IDLE : account->state;
@@ -415,6 +421,8 @@ bool hr_late_charges_tick(struct hr_late_charges *charges, struct hr_now now)
     if (now.steady < charges->wake_at) {
         return false;
     }
+    hr_assert(charges->outgoing_count == 0); /* a step may fill the whole queue */
+    hr_assert(charges->scan_at <= charges->count);
     charges->has_served = false;
     charges->scan_at = charges->scan_at == 0 ? charges->count : charges->scan_at;
     for (uint32_t i = 0; i < HR_LATE_CHARGES_ITEMS_MAX && charges->scan_at > 0; i++) {
