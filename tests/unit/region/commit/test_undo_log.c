@@ -21,7 +21,7 @@ static struct hr_id128 counter_of(uint64_t number)
     return (struct hr_id128){.hi = number, .lo = number % 2};
 }
 
-/* Are they the owners that have taken from this counter, the last first? */
+/* Expects the counter's chain to list these owners, in reverse order. */
 static void expect_holders(const struct hr_undo_log *undo_log, uint64_t counter, const uint32_t *owners, uint32_t count)
 {
     uint32_t number = hr_undo_log_of(undo_log, counter_of(counter));
