@@ -527,7 +527,7 @@ static bool choose_by_params(struct hr_router *router, struct hr_job *job, struc
     if (look_back(router, job, &route, anchor, now.steady)) {
         return false;
     }
-    if (hr_route_is_all_here(&route) && (touch != TOUCH_NOTHING || job->method == HR_METHOD_CHECK)) {
+    if (hr_route_is_all_here(&route) && touch != TOUCH_NOTHING) { /* router->touches is stale otherwise */
         route.blocker = find_blocker(router, job, now);
     }
     *ret_step = hr_route_step(&route);

@@ -288,10 +288,16 @@ static void serve(struct sim_node *node, const struct hr_local *local)
         throttle(node, &params, &decision);
         hr_pack_decision(&out, &decision, &form);
         break;
-    case HR_METHOD_CHECK:
-        assert_int_equal(hr_limiter_check(node->limiter, &request, node->sim->now, &decision), HR_OK);
+    case HR_METHOD_CHECK: {
+        enum hr_err err = hr_limiter_check(node->limiter, &request, node->sim->now, &decision);
+        if (err == HR_E_INVALID && params.limit_count > 0) {
+            hr_router_fail(node->router, local->job, HR_CODE_NOT_FOUND, "no such limit");
+            return;
+        }
+        assert_int_equal(err, HR_OK);
         hr_pack_decision(&out, &decision, &form);
         break;
+    }
     case HR_METHOD_REFUND:
         hr_pack_bool(&out, hr_limiter_adjust(node->limiter, &request, (struct hr_adjustment){.kind = HR_ADJUST_REFUND},
                                              node->sim->now) == HR_OK);
@@ -512,6 +518,12 @@ uint32_t sim_check(struct sim *sim, uint32_t node, const char *attributes, uint6
     struct sim_request *request = &sim->requests[sim->request_count];
     request->cost = cost;
     (void)snprintf(request->attributes, sizeof(request->attributes), "%s", attributes);
+    return ask_with(sim, node, HR_METHOD_CHECK, &params);
+}
+
+uint32_t sim_check_with(struct sim *sim, uint32_t node, const char *attributes, struct hr_params params)
+{
+    read_attributes(attributes, &params);
     return ask_with(sim, node, HR_METHOD_CHECK, &params);
 }
 

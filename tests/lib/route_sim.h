@@ -12,6 +12,7 @@
 #include "limiter/limiter.h"
 #include "region/commit/holds.h"
 #include "region/routing/router.h"
+#include "rpc/api/params.h"
 #include "rpc/api/response.h"
 
 #define SIM_NODES_MAX 6
@@ -62,6 +63,8 @@ uint32_t sim_owner(const struct sim *sim, uint32_t partition);
 
 /* Asks a node; returns the request's number. Attributes as text, "k0=a k1=b". */
 uint32_t sim_check(struct sim *sim, uint32_t node, const char *attributes, uint64_t cost, bool peek);
+/* A check of cost 1 with the parameters that `params` has besides. */
+uint32_t sim_check_with(struct sim *sim, uint32_t node, const char *attributes, struct hr_params params);
 uint32_t sim_refund(struct sim *sim, uint32_t node, const char *attributes, uint64_t cost);
 uint32_t sim_lease(struct sim *sim, uint32_t node, enum hr_method method, struct hr_id128 lease);
 uint32_t sim_throttle(struct sim *sim, uint32_t node, const char *key);

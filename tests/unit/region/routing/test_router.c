@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "tests/lib/limiter_fixture.h"
 #include "tests/lib/route_sim.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
@@ -1040,6 +1041,31 @@ static void a_fair_part_is_given_back_where_another_limit_denies(void **state)
     sim_close(sim);
 }
 
+/* The first check may wait and has a hold open, so any later check of its counters needs the coordinator. */
+static void an_invalid_check_is_not_decided_by_the_counters_of_the_previous_one(void **state)
+{
+    (void)state;
+    struct hr_limit limits[LIMITS];
+    make_limits(10, limits);
+    limits[0].rule = bucket(HR_TOKEN_BUCKET, 10, 3600 * HR_NS_PER_S, 10);
+    struct sim *sim = sim_open(1, 2, limits, LIMITS, quiet);
+    sim_own(sim, sim_partition(sim, 0, "k0=v0"), 0);
+    sim_own(sim, sim_partition(sim, 1, "k1=v0"), 1);
+    const struct hr_params waits = {.present = HR_PARAM_BIT(HR_PARAM_MAX_WAIT_MS), .max_wait_ms = 1000};
+    const struct hr_params unknown = {
+        .present = HR_PARAM_BIT(HR_PARAM_LIMITS), .limit_count = 1, .limits = {HR_SPAN("unknown")}};
+    uint32_t valid = sim_check_with(sim, 0, "k0=v0 k1=v0", waits);
+    assert_int_equal(hr_holds_open_count(sim_holds(sim, 0)), 1);
+    uint32_t invalid = sim_check_with(sim, 0, "k2=v0", unknown);
+    sim_run(sim, MS(50));
+    assert_true(sim_request(sim, valid)->decision.allowed);
+    assert_int_equal(sim_remaining(sim, 0, "k0=v0"), 9);
+    assert_int_equal(sim_remaining(sim, 1, "k1=v0"), 9);
+    assert_true(sim_request(sim, invalid)->is_fault);
+    assert_int_equal(sim_request(sim, invalid)->code, HR_CODE_NOT_FOUND);
+    sim_close(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1078,6 +1104,7 @@ int main(void)
         cmocka_unit_test(a_silent_owner_is_answered_for_as_its_limit_says),
         cmocka_unit_test(a_counter_that_nobody_owns_is_decided_at_once),
         cmocka_unit_test(a_fair_part_is_given_back_where_another_limit_denies),
+        cmocka_unit_test(an_invalid_check_is_not_decided_by_the_counters_of_the_previous_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
