@@ -25,7 +25,7 @@ enum hr_err hr_core_load(struct hr_core *core, const struct hr_limit_set *set, s
             hr_cap_keeper_load(core->caps, set, now);
             hr_loose_load(core->loose, set);
         }
-        hr_limiter_invalidate_allocations(core->limiter); /* they are found by the new version's unit values */
+        hr_limiter_invalidate_allocations(core->limiter); /* they were sized under the old limits */
     }
     return err;
 }

@@ -208,8 +208,9 @@ static enum hr_err decide(struct hr_participant *participant, struct hr_request 
 static bool count_denial(struct hr_participant *participant, struct hr_hold *hold, struct hr_request *request,
                          struct hr_now now)
 {
-    bool has_effect = false, may_switch = false; /* a denial also switches override and anchor day */
-    bool any_denies = false;                     /* shadow limits included */
+    bool has_effect = false;
+    bool may_switch = false; /* even a denied request moves a counter to its override, amount or anchor day */
+    bool any_denies = false; /* shadow limits included */
     for (uint32_t i = 0; i < participant->before.row_count; i++) {
         any_denies |= !participant->before.rows[i].allowed;
         has_effect |= hr_limit_counts_denial(participant->before.rows[i].limit);

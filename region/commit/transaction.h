@@ -4,7 +4,7 @@
 
 #include "region/commit/context.h"
 
-/* PAUSED <--> ASKING --> FALLING_BACK --> DONE --> FREE. Any of the first three may lead to DONE. */
+/* PAUSED <--> ASKING --> FALLING_BACK --> DONE --> FREE. PAUSED and ASKING may also go straight to DONE. */
 enum hr_txn_state {
     HR_TXN_FREE,
     HR_TXN_PAUSED,

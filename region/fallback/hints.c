@@ -223,7 +223,7 @@ void hr_hints_add_to_claim(struct hr_late_charges *charges, struct hr_id128 tick
 {
     struct hr_late_entry *claim = hr_late_find(charges, ticket);
     hr_assert(is_claim(claim));
-    hr_assert(claim->hint.sent_to == 0); /* no verdict can be under way */
+    hr_assert(claim->hint.sent_to == 0); /* a verdict must not arrive before all costs are added */
     hr_assert(cost > 0);
     const struct hr_id128 key = key_in_claim(ticket, claim->hint.claim_count++);
     struct hr_hint *hint =

@@ -77,7 +77,8 @@ static bool count_demand(struct hr_router *router, const struct hr_job *job, str
     slot->has_overlap |= slot->last_request != 0 && slot->last_request != job->id && !slot->has_overlap &&
                          is_in_flight(router, slot->last_request);
     slot->last_request = job->id;
-    return router->slots.count > 1 && hr_demand_is_hot(demand, slot, now); /* the overlap may be long ago */
+    /* has_overlap may be old, so another job must be in flight now. */
+    return router->slots.count > 1 && hr_demand_is_hot(demand, slot, now);
 }
 
 static bool may_use_blocks(const struct hr_router *router, const struct hr_job *job, const struct hr_known *known)

@@ -131,7 +131,7 @@ bool hr_router_is_here(struct hr_router *router, enum hr_method method, struct h
 
 /* --- taking a step --- */
 
-/* Requests that wait for a dead owner must leave jobs for the others. */
+/* Once half of the jobs are in use, the deadline is not raised: requests for a dead owner would take up the rest. */
 hr_ns hr_router_wait_ns(const struct hr_router *router, const struct hr_known *known)
 {
     if (router->slots.count >= router->config.jobs_max / 2) {
@@ -415,7 +415,7 @@ static bool has_open_hold(const struct hr_router *router, const struct hr_prepar
 }
 
 /* Chooses a check's step without decoding it, and fills router->plan. False: the params are needed, to look back for
- * its id or to tell whether a hold is in its way.
+ * its id or to tell whether a hold blocks it.
  *
  * Only the node that the client asked routes around all hot counters. Nodes may disagree on which are hot, and would
  * otherwise send the request back and forth. */
