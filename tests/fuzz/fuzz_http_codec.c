@@ -183,8 +183,9 @@ static void configure(struct hr_api_config *config)
     struct hr_doc *doc = hr_doc_parse(
         HR_SPAN("attributes: {api_key: [X-Api-Key, {query: key}, {cookie: sid}, {bearer: true}]}"), "api", &problem);
     hr_api_config_init(config);
-    require(doc != NULL &&
-            hr_api_config_read(&(struct hr_config_source){.doc = doc, .problem = &problem}, hr_doc_root(doc), config));
+    require(doc != NULL);
+    const struct hr_config_value api = {doc, "api", &problem, hr_doc_root(doc), "api", NULL, config};
+    require(hr_config_read_keys(&api, hr_api_keys, "api"));
     hr_doc_free(doc);
     config->names_proxies = true;
 }

@@ -5,8 +5,6 @@
 
 #include "base/assert.h"
 
-#define MAX_DELAY_NS_DEFAULT (5 * HR_NS_PER_S)
-
 static const struct {
     const char *name, *network;
 } named_networks[] = {
@@ -48,7 +46,8 @@ static void set_mapping(struct hr_api_config *config, uint32_t place, struct hr_
 
 void hr_api_config_init(struct hr_api_config *config)
 {
-    *config = (struct hr_api_config){.mapping_count = HR_MAPPING_DEFAULTS, .max_delay_ns = MAX_DELAY_NS_DEFAULT};
+    *config = (struct hr_api_config){.mapping_count = HR_MAPPING_DEFAULTS};
+    hr_config_set_defaults(hr_api_keys, config);
     set_mapping(config, HR_MAPPING_IP, HR_SPAN("ip"), HR_SPAN("X-Forwarded-For"));
     set_mapping(config, HR_MAPPING_METHOD, HR_SPAN("method"), HR_SPAN("X-Forwarded-Method"));
     set_mapping(config, HR_MAPPING_PATH, HR_SPAN("path"), HR_SPAN("X-Forwarded-Uri"));
@@ -70,50 +69,34 @@ static enum hr_err parse_network(struct hr_span text, struct hr_cidr *ret_networ
     return hr_cidr_parse(hr_span_of(network), ret_network);
 }
 
-static bool read_proxy(const struct hr_config_source *source, hr_doc_node node, struct hr_api_config *config)
+static bool read_proxy(const struct hr_config_value *entry)
 {
-    static const char what[] = "an entry of api.trusted_proxies";
+    struct hr_api_config *config = entry->member;
     struct hr_span text;
-    if (!hr_doc_scalar(source->doc, node, what, &text, source->problem)) {
+    if (!hr_config_text(entry, &text)) {
         return false;
     }
     if (config->proxy_count + NAMED_NETWORK_COUNT > HR_TRUSTED_PROXIES_MAX) {
-        return hr_doc_fault(source->doc, node, source->problem, "api.trusted_proxies has more than %u networks",
-                            config->proxy_count);
+        return HR_CONFIG_FAULT(entry, "api.trusted_proxies has more than %u networks", config->proxy_count);
     }
     if (add_named(config, text) > 0) {
         return true;
     }
     enum hr_err err = parse_network(text, &config->proxies[config->proxy_count]);
     if (err != HR_OK) {
-        return hr_config_fault_of_form(source, node, what,
-                                       err == HR_E_RANGE ? "a network with no bits set after its prefix"
-                                                         : "an address, a network as 10.0.0.0/8, loopback or private");
+        return hr_config_must_be(entry, err == HR_E_RANGE ? "a network with no bits set after its prefix"
+                                                          : "an address, a network as 10.0.0.0/8, loopback or private");
     }
     config->proxy_count++;
     return true;
 }
 
-/* Reads each entry of a list. A single value counts as a list of one. */
-static bool read_each(const struct hr_config_source *source, hr_doc_node node, struct hr_api_config *config,
-                      bool (*read_entry)(const struct hr_config_source *, hr_doc_node, struct hr_api_config *))
+static bool read_proxies(const struct hr_config_value *list)
 {
-    if (hr_doc_kind(source->doc, node) != HR_DOC_LIST) {
-        return read_entry(source, node, config);
-    }
-    for (hr_doc_node item = hr_doc_first(source->doc, node); item != 0; item = hr_doc_next(source->doc, item)) {
-        if (!read_entry(source, item, config)) {
-            return false;
-        }
-    }
-    return true;
-}
-
-static bool read_proxies(const struct hr_config_source *source, hr_doc_node node, struct hr_api_config *config)
-{
+    struct hr_api_config *config = list->member;
     config->names_proxies = true;
     config->proxy_count = 0;
-    return read_each(source, node, config, read_proxy);
+    return hr_config_read_each(list, "an entry of api.trusted_proxies", read_proxy);
 }
 
 static bool is_origin(const char *text)
@@ -123,16 +106,15 @@ static bool is_origin(const char *text)
            text[strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789-_.:/[]")] == '\0';
 }
 
-static bool read_origin(const struct hr_config_source *source, hr_doc_node node, struct hr_api_config *config)
+static bool read_origin(const struct hr_config_value *entry)
 {
-    static const char what[] = "an entry of api.cors_origins";
+    struct hr_api_config *config = entry->member;
     struct hr_span text;
-    if (!hr_doc_scalar(source->doc, node, what, &text, source->problem)) {
+    if (!hr_config_text(entry, &text)) {
         return false;
     }
     if (config->cors_origin_count == HR_CORS_ORIGINS_MAX) {
-        return hr_doc_fault(source->doc, node, source->problem, "api.cors_origins has more than %d entries",
-                            HR_CORS_ORIGINS_MAX);
+        return HR_CONFIG_FAULT(entry, "api.cors_origins has more than %d entries", HR_CORS_ORIGINS_MAX);
     }
     char *origin = memset(config->cors_origins[config->cors_origin_count++], 0, HR_ORIGIN_BYTES_MAX + 1);
     text.bytes -= text.bytes > 0 && text.at[text.bytes - 1] == '/';
@@ -140,7 +122,7 @@ static bool read_origin(const struct hr_config_source *source, hr_doc_node node,
         origin[i] = (char)tolower((unsigned char)text.at[i]);
     }
     return is_origin(origin) || strcmp(origin, "*") == 0 ||
-           hr_config_fault_of_form(source, node, what, "an origin, as https://app.example.com, or \"*\"");
+           hr_config_must_be(entry, "an origin, as https://app.example.com, or \"*\"");
 }
 
 const char *hr_api_config_cors_origin(const struct hr_api_config *config, struct hr_span origin)
@@ -179,25 +161,24 @@ static uint32_t find_mapping(const struct hr_api_config *config, struct hr_span 
     return i;
 }
 
-static bool read_header(const struct hr_config_source *source, hr_doc_node node, struct hr_mapping *mapping)
+static bool read_header(const struct hr_config_value *source, struct hr_mapping *mapping)
 {
-    const struct hr_span header = hr_doc_text(source->doc, node);
+    const struct hr_span header = hr_doc_text(source->doc, source->node);
     if (!is_header_name(header)) {
-        return hr_config_fault_of_form(
-            source, node, "a source of api.attributes",
-            "a header's name, as X-User-Id, or {query: NAME}, {cookie: NAME} or {bearer: true}");
+        return hr_config_must_be(source,
+                                 "a header's name, as X-User-Id, or {query: NAME}, {cookie: NAME} or {bearer: true}");
     }
     set_header(mapping, header);
     return true;
 }
 
-static bool read_source_name(const struct hr_config_source *source, hr_doc_node node, struct hr_mapping *mapping)
+static bool read_source_name(const struct hr_config_value *value, struct hr_mapping *mapping)
 {
-    const struct hr_span name = hr_doc_is_null(source->doc, node) ? HR_SPAN("") : hr_doc_text(source->doc, node);
+    const struct hr_span name =
+        hr_doc_is_null(value->doc, value->node) ? HR_SPAN("") : hr_doc_text(value->doc, value->node);
     if (mapping->kind == HR_SOURCE_COOKIE ? !is_header_name(name)
                                           : name.bytes < 1 || name.bytes > sizeof(mapping->name)) {
-        return hr_config_fault_of_form(source, node, "a query parameter or cookie of api.attributes",
-                                       "a name of 1 to 64 characters, as api_key");
+        return hr_config_must_be(value, "a name of 1 to 64 characters, as api_key");
     }
     mapping->name_bytes = (uint8_t)name.bytes;
     memcpy(mapping->name, name.at, name.bytes);
@@ -206,81 +187,85 @@ static bool read_source_name(const struct hr_config_source *source, hr_doc_node 
 }
 
 /* A header's name, or a map with one key. */
-static bool read_source(const struct hr_config_source *source, hr_doc_node node, struct hr_mapping *mapping)
+static bool read_source(const struct hr_config_value *source, struct hr_mapping *mapping)
 {
     enum { KINDS = HR_SOURCE_BEARER + 1 };
     static const char *const names[] = {[HR_SOURCE_HEADER] = "header",
                                         [HR_SOURCE_QUERY] = "query",
                                         [HR_SOURCE_COOKIE] = "cookie",
                                         [HR_SOURCE_BEARER] = "bearer"};
-    static const struct hr_doc_keys keys = {"a source of api.attributes", KINDS, names};
-    hr_doc_node values[KINDS];
-    if (hr_doc_kind(source->doc, node) != HR_DOC_MAP) {
-        return read_header(source, node, mapping);
+    const struct hr_doc_keys keys = {source->what, KINDS, names};
+    hr_doc_node nodes[KINDS];
+    if (hr_doc_kind(source->doc, source->node) != HR_DOC_MAP) {
+        return read_header(source, mapping);
     }
-    if (!hr_doc_fields(source->doc, node, &keys, values, source->problem)) {
+    if (!hr_doc_fields(source->doc, source->node, &keys, nodes, source->problem)) {
         return false;
     }
-    while (mapping->kind < HR_SOURCE_BEARER && values[mapping->kind] == 0) {
+    if (hr_doc_count(source->doc, source->node) != 1) {
+        return hr_config_must_be(source, "one key with a value; list several, as [{query: apikey}, {bearer: true}]");
+    }
+    while (mapping->kind < HR_SOURCE_BEARER && nodes[mapping->kind] == 0) {
         mapping->kind++;
     }
-    const hr_doc_node value = values[mapping->kind];
-    if (value == 0 || hr_doc_count(source->doc, node) != 1) {
-        return hr_config_fault_of_form(source, node, keys.what,
-                                       "one key with a value; list several, as [{query: apikey}, {bearer: true}]");
+    struct hr_config_value value = hr_config_part(source, nodes[mapping->kind], source->what);
+    if (mapping->kind == HR_SOURCE_HEADER) {
+        return read_header(&value, mapping);
     }
     if (mapping->kind != HR_SOURCE_BEARER) {
-        return (mapping->kind == HR_SOURCE_HEADER ? read_header : read_source_name)(source, value, mapping);
+        value.what = "a query parameter or cookie of api.attributes";
+        return read_source_name(&value, mapping);
     }
     bool is_on = false;
+    value.what = "bearer";
     set_header(mapping, HR_SPAN("Authorization"));
-    return hr_doc_bool(source->doc, value, "bearer", &is_on, source->problem) &&
-           (is_on || hr_config_fault_of_form(source, value, "bearer", "true; leave the source out to read no token"));
+    return hr_doc_bool(value.doc, value.node, value.what, &is_on, value.problem) &&
+           (is_on || hr_config_must_be(&value, "true; leave the source out to read no token"));
 }
 
 /* `place` is the attribute's own for its first source, and the next free one for the others. */
-static bool add_source(const struct hr_config_source *source, hr_doc_node node, struct hr_span attribute,
-                       uint32_t place, struct hr_api_config *config)
+static bool add_source(const struct hr_config_value *map, hr_doc_node node, struct hr_span attribute, uint32_t place)
 {
+    const struct hr_config_value source = hr_config_part(map, node, "a source of api.attributes");
+    struct hr_api_config *config = map->member;
     const uint32_t first = find_mapping(config, attribute);
     if (place == HR_ATTRIBUTES_MAX) {
-        return hr_doc_fault(source->doc, node, source->problem,
-                            "api.attributes can add at most %d attributes or sources",
-                            HR_ATTRIBUTES_MAX - HR_MAPPING_DEFAULTS);
+        return HR_CONFIG_FAULT(&source, "api.attributes can add at most %d attributes or sources",
+                               HR_ATTRIBUTES_MAX - HR_MAPPING_DEFAULTS);
     }
     struct hr_mapping *mapping = &config->mappings[place];
     config->mapping_count += place == config->mapping_count;
     set_mapping(config, place, attribute, HR_SPAN(""));
     mapping->first = (uint8_t)first;
-    if (!hr_doc_is_null(source->doc, node) && !read_source(source, node, mapping)) {
+    if (!hr_doc_is_null(map->doc, node) && !read_source(&source, mapping)) {
         return false;
     }
     config->query_places |= (uint32_t)(mapping->kind == HR_SOURCE_QUERY) << place;
     return first >= HR_MAPPING_API_KEY || (place == first && mapping->kind == HR_SOURCE_HEADER) ||
-           hr_doc_fault(source->doc, node, source->problem, "%.*s is read from one header, which the gateway sets",
-                        (int)attribute.bytes, attribute.at);
+           HR_CONFIG_FAULT(&source, "%.*s is read from one header, which the gateway sets", (int)attribute.bytes,
+                           attribute.at);
 }
 
 /* seen: a bit for each mapping that the file has named. */
-static bool read_mapping(const struct hr_config_source *source, hr_doc_node key, uint64_t *seen,
-                         struct hr_api_config *config)
+static bool read_mapping(const struct hr_config_value *map, hr_doc_node key, uint64_t *seen)
 {
-    hr_doc_node value = hr_doc_value(source->doc, key);
-    struct hr_span attribute = hr_doc_text(source->doc, key);
+    const struct hr_api_config *config = map->member;
+    const struct hr_config_value name = hr_config_part(map, key, "a key of api.attributes");
+    const struct hr_span attribute = hr_doc_text(map->doc, key);
+    const hr_doc_node sources = hr_doc_value(map->doc, key);
     if (!hr_attribute_name_is_valid(attribute)) {
-        return hr_config_fault_of_form(source, key, "a key of api.attributes", "an attribute's name, as user_id");
+        return hr_config_must_be(&name, "an attribute's name, as user_id");
     }
     uint32_t place = find_mapping(config, attribute);
     if ((*seen >> place & 1) != 0) {
-        return hr_doc_fault(source->doc, key, source->problem, "api.attributes has \"%.*s\" twice",
-                            (int)attribute.bytes, attribute.at);
+        return HR_CONFIG_FAULT(&name, "api.attributes has \"%.*s\" twice", (int)attribute.bytes, attribute.at);
     }
     *seen |= UINT64_C(1) << place;
-    if (hr_doc_kind(source->doc, value) != HR_DOC_LIST || hr_doc_count(source->doc, value) == 0) {
-        return add_source(source, value, attribute, place, config);
+    if (hr_doc_kind(map->doc, sources) != HR_DOC_LIST || hr_doc_count(map->doc, sources) == 0) {
+        return add_source(map, sources, attribute, place);
     }
-    for (hr_doc_node item = hr_doc_first(source->doc, value); item != 0; item = hr_doc_next(source->doc, item)) {
-        if (!add_source(source, item, attribute, place, config)) {
+    for (hr_doc_node item = hr_doc_first(map->doc, sources); item != 0; item = hr_doc_next(map->doc, item)) {
+        if (!add_source(map, item, attribute, place)) {
             return false;
         }
         place = config->mapping_count;
@@ -288,41 +273,28 @@ static bool read_mapping(const struct hr_config_source *source, hr_doc_node key,
     return true;
 }
 
-static bool read_mappings(const struct hr_config_source *source, hr_doc_node map, struct hr_api_config *config)
+static bool read_mappings(const struct hr_config_value *map)
 {
     uint64_t seen = 0;
-    if (!hr_doc_expect(source->doc, map, HR_DOC_MAP, "api.attributes", source->problem)) {
+    if (!hr_doc_expect(map->doc, map->node, HR_DOC_MAP, map->what, map->problem)) {
         return false;
     }
-    for (hr_doc_node key = hr_doc_first(source->doc, map); key != 0; key = hr_doc_next(source->doc, key)) {
-        if (!read_mapping(source, key, &seen, config)) {
+    for (hr_doc_node key = hr_doc_first(map->doc, map->node); key != 0; key = hr_doc_next(map->doc, key)) {
+        if (!read_mapping(map, key, &seen)) {
             return false;
         }
     }
     return true;
 }
 
-static bool read_switch(const struct hr_config_source *source, hr_doc_node node, const char *what, bool *is_on)
-{
-    return node == 0 || hr_doc_bool(source->doc, node, what, is_on, source->problem);
-}
+#define AT(member) HR_KEY_MEMBER(struct hr_api_config, member)
 
-bool hr_api_config_read(const struct hr_config_source *source, hr_doc_node section, struct hr_api_config *config)
-{
-    enum { ATTRIBUTES, PROXIES, MAX_DELAY, X_RATELIMIT, HOLD_SLOTS, CORS_ORIGINS, COUNT };
-    static const char *const names[COUNT] = {"attributes",          "trusted_proxies", "max_delay",
-                                             "x_ratelimit_headers", "hold_slots",      "cors_origins"};
-    static const struct hr_doc_keys keys = {"api", COUNT, names};
-    static const struct hr_duration_bounds delay = {"api.max_delay", 60, "from 1ms to 1m"};
-    hr_doc_node values[COUNT];
-    if (section == 0) {
-        return true;
-    }
-    return hr_doc_fields(source->doc, section, &keys, values, source->problem) &&
-           (values[ATTRIBUTES] == 0 || read_mappings(source, values[ATTRIBUTES], config)) &&
-           (values[PROXIES] == 0 || read_proxies(source, values[PROXIES], config)) &&
-           (values[CORS_ORIGINS] == 0 || read_each(source, values[CORS_ORIGINS], config, read_origin)) &&
-           hr_config_read_duration(source, values[MAX_DELAY], &delay, &config->max_delay_ns) &&
-           read_switch(source, values[X_RATELIMIT], "api.x_ratelimit_headers", &config->x_ratelimit_headers) &&
-           read_switch(source, values[HOLD_SLOTS], "api.hold_slots", &config->hold_slots);
-}
+const struct hr_config_key hr_api_keys[] = {
+    {"attributes", .read = read_mappings},
+    {"trusted_proxies", .read = read_proxies},
+    {"cors_origins", HR_KEY_LIST("an entry of api.cors_origins", read_origin), .is_listed_last = true},
+    {"max_delay", AT(max_delay_ns), HR_KEY_DURATION(60 * HR_NS_PER_S, "from 1ms to 1m"), .preset = 5 * HR_NS_PER_S},
+    {"x_ratelimit_headers", AT(x_ratelimit_headers), HR_KEY_BOOL},
+    {"hold_slots", AT(hold_slots), HR_KEY_BOOL},
+    {0},
+};

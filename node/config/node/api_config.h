@@ -51,9 +51,7 @@ struct hr_api_config {
 
 void hr_api_config_init(struct hr_api_config *config);
 
-/* Changes what the section names. False: the source's problem says why. */
-HR_MUST bool hr_api_config_read(const struct hr_config_source *source, hr_doc_node section,
-                                struct hr_api_config *config);
+extern const struct hr_config_key hr_api_keys[];
 
 /* The entry of cors_origins for a request's Origin: its own, or else "*". NULL: there is none, or no Origin. */
 const char *hr_api_config_cors_origin(const struct hr_api_config *config, struct hr_span origin);

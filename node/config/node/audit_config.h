@@ -24,7 +24,7 @@ struct hr_audit_config {
 
 void hr_audit_config_init(struct hr_audit_config *config);
 
-bool hr_audit_config_read(const struct hr_config_source *source, hr_doc_node section, struct hr_audit_config *config);
-bool hr_safe_attributes_read(const struct hr_config_source *source, hr_doc_node list, struct hr_safe_attributes *safe);
+hr_config_reader hr_audit_config_read;   /* a map or a bool, into a struct hr_audit_config */
+hr_config_reader hr_safe_attribute_read; /* one name, into a struct hr_safe_attributes */
 
 #endif

@@ -109,52 +109,28 @@ const char *hr_envoy_config_note(size_t *cursor)
 
 /* --- the node file --- */
 
-static bool read_domain(const struct hr_config_source *source, hr_doc_node node, struct hr_envoy_config *config)
+static bool read_domain(const struct hr_config_value *entry)
 {
-    static const char what[] = "a domain in envoy.native_domains";
+    struct hr_envoy_config *config = entry->member;
     struct hr_span name;
-    if (!hr_doc_scalar(source->doc, node, what, &name, source->problem)) {
+    if (!hr_config_text(entry, &name)) {
         return false;
     }
     if (name.bytes == 0 || name.bytes > HR_NATIVE_DOMAIN_BYTES_MAX || !hr_attribute_value_is_valid(name)) {
-        return hr_config_fault_of_form(source, node, what, "1 to 127 bytes of text");
+        return hr_config_must_be(entry, "1 to 127 bytes of text");
     }
     if (config->native_domain_count == HR_NATIVE_DOMAINS_MAX) {
-        return hr_doc_fault(source->doc, node, source->problem, "envoy.native_domains has more than %d domains",
-                            HR_NATIVE_DOMAINS_MAX);
+        return HR_CONFIG_FAULT(entry, "envoy.native_domains has more than %d domains", HR_NATIVE_DOMAINS_MAX);
     }
-    char *place = config->native_domains[config->native_domain_count++];
-    memcpy(place, name.at, name.bytes);
-    place[name.bytes] = '\0';
-    return true;
+    return hr_config_copy(config->native_domains[config->native_domain_count++], name);
 }
 
-/* A list, or one domain by itself. */
-static bool read_domains(const struct hr_config_source *source, hr_doc_node node, struct hr_envoy_config *config)
-{
-    if (hr_doc_kind(source->doc, node) != HR_DOC_LIST) {
-        return read_domain(source, node, config);
-    }
-    for (hr_doc_node item = hr_doc_first(source->doc, node); item != 0; item = hr_doc_next(source->doc, item)) {
-        if (!read_domain(source, item, config)) {
-            return false;
-        }
-    }
-    return true;
-}
-
-bool hr_envoy_config_read(const struct hr_config_source *source, hr_doc_node section, struct hr_envoy_config *config)
-{
-    enum { FOLDER, NATIVE, MERGE, COUNT };
-    static const char *const names[COUNT] = {"config", "native_domains", "merge_domains"};
-    static const struct hr_doc_keys keys = {"envoy", COUNT, names};
-    hr_doc_node values[COUNT];
-    return hr_doc_fields(source->doc, section, &keys, values, source->problem) &&
-           (values[FOLDER] == 0 || hr_config_read_path(source, values[FOLDER], "envoy.config", config->folder)) &&
-           (values[NATIVE] == 0 || read_domains(source, values[NATIVE], config)) &&
-           (values[MERGE] == 0 ||
-            hr_doc_bool(source->doc, values[MERGE], "envoy.merge_domains", &config->merge_domains, source->problem));
-}
+const struct hr_config_key hr_envoy_keys[] = {
+    {"config", HR_KEY_MEMBER(struct hr_envoy_config, folder), HR_KEY_PATH},
+    {"native_domains", HR_KEY_LIST("a domain in envoy.native_domains", read_domain)},
+    {"merge_domains", HR_KEY_MEMBER(struct hr_envoy_config, merge_domains), HR_KEY_BOOL},
+    {0},
+};
 
 bool hr_envoy_is_native(const struct hr_envoy_config *config, struct hr_span domain)
 {

@@ -50,7 +50,7 @@ void hr_envoy_config_init(struct hr_envoy_config *config);
 /* What an operator should know about the environment, one note in each call. *cursor starts at 0. NULL: no more. */
 const char *hr_envoy_config_note(size_t *cursor);
 
-bool hr_envoy_config_read(const struct hr_config_source *source, hr_doc_node section, struct hr_envoy_config *config);
+extern const struct hr_config_key hr_envoy_keys[];
 
 bool hr_envoy_is_native(const struct hr_envoy_config *config, struct hr_span domain);
 

@@ -7,8 +7,7 @@
 #include "node/metrics/label_counts.h"
 #include "node/metrics/safe_attributes.h"
 
-/* False: the source's problem says why. `labels` is zero-filled before. */
-HR_MUST bool hr_metrics_config_read(const struct hr_config_source *source, hr_doc_node section,
-                                    const struct hr_safe_attributes *safe, struct hr_labels *labels);
+/* Reads into a struct hr_node_config, whose safe attributes must be read first. */
+extern const struct hr_config_key hr_metrics_keys[];
 
 #endif

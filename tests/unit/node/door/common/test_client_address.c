@@ -16,9 +16,9 @@ static bool read_section(const char *text, struct hr_api_config *config, struct 
 {
     struct hr_doc *doc = hr_doc_parse(hr_span_of(text), "node.yaml", problem);
     assert_non_null(doc);
-    const struct hr_config_source source = {doc, "node.yaml", problem};
+    const struct hr_config_value api = {doc, "node.yaml", problem, hr_doc_root(doc), "api", NULL, config};
     hr_api_config_init(config);
-    bool is_read = hr_api_config_read(&source, hr_doc_root(doc), config);
+    bool is_read = hr_config_read_keys(&api, hr_api_keys, "api");
     hr_doc_free(doc);
     return is_read;
 }
