@@ -80,10 +80,11 @@ bool hr_config_read_amount(const struct hr_config_value *value)
     if (!hr_config_text(value, &text)) {
         return false;
     }
-    if (hr_amount_parse(text, &number) == HR_E_INVALID) {
+    enum hr_err err = hr_amount_parse_or_zero(text, &number);
+    if (err == HR_E_INVALID) {
         return hr_config_must_be(value, "a whole number, as 100, 10k or 2MiB");
     }
-    if (number < key->min || number > key->max) {
+    if (err != HR_OK || number < key->min || number > key->max) {
         return HR_CONFIG_FAULT(value, "%s must be from %llu to %llu, not \"%.*s\"", value->what,
                                (unsigned long long)key->min, (unsigned long long)key->max, hr_doc_shown(text), text.at);
     }

@@ -335,6 +335,8 @@ static const struct {
     {NODE "regions: {eu: {wait: 2}}\n", "unknown key \"wait\" in a region; expected: weight", "f:2:16"},
     {NODE "regions: {eu: {weight: 0}}\n", "regions must have one whose weight is above 0", "f:2:10"},
     {NODE "regions: {eu: {weight: 1000001}}\n", "weight must be from 0 to 1000000, not \"1000001\"", "f:2:24"},
+    {NODE "regions: {eu: {weight: 10000000G}, us: {}}\n", "weight must be from 0 to 1000000, not \"10000000G\"",
+     "f:2:24"},
     {NODE "regions: {eu: {weight: 1.5}}\n", "weight" AMOUNT_FORM "\"1.5\"", "f:2:24"},
     {NODE "limits:\n", "limits has no value", "f:2:8"},
     {NODE "limits: []\n", "limits must be a single value, not a list", "f:2:9"},
