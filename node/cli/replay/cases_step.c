@@ -94,7 +94,7 @@ static bool read_field(struct hr_cases_reader *r, enum hr_op_field field, hr_doc
     case HR_FIELD_COST:
         return hr_doc_number(r->doc, node, name, HR_COST_MAX, &request->cost, r->problem);
     case HR_FIELD_AGE_MS:
-        return hr_doc_number(r->doc, node, name, HR_AGE_MS_MAX, &request->age_ms, r->problem);
+        return hr_doc_number(r->doc, node, name, HR_COST_MAX, &request->age_ms, r->problem);
     case HR_FIELD_MAX_WAIT_MS:
         if (!hr_doc_number(r->doc, node, name, HR_COST_MAX, &max_wait_ms, r->problem)) {
             return false;

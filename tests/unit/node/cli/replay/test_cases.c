@@ -197,6 +197,17 @@ static const struct {
     {STEP("{label: l, attributes: {a: b}}\n      - {label: l, attributes: {a: b}}"), "label", "cases.yaml:6:17"},
 };
 
+static void a_refund_may_be_older_than_any_period(void **state)
+{
+    struct hr_problem problem;
+    struct hr_cases *cases =
+        load(state, STEP("{op: refund, attributes: {a: b}, cost: 1, age_ms: 40000000000, expect: {refunded: false}}"),
+             &problem);
+    assert_non_null(cases);
+    assert_int_equal(cases->tests[0].steps[0].op.request.age_ms, 40000000000);
+    hr_cases_free(cases);
+}
+
 static void a_mistake_is_refused_at_its_place(void **state)
 {
     for (size_t i = 0; i < sizeof(refused) / sizeof(refused[0]); i++) {
@@ -232,6 +243,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_table_is_read_whole),
+        cmocka_unit_test(a_refund_may_be_older_than_any_period),
         cmocka_unit_test(a_mistake_is_refused_at_its_place),
         cmocka_unit_test(every_prefix_of_a_table_is_read_or_refused_with_words),
     };
