@@ -19,62 +19,6 @@ static bool read_attribute(struct hr_cases_reader *r, hr_doc_node key, struct hr
                         HR_ATTRIBUTE_VALUE_BYTES_MAX);
 }
 
-static bool read_attributes(struct hr_cases_reader *r, hr_doc_node map, struct hr_case_step *step)
-{
-    if (!hr_doc_expect(r->doc, map, HR_DOC_MAP, "attributes", r->problem)) {
-        return false;
-    }
-    uint32_t count = hr_doc_count(r->doc, map);
-    if (count < 1 || count > HR_ATTRIBUTES_MAX) {
-        return hr_doc_fault(r->doc, map, r->problem, "attributes must hold 1 to %d pairs, not %u", HR_ATTRIBUTES_MAX,
-                            count);
-    }
-    step->attributes = hr_cases_allocate(r, map, count, sizeof(step->attributes[0]));
-    if (step->attributes == NULL) {
-        return false;
-    }
-    uint32_t *at = &step->op.request.attribute_count;
-    for (hr_doc_node key = hr_doc_first(r->doc, map); key != 0; key = hr_doc_next(r->doc, key)) {
-        if (hr_doc_is_null(r->doc, hr_doc_value(r->doc, key))) {
-            continue;
-        }
-        if (!read_attribute(r, key, &step->attributes[*at])) {
-            return false;
-        }
-        for (uint32_t i = 0; i < *at; i++) {
-            if (hr_span_equal(step->attributes[i].name, step->attributes[*at].name)) {
-                return hr_doc_fault(r->doc, key, r->problem, "the attribute is given twice");
-            }
-        }
-        ++*at;
-    }
-    step->op.request.attributes = step->attributes;
-    return true;
-}
-
-/* A list of 1 to max texts, or one by itself, into step->texts. Returns how many; 0: it is something else. */
-static uint32_t read_texts(struct hr_cases_reader *r, hr_doc_node node, enum hr_op_field field, uint32_t max,
-                           struct hr_case_step *step)
-{
-    const char *name = hr_op_field_name(field);
-    const struct hr_limit *limit = NULL;
-    bool is_list = hr_doc_kind(r->doc, node) == HR_DOC_LIST;
-    uint32_t count = is_list ? hr_doc_count(r->doc, node) : 1;
-    if (count < 1 || count > max) {
-        (void)hr_doc_fault(r->doc, node, r->problem, "%s must hold 1 to %u entries", name, max);
-        return 0;
-    }
-    step->texts = hr_cases_allocate(r, node, count, sizeof(step->texts[0]));
-    hr_doc_node item = is_list ? hr_doc_first(r->doc, node) : node;
-    for (uint32_t i = 0; i < count; i++, item = hr_doc_next(r->doc, item)) {
-        if (step->texts == NULL || !hr_doc_scalar(r->doc, item, name, &step->texts[i], r->problem) ||
-            (field == HR_FIELD_LIMITS && !hr_cases_read_limit_name(r, item, &limit))) {
-            return 0;
-        }
-    }
-    return count;
-}
-
 /* For a problem whose words are there already. */
 static bool fault_at(struct hr_cases_reader *r, hr_doc_node node)
 {
@@ -82,39 +26,81 @@ static bool fault_at(struct hr_cases_reader *r, hr_doc_node node)
     return false;
 }
 
-static bool read_field(struct hr_cases_reader *r, enum hr_op_field field, hr_doc_node node, struct hr_case_step *step)
+static bool read_attributes(struct hr_cases_reader *r, hr_doc_node map, struct hr_case_step *step,
+                            struct hr_op_value *out)
 {
-    struct hr_request *request = &step->op.request;
-    const char *name = hr_op_field_name(field);
-    uint64_t max_wait_ms = 0;
-    struct hr_span text;
-    switch ((unsigned)field) {
-    case HR_FIELD_ATTRIBUTES:
-        return read_attributes(r, node, step);
-    case HR_FIELD_COST:
-        return hr_doc_number(r->doc, node, name, HR_COST_MAX, &request->cost, r->problem);
-    case HR_FIELD_AGE_MS:
-        return hr_doc_number(r->doc, node, name, HR_COST_MAX, &request->age_ms, r->problem);
-    case HR_FIELD_MAX_WAIT_MS:
-        if (!hr_doc_number(r->doc, node, name, HR_COST_MAX, &max_wait_ms, r->problem)) {
+    if (!hr_doc_expect(r->doc, map, HR_DOC_MAP, "attributes", r->problem)) {
+        return false;
+    }
+    if (!hr_op_check_pair_count(hr_doc_count(r->doc, map), r->problem)) {
+        return fault_at(r, map);
+    }
+    out->pairs = step->attributes = hr_cases_allocate(r, map, hr_doc_count(r->doc, map), sizeof(step->attributes[0]));
+    if (step->attributes == NULL) {
+        return false;
+    }
+    for (hr_doc_node key = hr_doc_first(r->doc, map); key != 0; key = hr_doc_next(r->doc, key)) {
+        if (hr_doc_is_null(r->doc, hr_doc_value(r->doc, key))) {
+            continue;
+        }
+        if (!read_attribute(r, key, &step->attributes[out->count])) {
             return false;
         }
-        hr_op_set_max_wait(&step->op, max_wait_ms);
-        return true;
-    case HR_FIELD_PEEK:
-        return hr_doc_bool(r->doc, node, name, &request->peek, r->problem);
-    case HR_FIELD_LIMITS:
-        request->limit_count = read_texts(r, node, field, HR_SELECTED_MAX, step);
-        request->limits = step->texts;
-        return request->limit_count > 0;
-    case HR_FIELD_VALUES:
-        step->op.value_count = read_texts(r, node, field, HR_VALUES_MAX, step);
-        step->op.values = step->texts;
-        return step->op.value_count > 0;
-    default:
-        return hr_doc_scalar(r->doc, node, name, &text, r->problem) &&
-               (hr_op_set_text(&step->op, field, text, r->problem) || fault_at(r, node));
+        for (uint32_t i = 0; i < out->count; i++) {
+            if (hr_span_equal(out->pairs[i].name, out->pairs[out->count].name)) {
+                return hr_doc_fault(r->doc, key, r->problem, "the attribute is given twice");
+            }
+        }
+        out->count++;
     }
+    return true;
+}
+
+/* A list of 1 to max texts, or one by itself. */
+static bool read_texts(struct hr_cases_reader *r, enum hr_op_field field, hr_doc_node node, struct hr_case_step *step,
+                       struct hr_op_value *out)
+{
+    const struct hr_op_field_spec *spec = &hr_op_fields[field];
+    const struct hr_limit *limit = NULL;
+    bool is_list = hr_doc_kind(r->doc, node) == HR_DOC_LIST;
+    out->count = is_list ? hr_doc_count(r->doc, node) : 1;
+    if (out->count < 1 || out->count > spec->max) {
+        return hr_doc_fault(r->doc, node, r->problem, "%s must hold 1 to %u entries", spec->name, (unsigned)spec->max);
+    }
+    out->texts = step->texts = hr_cases_allocate(r, node, out->count, sizeof(step->texts[0]));
+    hr_doc_node item = is_list ? hr_doc_first(r->doc, node) : node;
+    for (uint32_t i = 0; i < out->count; i++, item = hr_doc_next(r->doc, item)) {
+        if (step->texts == NULL || !hr_doc_scalar(r->doc, item, spec->name, &step->texts[i], r->problem) ||
+            (field == HR_FIELD_LIMITS && !hr_cases_read_limit_name(r, item, &limit))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool read_value(struct hr_cases_reader *r, enum hr_op_field field, hr_doc_node node, struct hr_case_step *step,
+                       struct hr_op_value *out)
+{
+    const struct hr_op_field_spec *spec = &hr_op_fields[field];
+    switch ((unsigned)spec->type) {
+    case HR_OP_PAIRS:
+        return read_attributes(r, node, step, out);
+    case HR_OP_NUMBER:
+        return hr_doc_number(r->doc, node, spec->name, spec->max, &out->number, r->problem);
+    case HR_OP_FLAG:
+        return hr_doc_bool(r->doc, node, spec->name, &out->flag, r->problem);
+    case HR_OP_TEXTS:
+        return read_texts(r, field, node, step, out);
+    default:
+        return hr_doc_scalar(r->doc, node, spec->name, &out->text, r->problem);
+    }
+}
+
+static bool read_field(struct hr_cases_reader *r, enum hr_op_field field, hr_doc_node node, struct hr_case_step *step)
+{
+    struct hr_op_value value = {0};
+    return read_value(r, field, node, step, &value) &&
+           (hr_op_set(&step->op, field, &value, r->problem) || fault_at(r, node));
 }
 
 /* The keys of a step are the fields of an op, and these. `release` and `renew` stand for an op and its line. */
@@ -126,7 +112,7 @@ static bool read_keys(struct hr_cases_reader *r, hr_doc_node map, hr_doc_node re
 {
     const char *names[STEP_KEYS];
     for (unsigned i = 0; i < STEP_KEYS; i++) {
-        names[i] = i < AT ? hr_op_field_name((enum hr_op_field)i) : own_names[i - AT];
+        names[i] = i < AT ? hr_op_fields[i].name : own_names[i - AT];
     }
     return hr_doc_fields(r->doc, map, &(struct hr_doc_keys){"a step", STEP_KEYS, names}, ret_values, r->problem);
 }
@@ -198,7 +184,7 @@ static bool read_lease_step(struct hr_cases_reader *r, const hr_doc_node *values
     for (unsigned i = 0; i < STEP_KEYS; i++) {
         if (values[i] != 0 && i != own && i != AT && i != LABEL && i != EXPECT) {
             return hr_doc_fault(r->doc, values[i], r->problem, "a step with %s has no %s", key,
-                                i < AT ? hr_op_field_name((enum hr_op_field)i) : own_names[i - AT]);
+                                i < AT ? hr_op_fields[i].name : own_names[i - AT]);
         }
     }
     struct hr_span name;

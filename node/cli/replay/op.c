@@ -1,5 +1,7 @@
 #include "node/cli/replay/op.h"
 
+#include "base/assert.h"
+#include "base/minmax.h"
 #include "limiter/policy/amount_text.h"
 #include "rpc/msgpack/scalar.h"
 
@@ -26,15 +28,11 @@ const struct hr_op_form *hr_op_form(enum hr_op_kind kind)
     return &forms[kind];
 }
 
-const char *hr_op_field_name(enum hr_op_field field)
-{
-    static const char *const names[] = {
-#define X(field, name) name,
-        HR_OP_FIELD_LIST(X)
+const struct hr_op_field_spec hr_op_fields[HR_FIELD_COUNT] = {
+#define X(field, name, type, max) {name, HR_OP_##type, max},
+    HR_OP_FIELD_LIST(X)
 #undef X
-    };
-    return names[field];
-}
+};
 
 static bool refuse(struct hr_problem *problem, const char *words)
 {
@@ -74,14 +72,16 @@ bool hr_op_parse_status(struct hr_span text, uint16_t *ret_status)
     return true;
 }
 
-void hr_op_set_max_wait(struct hr_op *op, uint64_t max_wait_ms)
+bool hr_op_check_pair_count(size_t count, struct hr_problem *ret_problem)
 {
-    op->request.has_max_wait = true;
-    op->request.may_wait = max_wait_ms > 0;
-    op->request.max_wait_ms = max_wait_ms < UINT32_MAX ? (uint32_t)max_wait_ms : UINT32_MAX;
+    if (count < 1 || count > HR_ATTRIBUTES_MAX) {
+        hr_problem_what(ret_problem, "attributes must hold 1 to %d pairs, not %zu", HR_ATTRIBUTES_MAX, count);
+        return false;
+    }
+    return true;
 }
 
-bool hr_op_set_text(struct hr_op *op, enum hr_op_field field, struct hr_span text, struct hr_problem *ret_problem)
+static bool set_text(struct hr_op *op, enum hr_op_field field, struct hr_span text, struct hr_problem *ret_problem)
 {
     switch ((unsigned)field) {
     case HR_FIELD_ID:
@@ -107,8 +107,48 @@ bool hr_op_set_text(struct hr_op *op, enum hr_op_field field, struct hr_span tex
         op->name = text;
         return hr_limit_name_is_valid(text) || refuse(ret_problem, "limit must be 1 to 64 of A-Z, a-z, 0-9, _ . -");
     default:
+        hr_assert(field == HR_FIELD_NAME);
         op->name = text;
         return hr_limit_name_is_valid(text) || refuse(ret_problem, "name must be 1 to 64 of A-Z, a-z, 0-9, _ . -");
+    }
+}
+
+bool hr_op_set(struct hr_op *op, enum hr_op_field field, const struct hr_op_value *value,
+               struct hr_problem *ret_problem)
+{
+    struct hr_request *request = &op->request;
+    switch ((unsigned)field) {
+    case HR_FIELD_ATTRIBUTES:
+        request->attributes = value->pairs;
+        request->attribute_count = value->count;
+        return true;
+    case HR_FIELD_COST:
+        request->cost = value->number;
+        return true;
+    case HR_FIELD_PEEK:
+        request->peek = value->flag;
+        return true;
+    case HR_FIELD_LIMITS:
+        request->limits = value->texts;
+        request->limit_count = value->count;
+        return true;
+    case HR_FIELD_AGE_MS:
+        request->age_ms = value->number;
+        return true;
+    case HR_FIELD_VALUES:
+        op->values = value->texts;
+        op->value_count = value->count;
+        return true;
+    case HR_FIELD_MAX_WAIT_MS:
+        request->has_max_wait = true;
+        request->may_wait = value->number > 0;
+        request->max_wait_ms = (uint32_t)hr_min(value->number, UINT32_MAX);
+        return true;
+    case HR_FIELD_LINE:
+        op->target = value->number;
+        return true;
+    default:
+        return set_text(op, field, value->text, ret_problem);
     }
 }
 
@@ -121,9 +161,9 @@ bool hr_op_has_form(enum hr_op_kind kind, unsigned fields, enum hr_op_field *ret
     }
     *ret_field = (enum hr_op_field)__builtin_ctz(missing != 0 ? missing : foreign);
     if (missing != 0) {
-        hr_problem_what(ret_problem, "%s is missing", hr_op_field_name(*ret_field));
+        hr_problem_what(ret_problem, "%s is missing", hr_op_fields[*ret_field].name);
     } else {
-        hr_problem_what(ret_problem, "%s is not allowed in a %s", hr_op_field_name(*ret_field), form->name);
+        hr_problem_what(ret_problem, "%s is not allowed in a %s", hr_op_fields[*ret_field].name, form->name);
     }
     return false;
 }

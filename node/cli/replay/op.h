@@ -15,29 +15,51 @@
 
 #define HR_OP_AT_US_MAX (HR_TIME_NS_MAX / HR_NS_PER_US)
 
-#define HR_OP_FIELD_LIST(X)       \
-    X(ATTRIBUTES, "attributes")   \
-    X(COST, "cost")               \
-    X(PEEK, "peek")               \
-    X(LIMITS, "limits")           \
-    X(ID, "id")                   \
-    X(AGE_MS, "age_ms")           \
-    X(STATUS, "status")           \
-    X(NAME, "name")               \
-    X(VALUE, "value")             \
-    X(VALUES, "values")           \
-    X(TTL, "ttl")                 \
-    X(LIMIT, "limit")             \
-    X(AMOUNT, "amount")           \
-    X(NOTE, "note")               \
-    X(MAX_WAIT_MS, "max_wait_ms") \
-    X(LINE, "line")
+/* The JSON and the YAML reader each know how these types are written. A DECIMAL is passed on as its text. */
+enum hr_op_type { HR_OP_PAIRS, HR_OP_NUMBER, HR_OP_FLAG, HR_OP_TEXT, HR_OP_DECIMAL, HR_OP_TEXTS, HR_OP_EARLIER_LINE };
+
+/* Columns: the enum value, the key, the type, and the largest number or the most entries. */
+#define HR_OP_FIELD_LIST(X)                               \
+    X(ATTRIBUTES, "attributes", PAIRS, HR_ATTRIBUTES_MAX) \
+    X(COST, "cost", NUMBER, HR_COST_MAX)                  \
+    X(PEEK, "peek", FLAG, 0)                              \
+    X(LIMITS, "limits", TEXTS, HR_SELECTED_MAX)           \
+    X(ID, "id", TEXT, 0)                                  \
+    X(AGE_MS, "age_ms", NUMBER, HR_COST_MAX)              \
+    X(STATUS, "status", TEXT, 0)                          \
+    X(NAME, "name", TEXT, 0)                              \
+    X(VALUE, "value", DECIMAL, 0)                         \
+    X(VALUES, "values", TEXTS, HR_VALUES_MAX)             \
+    X(TTL, "ttl", TEXT, 0)                                \
+    X(LIMIT, "limit", TEXT, 0)                            \
+    X(AMOUNT, "amount", TEXT, 0)                          \
+    X(NOTE, "note", TEXT, 0)                              \
+    X(MAX_WAIT_MS, "max_wait_ms", NUMBER, HR_COST_MAX)    \
+    X(LINE, "line", EARLIER_LINE, 0)
 
 enum hr_op_field {
-#define X(field, name) HR_FIELD_##field,
+#define X(field, ...) HR_FIELD_##field,
     HR_OP_FIELD_LIST(X)
 #undef X
         HR_FIELD_COUNT,
+};
+
+struct hr_op_field_spec {
+    const char *name;
+    enum hr_op_type type;
+    uint64_t max;
+};
+
+extern const struct hr_op_field_spec hr_op_fields[HR_FIELD_COUNT];
+
+/* A field as it was read, in the members of its type. */
+struct hr_op_value {
+    uint64_t number;
+    bool flag;
+    struct hr_span text;
+    const struct hr_span *texts;
+    const struct hr_attribute *pairs;
+    uint32_t count; /* of texts or pairs */
 };
 
 enum hr_op_kind {
@@ -80,19 +102,19 @@ struct hr_op {
 };
 
 const struct hr_op_form *hr_op_form(enum hr_op_kind kind);
-const char *hr_op_field_name(enum hr_op_field field);
 
 /* Below, false comes with ret_problem's `what` filled in. */
 
 bool hr_op_kind_parse(struct hr_span name, enum hr_op_kind *ret_kind, struct hr_problem *ret_problem);
 
-/* As the parameter max_wait_ms of a check does. */
-void hr_op_set_max_wait(struct hr_op *op, uint64_t max_wait_ms);
+/* Checks the number of attributes, which counts those that are null. */
+bool hr_op_check_pair_count(size_t count, struct hr_problem *ret_problem);
 
-/* Reads a field that is neither a map, a list, a flag nor a plain number from its text. */
-bool hr_op_set_text(struct hr_op *op, enum hr_op_field field, struct hr_span text, struct hr_problem *ret_problem);
+/* Stores a value that has the field's type and is within its `max`. Texts are parsed and checked here. */
+bool hr_op_set(struct hr_op *op, enum hr_op_field field, const struct hr_op_value *value,
+               struct hr_problem *ret_problem);
 
-/* Does an op of this kind have these fields, a bit for each? *ret_field is the one that is missing or foreign. */
+/* Checks that `fields`, with a bit for each, suit an op of this kind. *ret_field is missing or not allowed. */
 bool hr_op_has_form(enum hr_op_kind kind, unsigned fields, enum hr_op_field *ret_field, struct hr_problem *ret_problem);
 
 /* A number of up to three digits, or "timeout". */

@@ -24,16 +24,19 @@ struct hr_request_decoder {
     enum hr_op_kind default_kind;
     bool outgrown; /* something found no room: what was read cannot be trusted, as jansson may have cut it short */
     struct hr_attribute attributes[HR_ATTRIBUTES_MAX];
-    struct hr_span limits[HR_SELECTED_MAX], values[HR_VALUES_MAX];
+    struct hr_span texts[HR_VALUES_MAX];
     _Alignas(ARENA_ALIGNMENT) char arena[ARENA_BYTES];
 };
+
+_Static_assert(HR_SELECTED_MAX <= HR_VALUES_MAX, "the texts have room for limits too");
 
 /* What one line is read into. */
 struct reading {
     struct hr_request_decoder *decoder;
     struct hr_op op;
     bool has_time;
-    unsigned fields; /* a bit for each that the line had */
+    unsigned fields;           /* a bit for each that the line had */
+    char digits[NUMBER_BYTES]; /* the text of a decimal */
     struct hr_problem *problem;
 };
 
@@ -152,17 +155,17 @@ static bool read_time(struct reading *r, const char *key, const json_t *value)
     return is_read;
 }
 
-static bool read_line(struct reading *r, const json_t *value)
+static bool read_line(struct reading *r, const json_t *value, uint64_t *ret_line)
 {
     int64_t line = 0;
     if (!as_integer(value, &line) || line < 1 || (uint64_t)line >= r->op.request.serial) {
         return refuse(r, "line must be the number of an earlier line");
     }
-    r->op.target = (uint64_t)line;
+    *ret_line = (uint64_t)line;
     return true;
 }
 
-static bool read_attribute(struct reading *r, struct hr_span name, const json_t *value)
+static bool read_attribute(struct reading *r, struct hr_span name, const json_t *value, struct hr_op_value *out)
 {
     struct hr_span text;
     if (!hr_attribute_name_is_valid(name)) {
@@ -181,93 +184,84 @@ static bool read_attribute(struct reading *r, struct hr_span name, const json_t 
         hr_problem_what(r->problem, "attribute %s must be at most %d bytes", name.at, HR_ATTRIBUTE_VALUE_BYTES_MAX);
         return false;
     }
-    r->decoder->attributes[r->op.request.attribute_count++] = (struct hr_attribute){name, text};
+    r->decoder->attributes[out->count++] = (struct hr_attribute){name, text};
     return true;
 }
 
-static bool read_attributes(struct reading *r, json_t *value)
+static bool read_attributes(struct reading *r, json_t *value, struct hr_op_value *out)
 {
     if (!json_is_object(value)) {
         return refuse(r, "attributes must be an object");
     }
-    if (json_object_size(value) < 1 || json_object_size(value) > HR_ATTRIBUTES_MAX) {
-        hr_problem_what(r->problem, "attributes must hold 1 to %d pairs, not %zu", HR_ATTRIBUTES_MAX,
-                        json_object_size(value));
+    if (!hr_op_check_pair_count(json_object_size(value), r->problem)) {
         return false;
     }
-    r->op.request.attributes = r->decoder->attributes;
+    out->pairs = r->decoder->attributes;
     for (void *i = json_object_iter(value); i != NULL; i = json_object_iter_next(value, i)) {
         struct hr_span name = {json_object_iter_key(i), json_object_iter_key_len(i)};
-        if (!read_attribute(r, name, json_object_iter_value(i))) {
+        if (!read_attribute(r, name, json_object_iter_value(i), out)) {
             return false;
         }
     }
     return true;
 }
 
-/* An array of 1 to max texts, or one by itself. Returns how many; 0: it is something else. */
-static uint32_t read_texts(struct reading *r, const json_t *value, const char *name, uint32_t max,
-                           struct hr_span *ret_texts)
+/* An array of 1 to max texts, or one by itself. No op may have two such fields, so they share one buffer. */
+static bool read_texts(struct reading *r, const struct hr_op_field_spec *spec, const json_t *value,
+                       struct hr_op_value *out)
 {
+    struct hr_span *texts = r->decoder->texts;
     size_t count = json_is_array(value) ? json_array_size(value) : 1;
-    bool good = count >= 1 && count <= max;
+    bool good = count >= 1 && count <= spec->max;
     for (size_t i = 0; good && i < count; i++) {
-        good = as_text(json_is_array(value) ? json_array_get(value, i) : value, &ret_texts[i]) &&
-               hr_attribute_value_is_valid(ret_texts[i]);
+        good = as_text(json_is_array(value) ? json_array_get(value, i) : value, &texts[i]) &&
+               hr_attribute_value_is_valid(texts[i]);
     }
     if (!good) {
-        hr_problem_what(r->problem, "%s must be an array of 1 to %u strings of at most %d bytes", name, max,
-                        HR_ATTRIBUTE_VALUE_BYTES_MAX);
+        hr_problem_what(r->problem, "%s must be an array of 1 to %u strings of at most %d bytes", spec->name,
+                        (unsigned)spec->max, HR_ATTRIBUTE_VALUE_BYTES_MAX);
     }
-    return good ? (uint32_t)count : 0;
+    *out = (struct hr_op_value){.texts = texts, .count = (uint32_t)count};
+    return good;
 }
 
-/* A value of the wrong type is read as an empty text, which only a note accepts. */
-static bool read_text_field(struct reading *r, enum hr_op_field field, const json_t *value)
+static bool read_value(struct reading *r, enum hr_op_field field, json_t *value, struct hr_op_value *out)
 {
-    char digits[NUMBER_BYTES];
-    struct hr_span text = HR_SPAN("");
-    if (field == HR_FIELD_VALUE && json_is_real(value) && fabs(json_real_value(value)) < EXACT_MAX) {
-        text = (struct hr_span){digits, (size_t)snprintf(digits, sizeof(digits), "%.7f", json_real_value(value))};
-    } else if (!as_text(value, &text) && field == HR_FIELD_NOTE) {
-        return refuse(r, "note must be a string");
-    }
-    return hr_op_set_text(&r->op, field, text, r->problem);
-}
-
-static bool read_field(struct reading *r, enum hr_op_field field, json_t *value)
-{
-    struct hr_request *request = &r->op.request;
-    uint64_t max_wait_ms = 0;
-    switch ((unsigned)field) {
-    case HR_FIELD_ATTRIBUTES:
-        return read_attributes(r, value);
-    case HR_FIELD_COST:
-        return read_whole(r, value, "cost", HR_COST_MAX, &request->cost);
-    case HR_FIELD_AGE_MS:
-        return read_whole(r, value, "age_ms", HR_COST_MAX, &request->age_ms);
-    case HR_FIELD_MAX_WAIT_MS:
-        if (!read_whole(r, value, "max_wait_ms", HR_COST_MAX, &max_wait_ms)) {
-            return false;
+    const struct hr_op_field_spec *spec = &hr_op_fields[field];
+    switch (spec->type) {
+    case HR_OP_PAIRS:
+        return read_attributes(r, value, out);
+    case HR_OP_NUMBER:
+        return read_whole(r, value, spec->name, spec->max, &out->number);
+    case HR_OP_FLAG:
+        out->flag = json_is_true(value);
+        if (!json_is_boolean(value)) {
+            hr_problem_what(r->problem, "%s must be true or false", spec->name);
         }
-        hr_op_set_max_wait(&r->op, max_wait_ms);
-        return true;
-    case HR_FIELD_PEEK:
-        request->peek = json_is_true(value);
-        return json_is_boolean(value) || refuse(r, "peek must be true or false");
-    case HR_FIELD_LINE:
-        return read_line(r, value);
-    case HR_FIELD_LIMITS:
-        request->limits = r->decoder->limits;
-        request->limit_count = read_texts(r, value, "limits", HR_SELECTED_MAX, r->decoder->limits);
-        return request->limit_count > 0;
-    case HR_FIELD_VALUES:
-        r->op.values = r->decoder->values;
-        r->op.value_count = read_texts(r, value, "values", HR_VALUES_MAX, r->decoder->values);
-        return r->op.value_count > 0;
-    default:
-        return read_text_field(r, field, value);
+        return json_is_boolean(value);
+    case HR_OP_TEXTS:
+        return read_texts(r, spec, value, out);
+    case HR_OP_EARLIER_LINE:
+        return read_line(r, value, &out->number);
+    case HR_OP_DECIMAL:
+        if (json_is_real(value) && fabs(json_real_value(value)) < EXACT_MAX) {
+            (void)snprintf(r->digits, sizeof(r->digits), "%.7f", json_real_value(value));
+            out->text = hr_span_of(r->digits);
+            return true;
+        }
+        break;
+    case HR_OP_TEXT:
+        break;
     }
+    /* A value of another type is passed on as an empty text, which every field but the note refuses. */
+    return as_text(value, &out->text) || field != HR_FIELD_NOTE || refuse(r, "note must be a string");
+}
+
+static bool read_field(struct reading *r, enum hr_op_field field, json_t *json)
+{
+    struct hr_op_value value = {.text = HR_SPAN("")};
+    r->fields |= 1U << field;
+    return read_value(r, field, json, &value) && hr_op_set(&r->op, field, &value, r->problem);
 }
 
 /* A key whose value is null counts as absent. */
@@ -282,14 +276,13 @@ static bool read_pair(struct reading *r, const char *key, json_t *value)
         return json_is_null(value) || hr_op_kind_parse(name, &r->op.kind, r->problem);
     }
     for (unsigned field = 0; field < HR_FIELD_COUNT; field++) {
-        if (strcmp(key, hr_op_field_name((enum hr_op_field)field)) == 0) {
-            r->fields |= json_is_null(value) ? 0 : 1U << field;
+        if (strcmp(key, hr_op_fields[field].name) == 0) {
             return json_is_null(value) || read_field(r, (enum hr_op_field)field, value);
         }
     }
     struct hr_suggestion suggestion = hr_suggestion_among(hr_span_of(key), (const char *[]){"at", "at_us", "op"}, 3);
     for (unsigned field = 0; field < HR_FIELD_COUNT; field++) {
-        hr_suggestion_offer(&suggestion, hr_span_of(hr_op_field_name((enum hr_op_field)field)));
+        hr_suggestion_offer(&suggestion, hr_span_of(hr_op_fields[field].name));
     }
     hr_problem_what(r->problem, "unknown key \"%.80s\"%s", key, suggestion.text);
     return false;
