@@ -1,159 +1,119 @@
 #include "node/cli/replay/answer.h"
 
 #include <stdint.h>
-#include <string.h>
 
 #include "base/assert.h"
+#include "rpc/api/hex.h"
 #include "rpc/api/usage.h"
+#include "rpc/msgpack/json_out.h"
 #include "rpc/msgpack/to_json.h"
 
-/* The longest row, every name and number at its largest: the bound in the header must hold it. */
-_Static_assert(
-    sizeof("{\"name\":\"\",\"allowed\":false,\"mode\":\"enforce\",\"limit\":,\"remaining\":,\"retry_after_ms\":,"
-           "\"reset_after_ms\":,\"lease\":\"\"},") +
-            HR_LIMIT_NAME_BYTES_MAX + 4 * 20 + 32 <=
-        384,
-    "a row may outgrow its room");
-
-/* Each put_ function writes at `at` and returns where the next one goes on. */
-#define PUT(at, literal) put_bytes((at), (literal), sizeof(literal) - 1)
-
-static char *put_bytes(char *at, const char *bytes, size_t count)
+static void put_signed(struct hr_packer *out, int64_t number)
 {
-    memcpy(at, bytes, count);
-    return at + count;
-}
-
-static char *put_text(char *at, const char *text)
-{
-    return put_bytes(at, text, strlen(text));
-}
-
-static char *put_bool(char *at, bool value)
-{
-    return value ? PUT(at, "true") : PUT(at, "false");
-}
-
-static char *put_unsigned(char *at, uint64_t value)
-{
-    char digits[20]; /* 2^64 - 1 has twenty */
-    size_t first = sizeof(digits);
-    do {
-        digits[--first] = (char)('0' + value % 10);
-        value /= 10;
-    } while (value != 0);
-    return put_bytes(at, digits + first, sizeof(digits) - first);
-}
-
-static char *put_signed(char *at, int64_t value)
-{
-    if (value < 0) {
-        *at++ = '-';
-        return put_unsigned(at, UINT64_C(0) - (uint64_t)value);
+    if (number < 0) {
+        HR_JSON_PUT(out, "-");
     }
-    return put_unsigned(at, (uint64_t)value);
+    hr_json_whole(out, number < 0 ? 0 - (uint64_t)number : (uint64_t)number);
 }
 
-static char *put_hex(char *at, uint64_t value)
+static void put_row(struct hr_packer *out, const struct hr_row *row)
 {
-    for (int shift = 60; shift >= 0; shift -= 4) {
-        *at++ = "0123456789abcdef"[(value >> shift) & 0xf];
-    }
-    return at;
-}
-
-static char *put_row(char *at, const struct hr_row *row)
-{
-    at = PUT(at, "{\"name\":\"");
-    at = put_bytes(at, row->limit->name.at, row->limit->name.bytes);
-    at = PUT(at, "\",\"allowed\":");
-    at = put_bool(at, row->allowed);
-    at = PUT(at, ",\"mode\":\"");
-    at = put_text(at, hr_mode_name(hr_row_mode(row)));
-    at = PUT(at, "\",\"limit\":");
-    at = put_unsigned(at, hr_row_capacity(row));
-    at = PUT(at, ",\"remaining\":");
-    at = put_unsigned(at, row->remaining);
-    at = PUT(at, ",\"retry_after_ms\":");
-    at = put_signed(at, row->retry_after_ms);
-    at = PUT(at, ",\"reset_after_ms\":");
-    at = put_signed(at, row->reset_after_ms);
+    HR_JSON_PUT(out, "{\"name\":");
+    hr_json_name(out, row->limit->name);
+    HR_JSON_PUT(out, ",\"allowed\":");
+    hr_json_bool(out, row->allowed);
+    HR_JSON_PUT(out, ",\"mode\":");
+    hr_json_name(out, hr_span_of(hr_mode_name(hr_row_mode(row))));
+    HR_JSON_PUT(out, ",\"limit\":");
+    hr_json_whole(out, hr_row_capacity(row));
+    HR_JSON_PUT(out, ",\"remaining\":");
+    hr_json_whole(out, row->remaining);
+    HR_JSON_PUT(out, ",\"retry_after_ms\":");
+    put_signed(out, row->retry_after_ms);
+    HR_JSON_PUT(out, ",\"reset_after_ms\":");
+    put_signed(out, row->reset_after_ms);
     if (row->has_lease) {
-        at = PUT(at, ",\"lease\":\"");
-        at = put_hex(put_hex(at, row->lease.hi), row->lease.lo);
-        *at++ = '"';
+        char digits[HR_LEASE_TEXT_BYTES];
+        hr_hex_write(row->lease, digits);
+        HR_JSON_PUT(out, ",\"lease\":");
+        hr_json_name(out, (struct hr_span){digits, sizeof(digits)});
     }
-    *at++ = '}';
-    return at;
-}
-
-static char *put_decided_by(char *at, struct hr_span name)
-{
-    if (name.bytes == 0) {
-        return PUT(at, "null");
-    }
-    *at++ = '"';
-    at = put_bytes(at, name.at, name.bytes);
-    *at++ = '"';
-    return at;
+    HR_JSON_PUT(out, "}");
 }
 
 /* All that follows the opening brace. */
-static char *put_decision(char *at, const struct hr_decision *decision)
+static void put_decision(struct hr_packer *out, const struct hr_decision *decision)
 {
-    at = PUT(at, "\"allowed\":");
-    at = put_bool(at, decision->allowed);
-    at = PUT(at, ",\"action\":\"");
-    at = put_text(at, hr_action_name(decision->action));
-    at = PUT(at, "\",\"decided_by\":");
-    at = put_decided_by(at, hr_decision_decider(decision));
+    const struct hr_span decider = hr_decision_decider(decision);
+    HR_JSON_PUT(out, "\"allowed\":");
+    hr_json_bool(out, decision->allowed);
+    HR_JSON_PUT(out, ",\"action\":");
+    hr_json_name(out, hr_span_of(hr_action_name(decision->action)));
+    HR_JSON_PUT(out, ",\"decided_by\":");
+    if (decider.bytes == 0) {
+        HR_JSON_PUT(out, "null");
+    } else {
+        hr_json_name(out, decider);
+    }
     if (decision->reason != HR_REASON_NONE) {
-        at = put_text(PUT(at, ",\"reason\":\""), hr_reason_name(decision->reason));
-        *at++ = '"';
+        HR_JSON_PUT(out, ",\"reason\":");
+        hr_json_name(out, hr_span_of(hr_reason_name(decision->reason)));
     }
     if (decision->warning) {
-        at = PUT(at, ",\"warning\":true");
+        HR_JSON_PUT(out, ",\"warning\":true");
     }
-    at = PUT(at, ",\"retry_after_ms\":");
-    at = put_signed(at, decision->retry_after_ms);
-    at = PUT(at, ",\"delay_ms\":");
-    at = put_signed(at, decision->delay_ms);
-    at = PUT(at, ",\"limits\":[");
+    HR_JSON_PUT(out, ",\"retry_after_ms\":");
+    put_signed(out, decision->retry_after_ms);
+    HR_JSON_PUT(out, ",\"delay_ms\":");
+    put_signed(out, decision->delay_ms);
+    HR_JSON_PUT(out, ",\"limits\":[");
     for (uint32_t i = 0; i < decision->row_count; i++) {
         if (i > 0) {
-            *at++ = ',';
+            HR_JSON_PUT(out, ",");
         }
-        at = put_row(at, &decision->rows[i]);
+        put_row(out, &decision->rows[i]);
     }
-    return PUT(at, "]}\n");
+    HR_JSON_PUT(out, "]}\n");
 }
 
 size_t hr_answer_decision(const struct hr_decision *decision, char *ret_line)
 {
-    return (size_t)(put_decision(PUT(ret_line, "{"), decision) - ret_line);
+    struct hr_packer out = {.at = ret_line, .room = HR_ANSWER_BYTES_MAX};
+    HR_JSON_PUT(&out, "{");
+    put_decision(&out, decision);
+    return hr_packer_bytes(&out).bytes;
 }
 
 size_t hr_answer_numbered(const struct hr_decision *decision, uint64_t line, char *ret_line)
 {
-    char *at = put_unsigned(PUT(ret_line, "{\"line\":"), line);
-    return (size_t)(put_decision(PUT(at, ","), decision) - ret_line);
+    struct hr_packer out = {.at = ret_line, .room = HR_ANSWER_BYTES_MAX};
+    HR_JSON_PUT(&out, "{\"line\":");
+    hr_json_whole(&out, line);
+    HR_JSON_PUT(&out, ",");
+    put_decision(&out, decision);
+    return hr_packer_bytes(&out).bytes;
 }
 
 size_t hr_answer_flag(const char *key, bool value, char *ret_line)
 {
-    char *at = put_text(PUT(ret_line, "{\""), key);
-    at = put_bool(PUT(at, "\":"), value);
-    return (size_t)(PUT(at, "}\n") - ret_line);
+    struct hr_packer out = {.at = ret_line, .room = HR_ANSWER_BYTES_MAX};
+    HR_JSON_PUT(&out, "{");
+    hr_json_name(&out, hr_span_of(key));
+    HR_JSON_PUT(&out, ":");
+    hr_json_bool(&out, value);
+    HR_JSON_PUT(&out, "}\n");
+    return hr_packer_bytes(&out).bytes;
 }
 
 size_t hr_answer_usage(const struct hr_decision *reading, char *ret_line)
 {
     char bytes[HR_ANSWER_BYTES_MAX];
-    struct hr_packer packed = {.at = bytes, .room = sizeof(bytes)}, json = {.at = ret_line, .room = sizeof(bytes) - 1};
+    struct hr_packer packed = {.at = bytes, .room = sizeof(bytes)}, out = {.at = ret_line, .room = HR_ANSWER_BYTES_MAX};
     hr_pack_usage(&packed, reading);
-    enum hr_err err = hr_value_to_json(hr_packer_bytes(&packed), &json);
-    hr_assert(err == HR_OK && hr_packer_fits(&json));
-    return (size_t)(PUT(ret_line + json.wanted, "\n") - ret_line);
+    enum hr_err err = hr_value_to_json(hr_packer_bytes(&packed), &out);
+    hr_assert(err == HR_OK);
+    HR_JSON_PUT(&out, "\n");
+    return hr_packer_bytes(&out).bytes;
 }
 
 const char *hr_action_name(enum hr_action action)
