@@ -62,7 +62,7 @@ struct hr_span codec_hello(const struct codec *codec);
 
 void codec_stream_init(struct codec_stream *wire, const struct codec *codec);
 
-/* May the peer be sent one request more? If so, writes the number into the copy of the request. */
+/* Writes the number into the copy of the request. False: the numbers or gRPC's flow-control window are used up. */
 bool codec_number(struct codec_stream *wire, char *request, uint32_t number);
 
 /* The next answer of what has arrived; *ret_consumed are its bytes. CODEC_MORE: it is not whole yet. */

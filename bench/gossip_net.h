@@ -75,7 +75,7 @@ void gossip_net_run(struct gossip_net *net, hr_ns ns);
 typedef bool gossip_net_question(const struct gossip_net *net, void *user);
 hr_ns gossip_net_run_until(struct gossip_net *net, gossip_net_question *question, void *user, hr_ns most);
 
-/* Does every node that is up take for live exactly those that are up? */
+/* True if each running node sees exactly the running nodes as alive or suspect. */
 bool gossip_net_is_agreed(const struct gossip_net *net, void *unused);
 
 /* What `viewer` thinks of `of`; HR_MEMBER_LEFT + 1: it knows no such member. */

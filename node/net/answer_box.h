@@ -1,7 +1,7 @@
-/* Answer box: answers to many connections, one behind the other in one buffer, until they are written.
+/* Answer box: one buffer that holds the answers to many connections until they are written.
  *
- * What is for one owner may lie between what is for others. It comes out in its order, and what lies together in one
- * piece: so all of it leaves in one write.
+ * The answers of different owners may be interleaved. An owner's answers come out in order, as runs of adjacent bytes,
+ * so that one vectored write can send them all.
  *
  * Thread: the owner's. Pure. Memory: the struct, and a buffer that is handed in. */
 #ifndef HR_NODE_NET_ANSWER_BOX_H
@@ -14,7 +14,7 @@
 
 /* A run of answers to one owner: bytes [from, to) of the buffer. */
 struct hr_answer_run {
-    void *owner; /* NULL: it has been taken, or has nobody to go to */
+    void *owner; /* NULL: the run was taken or dropped */
     size_t from, to;
     uint32_t next; /* of the same owner; 0: the last. Runs are numbered from 1 on */
 };
@@ -37,7 +37,7 @@ void hr_answer_box_add(struct hr_answer_box *box, struct hr_owed *owed, void *ow
 /* Takes out the owner's first run, whose bytes stay until the box is emptied. */
 const struct hr_answer_run *hr_answer_box_take(struct hr_answer_box *box, struct hr_owed *owed);
 
-/* The owner is gone. */
+/* Discards the owner's runs. */
 void hr_answer_box_drop(struct hr_answer_box *box, struct hr_owed *owed);
 
 /* Every run must have been taken or dropped. */

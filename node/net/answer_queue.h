@@ -23,7 +23,7 @@ struct hr_answer_queue {
     struct hr_early_answer *last;
 };
 
-/* Has every ticket been written? */
+/* True if the answers of all tickets have been written. */
 static inline bool hr_answer_queue_is_empty(const struct hr_answer_queue *queue)
 {
     return queue->next == queue->due;

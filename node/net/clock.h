@@ -23,7 +23,7 @@ void hr_clock_start(struct hr_clock *ret_clock);
 /* Nanoseconds of the machine's steady clock, for a program that only measures. */
 hr_ns hr_clock_steady(void);
 
-/* The steady clock alone, as it stands in what the next one reads. */
+/* Only the steady time of hr_clock_now. */
 hr_ns hr_clock_steady_now(const struct hr_clock *clock);
 
 /* Both clocks, each within [0, HR_TIME_NS_MAX]. */

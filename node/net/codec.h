@@ -152,7 +152,7 @@ static inline void hr_channel_submit(struct hr_channel *channel, enum hr_method 
     channel->ops->submit(channel, method, tag, params);
 }
 
-/* Back-pressure: may another request be begun? */
+/* Back-pressure: true if the codec may begin another request. */
 static inline bool hr_channel_has_room(struct hr_channel *channel)
 {
     return channel->ops->has_room(channel);

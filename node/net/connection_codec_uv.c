@@ -19,7 +19,8 @@ static struct hr_connection *connection_of(struct hr_channel *channel)
     return ((struct hr_codec_connection *)(void *)channel)->connection;
 }
 
-/* Is the codec still to be called, and listened to? */
+/* True until the connection ends or the codec asks to end it. After that, the codec is not called and its output is
+ * dropped. */
 static bool is_alive(const struct hr_connection *connection)
 {
     return connection->state == HR_CONNECTION_SERVING && !connection->coded->wants_end;

@@ -2,12 +2,12 @@
  *
  * Lowest first; each calls only those before it:
  *
- *   connection_out_uv.c     how answers leave, and connections end
+ *   connection_out_uv.c     sending answers, and closing connections
  *   connection_access_uv.c  tokens and roles
  *   connection_in_uv.c      bytes that arrive, and MessagePack-RPC, whose checks are batched across connections
  *   connection_codec_uv.c   the other protocols
  *   connection_tls_uv.c     reading from all but cleartext RPC connections
- *   connection_uv.c         how connections come, and their turns
+ *   connection_uv.c         accepting connections, and the work of each loop iteration
  */
 #ifndef HR_NODE_NET_CONNECTION_STATE_H
 #define HR_NODE_NET_CONNECTION_STATE_H
@@ -19,35 +19,35 @@
 #include "node/net/connection_uv.h"
 #include "node/net/link.h"
 
-/* One read. */
+/* The size of one read. */
 #define HR_READ_BYTES (64U << 10)
 
-/* Left over bytes up to this many are put before the next read in the shared buffer; more stay in a buffer of their
- * own, which grows as they do, so that a long message is never copied for each piece of it that arrives. */
+/* Up to this many unconsumed bytes are copied in front of the next read in the shared buffer. More stay in a growing
+ * buffer of the connection, so that a long message is not copied again for each piece that arrives. */
 #define HR_LEFT_OVER_SMALL (4U << 10)
 
-/* The outbox: address space for one more answer of any length behind what makes it be sent. */
+/* The outbox is flushed at HR_UNSENT_BYTES_HIGH, so this leaves room for one more answer of any length. */
 #define HR_OUTBOX_BYTES (HR_ANSWER_BYTES_MAX + HR_UNSENT_BYTES_HIGH)
 
-/* A check that is all that was read, and no longer than this, waits for those of other connections: what one by itself
- * asks cannot be prepared, as it is wanted at once. */
+/* A read of at most this size that holds exactly one check is batched with those of other connections, because
+ * preparing a check (hr_shard_prepare) pays off only in a batch. */
 #define HR_SMALL_READ_BYTES 512
 
 /* SERVING -> ENDING -> CLOSED, or straight to CLOSED. The memory is freed in libuv's close callback. */
 enum hr_connection_state { HR_CONNECTION_SERVING, HR_CONNECTION_ENDING, HR_CONNECTION_CLOSED };
 
-/* What the bytes on the wire are. UNKNOWN: the first byte tells, on an RPC port that takes more than one kind. */
+/* UNKNOWN: the RPC port accepts several transports, and the first byte has not arrived yet. */
 enum hr_transport { HR_TRANSPORT_CLEAR, HR_TRANSPORT_UNKNOWN, HR_TRANSPORT_TLS, HR_TRANSPORT_NODE_TLS };
 
 #define HR_ROLE_BIT(role) (1U << (role))
 
-/* What a connection with a codec has besides. */
+/* The additional state of a connection that has a codec. */
 struct hr_codec_connection {
     struct hr_channel channel; /* first: see connection_of */
     struct hr_connection *connection;
     const struct hr_codec *codec;
     bool wants_end;    /* the codec has asked for it */
-    uint64_t requests; /* of the channel's, those that were counted */
+    uint64_t requests; /* the part of channel.requests that is in the stats */
     uint64_t reserved_bytes;
     hr_ns timer_is_for; /* 0: it is stopped */
     uv_timer_t timer;
@@ -79,9 +79,9 @@ struct hr_refusal_log {
 };
 
 struct hr_connection {
-    struct hr_link link;      /* SERVING: of those due, or alone. ENDING: of those ending. First: see of_link */
-    struct hr_link partial;   /* of those that owe the rest of a message or do not read, or alone */
-    struct hr_link evictable; /* of those that make room at the limit, or alone */
+    struct hr_link link;      /* SERVING: in `due`, `later` or no list. ENDING: in `ending`. First: see of_link */
+    struct hr_link partial;   /* in `partial` while a message is incomplete or the peer does not read */
+    struct hr_link evictable; /* in `unproven` or `operators` while it may be closed to make room */
     hr_ns partial_ends_at, evictable_at;
     struct hr_connections *all;
     uint64_t id; /* a serial number and, in the low bits, the slot */
@@ -91,19 +91,19 @@ struct hr_connection {
     unsigned roles;           /* HR_ROLE_BIT of each that it may act in */
     bool has_token;           /* `digest` is of a token that was valid */
     bool lacks_tls;           /* cleartext on an RPC port with TLS: good for other nodes' packets only */
-    bool is_node;             /* it says that it is another node's: it brings packets */
-    bool is_member;           /* ... and one of them was sealed */
-    bool listens;             /* ... and takes some */
-    bool carries_peer_output; /* ... and it carries messages back to that node */
-    bool has_small;           /* one of the small reads that wait is its */
+    bool is_node;             /* it has sent a `peer` notification, and so claims to be another node */
+    bool is_member;           /* one of its packets was sealed with the cluster's key */
+    bool listens;             /* that node also reads packets from this connection */
+    bool carries_peer_output; /* packets have been sent to that node on this connection */
+    bool has_small;           /* it has a check in the batch `small` */
     bool is_choked;           /* its peer does not read */
     bool is_paused;           /* too many in flight */
-    bool is_reading;          /* libuv is told to */
+    bool is_reading;          /* uv_read_start is in effect */
     bool has_ended;           /* the peer will send no more */
     bool is_shut;             /* we will send no more, and all was sent */
-    hr_ns ends_at;            /* ENDING: the latest */
+    hr_ns ends_at;            /* ENDING: when it is closed at the latest */
     hr_ns read_at;            /* when bytes were last read */
-    struct hr_owed owed;      /* what the outbox has for it */
+    struct hr_owed owed;      /* its answers in the outbox */
     char *kept;               /* what has arrived and no event has consumed yet */
     size_t kept_bytes, kept_room;
     size_t unsent_bytes;               /* held for writes that libuv has not finished */
@@ -119,7 +119,7 @@ struct hr_connection {
 struct hr_connections {
     struct hr_connections_config config;
     struct hr_connections_stats stats;
-    uv_alloc_cb on_alloc, on_other_alloc; /* for libuv: who starts to read need not know what becomes of the bytes */
+    uv_alloc_cb on_alloc, on_other_alloc; /* libuv's callbacks, as pointers because a lower file starts reading */
     uv_read_cb on_read, on_other_read;    /* other: with TLS or a codec */
     uint32_t slot_count;
     struct hr_connection **slots; /* NULL: free */
@@ -127,7 +127,7 @@ struct hr_connections {
     uint32_t free_count;
     uint64_t serial;
     uint64_t handles; /* on the loop, those that are closing included */
-    bool is_draining; /* only packets of other nodes are read any more: answers to what waits are among them */
+    bool is_draining; /* only other nodes are still read, because they answer forwarded requests */
     bool is_stopped;  /* nothing is read any more */
     struct hr_link due, later, ending, partial; /* later: due in the next turn */
     struct hr_link unproven, operators;         /* evictable, oldest first */
@@ -136,14 +136,14 @@ struct hr_connections {
     struct hr_submitted submitted, running;
     char *call_buffer, *answer_buffer;     /* for codecs: HR_FRAME_BYTES_MAX, HR_ANSWER_BYTES_MAX; behind the outbox */
     struct hr_answer_box outbox;           /* answers that are not written yet */
-    hr_ns held_since;                      /* the end of a turn at which some of them stayed; 0: none has */
+    hr_ns held_since;                      /* since when answers have been held back in the outbox; 0: none are */
     struct hr_call small[HR_TOGETHER_MAX]; /* each a part of the read buffer */
     uint32_t small_count;
-    hr_ns small_since;             /* the first of them was read */
-    struct hr_session_event event; /* of the session that is served, where has_event: it comes first */
+    hr_ns small_since;             /* when the first of them was read */
+    struct hr_session_event event; /* if has_event: decoded already, and the next to be served */
     bool has_event;
     uv_tcp_t spare; /* accepts a connection for which there is no memory; in use while data is set */
-    uv_stream_t *waiting_listeners[HR_DOOR_COUNT]; /* have a connection that waits for the spare, or for a place */
+    uv_stream_t *waiting_listeners[HR_DOOR_COUNT]; /* their next connection waits for the spare or a free slot */
     bool has_waiting_listener;
     char ciphertext[HR_READ_BYTES - HR_TLS_RECORD_BYTES]; /* so that its plaintext fits one read */
     char read_buffer[HR_TOGETHER_MAX * HR_SMALL_READ_BYTES + HR_LEFT_OVER_SMALL + HR_READ_BYTES];
@@ -154,7 +154,7 @@ static inline uv_stream_t *hr_connection_stream(struct hr_connection *connection
     return (uv_stream_t *)&connection->tcp;
 }
 
-/* Is it one of those that a stop waits for? */
+/* True if a clean stop asks the client to leave, and waits for that. */
 static inline bool hr_connection_is_drainable(const struct hr_connection *connection)
 {
     return connection->coded != NULL && connection->coded->codec->drain != NULL && connection->door != HR_DOOR_OPERATOR;
@@ -172,7 +172,7 @@ static inline struct hr_connection *hr_connection_of_evictable(struct hr_link *l
     return (struct hr_connection *)(void *)((char *)link - offsetof(struct hr_connection, evictable));
 }
 
-/* What a buffer of that size counts for in partial_bytes. */
+/* The bytes that a buffer of this size adds to partial_bytes. */
 static inline uint64_t hr_connection_counted(size_t room)
 {
     return room > HR_LEFT_OVER_SMALL ? room : 0;
@@ -180,54 +180,63 @@ static inline uint64_t hr_connection_counted(size_t room)
 
 /* --- connection_out_uv.c --- */
 
-/* NULL: it is closed, or ends. */
+/* NULL: the connection is closed or ending. */
 struct hr_connection *hr_connections_find(const struct hr_connections *all, uint64_t id);
 
-/* At once; the memory stays until libuv is done with it. */
+/* Closes at once, and drops unsent answers. The memory stays until libuv is done with it. */
 void hr_connection_close(struct hr_connection *connection);
 
-/* Sends what is to be sent, then closes. */
+/* Sends the pending answers, then closes. */
 void hr_connection_end(struct hr_connection *connection, hr_ns now);
+
+/* The peer will send no more. The connection ends once its calls are answered. */
 void hr_connection_note_peers_end(struct hr_connection *connection, hr_ns now);
 
-/* Has libuv read, or not, as what is known of the connection has it. That may close it. */
+/* Starts or stops reading to match the state of the connection. Closes it if reading cannot start. */
 void hr_connection_settle_reading(struct hr_connection *connection);
 
-/* May more be carried out for it, as far as a stop is concerned? */
+/* False once a stop of the node forbids serving more of its requests. Other nodes are served while draining, and the
+ * operator's port always. */
 bool hr_connection_may_go_on(const struct hr_connection *connection);
 
-/* It is asked for no more answers. What another node says is read all the same: there are answers in it, and what is
- * for that node waits elsewhere. */
+/* True if its requests are not served because the peer does not read its answers. A connection that carries packets to
+ * another node is exempt: its input holds answers to forwarded requests, and its output is queued in peer_uv.c. */
 bool hr_connection_is_held_up(const struct hr_connection *connection);
 
-/* Are answers yet to come, for calls or for requests that were held back? */
+/* True if answers are still to come: a call is in flight, requests are held back, or the codec has set a timer. */
 bool hr_connection_is_busy(const struct hr_connection *connection);
 
-/* It is resumed in this turn; the other, in the next, and nothing is read until then. */
+/* Queues the connection for hr_connections_resume in this iteration of the loop. */
 void hr_connection_make_due(struct hr_connection *connection);
+
+/* Pauses the connection until the next iteration of the loop. */
 void hr_connection_rest(struct hr_connection *connection);
 
-/* It is closed as slow after HR_PARTIAL_NS_MAX, unless it leaves the list `partial` before. */
+/* The connection is closed as slow after HR_PARTIAL_NS_MAX, unless it leaves the list `partial` before. */
 void hr_connection_set_deadline(struct hr_connection *connection, hr_ns now);
 
 void hr_connection_drop_kept(struct hr_connection *connection);
 
-/* Sends what TLS has to say. */
+/* Sends the pending output of the TLS session: handshake, records or alerts. */
 void hr_connection_send_tls_output(struct hr_connection *connection);
 
-/* Puts the bytes that begin_answer's packer holds into the outbox for this connection; the other, one answer, which may
- * be too long. */
+/* Assigns to this connection the bytes that were packed after hr_connections_begin_answer. */
 void hr_connection_put_answers(struct hr_connection *connection, size_t bytes);
+
+/* The same for one answer. One that did not fit is replaced by an error. */
 void hr_connection_put_answer(struct hr_connection *connection, uint64_t msgid, struct hr_packer *answer);
 
-/* The end of a call that waited, on a connection without a codec. */
+/* Answers a call that had to wait, on a connection without a codec. */
 void hr_connection_end_answer(struct hr_connection *connection, uint64_t msgid, struct hr_packer *answer);
 
-/* After a read. */
+/* Called after a read. Sends the connection's answers now, unless it has calls in flight whose answers may join
+ * them. */
 void hr_connection_send_or_wait(struct hr_connection *connection);
 
-/* Sends all that the outbox holds; the other leaves out, for a while, what more is to come for. */
+/* Sends all answers in the outbox. */
 void hr_connections_flush(struct hr_connections *all);
+
+/* The same, but holds back those of connections with calls in flight, for up to HR_ANSWERS_HELD_NS_MAX. */
 void hr_connections_flush_in_company(struct hr_connections *all, hr_ns now);
 
 /* --- connection_access_uv.c --- */
@@ -238,7 +247,7 @@ void hr_connection_review_roles(struct hr_connection *connection);
 /* As hr_channel_login. */
 enum hr_login hr_connection_login(struct hr_connection *connection, struct hr_span token);
 
-/* Why those roles, which the connection has or had, lack `role`. */
+/* Fills in the fault for a call that needs `role`. `roles` are the connection's at the time of the call. */
 void hr_connection_explain_refusal(const struct hr_connection *connection, unsigned roles, enum hr_role role,
                                    struct hr_fault *ret_fault);
 
@@ -249,8 +258,8 @@ enum hr_served hr_connection_serve(struct hr_connection *connection, unsigned ro
 
 /* --- connection_in_uv.c --- */
 
-/* Keeps what was not consumed, and says where it is then. It lies in the shared buffer, or in what is kept already.
- * False: no room. */
+/* Saves the unconsumed bytes in the connection's own buffer, and points *rest there. is_kept: they are in that buffer
+ * already, not in the shared one. False: no room. */
 bool hr_connection_keep(struct hr_connection *connection, struct hr_span *rest, bool is_kept);
 
 /* Makes room for so many more bytes where hr_connection_on_alloc points. False: there is none. */
@@ -264,10 +273,10 @@ void hr_connections_note_latency(struct hr_connections *all, hr_ns since, uint32
 void hr_connection_on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buffer);
 void hr_connection_on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer);
 
-/* Goes on where an earlier bound has been lifted. */
+/* Serves the requests that were held back, and reads again, once back-pressure has ended. */
 void hr_connection_resume(struct hr_connection *connection, struct hr_now now);
 
-/* Carries out the small checks that wait. Each is answered by a write of its own. */
+/* Serves the batch of small checks. Each is answered by a write of its own. */
 void hr_connections_serve_small(struct hr_connections *all, struct hr_now now);
 
 /* --- connection_codec_uv.c --- */

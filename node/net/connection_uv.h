@@ -1,15 +1,13 @@
 /* Connections: all TCP connections of one worker, from the bytes that arrive to the answers that leave.
  *
- *   read callback -> TLS -> session (rpc/api/session.h) or codec (codec.h) -> role check -> serve -> outbox -> one
- * write
+ *   read callback -> TLS -> session (rpc/api/session.h) or codec (codec.h) -> role check -> serve -> outbox -> write
  *
- * All requests that one read brings are answered by one write. Two things wait for the end of the loop's turn: where a
- * read brings one small check alone, as from clients that do not pipeline, those of several connections are carried out
- * together; and where some requests of a read wait for other nodes or for the store, the answers to the rest leave with
- * what else has become ready by then. In a region, and in a node of several workers, those wait on, for
- * HR_ANSWERS_HELD_NS_MAX, while the same connection is owed more, which mostly comes from another node or worker a
- * moment later: one write then takes it all. A loop that nothing else wakes counts in milliseconds, and so may be late
- * by one.
+ * All requests of one read are answered by one write. Two things wait for the end of the loop's iteration. A read with
+ * just one small check, as from a client that does not pipeline, is batched with those of other connections. And if
+ * some requests of a read wait for other nodes or for the store, the other answers are held back, so that one write may
+ * take them all. In a region, and on a node with several workers, they are held for up to HR_ANSWERS_HELD_NS_MAX while
+ * the connection has calls in flight. An idle loop has timers of whole milliseconds, so it may send them a millisecond
+ * late.
  *
  * What is shared by all connections is held once: the buffer that is read into, and the outbox that answers are packed
  * into. A connection keeps bytes of its own only while a message is incomplete, or its peer reads too slowly; an idle
@@ -22,10 +20,10 @@
  * A peer is closed if it takes none of its unread answers for HR_PARTIAL_NS_MAX, or takes that long over a TLS
  * handshake or a request (on the RPC port: over the next part of one). One that is idle between requests stays.
  *
- * A connection proves itself by a valid token or a sealed packet; on a node without tokens, by a request. When places
- * or memory run out, the oldest connections that have not are closed to make room. The other doors leave an eighth of
- * the places to the RPC port, where other nodes connect. The operator's port has places of its own, and the connection
- * that was used least recently makes room.
+ * A connection proves itself by a valid token or a sealed packet; on a node without tokens, by a request. When slots or
+ * memory run out, the oldest unproven connections are closed to make room. The other doors leave an eighth of the slots
+ * to the RPC port, where other nodes connect. The operator's port has slots of its own, and closes its least recently
+ * used connection to make room.
  *
  * Ending: a connection whose peer does not speak the protocol is sent what is to be sent, then shut down, and what
  * still comes in is thrown away until the peer closes too, or HR_ENDING_NS_MAX has passed: closing at once would reset
@@ -47,7 +45,7 @@
 #include "node/shard/shard.h"
 #include "rpc/api/session.h"
 
-#define HR_CONNECTIONS_BITS 20 /* of a connection's place, in its id */
+#define HR_CONNECTIONS_BITS 20 /* of a connection's slot, in its id */
 #define HR_CONNECTIONS_MAX (UINT32_C(1) << HR_CONNECTIONS_BITS)
 
 /* The longest answer. A longer one becomes an error. */
@@ -57,20 +55,21 @@
 #define HR_UNSENT_BYTES_HIGH (256U << 10)
 #define HR_UNSENT_BYTES_MAX (8U << 20)
 
-/* Of all connections together. The one that would add more is closed; one without a token, at a quarter. */
+/* The bound for all connections together. A connection that would exceed it is closed; a stranger (one that lacks a
+ * required token) already at a quarter of it. */
 #define HR_UNSENT_BYTES_ALL_MAX (UINT64_C(512) << 20)
 
-/* Messages that have arrived in part, of all connections together, by default. A connection whose message would add
- * more is told so and closed; what is small is not counted. Other nodes may fill all of it, clients three quarters. */
+/* The default bound for incomplete messages of all connections together; small ones do not count. A connection that
+ * would exceed it gets an error and is closed. Other nodes may use all of it, clients three quarters. */
 #define HR_PARTIAL_BYTES_ALL_MAX (UINT64_C(256) << 20)
 
-/* So long answers wait for others to the same connection. */
+/* How long answers are held back to share a write with later answers to the same connection. */
 #define HR_ANSWERS_HELD_NS_MAX (HR_NS_PER_MS / 5)
 
 #define HR_ENDING_NS_MAX (10 * HR_NS_PER_S)
 #define HR_PARTIAL_NS_MAX (10 * HR_NS_PER_S)
 
-/* Carries out one request: as hr_shard_serve, but HR_SERVED_ELSEWHERE is no answer. */
+/* Serves one request as hr_shard_serve does, but must not return HR_SERVED_ELSEWHERE. */
 typedef enum hr_served hr_connections_serve(void *user, const struct hr_call *call, struct hr_now now,
                                             struct hr_packer *out);
 
@@ -81,11 +80,11 @@ typedef void hr_connections_prepare(void *user, struct hr_call *calls, uint32_t 
 typedef uint32_t hr_connections_admit(void *user, const struct hr_call *calls, uint32_t count, struct hr_now now,
                                       struct hr_packer *out);
 
-/* Before what a read has brought is looked at, and the clock with it: others may act now. */
+/* Called after each read, before its bytes are served and the clock is read, so that other workers may act. */
 typedef void hr_connections_yield(void *user);
 
-/* Takes the params of a notification `peer`, which come from another node (peer_wire.h). `inbound`: the connection,
- * for hr_connections_send; 0: that node does not listen there. Returns whether they say that it does. */
+/* Takes the params of a notification `peer`, which come from another node (peer_wire.h). `inbound`: the connection, for
+ * hr_connections_send, or 0 unless that node is known to read from it. True: the params announce that it does. */
 typedef bool hr_connections_peer(void *user, uint64_t inbound, struct hr_span params, struct hr_now now);
 
 /* True if the params of a notification `peer` hold a packet that a node of this cluster sealed. */
@@ -105,7 +104,7 @@ struct hr_connections_config {
     hr_connections_serve *serve;
     hr_connections_prepare *prepare;     /* NULL: nothing is prepared */
     hr_connections_admit *admit;         /* NULL: each is served by itself */
-    hr_connections_yield *yield;         /* NULL: nobody waits for that */
+    hr_connections_yield *yield;         /* may be NULL */
     hr_connections_peer *peer;           /* NULL: such notifications are ignored */
     hr_connections_is_sealed *is_sealed; /* NULL: no connection proves to be a node's */
     hr_connections_page *page;           /* NULL: there are none */
@@ -157,35 +156,35 @@ void hr_connections_accept_last(struct hr_connections *connections, enum hr_door
 /* After the doors' tokens have changed: gives each connection the role that its token has now. */
 void hr_connections_review_roles(struct hr_connections *connections);
 
-/* An answer to a request that has waited: pack it into what begin gives, then call end with whose it is. The next
- * hr_connections_turn sends it, at the latest. Where nothing was packed, end is left out. */
+/* Answers a request that had to wait: pack the answer into the packer from begin, then call end. The next
+ * hr_connections_turn sends it, at the latest. If nothing was packed, do not call end. */
 struct hr_packer hr_connections_begin_answer(struct hr_connections *connections);
 void hr_connections_end_answer(struct hr_connections *connections, const struct hr_call *call,
                                struct hr_packer *answer);
 
-/* Sends whole messages to another node by the connection of that id, at once. False: it is closed; or it is open and
- * full, and takes more in a later turn. Only for a node that has proved itself there: it is read from then on however
- * much it leaves unread. */
+/* Sends whole messages to another node at once, on the connection with that id. False: it is closed, or it is full and
+ * takes more later. Use it only for a node that has proved itself, because back-pressure no longer stops reads from
+ * this connection. */
 bool hr_connections_send(struct hr_connections *connections, uint64_t id, const uv_buf_t *messages);
 bool hr_connections_is_open(const struct hr_connections *connections, uint64_t id);
 
-/* Is it open, and encrypted for a holder of one of the cluster's certificates? */
+/* True if the connection is open, and its peer has shown one of the cluster's certificates over TLS. */
 bool hr_connections_has_node_tls(const struct hr_connections *connections, uint64_t id);
 
-/* For a connection between two nodes: leaves nothing unsent for the sake of more, and notices when the network is cut.
- * TCP alone would try for a quarter of an hour, each time later than before, also after the network has healed. */
+/* Sets TCP_NODELAY and TCP_USER_TIMEOUT on a connection between two nodes. Without the timeout, TCP would retransmit
+ * for a quarter of an hour across a cut, and its back-off would delay recovery after the network has healed. */
 #define HR_PEER_STALL_NS_MAX (2 * HR_NS_PER_S)
 void hr_connection_tune_peer(uv_tcp_t *tcp);
 
-/* In each turn of the loop, before it waits, so long as it gives true: carries out the small checks that wait, and
- * reads on where that was stopped. Answers may be ready then. */
+/* Serves the batch of small checks, and resumes connections that were paused. Call it in each iteration before the loop
+ * waits, until it returns false. True: it did something, so answers may be ready. */
 bool hr_connections_resume(struct hr_connections *connections, struct hr_now now);
 
-/* To be called in each turn of the loop, before it waits: sends what waits in the outbox, and closes what ought to have
- * ended. */
+/* Call it in each iteration before the loop waits. Sends the outbox, and closes connections whose deadline has
+ * passed. */
 void hr_connections_turn(struct hr_connections *connections, struct hr_now now);
 
-/* When the loop is to turn again, if nothing happens before. */
+/* The steady time at which the loop must run again, even without an event. */
 hr_ns hr_connections_deadline(const struct hr_connections *connections);
 
 /* The first step of a clean stop: codecs tell their clients to go elsewhere. The count is of those that are still
@@ -193,8 +192,8 @@ hr_ns hr_connections_deadline(const struct hr_connections *connections);
 void hr_connections_drain_doors(struct hr_connections *connections);
 uint32_t hr_connections_draining_count(const struct hr_connections *connections);
 
-/* Then, in this order: no more requests are read, but packets of other nodes are; nothing is read; each
- * connection is closed when its answers are sent; all are closed, sent or not. */
+/* The further steps, in order: stop reading from clients, but not from other nodes; stop reading altogether; close each
+ * connection once its answers are sent; close all at once. */
 void hr_connections_stop_requests(struct hr_connections *connections);
 void hr_connections_stop_reading(struct hr_connections *connections);
 void hr_connections_end_all(struct hr_connections *connections, struct hr_now now);

@@ -1,7 +1,7 @@
 /* Inbox: packets of other nodes in flight from the threads that receive them to the loop that takes them.
  *
- * Bounded: what finds no room is dropped and counted, for every protocol between nodes is made for loss. The loop is
- * woken once for all that is waiting.
+ * A packet that does not fit is dropped and counted, since every protocol between nodes tolerates loss. The loop is
+ * woken once for all waiting packets.
  *
  * Thread: put from any; the rest from the loop's. Memory: one block of the heap. */
 #ifndef HR_NODE_NET_INBOX_UV_H
@@ -17,7 +17,7 @@
 
 struct hr_inbox {
     uv_mutex_t lock;
-    uint8_t *filling, *taken; /* the loop empties the one while the other fills: lengths and packets */
+    uint8_t *filling, *taken; /* the loop reads `taken` while others append lengths and packets to `filling` */
     size_t bytes_max;
     size_t filling_bytes, taken_bytes, taken_at;
     uint64_t dropped;
@@ -30,7 +30,7 @@ void hr_inbox_close(struct hr_inbox *inbox);
 /* True: the inbox was empty, and the loop is to be woken. */
 bool hr_inbox_put(struct hr_inbox *inbox, struct hr_span packet);
 
-/* Is there any? */
+/* True if a packet is waiting. */
 bool hr_inbox_has_any(struct hr_inbox *inbox);
 
 /* The bytes that were waiting when hr_inbox_next last looked, and have not been taken since. */

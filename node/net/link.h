@@ -1,4 +1,4 @@
-/* Link: a member of a circular list, inside of what is listed; the list's head is one too. Alone it points to itself.
+/* Link: a node of an intrusive circular list, or the list's head. A link that is in no list points to itself.
  *
  * Thread: the owner's. Pure. Memory: the caller's. */
 #ifndef HR_NODE_NET_LINK_H

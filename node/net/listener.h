@@ -15,19 +15,18 @@
 
 enum hr_port_use {
     HR_PORT_ALONE,
-    HR_PORT_SHARED_FIRST, /* others of this process are to listen there too (SO_REUSEPORT); nobody does yet */
+    HR_PORT_SHARED_FIRST, /* the first of several listeners of this process on the port (SO_REUSEPORT) */
     HR_PORT_SHARED,
 };
 
-/* A name is looked up, which may take a while; port 0: any that is free. HR_E_IO: nobody can listen there;
- * *ret_problem says why. */
+/* Resolves a host name, which may block. Port 0: any free port. HR_E_IO: *ret_problem says why it cannot listen. */
 HR_MUST enum hr_err hr_listener_open(const struct hr_address *address, enum hr_port_use use, int *ret_fd,
                                      struct hr_problem *ret_problem);
 
 /* The port of a socket that listens. */
 uint16_t hr_listener_port(int fd);
 
-/* Says that nobody listens at the address, and why. */
+/* Fills in the problem for an address at which the node cannot listen. */
 void hr_listener_explain(struct hr_problem *problem, const struct hr_address *address, const char *why);
 
 #endif

@@ -1,14 +1,14 @@
 /* Peers: this node's connections to the rpc addresses of others, for the packets between nodes (peer_wire.h).
  *
- * Two nodes use one connection, both ways: what is acknowledged then rides along with what is said, which spares two of
- * four packets of a forwarded request. It is the one that the node of the lower id has opened; until that is there, or
- * where the other node is of a version that does not listen, each writes on its own.
+ * Two nodes share one connection for both directions. TCP's acknowledgements then travel with data, which saves two of
+ * the four segments of a forwarded request. They use the connection that the node with the lower id has opened. Until
+ * it exists, or if the other node's version does not read from it, each writes on its own connection.
  *
- * A member's connection is opened when there is first something to send, and is kept. All packets that are
- * put for a member in one turn of the loop leave as one write. Nothing waits long for a peer: what could not be sent
- * within HR_PEER_WAIT_NS_MAX, or finds its queue full, is dropped and counted, for the protocols between nodes are made
- * for loss. After a failure it is not tried again for a while, which doubles each time up to HR_PEER_PAUSE_NS_MAX, and
- * begins small again when the peer is heard: a node that comes back is reached before its callers' deadlines.
+ * A member's connection is opened for its first packet, and stays open. All packets for a member in one iteration of
+ * the loop leave in one write. A packet that finds the queue full, or cannot be sent within HR_PEER_WAIT_NS_MAX, is
+ * dropped and counted, since the protocols between nodes tolerate loss. Reconnecting backs off exponentially up to
+ * HR_PEER_PAUSE_NS_MAX. A packet from the peer resets the back-off, so that a node that comes back is reached before
+ * its callers' deadlines.
  *
  *   IDLE -> CONNECTING -> OPEN -> CLOSING -> IDLE
  *
@@ -41,7 +41,7 @@
 /* Takes the params of a notification `peer` that a member has sent back. */
 typedef void hr_peers_take(void *user, struct hr_span params);
 
-/* What packets for that member are encrypted with at present; borrowed for the call. NULL: they are not. */
+/* The TLS context for that member at present, borrowed for the call. NULL: its packets go in cleartext. */
 typedef const struct hr_tls_context *hr_peers_tls(void *user, uint32_t member);
 
 struct hr_peers_config {
@@ -56,7 +56,7 @@ struct hr_peers_config {
 
 struct hr_peers_stats {
     uint32_t open;
-    uint64_t connects, failures; /* connections that were opened; that could not be, or broke */
+    uint64_t connects, failures; /* connections that were opened; that failed to open, or broke */
     uint64_t packets, bytes;     /* handed to the system */
     uint64_t bytes_in;
     uint64_t writes;
@@ -77,12 +77,12 @@ bool hr_peers_put(struct hr_peers *peers, uint32_t member, struct hr_span addres
 /* Opens the connection ahead of the first packet, if there is none. */
 void hr_peers_connect(struct hr_peers *peers, uint32_t member, struct hr_span address, struct hr_now now);
 
-/* A packet of this member has come. `inbound`: the connection that what is for it is to go by from now on, while that
- * is open and the member has not moved; 0: as before. */
+/* Reports a packet from this member, which resets the back-off. `inbound`: a connection of the member on which to send
+ * its packets, unless one is in use already; 0: none. It is used while it is open and the member keeps its address. */
 void hr_peers_heard(struct hr_peers *peers, uint32_t member, uint64_t inbound, struct hr_now now);
 
-/* To be called in each turn of the loop, before it waits: sends what was put, and tries again where something waits;
- * the loop is to turn at least each HR_PEER_PAUSE_NS_MAX. */
+/* Call it in each iteration before the loop waits, and at least every HR_PEER_PAUSE_NS_MAX. Sends the queued packets,
+ * and reconnects to members for which some are waiting. */
 void hr_peers_turn(struct hr_peers *peers, struct hr_now now);
 
 /* Closes all; what was not sent is dropped, and nothing can be put any more. */

@@ -37,7 +37,8 @@ void hr_text_print_json(FILE *out, struct hr_span text)
     (void)fputc('"', out);
 }
 
-/* May the text stand in YAML without quotes, also between commas? Not what YAML takes for something else. */
+/* True if the text needs no quotes in YAML, even in flow style. Words that YAML reads as a boolean or null need
+ * them. */
 static bool is_plain(struct hr_span text)
 {
     static const char *const words[] = {"true", "false", "null", "yes", "no", "on", "off", "y", "n"};
@@ -205,7 +206,7 @@ static enum hr_err print_line(const struct line *line, struct hr_span value) /* 
     return HR_OK;
 }
 
-/* Is it a whole value, nested no deeper than may be? */
+/* Checks that the value is complete, and nested no deeper than HR_NESTING_MAX. */
 static enum hr_err check_value(struct hr_span value)
 {
     struct hr_unpacker in = {value};

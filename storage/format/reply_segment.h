@@ -28,7 +28,7 @@
 /* Begins a payload in HR_SEGMENT_BYTES_MAX of memory. */
 struct hr_le_writer hr_reply_segment_begin(uint8_t *memory, hr_ns saved_at);
 
-/* Is there room for an answer of so many bytes, UINT16_MAX at most? */
+/* True if an answer of that size fits. `bytes` is at most UINT16_MAX. */
 bool hr_reply_segment_has_room(const struct hr_le_writer *writer, size_t bytes);
 
 void hr_reply_segment_put(struct hr_le_writer *writer, uint16_t partition, struct hr_span bytes);

@@ -67,7 +67,7 @@ HR_MUST enum hr_err hr_segment_number(struct hr_span key, uint64_t *ret_number);
 /* Makes the writer empty. */
 void hr_segment_clear(struct hr_segment_writer *writer, uint8_t *memory);
 
-/* Room for one more of either? */
+/* True if there is room for one more call of hr_segment_put, hr_segment_put_debts or hr_segment_forget. */
 static inline bool hr_segment_has_room(const struct hr_segment_writer *writer)
 {
     return writer->used + HR_SEGMENT_COUNTER_BYTES_MAX <= HR_SEGMENT_BYTES_MAX;

@@ -1,4 +1,4 @@
-/* Check: is the structure of an LMDB file whole?
+/* Check: verifies the structure of an LMDB file before it is used.
  *
  * LMDB trusts its pages, so before the file is trusted every page in use is looked at (pages.h). That is done in a
  * child process: a page that the disk cannot give ends whoever reads it. It costs one pass over the data.

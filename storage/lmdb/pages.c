@@ -222,7 +222,8 @@ static bool is_key(const struct walk *walk, struct hr_span key)
     return key.bytes == sizeof(uint64_t) && read_u64(key.at) > 0 && read_u64(key.at) <= walk->meta->txn;
 }
 
-/* Does it come behind the key before it? */
+/* True if the key is valid and sorts after the previous one, or equals it where that was a branch's key. It becomes the
+ * previous key. */
 static bool pass_key(struct walk *walk, struct hr_span key, bool is_branch_key)
 {
     int order = -1;

@@ -1,4 +1,4 @@
-/* Pages: is the structure of an LMDB data file whole?
+/* Pages: verifies the structure of an LMDB data file, page by page.
  *
  * LMDB trusts its pages: they have no checksum, and a damaged one makes it skip records without a word, write over what
  * is in use, or crash. This reads the file as LMDB 0.9 lays it out on a 64-bit machine, and believes none of it: the

@@ -35,7 +35,7 @@ void hr_log_order_free(struct hr_log_order *order);
 /* Copies the text. False: no memory. */
 HR_MUST bool hr_log_order_put(struct hr_log_order *order, const struct hr_log_entry *entry);
 
-/* Would a line of this time come after a later one that has left already? */
+/* True if a line with a later time has been taken already. */
 bool hr_log_order_is_late(const struct hr_log_order *order, int64_t at_us);
 
 /* Takes the next line that is due; once the log has ended, all are. Its text is valid until the next take. */

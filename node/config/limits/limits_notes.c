@@ -95,7 +95,8 @@ static void note_policy(struct hr_notes *notes, const struct hr_limits_file *fil
     }
 }
 
-/* Do rules decide all requests with both conditions, so that none gets to the limits? */
+/* Adds a note and returns true if rules decide every request that meets both conditions, so that none reaches the
+ * limits. */
 static bool note_decided_by_rule(struct hr_notes *notes, const struct hr_policy *policy, const struct subject *subject,
                                  struct hr_when when, struct hr_when also)
 {
@@ -243,7 +244,7 @@ static bool is_always_enforced(const struct hr_limit *limit)
     return limit->mode == HR_ENFORCE && (!limit->has_canary || limit->canary_ppm == HR_PPM);
 }
 
-/* Is some limit enforced for every request that matches `when` and touches `limit`? */
+/* True if some limit is enforced for every request that matches `when` and touches `limit`. */
 static bool is_covered(const struct hr_limits_file *file, struct hr_when when, const struct hr_limit *limit)
 {
     const struct hr_when own = {limit->when, limit->when_count};

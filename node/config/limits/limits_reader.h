@@ -46,14 +46,14 @@ void *hr_limits_take(struct hr_limits_reader *r, hr_doc_node node, size_t count,
 bool hr_limits_keep_text(struct hr_limits_reader *r, hr_doc_node node, struct hr_span text, struct hr_span *ret_copy);
 void hr_limits_memory_free(struct hr_limits_memory *memory);
 
-/* Is node a list or map of 1 to max entries? */
+/* Checks that the node is of that kind, and has 1 to max entries. */
 bool hr_limits_expect_entries(struct hr_limits_reader *r, hr_doc_node node, enum hr_doc_kind kind, const char *what,
                               uint32_t max);
 
-/* Does no item or key before node have its text? */
+/* Checks that no earlier item or key of `parent` has the same text as the node. */
 bool hr_limits_expect_first(struct hr_limits_reader *r, hr_doc_node parent, hr_doc_node node);
 
-/* Was the key given? `what` names the map at `node`: "a step needs "after"". */
+/* Checks that the key was given: `value` is not 0. `what` names the map at `node`, as in: a step needs "after". */
 bool hr_limits_expect_given(struct hr_limits_reader *r, hr_doc_node node, const char *what, hr_doc_node value,
                             const char *key);
 

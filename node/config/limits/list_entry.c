@@ -94,7 +94,7 @@ static struct hr_span before_any(struct hr_span text, const char *marks)
     return (struct hr_span){text.at, bytes};
 }
 
-/* Does a text begin with an address and go on, as "10.0.0.0/33", "192.0.2.1, 192.0.2.2" or a range do? */
+/* True if the text is an address followed by more, such as "10.0.0.0/33", "192.0.2.1, 192.0.2.2" or a range. */
 static bool begins_with_address(struct hr_span text)
 {
     struct hr_cidr address;

@@ -145,7 +145,7 @@ HR_MUST bool hr_node_config_parse(struct hr_span text, const char *path, struct 
  */
 void hr_node_config_dev(struct hr_node_config *ret_config);
 
-/* Is this a node file rather than a limits file? Told by its top-level keys: any but `limits` that a node file has. */
+/* Tells a node file from a limits file: true if it has a top-level key of a node file other than `limits`. */
 bool hr_doc_is_node_config(const struct hr_doc *doc);
 
 /* What is allowed, but hardly meant, in one sentence; NULL: nothing. */

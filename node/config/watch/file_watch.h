@@ -37,7 +37,8 @@ bool hr_file_watch_poll(struct hr_file_watch *watch, hr_ns now);
 /* The files are about to be read for another reason: their present state is no change. */
 void hr_file_watch_accept(struct hr_file_watch *watch);
 
-/* After reading: has a file changed meanwhile? Then what was read may be torn, and a later poll reports the change. */
+/* True if a file has changed since its last accepted state. Call it after reading the files: what was read may then be
+ * torn, and a later poll reports the change. */
 bool hr_file_watch_has_changed(const struct hr_file_watch *watch);
 
 #endif

@@ -29,7 +29,7 @@ enum hr_resp_status hr_resp_read(struct hr_span input, struct hr_resp_request *r
 /* A decimal integer, with an optional minus. False: it is none, or does not fit. */
 bool hr_resp_integer(struct hr_span text, int64_t *ret_integer);
 
-/* Is the argument this word, in any letter case? `word` is in capitals. */
+/* True if the argument is this word, in any letter case. `word` is in capitals. */
 bool hr_resp_is(struct hr_span argument, const char *word);
 
 #endif

@@ -94,7 +94,7 @@ static int64_t cut_seconds(int64_t ms, bool is_whole)
     return hr_seconds_up(is_whole || ms <= 0 ? ms : ms - 1);
 }
 
-/* Is the time until the bucket is full exactly that of the missing tokens, as after a key's first request? */
+/* True if reset_after_ms is exactly the time to refill the missing tokens, as after a key's first request. */
 static bool is_reset_whole(const struct hr_resp_pending *pending, const struct hr_response_row *row)
 {
     struct hr_u128 needed = hr_u128_mul(row->limit - row->remaining, (uint64_t)pending->throttle.period_s * 1000);

@@ -14,7 +14,7 @@
 HR_MUST bool hr_envoy_file_parse(struct hr_envoy_tree *tree, const struct hr_envoy_config *config, struct hr_span text,
                                  const char *path, struct hr_problem *ret_problem);
 
-/* Is this such a file, rather than a node file or a limits file? Told by its top-level keys. */
+/* Tells such a file from a node file or a limits file: true if it has the top-level key `domain` or `descriptors`. */
 bool hr_envoy_file_is_one(struct hr_span text);
 
 #endif

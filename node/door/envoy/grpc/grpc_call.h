@@ -60,7 +60,7 @@ void hr_grpc_call_end_body(struct hr_grpc_call *call);
 
 void hr_grpc_call_answer(struct hr_grpc_call *call, const struct hr_call_answer *answer);
 
-/* Is the peer in the middle of a request? */
+/* True if the peer has begun a request and not finished it. */
 bool hr_grpc_call_is_partial(const struct hr_grpc_call *call);
 
 /* A health Watch is told of a change when it is polled. */

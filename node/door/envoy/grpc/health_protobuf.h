@@ -10,7 +10,8 @@
 /* With the protocol's numbers. */
 enum hr_health { HR_HEALTH_SERVING = 1, HR_HEALTH_NOT_SERVING, HR_HEALTH_NO_SUCH_SERVICE };
 
-/* Does the request name the whole server or its rate limit service? False: it is no HealthCheckRequest. */
+/* False: the message is not a HealthCheckRequest. *ret_is_known: it names the whole server or its rate limit
+ * service. */
 bool hr_health_read(struct hr_span message, bool *ret_is_known);
 
 void hr_health_pack(enum hr_health health, struct hr_packer *out);
