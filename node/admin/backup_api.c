@@ -10,10 +10,8 @@
 
 static void pack_data(struct hr_packer *out, uint64_t msgid, struct hr_span data)
 {
-    hr_pack_result_head(out, msgid);
-    hr_pack_map(out, 1);
-    hr_pack_key(out, "data");
-    hr_pack_bin(out, data);
+    struct hr_map result = hr_pack_result_map(out, msgid);
+    hr_pack_bin(hr_map_add(&result, "data"), data);
 }
 
 void hr_backup_api_begin(struct hr_control *control, uint64_t msgid, struct hr_now now, struct hr_packer *out)

@@ -31,10 +31,14 @@ void hr_pack_failure(struct hr_packer *out, uint64_t msgid, enum hr_code code, c
     hr_pack_error(out, msgid, &fault);
 }
 
-void hr_pack_success(struct hr_packer *out, uint64_t msgid, const char *key)
+struct hr_map hr_pack_result_map(struct hr_packer *out, uint64_t msgid)
 {
     hr_pack_result_head(out, msgid);
-    hr_pack_map(out, 1);
-    hr_pack_key(out, key);
-    hr_pack_bool(out, true);
+    return hr_map_begin(out);
+}
+
+void hr_pack_success(struct hr_packer *out, uint64_t msgid, const char *key)
+{
+    struct hr_map result = hr_pack_result_map(out, msgid);
+    hr_map_add_flag(&result, key, true);
 }

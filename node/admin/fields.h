@@ -3,6 +3,7 @@
 #define HR_NODE_ADMIN_FIELDS_H
 
 #include "node/shard/shard.h"
+#include "rpc/msgpack/writer.h"
 
 void hr_pack_key(struct hr_packer *out, const char *key);
 void hr_pack_number_field(struct hr_packer *out, const char *key, uint64_t number);
@@ -12,6 +13,9 @@ void hr_pack_text_field(struct hr_packer *out, const char *key, const char *word
 uint64_t hr_ms_between(hr_ns from, hr_ns to);
 
 void hr_pack_failure(struct hr_packer *out, uint64_t msgid, enum hr_code code, const char *words);
+
+/* Begins a response whose result is a map. */
+struct hr_map hr_pack_result_map(struct hr_packer *out, uint64_t msgid);
 
 /* The response {key: true}. */
 void hr_pack_success(struct hr_packer *out, uint64_t msgid, const char *key);

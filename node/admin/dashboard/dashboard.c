@@ -138,18 +138,18 @@ static void pack_member(const struct hr_dashboard *dashboard, uint32_t index, st
 {
     const struct hr_members *members = dashboard->exchange.config.members;
     const struct hr_exchange_peer *peer = hr_exchange_peer(&dashboard->exchange, index);
-    hr_pack_map(out, 5);
-    hr_pack_text_field(out, "name", members->all[index].name);
-    hr_pack_text_field(out, "region", members->all[index].region);
-    hr_pack_text_field(out, "state", hr_member_state_name(members->all[index].state));
-    hr_pack_text_field(out, "coverage", coverage_of(dashboard, index, now.steady));
-    hr_pack_key(out, "status");
+    struct hr_map map = hr_map_begin(out);
+    hr_map_add_text(&map, "name", members->all[index].name);
+    hr_map_add_text(&map, "region", members->all[index].region);
+    hr_map_add_text(&map, "state", hr_member_state_name(members->all[index].state));
+    hr_map_add_text(&map, "coverage", coverage_of(dashboard, index, now.steady));
+    struct hr_packer *status = hr_map_add(&map, "status");
     if (index == members->self) {
-        hr_overview_pack_node(dashboard->control, now, out);
+        hr_overview_pack_node(dashboard->control, now, status);
     } else if (peer != NULL && peer->is_current && peer->status != NULL) {
-        hr_pack_raw(out, peer->status, peer->status_bytes);
+        hr_pack_raw(status, peer->status, peer->status_bytes);
     } else {
-        hr_pack_nil(out);
+        hr_pack_nil(status);
     }
 }
 
@@ -178,25 +178,21 @@ static void pack_response(const struct hr_dashboard *dashboard, uint64_t cursor,
     const struct hr_members *members = dashboard->exchange.config.members;
     uint64_t next = cursor;
     uint32_t sample_count = pack_samples(dashboard, &next, now.steady, &(struct hr_packer){0});
-    hr_pack_map(out, 11);
-    hr_pack_text_field(out, "node", control->config->name);
-    hr_pack_text_field(out, "region", control->config->region);
-    hr_pack_number_field(out, "run", dashboard->exchange.config.run);
-    hr_pack_number_field(out, "uptime_ms", hr_ms_between(control->started.steady, now.steady));
-    hr_pack_number_field(out, "cursor", next);
-    hr_pack_number_field(out, "pending", dashboard->history.next - next);
-    hr_pack_number_field(out, "limit_count", hr_catalog_set(control->catalog)->limit_count);
-    hr_pack_key(out, "limits");
-    hr_overview_pack_limits(hr_catalog_set(control->catalog), out);
-    hr_pack_key(out, "regions");
-    hr_overview_pack_regions(control, now.steady, out);
-    hr_pack_key(out, "members");
-    hr_pack_array(out, members->count);
+    struct hr_map map = hr_map_begin(out);
+    hr_map_add_text(&map, "node", control->config->name);
+    hr_map_add_text(&map, "region", control->config->region);
+    hr_map_add_number(&map, "run", dashboard->exchange.config.run);
+    hr_map_add_number(&map, "uptime_ms", hr_ms_between(control->started.steady, now.steady));
+    hr_map_add_number(&map, "cursor", next);
+    hr_map_add_number(&map, "pending", dashboard->history.next - next);
+    hr_map_add_number(&map, "limit_count", hr_catalog_set(control->catalog)->limit_count);
+    hr_overview_pack_limits(hr_catalog_set(control->catalog), hr_map_add(&map, "limits"));
+    hr_overview_pack_regions(control, now.steady, hr_map_add(&map, "regions"));
+    hr_pack_array(hr_map_add(&map, "members"), members->count);
     for (uint32_t i = 0; i < members->count; i++) {
         pack_member(dashboard, i, now, out);
     }
-    hr_pack_key(out, "samples");
-    hr_pack_array(out, sample_count);
+    hr_pack_array(hr_map_add(&map, "samples"), sample_count);
     (void)pack_samples(dashboard, &cursor, now.steady, out);
 }
 

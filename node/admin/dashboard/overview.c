@@ -6,46 +6,31 @@
 #include "node/admin/status/readiness.h"
 #include "node/admin/status/totals.h"
 
-static void pack_flag(struct hr_packer *out, const char *key, bool flag)
-{
-    hr_pack_key(out, key);
-    hr_pack_bool(out, flag);
-}
-
-static void pack_name(struct hr_packer *out, struct hr_span name)
-{
-    hr_pack_key(out, "name");
-    hr_pack_text(out, name);
-}
-
 /* --- this node --- */
 
 static void pack_cap(struct hr_span name, const struct hr_cap_limit_status *status, struct hr_packer *out)
 {
-    hr_pack_map(out, 6);
-    pack_name(out, name);
-    hr_pack_number_field(out, "base", status->base_share);
-    hr_pack_number_field(out, "hot", status->hot);
-    hr_pack_number_field(out, "share", status->share);
-    hr_pack_number_field(out, "lent", status->lent);
-    hr_pack_number_field(out, "borrowed", status->borrowed);
+    struct hr_map map = hr_map_begin(out);
+    hr_map_add_span(&map, "name", name);
+    hr_map_add_number(&map, "base", status->base_share);
+    hr_map_add_number(&map, "hot", status->hot);
+    hr_map_add_number(&map, "share", status->share);
+    hr_map_add_number(&map, "lent", status->lent);
+    hr_map_add_number(&map, "borrowed", status->borrowed);
 }
 
 static void pack_caps(const struct hr_control *control, struct hr_now now, struct hr_packer *out)
 {
     const struct hr_limit_set *set = hr_catalog_set(control->catalog);
     struct hr_cap_keeper *keeper = hr_core_caps(control->cores[0]);
-    uint32_t strict[HR_OVERVIEW_CAPS_MAX], count = 0;
-    for (uint32_t i = 0; keeper != NULL && i < set->limit_count && count < HR_OVERVIEW_CAPS_MAX; i++) {
+    struct hr_array caps = hr_array_begin(out);
+    for (uint32_t i = 0, count = 0; keeper != NULL && i < set->limit_count && count < HR_OVERVIEW_CAPS_MAX; i++) {
         if (hr_limit_is_strict(&set->limits[i])) {
-            strict[count++] = i;
+            struct hr_cap_limit_status status;
+            hr_cap_keeper_limit_status(keeper, i, now, &status);
+            pack_cap(set->limits[i].name, &status, hr_array_add(&caps));
+            count++;
         }
-    }
-    hr_pack_array(out, count);
-    for (uint32_t i = 0; i < count; i++) {
-        struct hr_cap_limit_status status;
-        hr_cap_keeper_limit_status(keeper, strict[i], now, &status);
-        pack_cap(set->limits[strict[i]].name, &status, out);
     }
 }
 
@@ -72,19 +57,18 @@ static bool is_store_failing(const struct hr_control *control, hr_ns now)
 void hr_overview_pack_node(const struct hr_control *control, struct hr_now now, struct hr_packer *out)
 {
     const struct hr_ownership *ownership = hr_core_ownership(control->cores[0]);
-    hr_pack_map(out, 11);
-    hr_pack_text_field(out, "version", HEADROOM_VERSION);
-    hr_pack_number_field(out, "uptime_ms", hr_ms_between(control->started.steady, now.steady));
-    hr_pack_number_field(out, "workers", control->worker_count);
-    hr_pack_number_field(out, "counters", hr_total_usage(control).counters);
-    hr_pack_number_field(out, "pool_percent", fullest_pool_percent(control, now.steady));
-    pack_flag(out, "ready", hr_is_ready(control));
-    pack_flag(out, "draining", control->is_draining);
-    pack_flag(out, "has_lease", ownership == NULL || hr_ownership_counts(ownership, now.steady).has_lease);
-    pack_flag(out, "store_failing", is_store_failing(control, now.steady));
-    pack_flag(out, "reload_failed", control->has_reload_fault || control->has_door_fault);
-    hr_pack_key(out, "caps");
-    pack_caps(control, now, out);
+    struct hr_map map = hr_map_begin(out);
+    hr_map_add_text(&map, "version", HEADROOM_VERSION);
+    hr_map_add_number(&map, "uptime_ms", hr_ms_between(control->started.steady, now.steady));
+    hr_map_add_number(&map, "workers", control->worker_count);
+    hr_map_add_number(&map, "counters", hr_total_usage(control).counters);
+    hr_map_add_number(&map, "pool_percent", fullest_pool_percent(control, now.steady));
+    hr_map_add_flag(&map, "ready", hr_is_ready(control));
+    hr_map_add_flag(&map, "draining", control->is_draining);
+    hr_map_add_flag(&map, "has_lease", ownership == NULL || hr_ownership_counts(ownership, now.steady).has_lease);
+    hr_map_add_flag(&map, "store_failing", is_store_failing(control, now.steady));
+    hr_map_add_flag(&map, "reload_failed", control->has_reload_fault || control->has_door_fault);
+    pack_caps(control, now, hr_map_add(&map, "caps"));
 }
 
 /* --- regions --- */
@@ -97,9 +81,9 @@ void hr_overview_pack_regions(const struct hr_control *control, hr_ns now, struc
     }
     hr_pack_array(out, status.region_count);
     for (uint32_t i = 0; i < status.region_count; i++) {
-        hr_pack_map(out, 2);
-        pack_name(out, status.regions[i].name);
-        pack_flag(out, "removed", status.regions[i].is_stopped);
+        struct hr_map map = hr_map_begin(out);
+        hr_map_add_span(&map, "name", status.regions[i].name);
+        hr_map_add_flag(&map, "removed", status.regions[i].is_stopped);
     }
 }
 
@@ -114,17 +98,16 @@ static void pack_limit(const struct hr_limit *limit, struct hr_packer *out)
 {
     static const char *const units[HR_ANCHORED_MONTH + 1] = {"hour", "day", "week", "month", "year", "month"};
     const struct hr_rule *rule = &limit->rule;
-    hr_pack_map(out, 9);
-    pack_name(out, limit->name);
-    hr_pack_text_field(out, "algorithm", hr_algorithm_name(rule->algorithm));
-    hr_pack_text_field(out, "mode", limit->mode == HR_SHADOW ? "shadow" : limit->has_canary ? "canary" : "enforce");
-    hr_pack_number_field(out, "canary_ppm", limit->canary_ppm);
-    hr_pack_text_field(out, "cap", hr_limit_is_strict(limit) ? "strict" : hr_limit_is_loose(limit) ? "loose" : "");
-    hr_pack_number_field(out, "amount", limit->denies_all ? 0 : rule->rate > 0 ? rule->rate : rule->capacity);
-    hr_pack_number_field(out, "period_us", rule->period_ns / 1000);
-    hr_pack_text_field(out, "unit", hr_algorithm_has_calendar(rule->algorithm) ? units[rule->unit] : "");
-    hr_pack_key(out, "key");
-    hr_pack_array(out, limit->key_count);
+    struct hr_map map = hr_map_begin(out);
+    hr_map_add_span(&map, "name", limit->name);
+    hr_map_add_text(&map, "algorithm", hr_algorithm_name(rule->algorithm));
+    hr_map_add_text(&map, "mode", limit->mode == HR_SHADOW ? "shadow" : limit->has_canary ? "canary" : "enforce");
+    hr_map_add_number(&map, "canary_ppm", limit->canary_ppm);
+    hr_map_add_text(&map, "cap", hr_limit_is_strict(limit) ? "strict" : hr_limit_is_loose(limit) ? "loose" : "");
+    hr_map_add_number(&map, "amount", limit->denies_all ? 0 : rule->rate > 0 ? rule->rate : rule->capacity);
+    hr_map_add_number(&map, "period_us", rule->period_ns / 1000);
+    hr_map_add_text(&map, "unit", hr_algorithm_has_calendar(rule->algorithm) ? units[rule->unit] : "");
+    hr_pack_array(hr_map_add(&map, "key"), limit->key_count);
     for (uint32_t i = 0; i < limit->key_count; i++) {
         hr_pack_text(out, limit->key[i]);
     }

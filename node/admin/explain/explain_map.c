@@ -1,22 +1,9 @@
 #include "node/admin/explain/explain.h"
-#include "node/admin/fields.h"
 #include "node/admin/overrides/override_map.h"
+#include "rpc/msgpack/writer.h"
 
-static void pack_flag(struct hr_packer *out, const char *key, bool value)
+static void pack_attributes(struct hr_packer *out, const struct hr_attribute *all, uint32_t count)
 {
-    hr_pack_key(out, key);
-    hr_pack_bool(out, value);
-}
-
-static void pack_span(struct hr_packer *out, const char *key, struct hr_span value)
-{
-    hr_pack_key(out, key);
-    hr_pack_text(out, value);
-}
-
-static void pack_attributes(struct hr_packer *out, const char *key, const struct hr_attribute *all, uint32_t count)
-{
-    hr_pack_key(out, key);
     hr_pack_map(out, count);
     for (uint32_t i = 0; i < count; i++) {
         hr_pack_text(out, all[i].name);
@@ -26,144 +13,125 @@ static void pack_attributes(struct hr_packer *out, const char *key, const struct
 
 static void pack_rule(struct hr_packer *out, const struct hr_access_rule *rule)
 {
-    hr_pack_key(out, "rule");
     if (rule == NULL) {
         hr_pack_nil(out);
         return;
     }
-    hr_pack_map(out, 2);
-    pack_span(out, "name", rule->name);
-    hr_pack_text_field(out, "action", hr_access_name(rule->action));
+    struct hr_map map = hr_map_begin(out);
+    hr_map_add_span(&map, "name", rule->name);
+    hr_map_add_text(&map, "action", hr_access_name(rule->action));
 }
 
-static void pack_key_and_when(struct hr_packer *out, const struct hr_explain *explain, const struct hr_limit *limit)
+static void add_key_and_when(struct hr_map *map, const struct hr_explain *explain, const struct hr_limit *limit)
 {
-    hr_pack_key(out, "key");
-    hr_pack_array(out, limit->key_count);
+    struct hr_array key = hr_array_begin(hr_map_add(map, "key"));
     for (uint32_t i = 0; i < limit->key_count; i++) {
-        hr_pack_map(out, 2);
-        pack_span(out, "attribute", limit->key[i]);
-        pack_flag(out, "present", hr_explain_key(explain, limit->key[i]) != NULL);
+        struct hr_map part = hr_map_begin(hr_array_add(&key));
+        hr_map_add_span(&part, "attribute", limit->key[i]);
+        hr_map_add_flag(&part, "present", hr_explain_key(explain, limit->key[i]) != NULL);
     }
-    hr_pack_key(out, "when");
-    hr_pack_array(out, limit->when_count);
+    struct hr_array when = hr_array_begin(hr_map_add(map, "when"));
     for (uint32_t i = 0; i < limit->when_count; i++) {
         const struct hr_span *value = hr_staged_value(explain->staged, limit->when[i].attribute);
-        hr_pack_map(out, 3);
-        pack_span(out, "attribute", limit->when[i].attribute);
-        pack_flag(out, "present", value != NULL);
-        pack_flag(out, "holds", hr_staged_condition_holds(explain->staged, &limit->when[i], value));
+        struct hr_map condition = hr_map_begin(hr_array_add(&when));
+        hr_map_add_span(&condition, "attribute", limit->when[i].attribute);
+        hr_map_add_flag(&condition, "present", value != NULL);
+        hr_map_add_flag(&condition, "holds", hr_staged_condition_holds(explain->staged, &limit->when[i], value));
     }
 }
 
 static void pack_penalty(struct hr_packer *out, const struct hr_penalty *penalty)
 {
-    hr_pack_key(out, "penalty");
     hr_pack_array(out, penalty->step_count);
     for (uint32_t i = 0; i < penalty->step_count; i++) {
-        hr_pack_map(out, 3);
-        hr_pack_number_field(out, "after", penalty->steps[i].after);
-        hr_pack_text_field(out, "do", hr_penalty_action_name(penalty->steps[i].action));
-        hr_pack_number_field(out, "for_ms", (uint64_t)hr_ms_ceil((int64_t)penalty->steps[i].for_ns));
+        struct hr_map map = hr_map_begin(out);
+        hr_map_add_number(&map, "after", penalty->steps[i].after);
+        hr_map_add_text(&map, "do", hr_penalty_action_name(penalty->steps[i].action));
+        hr_map_add_number(&map, "for_ms", (uint64_t)hr_ms_ceil((int64_t)penalty->steps[i].for_ns));
     }
 }
 
-/* Only what the limit has. Returns how many pairs that was. */
-static uint32_t pack_terms(struct hr_packer *out, const struct hr_explain *explain, const struct hr_limit *limit,
-                           const struct hr_terms *terms)
+/* Only what the limit has. */
+static void add_terms(struct hr_map *map, const struct hr_explain *explain, const struct hr_limit *limit,
+                      const struct hr_terms *terms)
 {
-    uint32_t count = 0;
     if (limit->cost_count > 0) {
-        hr_pack_number_field(out, "cost", hr_terms_cost(terms, explain->request->cost));
-        count++;
+        hr_map_add_number(map, "cost", hr_terms_cost(terms, explain->request->cost));
     }
     if (terms->override > 0) {
-        hr_pack_number_field(out, "override", terms->override);
-        count++;
+        hr_map_add_number(map, "override", terms->override);
     }
     if (terms->has_amount) {
-        hr_pack_number_field(out, "amount", terms->amount);
-        count++;
+        hr_map_add_number(map, "amount", terms->amount);
     }
     if (terms->override > 0 || terms->has_amount) {
-        hr_pack_number_field(out, "limit",
-                             hr_terms_deny_all(terms, limit) ? 0 : hr_terms_numbers(terms, limit).capacity);
-        count++;
+        hr_map_add_number(map, "limit", hr_terms_deny_all(terms, limit) ? 0 : hr_terms_numbers(terms, limit).capacity);
     }
     if (terms->anchor_day != 0 || limit->anchor_day != 0) {
-        hr_pack_number_field(out, "anchor_day", terms->anchor_day != 0 ? terms->anchor_day : limit->anchor_day);
-        count++;
+        hr_map_add_number(map, "anchor_day", terms->anchor_day != 0 ? terms->anchor_day : limit->anchor_day);
     }
     if (limit->keep_previous) {
-        pack_flag(out, "keep_previous", true);
-        count++;
+        hr_map_add_flag(map, "keep_previous", true);
     }
     if (limit->retry_when.count > 0) {
-        pack_flag(out, "retry", terms->is_retry);
-        count++;
+        hr_map_add_flag(map, "retry", terms->is_retry);
     }
     if (limit->borrow_from.bytes > 0) {
-        hr_pack_key(out, "borrow_from");
-        hr_pack_text(out, limit->borrow_from);
-        count++;
+        hr_map_add_span(map, "borrow_from", limit->borrow_from);
     }
     if (hr_wait_concerns(explain->request, limit)) {
-        hr_pack_number_field(out, "max_wait_ms", explain->request->max_wait_ms);
-        count++;
+        hr_map_add_number(map, "max_wait_ms", explain->request->max_wait_ms);
     }
     if (limit->has_canary) {
-        hr_pack_text_field(out, "mode", hr_terms_mode(terms, limit) == HR_SHADOW ? "shadow" : "enforce");
-        count++;
+        hr_map_add_text(map, "mode", hr_terms_mode(terms, limit) == HR_SHADOW ? "shadow" : "enforce");
     }
     if (limit->penalty != NULL) {
-        pack_penalty(out, limit->penalty);
-        count++;
+        pack_penalty(hr_map_add(map, "penalty"), limit->penalty);
     }
-    return count;
 }
 
-static uint32_t pack_outcome(struct hr_packer *out, const struct hr_explain *explain, const struct hr_limit *limit,
-                             const struct hr_explained_limit *explained)
+static void add_outcome(struct hr_map *map, const struct hr_explain *explain, const struct hr_limit *limit,
+                        const struct hr_explained_limit *explained)
 {
     if (explained->is_invalid) {
-        hr_pack_text_field(out, "error", explained->fault.text);
-        return 1;
+        hr_map_add_text(map, "error", explained->fault.text);
+        return;
     }
     if (explained->run_time != NULL) {
-        hr_pack_key(out, "run_time_override");
-        hr_override_pack(explain->limiter, explained->run_time, explain->staged->now.wall, out);
+        hr_override_pack(explain->limiter, explained->run_time, explain->staged->now.wall,
+                         hr_map_add(map, "run_time_override"));
     }
-    const struct hr_terms terms = hr_explained_terms(explained);
-    return explained->is_touched ? (explained->run_time != NULL) + pack_terms(out, explain, limit, &terms) : 0;
+    if (explained->is_touched) {
+        const struct hr_terms terms = hr_explained_terms(explained);
+        add_terms(map, explain, limit, &terms);
+    }
 }
 
 static void pack_limit(struct hr_packer *out, const struct hr_explain *explain, const struct hr_limit *limit)
 {
     struct hr_explained_limit explained;
-    struct hr_packer measure = {0};
     hr_explain_limit(explain, limit, &explained);
-    hr_pack_map(out, 4 + pack_outcome(&measure, explain, limit, &explained));
-    pack_span(out, "name", limit->name);
-    pack_flag(out, "touched", explained.is_touched);
-    pack_key_and_when(out, explain, limit);
-    (void)pack_outcome(out, explain, limit, &explained);
+    struct hr_map map = hr_map_begin(out);
+    hr_map_add_span(&map, "name", limit->name);
+    hr_map_add_flag(&map, "touched", explained.is_touched);
+    add_key_and_when(&map, explain, limit);
+    add_outcome(&map, explain, limit, &explained);
 }
 
 void hr_explain_pack(const struct hr_explain *explain, struct hr_span text, struct hr_packer *out)
 {
     const struct hr_staged *staged = explain->staged;
-    hr_pack_map(out, 1U + (explain->policy != NULL ? 3 : 0) + (text.bytes > 0));
+    struct hr_map map = hr_map_begin(out);
     if (explain->policy != NULL) {
-        pack_attributes(out, "attributes", staged->attributes, staged->attribute_count);
-        pack_attributes(out, "keys", staged->keys, staged->attribute_count);
-        pack_rule(out, staged->rule);
+        pack_attributes(hr_map_add(&map, "attributes"), staged->attributes, staged->attribute_count);
+        pack_attributes(hr_map_add(&map, "keys"), staged->keys, staged->attribute_count);
+        pack_rule(hr_map_add(&map, "rule"), staged->rule);
     }
-    hr_pack_key(out, "limits");
-    hr_pack_array(out, explain->limit_count);
+    hr_pack_array(hr_map_add(&map, "limits"), explain->limit_count);
     for (uint32_t i = 0; i < explain->limit_count; i++) {
         pack_limit(out, explain, &explain->limits[i]);
     }
     if (text.bytes > 0) {
-        pack_span(out, "text", text);
+        hr_map_add_span(&map, "text", text);
     }
 }

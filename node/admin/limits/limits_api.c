@@ -236,11 +236,8 @@ void hr_limits_api_revert(struct hr_control *control, const struct hr_params *pa
     if (!hr_limits_are_acceptable(control, set, &problem)) {
         hr_pack_failure(out, msgid, HR_CODE_INVALID_ARGUMENT, problem.what);
     } else if (publish(control, set, (struct hr_limit_records){&change, 1}, msgid, now, out)) {
-        hr_pack_result_head(out, msgid);
-        hr_pack_map(out, 2);
-        hr_pack_key(out, "reverted");
-        hr_pack_bool(out, true);
-        hr_pack_key(out, "in_force");
-        hr_pack_bool(out, hr_catalog_find(control->catalog, params->name) != NULL);
+        struct hr_map result = hr_pack_result_map(out, msgid);
+        hr_map_add_flag(&result, "reverted", true);
+        hr_map_add_flag(&result, "in_force", hr_catalog_find(control->catalog, params->name) != NULL);
     }
 }

@@ -20,26 +20,6 @@ struct diff {
     char *packed;               /* room for two limits */
 };
 
-/* Packs the items of an array, and returns their number. */
-typedef uint32_t item_packer(const struct diff *diff, struct hr_packer *out);
-
-static void pack_array(const struct diff *diff, const char *key, item_packer *pack_items, struct hr_packer *out)
-{
-    hr_pack_key(out, key);
-    hr_pack_array(out, pack_items(diff, &(struct hr_packer){0}));
-    (void)pack_items(diff, out);
-}
-
-static void pack_text_or_nil(struct hr_packer *out, const char *key, const char *text)
-{
-    if (text != NULL) {
-        hr_pack_text_field(out, key, text);
-    } else {
-        hr_pack_key(out, key);
-        hr_pack_nil(out);
-    }
-}
-
 /* --- limits --- */
 
 /* The limit as limits.get has it; empty for NULL. */
@@ -52,19 +32,18 @@ static struct hr_span map_of(const struct hr_limit *limit, char *room)
     return (struct hr_span){room, hr_packer_fits(&packer) ? packer.wanted : 0};
 }
 
-static void pack_map_or_nil(struct hr_packer *out, const char *key, struct hr_span map)
+static void pack_or_nil(struct hr_span packed, struct hr_packer *out)
 {
-    hr_pack_key(out, key);
-    if (map.bytes > 0) {
-        hr_pack_raw(out, map.at, map.bytes);
+    if (packed.bytes > 0) {
+        hr_pack_raw(out, packed.at, packed.bytes);
     } else {
         hr_pack_nil(out);
     }
 }
 
-/* Either limit may be NULL. Returns false, and packs nothing, if they do not differ. */
-static bool pack_change(const struct diff *diff, const struct hr_limit *old, const struct hr_limit *limit,
-                        struct hr_packer *out)
+/* Either limit may be NULL. Adds nothing if they do not differ. */
+static void add_change(const struct diff *diff, const struct hr_limit *old, const struct hr_limit *limit,
+                       struct hr_array *changes)
 {
     const struct hr_span from = map_of(old, diff->packed), to = map_of(limit, diff->packed + LIMIT_BYTES_MAX);
     const char *cause = old != NULL && limit == NULL ? "removed" : NULL;
@@ -74,47 +53,42 @@ static bool pack_change(const struct diff *diff, const struct hr_limit *old, con
                                        diff->control->config->region_count);
     }
     if (cause == NULL && hr_span_equal(from, to)) {
-        return false;
+        return;
     }
-    hr_pack_map(out, 5);
-    hr_pack_key(out, "name");
-    hr_pack_text(out, old != NULL ? old->name : limit->name);
-    pack_text_or_nil(out, "restart", cause);
-    hr_pack_number_field(out, "counters",
-                         old == NULL ? 0
-                                     : hr_total_account(diff->control, (uint32_t)(old - diff->old->limits)).counters);
-    pack_map_or_nil(out, "from", from);
-    pack_map_or_nil(out, "to", to);
-    return true;
+    struct hr_map map = hr_map_begin(hr_array_add(changes));
+    hr_map_add_span(&map, "name", old != NULL ? old->name : limit->name);
+    hr_map_add_text(&map, "restart", cause);
+    hr_map_add_number(&map, "counters",
+                      old == NULL ? 0 : hr_total_account(diff->control, (uint32_t)(old - diff->old->limits)).counters);
+    pack_or_nil(from, hr_map_add(&map, "from"));
+    pack_or_nil(to, hr_map_add(&map, "to"));
 }
 
-static uint32_t pack_changes(const struct diff *diff, struct hr_packer *out)
+static void pack_changes(const struct diff *diff, struct hr_packer *out)
 {
-    uint32_t count = 0;
+    struct hr_array array = hr_array_begin(out);
     for (const struct hr_limit *old = diff->old->limits; old < diff->old->limits + diff->old->limit_count; old++) {
-        count += pack_change(diff, old, hr_name_index_find(&diff->names, old->name), out);
+        add_change(diff, old, hr_name_index_find(&diff->names, old->name), &array);
     }
     for (const struct hr_limit *limit = diff->set->limits; limit < diff->set->limits + diff->set->limit_count;
          limit++) {
-        count += hr_catalog_find(diff->control->catalog, limit->name) == NULL && pack_change(diff, NULL, limit, out);
+        if (hr_catalog_find(diff->control->catalog, limit->name) == NULL) {
+            add_change(diff, NULL, limit, &array);
+        }
     }
-    return count;
 }
 
-static uint32_t pack_overruled(const struct diff *diff, struct hr_packer *out)
+static void pack_overruled(const struct diff *diff, struct hr_packer *out)
 {
-    uint32_t count = 0;
+    struct hr_array array = hr_array_begin(out);
     for (uint32_t i = 0; i < diff->file->limit_count; i++) {
         enum hr_overruled by = hr_catalog_overruled(diff->control->catalog, diff->file->limits[i].name);
         if (by != HR_NOT_OVERRULED) {
-            count++;
-            hr_pack_map(out, 2);
-            hr_pack_key(out, "name");
-            hr_pack_text(out, diff->file->limits[i].name);
-            hr_pack_text_field(out, "by", by == HR_OVERRULED_BY_PUT ? "put" : "delete");
+            struct hr_map map = hr_map_begin(hr_array_add(&array));
+            hr_map_add_span(&map, "name", diff->file->limits[i].name);
+            hr_map_add_text(&map, "by", by == HR_OVERRULED_BY_PUT ? "put" : "delete");
         }
     }
-    return count;
 }
 
 /* --- the other sections --- */
@@ -142,20 +116,18 @@ static uint64_t digest_section(const struct hr_doc *doc, struct hr_span name)
     return digest_node(doc, hr_doc_find(doc, hr_doc_root(doc), name), 0);
 }
 
-static uint32_t pack_sections(const struct diff *diff, struct hr_packer *out)
+static void pack_sections(const struct diff *diff, struct hr_packer *out)
 {
     static const char *const names[] = {"attributes", "lists", "signals", "rules"};
     const struct hr_limits_file *old = hr_catalog_file(diff->control->catalog);
-    uint32_t count = 0;
+    struct hr_array array = hr_array_begin(out);
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         const struct hr_span name = hr_span_of(names[i]);
         if (digest_section(old->doc, name) != digest_section(diff->file->doc, name) ||
             (hr_span_equal(name, HR_SPAN("lists")) && old->lists_digest != diff->lists_digest)) {
-            count++;
-            hr_pack_text(out, name);
+            hr_pack_text(hr_array_add(&array), name);
         }
     }
-    return count;
 }
 
 /* --- the whole --- */
@@ -165,13 +137,12 @@ static void pack_diff(const struct diff *diff, uint64_t msgid, struct hr_packer 
     struct hr_problem problem = {"the node file names no limits file", ""};
     const struct hr_node_config *config = diff->control->config;
     bool is_accepted = config->limits[0] != '\0' && hr_limits_may_reload(diff->control, diff->set, &problem);
-    hr_pack_result_head(out, msgid);
-    hr_pack_map(out, 5);
-    hr_pack_text_field(out, "node", config->name);
-    pack_text_or_nil(out, "refused", is_accepted ? NULL : problem.what);
-    pack_array(diff, "changes", pack_changes, out);
-    pack_array(diff, "sections", pack_sections, out);
-    pack_array(diff, "overruled", pack_overruled, out);
+    struct hr_map result = hr_pack_result_map(out, msgid);
+    hr_map_add_text(&result, "node", config->name);
+    hr_map_add_text(&result, "refused", is_accepted ? NULL : problem.what);
+    pack_changes(diff, hr_map_add(&result, "changes"));
+    pack_sections(diff, hr_map_add(&result, "sections"));
+    pack_overruled(diff, hr_map_add(&result, "overruled"));
 }
 
 void hr_limits_api_diff(struct hr_control *control, const struct hr_params *params, uint64_t msgid,

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "node/admin/fields.h"
+#include "rpc/msgpack/writer.h"
 
 #define SHOWN_MAX 32
 
@@ -41,14 +41,10 @@ void hr_refused_free(struct hr_refused *list)
 
 void hr_refused_pack(const struct hr_refused *list, struct hr_packer *out)
 {
-    uint32_t count = 0;
-    for (const struct hr_refused *entry = list; entry != NULL && count < SHOWN_MAX; entry = entry->next) {
-        count++;
-    }
-    hr_pack_array(out, count);
-    for (; list != NULL && count > 0; list = list->next, count--) {
-        hr_pack_map(out, 2);
-        hr_pack_text_field(out, "name", list->name);
-        hr_pack_text_field(out, "reason", list->problem.what);
+    struct hr_array array = hr_array_begin(out);
+    for (uint32_t i = 0; list != NULL && i < SHOWN_MAX; list = list->next, i++) {
+        struct hr_map map = hr_map_begin(hr_array_add(&array));
+        hr_map_add_text(&map, "name", list->name);
+        hr_map_add_text(&map, "reason", list->problem.what);
     }
 }

@@ -1,30 +1,26 @@
 #include "node/admin/lists/live_status.h"
 
-#include "node/admin/fields.h"
+#include "rpc/msgpack/writer.h"
 
 static void pack_signal(struct hr_core *first, uint32_t signal, hr_ns now, struct hr_packer *out)
 {
     const struct hr_signal_states *signals = &hr_core_live(first)->signals;
     const struct hr_signal_reading reading = hr_signals_read(signals, signal, now);
     bool is_gauge = signals->all[signal].spec->kind == HR_SIGNAL_GAUGE;
-    hr_pack_map(out, 4);
-    hr_pack_key(out, "name");
-    hr_pack_text(out, signals->all[signal].spec->name);
-    hr_pack_key(out, "value");
+    struct hr_map map = hr_map_begin(out);
+    hr_map_add_span(&map, "name", signals->all[signal].spec->name);
     if (reading.is_present) {
-        hr_pack_text(out, reading.text);
+        hr_map_add_span(&map, "value", reading.text);
     } else {
-        hr_pack_nil(out);
+        hr_map_add_nil(&map, "value");
     }
     if (is_gauge) {
-        hr_pack_key(out, "requests");
-        hr_pack_nil(out);
-        hr_pack_key(out, "errors");
-        hr_pack_nil(out);
+        hr_map_add_nil(&map, "requests");
+        hr_map_add_nil(&map, "errors");
     } else {
         const struct hr_report_counts counts = hr_core_breaker_counts(first, signal, now);
-        hr_pack_number_field(out, "requests", counts.requests);
-        hr_pack_number_field(out, "errors", counts.errors);
+        hr_map_add_number(&map, "requests", counts.requests);
+        hr_map_add_number(&map, "errors", counts.errors);
     }
 }
 
@@ -49,19 +45,17 @@ void hr_pack_lists_status(struct hr_core *first, const struct hr_policy *policy,
         hr_pack_nil(out);
         return;
     }
-    hr_pack_map(out, 3);
-    hr_pack_number_field(out, "edits", edits->table.count);
-    hr_pack_number_field(out, "edits_max", HR_LIST_EDITS_MAX);
-    hr_pack_key(out, "by_list");
-    hr_pack_array(out, policy->list_count);
+    struct hr_map map = hr_map_begin(out);
+    hr_map_add_number(&map, "edits", edits->table.count);
+    hr_map_add_number(&map, "edits_max", HR_LIST_EDITS_MAX);
+    hr_pack_array(hr_map_add(&map, "by_list"), policy->list_count);
     for (uint32_t i = 0; i < policy->list_count; i++) {
         const struct hr_list_edit_counts counts = hr_list_edits_count(edits, policy->lists[i].name, now);
-        hr_pack_map(out, 4);
-        hr_pack_key(out, "name");
-        hr_pack_text(out, policy->lists[i].name);
-        hr_pack_number_field(out, "in_file", policy->lists[i].entry_count);
-        hr_pack_number_field(out, "added", counts.added);
-        hr_pack_number_field(out, "removed", counts.removed);
+        struct hr_map list = hr_map_begin(out);
+        hr_map_add_span(&list, "name", policy->lists[i].name);
+        hr_map_add_number(&list, "in_file", policy->lists[i].entry_count);
+        hr_map_add_number(&list, "added", counts.added);
+        hr_map_add_number(&list, "removed", counts.removed);
     }
 }
 

@@ -1,25 +1,23 @@
 #include "node/admin/overrides/override_map.h"
 
-#include "node/admin/fields.h"
 #include "rpc/api/hex.h"
 
-static void pack_text_or_nil(const char *key, struct hr_span text, struct hr_packer *out)
+static void add_text_or_nil(struct hr_map *map, const char *key, struct hr_span text)
 {
-    hr_pack_key(out, key);
     if (text.bytes > 0) {
-        hr_pack_text(out, text);
+        hr_map_add_span(map, key, text);
     } else {
-        hr_pack_nil(out);
+        hr_map_add_nil(map, key);
     }
 }
 
-void hr_override_pack_id(const char *key, const struct hr_override_entry *entry, struct hr_packer *out)
+void hr_override_add_id(struct hr_map *map, const char *key, const struct hr_override_entry *entry)
 {
     char digits[HR_LEASE_TEXT_BYTES] = {0};
     if (entry != NULL) {
         hr_hex_write(entry->id, digits);
     }
-    pack_text_or_nil(key, (struct hr_span){digits, entry != NULL ? sizeof(digits) : 0}, out);
+    add_text_or_nil(map, key, (struct hr_span){digits, entry != NULL ? sizeof(digits) : 0});
 }
 
 void hr_override_pack(const struct hr_limiter *limiter, const struct hr_override_entry *entry, struct hr_wall now,
@@ -31,17 +29,16 @@ void hr_override_pack(const struct hr_limiter *limiter, const struct hr_override
                                          [HR_OVERRIDE_UNSUPPORTED] = "unsupported"};
     struct hr_span limit;
     enum hr_override_state state = hr_override_state(limiter, entry, &limit);
-    hr_pack_map(out, 7);
-    hr_override_pack_id("id", entry, out);
-    pack_text_or_nil("limit", limit, out);
-    hr_pack_number_field(out, "amount", entry->amount);
-    hr_pack_key(out, "ttl_ms");
+    struct hr_map map = hr_map_begin(out);
+    hr_override_add_id(&map, "id", entry);
+    add_text_or_nil(&map, "limit", limit);
+    hr_map_add_number(&map, "amount", entry->amount);
     if (entry->ends_at != HR_OVERRIDE_FOREVER) {
-        hr_pack_whole(out, (uint64_t)hr_ms_ceil(hr_clamp_time(entry->ends_at - now.ns)));
+        hr_map_add_number(&map, "ttl_ms", (uint64_t)hr_ms_ceil(hr_clamp_time(entry->ends_at - now.ns)));
     } else {
-        hr_pack_nil(out);
+        hr_map_add_nil(&map, "ttl_ms");
     }
-    pack_text_or_nil("note", (struct hr_span){entry->note, entry->note_bytes}, out);
-    hr_pack_number_field(out, "set_at_ms", entry->version / (uint64_t)HR_NS_PER_MS);
-    hr_pack_text_field(out, "state", states[state]);
+    add_text_or_nil(&map, "note", (struct hr_span){entry->note, entry->note_bytes});
+    hr_map_add_number(&map, "set_at_ms", entry->version / (uint64_t)HR_NS_PER_MS);
+    hr_map_add_text(&map, "state", states[state]);
 }

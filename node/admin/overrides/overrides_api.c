@@ -120,9 +120,8 @@ static void set_many(const struct answering *a)
         }
     }
     if (set_entries(a, entries, count)) {
-        hr_pack_result_head(a->out, a->msgid);
-        hr_pack_map(a->out, 1);
-        hr_pack_number_field(a->out, "count", count);
+        struct hr_map result = hr_pack_result_map(a->out, a->msgid);
+        hr_map_add_number(&result, "count", count);
     }
 }
 
@@ -148,10 +147,8 @@ static void delete_one(const struct answering *a, struct hr_id128 id)
 {
     bool is_deleted = hr_override_table_delete(a->table, id, a->now);
     if (commit(a, "deleted", is_deleted)) {
-        hr_pack_result_head(a->out, a->msgid);
-        hr_pack_map(a->out, 1);
-        hr_pack_key(a->out, "deleted");
-        hr_pack_bool(a->out, is_deleted);
+        struct hr_map result = hr_pack_result_map(a->out, a->msgid);
+        hr_map_add_flag(&result, "deleted", is_deleted);
     }
 }
 
@@ -169,14 +166,12 @@ static void list(const struct answering *a)
     uint32_t count = hr_override_table_list(a->table, page, a->now, entries);
     bool has_next = count > params->count_max;
     count -= has_next;
-    hr_pack_result_head(a->out, a->msgid);
-    hr_pack_map(a->out, 2);
-    hr_pack_key(a->out, "overrides");
-    hr_pack_array(a->out, count);
+    struct hr_map result = hr_pack_result_map(a->out, a->msgid);
+    hr_pack_array(hr_map_add(&result, "overrides"), count);
     for (uint32_t i = 0; i < count; i++) {
         hr_override_pack(a->limiter, entries[i], a->now, a->out);
     }
-    hr_override_pack_id("next", has_next ? entries[count - 1] : NULL, a->out);
+    hr_override_add_id(&result, "next", has_next ? entries[count - 1] : NULL);
 }
 
 void hr_overrides_api(struct hr_control *control, const struct hr_call *call, const struct hr_params *params,

@@ -259,9 +259,9 @@ void hr_pack_problems(const struct hr_control *control, struct hr_now now, struc
     check_clock(hr_core_ownership(control->cores[0]), &problems);
     hr_pack_array(out, problems.count);
     for (uint32_t i = 0; i < problems.count; i++) {
-        hr_pack_map(out, 3);
-        hr_pack_text_field(out, "kind", problems.all[i].kind);
-        hr_pack_text_field(out, "what", problems.all[i].what);
-        hr_pack_text_field(out, "advice", problems.all[i].advice);
+        struct hr_map map = hr_map_begin(out);
+        hr_map_add_text(&map, "kind", problems.all[i].kind);
+        hr_map_add_text(&map, "what", problems.all[i].what);
+        hr_map_add_text(&map, "advice", problems.all[i].advice);
     }
 }

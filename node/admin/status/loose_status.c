@@ -1,21 +1,17 @@
 #include "node/admin/status/loose_status.h"
 
-#include "node/admin/fields.h"
 #include "region/global/loose/exchange.h"
+#include "rpc/msgpack/writer.h"
 
 static void pack_regions(const struct hr_loose_status *status, struct hr_packer *out)
 {
-    hr_pack_key(out, "regions");
-    hr_pack_array(out, status->regions->count - 1);
+    struct hr_array regions = hr_array_begin(out);
     for (uint32_t region = 0; region < status->regions->count; region++) {
         if (region != status->regions->self) {
-            hr_pack_map(out, 3);
-            hr_pack_key(out, "name");
-            hr_pack_text(out, status->regions->names[region]);
-            hr_pack_key(out, "up");
-            hr_pack_bool(out, (status->in_contact >> region & 1) != 0);
-            hr_pack_key(out, "stopped");
-            hr_pack_bool(out, (status->stopped >> region & 1) != 0);
+            struct hr_map map = hr_map_begin(hr_array_add(&regions));
+            hr_map_add_span(&map, "name", status->regions->names[region]);
+            hr_map_add_flag(&map, "up", (status->in_contact >> region & 1) != 0);
+            hr_map_add_flag(&map, "stopped", (status->stopped >> region & 1) != 0);
         }
     }
 }
@@ -27,16 +23,16 @@ void hr_pack_loose_status(const struct hr_core *core, struct hr_packer *out)
         hr_pack_nil(out);
         return;
     }
-    hr_pack_map(out, 9);
-    hr_pack_number_field(out, "share_percent", status.share_ppm / (HR_PPM / 100));
-    hr_pack_number_field(out, "counters", status.counters);
-    hr_pack_number_field(out, "backlog", status.backlog);
-    hr_pack_number_field(out, "reports_sent", status.sent);
-    hr_pack_number_field(out, "reports_received", status.received);
-    hr_pack_number_field(out, "reports_failed", status.failed);
-    hr_pack_number_field(out, "bytes_sent", status.sent_bytes);
-    hr_pack_number_field(out, "malformed", status.malformed);
-    pack_regions(&status, out);
+    struct hr_map map = hr_map_begin(out);
+    hr_map_add_number(&map, "share_percent", status.share_ppm / (HR_PPM / 100));
+    hr_map_add_number(&map, "counters", status.counters);
+    hr_map_add_number(&map, "backlog", status.backlog);
+    hr_map_add_number(&map, "reports_sent", status.sent);
+    hr_map_add_number(&map, "reports_received", status.received);
+    hr_map_add_number(&map, "reports_failed", status.failed);
+    hr_map_add_number(&map, "bytes_sent", status.sent_bytes);
+    hr_map_add_number(&map, "malformed", status.malformed);
+    pack_regions(&status, hr_map_add(&map, "regions"));
 }
 
 struct hr_metrics_loose hr_loose_metrics(const struct hr_core *core)

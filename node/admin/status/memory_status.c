@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "node/admin/fields.h"
+#include "rpc/msgpack/writer.h"
 
 #define HIGH_PERCENT 80
 #define RECOVERED_PERCENT 70
@@ -196,18 +196,6 @@ struct hr_memory_shortage hr_memory_shortage(const struct hr_control *control, h
     return shortage;
 }
 
-static void pack_warning(const struct hr_metrics_pool *totals, struct hr_packer *out)
-{
-    struct hr_memory_shortage shortage = {.warning = ""};
-    write_warning(totals, &shortage);
-    hr_pack_key(out, "warning");
-    if (shortage.warning[0] == '\0') {
-        hr_pack_nil(out);
-    } else {
-        hr_pack_text(out, hr_span_of(shortage.warning));
-    }
-}
-
 void hr_pack_memory_status(const struct hr_control *control, hr_ns now, struct hr_packer *out)
 {
     struct hr_metrics_pool totals[HR_NODE_POOLS] = {0};
@@ -219,20 +207,21 @@ void hr_pack_memory_status(const struct hr_control *control, hr_ns now, struct h
         evicted += report.evicted;
         refused += report.refused;
     }
-    hr_pack_map(out, 7);
-    pack_warning(totals, out);
-    hr_pack_number_field(out, "evicted", evicted);
-    hr_pack_number_field(out, "refused", refused);
-    hr_pack_number_field(out, "dormant", spare.dormant);
-    hr_pack_number_field(out, "dormant_dropped", spare.dormant_dropped);
-    hr_pack_number_field(out, "copies_missing", spare.copies_missing);
-    hr_pack_key(out, "pools");
-    hr_pack_array(out, HR_NODE_POOLS);
+    struct hr_memory_shortage shortage = {.warning = ""};
+    write_warning(totals, &shortage);
+    struct hr_map map = hr_map_begin(out);
+    hr_map_add_text(&map, "warning", shortage.warning[0] != '\0' ? shortage.warning : NULL);
+    hr_map_add_number(&map, "evicted", evicted);
+    hr_map_add_number(&map, "refused", refused);
+    hr_map_add_number(&map, "dormant", spare.dormant);
+    hr_map_add_number(&map, "dormant_dropped", spare.dormant_dropped);
+    hr_map_add_number(&map, "copies_missing", spare.copies_missing);
+    hr_pack_array(hr_map_add(&map, "pools"), HR_NODE_POOLS);
     for (uint32_t i = 0; i < HR_NODE_POOLS; i++) {
-        hr_pack_map(out, 4);
-        hr_pack_text_field(out, "name", pools[i].name);
-        hr_pack_number_field(out, "used", totals[i].use.used);
-        hr_pack_number_field(out, "max", totals[i].use.max);
-        hr_pack_number_field(out, "percent", totals[i].percent);
+        struct hr_map pool = hr_map_begin(out);
+        hr_map_add_text(&pool, "name", pools[i].name);
+        hr_map_add_number(&pool, "used", totals[i].use.used);
+        hr_map_add_number(&pool, "max", totals[i].use.max);
+        hr_map_add_number(&pool, "percent", totals[i].percent);
     }
 }

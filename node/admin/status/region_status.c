@@ -1,19 +1,14 @@
 #include "node/admin/status/region_status.h"
 
-#include <stdint.h>
+#include "rpc/msgpack/writer.h"
 
-#include "base/minmax.h"
-
-#define NUMBER_MAX ((UINT64_C(1) << 53) - 1)
-
-static void pack_refused(const struct hr_core *first, struct hr_packer *out)
+static uint64_t sum_refused(const struct hr_core *first)
 {
     uint64_t refused = 0;
     for (int reason = HR_REFUSED_NOT + 1; reason < HR_REFUSALS; reason++) {
         refused += hr_core_refused(first, (enum hr_refusal)reason);
     }
-    hr_pack_text(out, HR_SPAN("packets_refused"));
-    hr_pack_whole(out, hr_min(refused, NUMBER_MAX));
+    return refused;
 }
 
 /* Sums over the cores, of what is told. */
@@ -84,47 +79,36 @@ void hr_pack_region_status(struct hr_core *const *cores, uint32_t core_count, st
     sum_counts(cores, core_count, &router, &holds);
     const struct hr_late_charges_counts ledger = sum_ledgers(cores, core_count);
     const struct hr_hot_counts hot = sum_hot(cores, core_count);
-    const struct {
-        const char *key;
-        uint64_t number;
-    } numbers[] = {
-        {"charter", ownership.version},
-        {"partitions_held", ownership.held},
-        {"partitions_taken", ownership.taken},
-        {"partitions_given", ownership.given},
-        {"partitions_inherited", ownership.inherited},
-        {"lease_lapses", ownership.lapses},
-        {"left_out", ownership.left_out},
-        {"calls_sent", router.sent},
-        {"calls_received", router.received},
-        {"calls_unanswered", router.silent},
-        {"calls_late", router.late},
-        {"requests_kept", router.kept},
-        {"requests_led", holds.coordinated},
-        {"requests_degraded", holds.degraded},
-        {"holds_open", sum_open_holds(cores, core_count)},
-        {"fallback_pending", ledger.entries},
-        {"fallback_charged", ledger.charged},
-        {"fallback_dropped", ledger.dropped},
-        {"hot_counters", hot.counters},
-        {"hot_blocks", hot.blocks},
-        {"hot_advanced", hot.grantor.issued},
-        {"hot_returned", hot.grantor.returned},
-        {"hot_lost", hot.grantor.lost},
-        {"hot_recalls", hot.grantor.recalls},
-        {"gossip_sent", traffic.gossip_sent},
-        {"gossip_received", traffic.gossip_received},
-        {"peer_packets_sent", traffic.peer_sent},
-        {"packets_dropped", traffic.dropped},
-        {"clock_off_s", hr_clock_off_s(hr_ownership_clock_doubt(hr_core_ownership(cores[0])))},
-    };
-    const uint32_t count = sizeof(numbers) / sizeof(numbers[0]);
-    hr_pack_map(out, count + 2);
-    hr_pack_text(out, HR_SPAN("has_lease"));
-    hr_pack_bool(out, ownership.has_lease);
-    for (uint32_t i = 0; i < count; i++) {
-        hr_pack_text(out, hr_span_of(numbers[i].key));
-        hr_pack_whole(out, hr_min(numbers[i].number, NUMBER_MAX));
-    }
-    pack_refused(cores[0], out);
+    struct hr_map map = hr_map_begin(out);
+    hr_map_add_flag(&map, "has_lease", ownership.has_lease);
+    hr_map_add_number(&map, "charter", ownership.version);
+    hr_map_add_number(&map, "partitions_held", ownership.held);
+    hr_map_add_number(&map, "partitions_taken", ownership.taken);
+    hr_map_add_number(&map, "partitions_given", ownership.given);
+    hr_map_add_number(&map, "partitions_inherited", ownership.inherited);
+    hr_map_add_number(&map, "lease_lapses", ownership.lapses);
+    hr_map_add_number(&map, "left_out", ownership.left_out);
+    hr_map_add_number(&map, "calls_sent", router.sent);
+    hr_map_add_number(&map, "calls_received", router.received);
+    hr_map_add_number(&map, "calls_unanswered", router.silent);
+    hr_map_add_number(&map, "calls_late", router.late);
+    hr_map_add_number(&map, "requests_kept", router.kept);
+    hr_map_add_number(&map, "requests_led", holds.coordinated);
+    hr_map_add_number(&map, "requests_degraded", holds.degraded);
+    hr_map_add_number(&map, "holds_open", sum_open_holds(cores, core_count));
+    hr_map_add_number(&map, "fallback_pending", ledger.entries);
+    hr_map_add_number(&map, "fallback_charged", ledger.charged);
+    hr_map_add_number(&map, "fallback_dropped", ledger.dropped);
+    hr_map_add_number(&map, "hot_counters", hot.counters);
+    hr_map_add_number(&map, "hot_blocks", hot.blocks);
+    hr_map_add_number(&map, "hot_advanced", hot.grantor.issued);
+    hr_map_add_number(&map, "hot_returned", hot.grantor.returned);
+    hr_map_add_number(&map, "hot_lost", hot.grantor.lost);
+    hr_map_add_number(&map, "hot_recalls", hot.grantor.recalls);
+    hr_map_add_number(&map, "gossip_sent", traffic.gossip_sent);
+    hr_map_add_number(&map, "gossip_received", traffic.gossip_received);
+    hr_map_add_number(&map, "peer_packets_sent", traffic.peer_sent);
+    hr_map_add_number(&map, "packets_dropped", traffic.dropped);
+    hr_map_add_number(&map, "clock_off_s", hr_clock_off_s(hr_ownership_clock_doubt(hr_core_ownership(cores[0]))));
+    hr_map_add_number(&map, "packets_refused", sum_refused(cores[0]));
 }
