@@ -4,7 +4,7 @@
 
 #include "node/cli/audit/audit.h"
 #include "rpc/api/reply.h"
-#include "rpc/msgpack/pairs.h"
+#include "rpc/msgpack/reader.h"
 
 #define NOT_RELAYED (-1)
 
@@ -13,33 +13,10 @@ struct identity {
     char node[HR_NODE_NAME_BYTES_MAX + 1], region[HR_NODE_NAME_BYTES_MAX + 1];
 };
 
-/* Empty: the map has no such key. */
-static struct hr_unpacker field_of(struct hr_span map, const char *key)
+static int take_lines(const struct hr_client *client, struct hr_items lines, struct hr_audit_found *found)
 {
-    return (struct hr_unpacker){hr_pairs_find(map, hr_span_of(key))};
-}
-
-/* Empty if it is no text. */
-static void copy_field(struct hr_span map, const char *key, char *ret_text, size_t room)
-{
-    struct hr_unpacker in = field_of(map, key);
-    struct hr_span text;
-    if (hr_unpack_text(&in, &text) != HR_OK) {
-        text = HR_SPAN("");
-    }
-    (void)snprintf(ret_text, room, "%.*s", (int)text.bytes, text.at);
-}
-
-static int take_lines(const struct hr_client *client, struct hr_span result, struct hr_audit_found *found)
-{
-    struct hr_unpacker in = field_of(result, "lines");
-    struct hr_span line;
-    uint32_t count = 0;
-    if (hr_unpack_array(&in, &count) != HR_OK) {
-        return hr_ask_garbage(client);
-    }
-    for (uint32_t i = 0; i < count; i++) {
-        if (hr_unpack_text(&in, &line) != HR_OK) {
+    for (struct hr_span item, line; hr_items_next(&lines, &item);) {
+        if (hr_unpack_text(&(struct hr_unpacker){item}, &line) != HR_OK) {
             return hr_ask_garbage(client);
         }
         if (!hr_audit_found_add(found, line)) {
@@ -70,14 +47,15 @@ static int search_node(const struct hr_audit_request *request, struct hr_client 
         if (end != HR_CLIENT_ANSWERED) {
             return cannot_relay(client, end, &source) ? NOT_RELAYED : hr_ask_fail(client, end);
         }
-        copy_field(result, "node", ret_identity->node, sizeof(ret_identity->node));
-        copy_field(result, "region", ret_identity->region, sizeof(ret_identity->region));
-        copy_field(result, "cursor", source.cursor, sizeof(source.cursor));
-        struct hr_unpacker time = field_of(result, "reached");
-        if (hr_unpack_text(&time, &(struct hr_span){0}) == HR_OK) {
-            copy_field(result, "reached", reached, sizeof(reached));
-        }
-        status = take_lines(client, result, found);
+        struct hr_items lines = {0};
+        const struct hr_map_field fields[] = {
+            {"node", HR_COPY_TO(ret_identity->node)},        {"region", HR_COPY_TO(ret_identity->region)},
+            {"cursor", HR_COPY_TO(source.cursor)},           {"reached", HR_COPY_TO(reached)},
+            {"lines", .items = &lines, .is_required = true}, {0},
+        };
+        *ret_identity = (struct identity){"", ""};
+        source.cursor[0] = '\0'; /* the last answer has none */
+        status = hr_map_read(result, fields) == HR_OK ? take_lines(client, lines, found) : hr_ask_garbage(client);
         source.taken = found->count - before;
     } while (status == HR_EXIT_DONE && source.cursor[0] != '\0' &&
              (request->last == 0 || source.taken < request->last));
@@ -111,12 +89,16 @@ static int report_missing(const char *node, const char *why)
 static int search_member(const struct hr_audit_request *request, struct hr_client *client, struct hr_span member,
                          const struct identity *first, struct hr_audit_found *found)
 {
-    struct identity identity;
-    char state[16], address[HR_ADDRESS_TEXT_BYTES];
-    copy_field(member, "name", identity.node, sizeof(identity.node));
-    copy_field(member, "region", identity.region, sizeof(identity.region));
-    copy_field(member, "state", state, sizeof(state));
-    copy_field(member, "rpc", address, sizeof(address));
+    struct identity identity = {"", ""};
+    char state[16] = "", address[HR_ADDRESS_TEXT_BYTES] = "";
+    const struct hr_map_field fields[] = {
+        {"name", HR_COPY_TO(identity.node)},
+        {"region", HR_COPY_TO(identity.region)},
+        {"state", HR_COPY_TO(state)},
+        {"rpc", HR_COPY_TO(address)},
+        {0},
+    };
+    hr_map_read_optional(member, fields);
     bool is_neighbour = strcmp(identity.region, first->region) == 0;
     if (is_neighbour ? strcmp(identity.node, first->node) == 0 : request->reach != HR_AUDIT_CLUSTER) {
         found->skips_regions |= !is_neighbour;
@@ -136,25 +118,25 @@ static int search_others(const struct hr_audit_request *request, struct hr_clien
                          struct hr_audit_found *found)
 {
     struct hr_span result, member;
-    uint32_t count = 0;
     int status = hr_ask_call(client, HR_METHOD_MEMBERS, NULL, &result);
     if (status != HR_EXIT_DONE) {
         return status;
     }
-    char *members = malloc(result.bytes); /* the next call overwrites the result */
-    if (members == NULL) {
+    char *copy = malloc(result.bytes); /* the next call overwrites the result */
+    if (copy == NULL) {
         return hr_cmd_fail_errno("cannot hold the list of members", "");
     }
-    memcpy(members, result.at, result.bytes);
-    struct hr_unpacker in = field_of((struct hr_span){members, result.bytes}, "members");
-    if (hr_unpack_array(&in, &count) != HR_OK) {
+    memcpy(copy, result.at, result.bytes);
+    struct hr_items members = {0};
+    const struct hr_map_field fields[] = {{"members", .items = &members, .is_required = true}, {0}};
+    if (hr_map_read((struct hr_span){copy, result.bytes}, fields) != HR_OK) {
         status = hr_ask_garbage(client);
     }
-    for (uint32_t i = 0; i < count && hr_unpack_skip(&in, &member) == HR_OK; i++) {
+    while (hr_items_next(&members, &member)) {
         int own_status = search_member(request, client, member, first, found);
         status = status == HR_EXIT_DONE ? own_status : status;
     }
-    free(members);
+    free(copy);
     return status;
 }
 

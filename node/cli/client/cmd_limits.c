@@ -10,6 +10,7 @@
 #include "node/text/value_text.h"
 #include "rpc/api/response.h"
 #include "rpc/msgpack/frame.h"
+#include "rpc/msgpack/reader.h"
 
 /* A file with more limits is put in batches, each of which costs a node about as much as one put. */
 #define SINGLE_PUTS_MAX 16
@@ -32,32 +33,20 @@ static const struct hr_help help = {
 
 /* Printing */
 
-static enum hr_err print_array(struct hr_unpacker *in)
-{
-    uint32_t count = 0;
-    enum hr_err err = hr_unpack_array(in, &count);
-    (void)puts(count > 0 ? "limits:" : "limits: []");
-    for (uint32_t i = 0; err == HR_OK && i < count; i++) {
-        struct hr_span item;
-        err = hr_unpack_skip(in, &item);
-        if (err == HR_OK) {
-            err = hr_value_print_item(stdout, item);
-        }
-    }
-    return err;
-}
-
 /* One limit, or an array of them, as a limits file that could be put again. */
 static enum hr_err print_file(struct hr_span result)
 {
-    struct hr_unpacker in = {result};
-    enum hr_kind kind = HR_KIND_NIL;
-    enum hr_err err = hr_unpack_peek(&in, &kind);
-    if (err != HR_OK || kind == HR_KIND_ARRAY) {
-        return err == HR_OK ? print_array(&in) : err;
+    struct hr_items limits;
+    if (hr_items_begin(result, &limits) != HR_OK) {
+        (void)puts("limits:");
+        return hr_value_print_item(stdout, result);
     }
-    (void)puts("limits:");
-    return hr_value_print_item(stdout, result);
+    (void)puts(limits.left > 0 ? "limits:" : "limits: []");
+    enum hr_err err = HR_OK;
+    for (struct hr_span limit; err == HR_OK && hr_items_next(&limits, &limit);) {
+        err = hr_value_print_item(stdout, limit);
+    }
+    return err;
 }
 
 static int print_result(const struct hr_ask *ask, const struct hr_client *client, struct hr_span result)

@@ -7,7 +7,7 @@
 #include "node/cli/client/ask.h"
 #include "node/cli/commands.h"
 #include "node/text/value_text.h"
-#include "rpc/msgpack/pairs.h"
+#include "rpc/msgpack/reader.h"
 
 static const struct hr_help help = {
     .before = "usage: headroom members [--all] [--partitions] [OPTION...]\n"
@@ -38,104 +38,67 @@ struct table {
     struct row rows[HR_MEMBERS_MAX];
 };
 
-/* --- reading; keys that are not known are stepped over --- */
+/* --- reading --- */
 
-static enum hr_err read_field(const struct hr_pair *pair, struct row *row)
+static bool read_row(struct hr_span map, struct row *row)
 {
-    struct hr_unpacker in = {pair->value};
-    if (hr_span_equal(pair->key, HR_SPAN("incarnation"))) {
-        return hr_unpack_whole(&in, &row->incarnation);
-    }
-    for (int i = 0; i < TEXT_COUNT; i++) {
-        if (hr_span_equal(pair->key, hr_span_of(titles[i]))) {
-            return hr_unpack_text(&in, &row->texts[i]);
-        }
-    }
-    return HR_OK;
-}
-
-static enum hr_err read_row(struct hr_span map, struct row *row)
-{
-    struct hr_pairs pairs;
-    struct hr_pair pair;
     *row = (struct row){.incarnation = 0};
-    enum hr_err err = hr_pairs_begin(&pairs, map);
-    while (err == HR_OK && (err = hr_pairs_next(&pairs, &pair)) == HR_OK) {
-        err = read_field(&pair, row);
-    }
-    return err == HR_E_NOT_FOUND ? HR_OK : err;
+    const struct hr_map_field fields[] = {
+        {"name", .text = &row->texts[NAME], .is_strict = true},
+        {"region", .text = &row->texts[REGION], .is_strict = true},
+        {"state", .text = &row->texts[STATE], .is_strict = true},
+        {"rpc", .text = &row->texts[RPC], .is_strict = true},
+        {"gossip", .text = &row->texts[GOSSIP], .is_strict = true},
+        {"incarnation", .whole = &row->incarnation, .is_strict = true},
+        {0},
+    };
+    return hr_map_read(map, fields) == HR_OK;
 }
 
-static enum hr_err read_rows(struct hr_span array, struct table *table)
+/* Each item is the index of a row, or -1. */
+static bool count_places(struct hr_items places, bool is_owner, struct table *table)
 {
-    struct hr_unpacker in = {array};
-    enum hr_err err = hr_unpack_array(&in, &table->count);
-    if (err == HR_OK && table->count > HR_MEMBERS_MAX) {
-        return HR_E_TOO_MANY;
-    }
-    for (uint32_t i = 0; i < table->count && err == HR_OK; i++) {
-        struct hr_span map;
-        err = hr_unpack_skip(&in, &map);
-        err = err == HR_OK ? read_row(map, &table->rows[i]) : err;
-    }
-    return err;
-}
-
-static enum hr_err count_places(struct hr_span array, bool is_owner, struct table *table)
-{
-    struct hr_unpacker in = {array};
-    uint32_t count = 0;
-    enum hr_err err = hr_unpack_array(&in, &count);
-    for (uint32_t i = 0; i < count && err == HR_OK; i++) {
+    for (struct hr_span item; hr_items_next(&places, &item);) {
         int64_t place = -1;
-        err = hr_unpack_signed(&in, &place);
-        if (err == HR_OK && place >= 0 && place < (int64_t)table->count) {
+        if (hr_unpack_signed(&(struct hr_unpacker){item}, &place) != HR_OK) {
+            return false;
+        }
+        if (place >= 0 && place < (int64_t)table->count) {
             table->rows[place].owned += is_owner;
             table->rows[place].stood_by += !is_owner;
         }
     }
-    return err;
+    return true;
 }
 
-static enum hr_err find(struct hr_span map, struct hr_span key, struct hr_span *ret_value)
+static bool read_partitions(struct hr_span map, struct table *table)
 {
-    struct hr_pairs pairs;
-    struct hr_pair pair;
-    enum hr_err err = hr_pairs_begin(&pairs, map);
-    while (err == HR_OK && (err = hr_pairs_next(&pairs, &pair)) == HR_OK) {
-        if (hr_span_equal(pair.key, key)) {
-            *ret_value = pair.value;
-            return HR_OK;
-        }
-    }
-    return err;
+    struct hr_items owners = {0}, standbys = {0};
+    const struct hr_map_field fields[] = {
+        {"owners", .items = &owners, .is_required = true},
+        {"standbys", .items = &standbys, .is_required = true},
+        {0},
+    };
+    return hr_map_read(map, fields) == HR_OK && count_places(owners, true, table) &&
+           count_places(standbys, false, table);
 }
 
-static enum hr_err read_partitions(struct hr_span result, struct table *table)
+static bool read_table(struct hr_span result, struct table *table)
 {
-    struct hr_span partitions, owners, standbys;
-    enum hr_err err = find(result, HR_SPAN("partitions"), &partitions);
-    table->has_partitions = err == HR_OK;
-    if (err != HR_OK) {
-        return err == HR_E_NOT_FOUND ? HR_OK : err;
+    struct hr_items members = {0};
+    struct hr_span member, partitions = {0};
+    const struct hr_map_field fields[] = {
+        {"view", .whole = &table->view, .is_required = true},
+        {"members", .items = &members, .is_required = true},
+        {"partitions", .value = &partitions, .is_strict = true},
+        {0},
+    };
+    bool is_valid = hr_map_read(result, fields) == HR_OK && members.left <= HR_MEMBERS_MAX;
+    for (table->count = 0; is_valid && hr_items_next(&members, &member); table->count++) {
+        is_valid = read_row(member, &table->rows[table->count]);
     }
-    err = find(partitions, HR_SPAN("owners"), &owners);
-    err = err == HR_OK ? count_places(owners, true, table) : err;
-    err = err == HR_OK ? find(partitions, HR_SPAN("standbys"), &standbys) : err;
-    return err == HR_OK ? count_places(standbys, false, table) : err;
-}
-
-static enum hr_err read_table(struct hr_span result, struct table *table)
-{
-    struct hr_span view, members;
-    enum hr_err err = find(result, HR_SPAN("view"), &view);
-    if (err == HR_OK) {
-        struct hr_unpacker in = {view};
-        err = hr_unpack_whole(&in, &table->view);
-    }
-    err = err == HR_OK ? find(result, HR_SPAN("members"), &members) : err;
-    err = err == HR_OK ? read_rows(members, table) : err;
-    return err == HR_OK ? read_partitions(result, table) : err;
+    table->has_partitions = partitions.bytes > 0;
+    return is_valid && (!table->has_partitions || read_partitions(partitions, table));
 }
 
 /* --- printing --- */
@@ -219,15 +182,15 @@ static enum hr_err print(const struct hr_ask *ask, bool shows_all, struct hr_spa
         (void)fputc('\n', stdout);
         return err;
     }
-    enum hr_err err = read_table(result, &table);
-    if (err == HR_OK) {
-        if (!shows_all) {
-            hide_departed(&table);
-        }
-        qsort(table.rows, table.count, sizeof(table.rows[0]), compare_rows);
-        print_table(&table);
+    if (!read_table(result, &table)) {
+        return HR_E_INVALID;
     }
-    return err;
+    if (!shows_all) {
+        hide_departed(&table);
+    }
+    qsort(table.rows, table.count, sizeof(table.rows[0]), compare_rows);
+    print_table(&table);
+    return HR_OK;
 }
 
 /* --- asking --- */

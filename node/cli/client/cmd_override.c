@@ -8,7 +8,7 @@
 #include "node/text/time_text.h"
 #include "node/text/value_text.h"
 #include "rpc/api/hex.h"
-#include "rpc/msgpack/pairs.h"
+#include "rpc/msgpack/reader.h"
 
 #define P(name) HR_PARAM_BIT(HR_PARAM_##name)
 
@@ -30,18 +30,6 @@ static const struct hr_help help = {
 
 /* --- printing --- */
 
-static struct hr_span text_in(struct hr_span map, const char *key)
-{
-    struct hr_span text;
-    return hr_unpack_text(&(struct hr_unpacker){hr_pairs_find(map, hr_span_of(key))}, &text) == HR_OK ? text
-                                                                                                      : HR_SPAN("-");
-}
-
-static bool number_in(struct hr_span map, const char *key, uint64_t *ret_number)
-{
-    return hr_unpack_whole(&(struct hr_unpacker){hr_pairs_find(map, hr_span_of(key))}, ret_number) == HR_OK;
-}
-
 static void print_cell(struct hr_span text, int width)
 {
     hr_text_print(stdout, text);
@@ -58,27 +46,43 @@ static void print_heading(const struct hr_ask *ask)
 
 static bool print_override(const struct hr_ask *ask, struct hr_span map)
 {
-    char ends_in[HR_WAIT_TEXT_BYTES];
-    uint64_t amount = 0, ttl_ms = 0;
-    if (ask->json || !number_in(map, "amount", &amount)) {
-        return ask->json && hr_value_print_json(stdout, map) == HR_OK && putchar('\n') != EOF;
+    if (ask->json) {
+        return hr_value_print_json(stdout, map) == HR_OK && putchar('\n') != EOF;
     }
-    hr_wait_text(number_in(map, "ttl_ms", &ttl_ms) && ttl_ms <= INT64_MAX ? (int64_t)ttl_ms : HR_NEVER_MS, ends_in);
-    print_cell(text_in(map, "id"), 32);
-    print_cell(text_in(map, "limit"), 20);
+    struct hr_span id = HR_SPAN("-"), limit = id, state = id, note = id;
+    uint64_t amount = 0, ttl_ms = UINT64_MAX;
+    const struct hr_map_field fields[] = {
+        {"id", .text = &id},
+        {"limit", .text = &limit},
+        {"amount", .whole = &amount, .is_required = true},
+        {"ttl_ms", .whole = &ttl_ms},
+        {"state", .text = &state},
+        {"note", .text = &note},
+        {0},
+    };
+    if (hr_map_read(map, fields) != HR_OK) {
+        return false;
+    }
+    char ends_in[HR_WAIT_TEXT_BYTES];
+    hr_wait_text(ttl_ms <= INT64_MAX ? (int64_t)ttl_ms : HR_NEVER_MS, ends_in);
+    print_cell(id, 32);
+    print_cell(limit, 20);
     (void)printf("%10" PRIu64 "  %-8s  ", amount, ends_in);
-    print_cell(text_in(map, "state"), 11);
-    hr_text_print(stdout, text_in(map, "note"));
+    print_cell(state, 11);
+    hr_text_print(stdout, note);
     return putchar('\n') != EOF;
 }
 
-static bool print_page(const struct hr_ask *ask, struct hr_span page)
+/* *ret_next is empty after the last page. */
+static bool print_page(const struct hr_ask *ask, struct hr_span page, struct hr_span *ret_next)
 {
-    struct hr_unpacker in = {hr_pairs_find(page, HR_SPAN("overrides"))};
-    uint32_t count = 0;
-    bool is_sound = hr_unpack_array(&in, &count) == HR_OK;
-    for (struct hr_span map; is_sound && count > 0; count--) {
-        is_sound = hr_unpack_skip(&in, &map) == HR_OK && print_override(ask, map);
+    struct hr_items overrides = {0};
+    *ret_next = HR_SPAN("");
+    const struct hr_map_field fields[] = {
+        {"overrides", .items = &overrides, .is_required = true}, {"next", .text = ret_next}, {0}};
+    bool is_sound = hr_map_read(page, fields) == HR_OK;
+    for (struct hr_span map; is_sound && hr_items_next(&overrides, &map);) {
+        is_sound = print_override(ask, map);
     }
     return is_sound;
 }
@@ -87,7 +91,7 @@ static bool print_page(const struct hr_ask *ask, struct hr_span page)
 
 static int list(const struct hr_ask *ask, struct hr_client *client, struct hr_params *params)
 {
-    struct hr_span page;
+    struct hr_span page, next;
     params->present |= P(COUNT_MAX);
     params->count_max = HR_VALUES_MAX;
     do {
@@ -98,11 +102,11 @@ static int list(const struct hr_ask *ask, struct hr_client *client, struct hr_pa
         if ((params->present & P(AFTER)) == 0) {
             print_heading(ask);
         }
-        if (!print_page(ask, page)) {
+        if (!print_page(ask, page, &next)) {
             return ferror(stdout) ? HR_EXIT_DONE : hr_ask_garbage(client); /* main reports a failed write */
         }
         params->present |= P(AFTER);
-    } while (hr_hex_read(text_in(page, "next"), &params->after));
+    } while (hr_hex_read(next, &params->after));
     return HR_EXIT_DONE;
 }
 

@@ -3,7 +3,9 @@
 #include "node/cli/client/ask.h"
 #include "node/cli/commands.h"
 #include "node/text/value_text.h"
+#include "rpc/api/response.h"
 #include "rpc/msgpack/pairs.h"
+#include "rpc/msgpack/reader.h"
 
 static const struct hr_help help = {
     .before = "usage: headroom status [OPTION...]\n"
@@ -16,7 +18,7 @@ static const struct hr_help help = {
 static enum hr_err print_text(const char *before, struct hr_span map, const char *key, const char *after)
 {
     struct hr_span text;
-    enum hr_err err = hr_unpack_text(&(struct hr_unpacker){hr_pairs_find(map, hr_span_of(key))}, &text);
+    enum hr_err err = hr_unpack_word(map, hr_span_of(key), &text);
     if (err == HR_OK) {
         (void)fputs(before, stdout);
         hr_text_print(stdout, text);
@@ -28,16 +30,13 @@ static enum hr_err print_text(const char *before, struct hr_span map, const char
 /* Prints nothing for a node of a release that does not judge its health. */
 static enum hr_err print_health(struct hr_span result)
 {
-    struct hr_unpacker in = {hr_pairs_find(result, HR_SPAN("problems"))};
-    uint32_t count = 0;
-    if (hr_unpack_array(&in, &count) != HR_OK) {
+    struct hr_items problems;
+    if (hr_items_begin(hr_pairs_find(result, HR_SPAN("problems")), &problems) != HR_OK) {
         return HR_OK;
     }
-    enum hr_err err = print_text("", result, "node", count == 0 ? " is healthy.\n" : " needs attention:\n");
-    for (uint32_t i = 0; i < count && err == HR_OK; i++) {
-        struct hr_span problem = {0};
-        err = hr_unpack_skip(&in, &problem);
-        err = err == HR_OK ? print_text("  - ", problem, "what", "\n") : err;
+    enum hr_err err = print_text("", result, "node", problems.left == 0 ? " is healthy.\n" : " needs attention:\n");
+    for (struct hr_span problem; err == HR_OK && hr_items_next(&problems, &problem);) {
+        err = print_text("  - ", problem, "what", "\n");
         err = err == HR_OK ? print_text("    ", problem, "advice", "\n") : err;
     }
     (void)fputc('\n', stdout);

@@ -5,29 +5,35 @@
 #include "node/config/limits/limits_yaml.h"
 #include "node/text/value_text.h"
 #include "rpc/msgpack/pairs.h"
+#include "rpc/msgpack/reader.h"
 
-/* The items of an array, one at a time. */
-struct items {
-    struct hr_unpacker in;
-    uint32_t left;
+/* The answer to limits.diff, and one of its changes. A span holds a packed value, and is empty for nil. */
+struct diff {
+    struct hr_span node, refused;
+    struct hr_items changes, sections, overruled;
 };
 
-static struct items items_of(struct hr_span map, const char *key)
-{
-    struct items items = {{hr_pairs_find(map, hr_span_of(key))}, 0};
-    return hr_unpack_array(&items.in, &items.left) == HR_OK ? items : (struct items){0};
-}
+struct change {
+    struct hr_span name, restart, counters, from, to;
+};
 
-static bool next_item(struct items *items, struct hr_span *ret_item)
+static bool next_change(struct hr_items *changes, struct change *ret_change)
 {
-    return items->left > 0 && items->left-- > 0 && hr_unpack_skip(&items->in, ret_item) == HR_OK;
-}
-
-/* Empty if the value is absent or nil. */
-static struct hr_span value_of(struct hr_span map, const char *key)
-{
-    const struct hr_span value = hr_pairs_find(map, hr_span_of(key));
-    return hr_unpack_nil(&(struct hr_unpacker){value}) == HR_OK ? HR_SPAN("") : value;
+    struct hr_span map;
+    if (!hr_items_next(changes, &map)) {
+        return false;
+    }
+    *ret_change = (struct change){0};
+    const struct hr_map_field fields[] = {
+        {"name", .value = &ret_change->name},
+        {"restart", .value = &ret_change->restart},
+        {"counters", .value = &ret_change->counters},
+        {"from", .value = &ret_change->from},
+        {"to", .value = &ret_change->to},
+        {0},
+    };
+    hr_map_read_optional(map, fields);
+    return true;
 }
 
 /* Prints a text as it is, and any other value as YAML. */
@@ -62,48 +68,45 @@ static void print_fields(struct hr_span from, struct hr_span to)
     }
 }
 
-static void print_change(struct hr_span change)
+static void print_change(const struct change *change)
 {
-    const struct hr_span from = value_of(change, "from"), to = value_of(change, "to");
-    const struct hr_span cause = value_of(change, "restart");
-    print(from.bytes == 0 ? "+ " : to.bytes == 0 ? "- " : "~ ", value_of(change, "name"), ": ");
+    const struct hr_span from = change->from, to = change->to;
+    print(from.bytes == 0 ? "+ " : to.bytes == 0 ? "- " : "~ ", change->name, ": ");
     if (from.bytes == 0) {
         print("added as ", to, "\n");
         return;
     }
     if (to.bytes == 0) {
         (void)fputs("removed", stdout);
-    } else if (cause.bytes > 0) {
-        print("counts restart because of its ", cause, "");
+    } else if (change->restart.bytes > 0) {
+        print("counts restart because of its ", change->restart, "");
     } else {
         (void)fputs("counts carry over", stdout);
     }
-    print(" (counters on this node: ", value_of(change, "counters"), ")\n");
+    print(" (counters on this node: ", change->counters, ")\n");
     if (to.bytes > 0) {
         print_fields(from, to);
     }
 }
 
-static void print_diff(struct hr_span diff, bool has_restarts)
+static void print_diff(struct diff diff, bool has_restarts)
 {
-    struct items changes = items_of(diff, "changes"), sections = items_of(diff, "sections");
-    struct items overruled = items_of(diff, "overruled");
-    bool has_changes = changes.left + sections.left > 0;
-    struct hr_span item;
-    while (next_item(&changes, &item)) {
-        print_change(item);
+    bool has_changes = diff.changes.left + diff.sections.left > 0;
+    for (struct change change; next_change(&diff.changes, &change);) {
+        print_change(&change);
     }
-    while (next_item(&sections, &item)) {
-        print("~ the section ", item, " changes\n");
+    for (struct hr_span section; hr_items_next(&diff.sections, &section);) {
+        print("~ the section ", section, " changes\n");
     }
-    while (next_item(&overruled, &item)) {
-        print("! ", value_of(item, "name"), ": ");
-        print("overruled by a ", value_of(item, "by"),
-              "; the file has no effect on it until `headroom limits revert`\n");
+    for (struct hr_span limit; hr_items_next(&diff.overruled, &limit);) {
+        struct hr_span name = {0}, by = {0};
+        hr_map_read_optional(limit, (struct hr_map_field[]){{"name", .value = &name}, {"by", .value = &by}, {0}});
+        print("! ", name, ": ");
+        print("overruled by a ", by, "; the file has no effect on it until `headroom limits revert`\n");
     }
-    print("", value_of(diff, "node"), ": ");
-    if (value_of(diff, "refused").bytes > 0) {
-        print("a reload would be refused: ", value_of(diff, "refused"), "\n");
+    print("", diff.node, ": ");
+    if (diff.refused.bytes > 0) {
+        print("a reload would be refused: ", diff.refused, "\n");
     } else if (has_restarts) {
         (void)puts("a reload would be accepted, but some counts would restart or end; long-lived ones are kept for a "
                    "rollback");
@@ -112,22 +115,31 @@ static void print_diff(struct hr_span diff, bool has_restarts)
     }
 }
 
-static int report(const struct hr_ask *ask, const struct hr_client *client, struct hr_span diff)
+static int report(const struct hr_ask *ask, const struct hr_client *client, struct hr_span result)
 {
-    bool has_restarts = false;
-    struct hr_span change;
-    for (struct items changes = items_of(diff, "changes"); next_item(&changes, &change);) {
-        has_restarts |= value_of(change, "restart").bytes > 0;
-    }
-    if (value_of(diff, "changes").bytes == 0 || (ask->json && hr_value_print_json(stdout, diff) != HR_OK)) {
+    struct diff diff = {0};
+    const struct hr_map_field fields[] = {
+        {"node", .value = &diff.node},
+        {"refused", .value = &diff.refused},
+        {"changes", .items = &diff.changes, .is_required = true},
+        {"sections", .items = &diff.sections},
+        {"overruled", .items = &diff.overruled},
+        {0},
+    };
+    if (hr_map_read(result, fields) != HR_OK || (ask->json && hr_value_print_json(stdout, result) != HR_OK)) {
         return hr_ask_garbage(client);
+    }
+    bool has_restarts = false;
+    struct change change;
+    for (struct hr_items changes = diff.changes; next_change(&changes, &change);) {
+        has_restarts |= change.restart.bytes > 0;
     }
     if (ask->json) {
         (void)fputc('\n', stdout);
     } else {
         print_diff(diff, has_restarts);
     }
-    return value_of(diff, "refused").bytes > 0 ? HR_EXIT_INVALID : has_restarts ? HR_EXIT_FAILED : HR_EXIT_DONE;
+    return diff.refused.bytes > 0 ? HR_EXIT_INVALID : has_restarts ? HR_EXIT_FAILED : HR_EXIT_DONE;
 }
 
 int hr_limits_diff_run(const struct hr_ask *ask, const char *path)

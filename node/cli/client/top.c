@@ -1,169 +1,118 @@
 #include "node/cli/client/top.h"
 
 #include <inttypes.h>
-#include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/text/time_text.h"
-#include "rpc/msgpack/pairs.h"
+#include "rpc/msgpack/reader.h"
 
-/* Where the values of a map go. */
-struct field {
-    const char *key;
-    size_t offset;
-    size_t bytes; /* of a text and its NUL; 0: a number, or a bool as 0 or 1 */
-};
+/* Reading */
 
-/* What is no printable ASCII becomes '?': it goes to a terminal. */
-static void copy_text(struct hr_span text, char *ret_text, size_t bytes_max)
+static enum hr_err read_limit(struct hr_span map, struct hr_top_limit *limit)
 {
-    size_t bytes = text.bytes < bytes_max ? text.bytes : bytes_max - 1;
-    for (size_t i = 0; i < bytes; i++) {
-        ret_text[i] = text.at[i] >= ' ' && text.at[i] <= '~' ? text.at[i] : '?';
-    }
-    ret_text[bytes] = '\0';
+    const struct hr_map_field fields[] = {
+        {"name", HR_COPY_TO(limit->name)},
+        {"mode", HR_COPY_TO(limit->mode)},
+        {"admitted", .whole = &limit->admitted},
+        {"denied", .whole = &limit->denied},
+        {0},
+    };
+    return hr_map_read(map, fields);
 }
 
-/* A value of another kind is left out, as if it were not there. */
-static void read_field(const struct field *field, struct hr_span value, char *object)
+static enum hr_err read_cap(struct hr_span map, struct hr_top_cap *cap)
 {
-    struct hr_unpacker in = {value};
-    struct hr_span text;
-    uint64_t number;
-    bool flag;
-    if (field->bytes > 0 && hr_unpack_text(&in, &text) == HR_OK) {
-        copy_text(text, object + field->offset, field->bytes);
-    } else if (field->bytes == 0 && hr_unpack_whole(&in, &number) == HR_OK) {
-        memcpy(object + field->offset, &number, sizeof(number));
-    } else if (field->bytes == 0 && hr_unpack_bool(&in, &flag) == HR_OK) {
-        number = flag;
-        memcpy(object + field->offset, &number, sizeof(number));
-    }
+    const struct hr_map_field fields[] = {
+        {"name", HR_COPY_TO(cap->name)},       {"home", .whole = &cap->base_share},
+        {"reserve", .whole = &cap->reserve},   {"hot", .whole = &cap->hot},
+        {"share", .whole = &cap->share},       {"lent", .whole = &cap->lent},
+        {"borrowed", .whole = &cap->borrowed}, {0},
+    };
+    return hr_map_read(map, fields);
 }
 
-static enum hr_err read_fields(struct hr_span map, const struct field *fields, size_t count, void *object)
+static enum hr_err read_region(struct hr_span map, struct hr_top_region *region)
 {
-    struct hr_pairs pairs;
-    struct hr_pair pair;
-    enum hr_err err = hr_pairs_begin(&pairs, map);
-    while (err == HR_OK && (err = hr_pairs_next(&pairs, &pair)) == HR_OK) {
-        for (size_t i = 0; i < count; i++) {
-            if (hr_span_equal(pair.key, hr_span_of(fields[i].key))) {
-                read_field(&fields[i], pair.value, object);
-            }
-        }
-    }
-    return err == HR_E_NOT_FOUND ? HR_OK : err;
+    region->contact_age_ms = UINT64_MAX;
+    const struct hr_map_field fields[] = {
+        {"name", HR_COPY_TO(region->name)},
+        {"up", .flag = &region->up},
+        {"removed", .flag = &region->removed},
+        {"word_age_ms", .whole = &region->contact_age_ms},
+        {0},
+    };
+    return hr_map_read(map, fields);
 }
 
-/* An array of maps into an array of structs. */
-struct rows {
-    const struct field *fields;
-    size_t field_count;
-    char *at;
-    size_t row_bytes;
-    uint32_t count_max;
-};
-
-static enum hr_err read_rows(struct hr_span array, const struct rows *rows, uint32_t *ret_count)
+static enum hr_err read_key(struct hr_span map, struct hr_top_key *key)
 {
-    struct hr_unpacker in = {array};
-    uint32_t count = 0;
-    if (array.bytes == 0) {
-        *ret_count = 0;
-        return HR_OK;
-    }
-    enum hr_err err = hr_unpack_array(&in, &count);
-    count = count < rows->count_max ? count : rows->count_max;
-    for (uint32_t i = 0; err == HR_OK && i < count; i++) {
-        struct hr_span row;
-        err = hr_unpack_skip(&in, &row);
-        if (err == HR_OK) {
-            err = read_fields(row, rows->fields, rows->field_count, rows->at + i * rows->row_bytes);
-        }
-    }
-    *ret_count = err == HR_OK ? count : 0;
-    return err;
+    const struct hr_map_field fields[] = {
+        {"counter", HR_COPY_TO(key->counter)}, {"limit", HR_COPY_TO(key->limit)}, {"count", .whole = &key->count},
+        {"error", .whole = &key->error},       {"denied", .whole = &key->denied}, {0},
+    };
+    return hr_map_read(map, fields);
 }
 
-#define TEXT(key, type, member)                                     \
-    {                                                               \
-        key, offsetof(type, member), sizeof(((type *)NULL)->member) \
-    }
-#define NUMBER(key, type, member)      \
-    {                                  \
-        key, offsetof(type, member), 0 \
-    }
-#define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
-
-/* Of a node that knows no other region there are none. */
+/* `caps` is nil on a node that knows no other region. */
 static enum hr_err read_caps(struct hr_span caps, struct hr_top_sample *sample)
 {
-    static const struct field cap_fields[] = {
-        TEXT("name", struct hr_top_cap, name),           NUMBER("home", struct hr_top_cap, base_share),
-        NUMBER("hot", struct hr_top_cap, hot),           NUMBER("reserve", struct hr_top_cap, reserve),
-        NUMBER("lent", struct hr_top_cap, lent),         NUMBER("share", struct hr_top_cap, share),
-        NUMBER("borrowed", struct hr_top_cap, borrowed),
+    struct hr_items limits = {0}, regions = {0};
+    struct hr_span row;
+    const struct hr_map_field fields[] = {
+        {"limits", .items = &limits, .is_strict = true},
+        {"regions", .items = &regions, .is_strict = true},
+        {0},
     };
-    static const struct field region_fields[] = {
-        TEXT("name", struct hr_top_region, name),
-        NUMBER("up", struct hr_top_region, up),
-        NUMBER("removed", struct hr_top_region, removed),
-        NUMBER("word_age_ms", struct hr_top_region, contact_age_ms),
-    };
-    const struct rows rows = {cap_fields, COUNT_OF(cap_fields), (char *)sample->caps, sizeof(sample->caps[0]),
-                              HR_TOP_LIMITS_MAX};
-    const struct rows regions = {region_fields, COUNT_OF(region_fields), (char *)sample->regions,
-                                 sizeof(sample->regions[0]), HR_TOP_REGIONS_MAX};
-    for (uint32_t i = 0; i < HR_TOP_REGIONS_MAX; i++) {
-        sample->regions[i].contact_age_ms = UINT64_MAX;
+    enum hr_err err = caps.bytes > 0 ? hr_map_read(caps, fields) : HR_OK;
+    for (sample->cap_count = 0;
+         err == HR_OK && sample->cap_count < HR_TOP_LIMITS_MAX && hr_items_next(&limits, &row);) {
+        err = read_cap(row, &sample->caps[sample->cap_count++]);
     }
-    enum hr_err err = read_rows(hr_pairs_find(caps, HR_SPAN("limits")), &rows, &sample->cap_count);
-    return err == HR_OK ? read_rows(hr_pairs_find(caps, HR_SPAN("regions")), &regions, &sample->region_count) : err;
+    for (sample->region_count = 0;
+         err == HR_OK && sample->region_count < HR_TOP_REGIONS_MAX && hr_items_next(&regions, &row);) {
+        err = read_region(row, &sample->regions[sample->region_count++]);
+    }
+    return err;
 }
 
 enum hr_err hr_top_read_status(struct hr_span answer, struct hr_top_sample *sample)
 {
-    static const struct field fields[] = {
-        TEXT("node", struct hr_top_sample, node),
-        TEXT("region", struct hr_top_sample, region),
-        TEXT("version", struct hr_top_sample, version),
-        NUMBER("uptime_ms", struct hr_top_sample, uptime_ms),
-        NUMBER("decisions", struct hr_top_sample, decisions),
-        NUMBER("denied", struct hr_top_sample, denied),
-        NUMBER("counters", struct hr_top_sample, counters),
-        NUMBER("counters_max", struct hr_top_sample, counters_max),
-        NUMBER("leases", struct hr_top_sample, leases),
-        NUMBER("leases_max", struct hr_top_sample, leases_max),
-        NUMBER("connections", struct hr_top_sample, connections),
+    struct hr_items limits = {0};
+    struct hr_span row, caps = {0};
+    const struct hr_map_field fields[] = {
+        {"node", HR_COPY_TO(sample->node)},
+        {"region", HR_COPY_TO(sample->region)},
+        {"version", HR_COPY_TO(sample->version)},
+        {"uptime_ms", .whole = &sample->uptime_ms},
+        {"decisions", .whole = &sample->decisions},
+        {"denied", .whole = &sample->denied},
+        {"counters", .whole = &sample->counters},
+        {"counters_max", .whole = &sample->counters_max},
+        {"leases", .whole = &sample->leases},
+        {"leases_max", .whole = &sample->leases_max},
+        {"connections", .whole = &sample->connections},
+        {"caps", .value = &caps},
+        {"by_limit", .items = &limits, .is_strict = true},
+        {0},
     };
-    static const struct field limit_fields[] = {
-        TEXT("name", struct hr_top_limit, name),
-        TEXT("mode", struct hr_top_limit, mode),
-        NUMBER("admitted", struct hr_top_limit, admitted),
-        NUMBER("denied", struct hr_top_limit, denied),
-    };
-    const struct rows rows = {limit_fields, COUNT_OF(limit_fields), (char *)sample->limits, sizeof(sample->limits[0]),
-                              HR_TOP_LIMITS_MAX};
-    enum hr_err err = read_fields(answer, fields, COUNT_OF(fields), sample);
-    if (err == HR_OK) {
-        err = read_caps(hr_pairs_find(answer, HR_SPAN("caps")), sample);
+    enum hr_err err = hr_map_read(answer, fields);
+    for (sample->limit_count = 0;
+         err == HR_OK && sample->limit_count < HR_TOP_LIMITS_MAX && hr_items_next(&limits, &row);) {
+        err = read_limit(row, &sample->limits[sample->limit_count++]);
     }
-    return err == HR_OK ? read_rows(hr_pairs_find(answer, HR_SPAN("by_limit")), &rows, &sample->limit_count) : err;
+    return err == HR_OK ? read_caps(caps, sample) : err;
 }
 
 enum hr_err hr_top_read_hot_keys(struct hr_span answer, struct hr_top_sample *sample)
 {
-    static const struct field fields[] = {
-        TEXT("counter", struct hr_top_key, counter), TEXT("limit", struct hr_top_key, limit),
-        NUMBER("count", struct hr_top_key, count),   NUMBER("error", struct hr_top_key, error),
-        NUMBER("denied", struct hr_top_key, denied),
-    };
-    const struct rows rows = {fields, COUNT_OF(fields), (char *)sample->keys, sizeof(sample->keys[0]), HR_TOP_KEYS_MAX};
-    struct hr_pairs pairs;
-    enum hr_err err = hr_pairs_begin(&pairs, answer); /* it must at least be a map */
-    return err == HR_OK ? read_rows(hr_pairs_find(answer, HR_SPAN("keys")), &rows, &sample->key_count) : err;
+    struct hr_items keys = {0};
+    struct hr_span row;
+    enum hr_err err = hr_map_read(answer, (struct hr_map_field[]){{"keys", .items = &keys, .is_strict = true}, {0}});
+    for (sample->key_count = 0; err == HR_OK && sample->key_count < HR_TOP_KEYS_MAX && hr_items_next(&keys, &row);) {
+        err = read_key(row, &sample->keys[sample->key_count++]);
+    }
+    return err;
 }
 
 /* Printing */
@@ -231,7 +180,7 @@ static void print_region(FILE *out, const struct hr_top_region *region)
         hr_wait_text(region->contact_age_ms < INT64_MAX ? (int64_t)region->contact_age_ms : INT64_MAX, age);
         (void)fprintf(out, "   %s heard %s ago", region->name, age);
     }
-    (void)fputs(region->removed != 0 ? ", removed" : region->up == 0 ? ", not in touch" : "", out);
+    (void)fputs(region->removed ? ", removed" : !region->up ? ", not in touch" : "", out);
 }
 
 /* A counter that nothing goes on with has its base share, and needs no detail. */

@@ -6,6 +6,7 @@
 #ifndef HR_NODE_CLI_CLIENT_TOP_H
 #define HR_NODE_CLI_CLIENT_TOP_H
 
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 
@@ -40,7 +41,7 @@ struct hr_top_cap {
 /* Another region. */
 struct hr_top_region {
     char name[HR_TOP_NAME_BYTES];
-    uint64_t up, removed;    /* 0: no */
+    bool up, removed;
     uint64_t contact_age_ms; /* since its last message; UINT64_MAX: none has arrived */
 };
 

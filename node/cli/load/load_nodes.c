@@ -6,9 +6,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "rpc/api/response.h"
-#include "rpc/msgpack/pairs.h"
-#include "rpc/msgpack/unpack.h"
+#include "rpc/msgpack/reader.h"
 
 _Static_assert(HR_LOAD_NODES_MAX < UINT8_MAX, "an owner is a byte");
 
@@ -36,40 +34,25 @@ int hr_load_nodes_one(const struct hr_ask *ask, struct hr_load_nodes *ret_nodes)
     return reach(ask, &ret_nodes->all[0]);
 }
 
-/* The text under a key of a map; empty: there is none. */
-static struct hr_span find_text(struct hr_span map, struct hr_span key)
-{
-    struct hr_span text;
-    return hr_unpack_word(map, key, &text) == HR_OK ? text : HR_SPAN("");
-}
-
-static void copy(struct hr_span text, size_t room, char *ret_text)
-{
-    size_t bytes = text.bytes < room ? text.bytes : room - 1;
-    memcpy(ret_text, text.at, bytes);
-    ret_text[bytes] = '\0';
-}
-
-static void add_member(struct hr_load_nodes *nodes, struct hr_span member, struct hr_span region)
-{
-    bool is_wanted = hr_span_equal(find_text(member, HR_SPAN("region")), region) &&
-                     hr_span_equal(find_text(member, HR_SPAN("state")), HR_SPAN("alive"));
-    if (!is_wanted || nodes->count == HR_LOAD_NODES_MAX) {
-        return;
-    }
-    struct hr_load_node *node = &nodes->all[nodes->count++];
-    copy(find_text(member, HR_SPAN("name")), sizeof(node->name), node->name);
-    copy(find_text(member, HR_SPAN("rpc")), sizeof(node->where), node->where);
-}
-
+/* Adds the region's members that are alive. */
 static void read_members(struct hr_load_nodes *nodes, struct hr_span answer, struct hr_span region)
 {
-    struct hr_unpacker in = {hr_pairs_find(answer, HR_SPAN("members"))};
-    struct hr_span member;
-    uint32_t count = 0;
-    enum hr_err err = hr_unpack_array(&in, &count);
-    while (err == HR_OK && count-- > 0 && hr_unpack_skip(&in, &member) == HR_OK) {
-        add_member(nodes, member, region);
+    struct hr_items members = {0};
+    hr_map_read_optional(answer, (struct hr_map_field[]){{"members", .items = &members}, {0}});
+    for (struct hr_span member; nodes->count < HR_LOAD_NODES_MAX && hr_items_next(&members, &member);) {
+        struct hr_load_node node = {.name = ""};
+        struct hr_span its_region = HR_SPAN(""), state = HR_SPAN("");
+        const struct hr_map_field fields[] = {
+            {"name", HR_COPY_TO(node.name)},
+            {"rpc", HR_COPY_TO(node.where)},
+            {"region", .text = &its_region},
+            {"state", .text = &state},
+            {0},
+        };
+        hr_map_read_optional(member, fields);
+        if (hr_span_equal(its_region, region) && hr_span_equal(state, HR_SPAN("alive"))) {
+            nodes->all[nodes->count++] = node;
+        }
     }
 }
 
@@ -78,14 +61,14 @@ static int list(const struct hr_ask *ask, struct hr_load_nodes *nodes)
 {
     struct hr_client client;
     struct hr_span answer;
-    char region[HR_LIMIT_NAME_BYTES_MAX + 1];
+    char region[HR_LIMIT_NAME_BYTES_MAX + 1] = "";
     int status = hr_ask_open(ask, &client);
     if (status != HR_EXIT_DONE) {
         return status;
     }
     status = hr_ask_call(&client, HR_METHOD_STATUS, NULL, &answer);
     if (status == HR_EXIT_DONE) {
-        copy(find_text(answer, HR_SPAN("region")), sizeof(region), region);
+        hr_map_read_optional(answer, (struct hr_map_field[]){{"region", HR_COPY_TO(region)}, {0}});
         status = hr_ask_call(&client, HR_METHOD_MEMBERS, NULL, &answer);
     }
     if (status == HR_EXIT_DONE) {
@@ -121,7 +104,7 @@ void hr_load_nodes_add(struct hr_load_nodes *nodes, struct hr_span name, const c
     hr_assert(nodes->count < HR_LOAD_NODES_MAX);
     struct hr_load_node *node = &nodes->all[nodes->count++];
     const struct sockaddr_in at = {.sin_family = AF_INET, .sin_port = htons(port), .sin_addr = {inet_addr(host)}};
-    copy(name, sizeof(node->name), node->name);
+    (void)snprintf(node->name, sizeof(node->name), "%.*s", (int)name.bytes, name.at);
     (void)snprintf(node->where, sizeof(node->where), "%s:%u", host, port);
     memcpy(&node->at, &at, sizeof(at));
 }

@@ -6,8 +6,8 @@
 #include "node/cli/commands.h"
 #include "node/cli/usage/key_file.h"
 #include "node/cli/usage/usage_text.h"
-#include "rpc/api/response.h"
 #include "rpc/msgpack/pairs.h"
+#include "rpc/msgpack/reader.h"
 
 #define BATCH_KEYS 64
 
@@ -44,16 +44,17 @@ static bool has_name(const struct hr_span *names, uint32_t count, struct hr_span
 /* Adds the attributes in the keys of the selected limits that have this field. */
 static void add_keys(const struct hr_params *given, struct hr_span field, struct hr_key_schema *schema)
 {
-    struct hr_unpacker limits = {schema->definitions};
-    struct hr_span limit, name;
-    uint32_t count = 0;
-    for (bool is_list = hr_unpack_array(&limits, &count) == HR_OK;
-         is_list && hr_unpack_skip(&limits, &limit) == HR_OK;) {
-        struct hr_unpacker key = {hr_pairs_find(limit, HR_SPAN("key"))};
-        bool is_selected = hr_unpack_word(limit, HR_SPAN("name"), &name) == HR_OK &&
-                           (given->limit_count == 0 || has_name(given->limits, given->limit_count, name)) &&
-                           hr_pairs_find(limit, field).bytes > 0 && hr_unpack_array(&key, &count) == HR_OK;
-        while (is_selected && schema->key_count < HR_ATTRIBUTES_MAX && hr_unpack_text(&key, &name) == HR_OK) {
+    struct hr_items limits;
+    if (hr_items_begin(schema->definitions, &limits) != HR_OK) {
+        return;
+    }
+    for (struct hr_span limit, name = {0}; hr_items_next(&limits, &limit);) {
+        struct hr_items key = {0};
+        const struct hr_map_field fields[] = {
+            {"name", .text = &name, .is_required = true}, {"key", .items = &key}, {0}};
+        bool is_selected = hr_map_read(limit, fields) == HR_OK && hr_pairs_find(limit, field).bytes > 0 &&
+                           (given->limit_count == 0 || has_name(given->limits, given->limit_count, name));
+        while (is_selected && schema->key_count < HR_ATTRIBUTES_MAX && hr_unpack_text(&key.in, &name) == HR_OK) {
             if (hr_attribute_name_is_valid(name) && !has_name(schema->keys, schema->key_count, name)) {
                 schema->keys[schema->key_count++] = name;
             }

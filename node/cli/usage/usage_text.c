@@ -5,11 +5,10 @@
 #include "node/cli/usage/key_file.h"
 #include "node/text/time_text.h"
 #include "node/text/value_text.h"
-#include "rpc/api/response.h"
 #include "rpc/msgpack/pairs.h"
+#include "rpc/msgpack/reader.h"
 
 enum { USED, LIMIT, PREVIOUS, RESET, NUMBERS };
-static const char *const number_keys[NUMBERS] = {"used", "limit", "previous", "reset_after_ms"};
 
 struct row {
     struct hr_span name;
@@ -20,18 +19,22 @@ struct row {
 /* An empty map gives a row without figures. */
 static struct row read_row(struct hr_span map)
 {
-    struct row row = {.name = HR_SPAN(""), .note = ""};
+    struct row row = {.name = HR_SPAN(""), .numbers = {-1, -1, -1, -1}, .note = ""};
     bool is_estimate = false;
-    for (int i = 0; i < NUMBERS; i++) {
-        if (hr_unpack_number(map, hr_span_of(number_keys[i]), &row.numbers[i]) != HR_OK) {
-            row.numbers[i] = -1;
-        }
-    }
-    if (hr_unpack_word(map, HR_SPAN("name"), &row.name) != HR_OK) {
+    const struct hr_map_field fields[] = {
+        {"name", .text = &row.name, .is_required = true},
+        {"used", .number = &row.numbers[USED]},
+        {"limit", .number = &row.numbers[LIMIT]},
+        {"previous", .number = &row.numbers[PREVIOUS]},
+        {"reset_after_ms", .number = &row.numbers[RESET]},
+        {"estimate", .flag = &is_estimate},
+        {0},
+    };
+    if (hr_map_read(map, fields) != HR_OK) {
         row.note = "cannot decode the node's answer";
     } else if (row.numbers[USED] < 0) {
         row.note = "unknown: no region knows the total of a strict cap";
-    } else if (hr_unpack_flag(map, HR_SPAN("estimate"), &is_estimate) == HR_OK && is_estimate) {
+    } else if (is_estimate) {
         row.note = "estimate";
     }
     return row;
@@ -95,15 +98,14 @@ bool hr_usage_print(enum hr_usage_format format, const struct hr_usage_label *la
                     const char *error)
 {
     const struct hr_span limits = hr_pairs_find(result, HR_SPAN("limits"));
-    struct hr_unpacker rows = {limits};
-    uint32_t count = 0;
-    if (error == NULL && (hr_unpack_array(&rows, &count) != HR_OK || count == 0)) {
+    struct hr_items rows = {0};
+    if (error == NULL && (hr_items_begin(limits, &rows) != HR_OK || rows.left == 0)) {
         error = "no limit applies to these attributes; --limits reads a limit whatever its conditions";
     }
     bool is_exact = error == NULL;
-    for (uint32_t i = 0; i < (error != NULL ? 1 : count); i++) {
+    for (uint32_t count = error != NULL ? 1 : rows.left; count > 0; count--) {
         struct hr_span map;
-        struct row row = read_row(error == NULL && hr_unpack_skip(&rows, &map) == HR_OK ? map : HR_SPAN(""));
+        struct row row = read_row(hr_items_next(&rows, &map) ? map : HR_SPAN(""));
         row.note = error != NULL ? error : row.note;
         is_exact &= row.note[0] == '\0';
         if (format != HR_USAGE_JSON) {
