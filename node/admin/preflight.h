@@ -7,7 +7,8 @@
 #include "limiter/policy/limit.h"
 #include "node/config/node/config_yaml.h"
 
-/* Are there few enough strict global limits? In a single region they are ordinary limits. Sets ret_problem->what. */
+/* Fails if several regions would share more than HR_CAP_RULES_MAX strict global limits. In a single region they are
+ * ordinary limits. Sets ret_problem->what. */
 HR_MUST bool hr_preflight_limits(const struct hr_limit *limits, uint32_t count, uint32_t region_count,
                                  struct hr_problem *ret_problem);
 

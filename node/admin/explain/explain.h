@@ -36,7 +36,7 @@ void hr_explain_limit(const struct hr_explain *explain, const struct hr_limit *l
 /* The terms that a check gets: those of the file, with the run-time override. */
 struct hr_terms hr_explained_terms(const struct hr_explained_limit *explained);
 
-/* Does a rule keep the request from all limits? */
+/* True if a rule decides the request, so that no limit applies to it. */
 bool hr_explain_skips_limits(const struct hr_explain *explain);
 
 /* An attribute's value as a key has it; NULL: it is absent. */

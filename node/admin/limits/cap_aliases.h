@@ -8,7 +8,7 @@
 /* At start, after the catalog is restored and before the cores load it. */
 void hr_cap_aliases_restore(struct hr_control *control);
 
-/* Have the members changed since the last update? The workers need not be paused for this. */
+/* True if the members have changed since the last update. The workers need not be paused for this. */
 bool hr_cap_aliases_are_due(const struct hr_control *control);
 
 /* To be called before a set is loaded, when due, and when the replicated map has changed. True: the table changed, so

@@ -70,7 +70,7 @@ enum hr_overruled { HR_NOT_OVERRULED, HR_OVERRULED_BY_PUT, HR_OVERRULED_BY_DELET
 /* Tells whether a limits file has no effect on this name, and why. */
 enum hr_overruled hr_catalog_overruled(const struct hr_catalog *catalog, struct hr_span name);
 
-/* Does the limits file that is in force have a limit of this name, whatever was changed since? */
+/* True if the limits file in force has a limit of this name, even if a put or a delete overrules it. */
 bool hr_catalog_is_in_file(const struct hr_catalog *catalog, struct hr_span name);
 
 /* How many limits of the file are not in force as it has them, for a put or a delete of their name. */

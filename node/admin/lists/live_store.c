@@ -166,7 +166,7 @@ enum hr_err hr_live_store_restore(struct hr_control *control, const struct hr_re
     return is_sound ? HR_OK : HR_E_CORRUPT;
 }
 
-/* Has any commit failed since this was last asked? It may have been one of these. */
+/* True if any commit has failed since the last call. That commit may have held the live tables. */
 static bool has_store_failed(struct hr_control *control)
 {
     uv_mutex_lock(&control->watch->mutex);

@@ -19,7 +19,7 @@ void hr_decision_print(FILE *out, const struct hr_response_decision *decision, c
 
 void hr_decision_print_json(FILE *out, const struct hr_response_decision *decision);
 
-/* Does a person see colour here? NO_COLOR (no-color.org) and TERM=dumb say no. */
+/* True if `out` is a terminal, unless NO_COLOR (no-color.org) is set, or TERM is unset or "dumb". */
 bool hr_colour_is_wanted(FILE *out);
 
 #endif

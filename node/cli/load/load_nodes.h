@@ -56,7 +56,7 @@ struct hr_load_owners {
 HR_MUST enum hr_err hr_load_owners_init(struct hr_load_owners *owners, uint64_t key_count);
 void hr_load_owners_free(struct hr_load_owners *owners);
 
-/* May the key be asked of that node: does it own the key, as far as is known? */
+/* True if the node owns the key, or the key's owner is not known yet. */
 static inline bool hr_load_owners_suits(const struct hr_load_owners *owners, uint64_t key, uint32_t node)
 {
     return owners->of[key] == 0 || owners->of[key] == node + 1;

@@ -85,7 +85,8 @@ static void disconnect(struct connection *connection, const char *what, const ch
     }
 }
 
-/* Is nothing more to be sent? In an open loop what came due before the end may go a little later, if there is room. */
+/* True if no request is left to send. In an open loop, one that came due before the end may still be sent a little
+ * later. */
 static bool is_drained(const struct hr_load *load, uint64_t now_ns)
 {
     bool is_late = now_ns >= load->end_ns && (load->plan.per_second == 0 || load->is_closed);
@@ -154,7 +155,7 @@ static void put_control(struct connection *connection, struct hr_span bytes)
     }
 }
 
-/* May the next request be sent now? *ret_due_ns: from when its latency counts. */
+/* True if the next request may be sent now. Its latency counts from *ret_due_ns. */
 static bool is_due(const struct hr_load *load, uint64_t now_ns, uint64_t *ret_due_ns)
 {
     *ret_due_ns = load->plan.per_second > 0 ? hr_load_due_ns(&load->schedule, load->issued) : now_ns;

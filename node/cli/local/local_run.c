@@ -212,7 +212,7 @@ void hr_local_await_end(struct hr_local *local, uint32_t node)
 
 /* --- until all serve --- */
 
-/* Does it answer for some of its region's counters? A node that has not found its region yet does not. */
+/* True if the node owns partitions. One that has not found its region yet owns none. */
 static bool holds_partitions(struct hr_span status)
 {
     const struct hr_span cluster = hr_pairs_find(status, HR_SPAN("cluster"));
