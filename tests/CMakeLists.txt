@@ -25,6 +25,10 @@ target_link_libraries(route_sim PUBLIC hr_region hr_world headroom_cmocka)
 add_library(region_sim STATIC lib/region_sim.c)
 target_link_libraries(region_sim PUBLIC hr_region hr_world limiter_fixture)
 
+# Whole cores on one virtual network.
+add_library(core_cluster STATIC lib/cluster.c)
+target_link_libraries(core_cluster PUBLIC hr_node_core headroom_cmocka)
+
 add_custom_target(units) # the unit tests that tests/run.sh runs
 headroom_tests(unit/clients USES hr_libheadroom)
 headroom_tests(unit/base USES hr_base)
@@ -33,7 +37,7 @@ headroom_tests(unit/rpc USES hr_rpc)
 add_subdirectory(unit/storage)
 add_subdirectory(unit/gossip)
 headroom_tests(unit/region USES route_sim region_sim limiter_fixture)
-headroom_tests(unit/node USES hr_command limiter_fixture temp_dir)
+headroom_tests(unit/node USES core_cluster hr_command limiter_fixture temp_dir)
 headroom_tests(unit/chaos HEAVY USES hr_chaos) # the simulator is slow to compile with sanitizers
 headroom_label(chaos unit/chaos/live/proxy_uv) # it holds real delays, so it must not run at idle priority
 headroom_tests(unit/bench USES bench_codec)

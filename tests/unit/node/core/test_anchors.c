@@ -128,7 +128,7 @@ static void retries_are_found_after_a_limit_with_a_key_was_appended(void **state
     static struct hr_limit_set only_all;
     static uint64_t memory[4096];
     open_cluster(&cluster, NODES, ALL PER_KEY, 1);
-    assert_int_equal(hr_limit_set_build(&only_all, cluster.file->limits, 1, memory, sizeof(memory)), HR_OK);
+    assert_int_equal(hr_limit_set_build(&only_all, cluster.limits, 1, memory, sizeof(memory)), HR_OK);
     for (uint32_t i = 0; i < CORES_MAX; i++) {
         assert_int_equal(hr_core_load(cluster.cores[i], &only_all, cluster.now), HR_OK);
     }

@@ -25,8 +25,8 @@ static void attach(struct world *world)
     assert_true(hr_core_backup_bytes() <= sizeof(memory[0]));
     memset(memory, 0, sizeof(memory));
     for (uint32_t i = FIRST; i < FIRST + NODES_EACH; i++) {
-        describe(world, i, &config);
-        hr_core_attach_backup(world->nodes[i].core, &config, memory[i - FIRST], now_of(world, i));
+        cluster_describe(&world->cluster, i, &config);
+        hr_core_attach_backup(world->cluster.cores[i], &config, memory[i - FIRST], cluster_now(&world->cluster, i));
     }
 }
 
@@ -70,18 +70,19 @@ static void assert_each_has(struct world *world, int which, uint64_t units)
 static struct hr_span send_step(struct world *world, struct hr_backup_step request)
 {
     static uint8_t bytes[HR_BACKUP_STEP_BYTES_MAX];
-    struct hr_core *core = world->nodes[ASKED].core;
-    const struct hr_span origin = hr_core_backup_origin(core, now_of(world, ASKED)).payload;
+    struct hr_core *core = world->cluster.cores[ASKED];
+    const struct hr_span origin = hr_core_backup_origin(core, cluster_now(&world->cluster, ASKED)).payload;
     struct hr_span answer;
     for (uint32_t i = FIRST; i < FIRST + NODES_EACH; i++) { /* as a driver does; no limit is put here */
         struct hr_replicated_entry_version version;
         struct hr_span name, value;
-        assert_false(world->nodes[i].core != NULL &&
-                     hr_core_next_map_entry(world->nodes[i].core, &name, &value, &version));
+        assert_false(world->cluster.cores[i] != NULL &&
+                     hr_core_next_map_entry(world->cluster.cores[i], &name, &value, &version));
     }
     request.origin = hr_plain_hash(origin.at, origin.bytes, 0);
-    assert_int_equal(hr_core_backup_step(core, hr_backup_step_encode(&request, bytes), now_of(world, ASKED), &answer),
-                     HR_OK);
+    assert_int_equal(
+        hr_core_backup_step(core, hr_backup_step_encode(&request, bytes), cluster_now(&world->cluster, ASKED), &answer),
+        HR_OK);
     return answer;
 }
 
@@ -96,8 +97,8 @@ static void finish(struct world *world, struct hr_backup_step request, struct ba
         request.id = ++id;
         struct hr_span bytes = send_step(world, request);
         for (int ms = 0; bytes.bytes == 0 && ms < 10; ms++) {
-            drain(world, ASKED);
-            step(world);
+            (void)cluster_drain(&world->cluster, ASKED);
+            cluster_step(&world->cluster);
             bytes = send_step(world, (struct hr_backup_step){HR_BACKUP_POLL, id, .data = HR_SPAN("")});
         }
         if (hr_backup_step_decode(bytes, &answer)) {
@@ -108,8 +109,8 @@ static void finish(struct world *world, struct hr_backup_step request, struct ba
                 generations[part] = answer.generation;
             }
         }
-        drain(world, ASKED);
-        step(world);
+        (void)cluster_drain(&world->cluster, ASKED);
+        cluster_step(&world->cluster);
     }
 }
 
@@ -123,7 +124,7 @@ static struct hr_backup_step of_all_parts(enum hr_backup_op op)
 static void back_up(struct world *world, struct backup *ret)
 {
     finish(world, of_all_parts(HR_BACKUP_READ), ret);
-    ret->ended_at.ns = world->at + MS(5000); /* of the clock that is furthest ahead */
+    ret->ended_at.ns = world->cluster.now.steady + MS(5000); /* of the clock that is furthest ahead */
 }
 
 /* Returns the number of partitions that were forfeited before any reclaim. */
@@ -141,7 +142,7 @@ static size_t restore(struct world *world, const struct backup *backup, bool rec
     for (uint32_t owner = 0; reclaims && owner < NODES_EACH; owner++) {
         request = (struct hr_backup_step){HR_BACKUP_RECLAIM, .ended_at = backup->ended_at, .data = HR_SPAN("")};
         for (uint32_t part = 0; part < HR_PARTITIONS; part++) {
-            if (hr_ownership_holding(hr_core_ownership(world->nodes[FIRST + owner].core), part) == HR_HOLDING) {
+            if (hr_ownership_holding(hr_core_ownership(world->cluster.cores[FIRST + owner]), part) == HR_HOLDING) {
                 hr_backup_parts_set(&request.parts, part, true);
                 request.generation = generations[part];
             }
@@ -159,7 +160,7 @@ static void restart(struct world *world, uint32_t first, uint32_t count, bool ke
     }
     run(world, MS(11000), nothing, QUOTA);
     for (uint32_t i = first; i < first + count; i++) {
-        begin_boot(world, i);
+        cluster_boot(&world->cluster, i);
     }
     attach(world);
     run(world, MS(15000), nothing, QUOTA);
@@ -234,9 +235,9 @@ static void a_new_cluster_gets_the_usage_and_keeps_it_through_a_crash(void **sta
     back_up(world, &backup);
     restart(world, 0, NODES, false);
     assert_each_has(world, QUOTA, SHARE);
-    world->lag_ns = MS(3);
+    world->cluster.lag_ns = MS(3);
     assert_int_equal(restore(world, &backup, false), 0);
-    world->lag_ns = 0;
+    world->cluster.lag_ns = 0;
     restart(world, FIRST, NODES_EACH, true);
     assert_each_has(world, QUOTA, SHARE - 100);
     assert_each_has(world, BUCKET, SHARE - 120);
@@ -260,7 +261,7 @@ static void a_backup_waits_for_the_next_owner(void **state)
 static void restart_eu_with(struct world *world, uint32_t us_weight)
 {
     for (uint32_t i = FIRST; i < FIRST + NODES_EACH; i++) {
-        world->nodes[i].weights[EU + 1] = us_weight;
+        world->weights[i][EU + 1] = us_weight;
     }
     restart(world, FIRST, NODES_EACH, true);
 }
@@ -292,9 +293,9 @@ static void restored_loose_usage_reaches_the_other_regions(void **state)
     static struct backup backup;
     struct world *world = open_daily(7);
     world->limits[QUOTA].cap = HR_CAP_LOOSE;
-    assert_int_equal(
-        hr_limit_set_build(&world->set, world->limits, 2, world->set_memory, hr_limit_set_bytes(world->limits, 2)),
-        HR_OK);
+    assert_int_equal(hr_limit_set_build(&world->cluster.set, world->limits, 2, world->cluster.set_memory,
+                                        hr_limit_set_bytes(world->limits, 2)),
+                     HR_OK);
     restart(world, 0, NODES, false);
     spend_each(world, QUOTA, 100);
     back_up(world, &backup);

@@ -40,7 +40,7 @@ static uint32_t promoted(const struct world *world)
     uint32_t hot = 0;
     for (uint32_t i = 0; i < NODES; i++) {
         struct hr_cap_status status;
-        hr_cap_keeper_status(hr_core_caps(world->nodes[i].core), steady_of(world, i), &status);
+        hr_cap_keeper_status(hr_core_caps(world->cluster.cores[i]), steady_of(world, i), &status);
         hot += status.hot;
     }
     return hot;
@@ -50,7 +50,7 @@ static void restart_in_turn(struct world *world, uint32_t region)
 {
     for (uint32_t index = region * NODES_EACH; index < (region + 1) * NODES_EACH; index++) {
         stop_cleanly(world, index);
-        begin_boot(world, index);
+        cluster_boot(&world->cluster, index);
         idle(world, 2500);
     }
 }
@@ -84,8 +84,8 @@ static void counts_need_no_lending_state_and_are_exact_after_restarts(void **sta
     stop_cleanly(world, 2);
     each_spends(world, 5);
     stop_cleanly(world, 3);
-    begin_boot(world, 3);
-    begin_boot(world, 2);
+    cluster_boot(&world->cluster, 3);
+    cluster_boot(&world->cluster, 2);
     idle(world, 3000);
     each_has_left(world, 85, 85);
     close_world(world);
@@ -212,7 +212,7 @@ static void new_weights_do_not_hand_out_what_a_demoted_counter_has_spent(void **
     struct world *world = open_daily(7, 300);
     assert_true(spend(world, EU, QUOTA, 1, 70));
     for (uint32_t i = 0; i < NODES; i++) {
-        world->nodes[i].weights[0] = 8;
+        world->weights[i][0] = 8;
     }
     for (uint32_t region = 0; region < REGIONS; region++) {
         restart_in_turn(world, region);
@@ -229,16 +229,16 @@ static void new_weights_do_not_hand_out_what_a_demoted_counter_has_spent(void **
 
 static void disturb(struct world *world)
 {
-    uint32_t victim = (uint32_t)hr_rng_below(&world->rng, NODES);
+    uint32_t victim = (uint32_t)hr_rng_below(&world->cluster.rng, NODES);
     for (uint32_t region = 0; region < REGIONS; region++) {
         cut(world, region, false);
     }
-    idle(world, hr_rng_chance(&world->rng, 1, 5) ? 25000 : 5000); /* the former demotes counts */
-    if (hr_rng_chance(&world->rng, 1, 2)) {
+    idle(world, hr_rng_chance(&world->cluster.rng, 1, 5) ? 25000 : 5000); /* the former demotes counts */
+    if (hr_rng_chance(&world->cluster.rng, 1, 2)) {
         stop_cleanly(world, victim);
     }
-    kill(world, victim, hr_rng_chance(&world->rng, 3, 4));
-    cut(world, (uint32_t)hr_rng_below(&world->rng, REGIONS), hr_rng_chance(&world->rng, 1, 3));
+    kill(world, victim, hr_rng_chance(&world->cluster.rng, 3, 4));
+    cut(world, (uint32_t)hr_rng_below(&world->cluster.rng, REGIONS), hr_rng_chance(&world->cluster.rng, 1, 3));
 }
 
 static void whatever_happens_no_customer_exceeds_a_cap(void **state)
@@ -248,10 +248,11 @@ static void whatever_happens_no_customer_exceeds_a_cap(void **state)
         uint64_t units = seed % 2 == 0 ? 60 : 5, spent[40] = {0}, all = 0;
         struct world *world = open_daily(seed, units);
         for (uint32_t i = 0; i < 1800; i++) {
-            uint32_t customer = (uint32_t)hr_rng_below(&world->rng, 5 + i / 50);
-            uint32_t region =
-                hr_rng_chance(&world->rng, 2, 3) ? customer : (uint32_t)hr_rng_below(&world->rng, REGIONS);
-            uint64_t cost = 1 + hr_rng_below(&world->rng, units / 5);
+            uint32_t customer = (uint32_t)hr_rng_below(&world->cluster.rng, 5 + i / 50);
+            uint32_t region = hr_rng_chance(&world->cluster.rng, 2, 3)
+                                  ? customer
+                                  : (uint32_t)hr_rng_below(&world->cluster.rng, REGIONS);
+            uint64_t cost = 1 + hr_rng_below(&world->cluster.rng, units / 5);
             cost *= spend(world, region % REGIONS, (int)(customer % 2), customer, cost);
             all += cost;
             spent[customer] += cost;
@@ -272,7 +273,7 @@ static void an_owner_that_answers_late_denies_nobody(void **state)
 {
     (void)state;
     struct world *world = open_daily(1, 90);
-    world->lag_ns = MS(15);
+    world->cluster.lag_ns = MS(15);
     for (uint32_t customer = 1; customer <= 20; customer++) {
         assert_true(spend(world, EU, (int)(customer % 2), customer, 1));
     }

@@ -20,7 +20,7 @@ static struct world *open_regions(uint64_t seed, const uint32_t weights[REGIONS]
 
 static bool is_up(const struct world *world, uint32_t region)
 {
-    return world->nodes[region * NODES_EACH].core != NULL || world->nodes[region * NODES_EACH + 1].core != NULL;
+    return world->cluster.cores[region * NODES_EACH] != NULL || world->cluster.cores[region * NODES_EACH + 1] != NULL;
 }
 
 /* A cost that fits in the quota without the reserves is never told to wait for longer than a loan can take. */
@@ -82,8 +82,8 @@ static void assert_exact_at(struct world *world, int line)
 
 static void start(struct world *world, uint32_t index, const uint32_t weights[REGIONS])
 {
-    memcpy(world->nodes[index].weights, weights, sizeof(world->nodes[index].weights));
-    begin_boot(world, index);
+    memcpy(world->weights[index], weights, sizeof(world->weights[index]));
+    cluster_boot(&world->cluster, index);
 }
 
 static void restart(struct world *world, uint32_t index, const uint32_t weights[REGIONS])
@@ -96,7 +96,7 @@ static void restart(struct world *world, uint32_t index, const uint32_t weights[
 static struct hr_cap_status status_of(const struct world *world, uint32_t index)
 {
     struct hr_cap_status status;
-    hr_cap_keeper_status(hr_core_caps(world->nodes[index].core), steady_of(world, index), &status);
+    hr_cap_keeper_status(hr_core_caps(world->cluster.cores[index]), steady_of(world, index), &status);
     return status;
 }
 
@@ -104,7 +104,7 @@ static void await_adoption(struct world *world)
 {
     idle(world, 1000);
     for (uint32_t i = 0, ms = 0; i < NODES; i++) {
-        for (; world->nodes[i].core != NULL && !is_settled(world, i); ms += 100) {
+        for (; world->cluster.cores[i] != NULL && !is_settled(world, i); ms += 100) {
             if (ms > 90000) {
                 fail_msg("node %u has not adopted epoch %u", i, status_of(world, i).epoch);
             }
@@ -117,11 +117,11 @@ static void await_adoption(struct world *world)
 static void roll(struct world *world, const uint32_t weights[REGIONS])
 {
     uint32_t last = NODES - 1;
-    while (world->nodes[last].core == NULL) {
+    while (world->cluster.cores[last] == NULL) {
         last--;
     }
     for (uint32_t i = 0; i <= last; i++) {
-        if (world->nodes[i].core == NULL) {
+        if (world->cluster.cores[i] == NULL) {
             continue;
         }
         restart(world, i, weights);
@@ -212,11 +212,11 @@ static void a_node_that_was_lone_denies_nothing_after_its_restart(void **state)
     for (uint32_t index = 2; index <= 3; index++) {
         stop_cleanly(world, index);
         start(world, index, WEIGHTS(ABSENT, 1, 0));
-        world->store_ns = MS(20 * (index - 1));
+        world->cluster.store_ns = STORE_NS + MS(20 * (index - 1));
         for (uint32_t ms = 0; ms < 4000; ms++) {
             world->customer = ms % 500;
             ask(world, 5 - index, QUOTA);
-            step(world);
+            cluster_step(&world->cluster);
         }
     }
     assert_int_equal(world->wants_share, 0);
@@ -230,7 +230,7 @@ static void the_weight_of_a_new_region_is_not_steady_before_it_has_an_epoch(void
     struct world *world = open_regions(1, WEIGHTS(ABSENT, 1, ABSENT));
     roll(world, WEIGHTS(ABSENT, 1, 0));
     start(world, US * NODES_EACH, WEIGHTS(ABSENT, 1, 1));
-    const struct hr_cap_keeper *keeper = hr_core_caps(world->nodes[US * NODES_EACH].core);
+    const struct hr_cap_keeper *keeper = hr_core_caps(world->cluster.cores[US * NODES_EACH]);
     assert_int_equal(hr_cap_keeper_standing(keeper).steady, 1); /* eu, the first of the two */
     close_world(world);
 }
@@ -298,8 +298,8 @@ static void lose_ap(struct world *world)
 {
     end_boot(world, 0, false);
     end_boot(world, 1, false);
-    struct hr_cap_keeper *keeper = hr_core_caps(world->nodes[2].core);
-    assert_int_equal(hr_cap_keeper_remove_region(keeper, HR_SPAN("ap"), now_of(world, 2)), HR_OK);
+    struct hr_cap_keeper *keeper = hr_core_caps(world->cluster.cores[2]);
+    assert_int_equal(hr_cap_keeper_remove_region(keeper, HR_SPAN("ap"), cluster_now(&world->cluster, 2)), HR_OK);
     await_adoption(world);
 }
 
@@ -365,9 +365,9 @@ static const struct hr_limit_set *with_limit(const struct world *world, int whic
 static void reload(struct world *world, uint32_t region, const struct hr_limit_set *set)
 {
     for (uint32_t i = region * NODES_EACH; i < (region + 1) * NODES_EACH; i++) {
-        world->read[i] = set;
-        if (world->nodes[i].core != NULL) {
-            assert_int_equal(hr_core_load(world->nodes[i].core, set, now_of(world, i)), HR_OK);
+        world->cluster.nodes[i].set = set;
+        if (world->cluster.cores[i] != NULL) {
+            assert_int_equal(hr_core_load(world->cluster.cores[i], set, cluster_now(&world->cluster, i)), HR_OK);
         }
     }
 }
@@ -381,7 +381,7 @@ static void reload_all(struct world *world, const struct hr_limit_set *set)
 
 static uint32_t dissenters(const struct world *world, uint32_t index, enum hr_cap_topic topic)
 {
-    return hr_cap_keeper_dissent(hr_core_caps(world->nodes[index].core), topic).count;
+    return hr_cap_keeper_dissent(hr_core_caps(world->cluster.cores[index]), topic).count;
 }
 
 static void a_typo_in_one_region_is_reported_and_undone(void **state)
@@ -397,11 +397,11 @@ static void a_typo_in_one_region_is_reported_and_undone(void **state)
         assert_int_equal(dissenters(world, 0, HR_CAP_TOPIC_REGIONS), 0);
         assert_in_range(held(world, QUOTA, 0) + spent[0], 0, round == 1 ? TOTAL : TOTAL - 1);
         if (round == 2) {
-            world->read[2] = world->read[3] = &world->set;
+            world->cluster.nodes[2].set = world->cluster.nodes[3].set = &world->cluster.set;
             restart(world, 2, WEIGHTS(1, 1, 1));
             restart(world, 3, WEIGHTS(1, 1, 1));
         } else {
-            reload(world, EU, &world->set);
+            reload(world, EU, &world->cluster.set);
         }
         await_adoption(world);
         assert_int_equal(dissenters(world, 0, HR_CAP_TOPIC_STRICT), 0);
@@ -467,7 +467,7 @@ static void a_lower_cap_is_undone_while_a_region_is_unreachable(void **state)
         cut(world, AP, true);
         idle(world, 8000);
         assert_in_range(held_in(world, US, QUOTA, 0), 0, TOTAL / 10);
-        reload_all(world, &world->set);
+        reload_all(world, &world->cluster.set);
         idle(world, 1000);
         assert_int_equal(held_in(world, US, QUOTA, 0), before);
         cut(world, AP, false);
@@ -487,7 +487,7 @@ static void a_node_that_was_stopped_does_not_use_a_raise_that_was_undone(void **
         reload_all(world, with_limit(world, QUOTA, 2 * TOTAL, &higher));
         idle(world, ms);
         stop_cleanly(world, 1);
-        reload_all(world, &world->set);
+        reload_all(world, &world->cluster.set);
         start(world, 1, WEIGHTS(1, 1, 1));
         idle(world, 1000);
         stop_cleanly(world, 0);
@@ -566,7 +566,7 @@ static void units_in_transit_do_not_count_as_spent(void **state)
 static void restart_all(struct world *world, const uint32_t weights[REGIONS])
 {
     for (uint32_t i = 0; i < NODES; i++) {
-        if (world->nodes[i].core != NULL) {
+        if (world->cluster.cores[i] != NULL) {
             restart(world, i, weights);
         }
     }
@@ -666,7 +666,7 @@ static void a_region_that_lacks_a_quota_for_a_moment_keeps_its_count(void **stat
     for (uint32_t customer = 0; customer < 8; customer++) {
         assert_in_range(held_in(world, EU, QUOTA, customer), 0, TOTAL / 3 + 1 - 70);
     }
-    reload_all(world, &world->set);
+    reload_all(world, &world->cluster.set);
     cut(world, AP, false);
     await_adoption(world);
     assert_exact(world);
@@ -678,7 +678,7 @@ static void a_new_quota_waits_for_the_store(void **state)
     static struct other_set renamed;
     (void)state;
     struct world *world = open_regions(37, WEIGHTS(1, 1, 1));
-    world->store_ns = MS(20);
+    world->cluster.store_ns = STORE_NS + MS(20);
     reload_all(world, with_new_names(world, &renamed));
     for (uint32_t region = 0; region < REGIONS; region++) {
         assert_true(charge(world, region, 1, 5));
@@ -706,7 +706,7 @@ static void a_quota_that_missed_new_weights_is_settled_when_it_returns(void **st
             await_adoption(world);
         }
         idle(world, 2000);
-        reload_all(world, &world->set);
+        reload_all(world, &world->cluster.set);
         for (uint32_t turn = 0; turn < 200; turn++) {
             assert_in_range(held(world, QUOTA, turn % CUSTOMERS) + spent[turn % CUSTOMERS], 0, TOTAL);
             idle(world, 10);
@@ -748,7 +748,7 @@ static void a_quota_that_missed_the_loss_of_a_region_is_settled_when_it_returns(
             restart_all(world, WEIGHTS(ABSENT, 1, 1));
             await_adoption(world);
         }
-        reload_all(world, &world->set);
+        reload_all(world, &world->cluster.set);
         await_adoption(world);
         idle(world, 2000);
         assert_exact(world);
@@ -769,7 +769,7 @@ static void a_region_that_missed_new_weights_does_not_seem_to_have_them(void **s
         assert_in_range(held(world, QUOTA, turn), 0, TOTAL);
         idle(world, 100);
     }
-    reload(world, AP, &world->set);
+    reload(world, AP, &world->cluster.set);
     await_adoption(world);
     assert_exact(world);
     close_world(world);
@@ -778,18 +778,18 @@ static void a_region_that_missed_new_weights_does_not_seem_to_have_them(void **s
 static void replace(struct world *world, uint32_t index)
 {
     stop_cleanly(world, index);
-    begin_boot(world, index);
+    cluster_boot(&world->cluster, index);
     end_boot(world, index, false);
-    begin_boot(world, index);
+    cluster_boot(&world->cluster, index);
     idle(world, 9000);
-    assert_true(hr_ownership_counts(hr_core_ownership(world->nodes[index].core), steady_of(world, index)).held > 0);
+    assert_true(hr_ownership_counts(hr_core_ownership(world->cluster.cores[index]), steady_of(world, index)).held > 0);
 }
 
 static void a_node_that_joins_during_a_change_waits_for_it(void **state)
 {
     (void)state;
     struct world *world = open_regions(28, WEIGHTS(2, 1, 1));
-    interrupt_a_change(world, WEIGHTS(1, 1, 2), &world->set);
+    interrupt_a_change(world, WEIGHTS(1, 1, 2), &world->cluster.set);
     world->setting.weights[AP] = ABSENT; /* the seed is in eu */
     replace(world, 5);
     for (uint32_t customer = 0; customer < CUSTOMERS; customer++) {
@@ -841,7 +841,7 @@ static void a_sliding_window_is_not_spent_twice_when_its_region_is_retired(void 
     }
     restart_all(world, WEIGHTS(ABSENT, 1, 0));
     await_adoption(world);
-    assert_true(world->at - START_NS < MS(58000));
+    assert_true(world->cluster.now.steady - START_NS < MS(58000));
     for (uint32_t customer = 0; customer < CUSTOMERS; customer++) {
         assert_int_equal(held(world, QUOTA, customer), TOTAL - 100);
     }
@@ -863,8 +863,8 @@ static void the_bound_holds_while_weights_change(void **state)
         spend_in_all(world);
         restart_all(world, weights);
         for (int turn = 0; turn < 1500; turn++) {
-            uint32_t region = (uint32_t)hr_rng_below(&world->rng, REGIONS);
-            uint32_t customer = (uint32_t)hr_rng_below(&world->rng, CUSTOMERS);
+            uint32_t region = (uint32_t)hr_rng_below(&world->cluster.rng, REGIONS);
+            uint32_t customer = (uint32_t)hr_rng_below(&world->cluster.rng, CUSTOMERS);
             (void)charge(world, region, customer, hr_max(UINT64_C(1), held_in(world, region, QUOTA, customer)) / 2 + 1);
             idle(world, 10);
         }
@@ -896,10 +896,10 @@ static void the_bound_holds_when_limits_change_amid_new_weights(void **state)
     (void)state;
     for (uint64_t seed = 73; seed < 76; seed++) { /* one seed in five finds the defect skipped-is-low */
         struct world *world = open_regions(seed, WEIGHTS(2, 2, 1));
-        uint32_t cut_off = (uint32_t)seed % REGIONS, cut_at = 80 + (uint32_t)hr_rng_below(&world->rng, 250);
+        uint32_t cut_off = (uint32_t)seed % REGIONS, cut_at = 80 + (uint32_t)hr_rng_below(&world->cluster.rng, 250);
         uint32_t loads_at[2 * REGIONS];
         for (uint32_t i = 0; i < 2 * REGIONS; i++) {
-            loads_at[i] = 100 + i / REGIONS * 300 + (uint32_t)hr_rng_below(&world->rng, 300);
+            loads_at[i] = 100 + i / REGIONS * 300 + (uint32_t)hr_rng_below(&world->cluster.rng, 300);
             (void)with_limit(world, BUCKET, TOTAL - 1 - i / REGIONS, &slower[i / REGIONS]);
         }
         for (uint32_t customer = 0; customer < CUSTOMERS; customer++) {
@@ -913,7 +913,7 @@ static void the_bound_holds_when_limits_change_amid_new_weights(void **state)
                     reload(world, i % REGIONS, &slower[i / REGIONS].set);
                 }
             }
-            uint32_t customer = (uint32_t)hr_rng_below(&world->rng, CUSTOMERS);
+            uint32_t customer = (uint32_t)hr_rng_below(&world->cluster.rng, CUSTOMERS);
             assert_in_range(held(world, QUOTA, customer) + spent[customer], 0, TOTAL);
             (void)charge(world, turn % REGIONS, customer, held_in(world, turn % REGIONS, QUOTA, customer) / 4 + 1);
             idle(world, 10);

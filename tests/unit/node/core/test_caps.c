@@ -61,9 +61,10 @@ static void a_node_that_is_cut_off_from_all_and_takes_over_mints_nothing_twice(v
         struct world *world = open_settled(seed);
         static const uint32_t others[REGIONS] = {0, 300, 300}, all[REGIONS] = {300, 300, 300};
         run(world, MS(3000), others, BUCKET);
-        world->lonely = (uint32_t)(seed % NODES_EACH);
+        uint32_t lonely = (uint32_t)(seed % NODES_EACH);
+        world->cluster.is_mute[lonely] = world->cluster.is_deaf[lonely] = true;
         run(world, MS(12000), all, BUCKET);
-        world->lonely = NODES;
+        world->cluster.is_mute[lonely] = world->cluster.is_deaf[lonely] = false;
         run(world, MS(3000), all, BUCKET);
         check_rate(world);
         close_world(world);
@@ -76,13 +77,13 @@ static void whatever_happens_a_rate_is_held(void **state)
     for (uint64_t seed = 100; seed < 103; seed++) {
         struct world *world = open_settled(seed);
         for (int i = 0; i < 12; i++) {
-            uint32_t offered[REGIONS], victim = (uint32_t)hr_rng_below(&world->rng, NODES);
+            uint32_t offered[REGIONS], victim = (uint32_t)hr_rng_below(&world->cluster.rng, NODES);
             for (uint32_t k = 0; k < REGIONS; k++) {
-                offered[k] = (uint32_t)hr_rng_below(&world->rng, 700);
+                offered[k] = (uint32_t)hr_rng_below(&world->cluster.rng, 700);
             }
-            cut(world, victim / NODES_EACH, hr_rng_chance(&world->rng, 1, 3));
-            if (hr_rng_chance(&world->rng, 1, 3)) {
-                kill(world, victim, hr_rng_chance(&world->rng, 2, 3));
+            cut(world, victim / NODES_EACH, hr_rng_chance(&world->cluster.rng, 1, 3));
+            if (hr_rng_chance(&world->cluster.rng, 1, 3)) {
+                kill(world, victim, hr_rng_chance(&world->cluster.rng, 2, 3));
             }
             run(world, MS(1500), offered, BUCKET);
             cut(world, victim / NODES_EACH, false);
@@ -100,11 +101,11 @@ static void whatever_happens_a_quota_is_not_exceeded_by_one_unit(void **state)
         struct world *world = open_settled(seed);
         static const uint32_t all[REGIONS] = {250, 250, 250};
         for (int i = 0; i < 8; i++) {
-            uint32_t victim = (uint32_t)hr_rng_below(&world->rng, NODES);
+            uint32_t victim = (uint32_t)hr_rng_below(&world->cluster.rng, NODES);
             run(world, MS(700), all, QUOTA);
-            cut(world, victim / NODES_EACH, hr_rng_chance(&world->rng, 1, 3));
-            if (hr_rng_chance(&world->rng, 1, 2)) {
-                kill(world, victim, hr_rng_chance(&world->rng, 2, 3));
+            cut(world, victim / NODES_EACH, hr_rng_chance(&world->cluster.rng, 1, 3));
+            if (hr_rng_chance(&world->cluster.rng, 1, 2)) {
+                kill(world, victim, hr_rng_chance(&world->cluster.rng, 2, 3));
             }
             run(world, MS(800), all, QUOTA);
             cut(world, victim / NODES_EACH, false);
@@ -162,9 +163,10 @@ static void make_change(const struct world *world, uint64_t rate, struct change 
 
 static void read_change(struct world *world, uint32_t index, const struct change *change)
 {
-    world->read[index] = &change->set;
-    if (world->nodes[index].core != NULL) {
-        assert_int_equal(hr_core_load(world->nodes[index].core, &change->set, now_of(world, index)), HR_OK);
+    world->cluster.nodes[index].set = &change->set;
+    if (world->cluster.cores[index] != NULL) {
+        assert_int_equal(hr_core_load(world->cluster.cores[index], &change->set, cluster_now(&world->cluster, index)),
+                         HR_OK);
     }
 }
 

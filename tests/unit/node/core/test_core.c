@@ -1,154 +1,37 @@
 /* Cores of one region on a virtual network, with all their protocols: sealed packets are all that passes between them.
  * Nothing here sleeps; schedules follow from a seed. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <sys/mman.h>
-
-#include <cmocka.h>
-
-#include "base/rng.h"
-#include "gossip/message/generation.h"
-#include "node/core/core.h"
-#include "rpc/api/response.h"
 #include "storage/format/segment.h"
+#include "tests/lib/cluster.h"
 
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define MS(n) ((n)*HR_NS_PER_MS)
-#define START_NS (INT64_C(1700000000) * HR_NS_PER_S)
-#define NODES_MAX 4
-#define PACKETS_MAX 65536
 #define REQUESTS_MAX 8192
 
-struct packet {
-    hr_ns at;
-    uint32_t to, boot;
-    size_t bytes;
-    char *data;
-};
-
-struct request {
-    bool is_answered, is_fault, flag;
-    uint32_t answers;
-    enum hr_code code;
-    bool allowed, degraded;
-    uint64_t remaining;
-    int64_t reset_after_ms;
-    struct hr_id128 lease;
-};
-
-struct node {
-    struct hr_core *core;
-    void *memory;
-    size_t bytes;
-    uint32_t boot;
-    uint64_t ticket; /* in flight to the store, which answers at `stored_at`; 0: none */
-    hr_ns stored_at;
-    int64_t wall_off_ns; /* its wall clock is wrong by this */
-};
-
-struct cluster {
-    struct hr_rng rng;
-    struct hr_now now;
-    uint32_t count;
-    bool saves;
-    uint32_t counters_max; /* 0: 1,024 */
-    hr_ns flush_ns;        /* 0: 100 ms */
-    hr_ns store_ns;        /* 0: 5 ms */
-    bool is_sound;         /* the store never fails */
-    struct node nodes[NODES_MAX];
-    struct hr_limit limits[4];
-    uint32_t limit_count;
-    struct hr_limit_set set;
-    void *set_memory;
-    struct packet packets[PACKETS_MAX]; /* in order of arrival: all take the same time */
-    size_t first, end;
-    struct request requests[REQUESTS_MAX];
-    uint32_t request_count;
-    char answer[HR_FRAME_BYTES_MAX];
-};
-
-static const char *const node_names[] = {"eu-1", "eu-2", "eu-3", "eu-4"};
-static const char *const addresses[] = {"tcp://10.0.0.1:7401", "tcp://10.0.0.2:7401", "tcp://10.0.0.3:7401",
-                                        "tcp://10.0.0.4:7401"};
-static const char *const rpc_addresses[] = {"10.0.0.1:7400", "10.0.0.2:7400", "10.0.0.3:7400", "10.0.0.4:7400"};
-
-static struct hr_now now_of(const struct cluster *cluster, uint32_t index)
+static void configure(struct cluster *cluster, uint32_t index, struct hr_core_config *config)
 {
-    struct hr_now now = cluster->now;
-    now.wall.ns += cluster->nodes[index].wall_off_ns;
-    return now;
-}
-
-static void begin_boot(struct cluster *cluster, uint32_t index)
-{
-    struct node *node = &cluster->nodes[index];
-    struct hr_core_config config = {
-        .shard = {.sizes = {.counters_max = cluster->counters_max == 0 ? 1024 : cluster->counters_max,
-                            .leases_max = 64,
-                            .log_blocks_max = 64,
-                            .limits_max = 8,
-                            .reserves_max = 64,
-                            .saves = cluster->saves},
-                  .secret = {{1}},
-                  .node = hr_span_of(node_names[index]),
-                  .region = HR_SPAN("eu"),
-                  .first_serial = (uint64_t)index << 56 | (uint64_t)node->boot << 40,
-                  .flush_interval_ns = cluster->flush_ns > 0 ? cluster->flush_ns : MS(100),
-                  .waiting_max = 16,
-                  .replies_bytes = 4U << 20,
-                  .replies_max = 256,
-                  .hot_keys_max = 8},
-        .secret = {{1}},
-        .cluster = HR_SPAN("prod"),
-        .self = {.incarnation = ++node->boot, .weight = 1, .region = "eu"},
-        .seed_count = cluster->count > 1 ? 1 : 0,
-        .seeds = {hr_span_of(addresses[index == 0 ? 1 : 0])},
-        .rng_seed = hr_rng_next(&cluster->rng),
-        .is_alone = cluster->count == 1,
-        .calls_max = 1024,
-    };
-    (void)snprintf(config.self.name, sizeof(config.self.name), "%s", node_names[index]);
-    (void)snprintf(config.self.gossip, sizeof(config.self.gossip), "%s", addresses[index]);
-    (void)snprintf(config.self.rpc, sizeof(config.self.rpc), "%s", rpc_addresses[index]);
-    node->bytes = hr_core_bytes(&config);
-    assert_true(node->bytes > 0);
-    node->memory = mmap(NULL, node->bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-    assert_ptr_not_equal(node->memory, MAP_FAILED);
-    node->core = hr_core_init(&config, now_of(cluster, index), node->memory, node->bytes);
-    assert_non_null(node->core);
-    assert_int_equal(hr_core_load(node->core, &cluster->set, now_of(cluster, index)), HR_OK);
-}
-
-static void end_boot(struct cluster *cluster, uint32_t index)
-{
-    struct node *node = &cluster->nodes[index];
-    if (node->core != NULL) {
-        (void)munmap(node->memory, node->bytes);
-        node->core = NULL;
-    }
+    config->shard.node = hr_span_of(cluster->nodes[index].name);
+    config->self.incarnation = cluster->nodes[index].boots;
 }
 
 static struct cluster *open_cluster_with(uint64_t seed, uint32_t count, const struct hr_limit *limits,
                                          uint32_t limit_count, bool saves)
 {
-    struct cluster *cluster = calloc(1, sizeof(*cluster));
+    struct cluster *cluster = malloc(sizeof(*cluster));
     assert_non_null(cluster);
-    cluster->rng.state = seed;
-    cluster->now = (struct hr_now){START_NS, {START_NS}};
-    cluster->count = count;
-    cluster->saves = saves;
-    memcpy(cluster->limits, limits, limit_count * sizeof(*limits));
-    size_t bytes = hr_limit_set_bytes(cluster->limits, limit_count);
-    cluster->set_memory = malloc(bytes);
-    assert_non_null(cluster->set_memory);
-    assert_int_equal(hr_limit_set_build(&cluster->set, cluster->limits, limit_count, cluster->set_memory, bytes),
-                     HR_OK);
+    cluster_init(cluster, count, (struct hr_rng){seed}, 1700000000);
+    cluster_set_limits(cluster, limits, limit_count);
+    cluster->config.shard.sizes = (struct hr_limiter_sizes){.counters_max = 1024,
+                                                            .leases_max = 64,
+                                                            .log_blocks_max = 64,
+                                                            .limits_max = 8,
+                                                            .reserves_max = 64,
+                                                            .saves = saves};
+    cluster->config.calls_max = 1024;
+    cluster->configure = configure;
+    cluster->store_ns = MS(5);
+    cluster->store_fails = true;
     for (uint32_t i = 0; i < count; i++) {
-        begin_boot(cluster, i);
+        (void)snprintf(cluster->nodes[i].name, sizeof(cluster->nodes[i].name), "eu-%u", i + 1);
+        cluster_boot(cluster, i);
     }
     return cluster;
 }
@@ -160,162 +43,14 @@ static struct cluster *open_cluster(uint64_t seed, uint32_t count, const struct 
 
 static void close_cluster(struct cluster *cluster)
 {
-    for (uint32_t i = 0; i < cluster->count; i++) {
-        end_boot(cluster, i);
-    }
-    for (size_t i = cluster->first; i < cluster->end; i++) {
-        free(cluster->packets[i % PACKETS_MAX].data);
-    }
-    free(cluster->set_memory);
+    cluster_deinit(cluster);
     free(cluster);
-}
-
-static void note_answer(struct cluster *cluster, const struct hr_call *call, struct hr_span frame)
-{
-    static struct hr_response_decision decision;
-    struct hr_message message;
-    struct hr_fault fault;
-    assert_true(call->msgid < cluster->request_count && call->connection == 1);
-    struct request *request = &cluster->requests[call->msgid];
-    assert_int_equal(hr_message_decode(frame, &message), HR_OK);
-    assert_int_equal(message.msgid, call->msgid);
-    request->is_answered = true;
-    request->answers++;
-    request->is_fault = hr_unpack_error(message.error, &fault);
-    if (request->is_fault) {
-        request->code = fault.code;
-        return;
-    }
-    struct hr_unpacker in = {message.result};
-    if (call->method == HR_METHOD_CHECK || call->method == HR_METHOD_THROTTLE) {
-        assert_int_equal(hr_unpack_decision(&in, &decision), HR_OK);
-        request->allowed = decision.allowed;
-        request->degraded = decision.degraded;
-        request->remaining = decision.row_count > 0 ? decision.rows[0].remaining : 0;
-        request->reset_after_ms = decision.row_count > 0 ? decision.rows[0].reset_after_ms : 0;
-        request->lease = decision.row_count > 0 ? decision.rows[0].lease : (struct hr_id128){0, 0};
-        return;
-    }
-    struct hr_span name = call->method == HR_METHOD_RELEASE ? HR_SPAN("released") : HR_SPAN("refunded");
-    assert_int_equal(hr_unpack_flag(message.result, name, &request->flag), HR_OK);
-}
-
-static uint32_t node_of(const char *const *names, struct hr_span address)
-{
-    for (uint32_t i = 0; i < NODES_MAX; i++) {
-        if (hr_span_equal(hr_span_of(names[i]), address)) {
-            return i;
-        }
-    }
-    fail();
-    return 0;
-}
-
-/* Takes out what a core has to say. */
-static void drain(struct cluster *cluster, uint32_t index)
-{
-    struct hr_core *core = cluster->nodes[index].core;
-    struct hr_call call;
-    struct hr_packet packet;
-    struct hr_packer out = {.at = cluster->answer, .room = sizeof(cluster->answer)};
-    for (; hr_core_next_answer(core, now_of(cluster, index), &out, &call); out.wanted = 0) {
-        note_answer(cluster, &call, hr_packer_bytes(&out));
-    }
-    while (hr_core_next_packet(core, now_of(cluster, index), &packet)) {
-        uint32_t to = node_of(packet.channel == HR_CHANNEL_PEER ? rpc_addresses : addresses, packet.address);
-        if (to >= cluster->count || cluster->nodes[to].core == NULL) {
-            continue;
-        }
-        assert_true(cluster->end - cluster->first < PACKETS_MAX);
-        struct packet *copy = &cluster->packets[cluster->end++ % PACKETS_MAX];
-        *copy = (struct packet){cluster->now.steady + MS(1) / 5, to, cluster->nodes[to].boot, packet.bytes.bytes,
-                                malloc(packet.bytes.bytes)};
-        assert_non_null(copy->data);
-        memcpy(copy->data, packet.bytes.at, packet.bytes.bytes);
-    }
-}
-
-/* A store that takes as long for everything, and fails now and then, unless it is sound. */
-static void tend_store(struct cluster *cluster, uint32_t index)
-{
-    struct node *node = &cluster->nodes[index];
-    if (node->ticket != 0 && cluster->now.steady >= node->stored_at) {
-        uint64_t ticket = node->ticket;
-        node->ticket = 0;
-        enum hr_err err = !cluster->is_sound && hr_rng_chance(&cluster->rng, 1, 50) ? HR_E_IO : HR_OK;
-        hr_core_persisted(node->core, ticket, err, now_of(cluster, index));
-        drain(cluster, index);
-    }
-    uint64_t ticket;
-    const struct hr_store_batch *batch = hr_core_next_batch(node->core, now_of(cluster, index), false, &ticket);
-    if (node->ticket != 0) {
-        assert_null(batch); /* one is in flight */
-    } else if (batch != NULL) {
-        assert_int_equal(ticket >> HR_CORE_TICKET_BITS, 0);
-        node->ticket = ticket;
-        node->stored_at = cluster->now.steady + (cluster->store_ns > 0 ? cluster->store_ns : MS(5));
-    }
-}
-
-static void set_time(struct cluster *cluster, hr_ns at)
-{
-    cluster->now = (struct hr_now){at, {at}};
-}
-
-static void deliver(struct cluster *cluster)
-{
-    struct packet packet = cluster->packets[cluster->first++ % PACKETS_MAX];
-    struct node *node = &cluster->nodes[packet.to];
-    set_time(cluster, packet.at);
-    if (node->core != NULL && node->boot == packet.boot) {
-        hr_core_receive(node->core, (struct hr_span){packet.data, packet.bytes}, now_of(cluster, packet.to));
-        drain(cluster, packet.to);
-    }
-    free(packet.data);
-}
-
-static void run(struct cluster *cluster, hr_ns ns)
-{
-    hr_ns end = cluster->now.steady + ns;
-    while (cluster->now.steady < end) {
-        hr_ns next = cluster->now.steady + MS(1);
-        while (cluster->first < cluster->end && cluster->packets[cluster->first % PACKETS_MAX].at <= next) {
-            deliver(cluster);
-        }
-        set_time(cluster, next);
-        for (uint32_t i = 0; cluster->saves && i < cluster->count; i++) {
-            if (cluster->nodes[i].core != NULL) {
-                tend_store(cluster, i);
-            }
-        }
-        for (uint32_t i = 0; i < cluster->count; i++) {
-            if (cluster->nodes[i].core != NULL && hr_core_deadline(cluster->nodes[i].core) <= next) {
-                hr_core_tick_region(cluster->nodes[i].core, now_of(cluster, i));
-                hr_core_tick(cluster->nodes[i].core, now_of(cluster, i));
-                drain(cluster, i);
-            }
-        }
-    }
 }
 
 static uint32_t ask(struct cluster *cluster, uint32_t node, enum hr_method method, const struct hr_params *params)
 {
-    static char bytes[65536];
-    uint32_t number = cluster->request_count++;
-    struct hr_packer encoded = {.at = bytes, .room = sizeof(bytes)};
-    struct hr_packer out = {.at = cluster->answer, .room = sizeof(cluster->answer)};
-    assert_true(number < REQUESTS_MAX);
-    hr_params_encode(params, &encoded);
-    struct hr_call call = {.connection = 1, .msgid = number, .method = method, .params = hr_packer_bytes(&encoded)};
-    if (number % 2 == 0) {
-        hr_core_prepare(cluster->nodes[node].core, &call, 1);
-    }
-    enum hr_served served = hr_core_serve(cluster->nodes[node].core, &call, now_of(cluster, node), &out);
-    assert_int_not_equal(served, HR_SERVED_ELSEWHERE);
-    if (served == HR_SERVED_ANSWERED) {
-        note_answer(cluster, &call, hr_packer_bytes(&out));
-    }
-    drain(cluster, node);
+    uint32_t number = cluster_ask(cluster, node, method, cluster_encode(params));
+    (void)cluster_drain(cluster, node);
     return number;
 }
 
@@ -377,22 +112,22 @@ static void settle(struct cluster *cluster)
 {
     for (uint32_t i = 0; i < 100; i++) {
         uint32_t held = 0, live = 0;
-        run(cluster, MS(200));
+        cluster_run(cluster, MS(200));
         for (uint32_t n = 0; n < cluster->count; n++) {
-            if (cluster->nodes[n].core != NULL) {
-                held += hr_ownership_counts(hr_core_ownership(cluster->nodes[n].core), cluster->now.steady).held;
+            if (cluster->cores[n] != NULL) {
+                held += hr_ownership_counts(hr_core_ownership(cluster->cores[n]), cluster->now.steady).held;
                 live++;
             }
         }
         uint32_t most = 0;
         for (uint32_t n = 0; n < cluster->count; n++) {
-            if (cluster->nodes[n].core != NULL) {
-                uint32_t own = hr_ownership_counts(hr_core_ownership(cluster->nodes[n].core), cluster->now.steady).held;
+            if (cluster->cores[n] != NULL) {
+                uint32_t own = hr_ownership_counts(hr_core_ownership(cluster->cores[n]), cluster->now.steady).held;
                 most = own > most ? own : most;
             }
         }
         if (held == HR_PARTITIONS && (live == 1 || most < HR_PARTITIONS * 3 / 4)) {
-            run(cluster, MS(200));
+            cluster_run(cluster, MS(200));
             return;
         }
     }
@@ -409,12 +144,12 @@ static void a_node_that_is_alone_answers_at_once_and_writes_nothing(void **state
     uint32_t allowed = 0;
     for (int i = 0; i < 8; i++) {
         uint32_t number = check_user(cluster, 0);
-        assert_true(cluster->requests[number].is_answered);
+        assert_true(cluster->requests[number].answers > 0);
         allowed += cluster->requests[number].allowed;
     }
     assert_int_equal(allowed, 5);
-    assert_false(hr_core_next_packet(cluster->nodes[0].core, cluster->now, &packet));
-    assert_true(hr_core_leave(cluster->nodes[0].core, cluster->now));
+    assert_false(hr_core_next_packet(cluster->cores[0], cluster->now, &packet));
+    assert_true(hr_core_leave(cluster->cores[0], cluster->now));
     close_cluster(cluster);
 }
 
@@ -428,10 +163,10 @@ static void a_region_admits_exactly_the_limit(void **state)
         for (uint32_t i = 0; i < 300; i++) {
             (void)check_user(cluster, i % 3);
             if (i % 5 == 0) {
-                run(cluster, MS(1));
+                cluster_run(cluster, MS(1));
             }
         }
-        run(cluster, MS(100));
+        cluster_run(cluster, MS(100));
         for (uint32_t i = 0; i < 300; i++) {
             assert_int_equal(cluster->requests[i].answers, 1);
             allowed += cluster->requests[i].allowed;
@@ -446,14 +181,14 @@ static void a_region_admits_exactly_the_limit(void **state)
 
 static uint64_t sent_by(const struct cluster *cluster, uint32_t node)
 {
-    return hr_router_counts(hr_core_router(cluster->nodes[node].core)).sent;
+    return hr_router_counts(hr_core_router(cluster->cores[node])).sent;
 }
 
 static uint64_t messages_of(const struct cluster *cluster)
 {
     uint64_t messages = 0;
     for (uint32_t i = 0; i < cluster->count; i++) {
-        messages += hr_router_counts(hr_core_router(cluster->nodes[i].core)).messages;
+        messages += hr_router_counts(hr_core_router(cluster->cores[i])).messages;
     }
     return messages;
 }
@@ -463,7 +198,7 @@ static uint32_t not_owner(struct cluster *cluster)
 {
     uint64_t sent = sent_by(cluster, 0);
     (void)check_user(cluster, 0);
-    run(cluster, MS(20));
+    cluster_run(cluster, MS(20));
     return sent_by(cluster, 0) > sent ? 0 : 1;
 }
 
@@ -471,25 +206,21 @@ static uint32_t not_owner(struct cluster *cluster)
  * have been served. */
 static void ask_together(struct cluster *cluster, uint32_t node, const struct hr_params *params, uint32_t count)
 {
-    static char bytes[1024];
-    struct hr_packer encoded = {.at = bytes, .room = sizeof(bytes)};
-    hr_params_encode(params, &encoded);
+    const struct hr_span encoded = cluster_encode(params);
     for (uint32_t done = 0; done < count; done += HR_TOGETHER_MAX) {
         struct hr_call calls[HR_TOGETHER_MAX];
         for (uint32_t i = 0; i < HR_TOGETHER_MAX; i++) {
-            calls[i] = (struct hr_call){.connection = 1,
-                                        .msgid = cluster->request_count++,
-                                        .method = HR_METHOD_CHECK,
-                                        .params = hr_packer_bytes(&encoded)};
+            calls[i] = (struct hr_call){
+                .connection = 1, .msgid = cluster->request_count++, .method = HR_METHOD_CHECK, .params = encoded};
         }
-        hr_core_prepare(cluster->nodes[node].core, calls, HR_TOGETHER_MAX);
+        hr_core_prepare(cluster->cores[node], calls, HR_TOGETHER_MAX);
         for (uint32_t i = 0; i < HR_TOGETHER_MAX; i++) {
-            struct hr_packer out = {.at = cluster->answer, .room = sizeof(cluster->answer)};
-            enum hr_served served = hr_core_serve(cluster->nodes[node].core, &calls[i], cluster->now, &out);
+            struct hr_packer out = {.at = cluster->frame, .room = sizeof(cluster->frame)};
+            enum hr_served served = hr_core_serve(cluster->cores[node], &calls[i], cluster->now, &out);
             assert_int_equal(served, HR_SERVED_WAITING);
         }
     }
-    drain(cluster, node);
+    (void)cluster_drain(cluster, node);
 }
 
 /* All messages of a turn to one node leave in one write (peer_uv.h): so these are the writes between the two. */
@@ -503,7 +234,7 @@ static void a_batch_of_64_for_another_node_takes_one_message_each_way(void **sta
     uint64_t messages = messages_of(cluster);
     params_of(user_name, ann, 1, &params);
     ask_together(cluster, node, &params, 64);
-    run(cluster, MS(20));
+    cluster_run(cluster, MS(20));
     assert_int_equal(messages_of(cluster), messages + 2);
     for (uint32_t i = 0; i < 64; i++) {
         const struct request *request = &cluster->requests[first + i];
@@ -521,7 +252,7 @@ static uint32_t admitted_at_once(struct cluster *cluster, uint32_t node)
     char bytes[256];
     struct hr_call calls[2];
     struct hr_packer encoded = {.at = bytes, .room = sizeof(bytes)};
-    struct hr_packer out = {.at = cluster->answer, .room = sizeof(cluster->answer)};
+    struct hr_packer out = {.at = cluster->frame, .room = sizeof(cluster->frame)};
     params_of(user_name, ann, 1, &params);
     params.detail = false;
     params.present |= HR_PARAM_BIT(HR_PARAM_DETAIL);
@@ -529,8 +260,8 @@ static uint32_t admitted_at_once(struct cluster *cluster, uint32_t node)
     for (uint32_t i = 0; i < 2; i++) {
         calls[i] = (struct hr_call){.method = HR_METHOD_CHECK, .params = hr_packer_bytes(&encoded)};
     }
-    hr_core_prepare(cluster->nodes[node].core, calls, 2);
-    return hr_core_admit(cluster->nodes[node].core, calls, 2, cluster->now, &out);
+    hr_core_prepare(cluster->cores[node], calls, 2);
+    return hr_core_admit(cluster->cores[node], calls, 2, cluster->now, &out);
 }
 
 /* A region that limits users by a bucket of 100. */
@@ -556,7 +287,7 @@ static void a_node_admits_at_once_only_by_counters_of_its_own(void **state)
     }
     assert_int_equal(admitted, 2);
     uint32_t last = check_user(cluster, other);
-    run(cluster, MS(20));
+    cluster_run(cluster, MS(20));
     assert_int_equal(cluster->requests[last].remaining, 100 - 1 - 2 - 1);
     close_cluster(cluster);
 }
@@ -587,11 +318,11 @@ static void what_a_node_does_not_admit_at_once_is_served_in_its_turn(void **stat
     while (admitted_at_once(cluster, owner) == 0) {
         owner++;
     }
-    struct hr_core *core = cluster->nodes[owner].core;
+    struct hr_core *core = cluster->cores[owner];
     prepare_together(core, calls);
     for (uint32_t i = 0; i < HR_TOGETHER_MAX; i += 3) {
         uint32_t left = HR_TOGETHER_MAX - i;
-        struct hr_packer admitted = {.at = cluster->answer, .room = sizeof(cluster->answer)}, served = admitted;
+        struct hr_packer admitted = {.at = cluster->frame, .room = sizeof(cluster->frame)}, served = admitted;
         assert_int_equal(hr_core_admit(core, &calls[i], left, cluster->now, &admitted), left < 2 ? left : 2);
         if (left > 2) {
             assert_int_equal(hr_core_serve(core, &calls[i + 2], cluster->now, &served), HR_SERVED_ANSWERED);
@@ -611,9 +342,9 @@ static void an_id_is_answered_once_through_any_node(void **state)
         for (uint32_t i = 0; i < 3; i++) {
             (void)check_three(cluster, i, "the-same");
         }
-        run(cluster, round % 2 == 0 ? MS(1) : MS(50));
+        cluster_run(cluster, round % 2 == 0 ? MS(1) : MS(50));
     }
-    run(cluster, MS(600));
+    cluster_run(cluster, MS(600));
     for (uint32_t i = 0; i < 12; i++) {
         struct request *request = &cluster->requests[i];
         if (request->answers != 1 || !request->allowed || request->remaining != 9) {
@@ -622,7 +353,7 @@ static void an_id_is_answered_once_through_any_node(void **state)
         }
     }
     uint32_t other = check_three(cluster, 1, NULL);
-    run(cluster, MS(50));
+    cluster_run(cluster, MS(50));
     assert_int_equal(cluster->requests[other].remaining, 8);
     close_cluster(cluster);
 }
@@ -635,19 +366,19 @@ static void a_denial_of_one_limit_spends_nothing_of_the_others(void **state)
     settle(cluster);
     for (uint32_t i = 0; i < 60; i++) {
         (void)check_three(cluster, i % 3, NULL);
-        run(cluster, MS(1));
+        cluster_run(cluster, MS(1));
     }
-    run(cluster, MS(500));
+    cluster_run(cluster, MS(500));
     for (uint32_t i = 0; i < 60; i++) {
         assert_int_equal(cluster->requests[i].answers, 1);
         allowed += cluster->requests[i].allowed;
     }
     assert_int_equal(allowed, 7);
     uint32_t number = check_user(cluster, 2);
-    run(cluster, MS(50));
+    cluster_run(cluster, MS(50));
     assert_int_equal(cluster->requests[number].remaining, 1000 - 7 - 1);
     for (uint32_t i = 0; i < 3; i++) {
-        assert_int_equal(hr_holds_open_count(hr_core_holds(cluster->nodes[i].core)), 0);
+        assert_int_equal(hr_holds_open_count(hr_core_holds(cluster->cores[i])), 0);
     }
     close_cluster(cluster);
 }
@@ -663,11 +394,11 @@ static void a_lease_is_released_through_any_node(void **state)
     for (uint32_t i = 0; i < 9; i++) {
         static struct hr_params params;
         uint32_t taken = check_user(cluster, i % 3);
-        run(cluster, MS(10));
+        cluster_run(cluster, MS(10));
         assert_true(cluster->requests[taken].allowed);
         params = (struct hr_params){.lease = cluster->requests[taken].lease, .present = HR_PARAM_BIT(HR_PARAM_LEASE)};
         uint32_t released = ask(cluster, i / 3, HR_METHOD_RELEASE, &params);
-        run(cluster, MS(10));
+        cluster_run(cluster, MS(10));
         assert_true(cluster->requests[released].flag);
     }
     close_cluster(cluster);
@@ -679,24 +410,24 @@ static void a_dead_owner_is_answered_for_until_its_counters_have_another(void **
     struct cluster *cluster = open_quotas(7, 3, 1000, 1000);
     settle(cluster);
     uint32_t before = check_user(cluster, 0);
-    run(cluster, MS(20));
+    cluster_run(cluster, MS(20));
     assert_true(cluster->requests[before].allowed && !cluster->requests[before].degraded);
     uint32_t dead = 0;
     for (uint32_t i = 0; i < 3; i++) { /* the owner is the one that does not send it on */
-        uint64_t sent = hr_router_counts(hr_core_router(cluster->nodes[i].core)).sent;
+        uint64_t sent = hr_router_counts(hr_core_router(cluster->cores[i])).sent;
         (void)check_user(cluster, i);
-        run(cluster, MS(20));
-        dead = hr_router_counts(hr_core_router(cluster->nodes[i].core)).sent == sent ? i : dead;
+        cluster_run(cluster, MS(20));
+        dead = hr_router_counts(hr_core_router(cluster->cores[i])).sent == sent ? i : dead;
     }
-    end_boot(cluster, dead);
+    cluster_crash(cluster, dead);
     uint32_t during = check_user(cluster, (dead + 1) % 3);
-    run(cluster, MS(60));
-    assert_true(cluster->requests[during].is_answered && cluster->requests[during].degraded);
+    cluster_run(cluster, MS(60));
+    assert_true(cluster->requests[during].answers > 0 && cluster->requests[during].degraded);
     assert_true(cluster->requests[during].allowed);
     settle(cluster);
     uint32_t after = check_user(cluster, (dead + 2) % 3);
-    run(cluster, MS(60));
-    assert_true(cluster->requests[after].is_answered && !cluster->requests[after].degraded);
+    cluster_run(cluster, MS(60));
+    assert_true(cluster->requests[after].answers > 0 && !cluster->requests[after].degraded);
     close_cluster(cluster);
 }
 
@@ -718,15 +449,15 @@ static void an_id_is_remembered_where_its_counters_go(void **state)
             params.id = hr_span_of(ids[i]);
             params.present |= HR_PARAM_BIT(HR_PARAM_ID);
             (void)ask(cluster, i % 2, HR_METHOD_CHECK, &params);
-            run(cluster, MS(20));
+            cluster_run(cluster, MS(20));
         }
         bool has_left = round > 0;
         for (uint32_t i = 0; i < 500 && !has_left; i++) {
-            has_left = hr_core_leave(cluster->nodes[2].core, cluster->now);
-            run(cluster, MS(10));
+            has_left = hr_core_leave(cluster->cores[2], cluster->now);
+            cluster_run(cluster, MS(10));
         }
-        run(cluster, MS(500));
-        end_boot(cluster, 2);
+        cluster_run(cluster, MS(500));
+        cluster_crash(cluster, 2);
         assert_true(has_left);
     }
     for (uint32_t i = 0; i < 30; i++) {
@@ -751,7 +482,7 @@ static uint32_t ask_for(struct cluster *cluster, enum hr_method method, uint32_t
     params.id = has_id ? hr_span_of(id) : HR_SPAN("");
     params.present |= HR_PARAM_BIT(HR_PARAM_COST) | (has_id ? HR_PARAM_BIT(HR_PARAM_ID) : 0);
     uint32_t number = ask(cluster, user % 2, method, &params);
-    run(cluster, MS(20));
+    cluster_run(cluster, MS(20));
     return number;
 }
 
@@ -766,8 +497,8 @@ static void an_id_is_remembered_though_its_owner_died(void **state)
     settle(cluster);
     for (uint32_t i = 0; i < 2 * USERS; i++) {
         if (i == USERS) {
-            run(cluster, MS(200));
-            end_boot(cluster, 2);
+            cluster_run(cluster, MS(200));
+            cluster_crash(cluster, 2);
             settle(cluster);
         }
         uint32_t check = ask_for(cluster, HR_METHOD_CHECK, i % USERS, 2, true);
@@ -789,21 +520,21 @@ static void a_node_that_leaves_takes_no_count_with_it(void **state)
     settle(cluster);
     for (uint32_t i = 0; i < 30; i++) {
         (void)check_three(cluster, i % 3, NULL);
-        run(cluster, MS(2));
+        cluster_run(cluster, MS(2));
     }
-    run(cluster, MS(100));
+    cluster_run(cluster, MS(100));
     bool has_left = false;
     for (uint32_t i = 0; i < 500 && !has_left; i++) {
-        has_left = hr_core_leave(cluster->nodes[2].core, cluster->now);
+        has_left = hr_core_leave(cluster->cores[2], cluster->now);
         (void)check_three(cluster, i % 2, NULL);
-        run(cluster, MS(10));
+        cluster_run(cluster, MS(10));
     }
     assert_true(has_left);
-    run(cluster, MS(500));
-    end_boot(cluster, 2);
+    cluster_run(cluster, MS(500));
+    cluster_crash(cluster, 2);
     settle(cluster);
     uint32_t admitted = 0, last = check_user(cluster, 0);
-    run(cluster, MS(50));
+    cluster_run(cluster, MS(50));
     for (uint32_t i = 0; i < cluster->request_count; i++) {
         assert_int_equal(cluster->requests[i].answers, 1);
         assert_false(cluster->requests[i].is_fault);
@@ -829,9 +560,9 @@ static void what_is_reserved_at_several_owners_waits_for_their_stores(void **sta
     settle(cluster);
     for (uint32_t i = 0; i < 200; i++) {
         (void)check_three(cluster, i % 3, NULL);
-        run(cluster, MS(5));
+        cluster_run(cluster, MS(5));
     }
-    run(cluster, MS(2000));
+    cluster_run(cluster, MS(2000));
     for (uint32_t i = 0; i < 200; i++) {
         assert_int_equal(cluster->requests[i].answers, 1);
         allowed += cluster->requests[i].allowed && !cluster->requests[i].degraded;
@@ -840,9 +571,9 @@ static void what_is_reserved_at_several_owners_waits_for_their_stores(void **sta
     }
     print_message("%u allowed, %u degraded, %u faults\n", allowed, degraded, faults);
     uint32_t last = check_user(cluster, 1);
-    run(cluster, MS(500));
+    cluster_run(cluster, MS(500));
     assert_true(allowed <= 40 && allowed >= 30);
-    assert_true(cluster->requests[last].is_answered && !cluster->requests[last].degraded);
+    assert_true(cluster->requests[last].answers > 0 && !cluster->requests[last].degraded);
     close_cluster(cluster);
 }
 
@@ -855,7 +586,7 @@ static void what_waits_for_a_slow_store_is_not_refused_before_its_deadline(void 
     limits[0].durability = HR_RESERVED;
     struct cluster *cluster = open_cluster_with(11, 3, limits, COUNT(limits), true);
     cluster->store_ns = MS(6);
-    cluster->is_sound = true;
+    cluster->store_fails = false;
     settle(cluster);
     for (uint32_t i = 0; i < REQUESTS; i++) {
         char user[16];
@@ -864,7 +595,7 @@ static void what_waits_for_a_slow_store_is_not_refused_before_its_deadline(void 
         (void)snprintf(user, sizeof(user), "u%u", i); /* each begins a counter, of which the store must know first */
         params_of(three_names, values, 2, &params);
         uint32_t number = ask(cluster, i % 3, HR_METHOD_CHECK, &params);
-        run(cluster, MS(100));
+        cluster_run(cluster, MS(100));
         assert_true(cluster->requests[number].allowed);
     }
     close_cluster(cluster);
@@ -876,7 +607,7 @@ static struct cluster *open_slow_stores(uint64_t seed, hr_ns store_ns)
     struct hr_limit limits[] = {limit_of("user", &user_key, quota_of(40)), limit_of("plan", &plan_key, quota_of(40))};
     limits[0].durability = limits[1].durability = HR_RESERVED;
     struct cluster *cluster = open_cluster_with(seed, 3, limits, COUNT(limits), true);
-    cluster->is_sound = true;
+    cluster->store_fails = false;
     settle(cluster);
     cluster->store_ns = store_ns;
     return cluster;
@@ -905,11 +636,11 @@ static void who_waits_for_a_store_is_waited_for_longer_than_who_is_silent(void *
         struct cluster *cluster = open_slow_stores(20 + row, commits[row]);
         for (uint32_t i = 0; i < 24; i++) {
             uint32_t number = check_new(cluster, i, 1 + i / 3 % 2);
-            run(cluster, MS(500));
+            cluster_run(cluster, MS(500));
             const struct request *request = &cluster->requests[number];
             if (!request->allowed || request->degraded || request->remaining != 39) {
-                fail_msg("row %zu, request %u: answered %u, allowed %u, degraded %u, code %d, %u left", row, i,
-                         request->is_answered, request->allowed, request->degraded, (int)request->code,
+                fail_msg("row %zu, request %u: %u answers, allowed %u, degraded %u, code %d, %u left", row, i,
+                         request->answers, request->allowed, request->degraded, (int)request->code,
                          (unsigned)request->remaining);
             }
         }
@@ -925,9 +656,9 @@ static void a_store_that_stands_still_keeps_nobody_for_long(void **state)
     for (uint32_t i = 0; i < 12; i++) {
         (void)check_new(cluster, i, 1);
     }
-    run(cluster, MS(1100)); /* a node that owns the counter itself waits for a second */
+    cluster_run(cluster, MS(1100)); /* a node that owns the counter itself waits for a second */
     for (uint32_t i = 0; i < 12; i++) {
-        assert_true(cluster->requests[i].is_answered);
+        assert_true(cluster->requests[i].answers > 0);
         degraded += cluster->requests[i].degraded; /* by on_unavailable */
         assert_true(cluster->requests[i].degraded || cluster->requests[i].code == HR_CODE_UNAVAILABLE);
     }
@@ -953,25 +684,25 @@ static void one_batch_at_a_time_is_with_the_store_while_nodes_come_and_go(void *
     (void)state;
     const struct hr_limit limit = limit_of("user", &user_key, quota_of(1000000));
     struct cluster *cluster = open_cluster_with(11, 3, &limit, 1, true);
-    cluster->flush_ns = MS(1); /* from the second boot on: there is always a batch */
+    cluster->config.shard.flush_interval_ns = MS(1); /* from the second boot on: there is always a batch */
     for (uint32_t round = 0; round < 12; round++) {
         uint32_t leaver = round % 3;
         bool has_left = false;
         settle(cluster);
         for (uint32_t i = 0; i < 2000 && !has_left; i++) {
-            has_left = hr_core_leave(cluster->nodes[leaver].core, cluster->now);
+            has_left = hr_core_leave(cluster->cores[leaver], cluster->now);
             ask_around(cluster, leaver);
-            run(cluster, MS(1));
+            cluster_run(cluster, MS(1));
         }
         if (!has_left) {
             fail_msg("round %u: a node does not get away", (unsigned)round);
         }
-        run(cluster, MS(300)); /* the others hear of it */
-        end_boot(cluster, leaver);
-        begin_boot(cluster, leaver);
+        cluster_run(cluster, MS(300)); /* the others hear of it */
+        cluster_crash(cluster, leaver);
+        cluster_boot(cluster, leaver);
         for (uint32_t i = 0; i < 500; i++) {
             ask_around(cluster, leaver);
-            run(cluster, MS(1));
+            cluster_run(cluster, MS(1));
         }
     }
     close_cluster(cluster);
@@ -982,10 +713,10 @@ static uint32_t owner_of_user(struct cluster *cluster)
 {
     for (uint32_t i = 0; i < cluster->count; i++) {
         uint32_t number = check_user(cluster, i);
-        if (cluster->requests[number].is_answered) {
+        if (cluster->requests[number].answers > 0) {
             return i;
         }
-        run(cluster, MS(5));
+        cluster_run(cluster, MS(5));
     }
     fail_msg("nobody owns the counter");
     return 0;
@@ -1020,30 +751,31 @@ static void what_is_left_to_be_saved_is_saved_at_a_stop_though_no_standby_answer
     struct cluster *cluster = open_cluster_with(12, 3, &limit, 1, true);
     settle(cluster);
     uint32_t owner = owner_of_user(cluster);
-    struct node *node = &cluster->nodes[owner];
+    const struct node *node = &cluster->nodes[owner];
+    struct hr_core *core = cluster->cores[owner];
     do { /* all of that is saved */
-        run(cluster, MS(300));
+        cluster_run(cluster, MS(300));
     } while (node->ticket != 0);
     (void)check_user(cluster, owner);
     const struct hr_store_batch *batch = NULL;
     uint64_t ticket;
     for (uint32_t i = 0; i < 300 && (batch == NULL || used_by(batch) == 0); i++) {
-        set_time(cluster, cluster->now.steady + MS(1)); /* no message comes any more */
-        batch = hr_core_next_batch(node->core, cluster->now, false, &ticket);
+        cluster_set_time(cluster, cluster->now.steady + MS(1)); /* no message comes any more */
+        batch = hr_core_next_batch(core, cluster->now, false, &ticket);
         if (batch != NULL && used_by(batch) == 0) {
-            hr_core_persisted(node->core, ticket, HR_OK, cluster->now);
+            hr_core_persisted(core, ticket, HR_OK, cluster->now);
         }
     }
     assert_non_null(batch);
     uint64_t before = used_by(batch), after = before;
     uint32_t last = check_user(cluster, owner);
-    assert_true(cluster->requests[last].is_answered && cluster->requests[last].allowed);
-    hr_core_persisted(node->core, ticket, HR_OK, cluster->now);
-    assert_null(hr_core_next_batch(node->core, cluster->now, true, &ticket)); /* its standby may answer yet */
-    hr_core_drain(node->core, cluster->now);
-    while ((batch = hr_core_next_batch(node->core, cluster->now, true, &ticket)) != NULL) {
+    assert_true(cluster->requests[last].answers > 0 && cluster->requests[last].allowed);
+    hr_core_persisted(core, ticket, HR_OK, cluster->now);
+    assert_null(hr_core_next_batch(core, cluster->now, true, &ticket)); /* its standby may answer yet */
+    hr_core_drain(core, cluster->now);
+    while ((batch = hr_core_next_batch(core, cluster->now, true, &ticket)) != NULL) {
         after = used_by(batch) > 0 ? used_by(batch) : after;
-        hr_core_persisted(node->core, ticket, HR_OK, cluster->now);
+        hr_core_persisted(core, ticket, HR_OK, cluster->now);
     }
     assert_int_equal(after, before + 1);
     close_cluster(cluster);
@@ -1051,7 +783,7 @@ static void what_is_left_to_be_saved_is_saved_at_a_stop_though_no_standby_answer
 
 static uint32_t held_by(const struct cluster *cluster, uint32_t node)
 {
-    return hr_ownership_counts(hr_core_ownership(cluster->nodes[node].core), cluster->now.steady).held;
+    return hr_ownership_counts(hr_core_ownership(cluster->cores[node]), cluster->now.steady).held;
 }
 
 /* The record of the partition map, if a batch has it, is copied into the bytes. */
@@ -1082,28 +814,29 @@ static void a_stop_while_partitions_come_forgets_none_that_has_come(void **state
     const struct hr_limit limit = limit_of("user", &user_key, quota_of(1000));
     struct cluster *cluster = open_cluster_with(13, 3, &limit, 1, true);
     settle(cluster);
-    struct node *node = &cluster->nodes[0];
+    const struct node *node = &cluster->nodes[0];
+    struct hr_core *core = cluster->cores[0];
     uint32_t before = held_by(cluster, 0);
     for (uint32_t i = 0; i < 1000 && held_by(cluster, 0) < before + 10; i++) {
-        (void)hr_core_leave(cluster->nodes[2].core, cluster->now);
-        run(cluster, MS(1));
+        (void)hr_core_leave(cluster->cores[2], cluster->now);
+        cluster_run(cluster, MS(1));
     }
     uint32_t held = held_by(cluster, 0);
     assert_true(held >= before + 10);
     if (node->ticket != 0) {
-        hr_core_persisted(node->core, node->ticket, HR_OK, cluster->now);
+        hr_core_persisted(core, node->ticket, HR_OK, cluster->now);
     }
-    hr_core_drain(node->core, cluster->now);
+    hr_core_drain(core, cluster->now);
     const struct hr_store_batch *batch;
     struct hr_record map = {.payload = {"", 0}};
     uint64_t ticket;
-    while ((batch = hr_core_next_batch(node->core, cluster->now, true, &ticket)) != NULL) {
+    while ((batch = hr_core_next_batch(core, cluster->now, true, &ticket)) != NULL) {
         (void)take_map(batch, bytes, &map);
-        hr_core_persisted(node->core, ticket, HR_OK, cluster->now);
+        hr_core_persisted(core, ticket, HR_OK, cluster->now);
     }
-    end_boot(cluster, 0);
-    begin_boot(cluster, 0);
-    assert_int_equal(hr_core_restore_ownership(cluster->nodes[0].core, &map, cluster->now), HR_OK);
+    cluster_crash(cluster, 0);
+    cluster_boot(cluster, 0);
+    assert_int_equal(hr_core_restore_ownership(cluster->cores[0], &map, cluster->now), HR_OK);
     assert_int_equal(held_by(cluster, 0), held);
     close_cluster(cluster);
 }
@@ -1124,9 +857,9 @@ static int64_t latest_reset_ms(struct cluster *cluster, uint32_t node_count)
         const char *const value[] = {name};
         params_of(user_name, value, 1, &params);
         uint32_t number = ask(cluster, i % node_count, HR_METHOD_CHECK, &params);
-        run(cluster, MS(5));
+        cluster_run(cluster, MS(5));
         const struct request *request = &cluster->requests[number];
-        assert_true(request->is_answered && request->allowed && !request->degraded);
+        assert_true(request->answers > 0 && request->allowed && !request->degraded);
         latest_ms = request->reset_after_ms > latest_ms ? request->reset_after_ms : latest_ms;
     }
     return latest_ms;
@@ -1146,10 +879,10 @@ static const struct {
 
 static void restart_with_clock(struct cluster *cluster, uint32_t node, hr_ns after, int64_t off_ns)
 {
-    end_boot(cluster, node);
-    run(cluster, after);
+    cluster_crash(cluster, node);
+    cluster_run(cluster, after);
     cluster->nodes[node].wall_off_ns = off_ns;
-    begin_boot(cluster, node);
+    cluster_boot(cluster, node);
     settle(cluster);
 }
 
@@ -1164,15 +897,15 @@ static void a_node_that_starts_with_a_wrong_clock_moves_no_quota_to_another_peri
         }
         struct cluster *cluster = open_cluster(i + 1, wrong_clocks[i / 2].nodes, &limit, 1);
         settle(cluster);
-        run(cluster, MS(10000));
+        cluster_run(cluster, MS(10000));
         must_be_in_this_year(cluster);
         restart_with_clock(cluster, 1, after, wrong_clocks[i / 2].off_ns);
         must_be_in_this_year(cluster);
-        struct hr_clock_doubt doubt = hr_ownership_clock_doubt(hr_core_ownership(cluster->nodes[1].core));
+        struct hr_clock_doubt doubt = hr_ownership_clock_doubt(hr_core_ownership(cluster->cores[1]));
         assert_true(doubt.is_overruled && hr_clock_off_s(doubt) / (uint64_t)HR_S_PER_DAY >= 399);
         restart_with_clock(cluster, 1, after, 0);
         must_be_in_this_year(cluster);
-        assert_int_equal(hr_ownership_clock_doubt(hr_core_ownership(cluster->nodes[1].core)).off_ns, 0);
+        assert_int_equal(hr_ownership_clock_doubt(hr_core_ownership(cluster->cores[1])).off_ns, 0);
         close_cluster(cluster);
     }
 }
@@ -1186,7 +919,7 @@ static void a_clock_that_steps_far_moves_no_quota_to_another_period(void **state
         settle(cluster);
         cluster->nodes[1].wall_off_ns = wrong_clocks[i].off_ns;
         must_be_in_this_year(cluster);
-        run(cluster, MS(2000));
+        cluster_run(cluster, MS(2000));
         must_be_in_this_year(cluster);
         close_cluster(cluster);
     }
@@ -1199,10 +932,10 @@ static void where_no_majority_agrees_both_nodes_say_so(void **state)
     const struct hr_limit limit = limit_of("user", &user_key, quota_of(1000));
     struct cluster *cluster = open_cluster(1, 2, &limit, 1);
     settle(cluster);
-    run(cluster, MS(10000));
+    cluster_run(cluster, MS(10000));
     restart_with_clock(cluster, 1, MS(100), -DAYS(400));
     for (uint32_t i = 0; i < 2; i++) {
-        struct hr_clock_doubt doubt = hr_ownership_clock_doubt(hr_core_ownership(cluster->nodes[i].core));
+        struct hr_clock_doubt doubt = hr_ownership_clock_doubt(hr_core_ownership(cluster->cores[i]));
         assert_false(doubt.is_overruled);
         assert_in_range(hr_clock_off_s(doubt), 399 * HR_S_PER_DAY, 401 * HR_S_PER_DAY);
     }
@@ -1220,10 +953,10 @@ static void bytes_that_nobody_sealed_change_nothing(void **state)
         for (size_t b = 0; b < count; b++) {
             bytes[b] = (char)hr_rng_below(&cluster->rng, 256);
         }
-        hr_core_receive(cluster->nodes[i % 3].core, (struct hr_span){bytes, count}, cluster->now);
+        hr_core_receive(cluster->cores[i % 3], (struct hr_span){bytes, count}, cluster->now);
     }
     uint32_t number = check_user(cluster, 1);
-    run(cluster, MS(20));
+    cluster_run(cluster, MS(20));
     assert_int_equal(cluster->requests[number].remaining, 9);
     close_cluster(cluster);
 }
@@ -1232,7 +965,7 @@ static void bytes_that_nobody_sealed_change_nothing(void **state)
 static void fill_with_users(struct cluster *cluster, uint32_t node, uint32_t count)
 {
     static struct hr_decision decision;
-    struct hr_limiter *limiter = hr_shard_limiter(hr_core_shard(cluster->nodes[node].core));
+    struct hr_limiter *limiter = hr_shard_limiter(hr_core_shard(cluster->cores[node]));
     for (uint32_t user = 0; user < count; user++) {
         const struct hr_attribute attribute = {user_key, {(const char *)&user, sizeof(user)}};
         const struct hr_request request = {.attributes = &attribute, .attribute_count = 1, .cost = 1};
@@ -1244,17 +977,17 @@ static void many_counters_are_handed_over_with_rests_for_requests(void **state)
 {
     (void)state;
     struct cluster *cluster = open_quotas(8, 2, 1000, 1000);
-    cluster->counters_max = 300000;
+    cluster->config.shard.sizes.counters_max = 300000;
     for (uint32_t node = 0; node < 2; node++) {
-        end_boot(cluster, node);
-        begin_boot(cluster, node);
+        cluster_crash(cluster, node);
+        cluster_boot(cluster, node);
     }
     settle(cluster);
-    run(cluster, MS(2000));
+    cluster_run(cluster, MS(2000));
     fill_with_users(cluster, 1, 200000);
     uint32_t all = held_by(cluster, 1), moving_ms = 0;
-    for (uint32_t ms = 0; ms < 5000 && !hr_core_leave(cluster->nodes[1].core, cluster->now); ms++) {
-        run(cluster, MS(1));
+    for (uint32_t ms = 0; ms < 5000 && !hr_core_leave(cluster->cores[1], cluster->now); ms++) {
+        cluster_run(cluster, MS(1));
         moving_ms += held_by(cluster, 1) > 0 && held_by(cluster, 1) < all;
     }
     assert_int_equal(held_by(cluster, 0), HR_PARTITIONS);

@@ -85,7 +85,7 @@ static void a_commit_leaves_with_the_next_message_or_after_a_moment(void **state
     assert_in_range(hr_holds_deadline(cluster.cores[0]->holds), 0, cluster.now.steady + HR_COMMIT_DEFER_NS);
     cluster.now.steady += HR_COMMIT_DEFER_NS;
     hr_holds_tick(cluster.cores[0]->holds, cluster.now);
-    (void)drain(&cluster, 0);
+    (void)cluster_drain(&cluster, 0);
     assert_int_equal(open_holds(), 0);
     assert_int_equal(check(1, 0)->rows[0].remaining, AMOUNT - 3);
 }

@@ -16,8 +16,10 @@ static struct {
     struct hr_response_decision last;
 } seen;
 
-static void note_answer(struct hr_span answer)
+static void note_answer(struct cluster *from, const struct hr_call *call, struct hr_span answer)
 {
+    (void)from;
+    (void)call;
     struct hr_message message;
     struct hr_fault fault;
     assert_int_equal(hr_message_decode(answer, &message), HR_OK);
@@ -31,25 +33,9 @@ static void note_answer(struct hr_span answer)
 
 static bool exchange_of(uint32_t index)
 {
-    struct hr_core *core = cluster.cores[index];
-    struct hr_packer out = {.at = cluster.frame, .room = sizeof(cluster.frame)};
-    struct hr_call call;
-    struct hr_packet packet;
-    bool any = false;
-    if (hr_core_deadline(core) <= cluster.now.steady) {
-        hr_core_tick_region(core, cluster.now);
-        hr_core_tick(core, cluster.now);
-    }
-    for (; hr_core_next_answer(core, cluster.now, &out, &call); out.wanted = 0) {
-        note_answer(hr_packer_bytes(&out));
-    }
-    for (; hr_core_next_packet(core, cluster.now, &packet); any = true) {
-        int to = packet.address.at[packet.address.bytes - 1] - '0';
-        if (!cluster.is_mute[index] && !cluster.is_deaf[to]) {
-            hr_core_receive(cluster.cores[to], packet.bytes, cluster.now);
-        }
-    }
-    return any;
+    (void)cluster_tick(&cluster, index);
+    cluster_take_answers(&cluster, index, note_answer);
+    return cluster_send_packets(&cluster, index);
 }
 
 /* Lets time pass, in steps of a millisecond at most, and all messages arrive. */
@@ -69,19 +55,14 @@ static void pass(uint64_t us)
 
 static void send(uint32_t index, enum hr_method method, struct hr_params params)
 {
-    char key[16], bytes[256];
+    char key[16];
     int key_bytes = snprintf(key, sizeof(key), "k%u", (unsigned)(seen.sent++ % KEYS));
     params.present |= BIT(ATTRIBUTES);
     params.attribute_count = 1;
     params.attributes[0] = (struct hr_attribute){HR_SPAN("key"), {key, (size_t)key_bytes}};
-    struct hr_packer encoded = {.at = bytes, .room = sizeof(bytes)};
-    hr_params_encode(&params, &encoded);
-    struct hr_call call = {.connection = 1, .method = method, .params = hr_packer_bytes(&encoded)};
-    struct hr_packer out = {.at = cluster.frame, .room = sizeof(cluster.frame)};
+    struct hr_call call = {.connection = 1, .method = method, .params = cluster_encode(&params)};
     hr_core_prepare(cluster.cores[index], &call, 1);
-    if (hr_core_serve(cluster.cores[index], &call, cluster.now, &out) == HR_SERVED_ANSWERED) {
-        note_answer(hr_packer_bytes(&out));
-    }
+    cluster_serve(&cluster, index, &call, note_answer);
 }
 
 static struct hr_params costing(uint64_t cost)
@@ -364,7 +345,7 @@ static void a_lowered_limit_takes_blocks_back(void **state)
 {
     (void)state;
     open_hot(QUOTA("1000000"));
-    struct hr_limit limits[] = {cluster.file->limits[0], cluster.file->limits[1]};
+    struct hr_limit limits[] = {cluster.limits[0], cluster.limits[1]};
     struct hr_limit_set set;
     size_t bytes = hr_limit_set_bytes(limits, COUNT(limits));
     void *memory = test_malloc(bytes);

@@ -1,6 +1,7 @@
 /* The same requests get the same answers by every route: replay, the fast path, the general path, another worker,
  * another node, and several owners. Messages arrive in no time, so that even the waits in the answers must agree. */
 #include <inttypes.h>
+#include <sys/mman.h>
 
 #include "node/cli/replay/replay.h"
 #include "tests/unit/node/core/route_cluster.h"
@@ -183,12 +184,12 @@ static void ask_with_retry(struct cluster *cluster, struct hr_params *params, ui
     }
 }
 
-static void compare_with_replay(struct cluster *cluster, uint64_t seed, bool has_delays, bool waits)
+static void compare_with_replay(struct cluster *cluster, enum route route, uint64_t seed, bool has_delays, bool waits)
 {
     static struct hr_params params;
     struct hr_problem problem;
     struct hr_rng rng = {seed};
-    struct hr_replay *replay = hr_replay_open(cluster->file, 4096, &problem);
+    struct hr_replay *replay = hr_replay_open(cluster->user, 4096, &problem);
     assert_non_null(replay);
     uint32_t actions[HR_DENY + 1] = {0};
     for (uint32_t i = 1; i <= 2000; i++) {
@@ -208,7 +209,7 @@ static void compare_with_replay(struct cluster *cluster, uint64_t seed, bool has
         actions[expected->action]++;
     }
     assert_true(actions[HR_ALLOW] > 100 && (actions[HR_DELAY] > 10) == has_delays && actions[HR_DENY] > 100);
-    assert_int_equal(cluster->fast > 0, cluster->route != GENERAL);
+    assert_int_equal(cluster->fast > 0, route != GENERAL);
     assert_int_equal(cluster->waited > 0, cluster->count > 1);
     hr_replay_close(replay);
 }
@@ -254,13 +255,13 @@ static void run_route(enum route route)
     for (uint64_t seed = 1; seed <= 4; seed++) {
         print_message("seed %u\n", (unsigned)seed);
         open_cluster(&cluster, route, limits_text, seed);
-        compare_with_replay(&cluster, seed, true, false);
+        compare_with_replay(&cluster, route, seed, true, false);
         close_cluster(&cluster);
         open_cluster(&cluster, route, sharing_text, seed);
-        compare_with_replay(&cluster, seed, true, true);
+        compare_with_replay(&cluster, route, seed, true, true);
         close_cluster(&cluster);
         open_cluster(&cluster, route, plain_text, seed);
-        compare_with_replay(&cluster, seed, false, false);
+        compare_with_replay(&cluster, route, seed, false, false);
         close_cluster(&cluster);
         open_cluster(&cluster, route, policy_text, seed);
         compare_with_one_limiter(&cluster, seed);

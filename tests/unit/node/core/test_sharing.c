@@ -70,30 +70,23 @@ static const struct hr_response_decision *check(uint32_t core, const struct hr_p
 
 /* --- many at a time --- */
 
-static void note_answer(uint32_t number, const struct hr_packer *out)
+static void note_answer(struct cluster *from, const struct hr_call *done, struct hr_span frame)
 {
-    cluster.answer = *out;
-    const struct hr_response_decision *got = last_decision(&cluster);
-    answers[number] =
-        (struct answer){true, got->allowed, got->degraded, got->delay_ms, got->retry_after_ms, cluster.now.steady};
-    cluster.answer.wanted = 0;
+    from->answer.wanted = frame.bytes;
+    const struct hr_response_decision *got = last_decision(from);
+    answers[done->msgid] =
+        (struct answer){true, got->allowed, got->degraded, got->delay_ms, got->retry_after_ms, from->now.steady};
+    from->answer.wanted = 0;
     answered++;
 }
 
 /* Starts a check, and delivers no message yet. Returns its index in `answers`. */
 static uint32_t start(uint32_t core, const struct hr_params *params)
 {
-    char bytes[512];
-    struct hr_packer encoded = {.at = bytes, .room = sizeof(bytes)};
-    struct hr_packer out = {.at = cluster.frame, .room = sizeof(cluster.frame)};
-    hr_params_encode(params, &encoded);
     assert_true(sent < CALLS_MAX);
-    struct hr_call one = {
-        .connection = 1, .msgid = sent, .method = HR_METHOD_CHECK, .params = hr_packer_bytes(&encoded)};
+    struct hr_call one = {.connection = 1, .msgid = sent, .method = HR_METHOD_CHECK, .params = cluster_encode(params)};
     hr_core_prepare(cluster.cores[core % cluster.count], &one, 1);
-    if (hr_core_serve(cluster.cores[core % cluster.count], &one, cluster.now, &out) == HR_SERVED_ANSWERED) {
-        note_answer(sent, &out);
-    }
+    cluster_serve(&cluster, core % cluster.count, &one, note_answer);
     return sent++;
 }
 
@@ -101,19 +94,11 @@ static uint32_t start(uint32_t core, const struct hr_params *params)
 static void step(void)
 {
     for (uint32_t i = 0; i < cluster.count; i++) {
-        struct hr_core *core = cluster.cores[i];
-        const struct hr_packer empty = {.at = cluster.frame, .room = sizeof(cluster.frame)};
-        struct hr_call done;
-        if (hr_core_deadline(core) <= cluster.now.steady) {
-            hr_core_tick_region(core, cluster.now);
-            hr_core_tick(core, cluster.now);
-        }
-        for (struct hr_packer out = empty; hr_core_next_answer(core, cluster.now, &out, &done); out = empty) {
-            note_answer((uint32_t)done.msgid, &out);
-        }
-        (void)drain(&cluster, i);
+        (void)cluster_tick(&cluster, i);
+        cluster_take_answers(&cluster, i, note_answer);
+        (void)cluster_send_packets(&cluster, i);
     }
-    cluster.now.wall.ns = cluster.now.steady += (hr_ns)STEP_US * 1000;
+    cluster_set_time(&cluster, cluster.now.steady + (hr_ns)STEP_US * 1000);
 }
 
 static void finish_all(void)
@@ -424,7 +409,8 @@ static void a_strict_cap_refuses_waiting(void **state)
         struct hr_params *params = params_for("a", 0, 1000);
         add(params, "s", 0);
         call(0, HR_METHOD_CHECK, params);
-        assert_true(hr_unpack_error(last_answer(&cluster).error, &fault) && fault.code == HR_CODE_INVALID_ARGUMENT);
+        assert_true(hr_unpack_error(cluster_last_answer(&cluster).error, &fault) &&
+                    fault.code == HR_CODE_INVALID_ARGUMENT);
         assert_int_equal(check(1, params_for("a", 0, 0))->rows[0].remaining, 1);
         close_cluster(&cluster);
     }

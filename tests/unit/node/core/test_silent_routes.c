@@ -77,7 +77,7 @@ static void expect_remaining(const char *name, uint32_t key, uint64_t first, uin
 static bool is_unavailable(void)
 {
     struct hr_fault fault;
-    return hr_unpack_error(last_answer(&cluster).error, &fault) && fault.code == HR_CODE_UNAVAILABLE;
+    return hr_unpack_error(cluster_last_answer(&cluster).error, &fault) && fault.code == HR_CODE_UNAVAILABLE;
 }
 
 static void charge_in_outage(bool *outage)
@@ -225,7 +225,7 @@ static void a_check_is_degraded_if_its_counter_moves_between_silent_owners(void 
                 assert_true(cluster.now.steady < end + HR_NS_PER_S);
                 pass_ms(1);
             } while (cluster.answer.wanted == 0);
-            assert_false(hr_unpack_error(last_answer(&cluster).error, &(struct hr_fault){0}));
+            assert_false(hr_unpack_error(cluster_last_answer(&cluster).error, &(struct hr_fault){0}));
             assert_true(silent_calls() < before + 2 || last_decision(&cluster)->degraded);
             asked_twice += silent_calls() == before + 2;
         }

@@ -1,301 +1,141 @@
 /* The cores of one node, each a slice of it, as nodes inside a node: messages through rings are all that passes between
  * them, in turns whose order follows from a seed, under virtual time, with a store that is slow and fails now and then.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <sys/mman.h>
-
-#include <cmocka.h>
-
 #include "base/ring.h"
-#include "base/rng.h"
-#include "node/core/core.h"
-#include "rpc/api/response.h"
 #include "tests/lib/check_many.h"
+#include "tests/lib/cluster.h"
 
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define MS(n) ((n)*HR_NS_PER_MS)
-#define START_NS (INT64_C(1700000000) * HR_NS_PER_S)
 #define CORES_MAX 4
+#define LIMITS_MAX 3
 #define RING_BYTES (256U << 10)
-#define REQUESTS_MAX 16384
 
-struct request {
-    uint32_t answers, allowed_count;
-    bool is_fault, allowed, degraded, flag;
-    char fault[96];
-    uint64_t remaining;
-    struct hr_id128 leases[2];
-};
-
-struct mate {
-    struct hr_core *core;
-    void *memory;
-    size_t bytes;
-    uint64_t ticket; /* in flight to the store; 0: none */
-    hr_ns stored_at;
-};
-
-struct pool {
-    struct hr_rng rng;
-    struct hr_now now;
-    uint32_t count, calls_max;
-    struct mate mates[CORES_MAX];
-    struct hr_ring rings[CORES_MAX][CORES_MAX];
-    struct hr_limit limits[3];
-    struct hr_limit_set set;
-    void *set_memory;
-    struct request requests[REQUESTS_MAX];
-    uint32_t request_count;
-    char answer[HR_FRAME_BYTES_MAX];
-    char result[HR_FRAME_BYTES_MAX]; /* of the last answer */
-    size_t result_bytes;
-};
-
-static void open_mate(struct pool *pool, uint32_t number)
+static struct hr_ring *ring_of(const struct cluster *pool, uint32_t from, uint32_t to)
 {
-    struct mate *mate = &pool->mates[number];
-    const struct hr_core_config config = {
-        .shard = {.sizes = {.counters_max = 4096,
-                            .leases_max = 256,
-                            .log_blocks_max = 64,
-                            .limits_max = 8,
-                            .reserves_max = 64,
-                            .saves = true},
-                  .secret = {{1}},
-                  .node = HR_SPAN("eu-1"),
-                  .region = HR_SPAN("eu"),
-                  .first_serial = (uint64_t)number << 56,
-                  .flush_interval_ns = MS(100),
-                  .waiting_max = 1024,
-                  .replies_bytes = 4U << 20,
-                  .replies_max = 1024,
-                  .hot_keys_max = 8,
-                  .slice = {number, pool->count}},
-        .secret = {{1}},
-        .is_alone = true,
-        .first = pool->mates[0].core,
-        .rng_seed = (uint64_t)(number + 1) << 40,
-        .calls_max = pool->calls_max,
-    };
-    mate->bytes = hr_core_bytes(&config);
-    assert_true(mate->bytes > 0);
-    mate->memory = mmap(NULL, mate->bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-    assert_ptr_not_equal(mate->memory, MAP_FAILED);
-    mate->core = hr_core_init(&config, pool->now, mate->memory, mate->bytes);
-    assert_non_null(mate->core);
-    assert_int_equal(hr_core_load(mate->core, &pool->set, pool->now), HR_OK);
-    for (uint32_t to = 0; to < pool->count; to++) {
-        void *memory = aligned_alloc(8, RING_BYTES);
-        assert_non_null(memory);
-        hr_ring_init(&pool->rings[number][to], memory, RING_BYTES);
-    }
+    return (struct hr_ring *)pool->user + (size_t)from * pool->count + to;
 }
 
-static struct pool *open_small_worker_pool(uint64_t seed, uint32_t count, uint32_t calls_max,
-                                           const struct hr_limit *limits, uint32_t limit_count)
+static struct cluster *open_small_worker_pool(uint64_t seed, uint32_t count, uint32_t calls_max,
+                                              const struct hr_limit *limits, uint32_t limit_count)
 {
-    struct pool *pool = aligned_alloc(64, (sizeof(*pool) + 63) & ~(size_t)63);
+    struct cluster *pool = malloc(sizeof(*pool));
     assert_non_null(pool);
-    memset(pool, 0, sizeof(*pool));
-    pool->rng.state = seed;
-    pool->now = (struct hr_now){START_NS, {START_NS}};
-    pool->count = count;
-    pool->calls_max = calls_max;
-    memcpy(pool->limits, limits, limit_count * sizeof(*limits));
-    size_t bytes = hr_limit_set_bytes(pool->limits, limit_count);
-    pool->set_memory = malloc(bytes);
-    assert_non_null(pool->set_memory);
-    assert_int_equal(hr_limit_set_build(&pool->set, pool->limits, limit_count, pool->set_memory, bytes), HR_OK);
+    cluster_init(pool, count, (struct hr_rng){seed}, 1700000000);
+    cluster_set_limits(pool, limits, limit_count);
+    pool->config.shard.sizes = (struct hr_limiter_sizes){.counters_max = 4096,
+                                                         .leases_max = 256,
+                                                         .log_blocks_max = 64,
+                                                         .limits_max = 8,
+                                                         .reserves_max = 64,
+                                                         .saves = true};
+    pool->config.shard.waiting_max = pool->config.shard.replies_max = 1024;
+    pool->config.calls_max = calls_max;
+    pool->are_workers = pool->store_fails = true;
+    pool->store_ns = MS(3);
+    pool->user = aligned_alloc(_Alignof(struct hr_ring), sizeof(struct hr_ring) * count * count);
+    assert_non_null(pool->user);
     for (uint32_t i = 0; i < count; i++) {
-        open_mate(pool, i);
+        pool->config.rng_seed = (uint64_t)(i + 1) << 40;
+        cluster_boot(pool, i);
+        for (uint32_t to = 0; to < count; to++) {
+            void *memory = aligned_alloc(8, RING_BYTES);
+            assert_non_null(memory);
+            hr_ring_init(ring_of(pool, i, to), memory, RING_BYTES);
+        }
     }
     return pool;
 }
 
-static struct pool *open_worker_pool(uint64_t seed, uint32_t count, const struct hr_limit *limits, uint32_t limit_count)
+static struct cluster *open_worker_pool(uint64_t seed, uint32_t count, const struct hr_limit *limits,
+                                        uint32_t limit_count)
 {
     return open_small_worker_pool(seed, count, 8192, limits, limit_count);
 }
 
-static void close_worker_pool(struct pool *pool)
+static void close_worker_pool(struct cluster *pool)
 {
-    for (uint32_t i = 0; i < pool->count; i++) {
-        (void)munmap(pool->mates[i].memory, pool->mates[i].bytes);
+    for (uint32_t from = 0; from < pool->count; from++) {
         for (uint32_t to = 0; to < pool->count; to++) {
-            free(pool->rings[i][to].memory);
+            free(ring_of(pool, from, to)->memory);
         }
     }
-    free(pool->set_memory);
+    free(pool->user);
+    cluster_deinit(pool);
     free(pool);
-}
-
-static void note_decision(struct request *request, struct hr_span result)
-{
-    static struct hr_response_decision decision;
-    struct hr_unpacker in = {result};
-    assert_int_equal(hr_unpack_decision(&in, &decision), HR_OK);
-    request->allowed = decision.allowed;
-    request->degraded = decision.degraded;
-    request->remaining = decision.row_count > 0 ? decision.rows[0].remaining : 0;
-    for (uint32_t i = 0; i < decision.row_count && i < COUNT(request->leases); i++) {
-        request->leases[i] = decision.rows[i].has_lease ? decision.rows[i].lease : (struct hr_id128){0};
-    }
-}
-
-static void note_many(struct request *request, struct hr_span result)
-{
-    static struct hr_response_decision decision;
-    struct hr_unpacker in = {result};
-    uint32_t count;
-    assert_int_equal(hr_unpack_array(&in, &count), HR_OK);
-    for (uint32_t i = 0; i < count; i++) {
-        assert_int_equal(hr_unpack_decision(&in, &decision), HR_OK);
-        request->allowed_count += decision.allowed;
-    }
-}
-
-static void note_answer(struct pool *pool, const struct hr_call *call, struct hr_span frame)
-{
-    struct hr_message message;
-    struct hr_fault fault;
-    assert_true(call->msgid < pool->request_count);
-    struct request *request = &pool->requests[call->msgid];
-    assert_int_equal(hr_message_decode(frame, &message), HR_OK);
-    assert_int_equal(message.msgid, call->msgid);
-    request->answers++;
-    assert_true(message.result.bytes <= sizeof(pool->result));
-    memcpy(pool->result, message.result.at, message.result.bytes);
-    pool->result_bytes = message.result.bytes;
-    request->is_fault = hr_unpack_error(message.error, &fault);
-    if (request->is_fault) {
-        (void)snprintf(request->fault, sizeof(request->fault), "%.*s", (int)fault.bytes, fault.text);
-        return;
-    }
-    if (call->method == HR_METHOD_CHECK || call->method == HR_METHOD_THROTTLE) {
-        note_decision(request, message.result);
-    } else if (call->method == HR_METHOD_CHECK_MANY) {
-        note_many(request, message.result);
-    } else {
-        struct hr_span name = call->method == HR_METHOD_RELEASE ? HR_SPAN("released") : HR_SPAN("refunded");
-        assert_int_equal(hr_unpack_flag(message.result, name, &request->flag), HR_OK);
-    }
 }
 
 /* --- turns --- */
 
-static void take_messages(struct pool *pool, uint32_t number)
+static void take_messages(struct cluster *pool, uint32_t number)
 {
     for (uint32_t from = 0; from < pool->count; from++) {
         uint8_t kind;
         struct hr_span body;
-        while (hr_ring_next(&pool->rings[from][number], &kind, &body)) {
-            hr_core_receive_message(pool->mates[number].core, from, (enum hr_peer_message_kind)kind, body, pool->now);
+        while (hr_ring_next(ring_of(pool, from, number), &kind, &body)) {
+            hr_core_receive_message(pool->cores[number], from, (enum hr_peer_message_kind)kind, body, pool->now);
         }
     }
 }
 
-static bool has_room(struct pool *pool, uint32_t number)
+static bool has_room(struct cluster *pool, uint32_t number)
 {
     bool has = true;
     for (uint32_t to = 0; to < pool->count; to++) {
-        has &= hr_ring_has_room(&pool->rings[number][to], HR_CORE_MESSAGE_BYTES_MAX);
+        has &= hr_ring_has_room(ring_of(pool, number, to), HR_CORE_MESSAGE_BYTES_MAX);
     }
     return has;
 }
 
-static void send_messages(struct pool *pool, uint32_t number)
+static void send_messages(struct cluster *pool, uint32_t number)
 {
     struct hr_packet message;
-    while (has_room(pool, number) && hr_core_next_packet(pool->mates[number].core, pool->now, &message)) {
+    while (has_room(pool, number) && hr_core_next_packet(pool->cores[number], pool->now, &message)) {
         assert_true(message.is_inside && message.member < pool->count && message.member != number);
-        assert_true(hr_ring_put(&pool->rings[number][message.member], (uint8_t)message.kind, message.bytes));
+        assert_true(hr_ring_put(ring_of(pool, number, message.member), (uint8_t)message.kind, message.bytes));
     }
     for (uint32_t to = 0; to < pool->count; to++) {
-        (void)hr_ring_publish(&pool->rings[number][to]);
+        (void)hr_ring_publish(ring_of(pool, number, to));
     }
 }
 
-static void tend_store(struct pool *pool, struct mate *mate)
-{
-    uint64_t ticket;
-    if (mate->ticket != 0 && pool->now.steady >= mate->stored_at) {
-        ticket = mate->ticket;
-        mate->ticket = 0;
-        hr_core_persisted(mate->core, ticket, hr_rng_chance(&pool->rng, 1, 50) ? HR_E_IO : HR_OK, pool->now);
-    }
-    if (mate->ticket == 0 && hr_core_next_batch(mate->core, pool->now, false, &ticket) != NULL) {
-        mate->ticket = ticket;
-        mate->stored_at = pool->now.steady + MS(3);
-    }
-}
-
-/* As a worker's cross-shard requests: whoever is at work, here by chance, is written to. Returns how many were visited.
- */
-static uint32_t run_cross_requests(struct pool *pool, uint32_t number, bool is_any_at_work)
+/* Runs a worker's cross-shard requests at idle hosts. Chance decides which are busy. Returns how many were visited. */
+static uint32_t run_cross_requests(struct cluster *pool, uint32_t number, bool is_any_at_work)
 {
     uint32_t visits = 0;
-    for (uint32_t host = 0; hr_core_has_cross_request(pool->mates[number].core, &host); host++) {
+    for (uint32_t host = 0; hr_core_has_cross_request(pool->cores[number], &host); host++) {
         if (!is_any_at_work || hr_rng_below(&pool->rng, 2) == 0) {
-            (void)hr_core_visit(pool->mates[number].core, host, pool->now);
+            (void)hr_core_visit(pool->cores[number], host, pool->now);
             visits++;
         }
     }
     return visits;
 }
 
-/* As a worker's (worker_uv.c). */
-static void turn(struct pool *pool, uint32_t number)
+/* One turn of a worker, in the order of worker_uv.c. */
+static void turn(struct cluster *pool, uint32_t number)
 {
-    struct mate *mate = &pool->mates[number];
-    struct hr_packer out = {.at = pool->answer, .room = sizeof(pool->answer)};
-    struct hr_call call;
-    tend_store(pool, mate);
+    (void)cluster_finish_write(pool, number);
+    cluster_start_write(pool, number);
     take_messages(pool, number);
-    hr_core_tick(mate->core, pool->now);
+    hr_core_tick(pool->cores[number], pool->now);
     (void)run_cross_requests(pool, number, true);
-    for (; hr_core_next_answer(mate->core, pool->now, &out, &call); out.wanted = 0) {
-        note_answer(pool, &call, hr_packer_bytes(&out));
-    }
+    cluster_take_answers(pool, number, pool->on_answer);
     send_messages(pool, number);
 }
 
 /* Cores take their turns as it comes: some often, some seldom. */
-static void run(struct pool *pool, hr_ns ns)
+static void run(struct cluster *pool, hr_ns ns)
 {
     hr_ns end = pool->now.steady + ns;
     while (pool->now.steady < end) {
-        pool->now.steady += MS(1) / 20;
-        pool->now.wall.ns = pool->now.steady;
+        cluster_set_time(pool, pool->now.steady + MS(1) / 20);
         turn(pool, (uint32_t)hr_rng_below(&pool->rng, pool->count));
     }
 }
 
-static uint32_t ask_packed(struct pool *pool, uint32_t core, enum hr_method method, struct hr_span params)
+static uint32_t ask(struct cluster *pool, uint32_t core, enum hr_method method, const struct hr_params *params)
 {
-    uint32_t number = pool->request_count++;
-    struct hr_packer out = {.at = pool->answer, .room = sizeof(pool->answer)};
-    assert_true(number < REQUESTS_MAX);
-    struct hr_call call = {.connection = 1, .msgid = number, .method = method, .params = params};
-    if (number % 2 == 0) {
-        hr_core_prepare(pool->mates[core].core, &call, 1);
-    }
-    if (hr_core_serve(pool->mates[core].core, &call, pool->now, &out) == HR_SERVED_ANSWERED) {
-        note_answer(pool, &call, hr_packer_bytes(&out));
-    }
-    return number;
-}
-
-static uint32_t ask(struct pool *pool, uint32_t core, enum hr_method method, const struct hr_params *params)
-{
-    static char bytes[HR_FRAME_BYTES_MAX];
-    struct hr_packer encoded = {.at = bytes, .room = sizeof(bytes)};
-    hr_params_encode(params, &encoded);
-    return ask_packed(pool, core, method, hr_packer_bytes(&encoded));
+    return cluster_ask(pool, core, method, cluster_encode(params));
 }
 
 /* --- requests --- */
@@ -316,7 +156,7 @@ static void params_of(const char *user, const char *plan, struct hr_params *para
     }
 }
 
-static uint32_t check(struct pool *pool, uint32_t core, const char *user, const char *plan, const char *id)
+static uint32_t check(struct cluster *pool, uint32_t core, const char *user, const char *plan, const char *id)
 {
     static struct hr_params params;
     params_of(user, plan, &params);
@@ -329,8 +169,8 @@ static uint32_t check(struct pool *pool, uint32_t core, const char *user, const 
 
 static const struct hr_span user_key = {"user", 4}, plan_key = {"plan", 4};
 
-static struct pool *open_quotas(uint64_t seed, uint32_t cores, uint64_t user_n, uint64_t plan_n,
-                                enum hr_durability durability)
+static struct cluster *open_quotas(uint64_t seed, uint32_t cores, uint64_t user_n, uint64_t plan_n,
+                                   enum hr_durability durability)
 {
     const struct hr_rule user = {.algorithm = HR_QUOTA, .unit = HR_YEAR, .capacity = user_n};
     const struct hr_rule plan = {.algorithm = HR_QUOTA, .unit = HR_YEAR, .capacity = plan_n};
@@ -351,7 +191,7 @@ static const char *text_of(const char *prefix, uint32_t number)
 }
 
 /* Every request has one answer, none of them a fault or a guess. How many were admitted. */
-static uint32_t admitted(const struct pool *pool, uint32_t first)
+static uint32_t admitted(const struct cluster *pool, uint32_t first)
 {
     uint32_t count = 0;
     for (uint32_t i = first; i < pool->request_count; i++) {
@@ -366,7 +206,7 @@ static uint32_t admitted(const struct pool *pool, uint32_t first)
 }
 
 /* What is left of a user's quota, as any core says it. */
-static uint64_t left_of(struct pool *pool, uint32_t core, const char *user, const char *plan)
+static uint64_t left_of(struct cluster *pool, uint32_t core, const char *user, const char *plan)
 {
     static struct hr_params params;
     params_of(user, plan, &params);
@@ -385,7 +225,7 @@ static void a_limit_is_counted_exactly_whichever_core_is_asked(void **state)
     (void)state;
     for (uint64_t seed = 1; seed <= 12; seed++) {
         uint32_t cores = 2 + (uint32_t)(seed % 3);
-        struct pool *pool = open_quotas(seed, cores, 50, 50, seed % 2 == 0 ? HR_PERIODIC : HR_RESERVED);
+        struct cluster *pool = open_quotas(seed, cores, 50, 50, seed % 2 == 0 ? HR_PERIODIC : HR_RESERVED);
         for (uint32_t i = 0; i < 800; i++) {
             (void)check(pool, (uint32_t)hr_rng_below(&pool->rng, cores), text_of("u", i % 8), NULL, NULL);
             run(pool, i % 7 == 0 ? MS(1) : 0);
@@ -406,7 +246,7 @@ static void several_limits_on_several_cores_are_all_or_nothing(void **state)
     (void)state;
     for (uint64_t seed = 1; seed <= 12; seed++) {
         uint32_t cores = 2 + (uint32_t)(seed % 3);
-        struct pool *pool = open_quotas(seed, cores, 60, 100, seed % 2 == 0 ? HR_PERIODIC : HR_RESERVED);
+        struct cluster *pool = open_quotas(seed, cores, 60, 100, seed % 2 == 0 ? HR_PERIODIC : HR_RESERVED);
         for (uint32_t i = 0; i < 900; i++) {
             const char *user = text_of("u", i % 8), *plan = text_of("p", (i / 8) % 3);
             (void)check(pool, (uint32_t)hr_rng_below(&pool->rng, cores), user, plan, NULL);
@@ -426,7 +266,7 @@ static void several_limits_on_several_cores_are_all_or_nothing(void **state)
                      (unsigned)plan_spent);
         }
         for (uint32_t core = 0; core < cores; core++) {
-            assert_int_equal(hr_holds_open_count(hr_core_holds(pool->mates[core].core)), 0);
+            assert_int_equal(hr_holds_open_count(hr_core_holds(pool->cores[core])), 0);
         }
         close_worker_pool(pool);
     }
@@ -447,7 +287,7 @@ static void nobody_is_denied_for_what_others_only_hold(void **state)
             {.name = HR_SPAN("plan"), .key = &plan_key, .key_count = 1, .rule = none, .durability = durability},
         };
         uint32_t cores = 2 + (uint32_t)(seed % 3), fitting = UNITS - 8;
-        struct pool *pool = open_worker_pool(seed, cores, limits, COUNT(limits));
+        struct cluster *pool = open_worker_pool(seed, cores, limits, COUNT(limits));
         for (uint32_t i = 0; i < 8; i++) { /* from here on these plans deny */
             (void)check(pool, i % cores, NULL, text_of("p", i), NULL);
         }
@@ -471,7 +311,7 @@ static void what_is_above_a_limit_is_denied_while_others_hold_its_counters(void 
 {
     (void)state;
     for (uint64_t seed = 1; seed <= 10; seed++) {
-        struct pool *pool = open_quotas(seed, 2 + (uint32_t)(seed % 3), 100000, 100000, HR_PERIODIC);
+        struct cluster *pool = open_quotas(seed, 2 + (uint32_t)(seed % 3), 100000, 100000, HR_PERIODIC);
         static struct hr_params params;
         for (uint32_t i = 0; i < 40; i++) {
             params_of("u", "p", &params);
@@ -502,7 +342,7 @@ static void what_does_not_fit_even_without_the_holds_of_others_does_not_wait_for
     };
     static struct hr_params params;
     for (uint64_t seed = 1; seed <= 10; seed++) {
-        struct pool *pool = open_worker_pool(seed, 2 + (uint32_t)(seed % 3), limits, COUNT(limits));
+        struct cluster *pool = open_worker_pool(seed, 2 + (uint32_t)(seed % 3), limits, COUNT(limits));
         for (uint32_t i = 0; i < 8; i++) { /* from here on these plans deny */
             (void)check(pool, i % pool->count, NULL, text_of("p", i), NULL);
         }
@@ -532,7 +372,7 @@ static void a_check_many_that_has_begun_goes_on_whatever_others_hold(void **stat
     static char bytes[HR_FRAME_BYTES_MAX];
     static struct hr_params params;
     for (uint64_t seed = 1; seed <= 20; seed++) {
-        struct pool *pool = open_quotas(seed, 2 + (uint32_t)(seed % 3), 100000, 100000, HR_RESERVED);
+        struct cluster *pool = open_quotas(seed, 2 + (uint32_t)(seed % 3), 100000, 100000, HR_RESERVED);
         for (uint32_t i = 0; i < 400; i++) {
             uint32_t core = (uint32_t)hr_rng_below(&pool->rng, pool->count);
             (void)check(pool, core, text_of("u", i % USERS), text_of("p", i % 5), NULL);
@@ -544,7 +384,7 @@ static void a_check_many_that_has_begun_goes_on_whatever_others_hold(void **stat
                     params.cost = 1 + part * 20;
                     hr_params_encode(&params, &many);
                 }
-                (void)ask_packed(pool, core, HR_METHOD_CHECK_MANY, hr_packer_bytes(&many));
+                (void)cluster_ask(pool, core, HR_METHOD_CHECK_MANY, hr_packer_bytes(&many));
             }
             run(pool, MS(1) / 5);
         }
@@ -563,7 +403,7 @@ static void a_check_many_that_has_begun_goes_on_whatever_others_hold(void **stat
 static void an_id_is_charged_once_whichever_core_it_comes_to(void **state)
 {
     (void)state;
-    struct pool *pool = open_quotas(5, 4, 1000, 1000, HR_PERIODIC);
+    struct cluster *pool = open_quotas(5, 4, 1000, 1000, HR_PERIODIC);
     for (uint32_t i = 0; i < 400; i++) {
         uint32_t id = i / 4;
         (void)check(pool, i % 4, text_of("u", id % 5), id % 2 == 0 ? NULL : text_of("p", id % 7), text_of("id", id));
@@ -588,13 +428,13 @@ static void a_lease_is_released_and_a_cost_given_back_through_any_core(void **st
         {.name = HR_SPAN("user"), .key = &user_key, .key_count = 1, .rule = slots},
         {.name = HR_SPAN("plan"), .key = &plan_key, .key_count = 1, .rule = quota},
     };
-    struct pool *pool = open_worker_pool(9, 3, limits, COUNT(limits));
+    struct cluster *pool = open_worker_pool(9, 3, limits, COUNT(limits));
     static struct hr_params params;
     for (uint32_t i = 0; i < 12; i++) {
         uint32_t got = check(pool, i % 3, text_of("u", i), NULL, NULL);
         run(pool, MS(10));
         assert_true(pool->requests[got].allowed);
-        params = (struct hr_params){.present = HR_PARAM_BIT(HR_PARAM_LEASE), .lease = pool->requests[got].leases[0]};
+        params = (struct hr_params){.present = HR_PARAM_BIT(HR_PARAM_LEASE), .lease = pool->requests[got].lease};
         uint32_t first = ask(pool, (i + 1) % 3, HR_METHOD_RELEASE, &params);
         run(pool, MS(10));
         uint32_t second = ask(pool, (i + 2) % 3, HR_METHOD_RELEASE, &params);
@@ -622,7 +462,7 @@ static void more_than_there_is_room_for_is_refused_and_never_lost(void **state)
     enum { REQUESTS = 12000 }; /* at once: more than cross-shard requests and calls can be in flight */
     const struct hr_rule quota = {.algorithm = HR_QUOTA, .unit = HR_YEAR, .capacity = 100000};
     const struct hr_limit limit = {.name = HR_SPAN("user"), .key = &user_key, .key_count = 1, .rule = quota};
-    struct pool *pool = open_small_worker_pool(3, 2, 512, &limit, 1);
+    struct cluster *pool = open_small_worker_pool(3, 2, 512, &limit, 1);
     for (uint32_t i = 0; i < REQUESTS; i++) {
         (void)check(pool, i % 2, text_of("u", i % 16), NULL, NULL);
     }
@@ -649,7 +489,7 @@ static void more_than_there_is_room_for_is_refused_and_never_lost(void **state)
 static const struct hr_rule bucket = {
     .algorithm = HR_TOKEN_BUCKET, .capacity = 100, .rate = 1, .period_ns = (uint64_t)HR_PERIOD_NS_MAX};
 
-static uint32_t ask_bucket(struct pool *pool, uint32_t core, const char *user, bool detail)
+static uint32_t ask_bucket(struct cluster *pool, uint32_t core, const char *user, bool detail)
 {
     static struct hr_params params;
     params_of(user, NULL, &params);
@@ -658,16 +498,16 @@ static uint32_t ask_bucket(struct pool *pool, uint32_t core, const char *user, b
     return ask(pool, core, HR_METHOD_CHECK, &params);
 }
 
-static uint32_t ask_whether(struct pool *pool, uint32_t core, const char *user)
+static uint32_t ask_whether(struct cluster *pool, uint32_t core, const char *user)
 {
     return ask_bucket(pool, core, user, false);
 }
 
-static uint64_t calls_sent(const struct pool *pool)
+static uint64_t calls_sent(const struct cluster *pool)
 {
     uint64_t sent = 0;
     for (uint32_t i = 0; i < pool->count; i++) {
-        sent += hr_router_counts(hr_core_router(pool->mates[i].core)).sent;
+        sent += hr_router_counts(hr_core_router(pool->cores[i])).sent;
     }
     return sent;
 }
@@ -677,7 +517,7 @@ static void what_one_counter_decides_crosses_without_a_call_and_is_counted_exact
     (void)state;
     const struct hr_limit limit = {.name = HR_SPAN("user"), .key = &user_key, .key_count = 1, .rule = bucket};
     for (uint64_t seed = 1; seed <= 8; seed++) {
-        struct pool *pool = open_worker_pool(seed, 2 + (uint32_t)(seed % 3), &limit, 1);
+        struct cluster *pool = open_worker_pool(seed, 2 + (uint32_t)(seed % 3), &limit, 1);
         for (uint32_t i = 0; i < 8 * 113; i++) {
             uint32_t core = (uint32_t)hr_rng_below(&pool->rng, pool->count);
             (void)ask_bucket(pool, core, text_of("u", i % 8), i % 3 == 0);
@@ -691,14 +531,14 @@ static void what_one_counter_decides_crosses_without_a_call_and_is_counted_exact
 }
 
 /* What all cores say that they decided is the same, as a whole and for each limit. */
-static void assert_same_counts(const struct pool *one, const struct pool *other)
+static void assert_same_counts(const struct cluster *one, const struct cluster *other)
 {
     struct hr_shard_counts counts[2] = {0};
-    struct hr_tally tallies[2][COUNT(one->limits)] = {0};
-    const struct pool *const worker_pools[] = {one, other};
+    struct hr_tally tallies[2][LIMITS_MAX] = {0};
+    const struct cluster *const worker_pools[] = {one, other};
     for (uint32_t i = 0; i < COUNT(worker_pools); i++) {
         for (uint32_t core = 0; core < worker_pools[i]->count; core++) {
-            struct hr_shard *shard = hr_core_shard(worker_pools[i]->mates[core].core);
+            struct hr_shard *shard = hr_core_shard(worker_pools[i]->cores[core]);
             counts[i].decisions += hr_shard_counts(shard).decisions;
             counts[i].denied += hr_shard_counts(shard).denied;
             for (uint32_t limit = 0; limit < worker_pools[i]->set.limit_count; limit++) {
@@ -720,16 +560,16 @@ static void assert_same_counts(const struct pool *one, const struct pool *other)
 }
 
 /* The answer to one more request, whoever decides it, at this very moment. */
-static struct hr_span answer_now(struct pool *pool, uint32_t core, bool detail)
+static struct hr_span answer_now(struct cluster *pool, uint32_t core, bool detail)
 {
     uint32_t request = ask_bucket(pool, core, "u", detail);
     (void)run_cross_requests(pool, core, false);
     turn(pool, core);
     assert_int_equal(pool->requests[request].answers, 1);
-    return (struct hr_span){pool->result, pool->result_bytes};
+    return cluster_last_answer(pool).result;
 }
 
-static void an_cross_request_is_answered_as_whoever_decides_it_would(void **state)
+static void a_cross_request_is_answered_as_whoever_decides_it_would(void **state)
 {
     (void)state;
     const uint64_t day = (uint64_t)HR_S_PER_DAY * HR_NS_PER_S;
@@ -743,7 +583,7 @@ static void an_cross_request_is_answered_as_whoever_decides_it_would(void **stat
     };
     for (size_t rule = 0; rule < COUNT(rules); rule++) {
         const struct hr_limit limit = {.name = HR_SPAN("user"), .key = &user_key, .key_count = 1, .rule = rules[rule]};
-        struct pool *one = open_worker_pool(3, 2, &limit, 1), *other = open_worker_pool(3, 2, &limit, 1);
+        struct cluster *one = open_worker_pool(3, 2, &limit, 1), *other = open_worker_pool(3, 2, &limit, 1);
         for (uint32_t i = 0; i < 24; i++) { /* of which 14 are denied */
             assert_true(hr_span_equal(answer_now(one, 0, i % 2 == 0), answer_now(other, 1, i % 2 == 0)));
         }
@@ -756,7 +596,8 @@ static void an_cross_request_is_answered_as_whoever_decides_it_would(void **stat
 }
 
 /* All cores take turns until one more request is answered; no time passes. */
-static struct hr_span answer_of_all(struct pool *pool, uint32_t core, const char *user, const char *plan, bool detail)
+static struct hr_span answer_of_all(struct cluster *pool, uint32_t core, const char *user, const char *plan,
+                                    bool detail)
 {
     static struct hr_params params;
     params_of(user, plan, &params);
@@ -767,14 +608,14 @@ static struct hr_span answer_of_all(struct pool *pool, uint32_t core, const char
         assert_true(i < 100);
         turn(pool, i % pool->count);
     }
-    return (struct hr_span){pool->result, pool->result_bytes};
+    return cluster_last_answer(pool).result;
 }
 
-static uint64_t coordinated(const struct pool *pool)
+static uint64_t coordinated(const struct cluster *pool)
 {
     uint64_t sum = 0;
     for (uint32_t i = 0; i < pool->count; i++) {
-        const struct hr_holds *holds = hr_core_holds(pool->mates[i].core);
+        const struct hr_holds *holds = hr_core_holds(pool->cores[i]);
         sum += holds == NULL ? 0 : hr_holds_counts(holds).coordinated;
     }
     return sum;
@@ -793,8 +634,8 @@ static void counters_of_several_cores_answer_as_those_of_one(void **state)
         {.name = HR_SPAN("all"), .rule = all},
     };
     for (uint32_t cores = 2; cores <= CORES_MAX; cores++) {
-        struct pool *one = open_worker_pool(cores, 1, limits, COUNT(limits));
-        struct pool *many = open_worker_pool(cores, cores, limits, COUNT(limits));
+        struct cluster *one = open_worker_pool(cores, 1, limits, COUNT(limits));
+        struct cluster *many = open_worker_pool(cores, cores, limits, COUNT(limits));
         for (uint32_t i = 0; i < 120; i++) {
             const char *who = text_of("u", i % 10), *plan = text_of("p", i % 3);
             uint64_t led_before = coordinated(many);
@@ -813,35 +654,35 @@ static void counters_of_several_cores_answer_as_those_of_one(void **state)
     }
 }
 
-static void an_cross_request_to_a_core_that_is_not_at_work_is_done_without_a_message(void **state)
+static void a_cross_request_to_a_core_that_is_not_at_work_is_done_without_a_message(void **state)
 {
     (void)state;
     const struct hr_limit limit = {.name = HR_SPAN("user"), .key = &user_key, .key_count = 1, .rule = bucket};
-    struct pool *pool = open_worker_pool(5, 2, &limit, 1);
+    struct cluster *pool = open_worker_pool(5, 2, &limit, 1);
     (void)ask_whether(pool, 0, "u");
     run(pool, MS(5));
-    uint32_t other = hr_shard_counts(hr_core_shard(pool->mates[0].core)).decisions > 0 ? 1 : 0;
+    uint32_t other = hr_shard_counts(hr_core_shard(pool->cores[0])).decisions > 0 ? 1 : 0;
     uint32_t request = ask_whether(pool, other, "u");
     assert_int_equal(pool->requests[request].answers, 0);
     assert_int_equal(run_cross_requests(pool, other, false), 1);
     assert_int_equal(run_cross_requests(pool, other, false), 0);
-    assert_false(hr_core_has_packet(pool->mates[other].core));
-    assert_true(hr_core_has_answer(pool->mates[other].core));
+    assert_false(hr_core_has_packet(pool->cores[other]));
+    assert_true(hr_core_has_answer(pool->cores[other]));
     turn(pool, other);
     assert_int_equal(pool->requests[request].answers, 1);
     assert_int_equal(admitted(pool, 0), 2);
     close_worker_pool(pool);
 }
 
-static void what_an_cross_request_spent_is_due_for_the_store(void **state)
+static void what_a_cross_request_spent_is_due_for_the_store(void **state)
 {
     (void)state;
     const struct hr_limit limit = {.name = HR_SPAN("user"), .key = &user_key, .key_count = 1, .rule = bucket};
-    struct pool *pool = open_worker_pool(4, 2, &limit, 1);
+    struct cluster *pool = open_worker_pool(4, 2, &limit, 1);
     (void)ask_whether(pool, 0, "u");
     run(pool, MS(250)); /* all is stored */
-    uint32_t owner = hr_shard_counts(hr_core_shard(pool->mates[0].core)).decisions > 0 ? 0 : 1;
-    const struct hr_shard *shard = hr_core_shard(pool->mates[owner].core);
+    uint32_t owner = hr_shard_counts(hr_core_shard(pool->cores[0])).decisions > 0 ? 0 : 1;
+    const struct hr_shard *shard = hr_core_shard(pool->cores[owner]);
     assert_int_equal(hr_shard_oldest_change(shard, pool->now.steady), pool->now.steady);
     (void)ask_whether(pool, 1 - owner, "u");
     run(pool, MS(2));
@@ -851,7 +692,7 @@ static void what_an_cross_request_spent_is_due_for_the_store(void **state)
 }
 
 /* The limit has another number then, and the one that has its own admits anything. */
-static void an_cross_request_that_meets_new_limits_is_decided_by_them(void **state)
+static void a_cross_request_that_meets_new_limits_is_decided_by_them(void **state)
 {
     (void)state;
     static const struct hr_rule wide = {
@@ -863,7 +704,7 @@ static void an_cross_request_that_meets_new_limits_is_decided_by_them(void **sta
     void *memory = malloc(bytes);
     assert_non_null(memory);
     assert_int_equal(hr_limit_set_build(&set, all, 2, memory, bytes), HR_OK);
-    struct pool *pool = open_worker_pool(9, 4, &old, 1);
+    struct cluster *pool = open_worker_pool(9, 4, &old, 1);
     (void)ask_whether(pool, 0, "u");
     run(pool, MS(5));
     for (uint32_t i = 0; i < 400; i++) {
@@ -871,7 +712,7 @@ static void an_cross_request_that_meets_new_limits_is_decided_by_them(void **sta
     }
     run(pool, MS(1) / 20); /* some are in flight */
     for (uint32_t i = 0; i < 4; i++) {
-        assert_int_equal(hr_core_load(pool->mates[i].core, &set, pool->now), HR_OK);
+        assert_int_equal(hr_core_load(pool->cores[i], &set, pool->now), HR_OK);
     }
     run(pool, MS(50));
     assert_int_equal(admitted(pool, 0), 100);
@@ -880,7 +721,7 @@ static void an_cross_request_that_meets_new_limits_is_decided_by_them(void **sta
 }
 
 /* Some are in flight when the user's limit becomes one that cross-shard requests cannot answer for. */
-static struct pool *change_user_limit(enum hr_mode mode, const struct hr_rule *user, void **ret_memory)
+static struct cluster *change_user_limit(enum hr_mode mode, const struct hr_rule *user, void **ret_memory)
 {
     const struct hr_limit old[] = {
         {.name = HR_SPAN("user"), .key = &user_key, .key_count = 1, .rule = bucket},
@@ -895,31 +736,31 @@ static struct pool *change_user_limit(enum hr_mode mode, const struct hr_rule *u
     *ret_memory = malloc(bytes);
     assert_non_null(*ret_memory);
     assert_int_equal(hr_limit_set_build(&set, changed, 2, *ret_memory, bytes), HR_OK);
-    struct pool *pool = open_worker_pool(9, 4, old, 2);
+    struct cluster *pool = open_worker_pool(9, 4, old, 2);
     for (uint32_t i = 0; i < 400; i++) {
         (void)check(pool, i % 4, text_of("u", i % 20), i % 3 == 0 ? NULL : text_of("p", i % 20), NULL);
     }
     run(pool, MS(1) / 10);
     for (uint32_t i = 0; i < 4; i++) {
-        assert_int_equal(hr_core_load(pool->mates[i].core, &set, pool->now), HR_OK);
+        assert_int_equal(hr_core_load(pool->cores[i], &set, pool->now), HR_OK);
     }
     run(pool, MS(50));
     return pool;
 }
 
-static void an_cross_request_takes_no_slot_of_which_nobody_hears(void **state)
+static void a_cross_request_takes_no_slot_of_which_nobody_hears(void **state)
 {
     (void)state;
     const struct hr_rule slots = {.algorithm = HR_CONCURRENCY, .capacity = 50, .ttl_ns = (uint64_t)(60 * HR_NS_PER_S)};
     void *memory;
-    struct pool *pool = change_user_limit(HR_ENFORCE, &slots, &memory);
+    struct cluster *pool = change_user_limit(HR_ENFORCE, &slots, &memory);
     uint32_t told = 0, lent = 0;
     (void)admitted(pool, 0);
     for (uint32_t i = 0; i < pool->request_count; i++) {
-        told += pool->requests[i].leases[0].hi != 0;
+        told += pool->requests[i].lease.hi != 0;
     }
     for (uint32_t i = 0; i < pool->count; i++) {
-        lent += hr_limiter_usage(hr_shard_limiter(hr_core_shard(pool->mates[i].core))).leases;
+        lent += hr_limiter_usage(hr_shard_limiter(hr_core_shard(pool->cores[i]))).leases;
     }
     assert_true(told > 0);
     assert_int_equal(told, lent);
@@ -927,13 +768,13 @@ static void an_cross_request_takes_no_slot_of_which_nobody_hears(void **state)
     free(memory);
 }
 
-static void an_cross_request_charges_nothing_for_a_limit_that_is_now_in_shadow_and_denies_nobody(void **state)
+static void a_cross_request_charges_nothing_for_a_limit_that_is_now_in_shadow_and_denies_nobody(void **state)
 {
     (void)state;
     struct hr_rule none = bucket;
     none.capacity = 10;
     void *memory;
-    struct pool *pool = change_user_limit(HR_SHADOW, &none, &memory);
+    struct cluster *pool = change_user_limit(HR_SHADOW, &none, &memory);
     uint32_t plans_admitted = 0;
     uint64_t spent = 0;
     (void)admitted(pool, 0);
@@ -961,13 +802,13 @@ int main(void)
         cmocka_unit_test(a_lease_is_released_and_a_cost_given_back_through_any_core),
         cmocka_unit_test(more_than_there_is_room_for_is_refused_and_never_lost),
         cmocka_unit_test(what_one_counter_decides_crosses_without_a_call_and_is_counted_exactly),
-        cmocka_unit_test(an_cross_request_is_answered_as_whoever_decides_it_would),
+        cmocka_unit_test(a_cross_request_is_answered_as_whoever_decides_it_would),
         cmocka_unit_test(counters_of_several_cores_answer_as_those_of_one),
-        cmocka_unit_test(an_cross_request_to_a_core_that_is_not_at_work_is_done_without_a_message),
-        cmocka_unit_test(what_an_cross_request_spent_is_due_for_the_store),
-        cmocka_unit_test(an_cross_request_that_meets_new_limits_is_decided_by_them),
-        cmocka_unit_test(an_cross_request_takes_no_slot_of_which_nobody_hears),
-        cmocka_unit_test(an_cross_request_charges_nothing_for_a_limit_that_is_now_in_shadow_and_denies_nobody),
+        cmocka_unit_test(a_cross_request_to_a_core_that_is_not_at_work_is_done_without_a_message),
+        cmocka_unit_test(what_a_cross_request_spent_is_due_for_the_store),
+        cmocka_unit_test(a_cross_request_that_meets_new_limits_is_decided_by_them),
+        cmocka_unit_test(a_cross_request_takes_no_slot_of_which_nobody_hears),
+        cmocka_unit_test(a_cross_request_charges_nothing_for_a_limit_that_is_now_in_shadow_and_denies_nobody),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
