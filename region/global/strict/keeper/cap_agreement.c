@@ -263,7 +263,7 @@ void hr_cap_publish_weights(struct hr_cap_keeper *keeper)
 
 /* A node that has just started publishes nothing, since it may not have received the replicated map yet. A limit that
  * is removed while the weights change counts as dormant under the adopted weights, although the adopted epoch still has
- * it: the change does not settle its counts. */
+ * it: the change does not rebalance its counts. */
 void hr_cap_note_dormant_weights(struct hr_cap_keeper *keeper, uint32_t number, bool is_dormant)
 {
     char text[NAME_BYTES_MAX];
