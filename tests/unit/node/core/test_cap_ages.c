@@ -7,7 +7,7 @@
 /* The only bucket in a node's ledger. */
 static const struct hr_cap_entry *bucket_at(const struct world *world, uint32_t index)
 {
-    const struct hr_cap_keeper *keeper = hr_core_caps(world->nodes[index].core);
+    const struct hr_cap_keeper *keeper = hr_core_caps(world->cluster.cores[index]);
     for (uint32_t partition = 0; partition < HR_PARTITIONS; partition++) {
         const struct hr_cap_entry *entry = hr_cap_ledger_next(&keeper->ledger, partition, NULL);
         if (entry != NULL && entry->slot == HR_CAP_SLOT_BUCKET) {
@@ -32,11 +32,11 @@ static void a_floor_that_was_held_up_ends_when_the_owners_does(void **state)
     idle(world, 500);
     const int64_t level = bucket_at(world, 0)->bucket.floor.level;
 
-    world->lag_ns = MS(LAG_MS);
+    world->cluster.lag_ns = MS(LAG_MS);
     (void)spend(world, 0, BUCKET, 1, 10); /* it is charged, even if the answer comes too late */
     idle(world, 4 * LAG_MS);
     const uint32_t partition = hr_partition_of(bucket_at(world, 0)->id);
-    const uint32_t owner = hr_core_caps(world->nodes[0].core)->partitions.holding[partition] == HR_HOLDING ? 0 : 1;
+    const uint32_t owner = hr_core_caps(world->cluster.cores[0])->partitions.holding[partition] == HR_HOLDING ? 0 : 1;
     const uint32_t standby = 1 - owner;
     assert_true(bucket_at(world, standby)->bucket.floor.level < level);
     assert_int_equal(bucket_at(world, standby)->bucket.floor.level, bucket_at(world, owner)->bucket.floor.level);
