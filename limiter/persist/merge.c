@@ -6,6 +6,7 @@
 #include "limiter/loose/codec.h"
 #include "limiter/loose/merge.h"
 #include "limiter/memory/previous.h"
+#include "limiter/persist/restore.h"
 
 static bool is_quota(const struct hr_version *version)
 {
@@ -141,16 +142,10 @@ static void merge_period(struct hr_usage_counter *counter, const struct hr_usage
                        counter->context);
 }
 
-/* What was presumed for silent regions is taken out of `theirs`, or it would stay as real usage. In a log it shares
- * its entries with real units. */
 static void merge_decaying(struct hr_usage_counter *counter, const struct hr_usage *saved, union hr_state *theirs)
 {
     const struct hr_rule *rule = &counter->version->rule;
-    if (hr_algorithm_has_log(rule->algorithm)) {
-        (void)hr_sliding_log_thin(&theirs->sliding_log, counter->context->logs, 0, saved->presumed);
-    } else if (saved->presumed > 0) {
-        hr_state_give_back(theirs, rule, saved->presumed, counter->context);
-    }
+    hr_limiter_remove_presumed(theirs, rule, saved->presumed, counter->context);
     const bool was_untouched = hr_state_is_untouched(&counter->cell->state, rule, counter->context);
     hr_usage_merge_saved(counter, saved, hr_state_spent(theirs, rule, counter->context));
     if (was_untouched) { /* what that has booked as new is in `theirs` with its true ages, and merge_rate takes those */

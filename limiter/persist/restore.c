@@ -149,6 +149,17 @@ enum hr_err hr_limiter_check_snapshot(struct hr_limiter *limiter, const struct h
     return HR_OK;
 }
 
+/* In a log they share their entries with real units. */
+void hr_limiter_remove_presumed(union hr_state *state, const struct hr_rule *rule, uint64_t units,
+                                const struct hr_context *context)
+{
+    if (hr_algorithm_has_log(rule->algorithm)) {
+        (void)hr_sliding_log_thin(&state->sliding_log, context->logs, 0, units);
+    } else if (units > 0) {
+        hr_state_give_back(state, rule, units, context);
+    }
+}
+
 void hr_limiter_decode_snapshot(const struct hr_counter_snapshot *snapshot, struct hr_version *version,
                                 int64_t elapsed_ns, struct hr_context *context, union hr_state *state)
 {
@@ -163,6 +174,11 @@ void hr_limiter_decode_snapshot(const struct hr_counter_snapshot *snapshot, stru
     };
     hr_context_select(context, version);
     hr_algorithm(version->rule.algorithm)->restore(state, &version->rule, &saved, context);
+    if (snapshot->usage_bytes > 0 && context->usage->regions.count == 0) {
+        union hr_usage_buffer usage = {.room = {0}};
+        (void)hr_usage_read(snapshot, &context->usage->regions, &usage.record); /* the snapshot has been checked */
+        hr_limiter_remove_presumed(state, &version->rule, usage.record.presumed, context);
+    }
     if (!hr_version_moves_when_charged(version)) {
         hr_state_advance(state, &version->rule, context);
     }

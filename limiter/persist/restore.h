@@ -19,9 +19,14 @@ struct hr_cell *hr_limiter_find_forgotten(struct hr_limiter *limiter, struct hr_
 HR_MUST enum hr_err hr_limiter_check_snapshot(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
                                               struct hr_version **ret_version);
 
-/* Fills an untouched state from a valid snapshot, and selects the version in the context. A log needs free blocks. */
+/* Fills an untouched state from a valid snapshot, and selects the version in the context. A log needs free blocks.
+ * A region that is alone keeps no usage records, so it leaves out what was presumed for silent regions. */
 void hr_limiter_decode_snapshot(const struct hr_counter_snapshot *snapshot, struct hr_version *version,
                                 int64_t elapsed_ns, struct hr_context *context, union hr_state *state);
+
+/* Takes units that were presumed for silent regions out of a decoded state, where they would stay as real usage. */
+void hr_limiter_remove_presumed(union hr_state *state, const struct hr_rule *rule, uint64_t units,
+                                const struct hr_context *context);
 
 /* Charges reserved units that may have been spent, up to what remains, to a cell of the version in force. A log that
  * cannot get a block stays unchanged. */

@@ -255,6 +255,24 @@ static void a_returning_owner_brings_no_presumed_usage_back(void **state)
     }
 }
 
+/* The other regions are lost, and this one restarts alone before it has given back what it presumed for them. */
+static void a_region_that_is_alone_takes_no_presumed_usage_in(void **state)
+{
+    (void)state;
+    for (int algorithm = 0; algorithm < HR_CONCURRENCY; algorithm++) {
+        struct fixture lone;
+        start(slow(algorithm, 300));
+        cut();
+        assert_int_equal(take(A, 10), 10);
+        open_region(&lone, (struct hr_usage_regions){0});
+        lone.now = world.regions[A].now;
+        copy_through_segment(&world.regions[A], &lone, 0);
+        assert_int_equal(fixture_remaining(&lone, ANN, "l"), 290);
+        fixture_close(&lone);
+        finish();
+    }
+}
+
 /* Cuts A off, and books there 10 units of a log of 300 a minute that the fallback admitted 59 s ago. */
 static void cut_and_charge_late(void)
 {
@@ -312,6 +330,7 @@ int main(void)
         cmocka_unit_test(a_region_that_returns_is_settled_while_a_third_stays_down),
         cmocka_unit_test(a_region_that_fell_silent_later_does_not_inherit_what_was_presumed),
         cmocka_unit_test(a_log_gives_back_no_real_unit_for_what_was_presumed_anew),
+        cmocka_unit_test(a_region_that_is_alone_takes_no_presumed_usage_in),
         cmocka_unit_test(a_returning_owner_brings_no_presumed_usage_back),
         cmocka_unit_test(a_late_charge_in_a_cut_gives_back_no_real_unit),
         cmocka_unit_test(a_late_charge_in_a_cut_makes_no_real_unit_expire_early),
