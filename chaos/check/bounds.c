@@ -8,7 +8,6 @@
 #include "chaos/check/fallback_bound.h"
 #include "chaos/check/model.h"
 #include "limiter/calendar/calendar.h"
-#include "region/routing/router.h"
 
 /* How long after the last fault a region is taken as not well yet: members are found again, voted in, and get theirs.
  */
@@ -16,9 +15,6 @@
 
 /* How far apart the clocks of two nodes are, by which they tell windows. */
 #define SKEW_NS (10 * HR_NS_PER_S)
-
-/* A hold of a request that was denied is given back by then, where nothing strikes. */
-#define GIVEN_BACK_NS (200 * HR_NS_PER_MS)
 
 /* So long after the last fault every message that it held back has come. */
 #define LATE_NS (5 * HR_NS_PER_S)
@@ -35,7 +31,6 @@ struct outage_count {
     uint64_t
         degraded; /* of that, in degraded answers without an id: a retry may share its charge with another answer */
     uint64_t by_fallback; /* in degraded answers to requests that touch no other counter */
-    uint64_t duplicate;   /* what `high` has for second admissions of ids, which are undone by the outage's end */
     uint64_t cost_max;
 };
 
@@ -48,13 +43,10 @@ struct outage {
 
 struct bound {
     struct outage_count outage;
-    struct hr_model low, high;
-    struct hr_model kept; /* of a global cap: the region's reserve, charged with all that may have been spent */
+    struct hr_model low;
     hr_ns span;           /* the longest from sending to answer, since the low model was untouched */
     hr_ns charged_at;     /* when last an answer told of a charge, */
-    hr_ns freed_at;       /* ... and of units that were given back: what was asked before may not know of it */
     hr_ns debited_at;     /* ... and of a `charge` */
-    hr_ns raised_at;      /* when the high model last grew */
     uint32_t credits;     /* refunds and resets in flight */
     hr_ns credited_until; /* the last of them had taken effect by then, if at all */
 };
@@ -67,30 +59,16 @@ struct charge {
     struct hr_id128 lease;
 };
 
-/* The cost of a request that was denied: its counters may hold it a little longer. */
-struct held {
-    hr_ns until;
-    const struct hr_shape *shape;
-};
-
 struct ring {
     void *all;
     uint32_t first, count, room; /* a power of two */
 };
 
-/* The cost of a client's request that nobody waits for any more. A delayed or clogged link may bring it to its node
- * much later, and it is decided then. */
-struct late {
-    const struct hr_shape *shape;
-};
-
 struct region {
     struct bound *bounds; /* of each counter */
-    uint64_t *pending;    /* of each counter: cost that is in flight, or held */
-    struct ring charges, held, late;
+    struct ring charges;
     bool is_shaky, is_wide;
     struct outage outage;
-    bool is_inexact; /* a failover may have charged reserved units, or a request twice */
     uint32_t faults;
     bool has_had_fault;
     hr_ns safe_until;
@@ -113,10 +91,8 @@ struct alone {
 struct hr_bounds {
     struct hr_bounds_config config;
     struct region *regions;
-    struct region world;        /* all regions as one, for global caps: its low bounds alone */
-    struct hr_rule *low, *high; /* of each limit */
-    struct hr_rule *reserve;    /* of a global cap: what each region keeps for itself; capacity 0: nothing */
-    hr_ns shares_changed_at;
+    struct region world; /* all regions as one, for global caps: its low bounds alone */
+    struct hr_rule *low; /* of each limit */
     struct alone *alone; /* of each node and counter: what was decided degraded */
 };
 
@@ -147,36 +123,9 @@ static struct hr_rule low_rule(const struct hr_rule *rule)
     return low;
 }
 
-/* Entries of a log that is handed over are joined, at the time of the younger. */
-static struct hr_rule high_rule(const struct hr_rule *rule)
-{
-    struct hr_rule high = low_rule(rule);
-    switch ((int)rule->algorithm) {
-    case HR_FIXED_WINDOW:
-    case HR_SLIDING_WINDOW:
-    case HR_SLIDING_LOG:
-        high.algorithm = HR_SLIDING_LOG;
-        high.capacity = rule->capacity;
-        high.period_ns = 2 * rule->period_ns + (uint64_t)SKEW_NS;
-        break;
-    case HR_TOKEN_BUCKET:
-    case HR_GCRA:
-    case HR_LEAKY_BUCKET:
-    case HR_QUOTA:
-    case HR_CONCURRENCY:
-        break;
-    }
-    return high;
-}
-
 static hr_ns fast(hr_ns at)
 {
     return at + at / 1000;
-}
-
-static hr_ns slow(hr_ns at)
-{
-    return at - at / 1000;
 }
 
 static struct hr_now steady(hr_ns at)
@@ -187,21 +136,6 @@ static struct hr_now steady(hr_ns at)
 static bool is_bucket(const struct hr_rule *rule)
 {
     return rule->algorithm < HR_FIXED_WINDOW;
-}
-
-/* Regions weigh the same here. A token less, for what is rounded down; and a cap of few tokens keeps nothing. */
-static struct hr_rule reserve_rule(const struct hr_limit *limit, uint32_t regions)
-{
-    struct hr_rule reserve = limit->rule;
-    bool has_shares = limit->scope == HR_SCOPE_GLOBAL && regions > 1 && is_bucket(&limit->rule);
-    uint64_t base_share = limit->rule.capacity / regions, kept = base_share * limit->reserve_ppm / HR_PPM;
-    if (!has_shares || limit->rule.rate > UINT32_MAX || base_share < 2 || kept < 2) {
-        return (struct hr_rule){.algorithm = HR_TOKEN_BUCKET};
-    }
-    reserve.rate = limit->rule.rate * limit->reserve_ppm / HR_PPM;
-    reserve.period_ns = limit->rule.period_ns * regions;
-    reserve.capacity = reserve.rate == 0 ? 0 : kept - 1;
-    return reserve;
 }
 
 static uint64_t drained(const struct hr_rule *rule, hr_ns span)
@@ -231,26 +165,20 @@ static bool make_room(struct hr_bounds *bounds)
     uint32_t limits = universe->limits->limit_count, counters = universe->counter_count + 1;
     uint32_t nodes = bounds->config.regions * bounds->config.nodes;
     bounds->low = calloc(limits + 1, sizeof(*bounds->low));
-    bounds->high = calloc(limits + 1, sizeof(*bounds->high));
-    bounds->reserve = calloc(limits + 1, sizeof(*bounds->reserve));
     bounds->world.bounds = calloc(counters, sizeof(struct bound));
     bounds->regions = calloc(bounds->config.regions, sizeof(*bounds->regions));
     bounds->alone = calloc((size_t)nodes * counters, sizeof(*bounds->alone));
-    if (bounds->low == NULL || bounds->high == NULL || bounds->reserve == NULL || bounds->world.bounds == NULL ||
-        bounds->regions == NULL || bounds->alone == NULL) {
+    if (bounds->low == NULL || bounds->world.bounds == NULL || bounds->regions == NULL || bounds->alone == NULL) {
         return false;
     }
     for (uint32_t i = 0; i < limits; i++) {
         bounds->low[i] = low_rule(&universe->limits->limits[i].rule);
-        bounds->high[i] = high_rule(&universe->limits->limits[i].rule);
-        bounds->reserve[i] = reserve_rule(&universe->limits->limits[i], bounds->config.regions);
     }
     bool is_made = true;
     for (uint32_t i = 0; i < bounds->config.regions; i++) {
         bounds->regions[i] = (struct region){.is_shaky = true, .is_wide = true, .wall_min = {INT64_MAX}};
         bounds->regions[i].bounds = calloc(counters, sizeof(struct bound));
-        bounds->regions[i].pending = calloc(counters, sizeof(uint64_t));
-        is_made = is_made && bounds->regions[i].bounds != NULL && bounds->regions[i].pending != NULL;
+        is_made = is_made && bounds->regions[i].bounds != NULL;
     }
     return is_made;
 }
@@ -262,7 +190,6 @@ struct hr_bounds *hr_bounds_new(const struct hr_bounds_config *config)
         return NULL;
     }
     bounds->config = *config;
-    bounds->shares_changed_at = -SETTLES_NS;
     if (!make_room(bounds)) {
         hr_bounds_free(bounds);
         return NULL;
@@ -284,7 +211,6 @@ static void free_counter(struct hr_bounds *bounds, uint32_t counter)
     for (uint32_t i = 0; i < bounds->config.regions; i++) {
         if (bounds->regions[i].bounds != NULL) {
             hr_model_deinit(&bounds->regions[i].bounds[counter].low, &bounds->low[limit]);
-            hr_model_deinit(&bounds->regions[i].bounds[counter].high, &bounds->high[limit]);
         }
     }
     for (uint32_t i = 0; bounds->alone != NULL && i < bounds->config.regions * bounds->config.nodes; i++) {
@@ -297,21 +223,16 @@ void hr_bounds_free(struct hr_bounds *bounds)
     if (bounds == NULL) {
         return;
     }
-    bool has_rules = bounds->low != NULL && bounds->high != NULL && bounds->regions != NULL;
+    bool has_rules = bounds->low != NULL && bounds->regions != NULL;
     for (uint32_t i = 0; has_rules && i < bounds->config.universe->counter_count; i++) {
         free_counter(bounds, i);
     }
     for (uint32_t i = 0; bounds->regions != NULL && i < bounds->config.regions; i++) {
         free(bounds->regions[i].bounds);
-        free(bounds->regions[i].pending);
         free(bounds->regions[i].charges.all);
-        free(bounds->regions[i].held.all);
-        free(bounds->regions[i].late.all);
     }
     free(bounds->world.bounds);
     free(bounds->low);
-    free(bounds->high);
-    free(bounds->reserve);
     free(bounds->regions);
     free(bounds->alone);
     free(bounds);
@@ -339,28 +260,6 @@ static void pop(struct ring *ring)
 {
     ring->first = (ring->first + 1) & (ring->room - 1);
     ring->count--;
-}
-
-/* --- what is in flight --- */
-
-static void add_pending(struct region *region, const struct hr_shape *shape, bool adds)
-{
-    for (uint32_t i = 0; i < shape->touch_count; i++) {
-        uint64_t *pending = &region->pending[shape->touches[i].counter];
-        *pending = adds ? *pending + shape->touches[i].cost : *pending - shape->touches[i].cost;
-    }
-}
-
-static void let_go(struct region *region, hr_ns at)
-{
-    while (region->held.count > 0) {
-        const struct held *held = (const struct held *)region->held.all + region->held.first;
-        if (held->until > at) {
-            return;
-        }
-        add_pending(region, held->shape, false);
-        pop(&region->held);
-    }
 }
 
 /* --- refunds and resets --- */
@@ -406,111 +305,14 @@ static void end_credit(struct hr_bounds *bounds, const struct hr_bounds_query *q
         struct bound *bound = &region->bounds[touch->counter];
         bound->credits--;
         bound->credited_until = hr_max(bound->credited_until, query->at + (is_done ? 1 : LATE_NS));
-        if (is_done && !region->is_shaky && bound->raised_at < query->sent) {
-            bound->freed_at = query->at;
-            (void)hr_model_adjust(&bound->high, &bounds->high[touch->limit], query->adjusts, touch->cost,
-                                  steady(slow(query->at)));
-        }
     }
 }
-
-/* --- what may have been spent --- */
 
 void hr_bounds_ask(struct hr_bounds *bounds, const struct hr_bounds_query *query)
 {
-    if (!hr_query_is_credit(query)) {
-        add_pending(&bounds->regions[query->region], query->shape, true);
-        return;
-    }
-    for (uint32_t i = 0; i < query->shape->touch_count; i++) {
+    for (uint32_t i = 0; hr_query_is_credit(query) && i < query->shape->touch_count; i++) {
         begin_credit(bounds, query, &query->shape->touches[i]);
     }
-}
-
-static enum hr_err hold_on(struct region *region, const struct hr_bounds_query *query)
-{
-    struct held *held = push(&region->held, sizeof(*held));
-    if (held == NULL) {
-        return HR_E_MEMORY;
-    }
-    *held = (struct held){query->at + GIVEN_BACK_NS, query->shape};
-    return HR_OK;
-}
-
-static enum hr_err charge_high(struct hr_bounds *bounds, struct region *region, const struct hr_sim_touch *touch,
-                               uint64_t cost, hr_ns at, struct hr_id128 lease)
-{
-    struct bound *bound = &region->bounds[touch->counter];
-    const struct hr_rule *high = &bounds->high[touch->limit], *reserve = &bounds->reserve[touch->limit];
-    enum hr_err err = HR_OK;
-    bound->raised_at = cost > 0 ? at : bound->raised_at;
-    if (reserve->capacity > 0) {
-        hr_model_advance(&bound->kept, reserve, steady(slow(at)));
-        err = hr_model_charge(&bound->kept, reserve, cost, steady(slow(at)), lease);
-    }
-    hr_model_advance(&bound->high, high, steady(slow(at)));
-    return err != HR_OK ? err : hr_model_charge(&bound->high, high, cost, steady(slow(at)), lease);
-}
-
-static enum hr_err charge_all_high(struct hr_bounds *bounds, struct region *region, const struct hr_shape *shape,
-                                   hr_ns at)
-{
-    enum hr_err err = HR_OK;
-    for (uint32_t i = 0; i < shape->touch_count && err == HR_OK; i++) {
-        err = charge_high(bounds, region, &shape->touches[i], shape->touches[i].cost, at, NO_LEASE);
-    }
-    return err;
-}
-
-enum hr_err hr_bounds_note_hot(struct hr_bounds *bounds, const struct hr_bounds_query *query,
-                               const struct hr_sim_touch *touch, struct hr_bounds_hot hot)
-{
-    struct region *region = &bounds->regions[query->region];
-    enum hr_err err = charge_high(bounds, region, touch, hot.expired, query->at, NO_LEASE);
-    hr_model_owe_at_least(&region->bounds[touch->counter].high, &bounds->high[touch->limit], hot.unreported);
-    return err;
-}
-
-static bool may_come_late(const struct region *region, hr_ns at)
-{
-    return region->faults > 0 || at - region->struck_at < LATE_NS;
-}
-
-/* Whatever was in flight to an owner has come to it by now. HR_E_MEMORY. */
-static enum hr_err settle_late(struct hr_bounds *bounds, struct region *region, hr_ns at)
-{
-    enum hr_err err = HR_OK;
-    while (region->late.count > 0 && !may_come_late(region, at) && err == HR_OK) {
-        const struct late *late = (const struct late *)region->late.all + region->late.first;
-        const struct hr_shape *shape = late->shape;
-        pop(&region->late);
-        add_pending(region, shape, false);
-        err = charge_all_high(bounds, region, shape, at);
-    }
-    return err;
-}
-
-/* A node may hear of it yet. HR_E_MEMORY. */
-static enum hr_err expect_late(struct hr_bounds *bounds, const struct hr_bounds_query *query)
-{
-    struct region *region = &bounds->regions[query->region];
-    if (!may_come_late(region, query->at)) {
-        return HR_OK;
-    }
-    struct late *late = push(&region->late, sizeof(*late));
-    if (late == NULL) {
-        return HR_E_MEMORY;
-    }
-    *late = (struct late){query->shape};
-    add_pending(region, query->shape, true);
-    return HR_OK;
-}
-
-/* Nobody knows whether it was charged, nor when. HR_E_MEMORY. */
-static enum hr_err charge_unheard(struct hr_bounds *bounds, const struct hr_bounds_query *query)
-{
-    enum hr_err err = charge_all_high(bounds, &bounds->regions[query->region], query->shape, query->at);
-    return err != HR_OK ? err : expect_late(bounds, query);
 }
 
 /* --- what is forgotten --- */
@@ -538,19 +340,12 @@ void hr_bounds_lose_region(struct hr_bounds *bounds, uint32_t region)
     }
 }
 
-/* The high model keeps its charges, and so the duplicates among them. */
 void hr_bounds_restart_counter(struct hr_bounds *bounds, uint32_t counter)
 {
     for (uint32_t i = 0; i < bounds->config.regions; i++) {
-        struct outage_count *count = &bounds->regions[i].bounds[counter].outage;
-        *count = (struct outage_count){.duplicate = count->duplicate};
+        bounds->regions[i].bounds[counter].outage = (struct outage_count){0};
         forget_all(bounds, &bounds->regions[i], counter);
     }
-}
-
-void hr_bounds_change_shares(struct hr_bounds *bounds, hr_ns at)
-{
-    bounds->shares_changed_at = at;
 }
 
 static struct hr_bounds_marks marks_of(const struct hr_bounds *bounds, const struct region *region)
@@ -624,24 +419,7 @@ static void note_walls(struct region *region, const struct hr_bounds_condition *
     region->wall_max.ns = condition->wall_max.ns > region->wall_max.ns ? condition->wall_max.ns : region->wall_max.ns;
 }
 
-static void doubt_reserves(struct hr_bounds *bounds, struct region *region)
-{
-    for (uint32_t i = 0; i < bounds->config.universe->counter_count; i++) {
-        hr_model_doubt(&region->bounds[i].kept, &bounds->reserve[bounds->config.universe->counter_limits[i]]);
-    }
-}
-
-/* After a right has moved a bucket may owe anything up to a full one, and owes it as long as it is never untouched. */
-static void doubt_all(struct hr_bounds *bounds, struct region *region)
-{
-    for (uint32_t i = 0; i < bounds->config.universe->counter_count; i++) {
-        uint32_t limit = bounds->config.universe->counter_limits[i];
-        hr_model_doubt(&region->bounds[i].high, &bounds->high[limit]);
-    }
-    doubt_reserves(bounds, region);
-}
-
-/* Has any right moved since this was asked last? */
+/* True if any right has moved since the last call. */
 static bool has_shifted(struct hr_bounds *bounds, uint32_t index, hr_ns at)
 {
     struct region *region = &bounds->regions[index];
@@ -696,22 +474,11 @@ static bool has_fallback(const struct hr_bounds *bounds, const struct hr_limit *
            !is_capped(bounds, limit);
 }
 
-/* Unless an owner was replaced, a quota keeps one charge for each id. */
-static void undo_duplicates(struct hr_bounds *bounds, struct region *region, uint32_t counter, hr_ns at)
-{
-    struct bound *bound = &region->bounds[counter];
-    if (!region->is_inexact && !may_be_credited(bound, region->outage.began_at)) {
-        (void)hr_model_adjust(&bound->high, &bounds->high[bounds->config.universe->counter_limits[counter]],
-                              HR_ADJUST_REFUND, bound->outage.duplicate, steady(slow(at)));
-    }
-}
-
 /* By now the owners have been charged for what the fallback admitted, unless a ledger or a counter was lost. */
 static void end_outage(struct hr_bounds *bounds, struct region *region, hr_ns at)
 {
     const struct hr_bounds_marks marks = marks_of(bounds, region);
     bool has_moved = marks.moves != region->outage.marks.moves;
-    region->is_inexact |= region->has_had_fault && (has_moved || marks.shifts != region->outage.marks.shifts);
     for (uint32_t i = 0; region->outage.restarts == 0 && i < bounds->config.universe->counter_count; i++) {
         const struct hr_limit *limit = limit_of(bounds, i);
         struct bound *bound = &region->bounds[i];
@@ -720,7 +487,6 @@ static void end_outage(struct hr_bounds *bounds, struct region *region, hr_ns at
             const struct hr_rule *low = &bounds->low[bounds->config.universe->counter_limits[i]];
             enum hr_err err = hr_model_charge(&bound->low, low, bound->outage.degraded, steady(fast(at)), NO_LEASE);
             hr_assert(err == HR_OK); /* only lists allocate */
-            undo_duplicates(bounds, region, i, at);
         }
     }
 }
@@ -736,12 +502,6 @@ void hr_bounds_condition(struct hr_bounds *bounds, uint32_t index, const struct 
     region->struck_at = is_struck ? at : region->struck_at;
     region->faults = condition->faults;
     region->has_had_fault |= condition->faults > 0 || condition->founders > 1;
-    if (at - region->shifted_at < SETTLES_NS) {
-        doubt_all(bounds, region);
-    }
-    if (at - bounds->shares_changed_at < SETTLES_NS) {
-        doubt_reserves(bounds, region);
-    }
     bool is_shaky = is_struck || at - region->struck_at < SETTLES_NS;
     if (region->is_shaky && !is_shaky) {
         /* A start forgets nothing; and what is forgiven in vain would hide later losses of a counter that drains
@@ -784,14 +544,6 @@ bool hr_bounds_remembers(const struct hr_bounds *bounds, uint32_t index, const s
     }
     return limit->durability != HR_MEMORY && since < region->safe_until && since > region->calm_at &&
            !may_have_lost_both_copies(bounds, region);
-}
-
-/* Is the high bound one, at this time? */
-static bool is_known(const struct region *region, const struct hr_rule *high, hr_ns at)
-{
-    hr_ns drain_ns = is_bucket(high) && high->rate == 0 ? INT64_MAX : hr_model_drain_ns(high);
-    hr_ns still_ns = at - region->shifted_at - SETTLES_NS;
-    return drain_ns < HR_TIME_NS_MAX && slow(still_ns) > drain_ns;
 }
 
 /* --- decisions --- */
@@ -846,7 +598,11 @@ static void judge_admitted(struct hr_bounds *bounds, const struct hr_bounds_quer
     struct region *region = &bounds->regions[query->region];
     const struct hr_limit *limit = &bounds->config.universe->limits->limits[touch->limit];
     uint64_t cost = touch->cost;
-    bool fits = region->bounds[touch->counter].debited_at >= query->sent || fits_low(bounds, query, touch, cost);
+    if (region->bounds[touch->counter].debited_at >= query->sent) {
+        hr_checker_skip(bounds->config.checker, check_of(region, limit));
+        return;
+    }
+    bool fits = fits_low(bounds, query, touch, cost);
     fits = fits || (forgive_moved(bounds, query->region) && fits_low(bounds, query, touch, cost));
     int bytes;
     const char *name = short_name(limit, &bytes);
@@ -1083,166 +839,56 @@ static enum hr_err allowed(struct hr_bounds *bounds, const struct hr_bounds_quer
             admitted_in_outage(bounds, query, touch, told->degraded);
         }
         err = told->degraded ? admitted_alone(bounds, query, touch) : admitted(bounds, query, touch, lease);
-        if (err == HR_OK && query->adjusts == HR_ADJUST_CHARGE) {
-            struct bound *bound = &region->bounds[touch->counter];
-            bound->raised_at = query->at;
-            err = hr_model_adjust(&bound->high, &bounds->high[touch->limit], HR_ADJUST_CHARGE, touch->cost,
-                                  steady(slow(query->at)));
-        } else if (err == HR_OK) {
-            err = charge_high(bounds, region, touch, touch->cost, query->at, lease);
-        }
     }
-    /* A node that went on without an owner's answer may have had the request decided again, by another owner; but it
-     * has told of that now, and nobody decides it any more. */
-    bool went_on = told->degraded || query->at - query->sent >= slow(HR_CALL_DEADLINE_NS);
-    bool may_be_twice = went_on && (query->shape->touch_count > 1 || query->shape->is_partial);
-    uint64_t duplicates = (uint64_t)(may_be_twice && query->has_id) + query->was_admitted;
-    for (uint32_t i = 0; region->is_shaky && query->adjusts == HR_ADJUST_NONE && i < query->shape->touch_count; i++) {
-        const struct hr_sim_touch *touch = &query->shape->touches[i];
-        region->bounds[touch->counter].outage.duplicate += duplicates * touch->cost;
-    }
-    return err == HR_OK && may_be_twice ? charge_all_high(bounds, region, query->shape, query->at) : err;
-}
-
-/* Had this counter room for so much, at any time since the request was sent? */
-static bool had_room(struct hr_bounds *bounds, const struct hr_bounds_query *query, const struct hr_sim_touch *touch,
-                     uint64_t cost)
-{
-    const struct region *region = &bounds->regions[query->region];
-    struct bound *bound = &region->bounds[touch->counter];
-    bool has_share = is_capped(bounds, &bounds->config.universe->limits->limits[touch->limit]);
-    const struct hr_rule *rule = has_share ? &bounds->reserve[touch->limit] : &bounds->high[touch->limit];
-    struct hr_model *model = has_share ? &bound->kept : &bound->high;
-    if (is_shared(bounds, limit_of(bounds, touch->counter))) {
-        return false; /* that depends on the other regions: loose.h checks it */
-    }
-    if (hr_limit_denies_early(limit_of(bounds, touch->counter)) ||
-        (has_share && query->sent - bounds->shares_changed_at < SETTLES_NS)) {
-        return false;
-    }
-    if (rule->capacity == 0 || !is_known(region, rule, query->sent) || bound->freed_at >= query->sent) {
-        return false;
-    }
-    hr_model_advance(model, rule, steady(slow(query->at)));
-    if (!hr_model_is_settled(model, rule)) {
-        return false;
-    }
-    uint64_t more = region->pending[touch->counter] + drained(rule, query->at - query->sent);
-    return hr_model_has_room(model, rule, cost + more, steady(slow(query->at)));
-}
-
-/* The limit that the answer names has no room, by the definition of decided_by. */
-static void judge_denied(struct hr_bounds *bounds, const struct hr_bounds_query *query,
-                         const struct hr_response_decision *told)
-{
-    bool is_right = told->degraded || query->shape->rule_decides, is_of_cap = false, is_of_modelled = false;
-    for (uint32_t i = 0; i < query->shape->touch_count && !is_right; i++) {
-        const struct hr_sim_touch *touch = &query->shape->touches[i];
-        const struct hr_limit *limit = &bounds->config.universe->limits->limits[touch->limit];
-        is_right = hr_span_equal(limit->name, told->decided_by) && !had_room(bounds, query, touch, touch->cost);
-        is_of_modelled |= hr_span_equal(limit->name, told->decided_by);
-        is_of_cap |= hr_span_equal(limit->name, told->decided_by) && is_capped(bounds, limit);
-    }
-    is_right =
-        is_right || (query->shape->is_partial && !is_of_modelled) || has_shifted(bounds, query->region, query->at);
-    hr_checker_note(bounds->config.checker, is_of_cap ? HR_CHECK_RESERVE : HR_CHECK_DENIES, is_right, query->at,
-                    "region %u: %.*s denied a request of cost %" PRIu64 ", and its counter had room", query->region,
-                    (int)told->decided_by.bytes, told->decided_by.at, query->shape->cost);
+    return err;
 }
 
 enum hr_err hr_bounds_answer(struct hr_bounds *bounds, const struct hr_bounds_query *query,
                              const struct hr_response_decision *told)
 {
-    struct region *region = &bounds->regions[query->region];
-    enum hr_err err = settle_late(bounds, region, query->at);
-    let_go(region, query->at);
-    if (err != HR_OK) {
-        return err;
-    }
     if (hr_query_is_credit(query)) {
         end_credit(bounds, query, !told->degraded);
         return HR_OK;
     }
-    if (told->allowed) {
-        add_pending(region, query->shape, false);
-        return allowed(bounds, query, told);
-    }
-    add_pending(region, query->shape, false); /* it asks for no more than it did */
-    judge_denied(bounds, query, told);
-    if (region->is_shaky) { /* an owner that does not hear from the coordinator keeps the charge */
-        return charge_unheard(bounds, query);
-    }
-    add_pending(region, query->shape, true);
-    return hold_on(region, query);
+    return told->allowed ? allowed(bounds, query, told) : HR_OK;
 }
 
-void hr_bounds_repeat(struct hr_bounds *bounds, const struct hr_bounds_query *query)
-{
-    add_pending(&bounds->regions[query->region], query->shape, false);
-}
-
-enum hr_err hr_bounds_lose(struct hr_bounds *bounds, const struct hr_bounds_query *query)
+void hr_bounds_lose(struct hr_bounds *bounds, const struct hr_bounds_query *query)
 {
     if (hr_query_is_credit(query)) {
         end_credit(bounds, query, false);
-        return HR_OK;
     }
-    add_pending(&bounds->regions[query->region], query->shape, false);
-    return charge_unheard(bounds, query);
 }
 
 /* --- looks --- */
 
-/* A quota never drains, so its high model is the sum of all that may have been charged once. */
-static void judge_charged_once(struct hr_bounds *bounds, const struct hr_bounds_query *query,
-                               const struct hr_sim_touch *touch, uint64_t remaining)
-{
-    const struct region *region = &bounds->regions[query->region];
-    const struct hr_limit *limit = limit_of(bounds, touch->counter);
-    if (limit->rule.algorithm != HR_QUOTA || limit->scope == HR_SCOPE_GLOBAL || region->is_shaky ||
-        region->is_inexact || hr_limit_denies_early(limit) || region->bounds[touch->counter].freed_at >= query->sent) {
-        return;
-    }
-    const struct bound *bound = &region->bounds[touch->counter];
-    uint64_t least = hr_model_remaining(&bound->high, &bounds->high[touch->limit], steady(slow(query->at)));
-    least = minus(least, region->pending[touch->counter]);
-    hr_checker_note(bounds->config.checker, HR_CHECK_ONCE, remaining >= least, query->at,
-                    "%.*s, counter %u of region %u: %" PRIu64 " are left, but its requests leave at least %" PRIu64,
-                    (int)limit->name.bytes, limit->name.at, touch->counter, query->region, remaining, least);
-}
-
 static void look_at(struct hr_bounds *bounds, const struct hr_bounds_query *query, const struct hr_sim_touch *touch,
-                    const struct hr_response_row *row, enum hr_check check)
+                    const struct hr_response_row *row)
 {
-    struct region *region = &bounds->regions[query->region];
-    struct bound *bound = &region->bounds[touch->counter];
+    struct bound *bound = &bounds->regions[query->region].bounds[touch->counter];
     const struct hr_limit *limit = &bounds->config.universe->limits->limits[touch->limit];
     hr_model_advance(&bound->low, &bounds->low[touch->limit], steady(fast(query->at)));
+    if (bound->charged_at >= query->sent) {
+        hr_checker_skip(bounds->config.checker, query->check);
+        return;
+    }
     uint64_t sure = row->is_shared ? row->region_remaining : row->remaining; /* the rest is an estimate */
-    bool is_few = bound->charged_at >= query->sent || fits_low(bounds, query, touch, sure);
-    is_few = is_few || (forgive_moved(bounds, query->region) && fits_low(bounds, query, touch, sure));
-    bool is_enough = row->remaining >= limit->rule.capacity || !had_room(bounds, query, touch, row->remaining + 1) ||
-                     has_shifted(bounds, query->region, query->at);
-    int bytes;
-    const char *name = short_name(limit, &bytes);
-    hr_checker_note(bounds->config.checker, check, is_few && is_enough, query->at,
-                    "%.*s, counter %u of region %u: %" PRIu64 " of %" PRIu64 " are said to be left, which is too %s",
-                    bytes, name, touch->counter, query->region, row->remaining, limit->rule.capacity,
-                    is_few ? "few" : "many");
+    bool fits = fits_low(bounds, query, touch, sure);
+    fits = fits || (forgive_moved(bounds, query->region) && fits_low(bounds, query, touch, sure));
+    hr_checker_note(bounds->config.checker, query->check, fits, query->at,
+                    "%.*s, counter %u of region %u: %" PRIu64 " of %" PRIu64 " are said to be left, which is too many",
+                    (int)limit->name.bytes, limit->name.at, touch->counter, query->region, row->remaining,
+                    limit->rule.capacity);
 }
 
 void hr_bounds_look(struct hr_bounds *bounds, const struct hr_bounds_query *query,
-                    const struct hr_response_decision *told, enum hr_check check)
+                    const struct hr_response_decision *told)
 {
-    let_go(&bounds->regions[query->region], query->at);
     for (uint32_t i = 0; i < query->shape->touch_count && !told->degraded; i++) {
         const struct hr_sim_touch *touch = &query->shape->touches[i];
-        struct hr_span name = bounds->config.universe->limits->limits[touch->limit].name;
-        for (uint32_t k = 0; k < told->row_count; k++) {
-            if (hr_span_equal(told->rows[k].name, name)) {
-                look_at(bounds, query, touch, &told->rows[k], check);
-                judge_charged_once(bounds, query, touch, told->rows[k].remaining);
-            }
+        const struct hr_response_row *row = hr_decision_row(told, limit_of(bounds, touch->counter)->name);
+        if (row != NULL) {
+            look_at(bounds, query, touch, row);
         }
     }
 }
@@ -1270,23 +916,19 @@ bool hr_bounds_release(struct hr_bounds *bounds, const struct hr_bounds_query *q
         struct hr_model *low = &region->bounds[touch->counter].low;
         hr_model_advance(low, &bounds->low[touch->limit], steady(fast(query->at + LEASE_SPARE_NS)));
         if (hr_model_release(low, lease)) {
-            return is_known(region, &bounds->high[touch->limit], query->at);
+            return query->at - region->shifted_at > SETTLES_NS + fast((hr_ns)bounds->low[touch->limit].ttl_ns);
         }
     }
     return false;
 }
 
-void hr_bounds_released(struct hr_bounds *bounds, const struct hr_bounds_query *query, struct hr_id128 lease,
-                        bool is_surely_there, bool was_there)
+void hr_bounds_released(struct hr_bounds *bounds, const struct hr_bounds_query *query, bool is_surely_there,
+                        bool was_there)
 {
-    struct region *region = &bounds->regions[query->region];
-    const struct hr_sim_touch *touch;
-    for (uint32_t at = 0; (touch = lease_touch(bounds, query->shape, &at)) != NULL;) {
-        struct bound *bound = &region->bounds[touch->counter];
-        bool was_high = hr_model_release(&bound->high, lease);
-        bound->freed_at = was_high ? query->at : bound->freed_at;
+    if (!is_surely_there || bounds->regions[query->region].is_shaky || query->at - query->sent > LEASE_SPARE_NS / 2) {
+        hr_checker_skip(bounds->config.checker, HR_CHECK_LEASES);
+        return;
     }
-    bool may_be_gone = !is_surely_there || region->is_shaky || query->at - query->sent > LEASE_SPARE_NS / 2;
-    hr_checker_note(bounds->config.checker, HR_CHECK_LEASES, was_there || may_be_gone, query->at,
+    hr_checker_note(bounds->config.checker, HR_CHECK_LEASES, was_there, query->at,
                     "region %u: a lease that was held was gone when it was given back", query->region);
 }

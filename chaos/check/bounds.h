@@ -1,15 +1,6 @@
-/* Bounds: what a region's counters have spent, as far as those outside can tell. Between a request and its answer lies
- * a while in which it was decided, by the clock of one of several nodes; an answer that was lost may have cost
- * something or not. So each counter has two models (model.h), and the truth lies between them:
- *
- *   low   what was surely spent: by requests that were answered "allowed", each as early as can be, on a clock 1000 ppm
- *         too fast. What is admitted beyond it is a violation.
- *   high  what may have been spent: by each request that was not surely denied, as late as can be, on a clock as much
- *         too slow. A denial though that left room is a violation, and so is a look that finds less. A client's
- *         request that nobody waits for any more may come to a node seconds later, where links are slow, and be charged
- *         then: until all faults are over it counts, and then as if it had come last of all. What one node sends to
- *         another has no such grace; but a request over several counters counts twice, at once, where it is degraded
- *         or took as long as a node waits for another.
+/* Bounds: what a region may admit, also during an outage, when the ledger (ledger.h) cannot tell. Each counter has a
+ * model (model.h) of what was surely spent: by requests that were answered "allowed", each as early as can be, on a
+ * clock 1000 ppm too fast. What is admitted beyond this low bound is a violation.
  *
  * A bucket's low bound: of the charges since it was untouched none was decided more than L before its answer came, so
  * whatever they sum up to by their answers, they were decided within a time that is L longer. Windows that nodes with
@@ -20,22 +11,15 @@
  * have forgotten what was spent since; those of `memory` all; those of `reserved` nothing. An outage lasts from a fault
  * until all has been well for a while. If it strikes several nodes, an owner may go on without its standby, so
  * `reserved` may forget what was spent during it. What was safe before it is forgiven only if both copies may be gone:
- * a partition was taken over without a complete copy. What
- * is handed over may look like more than was spent: so the high bound holds where no right has moved for long enough,
- * and that of a bucket once it has been untouched, or full, since then.
+ * a partition was taken over without a complete copy.
  *
  * An answer that says `degraded` was decided, in part at least, by a node that could not ask. What one node admits so
  * is held to twice the limit: once for what owners decided of it, once for the node's own part, which one request for
  * each worker may exceed. What the whole region admits during an outage is held to fallback_bound.h. After the outage a
- * quota must show what the fallback admitted exactly once, also if it was retried with its id, unless a process ended
- * or a right moved.
+ * quota must show what the fallback admitted, unless a process ended or a right moved.
  *
  * A `charge` counts like an admitted request that needs no room. A refund or reset lowers the low bound when it is
- * sent, and the high bound when it is answered, unless a fault or another request makes its effect uncertain.
- *
- * Blocks of a hot counter are no excuse for a denial, since a request waits for their recall. Only what its owner has
- * not heard of counts in the high bound: a bucket does not refill unreported units, and an expired block may stay
- * charged.
+ * sent.
  *
  * Thread: one at a time. Memory: heap. Time: since the run began. */
 #ifndef HR_CHAOS_CHECK_BOUNDS_H
@@ -77,9 +61,6 @@ void hr_bounds_free(struct hr_bounds *bounds);
 /* A node has stopped with nobody left to hand over to: what is of durability memory is gone, and nothing else. */
 void hr_bounds_forget_memory(struct hr_bounds *bounds, uint32_t region);
 
-/* The regions' shares of strict caps are not equal at this time, or are changing. */
-void hr_bounds_change_shares(struct hr_bounds *bounds, hr_ns at);
-
 /* A region is gone for good, and the others cannot know what it spent of strict caps. */
 void hr_bounds_lose_region(struct hr_bounds *bounds, uint32_t region);
 
@@ -93,6 +74,12 @@ struct hr_bounds_query {
     hr_ns sent, at;
     bool has_id;
     bool was_admitted;           /* an earlier answer to its id has admitted it */
+    bool was_degraded;           /* an earlier answer to its id was */
+    bool has_other_limits;       /* a node of its region had another limits file, which changes one of its limits */
+    bool is_misconfigured;       /* ... and that was a fault, not an operator's rollout */
+    enum hr_check check;         /* of a peek: the invariant that it is for */
+    uint32_t max_wait_ms;        /* of a check that may wait; else 0 */
+    hr_ns age_ns;                /* of a refund: the time since its charge, if it names one; else 0 */
     enum hr_adjust_kind adjusts; /* NONE: it is a check. Else its decision says only whether it was degraded */
     /* Of each counter, the units of hot blocks that other regions may still count as spent. May be NULL. */
     const uint64_t *in_blocks;
@@ -115,32 +102,19 @@ void hr_bounds_ask(struct hr_bounds *bounds, const struct hr_bounds_query *query
 HR_MUST enum hr_err hr_bounds_answer(struct hr_bounds *bounds, const struct hr_bounds_query *query,
                                      const struct hr_response_decision *told);
 
-/* The answer is one that was given before: it cost nothing. */
-void hr_bounds_repeat(struct hr_bounds *bounds, const struct hr_bounds_query *query);
-
-/* There is none, or an error: nobody knows what it cost. HR_E_MEMORY. */
-HR_MUST enum hr_err hr_bounds_lose(struct hr_bounds *bounds, const struct hr_bounds_query *query);
+/* There is none, or an error. */
+void hr_bounds_lose(struct hr_bounds *bounds, const struct hr_bounds_query *query);
 
 /* What a look at the counters has shown: the answer of a peek, with all its rows. */
 void hr_bounds_look(struct hr_bounds *bounds, const struct hr_bounds_query *query,
-                    const struct hr_response_decision *told, enum hr_check check);
-
-/* Units in the blocks of a hot counter. */
-struct hr_bounds_hot {
-    uint64_t unreported; /* now: outstanding, but no longer unspent at a holder */
-    uint64_t expired;    /* since the last call */
-};
-
-/* To be called before a request for a hot counter is sent, and before its answer is judged. HR_E_MEMORY. */
-HR_MUST enum hr_err hr_bounds_note_hot(struct hr_bounds *bounds, const struct hr_bounds_query *query,
-                                       const struct hr_sim_touch *touch, struct hr_bounds_hot hot);
+                    const struct hr_response_decision *told);
 
 /* A lease is about to be given back. True: it is surely still there, for some seconds. */
 bool hr_bounds_release(struct hr_bounds *bounds, const struct hr_bounds_query *query, struct hr_id128 lease);
 
 /* It is back, or was gone. */
-void hr_bounds_released(struct hr_bounds *bounds, const struct hr_bounds_query *query, struct hr_id128 lease,
-                        bool is_surely_there, bool was_there);
+void hr_bounds_released(struct hr_bounds *bounds, const struct hr_bounds_query *query, bool is_surely_there,
+                        bool was_there);
 
 /* Faults that strike now, in the region of this index. safe_until: all that was spent before is on disks and at
  * standbys. Called before each fault begins, after each ends, and now and then. */
@@ -157,11 +131,11 @@ void hr_bounds_condition(struct hr_bounds *bounds, uint32_t index, const struct 
 /* The node's process has ended: what it decided alone is forgotten. */
 void hr_bounds_end_boot(struct hr_bounds *bounds, uint32_t node);
 
-/* Has nothing struck, started or moved in the region since then, nor lately before? */
+/* True if nothing has struck, started or moved in the region since then, nor lately before. */
 bool hr_bounds_was_calm(const struct hr_bounds *bounds, uint32_t region, hr_ns since);
 
-/* Must the region still know what a counter of this limit was at that time? So it must through one outage, if that was
- * safe before it and not both copies may be lost. */
+/* True if the region must still know what a counter of this limit was at that time. It must through one outage, if the
+ * counter was safe before it and one copy has survived. */
 bool hr_bounds_remembers(const struct hr_bounds *bounds, uint32_t index, const struct hr_limit *limit, hr_ns since);
 
 #endif

@@ -25,6 +25,7 @@ struct account {
     int64_t reported;  /* wrong admissions, or if negative wrong denials */
     uint8_t phase;
     bool is_used, was_above_85;
+    bool is_behind; /* the follower was not charged for a request that the cluster admitted */
 };
 
 struct hr_central {
@@ -70,6 +71,7 @@ bool hr_comparisons_add(struct hr_comparisons *sum, const struct hr_limit_compar
         return false;
     }
     sum->limit_count += i == sum->limit_count;
+    sum->limits[i].algorithm = part->algorithm;
     sum->limits[i].was_exhausted |= part->was_exhausted;
     memcpy(sum->limits[i].name, part->name, sizeof(part->name));
     for (enum hr_phase phase = 0; phase < HR_PHASE_COUNT; phase++) {
@@ -109,6 +111,7 @@ static void copy_limit(struct hr_central *central, uint32_t index)
         central->keys[index][limit->key_count++] = REGION_ATTRIBUTE;
         limit->key = central->keys[index];
     }
+    central->results->limits[index].algorithm = limit->rule.algorithm;
     memcpy(central->results->limits[index].name, limit->name.at, limit->name.bytes);
 }
 
@@ -290,17 +293,24 @@ static bool is_above_85(const struct hr_row *row)
     return !row->allowed || row->remaining < capacity - capacity * 17 / 20;
 }
 
+static struct hr_id128 counter_of(const struct hr_central *central, struct hr_central_event event,
+                                  const struct hr_row *row)
+{
+    return (struct hr_id128){.hi = row->counter.hi, .lo = row->counter.lo + engine_of(central, event)};
+}
+
 /* `row` is the central limiter's. */
 static struct account *open_account(struct hr_central *central, struct hr_central_event event, const struct hr_row *row,
                                     bool was_admitted)
 {
     const struct hr_decision *follower = &central->decisions[FOLLOWER];
-    const struct hr_id128 counter = {.hi = row->counter.hi, .lo = row->counter.lo + engine_of(central, event)};
+    const struct hr_id128 counter = counter_of(central, event, row);
     struct account *account = find_account(central->accounts, central->account_room, counter);
     uint8_t phase = (uint8_t)hr_phase_at(central->config.timing, event.at);
     central->account_count += !account->is_used;
     if (!account->is_used || account->phase != phase) {
-        *account = (struct account){counter, .phase = phase, .is_used = true, .was_above_85 = account->was_above_85};
+        *account = (struct account){counter, .phase = phase, .is_used = true, .was_above_85 = account->was_above_85,
+                                    .is_behind = account->is_behind};
     }
     /* The follower does not see the denials from which a penalty or count_denied arises. */
     bool is_over = !row->allowed && (row->limit->penalty != NULL || row->limit->count_denied);
@@ -309,6 +319,7 @@ static struct account *open_account(struct hr_central *central, struct hr_centra
         is_over |= own->limit == row->limit && !own->allowed;
         account->was_above_85 |= own->limit == row->limit && is_above_85(own);
     }
+    account->is_behind |= was_admitted && !follower->allowed;
     account->over += was_admitted && is_over;
     account->with_room += !was_admitted && follower->allowed;
     return account;
@@ -375,14 +386,41 @@ static void add_to_chart(struct hr_central *central, struct hr_limit_comparison 
     }
 }
 
-void hr_central_compare(struct hr_central *central, struct hr_central_event event, struct hr_request request,
-                        const struct hr_response_decision *told)
+/* The follower does not see the denials from which a penalty or count_denied arises, so the central limiter's row
+ * stands in for its own. */
+static bool is_confirmed(const struct hr_central *central, const struct hr_response_decision *told)
+{
+    bool is_denied = false;
+    for (enum role role = 0; role < ROLE_COUNT && !told->allowed; role++) {
+        const struct hr_decision *decision = &central->decisions[role];
+        for (const struct hr_row *row = decision->rows; row < decision->rows + decision->row_count; row++) {
+            is_denied |= !row->allowed && hr_span_equal(row->limit->name, told->decided_by) &&
+                         (role == FOLLOWER || row->limit->penalty != NULL || row->limit->count_denied);
+        }
+    }
+    return is_denied;
+}
+
+static bool is_behind(const struct hr_central *central, struct hr_central_event event)
+{
+    const struct hr_decision *decision = &central->decisions[CENTRAL];
+    bool is = false;
+    for (const struct hr_row *row = decision->rows; row < decision->rows + decision->row_count; row++) {
+        is |= find_account(central->accounts, central->account_room, counter_of(central, event, row))->is_behind;
+    }
+    return is;
+}
+
+struct hr_central_verdict hr_central_compare(struct hr_central *central, struct hr_central_event event,
+                                             struct hr_request request, const struct hr_response_decision *told)
 {
     const struct hr_decision *decision = &central->decisions[CENTRAL], *follower = &central->decisions[FOLLOWER];
     if (!reserve_accounts(central) || !decide(central, event, request, told)) {
         central->results->undecided++;
-        return;
+        return (struct hr_central_verdict){0};
     }
+    const struct hr_central_verdict verdict = {!is_behind(central, event), follower->allowed,
+                                               is_confirmed(central, told)};
     enum hr_phase phase = hr_phase_at(central->config.timing, event.at);
     struct hr_span denier =
         told->allowed ? hr_decision_decider(follower->allowed ? decision : follower) : told->decided_by;
@@ -416,4 +454,5 @@ void hr_central_compare(struct hr_central *central, struct hr_central_event even
     for (uint32_t i = 0; i < count; i++) {
         report(&touches[i], all);
     }
+    return verdict;
 }

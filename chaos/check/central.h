@@ -63,6 +63,7 @@ struct hr_chart_slot {
 struct hr_limit_comparison {
     char name[HR_LIMIT_NAME_BYTES_MAX + 1];
     struct hr_comparison phases[HR_PHASE_COUNT];
+    enum hr_algorithm algorithm;
     bool was_shadow;    /* for some request */
     bool was_exhausted; /* it denied a request in the central limiter */
     bool has_no_model;  /* set by the simulator: the invariants leave out some of its counters */
@@ -105,9 +106,15 @@ struct hr_central_event {
     struct hr_now now;
 };
 
+struct hr_central_verdict {
+    bool is_comparable; /* the follower has had room for all that the cluster admitted of the request's counters */
+    bool is_allowed;    /* by the follower */
+    bool is_confirmed;  /* the limit that denied the request in the cluster has no room here either */
+};
+
 /* Decides the request, and compares the result with the cluster's decision. */
-void hr_central_compare(struct hr_central *central, struct hr_central_event event, struct hr_request request,
-                        const struct hr_response_decision *told);
+struct hr_central_verdict hr_central_compare(struct hr_central *central, struct hr_central_event event,
+                                             struct hr_request request, const struct hr_response_decision *told);
 
 /* Carries out a charge, refund, reset or report that the cluster has answered. */
 void hr_central_adjust(struct hr_central *central, struct hr_central_event event, struct hr_request request,

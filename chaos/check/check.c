@@ -13,6 +13,12 @@ const struct hr_check_form hr_check_forms[HR_CHECK_COUNT] = {
 #undef X
 };
 
+const struct hr_check_form hr_known_forms[HR_KNOWN_COUNT] = {
+#define X(known, name, text) {name, text},
+    HR_KNOWN_LIST(X)
+#undef X
+};
+
 /* What a crash could make a node forget: a charge that its disk has not acknowledged. */
 struct charge {
     hr_ns at;
@@ -40,7 +46,7 @@ struct domain {
 struct hr_checker {
     struct hr_checker_config config;
     struct domain *domains;
-    struct hr_verdict verdicts[HR_CHECK_COUNT];
+    struct hr_verdict verdicts[HR_CHECK_COUNT], known[HR_KNOWN_COUNT];
     enum hr_check first;
 };
 
@@ -93,6 +99,11 @@ const struct hr_verdict *hr_checker_verdicts(const struct hr_checker *checker)
     return checker->verdicts;
 }
 
+const struct hr_verdict *hr_checker_known(const struct hr_checker *checker)
+{
+    return checker->known;
+}
+
 enum hr_check hr_checker_first(const struct hr_checker *checker)
 {
     return checker->first;
@@ -114,6 +125,24 @@ void hr_checker_tell(struct hr_checker *checker, enum hr_check check, hr_ns at, 
     va_end(args);
     verdict->first_at = at;
     checker->first = checker->first == HR_CHECK_COUNT ? check : checker->first;
+}
+
+void hr_checker_skip(struct hr_checker *checker, enum hr_check check)
+{
+    checker->verdicts[check].skipped++;
+}
+
+void hr_checker_note_known(struct hr_checker *checker, enum hr_known_failure known, hr_ns at, const char *format, ...)
+{
+    struct hr_verdict *verdict = &checker->known[known];
+    verdict->checked++;
+    if (verdict->violated++ == 0) {
+        va_list args;
+        va_start(args, format);
+        (void)vsnprintf(verdict->first, sizeof(verdict->first), format, args);
+        va_end(args);
+        verdict->first_at = at;
+    }
 }
 
 /* To now, or as far as its node's clock may have taken it. */
@@ -310,36 +339,38 @@ static enum hr_err check_admitted(struct hr_checker *checker, const struct hr_de
     return HR_OK;
 }
 
-/* A denial is right where one counter has no room, or where one may have less than its model knows. */
-static void check_denied(struct hr_checker *checker, const struct hr_decided *decided)
+/* A denial is right if one counter has no room. False: none is known to lack it, but one may have less than its model.
+ */
+static bool check_denied(struct hr_checker *checker, const struct hr_decided *decided)
 {
     const struct hr_shape *shape = decided->shape;
     const struct domain *domain = &checker->domains[decided->domain];
-    bool is_right = shape->rule_decides || shape->is_partial;
+    bool is_right = shape->rule_decides, is_known = !shape->is_partial;
     for (uint32_t i = 0; i < shape->touch_count && !is_right; i++) {
         const struct hr_model *model = &domain->models[shape->touches[i].counter];
         const struct hr_limit *limit = &checker->config.universe->limits->limits[shape->touches[i].limit];
-        is_right = !hr_model_has_room(model, &limit->rule, shape->touches[i].cost, decided->now) ||
-                   !is_exact(domain, model, &limit->rule, decided->now) || hr_limit_denies_early(limit);
+        is_right = !hr_model_has_room(model, &limit->rule, shape->touches[i].cost, decided->now);
+        is_known &= is_exact(domain, model, &limit->rule, decided->now) && !hr_limit_denies_early(limit);
+    }
+    if (!is_right && !is_known) {
+        return false;
     }
     hr_checker_note(checker, HR_CHECK_DENIES, is_right, decided->at,
                     "domain %u: a request of cost %" PRIu64 " was denied, and each of its %u counters has room",
                     decided->domain, shape->cost, shape->touch_count);
+    return true;
 }
 
 enum hr_err hr_checker_decide(struct hr_checker *checker, const struct hr_decided *decided,
-                              const struct hr_response_decision *told)
+                              const struct hr_response_decision *told, bool *ret_is_judged)
 {
     struct domain *domain = &checker->domains[decided->domain];
     for (uint32_t i = 0; i < decided->shape->touch_count; i++) {
         const struct hr_sim_touch *touch = &decided->shape->touches[i];
         advance(domain, &domain->models[touch->counter], &limit_of(checker, touch->counter)->rule, decided->now);
     }
-    if (told->allowed) {
-        return check_admitted(checker, decided, told);
-    }
-    check_denied(checker, decided);
-    return HR_OK;
+    *ret_is_judged = told->allowed ? !decided->shape->is_partial : check_denied(checker, decided);
+    return told->allowed ? check_admitted(checker, decided, told) : HR_OK;
 }
 
 enum hr_err hr_checker_adjust(struct hr_checker *checker, const struct hr_decided *decided, enum hr_adjust_kind kind)

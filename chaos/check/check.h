@@ -19,6 +19,7 @@
 #include "base/hash.h"
 #include "base/units.h"
 #include "chaos/check/key_space.h"
+#include "chaos/check/known_failures.h"
 #include "limiter/adjust/adjust.h"
 #include "rpc/api/response.h"
 
@@ -48,7 +49,9 @@
     X(QUOTA_SERVES, "quota-serves", "an operator's actions leave every customer the rest of a quota")               \
     X(ADJUSTS, "adjustments-hold", "a charge, refund or reset changes its counters by what it says, once")          \
     X(OVERRIDES, "overrides-hold", "the latest change of an override reaches every node, stays, and is applied")    \
-    X(SIGNALS, "signals-agree", "all workers of a region follow its reports and its latest gauge")
+    X(SIGNALS, "signals-agree", "all workers of a region follow its reports and its latest gauge")                  \
+    X(USAGE, "usage-exact", "after the faults, a quota's usage is what clients were told, or is marked")            \
+    X(CENTRAL, "matches-central", "after the faults, a counter that is known exactly decides as a central limiter")
 
 enum hr_check {
 #define X(check, name, text) HR_CHECK_##check,
@@ -61,12 +64,14 @@ struct hr_check_form {
     const char *name, *text;
 };
 extern const struct hr_check_form hr_check_forms[HR_CHECK_COUNT];
+extern const struct hr_check_form hr_known_forms[HR_KNOWN_COUNT];
 
 #define HR_VIOLATION_BYTES_MAX 256
 
 struct hr_verdict {
     uint64_t checked, violated;
-    hr_ns first_at; /* since the run began; where violated */
+    uint64_t skipped; /* cases that the checker knew too little of */
+    hr_ns first_at;   /* since the run began; where violated */
     char first[HR_VIOLATION_BYTES_MAX];
 };
 
@@ -93,9 +98,10 @@ struct hr_decided {
     hr_ns at;          /* since the run began: for the reader of a violation */
 };
 
-/* A decision. The answer's rows are looked at where the shape holds leases. HR_E_MEMORY. */
+/* A decision. The answer's rows are looked at where the shape holds leases. *ret_is_judged is false if it depends on a
+ * counter that has no exact model. HR_E_MEMORY. */
 HR_MUST enum hr_err hr_checker_decide(struct hr_checker *checker, const struct hr_decided *decided,
-                                      const struct hr_response_decision *told);
+                                      const struct hr_response_decision *told, bool *ret_is_judged);
 
 /* A charge, refund or reset of all the shape's counters. HR_E_MEMORY. */
 HR_MUST enum hr_err hr_checker_adjust(struct hr_checker *checker, const struct hr_decided *decided,
@@ -108,7 +114,7 @@ void hr_checker_doubt(struct hr_checker *checker, const struct hr_decided *decid
 void hr_checker_audit(struct hr_checker *checker, const struct hr_decided *decided,
                       const struct hr_response_decision *told, enum hr_check check);
 
-/* A lease was given back; was it there still? */
+/* A lease was given back. was_there: the node still had it. */
 void hr_checker_release(struct hr_checker *checker, const struct hr_decided *decided, struct hr_id128 lease,
                         bool was_there);
 
@@ -137,7 +143,14 @@ bool hr_checker_count(struct hr_checker *checker, enum hr_check check, bool hold
 __attribute__((format(printf, 4, 5))) void hr_checker_tell(struct hr_checker *checker, enum hr_check check, hr_ns at,
                                                            const char *format, ...);
 
+void hr_checker_skip(struct hr_checker *checker, enum hr_check check);
+
+/* A wrong result that a known failure explains. */
+__attribute__((format(printf, 4, 5))) void
+hr_checker_note_known(struct hr_checker *checker, enum hr_known_failure known, hr_ns at, const char *format, ...);
+
 const struct hr_verdict *hr_checker_verdicts(const struct hr_checker *checker);
+const struct hr_verdict *hr_checker_known(const struct hr_checker *checker); /* of each enum hr_known_failure */
 
 /* The invariant that was violated first; HR_CHECK_COUNT: none was. */
 enum hr_check hr_checker_first(const struct hr_checker *checker);

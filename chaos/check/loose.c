@@ -331,7 +331,7 @@ static uint64_t total_weight(const struct hr_loose_checker *loose)
 static void follow_weights(struct hr_loose_checker *loose)
 {
     uint64_t factor = loose->condition.links == HR_LOOSE_CONNECTED ? 1 : loose->factor;
-    for (uint32_t i = 0; i < loose->regions; i++) {
+    for (uint32_t i = 0; i < loose->regions && !loose->condition.is_in_contact; i++) {
         uint32_t weight = loose->condition.weights[i];
         factor = weight > 0 ? hr_max(factor, (total_weight(loose) + weight - 1) / weight) : factor;
     }
@@ -418,6 +418,7 @@ static void check_bounded(struct hr_loose_checker *loose, const struct hr_bounds
 {
     if (query->at - query->sent > ANSWER_NS || query->sent < counter->debited_until ||
         !advance_certain(loose, counter, query->sent) || may_be_forgotten(loose, counter)) {
+        hr_checker_skip(loose->checker, HR_CHECK_LOOSE_BOUND);
         return;
     }
     const struct hr_limit *limit = counter->limit;
@@ -438,6 +439,7 @@ static void check_serves(struct hr_loose_checker *loose, const struct hr_bounds_
 {
     if (query->at - query->sent > ANSWER_NS || (loose->was_stepped && is_window(counter)) ||
         hr_limit_denies_early(counter->limit)) {
+        hr_checker_skip(loose->checker, HR_CHECK_LOOSE_SERVES);
         return;
     }
     const struct hr_limit *limit = counter->limit;
@@ -552,6 +554,8 @@ static void note_decision(struct hr_loose_checker *loose, const struct hr_bounds
         usage.certain = cost;
         keep_error(loose, hr_model_charge(&counter->certain, &counter->certain_rule, cost, fast_clock(query->sent),
                                           hr_decision_lease(decision, counter->limit)));
+    } else if (decision->allowed) {
+        hr_checker_skip(loose->checker, HR_CHECK_LOOSE_BOUND);
     }
     add_usage(loose, &usage);
 }

@@ -33,6 +33,8 @@ static const struct hr_help help = {
 enum workload { UNCHOSEN, FITTED, MIXED, CUSTOMERS, RECORDED };
 static const char *const workloads[RECORDED + 1] = {[FITTED] = "fitted", [MIXED] = "mixed", [CUSTOMERS] = "customers"};
 
+enum clocks { DRAWN, RIGHT, WRONG };
+
 /* The limits of a run without --limits. */
 enum { REGIONAL, STRICT, LOOSE, POLICY, QUOTAS };
 static const struct {
@@ -58,6 +60,7 @@ struct wishes {
     const char *schedule_path;
     int builtin; /* an index into builtins */
     enum workload workload;
+    enum clocks clocks;
     bool no_shrink, has_operator;
     const char *faults; /* as given */
 };
@@ -96,6 +99,12 @@ static bool parse_workload(const char *text, void *to)
         }
     }
     return false;
+}
+
+static bool parse_clocks(const char *text, void *to)
+{
+    *(enum clocks *)to = strcmp(text, "right") == 0 ? RIGHT : WRONG;
+    return strcmp(text, "right") == 0 || strcmp(text, "wrong") == 0;
 }
 
 static bool parse_route(const char *text, void *percent)
@@ -216,6 +225,8 @@ static int parse(int argc, char **argv, struct wishes *wishes)
         {"flush", "D", "the nodes' flush interval", .period = &wishes->flush_ns, .must = "be a time from 1ms to 366d"},
         {"route", "PERCENT", "share of requests sent straight to the counter's last known owner", .parse = parse_route,
          .to = &wishes->route, .must = "be a whole percentage from 0% to 100%"},
+        {"clocks", "right|wrong", "whether the nodes' clocks agree at the start, or are seconds apart",
+         .parse = parse_clocks, .to = &wishes->clocks, .must = "be right or wrong"},
         {0},
     };
     const struct hr_operands operands = hr_chaos_parse(argc, argv, &help, options, &wishes->shared);
@@ -247,6 +258,8 @@ static struct hr_sim_options draw_options(const struct run *run, uint64_t seed)
     uint64_t key_count = (wishes->workload == CUSTOMERS ? customers : keys)[hr_rng_below(&rng, 4)];
     uint64_t flush_ns = flushes_ms[hr_rng_below(&rng, 4)] * (uint64_t)HR_NS_PER_MS;
     uint64_t route = routes[hr_rng_below(&rng, 4)];
+    /* A user's verdict must not show clock errors that no fault names. */
+    bool has_right_clocks = hr_rng_chance(&rng, 1, 2) || has_traffic;
     return (struct hr_sim_options){
         .seed = seed,
         .shape = {(uint32_t)wish_or(wishes->regions, regions),
@@ -262,6 +275,7 @@ static struct hr_sim_options draw_options(const struct run *run, uint64_t seed)
         .has_customers = wishes->workload == CUSTOMERS,
         .has_operator = wishes->has_operator,
         .has_all_ids = wishes->has_all_ids,
+        .has_right_clocks = wishes->clocks == DRAWN ? has_right_clocks : wishes->clocks == RIGHT,
     };
 }
 
@@ -273,8 +287,11 @@ static bool make_schedule(struct run *run, const struct hr_sim_options *options,
                                  run->wishes.schedule_path, options->shape, &run->problem);
     }
     struct hr_sim_phases phases = hr_sim_phases(options->lasts_ns);
-    const struct hr_schedule_wish wish = {options->shape, phases.faults_from, phases.healed_from, options->seed,
-                                          run->wishes.strikes};
+    struct hr_schedule_wish wish = {options->shape, phases.faults_from, phases.healed_from, options->seed,
+                                    run->wishes.strikes};
+    if (options->has_right_clocks && options->traffic == NULL && run->wishes.faults == NULL) { /* they stay right */
+        wish.strikes &= ~(HR_STRIKE_BIT(HR_STRIKE_STEP_WALL) | HR_STRIKE_BIT(HR_STRIKE_DRIFT));
+    }
     hr_problem_what(&run->problem, "no memory for a schedule");
     return hr_schedule_draw(ret_schedule, &wish) == HR_OK;
 }
@@ -309,6 +326,7 @@ static void write_command(const struct run *run, const struct hr_sim_options *op
                    options->seed, has_names ? names : count, options->shape.nodes,
                    options->lasts_ns / (is_whole ? HR_NS_PER_S : HR_NS_PER_MS), is_whole ? "s" : "ms", load,
                    options->flush_interval_ns / HR_NS_PER_MS, options->workers, options->route_percent);
+    hr_chaos_append(text, "--clocks ", options->has_right_clocks ? "right" : "wrong");
     hr_chaos_append_files(text, &wishes->shared);
     hr_chaos_append(text, "", wishes->shared.limits_path == NULL ? builtins[wishes->builtin].option : NULL);
     hr_chaos_append(text, "--workload ", wishes->workload != MIXED ? workloads[wishes->workload] : NULL);

@@ -26,7 +26,7 @@ static void compare(void *user, const struct hr_run_outcome *outcome)
     const struct hr_central_event event = {run->local.plan.nodes[outcome->node].region, outcome->answered,
                                            hr_clock_now(&run->central.clock)};
     hr_run_params(run, outcome->key, tenant, &params);
-    hr_central_compare(run->central.limiter, event, hr_params_request(&params, 0), &told);
+    (void)hr_central_compare(run->central.limiter, event, hr_params_request(&params, 0), &told);
 }
 
 void hr_run_params(const struct hr_run *run, uint64_t key, char tenant[HR_RUN_TENANT_BYTES],

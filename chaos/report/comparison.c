@@ -337,7 +337,8 @@ void hr_findings_print_limits_json(const struct hr_findings *findings, FILE *out
 {
     (void)fputs("\"limits\":[", out);
     for (uint32_t i = 0; i < findings->central->limit_count; i++) {
-        (void)fprintf(out, "%s{\"limit\":\"%s\",\"exhausted\":%s,", i > 0 ? "," : "", findings->central->limits[i].name,
+        (void)fprintf(out, "%s{\"limit\":\"%s\",\"algorithm\":\"%s\",\"exhausted\":%s,", i > 0 ? "," : "",
+                      findings->central->limits[i].name, hr_algorithm_name(findings->central->limits[i].algorithm),
                       findings->central->limits[i].was_exhausted ? "true" : "false");
         print_json_phases(findings, findings->central->limits[i].phases, out);
         (void)fputc('}', out);

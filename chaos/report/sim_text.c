@@ -31,6 +31,9 @@ static void print_counts(const struct hr_sim_outcome *outcome, FILE *out)
                   counts->waited, counts->degraded, counts->fast_path);
     (void)fprintf(out, "crashes %" PRIu64 ", syncs %" PRIu64 ", failed syncs %" PRIu64 ", batches lost %" PRIu64 "\n",
                   counts->crashes, counts->syncs, counts->syncs_failed, counts->batches_lost);
+    (void)fprintf(
+        out, "judged %" PRIu64 " admissions, skipped %" PRIu64 "; judged %" PRIu64 " denials, skipped %" PRIu64 "\n",
+        counts->admissions.judged, counts->admissions.skipped, counts->denials.judged, counts->denials.skipped);
     if (counts->audited > 0) {
         (void)fprintf(out, "audited %" PRIu64 " counters of quotas\n", counts->audited);
     }
@@ -110,7 +113,7 @@ void hr_sim_find(const struct hr_sim_told *told, struct hr_findings *ret_finding
         hr_findings_add_limits(ret_findings, options->limits, is_global,
                                "not shared between regions, which takes 2 regions of 2 nodes");
     }
-    if (options->shape.nodes > 1 && options->traffic == NULL) {
+    if (options->shape.nodes > 1 && !options->has_right_clocks) {
         hr_findings_add_limits(ret_findings, options->limits, has_edges,
                                "this workload's clocks are seconds off, which shows as wrong decisions of");
     }
@@ -121,6 +124,9 @@ void hr_sim_find(const struct hr_sim_told *told, struct hr_findings *ret_finding
         checked[check] = outcome->verdicts[check].checked;
     }
     add_unchecked(ret_findings, checked);
+    hr_findings_add_count(ret_findings, outcome->counts.admissions.skipped,
+                          "admissions that the invariants could not judge");
+    hr_findings_add_count(ret_findings, outcome->counts.denials.skipped, "denials that the invariants could not judge");
 }
 
 void hr_sim_print_sum(const struct hr_comparisons *sum, uint64_t unanswered, const uint64_t checked[HR_CHECK_COUNT],
@@ -134,6 +140,18 @@ void hr_sim_print_sum(const struct hr_comparisons *sum, uint64_t unanswered, con
     (void)fputc('\n', out);
 }
 
+static void print_known(const struct hr_sim_outcome *outcome, FILE *out)
+{
+    for (enum hr_known_failure known = 0; known < HR_KNOWN_COUNT; known++) {
+        const struct hr_verdict *verdict = &outcome->known[known];
+        if (verdict->violated > 0) {
+            (void)fprintf(out, "known failure %s: %s\n  %" PRIu64 " wrong results, first at %" PRId64 " ms: %s\n",
+                          hr_known_forms[known].name, hr_known_forms[known].text, verdict->violated,
+                          MS(verdict->first_at), verdict->first);
+        }
+    }
+}
+
 void hr_sim_print(const struct hr_sim_told *told, FILE *out)
 {
     const struct hr_sim_options *options = told->options;
@@ -143,7 +161,9 @@ void hr_sim_print(const struct hr_sim_told *told, FILE *out)
     (void)fprintf(out, "seed %" PRIu64 ": %s, trace %016" PRIx64 ", %u regions of %u nodes, %" PRId64 " s, %u faults\n",
                   options->seed, has_failed ? "FAILED" : "passed", outcome->trace, options->shape.regions,
                   options->shape.nodes, options->lasts_ns / HR_NS_PER_S, told->schedule->count);
-    (void)fprintf(out, "load: %s\n\n", hr_sim_load_name(options));
+    (void)fprintf(out, "load: %s\n", hr_sim_load_name(options));
+    print_known(outcome, out);
+    (void)fputc('\n', out);
     hr_sim_find(told, &findings);
     hr_findings_print(&findings, out);
     (void)fputc('\n', out);
@@ -153,6 +173,9 @@ void hr_sim_print(const struct hr_sim_told *told, FILE *out)
         const struct hr_verdict *verdict = &outcome->verdicts[check];
         const char *word = verdict->violated > 0 ? "VIOLATED" : verdict->checked > 0 ? "held" : "unchecked";
         (void)fprintf(out, "  %-24s %-9s %12" PRIu64 " checks", hr_check_forms[check].name, word, verdict->checked);
+        if (verdict->skipped > 0) {
+            (void)fprintf(out, ", %" PRIu64 " skipped", verdict->skipped);
+        }
         if (verdict->violated > 0) {
             (void)fprintf(out, ", %" PRIu64 " violations, first at %" PRId64 " ms: %s", verdict->violated,
                           MS(verdict->first_at), verdict->first);
@@ -163,20 +186,39 @@ void hr_sim_print(const struct hr_sim_told *told, FILE *out)
 
 /* --- JSON --- */
 
+static void json_verdict(const struct hr_check_form *form, const struct hr_verdict *verdict, FILE *out)
+{
+    (void)fprintf(out, "{\"name\":\"%s\",\"checked\":%" PRIu64 ",\"violated\":%" PRIu64 ",\"skipped\":%" PRIu64,
+                  form->name, verdict->checked, verdict->violated, verdict->skipped);
+    if (verdict->violated > 0) {
+        (void)fprintf(out, ",\"first_ms\":%" PRId64 ",\"first\":", MS(verdict->first_at));
+        hr_text_print_json(out, hr_span_of(verdict->first));
+    }
+    (void)fputc('}', out);
+}
+
 static void json_verdicts(const struct hr_sim_outcome *outcome, FILE *out)
 {
+    const struct hr_sim_counts *counts = &outcome->counts;
+    const char *comma = "";
     (void)fputs("\"invariants\":[", out);
     for (enum hr_check check = 0; check < HR_CHECK_COUNT; check++) {
-        const struct hr_verdict *verdict = &outcome->verdicts[check];
-        (void)fprintf(out, "%s{\"name\":\"%s\",\"checked\":%" PRIu64 ",\"violated\":%" PRIu64, check > 0 ? "," : "",
-                      hr_check_forms[check].name, verdict->checked, verdict->violated);
-        if (verdict->violated > 0) {
-            (void)fprintf(out, ",\"first_ms\":%" PRId64 ",\"first\":", MS(verdict->first_at));
-            hr_text_print_json(out, hr_span_of(verdict->first));
-        }
-        (void)fputc('}', out);
+        (void)fputs(check > 0 ? "," : "", out);
+        json_verdict(&hr_check_forms[check], &outcome->verdicts[check], out);
     }
-    (void)fputs("]", out);
+    (void)fputs("],\"known_failures\":[", out);
+    for (enum hr_known_failure known = 0; known < HR_KNOWN_COUNT; known++) {
+        if (outcome->known[known].violated > 0) {
+            (void)fputs(comma, out);
+            json_verdict(&hr_known_forms[known], &outcome->known[known], out);
+            comma = ",";
+        }
+    }
+    (void)fprintf(out,
+                  "],\"admissions\":{\"judged\":%" PRIu64 ",\"skipped\":%" PRIu64 "},\"denials\":{\"judged\":%" PRIu64
+                  ",\"skipped\":%" PRIu64 "}",
+                  counts->admissions.judged, counts->admissions.skipped, counts->denials.judged,
+                  counts->denials.skipped);
 }
 
 static void json_strikes(const struct hr_sim_told *told, FILE *out)

@@ -22,7 +22,10 @@ static const char text[] =
             "     algorithm: sliding_log, rate: 30/m}\n"
             "  - {name: tenant-hour, key: [tenant], algorithm: quota, quota: 20k/hour}\n"
             "  - {name: jobs, key: [tenant], when: {route: jobs.run}, algorithm: concurrency,\n"
-            "     slots: 20, ttl: 30s}\n";
+            "     slots: 20, ttl: 30s}\n"
+            "  - {name: search, key: [tenant], when: {route: search}, algorithm: gcra, rate: 20/m, burst: 10}\n"
+            "  - {name: upload, key: [tenant], when: {route: upload}, algorithm: leaky_bucket, rate: 20/m, burst: 10}\n"
+            "  - {name: export-day, key: [api_key], when: {route: export}, quota: 40/day, keep_previous: true}\n";
 
 /* The same limits under caps that hold over all regions: one that is often reached, one whose counters are many, and
  * one that a calendar refills. */

@@ -15,6 +15,8 @@
 #include "storage/format/segment.h"
 #include "storage/format/snapshots.h"
 
+#define CLAIM_ENTRIES_MAX 8 /* a claim, and the charges of a usual request */
+
 #define WAITING_MAX 64
 #define REPLIES_MAX (1U << 16)
 #define REPLIES_BYTES (32U << 20)
@@ -493,6 +495,17 @@ uint32_t hr_sim_node_hold_count(const struct hr_sim_node *node)
         count += hr_holds_open_count(hr_core_holds(node->cores[i]));
     }
     return count;
+}
+
+bool hr_sim_node_is_short_of_claims(const struct hr_sim_node *node)
+{
+    bool is_short = false;
+    for (uint32_t i = 0; hr_sim_node_is_up(node) && !node->config.is_alone && i < node->config.workers; i++) {
+        is_short |=
+            hr_late_charges_counts(hr_holds_late_charges(hr_core_holds(node->cores[i]))).entries + CLAIM_ENTRIES_MAX >
+            node->config.counters_max / 2;
+    }
+    return is_short;
 }
 
 hr_ns hr_sim_node_oldest_change(const struct hr_sim_node *node, hr_ns now)

@@ -102,6 +102,9 @@ uint32_t hr_sim_node_job_count(const struct hr_sim_node *node);
 uint32_t hr_sim_node_hold_count(const struct hr_sim_node *node);
 hr_ns hr_sim_node_oldest_change(const struct hr_sim_node *node, hr_ns now);
 
+/* True if a worker's table of late charges is nearly half full, from where on it refuses claims. */
+bool hr_sim_node_is_short_of_claims(const struct hr_sim_node *node);
+
 /* Adds what it has advanced of hot counters, over all restarts. */
 void hr_sim_node_add_hot(const struct hr_sim_node *node, struct hr_grantor_counts *sum);
 

@@ -175,8 +175,11 @@ static void end_cleanly(struct hr_sim *sim, uint32_t node)
         hr_sim_node_persisted(&member->node, result.ticket, result.err, now);
     }
     sim->err = sim->err != HR_OK ? sim->err : hr_sim_node_drain(&member->node, &member->disk, now);
-    if (sim->bounds != NULL && hr_ownership_is_last(hr_core_ownership(member->node.core))) {
-        hr_bounds_forget_memory(sim->bounds, hr_sim_region_of(sim->options->shape, node));
+    if (sim->bounds == NULL || hr_ownership_is_last(hr_core_ownership(member->node.core))) {
+        hr_ledger_forget_memory(sim->ledger.book, member->region);
+        if (sim->bounds != NULL) {
+            hr_bounds_forget_memory(sim->bounds, member->region);
+        }
     }
     end_boot(sim, node);
     if (sim->bounds == NULL) {
@@ -299,6 +302,7 @@ void hr_sim_start(struct hr_sim *sim, uint32_t node)
 void hr_sim_crash(struct hr_sim *sim, uint32_t node)
 {
     struct hr_sim_member *member = &sim->members[node];
+    hr_ledger_crash(sim->ledger.book, node, hr_sim_safe_until(sim, node));
     end_boot(sim, node);
     hr_sim_disk_crash(&member->disk);
     sim->outcome->counts.crashes++;
@@ -424,7 +428,6 @@ static void name_members(struct hr_sim *sim)
     }
 }
 
-/* Clocks of different machines: seconds apart from the start. */
 static void init_members(struct hr_sim *sim)
 {
     struct hr_rng rng = hr_random_fork(sim->options->seed, 7);
@@ -436,7 +439,7 @@ static void init_members(struct hr_sim *sim)
             .steady_base = hr_sim_epoch(sim) + hr_random_between(&rng, -5 * HR_NS_PER_S, 5 * HR_NS_PER_S),
             .wall_ahead_ns = hr_random_between(&rng, -HR_NS_PER_S, HR_NS_PER_S),
         };
-        if (sim->options->traffic != NULL) { /* a user's verdict must not show clock errors that no fault names */
+        if (sim->options->has_right_clocks) {
             member->clock = (struct hr_sim_clock){.steady_base = hr_sim_epoch(sim)};
         }
         hr_sim_disk_init(&member->disk, sim->options->seed + i);
@@ -517,6 +520,7 @@ static enum hr_err init(struct hr_sim *sim, struct hr_problem *problem)
     enum hr_err err = init_timelines(sim);
     err = err != HR_OK ? err : hr_sim_loose_init(sim);
     err = err != HR_OK ? err : hr_sim_hot_init(sim);
+    err = err != HR_OK ? err : hr_sim_ledger_init(sim);
     err = err != HR_OK ? err : hr_sim_clients_init(sim);
     err = err != HR_OK || options->traffic == NULL ? err : start_traffic(sim);
     err = err != HR_OK ? err : hr_sim_overrides_init(sim);
@@ -540,6 +544,7 @@ static void deinit(struct hr_sim *sim)
     hr_sim_adjustments_deinit(sim);
     hr_sim_operator_deinit(sim);
     hr_loose_checker_free(sim->loose.checker);
+    hr_sim_ledger_deinit(sim);
     hr_bounds_free(sim->bounds);
     hr_checker_free(sim->checker);
     hr_key_space_free(sim->universe);
@@ -567,6 +572,7 @@ static void on_audit(struct hr_sim *sim, uint32_t node, enum hr_check check)
 static void on_watch(struct hr_sim *sim)
 {
     hr_sim_watch_asks(sim);
+    hr_sim_ledger_watch(sim);
     for (uint32_t i = 0; i < sim->node_count; i++) {
         const struct hr_sim_member *member = &sim->members[i];
         hr_checker_note(sim->checker, HR_CHECK_QUEUES, member->disk.count <= 1, sim->at,
@@ -629,6 +635,9 @@ static void carry_out(struct hr_sim *sim, const struct hr_sim_event *event)
     case HR_SIM_OPERATOR:
         hr_sim_operator_turn(sim);
         break;
+    case HR_SIM_LEDGER:
+        hr_sim_audit_ledger(sim, (uint32_t)event->what);
+        break;
     case HR_SIM_BALANCE:
         hr_sim_balance_audit(sim, (uint32_t)event->what);
         break;
@@ -660,6 +669,13 @@ static void step_to(struct hr_sim *sim, hr_ns at)
     sim->outcome->counts.events++;
 }
 
+/* After the run, only the nodes, the operator and the audit go on. */
+static bool outlasts_run(enum hr_sim_kind kind)
+{
+    return kind == HR_SIM_ASK || kind == HR_SIM_TURN || kind == HR_SIM_SYNC || kind == HR_SIM_WATCH ||
+           kind == HR_SIM_OPERATOR || kind == HR_SIM_LEDGER;
+}
+
 /* What comes first, a packet or an event; of two events at one instant, what a client does. False: that is after the
  * end. */
 static bool step(struct hr_sim *sim)
@@ -669,7 +685,7 @@ static bool step(struct hr_sim *sim)
     hr_ns packet_at = hr_net_deadline(sim->net);
     hr_ns ask_at = hr_queue_deadline(&sim->asks_later), other_at = hr_queue_deadline(&sim->queue);
     hr_ns event_at = hr_min(ask_at, other_at);
-    if (hr_min(packet_at, event_at) >= sim->options->lasts_ns) {
+    if (hr_min(packet_at, event_at) >= sim->ends_at) {
         return false;
     }
     if (packet_at <= event_at) {
@@ -682,7 +698,9 @@ static bool step(struct hr_sim *sim)
     (void)hr_queue_take(ask_at <= other_at ? &sim->asks_later : &sim->queue, &event); /* there is one */
     step_to(sim, event_at);
     hr_sim_fold(sim, (uint64_t)event.at ^ (uint64_t)event.kind << 56 ^ (uint64_t)event.who << 40);
-    carry_out(sim, &event);
+    if (event_at < sim->options->lasts_ns || outlasts_run((enum hr_sim_kind)event.kind)) {
+        carry_out(sim, &event);
+    }
     return true;
 }
 
@@ -693,7 +711,7 @@ static void run(struct hr_sim *sim, bool stops_early)
             return;
         }
     }
-    sim->at = sim->options->lasts_ns;
+    sim->at = sim->ends_at;
 }
 
 /* Nothing has struck for a while: every node is there, and every counter is what it should be. */
@@ -717,15 +735,44 @@ static void report(struct hr_sim *sim)
     struct hr_sim_outcome *outcome = sim->outcome;
     outcome->trace = sim->trace;
     outcome->ended_at = sim->at;
-    outcome->first = hr_checker_first(sim->checker);
     outcome->net = hr_net_counts(sim->net);
     outcome->domains = sim->bounds == NULL ? sim->node_count : sim->options->shape.regions;
-    memcpy(outcome->verdicts, hr_checker_verdicts(sim->checker), sizeof(outcome->verdicts));
     for (uint32_t i = 0; i < sim->node_count; i++) {
         outcome->counts.batches_lost += sim->members[i].disk.lost;
         outcome->counts.fast_path += sim->members[i].node.fast_path_count;
         hr_sim_node_add_hot(&sim->members[i].node, &outcome->counts.hot);
     }
+}
+
+/* The cluster runs on without clients until it is at rest, and is audited. That adds to the verdicts alone. */
+static void audit_ledger(struct hr_sim *sim, bool stops_early)
+{
+    struct hr_sim_outcome *outcome = sim->outcome;
+    const struct hr_sim_counts counts = outcome->counts;
+    const struct hr_sim_traffic busiest = outcome->busiest;
+    sim->ends_at = INT64_MAX;
+    hr_sim_put(sim, sim->at, HR_SIM_LEDGER, 0, 0);
+    run(sim, stops_early);
+    outcome->counts = counts;
+    outcome->busiest = busiest;
+}
+
+static void finish(struct hr_sim *sim, bool stops_early)
+{
+    struct hr_sim_outcome *outcome = sim->outcome;
+    bool may_be_healed = hr_schedule_count_open(sim->schedule, sim->options->lasts_ns) == 0;
+    bool goes_on = may_be_healed && (!stops_early || hr_checker_first(sim->checker) == HR_CHECK_COUNT);
+    if (goes_on) {
+        check_healed(sim);
+    }
+    report(sim);
+    if (goes_on) {
+        audit_ledger(sim, stops_early);
+    }
+    outcome->first = hr_checker_first(sim->checker);
+    memcpy(outcome->verdicts, hr_checker_verdicts(sim->checker), sizeof(outcome->verdicts));
+    memcpy(outcome->known, hr_checker_known(sim->checker), sizeof(outcome->known));
+    sim->err = sim->err != HR_OK ? sim->err : hr_ledger_error(sim->ledger.book);
 }
 
 bool hr_sim_run(const struct hr_sim_options *options, const struct hr_schedule *schedule, bool stops_early,
@@ -741,6 +788,7 @@ bool hr_sim_run(const struct hr_sim_options *options, const struct hr_schedule *
     sim->options = options;
     sim->schedule = schedule;
     sim->outcome = ret_outcome;
+    sim->ends_at = options->lasts_ns;
     sim->phases = phases_of(schedule);
     sim->slot_ns = options->lasts_ns / HR_SIM_SLOTS + 1;
     sim->node_count = options->shape.regions * options->shape.nodes;
@@ -749,14 +797,10 @@ bool hr_sim_run(const struct hr_sim_options *options, const struct hr_schedule *
         start(sim);
         run(sim, stops_early);
     }
-    bool may_be_healed = hr_schedule_count_open(schedule, options->lasts_ns) == 0;
-    if (sim->err == HR_OK && may_be_healed && (!stops_early || hr_checker_first(sim->checker) == HR_CHECK_COUNT)) {
-        check_healed(sim);
+    if (sim->err == HR_OK) {
+        finish(sim, stops_early);
     }
     bool is_done = sim->err == HR_OK;
-    if (is_done) {
-        report(sim);
-    }
     deinit(sim);
     free(sim);
     if (!is_done) {

@@ -37,6 +37,7 @@ struct hr_sim_options {
     const struct hr_limits_file *limits; /* borrowed */
     const struct hr_traffic *traffic;    /* borrowed; if not NULL, it replaces rps, keys and has_customers */
     bool has_customers;                  /* the customer workload; `keys` is the number of customers */
+    bool has_right_clocks;               /* at the start; else they are seconds apart */
     bool has_operator;                   /* required by a schedule with operator actions; needs two nodes in a region */
 };
 
@@ -67,6 +68,11 @@ struct hr_sim_timeline {
     struct hr_sim_slot slots[HR_SIM_SLOTS];
 };
 
+/* Of the first answers to checks. */
+struct hr_sim_judged {
+    uint64_t judged, skipped;
+};
+
 struct hr_sim_counts {
     uint64_t asked; /* by clients, each retry too */
     uint64_t admitted, denied;
@@ -79,6 +85,7 @@ struct hr_sim_counts {
     uint64_t crashes, syncs, syncs_failed, batches_lost;
     uint64_t events;
     uint64_t audited; /* counters of quotas, in the audit at the end of an operator's run */
+    struct hr_sim_judged admissions, denials;
     struct hr_grantor_counts hot;
 };
 
@@ -91,7 +98,7 @@ struct hr_sim_outcome {
     uint64_t trace;      /* a hash over everything that happened */
     hr_ns ended_at;      /* the end, or where it was stopped at the first violation */
     enum hr_check first; /* violated; HR_CHECK_COUNT: none was */
-    struct hr_verdict verdicts[HR_CHECK_COUNT];
+    struct hr_verdict verdicts[HR_CHECK_COUNT], known[HR_KNOWN_COUNT];
     struct hr_sim_counts counts;
     struct hr_sim_net_counts net;
     struct hr_sim_traffic busiest;     /* the greatest of each number among the nodes */

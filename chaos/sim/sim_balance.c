@@ -5,12 +5,10 @@
 #include "chaos/sim/sim_state.h"
 #include "limiter/memory/accounts.h"
 #include "region/global/loose/exchange.h"
-#include "rpc/msgpack/pairs.h"
 
 #define CLOCKS_APART_S 10
 #define RECOVERS_NS (12 * HR_NS_PER_S) /* from a cut between regions, or from the operator's last step */
 #define AUDITS 4
-#define USAGE_AUDIT 2 /* this one asks `usage` where that can tell, and the others peek */
 #define AUDIT_NS (700 * HR_NS_PER_MS)
 #define PEEKS_MAX (HR_SIM_CALLS_MAX / 2)
 #define PEEKS_AT_ONCE 64 /* more would exceed what a node coordinates at a time */
@@ -124,41 +122,6 @@ void hr_sim_balance_note(struct hr_sim *sim, enum hr_loose_event event, const st
     hr_balance_note(sim->balance, event, query, &sim->told, doubts);
 }
 
-static bool has_strict_cap(const struct hr_sim *sim, const struct hr_shape *shape)
-{
-    bool has = false;
-    for (uint32_t i = 0; i < shape->touch_count; i++) {
-        has |= hr_limit_is_strict(&sim->universe->limits->limits[shape->touches[i].limit]);
-    }
-    return has;
-}
-
-/* The account gets the answer as a peek, so `used` is held to the same sums as `remaining`. */
-void hr_sim_balance_judge_usage(struct hr_sim *sim, const struct hr_sim_query *ask, struct hr_span result)
-{
-    const struct hr_bounds_query query = hr_sim_query_of(sim, ask);
-    struct hr_unpacker rows = {hr_pairs_find(result, HR_SPAN("limits"))};
-    struct hr_span map, name;
-    uint32_t count = 0;
-    int64_t used, limit;
-    bool is_read = hr_unpack_array(&rows, &count) == HR_OK && count <= HR_TOUCHED_MAX;
-    sim->told = (struct hr_response_decision){.allowed = true};
-    while (is_read && sim->told.row_count < count) {
-        is_read = hr_unpack_skip(&rows, &map) == HR_OK && hr_unpack_word(map, HR_SPAN("name"), &name) == HR_OK &&
-                  hr_unpack_number(map, HR_SPAN("used"), &used) == HR_OK &&
-                  hr_unpack_number(map, HR_SPAN("limit"), &limit) == HR_OK;
-        if (is_read) {
-            sim->told.rows[sim->told.row_count++] = (struct hr_response_row){
-                .name = name, .limit = (uint64_t)limit, .remaining = used < limit ? (uint64_t)(limit - used) : 0};
-        }
-    }
-    hr_checker_note(sim->checker, HR_CHECK_ANSWERS, is_read, sim->at, "%s gave a usage that cannot be read",
-                    sim->members[ask->node].name);
-    if (is_read && !hr_sim_had_wrong_file(sim, &query)) {
-        hr_sim_balance_note(sim, HR_LOOSE_PEEKED, &query);
-    }
-}
-
 static void begin_audit(struct hr_sim *sim, uint32_t running, uint32_t done)
 {
     const struct hr_sim_shape shape = sim->options->shape;
@@ -170,10 +133,7 @@ static void begin_audit(struct hr_sim *sim, uint32_t running, uint32_t done)
         for (uint32_t region = 0; region < shape.regions; region++) {
             uint32_t node = region * shape.nodes + peeks % shape.nodes;
             hr_ns in = peeks / PEEKS_AT_ONCE * PEEKS_APART_NS;
-            if ((running >> region & 1) != 0 && done == USAGE_AUDIT &&
-                !has_strict_cap(sim, &sim->universe->shapes[i])) {
-                hr_sim_send(sim, &(struct hr_sim_query){.shape = i, .is_look = true, .is_usage = true}, region, in + 1);
-            } else if ((running >> region & 1) != 0) {
+            if ((running >> region & 1) != 0) {
                 hr_sim_peek(sim, node, i, HR_CHECK_HEALS, in);
             }
             if ((running >> region & 1) != 0 && lacking != NULL && done == 1) {

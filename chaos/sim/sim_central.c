@@ -43,10 +43,27 @@ static struct hr_central_event event_of(const struct hr_sim *sim, const struct h
                                      sim->bounds != NULL ? (struct hr_now){now, {now}} : hr_sim_now(sim, member)};
 }
 
-void hr_sim_compare(struct hr_sim *sim, const struct hr_sim_query *ask)
+/* Where the ledger knows a counter only within bounds, a difference may come from what lies between them. */
+static void check_central(struct hr_sim *sim, struct hr_central_verdict central, bool is_exact)
+{
+    bool is_same = central.is_allowed == sim->told.allowed;
+    if (!central.is_comparable || (!is_same && !is_exact)) {
+        hr_checker_skip(sim->checker, HR_CHECK_CENTRAL);
+        return;
+    }
+    hr_checker_note(sim->checker, HR_CHECK_CENTRAL, is_same, sim->at, "a request that a central limiter %s was %s%.*s",
+                    central.is_allowed ? "admits" : "denies", sim->told.allowed ? "admitted" : "denied by ",
+                    (int)sim->told.decided_by.bytes, sim->told.decided_by.at);
+}
+
+void hr_sim_compare(struct hr_sim *sim, const struct hr_sim_query *ask, struct hr_ledger_finding *finding)
 {
     const struct hr_request request = hr_params_request(sim->universe->shapes[ask->shape].unpacked, 0);
-    hr_central_compare(sim->central, event_of(sim, ask), request, &sim->told);
+    const struct hr_central_verdict central = hr_central_compare(sim->central, event_of(sim, ask), request, &sim->told);
+    if (hr_phase_at(sim->outcome->central.timing, sim->at) != HR_PHASE_FAULTS) {
+        check_central(sim, central, finding->is_exact);
+    }
+    finding->is_judged |= central.is_confirmed;
     sim->err = sim->err != HR_OK ? sim->err : sim->load.player.err;
 }
 

@@ -63,7 +63,7 @@ static const struct hr_shape *shape_of(const struct hr_sim *sim, const struct hr
 
 struct hr_bounds_query hr_sim_query_of(const struct hr_sim *sim, const struct hr_sim_query *ask)
 {
-    return (struct hr_bounds_query){
+    struct hr_bounds_query query = {
         .region = sim->members[ask->node].region,
         .node = ask->node,
         .shape = shape_of(sim, ask),
@@ -72,7 +72,13 @@ struct hr_bounds_query hr_sim_query_of(const struct hr_sim *sim, const struct hr
         .has_id = ask->id != 0,
         .at = sim->at,
         .in_blocks = sim->in_blocks,
+        .check = ask->check,
+        .max_wait_ms = ask->max_wait_ms,
+        .age_ns = ask->charged_at != 0 ? (ask->sent_at - ask->charged_at) / HR_NS_PER_MS * HR_NS_PER_MS : 0,
     };
+    query.has_other_limits = hr_sim_had_wrong_file(sim, &query);
+    query.is_misconfigured = query.has_other_limits && !sim->options->has_operator;
+    return query;
 }
 
 /* True for a client's check, which is no peek. */
@@ -81,22 +87,18 @@ static bool is_check(const struct hr_sim_query *ask)
     return !ask->is_release && !ask->is_look && ask->adjusts == HR_ADJUST_NONE;
 }
 
-static void charge_possibly(struct hr_sim *sim, const struct hr_bounds_query *query)
-{
-    hr_sim_loose_note(sim, HR_LOOSE_LOST, query);
-    enum hr_err err = hr_bounds_lose(sim->bounds, query);
-    sim->err = sim->err != HR_OK ? sim->err : err;
-}
-
 /* What it has cost, if anything, nobody will know. */
 static void note_lost(struct hr_sim *sim, const struct hr_sim_query *ask)
 {
-    if (ask->adjusts != HR_ADJUST_NONE && ask->served_at > 0) {
+    if (ask->is_usage) {
+        hr_sim_judge_usage(sim, ask, NULL);
+    } else if (ask->adjusts != HR_ADJUST_NONE && ask->served_at > 0) {
         hr_sim_end_adjustment(sim, ask, NULL);
-    } else if (sim->bounds != NULL && is_check(ask) && ask->served_at > 0) {
+    } else if (is_check(ask) && ask->served_at > 0) {
         const struct hr_bounds_query query = hr_sim_query_of(sim, ask);
+        (void)hr_sim_ledger_note(sim, HR_LOOSE_LOST, &query);
         hr_sim_balance_note(sim, ask->is_turned_away ? HR_LOOSE_REPEATED : HR_LOOSE_LOST, &query);
-        charge_possibly(sim, &query);
+        hr_sim_loose_note(sim, HR_LOOSE_LOST, &query);
     }
 }
 
@@ -327,8 +329,12 @@ static bool is_repeat(struct hr_sim *sim, const struct hr_sim_query *ask, struct
     bool is_kept = first->crashes == ask->crashes || first->hash == hash;
     hr_ns age = now.steady - first->at;
     if (!is_known || !is_kept) {
-        *first = (struct hr_first_answer){
-            .id = ask->id, .crashes = ask->crashes, .node = ask->node, .at = now.steady, .hash = hash};
+        *first = (struct hr_first_answer){.id = ask->id,
+                                          .crashes = ask->crashes,
+                                          .node = ask->node,
+                                          .at = now.steady,
+                                          .hash = hash,
+                                          .was_admitted = is_known && first->was_admitted};
         return false;
     }
     sim->outcome->counts.repeated++;
@@ -338,7 +344,7 @@ static bool is_repeat(struct hr_sim *sim, const struct hr_sim_query *ask, struct
     return true;
 }
 
-/* Has an answer of this hash come after the first one? From now on it has. */
+/* True if an answer of this hash has come after the first one. Notes that it has now. */
 static bool is_known_otherwise(struct hr_first_answer *first, uint64_t hash)
 {
     for (uint32_t i = 0; i < first->other_count; i++) {
@@ -386,13 +392,37 @@ static void check_policy(struct hr_sim *sim, const struct hr_sim_query *ask)
     hr_policy_checker_answer(sim->policy, &query, &sim->told);
 }
 
-static void count_decision(struct hr_sim *sim, const struct hr_sim_query *ask)
+/* The policy's checker judges every decision by a rule. */
+static void count_decision(struct hr_sim *sim, const struct hr_sim_query *ask, struct hr_ledger_finding finding)
 {
-    hr_sim_compare(sim, ask);
+    struct hr_sim_counts *counts = &sim->outcome->counts;
+    struct hr_sim_judged *answers = sim->told.allowed ? &counts->admissions : &counts->denials;
+    hr_sim_compare(sim, ask, &finding);
     count_on_timelines(sim, ask, sim->told.allowed);
-    sim->outcome->counts.admitted += sim->told.allowed;
-    sim->outcome->counts.denied += !sim->told.allowed;
-    sim->outcome->counts.degraded += sim->told.degraded;
+    counts->admitted += sim->told.allowed;
+    counts->denied += !sim->told.allowed;
+    counts->degraded += sim->told.degraded;
+    if (finding.is_judged || shape_of(sim, ask)->rule_decides) {
+        answers->judged++;
+        return;
+    }
+    answers->skipped++;
+    if (!sim->told.allowed) {
+        hr_checker_skip(sim->checker, HR_CHECK_DENIES);
+    }
+}
+
+/* Tells the ledger of an answer to a check, and what earlier answers to its id have said. */
+static struct hr_ledger_finding book_answer(struct hr_sim *sim, const struct hr_sim_query *ask, bool is_repeated)
+{
+    struct hr_bounds_query query = hr_sim_query_of(sim, ask);
+    if (ask->id != 0) {
+        struct hr_first_answer *first = &sim->ids[ask->id & (HR_SIM_IDS - 1)];
+        query.was_admitted = first->was_admitted;
+        query.was_degraded = first->degraded;
+        first->was_admitted |= sim->told.allowed;
+    }
+    return hr_sim_ledger_note(sim, is_repeated ? HR_LOOSE_REPEATED : HR_LOOSE_DECIDED, &query);
 }
 
 static void note_latency(struct hr_sim *sim, const struct hr_sim_query *ask)
@@ -401,56 +431,94 @@ static void note_latency(struct hr_sim *sim, const struct hr_sim_query *ask)
                      (uint64_t)(sim->at - ask->asked_at + hr_random_wait(&sim->waits, &sim->rng, CLIENT_DELAY_NS)));
 }
 
-static void judge_in_cluster(struct hr_sim *sim, const struct hr_sim_query *ask, struct hr_span result)
+static void judge_look_in_cluster(struct hr_sim *sim, const struct hr_sim_query *ask,
+                                  const struct hr_bounds_query *query)
 {
-    struct hr_bounds_query query = hr_sim_query_of(sim, ask);
-    struct hr_unpacker unpacker = {result};
-    bool is_read = hr_unpack_decision(&unpacker, &sim->told) == HR_OK && unpacker.left.bytes == 0;
-    hr_checker_note(sim->checker, HR_CHECK_ANSWERS, is_read, sim->at, "%s gave an answer that cannot be read",
-                    sim->members[ask->node].name);
-    if (!is_read) {
-        note_lost(sim, ask);
+    if (ask->whole_of != NULL) {
         return;
     }
+    if (query->has_other_limits) {
+        hr_checker_skip(sim->checker, ask->check);
+        return;
+    }
+    (void)hr_sim_ledger_note(sim, HR_LOOSE_PEEKED, query);
+    hr_sim_balance_note(sim, HR_LOOSE_PEEKED, query);
+    hr_sim_loose_note(sim, HR_LOOSE_PEEKED, query);
+    hr_bounds_look(sim->bounds, query, &sim->told);
+}
+
+/* The denial of a loose cap counts as judged by its stated bound, unless faults have widened that. */
+static void check_bounds(struct hr_sim *sim, const struct hr_sim_query *ask, const struct hr_bounds_query *query,
+                         struct hr_ledger_finding *finding)
+{
+    const struct hr_verdict *verdicts = hr_checker_verdicts(sim->checker);
+    uint64_t skipped = verdicts[HR_CHECK_LOOSE_BOUND].skipped, checked = verdicts[HR_CHECK_LOOSE_SERVES].checked;
+    hr_sim_loose_note(sim, HR_LOOSE_DECIDED, query);
+    finding->is_judged &= verdicts[HR_CHECK_LOOSE_BOUND].skipped == skipped;
+    finding->is_judged |= verdicts[HR_CHECK_LOOSE_SERVES].checked > checked && hr_sim_has_only_stops(sim);
+    enum hr_err err = hr_bounds_answer(sim->bounds, query, &sim->told);
+    sim->err = sim->err != HR_OK ? sim->err : err;
+    check_policy(sim, ask);
+    hr_denials_answer(sim->routes.denials, sim->ops == NULL ? sim->bounds : NULL, query, &sim->told);
+}
+
+static void judge_in_cluster(struct hr_sim *sim, const struct hr_sim_query *ask, struct hr_span result)
+{
+    const struct hr_bounds_query query = hr_sim_query_of(sim, ask);
     if (ask->override.limit != 0) {
         hr_sim_judge_override(sim, ask);
         return;
     }
-    bool had_wrong_file = hr_sim_had_wrong_file(sim, &query);
     hr_sim_note_hot(sim, &query);
     if (ask->is_look) {
-        if (!had_wrong_file && ask->whole_of == NULL) {
-            hr_sim_balance_note(sim, HR_LOOSE_PEEKED, &query);
-            hr_sim_loose_note(sim, HR_LOOSE_PEEKED, &query);
-            hr_bounds_look(sim->bounds, &query, &sim->told, ask->check);
-        }
+        judge_look_in_cluster(sim, ask, &query);
         return;
     }
     learn_route(sim, ask);
     note_latency(sim, ask);
-    bool is_repeated = ask->id != 0 && is_repeat_in_cluster(sim, ask, result, had_wrong_file);
-    if (ask->id != 0) {
-        struct hr_first_answer *first = &sim->ids[ask->id & (HR_SIM_IDS - 1)];
-        query.was_admitted = first->was_admitted;
-        first->was_admitted |= sim->told.allowed;
-    }
+    bool is_repeated = ask->id != 0 && is_repeat_in_cluster(sim, ask, result, query.has_other_limits);
+    struct hr_ledger_finding finding = book_answer(sim, ask, is_repeated);
     hr_sim_balance_note(sim, is_repeated ? HR_LOOSE_REPEATED : HR_LOOSE_DECIDED, &query);
-    if (had_wrong_file) { /* the models know only the right one */
-        charge_possibly(sim, &query);
+    if (query.has_other_limits) { /* the models know only the right ones */
+        hr_sim_loose_note(sim, HR_LOOSE_LOST, &query);
     } else if (is_repeated) {
         hr_sim_loose_note(sim, HR_LOOSE_REPEATED, &query);
-        hr_bounds_repeat(sim->bounds, &query);
     } else {
-        hr_sim_loose_note(sim, HR_LOOSE_DECIDED, &query);
-        enum hr_err err = hr_bounds_answer(sim->bounds, &query, &sim->told);
-        sim->err = sim->err != HR_OK ? sim->err : err;
-        check_policy(sim, ask);
-        if (ask->part == NULL) {
-            hr_denials_answer(sim->routes.denials, sim->ops == NULL ? sim->bounds : NULL, &query, &sim->told);
-        }
+        check_bounds(sim, ask, &query, &finding);
     }
     if (!is_repeated) {
-        count_decision(sim, ask);
+        count_decision(sim, ask, finding);
+        act_on_decision(sim, ask);
+    }
+}
+
+static void judge_standalone(struct hr_sim *sim, const struct hr_sim_query *ask, struct hr_span result)
+{
+    const struct hr_decided decided = {
+        .domain = hr_sim_domain(sim, ask->node),
+        .shape = shape_of(sim, ask),
+        .now = hr_sim_now(sim, &sim->members[ask->node]),
+        .at = sim->at,
+    };
+    if (ask->is_look) {
+        const struct hr_bounds_query query = hr_sim_query_of(sim, ask);
+        hr_checker_audit(sim->checker, &decided, &sim->told, ask->check);
+        (void)hr_sim_ledger_note(sim, HR_LOOSE_PEEKED, &query);
+        return;
+    }
+    bool is_first = ask->id == 0 || !is_repeat(sim, ask, decided.now, result), is_judged = false;
+    struct hr_ledger_finding finding = book_answer(sim, ask, !is_first);
+    if (is_first) {
+        enum hr_err err = hr_checker_decide(sim->checker, &decided, &sim->told, &is_judged);
+        sim->err = sim->err != HR_OK ? sim->err : err;
+        finding.is_judged |= is_judged;
+        check_policy(sim, ask);
+        count_decision(sim, ask, finding);
+    } else if (sim->told.allowed && sim->ids[ask->id & (HR_SIM_IDS - 1)].crashes != ask->crashes) {
+        hr_checker_doubt(sim->checker, &decided);
+    }
+    note_latency(sim, ask);
+    if (is_first) {
         act_on_decision(sim, ask);
     }
 }
@@ -458,33 +526,15 @@ static void judge_in_cluster(struct hr_sim *sim, const struct hr_sim_query *ask,
 static void judge_decision(struct hr_sim *sim, const struct hr_sim_query *ask, struct hr_span result)
 {
     struct hr_unpacker unpacker = {result};
-    const struct hr_decided decided = {
-        .domain = hr_sim_domain(sim, ask->node),
-        .shape = shape_of(sim, ask),
-        .now = hr_sim_now(sim, &sim->members[ask->node]),
-        .at = sim->at,
-    };
-    if (hr_unpack_decision(&unpacker, &sim->told) != HR_OK || unpacker.left.bytes > 0) {
-        hr_checker_note(sim->checker, HR_CHECK_ANSWERS, false, sim->at, "%s gave an answer that cannot be read",
-                        sim->members[ask->node].name);
-        return;
-    }
-    if (ask->is_look) {
-        hr_checker_audit(sim->checker, &decided, &sim->told, ask->check);
-        return;
-    }
-    bool is_first = ask->id == 0 || !is_repeat(sim, ask, decided.now, result);
-    if (is_first) {
-        enum hr_err err = hr_checker_decide(sim->checker, &decided, &sim->told);
-        sim->err = sim->err != HR_OK ? sim->err : err;
-        check_policy(sim, ask);
-        count_decision(sim, ask);
-    } else if (sim->told.allowed && sim->ids[ask->id & (HR_SIM_IDS - 1)].crashes != ask->crashes) {
-        hr_checker_doubt(sim->checker, &decided);
-    }
-    note_latency(sim, ask);
-    if (is_first) {
-        act_on_decision(sim, ask);
+    bool is_read = hr_unpack_decision(&unpacker, &sim->told) == HR_OK && unpacker.left.bytes == 0;
+    hr_checker_note(sim->checker, HR_CHECK_ANSWERS, is_read, sim->at, "%s gave an answer that cannot be read",
+                    sim->members[ask->node].name);
+    if (!is_read) {
+        note_lost(sim, ask);
+    } else if (sim->bounds != NULL) {
+        judge_in_cluster(sim, ask, result);
+    } else {
+        judge_standalone(sim, ask, result);
     }
 }
 
@@ -502,9 +552,10 @@ static void judge_release(struct hr_sim *sim, const struct hr_sim_query *ask, st
         (hr_unpack_flag(result, HR_SPAN("degraded"), &is_deferred) == HR_OK && is_deferred)) {
         return;
     }
+    hr_sim_ledger_release(sim, HR_LOOSE_DECIDED, ask);
     if (sim->bounds != NULL) {
         const struct hr_bounds_query query = hr_sim_query_of(sim, ask);
-        hr_bounds_released(sim->bounds, &query, ask->lease, ask->is_surely_there, was_there);
+        hr_bounds_released(sim->bounds, &query, ask->is_surely_there, was_there);
     } else {
         hr_checker_release(sim->checker, &decided, ask->lease, was_there);
     }
@@ -549,9 +600,7 @@ static void judge(struct hr_sim *sim, uint32_t slot, struct hr_span answer)
         hr_sim_compare_release(sim, ask);
         judge_release(sim, ask, message.result);
     } else if (ask->is_usage) {
-        hr_sim_balance_judge_usage(sim, ask, message.result);
-    } else if (sim->bounds != NULL) {
-        judge_in_cluster(sim, ask, message.result);
+        hr_sim_judge_usage(sim, ask, &message.result);
     } else {
         judge_decision(sim, ask, message.result);
     }
@@ -638,19 +687,22 @@ static struct hr_span pack_params(struct hr_sim *sim, const struct hr_sim_query 
 
 static void note_sent(struct hr_sim *sim, struct hr_sim_query *ask)
 {
-    ask->sent_at = ask->sent_at == 0 ? sim->at : ask->sent_at;
     if (ask->adjusts != HR_ADJUST_NONE) {
         hr_denials_note_adjustment(sim->routes.denials, shape_of(sim, ask));
         hr_sim_begin_adjustment(sim, ask);
         return;
     }
+    const struct hr_bounds_query query = hr_sim_query_of(sim, ask);
     if (is_check(ask)) {
         hr_policy_checker_ask(sim->policy, &sim->universe->shapes[ask->shape]);
+        (void)hr_sim_ledger_note(sim, HR_LOOSE_SENT, &query);
+        sim->ledger.was_asked[ask->shape] = true;
+    } else if (ask->is_release) {
+        hr_sim_ledger_release(sim, HR_LOOSE_SENT, ask);
     }
     if (sim->bounds == NULL) {
         return;
     }
-    const struct hr_bounds_query query = hr_sim_query_of(sim, ask);
     hr_sim_note_hot(sim, &query);
     if (ask->is_release) {
         if (sim->loose.checker != NULL) {
@@ -660,7 +712,6 @@ static void note_sent(struct hr_sim *sim, struct hr_sim_query *ask)
     } else if (!ask->is_look) {
         hr_sim_balance_note(sim, HR_LOOSE_SENT, &query);
         hr_sim_loose_note(sim, HR_LOOSE_SENT, &query);
-        hr_bounds_ask(sim->bounds, &query);
     }
 }
 
@@ -674,6 +725,7 @@ static void serve(struct hr_sim *sim, uint32_t slot)
     char room[4096];
     struct hr_sim_query *ask = hr_sim_ask_at(sim, slot);
     struct hr_sim_member *member = &sim->members[ask->node];
+    ask->sent_at = ask->sent_at == 0 ? sim->at : ask->sent_at;
     bool is_plain = is_check(ask) && ask->id == 0;
     struct hr_packer out = {.at = sim->answer, .room = ANSWER_BYTES_MAX};
     const struct hr_call call = {
@@ -681,7 +733,7 @@ static void serve(struct hr_sim *sim, uint32_t slot)
         .msgid = slot,
         .method = ask->is_release ? HR_METHOD_RELEASE
                   : ask->is_usage ? HR_METHOD_USAGE
-                                  : methods[ask->adjusts],
+                                  : methods[ask->max_wait_ms > 0 ? HR_ADJUST_NONE : ask->adjusts],
         .params = is_plain ? sim->universe->shapes[ask->shape].params : pack_params(sim, ask, room, sizeof(room)),
     };
     uint32_t node = ask->node;
@@ -721,7 +773,7 @@ static void hold(struct hr_sim *sim, uint32_t slot)
 static bool is_quiet(const struct hr_sim *sim)
 {
     hr_ns quiet_ns = sim->options->has_operator ? HR_SIM_AUDITED_QUIET_NS : HR_SIM_QUIET_NS;
-    return sim->bounds != NULL && sim->at >= sim->options->lasts_ns - quiet_ns;
+    return sim->at >= sim->options->lasts_ns - (sim->bounds != NULL ? quiet_ns : 0);
 }
 
 void hr_sim_ask(struct hr_sim *sim, uint32_t slot)

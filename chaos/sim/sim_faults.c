@@ -301,6 +301,7 @@ void hr_sim_note_regions(struct hr_sim *sim)
 {
     sim->struck_at = sim->at;
     hr_sim_balance_watch(sim);
+    hr_sim_ledger_watch(sim);
     hr_sim_loose_watch(sim);
     for (uint32_t i = 0; sim->bounds != NULL && i < sim->options->shape.regions; i++) {
         hr_sim_watch_region(sim, i);
@@ -371,6 +372,15 @@ static bool strikes_node(const struct hr_sim *sim, const struct hr_striking *str
         }
     }
     return false;
+}
+
+bool hr_sim_strikes_region(const struct hr_sim *sim, const struct hr_striking *striking, uint32_t region)
+{
+    bool strikes = false;
+    for (uint32_t i = 0; i < sim->options->shape.nodes; i++) {
+        strikes |= strikes_node(sim, striking, region * sim->options->shape.nodes + i);
+    }
+    return strikes;
 }
 
 /* A link has two ends, but where one node is cut off, that is one loss. Not so where links only lose or delay: an owner

@@ -43,6 +43,18 @@ static struct hr_id128 find_id(const struct hr_sim *sim, const struct hr_bounds_
     return (struct hr_id128){0, 0};
 }
 
+/* Its id is zeros if no node could tell it yet. */
+static struct hr_sim_hot_counter *open_counter(const struct hr_sim *sim, const struct hr_bounds_query *query,
+                                               const struct hr_sim_touch *touch)
+{
+    struct hr_sim_hot_counter *counter =
+        &sim->hot_counters[(size_t)touch->counter * sim->options->shape.regions + query->region];
+    if (counter->id.hi == 0) {
+        counter->id = find_id(sim, query, touch->limit);
+    }
+    return counter;
+}
+
 struct block_units {
     uint64_t outstanding, unspent;
     bool is_hot;
@@ -74,12 +86,12 @@ static struct block_units count_units(const struct hr_sim *sim, uint32_t region,
 
 /* The unreported units of the last request count once more, for they may have been so until just now. Owners do not say
  * whose blocks have expired, so each counter that has been hot is allowed all of them. */
-static struct hr_bounds_hot update(struct hr_sim *sim, struct hr_sim_hot_counter *counter, struct block_units units,
+static struct hr_ledger_hot update(struct hr_sim *sim, struct hr_sim_hot_counter *counter, struct block_units units,
                                    uint64_t region_expired)
 {
     uint64_t unreported = units.outstanding - hr_min(units.unspent, units.outstanding);
     counter->was_hot |= units.is_hot;
-    const struct hr_bounds_hot hot = {hr_max(unreported, counter->unreported),
+    const struct hr_ledger_hot hot = {hr_max(unreported, counter->unreported),
                                       counter->was_hot ? region_expired - counter->region_expired : 0};
     if (sim->loose.checker != NULL && sim->loose.condition.links != HR_LOOSE_CONNECTED) {
         counter->peak_from = sim->at;
@@ -107,18 +119,16 @@ void hr_sim_note_hot(struct hr_sim *sim, const struct hr_bounds_query *query)
     for (uint32_t i = query->region * cluster.nodes; i < (query->region + 1) * cluster.nodes; i++) {
         hr_sim_node_add_hot(&sim->members[i].node, &counts);
     }
-    for (uint32_t i = 0; counts.issued > 0 && i < query->shape->touch_count && sim->err == HR_OK; i++) {
+    for (uint32_t i = 0; counts.issued > 0 && i < query->shape->touch_count; i++) {
         const struct hr_sim_touch *touch = &query->shape->touches[i];
-        struct hr_sim_hot_counter *counter =
-            &sim->hot_counters[(size_t)touch->counter * cluster.regions + query->region];
-        if (counter->id.hi == 0) {
-            counter->id = find_id(sim, query, touch->limit);
-        }
+        struct hr_sim_hot_counter *counter = open_counter(sim, query, touch);
         sim->in_blocks[touch->counter] -= in_blocks_of(counter);
-        const struct hr_bounds_hot hot =
+        const struct hr_ledger_hot hot =
             update(sim, counter, count_units(sim, query->region, counter->id), counts.expired);
         sim->in_blocks[touch->counter] += in_blocks_of(counter);
-        sim->err = counter->was_hot ? hr_bounds_note_hot(sim->bounds, query, touch, hot) : HR_OK;
+        if (counter->was_hot) {
+            hr_ledger_note_hot(sim->ledger.book, query, touch, hot);
+        }
     }
 }
 
@@ -131,6 +141,22 @@ static bool owns(const struct hr_sim *sim, uint32_t node, struct hr_id128 counte
     return hr_sim_node_is_up(&member->node) &&
            hr_ownership_standing(hr_core_ownership(member->node.core), hr_place_partition(counter),
                                  hr_sim_now(sim, member).steady, &other) == HR_STANDING_MINE;
+}
+
+uint32_t hr_sim_owner_of(void *user, const struct hr_bounds_query *query, const struct hr_sim_touch *touch)
+{
+    const struct hr_sim *sim = user;
+    uint32_t nodes = sim->options->shape.nodes;
+    if (nodes == 1) {
+        return query->node;
+    }
+    const struct hr_id128 id = open_counter(sim, query, touch)->id;
+    for (uint32_t i = query->region * nodes; id.hi != 0 && i < (query->region + 1) * nodes; i++) {
+        if (owns(sim, i, id)) {
+            return i;
+        }
+    }
+    return UINT32_MAX;
 }
 
 /* A counter that a reload has made dormant has another low word in its id, and its record with it. */

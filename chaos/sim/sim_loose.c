@@ -95,6 +95,8 @@ void hr_sim_loose_watch(struct hr_sim *sim)
     }
     watch_clocks(sim);
     loose->condition.links = watch_links(sim);
+    loose->condition.is_in_contact = sim->at > RECOVERS_NS && sim->ops == NULL && hr_sim_has_only_stops(sim) &&
+                                     !sim->ledger.conditions[sim->options->shape.regions].may_be_apart;
     if (loose->condition.links == HR_LOOSE_CONNECTED) {
         loose->condition.failovers = 0;
         loose->condition.may_lose_all = false;

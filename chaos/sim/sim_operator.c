@@ -120,6 +120,13 @@ uint32_t hr_sim_serving_region(const struct hr_sim *sim, uint32_t region)
     return region;
 }
 
+bool hr_sim_is_restoring(const struct hr_sim *sim, uint32_t region)
+{
+    const struct hr_sim_operator *ops = sim->ops;
+    return ops != NULL &&
+           (ops->regions[region].restore > BACK_UP || (ops->waits_for == RESTORE && ops->waits_at.index == region));
+}
+
 static bool is_only_one_with_traffic(const struct hr_sim *sim, uint32_t region)
 {
     return hr_sim_serving_region(sim, (region + 1) % sim->options->shape.regions) == region;
@@ -418,6 +425,11 @@ static void lose_region(struct hr_sim *sim, uint32_t index)
     }
     hr_sim_forget_map_entries(sim, (struct hr_sim_place){HR_SIM_PLACE_REGION, index});
     hr_bounds_lose_region(sim->bounds, index);
+    for (uint32_t i = 0; i < sim->universe->counter_count; i++) {
+        if (hr_limit_is_loose(&sim->universe->limits->limits[sim->universe->counter_limits[i]])) {
+            hr_ledger_restart_counter(sim->ledger.book, i);
+        }
+    }
     if (sim->balance != NULL) {
         hr_balance_lose_region(sim->balance, index, (uint32_t)((uint64_t)ops->weights[index] * HR_PPM / sum),
                                hr_sim_had_edit(sim, index, HR_EDIT_LOWER, 1) ? HR_EDIT_LOWER_DIVISOR : 1);
@@ -642,6 +654,7 @@ static void forget_deleted(struct hr_sim *sim)
     for (uint32_t i = 0; i < sim->universe->counter_count && has_deleted; i++) {
         if (hr_edit_changes(HR_EDIT_DROP, &sim->universe->limits->limits[sim->universe->counter_limits[i]])) {
             hr_bounds_restart_counter(sim->bounds, i);
+            hr_ledger_restart_counter(sim->ledger.book, i);
         }
     }
     sim->loose.condition.may_lose_all |= has_deleted;
@@ -662,7 +675,7 @@ void hr_sim_operator_turn(struct hr_sim *sim)
         sim->struck_at = sim->loose.disturbed_at = sim->at;
     }
     if (!has_equal_weights(sim) || has_wrong_files(sim)) {
-        hr_bounds_change_shares(sim->bounds, sim->at);
+        hr_ledger_change_shares(sim->ledger.book, sim->at);
     }
     hr_sim_put(sim, sim->at + TURN_NS, HR_SIM_OPERATOR, 0, 0);
 }

@@ -5,6 +5,7 @@
 
 #include "chaos/check/balance.h"
 #include "chaos/check/bounds.h"
+#include "chaos/check/ledger.h"
 #include "chaos/check/loose.h"
 #include "chaos/check/policy.h"
 #include "chaos/sim/limit_edits.h"
@@ -38,6 +39,7 @@ enum hr_sim_kind {
     HR_SIM_BALANCE,   /* what: the number of audits of quotas so far */
     HR_SIM_OVERRIDES, /* an override is changed, or peeked at */
     HR_SIM_RETURN,    /* who: a node that returns before its fault ends */
+    HR_SIM_LEDGER,    /* what: the next shape of the audit after the run */
 };
 
 /* A request of a client, from when it is made until its answer has been judged. */
@@ -57,6 +59,9 @@ struct hr_sim_query {
     hr_ns sent_at;         /* the first time, where it has an id */
     struct hr_id128 lease; /* release: which */
     enum hr_adjust_kind adjusts;
+    bool settles;                /* the charge or refund corrects an estimate */
+    uint32_t max_wait_ms;        /* not 0: the charge is a check that may wait this long */
+    hr_ns charged_at;            /* of a refund that names its age; else 0 */
     uint16_t status;             /* of a report */
     const struct hr_shape *part; /* NULL, or it replaces the shape, and names its limits */
     struct {
@@ -164,6 +169,19 @@ struct hr_sim_loose {
     } regions[HR_SIM_REGIONS_MAX];
 };
 
+/* What the ledger has been told of the cluster. */
+struct hr_sim_ledger {
+    struct hr_ledger *book;
+    struct hr_ledger_clocks clocks; /* at the start */
+    struct hr_ledger_condition conditions[HR_SIM_REGIONS_MAX + 1];
+    uint64_t foundings[HR_SIM_REGIONS_MAX], wipes[HR_SIM_REGIONS_MAX];
+    hr_ns disturbed_at;    /* when something worse than a clean stop last went on; 0: never */
+    uint64_t *cluster_ids; /* of each node: the last one that it had */
+    bool *was_asked;       /* of each shape */
+    uint8_t *billed_in;    /* of each counter: a bit for each region whose `usage` was judged */
+    bool *is_audited;      /* of each counter */
+};
+
 struct hr_sim_backup {
     enum hr_backup_op op;
     uint64_t id; /* of the last request */
@@ -183,12 +201,13 @@ struct hr_sim {
     const struct hr_sim_options *options;
     const struct hr_schedule *schedule;
     struct hr_sim_phases phases;
-    hr_ns at;
+    hr_ns at, ends_at; /* the latter is after `lasts_ns` while the ledger is audited */
     uint64_t trace;
     uint32_t node_count;
     struct hr_sim_member *members;
     struct hr_key_space *universe;
     struct hr_sim_loose loose;
+    struct hr_sim_ledger ledger;
     struct hr_sim_operator *ops;                  /* NULL: the run has no operator */
     struct hr_balance *balance;                   /* NULL: likewise, or a fault may have lost counts */
     hr_ns apart_at;                               /* when regions last could not reach each other */
@@ -214,7 +233,7 @@ struct hr_sim {
     uint32_t *active, active_count;               /* indices of what strikes now */
     struct hr_sim_query *asks[HR_SIM_ASK_CHUNKS]; /* in chunks, which never move; slot 0 is not used */
     uint32_t ask_count, ask_free, waiting_count;
-    struct hr_shape *parts; /* of each shape, the counters that are refunded, and those that are reset */
+    struct hr_shape *parts; /* of each shape, its counters of each role (sim_adjust.c) */
     hr_ns adjust_from;
     struct hr_sim_signals signals[HR_SIM_REGIONS_MAX];
     hr_ns signals_sent_at;
@@ -241,10 +260,17 @@ static inline void hr_sim_fold(struct hr_sim *sim, uint64_t value)
     sim->trace = mixed ^ mixed >> 29;
 }
 
-/* An operator's run begins later, so that no node's clock is still in the previous period of a quota. */
+/* A run begins as a year does. With an operator it begins later, so that no node's clock is still in the previous
+ * period of a quota. Half of the other generated runs with right clocks have the new year after a third of their time.
+ */
 static inline hr_ns hr_sim_epoch(const struct hr_sim *sim)
 {
-    return HR_SIM_EPOCH_NS + (sim->options->has_operator ? 60 * HR_NS_PER_S : 0);
+    const struct hr_sim_options *options = sim->options;
+    if (options->has_operator) {
+        return HR_SIM_EPOCH_NS + 60 * HR_NS_PER_S;
+    }
+    bool is_earlier = options->has_right_clocks && options->traffic == NULL && (options->seed & 2) != 0;
+    return HR_SIM_EPOCH_NS - (is_earlier ? options->lasts_ns / 3 : 0);
 }
 
 static inline struct hr_now hr_sim_now(const struct hr_sim *sim, const struct hr_sim_member *member)
@@ -279,7 +305,8 @@ bool hr_sim_had_edit(const struct hr_sim *sim, uint32_t region, enum hr_edit edi
 void hr_sim_note_edits(struct hr_sim *sim, const struct hr_sim_member *member); /* before its limits change */
 bool hr_sim_starts_resharded(const struct hr_sim *sim, const struct hr_sim_member *member);
 
-/* These four also work without an operator. */
+/* These also work without an operator. */
+bool hr_sim_is_restoring(const struct hr_sim *sim, uint32_t region);      /* from its backup until that is merged */
 bool hr_sim_operator_disturbs(const struct hr_sim *sim, uint32_t region); /* a node is stopped, or not ready yet */
 bool hr_sim_region_runs(const struct hr_sim *sim, uint32_t region);
 uint32_t hr_sim_serving_region(const struct hr_sim *sim, uint32_t region); /* where its clients' requests go */
@@ -305,7 +332,19 @@ void hr_sim_balance_note(struct hr_sim *sim, enum hr_loose_event event, const st
 void hr_sim_check_sides(struct hr_sim *sim);
 void hr_sim_check_room(struct hr_sim *sim, const struct hr_sim_member *member); /* one that is up */
 void hr_sim_balance_audit(struct hr_sim *sim, uint32_t done);
-void hr_sim_balance_judge_usage(struct hr_sim *sim, const struct hr_sim_query *ask, struct hr_span result);
+
+/* sim_ledger.c */
+HR_MUST enum hr_err hr_sim_ledger_init(struct hr_sim *sim);
+void hr_sim_ledger_deinit(struct hr_sim *sim);
+void hr_sim_ledger_watch(struct hr_sim *sim);
+bool hr_sim_has_only_stops(const struct hr_sim *sim); /* nothing worse has happened anywhere lately */
+struct hr_ledger_finding hr_sim_ledger_note(struct hr_sim *sim, enum hr_loose_event event,
+                                            const struct hr_bounds_query *query);
+void hr_sim_ledger_release(struct hr_sim *sim, enum hr_loose_event event, const struct hr_sim_query *ask);
+
+/* sim_audit.c: after the run */
+void hr_sim_audit_ledger(struct hr_sim *sim, uint32_t shape);
+void hr_sim_judge_usage(struct hr_sim *sim, const struct hr_sim_query *ask, const struct hr_span *result); /* or NULL */
 
 /* sim_faults.c */
 HR_MUST enum hr_err hr_sim_faults_init(struct hr_sim *sim);
@@ -316,6 +355,9 @@ void hr_sim_note_regions(struct hr_sim *sim); /* before and after anything chang
 
 /* True if nothing has struck the region since then, nor lately before. */
 bool hr_sim_was_calm(const struct hr_sim *sim, uint32_t region, hr_ns since);
+
+/* True if the fault strikes a node of the region, or a link within it. */
+bool hr_sim_strikes_region(const struct hr_sim *sim, const struct hr_striking *striking, uint32_t region);
 
 /* How many faults strike nodes of a region, or links within it; wide: more than one, or one that strikes several. */
 uint32_t hr_sim_faults_of(const struct hr_sim *sim, uint32_t region, bool *ret_is_wide);
@@ -356,7 +398,7 @@ void hr_sim_check_overrides(struct hr_sim *sim, uint32_t node);                 
 
 /* sim_central.c: the decision is in sim->told */
 struct hr_central *hr_sim_central_new(const struct hr_sim *sim);
-void hr_sim_compare(struct hr_sim *sim, const struct hr_sim_query *ask);
+void hr_sim_compare(struct hr_sim *sim, const struct hr_sim_query *ask, struct hr_ledger_finding *finding);
 void hr_sim_compare_adjustment(struct hr_sim *sim, const struct hr_sim_query *ask);
 void hr_sim_compare_release(struct hr_sim *sim, const struct hr_sim_query *ask);
 
@@ -369,11 +411,13 @@ void hr_sim_loose_note(struct hr_sim *sim, enum hr_loose_event event, const stru
 HR_MUST enum hr_err hr_sim_hot_init(struct hr_sim *sim);
 void hr_sim_note_hot(struct hr_sim *sim, const struct hr_bounds_query *query); /* before the checkers hear of it */
 void hr_sim_watch_blocks(struct hr_sim *sim);
+uint32_t hr_sim_owner_of(void *user, const struct hr_bounds_query *query, const struct hr_sim_touch *touch);
 
 /* sim_watch.c: what a cluster's nodes know of each other */
 void hr_sim_watch(struct hr_sim *sim);
 void hr_sim_watch_owners(struct hr_sim *sim);
-void hr_sim_watch_region(struct hr_sim *sim, uint32_t region); /* its condition, for the bounds */
+void hr_sim_watch_region(struct hr_sim *sim, uint32_t region);    /* its condition, for the bounds */
+hr_ns hr_sim_safe_until(const struct hr_sim *sim, uint32_t node); /* all that it spent before is saved; 0: it is down */
 void hr_sim_check_healed(struct hr_sim *sim);
 struct hr_bounds_marks hr_sim_marks(void *user, uint32_t region);
 void hr_sim_put_map_entry(struct hr_sim *sim, uint32_t node);

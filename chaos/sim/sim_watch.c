@@ -51,8 +51,8 @@ struct hr_bounds_marks hr_sim_marks(void *user, uint32_t region)
     return marks;
 }
 
-/* Until when all that this node has spent is on its disk and at its standby, in true time and rather too early. */
-static hr_ns safe_until(const struct hr_sim *sim, uint32_t node)
+/* In true time, and rather too early. */
+hr_ns hr_sim_safe_until(const struct hr_sim *sim, uint32_t node)
 {
     const struct hr_sim_member *member = &sim->members[node];
     if (!hr_sim_node_is_up(&member->node)) {
@@ -69,7 +69,7 @@ void hr_sim_watch_region(struct hr_sim *sim, uint32_t region)
     uint32_t nodes = sim->options->shape.nodes;
     condition.faults = hr_sim_faults_of(sim, region, &condition.is_wide);
     for (uint32_t i = region * nodes; i < (region + 1) * nodes; i++) {
-        hr_ns safe = safe_until(sim, i), wall = hr_sim_now(sim, &sim->members[i]).wall.ns;
+        hr_ns safe = hr_sim_safe_until(sim, i), wall = hr_sim_now(sim, &sim->members[i]).wall.ns;
         if (hr_sim_node_is_up(&sim->members[i].node)) {
             condition.founders += hr_ownership_counts(hr_core_ownership(core_of(sim, i)), 0).founded;
         }
@@ -82,7 +82,7 @@ void hr_sim_watch_region(struct hr_sim *sim, uint32_t region)
 
 /* --- owners --- */
 
-/* Has each partition one owner, or none where min is 0? No branch in it, as it looks at all of them each time. */
+/* True if each partition has one owner, or none where min is 0. It has no branch, since it reads all of them. */
 static bool have_all(const uint8_t owners[HR_PARTITIONS], uint8_t min)
 {
     uint8_t off = 0;

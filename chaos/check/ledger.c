@@ -1,0 +1,404 @@
+/* Books each call in the accounts of its counters. */
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "base/minmax.h"
+#include "chaos/check/ledger_state.h"
+#include "limiter/calendar/calendar.h"
+#include "region/routing/router.h"
+
+/* --- setup --- */
+
+/* Regions weigh the same here. One unit is left out for rounding, and a cap of few units promises nothing. */
+static struct hr_rule reserve_rule(const struct hr_limit *limit, uint32_t regions)
+{
+    struct hr_rule rule = limit->rule;
+    rule.capacity = hr_minus(limit->rule.capacity / regions * limit->reserve_ppm / HR_PPM, 1);
+    if (hr_algorithm_is_bucket(rule.algorithm)) {
+        rule.rate = limit->rule.rate <= UINT32_MAX ? limit->rule.rate * limit->reserve_ppm / HR_PPM : 0;
+        rule.period_ns *= regions;
+        rule.capacity = rule.rate > 0 ? rule.capacity : 0;
+    }
+    return rule;
+}
+
+static struct hr_ledger_limit describe(const struct hr_ledger_config *config, const struct hr_limit *limit)
+{
+    bool is_shared = config->regions > 1 && !config->is_standalone;
+    struct hr_ledger_limit entry = {limit, limit->rule, is_shared && hr_limit_is_loose(limit),
+                                    is_shared && hr_limit_is_strict(limit), .period_until = 0};
+    if (limit->rule.algorithm == HR_QUOTA && hr_limit_is_modelled(limit)) {
+        const struct hr_rule *rule = &limit->rule;
+        const struct hr_period last =
+            hr_period_at(rule->zone, rule->unit, (config->epoch + config->ends_at) / HR_NS_PER_S);
+        entry.period_until = last.end_s * HR_NS_PER_S;
+        entry.period_from[HR_BILL_CURRENT] = last.begin_s * HR_NS_PER_S;
+        entry.period_from[HR_BILL_PREVIOUS] =
+            hr_period_at(rule->zone, rule->unit, last.begin_s - 1).begin_s * HR_NS_PER_S;
+    }
+    entry.rule = entry.is_strict ? reserve_rule(limit, config->regions) : entry.rule;
+    return entry;
+}
+
+struct hr_ledger *hr_ledger_new(const struct hr_ledger_config *config)
+{
+    const struct hr_limits_file *file = config->space->limits;
+    struct hr_ledger *ledger = calloc(1, sizeof(*ledger));
+    if (ledger == NULL) {
+        return NULL;
+    }
+    ledger->config = *config;
+    ledger->limits = calloc(file->limit_count + 1, sizeof(*ledger->limits));
+    bool has_memory = ledger->limits != NULL;
+    for (uint32_t i = 0; i < file->limit_count && has_memory; i++) {
+        ledger->limits[i] = describe(config, &file->limits[i]);
+    }
+    for (uint32_t i = 0; i <= config->regions && has_memory; i++) {
+        ledger->domains[i].accounts = calloc(config->space->counter_count + 1, sizeof(struct hr_account));
+        ledger->domains[i].disturbed_at = ledger->domains[i].apart_at = -HR_TIME_NS_MAX;
+        has_memory = ledger->domains[i].accounts != NULL;
+    }
+    if (!has_memory) {
+        hr_ledger_free(ledger);
+        return NULL;
+    }
+    return ledger;
+}
+
+void hr_ledger_free(struct hr_ledger *ledger)
+{
+    if (ledger == NULL) {
+        return;
+    }
+    for (uint32_t i = 0; i <= ledger->config.regions; i++) {
+        for (struct hr_account *account = ledger->domains[i].first; account != NULL; account = account->next) {
+            hr_spending_clear(&account->least);
+            hr_spending_clear(&account->most);
+            free(account->bill);
+        }
+        free(ledger->domains[i].accounts);
+        free(ledger->domains[i].unsafe);
+    }
+    free(ledger->limits);
+    free(ledger);
+}
+
+enum hr_err hr_ledger_error(const struct hr_ledger *ledger)
+{
+    return ledger->err;
+}
+
+/* --- charges --- */
+
+static struct hr_ledger_entry open_entry(struct hr_ledger *ledger, const struct hr_bounds_query *query,
+                                         const struct hr_sim_touch *touch)
+{
+    const struct hr_ledger_limit *limit = &ledger->limits[touch->limit];
+    struct hr_ledger_domain *domain = &ledger->domains[limit->is_loose ? ledger->config.regions : query->region];
+    struct hr_account *account = &domain->accounts[touch->counter];
+    if (!account->is_open) {
+        *account = (struct hr_account){.next = domain->first, .limit = touch->limit, .is_open = true};
+        domain->first = account;
+        if (hr_ledger_has_bill(ledger, limit->limit)) {
+            account->bill = calloc(1, sizeof(*account->bill));
+            ledger->err = account->bill == NULL ? HR_E_MEMORY : ledger->err;
+        }
+    }
+    hr_assert(account->limit == touch->limit);
+    return (struct hr_ledger_entry){
+        ledger,       query,  touch,   limit,
+        &limit->rule, domain, account, hr_ledger_times(ledger, &limit->rule, query->sent, query->at)};
+}
+
+static bool may_lack_limit(const struct hr_ledger_entry *entry)
+{
+    const struct hr_ledger_config *config = &entry->ledger->config;
+    return entry->query->has_other_limits && config->may_lack(config->user, entry->query, entry->limit->limit);
+}
+
+static bool is_in_outage(const struct hr_ledger_entry *entry)
+{
+    return entry->domain->outage.trouble != HR_LEDGER_CALM;
+}
+
+static void note_unsafe(const struct hr_ledger_entry *entry, uint64_t units, struct hr_id128 lease, bool is_credit)
+{
+    const struct hr_ledger_config *config = &entry->ledger->config;
+    bool is_forgiven = entry->account->bill != NULL && entry->limit->limit->durability == HR_PERIODIC;
+    uint32_t owner = is_forgiven ? config->owner_of(config->user, entry->query, entry->touch) : UINT32_MAX;
+    hr_ledger_note_unsafe(entry->ledger, entry->domain,
+                          &(struct hr_unsafe_change){entry->query->sent, entry->query->at, entry->account, units, lease,
+                                                     owner, is_credit});
+}
+
+static void raise_most(const struct hr_ledger_entry *entry, struct hr_id128 lease)
+{
+    hr_ledger_raise(entry->ledger, entry->account, entry->query->at, entry->touch->cost, lease);
+}
+
+/* The call may have been charged, or may be until the outage ends. */
+static void charge_possibly(const struct hr_ledger_entry *entry)
+{
+    bool is_late = hr_domain_is_disturbed(entry->domain);
+    entry->account->unsettled += is_late ? entry->touch->cost : 0;
+    entry->account->debited_at =
+        entry->query->adjusts == HR_ADJUST_CHARGE ? entry->query->at : entry->account->debited_at;
+    if (!is_late || (entry->query->adjusts == HR_ADJUST_CHARGE && hr_entry_is_bucket(entry))) {
+        raise_most(entry, HR_NO_LEASE);
+    }
+}
+
+/* The call may have been decided twice. If it had an id, or one owner, the second charge is undone unless a counter
+ * moves. That is exact only for a quota. */
+static void charge_again(const struct hr_ledger_entry *entry, bool is_undone)
+{
+    if (is_undone && (entry->rule->algorithm == HR_QUOTA || !hr_entry_has_others(entry))) {
+        entry->account->duplicates += entry->touch->cost;
+    } else {
+        raise_most(entry, HR_NO_LEASE);
+        hr_bill_allow(entry->account, HR_BILL_TOO_HIGH, HR_KNOWN_APPLIED_TWICE, entry->touch->cost);
+    }
+}
+
+static void charge_least(const struct hr_ledger_entry *entry, struct hr_id128 lease)
+{
+    struct hr_account *account = entry->account;
+    hr_ns ordered_from = entry->rule->algorithm == HR_QUOTA ? account->emptied_until : account->credited_until;
+    account->booked_at = entry->query->at;
+    if (entry->query->sent >= ordered_from &&
+        !hr_spending_add(&account->least, entry->rule, entry->times.least_early, entry->touch->cost, lease)) {
+        entry->ledger->err = HR_E_MEMORY;
+    }
+    if (hr_entry_is_bucket(entry)) {
+        (void)hr_spending_add(&account->shown, entry->rule, entry->times.least_early, entry->touch->cost, lease);
+    }
+    note_unsafe(entry, entry->touch->cost, lease, false);
+}
+
+/* A node that has given up on an owner may have had the call decided a second time. */
+static void charge(const struct hr_ledger_entry *entry, const struct hr_response_decision *told)
+{
+    const struct hr_bounds_query *query = entry->query;
+    struct hr_account *account = entry->account;
+    const struct hr_id128 lease = hr_decision_lease(told, entry->limit->limit);
+    bool is_debit = query->adjusts == HR_ADJUST_CHARGE || query->max_wait_ms > 0 || !told->allowed || told->degraded;
+    bool was_slow = query->at - query->sent >= HR_CALL_DEADLINE_NS - HR_NS_PER_MS;
+    raise_most(entry, lease);
+    hr_bill_charge(entry->ledger, account, query, entry->touch->cost, true);
+    account->debited_at = is_debit ? query->at : account->debited_at;
+    if (told->degraded) {
+        account->unbooked += is_in_outage(entry) ? entry->touch->cost : 0;
+    } else {
+        charge_least(entry, lease);
+    }
+    if ((told->degraded && is_in_outage(entry)) || (was_slow && hr_domain_is_disturbed(entry->domain))) {
+        charge_again(entry, query->has_id || !hr_entry_has_others(entry));
+    } else if (hr_entry_is_bucket(entry) && hr_entry_is_regional(entry) && account->debited_at < query->sent &&
+               !hr_domain_is_disturbed(entry->domain)) { /* it had room, so it owes no more than its capacity */
+        hr_spending_owe_at_most(&account->most, entry->rule, entry->times.most_late, entry->rule->capacity);
+    }
+}
+
+static void note_denied(const struct hr_ledger_entry *entry, const struct hr_response_decision *told)
+{
+    const struct hr_limit *limit = entry->limit->limit;
+    if (limit->count_denied && !told->degraded && limit->penalty == NULL &&
+        hr_decision_row(told, limit->name) != NULL) {
+        charge(entry, told);
+    } else if (limit->count_denied) { /* the answer does not say whether it was counted */
+        charge_possibly(entry);
+        hr_bill_charge(entry->ledger, entry->account, entry->query, entry->touch->cost, false);
+    } else if ((told->degraded && is_in_outage(entry)) ||
+               (hr_entry_has_others(entry) && hr_domain_is_disturbed(entry->domain))) {
+        charge_possibly(entry);
+        hr_bill_allow(entry->account, HR_BILL_TOO_HIGH, HR_KNOWN_DENIAL_CHARGED, entry->touch->cost);
+    } else if (!hr_span_equal(told->decided_by, limit->name)) {
+        hr_ledger_hold(entry);
+    }
+}
+
+/* A retry finds its first answer, unless a fault has intervened. */
+static bool may_be_decided_again(const struct hr_ledger_entry *entry)
+{
+    return entry->domain->disturbed_at >= entry->query->sent || entry->query->was_degraded;
+}
+
+/* An aborted hold gives back only what would not have drained without it, and takes no account of later charges. So a
+ * bucket that was full when the call began may have drained nothing until its end. */
+static void note_holds(const struct hr_ledger_entry *entry)
+{
+    struct hr_spending *most = &entry->account->most;
+    if (hr_entry_is_bucket(entry) && hr_entry_has_others(entry) && most->busy_since >= entry->times.most_early) {
+        hr_spending_delay(most, entry->rule, most->at, entry->times.most_late - most->busy_since);
+    }
+}
+
+static void end_charge(const struct hr_ledger_entry *entry, enum hr_loose_event event,
+                       const struct hr_response_decision *told)
+{
+    const struct hr_bounds_query *query = entry->query;
+    bool is_repeat = event == HR_LOOSE_REPEATED || (event == HR_LOOSE_DECIDED && query->was_admitted);
+    entry->account->cost_max = hr_max(entry->account->cost_max, entry->touch->cost);
+    if (!is_repeat) {
+        note_holds(entry);
+    }
+    if (event == HR_LOOSE_LOST || may_lack_limit(entry) || (is_repeat && query->has_other_limits)) {
+        charge_possibly(entry);
+        hr_bill_charge(entry->ledger, entry->account, query, entry->touch->cost, false);
+    } else if (is_repeat) {
+        if (may_be_decided_again(entry)) {
+            charge_again(entry,
+                         is_in_outage(entry) && (event == HR_LOOSE_REPEATED || entry->rule->algorithm == HR_QUOTA));
+        }
+    } else if (told->allowed) {
+        charge(entry, told);
+    } else {
+        note_denied(entry, told);
+    }
+}
+
+/* --- refunds and resets --- */
+
+static void lower_least(const struct hr_ledger_entry *entry, uint64_t units)
+{
+    struct hr_account *account = entry->account;
+    const struct hr_ledger_times *times = &entry->times;
+    if (hr_spending_spent(&account->least, entry->rule, times->least_late) < units) {
+        account->emptied_until = hr_max(account->emptied_until, account->credited_until);
+    }
+    hr_spending_take(&account->least, entry->rule, times->least_late, units);
+    hr_spending_take(&account->shown, entry->rule, times->least_late, units);
+    if (hr_rule_is_window(entry->rule) || entry->rule->algorithm == HR_QUOTA) {
+        if (hr_spending_end(entry->rule, times->least_early) != hr_spending_end(entry->rule, times->least_late)) {
+            hr_spending_take(&account->least, entry->rule, times->least_early, units);
+        }
+    }
+}
+
+/* Charges that overlap the credit may have come after it, and then it has not touched them. Returns what it took. */
+static uint64_t lower_most(const struct hr_ledger_entry *entry, uint64_t units)
+{
+    struct hr_account *account = entry->account;
+    const struct hr_ledger_times *times = &entry->times;
+    bool has_ends = hr_rule_is_window(entry->rule) || entry->rule->algorithm == HR_QUOTA;
+    bool has_order = !hr_entry_is_bucket(entry) && entry->rule->algorithm != HR_QUOTA;
+    if ((has_order && account->overlap > 0) ||
+        (has_ends && hr_spending_end(entry->rule, times->most_early - entry->query->age_ns) !=
+                         hr_spending_end(entry->rule, times->most_late))) {
+        return 0;
+    }
+    uint64_t spent = hr_entry_is_bucket(entry) ? hr_spending_spent(&account->most, entry->rule, times->most_late)
+                                               : account->most.units;
+    if (account->overlap > 0) {
+        spent = hr_minus(hr_spending_spent(&account->most, entry->rule, times->most_late),
+                         account->overlap + hr_entry_is_bucket(entry));
+    }
+    units = hr_min(units, spent);
+    hr_spending_take(&account->most, entry->rule, times->most_late, units);
+    account->freed_until = entry->query->at + 1 + (entry->limit->is_loose ? HR_LEDGER_REPORTED_NS : 0);
+    return units;
+}
+
+static void end_credit(const struct hr_ledger_entry *entry, enum hr_loose_event event,
+                       const struct hr_response_decision *told)
+{
+    const struct hr_bounds_query *query = entry->query;
+    struct hr_account *account = entry->account;
+    bool is_reset = query->adjusts == HR_ADJUST_RESET;
+    bool is_told = event == HR_LOOSE_DECIDED && told->allowed && !may_lack_limit(entry);
+    bool is_done = is_told && !told->degraded;
+    uint64_t units = is_reset ? HR_LEDGER_UNKNOWN : entry->touch->cost,
+             before = account->bill != NULL ? account->bill->total : 0;
+    if (event == HR_LOOSE_REPEATED && !may_be_decided_again(entry) && !query->has_other_limits) {
+        return;
+    }
+    account->credited_until = hr_max(account->credited_until, query->at + (is_done ? 1 : HR_LEDGER_SETTLES_NS));
+    lower_least(entry, units);
+    if (event == HR_LOOSE_REPEATED) {
+        hr_bill_allow(account, HR_BILL_TOO_LOW, HR_KNOWN_APPLIED_TWICE, units);
+        return;
+    }
+    hr_bill_credit(entry->ledger, account, query, units, is_told);
+    if (is_done && !hr_domain_is_disturbed(entry->domain) && !(is_reset && entry->limit->is_loose)) {
+        note_unsafe(entry, lower_most(entry, units), HR_NO_LEASE, true);
+    } else if (is_told) {
+        hr_bill_allow(account, HR_BILL_TOO_HIGH, HR_KNOWN_CREDIT_LOST, hr_min(units, before));
+    }
+}
+
+/* --- calls --- */
+
+static void note_credit(const struct hr_ledger_entry *entry, enum hr_loose_event event,
+                        const struct hr_response_decision *told)
+{
+    struct hr_account *account = entry->account;
+    if (event == HR_LOOSE_SENT) {
+        account->overlap = account->credits++ == 0 ? 0 : account->overlap;
+        return;
+    }
+    hr_assert(account->credits > 0);
+    end_credit(entry, event, told);
+    account->credits--;
+}
+
+struct hr_ledger_finding hr_ledger_note(struct hr_ledger *ledger, enum hr_loose_event event,
+                                        const struct hr_bounds_query *query, const struct hr_response_decision *told)
+{
+    bool is_judged = event == HR_LOOSE_DECIDED && query->adjusts == HR_ADJUST_NONE && !query->has_other_limits &&
+                     !query->was_admitted;
+    struct hr_ledger_finding finding = {is_judged && told->allowed && !query->shape->is_partial,
+                                        is_judged && !told->degraded && !query->shape->is_partial};
+    for (uint32_t i = 0; i < query->shape->touch_count; i++) {
+        const struct hr_ledger_entry entry = open_entry(ledger, query, &query->shape->touches[i]);
+        struct hr_account *account = entry.account;
+        if (event == HR_LOOSE_PEEKED) {
+            hr_ledger_judge_peek(&entry, told);
+        } else if (hr_query_is_credit(query)) {
+            note_credit(&entry, event, told);
+        } else if (event == HR_LOOSE_SENT) {
+            account->pending += entry.touch->cost;
+            hr_spending_trim(&account->least, entry.rule, entry.times.least_early - HR_LEDGER_SETTLES_NS);
+            hr_spending_trim(&account->most, entry.rule, entry.times.most_early - HR_LEDGER_SETTLES_NS);
+        } else {
+            hr_assert(account->pending >= entry.touch->cost);
+            account->pending -= entry.touch->cost;
+            if (is_judged) {
+                hr_ledger_judge(&entry, told, &finding);
+            } else if (event == HR_LOOSE_DECIDED && query->is_misconfigured && query->adjusts == HR_ADJUST_NONE &&
+                       query->max_wait_ms == 0 && told->allowed && !told->degraded && !query->was_admitted) {
+                hr_ledger_judge_misconfigured(&entry);
+            }
+            end_charge(&entry, event, told);
+        }
+    }
+    return finding;
+}
+
+void hr_ledger_release(struct hr_ledger *ledger, enum hr_loose_event event, const struct hr_bounds_query *query,
+                       struct hr_id128 lease)
+{
+    for (uint32_t i = 0; i < query->shape->touch_count; i++) {
+        const struct hr_ledger_entry entry = open_entry(ledger, query, &query->shape->touches[i]);
+        if (entry.rule->algorithm != HR_CONCURRENCY) {
+            continue;
+        }
+        if (event == HR_LOOSE_SENT) {
+            (void)hr_spending_release(&entry.account->least, lease);
+        } else if (!hr_domain_is_disturbed(entry.domain)) {
+            entry.account->freed_until = query->at + 1;
+            note_unsafe(&entry, hr_spending_release(&entry.account->most, lease), lease, true);
+        }
+    }
+}
+
+void hr_ledger_note_hot(struct hr_ledger *ledger, const struct hr_bounds_query *query, const struct hr_sim_touch *touch,
+                        struct hr_ledger_hot hot)
+{
+    const struct hr_ledger_entry entry = open_entry(ledger, query, touch);
+    entry.account->was_hot = true;
+    hr_ledger_raise(ledger, entry.account, query->at, hot.expired, HR_NO_LEASE);
+    hr_bill_allow(entry.account, HR_BILL_TOO_HIGH, HR_KNOWN_ASSUMED_UNITS, hot.expired);
+    if (hr_entry_is_bucket(&entry)) {
+        hr_spending_owe_at_least(&entry.account->most, entry.rule, entry.times.most_late, hot.unreported);
+    }
+}

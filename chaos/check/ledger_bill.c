@@ -1,0 +1,172 @@
+/* Bills: the rule is that a quota's `used` and `previous` equal what clients were told, or are marked `estimate`. */
+#include <inttypes.h>
+
+#include "base/minmax.h"
+#include "chaos/check/ledger_state.h"
+
+/* The periods in which something between two true times can have been decided. HR_BILL_PERIODS stands for all older
+ * ones. */
+struct periods {
+    enum hr_bill_period newest, oldest;
+};
+
+static enum hr_bill_period period_of(const struct hr_ledger_limit *limit, hr_ns unix_ns)
+{
+    enum hr_bill_period period = HR_BILL_CURRENT;
+    while (period < HR_BILL_PERIODS && unix_ns < limit->period_from[period]) {
+        period++;
+    }
+    return period;
+}
+
+static struct periods periods_of(const struct hr_ledger *ledger, const struct hr_account *account, hr_ns from, hr_ns to)
+{
+    const struct hr_ledger_limit *limit = &ledger->limits[account->limit];
+    return (struct periods){period_of(limit, ledger->config.epoch + to + hr_ledger_wall_error(ledger)),
+                            period_of(limit, ledger->config.epoch + from - hr_ledger_wall_error(ledger))};
+}
+
+/* A call without an answer may still be on its way. */
+static struct periods periods_of_call(const struct hr_ledger *ledger, const struct hr_account *account,
+                                      const struct hr_bounds_query *query, bool is_certain)
+{
+    return periods_of(ledger, account, query->sent - query->age_ns,
+                      query->at - query->age_ns + (is_certain ? 0 : HR_LEDGER_SETTLES_NS));
+}
+
+void hr_bill_charge(const struct hr_ledger *ledger, struct hr_account *account, const struct hr_bounds_query *query,
+                    uint64_t units, bool is_certain)
+{
+    struct hr_bill *bill = account->bill;
+    if (bill == NULL) {
+        return;
+    }
+    const struct periods periods = periods_of_call(ledger, account, query, is_certain);
+    bill->total += units;
+    is_certain &= periods.newest == periods.oldest && query->sent >= account->emptied_until;
+    for (enum hr_bill_period period = periods.newest; period <= periods.oldest && period < HR_BILL_PERIODS; period++) {
+        bill->most[period] += units;
+        uint64_t paid = is_certain ? hr_min(units, bill->uncovered) : 0;
+        bill->least[period] += is_certain ? units - paid : 0;
+        bill->uncovered -= paid;
+    }
+}
+
+/* Charges that overlap the credit may have come after it, and then it has not touched them. A reset of a loose cap is
+ * ordered by the regions' clocks, which the clients do not see. */
+void hr_bill_credit(const struct hr_ledger *ledger, struct hr_account *account, const struct hr_bounds_query *query,
+                    uint64_t units, bool is_certain)
+{
+    struct hr_bill *bill = account->bill;
+    if (bill == NULL) {
+        return;
+    }
+    const struct periods periods = periods_of_call(ledger, account, query, is_certain);
+    bill->is_void |= query->adjusts == HR_ADJUST_RESET && ledger->limits[account->limit].is_loose;
+    is_certain &= periods.newest == periods.oldest;
+    for (enum hr_bill_period period = periods.newest; period <= periods.oldest && period < HR_BILL_PERIODS; period++) {
+        if (bill->least[period] < units) {
+            account->emptied_until = hr_max(account->emptied_until, account->credited_until);
+            bill->uncovered +=
+                ledger->limits[account->limit].is_loose && !bill->is_void ? units - bill->least[period] : 0;
+        }
+        bill->least[period] = hr_minus(bill->least[period], units);
+        bill->most[period] -= is_certain ? hr_min(units, hr_minus(bill->most[period], account->overlap)) : 0;
+    }
+}
+
+void hr_bill_forgive(const struct hr_ledger *ledger, const struct hr_unsafe_change *change)
+{
+    struct hr_bill *bill = change->account->bill;
+    if (bill == NULL) {
+        return;
+    }
+    const struct periods periods = periods_of(ledger, change->account, change->sent, change->at);
+    for (enum hr_bill_period period = periods.newest; period <= periods.oldest && period < HR_BILL_PERIODS; period++) {
+        bill->least[period] = hr_minus(bill->least[period], change->is_credit ? 0 : change->units);
+        bill->most[period] += change->is_credit ? change->units : 0;
+    }
+}
+
+void hr_bill_allow(struct hr_account *account, enum hr_bill_error error, enum hr_known_failure known, uint64_t units)
+{
+    if (account->bill != NULL) {
+        account->bill->known[error][known] += units;
+    }
+}
+
+bool hr_ledger_has_bill(const struct hr_ledger *ledger, const struct hr_limit *limit)
+{
+    return limit->rule.algorithm == HR_QUOTA &&
+           (!hr_limit_is_strict(limit) || ledger->config.regions == 1 || ledger->config.is_standalone);
+}
+
+/* The known failure that explains an error of so many units, or HR_KNOWN_COUNT. If it takes several, the greatest. */
+static enum hr_known_failure explain(const struct hr_ledger_limit *limit, const uint64_t known[HR_KNOWN_COUNT],
+                                     uint64_t units)
+{
+    enum hr_known_failure greatest = 0;
+    uint64_t sum = 0;
+    for (enum hr_known_failure each = 0; each < HR_KNOWN_COUNT; each++) {
+        if (known[each] >= units) {
+            return each;
+        }
+        sum += known[each];
+        greatest = known[each] > known[greatest] ? each : greatest;
+    }
+    return sum >= units ? greatest : limit->was_stepped ? HR_KNOWN_CLOCK_PERIOD : HR_KNOWN_COUNT;
+}
+
+struct figure {
+    const struct hr_bounds_query *query;
+    const struct hr_sim_touch *touch;
+    enum hr_bill_period period;
+    uint64_t units;
+};
+
+#define FIGURE_FORMAT \
+    "%.*s, counter %u: region %s says that %s is %" PRIu64 ", but clients were told %" PRIu64 " to %" PRIu64
+
+static void judge_figure(struct hr_ledger *ledger, const struct hr_bill *bill, const struct figure *figure)
+{
+    const struct hr_ledger_limit *limit = &ledger->limits[figure->touch->limit];
+    const struct hr_span name = limit->limit->name;
+    const char *region = hr_sim_region_name(figure->query->region);
+    const char *field = figure->period == HR_BILL_CURRENT ? "used" : "previous";
+    uint64_t least = bill->least[figure->period], most = bill->most[figure->period];
+    uint64_t error = hr_minus(figure->units, most) + hr_minus(least, figure->units);
+    enum hr_known_failure known =
+        error == 0 ? HR_KNOWN_COUNT
+                   : explain(limit, bill->known[figure->units > most ? HR_BILL_TOO_HIGH : HR_BILL_TOO_LOW], error);
+    if (known != HR_KNOWN_COUNT) {
+        hr_checker_note_known(ledger->config.checker, known, figure->query->at, FIGURE_FORMAT, (int)name.bytes, name.at,
+                              figure->touch->counter, region, field, figure->units, least, most);
+        return;
+    }
+    hr_checker_note(ledger->config.checker, HR_CHECK_USAGE, error == 0, figure->query->at, FIGURE_FORMAT,
+                    (int)name.bytes, name.at, figure->touch->counter, region, field, figure->units, least, most);
+}
+
+void hr_ledger_judge_usage(struct hr_ledger *ledger, const struct hr_bounds_query *query,
+                           const struct hr_sim_touch *touch, const struct hr_ledger_usage *usage)
+{
+    static const struct hr_bill empty;
+    const struct hr_ledger_limit *limit = &ledger->limits[touch->limit];
+    const struct hr_account *account =
+        &ledger->domains[limit->is_loose ? ledger->config.regions : query->region].accounts[touch->counter];
+    const struct hr_bill *bill = account->bill != NULL ? account->bill : &empty;
+    const struct periods now = periods_of(ledger, &(struct hr_account){.limit = touch->limit}, query->sent, query->at);
+    bool is_in_period = now.oldest == HR_BILL_CURRENT &&
+                        ledger->config.epoch + query->at + hr_ledger_wall_error(ledger) < limit->period_until;
+    if (usage->is_estimate || bill->is_void || limit->was_stepped_by_all || !is_in_period) {
+        hr_checker_skip(ledger->config.checker, HR_CHECK_USAGE);
+        return;
+    }
+    judge_figure(ledger, bill, &(struct figure){query, touch, HR_BILL_CURRENT, usage->used});
+    if (usage->has_previous) {
+        judge_figure(ledger, bill, &(struct figure){query, touch, HR_BILL_PREVIOUS, usage->previous});
+    } else if (limit->limit->keep_previous) {
+        hr_checker_note(ledger->config.checker, HR_CHECK_USAGE, false, query->at, "%.*s: `previous` is missing",
+                        (int)limit->limit->name.bytes, limit->limit->name.at);
+    }
+}

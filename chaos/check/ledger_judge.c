@@ -1,0 +1,239 @@
+/* Judges answers by the accounts of their counters. */
+#include <inttypes.h>
+
+#include "base/minmax.h"
+#include "chaos/check/ledger_state.h"
+#include "limiter/persist/snapshot.h"
+
+/* The hold of a request that another limit has denied is given back within this time. */
+#define GIVEN_BACK_NS (5 * HR_NS_PER_MS)
+
+/* A region that has started, or whose shares or owners have changed, has its reserve again after this time. */
+#define RESERVE_RETURNS_NS (12 * HR_NS_PER_S)
+
+/* A node that denies for an exhausted hot counter learns of its refill this much later. */
+#define HOT_LAG_NS (3 * HR_NS_PER_MS)
+
+/* --- bounds --- */
+
+/* What a bucket refills in so many milliseconds, rounded down. */
+static uint64_t refill(const struct hr_ledger_entry *entry, int64_t ms)
+{
+    const struct hr_u128 scaled = hr_u128_mul((uint64_t)hr_max(ms, INT64_C(0)) * HR_NS_PER_MS, entry->rule->rate);
+    return hr_entry_is_bucket(entry) ? hr_u128_saturate(hr_u128_div(scaled, entry->rule->period_ns), HR_COST_MAX) : 0;
+}
+
+/* What requests that another limit denied may still hold. Two generations are kept, and this retires the older. */
+static uint64_t held_units(const struct hr_ledger_entry *entry)
+{
+    struct hr_account *account = entry->account;
+    hr_ns lasts_ns = entry->limit->is_loose ? HR_LEDGER_REPORTED_NS : GIVEN_BACK_NS;
+    hr_ns age_ns = entry->query->at - account->held_since;
+    if (age_ns > lasts_ns) {
+        account->held[1] = age_ns > 2 * lasts_ns ? 0 : account->held[0];
+        account->held[0] = 0;
+        account->held_since = entry->query->at;
+    }
+    return account->held[0] + account->held[1];
+}
+
+void hr_ledger_hold(const struct hr_ledger_entry *entry)
+{
+    (void)held_units(entry);
+    entry->account->held[0] += entry->touch->cost;
+}
+
+static bool has_least(const struct hr_ledger_entry *entry)
+{
+    const struct hr_account *account = entry->account;
+    return hr_entry_is_regional(entry) && !hr_outage_may_lose(entry->ledger, &entry->domain->outage, entry->rule) &&
+           account->credits == 0 && account->credited_until <= entry->query->sent;
+}
+
+/* A bucket's reserve is empty when the region has started, or its owners or shares have changed. The other algorithms
+ * keep their usage through new shares, and may be short for the rest of the period. So is a region that has lost
+ * stores. */
+static bool has_reserve(const struct hr_ledger_entry *entry)
+{
+    const struct hr_ledger *ledger = entry->ledger;
+    struct hr_account *account = entry->account;
+    hr_ns at = entry->query->at,
+          back_at = hr_max(entry->domain->moved_at, ledger->shares_changed_at) + RESERVE_RETURNS_NS;
+    if (hr_entry_is_bucket(entry) && account->refilled_at <= back_at) {
+        hr_ns now = hr_ledger_times(ledger, entry->rule, at, at).most_late;
+        hr_spending_owe_at_least(&account->most, entry->rule, now - hr_max(at - back_at, (hr_ns)0),
+                                 entry->rule->capacity + 1);
+        account->refilled_at = at;
+    }
+    return entry->rule->capacity > 0 && entry->query->sent > back_at &&
+           (hr_entry_is_bucket(entry) || (ledger->shares_changed_at == 0 && !entry->domain->was_emptied));
+}
+
+static bool has_most(const struct hr_ledger_entry *entry)
+{
+    const struct hr_bounds_query *query = entry->query;
+    if (query->at - query->sent > HR_LEDGER_SETTLES_NS || entry->account->freed_until > query->sent ||
+        query->has_other_limits || entry->limit->limit->penalty != NULL) {
+        return false;
+    }
+    if (entry->limit->is_loose) { /* the other algorithms may book another region's units late, and drain them late */
+        hr_ns presumed_ns = HR_LEDGER_SETTLES_NS + (hr_ns)(hr_rule_is_window(entry->rule) ? entry->rule->period_ns : 0);
+        return (entry->rule->algorithm == HR_FIXED_WINDOW || entry->rule->algorithm == HR_QUOTA) &&
+               !hr_domain_is_disturbed(entry->domain) && query->sent > entry->domain->apart_at + presumed_ns;
+    }
+    return !entry->limit->is_strict || has_reserve(entry);
+}
+
+/* The most that the counter can have counted at any time of the call, apart from the call itself. */
+static uint64_t most_spent(const struct hr_ledger_entry *entry, bool counts_holds)
+{
+    const struct hr_account *account = entry->account;
+    const struct hr_outage *outage = &entry->domain->outage;
+    if (!has_most(entry)) {
+        return HR_LEDGER_UNKNOWN;
+    }
+    hr_ns lag_ns = (entry->domain->moving_since != 0 ? HR_LEDGER_TRANSIT_NS : 0) + (account->was_hot ? HOT_LAG_NS : 0);
+    uint64_t units = hr_spending_spent(&account->most, entry->rule, entry->times.most_early - lag_ns);
+    bool may_be_joined = outage->has_moved && entry->rule->algorithm == HR_SLIDING_LOG &&
+                         account->outage_units > HR_SNAPSHOT_ENTRIES_MAX;
+    if (may_be_joined || hr_outage_may_renew(entry->ledger, outage, entry->rule)) {
+        units = hr_max(units, account->outage_units);
+    }
+    units += entry->limit->is_loose ? hr_query_in_blocks(entry->query, entry->touch->counter) : 0;
+    units += counts_holds || account->was_hot || !hr_entry_is_regional(entry) ? held_units(entry) : 0;
+    return units + account->pending + account->unsettled + account->duplicates;
+}
+
+static bool is_exact(const struct hr_ledger_entry *entry)
+{
+    const struct hr_account *account = entry->account;
+    return has_least(entry) && account->booked_at < entry->query->sent && !entry->limit->limit->denies_all &&
+           hr_spending_spent(&account->least, entry->rule, entry->times.least_late) == most_spent(entry, true);
+}
+
+/* --- judging --- */
+
+#define ENTRY_FORMAT "%.*s, counter %u of region %s: "
+#define ENTRY_VALUES(entry)                                                                          \
+    (int)(entry)->limit->limit->name.bytes, (entry)->limit->limit->name.at, (entry)->touch->counter, \
+        hr_sim_region_name((entry)->query->region)
+
+/* True if it has noted the known failure that explains why a region has less than its reserve. */
+static bool is_forfeited(const struct hr_ledger_entry *entry)
+{
+    if (!entry->limit->is_strict || hr_entry_is_bucket(entry) || !entry->domain->was_uncopied) {
+        return false;
+    }
+    hr_checker_note_known(entry->ledger->config.checker, HR_KNOWN_SHARE_FORFEITED, entry->query->at,
+                          ENTRY_FORMAT "it has less than its reserve of %" PRIu64, ENTRY_VALUES(entry),
+                          entry->rule->capacity);
+    return true;
+}
+
+void hr_ledger_judge_misconfigured(const struct hr_ledger_entry *entry)
+{
+    uint64_t least = hr_spending_spent(&entry->account->least, entry->rule, entry->times.least_late);
+    if (has_least(entry) && entry->account->debited_at < entry->query->sent && entry->touch->cost > 0 &&
+        least + entry->touch->cost > entry->rule->capacity) {
+        hr_checker_note_known(entry->ledger->config.checker, HR_KNOWN_OTHER_FILE_SERVES, entry->query->at,
+                              ENTRY_FORMAT "a request was admitted with at least %" PRIu64 " of %" PRIu64 " spent",
+                              ENTRY_VALUES(entry), least, entry->rule->capacity);
+    }
+}
+
+/* Wrong if most + cost <= room. Right if least + cost > room. Between the two it is judged only if the bounds differ by
+ * at most one unit. `most` leaves out holds, since a check waits for their outcome unless another limit denies it. */
+static bool judge_denial(const struct hr_ledger_entry *entry, const struct hr_response_decision *told)
+{
+    uint64_t room = entry->rule->capacity + refill(entry, (int64_t)entry->query->max_wait_ms - 1);
+    uint64_t least =
+        hr_spending_spent(&entry->account->least, entry->rule, entry->times.least_early) + entry->account->pending;
+    uint64_t most = told->degraded ? HR_LEDGER_UNKNOWN : most_spent(entry, hr_entry_has_others(entry)),
+             cost = entry->touch->cost;
+    if (entry->limit->limit->denies_all || cost > entry->limit->limit->rule.capacity) {
+        least = most = HR_LEDGER_UNKNOWN;
+    }
+    if (hr_entry_is_bucket(entry) && hr_entry_is_regional(entry) && most < HR_LEDGER_UNKNOWN) {
+        struct hr_spending *shown = &entry->account->shown;
+        least =
+            hr_max(least, hr_spending_spent(shown, entry->rule, entry->times.least_early) + entry->account->pending);
+        hr_spending_owe_at_least(shown, entry->rule, entry->times.least_late,
+                                 hr_minus(room, cost + entry->account->pending));
+    }
+    if (least + cost <= room && most + cost > room && most > least + 1) {
+        return false;
+    }
+    if (most + cost <= room && is_forfeited(entry)) {
+        return true;
+    }
+    hr_checker_note(entry->ledger->config.checker, entry->limit->is_strict ? HR_CHECK_RESERVE : HR_CHECK_DENIES,
+                    most + cost > room, entry->query->at,
+                    ENTRY_FORMAT "a cost of %" PRIu64 " was denied with at most %" PRIu64 " of %" PRIu64 " spent",
+                    ENTRY_VALUES(entry), cost, most, room);
+    return true;
+}
+
+static bool judge_admission(const struct hr_ledger_entry *entry, const struct hr_response_decision *told)
+{
+    struct hr_checker *checker = entry->ledger->config.checker;
+    enum hr_check check = entry->rule->algorithm == HR_CONCURRENCY ? HR_CHECK_LEASES : HR_CHECK_ADMITS;
+    uint64_t cost = entry->touch->cost, capacity = entry->rule->capacity;
+    bool waits = entry->query->max_wait_ms > 0 && told->delay_ms > 0;
+    if (told->degraded || !has_least(entry) || entry->account->debited_at >= entry->query->sent) {
+        hr_checker_skip(checker, check);
+        return false;
+    }
+    uint64_t least = hr_spending_spent(&entry->account->least, entry->rule, entry->times.least_late);
+    uint64_t room = capacity + (waits ? refill(entry, told->delay_ms) + 1 : 0);
+    hr_checker_note(checker, check, cost == 0 || least + cost <= room, entry->query->at,
+                    ENTRY_FORMAT "a cost of %" PRIu64 " was admitted with at least %" PRIu64 " of %" PRIu64 " spent",
+                    ENTRY_VALUES(entry), cost, least, room);
+    if (waits) {
+        bool is_needed = most_spent(entry, true) + cost > capacity + refill(entry, told->delay_ms - 1);
+        hr_checker_note(checker, HR_CHECK_DENIES, is_needed && told->delay_ms <= entry->query->max_wait_ms,
+                        entry->query->at,
+                        ENTRY_FORMAT "a cost of %" PRIu64 " must wait for %" PRId64 " ms, which is too long",
+                        ENTRY_VALUES(entry), cost, told->delay_ms);
+    }
+    return true;
+}
+
+void hr_ledger_judge_peek(const struct hr_ledger_entry *entry, const struct hr_response_decision *told)
+{
+    struct hr_checker *checker = entry->ledger->config.checker;
+    const struct hr_response_row *row = hr_decision_row(told, entry->limit->limit->name);
+    if (row == NULL || told->degraded || entry->limit->limit->denies_all) {
+        hr_checker_skip(checker, entry->query->check);
+        return;
+    }
+    bool has_lower = has_least(entry) && entry->account->booked_at < entry->query->sent;
+    uint64_t least = has_lower ? hr_spending_spent(&entry->account->least, entry->rule, entry->times.least_late) : 0;
+    uint64_t most = most_spent(entry, true), capacity = entry->rule->capacity;
+    if (!has_lower && most >= capacity) {
+        hr_checker_skip(checker, entry->query->check);
+        return;
+    }
+    uint64_t left = row->is_shared ? row->region_remaining : row->remaining;
+    bool holds = left >= hr_minus(capacity, most) && (!has_lower || left <= hr_minus(capacity, least));
+    if (!holds && is_forfeited(entry)) {
+        return;
+    }
+    enum hr_check check = entry->rule->algorithm == HR_QUOTA && entry->query->check == HR_CHECK_DENIES
+                              ? HR_CHECK_ONCE
+                              : entry->query->check;
+    hr_checker_note(checker, check, holds, entry->query->at,
+                    ENTRY_FORMAT "%" PRIu64 " of %" PRIu64 " are said to be left, after %" PRIu64 " to %" PRIu64
+                                 " were spent",
+                    ENTRY_VALUES(entry), left, capacity, least, hr_min(most, hr_max(capacity, least)));
+}
+
+void hr_ledger_judge(const struct hr_ledger_entry *entry, const struct hr_response_decision *told,
+                     struct hr_ledger_finding *finding)
+{
+    finding->is_exact = finding->is_exact && is_exact(entry);
+    if (told->allowed && hr_entry_is_regional(entry)) {
+        finding->is_judged &= judge_admission(entry, told);
+    } else if (!told->allowed && hr_span_equal(told->decided_by, entry->limit->limit->name)) {
+        finding->is_judged = judge_denial(entry, told);
+    }
+}

@@ -1,0 +1,379 @@
+/* What faults do to the ledger. Each rule names what the product may do, by docs/internals/bounds.md:
+ *
+ *   a clean move    A snapshot's age is known to within its transit, so `most` drains that much later. A log of many
+ *                   entries is saved with some of them joined.
+ *   a failover      Changes since the last safe time may be undone. Reserved units and hot blocks count as spent. A
+ *                   returning owner brings back what was safe, unless a store was wiped or messages were held up.
+ *   a renewal       Units that had begun to drain count as new: in a snapshot that was held up, in a window that moves
+ *                   between different clocks, and in a log or sliding window that a returning owner merges.
+ *
+ * Until an outage ends the ledger cannot know which of these have happened, so it applies them then. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/minmax.h"
+#include "chaos/check/ledger_state.h"
+#include "limiter/persist/snapshot.h"
+
+#define MOVE_NS HR_NS_PER_S         /* no counter is handed over twice in this time */
+#define COPIED_NS (4 * HR_NS_PER_S) /* a move is noticed within this time of the copy that it uses */
+#define RESERVED_PART 8             /* of the limit, at most */
+#define HOT_PART 4
+
+/* --- clocks --- */
+
+struct hr_ledger_times hr_ledger_times(const struct hr_ledger *ledger, const struct hr_rule *rule, hr_ns from, hr_ns to)
+{
+    const struct hr_ledger_clocks *clocks = &ledger->clocks;
+    hr_ns drifted = ledger->drifted_ns + ((to - ledger->clocks_at) * clocks->drift_ppm + HR_PPM - 1) / HR_PPM;
+    hr_ns in_call = drifted > 0 ? (to - from) / 1000 + 1 : 0;
+    from += ledger->config.epoch;
+    to += ledger->config.epoch;
+    if (rule->algorithm == HR_QUOTA) {
+        from += clocks->step_min - clocks->wall_error - drifted;
+        to += clocks->step_max + clocks->wall_error + drifted;
+    } else if (hr_rule_is_window(rule)) {
+        from -= clocks->steady_error + drifted;
+        to += clocks->steady_error + drifted;
+    } else {
+        return (struct hr_ledger_times){from + drifted - in_call, to + drifted, from - drifted, to - drifted + in_call};
+    }
+    return (struct hr_ledger_times){from, to, from, to};
+}
+
+hr_ns hr_ledger_wall_error(const struct hr_ledger *ledger)
+{
+    return ledger->clocks.wall_error + ledger->drifted_ns + ledger->clocks.drift_ppm * (HR_NS_PER_S / HR_PPM);
+}
+
+static bool is_in_other_period(const struct hr_ledger *ledger, const struct hr_rule *rule,
+                               const struct hr_ledger_clocks *clocks, hr_ns at)
+{
+    hr_ns now = ledger->config.epoch + at, error = hr_ledger_wall_error(ledger) + HR_NS_PER_S;
+    return clocks->step_min != clocks->step_max && hr_spending_end(rule, now + clocks->step_min - error) !=
+                                                       hr_spending_end(rule, now + clocks->step_max + error);
+}
+
+void hr_ledger_set_clocks(struct hr_ledger *ledger, const struct hr_ledger_clocks *clocks, hr_ns at)
+{
+    struct hr_ledger_clocks *worst = &ledger->clocks;
+    hr_assert(clocks->step_min <= 0 && clocks->step_max >= 0);
+    ledger->drifted_ns += ((at - ledger->clocks_at) * worst->drift_ppm + HR_PPM - 1) / HR_PPM;
+    ledger->clocks_at = at;
+    worst->drift_ppm = clocks->drift_ppm;
+    worst->steady_error = hr_max(worst->steady_error, clocks->steady_error);
+    worst->wall_error = hr_max(worst->wall_error, clocks->wall_error);
+    worst->step_min = hr_min(worst->step_min, clocks->step_min);
+    worst->step_max = hr_max(worst->step_max, clocks->step_max);
+    for (uint32_t i = 0; i < ledger->config.space->limits->limit_count; i++) {
+        struct hr_ledger_limit *limit = &ledger->limits[i];
+        if (limit->rule.algorithm == HR_QUOTA && is_in_other_period(ledger, &limit->rule, clocks, at)) {
+            limit->was_stepped = true;
+            limit->was_stepped_by_all |= clocks->has_stepped_majority;
+        }
+    }
+}
+
+/* --- what an outage may do --- */
+
+/* True if a rate's units can drain sooner or later than they should. A backup ages by the wall clock. A window
+ * shifts only if it moves when one node is past its end and another is not. */
+static bool may_shift(const struct hr_ledger *ledger, const struct hr_outage *outage, const struct hr_rule *rule)
+{
+    const struct hr_ledger_clocks *clocks = &ledger->clocks;
+    bool have_other_clocks = clocks->steady_error > 0 || hr_ledger_wall_error(ledger) > 0;
+    if (outage->was_restored && rule->algorithm != HR_QUOTA &&
+        (have_other_clocks || clocks->step_min != clocks->step_max)) {
+        return true;
+    }
+    if (!hr_rule_is_window(rule) || !outage->has_moved || (!have_other_clocks && outage->trouble != HR_LEDGER_DELAYS)) {
+        return false;
+    }
+    hr_ns from = outage->trouble == HR_LEDGER_DELAYS ? outage->began_at : outage->moved_from;
+    const struct hr_ledger_times times = hr_ledger_times(ledger, rule, from - COPIED_NS, outage->moved_until);
+    return hr_spending_end(rule, times.most_early) != hr_spending_end(rule, times.most_late);
+}
+
+bool hr_outage_may_lose(const struct hr_ledger *ledger, const struct hr_outage *outage, const struct hr_rule *rule)
+{
+    return outage->has_failed_over || may_shift(ledger, outage, rule);
+}
+
+bool hr_outage_may_renew(const struct hr_ledger *ledger, const struct hr_outage *outage, const struct hr_rule *rule)
+{
+    bool is_merged_as_new = rule->algorithm == HR_SLIDING_LOG || rule->algorithm == HR_SLIDING_WINDOW;
+    return rule->algorithm != HR_QUOTA &&
+           ((outage->has_moved && outage->trouble == HR_LEDGER_DELAYS) ||
+            (outage->has_failed_over && is_merged_as_new) || may_shift(ledger, outage, rule));
+}
+
+void hr_ledger_raise(struct hr_ledger *ledger, struct hr_account *account, hr_ns at, uint64_t units,
+                     struct hr_id128 lease)
+{
+    const struct hr_rule *rule = &ledger->limits[account->limit].rule;
+    if (!hr_spending_add(&account->most, rule, hr_ledger_times(ledger, rule, at, at).most_late, units, lease)) {
+        ledger->err = HR_E_MEMORY;
+    }
+    account->outage_units += units;
+    account->overlap += account->credits > 0 ? units : 0;
+}
+
+/* --- unsafe changes --- */
+
+void hr_ledger_note_unsafe(struct hr_ledger *ledger, struct hr_ledger_domain *domain,
+                           const struct hr_unsafe_change *change)
+{
+    if (domain->unsafe_count == domain->unsafe_room) {
+        uint32_t room = hr_max(2 * domain->unsafe_room, 1024U);
+        struct hr_unsafe_change *grown = reallocarray(domain->unsafe, room, sizeof(*grown));
+        if (grown == NULL) {
+            ledger->err = HR_E_MEMORY;
+            return;
+        }
+        domain->unsafe = grown;
+        domain->unsafe_room = room;
+    }
+    domain->unsafe[domain->unsafe_count++] = *change;
+}
+
+static void drop_safe_changes(struct hr_ledger_domain *domain, hr_ns safe_until)
+{
+    uint32_t count = 0;
+    while (count < domain->unsafe_count && domain->unsafe[count].at < safe_until) {
+        count++;
+    }
+    if (count > 0) {
+        domain->unsafe_count -= count;
+        memmove(domain->unsafe, domain->unsafe + count, domain->unsafe_count * sizeof(*domain->unsafe));
+    }
+}
+
+void hr_ledger_crash(struct hr_ledger *ledger, uint32_t node, hr_ns safe_until)
+{
+    for (struct hr_ledger_domain *domain = ledger->domains; domain <= ledger->domains + ledger->config.regions;
+         domain++) {
+        for (uint32_t i = 0; i < domain->unsafe_count; i++) {
+            struct hr_unsafe_change *change = &domain->unsafe[i];
+            if (change->owner == node && change->at >= safe_until) {
+                hr_bill_forgive(ledger, change);
+                change->owner = UINT32_MAX;
+            }
+        }
+    }
+}
+
+/* --- moves and failovers --- */
+
+static void forget(struct hr_account *account)
+{
+    hr_spending_clear(&account->least);
+    if (account->bill != NULL) {
+        account->bill->is_void = true;
+    }
+}
+
+void hr_ledger_forget_memory(struct hr_ledger *ledger, uint32_t region)
+{
+    const uint32_t domains[] = {region, ledger->config.regions};
+    for (uint32_t i = 0; i < 2; i++) {
+        for (struct hr_account *account = ledger->domains[domains[i]].first; account != NULL; account = account->next) {
+            if (ledger->limits[account->limit].limit->durability == HR_MEMORY) {
+                forget(account);
+            }
+        }
+    }
+}
+
+void hr_ledger_restart_counter(struct hr_ledger *ledger, uint32_t counter)
+{
+    for (uint32_t i = 0; i <= ledger->config.regions; i++) {
+        forget(&ledger->domains[i].accounts[counter]);
+    }
+}
+
+void hr_ledger_change_shares(struct hr_ledger *ledger, hr_ns at)
+{
+    ledger->shares_changed_at = at;
+}
+
+static void delay_most(struct hr_ledger *ledger, struct hr_ledger_domain *domain, hr_ns at)
+{
+    for (struct hr_account *account = domain->first; account != NULL; account = account->next) {
+        const struct hr_rule *rule = &ledger->limits[account->limit].rule;
+        hr_ns since = hr_ledger_times(ledger, rule, at, at).most_early - HR_LEDGER_TRANSIT_NS;
+        hr_spending_delay(&account->most, rule, since, HR_LEDGER_TRANSIT_NS);
+    }
+    domain->moving_since = 0;
+}
+
+static void note_failover(struct hr_ledger *ledger, struct hr_ledger_domain *domain)
+{
+    for (uint32_t i = 0; !domain->outage.has_failed_over && i < domain->unsafe_count; i++) {
+        const struct hr_unsafe_change *change = &domain->unsafe[i];
+        change->account->unsettled += change->is_credit ? change->units : 0;
+    }
+    domain->outage.has_failed_over = true;
+    for (struct hr_account *account = domain->first; account != NULL; account = account->next) {
+        const struct hr_limit *limit = ledger->limits[account->limit].limit;
+        uint64_t units = limit->durability == HR_RESERVED ? limit->rule.capacity / RESERVED_PART + account->cost_max
+                         : account->was_hot               ? limit->rule.capacity / HOT_PART + account->cost_max
+                                                          : 0;
+        account->unsettled += units;
+        hr_bill_allow(account, HR_BILL_TOO_HIGH, HR_KNOWN_ASSUMED_UNITS, units);
+    }
+}
+
+/* --- outages --- */
+
+static void begin_outage(struct hr_ledger *ledger, struct hr_ledger_domain *domain, hr_ns at)
+{
+    domain->outage.began_at = at;
+    for (struct hr_account *account = domain->first; account != NULL; account = account->next) {
+        const struct hr_rule *rule = &ledger->limits[account->limit].rule;
+        hr_ns since = hr_ledger_times(ledger, rule, at - MOVE_NS, at).most_early;
+        hr_spending_trim(&account->most, rule, since - HR_LEDGER_SETTLES_NS);
+        account->outage_units = hr_algorithm_is_bucket(rule->algorithm) ? hr_spending_spent(&account->most, rule, since)
+                                                                        : account->most.units;
+    }
+}
+
+static void undo_unsafe_changes(struct hr_ledger *ledger, struct hr_ledger_domain *domain, hr_ns at)
+{
+    for (uint32_t i = 0; i < domain->unsafe_count; i++) {
+        const struct hr_unsafe_change *change = &domain->unsafe[i];
+        struct hr_account *account = change->account;
+        const struct hr_rule *rule = &ledger->limits[account->limit].rule;
+        if (change->is_credit) {
+            hr_bill_allow(account, HR_BILL_TOO_HIGH, HR_KNOWN_CREDIT_LOST, change->units);
+        } else if (rule->algorithm == HR_CONCURRENCY) {
+            (void)hr_spending_release(&account->least, change->lease);
+        } else {
+            hr_spending_take(&account->least, rule, hr_ledger_times(ledger, rule, at, at).least_late, change->units);
+            hr_bill_allow(account, HR_BILL_TOO_LOW, HR_KNOWN_FAILOVER_LOSES, change->units);
+        }
+    }
+    domain->unsafe_count = 0;
+}
+
+/* A merge compares whole units, so it may lose or add a part of one. */
+static bool is_fractional(const struct hr_rule *rule)
+{
+    return hr_algorithm_is_bucket(rule->algorithm) || rule->algorithm == HR_SLIDING_WINDOW;
+}
+
+/* A returning owner does not merge slots, but a backup restores them. */
+static void settle_least(struct hr_ledger *ledger, const struct hr_outage *outage, struct hr_account *account, hr_ns at)
+{
+    const struct hr_ledger_limit *limit = &ledger->limits[account->limit];
+    bool is_returned = !outage->was_wiped && (outage->was_restored ? outage->trouble == HR_LEDGER_STOPS
+                                                                   : outage->trouble != HR_LEDGER_DELAYS &&
+                                                                         limit->rule.algorithm != HR_CONCURRENCY);
+    if (outage->has_moved || outage->may_have_overflowed || limit->limit->on_unavailable == HR_UNAVAILABLE_ALLOW) {
+        hr_bill_allow(account, HR_BILL_TOO_LOW, HR_KNOWN_FALLBACK_LOST, account->unbooked);
+    }
+    account->unbooked = 0;
+    if (outage->has_failed_over && limit->limit->durability == HR_MEMORY) {
+        forget(account);
+    } else if (outage->was_uncopied && !is_returned) {
+        hr_spending_clear(&account->least);
+        hr_bill_allow(account, HR_BILL_TOO_LOW, HR_KNOWN_COPIES_LOST, account->bill != NULL ? account->bill->total : 0);
+    } else if (may_shift(ledger, outage, &limit->rule)) {
+        hr_spending_clear(&account->least);
+    } else if (outage->was_uncopied && is_fractional(&limit->rule)) {
+        hr_spending_take(&account->least, &limit->rule, hr_ledger_times(ledger, &limit->rule, at, at).least_late, 1);
+    }
+}
+
+/* Checks do not take a bucket beyond its capacity, and neither does what the fallback admits beyond that again. */
+static void settle_most(struct hr_ledger *ledger, const struct hr_outage *outage, struct hr_account *account, hr_ns at)
+{
+    const struct hr_rule *rule = &ledger->limits[account->limit].rule;
+    bool is_renewed = hr_outage_may_renew(ledger, outage, rule);
+    uint64_t duplicates = outage->has_moved || outage->may_have_overflowed ? account->duplicates : 0;
+    uint64_t units = account->unsettled + duplicates + (is_renewed ? account->outage_units : 0);
+    hr_bill_allow(account, HR_BILL_TOO_HIGH, HR_KNOWN_APPLIED_TWICE, duplicates);
+    if (hr_algorithm_is_bucket(rule->algorithm)) {
+        units = hr_min(units, 2 * rule->capacity);
+    } else if (is_renewed) {
+        hr_spending_clear(&account->most);
+    } else if (outage->has_moved && rule->algorithm == HR_SLIDING_LOG) {
+        hr_spending_join(&account->most, 0, HR_SNAPSHOT_ENTRIES_MAX);
+    }
+    account->unsettled = account->duplicates = 0;
+    hr_ledger_raise(ledger, account, at, units, HR_NO_LEASE);
+}
+
+static void end_outage(struct hr_ledger *ledger, struct hr_ledger_domain *domain, hr_ns at)
+{
+    if (domain->outage.has_failed_over) {
+        undo_unsafe_changes(ledger, domain, at);
+    }
+    for (struct hr_account *account = domain->first; account != NULL; account = account->next) {
+        if (domain->outage.has_failed_over) {
+            hr_spending_clear(&account->shown);
+        }
+        settle_least(ledger, &domain->outage, account, at);
+        settle_most(ledger, &domain->outage, account, at);
+    }
+    domain->outage = (struct hr_outage){0};
+}
+
+void hr_ledger_update(struct hr_ledger *ledger, uint32_t index, const struct hr_ledger_condition *condition, hr_ns at)
+{
+    struct hr_ledger_domain *domain = &ledger->domains[index];
+    struct hr_outage *outage = &domain->outage;
+    const struct hr_ledger_marks *marks = &condition->marks;
+    bool is_wiped = outage->was_wiped || marks->wipes != domain->marks.wipes;
+    bool is_uncopied =
+        marks->uncopied != domain->marks.uncopied ||
+        (is_wiped && (outage->is_wide || (condition->is_wide && condition->trouble >= HR_LEDGER_LOSSES)) &&
+         !outage->was_uncopied);
+    bool has_failed_over = is_uncopied || marks->failovers != domain->marks.failovers;
+    bool has_moved = has_failed_over || marks->moves != domain->marks.moves;
+    enum hr_ledger_trouble trouble =
+        condition->trouble == HR_LEDGER_CALM && has_moved ? HR_LEDGER_STOPS : condition->trouble;
+    if (trouble != HR_LEDGER_CALM && outage->trouble == HR_LEDGER_CALM) {
+        begin_outage(ledger, domain, at);
+    }
+    outage->trouble = trouble > outage->trouble ? trouble : outage->trouble;
+    outage->was_uncopied |= is_uncopied;
+    outage->was_wiped = is_wiped;
+    outage->is_wide |= condition->is_wide && trouble >= HR_LEDGER_LOSSES;
+    outage->may_have_overflowed |= condition->may_overflow && outage->trouble != HR_LEDGER_CALM;
+    outage->was_restored |= marks->restores != domain->marks.restores;
+    domain->was_uncopied |= is_uncopied;
+    domain->was_emptied |= outage->was_uncopied && (outage->was_wiped || outage->was_restored);
+    domain->marks = *marks;
+    domain->troubled_at = trouble != HR_LEDGER_CALM ? at : domain->troubled_at;
+    domain->apart_at = condition->may_be_apart || hr_domain_is_disturbed(domain) ? at : domain->apart_at;
+    if (domain->moving_since != 0 && at - domain->moving_since >= MOVE_NS) {
+        delay_most(ledger, domain, at);
+    }
+    if (has_moved) {
+        outage->moved_from = outage->has_moved ? outage->moved_from : at;
+        outage->has_moved = true;
+        outage->moved_until = domain->moved_at = at;
+        domain->moving_since = domain->moving_since != 0 ? domain->moving_since : at + 1;
+    }
+    if (has_failed_over) {
+        note_failover(ledger, domain);
+    }
+    if (hr_domain_is_disturbed(domain)) {
+        domain->disturbed_at = at;
+    } else {
+        drop_safe_changes(domain, condition->safe_until);
+    }
+    if (outage->trouble != HR_LEDGER_CALM && at - domain->troubled_at >= HR_LEDGER_SETTLES_NS) {
+        end_outage(ledger, domain, at);
+    }
+}
+
+bool hr_ledger_is_settled(const struct hr_ledger *ledger)
+{
+    bool is_settled = true;
+    for (uint32_t i = 0; i <= ledger->config.regions; i++) {
+        is_settled &= ledger->domains[i].outage.trouble == HR_LEDGER_CALM;
+    }
+    return is_settled;
+}

@@ -1,0 +1,195 @@
+/* What the files of the ledger share: ledger.c books calls, ledger_judge.c judges their answers, ledger_outage.c
+ * follows the faults, and ledger_bill.c keeps the bills. Nobody else includes this. */
+#ifndef HR_CHAOS_CHECK_LEDGER_STATE_H
+#define HR_CHAOS_CHECK_LEDGER_STATE_H
+
+#include "chaos/check/ledger.h"
+#include "chaos/check/spending.h"
+
+/* After the last fault or move, all messages that it held up have arrived and all owners have returned by then. */
+#define HR_LEDGER_SETTLES_NS (8 * HR_NS_PER_S)
+
+/* Other regions of a loose cap hear of a change within this time. */
+#define HR_LEDGER_REPORTED_NS (6 * HR_NS_PER_S)
+
+/* The most by which a hand-over in a healthy region underestimates the age of a snapshot. */
+#define HR_LEDGER_TRANSIT_NS (2 * HR_NS_PER_MS)
+
+#define HR_LEDGER_UNKNOWN (UINT64_MAX / 4) /* in place of a bound; sums with it do not overflow */
+#define HR_NO_LEASE ((struct hr_id128){0, 0})
+
+enum hr_bill_period { HR_BILL_CURRENT, HR_BILL_PREVIOUS, HR_BILL_PERIODS };
+enum hr_bill_error { HR_BILL_TOO_HIGH, HR_BILL_TOO_LOW, HR_BILL_ERRORS };
+
+/* What `usage` must say. `least` and `most` differ only by calls without an answer, by what a crashed owner had not
+ * saved, and by calls whose period or order the clients cannot tell. */
+struct hr_bill {
+    uint64_t least[HR_BILL_PERIODS], most[HR_BILL_PERIODS];
+    uint64_t uncovered; /* of refunds of a loose cap, which may pay for later usage of a silent region */
+    uint64_t total;     /* of all charges so far */
+    uint64_t known[HR_BILL_ERRORS][HR_KNOWN_COUNT]; /* the units that each known failure can explain */
+    bool is_void;                                   /* the clients were promised no figure */
+};
+
+/* One counter in one domain. */
+struct hr_account {
+    struct hr_account *next; /* of the domain's accounts in use */
+    uint32_t limit;          /* among the variants */
+    bool is_open, was_hot;
+    struct hr_spending least, most;
+    struct hr_spending shown; /* of a bucket: `least`, but no less than what its denials have shown */
+    struct hr_bill *bill;     /* NULL: it is no quota */
+    uint64_t cost_max;
+    uint64_t pending;      /* of calls in flight */
+    uint64_t unsettled;    /* may be charged at any time until the outage ends */
+    uint64_t duplicates;   /* second charges of the outage, which are undone unless a counter moves */
+    uint64_t unbooked;     /* admitted by the fallback in the outage, and lost if its node stops */
+    uint64_t outage_units; /* all that `most` has held during the outage */
+    uint64_t held[2];      /* by requests that another limit denied: since held_since, and in the time before */
+    hr_ns held_since;
+    uint32_t credits;     /* refunds and resets in flight */
+    uint64_t overlap;     /* added to `most` while one was */
+    hr_ns credited_until; /* the last one had taken effect by then, if at all */
+    hr_ns emptied_until;  /* likewise, of one that may have left nothing */
+    hr_ns freed_until;    /* `most` has shrunk: a call that was sent before may not have seen that */
+    hr_ns refilled_at;    /* of a reserve: when it was last taken to be empty */
+    hr_ns booked_at;      /* when `least` last grew */
+    hr_ns debited_at;     /* when the last charge that needs no room was answered */
+};
+
+/* A change that a failover may undo. */
+struct hr_unsafe_change {
+    hr_ns sent, at;
+    struct hr_account *account;
+    uint64_t units;
+    struct hr_id128 lease;
+    uint32_t owner;
+    bool is_credit;
+};
+
+/* From a fault or a move until HR_LEDGER_SETTLES_NS after the last one. */
+struct hr_outage {
+    enum hr_ledger_trouble trouble;          /* the worst so far; CALM: there is no outage */
+    hr_ns began_at, moved_from, moved_until; /* the latter two: its first and its last move */
+    bool has_moved, has_failed_over, was_uncopied, was_wiped, was_restored, is_wide, may_have_overflowed;
+};
+
+/* A region, or all of them for loose caps. */
+struct hr_ledger_domain {
+    struct hr_account *accounts, *first; /* of each counter; of those in use */
+    struct hr_outage outage;
+    struct hr_ledger_marks marks;
+    bool was_uncopied, was_emptied;  /* ever: a partition had no complete copy; a store was lost as well */
+    hr_ns troubled_at, disturbed_at; /* when there last was any trouble or move; any loss or delay */
+    hr_ns moved_at, moving_since;    /* the last move; the first one for which `most` is not delayed yet, or 0 */
+    hr_ns apart_at;                  /* when a region last may have been silent */
+    struct hr_unsafe_change *unsafe; /* since the last safe_until, in the order of `at` */
+    uint32_t unsafe_count, unsafe_room;
+};
+
+struct hr_ledger_limit {
+    const struct hr_limit *limit;
+    struct hr_rule rule;                  /* of a shared strict cap, that of a region's reserve */
+    bool is_loose, is_strict;             /* and shared between regions */
+    hr_ns period_from[HR_BILL_PERIODS];   /* of a quota's bill, in Unix time */
+    hr_ns period_until;                   /* the end of its current period */
+    bool was_stepped, was_stepped_by_all; /* a clock was stepped into another period; most clocks of a region were */
+};
+
+struct hr_ledger {
+    struct hr_ledger_config config;
+    struct hr_ledger_limit *limits;
+    struct hr_ledger_domain domains[HR_SIM_REGIONS_MAX + 1];
+    struct hr_ledger_clocks clocks; /* the worst so far, but the present drift */
+    hr_ns clocks_at, drifted_ns;    /* by then, no clock had gained or lost more */
+    hr_ns shares_changed_at;
+    enum hr_err err;
+};
+
+/* The earliest and the latest time at which a node's clock can have placed a call, for each of the two histories. Rules
+ * with durations depend only on the clocks' speed, so for them `least` runs on a fast clock and `most` on a slow one.
+ */
+struct hr_ledger_times {
+    hr_ns least_early, least_late, most_early, most_late;
+};
+
+/* One counter of a call. */
+struct hr_ledger_entry {
+    struct hr_ledger *ledger;
+    const struct hr_bounds_query *query;
+    const struct hr_sim_touch *touch;
+    const struct hr_ledger_limit *limit;
+    const struct hr_rule *rule;
+    struct hr_ledger_domain *domain;
+    struct hr_account *account;
+    struct hr_ledger_times times;
+};
+
+static inline bool hr_entry_is_regional(const struct hr_ledger_entry *entry)
+{
+    return !entry->limit->is_loose && !entry->limit->is_strict;
+}
+
+static inline bool hr_entry_is_bucket(const struct hr_ledger_entry *entry)
+{
+    return hr_algorithm_is_bucket(entry->rule->algorithm);
+}
+
+static inline bool hr_entry_has_others(const struct hr_ledger_entry *entry)
+{
+    return entry->query->shape->touch_count > 1 || entry->query->shape->is_partial;
+}
+
+static inline uint64_t hr_minus(uint64_t a, uint64_t b)
+{
+    return a > b ? a - b : 0;
+}
+
+static inline bool hr_rule_is_window(const struct hr_rule *rule)
+{
+    return rule->algorithm == HR_FIXED_WINDOW || rule->algorithm == HR_SLIDING_WINDOW;
+}
+
+static inline bool hr_domain_is_disturbed(const struct hr_ledger_domain *domain)
+{
+    return domain->outage.trouble >= HR_LEDGER_LOSSES || domain->outage.has_failed_over;
+}
+
+/* ledger_judge.c. Each is called before the answer is booked. */
+void hr_ledger_judge(const struct hr_ledger_entry *entry, const struct hr_response_decision *told,
+                     struct hr_ledger_finding *finding);
+void hr_ledger_judge_peek(const struct hr_ledger_entry *entry, const struct hr_response_decision *told);
+
+/* The call was admitted while one node had another limits file than the rest of its region. */
+void hr_ledger_judge_misconfigured(const struct hr_ledger_entry *entry);
+
+/* Another limit has denied the call, so this counter has held its cost for a moment. */
+void hr_ledger_hold(const struct hr_ledger_entry *entry);
+
+/* ledger_outage.c. The times of a call that lasted between those true times. */
+struct hr_ledger_times hr_ledger_times(const struct hr_ledger *ledger, const struct hr_rule *rule, hr_ns from,
+                                       hr_ns to);
+
+/* How far a wall clock that was not stepped can be from the true time. */
+hr_ns hr_ledger_wall_error(const struct hr_ledger *ledger);
+
+/* Adds to `most`, as late as now can be. */
+void hr_ledger_raise(struct hr_ledger *ledger, struct hr_account *account, hr_ns at, uint64_t units,
+                     struct hr_id128 lease);
+
+/* True if `least` is no bound until the outage ends; if `most` does not drain until then. */
+bool hr_outage_may_lose(const struct hr_ledger *ledger, const struct hr_outage *outage, const struct hr_rule *rule);
+bool hr_outage_may_renew(const struct hr_ledger *ledger, const struct hr_outage *outage, const struct hr_rule *rule);
+
+void hr_ledger_note_unsafe(struct hr_ledger *ledger, struct hr_ledger_domain *domain,
+                           const struct hr_unsafe_change *change);
+
+/* ledger_bill.c. These do nothing for an account without a bill. */
+void hr_bill_charge(const struct hr_ledger *ledger, struct hr_account *account, const struct hr_bounds_query *query,
+                    uint64_t units, bool is_certain);
+void hr_bill_credit(const struct hr_ledger *ledger, struct hr_account *account, const struct hr_bounds_query *query,
+                    uint64_t units, bool is_certain);
+void hr_bill_forgive(const struct hr_ledger *ledger, const struct hr_unsafe_change *change);
+void hr_bill_allow(struct hr_account *account, enum hr_bill_error error, enum hr_known_failure known, uint64_t units);
+
+#endif

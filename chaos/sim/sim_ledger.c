@@ -1,0 +1,214 @@
+/* Tells the ledger (chaos/check/ledger.h) of the calls, and of what the faults do to the cluster. */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/minmax.h"
+#include "chaos/sim/sim_state.h"
+
+#define RECOVERS_NS (12 * HR_NS_PER_S) /* as long as loose.h allows for an outage */
+
+/* A lower number changes no count. */
+static bool may_lack(void *user, const struct hr_bounds_query *query, const struct hr_limit *limit)
+{
+    bool may = false;
+    for (enum hr_edit edit = HR_EDIT_DROP; edit < HR_EDIT_COUNT; edit++) {
+        may |= hr_edit_changes(edit, limit) && hr_sim_had_edit(user, query->region, edit, query->sent);
+    }
+    return may;
+}
+
+enum hr_err hr_sim_ledger_init(struct hr_sim *sim)
+{
+    struct hr_sim_ledger *ledger = &sim->ledger;
+    const hr_ns epoch = hr_sim_epoch(sim);
+    ledger->book = hr_ledger_new(&(struct hr_ledger_config){sim->universe, sim->checker, sim->options->shape.regions,
+                                                            sim->bounds == NULL, epoch, sim->options->lasts_ns,
+                                                            hr_sim_owner_of, may_lack, sim});
+    ledger->cluster_ids = calloc(sim->node_count, sizeof(*ledger->cluster_ids));
+    ledger->was_asked = calloc(sim->universe->shape_count + 1, sizeof(bool));
+    ledger->is_audited = calloc(sim->universe->counter_count + 1, sizeof(bool));
+    ledger->billed_in = calloc(sim->universe->counter_count + 1, sizeof(*ledger->billed_in));
+    if (ledger->book == NULL || ledger->billed_in == NULL || ledger->cluster_ids == NULL || ledger->was_asked == NULL ||
+        ledger->is_audited == NULL) {
+        return HR_E_MEMORY;
+    }
+    for (uint32_t i = 0; i < sim->node_count; i++) {
+        const struct hr_now now = hr_sim_now(sim, &sim->members[i]);
+        ledger->clocks.steady_error = hr_max(ledger->clocks.steady_error, imaxabs(now.steady - epoch));
+        ledger->clocks.wall_error = hr_max(ledger->clocks.wall_error, imaxabs(now.wall.ns - epoch));
+    }
+    hr_ledger_set_clocks(ledger->book, &ledger->clocks, 0);
+    return HR_OK;
+}
+
+void hr_sim_ledger_deinit(struct hr_sim *sim)
+{
+    hr_ledger_free(sim->ledger.book);
+    free(sim->ledger.cluster_ids);
+    free(sim->ledger.was_asked);
+    free(sim->ledger.is_audited);
+    free(sim->ledger.billed_in);
+}
+
+/* --- marks --- */
+
+static void add_node_marks(struct hr_sim *sim, uint32_t node, struct hr_ledger_marks *marks)
+{
+    const struct hr_sim_member *member = &sim->members[node];
+    struct hr_ownership_counts counts = {0};
+    if (sim->bounds != NULL && hr_sim_node_is_up(&member->node)) {
+        const struct hr_ownership *ownership = hr_core_ownership(member->node.core);
+        uint64_t id = hr_ownership_cluster_id(ownership), *last = &sim->ledger.cluster_ids[node];
+        counts = hr_ownership_counts(ownership, 0);
+        sim->ledger.foundings[member->region] += id != 0 && *last != 0 && id != *last;
+        *last = id != 0 ? id : *last;
+    }
+    const uint64_t moves[] = {marks->moves,       counts.version,    counts.taken,
+                              member->node.boots, member->file.edit, member->overruled};
+    marks->moves = hr_plain_hash(moves, sizeof(moves), 0);
+    marks->failovers += member->crashes + member->inherited + counts.inherited;
+    marks->uncopied += member->uncopied + counts.uncopied;
+    marks->wipes += member->wipes;
+}
+
+/* A region that is founded again has lost its stores. */
+static void update_marks(struct hr_sim *sim, uint32_t region)
+{
+    struct hr_ledger_marks *marks = &sim->ledger.conditions[region].marks, now = {0};
+    for (uint32_t i = 0; i < sim->options->shape.nodes; i++) {
+        add_node_marks(sim, region * sim->options->shape.nodes + i, &now);
+    }
+    uint64_t wipes = now.wipes + sim->ledger.foundings[region] - sim->ledger.wipes[region];
+    sim->ledger.wipes[region] += wipes;
+    now.uncopied += sim->ledger.foundings[region];
+    now.wipes = marks->wipes + (hr_sim_is_restoring(sim, region) ? 0 : wipes);
+    now.restores = marks->restores + (hr_sim_is_restoring(sim, region) ? wipes : 0);
+    *marks = now;
+}
+
+/* Loose caps depend on all regions. */
+static void update(struct hr_sim *sim, uint32_t region)
+{
+    uint32_t regions = sim->options->shape.regions;
+    struct hr_ledger_condition *conditions = sim->ledger.conditions;
+    struct hr_ledger_marks all = {0};
+    for (uint32_t i = 0; i < regions; i++) {
+        if (i == region || sim->loose.checker != NULL) {
+            update_marks(sim, i);
+            hr_ledger_update(sim->ledger.book, i, &conditions[i], sim->at);
+        }
+        const struct hr_ledger_marks *one = &conditions[i].marks;
+        all = (struct hr_ledger_marks){all.moves + one->moves, all.failovers + one->failovers,
+                                       all.uncopied + one->uncopied, all.wipes + one->wipes,
+                                       all.restores + one->restores};
+    }
+    if (sim->loose.checker != NULL) {
+        conditions[regions].marks = all;
+        hr_ledger_update(sim->ledger.book, regions, &conditions[regions], sim->at);
+    }
+}
+
+/* --- faults --- */
+
+static enum hr_ledger_trouble trouble_of(enum hr_strike strike)
+{
+    if (hr_strike_is_procedure(strike) || strike == HR_STRIKE_SLOW || strike == HR_STRIKE_STEP_WALL ||
+        strike == HR_STRIKE_DRIFT || strike == HR_STRIKE_TWICE) {
+        return HR_LEDGER_CALM;
+    }
+    if (strike == HR_STRIKE_STOP || strike == HR_STRIKE_REBOOT) {
+        return HR_LEDGER_STOPS;
+    }
+    return strike == HR_STRIKE_PAUSE || hr_strike_is_of_links(strike) ? HR_LEDGER_DELAYS : HR_LEDGER_LOSSES;
+}
+
+static void worsen(struct hr_ledger_condition *condition, enum hr_ledger_trouble trouble)
+{
+    condition->trouble = trouble > condition->trouble ? trouble : condition->trouble;
+}
+
+static void watch_region(struct hr_sim *sim, uint32_t region)
+{
+    struct hr_ledger_condition *own = &sim->ledger.conditions[region];
+    struct hr_ledger_condition *all = &sim->ledger.conditions[sim->options->shape.regions];
+    bool is_operated =
+        hr_sim_is_restoring(sim, region) || (hr_sim_region_runs(sim, region) && hr_sim_operator_disturbs(sim, region));
+    uint32_t away = 0;
+    own->trouble = is_operated ? HR_LEDGER_STOPS : HR_LEDGER_CALM;
+    (void)hr_sim_faults_of(sim, region, &own->is_wide);
+    all->is_wide |= own->is_wide;
+    own->safe_until = hr_sim_is_restoring(sim, region) ? 0 : sim->at;
+    for (uint32_t i = 0; i < sim->active_count; i++) {
+        const struct hr_striking *fault = &sim->schedule->all[sim->active[i]];
+        worsen(own, hr_sim_strikes_region(sim, fault, region) ? trouble_of(fault->strike) : HR_LEDGER_CALM);
+        worsen(all, trouble_of(fault->strike));
+    }
+    for (uint32_t i = region * sim->options->shape.nodes; i < (region + 1) * sim->options->shape.nodes; i++) {
+        worsen(own, sim->members[i].is_isolated ? HR_LEDGER_DELAYS : HR_LEDGER_CALM);
+        away += !hr_sim_node_is_up(&sim->members[i].node) || sim->members[i].is_leaving;
+        if (hr_sim_node_is_up(&sim->members[i].node)) {
+            own->safe_until = hr_min(own->safe_until, hr_sim_safe_until(sim, i));
+        }
+    }
+    worsen(all, own->trouble);
+    all->may_be_apart |= away > 1;
+    all->safe_until = hr_min(all->safe_until, own->safe_until);
+}
+
+static void watch_clocks(struct hr_sim *sim)
+{
+    struct hr_ledger_clocks clocks = sim->ledger.clocks;
+    uint32_t stepped[HR_SIM_REGIONS_MAX] = {0};
+    for (const struct hr_sim_member *member = sim->members; member < sim->members + sim->node_count; member++) {
+        clocks.step_min = hr_min(clocks.step_min, member->stepped_ns);
+        clocks.step_max = hr_max(clocks.step_max, member->stepped_ns);
+        clocks.drift_ppm = hr_max(clocks.drift_ppm, (uint32_t)abs(member->clock.drift_ppm));
+        stepped[member->region] += member->stepped_ns != 0;
+        clocks.has_stepped_majority |= 2 * stepped[member->region] >= sim->options->shape.nodes;
+    }
+    hr_ledger_set_clocks(sim->ledger.book, &clocks, sim->at);
+}
+
+void hr_sim_ledger_watch(struct hr_sim *sim)
+{
+    uint32_t regions = sim->options->shape.regions;
+    watch_clocks(sim);
+    sim->ledger.conditions[regions] = (struct hr_ledger_condition){.safe_until = sim->at};
+    for (uint32_t i = 0; i < regions; i++) {
+        watch_region(sim, i);
+    }
+    for (uint32_t i = 0; i < regions; i++) {
+        update(sim, i);
+    }
+    sim->ledger.disturbed_at =
+        sim->ledger.conditions[regions].trouble > HR_LEDGER_STOPS ? sim->at : sim->ledger.disturbed_at;
+}
+
+bool hr_sim_has_only_stops(const struct hr_sim *sim)
+{
+    return sim->ledger.disturbed_at == 0 || sim->at - sim->ledger.disturbed_at > RECOVERS_NS;
+}
+
+/* --- calls --- */
+
+struct hr_ledger_finding hr_sim_ledger_note(struct hr_sim *sim, enum hr_loose_event event,
+                                            const struct hr_bounds_query *query)
+{
+    struct hr_ledger_condition *own = &sim->ledger.conditions[query->region],
+                               *all = &sim->ledger.conditions[sim->options->shape.regions];
+    own->may_overflow = false;
+    for (uint32_t i = 0; event == HR_LOOSE_DECIDED && sim->told.degraded && i < sim->options->shape.nodes; i++) {
+        own->may_overflow |=
+            hr_sim_node_is_short_of_claims(&sim->members[query->region * sim->options->shape.nodes + i].node);
+    }
+    all->may_overflow = own->may_overflow;
+    update(sim, query->region);
+    return hr_ledger_note(sim->ledger.book, event, query, &sim->told);
+}
+
+void hr_sim_ledger_release(struct hr_sim *sim, enum hr_loose_event event, const struct hr_sim_query *ask)
+{
+    const struct hr_bounds_query query = hr_sim_query_of(sim, ask);
+    update(sim, query.region);
+    hr_ledger_release(sim->ledger.book, event, &query, ask->lease);
+}
