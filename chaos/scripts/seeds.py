@@ -1,12 +1,15 @@
 """Runs the simulator under seeds that nobody chose, spread over all its modes, on all cores.
 
     python3 chaos/scripts/seeds.py HEADROOM-CHAOS [--seeds N] [--first SEED|commit|random] [--longer N] [--mode NAME]
+                                   [--clean]
 
-A seed decides its mode and every other option. Each failure is printed with the command that repeats it."""
+A seed decides its mode and every other option. Each failure is printed with the command that repeats it. The summary
+gives each mode's share of answers that were judged, the known failures, and the algorithms that no run exhausted."""
 import argparse
 import collections
 import concurrent.futures
 import dataclasses
+import json
 import os
 import pathlib
 import random
@@ -15,10 +18,13 @@ import shlex
 import subprocess
 import sys
 import time
+import typing
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SECONDS_MAX = 10_800  # simulated
 TIMEOUT_S = 600  # most runs take less than a second
+CLEAN_JUDGED_MIN = 0.9  # of each mode's denials, with right clocks and only clean stops
+RUNS_TO_EXHAUST = 20  # a mode with so many runs must have exhausted a limit of each of its algorithms
 
 
 @dataclasses.dataclass(frozen=True)
@@ -54,17 +60,17 @@ MODES = (
     Mode("stores", ("", *samples("stored", "fallback")), nodes=(1, 2, 3, 3), faults=(STORE_FAULTS,)),
     Mode("fallback", samples("fallback"), nodes=(3, 4, 5), rps=(100, 400)),
     Mode("hot", samples("hot", "hot", "exhausted", "burst"), nodes=(3, 4), rps=(3000,), seconds=(50,)),
-    Mode("ids", samples("hot", "hot-first"), nodes=(1, 3, 3, 4), rps=(1000,), seconds=(150,), more="--ids"),
+    Mode("ids", ("", *samples("hot", "hot-first")), nodes=(1, 3, 3, 4), rps=(1000,), seconds=(150,), more="--ids"),
     Mode("hot-loose", samples("hot-loose"), regions=(2,), nodes=(2, 3), rps=(2000,), seconds=(40,), more="--keys 10"),
     Mode("strict", ("--caps",), regions=(2, 3), nodes=(2, 3), rps=(30, 100, 200), seconds=(60, 90)),
-    Mode("loose", ("--loose",), regions=(2, 3), nodes=(2, 3), rps=(30, 100, 200), seconds=(60, 90)),
+    Mode("loose", ("--loose", *samples("loose-small")), regions=(2, 3), nodes=(2, 3), rps=(30, 100, 200), seconds=(60, 90)),
     Mode("customers", ("--loose",), regions=(2, 3), nodes=(2, 3), rps=(100, 200), seconds=(60, 90),
          faults=("all", "half", "cut"), workload="customers"),
     Mode("fitted", examples("global", "payments", "plans", "saas"), regions=(2, 3), nodes=(2, 3), rps=(100, 300),
          seconds=(60,), workload="fitted"),
     Mode("amounts", samples("amounts", "overrides", "loans"), regions=(1, 1, 2), nodes=(2, 3), rps=(30, 100, 300)),
-    Mode("operator", ("", "--caps", "--loose", "--quotas"), regions=(1, 2, 3), nodes=(2, 3), rps=(30, 100),
-         more="--operator"),
+    Mode("operator", ("", "--caps", "--loose", "--quotas", *samples("loose-small")), regions=(1, 2, 3), nodes=(2, 3),
+         rps=(30, 100), more="--operator"),
     Mode("quotas", ("--quotas",), regions=(1, 2, 2, 3), nodes=(2, 3), rps=(30, 50), seconds=(90, 120),
          faults=("none",), more="--operator --keys 30"),
 )
@@ -75,6 +81,31 @@ class Run:
     mode: str
     seconds: int
     command: list[str]
+
+
+@dataclasses.dataclass
+class Summary:
+    """Of the runs of one mode."""
+    runs: int = 0
+    seconds: int = 0
+    failed: int = 0
+    counts: collections.Counter[str] = dataclasses.field(default_factory=collections.Counter)
+    exhausted: dict[str, bool] = dataclasses.field(default_factory=dict)  # by algorithm
+
+    def add(self, run: Run, report: dict[str, typing.Any]) -> None:
+        self.runs += 1
+        self.seconds += run.seconds
+        self.failed += not report["passed"]
+        for kind in ("admissions", "denials"):
+            self.counts.update({f"{kind} {key}": count for key, count in report.get(kind, {}).items()})
+        for limit in report.get("central", {}).get("limits", ()):
+            if limit["decided"] > 0:
+                algorithm = limit["algorithm"]
+                self.exhausted[algorithm] = limit["exhausted"] or self.exhausted.get(algorithm, False)
+
+    def judged(self, kind: str) -> float:
+        judged, skipped = self.counts[f"{kind} judged"], self.counts[f"{kind} skipped"]
+        return judged / max(judged + skipped, 1)
 
 
 def output_of(*command: str) -> str:
@@ -94,13 +125,15 @@ def first_seed(text: str) -> int:
     return int(text)
 
 
-def draw(chaos: str, seed: int, mode: Mode, kinds: list[str], longer: int) -> Run:
+def draw(chaos: str, seed: int, mode: Mode, kinds: list[str], longer: int, clean: bool = False) -> Run:
     """The simulator draws the rest from the seed: keys, the flush interval, routing and the faults' schedule."""
     rng = random.Random(seed)
     seconds = min(rng.choice(mode.seconds) * longer, SECONDS_MAX)
     limits, faults = rng.choice(mode.limits), rng.choice(mode.faults)
     if faults == "half":
         faults = ",".join(rng.sample(kinds, len(kinds) // 2))
+    if clean:
+        faults = "stop --clocks right"
     options = (f"--seed {seed} --regions {rng.choice(mode.regions)} --nodes {rng.choice(mode.nodes)} "
                f"--workers {rng.choice((1, 1, 2, 3))} --rps {rng.choice(mode.rps)} --lasts {seconds}s {mode.more} "
                f"{'--limits ' if limits.endswith('.yaml') else ''}{limits} "
@@ -108,25 +141,39 @@ def draw(chaos: str, seed: int, mode: Mode, kinds: list[str], longer: int) -> Ru
     return Run(mode.name, seconds, [chaos, "sim", "--workload", mode.workload, *options.split()])
 
 
-def failure_of(run: Run) -> str:
-    """Empty if every invariant held."""
+def report_of(run: Run) -> dict[str, typing.Any]:
+    """The run's JSON, and under "failure" the text to print if it has not passed."""
     try:
-        done = subprocess.run([*run.command, "--no-shrink"], capture_output=True, text=True, check=False, cwd=ROOT,
+        done = subprocess.run([*run.command, "--json"], capture_output=True, text=True, check=False, cwd=ROOT,
                               timeout=TIMEOUT_S)
     except subprocess.TimeoutExpired:
-        return f"  no end after {TIMEOUT_S} s"
-    if done.returncode == 0:
-        return ""
-    violated = [line for line in done.stdout.splitlines() if "VIOLATED" in line]
-    return "\n".join(violated) or f"  exit status {done.returncode}: {done.stderr.strip()}"
+        return {"passed": False, "failure": f"  no end after {TIMEOUT_S} s"}
+    if done.returncode not in (0, 1):
+        return {"passed": False, "failure": f"  exit status {done.returncode}: {done.stderr.strip()}"}
+    report: dict[str, typing.Any] = json.loads(done.stdout)
+    report["failure"] = "\n".join(f"  {each['name']}, {each['violated']} times, first at {each['first_ms']} ms: "
+                                  f"{each['first']}" for each in report["invariants"] if each["violated"])
+    return report
 
 
-def print_summary(runs: list[Run], failed: collections.Counter[str]) -> None:
-    print(f"{'mode':10} {'runs':>6} {'hours':>7} {'failed':>7}")
-    for mode in MODES:
-        own = [run for run in runs if run.mode == mode.name]
-        if own:
-            print(f"{mode.name:10} {len(own):6} {sum(run.seconds for run in own) / 3600:7.1f} {failed[mode.name]:7}")
+def print_summary(summaries: dict[str, Summary], known: collections.Counter[str]) -> None:
+    print(f"{'mode':10} {'runs':>6} {'hours':>7} {'failed':>7} {'admissions judged':>18} {'denials judged':>15}")
+    for name, summary in summaries.items():
+        print(f"{name:10} {summary.runs:6} {summary.seconds / 3600:7.1f} {summary.failed:7} "
+              f"{summary.judged('admissions'):18.1%} {summary.judged('denials'):15.1%}")
+    for name, count in sorted(known.items()):
+        print(f"known failure {name}: {count} runs")
+
+
+def gaps_of(name: str, summary: Summary, clean: bool) -> list[str]:
+    """Why the runs of a mode show too little, although they may have passed."""
+    gaps = []
+    spared = sorted(algorithm for algorithm, was in summary.exhausted.items() if not was)
+    if spared and summary.runs >= RUNS_TO_EXHAUST:
+        gaps.append(f"mode {name} never exhausted {', '.join(spared)}")
+    if clean and summary.judged("denials") < CLEAN_JUDGED_MIN:
+        gaps.append(f"mode {name} judged less than {CLEAN_JUDGED_MIN:.0%} of its denials")
+    return gaps
 
 
 def main() -> int:
@@ -136,23 +183,31 @@ def main() -> int:
     parser.add_argument("--first", default="commit", help="the first seed, or commit (default), or random")
     parser.add_argument("--longer", type=int, default=1, help="make each run so many times as long")
     parser.add_argument("--mode", action="append", choices=[mode.name for mode in MODES], help="only these modes")
+    parser.add_argument("--clean", action="store_true", help="right clocks, and no fault but clean stops")
     parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="runs at a time (default: all cores)")
     options = parser.parse_args()
     chaos, first, began = os.path.abspath(options.chaos), first_seed(options.first), time.monotonic()
     modes = [mode for mode in MODES if options.mode is None or mode.name in options.mode]
     kinds = fault_kinds(chaos)
-    runs = [draw(chaos, seed, modes[seed % len(modes)], kinds, options.longer)
+    runs = [draw(chaos, seed, modes[seed % len(modes)], kinds, options.longer, options.clean)
             for seed in range(first, first + options.seeds)]
     print(f"{len(runs)} seeds from {first}; commands run in {ROOT}", flush=True)
-    failed: collections.Counter[str] = collections.Counter()
+    summaries = {mode.name: Summary() for mode in modes if any(run.mode == mode.name for run in runs)}
+    total = Summary()
+    known: collections.Counter[str] = collections.Counter()
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
-        for run, failure in zip(runs, pool.map(failure_of, runs), strict=True):
-            if failure:
-                failed[run.mode] += 1
-                print(f"failed: {shlex.join(run.command)}\n{failure}", flush=True)
-    print_summary(runs, failed)
-    print(f"{len(runs) - failed.total()} of {len(runs)} seeds passed in {time.monotonic() - began:.0f} s")
-    return 1 if failed else 0
+        for run, report in zip(runs, pool.map(report_of, runs), strict=True):
+            summaries[run.mode].add(run, report)
+            total.add(run, report)
+            known.update(each["name"] for each in report.get("known_failures", ()))
+            if not report["passed"]:
+                print(f"failed: {shlex.join(run.command)}\n{report['failure']}", flush=True)
+    print_summary({**summaries, "all": total}, known)
+    gaps = [gap for name, summary in summaries.items() for gap in gaps_of(name, summary, options.clean)]
+    for gap in gaps:
+        print(gap)
+    print(f"{total.runs - total.failed} of {total.runs} seeds passed in {time.monotonic() - began:.0f} s")
+    return 1 if total.failed or gaps else 0
 
 
 if __name__ == "__main__":
