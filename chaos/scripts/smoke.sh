@@ -10,14 +10,15 @@ first=${3:-600}
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
 
-# The faults of a seed that names none. Incidents would change the runs that found something.
+# The faults of a seed that names none. Incidents or right clocks would change the runs that found something.
 basic=crash,stop,pause,slow,step-wall,drift,disk-slow,disk-fail,disk-full
 basic=$basic,cut,cut-one-way,loss,delay,twice,overtake,narrow,clog,swizzle
 faults=$basic
 
 sim() {
     status=0
-    "$chaos" sim --workload mixed --lasts 60s --rps 100 ${faults:+--faults "$faults"} "$@" >"$folder/told" || status=$?
+    "$chaos" sim --workload mixed --lasts 60s --rps 100 ${faults:+--clocks wrong --faults "$faults"} "$@" \
+        >"$folder/told" || status=$?
     cat "$folder/told"
     sed -n 's/^faults //p' "$folder/told" >>"$folder/struck"
     [ "$status" -eq 0 ]

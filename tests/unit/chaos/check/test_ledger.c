@@ -1,0 +1,396 @@
+/* One counter of one limit, in a region with right clocks. Calls take no time unless a test says so. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "chaos/check/ledger.h"
+
+#define S HR_NS_PER_S
+#define DAY_NS (86400 * S)
+#define OWNER 1
+
+#define QUOTA "quota: 20/day, keep_previous: true, durability: periodic"
+#define BUCKET "algorithm: token_bucket, rate: 1/s, burst: 20"
+#define SLOTS "algorithm: concurrency, slots: 20, ttl: 30s"
+#define LOG "algorithm: sliding_log, rate: 20 per 30s"
+
+struct fixture {
+    struct hr_limits_file *limits;
+    struct hr_key_space *space;
+    struct hr_checker *checker;
+    struct hr_ledger *ledger;
+    struct hr_ledger_marks marks;
+    struct hr_sim_touch touch;
+    struct hr_shape shape;
+    hr_ns at;
+};
+
+static uint32_t owner_of(void *user, const struct hr_bounds_query *query, const struct hr_sim_touch *touch)
+{
+    (void)user, (void)query, (void)touch;
+    return OWNER;
+}
+
+/* Time passes. Spending becomes safe only while there is no trouble. */
+static void pass(struct fixture *fixture, uint32_t seconds, enum hr_ledger_trouble trouble)
+{
+    for (uint32_t i = 0; i < seconds; i++) {
+        fixture->at += S;
+        const struct hr_ledger_condition condition = {trouble, .marks = fixture->marks, .safe_until = fixture->at};
+        hr_ledger_update(fixture->ledger, 0, &condition, fixture->at);
+    }
+}
+
+/* The run begins 30 s before midnight. Tests begin 20 s into it. */
+static struct fixture *start_regions(void **state, const char *limit, uint32_t regions)
+{
+    char text[200];
+    struct hr_problem problem;
+    struct fixture *fixture = *state = calloc(1, sizeof(*fixture));
+    assert_non_null(fixture);
+    (void)snprintf(text, sizeof(text), "limits: [{name: jobs, %s}]", limit);
+    fixture->limits = hr_limits_file_parse(hr_span_of(text), "limits", &problem);
+    assert_non_null(fixture->limits);
+    fixture->space = hr_key_space_new(fixture->limits, 1, 1, &problem);
+    assert_non_null(fixture->space);
+    fixture->checker = hr_checker_new(&(struct hr_checker_config){fixture->space, 1, 0});
+    assert_non_null(fixture->checker);
+    fixture->ledger = hr_ledger_new(&(struct hr_ledger_config){fixture->space, fixture->checker, regions, false,
+                                                               20000 * DAY_NS - 30 * S, 100 * S, .owner_of = owner_of});
+    assert_non_null(fixture->ledger);
+    fixture->shape = (struct hr_shape){.touch_count = 1, .touches = &fixture->touch};
+    pass(fixture, 20, HR_LEDGER_CALM);
+    return fixture;
+}
+
+static struct fixture *start(void **state, const char *limit)
+{
+    return start_regions(state, limit, 1);
+}
+
+static struct fixture *start_after_midnight(void **state, const char *limit)
+{
+    struct fixture *fixture = start(state, limit);
+    pass(fixture, 20, HR_LEDGER_CALM);
+    return fixture;
+}
+
+static int tear_down(void **state)
+{
+    struct fixture *fixture = *state;
+    assert_int_equal(hr_ledger_error(fixture->ledger), HR_OK);
+    hr_ledger_free(fixture->ledger);
+    hr_checker_free(fixture->checker);
+    hr_key_space_free(fixture->space);
+    hr_limits_file_free(fixture->limits);
+    free(fixture);
+    return 0;
+}
+
+/* --- calls --- */
+
+static struct hr_bounds_query query_of(struct fixture *fixture, uint64_t cost)
+{
+    fixture->touch.cost = cost;
+    fixture->at++;
+    return (struct hr_bounds_query){
+        .shape = &fixture->shape, .sent = fixture->at, .at = fixture->at, .check = HR_CHECK_HEALS};
+}
+
+static const struct hr_response_decision allowed = {.allowed = true};
+static const struct hr_response_decision degraded = {.allowed = true, .degraded = true};
+static const struct hr_response_decision denied = {.decided_by = {"jobs", 4}};
+
+static uint64_t violations(const struct fixture *fixture)
+{
+    uint64_t count = 0;
+    for (enum hr_check check = 0; check < HR_CHECK_COUNT; check++) {
+        count += hr_checker_verdicts(fixture->checker)[check].violated;
+    }
+    return count;
+}
+
+enum judgement { RIGHT, WRONG, SKIPPED, KNOWN };
+
+/* told is NULL for a call without an answer. */
+static enum judgement call_as(struct fixture *fixture, struct hr_bounds_query query,
+                              const struct hr_response_decision *told)
+{
+    uint64_t before = violations(fixture);
+    (void)hr_ledger_note(fixture->ledger, HR_LOOSE_SENT, &query, &allowed);
+    const struct hr_ledger_finding finding =
+        hr_ledger_note(fixture->ledger, told != NULL ? HR_LOOSE_DECIDED : HR_LOOSE_LOST, &query, told);
+    return violations(fixture) > before ? WRONG : finding.is_judged ? RIGHT : SKIPPED;
+}
+
+static enum judgement call(struct fixture *fixture, uint64_t cost, const struct hr_response_decision *told)
+{
+    return call_as(fixture, query_of(fixture, cost), told);
+}
+
+static void adjust(struct fixture *fixture, enum hr_adjust_kind kind, uint64_t units,
+                   const struct hr_response_decision *told)
+{
+    struct hr_bounds_query query = query_of(fixture, units);
+    query.adjusts = kind;
+    (void)call_as(fixture, query, told);
+}
+
+/* A peek may say that so many units are left, and no other number. */
+static void assert_left(struct fixture *fixture, uint64_t least, uint64_t most)
+{
+    const struct hr_bounds_query query = query_of(fixture, 1);
+    for (uint64_t left = 0; left <= 20; left++) {
+        const struct hr_response_decision told = {.row_count = 1, .rows = {{HR_SPAN("jobs"), .remaining = left}}};
+        uint64_t before = violations(fixture);
+        (void)hr_ledger_note(fixture->ledger, HR_LOOSE_PEEKED, &query, &told);
+        if ((violations(fixture) == before) != (left >= least && left <= most)) {
+            fail_msg("%d left is judged wrongly", (int)left);
+        }
+    }
+}
+
+static uint64_t known_results(const struct fixture *fixture)
+{
+    uint64_t count = 0;
+    for (enum hr_known_failure known = 0; known < HR_KNOWN_COUNT; known++) {
+        count += hr_checker_known(fixture->checker)[known].violated;
+    }
+    return count;
+}
+
+static enum judgement bill_as(struct fixture *fixture, struct hr_ledger_usage usage)
+{
+    const struct hr_bounds_query query = query_of(fixture, 1);
+    const struct hr_verdict *verdict = &hr_checker_verdicts(fixture->checker)[HR_CHECK_USAGE], before = *verdict;
+    uint64_t known = known_results(fixture);
+    assert_true(hr_ledger_is_settled(fixture->ledger));
+    hr_ledger_judge_usage(fixture->ledger, &query, &fixture->touch, &usage);
+    return verdict->violated > before.violated ? WRONG
+           : known_results(fixture) > known    ? KNOWN
+           : verdict->skipped > before.skipped ? SKIPPED
+                                               : RIGHT;
+}
+
+static enum judgement bill(struct fixture *fixture, uint64_t used, uint64_t previous)
+{
+    return bill_as(fixture, (struct hr_ledger_usage){used, previous, .has_previous = true});
+}
+
+/* --- answers --- */
+
+static void an_answer_is_judged_to_the_unit(void **state)
+{
+    struct fixture *fixture = start(state, QUOTA);
+    assert_int_equal(call(fixture, 15, &allowed), RIGHT);
+    assert_int_equal(call(fixture, 6, &denied), RIGHT);
+    assert_int_equal(call(fixture, 5, &denied), WRONG);
+    assert_left(fixture, 5, 5);
+    assert_int_equal(call(fixture, 6, &allowed), WRONG);
+}
+
+static void a_clean_hand_over_is_exact(void **state)
+{
+    struct fixture *fixture = start_after_midnight(state, QUOTA);
+    (void)call(fixture, 7, &allowed);
+    fixture->marks.moves++;
+    pass(fixture, 1, HR_LEDGER_STOPS);
+    assert_left(fixture, 13, 13);
+    assert_int_equal(call(fixture, 13, &denied), WRONG);
+    pass(fixture, 20, HR_LEDGER_CALM);
+    assert_left(fixture, 13, 13);
+}
+
+static void a_bucket_that_moves_may_refill_later_only_by_its_transit(void **state)
+{
+    struct fixture *fixture = start(state, BUCKET);
+    (void)call(fixture, 20, &allowed);
+    fixture->marks.moves++;
+    pass(fixture, 10, HR_LEDGER_STOPS);
+    assert_left(fixture, 9, 10);
+    fixture->at += 10 * HR_NS_PER_MS;
+    assert_left(fixture, 10, 10);
+}
+
+static void a_denial_that_a_lost_call_may_explain_is_skipped(void **state)
+{
+    struct fixture *fixture = start(state, QUOTA);
+    (void)call(fixture, 10, &allowed);
+    (void)call(fixture, 5, NULL);
+    assert_left(fixture, 5, 10);
+    assert_int_equal(call(fixture, 11, &denied), RIGHT);
+    assert_int_equal(call(fixture, 6, &denied), SKIPPED);
+    assert_int_equal(call(fixture, 5, &denied), WRONG);
+    assert_int_equal(hr_checker_verdicts(fixture->checker)[HR_CHECK_DENIES].checked, 2);
+}
+
+static void a_slot_is_held_for_its_ttl_or_until_its_release(void **state)
+{
+    struct fixture *fixture = start(state, SLOTS);
+    (void)call(fixture, 2, &allowed);
+    pass(fixture, 29, HR_LEDGER_CALM);
+    assert_left(fixture, 18, 18);
+    pass(fixture, 1, HR_LEDGER_CALM);
+    assert_left(fixture, 20, 20);
+
+    const struct hr_response_decision leased = {
+        .allowed = true, .row_count = 1, .rows = {{HR_SPAN("jobs"), .lease = {1, 2}}}};
+    const struct hr_id128 lease = leased.rows[0].lease;
+    (void)call(fixture, 3, &leased);
+    const struct hr_bounds_query release = query_of(fixture, 3);
+    hr_ledger_release(fixture->ledger, HR_LOOSE_SENT, &release, lease);
+    assert_left(fixture, 17, 20);
+    hr_ledger_release(fixture->ledger, HR_LOOSE_DECIDED, &release, lease);
+    assert_left(fixture, 20, 20);
+}
+
+static void a_cost_of_0_may_be_denied_only_by_a_counter_in_debt(void **state)
+{
+    struct fixture *fixture = start(state, LOG);
+    (void)call(fixture, 20, &allowed);
+    assert_int_equal(call(fixture, 0, &denied), WRONG);
+    adjust(fixture, HR_ADJUST_CHARGE, 1, &allowed);
+    assert_int_equal(call(fixture, 0, &denied), RIGHT);
+}
+
+static void a_wait_must_be_as_long_as_the_refill_takes(void **state)
+{
+    struct fixture *fixture = start(state, BUCKET);
+    (void)call(fixture, 20, &allowed);
+    const struct {
+        int64_t delay_ms;
+        enum judgement judgement;
+    } waits[] = {{2000, RIGHT}, {9000, WRONG}, {1000, WRONG}}; /* the right ones are 2 s, 4 s and 6 s */
+    for (size_t i = 0; i < 3; i++) {
+        struct hr_bounds_query query = query_of(fixture, 2);
+        query.max_wait_ms = 10000;
+        assert_int_equal(
+            call_as(fixture, query, &(struct hr_response_decision){.allowed = true, .delay_ms = waits[i].delay_ms}),
+            waits[i].judgement);
+    }
+}
+
+static void an_adjustment_must_show_exactly_unless_it_was_degraded(void **state)
+{
+    struct fixture *fixture = start(state, QUOTA);
+    adjust(fixture, HR_ADJUST_CHARGE, 5, &allowed);
+    assert_left(fixture, 15, 15);
+    adjust(fixture, HR_ADJUST_REFUND, 1, &allowed);
+    assert_left(fixture, 16, 16);
+    adjust(fixture, HR_ADJUST_REFUND, 1, &degraded);
+    pass(fixture, 9, HR_LEDGER_CALM);
+    assert_left(fixture, 16, 17);
+    adjust(fixture, HR_ADJUST_RESET, 0, &allowed);
+    assert_left(fixture, 20, 20);
+}
+
+static void a_hot_bucket_may_lack_its_unreported_units(void **state)
+{
+    struct fixture *fixture = start(state, BUCKET);
+    const struct hr_bounds_query query = query_of(fixture, 1);
+    hr_ledger_note_hot(fixture->ledger, &query, &fixture->touch, (struct hr_ledger_hot){.unreported = 5});
+    assert_left(fixture, 15, 20);
+    pass(fixture, 6, HR_LEDGER_CALM);
+    assert_left(fixture, 20, 20);
+}
+
+/* Its reserve is 20 units, less one for rounding. */
+static void a_region_must_get_its_reserve_of_a_strict_cap(void **state)
+{
+    struct fixture *fixture = start_regions(state, "quota: 80/day, scope: global, reserve: 50%", 2);
+    (void)call(fixture, 10, &allowed);
+    assert_int_equal(call(fixture, 10, &denied), RIGHT);
+    assert_int_equal(call(fixture, 9, &denied), WRONG);
+    assert_int_equal(hr_checker_first(fixture->checker), HR_CHECK_RESERVE);
+}
+
+/* --- bills --- */
+
+static void usage_must_equal_what_clients_were_told_or_be_marked(void **state)
+{
+    struct fixture *fixture = start(state, QUOTA);
+    (void)call(fixture, 7, &allowed);
+    pass(fixture, 20, HR_LEDGER_CALM);
+    (void)call(fixture, 4, &allowed);
+    (void)call(fixture, 17, &denied);
+    assert_int_equal(bill(fixture, 4, 7), RIGHT);
+    assert_int_equal(bill(fixture, 3, 7), WRONG);
+    assert_int_equal(bill(fixture, 5, 7), WRONG);
+    assert_int_equal(bill(fixture, 4, 6), WRONG);
+    assert_int_equal(bill(fixture, 4, 8), WRONG);
+    assert_int_equal(bill_as(fixture, (struct hr_ledger_usage){.used = 4}), WRONG);
+    assert_int_equal(bill_as(fixture, (struct hr_ledger_usage){.used = 9, .is_estimate = true}), SKIPPED);
+}
+
+static void a_call_without_an_answer_may_be_billed_or_not(void **state)
+{
+    struct fixture *fixture = start_after_midnight(state, QUOTA);
+    (void)call(fixture, 4, &allowed);
+    (void)call(fixture, 2, NULL);
+    assert_int_equal(bill(fixture, 3, 0), WRONG);
+    assert_int_equal(bill(fixture, 4, 0), RIGHT);
+    assert_int_equal(bill(fixture, 6, 0), RIGHT);
+    assert_int_equal(bill(fixture, 7, 0), WRONG);
+}
+
+/* Spends 4 units that become safe and 2 that do not. Then the node crashes, and the counter fails over. */
+static void fail_over(struct fixture *fixture, uint32_t node)
+{
+    (void)call(fixture, 4, &allowed);
+    pass(fixture, 1, HR_LEDGER_CALM);
+    hr_ns safe_until = fixture->at;
+    (void)call(fixture, 2, &allowed);
+    hr_ledger_crash(fixture->ledger, node, safe_until);
+    fixture->marks.failovers++;
+    pass(fixture, 1, HR_LEDGER_LOSSES);
+    pass(fixture, 10, HR_LEDGER_CALM);
+}
+
+static void a_periodic_owner_that_crashed_may_lose_what_it_had_not_saved(void **state)
+{
+    struct fixture *fixture = start_after_midnight(state, QUOTA);
+    fail_over(fixture, OWNER);
+    assert_int_equal(bill(fixture, 3, 0), WRONG);
+    assert_int_equal(bill(fixture, 4, 0), RIGHT);
+    assert_int_equal(bill(fixture, 6, 0), RIGHT);
+    assert_int_equal(bill(fixture, 7, 0), WRONG);
+}
+
+static void a_known_failure_explains_no_more_units_than_its_cause(void **state)
+{
+    struct fixture *fixture = start_after_midnight(state, QUOTA);
+    fail_over(fixture, OWNER + 1);
+    assert_int_equal(bill(fixture, 6, 0), RIGHT);
+    assert_int_equal(bill(fixture, 4, 0), KNOWN);
+    assert_int_equal(hr_checker_known(fixture->checker)[HR_KNOWN_FAILOVER_LOSES].violated, 1);
+    assert_int_equal(bill(fixture, 3, 0), WRONG);
+    assert_int_equal(bill(fixture, 7, 0), WRONG);
+}
+
+#define TEST(name) cmocka_unit_test_teardown(name, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(an_answer_is_judged_to_the_unit),
+        TEST(a_clean_hand_over_is_exact),
+        TEST(a_bucket_that_moves_may_refill_later_only_by_its_transit),
+        TEST(a_denial_that_a_lost_call_may_explain_is_skipped),
+        TEST(a_slot_is_held_for_its_ttl_or_until_its_release),
+        TEST(a_cost_of_0_may_be_denied_only_by_a_counter_in_debt),
+        TEST(a_wait_must_be_as_long_as_the_refill_takes),
+        TEST(an_adjustment_must_show_exactly_unless_it_was_degraded),
+        TEST(a_hot_bucket_may_lack_its_unreported_units),
+        TEST(a_region_must_get_its_reserve_of_a_strict_cap),
+        TEST(usage_must_equal_what_clients_were_told_or_be_marked),
+        TEST(a_call_without_an_answer_may_be_billed_or_not),
+        TEST(a_periodic_owner_that_crashed_may_lose_what_it_had_not_saved),
+        TEST(a_known_failure_explains_no_more_units_than_its_cause),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
