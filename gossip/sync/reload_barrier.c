@@ -1,6 +1,7 @@
 #include "gossip/sync/reload_barrier.h"
 
 #include "base/assert.h"
+#include "base/feature_level.h"
 #include "base/le.h"
 #include "gossip/message/protocol_level.h"
 
@@ -19,7 +20,7 @@ static void send_digest(struct hr_outbox *outbox, const struct hr_member *member
 
 static uint64_t digest_for(const struct hr_reload_barrier *barrier, const struct hr_member *member)
 {
-    return hr_member_level(member) >= HR_RELOAD_PARSED_LEVEL ? barrier->digests.parsed : barrier->digests.written;
+    return hr_member_level(member) >= HR_LEVEL_RELOAD_PARSED ? barrier->digests.parsed : barrier->digests.written;
 }
 
 void hr_reload_barrier_set(struct hr_reload_barrier *barrier, struct hr_reload_digests digests, hr_ns now)

@@ -18,11 +18,9 @@
 
 #define HR_RELOAD_WAIT_NS_MAX (120 * HR_NS_PER_S)
 
-#define HR_RELOAD_PARSED_LEVEL 3
-
 struct hr_reload_digests {
     uint64_t parsed;  /* of the limits' identities (node/admin/limits/identity.h) */
-    uint64_t written; /* of their text, for members below HR_RELOAD_PARSED_LEVEL (node/config/watch/watched_limits.h) */
+    uint64_t written; /* of their text, for members below HR_LEVEL_RELOAD_PARSED (node/config/watch/watched_limits.h) */
 };
 
 struct hr_reload_barrier {

@@ -1,5 +1,6 @@
 #include "gossip/sync/table_exchange.h"
 
+#include "base/feature_level.h"
 #include "gossip/message/protocol_level.h"
 
 /* Each body begins with its type.
@@ -10,8 +11,6 @@
  *   ENTRIES        { entry }...            in the table's encoding
  *   MORE           checksum 8              as SUM, after a repair that was cut short */
 enum message_type { SUM = 1, DIGEST = 2, DIGEST_REPLY = 3, ENTRIES = 4, MORE = 5 };
-
-#define MORE_LEVEL 3 /* kinds of an earlier level have receivers that do not know MORE */
 
 #define MESSAGE_BYTES (1 + (62U << 10))
 #define DIGEST_BYTES ((size_t)HR_LIVE_SEGMENTS * 8)
@@ -148,7 +147,7 @@ static void send_differences(struct hr_table_exchange *exchange, uint64_t to, st
         }
     }
     flush(&draft);
-    if (sent >= REPAIR_ENTRIES_MAX && hr_peer_message_info(exchange->kind)->level >= MORE_LEVEL) {
+    if (sent >= REPAIR_ENTRIES_MAX && hr_peer_message_info(exchange->kind)->level >= HR_LEVEL_TABLE_MORE) {
         send_sum(exchange, MORE, to);
     }
 }

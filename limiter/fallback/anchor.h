@@ -13,9 +13,6 @@
 #include "base/bump.h"
 #include "limiter/decide/part.h"
 
-/* In a region below this protocol level, the anchor is always the first counter. */
-#define HR_KEYED_ANCHOR_LEVEL 3U
-
 /* True if a limit's counter takes the place of an earlier one as the anchor. */
 static inline bool hr_anchor_prefers(const struct hr_limit *limit, const struct hr_limit *earlier)
 {
@@ -43,7 +40,7 @@ void hr_earlier_order_init(struct hr_earlier_order *order, uint32_t limits_max, 
 /* Call after each load. True: it may have changed an anchor, other than by deleting it. O(limits). */
 bool hr_earlier_order_update(struct hr_earlier_order *order, const struct hr_limiter *limiter);
 
-/* The position of the anchor under the earlier order. is_keyed: the region has HR_KEYED_ANCHOR_LEVEL. */
+/* The position of the anchor under the earlier order. is_keyed: the region has HR_LEVEL_KEYED_ANCHOR. */
 uint32_t hr_earlier_order_anchor(const struct hr_earlier_order *order, const struct hr_limiter *limiter,
                                  struct hr_check_limits limits, bool is_keyed);
 

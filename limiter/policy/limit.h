@@ -44,7 +44,6 @@ enum hr_mode { HR_ENFORCE, HR_SHADOW };
 enum hr_scope { HR_SCOPE_REGION, HR_SCOPE_GLOBAL };
 enum hr_cap_mode { HR_CAP_STRICT, HR_CAP_LOOSE };
 enum hr_on_partition { HR_PARTITION_SHARE, HR_PARTITION_WHOLE, HR_PARTITION_OBSERVED };
-#define HR_PARTITION_OBSERVED_LEVEL 3 /* the first protocol level that has it */
 enum hr_durability { HR_PERIODIC, HR_MEMORY, HR_RESERVED };
 enum hr_on_full { HR_FULL_EVICT, HR_FULL_REFUSE };
 enum hr_on_unavailable { HR_UNAVAILABLE_LOCAL, HR_UNAVAILABLE_ALLOW, HR_UNAVAILABLE_DENY };

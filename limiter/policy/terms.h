@@ -13,9 +13,6 @@
 #include "base/le.h"
 #include "limiter/policy/limit.h"
 
-#define HR_MAX_WAIT_LEVEL 3
-#define HR_AMOUNT_LEVEL 3
-
 /* How a bucket takes part in waiting (decide/wait.h) and loans (decide/loan.h). On the wire: never renumbered. */
 enum hr_term_option {
     HR_TERM_WAITS = 1,       /* the request may wait for tokens */
@@ -33,9 +30,9 @@ struct hr_terms {
     bool has_cost : 1;
     bool is_retry : 1;     /* for a retry budget */
     bool is_shadow : 1;    /* the key is outside the limit's canary */
-    bool has_max_wait : 1; /* only for a bucket; sent only to nodes of HR_MAX_WAIT_LEVEL */
-    bool has_amount : 1;   /* not for a strict cap or a retry budget; sent only to nodes of HR_AMOUNT_LEVEL */
-    uint8_t options;       /* enum hr_term_option; sent only to nodes of HR_MAX_WAIT_LEVEL */
+    bool has_max_wait : 1; /* only for a bucket; sent only to nodes of HR_LEVEL_MAX_WAIT */
+    bool has_amount : 1;   /* not for a strict cap or a retry budget; sent only to nodes of HR_LEVEL_AMOUNT */
+    uint8_t options;       /* enum hr_term_option; sent only to nodes of HR_LEVEL_MAX_WAIT */
     uint32_t max_wait_ms;  /* as in hr_request */
     uint64_t amount;       /* if has_amount: the key's own number (hr_terms_numbers), to HR_COST_MAX; 0 denies all */
 };

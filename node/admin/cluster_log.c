@@ -1,5 +1,6 @@
 #include "node/admin/cluster_log.h"
 
+#include "base/feature_level.h"
 #include "base/minmax.h"
 #include "gossip/message/protocol_level.h"
 #include "region/global/loose/exchange.h"
@@ -136,7 +137,7 @@ static void say_clock(struct hr_cluster_log *said, const struct hr_ownership *ow
 static void say_loose_unsupported(struct hr_cluster_log *said, const struct hr_core *core, const struct hr_log *log,
                                   struct hr_now now)
 {
-    const struct hr_member *old = hr_member_below_level(hr_core_members(core), 1);
+    const struct hr_member *old = hr_member_below_level(hr_core_members(core), HR_LEVEL_LOOSE_CAPS);
     if (old == NULL || now.steady < said->loose_quiet_until || !hr_loose_has_limits(hr_core_loose(core))) {
         return;
     }

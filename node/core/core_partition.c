@@ -1,3 +1,4 @@
+#include "base/feature_level.h"
 #include "gossip/message/protocol_level.h"
 #include "node/core/core_state.h"
 #include "region/fallback/hints.h"
@@ -136,7 +137,7 @@ static bool next_reply(void *user, uint32_t partition, uint64_t *cursor, struct 
             return true;
         }
     }
-    if (core->caps == NULL && *cursor == 0 && hr_region_level(core->members) >= HR_CAP_AGREEMENT_LEVEL) {
+    if (core->caps == NULL && *cursor == 0 && hr_region_level(core->members) >= HR_LEVEL_CAP_AGREEMENT) {
         core->reply[ret_reply->bytes++] = HR_CAP_LONE_TAG;
         *cursor = CURSOR_REPLIES;
         return true;

@@ -9,9 +9,8 @@
 #include "limiter/policy/limit.h"
 #include "rpc/msgpack/pack_msgpack.h"
 
-/* No limit has this JSON. A node below HR_LIMIT_REVERT_LEVEL refuses it as an invalid limit. */
+/* No limit has this JSON. A node below HR_LEVEL_LIMIT_REVERT refuses it as an invalid limit. */
 #define HR_LIMIT_REVERTED HR_SPAN("{\"revert\":true}")
-#define HR_LIMIT_REVERT_LEVEL 3
 
 /* Packs the limit as one map with its name, its algorithm, and every field that differs from the default. */
 void hr_pack_limit(struct hr_packer *packer, const struct hr_limit *limit);

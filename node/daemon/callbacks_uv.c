@@ -5,6 +5,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/feature_level.h"
 #include "gossip/message/protocol_level.h"
 #include "node/admin/dashboard/dashboard.h"
 #include "node/admin/limits/cap_aliases.h"
@@ -133,7 +134,7 @@ static void review_cleartext(struct hr_daemon *daemon)
     const struct hr_members *members = hr_core_members(daemon->control.cores[0]);
     if (daemon->config->tls_mode == HR_CLUSTER_TLS_REQUIRE && daemon->cleartext_view != members->view) {
         daemon->cleartext_view = members->view;
-        daemon->control.doors.refuses_clear_peers = hr_region_level(members) >= 1;
+        daemon->control.doors.refuses_clear_peers = hr_region_level(members) >= HR_LEVEL_PEER_TLS;
     }
 }
 

@@ -1,6 +1,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/feature_level.h"
 #include "gossip/message/protocol_level.h"
 #include "node/core/peer_wire.h"
 #include "node/worker/worker_state.h"
@@ -168,7 +169,7 @@ static const struct hr_tls_context *tls_for(void *user, uint32_t member)
 {
     const struct hr_worker *worker = user;
     const struct hr_members *members = hr_core_members(worker->config.core);
-    bool is_old = member < members->count && hr_member_level(&members->all[member]) < 1;
+    bool is_old = member < members->count && hr_member_level(&members->all[member]) < HR_LEVEL_PEER_TLS;
     return is_old ? NULL : worker->config.doors->node_client;
 }
 

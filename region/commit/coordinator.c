@@ -1,5 +1,6 @@
 #include "region/commit/coordinator.h"
 
+#include "base/feature_level.h"
 #include "limiter/adjust/adjust.h"
 #include "limiter/fallback/fallback.h"
 #include "region/commit/adjustment.h"
@@ -123,7 +124,8 @@ static void send_outcome(struct hr_coordinator *coordinator, const struct hr_tra
 
 static enum hr_outcome_verb denial_verb(struct hr_coordinator *coordinator, const struct hr_transaction *txn)
 {
-    bool is_counted = txn->counts_denial && !txn->is_denied_by_rule && hr_commit_region_level(coordinator->context) > 0;
+    bool is_counted = txn->counts_denial && !txn->is_denied_by_rule &&
+                      hr_commit_region_level(coordinator->context) >= HR_LEVEL_DENIED_OUTCOME;
     return is_counted ? HR_OUTCOME_DENIED : HR_OUTCOME_ABORT;
 }
 
@@ -204,9 +206,9 @@ static void note_touches(const struct hr_coordinator *coordinator, struct hr_tra
     txn->options = 0;
     for (uint32_t i = 0; i < touches->count; i++) {
         txn->counters[i].touch = touches->at[i];
-        txn->counters[i].touch.terms.has_amount &= hr_commit_region_level(coordinator->context) >= HR_AMOUNT_LEVEL;
-        txn->counters[i].touch.terms.has_max_wait &= hr_commit_region_level(coordinator->context) >= HR_MAX_WAIT_LEVEL;
-        if (touches->at[i].terms.options != 0 && hr_commit_region_level(coordinator->context) < HR_MAX_WAIT_LEVEL) {
+        txn->counters[i].touch.terms.has_amount &= hr_commit_region_level(coordinator->context) >= HR_LEVEL_AMOUNT;
+        txn->counters[i].touch.terms.has_max_wait &= hr_commit_region_level(coordinator->context) >= HR_LEVEL_MAX_WAIT;
+        if (touches->at[i].terms.options != 0 && hr_commit_region_level(coordinator->context) < HR_LEVEL_MAX_WAIT) {
             txn->counters[i].touch.terms.options = 0;
         }
         txn->options |= txn->counters[i].touch.terms.options;
@@ -534,9 +536,9 @@ static void fill_hold(struct hr_coordinator *coordinator, const struct hr_transa
 static void post_hold(struct hr_coordinator *coordinator, const struct hr_transaction *txn, uint32_t owner, hr_ns now)
 {
     fill_hold(coordinator, txn, owner, now);
-    for (uint32_t i = 0; hr_commit_region_level(coordinator->context) == 0 && i < coordinator->wire.counter_count;
-         i++) {
-        coordinator->wire.counters[i].terms = (struct hr_terms){0}; /* protocol level 0 has no terms */
+    bool has_old_node = hr_commit_region_level(coordinator->context) < HR_LEVEL_TERMS;
+    for (uint32_t i = 0; has_old_node && i < coordinator->wire.counter_count; i++) {
+        coordinator->wire.counters[i].terms = (struct hr_terms){0};
     }
     hr_commit_send_hold(coordinator->context, txn->owners[owner].member, HR_PEER_MESSAGE_HOLD, &coordinator->wire);
 }

@@ -1,6 +1,7 @@
 #include "region/commit/participant.h"
 
 #include "base/defect.h"
+#include "base/feature_level.h"
 #include "limiter/adjust/adjust.h"
 #include "limiter/adjust/reading.h"
 #include "limiter/decide/loan.h"
@@ -23,9 +24,6 @@
 
 /* The coordinator id of a hold that hr_holds_take opened. */
 #define NO_COORDINATOR 0
-
-/* A coordinator of a lower protocol level would take the rows of a RETRY or BUSY answer for final. */
-#define HELD_UP_ROWS_LEVEL 3
 
 #define ASK_AGAIN_NS (50 * HR_NS_PER_MS)
 
@@ -64,7 +62,8 @@ static struct hr_span send_held(struct hr_participant *participant, struct hr_ho
     if (is_local(participant, key.coordinator)) {
         return HR_SPAN("");
     }
-    for (uint32_t i = 0; hr_commit_region_level(participant->context) == 0 && i < participant->held.row_count; i++) {
+    bool has_old_node = hr_commit_region_level(participant->context) < HR_LEVEL_TERMS;
+    for (uint32_t i = 0; has_old_node && i < participant->held.row_count; i++) {
         struct hr_held_row *row = &participant->held.rows[i];
         row->is_shared = row->warning = row->has_capacity = false;
         row->reason = HR_REASON_NONE;
@@ -260,7 +259,7 @@ static bool wait_or_die(struct hr_participant *participant, struct hr_hold *hold
     }
     participant->context->counts.died++;
     enum hr_held_result result = conflict == HR_CONFLICT_DIE ? HR_HELD_RETRY : HR_HELD_BUSY;
-    return hr_commit_region_level(participant->context) >= HELD_UP_ROWS_LEVEL
+    return hr_commit_region_level(participant->context) >= HR_LEVEL_HELD_UP_ROWS
                ? answer_rows(participant, hold, result, &participant->before)
                : answer_plainly(participant, hold, result, 0);
 }

@@ -16,6 +16,7 @@
 
 #include "base/assert.h"
 #include "base/defect.h"
+#include "base/feature_level.h"
 #include "base/minmax.h"
 #include "gossip/message/protocol_level.h"
 #include "limiter/adjust/adjust.h"
@@ -352,7 +353,7 @@ static void acknowledge(struct hr_late_charges *charges, struct hr_late_entry *e
 static bool is_too_old(const struct hr_members *members, struct hr_place owner)
 {
     uint32_t node = owner.kind == HR_PLACE_AT ? hr_members_find_node(members, owner.member) : HR_MEMBER_NONE;
-    return node != HR_MEMBER_NONE && hr_member_level(&members->all[node]) < HR_HINTS_LEVEL;
+    return node != HR_MEMBER_NONE && hr_member_level(&members->all[node]) < HR_LEVEL_HINTS;
 }
 
 /* A claim ends with its id's ttl, because the owner would have forgotten an earlier admission by then. */

@@ -16,9 +16,6 @@
 
 #include "region/fallback/late_charges.h"
 
-/* The first protocol level that has hints. Those for an older owner are dropped. */
-#define HR_HINTS_LEVEL 3U
-
 /* An admitted request with an id. */
 struct hr_id_claim {
     struct hr_request_id id;

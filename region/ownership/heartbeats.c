@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/feature_level.h"
+
 #define WINDOW_HEARTBEATS 10
 
 /* The stamp with the shortest transit bounds the peer's clock best, but loses precision with age. */
@@ -115,9 +117,9 @@ static struct hr_heartbeat status_of(const struct hr_heartbeats *heartbeats, uin
 static void send_to(const struct hr_heartbeats *heartbeats, const struct hr_peer *peer, struct hr_heartbeat heartbeat)
 {
     uint8_t body[HR_HEARTBEAT_BYTES_MAX];
-    bool has_level_one = hr_view_level(heartbeats->view, peer) >= 1;
-    heartbeat.is_recovering &= has_level_one;
-    heartbeat.is_discovering &= has_level_one;
+    bool knows_start_flags = hr_view_level(heartbeats->view, peer) >= HR_LEVEL_START_FLAGS;
+    heartbeat.is_recovering &= knows_start_flags;
+    heartbeat.is_discovering &= knows_start_flags;
     heartbeat.hears_receiver = hr_peer_is_heard(peer, HR_HEARD_NS, heartbeat.stamp);
     heartbeat.granted_boot = heartbeats->grants->peers[peer->slot].boot;
     heartbeat.granted = heartbeats->grants->peers[peer->slot].stamp;

@@ -95,7 +95,7 @@ enum hr_hold_verb {
     HR_HOLD_CHARGE = 4,
     HR_HOLD_RESET = 5,
     HR_HOLD_REPORT = 6,
-    HR_HOLD_USAGE = 7, /* from HR_USAGE_LEVEL; its rows are those of region/commit/adjustment.h */
+    HR_HOLD_USAGE = 7, /* from HR_LEVEL_USAGE; its rows are those of region/commit/adjustment.h */
 };
 
 /* True if the verb is applied at once, without a hold (region/commit/adjustment.h). */

@@ -1,17 +1,18 @@
 #include "region/routing/downgrade.h"
 
+#include "base/feature_level.h"
 #include "limiter/policy/amount_text.h"
 
 #define BIT(param) HR_PARAM_BIT(HR_PARAM_##param)
 
 /* The keys that a node of that level does not accept for this method. Level 0 knows `peek` and `key`, but only for one
- * method each. A throttle has an id from level 3 on. */
+ * method each. */
 static uint64_t unknown_keys(enum hr_method method, uint32_t level)
 {
     uint64_t of_level_zero =
         (method == HR_METHOD_CHECK ? 0 : BIT(PEEK)) | (method == HR_METHOD_THROTTLE ? 0 : BIT(KEY));
-    return hr_params_above(level) | (level == 0 ? of_level_zero : 0) |
-           (level < 3 && method == HR_METHOD_THROTTLE ? BIT(ID) : 0);
+    return hr_params_above(level) | (level < HR_LEVEL_REQUEST_FORMS ? of_level_zero : 0) |
+           (level < HR_LEVEL_THROTTLE_ID && method == HR_METHOD_THROTTLE ? BIT(ID) : 0);
 }
 
 bool hr_downgrade_is_possible(enum hr_method method, const struct hr_params *params, uint32_t level)
@@ -21,8 +22,8 @@ bool hr_downgrade_is_possible(enum hr_method method, const struct hr_params *par
     /* Without its key_costs a check is still a decision, but a charge or refund would go to the wrong limits. */
     uint64_t binding = method == HR_METHOD_CHECK ? 0 : params->present & BIT(KEY_COSTS);
     uint64_t lost = ((essential & ~hr_params_with(HR_HINT)) | binding) & unknown_keys(method, level);
-    return lost == 0 && (level > 0 || method < HR_METHOD_PEER) &&
-           (level >= HR_USAGE_LEVEL || method != HR_METHOD_USAGE);
+    return lost == 0 && (level >= HR_LEVEL_REQUEST_FORMS || method < HR_METHOD_PEER) &&
+           (level >= HR_LEVEL_USAGE || method != HR_METHOD_USAGE);
 }
 
 static bool has_capital(struct hr_span name)
@@ -79,10 +80,10 @@ bool hr_downgrade(enum hr_method method, struct hr_span map, uint32_t level, str
         return false;
     }
     scratch->present &= ~unknown_keys(method, level);
-    if (level == 0) {
+    if (level < HR_LEVEL_REQUEST_FORMS) {
         drop_new_names(scratch);
     }
-    if (level == 0 && method == HR_METHOD_THROTTLE) {
+    if (level < HR_LEVEL_REQUEST_FORMS && method == HR_METHOD_THROTTLE) {
         make_rate_plain(scratch, &(struct hr_packer){.at = rate, .room = sizeof(rate)});
     }
     hr_params_encode(scratch, out);

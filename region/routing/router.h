@@ -196,7 +196,7 @@ bool hr_router_next_message(struct hr_router *router, struct hr_now now, struct 
 /* Both positions are 0 for a check without an id. */
 struct hr_anchor hr_router_anchor(const struct hr_router *router, const struct hr_known *known, hr_ns now);
 
-/* Call regularly: takes the rule for anchors from the region's protocol level. True: it has HR_KEYED_ANCHOR_LEVEL.
+/* Call regularly: takes the rule for anchors from the region's protocol level. True: it has HR_LEVEL_KEYED_ANCHOR.
  * is_starting: this node does not answer for counters yet. */
 bool hr_router_note_level(struct hr_router *router, bool is_starting, hr_ns now);
 

@@ -1,6 +1,7 @@
 /* Anchors (limiter/fallback/anchor.h) in the router: where the id of a check is remembered, and where it may have been
  * remembered before the limits or the region's protocol level changed. */
 #include "base/defect.h"
+#include "base/feature_level.h"
 #include "region/routing/router_state.h"
 
 /* Nodes learn of the region's protocol level within this time of each other. */
@@ -16,7 +17,7 @@ void hr_router_note_limits(struct hr_router *router, hr_ns now)
 /* A node that starts looks back too, because its start may be what has raised the level. */
 bool hr_router_note_level(struct hr_router *router, bool is_starting, hr_ns now)
 {
-    bool is_keyed = hr_holds_region_level(router->config.holds) >= HR_KEYED_ANCHOR_LEVEL;
+    bool is_keyed = hr_holds_region_level(router->config.holds) >= HR_LEVEL_KEYED_ANCHOR;
     if (is_starting || is_keyed != router->has_keyed_anchors) {
         router->has_keyed_anchors = is_keyed;
         router->level_changed_until = now + LEVEL_SKEW_NS;

@@ -1,3 +1,4 @@
+#include "base/feature_level.h"
 #include "region/routing/router_state.h"
 #include "rpc/api/compact.h"
 
@@ -186,7 +187,7 @@ static void write_job(struct hr_router *router, const struct hr_job *job, hr_ns 
         .method = job->method,
         .left_us = left < HR_CALL_LEFT_US_MAX ? (uint32_t)left : HR_CALL_LEFT_US_MAX,
         .takes_compact =
-            (is_own || job->takes_compact) && hr_holds_region_level(router->config.holds) >= HR_COMPACT_LEVEL,
+            (is_own || job->takes_compact) && hr_holds_region_level(router->config.holds) >= HR_LEVEL_COMPACT,
     };
     hr_wire_put_call(out, &router->texts, &call, hr_buffer_bytes(&router->buffers, job->params));
 }

@@ -1,4 +1,5 @@
 #include "base/defect.h"
+#include "base/feature_level.h"
 #include "base/minmax.h"
 #include "limiter/adjust/adjust.h"
 #include "region/commit/conflict.h"
@@ -252,7 +253,7 @@ static bool hand_out(struct hr_router *router, struct hr_job *job, enum hr_local
         .job = job->id,
         .method = job->method,
         .params = hr_buffer_bytes(&router->buffers, job->params),
-        .takes_compact = job->takes_compact && hr_holds_region_level(router->config.holds) >= HR_COMPACT_LEVEL,
+        .takes_compact = job->takes_compact && hr_holds_region_level(router->config.holds) >= HR_LEVEL_COMPACT,
         .plan = kind == HR_LOCAL_SERVE && router->plan.count > 0 ? &router->plan : NULL,
     };
     return true;
@@ -296,7 +297,7 @@ static bool coordinate(struct hr_router *router, struct hr_job *job, const struc
 static void answer_without_owner(struct hr_router *router, struct hr_job *job, struct hr_now now)
 {
     struct hr_packer out = {.at = router->rewritten, .room = sizeof(router->rewritten)};
-    if (job->method == HR_METHOD_RELEASE && hr_holds_region_level(router->config.holds) >= HR_HINTS_LEVEL &&
+    if (job->method == HR_METHOD_RELEASE && hr_holds_region_level(router->config.holds) >= HR_LEVEL_HINTS &&
         hr_hints_release(hr_holds_late_charges(router->config.holds), router->params.lease, now)) {
         hr_pack_adjustment(&out, job->method, true, true);
         hr_job_answer(router, job, hr_packer_bytes(&out), HR_VERDICT_RESULT);
@@ -359,7 +360,7 @@ static uint64_t standby_of(const struct hr_router *router, const struct hr_job *
 {
     const struct hr_place copy = hr_place_of_copy(&router->config.places, counter, now);
     bool can_ask = copy.kind == HR_PLACE_AT && !hr_place_is_at_node_of(&copy, hr_job_silent_member(job)) &&
-                   !hr_defect(STANDBY_UNASKED) && hr_holds_region_level(router->config.holds) >= HR_HINTS_LEVEL;
+                   !hr_defect(STANDBY_UNASKED) && hr_holds_region_level(router->config.holds) >= HR_LEVEL_HINTS;
     return can_ask ? copy.member : 0;
 }
 

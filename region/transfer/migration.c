@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/defect.h"
+#include "base/feature_level.h"
 #include "base/minmax.h"
 #include "region/transfer/shedding.h"
 
@@ -206,7 +207,7 @@ static bool send_snapshots(struct hr_hand *hand, const struct hr_peer *peer, str
             break;
         }
         if (kind == HR_RANGE_COUNTER) {
-            if (hand->counter.is_dormant && hr_view_level(hand->view, peer) < 3) {
+            if (hand->counter.is_dormant && hr_view_level(hand->view, peer) < HR_LEVEL_DORMANT) {
                 hr_snapshot_flip(&hand->counter); /* it keeps the counter only if it has the limit */
             }
             if (!hr_defect(HANDOVER_LOSES)) {
@@ -261,7 +262,7 @@ static void send_end(struct hr_migration *migration, const struct hr_peer *peer,
         hr_save_marks_note(hand->changes, false);
     }
     struct hr_le_writer writer = hr_hand_begin(hand, head_of(out, HR_HAND_END));
-    if (hr_view_level(hand->view, peer) >= 1) {
+    if (hr_view_level(hand->view, peer) >= HR_LEVEL_RECOVERY) {
         hr_le_write_u32(&writer, migration->recovery->failed_epochs[out->partition]);
     }
     (void)hr_hand_put(hand, peer, &writer);

@@ -1,6 +1,7 @@
 #include "region/transfer/recovery.h"
 
 #include "base/assert.h"
+#include "base/feature_level.h"
 
 /* The holder must stay the holder for this long after it acknowledged a merge: five default flush intervals. */
 #define CONFIRM_NS (500 * HR_NS_PER_MS)
@@ -173,7 +174,7 @@ void hr_recovery_pump(struct hr_recovery *recovery, struct hr_now now)
         const struct hr_peer *peer = find_unsent(recovery);
         if (peer == NULL) {
             recovery->budget = 0;
-        } else if (hr_view_level(recovery->hand->view, peer) == 0) {
+        } else if (hr_view_level(recovery->hand->view, peer) < HR_LEVEL_RECOVERY) {
             hr_recovery_end(recovery, recovery->partition); /* it cannot merge */
         } else if (hr_hand_is_queue_short(recovery->hand, peer)) {
             send_chunk(recovery, peer, now);

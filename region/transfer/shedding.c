@@ -1,9 +1,8 @@
 #include "region/transfer/shedding.h"
 
 #include "base/defect.h"
+#include "base/feature_level.h"
 #include "limiter/memory/accounts.h"
-
-#define RESEND_LEVEL 3
 
 static void set_state(struct hr_hand *hand, uint32_t p, enum hr_copy_state state)
 {
@@ -51,7 +50,7 @@ static const struct hr_peer *settled_owner(const struct hr_hand *hand, uint32_t 
 
 static bool request(struct hr_hand *hand, const struct hr_peer *owner, uint32_t p)
 {
-    if (hand->shed.states[p] != HR_COPY_MISSING || hr_view_level(hand->view, owner) < RESEND_LEVEL ||
+    if (hand->shed.states[p] != HR_COPY_MISSING || hr_view_level(hand->view, owner) < HR_LEVEL_RESEND ||
         hr_stream_room(&hand->streams[owner->slot]) < HR_HAND_HEAD_BYTES || !hr_hand_is_queue_short(hand, owner)) {
         return false;
     }

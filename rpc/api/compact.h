@@ -19,8 +19,6 @@
 #include "base/assert.h"
 #include "rpc/api/reply.h"
 
-/* Level 2 has compact decisions too, but not all flags of a row, so a region that is being upgraded uses none. */
-#define HR_COMPACT_LEVEL 3U
 #define HR_COMPACT_MARK 0xc1U
 #define HR_COMPACT_ROWS_MAX 8U
 

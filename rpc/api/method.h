@@ -77,8 +77,6 @@ enum hr_role { HR_ROLE_CHECK, HR_ROLE_READ, HR_ROLE_ADMIN, HR_ROLE_PEER, HR_ROLE
     X(OVERRIDES_LIST, "overrides.list", NONE, READ, 0, P(LIMIT) | P(AFTER) | P(COUNT_MAX))                 \
     X(USAGE, "usage", ATTRIBUTES, READ, P(ATTRIBUTES), P(LIMITS))
 
-#define HR_USAGE_LEVEL 3 /* the first protocol level whose nodes can be asked for it */
-
 /* Methods that take a throttle's `key` in place of `attributes`: required and optional parameters of that form. */
 #define HR_KEY_FORM_LIST(X)                                           \
     X(REFUND, P(KEY) | P(RATE) | P(COST), HR_RULE_PARAMS | P(AGE_MS)) \

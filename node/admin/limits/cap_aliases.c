@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/feature_level.h"
 #include "gossip/message/generation.h"
 #include "gossip/message/protocol_level.h"
 #include "region/global/strict/keeper/cap_rules.h"
@@ -166,7 +167,7 @@ bool hr_cap_aliases_update(struct hr_control *control, const struct hr_limit_set
     struct hr_span shared = HR_SPAN("");
     bool has_changed =
         hr_core_find_map_entry(control->cores[0], ENTRY_NAME, &shared) && hr_cap_alias_merge(&control->aliases, shared);
-    bool is_mixed = hr_cluster_level(control->cluster->members) == 0;
+    bool is_mixed = hr_cluster_level(control->cluster->members) < HR_LEVEL_CAP_ZONE_NAMES;
     for (uint32_t i = 0; is_mixed && i < set->limit_count; i++) {
         has_changed |= hr_cap_alias_add(&control->aliases, assume(control, &set->limits[i]));
     }

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/feature_level.h"
 #include "base/minmax.h"
 #include "gossip/message/protocol_level.h"
 #include "node/admin/fields.h"
@@ -226,7 +227,7 @@ void hr_limits_api_revert(struct hr_control *control, const struct hr_params *pa
         hr_pack_failure(out, msgid, HR_CODE_NOT_FOUND, "no put or delete overrules the limits file for that name");
         return;
     }
-    const struct hr_member *old = hr_member_below_level(hr_core_members(core), HR_LIMIT_REVERT_LEVEL);
+    const struct hr_member *old = hr_member_below_level(hr_core_members(core), HR_LEVEL_LIMIT_REVERT);
     if (old != NULL) {
         hr_problem_what(&problem, "node %s in %s does not support limits.revert; upgrade every node first", old->name,
                         old->region);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/feature_level.h"
 #include "gossip/message/protocol_level.h"
 #include "limiter/policy/limit_field.h"
 #include "node/metrics/observer.h"
@@ -92,11 +93,11 @@ static bool allows_limit(const struct hr_member *old, const struct hr_limit *lim
     };
     /* Values that are newer than their fields. */
     const struct feature values[] = {
-        {limit->denies_all, 1, "an amount of 0"},
-        {has_new_condition(limit), 1, "a condition on a list or a range"},
-        {!is_old_name(limit->name, "-"), 1, "a name with capitals, '_' or '.'"},
-        {has_new_attribute_name(limit), 1, "an attribute with capitals"},
-        {limit->on_partition == HR_PARTITION_OBSERVED, HR_PARTITION_OBSERVED_LEVEL, "\"on_partition: observed\""},
+        {limit->denies_all, HR_LEVEL_POLICY, "an amount of 0"},
+        {has_new_condition(limit), HR_LEVEL_POLICY, "a condition on a list or a range"},
+        {!is_old_name(limit->name, "-"), HR_LEVEL_POLICY, "a name with capitals, '_' or '.'"},
+        {has_new_attribute_name(limit), HR_LEVEL_POLICY, "an attribute with capitals"},
+        {limit->on_partition == HR_PARTITION_OBSERVED, HR_LEVEL_PARTITION_OBSERVED, "\"on_partition: observed\""},
     };
     return allows(old, limit->name, algorithms, sizeof(algorithms) / sizeof(algorithms[0]), problem) &&
            allows_fields(old, limit, problem) &&
@@ -107,9 +108,11 @@ static bool allows_policy(const struct hr_member *old, const struct hr_limit_set
 {
     const struct hr_policy *policy = set->policy;
     const struct feature features[] = {
-        {policy->attribute_count > 0, 1, "\"attributes\""},     {policy->list_count > 0, 1, "\"lists\""},
-        {policy->signal_count > 0, 1, "\"signals\""},           {policy->rule_count > 0, 1, "\"rules\""},
-        {hr_has_audited_rule(set), 2, "a rule with \"audit\""},
+        {policy->attribute_count > 0, HR_LEVEL_POLICY, "\"attributes\""},
+        {policy->list_count > 0, HR_LEVEL_POLICY, "\"lists\""},
+        {policy->signal_count > 0, HR_LEVEL_POLICY, "\"signals\""},
+        {policy->rule_count > 0, HR_LEVEL_POLICY, "\"rules\""},
+        {hr_has_audited_rule(set), HR_LEVEL_AUDIT_RULES, "a rule with \"audit\""},
     };
     return allows(old, HR_SPAN("the limits file"), features, sizeof(features) / sizeof(features[0]), problem);
 }

@@ -2,12 +2,11 @@
 
 #include <string.h>
 
+#include "base/feature_level.h"
 #include "node/admin/fields.h"
 #include "node/admin/limits/upgrade.h"
 #include "node/admin/lists/live_store.h"
 #include "node/config/limits/list_entry.h"
-
-#define METHODS_LEVEL 1
 
 /* Packs the fault "BEFORE "QUOTED" AFTER". */
 static void refuse(struct hr_packer *out, uint64_t msgid, enum hr_code code, const char *before, struct hr_span quoted,
@@ -24,7 +23,7 @@ static bool is_supported(const struct hr_control *control, enum hr_method method
 {
     struct hr_problem problem;
     bool is =
-        hr_upgrade_allows_method(hr_core_members(control->cores[0]), hr_method_name(method), METHODS_LEVEL, &problem);
+        hr_upgrade_allows_method(hr_core_members(control->cores[0]), hr_method_name(method), HR_LEVEL_POLICY, &problem);
     if (!is) {
         hr_pack_failure(out, msgid, HR_CODE_UNAVAILABLE, problem.what);
     }

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/defect.h"
+#include "base/feature_level.h"
 #include "base/varint.h"
 #include "gossip/message/protocol_level.h"
 #include "region/global/loose/in_flight.h"
@@ -21,7 +22,6 @@
 
 /* A stopping node waits this long for the acknowledgements of its last reports. */
 #define LAST_REPORTS_NS HR_NS_PER_S
-#define LAST_REPORTS_LEVEL 3 /* the first protocol level whose nodes can be told that they were the last */
 
 /* Scans pause while more reports are in flight, so they go at the receivers' pace and leave room for fresh usage. */
 #define SCAN_IN_FLIGHT_MAX (HR_IN_FLIGHT_REPORTS_MAX / 8)
@@ -114,7 +114,7 @@ static struct hr_le_writer begin_message(struct hr_loose *loose, struct hr_loose
     head.map_version = loose->map_version;
     head.known_map = peer->map_version;
     head.is_caught_up = (loose->peers.side.silent >> peer->region & 1) == 0 && !loose->has_scans && !loose->has_backlog;
-    head.is_last = loose->phase >= ANNOUNCING && hr_cluster_level(loose->config.members) >= LAST_REPORTS_LEVEL;
+    head.is_last = loose->phase >= ANNOUNCING && hr_cluster_level(loose->config.members) >= HR_LEVEL_LAST_REPORTS;
     hr_loose_write_head(&out, &head);
     return out;
 }
@@ -474,12 +474,12 @@ bool hr_loose_has_limits(const struct hr_loose *loose)
 
 void hr_loose_members_changed(struct hr_loose *loose)
 {
-    loose->is_suspended = hr_region_level(loose->config.members) < 1;
+    loose->is_suspended = hr_region_level(loose->config.members) < HR_LEVEL_LOOSE_CAPS;
     loose->is_active &= !loose->is_suspended;
     for (uint32_t worker = 0; worker < loose->config.worker_count; worker++) {
         pool_of(loose, worker)->is_suspended = loose->is_suspended;
-        pool_of(loose, worker)->has_old_member = hr_cluster_level(loose->config.members) < 1;
-        pool_of(loose, worker)->is_mixed = hr_cluster_level(loose->config.members) < 3;
+        pool_of(loose, worker)->has_old_member = hr_cluster_level(loose->config.members) < HR_LEVEL_LOOSE_CAPS;
+        pool_of(loose, worker)->is_mixed = hr_cluster_level(loose->config.members) < HR_LEVEL_LOOSE_ADDITIONS;
     }
     hr_loose_peers_sync(&loose->peers);
 }

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/defect.h"
+#include "base/feature_level.h"
 #include "gossip/message/generation.h"
 #include "gossip/message/protocol_level.h"
 #include "limiter/loose/convert.h"
@@ -181,7 +182,7 @@ static void poll_member(const struct hr_cap_keeper *keeper, const struct digest 
     poll->result.has_lone_member |= !is_known && region == keeper->config.regions.self;
     for (uint32_t topic = 0; topic < HR_CAP_TOPICS && is_live; topic++) {
         /* A recent node that publishes nothing knows no other region. */
-        bool is_lone = topic == HR_CAP_TOPIC_REGIONS && hr_member_level(member) >= HR_CAP_AGREEMENT_LEVEL;
+        bool is_lone = topic == HR_CAP_TOPIC_REGIONS && hr_member_level(member) >= HR_LEVEL_CAP_AGREEMENT;
         if (is_known ? other.of[topic] != own->of[topic] : is_lone) {
             poll->result.dissent[topic].count++;
             poll->result.dissent[topic].member = index;
@@ -221,7 +222,7 @@ void hr_cap_agreement_tick(struct hr_cap_keeper *keeper)
     bool knows_all = now - keeper->started_at > keeper->lease_void && are_regions_running(keeper, poll.running);
     poll.result.has_same_rules &= knows_all;
     poll.result.has_lone_member |= now - keeper->started_at <= keeper->lease_void;
-    poll.result.has_same_weights |= hr_cluster_level(keeper->config.members) < HR_CAP_AGREEMENT_LEVEL;
+    poll.result.has_same_weights |= hr_cluster_level(keeper->config.members) < HR_LEVEL_CAP_AGREEMENT;
     poll.is_steady &= are_regions_running(keeper, poll.running);
     poll.result.steady_since = poll.is_steady ? hr_min(agreement->steady_since, now) : INT64_MAX;
     for (uint32_t topic = 0; topic < HR_CAP_TOPICS; topic++) {
@@ -313,7 +314,7 @@ bool hr_cap_choose_weights(struct hr_cap_keeper *keeper)
     const struct hr_cap_weights published =
         read_weights(keeper, own->number == 0 && !hr_defect(JOINS_ADOPTED) ? MAP_ENTRY_ADOPTED : MAP_ENTRY_WEIGHTS);
     uint32_t weights[HR_REGIONS_MAX] = {0}, self = keeper->config.regions.self;
-    if (hr_cluster_level(keeper->config.members) < HR_CAP_AGREEMENT_LEVEL) { /* older nodes go by their files */
+    if (hr_cluster_level(keeper->config.members) < HR_LEVEL_CAP_AGREEMENT) { /* older nodes go by their files */
         hr_cap_rules_set_weights(&keeper->local.rules, keeper->config.regions.weights, false);
         return true;
     }

@@ -2,14 +2,14 @@
 
 #include "base/assert.h"
 #include "base/defect.h"
+#include "base/feature_level.h"
 #include "base/le.h"
 #include "gossip/message/protocol_level.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
 #define MAP_ENTRY_EPOCH HR_SPAN(".caps")
 
-/* The protocol level from which nodes can spread a small limit, and how long a new node looks for older ones. */
-#define SPREAD_LEVEL 1
+/* How long a new node looks for nodes that cannot spread a small limit. */
 #define LOOK_NS (3 * HR_NS_PER_S)
 
 /* An epoch with new weights raises the count by this much. A region that is cut off before it hears of them may begin
@@ -73,7 +73,7 @@ static bool should_spread(const struct hr_cap_keeper *keeper)
     const struct hr_cap_rules *rules = &keeper->epochs.current.rules;
     uint64_t agreed;
     if (keeper->local.plain_hash == keeper->local.spread_hash ||
-        hr_cluster_level(keeper->config.members) < SPREAD_LEVEL) {
+        hr_cluster_level(keeper->config.members) < HR_LEVEL_CAP_SPREAD) {
         return false;
     }
     (void)read_map_entry(keeper, &agreed);
@@ -174,7 +174,7 @@ static bool is_moving_shares(const struct hr_cap_keeper *keeper)
 static bool must_finish(const struct hr_cap_keeper *keeper)
 {
     return is_moving_shares(keeper) && (moves_base_shares(&keeper->epochs.current.rules, &keeper->local.rules) ||
-                                        hr_cluster_level(keeper->config.members) < HR_CAP_AGREEMENT_LEVEL);
+                                        hr_cluster_level(keeper->config.members) < HR_LEVEL_CAP_AGREEMENT);
 }
 
 bool hr_cap_epoch_is_due(const struct hr_cap_keeper *keeper, uint32_t number)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/feature_level.h"
 #include "base/minmax.h"
 #include "gossip/message/protocol_level.h"
 #include "limiter/strict/allocations.h"
@@ -94,7 +95,7 @@ static void follow_members(struct hr_cap_keeper *keeper)
         return;
     }
     keeper->peers.members_view = keeper->config.members->view;
-    hr_caps_set_older_peers(keeper->caps, hr_cluster_level(keeper->config.members) < HR_CAP_AGREEMENT_LEVEL);
+    hr_caps_set_older_peers(keeper->caps, hr_cluster_level(keeper->config.members) < HR_LEVEL_CAP_AGREEMENT);
     for (uint32_t k = 0; k < keeper->config.regions.count; k++) {
         if (k != keeper->config.regions.self) {
             follow_region(keeper, k);

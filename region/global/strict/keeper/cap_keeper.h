@@ -43,9 +43,6 @@
 #define HR_CAP_TICK_NS (100 * HR_NS_PER_MS)
 #define HR_CAP_LEASE_NS (5 * HR_NS_PER_S)
 
-/* The protocol level from which nodes publish their configuration, and name the regions in snapshots. */
-#define HR_CAP_AGREEMENT_LEVEL 3
-
 /* Serializes the calls that workers make from their own threads. */
 struct hr_cap_guard {
     void (*lock)(void *user); /* NULL if there is one thread */

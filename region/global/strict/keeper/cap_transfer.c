@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/defect.h"
+#include "base/feature_level.h"
 #include "base/le.h"
 #include "gossip/message/protocol_level.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
@@ -40,7 +41,7 @@ static void write_of(const struct hr_cap_keeper *keeper, const struct hr_cap_ent
 /* NULL while some node of the region cannot read named rows. */
 static const struct hr_cap_tags *tags_for(const struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry)
 {
-    return entry->window.rows != 0 && hr_region_level(keeper->config.members) >= HR_CAP_AGREEMENT_LEVEL
+    return entry->window.rows != 0 && hr_region_level(keeper->config.members) >= HR_LEVEL_CAP_AGREEMENT
                ? &keeper->peers.tags
                : NULL;
 }
@@ -190,7 +191,7 @@ static size_t write_floors(const struct hr_cap_keeper *keeper, uint32_t partitio
     hr_le_write_u8(&writer, TAG_FLOORS);
     hr_le_write_i64(&writer, hr_cap_offset_of(keeper->partitions.marks[partition].logged_since, keeper->now.steady));
     hr_le_write_i64(&writer, hr_cap_offset_of(keeper->partitions.marks[partition].buckets_since, keeper->now.steady));
-    if (keeper->epochs.reweighed.epoch != 0 && hr_region_level(keeper->config.members) >= HR_CAP_AGREEMENT_LEVEL) {
+    if (keeper->epochs.reweighed.epoch != 0 && hr_region_level(keeper->config.members) >= HR_LEVEL_CAP_AGREEMENT) {
         hr_le_write_u32(&writer, keeper->epochs.reweighed.epoch);
         hr_le_write_i64(&writer, hr_cap_offset_of(keeper->epochs.reweighed.at, keeper->now.steady));
         hr_le_write_u8(&writer, (uint8_t)keeper->epochs.reweighed.self);
@@ -246,7 +247,8 @@ static size_t write_step(struct hr_cap_keeper *keeper, uint32_t partition, struc
     if (at->step == STEP_BEGIN) {
         hr_cap_partition_sync(keeper, partition); /* a partition that is being handed over stops spending here */
         at->step = STEP_FLOORS;
-        at->writes_shares = gives_buckets(keeper, partition) && hr_region_level(keeper->config.members) == 0;
+        at->writes_shares =
+            gives_buckets(keeper, partition) && hr_region_level(keeper->config.members) < HR_LEVEL_CAP_FLOORS;
         return write_begin(keeper, partition, out);
     }
     if (keeper->partitions.marks[partition].trust == HR_CAP_TRUST_NONE) {

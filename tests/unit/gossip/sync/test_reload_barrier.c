@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "base/feature_level.h"
 #include "gossip/message/protocol_level.h"
 #include "gossip/sync/reload_barrier.h"
 
@@ -119,12 +120,12 @@ static void set_levels(uint32_t first, uint32_t others)
 static void members_compare_the_digest_that_both_know(void **state)
 {
     (void)state;
-    set_levels(HR_RELOAD_PARSED_LEVEL, HR_RELOAD_PARSED_LEVEL);
+    set_levels(HR_LEVEL_RELOAD_PARSED, HR_LEVEL_RELOAD_PARSED);
     for (uint32_t i = 1; i < NODES; i++) { /* the same text in the fields that level 2 reads, but another scope */
         hr_reload_barrier_set(&nodes[i].barrier, (struct hr_reload_digests){OLD.parsed, NEW.written}, 0);
     }
     assert_true(waits_after_asking(0, 0));
-    set_levels(HR_RELOAD_PARSED_LEVEL, 2);
+    set_levels(HR_LEVEL_RELOAD_PARSED, 2);
     for (uint32_t i = 1; i < NODES; i++) { /* a node of level 2 has one digest for all */
         hr_reload_barrier_set(&nodes[i].barrier, (struct hr_reload_digests){NEW.written, NEW.written}, 0);
     }
