@@ -1,22 +1,5 @@
 #include "node/admin/fields.h"
 
-void hr_pack_key(struct hr_packer *out, const char *key)
-{
-    hr_pack_text(out, hr_span_of(key));
-}
-
-void hr_pack_number_field(struct hr_packer *out, const char *key, uint64_t number)
-{
-    hr_pack_key(out, key);
-    hr_pack_whole(out, number < (uint64_t)HR_ANSWER_MAX ? number : (uint64_t)HR_ANSWER_MAX);
-}
-
-void hr_pack_text_field(struct hr_packer *out, const char *key, const char *words)
-{
-    hr_pack_key(out, key);
-    hr_pack_text(out, hr_span_of(words));
-}
-
 uint64_t hr_ms_between(hr_ns from, hr_ns to)
 {
     return to > from ? (uint64_t)(to - from) / (uint64_t)HR_NS_PER_MS : 0;

@@ -5,10 +5,6 @@
 #include "node/shard/shard.h"
 #include "rpc/msgpack/writer.h"
 
-void hr_pack_key(struct hr_packer *out, const char *key);
-void hr_pack_number_field(struct hr_packer *out, const char *key, uint64_t number);
-void hr_pack_text_field(struct hr_packer *out, const char *key, const char *words);
-
 /* A time span in milliseconds; none below 0, for the clocks may disagree. */
 uint64_t hr_ms_between(hr_ns from, hr_ns to);
 

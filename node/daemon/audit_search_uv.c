@@ -156,28 +156,24 @@ static void pack_error(const struct hr_search *search, struct hr_packer *out)
 static void pack_result(const struct hr_search *search, struct hr_packer *out)
 {
     char cursor[HR_LEASE_TEXT_BYTES];
-    hr_pack_result_head(out, search->call.msgid);
-    hr_pack_map(out, 5);
-    hr_pack_text_field(out, "node", search->all->control->config->name);
-    hr_pack_text_field(out, "region", search->all->control->config->region);
-    hr_pack_key(out, "lines");
-    hr_pack_array(out, search->step.count);
+    struct hr_map result = hr_pack_result_map(out, search->call.msgid);
+    hr_map_add_text(&result, "node", search->all->control->config->name);
+    hr_map_add_text(&result, "region", search->all->control->config->region);
+    hr_pack_array(hr_map_add(&result, "lines"), search->step.count);
     for (uint32_t i = 0; i < search->step.count; i++) {
         hr_pack_text(out, search->step.lines[i]);
     }
-    hr_pack_key(out, "reached");
     if (search->step.reached.bytes == 0) {
-        hr_pack_nil(out);
+        hr_map_add_nil(&result, "reached");
     } else {
-        hr_pack_text(out, search->step.reached);
+        hr_map_add_span(&result, "reached", search->step.reached);
     }
-    hr_pack_key(out, "cursor");
     if (search->cursor.generation == 0) {
-        hr_pack_nil(out);
+        hr_map_add_nil(&result, "cursor");
         return;
     }
     hr_hex_write((struct hr_id128){search->cursor.generation, search->cursor.offset}, cursor);
-    hr_pack_text(out, (struct hr_span){cursor, sizeof(cursor)});
+    hr_map_add_span(&result, "cursor", (struct hr_span){cursor, sizeof(cursor)});
 }
 
 /* The worker's room for an answer also serves for one that goes to another node. */

@@ -4,26 +4,25 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "node/admin/fields.h"
 #include "node/admin/limits/accepted.h"
 #include "node/daemon/listeners/reload_socket.h"
+#include "rpc/msgpack/writer.h"
 
 /* --- the result --- */
 
 /* `problem` is NULL for a section that was reloaded. Returns whether it was. */
 static bool pack_section(const struct hr_control *control, const char *name, const struct hr_problem *problem,
-                         struct hr_packer *out)
+                         struct hr_map *errors)
 {
     char line[sizeof(*problem) + sizeof(" ()")] = "the node is stopping";
     if (problem == NULL && !control->is_draining) {
-        hr_pack_key(out, name);
-        hr_pack_nil(out);
+        hr_map_add_nil(errors, name);
         return true;
     }
     if (!control->is_draining) {
         (void)snprintf(line, sizeof(line), "%s (%s)", problem->what, problem->where);
     }
-    hr_pack_text_field(out, name, line);
+    hr_map_add_text(errors, name, line);
     return false;
 }
 
@@ -31,24 +30,19 @@ static void pack_result(const struct hr_reload_calls *calls, uint32_t worker, st
 {
     const struct hr_door_reload *doors = calls->doors;
     const struct hr_control *control = doors->control;
-    uint32_t count = 1;
     hr_control_pause_all(control, worker);
-    for (enum hr_door_part part = 0; part < HR_DOOR_PARTS; part++) {
-        count += hr_doors_section(&control->doors, part) != NULL;
-    }
-    hr_pack_map(out, 5);
-    hr_pack_text_field(out, "node", control->config->name);
-    hr_pack_number_field(out, "limits", hr_catalog_set(control->catalog)->limit_count);
-    hr_pack_number_field(out, "overruled", hr_catalog_overruled_count(control->catalog));
-    hr_pack_key(out, "errors");
-    hr_pack_map(out, count);
-    bool is_reloaded = pack_section(control, "limits", control->has_reload_fault ? &control->reload_fault : NULL, out);
+    struct hr_map result = hr_map_begin(out);
+    hr_map_add_text(&result, "node", control->config->name);
+    hr_map_add_number(&result, "limits", hr_catalog_set(control->catalog)->limit_count);
+    hr_map_add_number(&result, "overruled", hr_catalog_overruled_count(control->catalog));
+    struct hr_map errors = hr_map_begin(hr_map_add(&result, "errors"));
+    bool is_reloaded =
+        pack_section(control, "limits", control->has_reload_fault ? &control->reload_fault : NULL, &errors);
     for (enum hr_door_part part = 0; part < HR_DOOR_PARTS; part++) {
         const char *name = hr_doors_section(&control->doors, part);
-        is_reloaded &= name == NULL || pack_section(control, name, hr_door_reload_fault(doors, part), out);
+        is_reloaded &= name == NULL || pack_section(control, name, hr_door_reload_fault(doors, part), &errors);
     }
-    hr_pack_key(out, "reloaded");
-    hr_pack_bool(out, is_reloaded);
+    hr_map_add_flag(&result, "reloaded", is_reloaded);
     hr_control_resume_all(control, worker);
 }
 
