@@ -11,7 +11,7 @@
 #include "chaos/check/central.h"
 #include "chaos/load/traffic.h"
 #include "chaos/report/page.h"
-#include "node/config/limits/limits_notes.h"
+#include "node/config/limits/limits.h"
 
 struct hr_findings {
     const struct hr_comparisons *central;

@@ -7,9 +7,9 @@
 
 #include "base/hash.h"
 #include "gossip/message/generation.h"
-#include "node/admin/status/readiness.h"
+#include "node/admin/status/status.h"
 #include "node/core/backup/backup.h"
-#include "node/daemon/start/core_config.h"
+#include "node/daemon/start/start.h"
 #include "rpc/api/remember.h"
 #include "storage/format/reply_segment.h"
 #include "storage/format/segment.h"
@@ -253,7 +253,7 @@ static enum hr_err drop_caps(struct hr_sim_node *node, struct hr_sim_disk *disk,
     return err;
 }
 
-/* As node/daemon/store/generation.h has it. */
+/* As node/daemon/store/generation.c has it. */
 static uint64_t next_boot(uint64_t last, struct hr_wall now)
 {
     uint64_t seconds = (uint64_t)(now.ns / HR_NS_PER_S);

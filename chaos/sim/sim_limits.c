@@ -1,9 +1,7 @@
 /* A node's limits in a run with an operator. They come from the product's catalog, through its guards, and what was put
  * at run time is stored and replicated as the daemon does it (node/admin/limits). */
 #include "chaos/sim/sim_state.h"
-#include "node/admin/limits/accepted.h"
-#include "node/admin/limits/limits_install.h"
-#include "node/admin/limits/limits_reload.h"
+#include "node/admin/limits/limits.h"
 #include "rpc/msgpack/to_json.h"
 
 /* The parts of the daemon's state that installing limits needs. */

@@ -9,7 +9,7 @@
 
 #define CHECK_TIMEOUT_MS 2000
 #define OTHER_TIMEOUT_MS 5000 /* these must wait for a failover, while a check gets a degraded answer */
-#define FULL_RETRY_MS 5000    /* as in node/door/common/outage.h */
+#define FULL_RETRY_MS 5000    /* as in node/door/common/common.h */
 #define REMEMBER_MS_MAX 250
 #define ID_BYTES 16
 #define ID_TTL_MARGIN_MS 1000

@@ -57,7 +57,7 @@ enum hr_peer_receiver {
     X(HR_PEER_MESSAGE_ACTIVITY,         22, 2, PEER,   REGION,        NODE)   /* node/admin/dashboard/exchange.h */   \
     X(HR_PEER_MESSAGE_HOT,              23, 2, PEER,   REGION,        WORKER) /* region/hot/hot_wire.h */             \
     X(HR_PEER_MESSAGE_RELOAD,           24, 2, PEER,   REGION,        NODE)   /* gossip/sync/reload_barrier.h */      \
-    X(HR_PEER_MESSAGE_SEARCH,           25, 3, GOSSIP, CLUSTER,       NODE)   /* node/daemon/audit_relay.h */         \
+    X(HR_PEER_MESSAGE_SEARCH,           25, 3, GOSSIP, CLUSTER,       NODE)   /* node/daemon/daemon.h */              \
     X(HR_PEER_MESSAGE_BACKUP,           26, 3, PEER,   REGION,        NODE)   /* node/core/backup/step.h */           \
     X(HR_PEER_MESSAGE_PLACEMENT,        27, 3, PEER,   REGION,        NODE)   /* node/core/placement_check.h */       \
     X(HR_PEER_MESSAGE_OVERRIDES,        28, 3, GOSSIP, CLUSTER,       NODE)   /* gossip/sync/table_exchange.h */

@@ -19,8 +19,8 @@
 #define HR_RELOAD_WAIT_NS_MAX (120 * HR_NS_PER_S)
 
 struct hr_reload_digests {
-    uint64_t parsed;  /* of the limits' identities (node/admin/limits/identity.h) */
-    uint64_t written; /* of their text, for members below HR_LEVEL_RELOAD_PARSED (node/config/watch/watched_limits.h) */
+    uint64_t parsed;  /* of the limits' identities (node/admin/limits/identity.c) */
+    uint64_t written; /* of their text, for members below HR_LEVEL_RELOAD_PARSED (node/config/watch/watched_limits.c) */
 };
 
 struct hr_reload_barrier {

@@ -107,7 +107,7 @@ struct hr_limit_field_spec {
     /* A hot block (limiter/hot/block.h) decides a limit that has the field correctly. is_fast implies it. */
     bool is_hot;
 
-    /* The field's position in the reload digest of protocol level 2 (watched_limits.h), or 0. It never changes; a new
+    /* The field's position in the reload digest of protocol level 2 (watched_limits.c), or 0. It never changes; a new
      * field that affects which counters a limit has belongs in node/admin/limits/identity.c. */
     uint8_t identity;
 

@@ -1,10 +1,8 @@
-#include "node/admin/backup_api.h"
-
 #include <string.h>
 
 #include "gossip/message/protocol_level.h"
-#include "node/admin/fields.h"
-#include "node/admin/lists/live_store.h"
+#include "node/admin/admin.h"
+#include "node/admin/lists/lists.h"
 #include "node/core/backup/backup.h"
 #include "node/core/backup/step.h"
 

@@ -1,8 +1,7 @@
-#include "node/admin/cluster_log.h"
-
 #include "base/feature_level.h"
 #include "base/minmax.h"
 #include "gossip/message/protocol_level.h"
+#include "node/admin/admin.h"
 #include "region/global/loose/exchange.h"
 
 static enum hr_log_level level_of(enum hr_swim_event_kind kind)

@@ -47,7 +47,7 @@ struct hr_control {
     _Atomic bool is_draining;
     bool has_door_fault; /* tokens, certificates or the files of a codec could not be reloaded */
     bool has_reload_fault;
-    bool are_limits_saved;          /* since the last reload: see accepted.h */
+    bool are_limits_saved;          /* since the last reload: see accepted.c */
     struct hr_now reloaded;         /* the last reload that succeeded */
     struct hr_problem reload_fault; /* of the last one, if it failed */
     struct hr_refused *refused;
@@ -55,7 +55,7 @@ struct hr_control {
     struct hr_audit *audit; /* NULL, as is the next: there is no decision log */
     struct hr_writer *audit_writer;
     struct hr_live_watch live;
-    struct hr_cap_aliases aliases; /* cap_aliases.h has these three */
+    struct hr_cap_aliases aliases; /* cap_aliases.c has these three */
     uint64_t aliases_view, aliases_generations;
     uint64_t ticket; /* of control's own commits */
 };

@@ -1,4 +1,4 @@
-#include "node/admin/fields.h"
+#include "node/admin/admin.h"
 
 uint64_t hr_ms_between(hr_ns from, hr_ns to)
 {

@@ -1,8 +1,5 @@
-#include "node/admin/members_api.h"
-
 #include "base/assert.h"
-#include "node/admin/fields.h"
-#include "node/admin/self.h"
+#include "node/admin/admin.h"
 
 static uint32_t owner_of(void *context, uint32_t partition)
 {

@@ -1,13 +1,8 @@
-#include "node/admin/methods.h"
-
-#include "node/admin/backup_api.h"
-#include "node/admin/explain/explain_api.h"
-#include "node/admin/fields.h"
-#include "node/admin/limits/limits_api.h"
-#include "node/admin/limits/limits_diff.h"
-#include "node/admin/lists/live_api.h"
-#include "node/admin/members_api.h"
-#include "node/admin/overrides/overrides_api.h"
+#include "node/admin/admin.h"
+#include "node/admin/explain/explain.h"
+#include "node/admin/limits/limits.h"
+#include "node/admin/lists/lists.h"
+#include "node/admin/overrides/overrides.h"
 #include "node/admin/status/status.h"
 
 /* The clocks of this node go wrong by so much from now on: only where its file allows that. */

@@ -1,7 +1,6 @@
-#include "node/admin/pages.h"
-
+#include "node/admin/admin.h"
 #include "node/admin/dashboard/dashboard.h"
-#include "node/admin/status/readiness.h"
+#include "node/admin/status/status.h"
 #include "node/door/http/dashboard.h"
 
 #define ACTIVITY HR_HTTP_DASHBOARD_ROOT "activity/"

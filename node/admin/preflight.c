@@ -1,12 +1,10 @@
-#include "node/admin/preflight.h"
-
 #include <netdb.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/assert.h"
 #include "gossip/transport/credentials_mbedtls.h"
-#include "node/admin/self.h"
+#include "node/admin/admin.h"
 #include "region/global/strict/keeper/cap_rules.h"
 
 bool hr_preflight_limits(const struct hr_limit *limits, uint32_t count, uint32_t region_count,

@@ -1,7 +1,6 @@
-#include "node/admin/self.h"
-
 #include <string.h>
 
+#include "node/admin/admin.h"
 #include "rpc/msgpack/pack_msgpack.h" /* its packer, as a bounded text */
 
 static bool join_text(struct hr_span scheme, const struct hr_address *address,

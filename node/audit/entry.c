@@ -56,7 +56,7 @@ static bool has_name(const struct hr_attribute *attributes, uint32_t count, stru
 #define ENVOY_PREFIX "envoy|"
 
 /* The domain and entries of an Envoy descriptor, read back from its counter key, such as envoy|shop|user=ann|route=pay
- * (node/door/envoy/counter_key.h). Do not copy it: it points into itself. */
+ * (node/door/envoy/counter_key.c). Do not copy it: it points into itself. */
 struct envoy_key {
     uint32_t count;
     struct hr_attribute entries[HR_ATTRIBUTES_MAX]; /* `domain`, then those that are valid as attributes */

@@ -14,7 +14,7 @@
 #define HR_NODE_AUDIT_WRITER_UV_H
 
 #include "node/audit/entry.h"
-#include "node/config/node/audit_config.h"
+#include "node/config/node/node.h"
 #include "node/text/log.h"
 #include "node/text/problem.h"
 

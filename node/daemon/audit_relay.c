@@ -1,10 +1,9 @@
-#include "node/daemon/audit_relay.h"
-
 #include <stdlib.h>
 
 #include "base/le.h"
 #include "gossip/message/protocol_level.h"
-#include "node/admin/fields.h"
+#include "node/admin/admin.h"
+#include "node/daemon/daemon.h"
 
 bool hr_relay_read(struct hr_span body, struct hr_relay_message *ret_message)
 {

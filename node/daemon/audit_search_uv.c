@@ -1,13 +1,11 @@
-#include "node/daemon/audit_search_uv.h"
-
 #include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "node/admin/fields.h"
+#include "node/admin/admin.h"
 #include "node/audit/search.h"
 #include "node/audit/writer_uv.h"
-#include "node/daemon/audit_uv.h"
+#include "node/daemon/daemon.h"
 
 /* The lines of an answer to another node. The rest of a message is for their headers and the other fields. */
 #define RELAYED_LINES_BYTES_MAX (HR_RELAY_PAYLOAD_BYTES_MAX / 4 * 3)

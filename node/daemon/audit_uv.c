@@ -1,10 +1,9 @@
-#include "node/daemon/audit_uv.h"
-
 #include <signal.h>
 #include <stdlib.h>
 
 #include "base/assert.h"
 #include "node/audit/recorder.h"
+#include "node/daemon/daemon.h"
 #include "rpc/api/response.h"
 
 struct hr_audit {

@@ -7,17 +7,14 @@
 
 #include "base/feature_level.h"
 #include "gossip/message/protocol_level.h"
+#include "node/admin/admin.h"
 #include "node/admin/dashboard/dashboard.h"
-#include "node/admin/limits/cap_aliases.h"
-#include "node/admin/limits/limits_reload.h"
-#include "node/admin/limits/limits_replication.h"
-#include "node/admin/lists/live_status.h"
-#include "node/admin/lists/live_store.h"
-#include "node/admin/methods.h"
-#include "node/admin/status/readiness.h"
-#include "node/daemon/audit_uv.h"
+#include "node/admin/limits/limits.h"
+#include "node/admin/lists/lists.h"
+#include "node/admin/status/status.h"
+#include "node/daemon/daemon.h"
 #include "node/daemon/daemon_state_uv.h"
-#include "node/daemon/store/generation.h"
+#include "node/daemon/store/store.h"
 
 /* Size of a batch with only the boot generation's record. */
 #define GENERATION_BYTES 256

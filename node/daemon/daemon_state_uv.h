@@ -7,17 +7,14 @@
 
 #include <uv.h>
 
-#include "node/admin/cluster_log.h"
+#include "node/admin/admin.h"
 #include "node/admin/control.h"
 #include "node/admin/log_fd.h"
-#include "node/admin/pages.h"
-#include "node/admin/status/memory_status.h"
-#include "node/admin/status/readiness.h"
-#include "node/daemon/audit_search_uv.h"
+#include "node/admin/status/status.h"
+#include "node/daemon/daemon.h"
 #include "node/daemon/signals_uv.h"
-#include "node/daemon/start/core_config.h"
-#include "node/daemon/start/version_gate.h"
-#include "node/daemon/store/data_folder.h"
+#include "node/daemon/start/start.h"
+#include "node/daemon/store/store.h"
 
 /* The files that node.watch reloads automatically; the same that SIGHUP reloads. Each is NULL without node.watch. */
 struct hr_watches {

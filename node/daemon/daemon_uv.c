@@ -4,12 +4,12 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "node/admin/limits/identity.h"
-#include "node/admin/members_api.h"
-#include "node/admin/status/readiness.h"
-#include "node/daemon/audit_uv.h"
+#include "node/admin/admin.h"
+#include "node/admin/limits/limits.h"
+#include "node/admin/status/status.h"
+#include "node/daemon/daemon.h"
 #include "node/daemon/daemon_state_uv.h"
-#include "node/daemon/start/announce.h"
+#include "node/daemon/start/start.h"
 
 /* Descriptors that clients cannot use. ALONE: the store and the threads. WORKER: each worker's listeners and operator
  * connections. CLUSTER: connections to and from each member. REGION: each further worker's, within the region. */

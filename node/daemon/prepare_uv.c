@@ -2,20 +2,16 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "node/admin/admin.h"
 #include "node/admin/dashboard/dashboard.h"
-#include "node/admin/limits/accepted.h"
-#include "node/admin/limits/cap_aliases.h"
-#include "node/admin/limits/envoy_caps.h"
-#include "node/admin/limits/limits_replication.h"
-#include "node/admin/preflight.h"
-#include "node/config/watch/watched_limits.h"
+#include "node/admin/limits/limits.h"
+#include "node/config/watch/watch.h"
 #include "node/core/backup/backup.h"
 #include "node/core/placement_check.h"
-#include "node/daemon/audit_uv.h"
+#include "node/daemon/daemon.h"
 #include "node/daemon/daemon_state_uv.h"
-#include "node/daemon/start/announce.h"
-#include "node/daemon/store/generation.h"
-#include "node/daemon/store/restore.h"
+#include "node/daemon/start/start.h"
+#include "node/daemon/store/store.h"
 
 /* A failing store counts as recovered after this long without an error, because a full disk may accept some batches. */
 #define STORE_CALM_NS (10 * HR_NS_PER_S)

@@ -1,11 +1,10 @@
-#include "node/daemon/reload_calls_uv.h"
-
 #include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "node/admin/limits/accepted.h"
-#include "node/daemon/listeners/reload_socket.h"
+#include "node/admin/limits/limits.h"
+#include "node/daemon/daemon.h"
+#include "node/daemon/listeners/listeners.h"
 #include "rpc/msgpack/writer.h"
 
 /* --- the result --- */

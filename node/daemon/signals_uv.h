@@ -14,8 +14,8 @@
 
 #include "node/admin/control.h"
 #include "node/admin/limits/reload_uv.h"
+#include "node/daemon/daemon.h"
 #include "node/daemon/listeners/door_reload_uv.h"
-#include "node/daemon/reload_calls_uv.h"
 
 struct hr_signals {
     struct hr_control *control; /* the caller sets these four */

@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-#include "node/door/envoy/config/config_file.h"
+#include "node/door/envoy/config/config.h"
 #include "node/net/codec.h"
 #include "rpc/api/params.h"
 #include "rpc/api/reply.h"

@@ -3,8 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/replay/access_log.h"
-#include "node/cli/replay/log_order.h"
+#include "node/cli/replay/replay.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 

@@ -5,7 +5,7 @@
 #include "node/audit/entry.h"
 #include "node/audit/query.h"
 #include "node/cli/audit/audit.h"
-#include "node/daemon/audit_relay.h"
+#include "node/daemon/daemon.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 

@@ -3,9 +3,8 @@
 #include <stdlib.h>
 
 #include "base/utf8.h"
-#include "node/door/envoy/config/config_file.h"
-#include "node/door/envoy/config/strict_caps.h"
-#include "node/door/envoy/metrics.h"
+#include "node/door/envoy/config/config.h"
+#include "node/door/envoy/envoy.h"
 
 #define INPUT_BYTES_MAX 4096 /* the grammar has no more to show in longer files */
 

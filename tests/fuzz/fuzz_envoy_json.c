@@ -1,6 +1,6 @@
 /* Feeds arbitrary bytes to POST /json. Each gets a page, and a refusal charges nothing. */
 #include "base/utf8.h"
-#include "node/door/envoy/json_jansson.h"
+#include "node/door/envoy/envoy.h"
 #include "tests/fuzz/envoy_channel.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);

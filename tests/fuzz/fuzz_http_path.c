@@ -2,8 +2,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#include "node/door/common/path.h"
-#include "node/door/common/value.h"
+#include "node/door/common/common.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 

@@ -8,7 +8,7 @@
 
 #include "limiter/policy/decimal.h"
 #include "limiter/policy/stage.h"
-#include "node/config/limits/limits_notes.h"
+#include "node/config/limits/limits.h"
 #include "node/config/limits/limits_yaml.h"
 #include "node/core/limit_map.h"
 #include "rpc/msgpack/to_json.h"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/config/limits/list_file.h"
+#include "node/config/limits/limits.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 

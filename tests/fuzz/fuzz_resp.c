@@ -2,7 +2,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#include "node/door/resp/request.h"
+#include "node/door/resp/resp.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

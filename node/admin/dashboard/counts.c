@@ -1,7 +1,7 @@
-#include "node/admin/dashboard/counts.h"
-
 #include <stdlib.h>
 #include <string.h>
+
+#include "node/admin/dashboard/dashboard.h"
 
 #define ELLIPSIS "\xe2\x80\xa6"
 #define ELLIPSIS_BYTES (sizeof(ELLIPSIS) - 1)

@@ -4,10 +4,8 @@
 #include <stdlib.h>
 
 #include "gossip/message/protocol_level.h"
+#include "node/admin/admin.h"
 #include "node/admin/dashboard/exchange.h"
-#include "node/admin/dashboard/overview.h"
-#include "node/admin/dashboard/recorder.h"
-#include "node/admin/fields.h"
 #include "node/text/value_text.h"
 
 /* Of the samples in one response. Writing JSON holds a worker up, so a long history comes in parts. */

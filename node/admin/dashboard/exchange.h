@@ -12,7 +12,7 @@
 #define HR_NODE_ADMIN_DASHBOARD_EXCHANGE_H
 
 #include "gossip/swim/member.h"
-#include "node/admin/dashboard/history.h"
+#include "node/admin/dashboard/dashboard.h"
 #include "rpc/msgpack/pack_msgpack.h"
 
 #define HR_EXCHANGE_INTERVAL_NS HR_NS_PER_S

@@ -1,7 +1,7 @@
-#include "node/admin/dashboard/history.h"
-
 #include <stdlib.h>
 #include <string.h>
+
+#include "node/admin/dashboard/dashboard.h"
 
 static const struct hr_sample *sample_at(const struct hr_history *history, uint64_t serial)
 {

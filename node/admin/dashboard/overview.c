@@ -1,10 +1,7 @@
-#include "node/admin/dashboard/overview.h"
-
 #include "base/minmax.h"
-#include "node/admin/fields.h"
-#include "node/admin/status/memory_status.h"
-#include "node/admin/status/readiness.h"
-#include "node/admin/status/totals.h"
+#include "node/admin/admin.h"
+#include "node/admin/dashboard/dashboard.h"
+#include "node/admin/status/status.h"
 
 /* --- this node --- */
 

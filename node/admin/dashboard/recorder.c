@@ -1,13 +1,9 @@
-#include "node/admin/dashboard/recorder.h"
-
 #include <assert.h>
 #include <stdlib.h>
 
-#include "node/admin/dashboard/history.h"
-#include "node/admin/dashboard/sampler.h"
-#include "node/admin/dashboard/tallies.h"
-#include "node/admin/fields.h"
-#include "node/admin/status/totals.h"
+#include "node/admin/admin.h"
+#include "node/admin/dashboard/dashboard.h"
+#include "node/admin/status/status.h"
 #include "rpc/api/hex.h"
 
 /* Besides its label: heads, a counter's id and three numbers. */

@@ -1,6 +1,6 @@
-#include "node/admin/dashboard/sampler.h"
-
 #include <stdio.h>
+
+#include "node/admin/dashboard/dashboard.h"
 
 /* Rates are halved from HR_PPM, so that an observation stands for a whole number of decisions down to 1 in 64, and for
  * nearly one below that. */

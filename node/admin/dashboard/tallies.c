@@ -1,7 +1,7 @@
-#include "node/admin/dashboard/tallies.h"
-
 #include <stdlib.h>
 #include <string.h>
+
+#include "node/admin/dashboard/dashboard.h"
 
 static int compare_names(const void *left, const void *right)
 {

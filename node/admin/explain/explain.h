@@ -1,7 +1,6 @@
-/* Explain: what a policy makes of one request, and why. It touches no counter. A node answers the method `explain` with
- * it, and `headroom explain --limits` does the same from a file.
+/* Explain: what a policy makes of one request, and why.
  *
- * Thread: any. Memory: the caller's. */
+ * Thread: any, but the method runs while all workers are paused (node/admin/control.h). */
 #ifndef HR_NODE_ADMIN_EXPLAIN_EXPLAIN_H
 #define HR_NODE_ADMIN_EXPLAIN_EXPLAIN_H
 
@@ -10,7 +9,12 @@
 #include "limiter/override/overrides.h"
 #include "limiter/policy/stage.h"
 #include "limiter/policy/terms_of.h"
+#include "node/admin/control.h"
 #include "rpc/msgpack/pack_msgpack.h"
+
+/* --- explain.c ---
+ * It touches no counter. A node answers the method `explain` with it, and `headroom explain --limits` does the same
+ * from a file. Memory: the caller's. */
 
 struct hr_explain {
     const struct hr_policy *policy; /* NULL: none */
@@ -50,5 +54,11 @@ void hr_explain_print(const struct hr_explain *explain, FILE *out);
 
 /* For scripts, as one map (explain_map.c). `text` goes in as one more key, unless it is empty. */
 void hr_explain_pack(const struct hr_explain *explain, struct hr_span text, struct hr_packer *out);
+
+/* --- explain_api.c ---
+ * The method `explain`, by the node's limits, lists and signals as they are now. */
+
+void hr_explain_api(struct hr_control *control, const struct hr_params *params, uint64_t msgid, struct hr_now now,
+                    struct hr_packer *out);
 
 #endif

@@ -1,9 +1,7 @@
-#include "node/admin/explain/explain_api.h"
-
 #include <stdlib.h>
 
+#include "node/admin/admin.h"
 #include "node/admin/explain/explain.h"
-#include "node/admin/fields.h"
 
 /* False: no memory. The caller frees *ret_text in either case. */
 static bool print_text(const struct hr_explain *explain, char **ret_text, size_t *ret_bytes)

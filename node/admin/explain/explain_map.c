@@ -1,5 +1,5 @@
 #include "node/admin/explain/explain.h"
-#include "node/admin/overrides/override_map.h"
+#include "node/admin/overrides/overrides.h"
 #include "rpc/msgpack/writer.h"
 
 static void pack_attributes(struct hr_packer *out, const struct hr_attribute *all, uint32_t count)

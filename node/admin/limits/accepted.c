@@ -1,14 +1,11 @@
-#include "node/admin/limits/accepted.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "base/defect.h"
-#include "node/admin/limits/identity.h"
-#include "node/admin/limits/limits_install.h"
-#include "node/admin/preflight.h"
-#include "node/config/limits/limits_notes.h"
+#include "node/admin/admin.h"
+#include "node/admin/limits/limits.h"
+#include "node/config/limits/limits.h"
 #include "node/text/file_bytes.h"
 
 #define PATH_BYTES (HR_CONFIG_PATH_BYTES_MAX + sizeof("/" HR_ACCEPTED_LIMITS_NAME ".new"))

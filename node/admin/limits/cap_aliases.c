@@ -1,10 +1,9 @@
-#include "node/admin/limits/cap_aliases.h"
-
 #include <string.h>
 
 #include "base/feature_level.h"
 #include "gossip/message/generation.h"
 #include "gossip/message/protocol_level.h"
+#include "node/admin/limits/limits.h"
 #include "region/global/strict/keeper/cap_rules.h"
 
 #define ENTRY_NAME HR_SPAN(".cap-aliases")

@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/defect.h"
 #include "limiter/policy/limit.h"
-#include "node/admin/limits/name_index.h"
+#include "node/admin/limits/limits.h"
 
 #define PUT_PATH "limits.put"
 

@@ -1,8 +1,6 @@
-#include "node/admin/limits/envoy_caps.h"
-
-#include "node/admin/limits/limits_install.h"
-#include "node/admin/preflight.h"
-#include "node/door/envoy/config/strict_caps.h"
+#include "node/admin/admin.h"
+#include "node/admin/limits/limits.h"
+#include "node/door/envoy/config/config.h"
 
 static const struct hr_limit_set *prepare(struct hr_control *control, const struct hr_doors *doors,
                                           struct hr_problem *problem)

@@ -1,10 +1,8 @@
-#include "node/admin/limits/identity.h"
-
 #include <stdlib.h>
 
 #include "limiter/policy/placement.h"
 #include "limiter/policy/version.h"
-#include "node/admin/limits/name_index.h"
+#include "node/admin/limits/limits.h"
 
 static bool has_same_key(const struct hr_limit *a, const struct hr_limit *b)
 {

@@ -1,16 +1,11 @@
-#include "node/admin/limits/limits_api.h"
-
 #include <stdlib.h>
 
 #include "base/feature_level.h"
 #include "base/minmax.h"
 #include "gossip/message/protocol_level.h"
-#include "node/admin/fields.h"
-#include "node/admin/limits/limits_install.h"
-#include "node/admin/limits/limits_replication.h"
-#include "node/admin/limits/name_index.h"
-#include "node/admin/limits/upgrade.h"
-#include "node/config/limits/borrowing.h"
+#include "node/admin/admin.h"
+#include "node/admin/limits/limits.h"
+#include "node/config/limits/limits.h"
 #include "node/core/limit_map.h"
 #include "rpc/api/response.h"
 #include "rpc/msgpack/frame.h"

@@ -1,12 +1,8 @@
-#include "node/admin/limits/limits_diff.h"
-
 #include <stdlib.h>
 
-#include "node/admin/fields.h"
-#include "node/admin/limits/identity.h"
-#include "node/admin/limits/limits_reload.h"
-#include "node/admin/limits/name_index.h"
-#include "node/admin/status/memory_status.h"
+#include "node/admin/admin.h"
+#include "node/admin/limits/limits.h"
+#include "node/admin/status/status.h"
 #include "node/core/limit_map.h"
 
 #define LIMIT_BYTES_MAX HR_DOC_BYTES_MAX /* packed */

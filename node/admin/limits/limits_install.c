@@ -1,8 +1,5 @@
-#include "node/admin/limits/limits_install.h"
-
-#include "node/admin/limits/cap_aliases.h"
-#include "node/admin/limits/identity.h"
-#include "node/admin/preflight.h"
+#include "node/admin/admin.h"
+#include "node/admin/limits/limits.h"
 
 bool hr_limits_are_acceptable(const struct hr_control *control, const struct hr_limit_set *set,
                               struct hr_problem *ret_problem)

@@ -1,8 +1,4 @@
-#include "node/admin/limits/limits_reload.h"
-
-#include "node/admin/limits/limits_install.h"
-#include "node/admin/limits/limits_replication.h"
-#include "node/admin/limits/upgrade.h"
+#include "node/admin/limits/limits.h"
 
 static void log_reload(struct hr_control *control, struct hr_now now)
 {

@@ -1,9 +1,7 @@
-#include "node/admin/limits/limits_replication.h"
-
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/admin/limits/limits_install.h"
+#include "node/admin/limits/limits.h"
 
 #define RECEIVED_MAX 240       /* changes applied at once; records of the largest size fit one batch of the store */
 #define RECORD_EXTRA_BYTES 256 /* in a batch, besides the JSON: the key, the headers and the name */

@@ -1,9 +1,8 @@
-#include "node/admin/limits/name_index.h"
-
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/hash.h"
+#include "node/admin/limits/limits.h"
 
 struct hr_name_slot {
     struct hr_span name;

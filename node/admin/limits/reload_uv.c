@@ -1,7 +1,7 @@
 #include "node/admin/limits/reload_uv.h"
 
-#include "node/admin/limits/identity.h"
-#include "node/config/watch/watched_limits.h"
+#include "node/admin/limits/limits.h"
+#include "node/config/watch/watch.h"
 
 /* On a thread of the pool. */
 static void read_file(uv_work_t *work)

@@ -12,7 +12,7 @@
 
 #include "node/admin/control.h"
 #include "node/admin/limits/catalog.h"
-#include "node/config/watch/file_watch.h"
+#include "node/config/watch/watch.h"
 
 /* Takes the file. NULL: *problem says why there is none. */
 typedef void hr_reload_done(void *user, struct hr_limits_file *file, const struct hr_problem *problem);

@@ -1,11 +1,10 @@
-#include "node/admin/limits/upgrade.h"
-
 #include <stdio.h>
 #include <string.h>
 
 #include "base/feature_level.h"
 #include "gossip/message/protocol_level.h"
 #include "limiter/policy/limit_field.h"
+#include "node/admin/limits/limits.h"
 #include "node/metrics/observer.h"
 
 struct feature {

@@ -1,11 +1,9 @@
-#include "node/admin/lists/live_api.h"
-
 #include <string.h>
 
 #include "base/feature_level.h"
-#include "node/admin/fields.h"
-#include "node/admin/limits/upgrade.h"
-#include "node/admin/lists/live_store.h"
+#include "node/admin/admin.h"
+#include "node/admin/limits/limits.h"
+#include "node/admin/lists/lists.h"
 #include "node/config/limits/list_entry.h"
 
 /* Packs the fault "BEFORE "QUOTED" AFTER". */

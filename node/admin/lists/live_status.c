@@ -1,5 +1,4 @@
-#include "node/admin/lists/live_status.h"
-
+#include "node/admin/lists/lists.h"
 #include "rpc/msgpack/writer.h"
 
 static void pack_signal(struct hr_core *first, uint32_t signal, hr_ns now, struct hr_packer *out)

@@ -1,7 +1,6 @@
-#include "node/admin/lists/live_store.h"
-
 #include "limiter/signal/live_codec.h"
-#include "node/admin/fields.h"
+#include "node/admin/admin.h"
+#include "node/admin/lists/lists.h"
 
 #define BATCH_BYTES (1U << 20)
 #define SIGNALS_BYTES (8 + HR_SIGNALS_MAX * HR_SIGNAL_CHANGE_BYTES)

@@ -1,4 +1,4 @@
-/* Live watch: what control remembers of the signals and the list edits, for live_status.h and live_store.h. */
+/* Live watch: what control remembers of the signals and the list edits, for live_status.c and live_store.c. */
 #ifndef HR_NODE_ADMIN_LISTS_LIVE_WATCH_H
 #define HR_NODE_ADMIN_LISTS_LIVE_WATCH_H
 

@@ -1,6 +1,5 @@
-#include "node/admin/metrics/metrics_cluster.h"
-
 #include "base/minmax.h"
+#include "node/admin/metrics/metrics.h"
 #include "region/global/loose/exchange.h"
 
 void hr_metrics_read_members(const struct hr_control *control, struct hr_metrics_tally tallies[HR_MEMBER_LEFT + 1])

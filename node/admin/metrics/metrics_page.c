@@ -1,17 +1,12 @@
-#include "node/admin/metrics/metrics_page.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/admin/fields.h"
-#include "node/admin/metrics/metrics_cluster.h"
-#include "node/admin/status/loose_status.h"
-#include "node/admin/status/memory_status.h"
-#include "node/admin/status/readiness.h"
-#include "node/admin/status/totals.h"
+#include "node/admin/admin.h"
+#include "node/admin/metrics/metrics.h"
+#include "node/admin/status/status.h"
 #include "node/audit/writer_uv.h"
-#include "node/door/envoy/metrics.h"
+#include "node/door/envoy/envoy.h"
 #include "node/metrics/metrics_labels.h"
 #include "node/metrics/metrics_text.h"
 

@@ -1,5 +1,4 @@
-#include "node/admin/overrides/override_map.h"
-
+#include "node/admin/overrides/overrides.h"
 #include "rpc/api/hex.h"
 
 static void add_text_or_nil(struct hr_map *map, const char *key, struct hr_span text)

@@ -1,10 +1,8 @@
-#include "node/admin/overrides/overrides_api.h"
-
 #include "limiter/override/overrides.h"
-#include "node/admin/fields.h"
-#include "node/admin/limits/upgrade.h"
-#include "node/admin/lists/live_store.h"
-#include "node/admin/overrides/override_map.h"
+#include "node/admin/admin.h"
+#include "node/admin/limits/limits.h"
+#include "node/admin/lists/lists.h"
+#include "node/admin/overrides/overrides.h"
 #include "rpc/api/hex.h"
 
 /* One call that is being answered. */

@@ -1,5 +1,4 @@
-#include "node/admin/status/caps_status.h"
-
+#include "node/admin/status/status.h"
 #include "rpc/msgpack/writer.h"
 
 static bool has_live_node(const struct hr_members *members, struct hr_span region)

@@ -1,16 +1,12 @@
-#include "node/admin/status/health.h"
-
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/minmax.h"
-#include "node/admin/fields.h"
-#include "node/admin/metrics/metrics_cluster.h"
-#include "node/admin/status/memory_status.h"
-#include "node/admin/status/readiness.h"
-#include "node/admin/status/totals.h"
+#include "node/admin/admin.h"
+#include "node/admin/metrics/metrics.h"
+#include "node/admin/status/status.h"
 #include "region/global/loose/exchange.h"
 
 #define PROBLEMS_MAX 32

@@ -1,5 +1,4 @@
-#include "node/admin/status/loose_status.h"
-
+#include "node/admin/status/status.h"
 #include "region/global/loose/exchange.h"
 #include "rpc/msgpack/writer.h"
 

@@ -1,7 +1,6 @@
-#include "node/admin/status/memory_status.h"
-
 #include <stdio.h>
 
+#include "node/admin/status/status.h"
 #include "rpc/msgpack/writer.h"
 
 #define HIGH_PERCENT 80

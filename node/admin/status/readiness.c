@@ -1,6 +1,6 @@
-#include "node/admin/status/readiness.h"
-
 #include <string.h>
+
+#include "node/admin/status/status.h"
 
 /* A start that goes well takes less than the first. */
 #define LOG_FIRST_NS (4 * HR_NS_PER_S)

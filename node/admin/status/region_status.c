@@ -1,5 +1,4 @@
-#include "node/admin/status/region_status.h"
-
+#include "node/admin/status/status.h"
 #include "rpc/msgpack/writer.h"
 
 static uint64_t sum_refused(const struct hr_core *first)

@@ -2,16 +2,9 @@
 
 #include <stdio.h>
 
-#include "node/admin/fields.h"
-#include "node/admin/lists/live_status.h"
-#include "node/admin/overrides/overrides_api.h"
-#include "node/admin/status/caps_status.h"
-#include "node/admin/status/health.h"
-#include "node/admin/status/loose_status.h"
-#include "node/admin/status/memory_status.h"
-#include "node/admin/status/readiness.h"
-#include "node/admin/status/region_status.h"
-#include "node/admin/status/totals.h"
+#include "node/admin/admin.h"
+#include "node/admin/lists/lists.h"
+#include "node/admin/overrides/overrides.h"
 #include "rpc/api/hex.h"
 
 #define HOT_KEYS_SHOWN 50

@@ -1,4 +1,4 @@
-#include "node/admin/status/totals.h"
+#include "node/admin/status/status.h"
 
 struct hr_shard_counts hr_total_counts(const struct hr_control *control)
 {

@@ -1,14 +1,18 @@
-/* `headroom audit`: searches the decision logs of a region's nodes, or files. The parts that its files share.
+/* `headroom audit`: searches the decision logs of a region's nodes, or files. Private to the command.
  *
- * Functions that return an exit status have printed why where it is not HR_EXIT_DONE. Thread: the main one. */
+ * Thread: the main one. */
 #ifndef HR_NODE_CLI_AUDIT_AUDIT_H
 #define HR_NODE_CLI_AUDIT_AUDIT_H
 
+#include <stdbool.h>
 #include <stdio.h>
 
 #include "node/audit/query.h"
-#include "node/cli/client/ask.h"
+#include "node/cli/client/client.h"
 #include "rpc/api/hex.h"
+
+/* --- the search ---
+ * Functions that return an exit status have printed why where it is not HR_EXIT_DONE. */
 
 #define HR_AUDIT_PATHS_MAX 256
 
@@ -58,5 +62,14 @@ HR_MUST int hr_audit_search_files(const struct hr_audit_request *request, struct
 
 /* One entry for people. Hashes of the values that were asked for are shown as those values. */
 void hr_audit_print(FILE *out, struct hr_span line, const struct hr_params *asked);
+
+/* --- gunzip_zlib.c ---
+ * Gunzip: lets a search, which reads backwards, read a log that was compressed with gzip. */
+
+bool hr_is_gzip(int fd);
+
+/* Returns a descriptor of a nameless temporary file with the contents of `fd`, which stays open. -1, with errno:
+ * EBADMSG if it is damaged or cut short, EFBIG if it holds over 16 GiB. */
+int hr_gunzip(int fd);
 
 #endif

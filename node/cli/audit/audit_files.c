@@ -10,7 +10,6 @@
 #include "node/audit/search.h"
 #include "node/audit/writer_uv.h"
 #include "node/cli/audit/audit.h"
-#include "node/cli/audit/gunzip_zlib.h"
 #include "node/config/limits/limits_yaml.h"
 #include "node/config/node/config_yaml.h"
 #include "node/daemon/start/secret.h"

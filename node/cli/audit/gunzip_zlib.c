@@ -1,10 +1,10 @@
-#include "node/cli/audit/gunzip_zlib.h"
-
 #include <errno.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <unistd.h>
 #include <zlib.h>
+
+#include "node/cli/audit/audit.h"
 
 #define CONTENT_BYTES_MAX (UINT64_C(16) << 30)
 

@@ -4,7 +4,7 @@
 #ifndef HR_NODE_CLI_BACKUP_SESSION_H
 #define HR_NODE_CLI_BACKUP_SESSION_H
 
-#include "node/cli/client/ask.h"
+#include "node/cli/client/client.h"
 #include "node/core/backup/step.h"
 
 struct hr_backup_session {

@@ -1,9 +1,8 @@
-#include "node/cli/client/ask.h"
-
 #include <stdio.h>
 #include <string.h>
 
 #include "base/units.h"
+#include "node/cli/client/client.h"
 #include "node/cli/commands.h"
 #include "node/text/time_text.h"
 #include "node/text/value_text.h"

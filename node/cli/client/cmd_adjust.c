@@ -1,5 +1,5 @@
 /* The commands that change counters without deciding a request. */
-#include "node/cli/client/request_options.h"
+#include "node/cli/client/client.h"
 #include "node/cli/commands.h"
 
 static const struct hr_request_command charge = {

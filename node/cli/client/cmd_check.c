@@ -1,7 +1,6 @@
 #include <stdio.h>
 
-#include "node/cli/client/decision_text.h"
-#include "node/cli/client/request_options.h"
+#include "node/cli/client/client.h"
 #include "node/cli/commands.h"
 
 static const struct hr_request_command check = {

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "node/admin/explain/explain.h"
-#include "node/cli/client/request_options.h"
+#include "node/cli/client/client.h"
 #include "node/cli/commands.h"
 #include "node/config/limits/limits_yaml.h"
 #include "node/text/value_text.h"

@@ -2,8 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/client/ask.h"
-#include "node/cli/client/limits_diff.h"
+#include "node/cli/client/client.h"
 #include "node/cli/commands.h"
 #include "node/config/doc/doc_yaml.h"
 #include "node/config/limits/limits_yaml.h"

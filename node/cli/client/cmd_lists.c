@@ -1,7 +1,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/client/ask.h"
+#include "node/cli/client/client.h"
 #include "node/cli/commands.h"
 
 static const struct hr_help help = {

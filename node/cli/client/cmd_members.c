@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "gossip/swim/member.h"
-#include "node/cli/client/ask.h"
+#include "node/cli/client/client.h"
 #include "node/cli/commands.h"
 #include "node/text/value_text.h"
 #include "rpc/msgpack/reader.h"

@@ -2,8 +2,7 @@
 #include <stdio.h>
 
 #include "limiter/policy/amount_text.h"
-#include "node/cli/client/override_import.h"
-#include "node/cli/client/request_options.h"
+#include "node/cli/client/client.h"
 #include "node/cli/commands.h"
 #include "node/text/time_text.h"
 #include "node/text/value_text.h"

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "limiter/policy/limit.h"
-#include "node/cli/client/ask.h"
+#include "node/cli/client/client.h"
 #include "node/cli/commands.h"
 
 static const struct hr_help help = {

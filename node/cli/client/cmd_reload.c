@@ -5,10 +5,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "node/cli/client/ask.h"
+#include "node/cli/client/client.h"
 #include "node/cli/commands.h"
 #include "node/config/node/config_yaml.h"
-#include "node/daemon/listeners/reload_socket.h"
+#include "node/daemon/listeners/listeners.h"
 #include "node/text/value_text.h"
 #include "rpc/api/response.h"
 #include "rpc/msgpack/pairs.h"

@@ -1,6 +1,6 @@
 #include <stdio.h>
 
-#include "node/cli/client/ask.h"
+#include "node/cli/client/client.h"
 #include "node/cli/commands.h"
 #include "node/text/value_text.h"
 #include "rpc/api/response.h"

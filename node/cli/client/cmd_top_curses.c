@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "node/cli/client/ask.h"
+#include "node/cli/client/client.h"
 #include "node/cli/client/top.h"
 #include "node/cli/commands.h"
 #include "node/net/clock.h"

@@ -1,7 +1,6 @@
-#include "node/cli/client/credentials.h"
-
 #include <stdio.h>
 
+#include "node/cli/client/client.h"
 #include "node/text/cmd.h"
 
 struct hr_span hr_credentials_token(const struct hr_credentials *credentials)

@@ -1,12 +1,11 @@
-#include "node/cli/client/decision_text.h"
-
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/minmax.h"
-#include "node/cli/replay/answer.h"
+#include "node/cli/client/client.h"
+#include "node/cli/replay/replay.h"
 #include "node/text/time_text.h"
 #include "node/text/value_text.h"
 #include "rpc/api/hex.h"

@@ -1,7 +1,6 @@
-#include "node/cli/client/limits_diff.h"
-
 #include <stdio.h>
 
+#include "node/cli/client/client.h"
 #include "node/config/limits/limits_yaml.h"
 #include "node/text/value_text.h"
 #include "rpc/msgpack/pairs.h"

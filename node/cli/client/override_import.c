@@ -1,10 +1,9 @@
-#include "node/cli/client/override_import.h"
-
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "node/cli/replay/overrides_file.h"
+#include "node/cli/client/client.h"
+#include "node/cli/replay/replay.h"
 
 /* A node's workers wait while it stores a batch, so batches are small. */
 #define BATCH_MAX 50

@@ -1,10 +1,9 @@
-#include "node/cli/client/pipeline.h"
-
 #include <stdlib.h>
 #include <string.h>
 
 #include "clients/c/client.h"
 #include "clients/c/clock.h"
+#include "node/cli/client/client.h"
 #include "rpc/api/message.h"
 
 /* Request i has the msgid first + i. Returns how many were packed. */

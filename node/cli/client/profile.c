@@ -1,5 +1,3 @@
-#include "node/cli/client/profile.h"
-
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "node/cli/client/client.h"
 #include "node/text/file_bytes.h"
 
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"

@@ -1,7 +1,6 @@
-#include "node/cli/client/request_options.h"
-
 #include <string.h>
 
+#include "node/cli/client/client.h"
 #include "node/cli/replay/op.h"
 #include "node/text/time_text.h"
 

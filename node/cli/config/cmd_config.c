@@ -9,19 +9,17 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "node/admin/limits/accepted.h"
-#include "node/admin/preflight.h"
+#include "node/admin/admin.h"
+#include "node/admin/limits/limits.h"
 #include "node/cli/commands.h"
 #include "node/cli/config/limit_paths.h"
 #include "node/config/doc/env_doc.h"
-#include "node/config/limits/limits_notes.h"
+#include "node/config/limits/limits.h"
 #include "node/config/limits/limits_yaml.h"
 #include "node/config/node/config_yaml.h"
-#include "node/daemon/listeners/door_files.h"
+#include "node/daemon/listeners/listeners.h"
 #include "node/daemon/start/secret.h"
-#include "node/door/envoy/config/config_file.h"
-#include "node/door/envoy/config/folder.h"
-#include "node/door/envoy/config/strict_caps.h"
+#include "node/door/envoy/config/config.h"
 #include "node/text/file_bytes.h"
 
 static const struct hr_help help = {

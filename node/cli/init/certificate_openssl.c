@@ -1,9 +1,9 @@
-#include "node/cli/init/certificate_openssl.h"
-
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <string.h>
+
+#include "node/cli/init/init.h"
 
 #define SERIAL_BITS 127
 #define BACKDATED_DAYS 1 /* so that a machine whose clock is behind accepts a new certificate */

@@ -2,7 +2,7 @@
 
 #include "limiter/policy/limit.h"
 #include "node/cli/commands.h"
-#include "node/cli/init/init_files.h"
+#include "node/cli/init/init.h"
 
 static const struct hr_help help = {
     .before = "usage: headroom init FOLDER REGION=HOST,... [REGION=HOST,...] [OPTION...]\n"

@@ -1,5 +1,3 @@
-#include "node/cli/init/init_files.h"
-
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -10,8 +8,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "node/admin/preflight.h"
-#include "node/cli/init/certificate_openssl.h"
+#include "node/admin/admin.h"
+#include "node/cli/init/init.h"
 #include "node/config/node/tokens_sodium.h"
 #include "node/daemon/start/secret.h"
 
@@ -224,7 +222,7 @@ static void write_new_cluster(struct writer *w)
 
 /* Nodes and profiles */
 
-/* Makes a profile (client/profile.h) for one node, or if that is NULL for all of the region. */
+/* Makes a profile (client/profile.c) for one node, or if that is NULL for all of the region. */
 static void write_profile(struct writer *w, const char *name, int role, const struct hr_region_config *region,
                           const struct hr_init_node *only)
 {

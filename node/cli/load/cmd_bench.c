@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/units.h"
-#include "node/cli/client/ask.h"
+#include "node/cli/client/client.h"
 #include "node/cli/commands.h"
 #include "node/cli/load/loadgen_uv.h"
 #include "rpc/api/message.h"

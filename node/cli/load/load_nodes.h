@@ -14,7 +14,7 @@
 #include "base/err.h"
 #include "base/span.h"
 #include "limiter/policy/limit.h"
-#include "node/cli/client/ask.h"
+#include "node/cli/client/client.h"
 #include "node/text/address_text.h"
 
 #define HR_LOAD_NODES_MAX 64U
@@ -30,7 +30,7 @@ struct hr_load_nodes {
     struct hr_load_node all[HR_LOAD_NODES_MAX];
 };
 
-/* The node that is asked, and it alone. An exit status, as all of node/cli/client/ask.h. */
+/* The node that is asked, and it alone. An exit status, as all of node/cli/client/ask.c. */
 HR_MUST int hr_load_nodes_one(const struct hr_ask *ask, struct hr_load_nodes *ret_nodes);
 
 /* All nodes of its region that are alive. */

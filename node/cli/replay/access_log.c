@@ -1,13 +1,11 @@
-#include "node/cli/replay/access_log.h"
-
 #include <stdio.h>
 #include <string.h>
 
 #include "limiter/policy/address.h"
 #include "limiter/policy/match.h"
-#include "node/config/node/api_config.h"
-#include "node/door/common/path.h"
-#include "node/door/common/value.h"
+#include "node/cli/replay/replay.h"
+#include "node/config/node/node.h"
+#include "node/door/common/common.h"
 #include "node/text/time_text.h"
 
 #define TIME_BYTES_MAX 48

@@ -1,8 +1,7 @@
-#include "node/cli/replay/answer.h"
-
 #include <stdint.h>
 
 #include "base/assert.h"
+#include "node/cli/replay/replay.h"
 #include "rpc/api/hex.h"
 #include "rpc/api/usage.h"
 #include "rpc/msgpack/json_out.h"

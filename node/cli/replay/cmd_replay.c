@@ -4,14 +4,10 @@
 #include <unistd.h>
 
 #include "node/cli/commands.h"
-#include "node/cli/replay/answer.h"
-#include "node/cli/replay/diff.h"
 #include "node/cli/replay/input.h"
-#include "node/cli/replay/overrides_file.h"
 #include "node/cli/replay/replay.h"
 #include "node/cli/replay/stream.h"
-#include "node/cli/replay/summary.h"
-#include "node/config/limits/limits_notes.h"
+#include "node/config/limits/limits.h"
 #include "node/config/limits/limits_yaml.h"
 
 static const struct hr_help help = {

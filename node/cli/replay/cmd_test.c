@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "node/cli/commands.h"
-#include "node/cli/replay/answer.h"
 #include "node/cli/replay/cases_yaml.h"
 #include "node/cli/replay/replay.h"
 #include "node/text/value_text.h"

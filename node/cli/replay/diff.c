@@ -1,10 +1,9 @@
-#include "node/cli/replay/diff.h"
-
 #include <inttypes.h>
 #include <search.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/cli/replay/replay.h"
 #include "node/text/value_text.h"
 
 /* The new denials of one key by one limit or rule. */

@@ -7,9 +7,7 @@
 #include <unistd.h>
 
 #include "base/utf8.h"
-#include "node/cli/replay/access_log.h"
-#include "node/cli/replay/log_order.h"
-#include "node/cli/replay/requests_jansson.h"
+#include "node/cli/replay/replay.h"
 #include "node/cli/replay/stream.h"
 
 _Static_assert(HR_LINES_BUFFER_BYTES > HR_REQUEST_LINE_BYTES_MAX, "a line at its longest must reach the decoder");

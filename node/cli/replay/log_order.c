@@ -1,9 +1,8 @@
-#include "node/cli/replay/log_order.h"
-
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/minmax.h"
+#include "node/cli/replay/replay.h"
 
 #define US_PER_S 1000000
 

@@ -1,6 +1,5 @@
-#include "node/cli/replay/overrides_file.h"
-
 #include "node/cli/replay/input.h"
+#include "node/cli/replay/replay.h"
 
 static bool visit_all(struct hr_input *input, hr_overrides_visit *visit, void *user, struct hr_problem *problem)
 {

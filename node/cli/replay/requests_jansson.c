@@ -1,5 +1,3 @@
-#include "node/cli/replay/requests_jansson.h"
-
 #include <jansson.h>
 #include <math.h>
 #include <stdio.h>
@@ -7,6 +5,7 @@
 #include <string.h>
 
 #include "base/minmax.h"
+#include "node/cli/replay/replay.h"
 #include "node/text/suggestion.h"
 #include "node/text/time_text.h"
 

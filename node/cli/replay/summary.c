@@ -1,10 +1,8 @@
-#include "node/cli/replay/summary.h"
-
 #include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/minmax.h"
-#include "node/cli/replay/answer.h"
+#include "node/cli/replay/replay.h"
 #include "node/text/time_text.h"
 
 struct tally {

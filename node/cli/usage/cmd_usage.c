@@ -1,8 +1,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/client/pipeline.h"
-#include "node/cli/client/request_options.h"
+#include "node/cli/client/client.h"
 #include "node/cli/commands.h"
 #include "node/cli/usage/key_file.h"
 #include "node/cli/usage/usage_text.h"

@@ -1,10 +1,9 @@
-#include "node/config/limits/borrowing.h"
-
 #include <inttypes.h>
 
 #include "base/minmax.h"
 #include "limiter/decide/loan.h"
 #include "limiter/policy/overlap.h"
+#include "node/config/limits/limits.h"
 
 #define NAME(limit) (int)(limit)->name.bytes, (limit)->name.at
 

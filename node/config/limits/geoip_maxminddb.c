@@ -1,5 +1,3 @@
-#include "node/config/limits/geoip_maxminddb.h"
-
 #include <errno.h>
 #include <inttypes.h>
 #include <maxminddb.h>
@@ -10,6 +8,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "node/config/limits/limits.h"
 #include "node/text/file_bytes.h"
 
 #define DATABASE_BYTES_MAX ((size_t)1 << 31)

@@ -2,8 +2,8 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
+#include "node/config/limits/limits.h"
 #include "node/config/limits/limits_reader.h"
-#include "node/config/limits/list_file.h"
 #include "node/text/file_bytes.h"
 
 /* Where a list's entries come from. Either may be missing. */

@@ -1,5 +1,3 @@
-#include "node/config/limits/limits_notes.h"
-
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -8,8 +6,7 @@
 #include "base/u128.h"
 #include "limiter/algorithm/algorithm.h"
 #include "limiter/policy/overlap.h"
-#include "node/config/limits/borrowing.h"
-#include "node/config/limits/notes_patterns.h"
+#include "node/config/limits/limits.h"
 #include "node/text/time_text.h"
 #include "region/global/strict/keeper/cap_rules.h"
 

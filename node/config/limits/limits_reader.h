@@ -13,9 +13,8 @@
 #include "limiter/policy/limit_field.h"
 #include "limiter/policy/policy.h"
 #include "node/config/doc/doc_yaml.h"
-#include "node/config/limits/geoip_maxminddb.h"
+#include "node/config/limits/limits.h"
 #include "node/config/limits/list_entry.h"
-#include "node/config/limits/zone_file.h"
 
 #define HR_COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
 

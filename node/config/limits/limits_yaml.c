@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
-#include "node/config/limits/borrowing.h"
+#include "node/config/limits/limits.h"
 #include "node/config/limits/limits_reader.h"
 #include "node/text/file_bytes.h"
 

@@ -1,10 +1,9 @@
-#include "node/config/limits/list_file.h"
-
 #include <inttypes.h>
 #include <string.h>
 
 #include "base/utf8.h"
 #include "limiter/policy/fold.h"
+#include "node/config/limits/limits.h"
 
 /* A line ends with LF, CR LF or CR. */
 static struct hr_span take_line(struct hr_span *text)

@@ -1,9 +1,8 @@
-#include "node/config/limits/notes_patterns.h"
-
 #include <inttypes.h>
 #include <string.h>
 #include <strings.h>
 
+#include "node/config/limits/limits.h"
 #include "node/config/limits/limits_reader.h"
 
 static bool has(struct hr_span text, const char *part)

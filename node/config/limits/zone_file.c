@@ -1,9 +1,8 @@
-#include "node/config/limits/zone_file.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/config/limits/limits.h"
 #include "node/text/file_bytes.h"
 
 #define ZONEINFO_FOLDER "/usr/share/zoneinfo"

@@ -1,9 +1,8 @@
-#include "node/config/node/api_config.h"
-
 #include <ctype.h>
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "node/config/node/node.h"
 
 static const struct {
     const char *name, *network;

@@ -1,6 +1,5 @@
-#include "node/config/node/audit_config.h"
-
 #include "limiter/policy/amount_text.h"
+#include "node/config/node/node.h"
 
 #define KIB (UINT64_C(1) << 10)
 #define MIB (UINT64_C(1) << 20)

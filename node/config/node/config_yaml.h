@@ -16,11 +16,8 @@
 #include "gossip/message/auth_keys.h"
 #include "gossip/swim/member.h" /* HR_WORKERS_MAX */
 #include "node/config/doc/doc_yaml.h"
-#include "node/config/node/api_config.h"
-#include "node/config/node/audit_config.h"
 #include "node/config/node/config_values.h"
-#include "node/config/node/envoy_config.h"
-#include "node/config/node/metrics_config.h"
+#include "node/config/node/node.h"
 #include "node/text/address_text.h"
 #include "node/text/log.h"
 #include "node/text/problem.h"

@@ -1,10 +1,9 @@
-#include "node/config/node/envoy_config.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 
 #include "limiter/policy/limit.h"
+#include "node/config/node/node.h"
 
 #define WEEK_DAYS 7
 

@@ -1,8 +1,7 @@
-#include "node/config/node/metrics_config.h"
-
 #include <string.h>
 
 #include "node/config/node/config_yaml.h"
+#include "node/config/node/node.h"
 #include "node/metrics/metrics_labels.h"
 
 /* The attribute that already has this one's name as a label; NULL: none. */

@@ -1,5 +1,3 @@
-#include "node/config/watch/file_watch.h"
-
 #include <libgen.h>
 #include <limits.h>
 #include <stdint.h>
@@ -11,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/hash.h"
+#include "node/config/watch/watch.h"
 
 struct file {
     char *path;

@@ -1,8 +1,7 @@
-#include "node/config/watch/watched_limits.h"
-
 #include "base/hash.h"
 #include "limiter/policy/limit_field.h"
 #include "node/config/node/config_values.h"
+#include "node/config/watch/watch.h"
 
 /* The files at SECTION.*.FIELD. */
 static void add_named(struct hr_file_watch *watch, const struct hr_config_value *file, const char *section,

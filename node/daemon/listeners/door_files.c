@@ -1,9 +1,8 @@
-#include "node/daemon/listeners/door_files.h"
-
 #include <string.h>
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "node/daemon/listeners/listeners.h"
 #include "node/door/envoy/grpc/grpc_nghttp2.h"
 #include "node/door/http/codec.h"
 #include "node/door/resp/codec.h"

@@ -1,7 +1,7 @@
 #include "node/daemon/listeners/door_reload_uv.h"
 
-#include "node/admin/limits/envoy_caps.h"
-#include "node/daemon/audit_uv.h"
+#include "node/admin/limits/limits.h"
+#include "node/daemon/daemon.h"
 #include "node/door/envoy/usage.h"
 
 #define WARNING_EVERY_NS (60 * HR_NS_PER_S)

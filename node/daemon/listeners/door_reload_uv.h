@@ -1,4 +1,4 @@
-/* Door reload: reloads the doors' files (door_files.h) after SIGHUP. It also reloads a codec's files when they change,
+/* Door reload: reloads the doors' files (door_files.c) after SIGHUP. It also reloads a codec's files when they change,
  * and the other files if they are watched. It reads on libuv's thread pool, so that no request waits for the disk. A
  * part that cannot be read keeps its old contents, and the error is logged.
  *
@@ -9,8 +9,8 @@
 #include <uv.h>
 
 #include "node/admin/control.h"
-#include "node/config/watch/file_watch.h"
-#include "node/daemon/listeners/door_files.h"
+#include "node/config/watch/watch.h"
+#include "node/daemon/listeners/listeners.h"
 
 struct hr_door_reload {
     /* The caller sets these; the rest is zero-filled. */

@@ -1,5 +1,3 @@
-#include "node/daemon/listeners/reload_socket.h"
-
 #include <errno.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -7,6 +5,8 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
+
+#include "node/daemon/listeners/listeners.h"
 
 int hr_reload_socket_open(const char *data, bool is_listener)
 {

@@ -1,8 +1,7 @@
-#include "node/daemon/start/announce.h"
-
 #include <stdio.h>
 
-#include "node/admin/status/totals.h"
+#include "node/admin/status/status.h"
+#include "node/daemon/start/start.h"
 
 void hr_announce_doubt(const struct hr_control *control, const char *doubt)
 {

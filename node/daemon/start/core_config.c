@@ -1,12 +1,9 @@
-#include "node/daemon/start/core_config.h"
-
 #include <string.h>
 
 #include "base/minmax.h"
-#include "node/admin/preflight.h"
-#include "node/admin/self.h"
-#include "node/daemon/start/processors.h"
+#include "node/admin/admin.h"
 #include "node/daemon/start/secret.h"
+#include "node/daemon/start/start.h"
 #include "rpc/api/remember.h"
 
 /* Shard sizes that the node file does not set. */

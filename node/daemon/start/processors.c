@@ -1,11 +1,11 @@
-#include "node/daemon/start/processors.h"
-
 #include <limits.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+
+#include "node/daemon/start/start.h"
 
 /* Field 0 or 1 of a file of numbers. Not positive if it is missing, "max" or -1. */
 static long long read_number(const char *folder, const char *name, unsigned field)

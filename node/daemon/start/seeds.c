@@ -1,10 +1,9 @@
-#include "node/daemon/start/seeds.h"
-
 #include <stdio.h>
 #include <string.h>
 
 #include "gossip/transport/resolver.h"
-#include "node/admin/self.h"
+#include "node/admin/admin.h"
+#include "node/daemon/start/start.h"
 
 #define POLL_NS (50 * HR_NS_PER_MS) /* of the resolver's cache */
 

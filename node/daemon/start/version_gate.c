@@ -1,8 +1,7 @@
-#include "node/daemon/start/version_gate.h"
-
 #include "gossip/message/protocol_level.h"
-#include "node/admin/limits/upgrade.h"
+#include "node/admin/limits/limits.h"
 #include "node/core/placement_check.h"
+#include "node/daemon/start/start.h"
 
 /* Skips limits that were put at run time: they were checked then, and editing the file would not remove them. */
 static bool allows_file(const struct hr_members *members, const struct hr_catalog *catalog, struct hr_problem *problem)

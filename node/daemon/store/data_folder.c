@@ -1,5 +1,3 @@
-#include "node/daemon/store/data_folder.h"
-
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -10,7 +8,7 @@
 #include "node/audit/writer_uv.h"
 #include "node/daemon/start/secret.h"
 #include "node/daemon/start/temp_folder.h"
-#include "node/daemon/store/secret_mark.h"
+#include "node/daemon/store/store.h"
 #include "storage/lmdb/storage_lmdb.h"
 
 bool hr_data_folder_make(struct hr_data_folder *folder, const struct hr_control *control, struct hr_problem *problem)

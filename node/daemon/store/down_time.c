@@ -1,11 +1,10 @@
-#include "node/daemon/store/down_time.h"
-
 #include <fcntl.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "base/le.h"
+#include "node/daemon/store/store.h"
 #include "storage/format/record.h"
 
 #define BOOT_ID_BYTES 36

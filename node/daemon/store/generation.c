@@ -1,8 +1,8 @@
-#include "node/daemon/store/generation.h"
+#include "gossip/message/generation.h"
 
 #include "base/le.h"
 #include "base/minmax.h"
-#include "gossip/message/generation.h"
+#include "node/daemon/store/store.h"
 #include "storage/format/record.h"
 
 /* A generation that is further ahead means that the clock has gone back. */

@@ -1,9 +1,8 @@
-#include "node/daemon/store/layout.h"
-
 #include <string.h>
 
 #include "base/le.h"
 #include "base/minmax.h"
+#include "node/daemon/store/store.h"
 #include "storage/format/segment.h"
 
 /* Added to a stored worker count above 1, to mark how partitions map to workers (slice.h). A count without it was

@@ -1,6 +1,6 @@
-#include "node/daemon/store/lease_order.h"
-
 #include <stdlib.h>
+
+#include "node/daemon/store/store.h"
 
 #define ROOM_AT_FIRST 256
 

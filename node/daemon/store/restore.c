@@ -1,11 +1,8 @@
-#include "node/daemon/store/restore.h"
-
 #include "base/assert.h"
 #include "limiter/persist/dormant.h"
 #include "node/admin/limits/limit_record.h"
-#include "node/admin/lists/live_store.h"
-#include "node/daemon/store/generation.h"
-#include "node/daemon/store/secret_mark.h"
+#include "node/admin/lists/lists.h"
+#include "node/daemon/store/store.h"
 #include "storage/format/reply_segment.h"
 #include "storage/format/segment.h"
 #include "storage/format/snapshots.h"

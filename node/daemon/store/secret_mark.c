@@ -1,8 +1,7 @@
-#include "node/daemon/store/secret_mark.h"
-
 #include <stdio.h>
 
 #include "base/le.h"
+#include "node/daemon/store/store.h"
 #include "storage/format/record.h"
 
 #define MARK_BYTES 16

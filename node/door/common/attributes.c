@@ -1,9 +1,5 @@
-#include "node/door/common/attributes.h"
-
 #include "base/inline.h"
-#include "node/door/common/path.h"
-#include "node/door/common/source.h"
-#include "node/door/common/value.h"
+#include "node/door/common/common.h"
 
 #define BIT(place) (UINT32_C(1) << (place))
 #define REQUEST_LINE_BITS (BIT(HR_MAPPING_METHOD) | BIT(HR_MAPPING_PATH) | BIT(HR_MAPPING_HOST))

@@ -1,9 +1,7 @@
-#include "node/door/common/client_address.h"
-
 #include <arpa/inet.h>
 
 #include "limiter/policy/match.h"
-#include "node/door/common/value.h"
+#include "node/door/common/common.h"
 
 static struct hr_ip_text text_of(const uint8_t address[16])
 {

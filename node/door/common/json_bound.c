@@ -1,4 +1,4 @@
-#include "node/door/common/json_bound.h"
+#include "node/door/common/common.h"
 
 /* What jansson takes from the heap for a value with its key, and for an empty container. */
 #define VALUE_BYTES 160U

@@ -1,7 +1,4 @@
-#include "node/door/common/path.h"
-
-#include "node/door/common/escape.h"
-#include "node/door/common/value.h"
+#include "node/door/common/common.h"
 
 /* The path so far. Bytes beyond the room are dropped, but their segments are counted, so that ".." still removes the
  * right ones: padding cannot hide what a path ends in. */

@@ -1,9 +1,6 @@
-#include "node/door/common/source.h"
-
 #include <strings.h>
 
-#include "node/door/common/escape.h"
-#include "node/door/common/value.h"
+#include "node/door/common/common.h"
 
 /* A name or value that is being decoded. */
 struct encoded {

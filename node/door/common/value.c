@@ -1,7 +1,6 @@
-#include "node/door/common/value.h"
-
 #include "base/hash.h"
 #include "base/utf8.h"
+#include "node/door/common/common.h"
 #include "rpc/api/hex.h"
 
 #define START_BYTES_MAX (HR_ATTRIBUTE_VALUE_BYTES_MAX - 1 - HR_LEASE_TEXT_BYTES)

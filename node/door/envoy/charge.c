@@ -1,8 +1,7 @@
-#include "node/door/envoy/charge.h"
-
 #include "base/minmax.h"
-#include "node/door/common/seconds.h"
-#include "node/door/envoy/config/strict_caps.h"
+#include "node/door/common/common.h"
+#include "node/door/envoy/config/config.h"
+#include "node/door/envoy/envoy.h"
 #include "rpc/msgpack/scalar.h"
 
 #define RATE_BYTES_MAX 48

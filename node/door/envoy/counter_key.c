@@ -1,6 +1,5 @@
-#include "node/door/envoy/counter_key.h"
-
 #include "base/le.h"
+#include "node/door/envoy/envoy.h"
 #include "rpc/api/hex.h"
 #include "rpc/msgpack/pack_msgpack.h"
 

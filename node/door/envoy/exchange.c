@@ -1,17 +1,11 @@
-#include "node/door/envoy/exchange.h"
-
 #include <stdlib.h>
 
 #include "base/assert.h"
 #include "base/bump.h"
 #include "base/minmax.h"
-#include "node/door/common/outage.h"
-#include "node/door/envoy/charge.h"
-#include "node/door/envoy/config/strict_caps.h"
-#include "node/door/envoy/counter_key.h"
-#include "node/door/envoy/headers.h"
-#include "node/door/envoy/metadata_jansson.h"
-#include "node/door/envoy/native.h"
+#include "node/door/common/common.h"
+#include "node/door/envoy/config/config.h"
+#include "node/door/envoy/envoy.h"
 #include "node/door/envoy/usage.h"
 #include "rpc/api/hex.h"
 

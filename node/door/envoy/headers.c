@@ -1,6 +1,6 @@
-#include "node/door/envoy/headers.h"
-
 #include <stdio.h>
+
+#include "node/door/envoy/envoy.h"
 
 static void add(struct hr_envoy_headers *headers, const char *name, uint32_t number)
 {

@@ -1,10 +1,9 @@
-#include "node/door/envoy/json_jansson.h"
-
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "node/door/common/json_bound.h"
+#include "node/door/common/common.h"
+#include "node/door/envoy/envoy.h"
 
 #define PLAIN_TEXT "text/plain; charset=utf-8"
 #define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))

@@ -10,13 +10,13 @@
 #include "base/span.h"
 #include "base/units.h"
 #include "limiter/calendar/calendar.h"
-#include "node/config/node/envoy_config.h"
+#include "node/config/node/node.h"
 #include "rpc/api/fault.h"
 
 #define HR_ENVOY_DESCRIPTORS_MAX 1024 /* in one request */
 #define HR_ENVOY_HEADERS_MAX 18       /* two for each unit, three for the tightest limit, and a reason */
 
-struct json_t; /* metadata_jansson.h */
+struct json_t; /* metadata_jansson.c */
 
 /* With Envoy's numbers. */
 enum hr_envoy_unit {

@@ -1,10 +1,9 @@
-#include "node/door/envoy/metadata_jansson.h"
-
 #include <jansson.h>
 
 #include "base/le.h"
-#include "node/door/common/value.h"
-#include "node/door/envoy/config/scalar.h"
+#include "node/door/common/common.h"
+#include "node/door/envoy/config/config.h"
+#include "node/door/envoy/envoy.h"
 
 #define VALUE_HEAP_BYTES 512 /* of a JSON object, or a string with its place in one */
 

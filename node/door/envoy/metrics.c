@@ -1,9 +1,8 @@
-#include "node/door/envoy/metrics.h"
-
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "node/door/envoy/envoy.h"
 #include "node/door/envoy/usage.h"
 
 #define FAMILY "headroom_envoy_hits_total"

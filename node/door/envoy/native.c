@@ -1,13 +1,9 @@
-#include "node/door/envoy/native.h"
-
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "base/minmax.h"
-#include "node/door/common/attributes.h"
-#include "node/door/common/path.h"
-#include "node/door/common/seconds.h"
-#include "node/door/common/value.h"
+#include "node/door/common/common.h"
+#include "node/door/envoy/envoy.h"
 
 #define LIMIT_TEXT_BYTES 40
 

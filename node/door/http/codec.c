@@ -1,8 +1,7 @@
 #include "node/door/http/codec.h"
 
-#include "node/door/common/path.h"
-#include "node/door/http/forward_auth.h"
-#include "node/door/http/routes.h"
+#include "node/door/common/common.h"
+#include "node/door/http/http.h"
 #include "rpc/msgpack/frame.h"
 
 struct bounds {

@@ -1,8 +1,5 @@
-#include "node/door/http/forward_auth.h"
-
-#include "node/door/common/attributes.h"
-#include "node/door/common/outage.h"
-#include "node/door/http/verdict.h"
+#include "node/door/common/common.h"
+#include "node/door/http/http.h"
 #include "rpc/api/hex.h"
 
 /* --- responses --- */

@@ -1,9 +1,8 @@
-#include "node/door/http/params_jansson.h"
-
 #include <jansson.h>
 
 #include "base/utf8.h"
-#include "node/door/common/json_bound.h"
+#include "node/door/common/common.h"
+#include "node/door/http/http.h"
 #include "rpc/msgpack/frame.h"
 
 /* In an RPC message the params lie within two arrays. */

@@ -3,8 +3,7 @@
 #include <ctype.h>
 #include <strings.h>
 
-#include "node/door/common/source.h"
-#include "node/door/common/value.h"
+#include "node/door/common/common.h"
 
 #define METHOD_BYTES_MAX 8192
 

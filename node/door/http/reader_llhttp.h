@@ -10,7 +10,7 @@
 
 #include <llhttp.h>
 
-#include "node/config/node/api_config.h"
+#include "node/config/node/node.h"
 #include "node/door/http/request.h"
 
 struct hr_http_reader {

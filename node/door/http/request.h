@@ -23,7 +23,7 @@ struct hr_http_request {
     bool is_cross_site; /* a browser sends it for a page of another origin */
     uint64_t content_length;
 
-    /* What the headers have for api_config.h's mappings, by their places; an empty value counts as absent. */
+    /* What the headers have for api_config.c's mappings, by their places; an empty value counts as absent. */
     uint32_t present;     /* a bit for each that `mapped` has */
     uint32_t conflicting; /* a bit for each that came with several values, or only misspelt */
     struct hr_span mapped[HR_ATTRIBUTES_MAX];

@@ -1,15 +1,11 @@
-#include "node/door/http/routes.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 
-#include "node/door/common/attributes.h"
-#include "node/door/common/value.h"
-#include "node/door/envoy/json_jansson.h"
+#include "node/door/common/common.h"
+#include "node/door/envoy/envoy.h"
 #include "node/door/http/dashboard.h"
-#include "node/door/http/forward_auth.h"
-#include "node/door/http/params_jansson.h"
+#include "node/door/http/http.h"
 #include "node/text/value_text.h"
 
 #define API "/v1/"

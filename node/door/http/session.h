@@ -5,8 +5,8 @@
 #ifndef HR_NODE_DOOR_HTTP_SESSION_H
 #define HR_NODE_DOOR_HTTP_SESSION_H
 
-#include "node/door/common/client_address.h"
-#include "node/door/envoy/exchange.h"
+#include "node/door/common/common.h"
+#include "node/door/envoy/envoy.h"
 #include "node/door/http/reader_llhttp.h"
 #include "node/door/http/response.h"
 #include "node/net/answer_queue.h"

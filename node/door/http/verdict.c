@@ -1,8 +1,6 @@
-#include "node/door/http/verdict.h"
-
 #include "base/u128.h"
-#include "node/door/common/outage.h"
-#include "node/door/common/seconds.h"
+#include "node/door/common/common.h"
+#include "node/door/http/http.h"
 #include "rpc/api/hex.h"
 #include "rpc/msgpack/json_out.h"
 

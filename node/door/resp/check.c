@@ -1,6 +1,5 @@
-#include "node/door/resp/check.h"
-
-#include "node/door/common/seconds.h"
+#include "node/door/common/common.h"
+#include "node/door/resp/resp.h"
 #include "rpc/api/hex.h"
 
 #define LEASE_REPLY_BYTES (sizeof("$32\r\n\r\n") + HR_LEASE_TEXT_BYTES)

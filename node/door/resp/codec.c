@@ -1,14 +1,9 @@
 #include "node/door/resp/codec.h"
 
-#include "node/door/resp/check.h"
-#include "node/door/resp/eval.h"
-#include "node/door/resp/handshake.h"
-#include "node/door/resp/remove.h"
-#include "node/door/resp/script.h"
-#include "node/door/resp/throttle.h"
+#include "node/door/resp/resp.h"
 
 #define ANY HR_RESP_ARGUMENTS_MAX
-#define TICKETS_MAX 2 /* of one command (check.h) */
+#define TICKETS_MAX 2 /* of one command (check.c) */
 #define BUSY "-ERR max number of clients reached\r\n"
 
 static const struct command {

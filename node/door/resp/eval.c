@@ -1,7 +1,4 @@
-#include "node/door/resp/eval.h"
-
-#include "node/door/resp/script_cache_openssl.h"
-#include "node/door/resp/throttle.h"
+#include "node/door/resp/resp.h"
 
 #define INTEGER_BYTES_MAX 20
 

@@ -1,4 +1,4 @@
-#include "node/door/resp/handshake.h"
+#include "node/door/resp/resp.h"
 
 /* Clients choose their handshake by this. */
 #define REDIS_VERSION "7.0.0"

@@ -1,9 +1,8 @@
-#include "node/door/resp/key_sodium.h"
-
 #include <sodium.h>
 
 #include "base/le.h"
 #include "limiter/policy/limit.h"
+#include "node/door/resp/resp.h"
 
 /* Begins a digest. A key that begins with it is digested too, so no key can pose as another. */
 #define MARK '\x01'

@@ -1,6 +1,4 @@
-#include "node/door/resp/remove.h"
-
-#include "node/door/resp/key_sodium.h"
+#include "node/door/resp/resp.h"
 #include "rpc/api/response.h"
 
 static void begin(const struct hr_resp_command *command, const char *flag)

@@ -1,4 +1,4 @@
-#include "node/door/resp/reply.h"
+#include "node/door/resp/resp.h"
 
 static void put(struct hr_packer *out, struct hr_span bytes)
 {

@@ -1,4 +1,4 @@
-#include "node/door/resp/request.h"
+#include "node/door/resp/resp.h"
 
 #define HEAD_BYTES_MAX 24 /* such as "$123\r\n" */
 

@@ -1,8 +1,6 @@
-#include "node/door/resp/script.h"
-
 #include <ctype.h>
 
-#include "node/door/resp/request.h"
+#include "node/door/resp/resp.h"
 
 #define LOCALS_MAX 8
 

@@ -1,8 +1,8 @@
-#include "node/door/resp/script_cache_openssl.h"
-
 #include <openssl/sha.h>
 #include <pthread.h>
 #include <strings.h>
+
+#include "node/door/resp/resp.h"
 
 struct entry {
     struct hr_script_name name;

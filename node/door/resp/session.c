@@ -1,4 +1,4 @@
-#include "node/door/resp/session.h"
+#include "node/door/resp/resp.h"
 
 void hr_resp_reply(struct hr_resp_session *session, uint32_t ticket, struct hr_span reply)
 {

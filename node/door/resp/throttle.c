@@ -1,8 +1,6 @@
-#include "node/door/resp/throttle.h"
-
 #include "base/u128.h"
-#include "node/door/common/seconds.h"
-#include "node/door/resp/key_sodium.h"
+#include "node/door/common/common.h"
+#include "node/door/resp/resp.h"
 
 struct numbers {
     int64_t max_burst, count, period_s, quantity;

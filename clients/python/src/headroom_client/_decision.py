@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Literal, Self
 
-FULL_RETRY_AFTER = 5.0  # As in node/door/common/outage.h.
+FULL_RETRY_AFTER = 5.0  # As in node/door/common/common.h.
 
 
 def _unpickle(self: Any, values: list[object]) -> None:

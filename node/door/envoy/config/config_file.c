@@ -1,9 +1,7 @@
-#include "node/door/envoy/config/config_file.h"
-
 #include <stdlib.h>
 
-#include "node/door/envoy/config/scalar.h"
-#include "node/door/envoy/metadata_jansson.h"
+#include "node/door/envoy/config/config.h"
+#include "node/door/envoy/envoy.h"
 #include "node/text/suggestion.h"
 
 enum key {

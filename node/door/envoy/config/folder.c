@@ -1,12 +1,10 @@
-#include "node/door/envoy/config/folder.h"
-
 #include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
 #include "base/hash.h"
-#include "node/door/envoy/config/config_file.h"
+#include "node/door/envoy/config/config.h"
 #include "node/text/file_bytes.h"
 
 #define DEPTH_MAX 8 /* also ends a circle of links */

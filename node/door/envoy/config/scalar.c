@@ -1,6 +1,6 @@
-#include "node/door/envoy/config/scalar.h"
-
 #include <strings.h>
+
+#include "node/door/envoy/config/config.h"
 
 static bool is_word(struct hr_span text, const char *word)
 {

@@ -1,12 +1,11 @@
-#include "node/door/envoy/config/strict_caps.h"
-
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "node/door/envoy/counter_key.h"
+#include "node/door/envoy/config/config.h"
+#include "node/door/envoy/envoy.h"
 #include "rpc/api/hex.h"
 
 #define HASH_DIGITS 16

@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "limiter/policy/match.h"
-#include "node/door/envoy/metadata_jansson.h"
+#include "node/door/envoy/envoy.h"
 #include "node/door/envoy/usage.h"
 
 #define BUCKETS_FIRST 64

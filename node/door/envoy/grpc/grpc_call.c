@@ -3,9 +3,8 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "node/door/common/value.h"
-#include "node/door/envoy/grpc/reflection_protobuf.h"
-#include "node/door/envoy/grpc/service_protobuf.h"
+#include "node/door/common/common.h"
+#include "node/door/envoy/grpc/grpc.h"
 
 /* Before each message: whether it is compressed, and its length in four bytes, highest first. */
 #define PREFIX_BYTES 5

@@ -5,9 +5,8 @@
 #ifndef HR_NODE_DOOR_ENVOY_GRPC_GRPC_CALL_H
 #define HR_NODE_DOOR_ENVOY_GRPC_GRPC_CALL_H
 
-#include "node/door/envoy/exchange.h"
-#include "node/door/envoy/grpc/grpc_status.h"
-#include "node/door/envoy/grpc/health_protobuf.h"
+#include "node/door/envoy/envoy.h"
+#include "node/door/envoy/grpc/grpc.h"
 #include "rpc/api/params.h"
 
 #define HR_GRPC_MESSAGE_BYTES_MAX (1U << 20)

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "node/door/envoy/config/folder.h"
+#include "node/door/envoy/config/config.h"
 #include "node/door/envoy/grpc/grpc_call.h"
 
 #define STREAMS_MAX 1024

@@ -1,4 +1,4 @@
-#include "node/door/envoy/grpc/grpc_status.h"
+#include "node/door/envoy/grpc/grpc.h"
 
 void hr_grpc_status_set(struct hr_grpc_status *status, enum hr_grpc_code code, struct hr_span message)
 {

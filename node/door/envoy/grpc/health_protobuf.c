@@ -1,9 +1,7 @@
-#include "node/door/envoy/grpc/health_protobuf.h"
-
 #include <grpc/health.pb-c.h>
 
 #include "node/door/envoy/grpc/arena_protobuf.h"
-#include "node/door/envoy/grpc/service_protobuf.h"
+#include "node/door/envoy/grpc/grpc.h"
 
 bool hr_health_read(struct hr_span message, bool *ret_is_known)
 {

@@ -1,11 +1,8 @@
-#include "node/door/envoy/grpc/reflection_protobuf.h"
-
 #include <grpc/reflection.pb-c.h>
 #include <schema.pb-c.h>
 
 #include "node/door/envoy/grpc/arena_protobuf.h"
-#include "node/door/envoy/grpc/health_protobuf.h"
-#include "node/door/envoy/grpc/service_protobuf.h"
+#include "node/door/envoy/grpc/grpc.h"
 
 #define ASKS(what) GRPC__REFLECTION__V1__SERVER_REFLECTION_REQUEST__MESSAGE_REQUEST_##what
 #define TELLS(what) GRPC__REFLECTION__V1__SERVER_REFLECTION_RESPONSE__MESSAGE_RESPONSE_##what

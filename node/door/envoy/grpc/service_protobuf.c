@@ -1,9 +1,8 @@
-#include "node/door/envoy/grpc/service_protobuf.h"
-
 #include <envoy/service.pb-c.h>
 
+#include "node/door/envoy/envoy.h"
 #include "node/door/envoy/grpc/arena_protobuf.h"
-#include "node/door/envoy/metadata_jansson.h"
+#include "node/door/envoy/grpc/grpc.h"
 
 #define METADATA_FIELD 6
 

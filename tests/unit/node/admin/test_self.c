@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "node/admin/self.h"
+#include "node/admin/admin.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 

@@ -10,8 +10,7 @@
 #include <cmocka.h>
 
 #include "base/utf8.h"
-#include "node/admin/dashboard/sampler.h"
-#include "node/admin/dashboard/tallies.h"
+#include "node/admin/dashboard/dashboard.h"
 
 static struct hr_observers observers;
 static struct hr_sampler sampler;

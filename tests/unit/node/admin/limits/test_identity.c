@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "node/admin/limits/identity.h"
+#include "node/admin/limits/limits.h"
 
 static struct hr_limits_file *parse(const char *fields)
 {

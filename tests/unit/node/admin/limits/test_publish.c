@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "node/admin/limits/limits_replication.h"
+#include "node/admin/limits/limits.h"
 #include "tests/lib/storage_memory.h"
 
 #define START_NS (INT64_C(1700000000) * HR_NS_PER_S)

@@ -12,7 +12,7 @@
 #include "limiter/limiter_state.h"
 #include "limiter/memory/accounts.h"
 #include "node/admin/limits/catalog.h"
-#include "node/admin/limits/identity.h"
+#include "node/admin/limits/limits.h"
 #include "node/audit/policy_version.h"
 
 #define START_NS (INT64_C(1700000000) * HR_NS_PER_S)

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "gossip/message/protocol_level.h"
-#include "node/admin/limits/upgrade.h"
+#include "node/admin/limits/limits.h"
 #include "node/config/limits/limits_yaml.h"
 
 #define LIMIT(keys) "limits: [{name: a, key: [user], " keys "}]"

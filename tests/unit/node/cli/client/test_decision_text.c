@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "node/cli/client/decision_text.h"
+#include "node/cli/client/client.h"
 
 #define TEXT(literal)                  \
     {                                  \

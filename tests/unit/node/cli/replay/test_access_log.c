@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "node/cli/replay/access_log.h"
+#include "node/cli/replay/replay.h"
 
 #define TIME "[10/Oct/2024:13:55:36 +0200]"
 #define TIME_US INT64_C(1728561336000000)

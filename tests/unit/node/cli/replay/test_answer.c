@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "node/cli/replay/answer.h"
+#include "node/cli/replay/replay.h"
 
 static void assert_line(const char *line, size_t bytes, const char *wanted)
 {

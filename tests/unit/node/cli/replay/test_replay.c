@@ -8,7 +8,6 @@
 
 #include <cmocka.h>
 
-#include "node/cli/replay/answer.h"
 #include "node/cli/replay/replay.h"
 
 static const char limits_text[] = "limits:\n"

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "node/cli/replay/requests_jansson.h"
+#include "node/cli/replay/replay.h"
 
 #define NUMBER 8 /* of the line that is decoded */
 

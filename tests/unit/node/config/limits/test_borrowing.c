@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "node/config/limits/borrowing.h"
+#include "node/config/limits/limits.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 

@@ -8,9 +8,8 @@
 
 #include <cmocka.h>
 
-#include "node/config/limits/limits_notes.h"
+#include "node/config/limits/limits.h"
 #include "node/config/limits/limits_yaml.h"
-#include "node/config/limits/list_file.h"
 #include "node/core/limit_map.h"
 #include "rpc/msgpack/to_json.h"
 

@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "node/config/watch/watched_limits.h"
+#include "node/config/watch/watch.h"
 
 static struct hr_file_watch *watch;
 static hr_ns now;

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "node/daemon/start/processors.h"
+#include "node/daemon/start/start.h"
 
 #define SAMPLES "tests/unit/node/daemon/cgroups/"
 

@@ -10,7 +10,7 @@
 
 #include "base/le.h"
 #include "node/admin/control.h"
-#include "node/daemon/store/down_time.h"
+#include "node/daemon/store/store.h"
 #include "tests/lib/storage_memory.h"
 
 #define HOUR_NS (3600 * HR_NS_PER_S)

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "gossip/message/generation.h"
-#include "node/daemon/store/generation.h"
+#include "node/daemon/store/store.h"
 #include "tests/lib/storage_memory.h"
 
 #define NOW_S UINT64_C(1700000000)

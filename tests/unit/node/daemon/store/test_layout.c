@@ -10,8 +10,8 @@
 
 #include <cmocka.h>
 
-#include "node/daemon/start/core_config.h"
-#include "node/daemon/store/layout.h"
+#include "node/daemon/start/start.h"
+#include "node/daemon/store/store.h"
 #include "rpc/api/response.h"
 #include "tests/lib/storage_memory.h"
 

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
-#include "node/daemon/store/lease_order.h"
+#include "node/daemon/store/store.h"
 
 #define LEASES 3000
 

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "node/door/common/client_address.h"
+#include "node/door/common/common.h"
 
 #define LOOPBACK "::ffff:127.0.0.1"
 #define NAMED "trusted_proxies: [loopback, 10.0.0.0/8, 203.0.113.9, \"2001:db8:f::/48\"]"

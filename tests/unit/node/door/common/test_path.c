@@ -6,8 +6,7 @@
 
 #include <cmocka.h>
 
-#include "node/door/common/path.h"
-#include "node/door/common/value.h"
+#include "node/door/common/common.h"
 
 static void expect_path(struct hr_span target, const char *expected)
 {

@@ -5,9 +5,8 @@
 
 #include <cmocka.h>
 
-#include "node/door/envoy/config/config_file.h"
-#include "node/door/envoy/config/strict_caps.h"
-#include "node/door/envoy/counter_key.h"
+#include "node/door/envoy/config/config.h"
+#include "node/door/envoy/envoy.h"
 
 #define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
 #define ONE(descriptor) "domain: d\ndescriptors:\n- " descriptor "\n"
