@@ -80,14 +80,13 @@ struct hr_swim_event {
 };
 
 struct hr_swim_counts {
-    uint64_t probes, indirect, failed; /* probes begun; those that used helpers; those unanswered */
-    uint64_t suspicions, deaths;       /* declared by this node */
-    uint64_t refutations;
-    uint64_t tables;      /* whole tables sent */
-    uint64_t malformed;   /* messages and rumors */
-    uint64_t table_full;  /* members refused for lack of room */
-    uint64_t events_lost; /* overwritten before they were read */
-    uint32_t health;      /* Lifeguard's local health multiplier: 0 is healthy; timeouts scale by 1 + health */
+    uint64_t probes, failed;     /* probes begun; those unanswered */
+    uint64_t suspicions, deaths; /* declared by this node */
+    uint64_t tables;             /* whole tables sent */
+    uint64_t malformed;          /* messages and rumors */
+    uint64_t table_full;         /* members refused for lack of room */
+    uint64_t events_lost;        /* overwritten before they were read */
+    uint32_t health;             /* Lifeguard's local health multiplier: 0 is healthy; timeouts scale by 1 + health */
 };
 
 struct hr_swim;

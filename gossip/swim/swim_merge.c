@@ -394,7 +394,6 @@ static void refute(struct hr_swim *swim, const struct hr_rumor *rumor)
     }
     hr_assert(incarnation > self->incarnation);
     self->incarnation = incarnation;
-    swim->counts.refutations++;
     hr_swim_lower_health(swim, 1);
     report(swim, HR_SWIM_REFUTED, swim->members.self, hr_generation_of(incarnation));
     hr_swim_spread(swim, swim->members.self);

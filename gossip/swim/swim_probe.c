@@ -104,7 +104,6 @@ static void ask_others(struct hr_swim *swim, struct hr_swim_rotation *rotation, 
         rotation->period_at = now + wait_ns; /* this node is late: the helpers still get their full time */
     }
     rotation->stage = HR_SWIM_INDIRECT;
-    swim->counts.indirect++;
     for (uint32_t draw = 0; draw < 2 * HR_SWIM_HELPERS_MAX && count < HR_SWIM_HELPERS_MAX; draw++) {
         uint32_t helper = draw_helper(swim, rotation, helpers, count);
         if (helper != HR_MEMBER_NONE) {

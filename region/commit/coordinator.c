@@ -313,7 +313,6 @@ static bool retry(struct hr_coordinator *coordinator, struct hr_transaction *txn
     begin_attempt(coordinator, txn);
     txn->resume_at = resume_at;
     hr_commit_wake_by(coordinator->context, resume_at);
-    coordinator->context->counts.retried++;
     return true;
 }
 

@@ -107,7 +107,7 @@ struct hr_coordinator_done {
 };
 
 struct hr_holds_counts {
-    uint64_t coordinated, admitted, denied, retried, faults, degraded;
+    uint64_t coordinated, admitted, denied, faults, degraded;
     uint64_t held, waited, died, asked; /* as a participant; asked: holds whose coordinator was queried */
     uint64_t kept;                      /* holds committed without an answer to the query */
 };

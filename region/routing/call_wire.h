@@ -177,7 +177,6 @@ struct hr_wire_outcome {
 /* The largest HOLD, HELD and OUTCOME. */
 #define HR_HOLD_BYTES_MAX (48U + (24U + HR_TERMS_BYTES_MAX) * HR_TOUCHED_MAX)
 #define HR_HELD_BYTES_MAX (32U + 90U * HR_TOUCHED_MAX)
-#define HR_OUTCOME_BYTES 14U
 
 /* The largest overhead of one call or answer in a message. */
 #define HR_CALL_HEAD_BYTES (30U + HR_TEXT_HEAD_BYTES)

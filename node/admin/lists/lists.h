@@ -36,10 +36,8 @@ void hr_live_log_turn(struct hr_control *control, hr_ns now);
  * wall time at which it was written (8 bytes), and the last change of each signal (limiter/signal/live_codec.h).
  * Thread: the first worker's, or any while the others stand still. */
 
-/* Waits until the tables are stored. After an error, a later turn tries again. */
-HR_MUST enum hr_err hr_live_store_save(struct hr_control *control);
-
-/* The same for a call that has changed a table. False: it has packed the error. */
+/* For a call that has changed a table: waits until the tables are stored. False: it has packed the error, and a later
+ * turn tries again. */
 HR_MUST bool hr_live_store_confirm(struct hr_control *control, uint64_t msgid, struct hr_packer *out);
 
 /* Gives the store what has changed, without waiting. To be called in each turn. */

@@ -79,7 +79,8 @@ static void save_all_again(struct hr_control *control)
     control->live.saved_signals = 0;
 }
 
-enum hr_err hr_live_store_save(struct hr_control *control)
+/* Waits until the tables are stored. After an error, a later turn tries again. */
+static enum hr_err save_and_wait(struct hr_control *control)
 {
     enum hr_err err = HR_OK;
     while (control->store != NULL && has_unsaved(control) && err == HR_OK) {
@@ -95,7 +96,7 @@ enum hr_err hr_live_store_save(struct hr_control *control)
 
 bool hr_live_store_confirm(struct hr_control *control, uint64_t msgid, struct hr_packer *out)
 {
-    bool is_saved = hr_live_store_save(control) == HR_OK;
+    bool is_saved = save_and_wait(control) == HR_OK;
     if (!is_saved) {
         hr_pack_failure(out, msgid, HR_CODE_UNAVAILABLE,
                         "the change applies, but this node cannot write it to its store; send it again");

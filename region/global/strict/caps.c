@@ -97,8 +97,9 @@ struct hr_caps_counter *hr_caps_find(const struct hr_caps *caps, uint64_t id_hi)
     return at == HR_CAPS_NONE ? NULL : &caps->counters[at];
 }
 
-struct hr_caps_counter *hr_caps_next_of(const struct hr_caps *caps, uint32_t partition,
-                                        const struct hr_caps_counter *after)
+/* Iterates over a partition's counters. Pass NULL to start; returns NULL at the end. O(those counters). */
+static struct hr_caps_counter *next_in_partition(const struct hr_caps *caps, uint32_t partition,
+                                                 const struct hr_caps_counter *after)
 {
     uint64_t from = after == NULL ? hr_partition_first(partition) : after->id.hi;
     uint32_t chain = chain_of(caps, from), last = chain_of(caps, hr_partition_last(partition));
@@ -430,7 +431,7 @@ void hr_caps_disown(struct hr_caps *caps, uint32_t partition)
 {
     caps->ownerships[partition] = (struct hr_caps_ownership){.since = HR_CAP_LONG_AGO};
     struct hr_caps_counter *counter;
-    while ((counter = hr_caps_next_of(caps, partition, NULL)) != NULL) {
+    while ((counter = next_in_partition(caps, partition, NULL)) != NULL) {
         cut_links(caps, counter);
         hr_caps_demote(caps, counter);
     }
@@ -468,7 +469,7 @@ static void leave_partner(struct hr_caps *caps, uint32_t region, uint32_t partit
 {
     struct hr_caps_partner *from = hr_caps_partner_of(caps, region, partition);
     struct hr_caps_counter *counter = NULL;
-    while ((counter = hr_caps_next_of(caps, partition, counter)) != NULL) {
+    while ((counter = next_in_partition(caps, partition, counter)) != NULL) {
         to->hot_at = from == NULL ? to->hot_at : hr_max(to->hot_at, from->hot_at);
         if (from != NULL && !counter->is_cover && hr_lend_has_loan(&counter->lend, region)) {
             hr_cap_link_cut(&from->link, &caps->times);

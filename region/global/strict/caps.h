@@ -156,8 +156,8 @@ void hr_caps_declare_stopped(struct hr_caps *caps, uint32_t region);
 
 struct hr_caps_counts {
     uint64_t messages_out, messages_in, bytes_out; /* bodies */
-    uint64_t records_out, records_in, record_bytes_out;
-    uint64_t messages_refused, messages_old;
+    uint64_t records_out, record_bytes_out;
+    uint64_t messages_refused;
     uint64_t counters_refused; /* for lack of room */
 };
 struct hr_caps_counts hr_caps_counts(const struct hr_caps *caps);

@@ -542,7 +542,6 @@ static void take_record(struct hr_caps *caps, struct hr_caps_partner *from, cons
     bool is_news = counter->is_cover ? hr_cover_receive(&counter->cover, from->region, &record->cover, header->number)
                                      : hr_lend_receive(&counter->lend, from->region, &record->lend, header->number,
                                                        header->session, &context);
-    caps->counts.records_in++;
     if (is_news) {
         hr_caps_make_due(caps, counter, now);
     }
@@ -566,7 +565,6 @@ enum hr_err hr_caps_receive(struct hr_caps *caps, uint64_t from, struct hr_span 
         take_new_incarnation(caps, header.known, now);
     }
     partner->lacks += header.lacks;
-    caps->counts.messages_old += heard != HR_CAP_HEARD_ALL;
     if (heard == HR_CAP_HEARD_HEADER && hr_cap_read_record(&reader, &record)) {
         partner->link.owes_ack = true; /* gives the peer a fresh stamp, so that its retry is accepted */
     }

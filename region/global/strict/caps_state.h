@@ -103,10 +103,6 @@ struct hr_caps_partner *hr_caps_find_partner(struct hr_caps *caps, uint64_t memb
 struct hr_caps_counter *hr_caps_find(const struct hr_caps *caps, uint64_t id_hi);
 struct hr_caps_limit *hr_caps_find_limit(const struct hr_caps *caps, uint32_t number);
 
-/* Iterates over a partition's counters. Pass NULL to start; returns NULL at the end. O(those counters). */
-struct hr_caps_counter *hr_caps_next_of(const struct hr_caps *caps, uint32_t partition,
-                                        const struct hr_caps_counter *after);
-
 /* NULL if there is no room, or the host has no share. */
 struct hr_caps_counter *hr_caps_promote(struct hr_caps *caps, struct hr_id128 id, struct hr_caps_limit *limit,
                                         hr_ns now);

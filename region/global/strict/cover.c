@@ -25,7 +25,8 @@ struct hr_cover_window *hr_cover_window(struct hr_cover *cover, int64_t label)
     return window->label == label ? window : NULL;
 }
 
-int64_t hr_cover_base_share(const struct hr_cover *cover, const struct hr_cover_window *window, uint32_t region)
+/* The base share in force: the smaller of the old and the new while an epoch is being adopted. */
+static int64_t base_share_of(const struct hr_cover *cover, const struct hr_cover_window *window, uint32_t region)
 {
     int64_t now = cover->base_shares[region];
     return window->epoch_done == cover->epoch ? now : hr_min(now, cover->base_shares_before[region]);
@@ -33,7 +34,7 @@ int64_t hr_cover_base_share(const struct hr_cover *cover, const struct hr_cover_
 
 int64_t hr_cover_gain(const struct hr_cover *cover, const struct hr_cover_window *window, uint32_t region)
 {
-    return cover->base_shares[region] - hr_cover_base_share(cover, window, region);
+    return cover->base_shares[region] - base_share_of(cover, window, region);
 }
 
 static bool is_peer(const struct hr_cover *cover, uint32_t region)
@@ -54,7 +55,7 @@ bool hr_cover_has_entered(const struct hr_cover *cover, const struct hr_cover_ro
 /* The units of the window that this region owns, including spent ones. */
 static int64_t owned(const struct hr_cover *cover, const struct hr_cover_window *window)
 {
-    int64_t units = hr_cover_base_share(cover, window, cover->self) - window->lost;
+    int64_t units = base_share_of(cover, window, cover->self) - window->lost;
     for (uint32_t k = 0; k < cover->rule->count; k++) {
         const struct hr_cover_row *row = &window->rows[k];
         units += row->in + row->in_base - row->out - row->out_base;
@@ -70,7 +71,7 @@ int64_t hr_cover_rights(const struct hr_cover *cover, const struct hr_cover_wind
 /* The units to keep so that the reserve can always be spent. Borrowed units are never a reserve. */
 int64_t hr_cover_keep(const struct hr_cover *cover, const struct hr_cover_window *window)
 {
-    int64_t base_share = hr_cover_base_share(cover, window, cover->self);
+    int64_t base_share = base_share_of(cover, window, cover->self);
     int64_t keep = hr_mul_div(base_share, cover->rule->reserve_permille, 1000);
     const struct hr_cover_when *when = &cover->when;
     if (!cover->rule->reserve_decays || when->length_ns <= 0) {
@@ -100,7 +101,7 @@ bool hr_cover_others_spare_at_most(const struct hr_cover *cover, const struct hr
 bool hr_cover_is_down(const struct hr_cover *cover, const struct hr_cover_window *window)
 {
     int64_t gain = hr_cover_gain(cover, window, cover->self), rights = hr_cover_rights(cover, window);
-    int64_t reserve = hr_mul_div(hr_cover_base_share(cover, window, cover->self), cover->rule->reserve_permille, 1000);
+    int64_t reserve = hr_mul_div(base_share_of(cover, window, cover->self), cover->rule->reserve_permille, 1000);
     int64_t unspent = hr_max(0, reserve - window->used);
     if (rights + gain < 0) {
         return (window->has_asked_again && hr_cover_others_spare_at_most(cover, window, 0)) || hr_defect(DEBT_FORGIVEN);
@@ -451,7 +452,7 @@ static struct hr_cover_usage usage_of(const struct hr_cover *cover, const struct
     if (row->usage.is_known) {
         return row->usage;
     }
-    int64_t base_share = hr_cover_base_share(cover, window, k), units = hr_max(0, base_share + row->out - row->in);
+    int64_t base_share = base_share_of(cover, window, k), units = hr_max(0, base_share + row->out - row->in);
     int64_t reserve = hr_cover_reserve_of(cover->rule, base_share, &cover->when), rights = units - row->usage.spent;
     if (row->demand >= 0) {
         reserve = row->spare < units - base_share ? 0 : reserve; /* it has begun to spend what it borrowed */
@@ -619,7 +620,7 @@ struct hr_cover_state hr_cover_state(const struct hr_cover *cover)
     if (window->label != cover->when.label) {
         return state;
     }
-    state.base_share = hr_cover_base_share(cover, window, cover->self);
+    state.base_share = base_share_of(cover, window, cover->self);
     state.reserve = hr_mul_div(state.base_share, cover->rule->reserve_permille, 1000);
     state.used = window->used;
     state.permission = hr_max(0, owned(cover, window));

@@ -11,9 +11,6 @@
 /* NULL if the window is not kept. */
 struct hr_cover_window *hr_cover_window(struct hr_cover *cover, int64_t label);
 
-/* The base share in force: the smaller of the old and the new while an epoch is being adopted. */
-int64_t hr_cover_base_share(const struct hr_cover *cover, const struct hr_cover_window *window, uint32_t region);
-
 /* By how much the region's base share will grow when the epoch is adopted. */
 int64_t hr_cover_gain(const struct hr_cover *cover, const struct hr_cover_window *window, uint32_t region);
 

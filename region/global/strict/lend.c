@@ -504,7 +504,6 @@ struct hr_lend_state hr_lend_state(const struct hr_lend *lend)
     struct hr_bucket_size lent = hr_lend_lent(lend);
     struct hr_lend_state state = {
         .base_rate = hr_lend_base_rate(lend, lend->self),
-        .base_depth = hr_lend_base_depth(lend),
         .reserve_rate = hr_lend_reserve(lend),
         .reserve_depth = hr_lend_kept(lend),
         .lent_rate = lent.refill,
@@ -513,7 +512,6 @@ struct hr_lend_state hr_lend_state(const struct hr_lend *lend)
     };
     for (uint32_t k = 0; k < lend->rule->count; k++) {
         state.borrowed_rate += lend->debts[k].rate;
-        state.borrowed_depth += lend->debts[k].depth;
     }
     return state;
 }

@@ -209,9 +209,9 @@ bool hr_lend_is_stuck(const struct hr_lend *lend, uint32_t to, const struct hr_c
 
 /* For status and the simulator. */
 struct hr_lend_state {
-    int64_t base_rate, base_depth, reserve_rate, reserve_depth;
+    int64_t base_rate, reserve_rate, reserve_depth;
     int64_t lent_rate, lent_depth; /* that may be in use elsewhere; depth includes transfers in flight */
-    int64_t borrowed_rate, borrowed_depth;
+    int64_t borrowed_rate;
     bool is_quarantined;
 };
 struct hr_lend_state hr_lend_state(const struct hr_lend *lend);

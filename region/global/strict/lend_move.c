@@ -12,17 +12,18 @@
 /* The minimum interval between samples of demand. */
 #define SAMPLE_NS (10 * HR_NS_PER_MS)
 
-hr_ns hr_lend_average_ns(const struct hr_lend *lend)
+static hr_ns average_ns(const struct hr_lend *lend)
 {
     const struct hr_lend_rule *rule = lend->rule;
     return hr_max(AVERAGE_NS, hr_mul_div((int64_t)rule->scale.period_ns, 4 * rule->token, rule->rate));
 }
 
-/* A count of n tokens in twice the averaging time has a standard deviation of sqrt(n). Two deviations, as a rate:
+/* The random error of a measured rate. A count of n tokens in twice the averaging time has a standard deviation of
+ * sqrt(n). Two deviations, as a rate:
  * 2 sqrt(rate x token x P / (2 x average)) = 2 sqrt(rate) sqrt(token) sqrt(P / (2 x average)). */
-int64_t hr_lend_noise(const struct hr_lend *lend, int64_t rate)
+static int64_t noise_of(const struct hr_lend *lend, int64_t rate)
 {
-    int64_t average = 2 * hr_lend_average_ns(lend);
+    int64_t average = 2 * average_ns(lend);
     int64_t ratio_q16 = hr_mul_div((int64_t)lend->rule->scale.period_ns, 1 << 16, average);
     int64_t scale_q8 = (int64_t)(hr_isqrt((uint64_t)ratio_q16) * hr_isqrt((uint64_t)lend->rule->token));
     return hr_mul_div((int64_t)hr_isqrt((uint64_t)rate), 2 * scale_q8, 1 << 8);
@@ -46,7 +47,7 @@ static int64_t round_down(const struct hr_lend *lend, int64_t amount)
 static void sample_demand(struct hr_lend *lend, hr_ns now)
 {
     struct hr_share *share = lend->share;
-    hr_ns dt = now - lend->demand_at, average = hr_lend_average_ns(lend);
+    hr_ns dt = now - lend->demand_at, average = average_ns(lend);
     if (dt < SAMPLE_NS) {
         return;
     }
@@ -137,7 +138,7 @@ static bool is_stable(const struct hr_lend *lend, const struct hr_lend_loan *loa
 static int64_t large_change(const struct hr_lend *lend)
 {
     int64_t base_share = hr_lend_base_rate(lend, lend->self);
-    return hr_max(base_share / 16, hr_min(hr_lend_noise(lend, lend->demand), base_share / 4));
+    return hr_max(base_share / 16, hr_min(noise_of(lend, lend->demand), base_share / 4));
 }
 
 static bool is_too_large(const struct hr_lend *lend, const struct hr_lend_loan *loan, int64_t want, int64_t want_depth,
@@ -448,7 +449,7 @@ static bool has_moved(const struct hr_lend *lend, const struct hr_lend_sent *sen
     if (!hr_lend_is_hot(lend, context)) {
         return false;
     }
-    int64_t band = hr_max(hr_max(lend->rule->rate / 64, before / 8), hr_lend_noise(lend, before));
+    int64_t band = hr_max(hr_max(lend->rule->rate / 64, before / 8), noise_of(lend, before));
     bool has_turned =
         lend->rule->is_pooled && !lend->rule->lends_single_tokens && record->is_full != sent->record.is_full;
     return has_turned || hr_abs(record->demand - before) > band || context->now - sent->at > 10 * HR_NS_PER_S;

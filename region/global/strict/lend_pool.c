@@ -3,7 +3,8 @@
 
 #include "region/global/strict/lend_state.h"
 
-int64_t hr_lend_least_claim(const struct hr_lend *lend)
+/* A demand up to this counts as none. */
+static int64_t least_claim(const struct hr_lend *lend)
 {
     return lend->rule->rate / 16;
 }
@@ -24,7 +25,7 @@ static void deal_depth(const struct hr_lend *lend, const int64_t *fair, int64_t 
     int64_t left = hr_lend_base_depth(lend) / rule->token, claims[HR_REGIONS_MAX] = {0}, more[HR_REGIONS_MAX];
     for (uint32_t k = 0; k < rule->count; k++) {
         bool holds = k == lend->self ? lend->share->size.depth >= rule->token : lend->loans[k].depth_top >= rule->token;
-        claims[k] = fair[k] <= hr_lend_least_claim(lend) ? 0 : fair[k] + (holds ? fair[k] / 2 : 0);
+        claims[k] = fair[k] <= least_claim(lend) ? 0 : fair[k] + (holds ? fair[k] / 2 : 0);
         ret_tokens[k] = 0;
     }
     for (; left > 0; left--) {
@@ -90,7 +91,7 @@ static void claims_of(const struct hr_lend *lend, const int64_t *fair, const int
 {
     int64_t all = 0, depth = hr_lend_base_depth(lend) / lend->rule->token;
     for (uint32_t k = 0; k < lend->rule->count; k++) {
-        ret_claims[k] = fair[k] <= hr_lend_least_claim(lend) ? 0 : fair[k];
+        ret_claims[k] = fair[k] <= least_claim(lend) ? 0 : fair[k];
         all += ret_claims[k];
     }
     for (uint32_t k = 0; k < lend->rule->count; k++) {
@@ -166,7 +167,7 @@ void hr_lend_target_pooled(struct hr_lend *lend, const int64_t *fair, struct hr_
 struct hr_bucket_size hr_lend_keep_pooled(const struct hr_lend *lend, const struct hr_lend_debt *debt)
 {
     int64_t token = lend->rule->token;
-    if (lend->demand <= hr_lend_least_claim(lend)) {
+    if (lend->demand <= least_claim(lend)) {
         return (struct hr_bucket_size){0, 0};
     }
     if (lend->rule->lends_single_tokens) { /* an empty slot is useful only to the lender */

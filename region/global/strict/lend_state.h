@@ -29,13 +29,6 @@ void hr_lend_target(struct hr_lend *lend, const struct hr_cap_context *context, 
 void hr_lend_target_pooled(struct hr_lend *lend, const int64_t *fair, struct hr_lend_target *target);
 struct hr_bucket_size hr_lend_keep_pooled(const struct hr_lend *lend, const struct hr_lend_debt *debt);
 
-/* A demand up to this counts as none. */
-int64_t hr_lend_least_claim(const struct hr_lend *lend);
-
 bool hr_lend_is_full(const struct hr_lend *lend);
-
-/* The random error of a measured rate: two standard deviations. */
-int64_t hr_lend_noise(const struct hr_lend *lend, int64_t rate);
-hr_ns hr_lend_average_ns(const struct hr_lend *lend);
 
 #endif
