@@ -38,7 +38,7 @@ static bool is_before(const struct hr_answer_queue *queue, const struct hr_early
     return answer->ticket - queue->due < ticket - queue->due;
 }
 
-/* Most come in order, behind one that waits for another node. */
+/* Tries the end of the list first: most answers come in order, behind one that waits for another node. */
 static void insert(struct hr_answer_queue *queue, struct hr_early_answer *answer)
 {
     bool is_last = queue->early != NULL && is_before(queue, queue->last, answer->ticket);
@@ -60,7 +60,7 @@ static void write_due(struct hr_answer_queue *queue, struct hr_channel *channel)
         queue->early = answer->next;
         queue->due++;
         hr_channel_write(channel, (struct hr_span){answer->text, answer->bytes});
-        (void)hr_channel_reserve(channel, -(ptrdiff_t)answer->bytes); /* giving back never fails */
+        (void)hr_channel_reserve(channel, -(ptrdiff_t)answer->bytes); /* releasing never fails */
         free(answer);
     }
 }

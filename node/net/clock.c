@@ -5,11 +5,11 @@
 static int64_t unix_ns(void)
 {
     struct timespec at;
-    (void)clock_gettime(CLOCK_REALTIME, &at); /* it always works: the clock exists and the pointer is good */
+    (void)clock_gettime(CLOCK_REALTIME, &at); /* cannot fail with a valid clock and pointer */
     return at.tv_sec * HR_NS_PER_S + at.tv_nsec;
 }
 
-/* It counts also while the machine sleeps: a lease that others count on runs out then too. */
+/* CLOCK_BOOTTIME includes suspended time, during which other nodes see this node's leases expire. */
 hr_ns hr_clock_steady(void)
 {
     struct timespec at;

@@ -11,7 +11,7 @@
 /* Each worker logs refusals for one cause at one door at most this often, so that no caller can fill a disk. */
 #define REFUSAL_LOG_NS (60 * HR_NS_PER_S)
 
-/* NULL: it has none, or the file lists it no more. */
+/* NULL: the connection has no token, or the tokens file no longer lists it. */
 static const struct hr_token *token_of(const struct hr_connection *connection)
 {
     const struct hr_tokens *tokens = connection->all->config.doors->tokens;

@@ -4,10 +4,10 @@
 
 #include "node/net/connection_state.h"
 
-/* Of the params that one operation submits. */
+/* The bound on the params that one operation of a codec submits. */
 #define SUBMITTED_BYTES_MAX (16U << 20)
 
-/* A larger buffer for them is given back after use. */
+/* A larger buffer of params is freed after use. */
 #define SUBMITTED_BYTES_KEPT (256U << 10)
 
 /* Ordinary requests need a little memory too. A connection that holds no more than this may use half of what is kept
@@ -76,7 +76,7 @@ static void submit(struct hr_channel *channel, enum hr_method method, uint64_t t
         (struct hr_submitted_call){tag, method, connection->roles, connection->digest, from, fits ? params->wanted : 0};
     connection->session.in_flight++;
     if (method != HR_METHOD_CHECK && hr_method_info(method)->routing == HR_ROUTING_NONE) {
-        hr_connection_rest(connection); /* it pauses all workers: one in each turn */
+        hr_connection_rest(connection); /* such a call pauses all workers, so allow one per turn */
     }
 }
 
@@ -120,7 +120,7 @@ static bool reserve(struct hr_channel *channel, ptrdiff_t bytes)
     struct hr_codec_connection *coded = connection->coded;
     struct hr_connections *all = connection->all;
     if (connection->state == HR_CONNECTION_CLOSED) {
-        return bytes <= 0; /* closing gave everything back */
+        return bytes <= 0; /* closing has released all its memory */
     }
     if (bytes > 0 && !may_reserve(connection, (size_t)bytes)) {
         return false;
@@ -162,7 +162,7 @@ static bool find_page(struct hr_channel *channel, struct hr_span path, struct hr
     }
     bool is_found = config->page != NULL && config->page(config->user, path, ret_page);
     if (is_found && connection->state == HR_CONNECTION_SERVING) {
-        hr_connection_rest(connection); /* a page takes a while: one in each turn */
+        hr_connection_rest(connection); /* a page is slow to build, so allow one per turn */
     }
     return is_found;
 }
@@ -344,12 +344,12 @@ static bool count_requests(struct hr_connection *connection)
     return count > 0;
 }
 
-/* A request has HR_PARTIAL_NS_MAX from its first byte, however it trickles; unless it is we who do not go on. */
+/* A request must be complete HR_PARTIAL_NS_MAX after its first byte, unless this node has paused the connection. */
 static void watch_request(struct hr_connection *connection, bool has_progress)
 {
     const struct hr_channel *channel = &connection->coded->channel;
     if (connection->is_choked) {
-        return; /* it has the deadline of a peer that does not read */
+        return; /* the deadline for unread answers applies instead */
     }
     if (connection->is_paused || (connection->kept_bytes == 0 && !channel->is_partial)) {
         hr_link_remove(&connection->partial);
@@ -418,7 +418,7 @@ void hr_codec_connection_end_answer(struct hr_connection *connection, uint64_t t
 {
     struct hr_connections *all = connection->all;
     struct hr_packer copy = {.at = all->answer_buffer, .room = answer->room, .wanted = answer->wanted};
-    if (hr_packer_fits(answer)) { /* it lies in the outbox, where the codec writes */
+    if (hr_packer_fits(answer)) { /* the answer is in the outbox, which the codec will overwrite */
         memcpy(copy.at, answer->at, answer->wanted);
     }
     connection->coded->channel.now = hr_clock_now(all->config.clock);

@@ -10,7 +10,7 @@
 
 /* --- requests in --- */
 
-/* Field by field: the session has just written them one by one, and who reads two at once waits for both. */
+/* Copies field by field. The session has just stored the fields one by one, so a wider load would stall on them. */
 static inline void begin_call(const struct hr_connection *connection, const struct hr_session_event *event,
                               struct hr_call *call)
 {
@@ -35,7 +35,7 @@ static void serve_request(struct hr_connection *connection, const struct hr_call
     (*answered)++;
 }
 
-/* Answers the first of the calls at once, where they are what most are. Returns how many. */
+/* Answers the leading calls on the fast path, as long as they qualify for it. Returns how many. */
 static uint32_t admit_some(struct hr_connection *connection, const struct hr_call *calls, uint32_t count,
                            struct hr_now now)
 {
@@ -66,7 +66,7 @@ static void serve_checks(struct hr_connection *connection, const struct hr_call 
 
 static void prepare(struct hr_connections *all, struct hr_call *calls, uint32_t count)
 {
-    if (count > 0 && all->config.prepare != NULL) { /* also for one: what is not prepared is not admitted at once */
+    if (count > 0 && all->config.prepare != NULL) { /* even for one call: the fast path needs prepared calls */
         all->config.prepare(all->config.user, calls, count);
     }
 }
@@ -75,7 +75,7 @@ void hr_connection_tune_peer(uv_tcp_t *tcp)
 {
     uv_os_fd_t fd;
     unsigned stall_ms = (unsigned)(HR_PEER_STALL_NS_MAX / HR_NS_PER_MS);
-    (void)uv_tcp_nodelay(tcp, 1); /* without either it is only slower to send, or to notice */
+    (void)uv_tcp_nodelay(tcp, 1); /* a failure of either option only delays sends, or detecting a stall */
     if (uv_fileno((uv_handle_t *)tcp, &fd) == 0) {
         (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &stall_ms, sizeof(stall_ms));
     }
@@ -99,7 +99,7 @@ static void take_peer(struct hr_connection *connection, struct hr_span params, s
     }
 }
 
-/* Is carried out like a request, from a connection that does not exist, and its answer dropped. */
+/* Serves a notification like a request without a connection id, and drops the answer. */
 static void serve_notification(struct hr_connection *connection, const struct hr_session_event *event,
                                struct hr_now now)
 {
@@ -127,7 +127,7 @@ static void answer_fault(struct hr_connection *connection, const struct hr_sessi
     hr_connection_put_answer(connection, event->msgid, &answer);
 }
 
-/* An administrative change may take some ms: whoever sends many at once has one carried out in each turn. */
+/* An admin call may take milliseconds, so a connection gets one per turn. True: the connection is now paused. */
 static bool rests_after(struct hr_connection *connection, enum hr_method method)
 {
     if (hr_method_info(method)->role != HR_ROLE_ADMIN || connection->state != HR_CONNECTION_SERVING) {
@@ -137,7 +137,7 @@ static bool rests_after(struct hr_connection *connection, enum hr_method method)
     return true;
 }
 
-/* False: that was all for now. */
+/* False: no further event may be handled now. */
 static bool act_on(struct hr_connection *connection, const struct hr_session_event *event, struct hr_now now,
                    uint32_t *answered)
 {
@@ -154,7 +154,7 @@ static bool act_on(struct hr_connection *connection, const struct hr_session_eve
     case HR_SESSION_REFUSED:
         answer_fault(connection, event);
         return true;
-    case HR_SESSION_RESPONSE: /* we have asked nothing */
+    case HR_SESSION_RESPONSE: /* ignored: this side sends no requests */
         return true;
     case HR_SESSION_PAUSED:
         connection->is_paused = true;
@@ -183,7 +183,7 @@ static void next_event(struct hr_connection *connection, struct hr_span arrived,
     }
 }
 
-/* The checks that come first and are like earlier ones. Returns how many bytes that were. */
+/* Collects the leading checks that match a parse template. Returns the bytes consumed. */
 static size_t gather_alike(struct hr_connection *connection, struct hr_span arrived, struct hr_call *calls,
                            uint32_t *ret_count)
 {
@@ -200,8 +200,8 @@ static size_t gather_alike(struct hr_connection *connection, struct hr_span arri
     return used;
 }
 
-/* Takes checks off what has arrived, as many as are prepared together; *event is the first that is no check, or the
- * last check. Returns how many bytes that were. */
+/* Collects up to HR_TOGETHER_MAX checks. *event is the first event that is not a check, or else the last check.
+ * Returns the bytes consumed. */
 static size_t gather(struct hr_connection *connection, struct hr_span arrived, struct hr_call *calls,
                      uint32_t *ret_count, struct hr_session_event *event)
 {
@@ -220,7 +220,7 @@ static size_t gather(struct hr_connection *connection, struct hr_span arrived, s
     return used;
 }
 
-/* Carries out the requests that are there, as far as the peer takes the answers. Returns how many bytes that were. */
+/* Serves the complete requests, and stops if the peer does not read its answers. Returns the bytes consumed. */
 static size_t serve_all(struct hr_connection *connection, struct hr_span arrived, struct hr_now now, uint32_t *answered)
 {
     struct hr_call calls[HR_TOGETHER_MAX];
@@ -252,7 +252,7 @@ void hr_connections_note_latency(struct hr_connections *all, hr_ns since, uint32
 
 /* --- bytes in --- */
 
-/* A quarter is left to other nodes, so that a flood of clients does not cut them off from one another. */
+/* A quarter of the memory for partial messages is kept for nodes, so that a flood of clients cannot cut them off. */
 static bool may_hold(const struct hr_connection *connection, size_t bytes)
 {
     const struct hr_connections *all = connection->all;
@@ -302,7 +302,7 @@ bool hr_connection_make_room(struct hr_connection *connection, size_t bytes)
            resize_kept(connection, 2 * kept + bytes);
 }
 
-/* A long message has room to go on. */
+/* A long partial message also gets room for the next read. */
 bool hr_connection_keep(struct hr_connection *connection, struct hr_span *rest, bool is_kept)
 {
     if (rest->bytes == 0) {
@@ -323,11 +323,11 @@ bool hr_connection_keep(struct hr_connection *connection, struct hr_span *rest, 
     return connection->kept_room - rest->bytes >= HR_LEFT_OVER_SMALL || resize_kept(connection, 2 * rest->bytes);
 }
 
-/* What is left over is the beginning of a message, whose rest must come in time; unless it is we who do not go on. */
+/* Sets the deadline for the rest of a partial message, unless this node has paused the connection. */
 static void note_partial(struct hr_connection *connection, hr_ns now)
 {
     if (hr_connection_is_held_up(connection)) {
-        return; /* it has the deadline of a peer that does not read */
+        return; /* the deadline for unread answers applies instead */
     }
     hr_link_remove(&connection->partial);
     if (connection->kept_bytes > 0 && !connection->is_paused) {
@@ -371,7 +371,7 @@ static void serve_arrived(struct hr_connection *connection, struct hr_span arriv
     hr_connection_settle_reading(connection);
 }
 
-/* True: what has arrived is a small check, and waits. */
+/* True: the bytes are one small check, which is now queued to be served with those of other connections. */
 static bool put_small(struct hr_connection *connection, struct hr_span arrived)
 {
     struct hr_connections *all = connection->all;
@@ -412,7 +412,7 @@ void hr_connections_serve_small(struct hr_connections *all, struct hr_now now)
     hr_connections_note_latency(all, all->small_since, answered);
 }
 
-/* Where the next bytes go: behind what was left over. */
+/* Places the next read directly after the bytes left over from the last one. */
 void hr_connection_on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buffer)
 {
     struct hr_connection *connection = handle->data;
@@ -449,13 +449,13 @@ void hr_connection_on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *b
     struct hr_connection *connection = stream->data;
     struct hr_connections *all = connection->all;
     if (count == 0) {
-        return; /* a false alarm */
+        return; /* nothing to read (EAGAIN) */
     }
     if (all->config.yield != NULL) {
         all->config.yield(all->config.user);
     }
     bool may_wait = !connection->has_small;
-    if (!may_wait) { /* its answer comes first */
+    if (!may_wait) { /* this connection's queued check must be answered first */
         hr_connections_serve_small(all, hr_clock_now(all->config.clock));
     }
     if (count == UV_EOF) {
@@ -468,7 +468,7 @@ void hr_connection_on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *b
     }
     all->stats.bytes_in += (uint64_t)count;
     if (connection->state != HR_CONNECTION_SERVING) {
-        return; /* nobody listens any more */
+        return; /* the connection is ending, so input is discarded */
     }
     size_t kept = connection->kept_bytes;
     struct hr_span arrived = {buffer->base - kept, kept + (size_t)count};

@@ -4,10 +4,10 @@
 
 #include "node/net/connection_state.h"
 
-/* Of the outbox's pages those beyond so many bytes are given back when a long answer has left. */
+/* After a long answer, the outbox's pages beyond this size are returned to the kernel. */
 #define OUTBOX_BYTES_KEPT (1U << 20)
 
-/* So many runs of answers leave in one write. */
+/* The most runs of answers in one write. */
 #define RUNS_OF_WRITE 32U
 
 /* Bytes that the socket did not take. */
@@ -43,7 +43,7 @@ static void on_timer_closed(uv_handle_t *handle)
     free_connection(handle->data);
 }
 
-/* The codec hears of it only now, because the connection may have been closed from within one of its operations. */
+/* The codec is closed only now, because the connection may have been closed from within one of its operations. */
 static void on_closed(uv_handle_t *handle)
 {
     struct hr_connection *connection = handle->data;
@@ -79,7 +79,7 @@ void hr_connection_close(struct hr_connection *connection)
     uv_close((uv_handle_t *)&connection->tcp, on_closed);
 }
 
-/* --- reading, or not --- */
+/* --- starting and stopping reads --- */
 
 bool hr_connection_is_held_up(const struct hr_connection *connection)
 {
@@ -176,7 +176,7 @@ static size_t total_of(const uv_buf_t *buffers, uint32_t count)
     return bytes;
 }
 
-/* Copies what is behind the first `done` bytes. */
+/* Copies all but the first `done` bytes. */
 static void copy_rest(const uv_buf_t *buffers, uint32_t count, size_t done, char *to)
 {
     for (uint32_t i = 0; i < count; i++) {
@@ -293,7 +293,7 @@ static void send_runs(struct hr_connection *connection)
             const struct hr_answer_run *run = hr_answer_box_take(outbox, &connection->owed);
             buffers[count] = (uv_buf_t){.base = outbox->at + run->from, .len = run->to - run->from};
         }
-        send_buffers(connection, buffers, count); /* where that closes it, no run is left */
+        send_buffers(connection, buffers, count); /* if this closes the connection, its runs are dropped */
     }
 }
 
@@ -305,14 +305,14 @@ void hr_connections_flush(struct hr_connections *all)
             send_runs(outbox->runs[i].owner);
         }
     }
-    if (outbox->bytes > OUTBOX_BYTES_KEPT) { /* a refusal costs memory, no more */
+    if (outbox->bytes > OUTBOX_BYTES_KEPT) { /* if madvise fails, the pages only stay resident */
         (void)madvise(outbox->at + OUTBOX_BYTES_KEPT, HR_OUTBOX_BYTES - OUTBOX_BYTES_KEPT, MADV_DONTNEED);
     }
     hr_answer_box_empty(outbox);
     all->held_since = 0;
 }
 
-/* Sends what the outbox holds for connections that wait for nothing more. Returns whether something is left. */
+/* Sends the answers of connections that have no request in flight. Returns whether other answers are left. */
 static bool flush_whole(struct hr_connections *all)
 {
     struct hr_answer_box *outbox = &all->outbox;
@@ -328,8 +328,8 @@ static bool flush_whole(struct hr_connections *all)
     return is_any_left;
 }
 
-/* The rest of what a connection asked for comes from other nodes or workers within one or two turns: a write that
- * waits for it spares another, which costs more than a decision. */
+/* A connection's remaining answers come from other nodes or workers within one or two turns. Waiting for them saves a
+ * write, which costs more than a decision. */
 void hr_connections_flush_in_company(struct hr_connections *all, hr_ns now)
 {
     bool is_old = all->held_since != 0 && now - all->held_since >= HR_ANSWERS_HELD_NS_MAX;
@@ -340,8 +340,8 @@ void hr_connections_flush_in_company(struct hr_connections *all, hr_ns now)
     }
 }
 
-/* Where other nodes have the rest of what this connection asked for, what can be answered now waits for the end of the
- * loop's turn: answers that come from there may leave in the same write. */
+/* While the connection has requests in flight, its finished answers wait for the end of the loop's turn, so that
+ * answers from other nodes can share the write. */
 void hr_connection_send_or_wait(struct hr_connection *connection)
 {
     struct hr_answer_box *outbox = &connection->all->outbox;
@@ -353,7 +353,7 @@ void hr_connection_send_or_wait(struct hr_connection *connection)
     }
 }
 
-/* --- the end, with all answers --- */
+/* --- graceful shutdown --- */
 
 static void on_shut(uv_shutdown_t *shutdown, int status)
 {
@@ -399,7 +399,7 @@ void hr_connection_note_peers_end(struct hr_connection *connection, hr_ns now)
     }
 }
 
-/* --- by number --- */
+/* --- lookup by id --- */
 
 struct hr_connection *hr_connections_find(const struct hr_connections *all, uint64_t id)
 {
@@ -452,7 +452,7 @@ static void note_error(struct hr_connections *all, struct hr_span answer)
 {
     struct hr_message message;
     struct hr_fault fault;
-    bool ends_in_nil = answer.bytes > 0 && answer.at[answer.bytes - 1] == '\xc0'; /* as every error, and little else */
+    bool ends_in_nil = answer.bytes > 0 && answer.at[answer.bytes - 1] == '\xc0'; /* all errors do, few results */
     if (ends_in_nil && hr_message_decode(answer, &message) == HR_OK && hr_unpack_error(message.error, &fault)) {
         all->stats.errors[fault.code]++;
     }

@@ -29,7 +29,8 @@ static uv_buf_t plaintext_buffer(struct hr_connection *connection)
     return buffer;
 }
 
-/* An RPC client may be idle from here on; without tokens it has proved all that it can. */
+/* After the handshake, RPC and Redis clients may be idle. Without tokens, an RPC client also becomes safe from
+ * eviction, because it has nothing more to prove. */
 static void note_handshake(struct hr_connection *connection)
 {
     if (connection->door == HR_DOOR_RPC || connection->door == HR_DOOR_REDIS) {
@@ -67,7 +68,7 @@ static void take_ciphertext(struct hr_connection *connection, struct hr_span cip
     }
 }
 
-/* By the first byte on the RPC port, which loses it if it is a node's preface. False: no memory. */
+/* Chooses by the first byte on the RPC port, and removes that byte if it is a node's preface. False: no memory. */
 static bool choose_transport(struct hr_connection *connection, struct hr_span *first)
 {
     struct hr_connections *all = connection->all;

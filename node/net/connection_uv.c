@@ -28,7 +28,7 @@ static struct hr_connection *of_partial(struct hr_link *link)
     return (struct hr_connection *)(void *)((char *)link - offsetof(struct hr_connection, partial));
 }
 
-/* --- connections come --- */
+/* --- accepting --- */
 
 static bool has_place(const struct hr_connections *all, enum hr_door door)
 {
@@ -91,7 +91,7 @@ static bool choose_protocol(struct hr_connection *connection)
            hr_codec_connection_open(connection, doors->codecs[connection->door]);
 }
 
-/* The pools of RPC and Redis clients open connections long before they use them. */
+/* Cleartext RPC and Redis connections get no deadline: clients' pools open them long before they use them. */
 static void watch_newcomer(struct hr_connection *connection, hr_ns now)
 {
     struct hr_connections *all = connection->all;
@@ -118,7 +118,7 @@ static void enter(struct hr_connection *connection, struct hr_now now)
     all->stats.total += connection->door != HR_DOOR_OPERATOR;
     all->stats.doors[connection->door].open++;
     all->stats.doors[connection->door].total++;
-    (void)uv_tcp_nodelay(&connection->tcp, 1); /* without either it is only slower to answer, or to notice the dead */
+    (void)uv_tcp_nodelay(&connection->tcp, 1); /* a failure of either only delays answers or cleanup */
     (void)uv_tcp_keepalive(&connection->tcp, 1, KEEPALIVE_S);
     watch_newcomer(connection, now.steady);
     hr_connection_review_roles(connection);
@@ -141,7 +141,7 @@ static void enter_or_refuse(struct hr_connection *connection)
     }
 }
 
-/* Without a socket yet. NULL: no memory. */
+/* The connection has no socket yet. NULL: no memory. */
 static struct hr_connection *new_connection(struct hr_connections *all, enum hr_door door)
 {
     struct hr_connection *connection = calloc(1, sizeof(*connection));
@@ -237,7 +237,7 @@ void hr_connections_accept_last(struct hr_connections *connections, enum hr_door
     }
 }
 
-/* --- turns, and the end --- */
+/* --- turns and shutdown --- */
 
 void hr_connections_end_answer(struct hr_connections *connections, const struct hr_call *call, struct hr_packer *answer)
 {
@@ -272,8 +272,8 @@ bool hr_connections_resume(struct hr_connections *connections, struct hr_now now
 {
     bool any = connections->small_count > 0 || !hr_link_is_alone(&connections->due);
     hr_connections_serve_small(connections, now);
-    while (!hr_link_is_alone(
-        &connections->due)) { /* it ends: one that is resumed is not due again before it has written */
+    /* The loop ends, because a resumed connection is not due again before it has written. */
+    while (!hr_link_is_alone(&connections->due)) {
         struct hr_connection *connection = of_link(connections->due.next);
         hr_link_remove(&connection->link);
         resume(connection, now);
@@ -303,7 +303,7 @@ static void pass_deadline(struct hr_connection *connection, struct hr_now now)
 {
     size_t stalled_bytes = uv_stream_get_write_queue_size(hr_connection_stream(connection));
     if (connection->is_choked && (stalled_bytes < connection->stalled_bytes || connection->carries_peer_output)) {
-        connection->stalled_bytes = stalled_bytes; /* it reads, if slowly */
+        connection->stalled_bytes = stalled_bytes; /* the peer is still reading, or is a node */
         hr_connection_set_deadline(connection, now.steady);
         return;
     }

@@ -40,7 +40,7 @@ bool hr_inbox_put(struct hr_inbox *inbox, struct hr_span packet)
     return was_empty && has_room;
 }
 
-/* Takes all that has come; what comes from here on fills the other half. */
+/* Takes the filled half of the buffer. Writers continue in the other half. */
 static void swap_halves(struct hr_inbox *inbox)
 {
     uv_mutex_lock(&inbox->lock);

@@ -23,9 +23,8 @@ static bool share_port(int fd)
     return setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof(on)) == 0;
 }
 
-/* The descriptor of a socket that listens on one of the addresses that a name has, or -1 with errno. The first worker
- * shares its port only once it is bound: else it could get the port of another node or door, and a part of its clients.
- */
+/* Returns a socket that listens on this address, or -1 with errno. The first worker sets SO_REUSEPORT only after bind.
+ * Otherwise it could bind the port of another node or door, and take some of its clients. */
 static int listen_on(const struct addrinfo *info, enum hr_port_use use)
 {
     int on = 1;
@@ -39,7 +38,7 @@ static int listen_on(const struct addrinfo *info, enum hr_port_use use)
         return fd;
     }
     int saved = errno;
-    (void)close(fd); /* what went wrong before is what counts */
+    (void)close(fd); /* the earlier error is the one to report */
     errno = saved;
     return -1;
 }
@@ -72,6 +71,6 @@ uint16_t hr_listener_port(int fd)
         struct sockaddr_in6 v6;
     } name = {0};
     socklen_t bytes = sizeof(name);
-    (void)getsockname(fd, &name.any, &bytes); /* fails only for what is no socket */
+    (void)getsockname(fd, &name.any, &bytes); /* fails only if fd is not a socket */
     return ntohs(name.any.sa_family == AF_INET6 ? name.v6.sin6_port : name.v4.sin_port);
 }

@@ -10,12 +10,12 @@
 #include "node/text/address_text.h"
 
 #define QUEUE_BYTES_FIRST (4U << 10)
-#define QUEUE_BYTES_KEPT (256U << 10) /* a larger one is given back when it is empty */
+#define QUEUE_BYTES_KEPT (256U << 10) /* a larger queue is freed when it is empty */
 #define READ_BYTES (16U << 10)
 
 enum state { IDLE, CONNECTING, OPEN, CLOSING };
 
-/* Notifications, one behind another. */
+/* A buffer of consecutive notifications. */
 struct queue {
     char *at;
     size_t bytes, room;
@@ -26,18 +26,18 @@ struct peer {
     struct hr_peers *all;
     uint32_t member;
     enum state state;
-    bool is_due;       /* among those that the next turn looks at */
-    bool wants_tls;    /* as it was when a packet was last put */
+    bool is_due;       /* listed in hr_peers.due */
+    bool wants_tls;    /* as of the last packet that was queued */
     bool was_rejected; /* the last connection failed in TLS: being heard does not shorten the pause */
-    bool is_writing;   /* the second queue is libuv's */
+    bool is_writing;   /* libuv is sending `writing` */
     hr_ns since;       /* CONNECTING: begun; OPEN: the last write began */
     hr_ns retry_at, pause;
-    hr_ns waits_since; /* the oldest of `waiting`, roughly: the queue was empty before */
+    hr_ns waits_since; /* when `waiting` last ceased to be empty */
     uint32_t tries;
     char address[HR_ADDRESS_TEXT_BYTES];
     struct hr_address parsed;
     struct queue waiting, writing, arrived;
-    struct hr_session session; /* of what comes back */
+    struct hr_session session; /* decodes `arrived` */
     uint64_t inbound;          /* a connection that the member has opened, and listens to; 0: there is none */
     struct hr_tls *tls;        /* of its own connection; NULL: cleartext */
     uv_tcp_t tcp;
@@ -51,7 +51,7 @@ struct hr_peers {
     struct peer **all; /* by member; NULL: nothing was ever put for it */
     uint32_t *due;     /* members */
     uint32_t due_count;
-    uint32_t busy; /* handles that libuv has */
+    uint32_t busy; /* libuv handles that are not closed yet */
     bool is_closed;
     char ciphertext[READ_BYTES];
 };
@@ -102,7 +102,7 @@ static void drop_waiting(struct peer *peer)
     queue_clear(&peer->waiting);
 }
 
-/* The first so many bytes are done with. */
+/* Removes the first `bytes` bytes. */
 static void queue_drop(struct queue *queue, size_t bytes)
 {
     queue->bytes -= bytes;
@@ -134,9 +134,9 @@ static void on_closed(uv_handle_t *handle)
     peer->state = IDLE;
     hr_tls_free(peer->tls);
     peer->tls = NULL;
-    peer->is_writing = false; /* its callback has come before */
+    peer->is_writing = false; /* libuv has called on_written by now */
     peer->all->busy--;
-    make_due(peer); /* what waits goes with the next connection */
+    make_due(peer); /* waiting packets use the next connection */
 }
 
 static void close_tcp(struct peer *peer)
@@ -146,7 +146,7 @@ static void close_tcp(struct peer *peer)
     uv_close((uv_handle_t *)&peer->tcp, on_closed);
 }
 
-/* It is left alone for a while, and longer each time. */
+/* Backs off exponentially. After a TLS failure, the pause is the longest at once. */
 static void pause_after_failure(struct peer *peer)
 {
     hr_ns pause = peer->pause == 0 ? HR_PEER_PAUSE_NS_MIN : 2 * peer->pause;
@@ -162,7 +162,7 @@ static void fail(struct peer *peer)
     close_tcp(peer);
 }
 
-/* Without a handle yet. */
+/* A failure before the TCP handle exists. */
 static void fail_early(struct peer *peer)
 {
     pause_after_failure(peer);
@@ -170,7 +170,7 @@ static void fail_early(struct peer *peer)
     make_due(peer);
 }
 
-/* --- what comes back --- */
+/* --- receiving --- */
 
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buffer)
 {
@@ -183,10 +183,10 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buffer
     }
     bool has_room = queue_grow(arrived, arrived->bytes + READ_BYTES);
     *ret_buffer = has_room ? (uv_buf_t){.base = arrived->at + arrived->bytes, .len = arrived->room - arrived->bytes}
-                           : (uv_buf_t){.base = NULL, .len = 0}; /* on_read hears of it */
+                           : (uv_buf_t){.base = NULL, .len = 0}; /* on_read gets UV_ENOBUFS */
 }
 
-/* False: it is not what a node says. */
+/* False: the bytes are malformed, or are not notifications. */
 static bool take_arrived(struct peer *peer)
 {
     const struct hr_peers_config *config = &peer->all->config;
@@ -203,7 +203,7 @@ static bool take_arrived(struct peer *peer)
     return event.kind == HR_SESSION_MORE;
 }
 
-/* A connection that has just been opened has room for a handshake and a greeting. */
+/* Needs no queue: a new socket's buffer has room for a handshake and a greeting. */
 static bool write_whole(struct peer *peer, struct hr_span bytes)
 {
     uv_os_fd_t fd;
@@ -241,7 +241,7 @@ static bool become_open(struct peer *peer)
     return true;
 }
 
-/* Appends to what has arrived, and goes on with the handshake. Later output of TLS leaves with the next packets. */
+/* Appends the plaintext to `arrived`, and continues the handshake. Later TLS output is sent with the next packets. */
 static bool decrypt(struct peer *peer, struct hr_span ciphertext)
 {
     struct queue *arrived = &peer->arrived;
@@ -370,7 +370,7 @@ static void on_written(uv_write_t *write, int status)
     }
 }
 
-/* What the socket had no room for, from this byte on, is libuv's to write. */
+/* Passes the waiting bytes from `done` on, which the socket did not take, to libuv. */
 static void leave_to_uv(struct peer *peer, size_t done)
 {
     struct queue empty = peer->writing;
@@ -387,8 +387,8 @@ static void leave_to_uv(struct peer *peer, size_t done)
     }
 }
 
-/* By the connection that the member has opened; where that is full it waits, for on another one it would overtake what
- * is in flight, which the member would then refuse as too old. False: there is none. */
+/* Sends over the connection that the member has opened. If that is full, the packets wait: on another connection they
+ * would overtake those in flight, which the member would then refuse as too old. False: there is no such connection. */
 static bool send_back(struct peer *peer)
 {
     const uv_buf_t messages = {.base = peer->waiting.at, .len = peer->waiting.bytes};
@@ -410,7 +410,7 @@ static bool send_back(struct peer *peer)
     return true;
 }
 
-/* In place: what waits is then good for this connection only. */
+/* Encrypts in place, so the waiting bytes are then valid on this connection only. */
 static bool encrypt_waiting(struct peer *peer)
 {
     struct queue *waiting = &peer->waiting;
@@ -424,7 +424,7 @@ static bool encrypt_waiting(struct peer *peer)
     return true;
 }
 
-/* Mostly the socket takes all of it at once, which spares the loop a turn. */
+/* Tries a direct write first. The socket usually takes everything, which saves a turn of the loop. */
 static void send_waiting(struct peer *peer, hr_ns now)
 {
     if (peer->waiting.bytes > 0 && send_back(peer)) {
@@ -454,7 +454,7 @@ static void send_waiting(struct peer *peer, hr_ns now)
     }
 }
 
-/* What waits is to be looked at in each turn: only an open connection of this node's own says when it can go. */
+/* True if waiting packets must be polled in each turn. Only an open outbound connection reports when it has room. */
 static bool is_stuck(const struct peer *peer)
 {
     return peer->waiting.bytes > 0 && (peer->state != OPEN || peer->inbound != 0);
@@ -467,7 +467,7 @@ static void give_up_old(struct peer *peer, hr_ns now)
     }
 }
 
-/* Gives up what takes too long, and starts what may be tried again. */
+/* Fails a connect or a write that has timed out, and reconnects once the pause is over. */
 static void tend(struct peer *peer, hr_ns now)
 {
     switch (peer->state) {
@@ -491,7 +491,7 @@ static void tend(struct peer *peer, hr_ns now)
     }
 }
 
-/* Those that are without a connection, and for which something waits, are due again in the next turn. */
+/* A peer whose packets are stuck stays due for the next turn. */
 void hr_peers_turn(struct hr_peers *peers, struct hr_now now)
 {
     uint32_t count = peers->due_count;
@@ -508,7 +508,7 @@ void hr_peers_turn(struct hr_peers *peers, struct hr_now now)
     }
 }
 
-/* A member that has come back at another address is not looked for at the old one. False: it is no address. */
+/* Sets the member's address. A change drops the connections to the old one. False: the address is invalid. */
 static bool move(struct peer *peer, struct hr_span address)
 {
     if (hr_span_equal(hr_span_of(peer->address), address)) {
@@ -518,7 +518,7 @@ static bool move(struct peer *peer, struct hr_span address)
     if (address.bytes >= sizeof(peer->address) || hr_address_parse(address, &parsed) != HR_OK || parsed.port == 0) {
         return false;
     }
-    if (peer->address[0] != '\0') { /* else it was heard before it was first written to */
+    if (peer->address[0] != '\0') { /* a first address is no change, so the inbound connection stays */
         peer->inbound = 0;
     }
     peer->parsed = parsed;
@@ -531,7 +531,7 @@ static bool move(struct peer *peer, struct hr_span address)
     return true;
 }
 
-/* A member that was upgraded, or downgraded, is connected to anew. */
+/* Closes the connection if an upgrade or a rollback of the member has changed whether it takes TLS. */
 static void follow_level(struct peer *peer)
 {
     bool wants_tls = tls_for(peer) != NULL;
@@ -591,15 +591,15 @@ void hr_peers_connect(struct hr_peers *peers, uint32_t member, struct hr_span ad
     tend(peer, now.steady);
 }
 
-/* It pauses still, but as after its first failure: whoever is heard and cannot be reached is not called for each word.
- */
+/* Shortens the pause to the minimum, not to zero: a member that is heard but unreachable must not cause a connect for
+ * each of its packets. */
 void hr_peers_heard(struct hr_peers *peers, uint32_t member, uint64_t inbound, struct hr_now now)
 {
     struct peer *peer = inbound != 0                       ? peer_of(peers, member)
                         : member < peers->config.peers_max ? peers->all[member]
                                                            : NULL;
     hr_ns retry_at = now.steady + HR_PEER_PAUSE_NS_MIN;
-    if (peer != NULL && peer->inbound == 0) { /* else what is in flight could be overtaken */
+    if (peer != NULL && peer->inbound == 0) { /* switching connections could reorder packets */
         peer->inbound = inbound;
     }
     if (peer != NULL && peer->state == IDLE && peer->retry_at > retry_at && !peer->was_rejected) {

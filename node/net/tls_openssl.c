@@ -33,7 +33,7 @@ static const char *take_error(void)
     return why != NULL ? why : "unknown error";
 }
 
-/* --- OpenSSL's way to the session's buffers. Its own memory BIO would copy the input, and never shrink. --- */
+/* --- a BIO on the session's buffers. OpenSSL's memory BIO would copy the input, and never shrink. --- */
 
 static int read_input(BIO *bio, char *to, size_t room, size_t *ret_bytes)
 {
@@ -101,7 +101,7 @@ static bool refuse(struct hr_problem *problem, const char *path, const char *exp
     return false;
 }
 
-/* Without this OpenSSL would ask the terminal. */
+/* Without this callback, OpenSSL would prompt on the terminal for a key's password. */
 static int no_password(char *password, int room, int is_writing, void *user)
 {
     (void)is_writing;
@@ -141,7 +141,7 @@ static bool load_trust(SSL_CTX *ssl, const struct hr_tls_options *options, struc
     if (!is_given(options->ca)) {
         return SSL_CTX_set_default_verify_paths(ssl) == 1 || refuse(problem, "TLS", "the system's CA certificates");
     }
-    (void)X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ssl), X509_V_FLAG_PARTIAL_CHAIN); /* a CA need be no root */
+    (void)X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ssl), X509_V_FLAG_PARTIAL_CHAIN); /* allow intermediate CAs */
     return SSL_CTX_load_verify_file(ssl, options->ca) == 1 || refuse(problem, options->ca, "PEM CA certificates");
 }
 

@@ -29,7 +29,7 @@ struct history {
 /* The largest cost that is admitted at `at`, no event lying after it. */
 uint64_t history_room(const struct history *history, const struct hr_rule *rule, hr_ns at);
 
-/* Is nothing of the past left at `at`? */
+/* True if no earlier request still counts at `at`. */
 bool history_is_untouched(const struct history *history, const struct hr_rule *rule, hr_ns at);
 
 /* `steps` random requests of one counter, at random times about step_ns apart, compared with the history after each.

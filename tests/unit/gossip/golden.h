@@ -15,7 +15,7 @@
 
 #define GOLDEN_BYTES_MAX 2048
 
-/* Are the bytes those of the file NAME.hex? Prints what they are where they differ. Tests run in the project's root. */
+/* Fails the test, and prints the bytes, if they differ from the file NAME.hex. Tests run in the project's root. */
 static inline void golden_check(const char *name, struct hr_span bytes)
 {
     char path[128], wanted[2 * GOLDEN_BYTES_MAX + 2] = "", hex[2 * GOLDEN_BYTES_MAX + 2];

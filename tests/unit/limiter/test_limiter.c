@@ -572,7 +572,7 @@ static void counters_live_exactly_as_long_as_they_are_touched(void **state)
 
 /* ---- Refunds, and inline rules ---- */
 
-/* Was there anything to give back? */
+/* True if there was anything to give back. */
 static bool refund(struct fixture *fixture, const char *attributes, uint64_t cost)
 {
     struct fixture_request request;

@@ -443,7 +443,7 @@ static void a_forgotten_node_is_not_missed_in_a_majority(void **state)
     }
 }
 
-/* Asked of the node itself: does it say of a partition that nobody can be asked? */
+/* True if, in this node's own view, no member can answer for the partition. */
 static bool knows_nobody(const struct sim *sim, uint32_t index, uint32_t partition)
 {
     const struct sim_node *node = &sim->nodes[index];

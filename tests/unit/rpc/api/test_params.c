@@ -330,7 +330,7 @@ static struct hr_span build_check(char *room, size_t room_bytes, uint32_t attrib
     return hr_packer_bytes(&packer);
 }
 
-/* Does some method take a key of this name? Its value here, an empty map, is what no key takes. */
+/* True if some method takes a key of this name. The probe's value is an empty map, which no key accepts. */
 static bool is_key(struct hr_span name)
 {
     char bytes[64];
