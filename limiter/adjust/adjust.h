@@ -11,7 +11,6 @@
 
 #include "limiter/decide/part.h"
 #include "limiter/decide/throttle_key.h"
-#include "limiter/policy/status_set.h"
 
 enum hr_adjust_kind {
     HR_ADJUST_NONE,

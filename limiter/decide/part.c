@@ -1,7 +1,6 @@
 #include "limiter/decide/part.h"
 
 #include "base/assert.h"
-#include "base/u128.h"
 #include "limiter/decide/check.h"
 #include "limiter/decide/model.h"
 #include "limiter/decide/resolve.h"

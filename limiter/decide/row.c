@@ -6,7 +6,6 @@
 #include "limiter/decide/counter.h"
 #include "limiter/decide/model.h"
 #include "limiter/decide/wait.h"
-#include "limiter/memory/cell.h"
 
 /* --- retry budgets, which are computed from two counters (algorithm/retry_budget.h) --- */
 

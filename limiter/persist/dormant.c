@@ -4,7 +4,6 @@
 #include "base/defect.h"
 #include "limiter/loose/codec.h"
 #include "limiter/loose/usage.h"
-#include "limiter/memory/accounts.h"
 #include "limiter/memory/cell_check.h"
 #include "limiter/memory/previous.h"
 #include "limiter/persist/merge.h"

@@ -14,7 +14,6 @@
 #define HR_LIMITER_PERSIST_DORMANT_H
 
 #include "limiter/limiter.h"
-#include "limiter/persist/snapshot.h"
 
 /* Empties the dormant counters of a limit's name, and schedules them for saving. For a start: it visits every cell. */
 void hr_limiter_clear_dormant(struct hr_limiter *limiter, struct hr_span name, struct hr_now now);

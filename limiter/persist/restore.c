@@ -1,6 +1,5 @@
 #include "limiter/persist/restore.h"
 
-#include "base/assert.h"
 #include "base/defect.h"
 #include "base/minmax.h"
 #include "limiter/loose/codec.h"

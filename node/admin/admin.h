@@ -18,7 +18,6 @@
 #include "node/config/node/config_yaml.h"
 #include "node/core/core.h"
 #include "node/net/codec.h"
-#include "node/shard/shard.h"
 #include "node/text/address_text.h"
 #include "node/text/log.h"
 #include "rpc/msgpack/writer.h"

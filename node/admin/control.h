@@ -21,10 +21,8 @@
 #include "node/core/core.h"
 #include "node/core/members_map.h"
 #include "node/net/doors.h"
-#include "node/shard/shard.h"
 #include "node/text/log.h"
 #include "node/worker/worker_uv.h"
-#include "storage/format/record.h"
 #include "storage/storage.h"
 
 struct hr_control {

@@ -1,7 +1,5 @@
 #include "node/audit/entry.h"
 
-#include <string.h>
-
 #include "rpc/api/hex.h"
 #include "rpc/msgpack/json_out.h"
 

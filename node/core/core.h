@@ -25,7 +25,6 @@
 #include "base/units.h"
 #include "gossip/message/auth_keys.h"
 #include "gossip/message/envelope.h"
-#include "gossip/message/outbox.h"
 #include "gossip/swim/member.h"
 #include "gossip/swim/swim.h"
 #include "gossip/sync/reload_barrier.h"

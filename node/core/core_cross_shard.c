@@ -1,4 +1,3 @@
-#include <string.h>
 
 #include "base/defect.h"
 #include "node/core/core_state.h"

@@ -1,6 +1,5 @@
 #include "node/core/cross_shard.h"
 
-#include <stdalign.h>
 #include <string.h>
 
 #include "base/assert.h"

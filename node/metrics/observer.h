@@ -16,7 +16,6 @@
 #include <stdint.h>
 
 #include "base/rng.h"
-#include "limiter/limiter.h"
 #include "limiter/policy/stage.h"
 #include "rpc/api/params.h"
 

@@ -3,8 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-
 struct hr_early_answer {
     struct hr_early_answer *next;
     uint32_t ticket;

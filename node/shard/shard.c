@@ -1,7 +1,5 @@
 #include "node/shard/shard.h"
 
-#include <string.h>
-
 #include "base/bump.h"
 #include "node/shard/shard_state.h"
 #include "rpc/api/remember.h"

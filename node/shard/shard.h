@@ -23,7 +23,6 @@
 #include "limiter/decide/part.h"
 #include "limiter/hot/block.h"
 #include "limiter/limiter.h"
-#include "limiter/persist/save.h"
 #include "node/metrics/meter.h"
 #include "node/metrics/metrics_text.h"
 #include "node/metrics/observer.h"

@@ -1,4 +1,3 @@
-#include <string.h>
 
 #include "limiter/adjust/reading.h"
 #include "limiter/fallback/anchor.h"

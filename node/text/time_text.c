@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 
-#include "base/units.h"
 #include "limiter/calendar/civil.h"
 
 #define US_MAX (HR_TIME_NS_MAX / HR_NS_PER_US)

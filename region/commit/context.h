@@ -5,7 +5,6 @@
 #ifndef HR_REGION_COMMIT_CONTEXT_H
 #define HR_REGION_COMMIT_CONTEXT_H
 
-#include "base/assert.h"
 #include "base/minmax.h"
 #include "region/commit/holds.h"
 

@@ -1,6 +1,5 @@
 #include "base/feature_level.h"
 #include "region/routing/router_state.h"
-#include "rpc/api/compact.h"
 
 /* The size limit of a batch. A single call or answer that is longer gets its own message. */
 #define MESSAGE_BYTES 65536U

@@ -20,7 +20,6 @@
 #include "rpc/msgpack/pack_msgpack.h"
 #include "rpc/msgpack/scalar.h"
 #include "rpc/msgpack/template.h"
-#include "rpc/msgpack/unpack.h"
 
 /* Bounds of docs/reference/rpc.md. */
 #define HR_REQUESTS_MAX 1000      /* in one check_many */

@@ -1,7 +1,6 @@
 #include "rpc/api/response.h"
 
 #include "rpc/api/hex.h"
-#include "rpc/api/message.h"
 #include "rpc/api/reply.h"
 #include "rpc/msgpack/pairs.h"
 

@@ -1,7 +1,6 @@
 #include "storage/format/record.h"
 
 #include <assert.h>
-#include <string.h>
 
 #include "base/assert.h"
 #include "base/le.h"

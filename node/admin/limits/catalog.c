@@ -1,6 +1,5 @@
 #include "node/admin/limits/catalog.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

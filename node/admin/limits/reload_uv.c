@@ -1,7 +1,6 @@
 #include "node/admin/limits/reload_uv.h"
 
 #include "node/admin/limits/limits.h"
-#include "node/config/watch/watch.h"
 
 /* On a thread of the pool. */
 static void read_file(uv_work_t *work)

@@ -1,7 +1,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/units.h"
 #include "node/cli/client/client.h"
 #include "node/cli/commands.h"
 #include "node/text/time_text.h"

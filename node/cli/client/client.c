@@ -1,6 +1,5 @@
 #include "node/cli/client/client.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>

@@ -1,4 +1,3 @@
-#include <stdio.h>
 
 #include "node/cli/client/client.h"
 #include "node/cli/commands.h"

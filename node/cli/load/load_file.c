@@ -5,7 +5,6 @@
 
 #include "base/assert.h"
 #include "node/cli/load/loadgen.h"
-#include "rpc/api/message.h"
 
 /* No check is longer: its attributes and limits are bounded. */
 #define REQUEST_BYTES_MAX ((size_t)64 * 1024)

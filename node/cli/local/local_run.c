@@ -4,13 +4,11 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
-#include "base/units.h"
 #include "node/cli/client/client.h"
 #include "node/net/clock.h"
 #include "node/text/cmd.h"

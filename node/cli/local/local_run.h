@@ -16,7 +16,6 @@
 
 #include "base/units.h"
 #include "node/cli/local/local_plan.h"
-#include "node/config/node/config_yaml.h"
 
 struct hr_local_child {
     pid_t pid; /* 0: it has ended, or was not started */

@@ -1,7 +1,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "node/cli/commands.h"
 #include "node/cli/replay/cases_yaml.h"

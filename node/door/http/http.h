@@ -6,7 +6,6 @@
 
 #include "base/err.h"
 #include "node/config/node/node.h"
-#include "node/door/http/response.h"
 #include "node/door/http/session.h"
 #include "rpc/api/fault.h"
 #include "rpc/api/response.h"

@@ -5,7 +5,6 @@
 #include "base/assert.h"
 #include "region/global/strict/caps_base.h"
 #include "region/global/strict/caps_state.h"
-#include "region/partition.h"
 
 /* Four chains for each counter, since in a large region a node's counters fall into few partitions. */
 static uint32_t head_bits_for(uint32_t counters_max)

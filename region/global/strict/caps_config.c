@@ -1,6 +1,5 @@
 #include "base/assert.h"
 #include "region/global/strict/caps_state.h"
-#include "region/partition.h"
 
 struct hr_caps_limit *hr_caps_find_limit(const struct hr_caps *caps, uint32_t number)
 {

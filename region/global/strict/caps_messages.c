@@ -1,4 +1,3 @@
-#include <string.h>
 
 #include "base/defect.h"
 #include "region/global/strict/caps_base.h"

@@ -5,7 +5,6 @@
 #include "base/assert.h"
 #include "base/defect.h"
 #include "base/minmax.h"
-#include "base/u128.h"
 #include "region/global/strict/cover_state.h"
 
 /* A log write reserves chunks beyond the usage. A chunk is the largest of: one unit; 1/1000 of the total; the demand of

@@ -1,10 +1,9 @@
 #include "region/global/strict/lend.h"
 
-#include <string.h>
+#include <stddef.h>
 
 #include "base/assert.h"
 #include "base/defect.h"
-#include "base/u128.h"
 #include "region/global/strict/lend_state.h"
 
 /* A pooled burst that takes SLOW_NS to fill and has at least SLOW_TOKENS is lent token by token. A slot is away until

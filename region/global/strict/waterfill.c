@@ -2,9 +2,6 @@
 
 #include <stdbool.h>
 
-#include "base/assert.h"
-#include "base/minmax.h"
-
 uint64_t hr_isqrt(uint64_t n)
 {
     uint64_t root = 0;

@@ -8,7 +8,6 @@
 #include <stdint.h>
 
 #include "base/span.h"
-#include "node/config/doc/doc_yaml.h"
 #include "node/config/limits/limits_yaml.h"
 #include "node/config/node/node.h"
 #include "node/door/envoy/config/tree.h"

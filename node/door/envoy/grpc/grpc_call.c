@@ -4,7 +4,6 @@
 #include <strings.h>
 
 #include "node/door/common/common.h"
-#include "node/door/envoy/grpc/grpc.h"
 
 /* Before each message: whether it is compressed, and its length in four bytes, highest first. */
 #define PREFIX_BYTES 5

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/defect.h"
-#include "base/le.h"
 #include "limiter/strict/allocations.h"
 
 #define PPM_PER_PERMILLE (HR_PPM / 1000U)

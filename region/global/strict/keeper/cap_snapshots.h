@@ -13,7 +13,6 @@
 #include "base/span.h"
 #include "region/global/strict/caps.h"
 #include "region/global/strict/keeper/cap_ledger.h"
-#include "region/partition.h"
 
 /* A snapshot, little-endian: HR_CAP_SNAPSHOT_TAG 1, id 16, limit 4, window 1, label 8, boot 8, lost 8, charged 8, count
  * 1; then for each region boot 8, out 8, out_base 8, in_base 8. From protocol level 3 the rows are named: then for
