@@ -190,7 +190,8 @@ static enum hr_client_end send_batch(struct hr_client *client, const struct hr_d
         pack_doc(&packer, doc, limit, HR_SPAN(""));
     }
     const struct hr_params one = {.limit = hr_packer_bytes(&packer)};
-    const struct hr_params many = {.present = HR_PARAM_BIT(HR_PARAM_ITEMS), .items = {one.limit, batch.count}};
+    const struct hr_params many = {.present = HR_PARAM_BIT(HR_PARAM_ITEMS),
+                                   .items = {.packed = one.limit, .count = batch.count}};
     enum hr_client_end end = batch.count == 1 ? hr_client_call(client, HR_METHOD_LIMITS_PUT, &one, ret_result)
                                               : hr_client_call(client, HR_METHOD_LIMITS_PUT_MANY, &many, ret_result);
     free(packer.at);
