@@ -669,12 +669,34 @@ static bool is_anchor_at(const struct hr_coordinator *coordinator, const struct 
     return hr_place_of(&coordinator->context->config.places, txn->request.id.anchor, now).kind == kind;
 }
 
-/* True if the anchor was handed over between two attempts. The check has to follow it: its new owner knows nothing of
- * the claim on the id, and would decide a retry again. */
+/* True if the anchor was handed over between two attempts. The request has to follow it: its new owner knows nothing
+ * of the claim on the id, and would decide a retry again. */
 static bool has_lost_anchor(const struct hr_coordinator *coordinator, const struct hr_transaction *txn, hr_ns now)
 {
-    return txn->had_anchor && !txn->is_denied && now < txn->request.retry_until &&
+    return txn->had_anchor && !txn->is_denied && !txn->is_changed && now < txn->request.retry_until &&
            is_anchor_at(coordinator, txn, HR_PLACE_AT, now);
+}
+
+/* True if the request will end here, whoever owns its anchor by then. Between two attempts it follows its anchor
+ * instead, unless that has been decided for good. */
+static bool stays_here(const struct hr_transaction *txn)
+{
+    bool stays = txn->state != HR_TXN_PAUSED;
+    for (uint32_t i = 0; !stays && i < txn->counter_count; i++) {
+        stays = txn->counters[i].is_done && hr_id128_equal(txn->counters[i].touch.counter, txn->request.id.anchor);
+    }
+    return stays;
+}
+
+bool hr_coordinator_owes_answer(const struct hr_coordinator *coordinator, uint32_t partition)
+{
+    for (uint32_t i = 0; i < coordinator->slots.count; i++) {
+        const struct hr_transaction *txn = &coordinator->transactions[coordinator->slots.order[i]];
+        if (txn->had_anchor && hr_place_partition(txn->request.id.anchor) == partition && stays_here(txn)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static void begin(struct hr_coordinator *coordinator, struct hr_transaction *txn, struct hr_now now)
@@ -728,7 +750,7 @@ enum hr_err hr_coordinator_begin(struct hr_coordinator *coordinator, const struc
     }
     txn->request = *request;
     txn->began_at = now.steady;
-    txn->had_anchor = hr_txn_is_claimed_check(txn) && is_anchor_at(coordinator, txn, HR_PLACE_HERE, now.steady);
+    txn->had_anchor = request->id.ttl_ms != 0 && is_anchor_at(coordinator, txn, HR_PLACE_HERE, now.steady);
     txn->priority = ++coordinator->context->clock;
     coordinator->context->counts.coordinated++;
     note_touches(coordinator, txn, request->touches);

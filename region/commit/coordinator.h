@@ -45,6 +45,9 @@ void hr_coordinator_standby_held(struct hr_coordinator *coordinator, uint64_t fr
                                  struct hr_now now);
 void hr_coordinator_query(struct hr_coordinator *coordinator, uint64_t from, uint64_t serial);
 
+/* True if a request's answer has yet to be stored here for an id that is anchored in the partition. */
+bool hr_coordinator_owes_answer(const struct hr_coordinator *coordinator, uint32_t partition);
+
 void hr_coordinator_tick(struct hr_coordinator *coordinator, struct hr_now now);
 
 #endif

@@ -170,7 +170,7 @@ bool hr_holds_delay_handover(struct hr_holds *holds, uint32_t partition)
 {
     const struct hr_hold_table *table = &holds->participant.holds;
     const struct hr_undo_entry *entries = holds->participant.undo_log.all;
-    bool delays = false;
+    bool delays = hr_coordinator_owes_answer(&holds->coordinator, partition);
     for (uint32_t i = 0; i < table->slots.count; i++) {
         struct hr_hold *hold = &table->all[table->slots.order[i]];
         for (uint32_t number = hold->taken; number != 0; number = entries[number].next) {

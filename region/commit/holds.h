@@ -156,7 +156,8 @@ bool hr_holds_has(const struct hr_holds *holds, struct hr_id128 counter);
 /* The units of all open holds on the counter. */
 uint64_t hr_holds_units(const struct hr_holds *holds, struct hr_id128 counter);
 
-/* True if a counter of the partition has an open hold. Asks for the commit if that may be deferred. */
+/* True if a counter of the partition has an open hold, or is the anchor of an id whose answer is still to come from
+ * hr_holds_next_done. Asks for a hold's commit if that may be deferred. */
 bool hr_holds_delay_handover(struct hr_holds *holds, uint32_t partition);
 
 /* Call it when a denied request waits for open holds. Asks for those of their commits that may be deferred. */

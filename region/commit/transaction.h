@@ -69,7 +69,7 @@ struct hr_transaction {
     bool counts_denial; /* a denial changes one of its counters */
     bool is_denied;     /* by a hot block, or by an earlier attempt that booked the denial */
     bool is_denied_by_rule;
-    bool had_anchor;            /* it is a check with an id, and began at the owner of its anchor */
+    bool had_anchor;            /* it has an id, and began at the owner of its anchor */
     uint8_t options;            /* of all its counters' terms together */
     bool is_queued;             /* an earlier attempt has found that it is delayed (holds.h) */
     struct hr_span required_by; /* as in hr_touches; valid while `limits` is current */

@@ -21,7 +21,7 @@ struct hr_ownership_replies {
     void (*apply)(void *user, uint32_t partition, struct hr_span reply, struct hr_age age, hr_ns now);
     /* Discards the items of a partition that has left this node. */
     void (*drop)(void *user, uint32_t partition);
-    /* True while an open hold may still change the frozen partition; the hand-over waits for that. */
+    /* True while an open hold or a claimed id may still change the frozen partition; the hand-over waits. */
     bool (*is_busy)(void *user, uint32_t partition);
     void *user;
 };

@@ -3,6 +3,7 @@
 #include "gossip/swim/swim_state.h"
 #include "node/core/core_state.h"
 #include "region/commit/deferred.h"
+#include "region/commit/participant.h"
 #include "tests/lib/chosen_defect.h"
 #include "tests/unit/node/core/route_cluster.h"
 
@@ -130,6 +131,77 @@ static void a_hand_over_asks_for_the_commit(void **state)
     assert_false(hr_holds_delay_handover(cluster.cores[1]->holds, partition));
 }
 
+/* Node 0 begins to coordinate a request with an id, and sends nothing yet. Returns the partition of its anchor. */
+static uint32_t begin_with_id(enum hr_method method)
+{
+    struct hr_params params = params_of(owned[0][0], owned[1][1], 1);
+    params.present = BIT(ATTRIBUTES) | BIT(COST) | BIT(ID);
+    params.id = HR_SPAN("once");
+    const struct hr_call call = {.connection = 1, .method = method, .params = cluster_encode(&params)};
+    cluster.answer.wanted = 0;
+    cluster_serve(&cluster, 0, &call, keep_answer);
+    cluster_take_answers(&cluster, 0, keep_answer);
+    assert_int_equal(cluster.cores[0]->parts.replies->pending_count, 1);
+    return hr_place_partition(counter_of(owned[0][0], NULL));
+}
+
+/* Passes node 1's HELD to node 0's coordinator. As after a HELD from another worker, the result is not collected yet.
+ */
+static void pass_held(void)
+{
+    struct hr_packet packet;
+    struct hr_opened held;
+    assert_true(hr_core_next_packet(cluster.cores[1], cluster.now, &packet));
+    assert_int_equal(hr_envelope_open(&cluster.cores[0]->envelope, packet.bytes, &held), HR_REFUSED_NOT);
+    assert_int_equal(held.kind, HR_PEER_MESSAGE_HELD);
+    hr_holds_receive(cluster.cores[0]->holds, held.from, held.kind, held.body, cluster.now);
+}
+
+/* A check's hold ends before its answer is stored, and an adjustment has none. */
+static void a_hand_over_waits_for_the_answer_to_an_id(void **state)
+{
+    (void)state;
+    static const enum hr_method methods[] = {HR_METHOD_CHECK, HR_METHOD_CHARGE, HR_METHOD_REFUND};
+    struct hr_holds *holds = cluster.cores[0]->holds;
+    for (uint32_t i = 0; i < COUNT(methods); i++) {
+        uint32_t partition = begin_with_id(methods[i]);
+        assert_true(hr_holds_delay_handover(holds, partition));
+        assert_false(hr_holds_delay_handover(holds, partition ^ 1));
+        (void)cluster_send_packets(&cluster, 0);
+        pass_held();
+        assert_true(hr_holds_has_done(holds));
+        assert_int_equal(hr_holds_open_count(holds), 0);
+        assert_true(hr_holds_delay_handover(holds, partition));
+        run_until_quiet(&cluster);
+        assert_int_equal(cluster.cores[0]->parts.replies->known_count, i + 1);
+        assert_false(hr_holds_delay_handover(holds, partition));
+    }
+}
+
+static struct hr_place anchor_place;
+
+static struct hr_place all_but_the_anchor_move(const void *context, uint32_t partition, hr_ns now)
+{
+    (void)context, (void)now;
+    bool is_anchor = partition == hr_place_partition(counter_of(owned[0][0], NULL));
+    return is_anchor ? anchor_place : (struct hr_place){.kind = HR_PLACE_MOVING};
+}
+
+static void a_charge_that_has_changed_nothing_follows_its_anchor(void **state)
+{
+    (void)state;
+    struct hr_coordinator_done done;
+    struct hr_holds *holds = cluster.cores[0]->holds;
+    hr_holds_participant(holds)->context->config.places.of = all_but_the_anchor_move;
+    anchor_place = (struct hr_place){.kind = HR_PLACE_HERE};
+    assert_false(hr_holds_delay_handover(holds, begin_with_id(HR_METHOD_CHARGE)));
+    anchor_place = (struct hr_place){.kind = HR_PLACE_AT, .member = cluster.cores[2]->self};
+    cluster.now.steady += HR_NS_PER_MS;
+    hr_holds_tick(holds, cluster.now);
+    assert_true(hr_holds_next_done(holds, cluster.now, &done));
+    assert_true(done.is_moving);
+}
+
 static void no_commit_is_deferred_beside_an_older_node(void **state)
 {
     (void)state;
@@ -150,6 +222,8 @@ int main(void)
         TEST(a_denial_at_another_coordinator_asks_for_the_commit),
         TEST(a_denial_at_the_owner_asks_for_the_commit),
         TEST(a_hand_over_asks_for_the_commit),
+        TEST(a_hand_over_waits_for_the_answer_to_an_id),
+        TEST(a_charge_that_has_changed_nothing_follows_its_anchor),
         TEST(no_commit_is_deferred_beside_an_older_node),
     };
     choose_defect();
