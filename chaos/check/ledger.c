@@ -136,6 +136,17 @@ static void raise_most(const struct hr_ledger_entry *entry, struct hr_id128 leas
     hr_ledger_raise(entry->ledger, entry->account, entry->query->at, entry->touch->cost, lease);
 }
 
+/* A message that is held up arrives older than it says, so its units may expire as if they were spent when the outage
+ * ends. A quota's units do not expire by age. */
+static void raise_most_late(const struct hr_ledger_entry *entry)
+{
+    if (entry->domain->outage.has_held_messages && entry->rule->algorithm != HR_QUOTA) {
+        entry->account->unsettled += entry->touch->cost;
+    } else {
+        raise_most(entry, HR_NO_LEASE);
+    }
+}
+
 /* The call may have been charged, or may be until the outage ends. */
 static void charge_possibly(const struct hr_ledger_entry *entry)
 {
@@ -155,7 +166,7 @@ static void charge_again(const struct hr_ledger_entry *entry, bool is_undone)
     if (is_undone && (entry->rule->algorithm == HR_QUOTA || !hr_entry_has_others(entry))) {
         entry->account->duplicates += entry->touch->cost;
     } else {
-        raise_most(entry, HR_NO_LEASE);
+        raise_most_late(entry);
         hr_bill_allow(entry->account, HR_BILL_TOO_HIGH, HR_KNOWN_APPLIED_TWICE, entry->touch->cost);
     }
 }
@@ -183,7 +194,11 @@ static void charge(const struct hr_ledger_entry *entry, const struct hr_response
     const struct hr_id128 lease = hr_decision_lease(told, entry->limit->limit);
     bool is_debit = query->adjusts == HR_ADJUST_CHARGE || query->max_wait_ms > 0 || !told->allowed || told->degraded;
     bool was_slow = query->at - query->sent >= HR_CALL_DEADLINE_NS - HR_NS_PER_MS;
-    raise_most(entry, lease);
+    if (told->degraded && entry->rule->algorithm != HR_CONCURRENCY) {
+        raise_most_late(entry);
+    } else {
+        raise_most(entry, lease);
+    }
     hr_bill_charge(entry->ledger, account, query, entry->touch->cost, true);
     account->debited_at = is_debit ? query->at : account->debited_at;
     if (told->degraded) {
@@ -224,12 +239,13 @@ static bool may_be_decided_again(const struct hr_ledger_entry *entry)
 }
 
 /* An aborted hold gives back only what would not have drained without it, and takes no account of later charges. So a
- * bucket that was full when the call began may have drained nothing until its end. */
+ * bucket that would have become full during the call may have drained nothing until its end. */
 static void note_holds(const struct hr_ledger_entry *entry)
 {
-    struct hr_spending *most = &entry->account->most;
-    if (hr_entry_is_bucket(entry) && hr_entry_has_others(entry) && most->busy_since >= entry->times.most_early) {
-        hr_spending_delay(most, entry->rule, most->at, entry->times.most_late - most->busy_since);
+    struct hr_account *account = entry->account;
+    if (hr_entry_is_bucket(entry) && hr_entry_has_others(entry) && account->low_at >= entry->query->sent) {
+        hr_ns since = hr_max(account->most.busy_since, entry->times.most_early);
+        hr_spending_delay(&account->most, entry->rule, account->most.at, entry->times.most_late - since);
     }
 }
 
@@ -341,6 +357,29 @@ static void note_credit(const struct hr_ledger_entry *entry, enum hr_loose_event
     account->credits--;
 }
 
+/* True if a limit of the call, other than the named one, may lack room. The call itself is among the pending ones. */
+static bool may_others_deny(struct hr_ledger *ledger, const struct hr_bounds_query *query, struct hr_span name)
+{
+    bool may = query->shape->is_partial;
+    for (uint32_t i = 0; i < query->shape->touch_count && !may; i++) {
+        const struct hr_ledger_entry entry = open_entry(ledger, query, &query->shape->touches[i]);
+        may = !hr_span_equal(name, entry.limit->limit->name) && hr_ledger_may_deny(&entry);
+    }
+    return may;
+}
+
+static void note_sent(const struct hr_ledger_entry *entry)
+{
+    struct hr_account *account = entry->account;
+    account->pending += entry->touch->cost;
+    hr_spending_trim(&account->least, entry->rule, entry->times.least_early - HR_LEDGER_SETTLES_NS);
+    hr_spending_trim(&account->most, entry->rule, entry->times.most_early - HR_LEDGER_SETTLES_NS);
+    if (hr_entry_is_bucket(entry) &&
+        hr_spending_spent(&account->least, entry->rule, entry->times.least_late + HR_CALL_DEADLINE_NS) == 0) {
+        account->low_at = entry->query->sent;
+    }
+}
+
 struct hr_ledger_finding hr_ledger_note(struct hr_ledger *ledger, enum hr_loose_event event,
                                         const struct hr_bounds_query *query, const struct hr_response_decision *told)
 {
@@ -348,6 +387,7 @@ struct hr_ledger_finding hr_ledger_note(struct hr_ledger *ledger, enum hr_loose_
                      !query->was_admitted;
     struct hr_ledger_finding finding = {is_judged && told->allowed && !query->shape->is_partial,
                                         is_judged && !told->degraded && !query->shape->is_partial};
+    bool may_other_deny = is_judged && !told->allowed && may_others_deny(ledger, query, told->decided_by);
     for (uint32_t i = 0; i < query->shape->touch_count; i++) {
         const struct hr_ledger_entry entry = open_entry(ledger, query, &query->shape->touches[i]);
         struct hr_account *account = entry.account;
@@ -356,14 +396,12 @@ struct hr_ledger_finding hr_ledger_note(struct hr_ledger *ledger, enum hr_loose_
         } else if (hr_query_is_credit(query)) {
             note_credit(&entry, event, told);
         } else if (event == HR_LOOSE_SENT) {
-            account->pending += entry.touch->cost;
-            hr_spending_trim(&account->least, entry.rule, entry.times.least_early - HR_LEDGER_SETTLES_NS);
-            hr_spending_trim(&account->most, entry.rule, entry.times.most_early - HR_LEDGER_SETTLES_NS);
+            note_sent(&entry);
         } else {
             hr_assert(account->pending >= entry.touch->cost);
             account->pending -= entry.touch->cost;
             if (is_judged) {
-                hr_ledger_judge(&entry, told, &finding);
+                hr_ledger_judge(&entry, told, may_other_deny, &finding);
             } else if (event == HR_LOOSE_DECIDED && query->is_misconfigured && query->adjusts == HR_ADJUST_NONE &&
                        query->max_wait_ms == 0 && told->allowed && !told->degraded && !query->was_admitted) {
                 hr_ledger_judge_misconfigured(&entry);

@@ -16,11 +16,11 @@
 
 /* --- bounds --- */
 
-/* What a bucket refills in so many milliseconds, rounded down. */
-static uint64_t refill(const struct hr_ledger_entry *entry, int64_t ms)
+uint64_t hr_rule_refill(const struct hr_rule *rule, int64_t ms)
 {
-    const struct hr_u128 scaled = hr_u128_mul((uint64_t)hr_max(ms, INT64_C(0)) * HR_NS_PER_MS, entry->rule->rate);
-    return hr_entry_is_bucket(entry) ? hr_u128_saturate(hr_u128_div(scaled, entry->rule->period_ns), HR_COST_MAX) : 0;
+    const struct hr_u128 scaled = hr_u128_mul((uint64_t)hr_max(ms, INT64_C(0)) * HR_NS_PER_MS, rule->rate);
+    return hr_algorithm_is_bucket(rule->algorithm) ? hr_u128_saturate(hr_u128_div(scaled, rule->period_ns), HR_COST_MAX)
+                                                   : 0;
 }
 
 /* What requests that another limit denied may still hold. Two generations are kept, and this retires the older. */
@@ -104,6 +104,11 @@ static uint64_t most_spent(const struct hr_ledger_entry *entry, bool counts_hold
     return units + account->pending + account->unsettled + account->duplicates;
 }
 
+bool hr_ledger_may_deny(const struct hr_ledger_entry *entry)
+{
+    return entry->account->was_hot || most_spent(entry, true) + entry->touch->cost > entry->rule->capacity;
+}
+
 static bool is_exact(const struct hr_ledger_entry *entry)
 {
     const struct hr_account *account = entry->account;
@@ -142,14 +147,18 @@ void hr_ledger_judge_misconfigured(const struct hr_ledger_entry *entry)
 }
 
 /* Wrong if most + cost <= room. Right if least + cost > room. Between the two it is judged only if the bounds differ by
- * at most one unit. `most` leaves out holds, since a check waits for their outcome unless another limit denies it. */
-static bool judge_denial(const struct hr_ledger_entry *entry, const struct hr_response_decision *told)
+ * at most one unit. A check waits for the outcome of holds and for the recall of hot blocks, unless another limit
+ * denies it anyway. */
+static bool judge_denial(const struct hr_ledger_entry *entry, const struct hr_response_decision *told,
+                         bool may_other_deny)
 {
-    uint64_t room = entry->rule->capacity + refill(entry, (int64_t)entry->query->max_wait_ms - 1);
+    uint64_t room = entry->rule->capacity + hr_rule_refill(entry->rule, (int64_t)entry->query->max_wait_ms - 1);
     uint64_t least =
         hr_spending_spent(&entry->account->least, entry->rule, entry->times.least_early) + entry->account->pending;
-    uint64_t most = told->degraded ? HR_LEDGER_UNKNOWN : most_spent(entry, hr_entry_has_others(entry)),
-             cost = entry->touch->cost;
+    uint64_t most = told->degraded ? HR_LEDGER_UNKNOWN : most_spent(entry, may_other_deny), cost = entry->touch->cost;
+    if (may_other_deny && entry->account->was_hot && most + cost <= room) {
+        most = HR_LEDGER_UNKNOWN;
+    }
     if (entry->limit->limit->denies_all || cost > entry->limit->limit->rule.capacity) {
         least = most = HR_LEDGER_UNKNOWN;
     }
@@ -184,12 +193,12 @@ static bool judge_admission(const struct hr_ledger_entry *entry, const struct hr
         return false;
     }
     uint64_t least = hr_spending_spent(&entry->account->least, entry->rule, entry->times.least_late);
-    uint64_t room = capacity + (waits ? refill(entry, told->delay_ms) + 1 : 0);
+    uint64_t room = capacity + (waits ? hr_rule_refill(entry->rule, told->delay_ms) + 1 : 0);
     hr_checker_note(checker, check, cost == 0 || least + cost <= room, entry->query->at,
                     ENTRY_FORMAT "a cost of %" PRIu64 " was admitted with at least %" PRIu64 " of %" PRIu64 " spent",
                     ENTRY_VALUES(entry), cost, least, room);
     if (waits) {
-        bool is_needed = most_spent(entry, true) + cost > capacity + refill(entry, told->delay_ms - 1);
+        bool is_needed = most_spent(entry, true) + cost > capacity + hr_rule_refill(entry->rule, told->delay_ms - 1);
         hr_checker_note(checker, HR_CHECK_DENIES, is_needed && told->delay_ms <= entry->query->max_wait_ms,
                         entry->query->at,
                         ENTRY_FORMAT "a cost of %" PRIu64 " must wait for %" PRId64 " ms, which is too long",
@@ -227,13 +236,13 @@ void hr_ledger_judge_peek(const struct hr_ledger_entry *entry, const struct hr_r
                     ENTRY_VALUES(entry), left, capacity, least, hr_min(most, hr_max(capacity, least)));
 }
 
-void hr_ledger_judge(const struct hr_ledger_entry *entry, const struct hr_response_decision *told,
+void hr_ledger_judge(const struct hr_ledger_entry *entry, const struct hr_response_decision *told, bool may_other_deny,
                      struct hr_ledger_finding *finding)
 {
     finding->is_exact = finding->is_exact && is_exact(entry);
     if (told->allowed && hr_entry_is_regional(entry)) {
         finding->is_judged &= judge_admission(entry, told);
     } else if (!told->allowed && hr_span_equal(told->decided_by, entry->limit->limit->name)) {
-        finding->is_judged = judge_denial(entry, told);
+        finding->is_judged = judge_denial(entry, told, may_other_deny);
     }
 }

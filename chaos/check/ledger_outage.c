@@ -285,7 +285,8 @@ static void settle_least(struct hr_ledger *ledger, const struct hr_outage *outag
     }
 }
 
-/* Checks do not take a bucket beyond its capacity, and neither does what the fallback admits beyond that again. */
+/* Checks do not take a bucket beyond its capacity, and neither does what the fallback admits beyond that again. A
+ * second charge that is undone leaves in a bucket what would have refilled meanwhile. */
 static void settle_most(struct hr_ledger *ledger, const struct hr_outage *outage, struct hr_account *account, hr_ns at)
 {
     const struct hr_rule *rule = &ledger->limits[account->limit].rule;
@@ -294,7 +295,8 @@ static void settle_most(struct hr_ledger *ledger, const struct hr_outage *outage
     uint64_t units = account->unsettled + duplicates + (is_renewed ? account->outage_units : 0);
     hr_bill_allow(account, HR_BILL_TOO_HIGH, HR_KNOWN_APPLIED_TWICE, duplicates);
     if (hr_algorithm_is_bucket(rule->algorithm)) {
-        units = hr_min(units, 2 * rule->capacity);
+        uint64_t refilled = hr_rule_refill(rule, (at - outage->began_at) / HR_NS_PER_MS) + 1;
+        units = hr_min(units + hr_min(account->duplicates - duplicates, refilled), 2 * rule->capacity);
     } else if (is_renewed) {
         hr_spending_clear(&account->most);
     } else if (outage->has_moved && rule->algorithm == HR_SLIDING_LOG) {
@@ -341,6 +343,7 @@ void hr_ledger_update(struct hr_ledger *ledger, uint32_t index, const struct hr_
     outage->was_wiped = is_wiped;
     outage->is_wide |= condition->is_wide && trouble >= HR_LEDGER_LOSSES;
     outage->may_have_overflowed |= condition->may_overflow && outage->trouble != HR_LEDGER_CALM;
+    outage->has_held_messages |= condition->holds_messages;
     outage->was_restored |= marks->restores != domain->marks.restores;
     domain->was_uncopied |= is_uncopied;
     domain->was_emptied |= outage->was_uncopied && (outage->was_wiped || outage->was_restored);

@@ -53,6 +53,7 @@ struct hr_account {
     hr_ns emptied_until;  /* likewise, of one that may have left nothing */
     hr_ns freed_until;    /* `most` has shrunk: a call that was sent before may not have seen that */
     hr_ns refilled_at;    /* of a reserve: when it was last taken to be empty */
+    hr_ns low_at;         /* of a bucket: when a call was last sent during which it may become full */
     hr_ns booked_at;      /* when `least` last grew */
     hr_ns debited_at;     /* when the last charge that needs no room was answered */
 };
@@ -71,7 +72,8 @@ struct hr_unsafe_change {
 struct hr_outage {
     enum hr_ledger_trouble trouble;          /* the worst so far; CALM: there is no outage */
     hr_ns began_at, moved_from, moved_until; /* the latter two: its first and its last move */
-    bool has_moved, has_failed_over, was_uncopied, was_wiped, was_restored, is_wide, may_have_overflowed;
+    bool has_moved, has_failed_over, was_uncopied, was_wiped, was_restored, is_wide, may_have_overflowed,
+        has_held_messages;
 };
 
 /* A region, or all of them for loose caps. */
@@ -156,12 +158,18 @@ static inline bool hr_domain_is_disturbed(const struct hr_ledger_domain *domain)
 }
 
 /* ledger_judge.c. Each is called before the answer is booked. */
-void hr_ledger_judge(const struct hr_ledger_entry *entry, const struct hr_response_decision *told,
+void hr_ledger_judge(const struct hr_ledger_entry *entry, const struct hr_response_decision *told, bool may_other_deny,
                      struct hr_ledger_finding *finding);
 void hr_ledger_judge_peek(const struct hr_ledger_entry *entry, const struct hr_response_decision *told);
 
 /* The call was admitted while one node had another limits file than the rest of its region. */
 void hr_ledger_judge_misconfigured(const struct hr_ledger_entry *entry);
+
+/* True if the counter may lack room for the call. */
+bool hr_ledger_may_deny(const struct hr_ledger_entry *entry);
+
+/* What a bucket refills in so many milliseconds, rounded down. 0 for other algorithms. */
+uint64_t hr_rule_refill(const struct hr_rule *rule, int64_t ms);
 
 /* Another limit has denied the call, so this counter has held its cost for a moment. */
 void hr_ledger_hold(const struct hr_ledger_entry *entry);

@@ -122,6 +122,11 @@ static enum hr_ledger_trouble trouble_of(enum hr_strike strike)
     return strike == HR_STRIKE_PAUSE || hr_strike_is_of_links(strike) ? HR_LEDGER_DELAYS : HR_LEDGER_LOSSES;
 }
 
+static bool holds_messages(enum hr_strike strike)
+{
+    return trouble_of(strike) == HR_LEDGER_DELAYS && strike != HR_STRIKE_CUT && strike != HR_STRIKE_CUT_ONE_WAY;
+}
+
 static void worsen(struct hr_ledger_condition *condition, enum hr_ledger_trouble trouble)
 {
     condition->trouble = trouble > condition->trouble ? trouble : condition->trouble;
@@ -137,10 +142,14 @@ static void watch_region(struct hr_sim *sim, uint32_t region)
     own->trouble = is_operated ? HR_LEDGER_STOPS : HR_LEDGER_CALM;
     (void)hr_sim_faults_of(sim, region, &own->is_wide);
     all->is_wide |= own->is_wide;
+    own->holds_messages = false;
     own->safe_until = hr_sim_is_restoring(sim, region) ? 0 : sim->at;
     for (uint32_t i = 0; i < sim->active_count; i++) {
         const struct hr_striking *fault = &sim->schedule->all[sim->active[i]];
-        worsen(own, hr_sim_strikes_region(sim, fault, region) ? trouble_of(fault->strike) : HR_LEDGER_CALM);
+        if (hr_sim_strikes_region(sim, fault, region)) {
+            worsen(own, trouble_of(fault->strike));
+            own->holds_messages |= holds_messages(fault->strike);
+        }
         worsen(all, trouble_of(fault->strike));
     }
     for (uint32_t i = region * sim->options->shape.nodes; i < (region + 1) * sim->options->shape.nodes; i++) {
