@@ -128,7 +128,7 @@ static void note_unsafe(const struct hr_ledger_entry *entry, uint64_t units, str
     uint32_t owner = is_forgiven ? config->owner_of(config->user, entry->query, entry->touch) : UINT32_MAX;
     hr_ledger_note_unsafe(entry->ledger, entry->domain,
                           &(struct hr_unsafe_change){entry->query->sent, entry->query->at, entry->account, units, lease,
-                                                     owner, is_credit});
+                                                     owner, is_credit, false});
 }
 
 static void raise_most(const struct hr_ledger_entry *entry, struct hr_id128 lease)

@@ -4,6 +4,7 @@
 #include "base/minmax.h"
 #include "chaos/check/ledger_state.h"
 #include "limiter/persist/snapshot.h"
+#include "region/hot/hot_wire.h"
 
 /* The hold of a request that another limit has denied is given back within this time. */
 #define GIVEN_BACK_NS (5 * HR_NS_PER_MS)
@@ -23,11 +24,14 @@ uint64_t hr_rule_refill(const struct hr_rule *rule, int64_t ms)
                                                    : 0;
 }
 
-/* What requests that another limit denied may still hold. Two generations are kept, and this retires the older. */
+/* What requests that another limit denied may still hold. The level in a hot block may include that for as long
+ * as the block lasts. Two generations are kept, and this retires the older. */
 static uint64_t held_units(const struct hr_ledger_entry *entry)
 {
     struct hr_account *account = entry->account;
-    hr_ns lasts_ns = entry->limit->is_loose ? HR_LEDGER_REPORTED_NS : GIVEN_BACK_NS;
+    hr_ns lasts_ns = entry->limit->is_loose ? HR_LEDGER_REPORTED_NS
+                     : account->was_hot     ? HR_HOT_LIFETIME_NS
+                                            : GIVEN_BACK_NS;
     hr_ns age_ns = entry->query->at - account->held_since;
     if (age_ns > lasts_ns) {
         account->held[1] = age_ns > 2 * lasts_ns ? 0 : account->held[0];

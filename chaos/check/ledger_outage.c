@@ -155,9 +155,9 @@ void hr_ledger_crash(struct hr_ledger *ledger, uint32_t node, hr_ns safe_until)
          domain++) {
         for (uint32_t i = 0; i < domain->unsafe_count; i++) {
             struct hr_unsafe_change *change = &domain->unsafe[i];
-            if (change->owner == node && change->at >= safe_until) {
+            if (change->owner == node && !change->is_forgiven && change->at >= safe_until) {
                 hr_bill_forgive(ledger, change);
-                change->owner = UINT32_MAX;
+                change->is_forgiven = true;
             }
         }
     }
@@ -244,13 +244,14 @@ static void undo_unsafe_changes(struct hr_ledger *ledger, struct hr_ledger_domai
         const struct hr_unsafe_change *change = &domain->unsafe[i];
         struct hr_account *account = change->account;
         const struct hr_rule *rule = &ledger->limits[account->limit].rule;
+        uint64_t billed = change->is_forgiven ? 0 : change->units;
         if (change->is_credit) {
-            hr_bill_allow(account, HR_BILL_TOO_HIGH, HR_KNOWN_CREDIT_LOST, change->units);
+            hr_bill_allow(account, HR_BILL_TOO_HIGH, HR_KNOWN_CREDIT_LOST, billed);
         } else if (rule->algorithm == HR_CONCURRENCY) {
             (void)hr_spending_release(&account->least, change->lease);
         } else {
             hr_spending_take(&account->least, rule, hr_ledger_times(ledger, rule, at, at).least_late, change->units);
-            hr_bill_allow(account, HR_BILL_TOO_LOW, HR_KNOWN_FAILOVER_LOSES, change->units);
+            hr_bill_allow(account, HR_BILL_TOO_LOW, HR_KNOWN_FAILOVER_LOSES, billed);
         }
     }
     domain->unsafe_count = 0;

@@ -66,6 +66,7 @@ struct hr_unsafe_change {
     struct hr_id128 lease;
     uint32_t owner;
     bool is_credit;
+    bool is_forgiven; /* its owner has crashed, and the bill allows for that */
 };
 
 /* From a fault or a move until HR_LEDGER_SETTLES_NS after the last one. */

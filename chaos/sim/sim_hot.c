@@ -60,25 +60,26 @@ struct block_units {
     bool is_hot;
 };
 
-static void add_units(struct block_units *sum, const struct hr_hot *hot, struct hr_id128 id, hr_ns now)
+static void add_units(struct block_units *sum, const struct hr_hot *hot, struct hr_id128 id, bool was_hot, hr_ns now)
 {
     const struct hr_outstanding *record = hr_outstanding_find(&hot->grantor.outstanding, id);
     const struct hr_hot_block *block;
     sum->is_hot |= record != NULL;
     sum->outstanding += record != NULL ? record->units : 0;
-    for (uint32_t cursor = 0; (block = hr_holder_next_valid(&hot->holder, &cursor, now)) != NULL;) {
+    for (uint32_t cursor = 0; was_hot && (block = hr_holder_next_valid(&hot->holder, &cursor, now)) != NULL;) {
         sum->unspent += hr_id128_equal(block->counter, id) ? block->granted - block->spent : 0;
     }
 }
 
-static struct block_units count_units(const struct hr_sim *sim, uint32_t region, struct hr_id128 id)
+/* Searching the holders is slow, so it is left out unless the counter was hot. */
+static struct block_units count_units(const struct hr_sim *sim, uint32_t region, struct hr_id128 id, bool was_hot)
 {
     struct block_units sum = {0};
     uint32_t nodes = sim->options->shape.nodes;
     for (uint32_t i = region * nodes; i < (region + 1) * nodes; i++) {
         const struct hr_sim_node *node = &sim->members[i].node;
         for (uint32_t worker = 0; hr_sim_node_is_up(node) && worker < node->config.workers; worker++) {
-            add_units(&sum, hr_core_hot(node->cores[worker]), id, hr_sim_now(sim, &sim->members[i]).steady);
+            add_units(&sum, hr_core_hot(node->cores[worker]), id, was_hot, hr_sim_now(sim, &sim->members[i]).steady);
         }
     }
     return sum;
@@ -119,12 +120,13 @@ void hr_sim_note_hot(struct hr_sim *sim, const struct hr_bounds_query *query)
     for (uint32_t i = query->region * cluster.nodes; i < (query->region + 1) * cluster.nodes; i++) {
         hr_sim_node_add_hot(&sim->members[i].node, &counts);
     }
-    for (uint32_t i = 0; counts.issued > 0 && i < query->shape->touch_count; i++) {
+    for (uint32_t i = 0; sim->bounds != NULL && i < query->shape->touch_count; i++) {
         const struct hr_sim_touch *touch = &query->shape->touches[i];
         struct hr_sim_hot_counter *counter = open_counter(sim, query, touch);
         sim->in_blocks[touch->counter] -= in_blocks_of(counter);
-        const struct hr_ledger_hot hot =
-            update(sim, counter, count_units(sim, query->region, counter->id), counts.expired);
+        struct block_units units = count_units(sim, query->region, counter->id, counter->was_hot);
+        units = units.is_hot && !counter->was_hot ? count_units(sim, query->region, counter->id, true) : units;
+        const struct hr_ledger_hot hot = update(sim, counter, units, counts.expired);
         sim->in_blocks[touch->counter] += in_blocks_of(counter);
         if (counter->was_hot) {
             hr_ledger_note_hot(sim->ledger.book, query, touch, hot);

@@ -150,7 +150,7 @@ static void assert_left(struct fixture *fixture, uint64_t least, uint64_t most)
         uint64_t before = violations(fixture);
         (void)hr_ledger_note(fixture->ledger, HR_LOOSE_PEEKED, &query, &told);
         if ((violations(fixture) == before) != (left >= least && left <= most)) {
-            fail_msg("%d left is judged wrongly", (int)left);
+            fail_msg("%d left is judged wrongly, where %d to %d are right", (int)left, (int)least, (int)most);
         }
     }
 }
@@ -294,6 +294,7 @@ static void a_hot_bucket_may_lack_its_unreported_units(void **state)
     struct fixture *fixture = start(state, BUCKET);
     const struct hr_bounds_query query = query_of(fixture, 1);
     hr_ledger_note_hot(fixture->ledger, &query, &fixture->touch, (struct hr_ledger_hot){.unreported = 5});
+    fixture->at += 10 * HR_NS_PER_MS;
     assert_left(fixture, 15, 20);
     pass(fixture, 6, HR_LEDGER_CALM);
     assert_left(fixture, 20, 20);

@@ -14,7 +14,7 @@ static const struct hr_id128 no_lease;
 /* 10 per 10 s. */
 static struct hr_rule rule_of(enum hr_algorithm algorithm)
 {
-    return (struct hr_rule){.algorithm = algorithm, .capacity = 10, .rate = 10, .period_ns = 10 * S};
+    return (struct hr_rule){.algorithm = algorithm, .capacity = 10, .rate = 10, .period_ns = 10 * S, .ttl_ns = 10 * S};
 }
 
 static void add(struct hr_spending *spending, const struct hr_rule *rule, hr_ns at, uint64_t units)
