@@ -199,6 +199,10 @@ static void charge(const struct hr_ledger_entry *entry, const struct hr_response
     } else {
         raise_most(entry, lease);
     }
+    if (query->max_wait_ms > 0 && told->delay_ms > 0 && hr_entry_is_bucket(entry)) {
+        /* The holds before a delayed call give nothing back (region/commit/undo_log.h). */
+        hr_ledger_raise(entry->ledger, account, query->at, account->pending + hr_ledger_held(entry), HR_NO_LEASE);
+    }
     hr_bill_charge(entry->ledger, account, query, entry->touch->cost, true);
     account->debited_at = is_debit ? query->at : account->debited_at;
     if (told->degraded) {
@@ -228,7 +232,8 @@ static void note_denied(const struct hr_ledger_entry *entry, const struct hr_res
         charge_possibly(entry);
         hr_bill_allow(entry->account, HR_BILL_TOO_HIGH, HR_KNOWN_DENIAL_CHARGED, entry->touch->cost);
     } else if (!hr_span_equal(told->decided_by, limit->name)) {
-        hr_ledger_hold(entry);
+        (void)hr_ledger_held(entry);
+        entry->account->held[0] += entry->touch->cost;
     }
 }
 

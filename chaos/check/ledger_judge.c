@@ -24,9 +24,8 @@ uint64_t hr_rule_refill(const struct hr_rule *rule, int64_t ms)
                                                    : 0;
 }
 
-/* What requests that another limit denied may still hold. The level in a hot block may include that for as long
- * as the block lasts. Two generations are kept, and this retires the older. */
-static uint64_t held_units(const struct hr_ledger_entry *entry)
+/* The level in a hot block may include a hold for as long as the block lasts. */
+uint64_t hr_ledger_held(const struct hr_ledger_entry *entry)
 {
     struct hr_account *account = entry->account;
     hr_ns lasts_ns = entry->limit->is_loose ? HR_LEDGER_REPORTED_NS
@@ -39,12 +38,6 @@ static uint64_t held_units(const struct hr_ledger_entry *entry)
         account->held_since = entry->query->at;
     }
     return account->held[0] + account->held[1];
-}
-
-void hr_ledger_hold(const struct hr_ledger_entry *entry)
-{
-    (void)held_units(entry);
-    entry->account->held[0] += entry->touch->cost;
 }
 
 static bool has_least(const struct hr_ledger_entry *entry)
@@ -104,7 +97,7 @@ static uint64_t most_spent(const struct hr_ledger_entry *entry, bool counts_hold
         units = hr_max(units, account->outage_units);
     }
     units += entry->limit->is_loose ? hr_query_in_blocks(entry->query, entry->touch->counter) : 0;
-    units += counts_holds || account->was_hot || !hr_entry_is_regional(entry) ? held_units(entry) : 0;
+    units += counts_holds || account->was_hot || !hr_entry_is_regional(entry) ? hr_ledger_held(entry) : 0;
     return units + account->pending + account->unsettled + account->duplicates;
 }
 

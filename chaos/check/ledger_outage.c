@@ -18,6 +18,7 @@
 
 #define MOVE_NS HR_NS_PER_S         /* no counter is handed over twice in this time */
 #define COPIED_NS (4 * HR_NS_PER_S) /* a move is noticed within this time of the copy that it uses */
+#define REGION_TIME_NS HR_NS_PER_S  /* a node with a stepped clock knows its region's time to within this */
 #define RESERVED_PART 8             /* of the limit, at most */
 #define HOT_PART 4
 
@@ -31,8 +32,9 @@ struct hr_ledger_times hr_ledger_times(const struct hr_ledger *ledger, const str
     from += ledger->config.epoch;
     to += ledger->config.epoch;
     if (rule->algorithm == HR_QUOTA) {
-        from += clocks->step_min - clocks->wall_error - drifted;
-        to += clocks->step_max + clocks->wall_error + drifted;
+        hr_ns error = clocks->wall_error + drifted + (clocks->step_min != clocks->step_max ? REGION_TIME_NS : 0);
+        from += clocks->step_min - error;
+        to += clocks->step_max + error;
     } else if (hr_rule_is_window(rule)) {
         from -= clocks->steady_error + drifted;
         to += clocks->steady_error + drifted;
@@ -50,7 +52,7 @@ hr_ns hr_ledger_wall_error(const struct hr_ledger *ledger)
 static bool is_in_other_period(const struct hr_ledger *ledger, const struct hr_rule *rule,
                                const struct hr_ledger_clocks *clocks, hr_ns at)
 {
-    hr_ns now = ledger->config.epoch + at, error = hr_ledger_wall_error(ledger) + HR_NS_PER_S;
+    hr_ns now = ledger->config.epoch + at, error = hr_ledger_wall_error(ledger) + REGION_TIME_NS;
     return clocks->step_min != clocks->step_max && hr_spending_end(rule, now + clocks->step_min - error) !=
                                                        hr_spending_end(rule, now + clocks->step_max + error);
 }

@@ -172,8 +172,8 @@ bool hr_ledger_may_deny(const struct hr_ledger_entry *entry);
 /* What a bucket refills in so many milliseconds, rounded down. 0 for other algorithms. */
 uint64_t hr_rule_refill(const struct hr_rule *rule, int64_t ms);
 
-/* Another limit has denied the call, so this counter has held its cost for a moment. */
-void hr_ledger_hold(const struct hr_ledger_entry *entry);
+/* What requests that another limit has denied may still hold. To be called before `held` is added to. */
+uint64_t hr_ledger_held(const struct hr_ledger_entry *entry);
 
 /* ledger_outage.c. The times of a call that lasted between those true times. */
 struct hr_ledger_times hr_ledger_times(const struct hr_ledger *ledger, const struct hr_rule *rule, hr_ns from,

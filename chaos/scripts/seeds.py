@@ -156,13 +156,13 @@ def report_of(run: Run) -> dict[str, typing.Any]:
     return report
 
 
-def print_summary(summaries: dict[str, Summary], known: collections.Counter[str]) -> None:
+def print_summary(summaries: dict[str, Summary], known: dict[str, list[Run]]) -> None:
     print(f"{'mode':10} {'runs':>6} {'hours':>7} {'failed':>7} {'admissions judged':>18} {'denials judged':>15}")
     for name, summary in summaries.items():
         print(f"{name:10} {summary.runs:6} {summary.seconds / 3600:7.1f} {summary.failed:7} "
               f"{summary.judged('admissions'):18.1%} {summary.judged('denials'):15.1%}")
-    for name, count in sorted(known.items()):
-        print(f"known failure {name}: {count} runs")
+    for name, runs in sorted(known.items()):
+        print(f"known failure {name}: {len(runs)} runs, such as {shlex.join(runs[0].command)}")
 
 
 def gaps_of(name: str, summary: Summary, clean: bool) -> list[str]:
@@ -194,12 +194,13 @@ def main() -> int:
     print(f"{len(runs)} seeds from {first}; commands run in {ROOT}", flush=True)
     summaries = {mode.name: Summary() for mode in modes if any(run.mode == mode.name for run in runs)}
     total = Summary()
-    known: collections.Counter[str] = collections.Counter()
+    known: dict[str, list[Run]] = {}
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
         for run, report in zip(runs, pool.map(report_of, runs), strict=True):
             summaries[run.mode].add(run, report)
             total.add(run, report)
-            known.update(each["name"] for each in report.get("known_failures", ()))
+            for each in report.get("known_failures", ()):
+                known.setdefault(each["name"], []).append(run)
             if not report["passed"]:
                 print(f"failed: {shlex.join(run.command)}\n{report['failure']}", flush=True)
     print_summary({**summaries, "all": total}, known)

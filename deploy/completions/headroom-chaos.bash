@@ -9,7 +9,7 @@ _headroom_chaos_options() {
     run) echo "--seconds --data --print --netns --faketime $shared $common" ;;
     sim)
         echo "--seed --seeds --hours --caps --schedule --faults --no-shrink --rps --keys --flush --workers --route" \
-            --ids \
+            --ids --clocks \
             "--workload --loose --policy --quotas --operator $shared $common"
         ;;
     *) echo "$common" ;;
@@ -30,6 +30,10 @@ _headroom_chaos() {
         ;;
     --workload)
         mapfile -t COMPREPLY < <(compgen -W 'fitted mixed customers' -- "$word")
+        return
+        ;;
+    --clocks)
+        mapfile -t COMPREPLY < <(compgen -W 'right wrong' -- "$word")
         return
         ;;
     --faults)

@@ -239,7 +239,7 @@ static void a_slot_is_held_for_its_ttl_or_until_its_release(void **state)
     assert_left(fixture, 20, 20);
 
     const struct hr_response_decision leased = {
-        .allowed = true, .row_count = 1, .rows = {{HR_SPAN("jobs"), .lease = {1, 2}}}};
+        .allowed = true, .row_count = 1, .rows = {{HR_SPAN("jobs"), .has_lease = true, .lease = {1, 2}}}};
     const struct hr_id128 lease = leased.rows[0].lease;
     (void)call(fixture, 3, &leased);
     const struct hr_bounds_query release = query_of(fixture, 3);
