@@ -61,7 +61,7 @@ void hr_model_loosen(struct hr_model *model, const struct hr_rule *rule, struct 
  * forget by themselves. */
 void hr_model_doubt(struct hr_model *model, const struct hr_rule *rule);
 
-/* Is it known exactly what was spent? Of other rules than buckets: true. */
+/* True if it is known exactly what was spent. Always true for other rules than buckets. */
 bool hr_model_is_settled(const struct hr_model *model, const struct hr_rule *rule);
 
 /* A cost of 0 has room unless the counter is in debt. It always fits. */

@@ -16,7 +16,7 @@ struct hr_policy_checker_config {
     const struct hr_key_space *universe; /* borrowed, as is the checker */
     struct hr_checker *checker;
     uint32_t domains;
-    /* Must the domain still know what a counter of this limit was at that time? */
+    /* True if the domain must still know what a counter of this limit was at that time. */
     bool (*remembers)(void *user, uint32_t domain, const struct hr_limit *limit, hr_ns since);
     void *user;
 };

@@ -34,14 +34,14 @@ static inline uint32_t hr_variants_place(const struct hr_variants *variants, uin
 /* The place for a request's terms, which is added if they have a new amount. UINT32_MAX: there are too many. */
 uint32_t hr_variants_add(struct hr_variants *variants, uint32_t limit, const struct hr_terms *terms);
 
-/* Do the checkers have a model of this limit's counters? */
+/* True if the checkers have a model of this limit's counters. */
 static inline bool hr_limit_is_modelled(const struct hr_limit *limit)
 {
     return limit->retry_when.count == 0 && limit->borrow_from.bytes == 0 && limit->anchor_day == 0 &&
            limit->anchor_from.bytes == 0;
 }
 
-/* May it deny a request that its model has room for? What it admits is bounded all the same. */
+/* True if it may deny a request that its model has room for. What it admits is bounded all the same. */
 static inline bool hr_limit_denies_early(const struct hr_limit *limit)
 {
     return limit->penalty != NULL || limit->count_denied || limit->denies_all;

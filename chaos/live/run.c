@@ -18,7 +18,7 @@
 #define LEDGER_ROW 1        /* behind the cap */
 #define PATH_BYTES (HR_CONFIG_PATH_BYTES_MAX + 16)
 
-/* --- is all well? --- */
+/* --- health --- */
 
 static bool are_all_alive(struct hr_span members, uint32_t wanted)
 {

@@ -55,7 +55,7 @@ struct hr_results {
  * are to be kept are too many. After an error it may be counted in part. */
 HR_MUST enum hr_err hr_results_add(struct hr_results *results, struct hr_span line);
 
-/* Did every cluster and every scenario hold what it should? */
+/* True if every cluster and every scenario has passed. */
 bool hr_results_held(const struct hr_results *results);
 
 void hr_results_deinit(struct hr_results *results);
