@@ -147,10 +147,12 @@ static void raise_most_late(const struct hr_ledger_entry *entry)
     }
 }
 
-/* The call may have been charged, or may be until the outage ends. */
+/* The call may have been charged, or may be until the outage ends. Units that were reserved for it are charged when
+ * its owner restarts. */
 static void charge_possibly(const struct hr_ledger_entry *entry)
 {
-    bool is_late = hr_domain_is_disturbed(entry->domain);
+    bool is_late = hr_domain_is_disturbed(entry->domain) ||
+                   (is_in_outage(entry) && entry->limit->limit->durability == HR_RESERVED);
     entry->account->unsettled += is_late ? entry->touch->cost : 0;
     entry->account->debited_at =
         entry->query->adjusts == HR_ADJUST_CHARGE ? entry->query->at : entry->account->debited_at;

@@ -94,7 +94,7 @@ enum hr_ledger_trouble {
 
 struct hr_ledger_condition {
     enum hr_ledger_trouble trouble;
-    bool is_wide;        /* more than one node is struck, or a node of two has lost its store */
+    bool is_wide;        /* a fault goes on, and it or the operator affects more than one copy */
     bool holds_messages; /* a link or a paused node keeps them, and delivers them later */
     bool may_overflow;   /* a table of late charges is so full that it may refuse the claim on an id */
     bool may_be_apart;   /* a region may be silent, so that the others presume usage for it */

@@ -106,10 +106,12 @@ bool hr_ledger_may_deny(const struct hr_ledger_entry *entry)
     return entry->account->was_hot || most_spent(entry, true) + entry->touch->cost > entry->rule->capacity;
 }
 
+/* The central limiter follows only admissions, so it may have counted other denials. */
 static bool is_exact(const struct hr_ledger_entry *entry)
 {
     const struct hr_account *account = entry->account;
     return has_least(entry) && account->booked_at < entry->query->sent && !entry->limit->limit->denies_all &&
+           !entry->limit->limit->count_denied &&
            hr_spending_spent(&account->least, entry->rule, entry->times.least_late) == most_spent(entry, true);
 }
 

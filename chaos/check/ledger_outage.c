@@ -330,10 +330,8 @@ void hr_ledger_update(struct hr_ledger *ledger, uint32_t index, const struct hr_
     struct hr_outage *outage = &domain->outage;
     const struct hr_ledger_marks *marks = &condition->marks;
     bool is_wiped = outage->was_wiped || marks->wipes != domain->marks.wipes;
-    bool is_uncopied =
-        marks->uncopied != domain->marks.uncopied ||
-        (is_wiped && (outage->is_wide || (condition->is_wide && condition->trouble >= HR_LEDGER_LOSSES)) &&
-         !outage->was_uncopied);
+    bool is_uncopied = marks->uncopied != domain->marks.uncopied ||
+                       (is_wiped && (outage->is_wide || condition->is_wide) && !outage->was_uncopied);
     bool has_failed_over = is_uncopied || marks->failovers != domain->marks.failovers;
     bool has_moved = has_failed_over || marks->moves != domain->marks.moves;
     enum hr_ledger_trouble trouble =
@@ -344,7 +342,7 @@ void hr_ledger_update(struct hr_ledger *ledger, uint32_t index, const struct hr_
     outage->trouble = trouble > outage->trouble ? trouble : outage->trouble;
     outage->was_uncopied |= is_uncopied;
     outage->was_wiped = is_wiped;
-    outage->is_wide |= condition->is_wide && trouble >= HR_LEDGER_LOSSES;
+    outage->is_wide |= condition->is_wide;
     outage->may_have_overflowed |= condition->may_overflow && outage->trouble != HR_LEDGER_CALM;
     outage->has_held_messages |= condition->holds_messages;
     outage->was_restored |= marks->restores != domain->marks.restores;

@@ -71,6 +71,20 @@ static void add_node_marks(struct hr_sim *sim, uint32_t node, struct hr_ledger_m
     marks->wipes += member->wipes;
 }
 
+/* After all of a region's nodes were down or leaving, those that return first go on without the others' stores: that is
+ * a failover. */
+static void note_reboot(struct hr_sim *sim, uint32_t region)
+{
+    struct hr_sim_reboot *reboot = &sim->ledger.reboots[region];
+    uint32_t nodes = sim->options->shape.nodes, up = 0;
+    for (uint32_t i = region * nodes; i < (region + 1) * nodes; i++) {
+        up += hr_sim_node_is_up(&sim->members[i].node) && !sim->members[i].is_leaving;
+    }
+    reboot->down_at = up == 0 ? sim->at : reboot->down_at;
+    reboot->is_on = (reboot->is_on || (up == 0 && sim->at > 0)) && up < nodes;
+    reboot->failovers += reboot->is_on && up > 0 && sim->at > reboot->down_at;
+}
+
 /* A region that is founded again has lost its stores. */
 static void update_marks(struct hr_sim *sim, uint32_t region)
 {
@@ -80,6 +94,8 @@ static void update_marks(struct hr_sim *sim, uint32_t region)
     }
     uint64_t wipes = now.wipes + sim->ledger.foundings[region] - sim->ledger.wipes[region];
     sim->ledger.wipes[region] += wipes;
+    note_reboot(sim, region);
+    now.failovers += sim->ledger.reboots[region].failovers;
     now.uncopied += sim->ledger.foundings[region];
     now.wipes = marks->wipes + (hr_sim_is_restoring(sim, region) ? 0 : wipes);
     now.restores = marks->restores + (hr_sim_is_restoring(sim, region) ? wipes : 0);
@@ -139,15 +155,16 @@ static void watch_region(struct hr_sim *sim, uint32_t region)
     bool is_operated =
         hr_sim_is_restoring(sim, region) || (hr_sim_region_runs(sim, region) && hr_sim_operator_disturbs(sim, region));
     uint32_t away = 0;
+    bool is_struck = false;
     own->trouble = is_operated ? HR_LEDGER_STOPS : HR_LEDGER_CALM;
     (void)hr_sim_faults_of(sim, region, &own->is_wide);
-    all->is_wide |= own->is_wide;
     own->holds_messages = false;
     own->safe_until = hr_sim_is_restoring(sim, region) ? 0 : sim->at;
     for (uint32_t i = 0; i < sim->active_count; i++) {
         const struct hr_striking *fault = &sim->schedule->all[sim->active[i]];
         if (hr_sim_strikes_region(sim, fault, region)) {
             worsen(own, trouble_of(fault->strike));
+            is_struck |= trouble_of(fault->strike) != HR_LEDGER_CALM;
             own->holds_messages |= holds_messages(fault->strike);
         }
         worsen(all, trouble_of(fault->strike));
@@ -159,6 +176,8 @@ static void watch_region(struct hr_sim *sim, uint32_t region)
             own->safe_until = hr_min(own->safe_until, hr_sim_safe_until(sim, i));
         }
     }
+    own->is_wide &= is_struck || own->trouble >= HR_LEDGER_LOSSES;
+    all->is_wide |= own->is_wide;
     worsen(all, own->trouble);
     all->may_be_apart |= away > 1;
     all->safe_until = hr_min(all->safe_until, own->safe_until);

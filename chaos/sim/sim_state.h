@@ -169,8 +169,15 @@ struct hr_sim_loose {
     } regions[HR_SIM_REGIONS_MAX];
 };
 
+struct hr_sim_reboot {
+    bool is_on;         /* all nodes were down, and not all have returned */
+    hr_ns down_at;      /* when all were last seen to be down */
+    uint64_t failovers; /* grows while only some have returned */
+};
+
 /* What the ledger has been told of the cluster. */
 struct hr_sim_ledger {
+    struct hr_sim_reboot reboots[HR_SIM_REGIONS_MAX];
     struct hr_ledger *book;
     struct hr_ledger_clocks clocks; /* at the start */
     struct hr_ledger_condition conditions[HR_SIM_REGIONS_MAX + 1];
