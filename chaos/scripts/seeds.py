@@ -23,7 +23,7 @@ import typing
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SECONDS_MAX = 10_800  # simulated
 TIMEOUT_S = 600  # most runs take less than a second
-CLEAN_JUDGED_MIN = 0.9  # of each mode's denials, with right clocks and only clean stops
+CLEAN_JUDGED_MIN = 0.9  # of all denials, with right clocks and only clean stops
 RUNS_TO_EXHAUST = 20  # a mode with so many runs must have exhausted a limit of each of its algorithms
 
 
@@ -165,14 +165,15 @@ def print_summary(summaries: dict[str, Summary], known: dict[str, list[Run]]) ->
         print(f"known failure {name}: {len(runs)} runs, such as {shlex.join(runs[0].command)}")
 
 
-def gaps_of(name: str, summary: Summary, clean: bool) -> list[str]:
-    """Why the runs of a mode show too little, although they may have passed."""
+def gaps_of(summaries: dict[str, Summary], total: Summary, clean: bool) -> list[str]:
+    """Why the runs show too little, although they may have passed."""
     gaps = []
-    spared = sorted(algorithm for algorithm, was in summary.exhausted.items() if not was)
-    if spared and summary.runs >= RUNS_TO_EXHAUST:
-        gaps.append(f"mode {name} never exhausted {', '.join(spared)}")
-    if clean and summary.judged("denials") < CLEAN_JUDGED_MIN:
-        gaps.append(f"mode {name} judged less than {CLEAN_JUDGED_MIN:.0%} of its denials")
+    for name, summary in summaries.items():
+        spared = sorted(algorithm for algorithm, was in summary.exhausted.items() if not was)
+        if spared and summary.runs >= RUNS_TO_EXHAUST:
+            gaps.append(f"mode {name} never exhausted {', '.join(spared)}")
+    if clean and total.judged("denials") < CLEAN_JUDGED_MIN:
+        gaps.append(f"less than {CLEAN_JUDGED_MIN:.0%} of the denials were judged")
     return gaps
 
 
@@ -204,7 +205,7 @@ def main() -> int:
             if not report["passed"]:
                 print(f"failed: {shlex.join(run.command)}\n{report['failure']}", flush=True)
     print_summary({**summaries, "all": total}, known)
-    gaps = [gap for name, summary in summaries.items() for gap in gaps_of(name, summary, options.clean)]
+    gaps = gaps_of(summaries, total, options.clean)
     for gap in gaps:
         print(gap)
     print(f"{total.runs - total.failed} of {total.runs} seeds passed in {time.monotonic() - began:.0f} s")

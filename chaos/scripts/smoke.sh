@@ -239,6 +239,9 @@ sim --seed 4 --regions 3 --nodes 2 --rps 200 --faults none --limits "$folder/lim
 printf '%s\n' "23663 42021 cut-one-way us us-3" "56078 23922 cut-one-way eu ap-1" >"$folder/schedule"
 sim --seed 121207316429413 --regions 3 --nodes 3 --lasts 90s --keys 1000 --flush 100ms --workers 1 --route 100 --loose \
     --schedule "$folder/schedule"
+# A partition leaves between the decision of a check and the storing of its answer, and the retry is charged again.
+sim --seed 7471 --regions 1 --nodes 4 --workers 3 --rps 1000 --lasts 20s --ids --limits chaos/defects/hot.yaml \
+    --faults none
 
 # Each kind of incident, on its own.
 for kind in dead-flow dead-flow-rpc congest disk-hang reboot power-loss lose-majority wipe-majority limits-missing \
