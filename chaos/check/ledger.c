@@ -265,6 +265,10 @@ static void end_charge(const struct hr_ledger_entry *entry, enum hr_loose_event 
     if (!is_repeat) {
         note_holds(entry);
     }
+    if (query->has_other_limits && hr_entry_is_bucket(entry) && hr_limit_is_strict(entry->limit->limit)) {
+        /* It may have been lowered. Then it refills more slowly, and may be empty when its numbers are back. */
+        entry->account->unsettled = hr_max(entry->account->unsettled, entry->rule->capacity);
+    }
     if (event == HR_LOOSE_LOST || may_lack_limit(entry) || (is_repeat && query->has_other_limits)) {
         charge_possibly(entry);
         hr_bill_charge(entry->ledger, entry->account, query, entry->touch->cost, false);
