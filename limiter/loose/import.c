@@ -67,7 +67,8 @@ static struct hr_cell *cell_for(struct hr_limiter *limiter, const struct hr_usag
         return NULL;
     }
     struct hr_version *reported = &limiter->versions.versions[number];
-    if (!report->is_resync && version != reported && hr_limiter_is_of_limit(limiter, version, reported)) {
+    if (!report->is_resync && !report->was_resync && version != reported &&
+        hr_limiter_is_of_limit(limiter, version, reported)) {
         hr_cell_switch(limiter, cell, reported, context); /* as a request here would */
     }
     return hr_room_for_booking(limiter, cell, context);

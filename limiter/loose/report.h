@@ -32,7 +32,8 @@ struct hr_usage_report {
     uint64_t fresh;                /* decaying usage: units since the sender's previous report */
     uint64_t level, own;           /* decaying usage: known units in the sender's counter; a bound on its own part */
     bool is_resync;
-    bool is_repeat; /* the receiver may have booked a part of these totals, and forgotten it */
+    bool was_resync; /* the receiver has dropped `yours` and the snapshot; no request has caused it */
+    bool is_repeat;  /* the receiver may have booked a part of these totals, and forgotten it */
 
     /* From protocol level 3. */
     bool wants_answer;                          /* the receiver is to report at once (refunds.h) */

@@ -493,6 +493,7 @@ static void drop_misaligned_totals(const struct hr_loose *loose, struct hr_usage
     if (relays && is_window &&
         !hr_loose_peers_are_aligned(&loose->peers, hr_partition_of(report->id), (hr_ns)report->rule.period)) {
         report->snapshot = NULL;
+        report->was_resync = report->is_resync;
         report->is_resync = false;
     }
 }

@@ -166,6 +166,26 @@ static void regions_drain_a_bucket_at_its_own_rate(void **state)
     }
 }
 
+static void a_resync_without_its_totals_does_not_change_the_amount(void **state)
+{
+    (void)state;
+    struct hr_usage_export export;
+    open_regions(regions, LIMIT("rate: 1/s" OWN LOOSE));
+    assert_true(take(&regions[0], "org=a n=100", 1));
+    exchange(regions);
+    assert_true(take(&regions[1], "org=a n=10", 8));
+    (void)hr_usage_scan(regions[0].limiter, &(struct hr_usage_cursor){.range = {0, UINT64_MAX}},
+                        (struct hr_usage_scan){.resync = 1U << 1}, now);
+    assert_true(hr_usage_export(regions[0].limiter, now, &export));
+    struct hr_usage_report report = *hr_usage_address(&export, 1);
+    report.was_resync = report.is_resync;
+    report.is_resync = false;
+    report.snapshot = NULL;
+    assert_true(hr_usage_import(regions[1].limiter, &report, &(struct hr_usage_origin){.region = 0}, now));
+    pass(SECONDS(1) / 10);
+    assert_int_equal(remaining(&regions[1], "org=a n=10"), 2); /* 9 were spent, and it refills 10 a second */
+}
+
 static void the_fallback_goes_by_the_amount(void **state)
 {
     (void)state;
@@ -288,6 +308,7 @@ int main(void)
         cmocka_unit_test_teardown(a_slow_bucket_is_not_swept_at_the_limits_rate, close_one),
         cmocka_unit_test_teardown(a_penalty_reduces_the_amount, close_one),
         cmocka_unit_test_teardown(regions_drain_a_bucket_at_its_own_rate, close_two),
+        cmocka_unit_test_teardown(a_resync_without_its_totals_does_not_change_the_amount, close_one),
         cmocka_unit_test_teardown(the_fallback_goes_by_the_amount, close_one),
         cmocka_unit_test(more_amounts_than_versions_stay_exact),
         cmocka_unit_test(counters_with_many_amounts_outlast_a_typo),
