@@ -332,7 +332,10 @@ static void end_credit(const struct hr_ledger_entry *entry, enum hr_loose_event 
     const struct hr_bounds_query *query = entry->query;
     struct hr_account *account = entry->account;
     bool is_reset = query->adjusts == HR_ADJUST_RESET;
-    bool is_told = event == HR_LOOSE_DECIDED && told->allowed && !may_lack_limit(entry);
+    bool is_answered = event == HR_LOOSE_DECIDED && !may_lack_limit(entry);
+    /* A result of false says that a regional counter was empty, unless the call names an earlier period. */
+    bool is_told =
+        is_answered && (told->allowed || (hr_entry_is_regional(entry) && !told->degraded && query->age_ns == 0));
     bool is_done = is_told && !told->degraded;
     uint64_t units = is_reset ? HR_LEDGER_UNKNOWN : entry->touch->cost,
              before = account->bill != NULL ? account->bill->total : 0;

@@ -289,6 +289,14 @@ static void an_adjustment_must_show_exactly_unless_it_was_degraded(void **state)
     assert_left(fixture, 20, 20);
 }
 
+static void a_reset_that_finds_nothing_must_leave_nothing(void **state)
+{
+    struct fixture *fixture = start(state, QUOTA);
+    (void)call(fixture, 5, &allowed);
+    adjust(fixture, HR_ADJUST_RESET, 0, &denied);
+    assert_left(fixture, 20, 20);
+}
+
 static void a_hot_bucket_may_lack_its_unreported_units(void **state)
 {
     struct fixture *fixture = start(state, BUCKET);
@@ -386,6 +394,7 @@ int main(void)
         TEST(a_cost_of_0_may_be_denied_only_by_a_counter_in_debt),
         TEST(a_wait_must_be_as_long_as_the_refill_takes),
         TEST(an_adjustment_must_show_exactly_unless_it_was_degraded),
+        TEST(a_reset_that_finds_nothing_must_leave_nothing),
         TEST(a_hot_bucket_may_lack_its_unreported_units),
         TEST(a_region_must_get_its_reserve_of_a_strict_cap),
         TEST(usage_must_equal_what_clients_were_told_or_be_marked),
