@@ -140,6 +140,7 @@ void hr_late_add(struct hr_late_charges *charges, struct hr_counter counter, str
         add_closed(account, charge);
         return;
     }
+    account->open.since = hr_min(account->open.since, charge.since); /* it may have waited for the claim on its id */
     account->open.units = hr_min(account->open.units + cost, HR_COST_MAX);
     if (call.member != 0 && cost > 0) {
         add_doubt(charges, account, cost, call, now.steady);

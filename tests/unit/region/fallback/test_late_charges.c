@@ -7,6 +7,7 @@
 
 #include "limiter/adjust/adjust.h"
 #include "region/fallback/late_charges.h"
+#include "region/fallback/late_charges_state.h"
 #include "region/fallback/late_charges_wire.h"
 #include "tests/lib/reading.h"
 
@@ -147,6 +148,36 @@ static void a_slow_message_does_not_prolong_a_late_charge(void **state)
     assert_transit_counts(rule, HR_LATE_CHARGES_CHARGE);
 }
 
+/* A check with an id is charged only when its claim has been answered, here after 40 s. */
+static void a_charge_that_waited_for_its_claim_keeps_its_age(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    static struct hr_touches touches;
+    struct fixture_limit limit = {.name = "all", .rule = any_rule(HR_SLIDING_LOG, 10)};
+    limit.rule.period_ns = SECONDS(60);
+    fixture_open_ample(&fixture);
+    fixture_load(&fixture, &limit, 1);
+    assert_int_equal(hr_limiter_touches(fixture.limiter, &(struct hr_request){.cost = 1}, &touches), HR_OK);
+    void *memory;
+    struct hr_late_charges *charges = new_charges(&fixture, &memory);
+    const struct hr_counter counter = hr_touch_counter(&touches.at[0]);
+    struct hr_late_charge charge = {0};
+    hr_limiter_age_charge(fixture.limiter, counter, &charge, fixture.now);
+    charge.units = 7;
+    fixture_pass(&fixture, SECONDS(40));
+    hr_late_add(charges, counter, charge, (struct hr_unanswered){0}, fixture.now);
+    owner = HR_PLACE_HERE;
+    fixture_pass(&fixture, SECONDS(1));
+    assert_true(hr_late_charges_tick(charges, fixture.now));
+    fixture_pass(&fixture, SECONDS(19) - 1);
+    assert_int_equal(fixture_remaining(&fixture, "user=ann", "all"), 3);
+    fixture_pass(&fixture, 1);
+    assert_int_equal(fixture_remaining(&fixture, "user=ann", "all"), 10);
+    free(memory);
+    fixture_close(&fixture);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -154,6 +185,7 @@ int main(void)
         cmocka_unit_test(an_outage_over_midnight_is_charged_to_both_days),
         cmocka_unit_test(a_slow_message_does_not_prolong_an_adopted_lease),
         cmocka_unit_test(a_slow_message_does_not_prolong_a_late_charge),
+        cmocka_unit_test(a_charge_that_waited_for_its_claim_keeps_its_age),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
