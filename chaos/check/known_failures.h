@@ -8,7 +8,7 @@
 #define HR_KNOWN_LIST(X)                                                                                               \
     X(ASSUMED_UNITS, "assumed-units", "after a failover, reserved units or hot blocks count as used without a mark")   \
     X(APPLIED_TWICE, "applied-twice", "a call that met a silent owner, or its retry, takes effect twice")              \
-    X(DENIAL_CHARGED, "denial-charged", "a denied request stays charged if its abort is lost")                         \
+    X(DENIAL_CHARGED, "denial-charged", "a denied request stays charged if its abort or its owner's answer is lost")   \
     X(CREDIT_LOST, "credit-lost", "a refund, settlement or reset is confirmed during an outage, and lost")             \
     X(FALLBACK_LOST, "fallback-lost", "what was admitted or charged without the owner is never booked")                \
     X(FAILOVER_LOSES, "failover-loses", "what an owner spent in an outage is lost, although it did not crash with it") \

@@ -44,7 +44,8 @@ WAYS = (
     Way("store", "--regions 1 --nodes 1 --lasts 40s", "25s 2s stop eu"),
     Way("copy", "--regions 1 --nodes 3 --lasts 45s", "25s 5s lose-store eu-1"),
     Way("handover", "--regions 1 --nodes 3 --lasts 45s", "25s 5s stop eu-1"),
-    Way("returning", "--regions 1 --nodes 5 --lasts 45s", "25s 8s crash eu-1\n25s 8s crash eu-2", ("concurrency",)),
+    # The ledger forgives what was spent during this outage, so much more is spent before it. Slots do not return.
+    Way("returning", "--regions 1 --nodes 5 --lasts 170s", "150s 8s crash eu-1\n150s 8s crash eu-2", ("concurrency",)),
     Way("backup", "--regions 2 --nodes 2 --lasts 60s --clocks right", "25s 1ms restore us"),
 )
 
