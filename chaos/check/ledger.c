@@ -185,6 +185,11 @@ static void charge_least(const struct hr_ledger_entry *entry, struct hr_id128 le
     if (hr_entry_is_bucket(entry)) {
         (void)hr_spending_add(&account->shown, entry->rule, entry->times.least_early, entry->touch->cost, lease);
     }
+    if (hr_rule_is_window(entry->rule)) {
+        bool is_at_edge = hr_spending_end(entry->rule, entry->times.most_early) !=
+                          hr_spending_end(entry->rule, entry->times.most_late);
+        account->misplaced = is_at_edge && entry->ledger->clocks.steady_error > 0 ? account->most.units : 0;
+    }
     note_unsafe(entry, entry->touch->cost, lease, false);
 }
 
@@ -215,6 +220,7 @@ static void charge(const struct hr_ledger_entry *entry, const struct hr_response
     if ((told->degraded && is_in_outage(entry)) || (was_slow && hr_domain_is_disturbed(entry->domain))) {
         charge_again(entry, query->has_id || !hr_entry_has_others(entry));
     } else if (hr_entry_is_bucket(entry) && hr_entry_is_regional(entry) && account->debited_at < query->sent &&
+               account->credits == 0 &&
                !hr_domain_is_disturbed(entry->domain)) { /* it had room, so it owes no more than its capacity */
         hr_spending_owe_at_most(&account->most, entry->rule, entry->times.most_late, entry->rule->capacity);
     }
@@ -387,7 +393,8 @@ static void note_sent(const struct hr_ledger_entry *entry)
     struct hr_account *account = entry->account;
     account->pending += entry->touch->cost;
     hr_spending_trim(&account->least, entry->rule, entry->times.least_early - HR_LEDGER_SETTLES_NS);
-    hr_spending_trim(&account->most, entry->rule, entry->times.most_early - HR_LEDGER_SETTLES_NS);
+    hr_spending_trim(&account->most, entry->rule,
+                     entry->times.most_early - HR_LEDGER_SETTLES_NS - hr_entry_pairing_ns(entry));
     if (hr_entry_is_bucket(entry) &&
         hr_spending_spent(&account->least, entry->rule, entry->times.least_late + HR_CALL_DEADLINE_NS) == 0) {
         account->low_at = entry->query->sent;

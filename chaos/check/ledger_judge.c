@@ -89,7 +89,8 @@ static uint64_t most_spent(const struct hr_ledger_entry *entry, bool counts_hold
     if (!has_most(entry)) {
         return HR_LEDGER_UNKNOWN;
     }
-    hr_ns lag_ns = (entry->domain->moving_since != 0 ? HR_LEDGER_TRANSIT_NS : 0) + (account->was_hot ? HOT_LAG_NS : 0);
+    hr_ns lag_ns = (entry->domain->moving_since != 0 ? HR_LEDGER_TRANSIT_NS : 0) + (account->was_hot ? HOT_LAG_NS : 0) +
+                   hr_entry_pairing_ns(entry);
     uint64_t units = hr_spending_spent(&account->most, entry->rule, entry->times.most_early - lag_ns);
     bool may_be_joined = outage->has_moved && entry->rule->algorithm == HR_SLIDING_LOG &&
                          account->outage_units > HR_SNAPSHOT_ENTRIES_MAX;

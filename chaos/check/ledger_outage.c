@@ -223,6 +223,11 @@ static void note_failover(struct hr_ledger *ledger, struct hr_ledger_domain *dom
                                                           : 0;
         account->unsettled += units;
         hr_bill_allow(account, HR_BILL_TOO_HIGH, HR_KNOWN_ASSUMED_UNITS, units);
+        if (account->misplaced > 0) {
+            account->unsettled += account->misplaced;
+            account->misplaced = 0;
+            hr_spending_clear(&account->least);
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 #ifndef HR_CHAOS_CHECK_LEDGER_STATE_H
 #define HR_CHAOS_CHECK_LEDGER_STATE_H
 
+#include "base/minmax.h"
 #include "chaos/check/ledger.h"
 #include "chaos/check/spending.h"
 
@@ -45,6 +46,7 @@ struct hr_account {
     uint64_t duplicates;   /* second charges of the outage, which are undone unless a counter moves */
     uint64_t unbooked;     /* admitted by the fallback in the outage, and lost if its node stops */
     uint64_t outage_units; /* all that `most` has held during the outage */
+    uint64_t misplaced;    /* of a window that was last charged at its edge: its standby may have them in another */
     uint64_t held[2];      /* by requests that another limit denied: since held_since, and in the time before */
     hr_ns held_since;
     uint32_t credits;     /* refunds and resets in flight */
@@ -151,6 +153,14 @@ static inline uint64_t hr_minus(uint64_t a, uint64_t b)
 static inline bool hr_rule_is_window(const struct hr_rule *rule)
 {
     return rule->algorithm == HR_FIXED_WINDOW || rule->algorithm == HR_SLIDING_WINDOW;
+}
+
+/* A region books another's window in its own nearest one, which may end so much later. */
+static inline hr_ns hr_entry_pairing_ns(const struct hr_ledger_entry *entry)
+{
+    hr_ns skew_ns = 2 * entry->ledger->clocks.steady_error;
+    return entry->limit->is_loose && hr_rule_is_window(entry->rule) ? hr_min(skew_ns, (hr_ns)entry->rule->period_ns / 2)
+                                                                    : 0;
 }
 
 static inline bool hr_domain_is_disturbed(const struct hr_ledger_domain *domain)
