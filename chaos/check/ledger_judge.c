@@ -17,13 +17,6 @@
 
 /* --- bounds --- */
 
-uint64_t hr_rule_refill(const struct hr_rule *rule, int64_t ms)
-{
-    const struct hr_u128 scaled = hr_u128_mul((uint64_t)hr_max(ms, INT64_C(0)) * HR_NS_PER_MS, rule->rate);
-    return hr_algorithm_is_bucket(rule->algorithm) ? hr_u128_saturate(hr_u128_div(scaled, rule->period_ns), HR_COST_MAX)
-                                                   : 0;
-}
-
 /* The level in a hot block may include a hold for as long as the block lasts. */
 uint64_t hr_ledger_held(const struct hr_ledger_entry *entry)
 {

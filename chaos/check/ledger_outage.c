@@ -44,11 +44,6 @@ struct hr_ledger_times hr_ledger_times(const struct hr_ledger *ledger, const str
     return (struct hr_ledger_times){from, to, from, to};
 }
 
-hr_ns hr_ledger_wall_error(const struct hr_ledger *ledger)
-{
-    return ledger->clocks.wall_error + ledger->drifted_ns + ledger->clocks.drift_ppm * (HR_NS_PER_S / HR_PPM);
-}
-
 static bool is_in_other_period(const struct hr_ledger *ledger, const struct hr_rule *rule,
                                const struct hr_ledger_clocks *clocks, hr_ns at)
 {

@@ -155,6 +155,12 @@ static inline bool hr_rule_is_window(const struct hr_rule *rule)
     return rule->algorithm == HR_FIXED_WINDOW || rule->algorithm == HR_SLIDING_WINDOW;
 }
 
+/* How far a wall clock that was not stepped can be from the true time. */
+static inline hr_ns hr_ledger_wall_error(const struct hr_ledger *ledger)
+{
+    return ledger->clocks.wall_error + ledger->drifted_ns + ledger->clocks.drift_ppm * (HR_NS_PER_S / HR_PPM);
+}
+
 /* A region books another's window in its own nearest one, which may end so much later. */
 static inline hr_ns hr_entry_pairing_ns(const struct hr_ledger_entry *entry)
 {
@@ -179,18 +185,12 @@ void hr_ledger_judge_misconfigured(const struct hr_ledger_entry *entry);
 /* True if the counter may lack room for the call. */
 bool hr_ledger_may_deny(const struct hr_ledger_entry *entry);
 
-/* What a bucket refills in so many milliseconds, rounded down. 0 for other algorithms. */
-uint64_t hr_rule_refill(const struct hr_rule *rule, int64_t ms);
-
 /* What requests that another limit has denied may still hold. To be called before `held` is added to. */
 uint64_t hr_ledger_held(const struct hr_ledger_entry *entry);
 
 /* ledger_outage.c. The times of a call that lasted between those true times. */
 struct hr_ledger_times hr_ledger_times(const struct hr_ledger *ledger, const struct hr_rule *rule, hr_ns from,
                                        hr_ns to);
-
-/* How far a wall clock that was not stepped can be from the true time. */
-hr_ns hr_ledger_wall_error(const struct hr_ledger *ledger);
 
 /* Adds to `most`, as late as now can be. */
 void hr_ledger_raise(struct hr_ledger *ledger, struct hr_account *account, hr_ns at, uint64_t units,

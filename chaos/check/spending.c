@@ -20,6 +20,13 @@ static struct hr_u128 drained(const struct hr_rule *rule, hr_ns span)
     return hr_u128_mul((uint64_t)span, rule->rate);
 }
 
+uint64_t hr_rule_refill(const struct hr_rule *rule, int64_t ms)
+{
+    const struct hr_u128 scaled = hr_u128_mul((uint64_t)hr_max(ms, INT64_C(0)) * HR_NS_PER_MS, rule->rate);
+    return hr_algorithm_is_bucket(rule->algorithm) ? hr_u128_saturate(hr_u128_div(scaled, rule->period_ns), HR_COST_MAX)
+                                                   : 0;
+}
+
 static struct hr_u128 debt_at(const struct hr_spending *spending, const struct hr_rule *rule, hr_ns at)
 {
     return at >= spending->at ? hr_u128_sub_floor(spending->debt, drained(rule, at - spending->at))

@@ -34,6 +34,9 @@ struct hr_spending {
 
 void hr_spending_clear(struct hr_spending *spending);
 
+/* What a bucket refills in so many milliseconds, rounded down. 0 for other algorithms. */
+uint64_t hr_rule_refill(const struct hr_rule *rule, int64_t ms);
+
 /* When units that are charged at that time stop counting, or begin to fade. Not for buckets. */
 hr_ns hr_spending_end(const struct hr_rule *rule, hr_ns at);
 

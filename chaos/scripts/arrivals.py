@@ -65,10 +65,13 @@ def commands_for(chaos: str, folder: pathlib.Path, way: Way, algorithm: str, fir
 
 def check(pool: concurrent.futures.Executor, way: Way, algorithm: str, commands: list[list[str]]) -> bool:
     failed = [command for command, status in zip(commands, pool.map(status_of, commands), strict=True) if status != 0]
-    caught = [list(pool.map(status_of, ([*command, "--defect", f"{way.name}-{damage}"] for command in commands))).count(1)
-              for damage in DAMAGES]  # a crash has another status, and does not count
+    caught = []
+    for damage in DAMAGES:
+        statuses = pool.map(status_of, [[*command, "--defect", f"{way.name}-{damage}"] for command in commands])
+        caught.append(list(statuses).count(1))  # a crash has another status, and does not count
     is_missed = 2 * min(caught) < SEEDS
-    print(f"{way.name:10} {algorithm:15}", *(f"{count:8}" for count in caught), "MISSED" if is_missed else "", flush=True)
+    counts = " ".join(f"{count:8}" for count in caught)
+    print(f"{way.name:10} {algorithm:15} {counts}{' MISSED' if is_missed else ''}", flush=True)
     for command in failed:
         print(f"failed without a defect: {shlex.join(command)}")
     return not failed and not is_missed
