@@ -308,7 +308,7 @@ int main(void)
         cmocka_unit_test_teardown(a_slow_bucket_is_not_swept_at_the_limits_rate, close_one),
         cmocka_unit_test_teardown(a_penalty_reduces_the_amount, close_one),
         cmocka_unit_test_teardown(regions_drain_a_bucket_at_its_own_rate, close_two),
-        cmocka_unit_test_teardown(a_resync_without_its_totals_does_not_change_the_amount, close_one),
+        cmocka_unit_test_teardown(a_resync_without_its_totals_does_not_change_the_amount, close_two),
         cmocka_unit_test_teardown(the_fallback_goes_by_the_amount, close_one),
         cmocka_unit_test(more_amounts_than_versions_stay_exact),
         cmocka_unit_test(counters_with_many_amounts_outlast_a_typo),
