@@ -102,9 +102,9 @@ struct hr_ledger_condition {
     hr_ns safe_until; /* all that was spent before is on disks and at standbys; 0: no news */
 };
 
-/* To be called before each event of the region, around each change of the faults, and every second. The domain
+/* To be called before each event of the region, around each change of the faults, and every second. The index
  * `regions` stands for all of them, with the links between them. */
-void hr_ledger_update(struct hr_ledger *ledger, uint32_t domain, const struct hr_ledger_condition *condition, hr_ns at);
+void hr_ledger_update(struct hr_ledger *ledger, uint32_t index, const struct hr_ledger_condition *condition, hr_ns at);
 
 /* How far the clock of any node is from the true time now. */
 struct hr_ledger_clocks {

@@ -330,6 +330,7 @@ static enum hr_err receive_counter(struct intake *in)
         return HR_OK;
     }
     err = open_cell(in, &cell);
+    hr_assert((err == HR_OK) == (cell != NULL));
     if (err == HR_OK && in->merges) {
         err = merge_state(in, cell);
     } else if (err == HR_OK) {
