@@ -41,7 +41,7 @@ static struct hr_limiter *lay_out(const struct hr_limiter_sizes *sizes, struct h
     const struct hr_table_range ids = {sizes->first_id, sizes->last_id > 0 ? sizes->last_id : UINT64_MAX};
     hr_table_init(&parts->table, sizes->counters_max, ids, bump);
     hr_usage_pool_init(&parts->usage, sizes->counters_max, &sizes->regions, bump);
-    hr_journal_init(&parts->changes.journal, sizes->saves ? sizes->counters_max : 0, bump);
+    hr_debt_log_init(&parts->changes.debt_log, sizes->saves ? sizes->counters_max : 0, bump);
     return limiter;
 }
 

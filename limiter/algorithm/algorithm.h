@@ -20,7 +20,7 @@
 #include "limiter/algorithm/strikes.h"
 #include "limiter/policy/limit.h"
 
-/* A bucket and its position in the journal (persist/journal.h), which fits into spare bytes of union hr_state. */
+/* A bucket and its position in the debt log (persist/debt_log.h), which fits into spare bytes of union hr_state. */
 struct hr_bucket {
     struct hr_gcra gcra;
     uint32_t place, round;

@@ -54,7 +54,7 @@ void hr_cell_move_anchor(struct hr_limiter *limiter, struct hr_cell *cell, uint8
 /* --- saving --- */
 
 /* Schedules a changed cell for saving. A counter with a reserve needs no save, because its record stays an upper bound.
- * Buckets are saved from the journal, so set STORED and the refresh mark now. */
+ * Buckets are saved from the debt log, so set STORED and the refresh mark now. */
 static inline void hr_cell_note_change(struct hr_limiter *limiter, struct hr_cell *cell,
                                        const struct hr_version *version)
 {
@@ -63,7 +63,7 @@ static inline void hr_cell_note_change(struct hr_limiter *limiter, struct hr_cel
         return;
     }
     if (hr_algorithm_is_bucket(version->rule.algorithm) && (cell->flags & HR_CELL_USAGE) == 0 &&
-        hr_journal_note(&limiter->changes.journal, cell)) {
+        hr_debt_log_note(&limiter->changes.debt_log, cell)) {
         cell->flags = (uint16_t)((cell->flags & ~HR_CELL_MARK) | HR_CELL_STORED | limiter->changes.refresh.mark);
     } else {
         hr_table_mark_dirty(&limiter->table, cell);
@@ -79,10 +79,10 @@ static inline void hr_cell_note_imported(struct hr_limiter *limiter, struct hr_c
     }
 }
 
-/* Cancels the journal entry of a cell that is being erased or replaced. True if it had one. */
+/* Cancels the debt log entry of a cell that is being erased or replaced. True if it had one. */
 static inline bool hr_cell_drop_note(struct hr_limiter *limiter, const struct hr_cell *cell)
 {
-    struct hr_journal_entry *noted = hr_journal_find(&limiter->changes.journal, cell);
+    struct hr_debt_log_entry *noted = hr_debt_log_find(&limiter->changes.debt_log, cell);
     if (noted != NULL) {
         noted->version = 0;
     }

@@ -15,7 +15,7 @@ static inline bool hr_cell_has(const struct hr_cell *cell, unsigned flags)
 static inline void hr_cell_check(const struct hr_limiter *limiter, const struct hr_cell *cell)
 {
     const struct hr_version *version = hr_cell_version(limiter, cell);
-    const struct hr_journal *journal = &limiter->changes.journal;
+    const struct hr_debt_log *debt_log = &limiter->changes.debt_log;
 
     /* The version outlives its cells, and a quota's count cannot overflow. */
     hr_assert(cell->version != 0 && version->in_use);
@@ -29,8 +29,8 @@ static inline void hr_cell_check(const struct hr_limiter *limiter, const struct 
 
     /* The next flush finds a changed cell, and saves a bucket's debt under the rate that it was counted in. */
     hr_assert(!hr_cell_has(cell, HR_CELL_DIRTY) || hr_table_is_block_dirty(&limiter->table, cell));
-    hr_assert(hr_journal_find(journal, cell) == NULL || hr_journal_find(journal, cell)->version == 0 ||
-              hr_journal_find(journal, cell)->version == cell->version);
+    hr_assert(hr_debt_log_find(debt_log, cell) == NULL || hr_debt_log_find(debt_log, cell)->version == 0 ||
+              hr_debt_log_find(debt_log, cell)->version == cell->version);
 
     /* A raise finds the cell by the id in its reserve. */
     hr_assert(cell->reserve < limiter->reserves.fresh);

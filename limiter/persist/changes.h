@@ -2,7 +2,7 @@
 #ifndef HR_LIMITER_PERSIST_CHANGES_H
 #define HR_LIMITER_PERSIST_CHANGES_H
 
-#include "limiter/persist/journal.h"
+#include "limiter/persist/debt_log.h"
 
 /* Ring of dropped counters whose stored records are still to be deleted, oldest first. */
 #define HR_FORGOTTEN_MAX 65536
@@ -21,7 +21,7 @@ struct hr_refresh {
 
 struct hr_changes {
     struct hr_forgotten forgotten;
-    struct hr_journal journal;
+    struct hr_debt_log debt_log;
     struct hr_refresh refresh;
     bool wants_flush; /* a penalty began or was lifted: save it before the next regular flush */
     bool has_flipped; /* a cell may have HR_CELL_FLIPPED */

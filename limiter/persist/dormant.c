@@ -125,7 +125,7 @@ static void keep_under(struct hr_limiter *limiter, struct hr_cell *cell, struct 
     left->clock.is_zone_absent = left->clock.absent_zone_digest != 0;
     left->rule.period_ns = left->clock.absent_zone_digest != 0 ? left->clock.absent_zone_digest : left->rule.period_ns;
     keep_cell(limiter, cell, context);
-    (void)hr_cell_drop_note(limiter, cell); /* the journal must not refer to a retired version */
+    (void)hr_cell_drop_note(limiter, cell); /* the debt log must not refer to a retired version */
     *left = retired;
 }
 

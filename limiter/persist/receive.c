@@ -71,7 +71,7 @@ static bool is_new_debt(const struct hr_limiter *limiter, const struct hr_cell *
            hr_algorithm(rule->algorithm)->is_valid(snapshot) && hr_limiter_durability(limiter, version) != HR_MEMORY;
 }
 
-/* Most copies only change a debt. Those go through the journal like an owner's changes, which visits the cell once. */
+/* Most copies only change a debt. Those go through the debt log like an owner's changes, which visits the cell once. */
 static bool take_new_debt(const struct intake *in)
 {
     struct hr_cell *cell = find(in);
@@ -246,7 +246,7 @@ static void replace_state(struct intake *in, struct hr_cell *cell)
     const struct hr_counter_snapshot *snapshot = in->snapshot;
     const hr_ns now = in->context.now.steady;
     if (hr_cell_drop_note(limiter, cell)) {
-        hr_table_mark_dirty(&limiter->table, cell); /* so that the new state is saved instead of the journal's */
+        hr_table_mark_dirty(&limiter->table, cell); /* so that the new state is saved instead of the debt log's */
     }
     hr_state_clear(&cell->state, &hr_cell_version(limiter, cell)->rule, &in->context);
     hr_cell_set_version(limiter, cell, in->version);

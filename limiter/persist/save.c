@@ -102,7 +102,7 @@ bool hr_limiter_next_raise(struct hr_limiter *limiter, struct hr_now now, struct
 
 /* The entry's version, and its debt in *ret_debt. NULL if the debt exceeds 64 bits; the counter then needs a
  * snapshot. */
-static const struct hr_version *version_of_debt(struct hr_limiter *limiter, const struct hr_journal_entry *entry,
+static const struct hr_version *version_of_debt(struct hr_limiter *limiter, const struct hr_debt_log_entry *entry,
                                                 hr_ns saved_at, uint64_t *ret_debt)
 {
     const struct hr_version *version = &limiter->versions.versions[entry->version];
@@ -116,16 +116,16 @@ uint32_t hr_limiter_next_debts(struct hr_limiter *limiter, struct hr_now now, st
 {
     hr_ns saved_at = hr_limiter_set_time(limiter, now).steady;
     const struct hr_version *shared = NULL;
-    struct hr_journal_entry *entry;
+    struct hr_debt_log_entry *entry;
     uint32_t count = 0;
-    while (count < HR_DEBTS_MAX && (entry = hr_journal_next(&limiter->changes.journal)) != NULL) {
+    while (count < HR_DEBTS_MAX && (entry = hr_debt_log_next(&limiter->changes.debt_log)) != NULL) {
         const struct hr_version *version = version_of_debt(limiter, entry, saved_at, &ret_debts[count].debt);
         if (version == NULL) {
             hr_limiter_save_again(limiter, entry->id);
             continue;
         }
         if (shared != NULL && version != shared) {
-            hr_journal_put_back(&limiter->changes.journal);
+            hr_debt_log_put_back(&limiter->changes.debt_log);
             break;
         }
         shared = version;
@@ -141,13 +141,13 @@ uint32_t hr_limiter_next_debts(struct hr_limiter *limiter, struct hr_now now, st
 
 bool hr_limiter_has_many_debts(const struct hr_limiter *limiter)
 {
-    return hr_journal_is_filling(&limiter->changes.journal);
+    return hr_debt_log_is_filling(&limiter->changes.debt_log);
 }
 
 void hr_limiter_spill_notes(struct hr_limiter *limiter)
 {
-    const struct hr_journal_entry *entry;
-    while ((entry = hr_journal_next(&limiter->changes.journal)) != NULL) {
+    const struct hr_debt_log_entry *entry;
+    while ((entry = hr_debt_log_next(&limiter->changes.debt_log)) != NULL) {
         hr_limiter_save_again(limiter, entry->id);
     }
 }

@@ -34,9 +34,9 @@ bool hr_limiter_next_forgotten(struct hr_limiter *limiter, struct hr_id128 *ret_
 bool hr_limiter_next_raise(struct hr_limiter *limiter, struct hr_now now, struct hr_counter_snapshot *ret_snapshot);
 bool hr_limiter_next_changed(struct hr_limiter *limiter, struct hr_now now, struct hr_counter_snapshot *ret_snapshot);
 
-/* Drains changed buckets from the journal (journal.h), much more cheaply than hr_limiter_next_changed, which returns
+/* Drains changed buckets from the debt log (debt_log.h), much more cheaply than hr_limiter_next_changed, which returns
  * any that are left. One call returns buckets of one version; ret_shared gets their limit, algorithm, rate, period_ns
- * and saved_at. Returns their number, or 0 if the journal is empty. */
+ * and saved_at. Returns their number, or 0 if the debt log is empty. */
 #define HR_DEBTS_MAX 22
 struct hr_debt {
     struct hr_id128 id;
@@ -45,7 +45,7 @@ struct hr_debt {
 uint32_t hr_limiter_next_debts(struct hr_limiter *limiter, struct hr_now now, struct hr_counter_snapshot *ret_shared,
                                struct hr_debt ret_debts[HR_DEBTS_MAX]);
 
-/* True if the journal should be drained before the flush interval ends. */
+/* True if the debt log should be drained before the flush interval ends. */
 bool hr_limiter_has_many_debts(const struct hr_limiter *limiter);
 
 /* Releases all reserved units, so that the final records are exact. Call it before a clean stop, after the last request
@@ -81,7 +81,7 @@ struct hr_context;
 bool hr_limiter_snapshot_of(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context,
                             struct hr_counter_snapshot *snapshot);
 
-/* Empties the journal, and marks its cells dirty in the table instead. */
+/* Empties the debt log, and marks its cells dirty in the table instead. */
 void hr_limiter_spill_notes(struct hr_limiter *limiter);
 
 #endif

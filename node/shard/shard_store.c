@@ -8,7 +8,7 @@
 #include "region/place.h"
 #include "storage/format/snapshots.h"
 
-/* A full journal is emptied at most this often per flush interval, because its counters may change again. */
+/* A full debt log is emptied at most this often per flush interval, because its counters may change again. */
 #define DEBTS_PER_FLUSH 4
 
 /* Raises that no request waits for are collected for this long. The half chunk that is left by then lasts five times as
@@ -81,7 +81,7 @@ static void drain_leases(struct hr_shard *shard, struct hr_now now)
     }
 }
 
-/* Saves the changed buckets that are in the journal. */
+/* Saves the changed buckets that are in the debt log. */
 static void drain_debts(struct hr_shard *shard, struct hr_now now)
 {
     struct hr_counter_snapshot shared;

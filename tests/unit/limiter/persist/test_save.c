@@ -305,7 +305,7 @@ static void learn(struct known *known, const struct hr_counter_snapshot *snapsho
     *(old != NULL ? old : &known->snapshots[known->count++]) = *snapshot;
 }
 
-static void save(struct fixture *fixture, struct known *known, bool by_journal)
+static void save(struct fixture *fixture, struct known *known, bool by_debt_log)
 {
     struct hr_id128 forgotten;
     struct hr_counter_snapshot snapshot = {.entry_count = 0}, *old;
@@ -316,7 +316,7 @@ static void save(struct fixture *fixture, struct known *known, bool by_journal)
             *old = known->snapshots[--known->count];
         }
     }
-    while (by_journal && (count = hr_limiter_next_debts(fixture->limiter, fixture->now, &snapshot, debts)) > 0) {
+    while (by_debt_log && (count = hr_limiter_next_debts(fixture->limiter, fixture->now, &snapshot, debts)) > 0) {
         for (uint32_t i = 0; i < count; i++) {
             snapshot.id = debts[i].id;
             snapshot.words[1] = debts[i].debt;
@@ -358,31 +358,31 @@ static void pass_at_random(struct fixture *one, struct fixture *other, struct hr
     }
 }
 
-/* Also where the journal is too small for all. */
-static void what_comes_by_the_journal_is_what_comes_without(void **state)
+/* Also where the debt log is too small for all. */
+static void what_comes_by_the_debt_log_is_what_comes_without(void **state)
 {
     (void)state;
-    static struct known by_journal, without;
+    static struct known by_debt_log, without;
     for (uint64_t seed = 1; seed <= 200; seed++) {
         struct hr_rng rng = {seed};
         struct fixture one, other;
         open_saving(&one, 16);
         open_saving(&other, 16);
-        one.limiter->changes.journal.count_max = seed % 2 == 0 ? 16 : 2;
+        one.limiter->changes.debt_log.count_max = seed % 2 == 0 ? 16 : 2;
         load_two(&one, 1);
         load_two(&other, 1);
-        by_journal.count = without.count = 0;
+        by_debt_log.count = without.count = 0;
         for (int i = 0; i < 300; i++) {
             pass_at_random(&one, &other, &rng);
             if (i == 299 || hr_rng_chance(&rng, 1, 8)) {
-                save(&one, &by_journal, true);
+                save(&one, &by_debt_log, true);
                 save(&other, &without, false);
             }
         }
-        assert_int_equal(by_journal.count, without.count);
+        assert_int_equal(by_debt_log.count, without.count);
         for (uint32_t i = 0; i < without.count; i++) {
             const struct hr_counter_snapshot *expected = &without.snapshots[i],
-                                             *found = known_of(&by_journal, expected->id);
+                                             *found = known_of(&by_debt_log, expected->id);
             if (found == NULL || found->words[1] != expected->words[1] || found->words[0] != expected->words[0] ||
                 found->rate != expected->rate || found->saved_at != expected->saved_at ||
                 !hr_id128_equal(found->limit, expected->limit)) {
@@ -394,7 +394,7 @@ static void what_comes_by_the_journal_is_what_comes_without(void **state)
     }
 }
 
-static void a_bucket_that_changes_again_keeps_its_place_in_the_journal(void **state)
+static void a_bucket_that_changes_again_keeps_its_place_in_the_debt_log(void **state)
 {
     (void)state;
     struct fixture fixture;
@@ -488,8 +488,8 @@ static void a_clock_far_from_the_common_one_moves_no_quota(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_comes_by_the_journal_is_what_comes_without),
-        cmocka_unit_test(a_bucket_that_changes_again_keeps_its_place_in_the_journal),
+        cmocka_unit_test(what_comes_by_the_debt_log_is_what_comes_without),
+        cmocka_unit_test(a_bucket_that_changes_again_keeps_its_place_in_the_debt_log),
         cmocka_unit_test(what_changed_comes_out_once_and_again_if_it_was_not_stored),
         cmocka_unit_test(a_stored_counter_that_is_dropped_has_its_record_deleted),
         cmocka_unit_test(put_back_it_is_never_fuller),
