@@ -78,6 +78,11 @@ struct hr_live *hr_limiter_live(struct hr_limiter *limiter)
     return &limiter->live;
 }
 
+struct hr_estimates *hr_limiter_estimates(struct hr_limiter *limiter)
+{
+    return &limiter->estimates;
+}
+
 static enum hr_err load_versions(struct hr_limiter *limiter, const struct hr_limit_set *set, struct hr_now now,
                                  bool *ret_has_leaving)
 {

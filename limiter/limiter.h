@@ -48,6 +48,9 @@ HR_MUST enum hr_err hr_limiter_load(struct hr_limiter *limiter, const struct hr_
 /* Signal values and run-time list entries, as conditions read them (signal/live.h). */
 struct hr_live *hr_limiter_live(struct hr_limiter *limiter);
 
+/* Which of its counters may be inexact (memory/estimates.h). */
+struct hr_estimates *hr_limiter_estimates(struct hr_limiter *limiter);
+
 /* Sets the time, before a call that has no `now`. */
 void hr_limiter_advance(struct hr_limiter *limiter, struct hr_now now);
 

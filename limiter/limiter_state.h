@@ -14,6 +14,7 @@
 #include "limiter/algorithm/algorithm.h"
 #include "limiter/limiter.h"
 #include "limiter/memory/budget.h"
+#include "limiter/memory/estimates.h"
 #include "limiter/memory/sweep.h"
 #include "limiter/memory/table.h"
 #include "limiter/persist/changes.h"
@@ -58,6 +59,7 @@ struct hr_limiter {
     struct hr_changes changes;
     struct hr_stats stats;
     struct hr_recent_resets resets;
+    struct hr_estimates estimates;
 };
 
 /* Sets the limiter's clocks and returns them: clamped, the steady one monotonic, the wall one as by hr_limiter_wall. */

@@ -60,7 +60,14 @@ struct hr_places {
     const void *context;
     /* Where the partition's standby copy is: HERE, AT or NOBODY. NULL: there are no copies. */
     struct hr_place (*copy)(const void *context, uint32_t partition, hr_ns now);
+    /* True if this node and the member's have heard each other lately. NULL: they always have. */
+    bool (*is_in_contact)(const void *context, uint64_t member, hr_ns now);
 };
+
+static inline bool hr_places_in_contact(const struct hr_places *places, uint64_t member, hr_ns now)
+{
+    return places->is_in_contact == NULL || places->is_in_contact(places->context, member, now);
+}
 
 static inline struct hr_place hr_place_of(const struct hr_places *places, struct hr_id128 id, hr_ns now)
 {

@@ -5,16 +5,9 @@
 #define HR_CHAOS_CHECK_KNOWN_FAILURES_H
 
 /* HR_KNOWN_ before it in C, name, what goes wrong */
-#define HR_KNOWN_LIST(X)                                                                                               \
-    X(ASSUMED_UNITS, "assumed-units", "after a failover, reserved units or hot blocks count as used without a mark")   \
-    X(APPLIED_TWICE, "applied-twice", "a call that met a silent owner, or its retry, takes effect twice")              \
-    X(DENIAL_CHARGED, "denial-charged", "a denied request stays charged if its abort or its owner's answer is lost")   \
-    X(CREDIT_LOST, "credit-lost", "a refund, settlement or reset is confirmed during an outage, and lost")             \
-    X(FALLBACK_LOST, "fallback-lost", "what was admitted or charged without the owner is never booked")                \
-    X(FAILOVER_LOSES, "failover-loses", "what an owner spent in an outage is lost, although it did not crash with it") \
-    X(COPIES_LOST, "copies-lost", "a partition is taken over without a complete copy, and its counts stay lost")       \
-    X(CLOCK_PERIOD, "clock-period", "one node's wrong wall clock moves usage to another period")                       \
-    X(SHARE_FORFEITED, "share-forfeited", "a region whose nodes return one by one loses its share of a strict cap")    \
+#define HR_KNOWN_LIST(X)                                                                                            \
+    X(CLOCK_PERIOD, "clock-period", "one node's wrong wall clock moves usage to another period")                    \
+    X(SHARE_FORFEITED, "share-forfeited", "a region whose nodes return one by one loses its share of a strict cap") \
     X(OTHER_FILE_SERVES, "other-file-serves", "a node with another limits file admits what the region's file denies")
 
 enum hr_known_failure {

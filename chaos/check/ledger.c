@@ -123,12 +123,8 @@ static bool is_in_outage(const struct hr_ledger_entry *entry)
 
 static void note_unsafe(const struct hr_ledger_entry *entry, uint64_t units, struct hr_id128 lease, bool is_credit)
 {
-    const struct hr_ledger_config *config = &entry->ledger->config;
-    bool is_forgiven = entry->account->bill != NULL && entry->limit->limit->durability == HR_PERIODIC;
-    uint32_t owner = is_forgiven ? config->owner_of(config->user, entry->query, entry->touch) : UINT32_MAX;
     hr_ledger_note_unsafe(entry->ledger, entry->domain,
-                          &(struct hr_unsafe_change){entry->query->sent, entry->query->at, entry->account, units, lease,
-                                                     owner, is_credit, false});
+                          &(struct hr_unsafe_change){entry->query->at, entry->account, units, lease, is_credit});
 }
 
 static void raise_most(const struct hr_ledger_entry *entry, struct hr_id128 lease)
@@ -169,7 +165,6 @@ static void charge_again(const struct hr_ledger_entry *entry, bool is_undone)
         entry->account->duplicates += entry->touch->cost;
     } else {
         raise_most_late(entry);
-        hr_bill_allow(entry->account, HR_BILL_TOO_HIGH, HR_KNOWN_APPLIED_TWICE, entry->touch->cost);
     }
 }
 
@@ -212,9 +207,7 @@ static void charge(const struct hr_ledger_entry *entry, const struct hr_response
     }
     hr_bill_charge(entry->ledger, account, query, entry->touch->cost, true);
     account->debited_at = is_debit ? query->at : account->debited_at;
-    if (told->degraded) {
-        account->unbooked += is_in_outage(entry) ? entry->touch->cost : 0;
-    } else {
+    if (!told->degraded) {
         charge_least(entry, lease);
     }
     if ((told->degraded && is_in_outage(entry)) || (was_slow && hr_domain_is_disturbed(entry->domain))) {
@@ -238,7 +231,6 @@ static void note_denied(const struct hr_ledger_entry *entry, const struct hr_res
     } else if ((told->degraded && is_in_outage(entry)) ||
                (hr_entry_has_others(entry) && hr_domain_is_disturbed(entry->domain))) {
         charge_possibly(entry);
-        hr_bill_allow(entry->account, HR_BILL_TOO_HIGH, HR_KNOWN_DENIAL_CHARGED, entry->touch->cost);
     } else if (!hr_span_equal(told->decided_by, limit->name)) {
         (void)hr_ledger_held(entry);
         entry->account->held[0] += entry->touch->cost;
@@ -343,22 +335,22 @@ static void end_credit(const struct hr_ledger_entry *entry, enum hr_loose_event 
     bool is_told =
         is_answered && (told->allowed || (hr_entry_is_regional(entry) && !told->degraded && query->age_ns == 0));
     bool is_done = is_told && !told->degraded;
-    uint64_t units = is_reset ? HR_LEDGER_UNKNOWN : entry->touch->cost,
-             before = account->bill != NULL ? account->bill->total : 0;
+    uint64_t units = is_reset ? HR_LEDGER_UNKNOWN : entry->touch->cost;
     if (event == HR_LOOSE_REPEATED && !may_be_decided_again(entry) && !query->has_other_limits) {
         return;
     }
-    account->credited_until = hr_max(account->credited_until, query->at + (is_done ? 1 : HR_LEDGER_SETTLES_NS));
+    /* In an outage a refund may wait in a journal, for its owner or for the charge that it exceeds. */
+    bool is_excess = hr_spending_spent(&account->least, entry->rule, entry->times.least_late) < units;
+    bool may_wait = !is_reset && is_in_outage(entry) && (!is_done || (is_excess && entry->rule->algorithm == HR_QUOTA));
+    account->credited_until = hr_max(
+        account->credited_until, may_wait ? HR_LEDGER_OUTAGE_END : query->at + (is_done ? 1 : HR_LEDGER_SETTLES_NS));
     lower_least(entry, units);
     if (event == HR_LOOSE_REPEATED) {
-        hr_bill_allow(account, HR_BILL_TOO_LOW, HR_KNOWN_APPLIED_TWICE, units);
         return;
     }
     hr_bill_credit(entry->ledger, account, query, units, is_told);
     if (is_done && !hr_domain_is_disturbed(entry->domain) && !(is_reset && entry->limit->is_loose)) {
         note_unsafe(entry, lower_most(entry, units), HR_NO_LEASE, true);
-    } else if (is_told) {
-        hr_bill_allow(account, HR_BILL_TOO_HIGH, HR_KNOWN_CREDIT_LOST, hr_min(units, before));
     }
 }
 
@@ -456,7 +448,6 @@ void hr_ledger_note_hot(struct hr_ledger *ledger, const struct hr_bounds_query *
     const struct hr_ledger_entry entry = open_entry(ledger, query, touch);
     entry.account->was_hot = true;
     hr_ledger_raise(ledger, entry.account, query->at, hot.expired, HR_NO_LEASE);
-    hr_bill_allow(entry.account, HR_BILL_TOO_HIGH, HR_KNOWN_ASSUMED_UNITS, hot.expired);
     if (hr_entry_is_bucket(&entry)) {
         hr_spending_owe_at_least(&entry.account->most, entry.rule, entry.times.most_late, hot.unreported);
     }

@@ -30,8 +30,6 @@ struct hr_ledger_config {
     hr_ns epoch;        /* the Unix time at which the run began */
     hr_ns ends_at;      /* bills are for the period of this time, and for the one before */
 
-    /* The node that owns the counter now, or UINT32_MAX. */
-    uint32_t (*owner_of)(void *user, const struct hr_bounds_query *query, const struct hr_sim_touch *touch);
     /* True if a node that took part in the call may have lacked this limit, or had another key for it. */
     bool (*may_lack)(void *user, const struct hr_bounds_query *query, const struct hr_limit *limit);
     void *user;
@@ -117,14 +115,14 @@ struct hr_ledger_clocks {
 /* To be called when a clock changes its speed or is stepped, and every second. */
 void hr_ledger_set_clocks(struct hr_ledger *ledger, const struct hr_ledger_clocks *clocks, hr_ns at);
 
-/* The node was killed, and had saved all that it spent before safe_until. */
-void hr_ledger_crash(struct hr_ledger *ledger, uint32_t node, hr_ns safe_until);
-
 /* The region's last node has stopped, so counters of `durability: memory` are gone. */
 void hr_ledger_forget_memory(struct hr_ledger *ledger, uint32_t region);
 
 /* An operator has deleted the counter's limit, or given up a region that spent of it. */
 void hr_ledger_restart_counter(struct hr_ledger *ledger, uint32_t counter);
+
+/* All stores of the only region are lost, so no node can know that it had any usage. */
+void hr_ledger_lose_region(struct hr_ledger *ledger, uint32_t region);
 
 /* The regions' shares of strict caps are not equal at this time, or are changing. */
 void hr_ledger_change_shares(struct hr_ledger *ledger, hr_ns at);

@@ -1,4 +1,5 @@
-/* Bills: the rule is that a quota's `used` and `previous` equal what clients were told, or are marked `estimate`. */
+/* Bills: the rule is that a quota's `used` and `previous` equal what clients were told, or are marked `estimate`.
+ * Clean stops mark nothing but what they lose: counters that are only in memory. */
 #include <inttypes.h>
 
 #include "base/minmax.h"
@@ -42,7 +43,6 @@ void hr_bill_charge(const struct hr_ledger *ledger, struct hr_account *account, 
         return;
     }
     const struct periods periods = periods_of_call(ledger, account, query, is_certain);
-    bill->total += units;
     is_certain &= periods.newest == periods.oldest && query->sent >= account->emptied_until;
     for (enum hr_bill_period period = periods.newest; period <= periods.oldest && period < HR_BILL_PERIODS; period++) {
         bill->most[period] += units;
@@ -75,46 +75,10 @@ void hr_bill_credit(const struct hr_ledger *ledger, struct hr_account *account, 
     }
 }
 
-void hr_bill_forgive(const struct hr_ledger *ledger, const struct hr_unsafe_change *change)
-{
-    struct hr_bill *bill = change->account->bill;
-    if (bill == NULL) {
-        return;
-    }
-    const struct periods periods = periods_of(ledger, change->account, change->sent, change->at);
-    for (enum hr_bill_period period = periods.newest; period <= periods.oldest && period < HR_BILL_PERIODS; period++) {
-        bill->least[period] = hr_minus(bill->least[period], change->is_credit ? 0 : change->units);
-        bill->most[period] += change->is_credit ? change->units : 0;
-    }
-}
-
-void hr_bill_allow(struct hr_account *account, enum hr_bill_error error, enum hr_known_failure known, uint64_t units)
-{
-    if (account->bill != NULL) {
-        account->bill->known[error][known] += units;
-    }
-}
-
 bool hr_ledger_has_bill(const struct hr_ledger *ledger, const struct hr_limit *limit)
 {
     return limit->rule.algorithm == HR_QUOTA &&
            (!hr_limit_is_strict(limit) || ledger->config.regions == 1 || ledger->config.is_standalone);
-}
-
-/* The known failure that explains an error of so many units, or HR_KNOWN_COUNT. If it takes several, the greatest. */
-static enum hr_known_failure explain(const struct hr_ledger_limit *limit, const uint64_t known[HR_KNOWN_COUNT],
-                                     uint64_t units)
-{
-    enum hr_known_failure greatest = 0;
-    uint64_t sum = 0;
-    for (enum hr_known_failure each = 0; each < HR_KNOWN_COUNT; each++) {
-        if (known[each] >= units) {
-            return each;
-        }
-        sum += known[each];
-        greatest = known[each] > known[greatest] ? each : greatest;
-    }
-    return sum >= units ? greatest : limit->was_stepped ? HR_KNOWN_CLOCK_PERIOD : HR_KNOWN_COUNT;
 }
 
 struct figure {
@@ -134,17 +98,9 @@ static void judge_figure(struct hr_ledger *ledger, const struct hr_bill *bill, c
     const char *region = hr_sim_region_name(figure->query->region);
     const char *field = figure->period == HR_BILL_CURRENT ? "used" : "previous";
     uint64_t least = bill->least[figure->period], most = bill->most[figure->period];
-    uint64_t error = hr_minus(figure->units, most) + hr_minus(least, figure->units);
-    enum hr_known_failure known =
-        error == 0 ? HR_KNOWN_COUNT
-                   : explain(limit, bill->known[figure->units > most ? HR_BILL_TOO_HIGH : HR_BILL_TOO_LOW], error);
-    if (known != HR_KNOWN_COUNT) {
-        hr_checker_note_known(ledger->config.checker, known, figure->query->at, FIGURE_FORMAT, (int)name.bytes, name.at,
-                              figure->touch->counter, region, field, figure->units, least, most);
-        return;
-    }
-    hr_checker_note(ledger->config.checker, HR_CHECK_USAGE, error == 0, figure->query->at, FIGURE_FORMAT,
-                    (int)name.bytes, name.at, figure->touch->counter, region, field, figure->units, least, most);
+    hr_checker_note(ledger->config.checker, HR_CHECK_USAGE, figure->units >= least && figure->units <= most,
+                    figure->query->at, FIGURE_FORMAT, (int)name.bytes, name.at, figure->touch->counter, region, field,
+                    figure->units, least, most);
 }
 
 void hr_ledger_judge_usage(struct hr_ledger *ledger, const struct hr_bounds_query *query,
@@ -158,6 +114,13 @@ void hr_ledger_judge_usage(struct hr_ledger *ledger, const struct hr_bounds_quer
     const struct periods now = periods_of(ledger, &(struct hr_account){.limit = touch->limit}, query->sent, query->at);
     bool is_in_period = now.oldest == HR_BILL_CURRENT &&
                         ledger->config.epoch + query->at + hr_ledger_wall_error(ledger) < limit->period_until;
+    if (usage->is_estimate && !ledger->had_fault && !bill->is_void && limit->limit->durability != HR_MEMORY) {
+        hr_checker_note(ledger->config.checker, HR_CHECK_USAGE, false, query->at,
+                        "%.*s, counter %u: region %s marks %" PRIu64 " as an estimate, after nothing but clean stops",
+                        (int)limit->limit->name.bytes, limit->limit->name.at, touch->counter,
+                        hr_sim_region_name(query->region), usage->used);
+        return;
+    }
     if (usage->is_estimate || bill->is_void || limit->was_stepped_by_all || !is_in_period) {
         hr_checker_skip(ledger->config.checker, HR_CHECK_USAGE);
         return;

@@ -146,20 +146,6 @@ static void drop_safe_changes(struct hr_ledger_domain *domain, hr_ns safe_until)
     }
 }
 
-void hr_ledger_crash(struct hr_ledger *ledger, uint32_t node, hr_ns safe_until)
-{
-    for (struct hr_ledger_domain *domain = ledger->domains; domain <= ledger->domains + ledger->config.regions;
-         domain++) {
-        for (uint32_t i = 0; i < domain->unsafe_count; i++) {
-            struct hr_unsafe_change *change = &domain->unsafe[i];
-            if (change->owner == node && !change->is_forgiven && change->at >= safe_until) {
-                hr_bill_forgive(ledger, change);
-                change->is_forgiven = true;
-            }
-        }
-    }
-}
-
 /* --- moves and failovers --- */
 
 static void forget(struct hr_account *account)
@@ -176,7 +162,7 @@ void hr_ledger_forget_memory(struct hr_ledger *ledger, uint32_t region)
     for (uint32_t i = 0; i < 2; i++) {
         for (struct hr_account *account = ledger->domains[domains[i]].first; account != NULL; account = account->next) {
             if (ledger->limits[account->limit].limit->durability == HR_MEMORY) {
-                forget(account);
+                hr_spending_clear(&account->least);
             }
         }
     }
@@ -186,6 +172,13 @@ void hr_ledger_restart_counter(struct hr_ledger *ledger, uint32_t counter)
 {
     for (uint32_t i = 0; i <= ledger->config.regions; i++) {
         forget(&ledger->domains[i].accounts[counter]);
+    }
+}
+
+void hr_ledger_lose_region(struct hr_ledger *ledger, uint32_t region)
+{
+    for (struct hr_account *account = ledger->domains[region].first; account != NULL; account = account->next) {
+        forget(account);
     }
 }
 
@@ -217,7 +210,6 @@ static void note_failover(struct hr_ledger *ledger, struct hr_ledger_domain *dom
                          : account->was_hot               ? limit->rule.capacity / HOT_PART + account->cost_max
                                                           : 0;
         account->unsettled += units;
-        hr_bill_allow(account, HR_BILL_TOO_HIGH, HR_KNOWN_ASSUMED_UNITS, units);
         if (account->misplaced > 0) {
             account->unsettled += account->misplaced;
             account->misplaced = 0;
@@ -246,14 +238,13 @@ static void undo_unsafe_changes(struct hr_ledger *ledger, struct hr_ledger_domai
         const struct hr_unsafe_change *change = &domain->unsafe[i];
         struct hr_account *account = change->account;
         const struct hr_rule *rule = &ledger->limits[account->limit].rule;
-        uint64_t billed = change->is_forgiven ? 0 : change->units;
         if (change->is_credit) {
-            hr_bill_allow(account, HR_BILL_TOO_HIGH, HR_KNOWN_CREDIT_LOST, billed);
-        } else if (rule->algorithm == HR_CONCURRENCY) {
+            continue;
+        }
+        if (rule->algorithm == HR_CONCURRENCY) {
             (void)hr_spending_release(&account->least, change->lease);
         } else {
             hr_spending_take(&account->least, rule, hr_ledger_times(ledger, rule, at, at).least_late, change->units);
-            hr_bill_allow(account, HR_BILL_TOO_LOW, HR_KNOWN_FAILOVER_LOSES, billed);
         }
     }
     domain->unsafe_count = 0;
@@ -272,16 +263,8 @@ static void settle_least(struct hr_ledger *ledger, const struct hr_outage *outag
     bool is_returned = !outage->was_wiped && (outage->was_restored ? outage->trouble == HR_LEDGER_STOPS
                                                                    : outage->trouble != HR_LEDGER_DELAYS &&
                                                                          limit->rule.algorithm != HR_CONCURRENCY);
-    if (outage->has_moved || outage->may_have_overflowed || limit->limit->on_unavailable == HR_UNAVAILABLE_ALLOW) {
-        hr_bill_allow(account, HR_BILL_TOO_LOW, HR_KNOWN_FALLBACK_LOST, account->unbooked);
-    }
-    account->unbooked = 0;
-    if (outage->has_failed_over && limit->limit->durability == HR_MEMORY) {
-        forget(account);
-    } else if (outage->was_uncopied && !is_returned) {
-        hr_spending_clear(&account->least);
-        hr_bill_allow(account, HR_BILL_TOO_LOW, HR_KNOWN_COPIES_LOST, account->bill != NULL ? account->bill->total : 0);
-    } else if (may_shift(ledger, outage, &limit->rule)) {
+    if ((outage->has_failed_over && limit->limit->durability == HR_MEMORY) || (outage->was_uncopied && !is_returned) ||
+        may_shift(ledger, outage, &limit->rule)) {
         hr_spending_clear(&account->least);
     } else if (outage->was_uncopied && is_fractional(&limit->rule)) {
         hr_spending_take(&account->least, &limit->rule, hr_ledger_times(ledger, &limit->rule, at, at).least_late, 1);
@@ -296,7 +279,6 @@ static void settle_most(struct hr_ledger *ledger, const struct hr_outage *outage
     bool is_renewed = hr_outage_may_renew(ledger, outage, rule);
     uint64_t duplicates = outage->has_moved || outage->may_have_overflowed ? account->duplicates : 0;
     uint64_t units = account->unsettled + duplicates + (is_renewed ? account->outage_units : 0);
-    hr_bill_allow(account, HR_BILL_TOO_HIGH, HR_KNOWN_APPLIED_TWICE, duplicates);
     if (hr_algorithm_is_bucket(rule->algorithm)) {
         uint64_t refilled = hr_rule_refill(rule, (at - outage->began_at) / HR_NS_PER_MS) + 1;
         units = hr_min(units + hr_min(account->duplicates - duplicates, refilled), 2 * rule->capacity);
@@ -318,6 +300,8 @@ static void end_outage(struct hr_ledger *ledger, struct hr_ledger_domain *domain
         if (domain->outage.has_failed_over) {
             hr_spending_clear(&account->shown);
         }
+        account->credited_until = account->credited_until == HR_LEDGER_OUTAGE_END ? at : account->credited_until;
+        account->emptied_until = account->emptied_until == HR_LEDGER_OUTAGE_END ? at : account->emptied_until;
         settle_least(ledger, &domain->outage, account, at);
         settle_most(ledger, &domain->outage, account, at);
     }
@@ -347,6 +331,7 @@ void hr_ledger_update(struct hr_ledger *ledger, uint32_t index, const struct hr_
     outage->has_held_messages |= condition->holds_messages;
     outage->was_restored |= marks->restores != domain->marks.restores;
     domain->was_uncopied |= is_uncopied;
+    ledger->had_fault |= condition->trouble > HR_LEDGER_STOPS || is_wiped || outage->was_restored;
     domain->was_emptied |= outage->was_uncopied && (outage->was_wiped || outage->was_restored);
     domain->marks = *marks;
     domain->troubled_at = trouble != HR_LEDGER_CALM ? at : domain->troubled_at;

@@ -16,20 +16,18 @@
 /* The most by which a hand-over in a healthy region underestimates the age of a snapshot. */
 #define HR_LEDGER_TRANSIT_NS (2 * HR_NS_PER_MS)
 
+#define HR_LEDGER_OUTAGE_END INT64_MAX     /* in place of a time, until the outage has ended */
 #define HR_LEDGER_UNKNOWN (UINT64_MAX / 4) /* in place of a bound; sums with it do not overflow */
 #define HR_NO_LEASE ((struct hr_id128){0, 0})
 
 enum hr_bill_period { HR_BILL_CURRENT, HR_BILL_PREVIOUS, HR_BILL_PERIODS };
-enum hr_bill_error { HR_BILL_TOO_HIGH, HR_BILL_TOO_LOW, HR_BILL_ERRORS };
 
-/* What `usage` must say. `least` and `most` differ only by calls without an answer, by what a crashed owner had not
- * saved, and by calls whose period or order the clients cannot tell. */
+/* What `usage` must say. `least` and `most` differ only by calls without an answer, and by calls whose period or order
+ * the clients cannot tell. */
 struct hr_bill {
     uint64_t least[HR_BILL_PERIODS], most[HR_BILL_PERIODS];
     uint64_t uncovered; /* of refunds of a loose cap, which may pay for later usage of a silent region */
-    uint64_t total;     /* of all charges so far */
-    uint64_t known[HR_BILL_ERRORS][HR_KNOWN_COUNT]; /* the units that each known failure can explain */
-    bool is_void;                                   /* the clients were promised no figure */
+    bool is_void;       /* the clients were promised no figure */
 };
 
 /* One counter in one domain. */
@@ -44,7 +42,6 @@ struct hr_account {
     uint64_t pending;      /* of calls in flight */
     uint64_t unsettled;    /* may be charged at any time until the outage ends */
     uint64_t duplicates;   /* second charges of the outage, which are undone unless a counter moves */
-    uint64_t unbooked;     /* admitted by the fallback in the outage, and lost if its node stops */
     uint64_t outage_units; /* all that `most` has held during the outage */
     uint64_t misplaced;    /* of a window that was last charged at its edge: its standby may have them in another */
     uint64_t held[2];      /* by requests that another limit denied: since held_since, and in the time before */
@@ -62,13 +59,11 @@ struct hr_account {
 
 /* A change that a failover may undo. */
 struct hr_unsafe_change {
-    hr_ns sent, at;
+    hr_ns at;
     struct hr_account *account;
     uint64_t units;
     struct hr_id128 lease;
-    uint32_t owner;
     bool is_credit;
-    bool is_forgiven; /* its owner has crashed, and the bill allows for that */
 };
 
 /* From a fault or a move until HR_LEDGER_SETTLES_NS after the last one. */
@@ -108,6 +103,7 @@ struct hr_ledger {
     struct hr_ledger_clocks clocks; /* the worst so far, but the present drift */
     hr_ns clocks_at, drifted_ns;    /* by then, no clock had gained or lost more */
     hr_ns shares_changed_at;
+    bool had_fault; /* anything but clean stops */
     enum hr_err err;
 };
 
@@ -208,7 +204,5 @@ void hr_bill_charge(const struct hr_ledger *ledger, struct hr_account *account, 
                     uint64_t units, bool is_certain);
 void hr_bill_credit(const struct hr_ledger *ledger, struct hr_account *account, const struct hr_bounds_query *query,
                     uint64_t units, bool is_certain);
-void hr_bill_forgive(const struct hr_ledger *ledger, const struct hr_unsafe_change *change);
-void hr_bill_allow(struct hr_account *account, enum hr_bill_error error, enum hr_known_failure known, uint64_t units);
 
 #endif

@@ -355,7 +355,7 @@ static int wait_until_healed(struct hr_run *run)
 /* A fault may have lasted to the very end. */
 static int wait_for_ledgers(struct hr_run *run)
 {
-    bool has_ledger = run->scenario.ledger != HR_LATE_CHARGES_NONE;
+    bool has_ledger = run->scenario.ledger != HR_JOURNAL_NONE;
     for (hr_ns waited = 0; has_ledger && !read_ledgers(run) && waited < WELL_NS_MAX; waited += LOOK_NS) {
         if (hr_local_wait(&run->local, LOOK_NS)) {
             return stop_early(run);

@@ -217,7 +217,7 @@ static void check_ledger(struct hr_run *run)
     for (uint32_t region = 0; region < run->local.plan.region_count; region++) {
         uint64_t own = count(run, region, 0, INT64_MAX).admitted;
         uint64_t missing = own > run->ledgers[region] ? own - run->ledgers[region] : 0;
-        uint64_t most = run->scenario.ledger == HR_LATE_CHARGES_PERIODIC ? forgettable(run, region) : 0;
+        uint64_t most = run->scenario.ledger == HR_JOURNAL_PERIODIC ? forgettable(run, region) : 0;
         is_held = is_held && missing <= most;
         admitted += own;
         forgotten += missing;
@@ -328,7 +328,7 @@ void hr_run_judge(struct hr_run *run)
         check_burst(run);
     }
     check_comparison(run);
-    if (run->scenario.ledger != HR_LATE_CHARGES_NONE) {
+    if (run->scenario.ledger != HR_JOURNAL_NONE) {
         check_ledger(run);
     }
     if (run->scenario.reserve_part_ppm > 0 && hr_run_has_cap(run)) {

@@ -33,7 +33,7 @@ const char *hr_deed_name(enum hr_deed deed)
     return fault_keys[deed];
 }
 
-const char *hr_late_charges_name(enum hr_late_charges ledger)
+const char *hr_journal_name(enum hr_journal ledger)
 {
     return ledgers[ledger];
 }
@@ -266,9 +266,9 @@ static bool read_customers(const struct reader *r, hr_doc_node map)
 static bool read_ledger(const struct reader *r, hr_doc_node node)
 {
     static const struct hr_doc_keys words = {"ledger", COUNT_OF(ledgers), ledgers};
-    uint32_t ledger = HR_LATE_CHARGES_NONE;
+    uint32_t ledger = HR_JOURNAL_NONE;
     bool is_read = node == 0 || hr_doc_choice(r->doc, node, &words, &ledger, r->problem);
-    r->scenario->ledger = (enum hr_late_charges)ledger;
+    r->scenario->ledger = (enum hr_journal)ledger;
     return is_read;
 }
 
@@ -345,7 +345,7 @@ static bool check_subject(const struct reader *r, hr_doc_node node, struct hr_fa
     if (r->scenario->customers.count > 0 && strcmp(strrchr(fault->subject, '-'), "-owner") == 0) {
         return hr_doc_fault(r->doc, node, r->problem, "with customers every node is an owner: name a node or a region");
     }
-    return r->scenario->ledger == HR_LATE_CHARGES_NONE || strcmp(strrchr(fault->subject, '-'), "-owner") != 0 ||
+    return r->scenario->ledger == HR_JOURNAL_NONE || strcmp(strrchr(fault->subject, '-'), "-owner") != 0 ||
            hr_doc_fault(r->doc, node, r->problem, "with a ledger there are two owners: name a node or a region");
 }
 
@@ -558,11 +558,11 @@ static void write_customer_limit(const struct hr_scenario *scenario, FILE *out)
 void hr_scenario_write_limits(const struct hr_scenario *scenario, FILE *out)
 {
     (scenario->customers.count > 0 ? write_customer_limit : write_cap)(scenario, out);
-    if (scenario->ledger != HR_LATE_CHARGES_NONE) { /* no run is long enough to use it up, or to see a unit come back */
+    if (scenario->ledger != HR_JOURNAL_NONE) { /* no run is long enough to use it up, or to see a unit come back */
         (void)fprintf(out,
                       "  - {name: ledger, when: {tenant: \"*\"}, algorithm: token_bucket, rate: 1/d, burst: 1000M,\n"
                       "     durability: %s, on_unavailable: deny}\n",
-                      hr_late_charges_name(scenario->ledger));
+                      hr_journal_name(scenario->ledger));
     }
 }
 

@@ -69,10 +69,10 @@ struct hr_fault_plan {
 
 /* A cap's bucket is never stored. So for faults of disks and processes all requests may be counted by a second limit,
  * of each region alone, that is stored and never runs out: in the end it must have all that was admitted. */
-enum hr_late_charges { HR_LATE_CHARGES_NONE, HR_LATE_CHARGES_PERIODIC, HR_LATE_CHARGES_RESERVED };
+enum hr_journal { HR_JOURNAL_NONE, HR_JOURNAL_PERIODIC, HR_JOURNAL_RESERVED };
 
 /* As a file says it, which for a ledger is its durability. */
-const char *hr_late_charges_name(enum hr_late_charges ledger);
+const char *hr_journal_name(enum hr_journal ledger);
 
 /* A global token bucket per customer instead of the one cap, loaded by chaos/check/customers.h. */
 struct hr_scenario_customers {
@@ -98,7 +98,7 @@ struct hr_scenario {
     uint64_t cap_per_second, burst;
     uint32_t reserve_ppm;
     struct hr_scenario_customers customers;
-    enum hr_late_charges ledger;
+    enum hr_journal ledger;
     uint64_t load_per_second; /* in each region */
     hr_ns lasts;
     uint32_t fault_count;

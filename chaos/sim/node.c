@@ -133,7 +133,7 @@ static struct hr_core_config core_config(const struct hr_sim_node *node, address
         .is_alone = node->config.is_alone,
         .rng_seed = hr_plain_hash(node->config.name, strlen(node->config.name), node->config.seed + node->boots),
         .calls_max = HR_SIM_CALLS_MAX,
-        .late_charges_max = node->config.counters_max, /* as on a real node, there is room for all counters of a run */
+        .journal_max = node->config.counters_max, /* as on a real node, there is room for all counters of a run */
         .healthy_deadline_ns = HR_HEALTHY_DEADLINE_NS,
         .map_entries_max = MAP_ENTRIES_MAX,
         .map_entry_bytes = MAP_ENTRY_BYTES,
@@ -215,18 +215,40 @@ static enum hr_err visit_cap(void *user, const struct hr_record *record)
     return hr_core_restore_cap(restoring->node->core, record, restoring->now);
 }
 
+static enum hr_err visit_marks(void *user, const struct hr_record *record)
+{
+    const struct restoring *restoring = user;
+    return hr_core_restore_marks(restoring->node->core, record, restoring->now);
+}
+
+static enum hr_err visit_journal(void *user, const struct hr_record *record)
+{
+    const struct restoring *restoring = user;
+    struct hr_journal_head head;
+    enum hr_err err = hr_journal_read_head(record, &head);
+    return err != HR_OK ? err
+                        : hr_core_restore_journal(restoring->node->core, &head, elapsed_ns(restoring, head.saved_at),
+                                                  restoring->now);
+}
+
 static enum hr_err restore(struct hr_sim_node *node, const struct hr_sim_disk *disk, struct hr_now now)
 {
+    static const struct {
+        enum hr_record_kind kind;
+        hr_store_visit *visit;
+    } kinds[] = {
+        {HR_RECORD_MARK, visit_marks},  {HR_RECORD_JOURNAL, visit_journal}, {HR_RECORD_COUNTER, visit_counters},
+        {HR_RECORD_LEASE, visit_lease}, {HR_RECORD_REPLY, visit_replies},   {HR_RECORD_OWNERSHIP, visit_ownership},
+        {HR_RECORD_CAP, visit_cap},
+    };
     struct restoring restoring = {node, now};
     struct hr_store_loaded loaded;
-    enum hr_err err = hr_disk_contents_load(&disk->platter, HR_RECORD_COUNTER, visit_counters, &restoring, &loaded);
-    err = err != HR_OK ? err : hr_disk_contents_load(&disk->platter, HR_RECORD_LEASE, visit_lease, &restoring, &loaded);
-    err =
-        err != HR_OK ? err : hr_disk_contents_load(&disk->platter, HR_RECORD_REPLY, visit_replies, &restoring, &loaded);
-    err = err != HR_OK
-              ? err
-              : hr_disk_contents_load(&disk->platter, HR_RECORD_OWNERSHIP, visit_ownership, &restoring, &loaded);
-    return err != HR_OK ? err : hr_disk_contents_load(&disk->platter, HR_RECORD_CAP, visit_cap, &restoring, &loaded);
+    enum hr_err err = HR_OK;
+    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]) && err == HR_OK; i++) {
+        err = hr_disk_contents_load(&disk->platter, kinds[i].kind, kinds[i].visit, &restoring, &loaded);
+    }
+    hr_core_end_restore(node->core, false, now);
+    return err;
 }
 
 static enum hr_err save_counters(struct hr_shard *shard, struct hr_sim_disk *disk, struct hr_now now)
@@ -501,9 +523,8 @@ bool hr_sim_node_is_short_of_claims(const struct hr_sim_node *node)
 {
     bool is_short = false;
     for (uint32_t i = 0; hr_sim_node_is_up(node) && !node->config.is_alone && i < node->config.workers; i++) {
-        is_short |=
-            hr_late_charges_counts(hr_holds_late_charges(hr_core_holds(node->cores[i]))).entries + CLAIM_ENTRIES_MAX >
-            node->config.counters_max / 2;
+        is_short |= hr_journal_counts(hr_holds_journal(hr_core_holds(node->cores[i]))).entries + CLAIM_ENTRIES_MAX >
+                    node->config.counters_max / 2;
     }
     return is_short;
 }

@@ -302,7 +302,6 @@ void hr_sim_start(struct hr_sim *sim, uint32_t node)
 void hr_sim_crash(struct hr_sim *sim, uint32_t node)
 {
     struct hr_sim_member *member = &sim->members[node];
-    hr_ledger_crash(sim->ledger.book, node, hr_sim_safe_until(sim, node));
     end_boot(sim, node);
     hr_sim_disk_crash(&member->disk);
     sim->outcome->counts.crashes++;

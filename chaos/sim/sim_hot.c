@@ -145,22 +145,6 @@ static bool owns(const struct hr_sim *sim, uint32_t node, struct hr_id128 counte
                                  hr_sim_now(sim, member).steady, &other) == HR_STANDING_MINE;
 }
 
-uint32_t hr_sim_owner_of(void *user, const struct hr_bounds_query *query, const struct hr_sim_touch *touch)
-{
-    const struct hr_sim *sim = user;
-    uint32_t nodes = sim->options->shape.nodes;
-    if (nodes == 1) {
-        return query->node;
-    }
-    const struct hr_id128 id = open_counter(sim, query, touch)->id;
-    for (uint32_t i = query->region * nodes; id.hi != 0 && i < (query->region + 1) * nodes; i++) {
-        if (owns(sim, i, id)) {
-            return i;
-        }
-    }
-    return UINT32_MAX;
-}
-
 /* A counter that a reload has made dormant has another low word in its id, and its record with it. */
 static bool has_record(const struct hr_outstanding_pool *pool, const struct hr_hot_block *block)
 {

@@ -21,9 +21,9 @@ enum hr_err hr_sim_ledger_init(struct hr_sim *sim)
 {
     struct hr_sim_ledger *ledger = &sim->ledger;
     const hr_ns epoch = hr_sim_epoch(sim);
-    ledger->book = hr_ledger_new(&(struct hr_ledger_config){sim->universe, sim->checker, sim->options->shape.regions,
-                                                            sim->bounds == NULL, epoch, sim->options->lasts_ns,
-                                                            hr_sim_owner_of, may_lack, sim});
+    ledger->book =
+        hr_ledger_new(&(struct hr_ledger_config){sim->universe, sim->checker, sim->options->shape.regions,
+                                                 sim->bounds == NULL, epoch, sim->options->lasts_ns, may_lack, sim});
     ledger->cluster_ids = calloc(sim->node_count, sizeof(*ledger->cluster_ids));
     ledger->was_asked = calloc(sim->universe->shape_count + 1, sizeof(bool));
     ledger->is_audited = calloc(sim->universe->counter_count + 1, sizeof(bool));

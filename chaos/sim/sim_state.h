@@ -418,7 +418,6 @@ void hr_sim_loose_note(struct hr_sim *sim, enum hr_loose_event event, const stru
 HR_MUST enum hr_err hr_sim_hot_init(struct hr_sim *sim);
 void hr_sim_note_hot(struct hr_sim *sim, const struct hr_bounds_query *query); /* before the checkers hear of it */
 void hr_sim_watch_blocks(struct hr_sim *sim);
-uint32_t hr_sim_owner_of(void *user, const struct hr_bounds_query *query, const struct hr_sim_touch *touch);
 
 /* sim_watch.c: what a cluster's nodes know of each other */
 void hr_sim_watch(struct hr_sim *sim);

@@ -94,11 +94,30 @@ static enum hr_err open_all(struct hr_limiter *limiter, struct hr_resolved *reso
     return err == HR_OK && awaits_recall(limiter, resolved, kind, context) ? HR_E_PENDING : err;
 }
 
+/* A refund may overtake its charge, which another node still holds. The part that a quota cannot take yet is then
+ * deferred, or else the counter is marked. `counter` has the id of the present period. True: it has deferred units. */
+static bool defer_excess(struct hr_limiter *limiter, struct hr_touched *touched, struct hr_counter counter,
+                         hr_ns age_ns, const struct hr_context *context)
+{
+    struct hr_estimates *estimates = &limiter->estimates;
+    uint64_t excess = estimates->awaits_charges ? hr_refund_uncovered(limiter, touched, age_ns, context) : 0;
+    bool is_deferred = excess > 0 && estimates->defer_refund != NULL &&
+                       estimates->defer_refund(estimates->user, counter, excess, age_ns, context->now);
+    if (is_deferred) {
+        touched->cost -= excess;
+    } else if (excess > 0) {
+        hr_estimates_mark_counter(estimates, touched->id);
+    }
+    return is_deferred;
+}
+
 static enum hr_err refund(struct hr_limiter *limiter, struct hr_resolved *resolved, const struct hr_request *request,
                           struct hr_context *context)
 {
     const hr_ns age_ns = (hr_ns)hr_min(request->age_ms, HR_PERIOD_NS_MAX / HR_NS_PER_MS) * HR_NS_PER_MS;
+    struct hr_id128 ids[HR_TOUCHED_MAX];
     for (struct hr_touched *touched = resolved->at; touched < resolved->at + resolved->count; touched++) {
+        ids[touched - resolved->at] = touched->id;
         if (touched->version->keeps_previous && age_ns > 0) {
             hr_previous_close(limiter, touched->id);
             touched->id = hr_previous_id_at(limiter, touched->version, touched->id, touched->terms,
@@ -113,6 +132,8 @@ static enum hr_err refund(struct hr_limiter *limiter, struct hr_resolved *resolv
         touched->cost *= hr_defect(REFUND_DOUBLES) ? 2 : 1;
         if (hr_algorithm_can_owe(touched->limit->rule.algorithm) && !(hr_defect(REFUND_FIRST) && i > 0)) {
             hr_context_select(context, touched->version);
+            const struct hr_counter counter = {ids[i], touched->version->limit_id.lo, touched->terms};
+            any |= defer_excess(limiter, touched, counter, age_ns, context);
             excess[i] = hr_refund_excess(limiter, touched, age_ns, context);
             any |= hr_refund_counter(limiter, touched, age_ns, context);
         }
@@ -156,6 +177,9 @@ static enum hr_err reset(struct hr_limiter *limiter, const struct hr_resolved *r
     bool any = false;
     for (uint32_t i = 0; i < resolved->count; i++) {
         const struct hr_touched *touched = &resolved->at[i];
+        if (limiter->estimates.awaits_charges) { /* what was spent before the reset may arrive after it */
+            hr_estimates_mark_counter(&limiter->estimates, touched->id);
+        }
         any |= !hr_defect(RESET_BLOCKS) && hr_penalty_clear(limiter, touched, context);
         if (hr_algorithm_has_twin(touched->limit->rule.algorithm)) {
             any |= hr_model_reset(limiter, touched->version, hr_retry_budget_twin(touched->id), context);

@@ -34,6 +34,44 @@ static void read_previous(struct hr_limiter *limiter, struct hr_id128 id, struct
     row->is_estimate |= (cell->flags & HR_CELL_ASSUMED) != 0;
 }
 
+/* The Unix second from which usage counts in the row. The counter is open, and selected in the context. */
+static int64_t counts_from_s(const struct hr_touched *touched, const struct hr_context *context)
+{
+    const struct hr_rule *rule = &touched->version->rule;
+    if (!hr_algorithm_has_calendar(rule->algorithm)) { /* a sliding window also weighs the one before */
+        return context->now.wall.ns / HR_NS_PER_S -
+               2 * (int64_t)(hr_rule_window_ms(rule, context->now.wall) / 1000 + 1);
+    }
+    int64_t period = touched->state->quota.period;
+    if (touched->limit->keep_previous) {
+        period = hr_quota_period_at(rule, hr_quota_anchor_of(period),
+                                    hr_period_numbered(rule->zone, rule->unit, period).begin_s - 1);
+    }
+    return hr_period_numbered(rule->zone, rule->unit, period).begin_s;
+}
+
+/* True if a fault may have changed the row (memory/estimates.h). */
+static bool is_marked(const struct hr_limiter *limiter, const struct hr_touched *touched,
+                      const struct hr_context *context)
+{
+    const struct hr_version *version = touched->version;
+    bool has_own_flag = hr_limiter_is_reserved(limiter, version) && touched->mode != HR_SHADOW && !version->is_loose &&
+                        hr_algorithm_has_calendar(version->rule.algorithm);
+    enum hr_loss least = hr_limiter_durability(limiter, version) == HR_MEMORY ? HR_LOSS_MEMORY
+                         : has_own_flag                                       ? HR_LOSS_ANY
+                                                                              : HR_LOSS_UNFLUSHED;
+    int64_t until_s = hr_estimates_marked_until(&limiter->estimates, touched->id, version->is_loose, least);
+    return until_s > 0 && until_s >= counts_from_s(touched, context);
+}
+
+/* True if a hot block of the counter has expired, and its holder has yet to say how much of it was spent. */
+static bool has_overdue_block(const struct hr_limiter *limiter, struct hr_id128 id)
+{
+    const struct hr_outstanding *record =
+        hr_limiter_has_outstanding(limiter) ? hr_outstanding_find(limiter->outstanding, id) : NULL;
+    return record != NULL && record->overdue > 0;
+}
+
 /* True if the counter may lack usage: another region is not heard, or the limit has lost counters to full memory. */
 static bool may_lack_usage(const struct hr_limiter *limiter, const struct hr_touched *touched)
 {
@@ -59,7 +97,8 @@ static void read_counter(struct hr_limiter *limiter, struct hr_touched *touched,
     row->reset_after_ms = hr_algorithm_has_calendar(rule->algorithm) /* even at 0, the period's end names the period */
                               ? hr_algorithm(rule->algorithm)->reset_ms(touched->state, rule, context)
                               : hr_state_reset_ms(touched->state, rule, context);
-    row->is_estimate = may_lack_usage(limiter, touched) ||
+    row->is_estimate = may_lack_usage(limiter, touched) || is_marked(limiter, touched, context) ||
+                       has_overdue_block(limiter, touched->id) ||
                        (spent > 0 && touched->cell != NULL && (touched->cell->flags & HR_CELL_ASSUMED) != 0);
     if (touched->limit->keep_previous) {
         read_previous(limiter, touched->id, row);

@@ -128,13 +128,10 @@ bool hr_refund_counter(struct hr_limiter *limiter, struct hr_touched *touched, h
     return true;
 }
 
-uint64_t hr_refund_excess(struct hr_limiter *limiter, const struct hr_touched *touched, hr_ns age_ns,
+static uint64_t excess_of(struct hr_limiter *limiter, const struct hr_touched *touched, hr_ns age_ns,
                           const struct hr_context *context)
 {
     const struct hr_rule *rule = &touched->version->rule;
-    if (!touched->version->is_loose) {
-        return 0;
-    }
     uint64_t units = units_left(touched, age_ns, context), known = hr_state_spent(touched->state, rule, context);
     if (age_ns > 0 && hr_algorithm_weighs_previous(rule->algorithm)) {
         units = window_at(rule, context->now.steady - age_ns) == touched->state->sliding_window.index ? units : 0;
@@ -143,4 +140,18 @@ uint64_t hr_refund_excess(struct hr_limiter *limiter, const struct hr_touched *t
     hr_subtract(&known, hr_model_presumed(limiter, touched, context));
     hr_subtract(&units, known);
     return units;
+}
+
+uint64_t hr_refund_excess(struct hr_limiter *limiter, const struct hr_touched *touched, hr_ns age_ns,
+                          const struct hr_context *context)
+{
+    return touched->version->is_loose ? excess_of(limiter, touched, age_ns, context) : 0;
+}
+
+uint64_t hr_refund_uncovered(struct hr_limiter *limiter, const struct hr_touched *touched, hr_ns age_ns,
+                             const struct hr_context *context)
+{
+    bool is_quota =
+        hr_algorithm_has_calendar(touched->version->rule.algorithm) && hr_version_has_cell(touched->version);
+    return is_quota ? excess_of(limiter, touched, age_ns, context) : 0;
 }

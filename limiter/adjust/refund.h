@@ -21,4 +21,8 @@ bool hr_refund_counter(struct hr_limiter *limiter, struct hr_touched *touched, h
 uint64_t hr_refund_excess(struct hr_limiter *limiter, const struct hr_touched *touched, hr_ns age_ns,
                           const struct hr_context *context);
 
+/* The same for any quota; 0 for other algorithms, whose units expire too soon to wait for. */
+uint64_t hr_refund_uncovered(struct hr_limiter *limiter, const struct hr_touched *touched, hr_ns age_ns,
+                             const struct hr_context *context);
+
 #endif

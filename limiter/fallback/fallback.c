@@ -50,6 +50,17 @@ struct hr_id128 hr_limiter_sibling_id(const struct hr_limiter *limiter, struct h
     return hr_lease_id_of(hr_keyed_hash(&key, text, sizeof(text)), counter);
 }
 
+bool hr_limiter_takes_late_changes(const struct hr_limiter *limiter, uint64_t name)
+{
+    return hr_limiter_fallback_version(limiter, name) != NULL;
+}
+
+bool hr_limiter_is_billed(const struct hr_limiter *limiter, uint64_t name)
+{
+    const struct hr_version *version = hr_limiter_fallback_version(limiter, name);
+    return version != NULL && hr_algorithm_has_calendar(version->rule.algorithm);
+}
+
 bool hr_limiter_is_replicated(const struct hr_limiter *limiter, uint64_t name)
 {
     const struct hr_version *version = hr_limiter_fallback_version(limiter, name);

@@ -41,6 +41,11 @@ bool hr_rule_is_long(const struct hr_rule *rule);
 /* True if standbys keep a current copy of this limit's counters, which the fallback can use. */
 bool hr_limiter_is_replicated(const struct hr_limiter *limiter, uint64_t name);
 
+/* True for a limit in force whose counters can be charged and refunded later: all but strict caps over several regions.
+ * It is billed if it is also a quota. */
+bool hr_limiter_takes_late_changes(const struct hr_limiter *limiter, uint64_t name);
+bool hr_limiter_is_billed(const struct hr_limiter *limiter, uint64_t name);
+
 /* True if the local state of the real counter denies this cost. That state may be outdated or missing. */
 bool hr_limiter_is_known_spent(struct hr_limiter *limiter, struct hr_counter counter, uint64_t cost, struct hr_now now);
 

@@ -128,6 +128,43 @@ static bool choose_period(struct hr_limiter *limiter, struct hr_counter *counter
     return hr_table_find(&limiter->table, hr_previous_id(receipt)) == NULL;
 }
 
+static void fill_receipt(struct hr_limiter *limiter, struct hr_cell *receipt, const struct hr_version *version,
+                         uint64_t units, const struct hr_context *context)
+{
+    hr_usage_note_take(receipt, version, 0, context); /* so that a loose cap reports none of its units */
+    (void)hr_state_book(&receipt->state, &version->rule, hr_max(units, version->rule.capacity), context);
+    hr_cell_note_change(limiter, receipt, version);
+}
+
+enum hr_err hr_limiter_add_receipt(struct hr_limiter *limiter, struct hr_counter counter, struct hr_id128 ticket,
+                                   struct hr_now now, bool *ret_is_new)
+{
+    const struct hr_version *version = hr_limiter_fallback_version(limiter, counter.name);
+    const struct hr_id128 id = hr_limiter_sibling_id(limiter, counter.id, ticket);
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
+    if (version == NULL || hr_algorithm_has_leases(version->rule.algorithm)) {
+        return HR_E_NOT_FOUND;
+    }
+    hr_previous_close(limiter, id);
+    if (hr_table_find(&limiter->table, hr_previous_id(id)) != NULL) {
+        return HR_OK;
+    }
+    bool has_room =
+        !hr_algorithm_has_log(version->rule.algorithm) || hr_room_claim(limiter, id, version, HR_POOL_LOG_BLOCKS, 1);
+    struct hr_cell *receipt = has_room ? open_cell(limiter, version, id, &context) : NULL;
+    *ret_is_new = receipt != NULL &&
+                  (hr_state_is_untouched(&receipt->state, &version->rule, &context) || hr_defect(CHARGE_TWICE));
+    if (*ret_is_new) {
+        fill_receipt(limiter, receipt, version, 1, &context);
+    }
+    return receipt != NULL ? HR_OK : HR_E_FULL;
+}
+
+struct hr_counter hr_limiter_counter_of(const struct hr_limiter *limiter, const struct hr_taken *taken)
+{
+    return (struct hr_counter){.id = taken->counter, .name = limiter->versions.versions[taken->version].limit_id.lo};
+}
+
 enum hr_err hr_limiter_book_charge(struct hr_limiter *limiter, struct hr_counter counter, struct hr_id128 ticket,
                                    struct hr_late_charge charge, struct hr_now now)
 {
@@ -156,10 +193,7 @@ enum hr_err hr_limiter_book_charge(struct hr_limiter *limiter, struct hr_counter
     if (hr_state_is_untouched(&receipt->state, rule, &context) || hr_defect(CHARGE_TWICE)) {
         start_under_terms(limiter, cell, counter.terms, &context);
         book_as_of_admission(limiter, cell, &charge, &context);
-        hr_usage_note_take(receipt, version, 0, &context); /* so that a loose cap reports none of its units */
-        (void)hr_state_book(&receipt->state, rule, charge.units > rule->capacity ? charge.units : rule->capacity,
-                            &context);
-        hr_cell_note_change(limiter, receipt, version);
+        fill_receipt(limiter, receipt, version, charge.units, &context);
     }
     bool is_stored = cell->reserve == 0 || hr_reserve_has(&limiter->reserves, cell->reserve, 1) ||
                      !hr_reserve_is_raising(&limiter->reserves, cell->reserve);

@@ -39,7 +39,14 @@ HR_MUST enum hr_err hr_limiter_adopt_lease(struct hr_limiter *limiter, struct hr
 /* True if the fallback has granted the lease, and no real counter here has it: it is not adopted yet, or has ended. */
 bool hr_limiter_is_unadopted(struct hr_limiter *limiter, struct hr_id128 lease);
 
-/* Call when the charge will not be sent again. */
+/* Leaves the receipt of a refund, which the caller books if *ret_is_new. HR_E_FULL, HR_E_NOT_FOUND: as above. */
+HR_MUST enum hr_err hr_limiter_add_receipt(struct hr_limiter *limiter, struct hr_counter counter,
+                                           struct hr_id128 ticket, struct hr_now now, bool *ret_is_new);
+
+/* The counter of a charge that was taken, without its terms. */
+struct hr_counter hr_limiter_counter_of(const struct hr_limiter *limiter, const struct hr_taken *taken);
+
+/* Call when the charge or refund will not be sent again. */
 void hr_limiter_drop_receipt(struct hr_limiter *limiter, struct hr_id128 counter, struct hr_id128 ticket,
                              struct hr_now now);
 

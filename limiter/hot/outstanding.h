@@ -33,6 +33,7 @@ struct hr_outstanding {
     uint32_t references; /* hr_outstanding_open calls minus hr_outstanding_close calls */
     uint32_t holders;    /* nodes that have a valid block; counted by the grantor */
     uint32_t deniers;    /* holders that may deny, because the counter is exhausted */
+    uint32_t overdue;    /* blocks that have ended, and whose unspent units have not come back */
     uint32_t next_free;
     uint16_t version; /* of its limit. 0: void, because the counter was reset or evicted, or its limit is gone */
     bool is_outdated; /* the limit has changed: units still come back, but none are granted */

@@ -76,6 +76,28 @@ void hr_usage_want_resync(const struct hr_usage_counter *counter, uint8_t region
     hr_usage_mark(counter->pool, counter->index, true);
 }
 
+/* Empty totals would let the old generation return, so the new one has a unit that is spent and refunded. */
+bool hr_usage_renew_generation(const struct hr_usage_counter *counter)
+{
+    hr_assert(counter->kind == HR_USAGE_PERIODIC);
+    const uint32_t self = counter->pool->regions.self;
+    const struct hr_usage_totals own = hr_usage_totals(counter->record, self);
+    if (hr_usage_totals_are_empty(own)) {
+        return true;
+    }
+    if (own.generation == 0 || own.generation == HR_USAGE_PERIOD_GENERATION_MAX || counter->pool->is_mixed) {
+        return false;
+    }
+    struct hr_usage_totals orphans = orphans_of(counter);
+    hr_usage_add_totals(&orphans, own);
+    set_orphans(counter, orphans);
+    hr_usage_set_totals(counter->record, self,
+                        (struct hr_usage_totals){1, 1, hr_max(hr_usage_new_generation(counter), own.generation + 1)});
+    counter->record->unreported = 0;
+    hr_usage_want_resync(counter, hr_usage_other_regions(counter->pool));
+    return true;
+}
+
 struct hr_usage_totals hr_usage_merge_totals(const struct hr_usage_counter *counter, uint32_t region,
                                              struct hr_usage_totals reported)
 {

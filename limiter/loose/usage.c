@@ -207,17 +207,20 @@ static bool has_totals(const struct hr_version *version, const struct hr_context
     return version->is_loose && hr_usage_is_on(context->usage) && !hr_algorithm_has_leases(version->rule.algorithm);
 }
 
+uint64_t hr_usage_new_generation(const struct hr_usage_counter *counter)
+{
+    uint64_t random = hr_plain_hash(&counter->context->now.steady, sizeof(hr_ns), counter->record->id.lo);
+    return (uint64_t)wall_seconds(counter->context) << HR_USAGE_RANDOM_BITS | random >> (64 - HR_USAGE_RANDOM_BITS);
+}
+
 /* A generation tells the first units of a period from those that this region may have spent and forgotten. */
 static void begin_generation(const struct hr_usage_counter *counter)
 {
     uint32_t self = counter->pool->regions.self;
     if (counter->kind == HR_USAGE_PERIODIC && hr_usage_totals_are_empty(hr_usage_totals(counter->record, self)) &&
         !hr_defect(GENERATION_NONE)) {
-        uint64_t random = hr_plain_hash(&counter->context->now.steady, sizeof(hr_ns), counter->record->id.lo);
-        uint64_t second = wall_seconds(counter->context);
         hr_usage_set_totals(counter->record, self,
-                            (struct hr_usage_totals){.generation = second << HR_USAGE_RANDOM_BITS |
-                                                                   random >> (64 - HR_USAGE_RANDOM_BITS)});
+                            (struct hr_usage_totals){.generation = hr_usage_new_generation(counter)});
     }
 }
 
@@ -273,7 +276,8 @@ bool hr_usage_is_refunding(const struct hr_usage *record, const struct hr_versio
     return age_ms < hr_min(waits_ms + 2 * HR_USAGE_ACK_NS_MAX / HR_NS_PER_MS, INT32_MAX);
 }
 
-/* Units that have not been reported yet are subtracted from the total instead. */
+/* Units that have not been reported yet need no report of their refund. They are subtracted from the total instead,
+ * except in a quota: its standby may have that total, and merges by maximum. */
 static void add_refunded(struct hr_usage_counter *counter, uint64_t units)
 {
     struct hr_usage *record = counter->record;
@@ -282,8 +286,9 @@ static void add_refunded(struct hr_usage_counter *counter, uint64_t units)
     uint32_t cancelled = (uint32_t)hr_min(units, record->unreported);
     hr_assert(cancelled <= totals.spent);
     record->unreported -= cancelled;
-    totals.spent -= cancelled;
-    totals.refunded = hr_min(totals.refunded + units - cancelled, HR_COST_MAX);
+    uint64_t subtracted = hr_algorithm_has_calendar(counter->version->rule.algorithm) ? 0 : cancelled;
+    totals.spent -= subtracted;
+    totals.refunded = hr_min(totals.refunded + units - subtracted, HR_COST_MAX);
     hr_usage_set_totals(record, counter->pool->regions.self, totals);
     hr_usage_unpresume(counter, hr_usage_presumption(counter, hr_usage_net(counter), units));
     if (units > cancelled) {

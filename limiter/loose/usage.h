@@ -53,6 +53,9 @@ struct hr_usage_counter hr_usage_open(struct hr_cell *cell, const struct hr_vers
 /* The number of the window or calendar period that a state is in. */
 int64_t hr_usage_period_of(const union hr_state *state, const struct hr_rule *rule);
 
+/* A generation for totals of a period that begin now. */
+uint64_t hr_usage_new_generation(const struct hr_usage_counter *counter);
+
 /* The totals of all regions together; and what they have spent and not refunded. */
 struct hr_usage_totals hr_usage_sum(const struct hr_usage_counter *counter);
 uint64_t hr_usage_net(const struct hr_usage_counter *counter);

@@ -42,11 +42,11 @@ struct hr_cell {
 
 #define HR_CELL_DIRTY 1U    /* changed since it was last saved */
 #define HR_CELL_STORED 2U   /* a record of it may be in the store */
-#define HR_CELL_APPLIED 8U  /* came with the range copy that is being applied (range.h) */
+#define HR_CELL_APPLIED 8U  /* came with the range that is being copied or merged (range.h) */
 #define HR_CELL_MARK 4U     /* which of two refreshes it was last saved in (save.h) */
 #define HR_CELL_FLIPPED 16U /* it is dormant, and the last snapshot received was live; or the reverse (dormant.h) */
 #define HR_CELL_LOWERED 32U /* above its capacity only because that was lowered, which is not debt */
-#define HR_CELL_ASSUMED 64U /* quota: its count includes reserved units that a failed owner may not have spent */
+#define HR_CELL_ASSUMED 64U /* reserved quota: after a failure, its count is only an upper bound */
 
 /* Dirty cells are found by block, with one bit for each block that may hold one. Blocks are small, so that few clean
  * cells are read when dirty ones are sparse. */

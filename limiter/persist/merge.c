@@ -29,14 +29,32 @@ bool hr_merge_is_worthwhile(const struct hr_limiter *limiter, const struct hr_ce
     bool is_sanctioned = version->rule.algorithm == HR_STRIKES && hr_strikes_is_sanctioned(&cell->state.strikes);
     return hr_limiter_durability(limiter, version) != HR_MEMORY &&
            (!hr_merge_is_global(limiter, cell, version) || version->is_loose || (cell->flags & HR_CELL_USAGE) != 0) &&
-           (is_sanctioned || (version->keeps_previous && cell->state.quota.used > 0) ||
+           (is_sanctioned ||
+            (is_quota(version) && (cell->state.quota.used > 0 || (cell->flags & HR_CELL_USAGE) != 0)) ||
             hr_state_reset_ms(&cell->state, &version->rule, context) >= HR_MERGE_RESET_MS_MIN);
 }
 
-void hr_merge_note_failover(struct hr_cell *cell, const struct hr_version *version)
+void hr_merge_note_failover(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context)
 {
-    if (is_quota(version)) {
-        cell->state.quota.recent = 0;
+    if (!is_quota(hr_cell_version(limiter, cell))) {
+        return;
+    }
+    cell->state.quota.recent = 0;
+    if ((cell->flags & HR_CELL_USAGE) == 0) {
+        hr_limiter_flag_reserved(limiter, cell);
+        return;
+    }
+    const struct hr_version *version = hr_cell_update(limiter, cell, context);
+    if (version == NULL || hr_quota_is_over(context->clock, cell->state.quota.period)) {
+        return;
+    }
+    bool is_renewed = false;
+    if (version->is_loose && hr_usage_is_on(context->usage) && (cell->flags & HR_CELL_USAGE) != 0) {
+        const struct hr_usage_counter counter = hr_usage_open(cell, version, context);
+        is_renewed = hr_usage_renew_generation(&counter);
+    }
+    if (!is_renewed || (cell->flags & HR_CELL_ASSUMED) != 0) { /* the other regions take assumed units for spent */
+        hr_estimates_mark_counter(&limiter->estimates, cell->id);
     }
 }
 
@@ -64,11 +82,34 @@ void hr_merge_restore_recent(struct hr_cell *cell, const struct hr_version *vers
     }
 }
 
+/* Sets what was spent before the failover:  used = max(0, before + recent) */
+static void rebase(struct hr_quota *quota, uint64_t before)
+{
+    hr_assert(before <= HR_COST_MAX);
+    quota->used = hr_min((uint64_t)hr_max((int64_t)before + quota->recent, (int64_t)0), HR_COST_MAX);
+    quota->recent = (int64_t)quota->used - (int64_t)before;
+}
+
+void hr_merge_nothing(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context)
+{
+    struct hr_version *version =
+        is_quota(hr_cell_version(limiter, cell)) ? hr_cell_update(limiter, cell, context) : NULL;
+    if (version == NULL || (cell->flags & HR_CELL_USAGE) != 0 || version->is_loose ||
+        !hr_merge_is_worthwhile(limiter, cell, version, context)) {
+        return;
+    }
+    if ((int64_t)cell->state.quota.used != cell->state.quota.recent || (cell->flags & HR_CELL_ASSUMED) != 0) {
+        rebase(&cell->state.quota, 0);
+        cell->flags &= (uint16_t)~HR_CELL_ASSUMED;
+        hr_cell_note_imported(limiter, cell, version);
+    }
+}
+
 /* Within one period, with `recent` as the net change here since the failover:
  *
  *     known = used - recent, if their count predates the failover or recent is negative; else used
- *     used  = used + max(0, their count - known) */
-static void merge_quota(union hr_state *state, const struct hr_quota *theirs, bool predates_failover,
+ *     used  = used + (their count - known), if that is more or their count is complete */
+static void merge_quota(union hr_state *state, const struct hr_quota *theirs, enum hr_proof proof,
                         const struct hr_rule *rule, const struct hr_context *context)
 {
     hr_assert(theirs->used <= HR_COST_MAX);
@@ -78,10 +119,15 @@ static void merge_quota(union hr_state *state, const struct hr_quota *theirs, bo
     }
     hr_state_advance(&merged, rule, context);
     int64_t recent = merged.quota.recent;
-    uint64_t known = merged.quota.used - (uint64_t)(predates_failover || recent < 0 ? recent : 0);
-    if (theirs->period == merged.quota.period && theirs->used > known) {
+    uint64_t known = merged.quota.used - (uint64_t)(proof != HR_PROOF_NONE || recent < 0 ? recent : 0);
+    if (theirs->period != merged.quota.period) {
+        return;
+    }
+    if (proof == HR_PROOF_COMPLETE && !hr_defect(MERGE_KEEPS_MORE)) {
+        rebase(&merged.quota, theirs->used);
+        *state = merged;
+    } else if (theirs->used > known) {
         (void)hr_state_book(&merged, rule, theirs->used - known, context);
-        hr_assert(merged.quota.period == theirs->period);
         merged.quota.recent = recent;
         *state = merged;
     }
@@ -108,19 +154,19 @@ static void merge_rate(union hr_state *state, union hr_state *theirs, const stru
     hr_assert(hr_state_spent(state, rule, context) >= own); /* a merge never lowers a counter */
 }
 
-void hr_merge_states(union hr_state *state, union hr_state *theirs, bool predates_failover,
+void hr_merge_states(union hr_state *state, union hr_state *theirs, enum hr_proof proof,
                      const struct hr_version *version, const struct hr_context *context)
 {
     hr_assert(!hr_algorithm_has_leases(version->rule.algorithm));
     hr_assert(context->clock == &version->clock);
     if (is_quota(version)) {
-        merge_quota(state, &theirs->quota, predates_failover, &version->rule, context);
+        merge_quota(state, &theirs->quota, proof, &version->rule, context);
     } else {
         merge_rate(state, theirs, &version->rule, context);
     }
 }
 
-/* Books the growth of a period's totals. The rest of the saved count is presumed, refunded since, or of regions that
+/* Books the change of a period's totals. The rest of the saved count is presumed, refunded since, or of regions that
  * are gone; only the last stays in `theirs`. */
 static void merge_period(struct hr_usage_counter *counter, const struct hr_usage *saved, union hr_state *theirs)
 {
@@ -131,6 +177,10 @@ static void merge_period(struct hr_usage_counter *counter, const struct hr_usage
     }
     if (hr_usage_net(counter) > before) {
         (void)hr_usage_book(counter, hr_usage_net(counter) - before);
+        hr_usage_want_resync(counter, hr_usage_other_regions(counter->pool));
+    } else if (hr_usage_net(counter) < before) { /* a former owner's refunds */
+        hr_state_give_back(&counter->cell->state, &counter->version->rule, before - hr_usage_net(counter),
+                           counter->context);
         hr_usage_want_resync(counter, hr_usage_other_regions(counter->pool));
     }
     for (uint32_t region = 0; region <= hr_usage_orphans(counter->pool); region++) {
@@ -153,8 +203,9 @@ static void merge_decaying(struct hr_usage_counter *counter, const struct hr_usa
     }
 }
 
-bool hr_merge_usage(struct hr_cell *cell, const struct hr_version *version, union hr_state *theirs,
-                    const struct hr_counter_snapshot *snapshot, const struct hr_context *context)
+bool hr_merge_usage(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_version *version,
+                    union hr_state *theirs, const struct hr_counter_snapshot *snapshot,
+                    const struct hr_context *context)
 {
     const struct hr_rule *rule = &version->rule;
     bool may_be_loose = hr_version_is_strict(version) || version->is_dormant || snapshot->limit.lo == HR_INLINE_MARK;
@@ -177,6 +228,10 @@ bool hr_merge_usage(struct hr_cell *cell, const struct hr_version *version, unio
     } else if (is_periodic) {
         const struct hr_usage_totals own = {.spent = hr_state_spent(theirs, rule, context)};
         hr_usage_set_totals(&saved.record, counter.pool->regions.self, own);
+    }
+    if (hr_usage_epoch_replaces(counter.record->epoch, saved.record.epoch) ||
+        hr_usage_epoch_replaces(saved.record.epoch, counter.record->epoch)) { /* one side has missed a reset */
+        hr_estimates_mark_counter(&limiter->estimates, cell->id);
     }
     if (hr_usage_epoch_replaces(counter.record->epoch, saved.record.epoch) ||
         (saved.record.is_in_strict_share && !version->is_loose)) {

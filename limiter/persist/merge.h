@@ -2,9 +2,11 @@
  * idempotent, so it needs no exactly-once delivery.
  *
  * In general the greater of the two counts wins. A quota also tracks its net change since the last failover
- * (hr_quota.recent). A snapshot from before that failover includes none of this change, so the two are added: neither
- * side's spending is lost, and no refund is undone. `recent` moves with a handover, but is not stored or replicated. If
- * it is lost it is 0, and the greater count wins again.
+ * (hr_quota.recent), which is stored and replicated with it. A snapshot from before that failover includes none of this
+ * change, so the two are added. If the snapshot is known to be complete, it replaces what the copy had, also with less:
+ * then the former owner's refunds hold, and reserved units that it did not spend are given back.
+ *
+ * A loose quota gets the same result from its totals, because a failover begins a new generation (loose/merge.h).
  *
  * Private to the limiter; merges arrive through receive.h. */
 #ifndef HR_LIMITER_PERSIST_MERGE_H
@@ -12,7 +14,7 @@
 
 #include "limiter/limiter.h"
 #include "limiter/memory/table.h"
-#include "limiter/persist/snapshot.h"
+#include "limiter/persist/receive.h"
 #include "limiter/policy/version.h"
 
 /* A counter that resets sooner than this is not merged, because it has mostly refilled during the outage. */
@@ -30,14 +32,20 @@ bool hr_merge_is_worthwhile(const struct hr_limiter *limiter, const struct hr_ce
 /* Before hr_merge_states: a loose counter takes each region's greater total, so that later reports of the same usage
  * add nothing. False: `theirs` does not count, because its period is over, it has been reset, or a strict entry has it.
  */
-bool hr_merge_usage(struct hr_cell *cell, const struct hr_version *version, union hr_state *theirs,
-                    const struct hr_counter_snapshot *snapshot, const struct hr_context *context);
+bool hr_merge_usage(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_version *version,
+                    union hr_state *theirs, const struct hr_counter_snapshot *snapshot,
+                    const struct hr_context *context);
 
 /* Merges a decoded snapshot into a state, and takes over or frees its log blocks. */
-void hr_merge_states(union hr_state *state, union hr_state *theirs, bool predates_failover,
+void hr_merge_states(union hr_state *state, union hr_state *theirs, enum hr_proof proof,
                      const struct hr_version *version, const struct hr_context *context);
 
-void hr_merge_note_failover(struct hr_cell *cell, const struct hr_version *version);
+/* For each cell that is taken over from a copy, after its reserved units are charged. */
+void hr_merge_note_failover(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context);
+
+/* For a cell that a former owner with HR_PROOF_COMPLETE has not sent: it had nothing spent there. */
+void hr_merge_nothing(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context);
+
 void hr_merge_save_recent(const struct hr_cell *cell, const struct hr_version *version,
                           struct hr_counter_snapshot *snapshot);
 void hr_merge_restore_recent(struct hr_cell *cell, const struct hr_version *version,

@@ -1,6 +1,7 @@
 #include "limiter/persist/range.h"
 
 #include "limiter/loose/usage.h"
+#include "limiter/memory/cell_check.h"
 #include "limiter/memory/previous.h"
 #include "limiter/persist/merge.h"
 #include "limiter/persist/restore.h"
@@ -107,9 +108,7 @@ static bool export_counter(struct hr_limiter *limiter, struct hr_cell *cell, enu
     if (purpose == HR_RANGE_MERGE) {
         return hr_merge_is_worthwhile(limiter, cell, version, context);
     }
-    if (purpose == HR_RANGE_EXACT) {
-        hr_merge_save_recent(cell, version, ret_counter);
-    }
+    hr_merge_save_recent(cell, version, ret_counter);
     return ret_counter->reserved_units > 0 || hr_previous_is_due(cell, version, context) ||
            hr_cell_keeps_refund(cell, version) || !hr_state_is_untouched(&cell->state, &version->rule, context) ||
            hr_usage_is_needed(cell, version, context);
@@ -211,9 +210,10 @@ static void take_ownership(struct hr_limiter *limiter, struct hr_range range, bo
     struct hr_cell *cell = first_of(limiter, range, &walk);
     for (; cell != NULL; cell = hr_table_walk_on(&limiter->table, &walk, cell + 1)) {
         charge_copy(limiter, cell, &context);
-        if (is_failover) {
-            hr_merge_note_failover(cell, hr_cell_version(limiter, cell));
+        if (is_failover && !is_local(limiter, cell)) {
+            hr_merge_note_failover(limiter, cell, &context);
         }
+        cell->flags &= (uint16_t)~HR_CELL_APPLIED;
         mark_for_saving(limiter, cell);
     }
 }
@@ -226,6 +226,19 @@ void hr_limiter_range_take_over(struct hr_limiter *limiter, struct hr_range rang
 void hr_limiter_range_accept(struct hr_limiter *limiter, struct hr_range range, hr_ns now)
 {
     take_ownership(limiter, range, false, now);
+}
+
+void hr_limiter_range_end_merge(struct hr_limiter *limiter, struct hr_range range, struct hr_now now)
+{
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
+    struct hr_table_walk walk;
+    struct hr_cell *cell = first_of(limiter, range, &walk);
+    for (; cell != NULL; cell = hr_table_walk_on(&limiter->table, &walk, cell + 1)) {
+        if ((cell->flags & HR_CELL_APPLIED) == 0 && !is_local(limiter, cell)) {
+            hr_merge_nothing(limiter, cell, &context);
+            hr_cell_check(limiter, cell);
+        }
+    }
 }
 
 bool hr_limiter_range_drop(struct hr_limiter *limiter, struct hr_range range, struct hr_now now)

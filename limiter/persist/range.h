@@ -73,6 +73,10 @@ void hr_limiter_range_take_over(struct hr_limiter *limiter, struct hr_range rang
 /* The same after a handover, in which no spending can have been lost. */
 void hr_limiter_range_accept(struct hr_limiter *limiter, struct hr_range range, hr_ns now);
 
+/* Call when a former owner has sent all its counters of the range with HR_PROOF_COMPLETE, since this node got the
+ * range. Quotas that it has not sent keep only what was spent after the failover. */
+void hr_limiter_range_end_merge(struct hr_limiter *limiter, struct hr_range range, struct hr_now now);
+
 /* Drops the range's counters and deletes their records. Returns false if some remain; call it again later. */
 bool hr_limiter_range_drop(struct hr_limiter *limiter, struct hr_range range, struct hr_now now);
 

@@ -257,10 +257,13 @@ static void replace_state(struct intake *in, struct hr_cell *cell)
     hr_usage_restore(&limiter->usage, cell, snapshot, now);
     hr_limiter_decode_snapshot(snapshot, in->version, in->age_ns, &in->context, &cell->state);
     hr_usage_follow_clock(&limiter->usage, cell, snapshot, hr_clamp_time(now - in->age_ns));
+    hr_merge_restore_recent(cell, in->version, snapshot);
     if (in->source->is_stored) {
         hr_limiter_charge_reserved(cell, in->version, snapshot->reserved_units, &in->context);
+        if (limiter->estimates.has_crashed) {
+            hr_limiter_flag_reserved(limiter, cell);
+        }
     } else {
-        hr_merge_restore_recent(cell, in->version, snapshot);
         keep_reserved(in, cell);
     }
 }
@@ -281,21 +284,43 @@ static void save_replaced(const struct intake *in, struct hr_cell *cell)
     }
 }
 
+/* A quota keeps HR_CELL_ASSUMED while its count may be too high. */
+static void note_merged_quota(const struct intake *in, struct hr_cell *cell, const struct hr_quota *theirs,
+                              enum hr_proof proof)
+{
+    bool is_assumed = hr_quota_snapshot_has(in->snapshot, HR_QUOTA_SAVED_ASSUMED) ||
+                      (proof != HR_PROOF_COMPLETE && (cell->flags & HR_CELL_ASSUMED) != 0);
+    cell->flags = (uint16_t)((cell->flags & ~HR_CELL_ASSUMED) | (is_assumed ? HR_CELL_ASSUMED : 0) | HR_CELL_APPLIED);
+    if (theirs->period != cell->state.quota.period) { /* the sender's clock or anchor day differs */
+        hr_estimates_mark_counter(&in->limiter->estimates, cell->id);
+    }
+}
+
 static enum hr_err merge_state(struct intake *in, struct hr_cell *cell)
 {
     struct hr_version *version = merged_version(in, cell); /* the variant of the latest request */
     if (version == NULL) {
         return HR_E_NOT_FOUND;
     }
+    const bool is_quota = hr_algorithm_has_calendar(version->rule.algorithm);
+    const enum hr_proof proof = in->has_totals ? HR_PROOF_NONE : in->arrival->proof;
     union hr_state theirs = {.quota = {0}};
     hr_limiter_decode_snapshot(in->snapshot, version, in->age_ns, &in->context, &theirs);
-    if (hr_state_is_untouched(&theirs, &version->rule, &in->context) ||
-        !hr_merge_usage(cell, version, &theirs, in->snapshot, &in->context)) {
+    bool has_refunds =
+        is_quota && in->snapshot->usage_bytes > 0 && !hr_quota_is_over(in->context.clock, theirs.quota.period);
+    if (hr_state_is_untouched(&theirs, &version->rule, &in->context) && !has_refunds) {
+        hr_state_clear(&theirs, &version->rule, &in->context);
+        return HR_OK;
+    }
+    if (!hr_merge_usage(in->limiter, cell, version, &theirs, in->snapshot, &in->context)) {
         hr_state_clear(&theirs, &version->rule, &in->context);
         return HR_OK;
     }
     (void)hr_cell_drop_note(in->limiter, cell);
-    hr_merge_states(&cell->state, &theirs, in->arrival->predates_failover && !in->has_totals, version, &in->context);
+    hr_merge_states(&cell->state, &theirs, proof, version, &in->context);
+    if (is_quota && theirs.quota.used > 0) {
+        note_merged_quota(in, cell, &theirs.quota, proof);
+    }
     hr_cell_note_imported(in->limiter, cell, version);
     return HR_OK;
 }
@@ -400,7 +425,7 @@ enum hr_err hr_limiter_receive(struct hr_limiter *limiter, const struct hr_arriv
 {
     hr_assert(arrival->source < HR_SOURCE_COUNT);
     hr_assert((arrival->counter == NULL) != (arrival->lease == NULL));
-    hr_assert(!arrival->predates_failover || arrival->source == HR_FROM_RETURNING_OWNER);
+    hr_assert(arrival->proof == HR_PROOF_NONE || arrival->source == HR_FROM_RETURNING_OWNER);
     arrival = hr_planted(arrival);
     struct intake in = {
         .limiter = limiter,
@@ -416,6 +441,9 @@ enum hr_err hr_limiter_receive(struct hr_limiter *limiter, const struct hr_arriv
     limiter->changes.is_loading = in.source->is_stored;
     enum hr_err err = receive_counter(&in);
     limiter->changes.is_loading = false;
+    if ((err == HR_E_FULL || err == HR_E_CORRUPT) && !in.source->is_optional) { /* a standby asks for its copy again */
+        hr_estimates_mark_counter(&limiter->estimates, arrival->counter->id);
+    }
     return err;
 }
 

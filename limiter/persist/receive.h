@@ -23,12 +23,19 @@ enum hr_source {
     HR_SOURCE_COUNT,
 };
 
+/* What is known of a returning owner's counters (merge.h). Each includes the one before it. */
+enum hr_proof {
+    HR_PROOF_NONE,
+    HR_PROOF_PREDATES, /* they have none of what was spent here since the failover */
+    HR_PROOF_COMPLETE, /* and all that was spent and refunded before it */
+};
+
 struct hr_arrival {
     enum hr_source source;
     struct hr_age age;
     const struct hr_counter_snapshot *counter; /* exactly one of these two */
     const struct hr_lease_snapshot *lease;
-    bool predates_failover; /* a returning owner's quota has none of what was spent here since the failover */
+    enum hr_proof proof; /* of a returning owner */
 };
 
 /* After an error the counter has spent what it had before.

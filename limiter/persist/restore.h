@@ -33,4 +33,7 @@ void hr_limiter_remove_presumed(union hr_state *state, const struct hr_rule *rul
 void hr_limiter_charge_reserved(struct hr_cell *cell, struct hr_version *version, uint64_t units,
                                 struct hr_context *context);
 
+/* After a crash or a failover: a `reserved` quota has all its charges, but may lack a refund. */
+void hr_limiter_flag_reserved(const struct hr_limiter *limiter, struct hr_cell *cell);
+
 #endif

@@ -146,7 +146,8 @@ enum hr_err hr_core_forget(struct hr_core *core, struct hr_span region, struct h
     }
     enum hr_err err = hr_swim_forget(core->swim, region, name, now.steady);
     hr_core_note_members(core, now.steady);
-    return err;
+    bool was_absent = (err == HR_OK || err == HR_E_NOT_FOUND) && hr_core_write_off(core, hr_member_id(region, name));
+    return was_absent ? HR_OK : err;
 }
 
 enum hr_err hr_core_remove_region(struct hr_core *core, struct hr_span region, struct hr_now now)

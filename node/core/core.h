@@ -60,7 +60,7 @@ struct hr_core_config {
     hr_ns call_deadline_ns;             /* for a request forwarded to another node; 0: 20 ms */
     hr_ns healthy_deadline_ns;          /* replaces it, if longer, while all nodes' heartbeats arrive */
     uint32_t calls_max;                 /* requests in flight to and from other nodes; 0: HR_CORE_CALLS_MAX */
-    uint32_t late_charges_max;          /* counters that wait for their owner; 0: one for every 16 of the table */
+    uint32_t journal_max;               /* entries; 0: one for every 16 counters of the table */
     uint32_t map_entries_max;           /* limits put or deleted at run time; 0: HR_CORE_MAP_ENTRIES_MAX */
     size_t map_entry_bytes;             /* total of their names and texts; 0: HR_CORE_MAP_ENTRY_BYTES */
     uint32_t hot_max;                   /* counters of global limits in use at a time; 0: HR_CORE_HOT_MAX */
@@ -165,6 +165,15 @@ bool hr_core_leave(struct hr_core *core, struct hr_now now);
 /* Like hr_shard_drain. Call it when no more requests will come and the store has answered every ticket. Later batches
  * do not wait for the standbys, which may already have stopped, so only the local store has them. */
 void hr_core_drain(struct hr_core *core, struct hr_now now);
+
+/* At start, on the first core, before any counter: for each record of the kinds HR_RECORD_MARK and HR_RECORD_JOURNAL,
+ * in order. elapsed_ns: time since the saved_at of its head. HR_E_CORRUPT: it is malformed. */
+HR_MUST enum hr_err hr_core_restore_marks(struct hr_core *core, const struct hr_record *record, struct hr_now now);
+HR_MUST enum hr_err hr_core_restore_journal(struct hr_core *core, const struct hr_journal_head *head,
+                                            int64_t elapsed_ns, struct hr_now now);
+
+/* Call on the first core when all records are restored. is_damaged: some were lost. */
+void hr_core_end_restore(struct hr_core *core, bool is_damaged, struct hr_now now);
 
 /* Call at start, before the first tick, for each HR_RECORD_OWNERSHIP record. HR_E_CORRUPT: the record is malformed. */
 HR_MUST enum hr_err hr_core_restore_ownership(struct hr_core *core, const struct hr_record *record, struct hr_now now);

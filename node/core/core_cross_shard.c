@@ -54,6 +54,9 @@ static void end_claim(struct hr_core *core, const struct hr_cross_request_asker 
     pack_decision(core, asker, &out);
     const struct hr_span answer = hr_packer_bytes(&out);
     hr_shard_finish_and_wake(core->shard, &id, &answer, now.steady);
+    if (allowed) {
+        hr_shard_note_executed(core->shard, id.key, now.steady);
+    }
     hr_shard_note_change(core->shard, now.steady);
 }
 

@@ -5,12 +5,15 @@
 /* Maximum size of one store batch from the cap keeper. */
 #define CAPS_BATCH_BYTES (512U << 10)
 
+/* Likewise of the journal and the marks. */
+#define RUN_BATCH_BYTES (512U << 10)
+
 /* Room for the largest message plus the others that one loop iteration may queue. */
 #define OUTBOX_BYTES (8U << 20)
 
-#define COUNTERS_PER_LATE_CHARGE 16
+#define COUNTERS_PER_JOURNAL_ENTRY 16
 #define BLOCKS_PER_CALL 2
-#define OVERRIDE_FIRST_ASKS 3
+#define FIRST_ASKS 3
 
 /* A worker cannot fail on its own, so calls between the workers of one node get a long deadline. It stays well below
  * the largest one that a call can encode, because the loop's clock may lag slightly behind a request's. */
@@ -162,15 +165,15 @@ static void lay_out_routing(struct hr_core *core, const struct hr_core_config *c
     bool is_worker_pool = config->is_alone;
     uint32_t usual = is_worker_pool ? WORKER_POOL_CALLS_MAX : HR_CORE_CALLS_MAX;
     uint32_t calls = config->calls_max > 0 ? config->calls_max : usual;
-    uint32_t late_charges = config->late_charges_max > 0 ? config->late_charges_max
-                                                         : config->shard.sizes.counters_max / COUNTERS_PER_LATE_CHARGE;
+    uint32_t journal_max =
+        config->journal_max > 0 ? config->journal_max : config->shard.sizes.counters_max / COUNTERS_PER_JOURNAL_ENTRY;
     uint64_t first = config->rng_seed >> 12; /* message ids are below 2^53 */
     const struct hr_members *members = is_worker_pool ? &core->workers : core->members;
     const struct hr_places places = hr_core_places(core, is_worker_pool);
     struct hr_holds_config holds = {
         .holds_max = calls / 4 + 1,
         .coordinators_max = calls / (is_worker_pool ? 4 : 8) + 1,
-        .late_charges_max = is_worker_pool ? 0 : late_charges,
+        .journal_max = is_worker_pool ? 0 : journal_max,
         .deadline_ns = config->call_deadline_ns > 0 ? config->call_deadline_ns : HR_CALL_DEADLINE_NS,
         .limiter = core->limiter,
         .members = members,
@@ -178,8 +181,9 @@ static void lay_out_routing(struct hr_core *core, const struct hr_core_config *c
         .outbox = &core->outbox,
         .ids = hr_shard_id_table(core->shard),
         .request_serial = core->parts.serial,
-        .first_serial = first,
+        .first_serial = first ^ UINT64_C(1) << 51, /* holds and calls share the table of executed tickets */
         .self = core->self,
+        .saves = config->shard.sizes.saves && !is_worker_pool,
         .is_one_process = is_worker_pool,
     };
     core->hot = holds.hot = is_worker_pool ? NULL : lay_out_hot(core, &holds, calls, bump);
@@ -248,7 +252,11 @@ static void lay_out_live(struct hr_core *core, const struct hr_core_config *conf
         hr_override_table_init(&core->overrides, bump);
         hr_table_exchange_init(&core->override_exchange, &core->overrides.table, HR_PEER_MESSAGE_OVERRIDES,
                                &core->outbox, config->rng_seed, bump);
-        core->override_exchange.first_asks = OVERRIDE_FIRST_ASKS;
+        core->override_exchange.first_asks = FIRST_ASKS;
+        hr_marks_init(&core->marks, bump);
+        hr_table_exchange_init(&core->mark_exchange, &core->marks.table, HR_PEER_MESSAGE_MARKS, &core->outbox,
+                               config->rng_seed, bump);
+        core->mark_exchange.first_asks = FIRST_ASKS;
     }
 }
 
@@ -275,6 +283,7 @@ static void lay_out(struct hr_core *core, const struct hr_core_config *config, s
         lay_out_caps(core, config, bump, now);
     }
     lay_out_live(core, config, bump);
+    hr_batch_init(&core->run.batch, hr_bump_take(bump, 1, RUN_BATCH_BYTES, 64), RUN_BATCH_BYTES);
 }
 
 size_t hr_core_bytes(const struct hr_core_config *config)
@@ -362,10 +371,16 @@ struct hr_core *hr_core_init(const struct hr_core_config *config, struct hr_now 
     core->caps = core->first->caps;
     core->live = hr_limiter_live(core->limiter);
     core->live->lists = &core->first->list_edits;
+    core->estimates = hr_limiter_estimates(core->limiter);
+    core->estimates->marks = &core->first->marks;
+    core->estimates->region = hr_plain_hash(config->self.region, strlen(config->self.region), 0);
+    core->estimates->wall = now.wall;
+    lay_out(core, config, &bump, now);
     if (!config->is_alone) {
         hr_limiter_set_is_own(core->limiter, is_own, core);
+        core->journal = hr_holds_journal(core->holds);
+        hr_shard_set_executed(core->shard, hr_journal_executed(core->journal));
     }
-    lay_out(core, config, &bump, now);
     if (core->router != NULL) {
         hr_shard_set_is_here(core->shard, hr_core_is_here, core);
     }

@@ -1,7 +1,7 @@
 #include <string.h>
 
 #include "node/core/core_state.h"
-#include "region/fallback/hints.h"
+#include "region/fallback/journal.h"
 #include "rpc/api/message.h"
 #include "rpc/api/usage.h"
 
@@ -23,7 +23,7 @@ void hr_core_answer_routed(struct hr_core *core, uint64_t job, struct hr_span re
     struct hr_message message;
     struct hr_span text;
     if (strip_head(job, response, &text)) {
-        hr_router_done(core->router, job, text, false);
+        hr_router_done(core->router, job, text, false, core->now.steady);
         return;
     }
     if (hr_message_decode(response, &message) != HR_OK) {
@@ -33,7 +33,7 @@ void hr_core_answer_routed(struct hr_core *core, uint64_t job, struct hr_span re
     }
     struct hr_unpacker error = {message.error};
     bool is_fault = hr_unpack_text(&error, &text) == HR_OK;
-    hr_router_done(core->router, job, is_fault ? text : message.result, is_fault);
+    hr_router_done(core->router, job, is_fault ? text : message.result, is_fault, core->now.steady);
 }
 
 void hr_core_resume_recalled(struct hr_core *core, struct hr_now now)
@@ -69,7 +69,7 @@ static void repeat(struct hr_core *core, const struct hr_local *local, const str
     } else {
         hr_pack_raw(&out, reply->at, reply->bytes);
     }
-    hr_router_done(core->router, local->job, hr_packer_bytes(&out), false);
+    hr_router_done(core->router, local->job, hr_packer_bytes(&out), false, core->now.steady);
 }
 
 /* Claims the request's id, if it has one, and completes *id. False: the request has been answered or deferred. */
@@ -106,7 +106,7 @@ static void finish(struct hr_core *core, const struct hr_request_id *id, const s
     }
     hr_shard_finish_and_wake(core->shard, id, answer, now);
     if (answer == NULL) {
-        hr_hints_note_undecided(hr_holds_late_charges(core->holds), id, now);
+        hr_journal_note_undecided(hr_holds_journal(core->holds), id, now);
     }
 }
 
@@ -116,7 +116,7 @@ static void refuse_or_keep(struct hr_core *core, const struct hr_local *local, s
 {
     static const char why[] = "too many multi-node requests are in flight";
     const struct hr_touches *touches = local->coordinator.touches;
-    bool falls_back = local->coordinator.unanswered.member != 0;
+    bool falls_back = local->coordinator.unanswered.members[0] != 0;
     for (uint32_t i = 0; i < touches->count; i++) {
         falls_back |= hr_core_place_for(core, touches->at[i].counter, now).kind == HR_PLACE_NOBODY;
     }
@@ -190,7 +190,7 @@ static void answer_coordinated(struct hr_core *core, const struct hr_coordinator
     bool adjusts = hr_hold_verb_adjusts(done->verb);
     const struct hr_span remembered = adjusts ? HR_SPAN("") : hr_packer_bytes(&out);
     finish(core, &done->id, !adjusts || done->refunded ? &remembered : NULL, now.steady);
-    hr_router_done(core->router, done->job, hr_packer_bytes(&out), false);
+    hr_router_done(core->router, done->job, hr_packer_bytes(&out), false, core->now.steady);
 }
 
 const struct hr_known *hr_core_describe_call(const struct hr_core *core, const struct hr_call *call,

@@ -23,6 +23,7 @@ static void receive_ownership(struct hr_core *core, const struct hr_opened *mess
     if (hr_placement_check_admits(core, member)) {
         hr_core_replicate_batches(core, now);
         hr_ownership_receive(core->ownership, message->kind, member, message->body, now);
+        hr_core_update_estimates(core, now);
         hr_core_replicate_batches(core, now);
     }
 }
@@ -115,6 +116,10 @@ static void dispatch(struct hr_core *core, const struct hr_opened *message, uint
     case HR_PEER_MESSAGE_LISTS:
     case HR_PEER_MESSAGE_OVERRIDES:
         receive_table(core, message, now.wall);
+        break;
+    case HR_PEER_MESSAGE_MARKS:
+        hr_table_exchange_receive(&core->mark_exchange, from, body, now.wall);
+        hr_core_update_estimates(core, now);
         break;
     case HR_PEER_MESSAGE_SIGNALS:
         hr_signal_exchange_receive(&core->signals, from, body, now.steady);

@@ -1,7 +1,8 @@
 #include "base/feature_level.h"
 #include "gossip/message/protocol_level.h"
 #include "node/core/core_state.h"
-#include "region/fallback/hints.h"
+#include "region/fallback/journal.h"
+#include "region/view/view.h"
 #include "rpc/api/compact.h"
 
 /* A partition's extra state is the cap keeper's messages, then the remembered replies; their first byte differs. This
@@ -70,10 +71,21 @@ static struct hr_heard heard_of(const void *user, uint64_t member, hr_ns now)
                                   : hr_ownership_heard(core->ownership, core->members->all[node].id);
 }
 
+static bool is_in_contact(const void *user, uint64_t member, hr_ns now)
+{
+    const struct hr_core *core = user;
+    if (member - core->node < core->slice.count) {
+        return true;
+    }
+    uint32_t node = hr_members_find_node(core->members, member);
+    return node != HR_MEMBER_NONE &&
+           hr_ownership_is_in_contact(core->ownership, core->members->all[node].id, HR_HEARD_NS, now);
+}
+
 struct hr_places hr_core_places(const struct hr_core *core, bool is_worker_pool)
 {
     return (struct hr_places){is_worker_pool ? place_in_worker_pool : place_of, heard_of, core,
-                              is_worker_pool ? NULL : place_of_copy};
+                              is_worker_pool ? NULL : place_of_copy, is_worker_pool ? NULL : is_in_contact};
 }
 
 struct hr_place hr_core_place_for(const struct hr_core *core, struct hr_id128 counter, struct hr_now now)
@@ -160,7 +172,7 @@ static void note_rival(struct hr_core *core, uint32_t partition, struct hr_span 
     if (err == HR_E_PENDING || (err == HR_OK && !hr_span_equal(own, reply.answer))) {
         const struct hr_id128 in_partition = {(uint64_t)partition << 52, 1}; /* serves as the unknown anchor */
         const struct hr_request_id id = {reply.id, in_partition, reply.ttl_ms};
-        hr_hints_note_rival(hr_holds_late_charges(core->holds), &id, reply.answer, now);
+        hr_journal_note_rival(hr_holds_journal(core->holds), &id, reply.answer, now);
     }
 }
 

@@ -49,10 +49,14 @@ static enum hr_served serve_here(struct hr_core *core, const struct hr_call *cal
 static enum hr_served serve_in_region(struct hr_core *core, const struct hr_call *call, struct hr_now now,
                                       struct hr_packer *out)
 {
+    struct hr_known read;
+    if (core->estimates->may_have_failed && hr_core_describe_call(core, call, &read) != NULL &&
+        hr_router_doubts_known(core->router, &read, now.steady)) {
+        return route(core, call, &read, now, out) ? HR_SERVED_WAITING : HR_SERVED_ANSWERED;
+    }
     if (is_for_shard(core, call, hr_shard_prepared(core->shard, call), now)) {
         return serve_here(core, call, NULL, now, out);
     }
-    struct hr_known read;
     const struct hr_known *known = hr_core_describe_call(core, call, &read);
     const struct hr_hot_plan *plan = known == NULL ? NULL : hr_router_plan(core->router, known, now.steady);
     if (plan != NULL) {
@@ -111,6 +115,7 @@ static bool refuse_early(const struct hr_core *core, const struct hr_call *call,
 
 enum hr_served hr_core_serve(struct hr_core *core, const struct hr_call *call, struct hr_now now, struct hr_packer *out)
 {
+    core->now = now;
     if (refuse_early(core, call, now.steady, out)) {
         return HR_SERVED_ANSWERED;
     }
@@ -169,6 +174,7 @@ bool hr_core_has_answer(const struct hr_core *core)
 
 bool hr_core_next_answer(struct hr_core *core, struct hr_now now, struct hr_packer *out, struct hr_call *ret_call)
 {
+    core->now = now;
     do {
         while (hr_shard_next_answer(core->shard, now, out, ret_call)) {
             if (take_answer(core, ret_call, now, out)) {

@@ -9,6 +9,7 @@
 #include "gossip/sync/reload_barrier.h"
 #include "gossip/sync/signal_exchange.h"
 #include "gossip/sync/table_exchange.h"
+#include "limiter/memory/estimates.h"
 #include "node/core/core.h"
 #include "node/core/cross_shard.h"
 #include "node/core/placement_check.h"
@@ -33,6 +34,33 @@ struct hr_core_store {
     bool is_stored;                           /* the store has answered; the standbys may not have */
     bool is_draining; /* draining: nothing more is spent, standbys are not awaited, and all changes are due */
     enum hr_err err;  /* the store's result */
+};
+
+/* A worker's record of how its run has gone, which shares a batch with its journal and, on the first, the marks. */
+struct hr_core_run {
+    struct hr_store_batch batch;
+    uint64_t ticket; /* of that batch, if it is in flight; else 0 */
+    uint64_t tickets;
+    hr_ns batch_at;        /* no batch before then, unless an answer waits for it */
+    bool is_shard_due;     /* the last batch was this one */
+    uint8_t saved, saving; /* the record's flags (core_run.c); 0: it is not stored */
+    uint32_t executed_cursor;
+    bool has_saved_executed;
+
+    /* First core only, from the records of the last run. */
+    uint32_t worker_count; /* 0: there were none */
+    bool has_executed;
+    bool has_unsaved_loss;  /* a journal was open, and its mark is not stored yet */
+    uint64_t first_version; /* of the first partition map that the store has seen; UINT64_MAX: none yet */
+};
+
+/* What the first core knows of usage that is still on its way. */
+struct hr_core_settling {
+    bool is_settled;
+    bool has_backlog; /* a node that is in contact has something to deliver */
+    hr_ns started_at, review_at, leave_at;
+    uint64_t changes; /* of the marks, as of changed_at */
+    hr_ns changed_at;
 };
 
 /* Size of the cache of member indexes. */
@@ -74,6 +102,12 @@ struct hr_core {
     struct hr_list_edits list_edits;   /* this and the next two lines: first core only */
     struct hr_override_table overrides;
     struct hr_table_exchange list_exchange, override_exchange;
+    struct hr_marks marks; /* this and the next two lines: first core only */
+    struct hr_table_exchange mark_exchange;
+    struct hr_core_settling settling;
+    struct hr_estimates *estimates; /* the limiter's */
+    struct hr_journal *journal;     /* that of `holds`; NULL on a standalone node */
+    struct hr_core_run run;
     struct hr_signal_exchange signals; /* runs only if there is a router */
     struct {
         hr_core_handler *handle; /* may be NULL */
@@ -152,6 +186,31 @@ void hr_core_run_cross_shard(struct hr_core *core, uint32_t from, struct hr_span
  * that it was not decided and nothing was charged. False: there is none. */
 bool hr_core_next_cross_request(struct hr_core *core, struct hr_now now, struct hr_packer *out,
                                 struct hr_call *ret_call);
+
+/* --- core_run.c --- */
+
+/* The flag in the tickets of these batches. */
+#define HR_CORE_RUN_TICKET (UINT64_C(1) << (HR_CORE_TICKET_BITS - 3))
+
+/* is_last: all counters are stored, so a node that drains can record its clean stop. */
+bool hr_core_has_run_batch(const struct hr_core *core, bool is_last, hr_ns now);
+const struct hr_store_batch *hr_core_next_run_batch(struct hr_core *core, bool is_last, hr_ns now,
+                                                    uint64_t *ret_ticket);
+void hr_core_run_saved(struct hr_core *core, bool is_stored, hr_ns now);
+
+/* --- core_estimates.c; first core only, while the others are paused --- */
+
+/* Commits the workers' marks, ends the cases whose effects are known, and tells the limiters what is unsettled. */
+void hr_core_update_estimates(struct hr_core *core, struct hr_now now);
+
+/* Marks the partitions that this node has, or may have had, under the current map. */
+void hr_core_mark_own(struct hr_core *core, enum hr_loss loss);
+
+/* Call before the node announces that it has left. False: it should wait a little for the journals of the region. */
+bool hr_core_may_leave(struct hr_core *core, hr_ns now);
+
+/* The member will not return with its journal. False: it was not absent. */
+bool hr_core_write_off(struct hr_core *core, uint64_t member);
 
 /* --- core_store.c --- */
 

@@ -120,19 +120,21 @@ bool hr_core_has_batch(const struct hr_core *core, struct hr_now now)
 {
     bool runs_region = !core->is_alone && core->first == core;
     return hr_shard_has_batch(core->shard, now.steady) || core->caps != NULL ||
+           hr_core_has_run_batch(core, false, now.steady) ||
            (runs_region && hr_ownership_is_unsaved(core->ownership, now.steady));
 }
 
-const struct hr_store_batch *hr_core_next_batch(struct hr_core *core, struct hr_now now, bool force,
-                                                uint64_t *ret_ticket)
+static const struct hr_store_batch *next_main_batch(struct hr_core *core, struct hr_now now, bool force,
+                                                    uint64_t *ret_ticket)
 {
     if (core->is_alone) {
-        return hr_shard_next_batch(core->shard, now, force, ret_ticket);
+        const struct hr_store_batch *batch = hr_shard_next_batch(core->shard, now, force, ret_ticket);
+        core->store.ticket = batch != NULL ? *ret_ticket : 0;
+        return batch;
     }
-    if (core->store.ticket != 0 || !core->saves) {
+    if (core->store.ticket != 0) {
         return NULL;
     }
-    core->now = now;
     const struct hr_store_batch *batch =
         core->first == core ? next_ownership_batch(core, now.steady, ret_ticket) : NULL;
     if (batch != NULL) {
@@ -142,9 +144,37 @@ const struct hr_store_batch *hr_core_next_batch(struct hr_core *core, struct hr_
     core->store.is_stored = false;
     if (batch != NULL) {
         hr_assert(*ret_ticket != 0);
-        hr_assert(*ret_ticket < OWNERSHIP_TICKET);
+        hr_assert(*ret_ticket < OWNERSHIP_TICKET && (*ret_ticket & HR_CORE_RUN_TICKET) == 0);
         core->store.ticket = *ret_ticket;
         queue_for_standbys(core, batch, force || core->slice.count <= 1, now);
+    }
+    return batch;
+}
+
+/* The store has one batch of a core at a time. A run batch is not replicated, so it can go while another batch waits
+ * for its standbys, as it does when one of them has failed. Otherwise the two take turns. */
+const struct hr_store_batch *hr_core_next_batch(struct hr_core *core, struct hr_now now, bool force,
+                                                uint64_t *ret_ticket)
+{
+    struct hr_core_run *run = &core->run;
+    if (!core->saves || run->ticket != 0 || (core->store.ticket != 0 && !core->store.is_stored)) {
+        return NULL;
+    }
+    core->now = now;
+    bool is_run_first = !run->is_shard_due && hr_core_has_run_batch(core, false, now.steady);
+    const struct hr_store_batch *batch = is_run_first ? NULL : next_main_batch(core, now, force, ret_ticket);
+    run->is_shard_due &= batch == NULL;
+    if (batch != NULL) {
+        return batch;
+    }
+    bool is_last = force && !is_run_first && core->store.is_draining && core->store.ticket == 0;
+    if (is_last) { /* the others are paused */
+        hr_core_update_estimates(core->first, now);
+    }
+    batch = hr_core_next_run_batch(core, is_last, now.steady, ret_ticket);
+    run->is_shard_due |= batch != NULL;
+    if (batch != NULL && core->journal != NULL) { /* its heartbeats tell of the journal */
+        nudge(core, 0);
     }
     return batch;
 }
@@ -183,7 +213,16 @@ void hr_core_finish_batch(struct hr_core *core, struct hr_now now)
 void hr_core_persisted(struct hr_core *core, uint64_t ticket, enum hr_err err, struct hr_now now)
 {
     core->now = now;
+    if (ticket == core->run.ticket && ticket != 0) {
+        hr_core_run_saved(core, err == HR_OK, now.steady);
+        if (core->journal != NULL) {
+            hr_holds_wake(core->holds, now);
+            hr_core_run_local(core, now);
+        }
+        return;
+    }
     if (core->is_alone) {
+        core->store.ticket = ticket == core->store.ticket ? 0 : core->store.ticket;
         hr_shard_persisted(core->shard, ticket, err, now);
         if (core->router != NULL) {
             hr_holds_wake(core->holds, now);

@@ -6,7 +6,10 @@ static hr_ns region_deadline(const struct hr_core *core)
     hr_ns first = hr_min(hr_swim_deadline(core->swim), hr_ownership_deadline(core->ownership));
     first = core->caps == NULL ? first : hr_min(first, hr_cap_keeper_deadline(core->caps));
     first = core->loose == NULL ? first : hr_min(first, hr_loose_deadline(core->loose));
-    return core->is_nudged || core->list_edits.table.has_unsent || core->overrides.table.has_unsent ? 0 : first;
+    return core->is_nudged || core->list_edits.table.has_unsent || core->overrides.table.has_unsent ||
+                   core->marks.table.has_unsent
+               ? 0
+               : first;
 }
 
 hr_ns hr_core_deadline(const struct hr_core *core)
@@ -19,7 +22,7 @@ hr_ns hr_core_deadline(const struct hr_core *core)
     first = hr_min(first, hr_signal_exchange_deadline(&core->signals));
     first = hr_min(first, hr_holds_deadline(core->holds));
     first = core->hot == NULL ? first : hr_min(first, hr_hot_deadline(core->hot));
-    first = hr_min(first, hr_late_charges_deadline(hr_holds_late_charges(core->holds)));
+    first = hr_min(first, hr_journal_deadline(hr_holds_journal(core->holds)));
     return core->is_alone || core->first != core ? first : hr_min(first, region_deadline(core));
 }
 
@@ -37,7 +40,7 @@ static void tick_routing(struct hr_core *core, struct hr_now now)
         hr_core_resume_recalled(core, now);
     }
     hr_router_tick(core->router, now);
-    bool has_charged = hr_late_charges_tick(hr_holds_late_charges(core->holds), now);
+    bool has_charged = hr_journal_tick(hr_holds_journal(core->holds), now);
     if (has_charged || hr_holds_open_count(core->holds) > 0) { /* a hold may be aborted */
         hr_shard_note_change(core->shard, now.steady);
     }
@@ -89,6 +92,8 @@ void hr_core_tick_region(struct hr_core *core, struct hr_now now)
         }
         hr_ownership_tick(core->ownership, now);
     }
+    hr_core_update_estimates(core, now);
+    hr_table_exchange_tick(&core->mark_exchange, core->members, now);
     hr_core_replicate_batches(core, now);
     if (core->caps != NULL) {
         hr_cap_keeper_tick(core->caps, now);
@@ -156,10 +161,11 @@ bool hr_core_leave(struct hr_core *core, struct hr_now now)
     if (!hr_ownership_leave(core->ownership, now.steady)) {
         return has_no_blocks && hr_ownership_is_last(core->ownership);
     }
-    if (!has_no_blocks) {
+    if (!has_no_blocks || !hr_core_may_leave(core, now.steady)) {
         return false;
     }
     core->has_left = true;
+    hr_table_exchange_tick(&core->mark_exchange, core->members, now);
     hr_swim_leave(core->swim, now.steady);
     return true;
 }
@@ -170,6 +176,8 @@ void hr_core_drain(struct hr_core *core, struct hr_now now)
     core->now = now;
     core->store.is_draining = true;
     if (!core->is_alone) {
+        hr_holds_drain(core->holds, now);
+        hr_grantor_drain(&core->hot->grantor);
         hr_core_finish_batch(core, now);
     }
     if (core->caps != NULL && core->first == core) {

@@ -31,6 +31,7 @@
 #include "node/shard/replies.h"
 #include "node/shard/reply_log.h"
 #include "node/shard/waiting.h"
+#include "region/fallback/executed.h"
 #include "region/fallback/id_table.h"
 #include "rpc/api/fault.h"
 #include "rpc/api/message.h"
@@ -238,6 +239,11 @@ void hr_shard_finish(struct hr_shard *shard, const struct hr_request_id *id, con
 /* The same for a request that was decided outside the shard. Also wakes the retries that wait here for a claim. */
 void hr_shard_finish_and_wake(struct hr_shard *shard, const struct hr_request_id *id, const struct hr_span *answer,
                               hr_ns now);
+
+/* Notes that the request with this id has changed counters, in a table that must outlive the shard. Another node asks
+ * for that if a retry did not find the answer. */
+void hr_shard_set_executed(struct hr_shard *shard, struct hr_executed *executed);
+void hr_shard_note_executed(struct hr_shard *shard, struct hr_id128 key, hr_ns now);
 
 struct hr_id_table hr_shard_id_table(struct hr_shard *shard);
 

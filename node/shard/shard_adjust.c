@@ -55,6 +55,7 @@ static enum hr_err adjust_once(struct hr_shard *shard, enum hr_method method, st
     enum hr_err err = adjust(shard, method, now);
     if (err == HR_OK) {
         id.anchor = anchor_of(shard, method);
+        hr_shard_note_executed(shard, id.key, now.steady);
     }
     hr_shard_finish(shard, &id, err == HR_OK ? &answer : NULL, now.steady);
     return err;

@@ -52,6 +52,18 @@ void hr_shard_finish_and_wake(struct hr_shard *shard, const struct hr_request_id
     }
 }
 
+void hr_shard_set_executed(struct hr_shard *shard, struct hr_executed *executed)
+{
+    shard->executed = executed;
+}
+
+void hr_shard_note_executed(struct hr_shard *shard, struct hr_id128 key, hr_ns now)
+{
+    if (shard->executed != NULL) {
+        hr_executed_note(shard->executed, key, HR_EXECUTED, now);
+    }
+}
+
 static enum hr_err find_answer(void *user, struct hr_id128 key, hr_ns now, struct hr_span *ret_answer)
 {
     struct hr_shard *shard = user;

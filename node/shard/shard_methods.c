@@ -255,6 +255,9 @@ static enum hr_err check_with_id(struct hr_shard *shard, const struct hr_shard_r
         pack_decision(shard, params, out);
         id.anchor = anchor_of_decision(shard);
     }
+    if (err == HR_OK && shard->decision.allowed) {
+        hr_shard_note_executed(shard, id.key, now.steady);
+    }
     bool has_answer = err == HR_OK && hr_packer_fits(out);
     hr_shard_finish(shard, &id, has_answer ? &(struct hr_span){out->at + begin, out->wanted - begin} : NULL,
                     now.steady);

@@ -1,5 +1,7 @@
 #include "region/commit/adjustment.h"
 
+#include "limiter/fallback/fallback.h"
+
 void hr_adjustment_note_done(struct hr_transaction *txn)
 {
     for (uint32_t i = 0; i < txn->counter_count; i++) {
@@ -13,17 +15,6 @@ void hr_adjustment_note_done(struct hr_transaction *txn)
     }
 }
 
-/* The unanswered message that may have charged the counter. */
-static struct hr_unanswered doubt_of(const struct hr_commit_context *context, const struct hr_transaction *txn,
-                                     const struct hr_txn_counter *counter)
-{
-    const struct hr_txn_owner *asked = counter->asked < txn->owner_count ? &txn->owners[counter->asked] : NULL;
-    if (asked != NULL && asked->is_asked && !asked->has_answered && asked->member != context->config.self) {
-        return (struct hr_unanswered){asked->member, context->config.self, txn->serial};
-    }
-    return txn->request.unanswered;
-}
-
 static bool has_doubt(const struct hr_transaction *txn)
 {
     for (uint32_t i = 0; i < txn->owner_count; i++) {
@@ -34,21 +25,24 @@ static bool has_doubt(const struct hr_transaction *txn)
     return false;
 }
 
-static void defer_charges(struct hr_commit_context *context, struct hr_transaction *txn, struct hr_now now)
+/* Leaves the counters that were not reached to the journal. False: it has no room for them. */
+static bool defer(const struct hr_commit_context *context, struct hr_transaction *txn)
 {
-    for (uint32_t i = 0; i < txn->counter_count; i++) {
-        const struct hr_txn_counter *counter = &txn->counters[i];
-        if (!counter->is_done) {
-            hr_late_charges_add(context->late_charges, hr_touch_counter(&counter->touch),
-                                hr_terms_cost(&counter->touch.terms, txn->request.cost),
-                                doubt_of(context, txn, counter), now);
-        }
+    const struct hr_journal_counts journal = hr_journal_counts(context->journal);
+    if (!txn->is_changed && !has_doubt(txn) && journal.entries + txn->counter_count > journal.entries_max / 2) {
+        return false;
     }
-    txn->is_changed = true;
+    for (uint32_t i = 0; i < txn->counter_count; i++) {
+        struct hr_txn_counter *counter = &txn->counters[i];
+        counter->is_owed =
+            !counter->is_done && hr_limiter_takes_late_changes(context->config.limiter, counter->touch.name);
+        txn->is_changed |= counter->is_owed;
+    }
+    return true;
 }
 
 enum hr_txn_outcome hr_adjustment_finish(struct hr_commit_context *context, struct hr_transaction *txn,
-                                         enum hr_txn_outcome outcome, struct hr_now now)
+                                         enum hr_txn_outcome outcome)
 {
     enum hr_hold_verb verb = txn->request.verb;
     hr_adjustment_note_done(txn);
@@ -64,12 +58,12 @@ enum hr_txn_outcome hr_adjustment_finish(struct hr_commit_context *context, stru
         txn->is_degraded = false;
         return outcome;
     }
-    if (verb == HR_HOLD_CHARGE) {
-        defer_charges(context, txn, now);
-    }
-    if (needs_all || (verb == HR_HOLD_REFUND && !txn->is_changed)) {
+    bool is_deferred = verb == HR_HOLD_CHARGE || verb == HR_HOLD_REFUND;
+    bool has_room = !is_deferred || defer(context, txn);
+    if (needs_all || (is_deferred && !txn->is_changed)) {
         txn->code = HR_CODE_UNAVAILABLE;
-        txn->error_text = "a counter's owner is unreachable";
+        txn->error_text = has_room ? "a counter's owner is unreachable"
+                                   : "a counter's owner is unreachable, and this node's journal is full";
         return HR_TXN_FAULT;
     }
     return HR_TXN_ADJUSTED;

@@ -3,11 +3,11 @@
  * It travels as a HOLD (holds.h), but each owner applies its part at once and cannot undo it. An owner that is done is
  * not asked again. Counters whose owners were not reached are handled as follows:
  *
- *   refund   they keep their charge. This is an error only if no other counter was refunded
- *   charge   their cost becomes a late charge (region/fallback/late_charges.h)
- *   reset    an error, since a reset can be repeated
- *   report   their strike is lost
- *   usage    an error, since a figure without its owner would be a guess
+ *   charge, refund   they go into the journal (region/fallback/record.h). A strict cap keeps its charge, which is an
+ *                    error only if no other counter was refunded
+ *   reset            an error, since a reset can be repeated
+ *   report           their strike is lost
+ *   usage            an error, since a figure without its owner would be a guess
  *
  * Thread: the worker's. Pure. */
 #ifndef HR_REGION_COMMIT_ADJUSTMENT_H
@@ -20,7 +20,7 @@ void hr_adjustment_note_done(struct hr_transaction *txn);
 
 /* Handles the counters that were not reached. Returns the outcome that replaces `outcome`. */
 enum hr_txn_outcome hr_adjustment_finish(struct hr_commit_context *context, struct hr_transaction *txn,
-                                         enum hr_txn_outcome outcome, struct hr_now now);
+                                         enum hr_txn_outcome outcome);
 
 /* A participant's answer to a usage, and the coordinator's reading from all answers. The limits have not changed. */
 void hr_adjustment_answer_usage(const struct hr_decision *reading, struct hr_wire_held *ret_held);

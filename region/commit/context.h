@@ -10,7 +10,7 @@
 
 struct hr_commit_context {
     struct hr_holds_config config;
-    struct hr_late_charges *late_charges;
+    struct hr_journal *journal;
     struct hr_holds_counts counts;
     hr_ns wake_at;  /* no timer is due before this */
     uint64_t clock; /* the highest priority given out or seen */

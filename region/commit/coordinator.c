@@ -6,6 +6,7 @@
 #include "region/commit/adjustment.h"
 #include "region/commit/loans.h"
 #include "region/commit/promises.h"
+#include "region/fallback/record.h"
 
 /* Delay before the next attempt. The jitter keeps two requests from colliding repeatedly. */
 #define RETRY_NS (HR_NS_PER_MS / 2)
@@ -18,12 +19,13 @@
 /* The shortest interval for resending an unanswered HOLD. */
 #define RESEND_NS (5 * HR_NS_PER_MS)
 
-void hr_coordinator_init(struct hr_coordinator *coordinator, uint32_t count_max, uint32_t hash_size,
-                         struct hr_bump *bump)
+/* The longest wait for the journal's store. */
+#define STORING_NS_MAX (500 * HR_NS_PER_MS)
+
+void hr_coordinator_init(struct hr_coordinator *coordinator, uint32_t count_max, struct hr_bump *bump)
 {
     coordinator->transactions = hr_bump_take(bump, count_max, sizeof(struct hr_transaction), 64);
     hr_slots_init(&coordinator->slots, count_max, bump);
-    hr_recent_init(&coordinator->aborted, 4 * hash_size, bump);
 }
 
 /* --- transactions --- */
@@ -112,7 +114,8 @@ static void send_outcome(struct hr_coordinator *coordinator, const struct hr_tra
             continue;
         }
         if (!keeps) {
-            hr_recent_add(&coordinator->aborted, owner->member, txn->serial, 0);
+            hr_executed_note(hr_journal_executed(coordinator->context->journal),
+                             (struct hr_id128){owner->member, txn->serial}, HR_EXECUTED, now.steady);
         }
         bool may_defer =
             keeps && owner->may_defer && !owner->is_asked_again && !txn->is_queued && outcome.delay_ms == 0;
@@ -129,22 +132,29 @@ static enum hr_outcome_verb denial_verb(struct hr_coordinator *coordinator, cons
     return is_counted ? HR_OUTCOME_DENIED : HR_OUTCOME_ABORT;
 }
 
-/* Answers a late HELD or a query. A hold that is not remembered as aborted is committed, because the client may have
- * been admitted. */
-static void answer_late(struct hr_coordinator *coordinator, uint64_t owner, uint64_t serial)
+/* Answers a late HELD or a query, unless it cannot tell whether the hold was aborted. */
+static void answer_late(struct hr_coordinator *coordinator, uint64_t owner, uint64_t serial, hr_ns now)
 {
-    uint8_t value;
-    bool is_aborted = hr_recent_find(&coordinator->aborted, owner, serial, &value);
-    const struct hr_wire_outcome outcome = {serial, is_aborted ? HR_OUTCOME_ABORT : HR_OUTCOME_COMMIT, true, 0};
-    hr_commit_send_outcome(coordinator->context, owner, &outcome);
+    const struct hr_executed_query query = {{owner, serial}, now - HR_HOLD_PRESUME_NS, INT64_MAX, 0};
+    enum hr_execution abort = hr_executed_ask(hr_journal_executed(coordinator->context->journal), &query);
+    const struct hr_wire_outcome outcome = {serial, abort == HR_EXECUTED ? HR_OUTCOME_ABORT : HR_OUTCOME_COMMIT, true,
+                                            0};
+    if (abort != HR_MAYBE_EXECUTED) {
+        hr_commit_send_outcome(coordinator->context, owner, &outcome);
+    }
 }
 
-void hr_coordinator_query(struct hr_coordinator *coordinator, uint64_t from, uint64_t serial)
+bool hr_coordinator_is_deciding(const struct hr_coordinator *coordinator, uint64_t serial)
+{
+    return find_asking(coordinator, serial) != NULL;
+}
+
+void hr_coordinator_query(struct hr_coordinator *coordinator, uint64_t from, uint64_t serial, hr_ns now)
 {
     struct hr_transaction *txn = find_asking(coordinator, serial);
     struct hr_txn_owner *owner = find_owner(txn, from);
     if (txn == NULL) {
-        answer_late(coordinator, from, serial);
+        answer_late(coordinator, from, serial, now);
     } else if (owner != NULL) { /* the outcome is still to come, and a request waits for it */
         owner->may_defer = false;
     }
@@ -152,17 +162,64 @@ void hr_coordinator_query(struct hr_coordinator *coordinator, uint64_t from, uin
 
 /* --- completion --- */
 
+static void queue_done(struct hr_coordinator *coordinator, struct hr_transaction *txn)
+{
+    uint32_t number = (uint32_t)(txn - coordinator->transactions) + 1;
+    txn->state = HR_TXN_DONE;
+    txn->next = 0;
+    if (coordinator->done_tail == 0) {
+        coordinator->done_head = number;
+    } else {
+        coordinator->transactions[coordinator->done_tail - 1].next = number;
+    }
+    coordinator->done_tail = number;
+}
+
+/* A check holds up a customer, so an open journal is enough for it (region/fallback/journal.h). */
+static bool is_stored(const struct hr_coordinator *coordinator, const struct hr_transaction *txn)
+{
+    const struct hr_journal_progress *progress = hr_journal_progress(coordinator->context->journal);
+    return progress->is_open && (!hr_hold_verb_adjusts(txn->request.verb) ||
+                                 progress->stored >= hr_min(txn->journal_position, progress->queued));
+}
+
+static void poll_store(struct hr_coordinator *coordinator, struct hr_transaction *txn, hr_ns now)
+{
+    hr_assert(txn->state == HR_TXN_STORING);
+    bool is = is_stored(coordinator, txn);
+    if (!is && now < txn->resume_at) {
+        hr_journal_progress(coordinator->context->journal)->is_awaited = true;
+        return;
+    }
+    if (!is) {
+        txn->outcome = HR_TXN_FAULT;
+        txn->code = HR_CODE_UNAVAILABLE;
+        txn->error_text = "a counter's owner is unreachable, and this node's store is not responding";
+    }
+    coordinator->storing_count--;
+    queue_done(coordinator, txn);
+}
+
+void hr_coordinator_wake(struct hr_coordinator *coordinator, hr_ns now)
+{
+    for (uint32_t i = 0; coordinator->storing_count > 0 && i < coordinator->slots.count; i++) {
+        struct hr_transaction *txn = &coordinator->transactions[coordinator->slots.order[i]];
+        if (txn->state == HR_TXN_STORING) {
+            poll_store(coordinator, txn, now);
+        }
+    }
+}
+
 /* Commits or aborts the request, and queues its result for the caller. */
 static void complete(struct hr_coordinator *coordinator, struct hr_transaction *txn, enum hr_txn_outcome outcome,
                      struct hr_now now)
 {
     hr_assert(txn->state == HR_TXN_PAUSED || is_asking(txn));
     bool has_fallen_back = txn->state == HR_TXN_FALLING_BACK;
-    uint32_t number = (uint32_t)(txn - coordinator->transactions) + 1;
-    txn->state = HR_TXN_DONE;
-    txn->outcome = hr_hold_verb_adjusts(txn->request.verb)
-                       ? hr_adjustment_finish(coordinator->context, txn, outcome, now)
-                       : outcome;
+    const struct hr_journal_progress *progress = hr_journal_progress(coordinator->context->journal);
+    txn->state = HR_TXN_STORING;
+    txn->outcome =
+        hr_hold_verb_adjusts(txn->request.verb) ? hr_adjustment_finish(coordinator->context, txn, outcome) : outcome;
     hr_promises_finish(coordinator->context, txn, outcome == HR_TXN_ALLOWED, now.steady);
     if (has_option(txn, HR_TERM_BORROWS)) {
         hr_loans_finish(coordinator->context, txn);
@@ -174,16 +231,28 @@ static void complete(struct hr_coordinator *coordinator, struct hr_transaction *
                  now);
     if (has_fallen_back) {
         hr_unavailable_finish(&coordinator->fallback, txn, now);
-    } else if (outcome == HR_TXN_ALLOWED && hr_txn_is_claimed_check(txn)) {
-        hr_unavailable_record_admission(coordinator->context, txn, now);
     }
-    txn->next = 0;
-    if (coordinator->done_tail == 0) {
-        coordinator->done_head = number;
-    } else {
-        coordinator->transactions[coordinator->done_tail - 1].next = number;
+    const uint64_t billed = progress->billed;
+    hr_record_transaction(coordinator->context, txn, now);
+    if (progress->billed == billed) {
+        queue_done(coordinator, txn);
+        return;
     }
-    coordinator->done_tail = number;
+    txn->journal_position = progress->queued;
+    txn->resume_at = now.steady + STORING_NS_MAX;
+    hr_commit_wake_by(coordinator->context, txn->resume_at);
+    coordinator->storing_count++;
+    poll_store(coordinator, txn, now.steady);
+}
+
+void hr_coordinator_drain(struct hr_coordinator *coordinator, struct hr_now now)
+{
+    for (uint32_t i = 0; i < coordinator->slots.count; i++) {
+        struct hr_transaction *txn = &coordinator->transactions[coordinator->slots.order[i]];
+        if (txn->state == HR_TXN_PAUSED || is_asking(txn)) {
+            complete(coordinator, txn, HR_TXN_MOVING, now);
+        }
+    }
 }
 
 static void fail(struct hr_coordinator *coordinator, struct hr_transaction *txn, enum hr_code code,
@@ -479,15 +548,15 @@ static enum split split_by_owner(struct hr_coordinator *coordinator, struct hr_t
         struct hr_place place = hr_place_of(&coordinator->context->config.places, counter->touch.counter, now);
         counter->owner = counter->asked = HR_TXN_NO_OWNER;
         counter->has_row &= counter->is_done;
-        if (counter->is_done) {
+        if (counter->is_done || txn->request.is_for_journal) {
             continue;
         }
         if (place.kind == HR_PLACE_MOVING) {
             return SPLIT_MOVING;
         }
         bool can_ask = place.kind == HR_PLACE_HERE ||
-                       (place.kind == HR_PLACE_AT && !hr_place_is_at_node_of(&place, txn->request.unanswered.member) &&
-                        place.member != 0);
+                       (place.kind == HR_PLACE_AT &&
+                        !hr_place_is_at_node_of(&place, txn->request.unanswered.members[0]) && place.member != 0);
         if (!can_ask) {
             continue;
         }
@@ -766,7 +835,7 @@ void hr_coordinator_held(struct hr_coordinator *coordinator, uint64_t from, cons
     struct hr_transaction *txn = find_asking(coordinator, held->serial);
     struct hr_txn_owner *owner = find_owner(txn, from);
     if (owner == NULL && held->result == HR_HELD_YES && from != coordinator->context->config.self) {
-        answer_late(coordinator, from, held->serial); /* the attempt is over */
+        answer_late(coordinator, from, held->serial, now.steady); /* the attempt is over */
     }
     if (owner == NULL || owner->has_answered || txn->state == HR_TXN_FALLING_BACK) {
         return;
@@ -826,6 +895,7 @@ static hr_ns next_at(const struct hr_transaction *txn)
 {
     switch (txn->state) {
     case HR_TXN_PAUSED:
+    case HR_TXN_STORING:
         return txn->resume_at;
     case HR_TXN_ASKING:
         return hr_min(txn->resend_at, txn->request.deadline);

@@ -18,7 +18,7 @@ struct hr_coordinator {
     struct hr_transaction *transactions;
     struct hr_slots slots;
     uint32_t done_head, done_tail; /* the queue of DONE transactions, by number (index + 1) */
-    struct hr_recent aborted;      /* holds, by owner and serial */
+    uint32_t storing_count;        /* transactions in HR_TXN_STORING */
     struct hr_deferred deferred;
 
     /* Scratch space. */
@@ -29,8 +29,7 @@ struct hr_coordinator {
 };
 
 /* hash_size is a power of two. The caller sets both contexts and `participant`. */
-void hr_coordinator_init(struct hr_coordinator *coordinator, uint32_t count_max, uint32_t hash_size,
-                         struct hr_bump *bump);
+void hr_coordinator_init(struct hr_coordinator *coordinator, uint32_t count_max, struct hr_bump *bump);
 
 /* As hr_holds_coordinate and hr_holds_next_done. */
 HR_MUST enum hr_err hr_coordinator_begin(struct hr_coordinator *coordinator,
@@ -43,11 +42,20 @@ void hr_coordinator_held(struct hr_coordinator *coordinator, uint64_t from, cons
                          struct hr_now now);
 void hr_coordinator_standby_held(struct hr_coordinator *coordinator, uint64_t from, const struct hr_wire_held *held,
                                  struct hr_now now);
-void hr_coordinator_query(struct hr_coordinator *coordinator, uint64_t from, uint64_t serial);
+void hr_coordinator_query(struct hr_coordinator *coordinator, uint64_t from, uint64_t serial, hr_ns now);
 
 /* True if a request's answer has yet to be stored here for an id that is anchored in the partition. */
 bool hr_coordinator_owes_answer(const struct hr_coordinator *coordinator, uint32_t partition);
 
 void hr_coordinator_tick(struct hr_coordinator *coordinator, struct hr_now now);
+
+/* True while the attempt with this serial has no outcome. */
+bool hr_coordinator_is_deciding(const struct hr_coordinator *coordinator, uint64_t serial);
+
+/* Finishes the requests that have waited for the journal's store. */
+void hr_coordinator_wake(struct hr_coordinator *coordinator, hr_ns now);
+
+/* Aborts all undecided requests. */
+void hr_coordinator_drain(struct hr_coordinator *coordinator, struct hr_now now);
 
 #endif

@@ -37,7 +37,7 @@ struct hr_hold {
     uint32_t waits_for;         /* WAITING: the number of the hold that it waits for; 0: none */
     uint32_t before, behind;    /* links of that hold's list of waiters */
     uint32_t due_at;            /* WAITING: position in the `due` heap + 1; 0: not in it */
-    hr_ns ask_at, keep_at;      /* OPEN: when to query the coordinator, and when to presume a commit */
+    hr_ns opened_at, ask_at;    /* OPEN; ask_at: when to query the coordinator, or INT64_MAX */
     bool has_asked;
     bool may_be_deferred; /* OPEN: the coordinator may defer the commit, and has not been queried (deferred.h) */
     bool is_counted;      /* a resent HOLD whose denial is already booked */

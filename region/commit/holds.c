@@ -14,20 +14,32 @@ struct hr_holds {
     struct hr_wire_held held;
 };
 
-static struct hr_late_charges *init_late_charges(const struct hr_holds_config *config, struct hr_bump *bump)
+/* At 10,000 forwarded admissions a second, a worker can tell for some three seconds what it has executed. */
+#define EXECUTED_PER_HOLD 64U
+
+static bool is_deciding(const void *holds, struct hr_id128 ticket)
 {
-    const struct hr_late_charges_config late_charges = {
-        .entries_max = hr_max(config->late_charges_max, config->holds_max),
-        .calls_max = config->is_one_process ? 1 : 32 * config->holds_max,
+    return hr_coordinator_is_deciding(&((const struct hr_holds *)holds)->coordinator, ticket.lo);
+}
+
+static struct hr_journal *init_journal(const struct hr_holds *holds, const struct hr_holds_config *config,
+                                       struct hr_bump *bump)
+{
+    const struct hr_journal_config journal = {
+        .entries_max = hr_max(hr_max(config->journal_max, config->holds_max), 4U),
+        .executed_max = config->is_one_process ? 1 : EXECUTED_PER_HOLD * config->holds_max,
         .self = config->self,
-        .first_serial = config->first_serial,
+        .first_serial = config->first_serial ^ UINT64_C(1) << 50, /* its tickets must differ from those of holds */
+        .saves = config->saves,
         .limiter = config->limiter,
         .members = config->members,
         .places = config->places,
         .outbox = config->outbox,
         .ids = config->ids,
+        .is_deciding = is_deciding,
+        .user = holds,
     };
-    return hr_late_charges_init(&late_charges, bump);
+    return hr_journal_init(&journal, bump);
 }
 
 struct hr_holds *hr_holds_init(const struct hr_holds_config *config, struct hr_bump *bump)
@@ -39,9 +51,9 @@ struct hr_holds *hr_holds_init(const struct hr_holds_config *config, struct hr_b
         hash_size *= 2;
     }
     hr_participant_init(&parts.participant, config->holds_max, hash_size, bump);
-    hr_coordinator_init(&parts.coordinator, config->coordinators_max, hash_size, bump);
+    hr_coordinator_init(&parts.coordinator, config->coordinators_max, bump);
     hr_standby_init(&parts.standby, config->is_one_process ? 1 : 4 * config->holds_max, bump);
-    parts.context.late_charges = init_late_charges(config, bump);
+    parts.context.journal = init_journal(holds, config, bump);
     if (holds != NULL) {
         *holds = parts;
         holds->participant.context = holds->standby.context = &holds->context;
@@ -94,7 +106,7 @@ static void receive_outcome(struct hr_holds *holds, uint64_t from, struct hr_spa
         return;
     }
     if (outcome.verb == HR_OUTCOME_QUERY) {
-        hr_coordinator_query(&holds->coordinator, from, outcome.serial);
+        hr_coordinator_query(&holds->coordinator, from, outcome.serial, now.steady);
     } else {
         hr_participant_finish(&holds->participant, from, &outcome, now);
     }
@@ -128,7 +140,7 @@ void hr_holds_receive(struct hr_holds *holds, uint64_t from, enum hr_peer_messag
         }
         break;
     case HR_PEER_MESSAGE_LATE_CHARGES:
-        hr_late_charges_receive(holds->context.late_charges, from, body, now);
+        hr_journal_receive(holds->context.journal, from, body, now);
         break;
     default:
         return;
@@ -139,6 +151,7 @@ void hr_holds_receive(struct hr_holds *holds, uint64_t from, enum hr_peer_messag
 void hr_holds_wake(struct hr_holds *holds, struct hr_now now)
 {
     hr_participant_wake(&holds->participant, now.steady);
+    hr_coordinator_wake(&holds->coordinator, now.steady);
     retry_due(holds, now);
 }
 
@@ -149,9 +162,15 @@ void hr_holds_tick(struct hr_holds *holds, struct hr_now now)
         return;
     }
     holds->context.wake_at = INT64_MAX;
-    hr_participant_tick(&holds->participant, now.steady);
+    hr_participant_tick(&holds->participant, now);
     hr_coordinator_tick(&holds->coordinator, now);
     hr_holds_wake(holds, now);
+}
+
+void hr_holds_drain(struct hr_holds *holds, struct hr_now now)
+{
+    hr_coordinator_drain(&holds->coordinator, now);
+    hr_participant_drain(&holds->participant, now);
 }
 
 /* --- deferred commits --- */
@@ -216,9 +235,9 @@ const struct hr_participant *hr_holds_participant(const struct hr_holds *holds)
     return &holds->participant;
 }
 
-struct hr_late_charges *hr_holds_late_charges(const struct hr_holds *holds)
+struct hr_journal *hr_holds_journal(const struct hr_holds *holds)
 {
-    return holds->context.late_charges;
+    return holds->context.journal;
 }
 
 struct hr_holds_counts hr_holds_counts(const struct hr_holds *holds)

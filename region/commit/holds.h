@@ -7,8 +7,8 @@
  *
  *  - A participant keeps the charge unless it is aborted. So one round trip decides, and OUTCOME is not acknowledged.
  *  - A commit far from any limit waits briefly for another message to its participant (deferred.h).
- *  - A participant queries a silent coordinator, and finally keeps the charge, so too little is never counted. A
- *    coordinator that dies may leave its current requests charged.
+ *  - A participant queries a silent coordinator, and finally keeps the charge, so too little is never counted. For a
+ *    quota it goes on asking through its journal, and undoes the charge if the hold was aborted.
  *  - If the coordinator's own counters deny, the participants only report their numbers and hold nothing.
  *  - A request that is denied only because of other holds waits for their outcome. It ignores holds that are opened
  *    later, because a shared counter at its limit always has some open.
@@ -40,7 +40,7 @@
 #include "gossip/message/outbox.h"
 #include "gossip/swim/member.h"
 #include "limiter/decide/part.h"
-#include "region/fallback/late_charges.h"
+#include "region/fallback/journal.h"
 #include "region/hot/hot.h"
 #include "region/place.h"
 #include "region/routing/call_wire.h"
@@ -53,7 +53,7 @@
 struct hr_holds_config {
     uint32_t holds_max;         /* waiting or open holds as a participant; 1 or more */
     uint32_t coordinators_max;  /* requests as a coordinator; 1 or more */
-    uint32_t late_charges_max;  /* raised to holds_max if it is less */
+    uint32_t journal_max;       /* entries; raised to holds_max if it is less */
     hr_ns deadline_ns;          /* for a standby's answer */
     struct hr_limiter *limiter; /* this and all pointers below must outlive the holds */
     const struct hr_members *members;
@@ -64,11 +64,19 @@ struct hr_holds_config {
     uint64_t *request_serial; /* the limiter's, which names slot leases */
     uint64_t first_serial;    /* random, so that holds of two boots never share a key */
     uint64_t self;            /* this worker's member id */
+    bool saves;               /* the journal is stored */
     bool is_one_process;      /* all members are threads of this process: no message is lost, no hold times out */
 };
 
 struct hr_holds;
 struct hr_participant;
+
+/* The calls for a request that got no answer. */
+struct hr_unanswered {
+    uint64_t members[2];    /* 0: none. The first is not asked again */
+    struct hr_id128 ticket; /* the origin, and its id for the call */
+    hr_ns since;            /* they were not sent earlier */
+};
 
 /* A request to coordinate. Its params are borrowed until it is done. */
 struct hr_coordinator_request {
@@ -83,9 +91,10 @@ struct hr_coordinator_request {
     const struct hr_touches *touches; /* under the current limits; borrowed for the call */
     struct hr_span params;            /* valid params of the verb's method */
     hr_ns deadline;
-    struct hr_unanswered unanswered; /* an earlier call for this request; that node is not asked again */
-    hr_ns expires_at;                /* the sender may give up at this time, so nothing is committed later */
-    hr_ns retry_until;               /* after this time the caller would answer is_moving with an error */
+    struct hr_unanswered unanswered;
+    bool is_for_journal; /* a charge or refund that another node may have carried out: no owner is asked at once */
+    hr_ns expires_at;    /* the sender may give up at this time, so nothing is committed later */
+    hr_ns retry_until;   /* after this time the caller would answer is_moving with an error */
 };
 
 struct hr_coordinator_done {
@@ -171,8 +180,11 @@ void hr_holds_wake(struct hr_holds *holds, struct hr_now now);
 void hr_holds_tick(struct hr_holds *holds, struct hr_now now);
 hr_ns hr_holds_deadline(const struct hr_holds *holds); /* may be early */
 
-/* The caller must tick the late charges. */
-struct hr_late_charges *hr_holds_late_charges(const struct hr_holds *holds);
+/* Before a clean stop: ends all requests and holds, and leaves their outcome to the journals. */
+void hr_holds_drain(struct hr_holds *holds, struct hr_now now);
+
+/* The caller must tick and store the journal. */
+struct hr_journal *hr_holds_journal(const struct hr_holds *holds);
 
 struct hr_holds_counts hr_holds_counts(const struct hr_holds *holds);
 uint32_t hr_holds_open_count(const struct hr_holds *holds); /* as a participant */

@@ -5,6 +5,8 @@
 #include "limiter/adjust/adjust.h"
 #include "limiter/adjust/reading.h"
 #include "limiter/decide/loan.h"
+#include "limiter/fallback/fallback.h"
+#include "limiter/fallback/late_charge.h"
 #include "region/commit/adjustment.h"
 #include "region/commit/conflict.h"
 #include "region/commit/deferred.h"
@@ -298,7 +300,7 @@ static void open_hold(struct hr_participant *participant, struct hr_hold *hold, 
     bool is_sure = is_local(participant, hold->key.coordinator) || hold->key.coordinator == NO_COORDINATOR ||
                    participant->context->config.is_one_process;
     hold->ask_at = is_sure ? INT64_MAX : now + HR_HOLD_QUERY_NS;
-    hold->keep_at = is_sure ? INT64_MAX : now + HR_HOLD_PRESUME_NS;
+    hold->opened_at = now;
     hr_commit_wake_by(participant->context, hold->ask_at);
     hold->opened = ++participant->events;
     participant->open_count++;
@@ -352,12 +354,11 @@ static bool adjust(struct hr_participant *participant, struct hr_hold *hold, str
     enum hr_err err =
         hr_limiter_adjust_part(participant->context->config.limiter, &request,
                                hr_method_adjustment(hr_hold_verb_method(wire->verb), wire->status), part, now);
-    if (err == HR_OK && wire->verb == HR_HOLD_CHARGE) { /* for a VERIFY, should the answer be lost */
-        hr_late_charges_note_admitted(participant->context->late_charges, hold->key.coordinator, wire->serial);
-    }
     if (err != HR_OK && err != HR_E_NOT_FOUND) {
         return fail(participant, hold, err, now);
     }
+    hr_executed_note(hr_journal_executed(participant->context->journal),
+                     (struct hr_id128){hold->key.coordinator, wire->serial}, HR_EXECUTED, now.steady);
     enum hr_held_result result = err == HR_OK ? HR_HELD_CHANGED : HR_HELD_NOTHING;
     hr_recent_add(&participant->finished, hold->key.coordinator, hold->key.serial, (uint8_t)result);
     return answer_plainly(participant, hold, result, 0);
@@ -524,16 +525,34 @@ static void close_hold(struct hr_participant *participant, struct hr_hold *hold,
     free_hold(participant, hold);
 }
 
-static void give_back(struct hr_participant *participant, uint32_t chain, bool is_denied, struct hr_now now)
+/* A charge of an open hold, for the journal. False: it is not that of a quota. */
+static bool change_of(const struct hr_participant *participant, const struct hr_hold *hold,
+                      const struct hr_taken *taken, hr_ns now, struct hr_journal_change *ret_change)
 {
-    for (uint32_t number = chain; number != 0; number = participant->undo_log.all[number].next) {
+    const struct hr_limiter *limiter = participant->context->config.limiter;
+    *ret_change =
+        (struct hr_journal_change){hr_limiter_counter_of(limiter, taken), taken->cost, now - hold->opened_at, false};
+    return taken->cost > 0 && hr_limiter_is_billed(limiter, ret_change->counter.name);
+}
+
+/* A node that has lost a counter may have sent its count to the next owner, so a quota is refunded there. */
+static void give_back(struct hr_participant *participant, const struct hr_hold *hold, bool is_denied, struct hr_now now)
+{
+    const struct hr_commit_context *context = participant->context;
+    for (uint32_t number = hold->taken; number != 0; number = participant->undo_log.all[number].next) {
         const struct hr_taken *taken = &participant->undo_log.all[number].taken;
+        enum hr_place_kind kind = hr_place_of(&context->config.places, taken->counter, now.steady).kind;
+        struct hr_journal_change change;
         if (is_denied && taken->counts_denied) {
-            hr_limiter_keep_denied(participant->context->config.limiter, taken, now);
-            continue;
+            hr_limiter_keep_denied(context->config.limiter, taken, now);
+        } else if (kind != HR_PLACE_HERE && kind != HR_PLACE_MOVING &&
+                   change_of(participant, hold, taken, now.steady, &change)) {
+            change.is_refund = true;
+            (void)hr_journal_add(context->journal, &change, now);
+        } else {
+            hr_undo_log_give_back(&participant->undo_log, number, context->config.limiter, now);
+            participant->returns[taken->counter.lo % HR_RETURNS_COUNT] = ++participant->events;
         }
-        hr_undo_log_give_back(&participant->undo_log, number, participant->context->config.limiter, now);
-        participant->returns[taken->counter.lo % HR_RETURNS_COUNT] = ++participant->events;
     }
 }
 
@@ -549,7 +568,7 @@ void hr_participant_finish(struct hr_participant *participant, uint64_t coordina
     }
     if (hold != NULL) {
         if (outcome->verb != HR_OUTCOME_COMMIT || hr_defect(COMMIT_GIVES)) {
-            give_back(participant, hold->taken, outcome->verb == HR_OUTCOME_DENIED, now);
+            give_back(participant, hold, outcome->verb == HR_OUTCOME_DENIED, now);
         } else if (outcome->delay_ms > 0) {
             hr_undo_log_postpone(&participant->undo_log, hold->taken, outcome->delay_ms,
                                  participant->context->config.limiter, now);
@@ -562,20 +581,47 @@ void hr_participant_finish(struct hr_participant *participant, uint64_t coordina
     }
 }
 
-/* Queries a silent coordinator, and presumes a commit after HR_HOLD_PRESUME_NS. */
-static void tick_open(struct hr_participant *participant, struct hr_hold *hold, hr_ns now)
+/* The coordinator notes each hold that it aborts. It may have sent the abort before the hold arrived. */
+static void presume_commit(struct hr_participant *participant, struct hr_hold *hold, struct hr_now now)
 {
-    if (now < hold->ask_at) {
+    struct hr_doubt doubt = {.ticket = {participant->context->config.self, hold->key.serial},
+                             .member = hold->key.coordinator,
+                             .since = hold->opened_at - HR_HOLD_PRESUME_NS};
+    for (uint32_t number = hold->taken; number != 0; number = participant->undo_log.all[number].next) {
+        const struct hr_taken *taken = &participant->undo_log.all[number].taken;
+        struct hr_journal_change change;
+        doubt.remedy = taken->counts_denied ? HR_REMEDY_MARK : HR_REMEDY_UNDO;
+        if (change_of(participant, hold, taken, now.steady, &change)) {
+            (void)hr_journal_add_doubt(participant->context->journal, &change, &doubt, now);
+        }
+    }
+    participant->context->counts.kept++;
+    close_hold(participant, hold, true);
+}
+
+void hr_participant_drain(struct hr_participant *participant, struct hr_now now)
+{
+    for (uint32_t i = participant->holds.slots.count; i-- > 0;) {
+        struct hr_hold *hold = &participant->holds.all[participant->holds.slots.order[i]];
+        if (hold->state == HR_HOLD_OPEN && hold->ask_at != INT64_MAX) {
+            presume_commit(participant, hold, now);
+        }
+    }
+}
+
+/* Queries a silent coordinator, and presumes a commit after HR_HOLD_PRESUME_NS. */
+static void tick_open(struct hr_participant *participant, struct hr_hold *hold, struct hr_now now)
+{
+    if (now.steady < hold->ask_at) {
         return;
     }
-    if (now >= hold->keep_at) {
-        participant->context->counts.kept++;
-        close_hold(participant, hold, true);
+    if (now.steady - hold->opened_at >= HR_HOLD_PRESUME_NS) {
+        presume_commit(participant, hold, now);
         return;
     }
     participant->context->counts.asked += !hold->has_asked;
     hold->has_asked = true;
-    hold->ask_at = now + ASK_AGAIN_NS;
+    hold->ask_at = now.steady + ASK_AGAIN_NS;
     query(participant, hold);
 }
 
@@ -622,7 +668,7 @@ void hr_participant_release(struct hr_participant *participant, uint32_t number,
     if (keeps) {
         keep(participant, hold->taken);
     } else {
-        give_back(participant, hold->taken, false, now);
+        give_back(participant, hold, false, now);
     }
     close_hold(participant, hold, false);
 }
@@ -645,7 +691,7 @@ void hr_participant_wake(struct hr_participant *participant, hr_ns now)
     }
 }
 
-void hr_participant_tick(struct hr_participant *participant, hr_ns now)
+void hr_participant_tick(struct hr_participant *participant, struct hr_now now)
 {
     for (uint32_t i = participant->holds.slots.count; i-- > 0;) { /* backwards, so removal skips none */
         struct hr_hold *hold = &participant->holds.all[participant->holds.slots.order[i]];

@@ -60,7 +60,10 @@ void hr_participant_query_deferred(struct hr_participant *participant, struct hr
 void hr_participant_query_blockers(struct hr_participant *participant, const struct hr_decision *denied);
 
 /* Queries silent coordinators, and commits the holds that have been open for too long. */
-void hr_participant_tick(struct hr_participant *participant, hr_ns now);
+void hr_participant_tick(struct hr_participant *participant, struct hr_now now);
+
+/* Presumes a commit of all open holds. */
+void hr_participant_drain(struct hr_participant *participant, struct hr_now now);
 
 /* Makes the waiting holds due, except those that still wait for another hold. */
 void hr_participant_wake(struct hr_participant *participant, hr_ns now);

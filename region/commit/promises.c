@@ -54,7 +54,7 @@ static void use_block(const struct hr_commit_context *context, struct hr_transac
 void hr_promises_make(const struct hr_commit_context *context, struct hr_transaction *txn, hr_ns now)
 {
     if (context->config.hot == NULL || txn->request.verb != HR_HOLD_TAKE || txn->request.cost == 0 ||
-        txn->request.unanswered.member != 0) {
+        txn->request.unanswered.members[0] != 0) {
         return;
     }
     for (uint32_t i = 0; i < txn->counter_count; i++) {

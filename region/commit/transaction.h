@@ -4,12 +4,13 @@
 
 #include "region/commit/context.h"
 
-/* PAUSED <--> ASKING --> FALLING_BACK --> DONE --> FREE. PAUSED and ASKING may also go straight to DONE. */
+/* PAUSED <--> ASKING --> FALLING_BACK --> STORING --> DONE --> FREE. Any of the three in the middle may be skipped. */
 enum hr_txn_state {
     HR_TXN_FREE,
     HR_TXN_PAUSED,
     HR_TXN_ASKING,
     HR_TXN_FALLING_BACK, /* all owners have answered or are silent, and a counter has no owner (unavailable.h) */
+    HR_TXN_STORING,      /* the outcome is sent, and the result waits for the journal's store until resume_at */
     HR_TXN_DONE,         /* the outcome is sent, and the result not yet collected */
 };
 
@@ -40,7 +41,7 @@ struct hr_txn_counter {
     bool has_row;
     bool is_held_up;       /* `row` is its owner's latest, and denies because of other requests' holds */
     bool is_done;          /* decided by an earlier attempt or a hot block; its owner is not asked */
-    bool is_owed;          /* in the fallback: the cost was admitted */
+    bool is_owed;          /* its change is accepted, and goes into the journal */
     uint64_t standby;      /* in the fallback: the member asked instead of the owner; 0: none */
     struct hr_touch touch; /* its limit is valid while the transaction's `limits` is current */
     struct hr_held_row row;
@@ -77,17 +78,12 @@ struct hr_transaction {
     bool has_met_store;         /* an owner has waited for its store, or for a recall */
     hr_ns began_at, asked_at;   /* asked_at: when this attempt sent HOLD to the other owners */
     int64_t delay_ms;
-    uint32_t next; /* link of the done queue */
+    uint64_t journal_position; /* STORING: it waits for the changes up to here */
+    uint32_t next;             /* link of the done queue */
     uint32_t owner_count, counter_count;
     struct hr_txn_owner owners[HR_TXN_OWNERS_MAX]; /* only the counted entries of both arrays are valid */
     struct hr_txn_counter counters[HR_TOUCHED_MAX];
 };
-
-/* True for a check whose id has been claimed. An adjustment never leaves its id's owner, so it needs no hints. */
-static inline bool hr_txn_is_claimed_check(const struct hr_transaction *txn)
-{
-    return txn->request.id.ttl_ms != 0 && txn->request.verb == HR_HOLD_TAKE;
-}
 
 /* False: the limits have changed since its counters were resolved. */
 static inline bool hr_txn_is_current(const struct hr_commit_context *context, const struct hr_transaction *txn)

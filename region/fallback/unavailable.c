@@ -1,6 +1,5 @@
 #include "region/fallback/unavailable.h"
 
-#include "region/fallback/hints.h"
 #include "region/fallback/standby.h"
 
 /* A standby is asked four times per call deadline: for one deadline, or for four if a limit has a long period, because
@@ -140,6 +139,8 @@ static void decide_here(struct hr_unavailable *fallback, struct hr_transaction *
     counter->standby = 0;
     counter->has_row = true;
     if (limit->on_unavailable == HR_UNAVAILABLE_ALLOW) {
+        /* A quota is billed, so it counts what was admitted. */
+        counter->is_owed = !is_peek && hr_limiter_is_billed(fallback->context->config.limiter, counter->touch.name);
         uint64_t capacity = hr_terms_numbers(&counter->touch.terms, limit).capacity;
         counter->row = (struct hr_held_row){.allowed = true,
                                             .has_capacity = true,
@@ -169,61 +170,6 @@ bool hr_unavailable_decide(struct hr_unavailable *fallback, struct hr_transactio
     return admits;
 }
 
-static bool is_anchor_owed(const struct hr_transaction *txn)
-{
-    bool is = false;
-    for (uint32_t i = 0; txn->is_degraded && i < txn->counter_count; i++) {
-        is |= txn->counters[i].is_owed && hr_id128_equal(txn->counters[i].touch.counter, txn->request.id.anchor);
-    }
-    return is;
-}
-
-/* Opens a claim if the request has an id that another worker has to remember, or had to until a moment ago. */
-static bool open_claim(const struct hr_commit_context *context, const struct hr_transaction *txn, struct hr_now now,
-                       struct hr_id128 *ret_ticket)
-{
-    const struct hr_id_claim claim = {txn->request.id, txn->request.unanswered};
-    enum hr_place_kind kind = hr_place_of(&context->config.places, claim.id.anchor, now.steady).kind;
-    return hr_txn_is_claimed_check(txn) && (kind == HR_PLACE_AT || kind == HR_PLACE_NOBODY || is_anchor_owed(txn)) &&
-           hr_hints_claim(context->late_charges, &claim, txn->counter_count, now, ret_ticket);
-}
-
-/* A quota in shadow also counts what it would have denied (limiter/decide/check.c). */
-static bool is_excess(const struct hr_transaction *txn, const struct hr_txn_counter *counter)
-{
-    const struct hr_limit *limit = counter->touch.limit;
-    return txn->request.verb == HR_HOLD_TAKE && !counter->row.allowed &&
-           hr_terms_mode(&counter->touch.terms, limit) == HR_SHADOW &&
-           hr_algorithm_has_calendar(limit->rule.algorithm) && !hr_limit_is_strict(limit);
-}
-
-void hr_unavailable_record_admission(const struct hr_commit_context *context, const struct hr_transaction *txn,
-                                     struct hr_now now)
-{
-    struct hr_id128 ticket;
-    bool has_claim = open_claim(context, txn, now, &ticket);
-    for (uint32_t i = 0; i < txn->counter_count; i++) {
-        const struct hr_txn_counter *counter = &txn->counters[i];
-        uint64_t cost = hr_terms_cost(&counter->touch.terms, txn->request.cost);
-        bool has_owner = counter->owner != HR_TXN_NO_OWNER || counter->is_done;
-        bool is_charged = has_owner && (counter->row.allowed || is_excess(txn, counter));
-        bool is_owed = counter->is_owed || (!has_owner && is_excess(txn, counter));
-        struct hr_counter name = name_of(counter);
-        name.terms.has_max_wait = false; /* the charge may reach an older node, and does not wait or borrow */
-        name.terms.options = 0;
-        if (cost == 0 || !(is_owed || (is_charged && has_claim && !counter->row.has_lease))) {
-            continue;
-        }
-        if (counter->row.has_lease) {
-            hr_hints_adopt(context->late_charges, name, counter->row.lease, cost, now);
-        } else if (has_claim) {
-            hr_hints_add_to_claim(context->late_charges, ticket, name, cost, is_owed, now);
-        } else {
-            hr_late_charges_add(context->late_charges, name, cost, txn->request.unanswered, now);
-        }
-    }
-}
-
 /* Counts the fallback's rows in the metrics of their limits. hr_loans_finish counts those that asked for a loan. */
 static void count_rows(const struct hr_commit_context *context, const struct hr_transaction *txn)
 {
@@ -242,9 +188,6 @@ void hr_unavailable_finish(struct hr_unavailable *fallback, const struct hr_tran
 {
     bool commits = txn->outcome == HR_TXN_ALLOWED;
     count_rows(fallback->context, txn);
-    if (commits) {
-        hr_unavailable_record_admission(fallback->context, txn, now);
-    }
     for (uint32_t i = 0; !commits && i < txn->counter_count; i++) {
         cancel(fallback, txn, i);
     }

@@ -3,7 +3,7 @@
  * For `local`, the worker that has a copy of the counter decides (standby.h), so that the whole region draws on one
  * allowance. The coordinator sends it a STANDBY_HOLD and gets a STANDBY_HELD; their bodies are those of HOLD and HELD
  * (call_wire.h), for one counter. If the request is finally not admitted, the verb REFUND cancels the grant. If no copy
- * is reachable, the coordinator decides alone. Only an admitted request becomes a late charge (late_charges.h), never a
+ * is reachable, the coordinator decides alone. Only an admitted request becomes a late charge (journal.h), never a
  * grant, so a lost message can waste allowance but cannot charge a customer.
  *
  * These functions are the coordinator's. Thread: the worker's. Pure. */
@@ -35,13 +35,7 @@ static inline uint64_t hr_unavailable_coordinator_serial(uint64_t serial)
  * follow before any other request is decided. */
 bool hr_unavailable_decide(struct hr_unavailable *fallback, struct hr_transaction *txn, bool admits, struct hr_now now);
 
-/* Call when a transaction that has fallen back has its outcome. Records its admission, or undoes the fallback's
- * charges. */
+/* Call when a transaction that has fallen back has its outcome. Undoes the fallback's charges unless it is admitted. */
 void hr_unavailable_finish(struct hr_unavailable *fallback, const struct hr_transaction *txn, struct hr_now now);
-
-/* Records what owners have to learn of an admitted check, as late charges and hints. Without the fallback, that is only
- * the claim on an id whose anchor is elsewhere. */
-void hr_unavailable_record_admission(const struct hr_commit_context *context, const struct hr_transaction *txn,
-                                     struct hr_now now);
 
 #endif

@@ -3,6 +3,7 @@
 #include "base/defect.h"
 #include "base/minmax.h"
 #include "limiter/hot/grant.h"
+#include "limiter/memory/estimates.h"
 
 /* A block expires this much later here than at its holder, because `now` is read before the message is. */
 #define GRACE_NS (10 * HR_NS_PER_MS)
@@ -57,6 +58,7 @@ static struct hr_granted_block *new_block(struct hr_grantor *grantor)
 static void free_block(struct hr_grantor *grantor, struct hr_granted_block *block)
 {
     hr_assert(block->state == BLOCK_OPENED || block->state == BLOCK_OVERDUE);
+    block->record->overdue -= block->state == BLOCK_OVERDUE;
     hr_outstanding_close(grantor->config.limiter, block->record);
     block->state = BLOCK_FREE;
     hr_slots_free(&grantor->slots, (uint32_t)(block - grantor->blocks));
@@ -95,7 +97,24 @@ static void release(struct hr_grantor *grantor, struct hr_granted_block *block, 
         record->is_recalled = false;
     }
     block->state = BLOCK_OVERDUE;
+    record->overdue++;
     block->expires_at = now.steady;
+}
+
+/* The block's units stay charged, whether they were spent or not. */
+static void write_off(struct hr_grantor *grantor, const struct hr_granted_block *block)
+{
+    grantor->counts.lost += unspent_of(block);
+    if (unspent_of(block) > 0 && block->record->version != 0) {
+        hr_estimates_mark_counter(hr_limiter_estimates(grantor->config.limiter), block->record->counter.id);
+    }
+}
+
+void hr_grantor_drain(struct hr_grantor *grantor)
+{
+    for (uint32_t i = 0; i < grantor->slots.count; i++) {
+        write_off(grantor, &grantor->blocks[grantor->slots.order[i]]);
+    }
 }
 
 /* Applies the block's timeouts. An overdue block is dropped when the ownership ends, because the next owner's copy may
@@ -112,7 +131,7 @@ static bool expire(struct hr_grantor *grantor, struct hr_granted_block *block, s
                   !is_owner_at(grantor, block->record->counter.id, now.steady);
     }
     if (is_over) {
-        grantor->counts.lost += unspent_of(block);
+        write_off(grantor, block);
         free_block(grantor, block);
     }
     return !is_over;

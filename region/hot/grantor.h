@@ -61,4 +61,7 @@ void hr_grantor_pause(struct hr_grantor *grantor, hr_ns until);
 /* True if another node has a valid block of a counter of this partition. O(counters with outstanding units). */
 bool hr_grantor_has_holders_in(const struct hr_grantor *grantor, uint32_t partition);
 
+/* Call before the last write of a node that stops. Blocks that have not come back stay charged. */
+void hr_grantor_drain(struct hr_grantor *grantor);
+
 #endif

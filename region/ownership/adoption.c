@@ -2,6 +2,8 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/feature_level.h"
+#include "limiter/memory/estimates.h"
 #include "region/ownership/ownership_state.h"
 
 /* How long a node that lost its store waits for the others to reassign its partitions. They need about 1.5 s. */
@@ -20,12 +22,52 @@ static bool has_same_members(const struct hr_partition_map *a, const struct hr_p
            memcmp(a->members, b->members, a->count * sizeof(a->members[0])) == 0;
 }
 
+/* True if the map names this node as the holder of a partition, or as the source of its hand-over. */
+static bool is_named_holder(const struct hr_view *view, const struct hr_partition_map *map)
+{
+    uint8_t self = hr_partition_map_find(map, view->self_id);
+    bool is = false;
+    for (uint32_t p = 0; p < HR_PARTITIONS && self != HR_NODE_NONE; p++) {
+        const struct hr_assignment *assignment = &map->assignments[p];
+        is |= hr_assignment_first_holder(assignment) == self &&
+              (assignment->source == self || !hr_assignment_is_moving(assignment));
+    }
+    return is;
+}
+
+/* An evicted node may have journal entries. One that finds itself in a map that it does not know has lost them, and
+ * two regions that were founded apart are merged only by maximum. */
+static void note_losses(const struct hr_ownership *ownership, const struct hr_partition_map *map)
+{
+    const struct hr_view *view = &ownership->view;
+    struct hr_estimates *estimates = hr_limiter_estimates(ownership->holdings.limiters[0]);
+    if (map->cluster_id != view->map.cluster_id) {
+        bool has_counters = false;
+        for (uint32_t i = 0; i < ownership->holdings.worker_count && view->map.cluster_id != 0; i++) {
+            has_counters |= hr_limiter_usage(ownership->holdings.limiters[i]).counters > 0;
+        }
+        if (has_counters || (map->cluster_id != ownership->own_cluster_id && is_named_holder(view, map))) {
+            hr_estimates_mark_partition(estimates, HR_ALL_PARTITIONS, HR_LOSS_ANY);
+        }
+        return;
+    }
+    for (uint8_t node = 0; node < view->map.count && map->version == view->map.version + 1; node++) {
+        const struct hr_peer *peer = hr_view_peer(view, node);
+        if ((map->evicted & hr_node_bit(node)) != 0 &&
+            (peer == NULL || hr_view_level(view, peer) >= HR_LEVEL_JOURNAL)) {
+            hr_estimates_open_absence(estimates, view->map.members[node], (uint32_t)map->version);
+        }
+    }
+}
+
 void hr_ownership_adopt(struct hr_ownership *ownership, const struct hr_partition_map *map, hr_ns now)
 {
     struct hr_view *view = &ownership->view;
     uint8_t self = hr_partition_map_find(map, view->self_id);
     hr_assert(map != &view->map);
     hr_assert(map->cluster_id != 0);
+    note_losses(ownership, map);
+    view->first_version = view->first_version != 0 ? view->first_version : map->version;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         uint8_t part = hr_holdings_part_under(&ownership->holdings, map, self, p);
         hr_recovery_review(&ownership->handover.recovery, map, p, part & HR_PART_HOLDS);

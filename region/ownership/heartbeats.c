@@ -57,6 +57,7 @@ static void note_status(struct hr_heartbeats *heartbeats, struct hr_peer *peer, 
     peer->hears = heartbeat->hears;
     peer->is_leaving = heartbeat->is_leaving;
     peer->is_stuck = heartbeat->is_stuck;
+    peer->backlog = heartbeat->backlog;
     peer->is_mute = heartbeat->is_mute;
     peer->has_lease = heartbeat->has_lease;
     peer->has_held = heartbeat->held != NULL;
@@ -102,6 +103,7 @@ static struct hr_heartbeat status_of(const struct hr_heartbeats *heartbeats, uin
         .boot = heartbeats->grants->boot,
         .stamp = now,
         .is_leaving = view->is_leaving,
+        .backlog = view->backlog,
         .is_stuck = hr_voter_is_stuck(heartbeats->voter, now),
         .is_mute = !hr_voter_may_vote(heartbeats->voter, now),
         .has_lease = hr_grants_has_lease(heartbeats->grants, now),
@@ -120,6 +122,7 @@ static void send_to(const struct hr_heartbeats *heartbeats, const struct hr_peer
     bool knows_start_flags = hr_view_level(heartbeats->view, peer) >= HR_LEVEL_START_FLAGS;
     heartbeat.is_recovering &= knows_start_flags;
     heartbeat.is_discovering &= knows_start_flags;
+    heartbeat.backlog = hr_view_level(heartbeats->view, peer) >= HR_LEVEL_JOURNAL ? heartbeat.backlog : 0;
     heartbeat.hears_receiver = hr_peer_is_heard(peer, HR_HEARD_NS, heartbeat.stamp);
     heartbeat.granted_boot = heartbeats->grants->peers[peer->slot].boot;
     heartbeat.granted = heartbeats->grants->peers[peer->slot].stamp;

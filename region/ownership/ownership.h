@@ -158,6 +158,9 @@ uint32_t hr_ownership_source(const struct hr_ownership *ownership, uint32_t part
 enum hr_holding { HR_HOLDING_NOT, HR_HOLDING, HR_HOLDING_GIVING };
 enum hr_holding hr_ownership_holding(const struct hr_ownership *ownership, uint32_t partition);
 
+/* True if the map names this node as the partition's owner or source, or it has yet to merge its counters. */
+bool hr_ownership_may_hold(const struct hr_ownership *ownership, uint32_t partition);
+
 /* The map version that last changed who may hold the partition, and the map's cluster id (0: there is no map). */
 uint32_t hr_ownership_epoch(const struct hr_ownership *ownership, uint32_t partition);
 uint64_t hr_ownership_cluster_id(const struct hr_ownership *ownership);
@@ -199,6 +202,18 @@ bool hr_ownership_has_majority(const struct hr_ownership *ownership, hr_ns now);
 /* True if the node has an ownership lease and partitions, is in contact with every holder, and sees no node that has
  * yet to be admitted. O(HR_PARTITIONS). */
 bool hr_ownership_has_joined(const struct hr_ownership *ownership, hr_ns now);
+
+/* Usage that has yet to reach its owner in this region, as far as this node can tell. */
+struct hr_unsettled {
+    uint8_t backlog;        /* the greatest that a node in contact reports (enum hr_backlog) */
+    bool has_silent;        /* a node of the map is not in contact */
+    bool is_merging;        /* a node has counters of partitions that it has lost */
+    bool is_back;           /* this node is in the map, has an ownership lease, and has no such counters */
+    uint64_t first_version; /* of the first map that it has adopted since its start; 0: none */
+};
+
+/* `backlog` is this node's own, for its heartbeats. O(nodes). */
+struct hr_unsettled hr_ownership_unsettled(struct hr_ownership *ownership, uint8_t backlog, hr_ns now);
 
 /* How the node's wall clock differs from its region's. */
 struct hr_clock_doubt {

@@ -46,6 +46,7 @@ struct hr_heartbeat {
     bool has_lease;               /* under that map, so it can answer for what it receives */
     bool is_recovering;           /* protocol level 1: it wants no partitions or copies yet (recovery.h) */
     bool is_discovering;          /* protocol level 1: no region should be founded yet (discovery.h) */
+    uint8_t backlog;              /* protocol level 4: what its journals hold (region/fallback/journal.h) */
     uint64_t granted_boot;        /* of the receiver; 0: nothing was granted */
     hr_ns granted;                /* the receiver's stamp */
     uint64_t cluster_id, version; /* of the sender's partition map; 0: it has none */
@@ -55,8 +56,9 @@ struct hr_heartbeat {
     const uint8_t *held;
 };
 
-/* version 1, flags 1, boot 8, stamp 8, granted boot 8, granted 8, cluster id 8, version 8, hears 8, held 0 or 512 */
-#define HR_HEARTBEAT_BYTES_MAX (58 + HR_PARTITION_SET_BYTES)
+/* version 1, flags 1, boot 8, stamp 8, granted boot 8, granted 8, cluster id 8, version 8, hears 8, held 0 or 512,
+ * backlog 0 or 1 */
+#define HR_HEARTBEAT_BYTES_MAX (59 + HR_PARTITION_SET_BYTES)
 
 size_t hr_heartbeat_encode(const struct hr_heartbeat *heartbeat, uint8_t out[HR_HEARTBEAT_BYTES_MAX]);
 

@@ -39,7 +39,7 @@ static struct hr_step step_of_check(const struct hr_route *route)
         return can_ask ? (struct hr_step){HR_STEP_ASK_STANDBY, route->standby} : step_of(HR_STEP_COORDINATE);
     }
     if (route->tried.count == HR_TRIED_MAX && route->owner == route->tried.members[1]) {
-        return (struct hr_step){HR_STEP_COORDINATE, route->owner}; /* only the owner can verify a late charge */
+        return step_of(HR_STEP_COORDINATE);
     }
     return is_for_this_worker(route) ? step_of(HR_STEP_COORDINATE) : (struct hr_step){HR_STEP_FORWARD, route->owner};
 }
@@ -54,6 +54,11 @@ struct hr_step hr_route_step(const struct hr_route *route)
     };
     hr_assert(route->here_count <= route->count);
     hr_assert(route->tried.count <= (route->kind == HR_ROUTE_CHECK && !route->is_forwarded ? HR_TRIED_MAX : 1));
+    /* Another node may have carried it out at any of its owners, and a refund cannot always be undone. */
+    if (route->takes_journal &&
+        (route->tried.count > 0 || (route->has_id && route->is_first_lost && !route->is_moving))) {
+        return step_of(HR_STEP_JOURNAL);
+    }
     if (hr_route_is_all_here(route)) {
         return step_of(local_steps[route->blocker]);
     }

@@ -12,8 +12,8 @@
 
 #define HR_TRIED_MAX 2U
 
-/* The members that were asked and did not answer in time. The first may have executed the request, so calls and late
- * charges name it. A forwarded request brings that one with it. Unused entries are 0. */
+/* The members that were asked and did not answer in time. They may have executed the request, so the journal asks
+ * them later. A forwarded request brings the first with it. Unused entries are 0. */
 struct hr_tried {
     uint32_t count;
     uint64_t members[HR_TRIED_MAX];
@@ -28,9 +28,10 @@ enum hr_route_kind {
 /* What keeps the shard from deciding a request whose counters are all here. */
 enum hr_blocker {
     HR_BLOCKER_NONE,
-    HR_BLOCKER_ADOPTION, /* a renewal may have overtaken its lease (region/fallback/hints.h) */
+    HR_BLOCKER_ADOPTION, /* a renewal may have overtaken its lease (region/fallback/journal.h) */
     HR_BLOCKER_HOLDS,    /* it is denied now, but may fit once open holds have ended */
-    HR_BLOCKER_COMMIT,   /* only the coordinator can queue it, end its wait, or reach its hot counters' owners */
+    HR_BLOCKER_COMMIT,   /* only the coordinator can queue it, end its wait, reach its hot counters' owners, or doubt it
+                          */
 };
 
 /* If the request has an id, its anchor counts as the first counter. */
@@ -41,6 +42,7 @@ struct hr_route {
     bool is_forwarded;  /* it came from another member */
     bool may_be_hot;    /* the sender may have routed around hot counters */
     bool is_too_new;    /* an older node of the region does not support this adjustment */
+    bool takes_journal; /* a charge or refund that the journal can take whole */
     bool is_moving;     /* a counter is being handed over */
     bool is_passed_on;  /* the sender has just handed the first counter over, and this node has not learnt of it yet */
     bool is_first_lost; /* the first counter's owner is unreachable */
@@ -56,6 +58,7 @@ enum hr_step_kind {
     HR_STEP_FORWARD,
     HR_STEP_ASK_STANDBY,
     HR_STEP_COORDINATE,
+    HR_STEP_JOURNAL, /* the coordinator, without asking any owner */
     HR_STEP_DEFER_FOR_MOVE,
     HR_STEP_DEFER_FOR_ADOPTION,
     HR_STEP_DEFER_FOR_HOLDS,
@@ -66,9 +69,7 @@ enum hr_step_kind {
 
 struct hr_step {
     enum hr_step_kind kind;
-    /* FORWARD and ASK_STANDBY: the member to ask. COORDINATE: the tried member that is to verify late charges in place
-     * of the first. Otherwise 0. */
-    uint64_t member;
+    uint64_t member; /* FORWARD and ASK_STANDBY: the member to ask. Otherwise 0 */
 };
 
 static inline bool hr_route_is_all_here(const struct hr_route *route)

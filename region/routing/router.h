@@ -152,6 +152,9 @@ bool hr_router_is_here(struct hr_router *router, enum hr_method method, struct h
  * NULL. The plan is valid until the next call on the router. */
 const struct hr_hot_plan *hr_router_plan(struct hr_router *router, const struct hr_known *known, hr_ns now);
 
+/* True if a request with an id must not go straight to the shard, because its anchor's owner has failed lately. */
+bool hr_router_doubts_known(const struct hr_router *router, const struct hr_known *known, hr_ns now);
+
 /* Accepts a client's request for routing. `known` may be NULL. False: there is no room. */
 bool hr_router_take(struct hr_router *router, const struct hr_asker *asker, struct hr_span params,
                     const struct hr_known *known, struct hr_now now);
@@ -174,7 +177,7 @@ bool hr_router_route(struct hr_router *router, uint64_t id, const struct hr_know
                      struct hr_local *ret_local);
 
 /* Reports a local job's result: MessagePack, or the text of a fault. Ignores an unknown id. */
-void hr_router_done(struct hr_router *router, uint64_t id, struct hr_span bytes, bool is_fault);
+void hr_router_done(struct hr_router *router, uint64_t id, struct hr_span bytes, bool is_fault, hr_ns now);
 void hr_router_fail(struct hr_router *router, uint64_t id, enum hr_code code, const char *error_text);
 
 /* True if the job may still be executed. Call it before executing one that has waited. */

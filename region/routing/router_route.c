@@ -2,8 +2,10 @@
 #include "base/feature_level.h"
 #include "base/minmax.h"
 #include "limiter/adjust/adjust.h"
+#include "limiter/fallback/fallback.h"
+#include "limiter/memory/estimates.h"
 #include "region/commit/conflict.h"
-#include "region/fallback/hints.h"
+#include "region/fallback/journal.h"
 #include "region/routing/downgrade.h"
 #include "region/routing/router_state.h"
 #include "rpc/api/compact.h"
@@ -15,7 +17,23 @@
 /* The coordinator gets this fraction of the call deadline for a request that waits for holds. */
 #define LAST_PARTS 4
 
+/* The first call for a request was sent within this time before its first deadline, unless that is unusually long. */
+#define CALLED_NS_MAX HR_NS_PER_S
+
 /* --- locating counters --- */
+
+static bool doubts_id(const struct hr_router *router, struct hr_id128 anchor, uint16_t ttl_ms)
+{
+    return !router->config.is_one_process &&
+           hr_estimates_has_failed(hr_limiter_estimates(router->config.limiter), anchor, ttl_ms);
+}
+
+bool hr_router_doubts_known(const struct hr_router *router, const struct hr_known *known, hr_ns now)
+{
+    return known->has_id && hr_limiter_estimates(router->config.limiter)->may_have_failed && !known->peek &&
+           known->counters.count > 0 &&
+           doubts_id(router, known->counters.ids[hr_router_anchor(router, known, now).at], known->id_ttl_ms);
+}
 
 enum touch { TOUCH_COUNTERS, TOUCH_ONE, TOUCH_NOTHING };
 
@@ -37,7 +55,7 @@ static enum touch find_counters(struct hr_router *router, enum hr_method method,
         return TOUCH_ONE;
     case HR_ROUTING_LEASE:
         if (method == HR_METHOD_RELEASE) {
-            hr_hints_note_release(hr_holds_late_charges(router->config.holds), params->lease);
+            hr_journal_note_release(hr_holds_journal(router->config.holds), params->lease);
         }
         *ret_one = params->lease;
         return TOUCH_ONE;
@@ -93,8 +111,18 @@ static bool may_be_hindered(struct hr_router *router, enum hr_method method, con
 
 static bool awaits_adoption(struct hr_router *router, enum hr_method method, struct hr_id128 lease, hr_ns now)
 {
-    return method == HR_METHOD_RENEW &&
-           hr_hints_awaits_adoption(hr_holds_late_charges(router->config.holds), lease, now);
+    return method == HR_METHOD_RENEW && hr_journal_awaits_adoption(hr_holds_journal(router->config.holds), lease, now);
+}
+
+/* True if another node may have carried out the request, whose counters are in router->touches. Only the coordinator
+ * records that (region/fallback/record.h). */
+static bool is_doubted(const struct hr_router *router, const struct hr_params *params)
+{
+    bool is = false;
+    for (uint32_t i = 0; params->id.bytes > 0 && !params->peek && i < router->touches.count; i++) {
+        is |= doubts_id(router, router->touches.at[i].counter, params->id_ttl_ms);
+    }
+    return is;
 }
 
 static bool is_one_here(struct hr_router *router, enum hr_method method, const struct hr_params *params, bool has_begun,
@@ -103,7 +131,8 @@ static bool is_one_here(struct hr_router *router, enum hr_method method, const s
     struct hr_id128 one = {0, 0};
     switch (find_counters(router, method, params, now, &one)) {
     case TOUCH_COUNTERS:
-        return are_here(router, now.steady) && (has_begun || !may_be_hindered(router, method, params, now));
+        return are_here(router, now.steady) &&
+               (has_begun || !(may_be_hindered(router, method, params, now) || is_doubted(router, params)));
     case TOUCH_ONE:
         return hr_place_of(&router->config.places, one, now.steady).kind == HR_PLACE_HERE &&
                !awaits_adoption(router, method, one, now.steady);
@@ -232,6 +261,9 @@ static void ask(struct hr_router *router, struct hr_job *job, uint64_t member, h
     if (now >= job->deadline) { /* this node has stalled, or the job has waited for a hold */
         job->deadline = now + router->config.deadline_ns;
     }
+    if (job->hops > 0) {
+        hr_job_note_execution(router, job, HR_MAYBE_EXECUTED, now);
+    }
     job->state = HR_JOB_ASKING;
     job->target = member;
     hr_router_wake_by(router, job->deadline);
@@ -248,6 +280,7 @@ static bool hand_out(struct hr_router *router, struct hr_job *job, enum hr_local
         return false;
     }
     job->state = HR_JOB_LOCAL;
+    job->is_coordinated = kind == HR_LOCAL_COORDINATOR;
     *ret_local = (struct hr_local){
         .kind = kind,
         .job = job->id,
@@ -260,8 +293,8 @@ static bool hand_out(struct hr_router *router, struct hr_job *job, enum hr_local
 }
 
 /* Passes the job to the coordinator, with its counters in router->touches. */
-static bool coordinate(struct hr_router *router, struct hr_job *job, const struct hr_known *known, hr_ns now,
-                       struct hr_local *ret_local)
+static bool coordinate(struct hr_router *router, struct hr_job *job, const struct hr_known *known, bool is_for_journal,
+                       hr_ns now, struct hr_local *ret_local)
 {
     hr_assert(router->touches.count > 0);
     if (!hand_out(router, job, HR_LOCAL_COORDINATOR, now, ret_local)) {
@@ -285,8 +318,10 @@ static bool coordinate(struct hr_router *router, struct hr_job *job, const struc
         .touches = &router->touches,
         .params = ret_local->params,
         .deadline = job->deadline,
-        .unanswered = {job->tried.members[0], is_own ? router->config.self : job->origin,
-                       is_own ? job->id : job->origin_id},
+        .unanswered = {{job->tried.members[0], job->tried.members[1]},
+                       {is_own ? router->config.self : job->origin, is_own ? job->id : job->origin_id},
+                       hr_min(job->defer_until - HR_CALL_DEFER_NS, now) - CALLED_NS_MAX},
+        .is_for_journal = is_for_journal,
         .expires_at = job->expires_at,
         .retry_until = is_own ? job->defer_until : INT64_MAX,
     };
@@ -298,7 +333,7 @@ static void answer_without_owner(struct hr_router *router, struct hr_job *job, s
 {
     struct hr_packer out = {.at = router->rewritten, .room = sizeof(router->rewritten)};
     if (job->method == HR_METHOD_RELEASE && hr_holds_region_level(router->config.holds) >= HR_LEVEL_HINTS &&
-        hr_hints_release(hr_holds_late_charges(router->config.holds), router->params.lease, now)) {
+        hr_journal_release(hr_holds_journal(router->config.holds), router->params.lease, now)) {
         hr_pack_adjustment(&out, job->method, true, true);
         hr_job_answer(router, job, hr_packer_bytes(&out), HR_VERDICT_RESULT);
         return;
@@ -315,8 +350,8 @@ static bool take_step(struct hr_router *router, struct hr_job *job, struct hr_st
     case HR_STEP_SERVE:
         return hand_out(router, job, HR_LOCAL_SERVE, now.steady, ret_local);
     case HR_STEP_COORDINATE:
-        job->tried.members[0] = step.member != 0 ? step.member : job->tried.members[0];
-        return coordinate(router, job, known, now.steady, ret_local);
+    case HR_STEP_JOURNAL:
+        return coordinate(router, job, known, step.kind == HR_STEP_JOURNAL, now.steady, ret_local);
     case HR_STEP_FORWARD:
     case HR_STEP_ASK_STANDBY:
         ask(router, job, step.member, now.steady);
@@ -434,6 +469,9 @@ static bool choose_by_known(struct hr_router *router, const struct hr_job *job, 
         if (route.blocker != HR_BLOCKER_NONE && found.by_block == 0) {
             return false;
         }
+        if (known->counters.count > 0 && (job->tried.count > 0 || hr_router_doubts_known(router, known, now))) {
+            route.blocker = HR_BLOCKER_COMMIT;
+        }
     } else if (found.hot != found.by_block && job->hops == 0 && job->tried.count == 0 && !route.is_moving) {
         route = route_of_known(router, job, known, anchor.at, found.hot, now);
         route.blocker = HR_BLOCKER_COMMIT;
@@ -493,6 +531,16 @@ static enum hr_blocker find_blocker(struct hr_router *router, struct hr_job *job
     return now.steady + router->config.deadline_ns / LAST_PARTS < job->deadline ? HR_BLOCKER_HOLDS : HR_BLOCKER_COMMIT;
 }
 
+static bool takes_journal(const struct hr_router *router, enum hr_method method)
+{
+    bool takes = (method == HR_METHOD_CHARGE || method == HR_METHOD_REFUND) && router->touches.count > 0 &&
+                 !router->config.is_one_process && hr_holds_region_level(router->config.holds) >= HR_LEVEL_JOURNAL;
+    for (uint32_t i = 0; takes && i < router->touches.count; i++) {
+        takes = hr_limiter_takes_late_changes(router->config.limiter, router->touches.at[i].name);
+    }
+    return takes;
+}
+
 /* Decodes the request into router->params and *known, and chooses its step. An invalid request has no counters, so the
  * shard gets it. False: the job has been answered or sent while looking back. */
 static bool choose_by_params(struct hr_router *router, struct hr_job *job, struct hr_now now, struct hr_known *known,
@@ -520,6 +568,7 @@ static bool choose_by_params(struct hr_router *router, struct hr_job *job, struc
     } else if (touch == TOUCH_COUNTERS) {
         route.is_too_new = route.kind == HR_ROUTE_ADJUSTMENT &&
                            !hr_downgrade_is_possible(job->method, params, hr_holds_region_level(router->config.holds));
+        route.takes_journal = takes_journal(router, job->method);
         anchor = hr_router_anchor_of_touches(router, job, known, now.steady);
         for (uint32_t n = 0; n < router->touches.count; n++) {
             add_to_route(router, job, router->touches.at[anchor_first(n, anchor.at)].counter, now.steady, &route);
@@ -529,7 +578,9 @@ static bool choose_by_params(struct hr_router *router, struct hr_job *job, struc
         return false;
     }
     if (hr_route_is_all_here(&route) && touch != TOUCH_NOTHING) { /* router->touches is stale otherwise */
-        route.blocker = find_blocker(router, job, now);
+        bool has_doubt =
+            touch == TOUCH_COUNTERS && route.count > 0 && (job->tried.count > 0 || is_doubted(router, params));
+        route.blocker = has_doubt ? HR_BLOCKER_COMMIT : find_blocker(router, job, now);
     }
     *ret_step = hr_route_step(&route);
     return true;

@@ -42,6 +42,7 @@ struct hr_job {
     uint8_t hops; /* how often it was sent to get here; 0: a client's */
     enum hr_call_verdict verdict;
     bool is_out;
+    bool is_coordinated;  /* LOCAL: the coordinator has it, and notes its execution */
     bool takes_compact;   /* remote: as in hr_wire_call */
     bool has_looked_back; /* for its id, at its earlier anchor */
     bool was_returned;    /* a call has come back without a decision */
@@ -145,6 +146,9 @@ void hr_job_answer(struct hr_router *router, struct hr_job *job, struct hr_span 
 void hr_job_answer_pieces(struct hr_router *router, struct hr_job *job, const struct hr_pieces *text,
                           enum hr_call_verdict verdict);
 void hr_job_fail(struct hr_router *router, struct hr_job *job, enum hr_code code, const char *error_text);
+
+/* Notes for a remote job's origin what has become of its call, in case it gets no answer. */
+void hr_job_note_execution(struct hr_router *router, const struct hr_job *job, enum hr_execution execution, hr_ns now);
 
 /* A remote job is late after its deadline, and must not be executed. put_off answers it with NOT_NOW. */
 bool hr_job_is_late(const struct hr_job *job, hr_ns now);

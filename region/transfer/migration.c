@@ -56,9 +56,10 @@ static struct hr_departure depart(struct hr_hand *hand, const struct hr_peer *pe
         holdings->parts[p] |= HR_PART_FROZEN;
     } else if (assignment->mode == HR_SOURCE_ASKED) {
         out.is_empty = true;
-    } else {
-        holdings->uncopied += !holdings->has_copy[p];
-        hr_limiter_range_take_over(hr_holdings_limiter(holdings, p), hr_partition_range(p), now);
+    } else if (assignment->mode == HR_SOURCE_COPY) {
+        hr_holdings_take_over(holdings, p, now);
+    } else { /* it has restarted during the hand-over */
+        hr_limiter_range_accept(hr_holdings_limiter(holdings, p), hr_partition_range(p), now);
     }
     hr_range_cursor_init(&out.cursor, hr_partition_range(p));
     return out;

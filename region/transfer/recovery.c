@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/feature_level.h"
+#include "limiter/memory/estimates.h"
 
 /* The holder must stay the holder for this long after it acknowledged a merge: five default flush intervals. */
 #define CONFIRM_NS (500 * HR_NS_PER_MS)
@@ -11,6 +12,11 @@ bool hr_recovery_is_active(const struct hr_recovery *recovery, hr_ns now)
 {
     return recovery->count > 0 &&
            (now - recovery->progress_at < STALLED_NS || now - recovery->hand->view->adopted_at < STALLED_NS);
+}
+
+static struct hr_estimates *estimates_of(const struct hr_recovery *recovery, uint32_t partition)
+{
+    return hr_limiter_estimates(hr_holdings_limiter(recovery->hand->holdings, partition));
 }
 
 static void set_state(struct hr_recovery *recovery, uint32_t partition, enum hr_recovery_state state)
@@ -83,6 +89,7 @@ void hr_recovery_review(struct hr_recovery *recovery, const struct hr_partition_
     } else if (has_moved && (holds || (is_in_move(hand, map, partition) && !is_in_move(hand, next, partition)))) {
         set_state(recovery, partition, HR_RECOVERY_UNSENT);
         recovery->held_epochs[partition] = holds ? old->epoch : 0;
+        recovery->is_complete[partition] = holds && !estimates_of(recovery, partition)->has_crashed;
     } else if (has_moved && hr_recovery_keeps(recovery, partition)) {
         set_state(recovery, partition, HR_RECOVERY_UNSENT);
     }
@@ -118,7 +125,22 @@ void hr_recovery_resend(struct hr_recovery *recovery, const struct hr_peer *peer
     }
 }
 
-/* Queues one message of the current partition. */
+static struct hr_hand_head head_of(const struct hr_recovery *recovery, enum hr_hand_kind kind)
+{
+    const uint32_t p = recovery->partition;
+    unsigned flags =
+        (recovery->sent_count == 0 ? HR_HAND_FIRST : 0) | (recovery->is_complete[p] ? HR_HAND_COMPLETE : 0);
+    return (struct hr_hand_head){(uint8_t)kind, (uint8_t)flags, p, recovery->held_epochs[p]};
+}
+
+static void note_sent(struct hr_recovery *recovery, const struct hr_peer *peer, uint64_t number, hr_ns now)
+{
+    recovery->is_begun = true;
+    recovery->peers[peer->slot].number = number;
+    recovery->peers[peer->slot].open_at = now;
+}
+
+/* Queues one message of the current partition, and MERGED after its last. */
 static void send_chunk(struct hr_recovery *recovery, const struct hr_peer *peer, struct hr_now now)
 {
     struct hr_hand *hand = recovery->hand;
@@ -126,13 +148,16 @@ static void send_chunk(struct hr_recovery *recovery, const struct hr_peer *peer,
     struct hr_limiter *limiter = hr_holdings_limiter(hand->holdings, p);
     if (!recovery->is_begun) {
         hr_range_cursor_init(&recovery->cursor, hr_partition_range(p));
+        recovery->sent_count = 0;
     }
+    const struct hr_hand_head head = head_of(recovery, HR_HAND_MERGE);
     enum hr_range_kind kind = HR_RANGE_COUNTER;
     hr_hand_clear_snapshots(hand);
     while (hand->segment.used < HR_HAND_CHUNK_BYTES &&
            (kind = hr_limiter_range_next(limiter, &recovery->cursor, HR_RANGE_MERGE, now, &hand->counter,
                                          &hand->lease)) == HR_RANGE_COUNTER) {
         hr_segment_put(&hand->segment, &hand->counter);
+        recovery->sent_count++;
     }
     bool is_last = kind == HR_RANGE_END;
     if (kind == HR_RANGE_PAUSE) { /* the next tick continues */
@@ -140,9 +165,12 @@ static void send_chunk(struct hr_recovery *recovery, const struct hr_peer *peer,
         recovery->budget = 0;
     }
     if (hand->segment.used > 0) {
-        const struct hr_hand_head head = {HR_HAND_MERGE, 0, p, recovery->held_epochs[p]};
-        recovery->is_begun = true;
-        recovery->peers[peer->slot] = (struct hr_recovery_peer){hr_hand_put_snapshots(hand, peer, head), now.steady};
+        note_sent(recovery, peer, hr_hand_put_snapshots(hand, peer, head), now.steady);
+    }
+    if (is_last && hr_view_level(hand->view, peer) >= HR_LEVEL_JOURNAL) {
+        struct hr_le_writer writer = hr_hand_begin(hand, head_of(recovery, HR_HAND_MERGED));
+        hr_le_write_u32(&writer, recovery->sent_count);
+        note_sent(recovery, peer, hr_hand_put(hand, peer, &writer), now.steady);
     }
     recovery->progress_at = now.steady;
     recovery->budget -= is_last;
@@ -207,6 +235,32 @@ void hr_recovery_tick(struct hr_recovery *recovery, uint64_t budget, hr_ns now)
 
 /* --- receiving --- */
 
+static enum hr_proof proof_of(const struct hr_recovery *recovery, struct hr_hand_head head)
+{
+    const struct hr_case failover = hr_estimates_failover(estimates_of(recovery, head.partition), head.partition);
+    bool is_awaited = head.epoch != 0 && failover.version == head.epoch;
+    return is_awaited && failover.is_open && (head.flags & HR_HAND_COMPLETE) != 0 ? HR_PROOF_COMPLETE
+           : is_awaited || (head.epoch != 0 && head.epoch <= recovery->failed_epochs[head.partition])
+               ? HR_PROOF_PREDATES
+               : HR_PROOF_NONE;
+}
+
+/* A sender that has crashed brings all but its last changes. */
+static void end_merge(struct hr_recovery *recovery, struct hr_hand_head head, bool has_all, struct hr_now now)
+{
+    struct hr_estimates *estimates = estimates_of(recovery, head.partition);
+    const struct hr_case failover = hr_estimates_failover(estimates, head.partition);
+    if (head.epoch == 0 || failover.version != head.epoch || (failover.is_open && !has_all)) {
+        hr_estimates_mark_partition(estimates, head.partition, HR_LOSS_ANY);
+    } else if (proof_of(recovery, head) == HR_PROOF_COMPLETE) {
+        hr_limiter_range_end_merge(hr_holdings_limiter(recovery->hand->holdings, head.partition),
+                                   hr_partition_range(head.partition), now);
+        hr_estimates_close_failover(estimates, head.partition, HR_LOSS_MEMORY);
+    } else if (failover.is_open) {
+        hr_estimates_close_failover(estimates, head.partition, HR_LOSS_UNFLUSHED);
+    }
+}
+
 bool hr_recovery_receive(struct hr_recovery *recovery, const struct hr_peer *from, struct hr_hand_head head,
                          struct hr_le_reader *body, struct hr_now now)
 {
@@ -218,9 +272,18 @@ bool hr_recovery_receive(struct hr_recovery *recovery, const struct hr_peer *fro
         return false;
     }
     struct hr_limiter *limiter = hr_holdings_limiter(hand->holdings, head.partition);
+    struct hr_recovery_peer *peer = &recovery->peers[from->slot];
+    if ((head.flags & HR_HAND_FIRST) != 0 || peer->partition != head.partition) {
+        peer->partition = head.partition;
+        peer->merged_count = 0;
+    }
+    if (head.kind == HR_HAND_MERGED) {
+        end_merge(recovery, head, hr_le_read_u32(body) == peer->merged_count && hr_le_is_at_end(body), now);
+        return true;
+    }
     struct hr_store_key key;
     const struct hr_record record = hr_hand_read_segment(body, &key);
-    bool predates_failover = head.epoch != 0 && head.epoch <= recovery->failed_epochs[head.partition];
+    const enum hr_proof proof = proof_of(recovery, head);
     bool is_forgotten;
     enum hr_err err = body->failed ? HR_E_CORRUPT : hr_segment_open(&record, &hand->reader);
     while (err == HR_OK && (err = hr_segment_next(&hand->reader, &hand->counter, &is_forgotten)) == HR_OK) {
@@ -229,8 +292,10 @@ bool hr_recovery_receive(struct hr_recovery *recovery, const struct hr_peer *fro
         } else {
             const struct hr_arrival arrival = {HR_FROM_RETURNING_OWNER,
                                                hr_hand_age(hand, from, hand->counter.saved_at, now.steady),
-                                               .counter = &hand->counter, .predates_failover = predates_failover};
-            hand->left_out += hr_limiter_receive(limiter, &arrival, now) == HR_E_FULL;
+                                               .counter = &hand->counter, .proof = proof};
+            enum hr_err result = hr_limiter_receive(limiter, &arrival, now);
+            hand->left_out += result == HR_E_FULL;
+            peer->merged_count += result != HR_E_FULL; /* without its limit it is of no use */
         }
     }
     hand->view->malformed += err == HR_E_CORRUPT;

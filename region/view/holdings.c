@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "limiter/memory/estimates.h"
 
 static void set_part(struct hr_holdings *holdings, uint32_t p, uint8_t part)
 {
@@ -15,6 +16,16 @@ static void set_part(struct hr_holdings *holdings, uint32_t p, uint8_t part)
     holdings->held += hr_holdings_has(holdings, p);
     holdings->dropped += (part & HR_PART_DROPPED) != 0;
     hr_assert(holdings->held <= HR_PARTITIONS - holdings->dropped);
+}
+
+void hr_holdings_take_over(struct hr_holdings *holdings, uint32_t p, hr_ns now)
+{
+    struct hr_limiter *limiter = hr_holdings_limiter(holdings, p);
+    hr_limiter_range_take_over(limiter, hr_partition_range(p), now);
+    if (holdings->view->map.cluster_id != 0) { /* it is not the first map */
+        holdings->uncopied += !holdings->has_copy[p];
+        hr_estimates_open_failover(hr_limiter_estimates(limiter), p, holdings->view->map.assignments[p].epoch);
+    }
 }
 
 /* --- a new map --- */
@@ -86,8 +97,7 @@ void hr_holdings_adopt(struct hr_holdings *holdings, const struct hr_partition_m
     if ((part & HR_PART_HOLDS) && !hr_holdings_has(holdings, p)) { /* its owner died, or this is the first map */
         hr_assert(!hr_assignment_is_moving(&next->assignments[p]));
         hr_assert(id_of(next, next->assignments[p].owner) == holdings->view->self_id);
-        hr_limiter_range_take_over(hr_holdings_limiter(holdings, p), hr_partition_range(p), now);
-        holdings->uncopied += cluster_id != 0 && !holdings->has_copy[p];
+        hr_holdings_take_over(holdings, p, now);
         holdings->inherited += cluster_id != 0;
     }
     holdings->has_copy[p] &= cluster_id == next->cluster_id && !(part & (HR_PART_HOLDS | HR_PART_DROPPED));
@@ -127,14 +137,13 @@ void hr_holdings_take(struct hr_holdings *holdings, uint32_t p, bool is_from_own
     hr_assert(holdings->view->map.assignments[p].owner == holdings->view->self);
     hr_assert(!hr_holdings_has(holdings, p));
     set_part(holdings, p, HR_PART_HOLDS);
-    holdings->uncopied += is_from_own_copy && !holdings->has_copy[p];
-    holdings->has_copy[p] = false;
-    holdings->taken++;
     if (is_from_own_copy) {
-        hr_limiter_range_take_over(hr_holdings_limiter(holdings, p), hr_partition_range(p), now);
+        hr_holdings_take_over(holdings, p, now);
     } else {
         hr_limiter_range_accept(hr_holdings_limiter(holdings, p), hr_partition_range(p), now);
     }
+    holdings->has_copy[p] = false;
+    holdings->taken++;
 }
 
 bool hr_holdings_drop(struct hr_holdings *holdings, uint32_t p, struct hr_now now)

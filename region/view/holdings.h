@@ -40,6 +40,9 @@ void hr_holdings_restore(struct hr_holdings *holdings, uint32_t p, bool was_held
 
 void hr_holdings_forget(struct hr_holdings *holdings);
 
+/* Makes this node's copy the partition's state, because its holder under the current map has failed. */
+void hr_holdings_take_over(struct hr_holdings *holdings, uint32_t p, hr_ns now);
+
 /* The two ends of a hand-over. is_from_own_copy: the source had nothing to send. */
 void hr_holdings_give(struct hr_holdings *holdings, uint32_t p);
 void hr_holdings_take(struct hr_holdings *holdings, uint32_t p, bool is_from_own_copy, hr_ns now);

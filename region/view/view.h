@@ -36,6 +36,7 @@ struct hr_peer {
     struct hr_heard clock; /* the best recent sample of that boot's steady clock */
     hr_node_set hears;
     bool is_leaving, is_stuck, is_mute, has_lease, has_held, is_recovering, is_discovering;
+    uint8_t backlog;
     uint8_t held[HR_PARTITION_SET_BYTES];
 };
 
@@ -45,8 +46,10 @@ struct hr_view {
     uint64_t self_id;
     uint8_t self; /* index in the map, or HR_NODE_NONE */
     bool is_leaving;
-    bool is_any_moving; /* a partition of the map has a source */
-    hr_node_set gone;   /* the nodes whose peers have is_gone */
+    uint8_t backlog;        /* for its heartbeats */
+    uint64_t first_version; /* of the first map that it has adopted in this run; 0: none */
+    bool is_any_moving;     /* a partition of the map has a source */
+    hr_node_set gone;       /* the nodes whose peers have is_gone */
     hr_ns started_at, adopted_at;
     hr_ns remade_at;    /* when a map with different members was adopted */
     hr_ns silent_until; /* the node lost its store, and acts dead until then (adoption.c); 0: it did not */

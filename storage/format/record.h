@@ -41,6 +41,8 @@ enum hr_record_kind {
     HR_RECORD_LIST = 8,      /* a segment of the run-time list edits, by its number (limiter/signal/list_edits.h) */
     HR_RECORD_SIGNAL = 9,    /* the last change of each signal (limiter/signal/live_codec.h) */
     HR_RECORD_OVERRIDE = 10, /* a segment of the run-time overrides (limiter/override/override_table.h) */
+    HR_RECORD_JOURNAL = 11,  /* how a worker's last run ended, and its journal (region/fallback/journal.h) */
+    HR_RECORD_MARK = 12,     /* a segment of the marks on inexact usage (limiter/signal/marks.h) */
 };
 
 struct hr_store_key {

@@ -2,18 +2,18 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "region/fallback/late_charges_wire.h"
+#include "region/fallback/journal_wire.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 {
     struct hr_le_reader in = hr_le_reader_of((struct hr_span){(const char *)data, bytes});
-    struct hr_late_charges_item item;
-    for (size_t from = 0; hr_wire_get_late_charges_item(&in, &item) == HR_OK; from = in.used) {
-        uint8_t again[HR_LATE_CHARGES_MESSAGE_BYTES_MAX - HR_LATE_CHARGES_BATCH_BYTES];
+    struct hr_journal_item item;
+    for (size_t from = 0; hr_wire_get_journal_item(&in, &item) == HR_OK; from = in.used) {
+        uint8_t again[HR_JOURNAL_MESSAGE_BYTES_MAX - HR_JOURNAL_BATCH_BYTES];
         struct hr_le_writer out = hr_le_writer_of(again, sizeof(again));
-        hr_wire_put_late_charges_item(&out, &item);
+        hr_wire_put_journal_item(&out, &item);
         if (out.failed || out.used != in.used - from || memcmp(again, data + from, out.used) != 0) {
             abort();
         }

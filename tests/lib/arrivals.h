@@ -20,7 +20,7 @@ static inline enum hr_err receive_returned(struct hr_limiter *limiter, const str
                                            int64_t age_ns, bool predates_failover, struct hr_now now)
 {
     const struct hr_arrival arrival = {HR_FROM_RETURNING_OWNER, hr_age_measured(age_ns), .counter = counter,
-                                       .predates_failover = predates_failover};
+                                       .proof = predates_failover ? HR_PROOF_PREDATES : HR_PROOF_NONE};
     return hr_limiter_receive(limiter, &arrival, now);
 }
 

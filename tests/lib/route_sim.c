@@ -108,7 +108,7 @@ static void lay_out(struct sim_node *node, struct hr_bump *bump)
 {
     struct sim *sim = node->sim;
     uint64_t boot = hr_plain_hash(&node->boot, sizeof(node->boot), node->index + 1);
-    const struct hr_places places = {place_of, heard_of, node, NULL};
+    const struct hr_places places = {place_of, heard_of, node, NULL, NULL};
     hr_outbox_init(&node->outbox, OUTBOX_BYTES, bump);
     const struct hr_holds_config holds = {
         .holds_max = 512,
@@ -311,7 +311,7 @@ static void serve(struct sim_node *node, const struct hr_local *local)
     default:
         fail();
     }
-    hr_router_done(node->router, local->job, hr_packer_bytes(&out), false);
+    hr_router_done(node->router, local->job, hr_packer_bytes(&out), false, node->sim->now.steady);
 }
 
 static void coordinator(struct sim_node *node, const struct hr_local *local)
@@ -338,7 +338,7 @@ static void done(struct sim_node *node, const struct hr_coordinator_done *result
         const struct hr_decision_form form = {&node->origin, true, result->degraded};
         hr_pack_decision(&out, result->decision, &form);
     }
-    hr_router_done(node->router, result->job, hr_packer_bytes(&out), false);
+    hr_router_done(node->router, result->job, hr_packer_bytes(&out), false, node->sim->now.steady);
 }
 
 static void read_decision(struct sim_request *request, struct hr_span result)

@@ -29,11 +29,11 @@ static void sum_counts(struct hr_core *const *cores, uint32_t count, struct hr_r
     }
 }
 
-static struct hr_late_charges_counts sum_ledgers(struct hr_core *const *cores, uint32_t count)
+static struct hr_journal_counts sum_ledgers(struct hr_core *const *cores, uint32_t count)
 {
-    struct hr_late_charges_counts sum = {0};
+    struct hr_journal_counts sum = {0};
     for (uint32_t i = 0; i < count; i++) {
-        struct hr_late_charges_counts ledger = hr_late_charges_counts(hr_holds_late_charges(hr_core_holds(cores[i])));
+        struct hr_journal_counts ledger = hr_journal_counts(hr_holds_journal(hr_core_holds(cores[i])));
         sum.entries += ledger.entries;
         sum.charged += ledger.charged;
         sum.dropped += ledger.dropped;
@@ -76,7 +76,7 @@ void hr_pack_region_status(struct hr_core *const *cores, uint32_t core_count, st
     struct hr_router_counts router;
     struct hr_holds_counts holds;
     sum_counts(cores, core_count, &router, &holds);
-    const struct hr_late_charges_counts ledger = sum_ledgers(cores, core_count);
+    const struct hr_journal_counts ledger = sum_ledgers(cores, core_count);
     const struct hr_hot_counts hot = sum_hot(cores, core_count);
     struct hr_map map = hr_map_begin(out);
     hr_map_add_flag(&map, "has_lease", ownership.has_lease);

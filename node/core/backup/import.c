@@ -79,6 +79,8 @@ static bool import_gauges(struct importing *i)
 static bool import_counters(struct importing *i)
 {
     hr_assert(hr_slice_has(i->core->slice, i->record->part));
+    /* Nobody knows what was spent between the backup and the loss. */
+    hr_estimates_mark_partition(i->core->estimates, HR_ALL_PARTITIONS, HR_LOSS_ANY);
     const struct hr_store_key key = hr_segment_key(0);
     struct hr_segment_reader reader;
     struct hr_counter_snapshot counter;

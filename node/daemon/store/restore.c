@@ -149,6 +149,22 @@ static enum hr_err visit_cap(void *user, const struct hr_record *record)
     return hr_core_restore_cap(restore->control->cores[0], record, restore->now);
 }
 
+static enum hr_err visit_marks(void *user, const struct hr_record *record)
+{
+    struct hr_restore *restore = user;
+    return hr_core_restore_marks(restore->control->cores[0], record, restore->now);
+}
+
+static enum hr_err visit_journal(void *user, const struct hr_record *record)
+{
+    struct hr_restore *restore = user;
+    struct hr_journal_head head;
+    enum hr_err err = hr_journal_read_head(record, &head);
+    return err != HR_OK ? err
+                        : hr_core_restore_journal(restore->control->cores[0], &head,
+                                                  hr_down_time_since(&restore->down, head.saved_at), restore->now);
+}
+
 static enum hr_err visit_live(void *user, const struct hr_record *record)
 {
     struct hr_restore *restore = user;
@@ -272,6 +288,8 @@ bool hr_restore_counters(struct hr_restore *restore, uint64_t boot, const struct
         !load_kind(restore, HR_RECORD_LIST, visit_live, "list", ret_problem) ||
         !load_kind(restore, HR_RECORD_OVERRIDE, visit_live, "override", ret_problem) ||
         !load_kind(restore, HR_RECORD_SIGNAL, visit_live, "signal", ret_problem) ||
+        !load_kind(restore, HR_RECORD_MARK, visit_marks, "mark", ret_problem) ||
+        !load_kind(restore, HR_RECORD_JOURNAL, visit_journal, "journal", ret_problem) ||
         !load_kind(restore, HR_RECORD_COUNTER, visit_counters, "counter", ret_problem) ||
         !load_leases(restore, ret_problem) ||
         !load_kind(restore, HR_RECORD_REPLY, visit_replies, "reply", ret_problem) ||
@@ -285,6 +303,7 @@ bool hr_restore_counters(struct hr_restore *restore, uint64_t boot, const struct
     if (restore->tidy.count > 0) {
         clear_forgotten(restore);
     }
+    hr_core_end_restore(control->cores[0], control->damaged_records > 0, restore->now);
     commit_tidy(restore, boot, secret);
     return true;
 }

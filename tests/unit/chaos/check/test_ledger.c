@@ -30,12 +30,6 @@ struct fixture {
     hr_ns at;
 };
 
-static uint32_t owner_of(void *user, const struct hr_bounds_query *query, const struct hr_sim_touch *touch)
-{
-    (void)user, (void)query, (void)touch;
-    return OWNER;
-}
-
 /* Time passes. Spending becomes safe only while there is no trouble. */
 static void pass(struct fixture *fixture, uint32_t seconds, enum hr_ledger_trouble trouble)
 {
@@ -60,8 +54,14 @@ static struct fixture *start_regions(void **state, const char *limit, uint32_t r
     assert_non_null(fixture->space);
     fixture->checker = hr_checker_new(&(struct hr_checker_config){fixture->space, 1, 0});
     assert_non_null(fixture->checker);
-    fixture->ledger = hr_ledger_new(&(struct hr_ledger_config){fixture->space, fixture->checker, regions, false,
-                                                               20000 * DAY_NS - 30 * S, 100 * S, .owner_of = owner_of});
+    fixture->ledger = hr_ledger_new(&(struct hr_ledger_config){
+        fixture->space,
+        fixture->checker,
+        regions,
+        false,
+        20000 * DAY_NS - 30 * S,
+        100 * S,
+    });
     assert_non_null(fixture->ledger);
     fixture->shape = (struct hr_shape){.touch_count = 1, .touches = &fixture->touch};
     pass(fixture, 20, HR_LEDGER_CALM);
@@ -347,37 +347,17 @@ static void a_call_without_an_answer_may_be_billed_or_not(void **state)
     assert_int_equal(bill(fixture, 7, 0), WRONG);
 }
 
-/* Spends 4 units that become safe and 2 that do not. Then the node crashes, and the counter fails over. */
-static void fail_over(struct fixture *fixture, uint32_t node)
+static void a_crash_excuses_no_figure_without_a_mark(void **state)
 {
+    struct fixture *fixture = start_after_midnight(state, QUOTA);
     (void)call(fixture, 4, &allowed);
     pass(fixture, 1, HR_LEDGER_CALM);
-    hr_ns safe_until = fixture->at;
     (void)call(fixture, 2, &allowed);
-    hr_ledger_crash(fixture->ledger, node, safe_until);
     fixture->marks.failovers++;
     pass(fixture, 1, HR_LEDGER_LOSSES);
     pass(fixture, 10, HR_LEDGER_CALM);
-}
-
-static void a_periodic_owner_that_crashed_may_lose_what_it_had_not_saved(void **state)
-{
-    struct fixture *fixture = start_after_midnight(state, QUOTA);
-    fail_over(fixture, OWNER);
-    assert_int_equal(bill(fixture, 3, 0), WRONG);
-    assert_int_equal(bill(fixture, 4, 0), RIGHT);
+    assert_int_equal(bill(fixture, 4, 0), WRONG);
     assert_int_equal(bill(fixture, 6, 0), RIGHT);
-    assert_int_equal(bill(fixture, 7, 0), WRONG);
-}
-
-static void a_known_failure_explains_no_more_units_than_its_cause(void **state)
-{
-    struct fixture *fixture = start_after_midnight(state, QUOTA);
-    fail_over(fixture, OWNER + 1);
-    assert_int_equal(bill(fixture, 6, 0), RIGHT);
-    assert_int_equal(bill(fixture, 4, 0), KNOWN);
-    assert_int_equal(hr_checker_known(fixture->checker)[HR_KNOWN_FAILOVER_LOSES].violated, 1);
-    assert_int_equal(bill(fixture, 3, 0), WRONG);
     assert_int_equal(bill(fixture, 7, 0), WRONG);
 }
 
@@ -399,8 +379,7 @@ int main(void)
         TEST(a_region_must_get_its_reserve_of_a_strict_cap),
         TEST(usage_must_equal_what_clients_were_told_or_be_marked),
         TEST(a_call_without_an_answer_may_be_billed_or_not),
-        TEST(a_periodic_owner_that_crashed_may_lose_what_it_had_not_saved),
-        TEST(a_known_failure_explains_no_more_units_than_its_cause),
+        TEST(a_crash_excuses_no_figure_without_a_mark),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -171,15 +171,13 @@ static void no_interval_admits_more_than_its_refill_and_the_burst(void **state)
 static void a_ledger_forgets_no_more_than_its_durability_allows(void **state)
 {
     static const struct {
-        enum hr_late_charges ledger;
+        enum hr_journal ledger;
         enum hr_deed first, second;
         uint64_t may_forget;
     } rows[] = {
-        {HR_LATE_CHARGES_RESERVED, HR_DEED_SLOW, HR_DEED_KILL, 0},
-        {HR_LATE_CHARGES_PERIODIC, HR_DEED_STOP, HR_DEED_FILL, 0},
-        {HR_LATE_CHARGES_PERIODIC, HR_DEED_STOP, HR_DEED_KILL, 4},
-        {HR_LATE_CHARGES_PERIODIC, HR_DEED_PAUSE, HR_DEED_KILL, 8},
-        {HR_LATE_CHARGES_PERIODIC, HR_DEED_FILL, HR_DEED_STOP, 24},
+        {HR_JOURNAL_RESERVED, HR_DEED_SLOW, HR_DEED_KILL, 0},  {HR_JOURNAL_PERIODIC, HR_DEED_STOP, HR_DEED_FILL, 0},
+        {HR_JOURNAL_PERIODIC, HR_DEED_STOP, HR_DEED_KILL, 4},  {HR_JOURNAL_PERIODIC, HR_DEED_PAUSE, HR_DEED_KILL, 8},
+        {HR_JOURNAL_PERIODIC, HR_DEED_FILL, HR_DEED_STOP, 24},
     };
     (void)state;
     run.scenario.faults[run.scenario.fault_count++].at = run.struck[2].at = 4 * HR_NS_PER_S;

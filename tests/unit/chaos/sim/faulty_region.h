@@ -265,8 +265,7 @@ static void assert_remaining(uint64_t units)
     for (uint32_t i = 0; i < NODES * region.workers; i++) {
         const struct hr_sim_node *node = &region.nodes[i % NODES].sim;
         if (hr_sim_node_is_up(node)) {
-            assert_int_equal(
-                hr_late_charges_counts(hr_holds_late_charges(hr_core_holds(node->cores[i / NODES]))).entries, 0);
+            assert_int_equal(hr_journal_counts(hr_holds_journal(hr_core_holds(node->cores[i / NODES]))).entries, 0);
         }
     }
 }

@@ -1,13 +1,13 @@
-#include "region/fallback/late_charges_wire.h"
+#include "region/fallback/journal_wire.h"
 
 #include "rpc/api/params.h"
 
-static bool has_units(enum hr_late_charges_verb verb)
+static bool has_units(enum hr_journal_verb verb)
 {
-    return verb == HR_LATE_CHARGES_CHARGE || verb == HR_LATE_CHARGES_REFUND || verb == HR_LATE_CHARGES_ADOPT;
+    return verb == HR_JOURNAL_CHARGE || verb == HR_JOURNAL_REFUND || verb == HR_JOURNAL_ADOPT || verb == HR_JOURNAL_ASK;
 }
 
-void hr_wire_put_late_charges_item(struct hr_le_writer *out, const struct hr_late_charges_item *item)
+void hr_wire_put_journal_item(struct hr_le_writer *out, const struct hr_journal_item *item)
 {
     hr_le_write_u8(out, (uint8_t)item->verb);
     hr_le_write_id(out, item->counter.id);
@@ -18,7 +18,7 @@ void hr_wire_put_late_charges_item(struct hr_le_writer *out, const struct hr_lat
         hr_le_write_i64(out, item->age_ns);
         hr_le_write_i64(out, item->period);
         hr_terms_write(out, &item->counter.terms);
-    } else if (item->verb == HR_LATE_CHARGES_CLAIM) {
+    } else if (item->verb == HR_JOURNAL_CLAIM) {
         hr_le_write_id(out, item->id);
         hr_le_write_u16(out, item->ttl_ms);
         hr_le_write_u16(out, (uint16_t)item->answer.bytes);
@@ -26,10 +26,10 @@ void hr_wire_put_late_charges_item(struct hr_le_writer *out, const struct hr_lat
     }
 }
 
-enum hr_err hr_wire_get_late_charges_item(struct hr_le_reader *in, struct hr_late_charges_item *ret_item)
+enum hr_err hr_wire_get_journal_item(struct hr_le_reader *in, struct hr_journal_item *ret_item)
 {
     uint8_t verb = hr_le_read_u8(in);
-    struct hr_late_charges_item item = {.verb = (enum hr_late_charges_verb)verb};
+    struct hr_journal_item item = {.verb = (enum hr_journal_verb)verb};
     item.counter.id = hr_le_read_id(in);
     item.ticket = hr_le_read_id(in);
     if (has_units(item.verb)) {
@@ -38,7 +38,7 @@ enum hr_err hr_wire_get_late_charges_item(struct hr_le_reader *in, struct hr_lat
         item.age_ns = hr_le_read_i64(in);
         item.period = hr_le_read_i64(in);
         item.counter.terms = hr_terms_read(in);
-    } else if (verb == HR_LATE_CHARGES_CLAIM) {
+    } else if (verb == HR_JOURNAL_CLAIM) {
         item.id = hr_le_read_id(in);
         item.ttl_ms = hr_le_read_u16(in);
         item.answer = hr_le_read_bytes(in, hr_le_read_u16(in));
@@ -46,9 +46,9 @@ enum hr_err hr_wire_get_late_charges_item(struct hr_le_reader *in, struct hr_lat
     if (in->failed) {
         return HR_E_TRUNCATED;
     }
-    if (verb > HR_LATE_CHARGES_DUPLICATE || item.ticket.hi == 0 || item.units > HR_COST_MAX || item.age_ns < 0 ||
+    if (verb > HR_JOURNAL_MAYBE_EXECUTED || item.ticket.hi == 0 || item.units > HR_COST_MAX || item.age_ns < 0 ||
         item.age_ns > HR_TIME_NS_MAX || item.ttl_ms > HR_ID_TTL_MS_MAX || item.answer.bytes > HR_DECISION_BYTES_MAX ||
-        (verb == HR_LATE_CHARGES_CLAIM && item.ttl_ms == 0)) {
+        (verb == HR_JOURNAL_CLAIM && item.ttl_ms == 0)) {
         return HR_E_CORRUPT;
     }
     *ret_item = item;

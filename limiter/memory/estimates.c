@@ -1,0 +1,251 @@
+#include "limiter/memory/estimates.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/minmax.h"
+
+/* A key is the region in all but the low byte of key.hi, the kind in that byte, and what it is about in key.lo. Stored:
+ * never renumbered. A kind is odd if its entries are listed. */
+enum kind {
+    KIND_ABSENCE = 0 | HR_MARK_LISTED, /* by member id */
+    KIND_CLUSTER = 2 | HR_MARK_LISTED, /* by cluster id */
+    KIND_FAILOVER = 4,                 /* by partition */
+    KIND_BUCKET = 6,                   /* of no region */
+    KIND_LOSS = 8,                     /* plus twice the loss, by partition */
+};
+
+#define KIND_MASK UINT64_C(0xff)
+
+/* Loose counters have the usage of all regions, so every mark is also written for this one. */
+#define ANY_REGION 0
+
+/* Wall clocks of a region differ by less than this, and marks are rounded to seconds. */
+#define SKEW_S 2
+
+static struct hr_id128 key_of(uint64_t region, unsigned kind, uint64_t subject)
+{
+    return (struct hr_id128){(region & ~KIND_MASK) | kind, subject};
+}
+
+static struct hr_id128 loss_key(uint64_t region, enum hr_loss loss, uint32_t partition)
+{
+    return key_of(region, KIND_LOSS + 2U * loss, partition);
+}
+
+static uint32_t partition_of(struct hr_id128 counter)
+{
+    return (uint32_t)(counter.hi / (UINT64_MAX / HR_ESTIMATE_PARTITIONS + 1));
+}
+
+/* A counter keeps id.hi when it is closed or dormant. */
+static uint32_t bucket_of(uint64_t region, struct hr_id128 counter)
+{
+    return (uint32_t)((counter.hi ^ region) * UINT64_C(0x9e3779b97f4a7c15) >> 48) % HR_ESTIMATE_BUCKETS;
+}
+
+static int64_t seconds_of(const struct hr_estimates *estimates)
+{
+    return hr_max(hr_min(estimates->wall.ns / HR_NS_PER_S, (int64_t)UINT32_MAX), (int64_t)1);
+}
+
+/* --- marks --- */
+
+void hr_estimates_mark_counter(struct hr_estimates *estimates, struct hr_id128 counter)
+{
+    const uint32_t buckets[] = {bucket_of(estimates->region, counter), bucket_of(ANY_REGION, counter)};
+    for (size_t i = 0; i < 2; i++) {
+        estimates->new_buckets[buckets[i] / 8] |= (uint8_t)(1U << buckets[i] % 8);
+    }
+    estimates->has_new = true;
+}
+
+void hr_estimates_mark_partition(struct hr_estimates *estimates, uint32_t partition, enum hr_loss loss)
+{
+    hr_assert(partition <= HR_ALL_PARTITIONS);
+    if (loss > estimates->new_losses[partition]) {
+        estimates->new_losses[partition] = (uint8_t)loss;
+    }
+    estimates->has_new = true;
+}
+
+static void write_loss(struct hr_marks *marks, uint64_t region, uint32_t partition, enum hr_loss loss, int64_t at_s)
+{
+    if (loss != HR_LOSS_NONE) {
+        hr_marks_raise(marks, loss_key(region, loss, partition), (uint64_t)at_s);
+        hr_marks_raise(marks, loss_key(ANY_REGION, loss, partition), (uint64_t)at_s);
+    }
+}
+
+static bool is_new_bucket(const struct hr_estimates *estimates, uint32_t bucket)
+{
+    return (estimates->new_buckets[bucket / 8] >> bucket % 8 & 1) != 0;
+}
+
+void hr_estimates_commit(struct hr_estimates *estimates)
+{
+    if (!estimates->has_new) {
+        return;
+    }
+    for (uint32_t p = 0; p <= HR_ALL_PARTITIONS; p++) {
+        write_loss(estimates->marks, estimates->region, p, estimates->new_losses[p], seconds_of(estimates));
+    }
+    for (uint32_t bucket = 0; bucket < HR_ESTIMATE_BUCKETS; bucket++) {
+        if (is_new_bucket(estimates, bucket)) {
+            hr_marks_raise(estimates->marks, key_of(ANY_REGION, KIND_BUCKET, bucket), (uint64_t)seconds_of(estimates));
+        }
+    }
+    memset(estimates->new_losses, 0, sizeof(estimates->new_losses));
+    memset(estimates->new_buckets, 0, sizeof(estimates->new_buckets));
+    estimates->has_new = false;
+}
+
+static int64_t get_seconds(const struct hr_estimates *estimates, struct hr_id128 key)
+{
+    return (int64_t)hr_min(hr_marks_get(estimates->marks, key), (uint64_t)UINT32_MAX);
+}
+
+static int64_t lost_until(const struct hr_estimates *estimates, uint64_t region, uint32_t partition, enum hr_loss least)
+{
+    int64_t until_s = 0;
+    if (estimates->new_losses[partition] >= least || estimates->new_losses[HR_ALL_PARTITIONS] >= least) {
+        return INT64_MAX;
+    }
+    for (enum hr_loss loss = least; loss <= HR_LOSS_ANY; loss++) {
+        until_s = hr_max(until_s, get_seconds(estimates, loss_key(region, loss, partition)));
+        until_s = hr_max(until_s, get_seconds(estimates, loss_key(region, loss, HR_ALL_PARTITIONS)));
+    }
+    return until_s;
+}
+
+int64_t hr_estimates_marked_until(const struct hr_estimates *estimates, struct hr_id128 counter, bool is_loose,
+                                  enum hr_loss least)
+{
+    hr_assert(least != HR_LOSS_NONE);
+    if (estimates->marks == NULL) {
+        return 0;
+    }
+    const uint64_t region = is_loose ? ANY_REGION : estimates->region;
+    const uint32_t bucket = bucket_of(region, counter);
+    struct hr_absence absence;
+    uint32_t cursor = 0;
+    if (estimates->is_unsettled || estimates->marks->table.dropped > 0 || is_new_bucket(estimates, bucket) ||
+        hr_estimates_failover(estimates, partition_of(counter)).is_open ||
+        (is_loose && hr_estimates_next_absence(estimates, &cursor, &absence))) {
+        return INT64_MAX;
+    }
+    return hr_max(get_seconds(estimates, key_of(ANY_REGION, KIND_BUCKET, bucket)),
+                  lost_until(estimates, region, partition_of(counter), least));
+}
+
+/* --- cases --- */
+
+static struct hr_case case_of(uint64_t value)
+{
+    return (struct hr_case){(int64_t)(value >> 32), (uint32_t)value >> 1, value != 0 && (value & 1) == 0};
+}
+
+static void open_case(struct hr_estimates *estimates, struct hr_id128 key, uint32_t version)
+{
+    struct hr_marks *marks = estimates->marks;
+    int64_t at_s =
+        hr_min(hr_max(seconds_of(estimates), case_of(hr_marks_get(marks, key)).at_s + 1), (int64_t)UINT32_MAX);
+    hr_marks_raise(marks, key, (uint64_t)at_s << 32 | (uint32_t)(version << 1));
+}
+
+static void close_case(struct hr_marks *marks, struct hr_id128 key)
+{
+    hr_assert(case_of(hr_marks_get(marks, key)).is_open);
+    hr_marks_raise(marks, key, hr_marks_get(marks, key) | 1);
+}
+
+struct hr_case hr_estimates_failover(const struct hr_estimates *estimates, uint32_t partition)
+{
+    hr_assert(partition < HR_ESTIMATE_PARTITIONS);
+    const struct hr_id128 key = key_of(estimates->region, KIND_FAILOVER, partition);
+    return case_of(estimates->marks == NULL ? 0 : hr_marks_get(estimates->marks, key));
+}
+
+void hr_estimates_open_failover(struct hr_estimates *estimates, uint32_t partition, uint32_t epoch)
+{
+    if (hr_estimates_failover(estimates, partition).is_open) {
+        hr_estimates_close_failover(estimates, partition, HR_LOSS_ANY);
+    }
+    if (estimates->marks != NULL) {
+        open_case(estimates, key_of(estimates->region, KIND_FAILOVER, partition), epoch);
+    }
+}
+
+void hr_estimates_close_failover(struct hr_estimates *estimates, uint32_t partition, enum hr_loss loss)
+{
+    write_loss(estimates->marks, estimates->region, partition, loss, hr_estimates_failover(estimates, partition).at_s);
+    close_case(estimates->marks, key_of(estimates->region, KIND_FAILOVER, partition));
+}
+
+bool hr_estimates_has_failed(const struct hr_estimates *estimates, struct hr_id128 counter, uint16_t span_ms)
+{
+    if (!estimates->may_have_failed) {
+        return false;
+    }
+    int64_t at_s = hr_max(hr_estimates_failover(estimates, partition_of(counter)).at_s,
+                          lost_until(estimates, estimates->region, partition_of(counter), HR_LOSS_UNFLUSHED));
+    return at_s > 0 && at_s >= (estimates->wall.ns - span_ms * HR_NS_PER_MS) / HR_NS_PER_S - SKEW_S;
+}
+
+/* Every node opens the absence, at slightly different times. */
+void hr_estimates_open_absence(struct hr_estimates *estimates, uint64_t member, uint32_t version)
+{
+    const struct hr_id128 key = key_of(estimates->region, KIND_ABSENCE, member);
+    if (estimates->marks != NULL && case_of(hr_marks_get(estimates->marks, key)).version != version) {
+        open_case(estimates, key, version);
+    }
+}
+
+/* The next open entry of a listed kind, or NULL. */
+static const struct hr_mark *next_open(const struct hr_estimates *estimates, enum kind kind, uint32_t *cursor)
+{
+    uint32_t count = 0;
+    const struct hr_mark *all = estimates->marks == NULL ? NULL : hr_marks_listed(estimates->marks, &count);
+    while (*cursor < count) {
+        const struct hr_mark *mark = &all[(*cursor)++];
+        if ((mark->key.hi & KIND_MASK) == kind && case_of(mark->value).is_open) {
+            return mark;
+        }
+    }
+    return NULL;
+}
+
+bool hr_estimates_next_absence(const struct hr_estimates *estimates, uint32_t *cursor, struct hr_absence *ret_absence)
+{
+    const struct hr_mark *mark = next_open(estimates, KIND_ABSENCE, cursor);
+    if (mark != NULL) {
+        bool is_of_region = mark->key.hi == key_of(estimates->region, KIND_ABSENCE, 0).hi;
+        *ret_absence = (struct hr_absence){mark->key.lo, is_of_region, case_of(mark->value)};
+    }
+    return mark != NULL;
+}
+
+void hr_estimates_close_absence(struct hr_estimates *estimates, uint32_t cursor, bool is_lost)
+{
+    uint32_t count;
+    const struct hr_id128 key = hr_marks_listed(estimates->marks, &count)[cursor - 1].key;
+    hr_assert(cursor >= 1 && cursor <= count);
+    write_loss(estimates->marks, key.hi, HR_ALL_PARTITIONS, is_lost ? HR_LOSS_ANY : HR_LOSS_NONE,
+               seconds_of(estimates));
+    close_case(estimates->marks, key);
+}
+
+void hr_estimates_note_cluster(struct hr_estimates *estimates, uint64_t cluster_id)
+{
+    const struct hr_id128 own = key_of(estimates->region, KIND_CLUSTER, cluster_id);
+    const struct hr_mark *mark;
+    for (uint32_t cursor = 0; (mark = next_open(estimates, KIND_CLUSTER, &cursor)) != NULL;) {
+        if (mark->key.hi == own.hi && mark->key.lo != own.lo) {
+            write_loss(estimates->marks, estimates->region, HR_ALL_PARTITIONS, HR_LOSS_ANY, seconds_of(estimates));
+            close_case(estimates->marks, mark->key);
+        }
+    }
+    if (hr_marks_get(estimates->marks, own) == 0) {
+        open_case(estimates, own, 0);
+    }
+}

@@ -1,0 +1,110 @@
+/* Estimates: which counters may differ from what callers were told
+ * (docs/internals/adr/0054-usage-is-exact-or-marked.md).
+ *
+ * A mark says that usage may have been lost or added until some time: for one counter, for a partition, or for all of
+ * a region. `usage` shows `estimate` for every period that began before then. Marks are kept in the node's table of
+ * marks (limiter/signal/marks.h), which reaches all nodes of all regions. Any worker may note a mark; the first worker
+ * later commits them to the table.
+ *
+ * The table also has two kinds of cases, which are opened by a fault and closed when its effects are known:
+ *
+ *   a failover   of a partition. Its former owner may have spent what the copy lacks
+ *   an absence   of a node. It may hold journal entries for any counter
+ *
+ * Thread: the limiter's. Functions that write the table need the node's other workers to be paused. Pure. Memory: the
+ * struct, zero-filled. */
+#ifndef HR_LIMITER_MEMORY_ESTIMATES_H
+#define HR_LIMITER_MEMORY_ESTIMATES_H
+
+#include "base/units.h"
+#include "limiter/decide/part.h"
+#include "limiter/signal/marks.h"
+
+#define HR_ESTIMATE_PARTITIONS 4096U
+#define HR_ALL_PARTITIONS HR_ESTIMATE_PARTITIONS
+
+/* Counters share this many marks, by hash. That bounds the table, and marks few others by mistake. */
+#define HR_ESTIMATE_BUCKETS 65536U
+
+/* What a fault may have lost. Each includes those before it. Stored: never renumbered. */
+enum hr_loss {
+    HR_LOSS_NONE,
+    HR_LOSS_MEMORY,    /* counters with `durability: memory` */
+    HR_LOSS_UNFLUSHED, /* the last changes. A regional `reserved` counter has its own flag for that: HR_CELL_ASSUMED */
+    HR_LOSS_ANY,
+};
+
+/* Takes over the part of a refund that exceeds its counter. False: it cannot. */
+typedef bool hr_refund_deferrer(void *user, struct hr_counter counter, uint64_t units, hr_ns age_ns, struct hr_now now);
+
+struct hr_estimates {
+    struct hr_marks *marks; /* the node's; NULL: it has none */
+    uint64_t region;        /* a hash of its name */
+
+    /* The first worker sets these. */
+    bool has_crashed;     /* the last run did not stop cleanly, and the node has not been part of a majority since */
+    struct hr_wall wall;  /* the time of what is written to the table */
+    bool may_have_failed; /* the table has changed within the longest ttl of an id */
+    bool is_unsettled;    /* a node of the region is away, or has something to deliver */
+    bool awaits_charges;  /* and that may raise a counter */
+    hr_refund_deferrer *defer_refund;
+    void *user;
+
+    /* Marks that are not committed yet. */
+    bool has_new;
+    uint8_t new_losses[HR_ESTIMATE_PARTITIONS + 1]; /* enum hr_loss */
+    uint8_t new_buckets[HR_ESTIMATE_BUCKETS / 8];
+};
+
+/* --- marks --- */
+
+void hr_estimates_mark_counter(struct hr_estimates *estimates, struct hr_id128 counter);
+/* `partition` may be HR_ALL_PARTITIONS. */
+void hr_estimates_mark_partition(struct hr_estimates *estimates, uint32_t partition, enum hr_loss loss);
+
+/* Writes the new marks to the table. */
+void hr_estimates_commit(struct hr_estimates *estimates);
+
+/* The Unix second until which the counter's usage may be wrong; 0 if it never was, INT64_MAX while it still may change.
+ * `least` is the smallest loss that affects it. */
+int64_t hr_estimates_marked_until(const struct hr_estimates *estimates, struct hr_id128 counter, bool is_loose,
+                                  enum hr_loss least);
+
+/* --- cases --- */
+
+/* Its value in the table is at_s 32 bits, version 31, is_closed 1. So a later case replaces an earlier one. */
+struct hr_case {
+    int64_t at_s;     /* 0: there is none */
+    uint32_t version; /* of a failover, the former owner's epoch; of an absence, the partition map's version */
+    bool is_open;
+};
+
+struct hr_case hr_estimates_failover(const struct hr_estimates *estimates, uint32_t partition);
+
+/* A failover that is still open can no longer be merged exactly, so its partition is marked. */
+void hr_estimates_open_failover(struct hr_estimates *estimates, uint32_t partition, uint32_t epoch);
+/* Marks the partition for `loss`, as of the failover. */
+void hr_estimates_close_failover(struct hr_estimates *estimates, uint32_t partition, enum hr_loss loss);
+
+/* True if the counter's owner has crashed or was replaced within that time, and so may have forgotten ids. */
+bool hr_estimates_has_failed(const struct hr_estimates *estimates, struct hr_id128 counter, uint16_t span_ms);
+
+struct hr_absence {
+    uint64_t member;
+    bool is_of_region;
+    struct hr_case state;
+};
+
+void hr_estimates_open_absence(struct hr_estimates *estimates, uint64_t member, uint32_t version);
+
+/* Finds the next open absence, of any region. *cursor is 0 at first. False: there is none. */
+bool hr_estimates_next_absence(const struct hr_estimates *estimates, uint32_t *cursor, struct hr_absence *ret_absence);
+
+/* Closes the absence that was found last. is_lost: the node's journal is gone, so all of its region is marked. */
+void hr_estimates_close_absence(struct hr_estimates *estimates, uint32_t cursor, bool is_lost);
+
+/* Tells the other regions the id of this region's partition map. If they know another, the region has lost its stores,
+ * and all of it is marked. */
+void hr_estimates_note_cluster(struct hr_estimates *estimates, uint64_t cluster_id);
+
+#endif

@@ -1,0 +1,180 @@
+/* Keeps the marks and cases of limiter/memory/estimates.h up to date for all workers of the node. */
+#include "base/assert.h"
+#include "base/defect.h"
+#include "node/core/core_state.h"
+
+/* The region has been settled for this long before open failovers are given up, and between two looks at them. */
+#define REVIEW_NS HR_NS_PER_S
+
+/* An absent node that has left, or that no node remembers, is written off after this time. */
+#define ABSENT_S 3600
+
+/* How long a node that leaves waits for the journals of its region to be empty. */
+#define LEAVE_NS HR_NS_PER_S
+
+/* By then a working store has confirmed that the node is running. */
+#define STORE_NS HR_NS_PER_S
+
+static uint32_t worker_count(const struct hr_core *core)
+{
+    return hr_max(core->slice.count, 1U);
+}
+
+/* An exact merge would clear the flags that a crash has left on `reserved` counters. */
+void hr_core_mark_own(struct hr_core *core, enum hr_loss loss)
+{
+    if (core->is_alone) {
+        hr_estimates_mark_partition(core->estimates, HR_ALL_PARTITIONS, loss);
+        return;
+    }
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        if (hr_ownership_may_hold(core->ownership, p)) {
+            bool is_merged = loss == HR_LOSS_UNFLUSHED && hr_estimates_failover(core->estimates, p).is_open;
+            hr_estimates_mark_partition(core->estimates, p, is_merged ? HR_LOSS_ANY : loss);
+        }
+    }
+}
+
+/* --- absences --- */
+
+bool hr_core_write_off(struct hr_core *core, uint64_t member)
+{
+    struct hr_absence absence;
+    for (uint32_t cursor = 0; hr_estimates_next_absence(core->estimates, &cursor, &absence);) {
+        if (absence.member == member) {
+            hr_estimates_close_absence(core->estimates, cursor, true);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns whether a node of this region is still absent. This node's own absence ends when it has delivered all that it
+ * brought. If the absence is older than its store, that was lost. */
+static bool review_absences(struct hr_core *core, bool has_delivered)
+{
+    struct hr_absence absence;
+    bool has_absent = false;
+    for (uint32_t cursor = 0; hr_estimates_next_absence(core->estimates, &cursor, &absence);) {
+        const uint32_t member = hr_members_find(core->members, absence.member);
+        const bool is_gone = member == HR_MEMBER_NONE || core->members->all[member].state == HR_MEMBER_LEFT;
+        if (absence.member == core->node && has_delivered && !core->has_left) {
+            hr_estimates_close_absence(core->estimates, cursor, absence.state.version <= core->run.first_version);
+        } else if (is_gone && has_delivered && core->estimates->wall.ns / HR_NS_PER_S - absence.state.at_s > ABSENT_S) {
+            hr_estimates_close_absence(core->estimates, cursor, true);
+        } else {
+            has_absent |= absence.is_of_region;
+        }
+    }
+    return has_absent;
+}
+
+bool hr_core_may_leave(struct hr_core *core, hr_ns now)
+{
+    struct hr_core_settling *settling = &core->settling;
+    settling->leave_at = settling->leave_at != 0 ? settling->leave_at : now + LEAVE_NS;
+    if (settling->has_backlog && now >= settling->leave_at) {
+        hr_estimates_open_absence(core->estimates, core->node,
+                                  (uint32_t)hr_ownership_counts(core->ownership, now).version);
+    }
+    return !settling->has_backlog || now >= settling->leave_at;
+}
+
+/* --- the region --- */
+
+/* When all nodes are back, a failover that is still open will not be merged. */
+static void review_failovers(struct hr_core *core)
+{
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        if (hr_ownership_holding(core->ownership, p) == HR_HOLDING &&
+            hr_estimates_failover(core->estimates, p).is_open) {
+            hr_estimates_close_failover(core->estimates, p, HR_LOSS_ANY);
+        }
+    }
+}
+
+/* If a crash now would look like the clean stop before it, only the other nodes can remember the mark. */
+static void review_store(struct hr_core *core, hr_ns now)
+{
+    struct hr_core_settling *settling = &core->settling;
+    bool is_unconfirmed = false;
+    for (uint32_t i = 0; core->saves && i < worker_count(core); i++) {
+        is_unconfirmed |= core->all[i]->run.saved == 0;
+    }
+    if (is_unconfirmed && now - settling->started_at > STORE_NS) {
+        hr_estimates_mark_partition(core->estimates, HR_ALL_PARTITIONS, HR_LOSS_ANY);
+        settling->started_at = now;
+    }
+}
+
+/* A node that has crashed may have had partitions under a map that it had not stored. It gets the same ones back. */
+static void note_majority(struct hr_core *core, const struct hr_unsettled *unsettled)
+{
+    if (core->run.first_version == UINT64_MAX) {
+        core->run.first_version = unsettled->first_version;
+    }
+    if (core->estimates->has_crashed && !hr_defect(CRASH_UNMARKED)) {
+        hr_core_mark_own(core, HR_LOSS_UNFLUSHED);
+    }
+    for (uint32_t i = 0; i < worker_count(core); i++) {
+        core->all[i]->estimates->has_crashed = false;
+    }
+    if (core->caps != NULL) {
+        hr_estimates_note_cluster(core->estimates, hr_ownership_cluster_id(core->ownership));
+    }
+}
+
+static void review_region(struct hr_core *core, hr_ns now)
+{
+    struct hr_core_settling *settling = &core->settling;
+    enum hr_backlog own = HR_BACKLOG_NONE;
+    for (uint32_t i = 0; i < worker_count(core); i++) {
+        own = hr_max(own, hr_journal_backlog(core->all[i]->journal));
+    }
+    const struct hr_unsettled unsettled = hr_ownership_unsettled(core->ownership, (uint8_t)own, now);
+    if (unsettled.is_back) {
+        note_majority(core, &unsettled);
+        review_store(core, now);
+    }
+    const bool is_incomplete = review_absences(core, unsettled.is_back) || unsettled.has_silent || unsettled.is_merging;
+    settling->has_backlog = unsettled.backlog != HR_BACKLOG_NONE || unsettled.is_merging;
+    settling->is_settled = !is_incomplete && !settling->has_backlog;
+    settling->review_at = settling->is_settled ? settling->review_at : now + REVIEW_NS;
+    if (now >= settling->review_at && core->estimates->may_have_failed && unsettled.is_back) {
+        settling->review_at = now + REVIEW_NS;
+        review_failovers(core);
+    }
+    for (uint32_t i = 0; i < worker_count(core); i++) {
+        core->all[i]->estimates->is_unsettled = !settling->is_settled;
+        core->all[i]->estimates->awaits_charges = is_incomplete || unsettled.backlog >= HR_BACKLOG_QUOTA_CHARGES;
+    }
+}
+
+/* Marks wait for a majority, because until then the node's wall clock may be wrong by years. */
+void hr_core_update_estimates(struct hr_core *core, struct hr_now now)
+{
+    struct hr_core_settling *settling = &core->settling;
+    hr_assert(core->first == core);
+    const struct hr_wall wall = hr_limiter_wall(core->limiter, now);
+    for (uint32_t i = 0; i < worker_count(core); i++) {
+        core->all[i]->estimates->wall = wall;
+        core->all[i]->estimates->has_crashed &= !core->is_alone;
+    }
+    if (!core->is_alone) {
+        review_region(core, now.steady);
+    }
+    bool may_commit =
+        core->is_alone || core->store.is_draining || hr_ownership_has_majority(core->ownership, now.steady);
+    for (uint32_t i = 0; may_commit && i < worker_count(core); i++) {
+        hr_estimates_commit(core->all[i]->estimates);
+    }
+    if (settling->changes != core->marks.changes) {
+        settling->changes = core->marks.changes;
+        settling->changed_at = now.steady;
+    }
+    for (uint32_t i = 0; i < worker_count(core); i++) {
+        core->all[i]->estimates->may_have_failed =
+            !core->is_alone && settling->changes > 0 &&
+            now.steady - settling->changed_at < 2 * HR_ID_TTL_MS_MAX * HR_NS_PER_MS;
+    }
+}

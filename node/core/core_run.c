@@ -1,0 +1,258 @@
+/* Run: each worker stores how its run has gone, so that the next start knows what may be lost. The record shares its
+ * batch with the worker's journal and, on the first worker, with the marks.
+ *
+ * After the head of region/fallback/journal.h, little-endian:
+ *
+ *   flags u8, the node's workers u8 less one, first_version u64, the age of unknown_before i64 (negative: none) */
+#include "base/assert.h"
+#include "base/defect.h"
+#include "base/le.h"
+#include "node/core/core_state.h"
+
+/* Stored: never renumbered. */
+#define FLAG_RUNNING 1U  /* it has not stopped cleanly */
+#define FLAG_OPEN 2U     /* its journal is open */
+#define FLAG_STOPPED 4U  /* all is stored */
+#define FLAG_EXECUTED 8U /* including the tickets that it has executed, because others may ask for them */
+#define FLAG_JOINED 16U  /* first_version is set */
+
+#define RECORD_BYTES 27
+
+/* Between two batches that no answer waits for, and after one has failed. */
+#define PAUSE_NS (10 * HR_NS_PER_MS)
+#define PAUSE_AFTER_FAILURE_NS (100 * HR_NS_PER_MS)
+
+/* A journal is closed when no quota has changed in it for this long. By then the first worker has stored its marks. */
+#define OPEN_NS HR_NS_PER_S
+
+/* --- saving --- */
+
+static const struct hr_journal_progress *progress_of(const struct hr_core *core)
+{
+    static const struct hr_journal_progress none;
+    return core->journal != NULL ? hr_journal_progress(core->journal) : &none;
+}
+
+static bool has_unsaved(const struct hr_core *core)
+{
+    return progress_of(core)->stored < progress_of(core)->queued ||
+           (core->first == core && core->marks.table.has_unsaved);
+}
+
+/* A node that has left a settled region is asked nothing more. */
+static bool must_save_executed(const struct hr_core *core)
+{
+    return core->journal != NULL && !(core->first->has_left && core->first->settling.is_settled);
+}
+
+/* A node that has crashed stays so until it has been part of a majority, because its standbys may know more. */
+static uint8_t flags_now(const struct hr_core *core, bool is_last, hr_ns now)
+{
+    const struct hr_journal_progress *progress = progress_of(core);
+    unsigned flags = core->first->run.first_version != UINT64_MAX ? FLAG_JOINED : 0;
+    if (is_last && !has_unsaved(core) && (core->run.has_saved_executed || !must_save_executed(core))) {
+        flags |= core->run.has_saved_executed ? FLAG_EXECUTED : 0;
+        return (uint8_t)(flags | FLAG_STOPPED |
+                         (core->estimates->has_crashed || hr_defect(STOP_MARKS) ? FLAG_RUNNING : 0));
+    }
+    bool is_busy = progress->billed > 0 && (now - progress->billed_at < OPEN_NS || progress->is_awaited);
+    bool stays_open = (core->run.saved & FLAG_OPEN) != 0 && (has_unsaved(core) || core->estimates->has_new);
+    return (uint8_t)(flags | FLAG_RUNNING | (is_busy || stays_open || core->run.has_unsaved_loss ? FLAG_OPEN : 0));
+}
+
+bool hr_core_has_run_batch(const struct hr_core *core, bool is_last, hr_ns now)
+{
+    const struct hr_core_run *run = &core->run;
+    bool is_urgent = progress_of(core)->is_awaited && run->batch_at - now <= PAUSE_NS;
+    if (!core->saves || !(is_last || (!core->store.is_draining && (now >= run->batch_at || is_urgent)))) {
+        return false;
+    }
+    return has_unsaved(core) || flags_now(core, is_last, now) != run->saved ||
+           (is_last && (run->saved & FLAG_STOPPED) == 0);
+}
+
+static void put_record(struct hr_core *core, hr_ns now)
+{
+    uint8_t bytes[RECORD_BYTES];
+    struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
+    const struct hr_store_key key =
+        hr_store_key_of_id(HR_RECORD_JOURNAL, (struct hr_id128){HR_JOURNAL_RUN, core->slice.number});
+    const hr_ns unknown_before = core->journal != NULL ? hr_journal_executed(core->journal)->unknown_before : INT64_MIN;
+    hr_le_write_i64(&out, now);
+    hr_le_write_u8(&out, (uint8_t)core->slice.number);
+    hr_le_write_u8(&out, core->run.saving);
+    hr_le_write_u8(&out, (uint8_t)(hr_max(core->slice.count, 1U) - 1));
+    hr_le_write_u64(&out, core->first->run.first_version);
+    hr_le_write_i64(&out, unknown_before == INT64_MIN ? -1 : now - unknown_before);
+    enum hr_err err = hr_batch_put(&core->run.batch, &key, (struct hr_span){(const char *)bytes, out.used});
+    hr_assert(err == HR_OK && !out.failed);
+    (void)err; /* the batch was empty */
+}
+
+/* As many segments as fit. */
+static void put_marks(struct hr_core *core)
+{
+    struct hr_live_table *table = &core->marks.table;
+    for (uint32_t i = 0; table->has_unsaved && i < HR_LIVE_SEGMENTS; i++) {
+        if (table->segments[i].is_unsaved) {
+            const struct hr_store_key key = hr_store_key_of_number(HR_RECORD_MARK, i);
+            struct hr_le_writer out = hr_le_writer_of((uint8_t *)core->answer, sizeof(core->answer));
+            table->ops->write(table, i, false, &out);
+            if (hr_batch_put(&core->run.batch, &key, (struct hr_span){core->answer, out.used}) != HR_OK) {
+                return;
+            }
+            table->segments[i].is_unsaved = false;
+        }
+    }
+    table->has_unsaved = false;
+}
+
+const struct hr_store_batch *hr_core_next_run_batch(struct hr_core *core, bool is_last, hr_ns now, uint64_t *ret_ticket)
+{
+    struct hr_core_run *run = &core->run;
+    hr_assert(run->ticket == 0);
+    if (!hr_core_has_run_batch(core, is_last, now)) {
+        return NULL;
+    }
+    hr_batch_clear(&run->batch);
+    run->saving = flags_now(core, is_last, now);
+    put_record(core, now);
+    if (core->journal != NULL) {
+        struct hr_journal_progress *progress = hr_journal_progress(core->journal);
+        progress->is_awaited = false;
+        progress->is_open &= (run->saving & FLAG_OPEN) != 0;
+        hr_journal_save(core->journal, core->slice.number, &run->batch, now);
+    }
+    if (core->first == core) {
+        put_marks(core);
+    }
+    if (is_last && must_save_executed(core) && !run->has_saved_executed) {
+        run->has_saved_executed =
+            !hr_journal_save_executed(core->journal, core->slice.number, &run->executed_cursor, &run->batch, now);
+    }
+    *ret_ticket = run->ticket = HR_CORE_RUN_TICKET | ++run->tickets;
+    return &run->batch;
+}
+
+void hr_core_run_saved(struct hr_core *core, bool is_stored, hr_ns now)
+{
+    struct hr_core_run *run = &core->run;
+    struct hr_live_table *marks = &core->marks.table;
+    run->ticket = 0;
+    run->batch_at = now + (is_stored ? PAUSE_NS : PAUSE_AFTER_FAILURE_NS);
+    if (is_stored) {
+        run->saved = run->saving;
+        run->has_unsaved_loss &= core->estimates->has_new || marks->has_unsaved;
+    } else {
+        run->executed_cursor = 0;
+        run->has_saved_executed = false;
+        for (uint32_t i = 0; core->first == core && marks->count > 0 && i < HR_LIVE_SEGMENTS; i++) {
+            marks->segments[i].is_unsaved = marks->segments[i].count > 0;
+            marks->has_unsaved = true;
+        }
+    }
+    if (core->journal != NULL) {
+        hr_journal_progress(core->journal)->is_open |= is_stored && (run->saved & FLAG_OPEN) != 0;
+        hr_journal_saved(core->journal, is_stored, now);
+    }
+}
+
+/* --- restoring --- */
+
+enum hr_err hr_core_restore_marks(struct hr_core *core, const struct hr_record *record, struct hr_now now)
+{
+    struct hr_live_table *table = &core->marks.table;
+    uint64_t number;
+    if (hr_store_key_number(record->key, HR_RECORD_MARK, &number) != HR_OK || number >= HR_LIVE_SEGMENTS ||
+        !table->ops->read(table, record->payload, now.wall)) {
+        return HR_E_CORRUPT;
+    }
+    table->segments[number].is_unsaved = false;
+    return HR_OK;
+}
+
+static void forget_executed(struct hr_core *first, hr_ns before)
+{
+    for (uint32_t i = 0; first->journal != NULL && i < hr_max(first->slice.count, 1U); i++) {
+        struct hr_executed *executed = hr_journal_executed(first->all[i]->journal);
+        executed->unknown_before = hr_max(executed->unknown_before, before);
+    }
+}
+
+static void note_crash(struct hr_core *first, hr_ns now)
+{
+    for (uint32_t i = 0; i < hr_max(first->slice.count, 1U); i++) {
+        first->all[i]->estimates->has_crashed = true;
+    }
+    forget_executed(first, now);
+}
+
+/* The first worker's record comes first. Those of workers that the last run did not have are outdated. */
+static enum hr_err restore_run(struct hr_core *core, const struct hr_journal_head *head, int64_t elapsed_ns, hr_ns now)
+{
+    struct hr_core_run *run = &core->run;
+    struct hr_le_reader in = hr_le_reader_of(head->body);
+    const uint8_t flags = hr_le_read_u8(&in);
+    const uint32_t worker_count = hr_le_read_u8(&in) + 1U;
+    const uint64_t first_version = hr_le_read_u64(&in);
+    const hr_ns unknown_age_ns = hr_le_read_i64(&in);
+    if (!hr_le_is_at_end(&in)) {
+        return HR_E_CORRUPT;
+    }
+    if (head->worker == 0) {
+        run->worker_count = worker_count;
+        run->first_version = first_version;
+    }
+    if (head->worker >= run->worker_count) {
+        return HR_OK;
+    }
+    run->has_unsaved_loss |= (flags & FLAG_OPEN) != 0;
+    run->has_executed |= (flags & FLAG_EXECUTED) != 0;
+    if ((flags & FLAG_RUNNING) != 0) {
+        note_crash(core, now);
+    } else if ((flags & FLAG_EXECUTED) != 0 && worker_count != hr_max(core->slice.count, 1U)) {
+        forget_executed(core, now); /* other nodes will ask the wrong worker */
+    } else if (unknown_age_ns >= 0) {
+        forget_executed(core, now - hr_min(hr_clamp_time(elapsed_ns), now) - hr_min(unknown_age_ns, HR_TIME_NS_MAX));
+    }
+    return HR_OK;
+}
+
+/* A standalone node has no journal, so it leaves the entries of an earlier cluster in its store. */
+enum hr_err hr_core_restore_journal(struct hr_core *core, const struct hr_journal_head *head, int64_t elapsed_ns,
+                                    struct hr_now now)
+{
+    hr_assert(core->first == core);
+    struct hr_journal *journal = core->all[head->worker % hr_max(core->slice.count, 1U)]->journal;
+    if (head->type == HR_JOURNAL_RUN) {
+        return restore_run(core, head, elapsed_ns, now.steady);
+    }
+    if (journal == NULL && head->type == HR_JOURNAL_ENTRY) {
+        hr_estimates_mark_partition(core->estimates, HR_ALL_PARTITIONS, HR_LOSS_ANY);
+    }
+    bool is_wanted = journal != NULL && (head->type == HR_JOURNAL_ENTRY || core->run.has_executed);
+    return is_wanted ? hr_journal_restore(journal, head, elapsed_ns, now) : HR_OK;
+}
+
+/* A store of an earlier release has no record of its run, and is taken to have stopped cleanly. */
+void hr_core_end_restore(struct hr_core *core, bool is_damaged, struct hr_now now)
+{
+    struct hr_core_run *run = &core->run;
+    hr_assert(core->first == core);
+    bool has_map = !core->is_alone && hr_ownership_cluster_id(core->ownership) != 0;
+    if (run->worker_count == 0) {
+        run->first_version = has_map || core->is_alone ? 0 : UINT64_MAX;
+    }
+    if (is_damaged) {
+        note_crash(core, now.steady);
+    }
+    if (is_damaged || run->has_unsaved_loss) {
+        hr_estimates_mark_partition(core->estimates, HR_ALL_PARTITIONS, HR_LOSS_ANY);
+    }
+    if (run->worker_count > 0) {
+        hr_core_mark_own(core, core->estimates->has_crashed && !hr_defect(CRASH_UNMARKED) ? HR_LOSS_UNFLUSHED
+                                                                                          : HR_LOSS_MEMORY);
+    }
+    core->settling.started_at = now.steady;
+    hr_core_update_estimates(core, now);
+}

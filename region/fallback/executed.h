@@ -1,0 +1,45 @@
+/* Executed: what this worker has carried out lately for others, so that it can say so if its answer was lost
+ * (journal_doubts.c). A ticket names a forwarded call, a hold, a journal entry or an idempotency id.
+ *
+ * It is a set-associative cache. A set that is full drops its oldest ticket, and cannot tell about earlier times.
+ *
+ * Thread: the worker's. Pure. Memory: handed in. Every call is O(1). */
+#ifndef HR_REGION_FALLBACK_EXECUTED_H
+#define HR_REGION_FALLBACK_EXECUTED_H
+
+#include "base/bump.h"
+#include "base/hash.h"
+#include "base/units.h"
+
+/* Stored: never renumbered. */
+enum hr_execution { HR_NOT_EXECUTED, HR_EXECUTED, HR_MAYBE_EXECUTED };
+
+struct hr_executed_entry {
+    uint64_t
+        word; /* from the top: 46 bits of the ticket's hash, 16 of the first asker's, enum hr_execution. 0: empty */
+    hr_ns at;
+};
+
+struct hr_executed {
+    struct hr_executed_entry *entries; /* in sets, the newest first */
+    uint32_t count;
+    hr_ns unknown_before; /* the node has crashed, and forgotten what it did until then. INT64_MIN: it has not */
+};
+
+void hr_executed_init(struct hr_executed *executed, uint32_t count, struct hr_bump *bump);
+
+/* The newest note of a ticket counts. */
+void hr_executed_note(struct hr_executed *executed, struct hr_id128 ticket, enum hr_execution execution, hr_ns now);
+
+/* Adds an entry of an earlier run. The entries of a set must come oldest first. */
+void hr_executed_restore(struct hr_executed *executed, struct hr_executed_entry entry);
+
+struct hr_executed_query {
+    struct hr_id128 ticket;
+    hr_ns since, until; /* an execution at another time is of an earlier or later use of the ticket */
+    uint64_t asker;     /* if not 0, only the first node that asks is told of an execution, so only one undoes it */
+};
+
+enum hr_execution hr_executed_ask(struct hr_executed *executed, const struct hr_executed_query *query);
+
+#endif

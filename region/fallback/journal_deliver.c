@@ -1,0 +1,217 @@
+/* A charge or refund is stored with its ticket before it is sent, so that a restart sends it under the same one. It is
+ * stored as booked before CLOSE drops the receipt. */
+#include "base/assert.h"
+#include "base/feature_level.h"
+#include "limiter/adjust/adjust.h"
+#include "limiter/fallback/fallback.h"
+#include "region/fallback/journal_state.h"
+
+/* Entries do not wait longer for a store that hangs or fails, because limits would not hold meanwhile. */
+#define STORE_NS_MAX (200 * HR_NS_PER_MS)
+
+/* An owner may have booked a ticket this long before the sender noted that it was sent. */
+#define CLOCKS_APART_NS HR_NS_PER_S
+
+/* --- as the owner --- */
+
+static enum hr_err refund(struct hr_journal *journal, struct hr_counter counter, uint64_t units, hr_ns age_ns,
+                          struct hr_now now)
+{
+    const struct hr_request request = {.cost = units, .age_ms = (uint64_t)hr_ms_ceil(age_ns)};
+    counter.terms.has_cost = false; /* the units already include it */
+    journal->has_served = true;
+    return hr_limiter_adjust_part(journal->config.limiter, &request, (struct hr_adjustment){.kind = HR_ADJUST_REFUND},
+                                  (struct hr_counters){&counter, 1}, now);
+}
+
+/* Call again after an error: it waits for memory, for a recall of hot blocks, or for its limit. */
+static enum hr_err book_refund(struct hr_journal *journal, const struct hr_journal_item *item, struct hr_now now)
+{
+    struct hr_limiter *limiter = journal->config.limiter;
+    bool is_new = false;
+    enum hr_err err = hr_limiter_add_receipt(limiter, item->counter, item->ticket, now, &is_new);
+    if (is_new && refund(journal, item->counter, item->units, item->age_ns, now) == HR_E_PENDING) {
+        hr_limiter_drop_receipt(limiter, item->counter.id, item->ticket, now);
+        return HR_E_FULL;
+    }
+    return err;
+}
+
+/* Applies a CHARGE, REFUND or CLOSE and turns the item into its acknowledgement. False: it cannot be applied here now.
+ * An item that arrives after its CLOSE finds no receipt, and is ignored. */
+static bool serve(struct hr_journal *journal, struct hr_journal_item *item, struct hr_now now)
+{
+    uint8_t unused;
+    const enum hr_journal_verb verb = item->verb;
+    if (hr_place_of(&journal->config.places, item->counter.id, now.steady).kind != HR_PLACE_HERE) {
+        return false;
+    }
+    journal->has_served = true;
+    item->verb = hr_journal_acknowledgement(verb);
+    bool is_closed = hr_recent_find(&journal->closed, item->ticket.hi, item->ticket.lo, &unused);
+    if (verb == HR_JOURNAL_CLOSE) {
+        hr_recent_add(&journal->closed, item->ticket.hi, item->ticket.lo, 0);
+        hr_limiter_drop_receipt(journal->config.limiter, item->counter.id, item->ticket, now);
+    }
+    if (verb == HR_JOURNAL_CLOSE || is_closed) {
+        return true;
+    }
+    const struct hr_late_charge charge = {item->units, hr_clamp_time(now.steady - item->age_ns), item->period};
+    enum hr_err err = verb == HR_JOURNAL_CHARGE
+                          ? hr_limiter_book_charge(journal->config.limiter, item->counter, item->ticket, charge, now)
+                          : book_refund(journal, item, now);
+    if (err == HR_OK || err == HR_E_PENDING) {
+        hr_executed_note(&journal->executed, item->ticket, HR_EXECUTED, now.steady);
+    }
+    return err == HR_OK;
+}
+
+/* --- as the sender --- */
+
+static uint64_t worker_of(const struct hr_journal *journal, struct hr_place owner)
+{
+    return owner.kind == HR_PLACE_HERE ? journal->config.self : owner.kind == HR_PLACE_AT ? owner.member : 0;
+}
+
+/* One charge of an account is under way at a time, so an owner that does not answer costs no more entries. */
+static void step_account(struct hr_journal *journal, struct hr_journal_entry *account, struct hr_now now)
+{
+    const struct hr_journal_entry *last = hr_journal_find_entry(journal, account->last_ticket);
+    const uint64_t owner = worker_of(journal, hr_journal_owner(journal, account, now.steady));
+    const bool has_units = account->charge.units > 0 && hr_journal_age_entry(journal, account, now);
+    if (last != NULL && last->kind == HR_ENTRY_CHARGE) {
+        return;
+    }
+    if (!has_units) {
+        hr_journal_set_kind(journal, account, HR_ENTRY_ENDED, now.steady);
+    } else if (owner != 0 && hr_places_in_contact(&journal->config.places, owner, now.steady) &&
+               hr_journal_has_room(journal, HR_ROOM_ALL, 1)) {
+        const struct hr_journal_entry charge = {.kind = HR_ENTRY_CHARGE,
+                                                .is_quota = account->is_quota,
+                                                .key = hr_journal_new_ticket(journal),
+                                                .counter = account->counter,
+                                                .charge = account->charge,
+                                                .made_at = account->made_at,
+                                                .sent_to = owner};
+        account->last_ticket = hr_journal_add_entry(journal, &charge, now.steady)->key;
+        account->charge.units = 0;
+        account->made_at = now.steady;
+        hr_journal_note_change(journal, account, now.steady);
+    }
+}
+
+/* hr_journal_defer_refund clears `deferring` if part of the refund goes on waiting. */
+static void step_deferred(struct hr_journal *journal, struct hr_journal_entry *entry, struct hr_now now)
+{
+    journal->deferring = entry;
+    enum hr_err err = refund(journal, entry->counter, entry->charge.units, now.steady - entry->charge.since, now);
+    if (journal->deferring != NULL && err != HR_E_PENDING) {
+        hr_journal_set_kind(journal, entry, HR_ENTRY_ENDED, now.steady);
+    }
+    journal->deferring = NULL;
+}
+
+/* A former owner may have booked the entry without its receipt reaching the new one. */
+static void change_owner(struct hr_journal *journal, struct hr_journal_entry *entry, uint64_t owner, struct hr_now now)
+{
+    if (entry->sent_to != 0 && entry->is_quota) {
+        const struct hr_journal_change change = {entry->counter, entry->charge.units, 0, entry->is_refund};
+        const struct hr_doubt doubt = {.ticket = entry->key,
+                                       .member = entry->sent_to,
+                                       .since = entry->made_at - CLOCKS_APART_NS,
+                                       .remedy = HR_REMEDY_MARK};
+        (void)hr_journal_add_doubt(journal, &change, &doubt, now);
+    }
+    entry->sent_to = owner;
+    entry->resend_at = entry->sent_at = 0;
+    hr_journal_note_change(journal, entry, now.steady);
+}
+
+/* If an entry is sent before it is stored, a crash may have it booked twice. An open journal then marks the region. */
+static bool may_send(const struct hr_journal *journal, const struct hr_journal_entry *entry, hr_ns now)
+{
+    return hr_journal_is_stored(journal, entry) ||
+           (now - journal->unsaved_from > STORE_NS_MAX && (journal->progress.is_open || !entry->is_quota));
+}
+
+static void acknowledge(struct hr_journal *journal, struct hr_journal_entry *entry, hr_ns now)
+{
+    journal->charged += entry->kind == HR_ENTRY_CHARGE ? entry->charge.units : 0;
+    hr_journal_set_kind(journal, entry, entry->kind == HR_ENTRY_CLOSE ? HR_ENTRY_ENDED : HR_ENTRY_CLOSE, now);
+}
+
+static enum hr_journal_verb verb_of(const struct hr_journal_entry *entry)
+{
+    return entry->kind == HR_ENTRY_CHARGE   ? HR_JOURNAL_CHARGE
+           : entry->kind == HR_ENTRY_REFUND ? HR_JOURNAL_REFUND
+                                            : HR_JOURNAL_CLOSE;
+}
+
+/* False: its units have expired, its limit is gone, or its owner is too old for it. A receipt expires too. */
+static bool is_needed(struct hr_journal *journal, struct hr_journal_entry *entry, uint64_t owner, struct hr_now now)
+{
+    if (entry->kind != HR_ENTRY_REFUND) {
+        return entry->kind == HR_ENTRY_CLOSE || hr_journal_age_entry(journal, entry, now);
+    }
+    bool is = hr_limiter_takes_late_changes(journal->config.limiter, entry->counter.name) &&
+              hr_journal_level_of(journal, owner) >= HR_LEVEL_HINTS;
+    if (!is) {
+        hr_journal_mark_entry(journal, entry, now.steady);
+    }
+    return is;
+}
+
+static void step_sent(struct hr_journal *journal, struct hr_journal_entry *entry, struct hr_now now)
+{
+    const uint64_t owner = worker_of(journal, hr_journal_owner(journal, entry, now.steady));
+    if (!is_needed(journal, entry, owner, now)) {
+        hr_journal_set_kind(journal, entry, HR_ENTRY_ENDED, now.steady);
+        return;
+    }
+    if (owner == 0 || !hr_places_in_contact(&journal->config.places, owner, now.steady)) {
+        return;
+    }
+    if (entry->kind == HR_ENTRY_REFUND && entry->deferred_until != 0 && entry->sent_to == 0 &&
+        owner == journal->config.self) {
+        step_deferred(journal, entry, now);
+        return;
+    }
+    if (entry->sent_to != owner && entry->kind != HR_ENTRY_CLOSE) {
+        change_owner(journal, entry, owner, now);
+    }
+    struct hr_journal_item item = {.verb = verb_of(entry),
+                                   .counter = entry->counter,
+                                   .ticket = entry->key,
+                                   .units = entry->charge.units,
+                                   .age_ns = hr_clamp_time(now.steady - entry->charge.since),
+                                   .period = entry->charge.period};
+    if (!may_send(journal, entry, now.steady)) {
+        return;
+    }
+    if (owner != journal->config.self) {
+        hr_journal_send(journal, entry, owner, &item, now.steady);
+    } else if (serve(journal, &item, now)) {
+        acknowledge(journal, entry, now.steady);
+    }
+}
+
+void hr_delivery_step(struct hr_journal *journal, struct hr_journal_entry *entry, struct hr_now now)
+{
+    hr_assert(entry->charge.units <= HR_COST_MAX); /* the owner would reject a message with more */
+    (entry->kind == HR_ENTRY_ACCOUNT ? step_account : step_sent)(journal, entry, now);
+}
+
+void hr_delivery_receive(struct hr_journal *journal, uint64_t from, struct hr_journal_item *item, struct hr_now now)
+{
+    if (item->verb == HR_JOURNAL_CHARGE || item->verb == HR_JOURNAL_REFUND || item->verb == HR_JOURNAL_CLOSE) {
+        if (serve(journal, item, now)) {
+            hr_journal_queue(journal, from, item);
+        }
+        return;
+    }
+    struct hr_journal_entry *entry = hr_journal_find_entry(journal, item->ticket);
+    if (entry != NULL && entry->kind >= HR_ENTRY_CHARGE && entry->kind <= HR_ENTRY_CLOSE &&
+        item->verb == hr_journal_acknowledgement(verb_of(entry))) {
+        acknowledge(journal, entry, now.steady);
+    }
+}

@@ -1,0 +1,245 @@
+/* A worker that gets no answer cannot tell whether its message was carried out. It goes on as if it was not, records a
+ * doubt for each counter, and asks the other worker when that can be reached. What that worker has done to a quota is
+ * never lost: it reaches the present owner with a hand-over or a merge. So the verdict decides:
+ *
+ *   not executed    a change that was held back is added
+ *   executed        the doubt's remedy
+ *   maybe executed  as if not, and the counter is marked
+ *
+ * A change is held back only while its owner can be expected to answer. After a failover it is added, so that the limit
+ * holds, and its remedy becomes an undo. A rate is merged only by maximum, so its doubt ends there. */
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/defect.h"
+#include "base/feature_level.h"
+#include "base/minmax.h"
+#include "gossip/message/protocol_level.h"
+#include "limiter/memory/estimates.h"
+#include "region/fallback/journal_state.h"
+
+/* Longer than a change of owners takes to reach all nodes. */
+#define PATIENCE_NS HR_NS_PER_S
+
+/* A worker that no node knows of by then has gone without a trace. */
+#define UNKNOWN_NS (30 * HR_NS_PER_S)
+
+/* --- verdicts --- */
+
+static void release(struct hr_journal *journal, struct hr_journal_entry *entry, struct hr_now now)
+{
+    if (entry->doubt.remedy == HR_REMEDY_DROP) {
+        /* A refund may have found less than its units, and then cannot be undone exactly. */
+        entry->doubt.remedy = entry->is_refund ? HR_REMEDY_UNDO_AND_MARK : HR_REMEDY_UNDO;
+        hr_journal_note_change(journal, entry, now.steady);
+        (void)hr_journal_apply_entry(journal, entry, entry->is_refund, now);
+    }
+}
+
+static void end_unexecuted(struct hr_journal *journal, struct hr_journal_entry *entry, struct hr_now now)
+{
+    release(journal, entry, now);
+    hr_journal_set_kind(journal, entry, HR_ENTRY_ENDED, now.steady);
+}
+
+static void end_executed(struct hr_journal *journal, struct hr_journal_entry *entry, struct hr_now now)
+{
+    const enum hr_remedy remedy = entry->doubt.remedy;
+    if ((remedy == HR_REMEDY_UNDO || remedy == HR_REMEDY_UNDO_AND_MARK) && !hr_defect(DUPLICATE_KEPT)) {
+        (void)hr_journal_apply_entry(journal, entry, !entry->is_refund, now);
+    }
+    if (remedy == HR_REMEDY_UNDO_AND_MARK || remedy == HR_REMEDY_MARK) {
+        hr_journal_mark_entry(journal, entry, now.steady);
+    }
+    if (entry->doubt.member == 0) { /* this worker's admission of the id no longer counts */
+        hr_executed_note(&journal->executed, entry->doubt.ticket, HR_NOT_EXECUTED, now.steady);
+    }
+    hr_journal_set_kind(journal, entry, HR_ENTRY_ENDED, now.steady);
+}
+
+/* The lowest id above `after` among the other workers of the region that can tell; 0: there is none. */
+static uint64_t next_worker(const struct hr_journal *journal, uint64_t after)
+{
+    const struct hr_members *members = journal->config.members;
+    uint64_t next = 0;
+    for (const struct hr_member *member = members->all; member < members->all + members->count; member++) {
+        uint64_t id = after < member->id ? member->id : after + 1;
+        id += id == journal->config.self;
+        if (id - member->id <= member->last_worker && (next == 0 || id < next) &&
+            hr_member_level(member) >= HR_LEVEL_JOURNAL &&
+            strcmp(member->region, members->all[members->self].region) == 0) {
+            next = id;
+        }
+    }
+    return next;
+}
+
+static void take_verdict(struct hr_journal *journal, struct hr_journal_entry *entry, enum hr_execution verdict,
+                         struct hr_now now)
+{
+    hr_assert(entry->kind == HR_ENTRY_DOUBT);
+    if (verdict == HR_EXECUTED) {
+        end_executed(journal, entry, now);
+        return;
+    }
+    if (verdict == HR_MAYBE_EXECUTED) {
+        hr_journal_mark_entry(journal, entry, now.steady);
+    }
+    entry->sent_to = entry->doubt.member == 0 ? next_worker(journal, entry->sent_to) : 0;
+    entry->resend_at = entry->sent_at = 0;
+    if (entry->sent_to == 0) {
+        end_unexecuted(journal, entry, now);
+    }
+}
+
+/* The owner knows the admissions of its own time and those in its copy, but not the last ones of a failed owner. */
+void hr_doubt_end_claim(struct hr_journal *journal, struct hr_journal_entry *entry, enum hr_execution verdict,
+                        struct hr_now now)
+{
+    hr_assert(entry->kind == HR_ENTRY_DOUBT && entry->doubt.member == 0);
+    entry->doubt.claim = (struct hr_id128){0, 0};
+    if (verdict == HR_EXECUTED) {
+        end_executed(journal, entry, now);
+    } else if (verdict == HR_NOT_EXECUTED && entry->is_quota) {
+        release(journal, entry, now);
+    } else if (verdict == HR_NOT_EXECUTED) {
+        end_unexecuted(journal, entry, now);
+    }
+}
+
+/* --- asking --- */
+
+static bool is_zero(struct hr_id128 id)
+{
+    return id.hi == 0 && id.lo == 0;
+}
+
+bool hr_journal_add_doubt(struct hr_journal *journal, const struct hr_journal_change *change,
+                          const struct hr_doubt *doubt, struct hr_now now)
+{
+    hr_assert(doubt->ticket.hi != 0 && doubt->since <= now.steady);
+    struct hr_journal_entry entry = hr_journal_entry_of(journal, change, now);
+    struct hr_journal_entry *claim = is_zero(doubt->claim) ? NULL : hr_journal_find_entry(journal, doubt->claim);
+    /* After a failover every request with an id is in doubt for a while, and few of them are retries. */
+    bool is_unlikely = doubt->member == 0 && claim == NULL;
+    if (!hr_journal_has_room(journal, is_unlikely ? HR_ROOM_RETRIES : HR_ROOM_HINTS, 1)) {
+        hr_journal_mark_entry(journal, &entry, now.steady);
+        return doubt->remedy != HR_REMEDY_DROP || hr_journal_apply_entry(journal, &entry, entry.is_refund, now);
+    }
+    if (doubt->member == 0 && journal->executed.unknown_before > doubt->since) { /* this worker is not asked */
+        hr_journal_mark_entry(journal, &entry, now.steady);
+    }
+    entry.kind = HR_ENTRY_DOUBT;
+    entry.key = claim != NULL ? hr_doubt_key(claim->key, claim->claim.doubt_count++) : hr_journal_new_ticket(journal);
+    entry.doubt = *doubt;
+    entry.sent_to = doubt->member;
+    (void)hr_journal_add_entry(journal, &entry, now.steady);
+    return true;
+}
+
+static bool is_absent(const struct hr_journal *journal, uint64_t worker)
+{
+    struct hr_absence absence;
+    bool is = false;
+    for (uint32_t cursor = 0;
+         hr_estimates_next_absence(hr_limiter_estimates(journal->config.limiter), &cursor, &absence);) {
+        is |= worker - absence.member <= UINT8_MAX;
+    }
+    return is;
+}
+
+/* True if the worker will not answer, with the verdict to take instead. One that has left cleanly had no doubts about
+ * it, and one that was forgotten has had its whole region marked. */
+static bool is_gone(const struct hr_journal *journal, const struct hr_journal_entry *entry, hr_ns now,
+                    enum hr_execution *ret_verdict)
+{
+    const struct hr_members *members = journal->config.members;
+    uint32_t node = hr_members_find_node(members, entry->sent_to);
+    bool is_unknown = node == HR_MEMBER_NONE;
+    *ret_verdict = is_unknown ? HR_MAYBE_EXECUTED : HR_NOT_EXECUTED;
+    return now - entry->made_at >= (is_unknown                 ? UNKNOWN_NS
+                                    : entry->doubt.member == 0 ? 0
+                                                               : PATIENCE_NS) &&
+           (is_unknown || members->all[node].state == HR_MEMBER_LEFT) && !is_absent(journal, entry->sent_to);
+}
+
+static void ask(struct hr_journal *journal, struct hr_journal_entry *entry, hr_ns now)
+{
+    const struct hr_doubt *doubt = &entry->doubt;
+    const struct hr_journal_item item = {
+        .verb = hr_journal_level_of(journal, entry->sent_to) >= HR_LEVEL_JOURNAL ? HR_JOURNAL_ASK : HR_JOURNAL_VERIFY,
+        .counter.id = entry->key,
+        .ticket = doubt->ticket,
+        .age_ns = hr_clamp_time(now - doubt->since),
+        .period = doubt->ttl_ms == 0 ? 0 : entry->made_at - doubt->since + doubt->ttl_ms * HR_NS_PER_MS,
+    };
+    hr_journal_send(journal, entry, entry->sent_to, &item, now);
+}
+
+void hr_doubt_step(struct hr_journal *journal, struct hr_journal_entry *entry, struct hr_now now)
+{
+    const struct hr_place owner = hr_journal_owner(journal, entry, now.steady);
+    const bool has_owner = owner.kind == HR_PLACE_HERE || owner.kind == HR_PLACE_AT;
+    enum hr_execution verdict = HR_NOT_EXECUTED;
+    if (!is_zero(entry->doubt.claim) || (entry->sent_to == 0 && !has_owner)) { /* it may not know the members yet */
+        return;
+    }
+    if (!entry->is_refund && !hr_journal_age_entry(journal, entry, now)) {
+        hr_journal_set_kind(journal, entry, HR_ENTRY_ENDED, now.steady);
+    }
+    while (entry->kind == HR_ENTRY_DOUBT && has_owner &&
+           (entry->sent_to == 0 || is_gone(journal, entry, now.steady, &verdict))) {
+        take_verdict(journal, entry, verdict, now);
+    }
+    if (entry->kind != HR_ENTRY_DOUBT) {
+        return;
+    }
+    if (hr_places_in_contact(&journal->config.places, entry->sent_to, now.steady)) {
+        ask(journal, entry, now.steady);
+    } else if (has_owner && !hr_place_is_at_node_of(&owner, entry->sent_to) &&
+               now.steady - entry->made_at >= PATIENCE_NS) {
+        (entry->is_quota && !hr_defect(DOUBT_DROPPED) ? release : end_unexecuted)(journal, entry, now);
+    }
+}
+
+/* --- messages --- */
+
+/* An older node asks about a call, and does not say when that was. */
+static void answer(struct hr_journal *journal, uint64_t from, struct hr_journal_item *item, hr_ns now)
+{
+    static const enum hr_journal_verb verbs[] = {[HR_NOT_EXECUTED] = HR_JOURNAL_NOT_EXECUTED,
+                                                 [HR_EXECUTED] = HR_JOURNAL_EXECUTED,
+                                                 [HR_MAYBE_EXECUTED] = HR_JOURNAL_MAYBE_EXECUTED};
+    const struct hr_journal_config *config = &journal->config;
+    if (config->is_deciding != NULL && config->is_deciding(config->user, item->ticket)) {
+        return;
+    }
+    const bool is_old = item->verb == HR_JOURNAL_VERIFY, is_id = item->period > 0;
+    const uint32_t node = hr_members_find_node(config->members, from);
+    struct hr_executed_query query = {item->ticket, is_old ? INT64_MIN : now - item->age_ns, INT64_MAX, 0};
+    query.until = is_id ? query.since + hr_min(item->period, HR_TIME_NS_MAX / 2) + PATIENCE_NS : INT64_MAX;
+    query.asker = is_id ? 0 : node == HR_MEMBER_NONE ? from : config->members->all[node].id;
+    enum hr_execution execution = hr_executed_ask(&journal->executed, &query);
+    item->verb = verbs[is_old && execution != HR_EXECUTED ? HR_NOT_EXECUTED : execution];
+    hr_journal_queue(journal, from, item);
+}
+
+void hr_doubt_receive(struct hr_journal *journal, uint64_t from, struct hr_journal_item *item, struct hr_now now)
+{
+    if (item->verb == HR_JOURNAL_ASK || item->verb == HR_JOURNAL_VERIFY) {
+        answer(journal, from, item, now.steady);
+        return;
+    }
+    struct hr_journal_entry *entry = hr_journal_find_entry(journal, item->counter.id);
+    if (entry == NULL || entry->kind != HR_ENTRY_DOUBT || entry->sent_to != from) {
+        return;
+    }
+    take_verdict(journal, entry,
+                 item->verb == HR_JOURNAL_EXECUTED       ? HR_EXECUTED
+                 : item->verb == HR_JOURNAL_NOT_EXECUTED ? HR_NOT_EXECUTED
+                                                         : HR_MAYBE_EXECUTED,
+                 now);
+    if (entry->kind == HR_ENTRY_DOUBT) {
+        hr_doubt_step(journal, entry, now);
+    }
+}

@@ -1,0 +1,221 @@
+/* Records of the journal, after the head of journal.h. Little-endian; times are ages at the time of saving.
+ *
+ *   ENTRY     kind u8, flags u8, key 16, counter 16, limit name u64, terms, units u64, their age i64, period i64,
+ *             the entry's age i64, the worker that has it or is asked u64
+ *             of a doubt also: ticket 16, age i64, ttl_ms u16, remedy u8
+ *   TICKETS   { word u64, age i64 }...; its number is the worker's times 2^32, plus the first one's index */
+#include "base/assert.h"
+#include "base/defect.h"
+#include "base/le.h"
+#include "base/minmax.h"
+#include "region/fallback/journal_state.h"
+#include "storage/format/snapshots.h"
+
+#define FLAG_QUOTA 1U
+#define FLAG_REFUND 2U
+
+#define EXECUTED_PER_RECORD 1024U
+
+static_assert(9 + 16 * EXECUTED_PER_RECORD <= HR_JOURNAL_MESSAGE_BYTES_MAX, "a record fits the buffer");
+
+static struct hr_store_key key_of(enum hr_journal_record type, uint64_t number)
+{
+    return hr_store_key_of_id(HR_RECORD_JOURNAL, (struct hr_id128){type, number});
+}
+
+static struct hr_le_writer begin_record(struct hr_journal *journal, uint32_t worker, hr_ns now)
+{
+    struct hr_le_writer out = hr_le_writer_of(journal->message, sizeof(journal->message));
+    hr_le_write_i64(&out, now);
+    hr_le_write_u8(&out, (uint8_t)worker);
+    return out;
+}
+
+static bool put(struct hr_store_batch *batch, const struct hr_store_key *key, const struct hr_le_writer *out)
+{
+    return hr_batch_put(batch, key, (struct hr_span){(const char *)out->at, out->used}) == HR_OK;
+}
+
+/* --- saving --- */
+
+static void write_entry(struct hr_le_writer *out, const struct hr_journal_entry *entry, hr_ns now)
+{
+    hr_le_write_u8(out, (uint8_t)entry->kind);
+    hr_le_write_u8(out, (entry->is_quota ? FLAG_QUOTA : 0) | (entry->is_refund ? FLAG_REFUND : 0));
+    hr_le_write_id(out, entry->key);
+    hr_le_write_id(out, entry->counter.id);
+    hr_le_write_u64(out, entry->counter.name);
+    hr_terms_write(out, &entry->counter.terms);
+    hr_le_write_u64(out, entry->charge.units);
+    hr_le_write_i64(out, now - entry->charge.since);
+    hr_le_write_i64(out, entry->charge.period);
+    hr_le_write_i64(out, now - entry->made_at);
+    hr_le_write_u64(out, entry->kind == HR_ENTRY_DOUBT ? entry->doubt.member : entry->sent_to);
+    if (entry->kind == HR_ENTRY_DOUBT) {
+        hr_le_write_id(out, entry->doubt.ticket);
+        hr_le_write_i64(out, now - entry->doubt.since);
+        hr_le_write_u16(out, entry->doubt.ttl_ms);
+        hr_le_write_u8(out, (uint8_t)entry->doubt.remedy);
+    }
+}
+
+/* False: the batch is full. */
+static bool save_entry(struct hr_journal *journal, struct hr_journal_entry *entry, uint32_t worker,
+                       struct hr_store_batch *batch, hr_ns now)
+{
+    hr_assert(entry->kind != HR_ENTRY_CLAIM);
+    if (entry->kind == HR_ENTRY_ENDED || hr_defect(JOURNAL_UNSAVED)) {
+        const struct hr_store_key key = key_of(HR_JOURNAL_ENTRY, entry->record);
+        return entry->record == 0 || hr_batch_delete(batch, &key) == HR_OK;
+    }
+    entry->record = entry->record != 0 ? entry->record : ++journal->serial;
+    const struct hr_store_key key = key_of(HR_JOURNAL_ENTRY, entry->record);
+    struct hr_le_writer out = begin_record(journal, worker, now);
+    write_entry(&out, entry, now);
+    return put(batch, &key, &out);
+}
+
+void hr_journal_save(struct hr_journal *journal, uint32_t worker, struct hr_store_batch *batch, hr_ns now)
+{
+    hr_assert(journal->saving == journal->progress.stored);
+    while (journal->saving < journal->progress.queued &&
+           save_entry(journal, &journal->entries[*hr_journal_unsaved(journal, journal->saving)], worker, batch, now)) {
+        journal->saving++;
+    }
+}
+
+/* After a failure, the entries of the batch are saved again. Each keeps only its last place in the ring. */
+static void queue_again(struct hr_journal *journal)
+{
+    struct hr_journal_progress *progress = &journal->progress;
+    uint64_t kept = progress->stored;
+    for (uint64_t at = progress->stored; at < progress->queued; at++) {
+        uint32_t slot = *hr_journal_unsaved(journal, at);
+        if (journal->entries[slot].position == at + 1) {
+            *hr_journal_unsaved(journal, kept++) = slot;
+            journal->entries[slot].position = kept;
+        }
+    }
+    progress->queued = kept;
+    journal->saving = progress->stored;
+}
+
+void hr_journal_saved(struct hr_journal *journal, bool is_stored, hr_ns now)
+{
+    if (!is_stored) {
+        queue_again(journal);
+        return;
+    }
+    journal->progress.stored = journal->saving;
+    journal->unsaved_from = now;
+    journal->wake_at = journal->slots.count > 0 ? now : journal->wake_at;
+}
+
+bool hr_journal_save_executed(struct hr_journal *journal, uint32_t worker, uint32_t *cursor,
+                              struct hr_store_batch *batch, hr_ns now)
+{
+    const struct hr_executed *executed = &journal->executed;
+    for (; *cursor < executed->count; *cursor += EXECUTED_PER_RECORD) {
+        const struct hr_store_key key = key_of(HR_JOURNAL_TICKETS, (uint64_t)worker << 32 | *cursor);
+        struct hr_le_writer out = begin_record(journal, worker, now);
+        for (uint32_t i = hr_min(*cursor + EXECUTED_PER_RECORD, executed->count); i-- > *cursor;) {
+            if (executed->entries[i].word != 0) {
+                hr_le_write_u64(&out, executed->entries[i].word);
+                hr_le_write_i64(&out, now - executed->entries[i].at);
+            }
+        }
+        if (!put(batch, &key, &out)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* --- restoring --- */
+
+enum hr_err hr_journal_read_head(const struct hr_record *record, struct hr_journal_head *ret_head)
+{
+    struct hr_le_reader in = hr_le_reader_of(record->payload);
+    struct hr_id128 id;
+    *ret_head = (struct hr_journal_head){.saved_at = hr_le_read_i64(&in)};
+    ret_head->worker = hr_le_read_u8(&in);
+    if (in.failed || !hr_batch_op_is_of(&(struct hr_batch_op){.key = record->key}, HR_RECORD_JOURNAL, &id) ||
+        id.hi > HR_JOURNAL_ENTRY) {
+        return HR_E_CORRUPT;
+    }
+    ret_head->type = (enum hr_journal_record)id.hi;
+    ret_head->number = id.lo;
+    ret_head->saved_at = hr_clamp_time(ret_head->saved_at);
+    ret_head->body = hr_le_read_bytes(&in, in.bytes - in.used);
+    return HR_OK;
+}
+
+/* The time of something whose age at `saved_at` comes next. It may lie before the clock's zero. */
+static hr_ns read_time(struct hr_le_reader *in, hr_ns saved_at)
+{
+    return saved_at - hr_min(hr_clamp_time(hr_le_read_i64(in)), HR_TIME_NS_MAX / 4);
+}
+
+static bool read_entry(struct hr_le_reader *in, hr_ns saved_at, struct hr_journal_entry *entry)
+{
+    const uint8_t kind = hr_le_read_u8(in), flags = hr_le_read_u8(in);
+    uint8_t remedy = 0;
+    entry->kind = (enum hr_journal_kind)kind;
+    entry->is_quota = (flags & FLAG_QUOTA) != 0;
+    entry->is_refund = (flags & FLAG_REFUND) != 0;
+    entry->key = hr_le_read_id(in);
+    entry->counter.id = hr_le_read_id(in);
+    entry->counter.name = hr_le_read_u64(in);
+    entry->counter.terms = hr_terms_read(in);
+    entry->charge.units = hr_le_read_u64(in);
+    entry->charge.since = read_time(in, saved_at);
+    entry->charge.period = hr_le_read_i64(in);
+    entry->made_at = read_time(in, saved_at);
+    entry->sent_to = hr_le_read_u64(in);
+    if (kind == HR_ENTRY_DOUBT) {
+        entry->doubt = (struct hr_doubt){.ticket = hr_le_read_id(in), .member = entry->sent_to};
+        entry->doubt.since = hr_min(read_time(in, saved_at), entry->made_at);
+        entry->doubt.ttl_ms = hr_le_read_u16(in);
+        remedy = hr_le_read_u8(in);
+        entry->doubt.remedy = (enum hr_remedy)remedy;
+    }
+    return hr_le_is_at_end(in) && kind > HR_ENTRY_ENDED && kind < HR_ENTRY_CLAIM && remedy <= HR_REMEDY_MARK &&
+           entry->key.hi != 0 && entry->charge.units <= HR_COST_MAX &&
+           (kind != HR_ENTRY_DOUBT || entry->doubt.ticket.hi != 0);
+}
+
+static enum hr_err restore_entry(struct hr_journal *journal, const struct hr_journal_head *head, hr_ns saved_at,
+                                 hr_ns now)
+{
+    struct hr_le_reader in = hr_le_reader_of(head->body);
+    struct hr_journal_entry entry = {.record = head->number};
+    if (!read_entry(&in, saved_at, &entry) || entry.record == 0) {
+        return HR_E_CORRUPT;
+    }
+    if (hr_journal_find_entry(journal, entry.key) != NULL) { /* two former workers had an account of this counter */
+        entry.key = hr_journal_new_ticket(journal);
+    }
+    if (hr_journal_has_room(journal, HR_ROOM_ALL, 1 + (entry.kind == HR_ENTRY_ACCOUNT))) {
+        (void)hr_journal_add_entry(journal, &entry, now);
+    } else { /* the table has become smaller. The record stays for a later start */
+        journal->dropped += entry.charge.units;
+        hr_journal_mark_entry(journal, &entry, now);
+    }
+    return HR_OK;
+}
+
+enum hr_err hr_journal_restore(struct hr_journal *journal, const struct hr_journal_head *head, int64_t elapsed_ns,
+                               struct hr_now now)
+{
+    hr_assert(head->type != HR_JOURNAL_RUN);
+    const hr_ns saved_at = now.steady - hr_min(hr_clamp_time(elapsed_ns), HR_TIME_NS_MAX / 4);
+    if (head->type == HR_JOURNAL_ENTRY) {
+        return restore_entry(journal, head, saved_at, now.steady);
+    }
+    struct hr_le_reader in = hr_le_reader_of(head->body);
+    while (head->body.bytes % 16 == 0 && !hr_le_is_at_end(&in)) {
+        const uint64_t word = hr_le_read_u64(&in);
+        hr_executed_restore(&journal->executed, (struct hr_executed_entry){word, read_time(&in, saved_at)});
+    }
+    return hr_le_is_at_end(&in) ? HR_OK : HR_E_CORRUPT;
+}

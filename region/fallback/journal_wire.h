@@ -1,0 +1,67 @@
+/* The body of a LATE_CHARGES message (journal.h). Little-endian. Like a CALL (region/routing/call_wire.h) it
+ * begins with a version and its age. 1 to HR_JOURNAL_ITEMS_MAX items follow:
+ *
+ *   verb u8, counter 16 bytes, ticket 16 bytes
+ *   for CHARGE, REFUND, ADOPT and ASK also: limit name u64, units u64, age_ns i64, period i64, terms (terms.h)
+ *   for CLAIM also: id 16 bytes, ttl_ms u16, length u16, answer
+ *
+ * Thread: any. Pure. */
+#ifndef HR_REGION_FALLBACK_JOURNAL_WIRE_H
+#define HR_REGION_FALLBACK_JOURNAL_WIRE_H
+
+#include "region/routing/call_wire.h"
+#include "rpc/api/reply.h"
+
+#define HR_JOURNAL_ITEMS_MAX 256U
+
+/* No item is added to a message that is longer than a batch. */
+#define HR_JOURNAL_BATCH_BYTES (17U + (65U + HR_TERMS_BYTES_MAX) * HR_JOURNAL_ITEMS_MAX)
+#define HR_JOURNAL_MESSAGE_BYTES_MAX (HR_JOURNAL_BATCH_BYTES + 53U + HR_DECISION_BYTES_MAX)
+
+/* On the wire: never renumbered. */
+enum hr_journal_verb {
+    HR_JOURNAL_CHARGE = 0, /* book these units under this ticket */
+    HR_JOURNAL_CHARGED = 1,
+    HR_JOURNAL_CLOSE = 2, /* the ticket will not be sent again: drop its receipt */
+    HR_JOURNAL_CLOSED = 3,
+    HR_JOURNAL_VERIFY = 4, /* as ASK, between nodes of which one is below HR_LEVEL_JOURNAL */
+    HR_JOURNAL_EXECUTED = 5,
+    HR_JOURNAL_NOT_EXECUTED = 6,
+    HR_JOURNAL_CLAIM = 7, /* from here on, HR_LEVEL_HINTS */
+    HR_JOURNAL_REFUND = 8,
+    HR_JOURNAL_ADOPT = 9, /* the ticket is the lease, as for RELEASE */
+    HR_JOURNAL_RELEASE = 10,
+    HR_JOURNAL_FIRST = 11, /* the acknowledgements of those four, in their order */
+    HR_JOURNAL_REFUNDED = 12,
+    HR_JOURNAL_ADOPTED = 13,
+    HR_JOURNAL_RELEASED = 14,
+    HR_JOURNAL_DUPLICATE = 15, /* the other verdict on a CLAIM */
+    /* From here on, HR_LEVEL_JOURNAL. Asks whether the ticket was executed in the last age_ns; of an id, within
+     * `period` nanoseconds from then. The verdict repeats `counter`, which is the asker's key. */
+    HR_JOURNAL_ASK = 16,
+    HR_JOURNAL_MAYBE_EXECUTED = 17,
+};
+
+static inline enum hr_journal_verb hr_journal_acknowledgement(enum hr_journal_verb verb)
+{
+    return verb + (verb < HR_JOURNAL_CLAIM ? 1 : HR_JOURNAL_FIRST - HR_JOURNAL_CLAIM);
+}
+
+struct hr_journal_item {
+    enum hr_journal_verb verb;
+    struct hr_counter counter;
+    struct hr_id128 ticket; /* a member id (not 0), and that member's serial for the charge or call */
+    uint64_t units;
+    hr_ns age_ns;
+    int64_t period;
+    struct hr_id128 id; /* of a CLAIM, like the next two */
+    uint16_t ttl_ms;
+    struct hr_span answer; /* borrowed */
+};
+
+void hr_wire_put_journal_item(struct hr_le_writer *out, const struct hr_journal_item *item);
+
+/* HR_E_TRUNCATED: it ends early. HR_E_CORRUPT: a value is out of bounds. */
+HR_MUST enum hr_err hr_wire_get_journal_item(struct hr_le_reader *in, struct hr_journal_item *ret_item);
+
+#endif

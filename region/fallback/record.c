@@ -1,0 +1,164 @@
+#include "region/fallback/record.h"
+
+#include "base/assert.h"
+#include "limiter/fallback/fallback.h"
+#include "limiter/memory/estimates.h"
+
+/* An unanswered hold, two calls, and an id. */
+#define DOUBTS_MAX 4
+
+/* The doubts about one counter's change. */
+struct doubts {
+    uint32_t count;
+    struct hr_doubt at[DOUBTS_MAX];
+};
+
+/* --- the request --- */
+
+static bool has_effect(const struct hr_transaction *txn)
+{
+    return txn->outcome == HR_TXN_ALLOWED || txn->outcome == HR_TXN_ADJUSTED;
+}
+
+static bool is_anchor_owed(const struct hr_transaction *txn)
+{
+    bool is = false;
+    for (uint32_t i = 0; txn->is_degraded && i < txn->counter_count; i++) {
+        is |= txn->counters[i].is_owed && hr_id128_equal(txn->counters[i].touch.counter, txn->request.id.anchor);
+    }
+    return is;
+}
+
+/* Adds the doubt about an admitted id, if there is one. Claims the id if another worker has to remember it, or had to
+ * until a moment ago. */
+static void doubt_id(const struct hr_commit_context *context, const struct hr_transaction *txn, struct hr_now now,
+                     struct doubts *doubts)
+{
+    const struct hr_request_id *id = &txn->request.id;
+    enum hr_place_kind kind = hr_place_of(&context->config.places, id->anchor, now.steady).kind;
+    bool needs_claim = kind == HR_PLACE_AT || kind == HR_PLACE_NOBODY || is_anchor_owed(txn);
+    bool is_doubted = needs_claim || txn->request.unanswered.members[0] != 0 ||
+                      hr_estimates_has_failed(hr_limiter_estimates(context->config.limiter), id->anchor, id->ttl_ms);
+    hr_executed_note(hr_journal_executed(context->journal), id->key, is_doubted ? HR_MAYBE_EXECUTED : HR_EXECUTED,
+                     now.steady);
+    if (is_doubted) {
+        doubts->at[doubts->count++] = (struct hr_doubt){
+            .ticket = id->key,
+            .since = txn->began_at - id->ttl_ms * HR_NS_PER_MS,
+            .ttl_ms = id->ttl_ms,
+            .remedy = HR_REMEDY_UNDO,
+            .claim =
+                needs_claim ? hr_journal_claim(context->journal, id, txn->counter_count, now) : (struct hr_id128){0, 0},
+        };
+    }
+}
+
+/* A node that has admitted an id goes on repeating that answer, although its charge is undone. */
+static void doubt_calls(const struct hr_transaction *txn, struct doubts *doubts)
+{
+    const struct hr_unanswered *calls = &txn->request.unanswered;
+    const bool has_id = txn->request.id.ttl_ms != 0;
+    for (uint32_t i = 0; i < 2 && calls->members[i] != 0; i++) {
+        doubts->at[doubts->count++] = (struct hr_doubt){.ticket = has_id ? txn->request.id.key : calls->ticket,
+                                                        .member = calls->members[i],
+                                                        .since = calls->since,
+                                                        .remedy = has_id ? HR_REMEDY_UNDO_AND_MARK : HR_REMEDY_UNDO};
+    }
+}
+
+/* --- its counters --- */
+
+/* A quota in shadow also counts what it would have denied (limiter/decide/check.c). */
+static bool is_excess(const struct hr_transaction *txn, const struct hr_txn_counter *counter)
+{
+    const struct hr_limit *limit = counter->touch.limit;
+    return txn->request.verb == HR_HOLD_TAKE && !counter->row.allowed &&
+           hr_terms_mode(&counter->touch.terms, limit) == HR_SHADOW &&
+           hr_algorithm_has_calendar(limit->rule.algorithm) && !hr_limit_is_strict(limit);
+}
+
+static void doubt_hold(const struct hr_commit_context *context, const struct hr_transaction *txn,
+                       const struct hr_txn_counter *counter, struct doubts *doubts)
+{
+    const struct hr_txn_owner *owner = counter->asked < txn->owner_count ? &txn->owners[counter->asked] : NULL;
+    if (owner != NULL && owner->is_asked && !owner->has_answered && owner->member != context->config.self) {
+        doubts->at[doubts->count++] = (struct hr_doubt){
+            .ticket = {context->config.self, txn->serial}, .member = owner->member, .since = txn->began_at};
+    }
+}
+
+/* The first doubt holds back a change that is owed. */
+static void record_change(const struct hr_commit_context *context, const struct hr_journal_change *change, bool is_owed,
+                          const struct doubts *doubts, struct hr_now now)
+{
+    if (is_owed && doubts->count == 0) {
+        (void)hr_journal_add(context->journal, change, now);
+    }
+    for (uint32_t i = 0; i < doubts->count; i++) {
+        struct hr_doubt doubt = doubts->at[i];
+        doubt.remedy = is_owed && i == 0 ? HR_REMEDY_DROP : change->is_refund ? HR_REMEDY_UNDO_AND_MARK : doubt.remedy;
+        (void)hr_journal_add_doubt(context->journal, change, &doubt, now);
+    }
+}
+
+static void record_counter(const struct hr_commit_context *context, const struct hr_transaction *txn,
+                           const struct hr_txn_counter *counter, const struct doubts *of_request, struct hr_now now)
+{
+    const struct hr_coordinator_request *request = &txn->request;
+    const struct hr_limit *limit = counter->touch.limit;
+    const bool is_check = request->verb == HR_HOLD_TAKE,
+               has_owner = counter->owner != HR_TXN_NO_OWNER || counter->is_done;
+    const bool is_owed = has_effect(txn) && (counter->is_owed || (is_check && !has_owner && is_excess(txn, counter)));
+    const struct hr_journal_change change = {
+        hr_touch_counter(&counter->touch), hr_terms_cost(&counter->touch.terms, request->cost),
+        (hr_ns)hr_min(request->age_ms, HR_PERIOD_NS_MAX / HR_NS_PER_MS) * HR_NS_PER_MS,
+        request->verb == HR_HOLD_REFUND};
+    const bool is_billed = hr_limiter_is_billed(context->config.limiter, change.counter.name);
+    if (change.units == 0 || !hr_limiter_takes_late_changes(context->config.limiter, change.counter.name)) {
+        return;
+    }
+    if (hr_algorithm_has_leases(limit->rule.algorithm)) {
+        if (is_check && is_owed && counter->row.has_lease) {
+            hr_journal_adopt(context->journal, change.counter, counter->row.lease, change.units, now);
+        }
+        return;
+    }
+    /* A rate's units mostly expire before an absent node returns, so it is not doubted for a mere chance of a retry. */
+    bool may_be_doubled = is_billed || txn->is_degraded || request->unanswered.members[0] != 0 || !txn->had_anchor;
+    bool is_charged =
+        !is_check || !has_effect(txn) || is_owed || (has_owner && (counter->row.allowed || is_excess(txn, counter)));
+    struct doubts doubts = {0};
+    if (!is_check && is_owed) {
+        doubt_hold(context, txn, counter, &doubts);
+    }
+    for (uint32_t i = 0; i < of_request->count && is_charged && may_be_doubled; i++) {
+        doubts.at[doubts.count++] = of_request->at[i];
+    }
+    if (is_billed && limit->count_denied && request->unanswered.members[0] != 0) { /* a denial leaves no ticket */
+        hr_estimates_mark_counter(hr_limiter_estimates(context->config.limiter), change.counter.id);
+    }
+    record_change(context, &change, is_owed, &doubts, now);
+}
+
+void hr_record_transaction(const struct hr_commit_context *context, const struct hr_transaction *txn, struct hr_now now)
+{
+    const struct hr_coordinator_request *request = &txn->request;
+    const bool changes =
+        request->verb == HR_HOLD_TAKE || request->verb == HR_HOLD_CHARGE || request->verb == HR_HOLD_REFUND;
+    if (!changes || context->config.is_one_process || !(has_effect(txn) || txn->outcome == HR_TXN_DENIED)) {
+        return;
+    }
+    struct doubts doubts;
+    doubts.count = 0;
+    if (has_effect(txn) && request->id.ttl_ms != 0) {
+        doubt_id(context, txn, now, &doubts);
+    } else {
+        doubt_calls(txn, &doubts);
+    }
+    if (has_effect(txn) && request->id.ttl_ms == 0 && request->unanswered.ticket.hi != context->config.self) {
+        hr_executed_note(hr_journal_executed(context->journal), request->unanswered.ticket, HR_EXECUTED, now.steady);
+    }
+    for (uint32_t i = 0; (doubts.count > 0 || txn->is_degraded) && i < txn->counter_count; i++) {
+        record_counter(context, txn, &txn->counters[i], &doubts, now);
+    }
+}

@@ -1,0 +1,22 @@
+/* Record: what a finished transaction leaves in the journal (journal.h).
+ *
+ * That is each change whose owner was not reached, and a doubt for each other node that may have carried out the same
+ * request:
+ *
+ *   the request          the other nodes                                       asked by
+ *   has an id            any, if it was decided away from its anchor's owner,  its id
+ *                        or soon after that owner has failed
+ *   has none             those that did not answer its call                    the call
+ *   is an adjustment     also an owner that did not answer its HOLD            the hold
+ *
+ * Thread: the worker's. Pure. */
+#ifndef HR_REGION_FALLBACK_RECORD_H
+#define HR_REGION_FALLBACK_RECORD_H
+
+#include "region/commit/transaction.h"
+
+/* Call once the transaction has its outcome, before its result leaves. */
+void hr_record_transaction(const struct hr_commit_context *context, const struct hr_transaction *txn,
+                           struct hr_now now);
+
+#endif

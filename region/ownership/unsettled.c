@@ -1,0 +1,35 @@
+#include "region/ownership/ownership_state.h"
+
+struct hr_unsettled hr_ownership_unsettled(struct hr_ownership *ownership, uint8_t backlog, hr_ns now)
+{
+    struct hr_view *view = &ownership->view;
+    const bool is_merging = ownership->handover.recovery.count > 0;
+    struct hr_unsettled unsettled = {
+        .backlog = backlog,
+        .is_merging = is_merging,
+        .is_back = view->self != HR_NODE_NONE && hr_grants_has_lease(&ownership->grants, now) && !is_merging,
+        .first_version = view->first_version,
+    };
+    if (backlog > view->backlog) {
+        hr_view_hurry_heartbeats(view);
+        ownership->deadline = 0;
+    }
+    view->backlog = backlog;
+    for (const struct hr_peer *peer = view->peers; peer < view->peers + view->peer_count; peer++) {
+        if (hr_peer_is_heard(peer, HR_HEARD_NS, now) && !peer->has_left) {
+            unsettled.backlog = peer->backlog > unsettled.backlog ? peer->backlog : unsettled.backlog;
+            unsettled.is_merging |= peer->is_recovering;
+        }
+        unsettled.has_silent |= peer->node != HR_NODE_NONE && !peer->has_left && !hr_peer_is_in_contact(peer, now);
+    }
+    return unsettled;
+}
+
+bool hr_ownership_may_hold(const struct hr_ownership *ownership, uint32_t partition)
+{
+    const struct hr_view *view = &ownership->view;
+    const struct hr_assignment *assignment = &view->map.assignments[partition];
+    bool is_named =
+        assignment->owner == view->self || (assignment->source == view->self && hr_assignment_is_moving(assignment));
+    return (view->self != HR_NODE_NONE && is_named) || hr_recovery_keeps(&ownership->handover.recovery, partition);
+}
