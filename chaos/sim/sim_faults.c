@@ -412,8 +412,6 @@ uint32_t hr_sim_faults_of(const struct hr_sim *sim, uint32_t region, bool *ret_i
             struck += strikes_node(sim, striking, node);
         }
         faults += struck > 0;
-        /* One node of two cannot replace the other, which may then return empty (docs/reference/guarantees.md). */
-        is_wide |= struck > 0 && striking->strike == HR_STRIKE_LOSE_STORE && nodes == 2;
         is_wide = is_wide || (struck > 1 && !cuts_off_one(sim, striking, region));
     }
     *ret_is_wide = is_wide || faults > 1;

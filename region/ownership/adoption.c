@@ -6,6 +6,8 @@
 
 /* How long a node that lost its store waits for the others to reassign its partitions. They need about 1.5 s. */
 #define STORE_LOST_WAIT_NS (5 * HR_NS_PER_S)
+/* How long it then tries to evict itself. It may have to abstain from votes for the first 5 s (voter.c). */
+#define EVICTION_WAIT_NS (10 * HR_NS_PER_S)
 
 void hr_ownership_locate(struct hr_ownership *ownership)
 {
@@ -20,17 +22,46 @@ static bool has_same_members(const struct hr_partition_map *a, const struct hr_p
            memcmp(a->members, b->members, a->count * sizeof(a->members[0])) == 0;
 }
 
-void hr_ownership_adopt(struct hr_ownership *ownership, const struct hr_partition_map *map, hr_ns now)
+/* True if the map says that this node has counters which the others only have copies of. */
+static bool names_as_holder(const struct hr_view *view, const struct hr_partition_map *map)
 {
-    struct hr_view *view = &ownership->view;
     uint8_t self = hr_partition_map_find(map, view->self_id);
-    hr_assert(map != &view->map);
-    hr_assert(map->cluster_id != 0);
+    bool holds = false;
+    for (uint32_t p = 0; p < HR_PARTITIONS && map->count > 1; p++) {
+        const struct hr_assignment *assignment = &map->assignments[p];
+        holds |= hr_assignment_first_holder(assignment) == self &&
+                 (assignment->source == self || !hr_assignment_is_moving(assignment));
+    }
+    return holds;
+}
+
+/* True if such a map is of an unknown cluster, or follows one that was. The node then lost its store, and came back
+ * before it was evicted. */
+static bool has_lost_store(const struct hr_view *view, const struct hr_partition_map *map)
+{
+    return (view->has_lost_store || map->cluster_id != view->map.cluster_id) && names_as_holder(view, map);
+}
+
+static void adopt_parts(struct hr_ownership *ownership, const struct hr_partition_map *map, hr_ns now)
+{
+    uint8_t self = hr_partition_map_find(map, ownership->view.self_id);
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         uint8_t part = hr_holdings_part_under(&ownership->holdings, map, self, p);
+        part &= ownership->view.has_lost_store ? HR_PART_DROPPED : UINT8_MAX;
         hr_recovery_review(&ownership->handover.recovery, map, p, part & HR_PART_HOLDS);
         hr_holdings_adopt(&ownership->holdings, map, p, part, now);
     }
+}
+
+void hr_ownership_adopt(struct hr_ownership *ownership, const struct hr_partition_map *map, hr_ns now)
+{
+    struct hr_view *view = &ownership->view;
+    hr_assert(map != &view->map);
+    hr_assert(map->cluster_id != 0);
+    view->has_lost_store = has_lost_store(view, map);
+    view->is_withdrawn |= view->has_lost_store;
+    ownership->eviction_due_at = now + EVICTION_WAIT_NS;
+    adopt_parts(ownership, map, now);
     hr_voter_end_ballot(&ownership->voter, map, now);
     ownership->grants.self_granted = INT64_MAX;
     if (!has_same_members(&view->map, map)) {
@@ -49,24 +80,33 @@ void hr_ownership_adopt(struct hr_ownership *ownership, const struct hr_partitio
     ownership->changes.map = hr_save_marks_note(&ownership->changes, true);
 }
 
-/* True if a map of an unknown cluster says that this node holds something, and the others are a majority without it.
- * The node then lost its store and came back before it was evicted, and its standbys can take over. */
-static bool has_lost_store(const struct hr_view *view, const struct hr_partition_map *map)
+/* A node that lost its store waits for silent members, which have the copies. It continues with empty partitions if
+ * they have all left, or if a majority has long been present and has found no heir, as when all have lost their stores.
+ */
+void hr_ownership_await_eviction(struct hr_ownership *ownership, hr_ns now)
 {
-    uint8_t self = hr_partition_map_find(map, view->self_id);
-    bool holds = false;
-    for (uint32_t p = 0; p < HR_PARTITIONS && map->cluster_id != view->map.cluster_id; p++) {
-        const struct hr_assignment *assignment = &map->assignments[p];
-        holds |= hr_assignment_first_holder(assignment) == self &&
-                 (assignment->source == self || !hr_assignment_is_moving(assignment));
+    struct hr_view *view = &ownership->view;
+    hr_node_set heard = 0, remaining = 0;
+    for (const struct hr_peer *peer = view->peers; peer < view->peers + view->peer_count; peer++) {
+        heard |= hr_peer_is_heard(peer, HR_LEASE_NS, now) ? hr_node_bit(peer->node) : 0;
+        remaining |= peer->has_left ? 0 : hr_node_bit(peer->node);
     }
-    return holds && hr_partition_map_is_majority(map, hr_partition_map_all(map) & ~hr_node_bit(self), 0);
+    bool have_left = remaining == 0 && now - view->started_at >= HR_OWNERSHIP_SEEKS_NS;
+    if (!have_left && (heard == 0 || !hr_view_is_majority(view, heard | hr_node_bit(view->self)))) {
+        ownership->eviction_due_at = now + EVICTION_WAIT_NS;
+    } else if (have_left || now >= ownership->eviction_due_at) {
+        view->has_lost_store = false;
+        adopt_parts(ownership, &view->map, now);
+        hr_handover_review(&ownership->handover);
+        hr_save_marks_note(&ownership->changes, true);
+    }
 }
 
 /* Returns to the state before any map, discarding a region that this node founded meanwhile. */
 static void forget_map(struct hr_ownership *ownership, hr_ns now)
 {
     hr_voter_end_ballot(&ownership->voter, NULL, now);
+    ownership->view.has_lost_store = false;
     hr_holdings_forget(&ownership->holdings);
     hr_recovery_forget(&ownership->handover.recovery);
     memset(&ownership->view.map, 0, sizeof(ownership->view.map));
@@ -74,14 +114,17 @@ static void forget_map(struct hr_ownership *ownership, hr_ns now)
     hr_handover_review(&ownership->handover);
 }
 
-/* A node that lost its store stays silent, as if dead, until its standbys have taken over with their copies. */
+/* A node that lost its store stays silent, as if dead, until its standbys have taken over with their copies. If they
+ * are no majority without it, it adopts the map, holds nothing, and proposes its own eviction (leader.c). */
 void hr_ownership_offer(struct hr_ownership *ownership, const struct hr_partition_map *map, hr_ns now)
 {
     struct hr_view *view = &ownership->view;
     if (!hr_partition_map_outranks(map->cluster_id, map->version, view->map.cluster_id, view->map.version)) {
         return;
     }
-    bool is_lost = has_lost_store(view, map);
+    hr_node_set others = hr_partition_map_all(map) & ~hr_node_bit(hr_partition_map_find(map, view->self_id));
+    bool is_lost = map->cluster_id != view->map.cluster_id && names_as_holder(view, map) &&
+                   hr_partition_map_is_majority(map, others, 0);
     if (is_lost && view->silent_until == 0) {
         view->silent_until = now + STORE_LOST_WAIT_NS;
         forget_map(ownership, now);

@@ -153,7 +153,9 @@ bool hr_discovery_tick(struct hr_discovery *discovery, hr_ns now)
 void hr_discovery_note_region(struct hr_discovery *discovery, bool has_majority, bool reaches_holders, hr_ns now)
 {
     bool is_overdue = discovery->reason == HR_WAIT_OWNERS && now - discovery->reason_at >= OWNERS_NS;
-    if (!has_majority && !hr_defect(SERVES_ALONE)) {
+    if (discovery->view->has_lost_store) {
+        set_reason(discovery, HR_WAIT_STORE_LOST, now);
+    } else if (!has_majority && !hr_defect(SERVES_ALONE)) {
         set_reason(discovery, HR_WAIT_MAJORITY, now);
     } else {
         set_reason(discovery, reaches_holders || is_overdue ? HR_WAIT_NONE : HR_WAIT_OWNERS, now);

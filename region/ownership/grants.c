@@ -7,7 +7,7 @@ void hr_grants_renew(struct hr_grants *grants)
 {
     const struct hr_view *view = grants->view;
     hr_ns granted[HR_REGION_NODES_MAX];
-    if (view->self == HR_NODE_NONE) {
+    if (view->self == HR_NODE_NONE || view->is_withdrawn) {
         grants->lease_until = INT64_MIN;
         return;
     }

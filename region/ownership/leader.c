@@ -59,9 +59,13 @@ static void note_support(struct hr_leader *leader, hr_node_set supported, hr_ns 
     }
 }
 
+/* A node that lost its store proposes its own eviction, because the others may be no majority without it. */
 static bool is_leader(const struct hr_leader *leader, hr_node_set supported, hr_ns now)
 {
     const struct hr_view *view = leader->view;
+    if (view->has_lost_store) {
+        return hr_voter_may_vote(leader->voter, now);
+    }
     for (uint8_t i = 0; i < view->map.count; i++) {
         const struct hr_peer *peer = hr_view_peer(view, i);
         if (view->map.members[i] < view->self_id && is_present(leader, i, now) && (peer == NULL || !peer->is_mute)) {
@@ -90,8 +94,9 @@ static struct hr_plan_node plan_self(const struct hr_leader *leader, const uint8
     return (struct hr_plan_node){
         .candidate = hr_partition_candidate(&view->members->all[view->members->self], view->members->self),
         .is_gone = view->is_leaving,
-        .is_eligible =
-            !view->is_leaving && (!hr_recovery_is_active(leader->recovery, now) || owns_any(&view->map, view->self)),
+        .is_dead = view->has_lost_store,
+        .is_eligible = !view->is_leaving && !view->has_lost_store &&
+                       (!hr_recovery_is_active(leader->recovery, now) || owns_any(&view->map, view->self)),
         .held = held,
     };
 }

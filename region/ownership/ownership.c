@@ -237,6 +237,20 @@ static bool reaches_holders(const struct hr_ownership *ownership, hr_ns now)
     return true;
 }
 
+static void note_withdrawal(struct hr_ownership *ownership, hr_ns now)
+{
+    struct hr_view *view = &ownership->view;
+    if (view->has_lost_store) {
+        hr_ownership_await_eviction(ownership, now);
+    }
+    bool is_withdrawn = view->has_lost_store;
+    if (is_withdrawn != view->is_withdrawn) {
+        view->is_withdrawn = is_withdrawn;
+        hr_grants_renew(&ownership->grants);
+        hr_view_hurry_heartbeats(view);
+    }
+}
+
 void hr_ownership_tick(struct hr_ownership *ownership, struct hr_now now)
 {
     if (!ownership->has_begun) { /* restoring may take long, so the timers start when the node can receive messages */
@@ -247,7 +261,9 @@ void hr_ownership_tick(struct hr_ownership *ownership, struct hr_now now)
     if (hr_discovery_tick(&ownership->discovery, now.steady)) {
         found_region(ownership, now.steady);
     }
-    if (ownership->discovery.reason != HR_WAIT_NONE && ownership->view.map.cluster_id != 0) {
+    note_withdrawal(ownership, now.steady);
+    if ((ownership->discovery.reason != HR_WAIT_NONE || ownership->view.is_withdrawn) &&
+        ownership->view.map.cluster_id != 0) {
         hr_discovery_note_region(&ownership->discovery, hr_ownership_has_majority(ownership, now.steady),
                                  reaches_holders(ownership, now.steady), now.steady);
     }

@@ -91,6 +91,11 @@ static enum hr_err restore_map(struct hr_ownership *ownership, struct hr_span pa
         bool was_kept = hr_partition_set_has((const uint8_t *)kept.at, p);
         hr_holdings_restore(&ownership->holdings, p, was_kept);
         hr_recovery_restore(&ownership->handover.recovery, p, was_kept);
+        ownership->view.has_lost_store |= hr_holdings_has(&ownership->holdings, p) && !was_kept;
+    }
+    if (ownership->view.has_lost_store) { /* it stopped before it was evicted */
+        ownership->view.is_withdrawn = true;
+        hr_holdings_forget(&ownership->holdings);
     }
     return HR_OK;
 }

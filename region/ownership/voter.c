@@ -29,10 +29,13 @@ void hr_voter_push_map(struct hr_voter *voter, struct hr_peer *peer, hr_ns now)
     }
 }
 
+/* A node that is a majority by itself is the only voter that counts, so no other node can complete a ballot with a vote
+ * that it has forgotten. */
 bool hr_voter_may_vote(const struct hr_voter *voter, hr_ns now)
 {
     const struct hr_view *view = voter->view;
-    bool is_forgetful = view->map.version == voter->forgetful_version && now < voter->forgetful_until;
+    bool is_forgetful = view->map.version == voter->forgetful_version && now < voter->forgetful_until &&
+                        !(view->has_lost_store && hr_view_is_majority(view, hr_node_bit(view->self)));
     return view->self != HR_NODE_NONE && !is_forgetful &&
            (voter->changes->has_store || now - view->started_at > HR_LAPSE_NS);
 }
@@ -102,7 +105,7 @@ void hr_voter_end_ballot(struct hr_voter *voter, const struct hr_partition_map *
     if (next != NULL && next->cluster_id != voter->view->map.cluster_id && next->version > 1 &&
         !next->has_other_members) {
         voter->forgetful_version = next->version;
-        voter->forgetful_until = now + FORGETFUL_NS;
+        voter->forgetful_until = (voter->view->has_lost_store ? voter->view->started_at : now) + FORGETFUL_NS;
     }
     hr_ballot_reset(&voter->ballot);
     voter->owed.is_owed = false;

@@ -82,10 +82,12 @@ static bool find(struct hr_hand *hand, const struct hr_peer *peer, struct hr_dep
 }
 
 /* A hand-over waits until the map is stored, or a restart would make this node hold the partition again. It also waits
- * until the peer has an ownership lease under the map, or the partition would be unavailable. */
+ * until the peer has an ownership lease under the map, or the partition would be unavailable. A node that lost its
+ * store would overwrite the peer's copy with nothing. */
 static bool may_give(const struct hr_hand *hand, const struct hr_peer *peer)
 {
-    return hand->changes->saved >= hand->changes->map && peer->has_lease && hr_view_is_shared(hand->view, peer);
+    return hand->changes->saved >= hand->changes->map && peer->has_lease && hr_view_is_shared(hand->view, peer) &&
+           !hand->view->has_lost_store;
 }
 
 static bool must_pause(struct hr_migration *migration, hr_ns until, hr_ns now)

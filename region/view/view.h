@@ -45,6 +45,10 @@ struct hr_view {
     uint64_t self_id;
     uint8_t self; /* index in the map, or HR_NODE_NONE */
     bool is_leaving;
+    bool has_lost_store; /* the map names it as a holder of counters that it does not have (adoption.c) */
+    /* It must not decide. It has no lease, and its heartbeats say that it hears nobody, so that its peers give it no
+     * partition and may evict it. It still votes, grants leases and takes copies. */
+    bool is_withdrawn;
     bool is_any_moving; /* a partition of the map has a source */
     hr_node_set gone;   /* the nodes whose peers have is_gone */
     hr_ns started_at, adopted_at;

@@ -50,13 +50,15 @@ static const char *advice_for(enum hr_wait_reason reason)
                "and read their logs.";
     case HR_WAIT_REFUSED:
         return "Give this node the secret, keys, CA and cluster settings of the others, and restart it.";
+    case HR_WAIT_STORE_LOST:
+        return "If this lasts, start the other nodes. For each that is gone for good, run: headroom members forget "
+               "NAME";
     case HR_WAIT_MEMBERS:
         return "Start those nodes. For each that is gone for good, run: headroom members forget NAME";
     case HR_WAIT_MAJORITY:
         return START_OTHERS;
     case HR_WAIT_NONE:
     case HR_WAIT_DISCOVERY:
-    case HR_WAIT_STORE_LOST:
     case HR_WAIT_OWNERS:
         break;
     }

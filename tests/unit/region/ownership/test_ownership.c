@@ -690,6 +690,77 @@ static void an_owner_that_comes_back_without_its_store_has_the_copies(void **sta
     assert_true(lost_users > seeds.count);
 }
 
+static void run_until_it_has_the_map(struct sim *sim, uint32_t node)
+{
+    for (uint32_t step = 0; hr_ownership_cluster_id(sim->nodes[node].ownership) == 0; step++) {
+        assert_true(step < SECONDS(10) / SIM_STEP_NS);
+        region_run(sim, SIM_STEP_NS);
+    }
+}
+
+/* The others are no majority without it: they are one of two, or one of three whose third is dead. */
+static void a_node_that_is_needed_for_a_majority_evicts_itself_without_its_store(void **state)
+{
+    (void)state;
+    struct seeds seeds = seeds_of(1, 8);
+    uint64_t lost_users = 0;
+    for (uint64_t seed = seeds.first; seed < seeds.first + seeds.count; seed++) {
+        uint32_t lost = (uint32_t)(seed % 2), kind = (uint32_t)(seed / 2 % 4);
+        struct sim *sim = region_new(seed, kind == 0 ? 3 : 2);
+        start_all(sim);
+        must_settle(sim, "at the start");
+        if (kind == 0) {
+            region_crash(sim, 2);
+            must_settle(sim, "after the crash");
+        }
+        run_spending(sim, SECONDS(6));
+        uint64_t safe[SIM_USERS];
+        memcpy(safe, sim->nodes[lost].safe_spent, sizeof(safe));
+        region_crash(sim, lost);
+        region_wipe(sim, lost);
+        region_run(sim, kind == 1 ? SECONDS(60) : (hr_ns)hr_rng_below(&sim->rng, MS(500)));
+        region_start(sim, lost);
+        if (kind == 3) { /* it stops again, with the map in its new store */
+            run_until_it_has_the_map(sim, lost);
+            region_run(sim, MS(300));
+            region_crash(sim, lost);
+            region_start(sim, lost);
+        }
+        region_run(sim, SECONDS(kind == 0 ? 12 : 1));
+        must_settle(sim, "after the loss");
+        lost_users += safe_must_be_there(sim, safe);
+        region_free(sim);
+    }
+    assert_true(lost_users > seeds.count);
+}
+
+/* Node 1 has the lower id. */
+static void a_node_without_its_store_waits_for_the_copies_unless_they_are_lost_too(void **state)
+{
+    (void)state;
+    for (uint32_t ending = 0; ending < 2; ending++) {
+        struct sim *sim = region_new(1, 2);
+        start_all(sim);
+        must_settle(sim, "at the start");
+        region_crash(sim, 1);
+        region_wipe(sim, 1);
+        region_start(sim, 1);
+        run_until_it_has_the_map(sim, 1);
+        region_crash(sim, 0);
+        region_run(sim, SECONDS(30));
+        assert_int_equal(hr_ownership_wait_state(sim->nodes[1].ownership).reason, HR_WAIT_STORE_LOST);
+        if (ending == 0) {
+            region_forget(sim, 0);
+        } else {
+            region_wipe(sim, 0);
+            region_start(sim, 0);
+            region_run(sim, SECONDS(16));
+        }
+        must_settle(sim, "without any copy");
+        region_free(sim);
+    }
+}
+
 /* The owner is out of reach, and meanwhile its standby is started anew, and takes over: what it had been told, and its
  * store had had the time to take, is there. */
 static void a_copy_outlives_a_restart_of_its_standby(void **state)
@@ -912,6 +983,8 @@ int main(void)
         cmocka_unit_test(a_node_that_finds_nobody_says_so_before_long),
         cmocka_unit_test(an_acknowledged_copy_outlives_its_owner),
         cmocka_unit_test(an_owner_that_comes_back_without_its_store_has_the_copies),
+        cmocka_unit_test(a_node_that_is_needed_for_a_majority_evicts_itself_without_its_store),
+        cmocka_unit_test(a_node_without_its_store_waits_for_the_copies_unless_they_are_lost_too),
         cmocka_unit_test(an_acknowledged_copy_outlives_an_owner_that_dies_while_it_leaves),
         cmocka_unit_test(an_acknowledged_copy_outlives_its_owner_while_standbys_change),
         cmocka_unit_test(an_owner_that_is_cut_off_takes_nothing_for_copied_while_it_answers),
