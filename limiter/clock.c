@@ -2,9 +2,12 @@
 #include "base/defect.h"
 #include "limiter/limiter_state.h"
 
-void hr_limiter_set_common_wall(struct hr_limiter *limiter, struct hr_common_wall wall)
+bool hr_limiter_set_common_wall(struct hr_limiter *limiter, struct hr_common_wall wall)
 {
+    bool must_charge = limiter->has_uncharged && !wall.is_awaited;
+    limiter->has_uncharged &= wall.is_awaited;
     limiter->common_wall = wall;
+    return must_charge;
 }
 
 struct hr_wall hr_limiter_wall(const struct hr_limiter *limiter, struct hr_now now)

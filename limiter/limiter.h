@@ -128,15 +128,17 @@ bool hr_limiter_release_serial(struct hr_limiter *limiter, uint64_t serial, stru
 /* Renews those leases. False: it holds none that can be renewed. */
 bool hr_limiter_renew_serial(struct hr_limiter *limiter, uint64_t serial, struct hr_now now);
 
-/* The wall time that the region's nodes agree on, as an offset from the steady clock. If it is known, and the local
- * wall clock differs from it by more than HR_WALLS_APART_NS, calendar periods use it instead. While it is awaited, the
- * sweep keeps quota counters whose period seems to be over. */
-#define HR_WALLS_APART_NS (3600 * HR_NS_PER_S)
+/* The wall time that the region's nodes agree on, as an offset from the steady clock. If it is known, calendar periods
+ * use it, or the local wall clock while that is within HR_WALLS_APART_NS of it. While it is awaited, a quota counter
+ * whose period seems to be over is kept, and the reserved units of its record stay uncharged, like those of a copy. */
+#define HR_WALLS_APART_NS (20 * HR_NS_PER_MS)
 struct hr_common_wall {
     bool is_known, is_awaited;
     int64_t ahead_ns;
 };
-void hr_limiter_set_common_wall(struct hr_limiter *limiter, struct hr_common_wall wall);
+
+/* True: the wait has ended, and there are such units. The owner must charge them with hr_limiter_range_accept. */
+bool hr_limiter_set_common_wall(struct hr_limiter *limiter, struct hr_common_wall wall);
 
 /* The wall time that calendar periods use. */
 struct hr_wall hr_limiter_wall(const struct hr_limiter *limiter, struct hr_now now);

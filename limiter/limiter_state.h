@@ -35,6 +35,7 @@ struct hr_limiter {
     struct hr_hash_key counter_secret, lease_secret, inline_key;
     struct hr_now now; /* the latest result of hr_limiter_set_time */
     struct hr_common_wall common_wall;
+    bool has_uncharged; /* see hr_limiter_set_common_wall */
 
     /* Policy. */
     const struct hr_limit_set *set; /* NULL: none yet */

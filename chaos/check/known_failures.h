@@ -13,7 +13,6 @@
     X(FALLBACK_LOST, "fallback-lost", "what was admitted or charged without the owner is never booked")                \
     X(FAILOVER_LOSES, "failover-loses", "what an owner spent in an outage is lost, although it did not crash with it") \
     X(COPIES_LOST, "copies-lost", "a partition is taken over without a complete copy, and its counts stay lost")       \
-    X(CLOCK_PERIOD, "clock-period", "one node's wrong wall clock moves usage to another period")                       \
     X(SHARE_FORFEITED, "share-forfeited", "a region whose nodes return one by one loses its share of a strict cap")    \
     X(OTHER_FILE_SERVES, "other-file-serves", "a node with another limits file admits what the region's file denies")
 

@@ -102,8 +102,7 @@ bool hr_ledger_has_bill(const struct hr_ledger *ledger, const struct hr_limit *l
 }
 
 /* The known failure that explains an error of so many units, or HR_KNOWN_COUNT. If it takes several, the greatest. */
-static enum hr_known_failure explain(const struct hr_ledger_limit *limit, const uint64_t known[HR_KNOWN_COUNT],
-                                     uint64_t units)
+static enum hr_known_failure explain(const uint64_t known[HR_KNOWN_COUNT], uint64_t units)
 {
     enum hr_known_failure greatest = 0;
     uint64_t sum = 0;
@@ -114,7 +113,7 @@ static enum hr_known_failure explain(const struct hr_ledger_limit *limit, const 
         sum += known[each];
         greatest = known[each] > known[greatest] ? each : greatest;
     }
-    return sum >= units ? greatest : limit->was_stepped ? HR_KNOWN_CLOCK_PERIOD : HR_KNOWN_COUNT;
+    return sum >= units ? greatest : HR_KNOWN_COUNT;
 }
 
 struct figure {
@@ -137,7 +136,7 @@ static void judge_figure(struct hr_ledger *ledger, const struct hr_bill *bill, c
     uint64_t error = hr_minus(figure->units, most) + hr_minus(least, figure->units);
     enum hr_known_failure known =
         error == 0 ? HR_KNOWN_COUNT
-                   : explain(limit, bill->known[figure->units > most ? HR_BILL_TOO_HIGH : HR_BILL_TOO_LOW], error);
+                   : explain(bill->known[figure->units > most ? HR_BILL_TOO_HIGH : HR_BILL_TOO_LOW], error);
     if (known != HR_KNOWN_COUNT) {
         hr_checker_note_known(ledger->config.checker, known, figure->query->at, FIGURE_FORMAT, (int)name.bytes, name.at,
                               figure->touch->counter, region, field, figure->units, least, most);

@@ -33,8 +33,8 @@ struct hr_ledger_times hr_ledger_times(const struct hr_ledger *ledger, const str
     to += ledger->config.epoch;
     if (rule->algorithm == HR_QUOTA) {
         hr_ns error = clocks->wall_error + drifted + (clocks->step_min != clocks->step_max ? REGION_TIME_NS : 0);
-        from += clocks->step_min - error;
-        to += clocks->step_max + error;
+        from += (clocks->has_stepped_majority ? clocks->step_min : 0) - error;
+        to += (clocks->has_stepped_majority ? clocks->step_max : 0) + error;
     } else if (hr_rule_is_window(rule)) {
         from -= clocks->steady_error + drifted;
         to += clocks->steady_error + drifted;
@@ -63,12 +63,11 @@ void hr_ledger_set_clocks(struct hr_ledger *ledger, const struct hr_ledger_clock
     worst->wall_error = hr_max(worst->wall_error, clocks->wall_error);
     worst->step_min = hr_min(worst->step_min, clocks->step_min);
     worst->step_max = hr_max(worst->step_max, clocks->step_max);
-    for (uint32_t i = 0; i < ledger->config.space->limits->limit_count; i++) {
+    worst->has_stepped_majority |= clocks->has_stepped_majority;
+    for (uint32_t i = 0; i < ledger->config.space->limits->limit_count && worst->has_stepped_majority; i++) {
         struct hr_ledger_limit *limit = &ledger->limits[i];
-        if (limit->rule.algorithm == HR_QUOTA && is_in_other_period(ledger, &limit->rule, clocks, at)) {
-            limit->was_stepped = true;
-            limit->was_stepped_by_all |= clocks->has_stepped_majority;
-        }
+        limit->was_stepped_by_all |=
+            limit->rule.algorithm == HR_QUOTA && is_in_other_period(ledger, &limit->rule, worst, at);
     }
 }
 

@@ -94,11 +94,11 @@ struct hr_ledger_domain {
 
 struct hr_ledger_limit {
     const struct hr_limit *limit;
-    struct hr_rule rule;                  /* of a shared strict cap, that of a region's reserve */
-    bool is_loose, is_strict;             /* and shared between regions */
-    hr_ns period_from[HR_BILL_PERIODS];   /* of a quota's bill, in Unix time */
-    hr_ns period_until;                   /* the end of its current period */
-    bool was_stepped, was_stepped_by_all; /* a clock was stepped into another period; most clocks of a region were */
+    struct hr_rule rule;                /* of a shared strict cap, that of a region's reserve */
+    bool is_loose, is_strict;           /* and shared between regions */
+    hr_ns period_from[HR_BILL_PERIODS]; /* of a quota's bill, in Unix time */
+    hr_ns period_until;                 /* the end of its current period */
+    bool was_stepped_by_all;            /* most clocks of a region were stepped into another period */
 };
 
 struct hr_ledger {

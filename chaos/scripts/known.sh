@@ -37,7 +37,6 @@ show credit-lost quota '15s 10s disk-hang eu-1;16s 9s cut-one-way eu-1 eu-2;24s 
 show fallback-lost quota '20s 10s cut eu-1 eu;25s 10s crash eu-1'
 show failover-loses quota '10s 25s wipe-majority eu'
 show copies-lost quota '10s 25s wipe-majority eu'
-show clock-period quota '10s 20s step-wall eu-1 1d;12s 10s stop eu-2;12s 10s stop eu-3'
 show share-forfeited strict '10s 25s reboot eu 8s' --regions 2 --rps 30 --keys 300
 show other-file-serves spent '20s 15s limits-missing eu-1'
 

@@ -5,6 +5,8 @@
 #include "base/minmax.h"
 #include "chaos/sim/sim_state.h"
 
+#define CLOCK_REMEMBERED_NS (5 * HR_NS_PER_S) /* region/ownership/clocks.c, and the time between two looks */
+
 #define RECOVERS_NS (12 * HR_NS_PER_S) /* as long as loose.h allows for an outage */
 
 /* A lower number changes no count. */
@@ -183,16 +185,39 @@ static void watch_region(struct hr_sim *sim, uint32_t region)
     all->safe_until = hr_min(all->safe_until, own->safe_until);
 }
 
+static bool is_serving(const struct hr_sim_member *member)
+{
+    return hr_sim_node_is_up(&member->node) && hr_core_wait_reason(member->node.core) == HR_WAIT_NONE;
+}
+
+/* True if stepped clocks are most of those that run, or if half of the running nodes have yet to learn the time. */
+static bool may_lose_time(struct hr_sim *sim, uint32_t region)
+{
+    uint32_t nodes = sim->options->shape.nodes, up = 0, serving = 0, stepped = 0, uninformed = 0;
+    struct hr_sim_member *first = sim->members + (size_t)region * nodes;
+    for (struct hr_sim_member *member = first; member < first + nodes; member++) {
+        member->stepped_until = member->stepped_ns != 0 ? sim->at + CLOCK_REMEMBERED_NS : member->stepped_until;
+        stepped += sim->at < member->stepped_until;
+        up += hr_sim_node_is_up(&member->node);
+        serving += is_serving(member);
+    }
+    for (struct hr_sim_member *member = first; member < first + nodes; member++) {
+        member->informed_boot = serving > 1 && is_serving(member) ? member->node.boots : member->informed_boot;
+        uninformed += hr_sim_node_is_up(&member->node) && member->informed_boot != member->node.boots;
+    }
+    return (stepped > 1 && 2 * stepped > up) || (stepped > 0 && uninformed > 0 && 2 * uninformed >= up);
+}
+
 static void watch_clocks(struct hr_sim *sim)
 {
     struct hr_ledger_clocks clocks = sim->ledger.clocks;
-    uint32_t stepped[HR_SIM_REGIONS_MAX] = {0};
     for (const struct hr_sim_member *member = sim->members; member < sim->members + sim->node_count; member++) {
         clocks.step_min = hr_min(clocks.step_min, member->stepped_ns);
         clocks.step_max = hr_max(clocks.step_max, member->stepped_ns);
         clocks.drift_ppm = hr_max(clocks.drift_ppm, (uint32_t)abs(member->clock.drift_ppm));
-        stepped[member->region] += member->stepped_ns != 0;
-        clocks.has_stepped_majority |= 2 * stepped[member->region] >= sim->options->shape.nodes;
+    }
+    for (uint32_t region = 0; region < sim->options->shape.regions; region++) {
+        clocks.has_stepped_majority |= may_lose_time(sim, region);
     }
     hr_ledger_set_clocks(sim->ledger.book, &clocks, sim->at);
 }

@@ -130,7 +130,9 @@ struct hr_sim_member {
     uint64_t inherited; /* partitions that came unasked, in former boots */
     uint64_t uncopied;  /* ... and without a complete copy */
     uint64_t wipes;
-    uint64_t cluster_id;                /* of its partition map, when it was last seen */
+    hr_ns stepped_until;    /* its peers may remember a stepped clock until then */
+    uint64_t informed_boot; /* the last in which it served beside another node, and so had the region's time */
+    uint64_t cluster_id;    /* of its partition map, when it was last seen */
     struct hr_sim_held_packet *packets; /* that it will read when it goes on */
     uint32_t packet_count;
     struct hr_sim_map_entry map_entries[HR_SIM_MAP_ENTRIES]; /* as its disk has them */

@@ -240,6 +240,14 @@ static void keep_reserved(struct intake *in, struct hr_cell *cell)
     }
 }
 
+/* True for a quota whose period is over by a clock that may be wrong. */
+static bool awaits_time(struct intake *in, const struct hr_cell *cell)
+{
+    hr_context_select(&in->context, in->version);
+    return in->limiter->common_wall.is_awaited && hr_algorithm_has_calendar(in->version->rule.algorithm) &&
+           hr_quota_is_over(&in->version->clock, cell->state.quota.period);
+}
+
 static void replace_state(struct intake *in, struct hr_cell *cell)
 {
     struct hr_limiter *limiter = in->limiter;
@@ -257,7 +265,10 @@ static void replace_state(struct intake *in, struct hr_cell *cell)
     hr_usage_restore(&limiter->usage, cell, snapshot, now);
     hr_limiter_decode_snapshot(snapshot, in->version, in->age_ns, &in->context, &cell->state);
     hr_usage_follow_clock(&limiter->usage, cell, snapshot, hr_clamp_time(now - in->age_ns));
-    if (in->source->is_stored) {
+    if (in->source->is_stored && snapshot->reserved_units > 0 && awaits_time(in, cell)) {
+        limiter->has_uncharged = true;
+        keep_reserved(in, cell);
+    } else if (in->source->is_stored) {
         hr_limiter_charge_reserved(cell, in->version, snapshot->reserved_units, &in->context);
     } else {
         hr_merge_restore_recent(cell, in->version, snapshot);

@@ -364,6 +364,7 @@ struct hr_core *hr_core_init(const struct hr_core_config *config, struct hr_now 
     core->live->lists = &core->first->list_edits;
     if (!config->is_alone) {
         hr_limiter_set_is_own(core->limiter, is_own, core);
+        (void)hr_limiter_set_common_wall(core->limiter, (struct hr_common_wall){.is_awaited = true});
     }
     lay_out(core, config, &bump, now);
     if (core->router != NULL) {

@@ -1,86 +1,69 @@
 #include "region/ownership/clocks.h"
 
+#include "base/feature_level.h"
 #include "base/le.h"
 #include "base/minmax.h"
-#include "limiter/limiter.h"
-#include "region/ownership/quorum.h"
 
-#define MESSAGE_VERSION 1
-/* How long a node that has just started waits for its peers' clocks. */
-#define AWAITED_NS (10 * HR_NS_PER_S)
+/* A peer's clock counts for this long. It may have been corrected since. */
+#define VALID_NS (3 * HR_CLOCK_TOLD_NS)
+/* A clock that is further off is reported to the operator. */
+#define WRONG_NS (3600 * HR_NS_PER_S)
 
-void hr_clock_message_encode(struct hr_wall wall, uint8_t out[HR_CLOCK_MESSAGE_BYTES])
+size_t hr_clock_message_encode(const struct hr_clock_message *message, uint8_t out[HR_CLOCK_MESSAGE_BYTES_MAX])
 {
-    struct hr_le_writer writer = hr_le_writer_of(out, HR_CLOCK_MESSAGE_BYTES);
-    hr_le_write_u8(&writer, MESSAGE_VERSION);
-    hr_le_write_i64(&writer, wall.ns);
+    struct hr_le_writer writer = hr_le_writer_of(out, HR_CLOCK_MESSAGE_BYTES_MAX);
+    hr_le_write_u8(&writer, message->has_common ? 2 : 1);
+    hr_le_write_i64(&writer, message->own.ns);
+    if (message->has_common) {
+        hr_le_write_i64(&writer, message->common.ns);
+    }
+    return writer.used;
 }
 
-enum hr_err hr_clock_message_decode(struct hr_span body, struct hr_wall *ret_wall)
+enum hr_err hr_clock_message_decode(struct hr_span body, struct hr_clock_message *ret_message)
 {
     struct hr_le_reader reader = hr_le_reader_of(body);
     uint8_t version = hr_le_read_u8(&reader);
-    struct hr_wall wall = {hr_le_read_i64(&reader)};
-    if (!hr_le_is_at_end(&reader) || version != MESSAGE_VERSION || wall.ns < 0 || wall.ns > HR_TIME_NS_MAX) {
+    int64_t own = hr_le_read_i64(&reader), common = version == 2 ? hr_le_read_i64(&reader) : 0;
+    if (!hr_le_is_at_end(&reader) || version < 1 || version > 2 || own != hr_clamp_time(own) ||
+        common != hr_clamp_time(common)) {
         return HR_E_CORRUPT;
     }
-    *ret_wall = wall;
+    *ret_message = (struct hr_clock_message){{own}, version == 2, {common}};
     return HR_OK;
 }
 
-/* Does not subtract: both values are within HR_TIME_NS_MAX of 0, so their difference could overflow. */
-bool hr_clocks_are_near(int64_t ahead_ns, int64_t other_ahead_ns)
+/* The value that would be at this index if they were sorted. */
+static int64_t ranked(const int64_t *values, uint32_t count, uint32_t index)
 {
-    int64_t less = hr_min(ahead_ns, other_ahead_ns);
-    int64_t more = hr_max(ahead_ns, other_ahead_ns);
-    return more <= less + HR_WALLS_APART_NS;
+    int64_t found = INT64_MIN;
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t less = 0;
+        for (uint32_t k = 0; k < count; k++) {
+            less += values[k] < values[i];
+        }
+        found = less <= index ? hr_max(found, values[i]) : found;
+    }
+    return found;
 }
 
-bool hr_clocks_agree(const int64_t *ahead_ns, uint32_t count, uint32_t all, int64_t *ret_ahead_ns)
+int64_t hr_clocks_agree(const struct hr_clock_readings *readings, int64_t ahead_ns)
 {
-    bool is_found = false;
-    for (uint32_t i = 0; i < count; i++) {
-        uint32_t near = 0;
-        for (uint32_t k = 0; k < count; k++) {
-            near += hr_clocks_are_near(ahead_ns[i], ahead_ns[k]);
-        }
-        if (2 * near > all && (!is_found || ahead_ns[i] < *ret_ahead_ns)) {
-            *ret_ahead_ns = ahead_ns[i];
-            is_found = true;
-        }
+    uint32_t known = readings->known, majority = hr_max(readings->all / 2 + 1, 2U);
+    if (known < majority) {
+        return ahead_ns;
     }
-    return is_found;
+    if (ahead_ns > ranked(readings->most_ns, known, majority - 1)) {
+        return ranked(readings->least_ns, known, majority - 1);
+    }
+    return hr_max(ahead_ns, ranked(readings->least_ns, known, known - majority));
 }
 
 /* --- the common wall time --- */
 
-/* The clocks of the region's nodes, this node's first. Nodes that are neither live nor in the map do not count. */
-struct readings {
-    int64_t ahead_ns[HR_REGION_NODES_MAX + 1];
-    uint32_t known, all;
-};
-
-static void list_clocks(const struct hr_clocks *clocks, struct hr_now now, struct readings *ret_readings)
+static int64_t own_ahead_ns(struct hr_now now)
 {
-    ret_readings->ahead_ns[0] = hr_clamp_time(now.wall.ns) - now.steady;
-    ret_readings->known = ret_readings->all = 1;
-    for (uint32_t i = 0; i < clocks->view->peer_count; i++) {
-        const struct hr_peer *peer = &clocks->view->peers[i];
-        bool counts = peer->node != HR_NODE_NONE || hr_member_is_live(hr_view_member(clocks->view, peer));
-        ret_readings->all += counts;
-        if (counts && clocks->peers[i].is_known) {
-            ret_readings->ahead_ns[ret_readings->known++] = clocks->peers[i].ahead_ns;
-        }
-    }
-}
-
-static int64_t earliest_of(const struct readings *readings)
-{
-    int64_t earliest = readings->ahead_ns[0];
-    for (uint32_t i = 1; i < readings->known; i++) {
-        earliest = hr_min(readings->ahead_ns[i], earliest);
-    }
-    return earliest;
+    return hr_clamp_time(now.wall.ns) - now.steady;
 }
 
 /* The time that a clock shows, clamped so that any two can be subtracted. */
@@ -89,65 +72,128 @@ static int64_t shown_by(int64_t ahead_ns, hr_ns now)
     return ahead_ns > HR_TIME_NS_MAX - now ? HR_TIME_NS_MAX : hr_clamp_time(now + ahead_ns);
 }
 
-/* The distance from this node's clock to the one that it follows or, without a majority, to any that differs. */
-static struct hr_clock_doubt doubt_of(const struct readings *readings, const struct hr_common_wall *wall,
-                                      bool is_agreed, hr_ns now)
+/* Lists this node's clock first. Nodes that are neither live nor in the map do not count. Returns the earliest time
+ * that a serving peer goes by, or INT64_MAX. */
+static int64_t list_clocks(const struct hr_clocks *clocks, struct hr_now now, struct hr_clock_readings *ret_readings)
 {
-    int64_t own = readings->ahead_ns[0], other = wall->is_known ? wall->ahead_ns : own;
-    bool is_overruled = !hr_clocks_are_near(own, other);
-    for (uint32_t i = 1; i < readings->known && !is_agreed && hr_clocks_are_near(own, other); i++) {
-        other = readings->ahead_ns[i];
+    int64_t common_ns = INT64_MAX;
+    ret_readings->least_ns[0] = ret_readings->most_ns[0] = own_ahead_ns(now);
+    ret_readings->known = ret_readings->all = 1;
+    for (uint32_t i = 0; i < clocks->view->peer_count; i++) {
+        const struct hr_peer *peer = &clocks->view->peers[i];
+        const struct hr_peer_clock *clock = &clocks->peers[i];
+        bool counts = peer->node != HR_NODE_NONE || hr_member_is_live(hr_view_member(clocks->view, peer));
+        ret_readings->all += counts;
+        if (counts && now.steady < clock->valid_until) {
+            /* Entering a period late corrects itself, so a starting node ignores the transit. */
+            ret_readings->most_ns[ret_readings->known] =
+                clocks->discovery->has_served ? clock->most_ns : clock->least_ns;
+            ret_readings->least_ns[ret_readings->known++] = clock->least_ns;
+            common_ns = clock->has_common ? hr_min(common_ns, clock->common_ns) : common_ns;
+        }
     }
-    bool is_off = !hr_clocks_are_near(own, other);
-    return (struct hr_clock_doubt){is_off ? shown_by(own, now) - shown_by(other, now) : 0, is_overruled};
+    return common_ns;
 }
 
-/* Until a peer reports, a node follows its own clock. If it has run for a while by then, that clock stays the
- * reference. */
-static void weigh(struct hr_clocks *clocks, struct hr_now now)
+/* The distance from this node's clock to the time that it follows or, unless a majority is near that time, to any clock
+ * that is not. */
+static struct hr_clock_doubt doubt_of(const struct hr_clock_readings *readings, int64_t ahead_ns, hr_ns now)
 {
-    struct hr_common_wall *wall = &clocks->wall;
-    struct readings readings;
-    list_clocks(clocks, now, &readings);
-    bool is_new = now.steady - clocks->view->started_at < AWAITED_NS;
-    bool is_agreed = hr_clocks_agree(readings.ahead_ns, readings.known, readings.all, &wall->ahead_ns);
-    if (!is_agreed && !wall->is_known) {
-        wall->ahead_ns = is_new ? earliest_of(&readings) : readings.ahead_ns[0];
+    int64_t own = shown_by(readings->least_ns[0], now), common = shown_by(ahead_ns, now), other = own;
+    uint32_t near = 0;
+    for (uint32_t i = 0; i < readings->known; i++) {
+        int64_t shown = shown_by(readings->least_ns[i], now);
+        bool is_near = hr_max(shown - common, common - shown) <= WRONG_NS;
+        if (i == 0 && !is_near) {
+            return (struct hr_clock_doubt){own - common, true};
+        }
+        near += is_near;
+        other = is_near ? other : shown;
     }
-    wall->is_known = readings.all > 1 && (is_agreed || wall->is_known || readings.known > 1);
-    wall->is_awaited = is_new && !wall->is_known;
-    clocks->doubt = doubt_of(&readings, wall, is_agreed, now.steady);
-    for (uint32_t i = 0; i < clocks->worker_count; i++) {
-        hr_limiter_set_common_wall(clocks->limiters[i], *wall);
-    }
+    return (struct hr_clock_doubt){2 * near > readings->all ? 0 : own - other, false};
 }
 
-/* A peer that has just appeared gets the clock with each heartbeat, because any of them may bring it its ownership
- * lease. */
-void hr_clocks_tick(struct hr_clocks *clocks, struct hr_now now)
+/* A node that is a majority by itself waits for the other as long as it does before taking over. */
+static bool may_go_alone(const struct hr_clocks *clocks, hr_ns now)
 {
     const struct hr_view *view = clocks->view;
-    uint8_t body[HR_CLOCK_MESSAGE_BYTES];
-    weigh(clocks, now);
-    hr_clock_message_encode((struct hr_wall){hr_clamp_time(now.wall.ns)}, body);
-    for (uint32_t i = 0; i < view->peer_count && now.steady >= view->silent_until; i++) {
-        const struct hr_peer *peer = &view->peers[i];
-        bool is_due = now.steady >= clocks->peers[i].send_at || now.steady - peer->met_at < HR_LEASE_NS;
-        if (now.steady >= peer->heartbeat_at && is_due) {
-            clocks->peers[i].send_at = hr_next_beat(now.steady, HR_CLOCK_TOLD_NS);
-            hr_view_send(view, peer, HR_PEER_MESSAGE_CLOCK, body, sizeof(body));
+    return clocks->holdings->held == HR_PARTITIONS ||
+           (hr_view_is_majority(view, hr_node_bit(view->self)) && now - view->started_at >= HR_OWNERSHIP_SEEKS_NS);
+}
+
+/* Once the time is known, the reserved units that were loaded meanwhile can be charged to their period. */
+static void tell_limiters(const struct hr_clocks *clocks, struct hr_now now)
+{
+    const struct hr_holdings *holdings = clocks->holdings;
+    bool has_uncharged = false;
+    for (uint32_t i = 0; i < holdings->worker_count; i++) {
+        has_uncharged |= hr_limiter_set_common_wall(holdings->limiters[i], clocks->wall);
+    }
+    for (uint32_t p = 0; p < HR_PARTITIONS && has_uncharged; p++) {
+        if (hr_holdings_has(holdings, p)) {
+            hr_limiter_advance(hr_holdings_limiter(holdings, p), now);
+            hr_limiter_range_accept(hr_holdings_limiter(holdings, p), hr_partition_range(p), now.steady);
         }
     }
 }
 
+void hr_clocks_weigh(struct hr_clocks *clocks, struct hr_now now)
+{
+    struct hr_common_wall *wall = &clocks->wall;
+    struct hr_clock_readings readings;
+    int64_t common_ns = list_clocks(clocks, now, &readings);
+    bool has_served = clocks->discovery->has_served,
+         hears_half = readings.known > 1 && 2 * readings.known >= readings.all;
+    if (!has_served && (common_ns != INT64_MAX || hears_half)) {
+        wall->ahead_ns =
+            common_ns != INT64_MAX ? common_ns : ranked(readings.least_ns, readings.known, (readings.known - 1) / 2);
+        wall->is_known = true;
+    } else if (!wall->is_known) {
+        wall->ahead_ns = own_ahead_ns(now);
+        wall->is_known = has_served && readings.known > 1;
+    }
+    wall->ahead_ns = hr_clocks_agree(&readings, wall->ahead_ns);
+    wall->is_awaited = !wall->is_known && !has_served && !may_go_alone(clocks, now.steady);
+    clocks->doubt = doubt_of(&readings, wall->ahead_ns, now.steady);
+    tell_limiters(clocks, now);
+}
+
+void hr_clocks_send(struct hr_clocks *clocks, struct hr_now now)
+{
+    const struct hr_view *view = clocks->view;
+    struct hr_clock_message message = {
+        {hr_clamp_time(now.wall.ns)}, false, {shown_by(clocks->wall.ahead_ns, now.steady)}};
+    uint8_t body[HR_CLOCK_MESSAGE_BYTES_MAX];
+    for (uint32_t i = 0; i < view->peer_count && now.steady >= view->silent_until; i++) {
+        const struct hr_peer *peer = &view->peers[i];
+        struct hr_peer_clock *clock = &clocks->peers[i];
+        int64_t step_ns = message.own.ns - shown_by(clock->told_ns, now.steady);
+        bool is_due = now.steady >= clock->send_at || now.steady - peer->met_at < HR_LEASE_NS ||
+                      hr_max(step_ns, -step_ns) > HR_WALLS_APART_NS;
+        if (now.steady >= peer->heartbeat_at && is_due) {
+            clock->send_at = hr_next_beat(now.steady, HR_CLOCK_TOLD_NS);
+            clock->told_ns = own_ahead_ns(now);
+            message.has_common = clocks->discovery->has_served && hr_view_level(view, peer) >= HR_LEVEL_COMMON_WALL;
+            hr_view_send(view, peer, HR_PEER_MESSAGE_CLOCK, body, hr_clock_message_encode(&message, body));
+        }
+    }
+}
+
+/* The message was sent after the peer had seen the last stamp that it granted. A message that was held up thus does not
+ * make its clock seem to be behind. */
 void hr_clocks_receive(struct hr_clocks *clocks, const struct hr_peer *peer, struct hr_span body, struct hr_now now)
 {
-    struct hr_wall wall;
-    if (hr_clock_message_decode(body, &wall) != HR_OK) {
+    struct hr_peer_clock *clock = &clocks->peers[peer->slot];
+    struct hr_clock_message message;
+    if (hr_clock_message_decode(body, &message) != HR_OK) {
         clocks->view->malformed++;
         return;
     }
-    clocks->peers[peer->slot].is_known = true;
-    clocks->peers[peer->slot].ahead_ns = wall.ns - now.steady;
-    weigh(clocks, now);
+    hr_ns sent_after = clocks->grants->peers[peer->slot].acked;
+    clock->valid_until = now.steady + VALID_NS;
+    clock->least_ns = message.own.ns - now.steady;
+    clock->most_ns = sent_after < 0 ? INT64_MAX : message.own.ns - hr_min(sent_after, now.steady);
+    clock->has_common = message.has_common;
+    clock->common_ns = message.common.ns - now.steady;
+    hr_clocks_weigh(clocks, now);
 }

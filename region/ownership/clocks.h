@@ -1,12 +1,12 @@
-/* Clocks: the wall time that a region's nodes agree on.
+/* Clocks: the wall time that a region's nodes agree on (docs/internals/adr/0010).
  *
- * Calendar quotas follow the wall clock and never return to an earlier period, so one clock that is far ahead would
- * move counters ahead for good. Nodes therefore exchange their clocks. If more than half agree, a node whose clock is
- * far from theirs uses theirs (limiter.h: hr_common_wall).
+ * Calendar quotas never return to an earlier period, so one wrong clock must not decide when a period begins. Each node
+ * keeps the region's time on its steady clock (limiter.h: hr_common_wall). That time moves forward only to one that
+ * more than half of the wall clocks have reached, and back only if more than half are behind it. So a minority cannot
+ * take it outside the range of the other clocks, and a node that hears too few keeps the time that it has.
  *
- * Without a majority, the last known time continues on the steady clock. A node that has just started uses the earliest
- * clock reported: entering a period late corrects itself, entering it early does not. A false report has no more effect
- * than a step of the local clock, which creates no allowance (quota.h).
+ * A starting node takes the time from the peers that serve, or else from the clocks that it hears. It decides nothing
+ * before that. A node that has never heard a peer follows its own wall clock.
  *
  * A clock is represented by its offset from this node's steady clock. Pure. */
 #ifndef HR_REGION_OWNERSHIP_CLOCKS_H
@@ -19,44 +19,59 @@
 #include "base/err.h"
 #include "base/span.h"
 #include "base/units.h"
+#include "region/ownership/discovery.h"
+#include "region/ownership/grants.h"
 #include "region/ownership/ownership.h"
-#include "region/view/view.h"
+#include "region/view/holdings.h"
 
-/* The interval between clock messages to a peer. A peer that has just appeared gets one with each heartbeat. */
+/* The interval between clock messages to a peer. One is sent with the next heartbeat if the peer has just appeared, or
+ * the wall clock was stepped. */
 #define HR_CLOCK_TOLD_NS HR_NS_PER_S
 
-/* version 1, the sender's wall clock 8 */
-#define HR_CLOCK_MESSAGE_BYTES 9
+struct hr_clock_message {
+    struct hr_wall own;    /* the sender's wall clock */
+    bool has_common;       /* from HR_LEVEL_COMMON_WALL on, if the sender serves */
+    struct hr_wall common; /* the time that it goes by */
+};
 
-void hr_clock_message_encode(struct hr_wall wall, uint8_t out[HR_CLOCK_MESSAGE_BYTES]);
+/* Version 1 (1 byte), own (8); or version 2, own, common (8). */
+#define HR_CLOCK_MESSAGE_BYTES_MAX 17
+
+size_t hr_clock_message_encode(const struct hr_clock_message *message, uint8_t out[HR_CLOCK_MESSAGE_BYTES_MAX]);
 
 /* HR_E_CORRUPT: a wrong length, an unknown version, or a time out of range. */
-HR_MUST enum hr_err hr_clock_message_decode(struct hr_span body, struct hr_wall *ret_wall);
+HR_MUST enum hr_err hr_clock_message_decode(struct hr_span body, struct hr_clock_message *ret_message);
 
-/* True if two clocks are within HR_WALLS_APART_NS. */
-bool hr_clocks_are_near(int64_t ahead_ns, int64_t other_ahead_ns);
+/* The clocks that were heard lately, out of `all`. A message takes time, so each lies in a range. */
+struct hr_clock_readings {
+    int64_t least_ns[HR_REGION_NODES_MAX + 1], most_ns[HR_REGION_NODES_MAX + 1];
+    uint32_t known, all;
+};
 
-/* Finds the earliest of `count` known clocks that is near more than half of `all` clocks, itself included. The earliest
- * is chosen so that no period begins early. False: there is none. */
-bool hr_clocks_agree(const int64_t *ahead_ns, uint32_t count, uint32_t all, int64_t *ret_ahead_ns);
+/* The region's time, given that it was `ahead_ns` so far. One clock alone never changes it. */
+int64_t hr_clocks_agree(const struct hr_clock_readings *readings, int64_t ahead_ns);
 
 struct hr_clocks {
     struct hr_view *view;
-    struct hr_limiter *const *limiters; /* they are given the common wall time */
-    uint32_t worker_count;
+    const struct hr_holdings *holdings; /* its limiters are given the common wall time */
+    const struct hr_discovery *discovery;
+    const struct hr_grants *grants;
     struct hr_common_wall wall;
     struct hr_clock_doubt doubt;
     struct hr_peer_clock {
-        bool is_known;
-        int64_t ahead_ns;
-        hr_ns send_at; /* when the next message to the peer is due */
+        hr_ns valid_until; /* of what follows; 0: nothing was heard */
+        int64_t least_ns, most_ns, common_ns;
+        bool has_common;
+        int64_t told_ns; /* this node's clock, as last sent to the peer */
+        hr_ns send_at;   /* when the next message to the peer is due */
     } peers[HR_REGION_NODES_MAX];
 };
 
-/* Updates the common wall time, and sends this node's clock to the peers whose heartbeat is due. Call it just before
- * sending those, so that a peer knows the time before it gets an ownership lease. `now` is by this node's own clocks.
- */
-void hr_clocks_tick(struct hr_clocks *clocks, struct hr_now now);
+/* Updates the common wall time. In all these functions, `now` is by this node's own clocks. */
+void hr_clocks_weigh(struct hr_clocks *clocks, struct hr_now now);
+
+/* Sends this node's clock to the peers whose heartbeat is due. Call it just before sending those. */
+void hr_clocks_send(struct hr_clocks *clocks, struct hr_now now);
 
 void hr_clocks_receive(struct hr_clocks *clocks, const struct hr_peer *peer, struct hr_span body, struct hr_now now);
 

@@ -23,6 +23,7 @@ static void set_reason(struct hr_discovery *discovery, enum hr_wait_reason reaso
 {
     discovery->reason_at = reason == discovery->reason ? discovery->reason_at : now;
     discovery->reason = reason;
+    discovery->has_served = reason == HR_WAIT_NONE || (discovery->has_served && reason != HR_WAIT_STORE_LOST);
 }
 
 void hr_discovery_begin(struct hr_discovery *discovery, hr_ns now)

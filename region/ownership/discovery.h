@@ -27,6 +27,7 @@ struct hr_discovery {
     struct hr_swim_seeds seeds;
     uint32_t bootstrap_expect;
     bool has_seeds;
+    bool has_served;    /* it has had no reason to wait, since it started or found its store lost */
     bool is_incomplete; /* there is no map, and a seed or a member has not answered; sent in heartbeats */
 };
 

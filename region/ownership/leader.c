@@ -140,14 +140,18 @@ static bool make_plan(struct hr_leader *leader, struct hr_partition_map *ret_nex
     const struct hr_view *view = leader->view;
     struct hr_plan *plan = &leader->plan;
     uint8_t held[HR_PARTITION_SET_BYTES];
-    bool is_urgent, has_held = hr_holdings_report(leader->holdings, held, now);
+    bool is_urgent = false, has_held = hr_holdings_report(leader->holdings, held, now);
     plan->current = &view->map;
     plan->count = view->map.count;
     for (uint8_t i = 0; i < view->map.count; i++) {
         plan->nodes[i] = i == view->self ? plan_self(leader, has_held ? held : NULL, now) : plan_other(leader, i, now);
     }
+    bool may_plan = true; /* a node that lost its store gives nothing to an heir that may just have died */
+    for (uint8_t i = 0; i < view->map.count && view->has_lost_store; i++) {
+        may_plan &= plan->nodes[i].is_dead || !plan->nodes[i].is_silent;
+    }
     add_newcomers(plan, view, now);
-    bool is_changed = hr_plan_next(plan, ret_next, &is_urgent);
+    bool is_changed = may_plan && hr_plan_next(plan, ret_next, &is_urgent);
     plan->nodes[view->self].held = NULL;
     return is_changed && (is_urgent || now - view->adopted_at >= MAP_INTERVAL_NS);
 }

@@ -51,11 +51,12 @@ static void connect_jobs(struct hr_ownership *all)
     hand->view = all->discovery.view = all->clocks.view = all->heartbeats.view = &all->view;
     hand->changes = all->voter.changes = &all->changes;
     all->leader.holdings = hand->holdings = all->heartbeats.holdings = &all->holdings;
-    all->voter.grants = all->heartbeats.grants = &all->grants;
+    all->clocks.holdings = &all->holdings;
+    all->clocks.grants = all->voter.grants = all->heartbeats.grants = &all->grants;
     all->leader.voter = all->heartbeats.voter = &all->voter;
     all->leader.recovery = &all->handover.recovery;
     all->heartbeats.handover = &all->handover;
-    all->heartbeats.discovery = &all->discovery;
+    all->clocks.discovery = all->heartbeats.discovery = &all->discovery;
     hr_handover_init(&all->handover);
 }
 
@@ -73,11 +74,11 @@ struct hr_ownership *hr_ownership_init(const struct hr_ownership_config *config,
     view->outbox = config->outbox;
     view->self_id = config->members->all[config->members->self].id;
     view->peers_max = config->nodes_max;
+    view->is_withdrawn = true;
     view->started_at = view->remade_at = view->adopted_at = now;
     ownership->changes.has_store = config->saves;
-    ownership->holdings.limiters = ownership->clocks.limiters = config->limiters;
-    ownership->holdings.worker_count = ownership->clocks.worker_count =
-        config->worker_count == 0 ? 1 : config->worker_count;
+    ownership->holdings.limiters = config->limiters;
+    ownership->holdings.worker_count = config->worker_count == 0 ? 1 : config->worker_count;
     ownership->handover.hand.replies = config->replies;
     ownership->discovery.has_seeds = config->has_seeds;
     ownership->discovery.bootstrap_expect = config->bootstrap_expect;
@@ -173,7 +174,7 @@ void hr_ownership_members_changed(struct hr_ownership *ownership, hr_ns now)
     for (uint32_t i = 0; i < ownership->view.members->count; i++) {
         const struct hr_peer *peer = hr_view_add_peer(&ownership->view, i);
         if (peer != NULL) {
-            ownership->clocks.peers[peer->slot] = (struct hr_peer_clock){.is_known = false};
+            ownership->clocks.peers[peer->slot] = (struct hr_peer_clock){0};
             ownership->grants.peers[peer->slot] = (struct hr_peer_grant){.at = now, .acked = -1};
             ownership->heartbeats.peers[peer->slot] = hr_stamps_none(0);
             hr_handover_add_peer(&ownership->handover, peer);
@@ -237,13 +238,14 @@ static bool reaches_holders(const struct hr_ownership *ownership, hr_ns now)
     return true;
 }
 
-static void note_withdrawal(struct hr_ownership *ownership, hr_ns now)
+static void note_withdrawal(struct hr_ownership *ownership, struct hr_now now)
 {
     struct hr_view *view = &ownership->view;
     if (view->has_lost_store) {
-        hr_ownership_await_eviction(ownership, now);
+        hr_ownership_await_eviction(ownership, now.steady);
     }
-    bool is_withdrawn = view->has_lost_store;
+    hr_clocks_weigh(&ownership->clocks, now);
+    bool is_withdrawn = view->has_lost_store || ownership->clocks.wall.is_awaited;
     if (is_withdrawn != view->is_withdrawn) {
         view->is_withdrawn = is_withdrawn;
         hr_grants_renew(&ownership->grants);
@@ -261,7 +263,7 @@ void hr_ownership_tick(struct hr_ownership *ownership, struct hr_now now)
     if (hr_discovery_tick(&ownership->discovery, now.steady)) {
         found_region(ownership, now.steady);
     }
-    note_withdrawal(ownership, now.steady);
+    note_withdrawal(ownership, now);
     if ((ownership->discovery.reason != HR_WAIT_NONE || ownership->view.is_withdrawn) &&
         ownership->view.map.cluster_id != 0) {
         hr_discovery_note_region(&ownership->discovery, hr_ownership_has_majority(ownership, now.steady),
@@ -274,7 +276,7 @@ void hr_ownership_tick(struct hr_ownership *ownership, struct hr_now now)
         hr_handover_tick(&ownership->handover, now);
     }
     hr_handover_pump(&ownership->handover, now);
-    hr_clocks_tick(&ownership->clocks, now);
+    hr_clocks_send(&ownership->clocks, now);
     hr_heartbeats_send(&ownership->heartbeats, now.steady);
     hr_handover_send(&ownership->handover, now.steady);
     ownership->tick_at = hr_next_beat(now.steady, TICK_NS);

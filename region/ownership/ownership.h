@@ -202,7 +202,7 @@ bool hr_ownership_has_joined(const struct hr_ownership *ownership, hr_ns now);
 
 /* How the node's wall clock differs from its region's. */
 struct hr_clock_doubt {
-    int64_t off_ns; /* how far it is ahead; 0: it agrees, or no peer has reported */
+    int64_t off_ns; /* how far it is ahead; 0: by less than an hour, or no peer has reported */
     /* calendar periods follow the region's clock; otherwise there is no majority, and they follow this node's */
     bool is_overruled;
 };

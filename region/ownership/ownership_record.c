@@ -94,7 +94,6 @@ static enum hr_err restore_map(struct hr_ownership *ownership, struct hr_span pa
         ownership->view.has_lost_store |= hr_holdings_has(&ownership->holdings, p) && !was_kept;
     }
     if (ownership->view.has_lost_store) { /* it stopped before it was evicted */
-        ownership->view.is_withdrawn = true;
         hr_holdings_forget(&ownership->holdings);
     }
     return HR_OK;

@@ -17,8 +17,8 @@ struct hr_ownership {
     struct hr_holdings holdings;
     struct hr_handover handover;
     struct hr_discovery discovery;
-    struct hr_clocks clocks;
     struct hr_grants grants;
+    struct hr_clocks clocks;
     struct hr_voter voter;
     struct hr_leader leader;
     struct hr_heartbeats heartbeats;

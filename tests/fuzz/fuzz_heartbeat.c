@@ -30,13 +30,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     const struct hr_span body = {(const char *)data, bytes};
     struct hr_heartbeat heartbeat;
     struct hr_vote vote;
-    struct hr_wall wall;
+    struct hr_clock_message clock;
     if (hr_heartbeat_decode(body, &heartbeat) == HR_OK) {
         require_same(body, out, hr_heartbeat_encode(&heartbeat, out));
     }
-    if (hr_clock_message_decode(body, &wall) == HR_OK) {
-        hr_clock_message_encode(wall, out);
-        require_same(body, out, HR_CLOCK_MESSAGE_BYTES);
+    if (hr_clock_message_decode(body, &clock) == HR_OK) {
+        require_same(body, out, hr_clock_message_encode(&clock, out));
     }
     if (hr_vote_decode(body, &vote) == HR_OK) {
         require_same(body, out, hr_vote_encode(&vote, out));

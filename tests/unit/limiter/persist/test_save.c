@@ -464,7 +464,7 @@ static void what_is_put_back_by_a_clock_that_is_ahead_stays_in_its_period(void *
     fixture_close(&to);
 }
 
-/* The machine's own is believed within an hour of it. */
+/* The machine's own is believed only if it is very near. */
 static void a_clock_far_from_the_common_one_moves_no_quota(void **state)
 {
     (void)state;
@@ -473,15 +473,15 @@ static void a_clock_far_from_the_common_one_moves_no_quota(void **state)
     const struct hr_common_wall common = {.is_known = true, .ahead_ns = fixture.now.wall.ns - fixture.now.steady};
     hr_limiter_set_common_wall(fixture.limiter, common);
     int64_t right = fixture.now.wall.ns;
-    static const int64_t off_ns[] = {0, DAYS(400), -DAYS(400), -SECONDS(3601), HR_TIME_NS_MAX};
+    static const int64_t off_ns[] = {0, DAYS(400), -DAYS(400), -HR_WALLS_APART_NS - 1, SECONDS(1), HR_TIME_NS_MAX};
     for (uint32_t i = 0; i < COUNT(off_ns); i++) {
         fixture.now.wall.ns = off_ns[i] == HR_TIME_NS_MAX ? HR_TIME_NS_MAX : right + off_ns[i];
         assert_true(fixture_take(&fixture, "user=a", 10));
         assert_int_equal(fixture_row(&fixture, "l")->remaining, 90 - 10 * i);
         assert_int_equal(hr_limiter_wall(fixture.limiter, fixture.now).ns, right);
     }
-    fixture.now.wall.ns = right + SECONDS(3600);
-    assert_int_equal(hr_limiter_wall(fixture.limiter, fixture.now).ns, right + SECONDS(3600));
+    fixture.now.wall.ns = right + HR_WALLS_APART_NS;
+    assert_int_equal(hr_limiter_wall(fixture.limiter, fixture.now).ns, right + HR_WALLS_APART_NS);
     fixture_close(&fixture);
 }
 

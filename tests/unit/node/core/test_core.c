@@ -874,8 +874,7 @@ static void must_be_in_this_year(struct cluster *cluster)
 static const struct {
     uint32_t nodes;
     int64_t off_ns;
-    bool holds_at_start; /* of two clocks a node that starts believes the earlier one */
-} wrong_clocks[] = {{2, DAYS(400), true}, {3, DAYS(400), true}, {3, -DAYS(400), true}, {2, -DAYS(400), false}};
+} wrong_clocks[] = {{2, DAYS(400)}, {3, DAYS(400)}, {3, -DAYS(400)}, {2, -DAYS(400)}};
 
 static void restart_with_clock(struct cluster *cluster, uint32_t node, hr_ns after, int64_t off_ns)
 {
@@ -892,9 +891,6 @@ static void a_node_that_starts_with_a_wrong_clock_moves_no_quota_to_another_peri
     const struct hr_limit limit = limit_of("user", &user_key, quota_of(1000));
     for (uint32_t i = 0; i < 2 * COUNT(wrong_clocks); i++) {
         hr_ns after = i % 2 == 0 ? MS(3000) : MS(100);
-        if (!wrong_clocks[i / 2].holds_at_start) {
-            continue;
-        }
         struct cluster *cluster = open_cluster(i + 1, wrong_clocks[i / 2].nodes, &limit, 1);
         settle(cluster);
         cluster_run(cluster, MS(10000));
@@ -925,18 +921,48 @@ static void a_clock_that_steps_far_moves_no_quota_to_another_period(void **state
     }
 }
 
-/* Nobody knows then which of the two is right. */
+/* Each clock in turn is in the next year, or the last, while the year ends. */
+static void a_year_begins_on_time_whatever_one_clock_says(void **state)
+{
+    (void)state;
+    const struct hr_limit limit = limit_of("user", &user_key, quota_of(1000));
+    for (uint32_t i = 0; i < 8; i++) {
+        struct cluster *cluster = open_cluster(i + 1, 2 + i % 2, &limit, 1);
+        settle(cluster);
+        const hr_ns year_ends = 1704067200 * HR_NS_PER_S, skipped = year_ends - cluster->now.wall.ns - MS(3000);
+        for (uint32_t n = 0; n < cluster->count; n++) {
+            cluster->nodes[n].wall_off_ns = skipped;
+        }
+        cluster_run(cluster, MS(1000));
+        cluster->nodes[i / 2 % 2].wall_off_ns += i < 4 ? MS(5000) : -MS(5000);
+        cluster_run(cluster, MS(1650));
+        assert_in_range(latest_reset_ms(cluster, cluster->count), 50, 360); /* this takes 300 ms */
+        cluster_run(cluster, MS(55));
+        for (uint32_t n = 0; n < cluster->count; n++) {
+            const struct hr_limiter *limiter = hr_shard_limiter(hr_core_shard(cluster->cores[n]));
+            assert_in_range(hr_limiter_wall(limiter, cluster_now(cluster, n)).ns, year_ends, year_ends + MS(10));
+        }
+        close_cluster(cluster);
+    }
+}
+
+/* Nobody knows then which of the two is right, so they take the earlier. */
 static void where_no_majority_agrees_both_nodes_say_so(void **state)
 {
     (void)state;
     const struct hr_limit limit = limit_of("user", &user_key, quota_of(1000));
     struct cluster *cluster = open_cluster(1, 2, &limit, 1);
     settle(cluster);
-    cluster_run(cluster, MS(10000));
-    restart_with_clock(cluster, 1, MS(100), -DAYS(400));
+    cluster_crash(cluster, 0);
+    cluster_crash(cluster, 1);
+    cluster->nodes[1].wall_off_ns = DAYS(400);
+    cluster_boot(cluster, 0);
+    cluster_boot(cluster, 1);
+    settle(cluster);
+    must_be_in_this_year(cluster);
     for (uint32_t i = 0; i < 2; i++) {
         struct hr_clock_doubt doubt = hr_ownership_clock_doubt(hr_core_ownership(cluster->cores[i]));
-        assert_false(doubt.is_overruled);
+        assert_int_equal(doubt.is_overruled, i == 1);
         assert_in_range(hr_clock_off_s(doubt), 399 * HR_S_PER_DAY, 401 * HR_S_PER_DAY);
     }
     close_cluster(cluster);
@@ -1020,6 +1046,7 @@ int main(void)
         cmocka_unit_test(a_stop_while_partitions_come_forgets_none_that_has_come),
         cmocka_unit_test(a_node_that_starts_with_a_wrong_clock_moves_no_quota_to_another_period),
         cmocka_unit_test(a_clock_that_steps_far_moves_no_quota_to_another_period),
+        cmocka_unit_test(a_year_begins_on_time_whatever_one_clock_says),
         cmocka_unit_test(where_no_majority_agrees_both_nodes_say_so),
         cmocka_unit_test(bytes_that_nobody_sealed_change_nothing),
     };

@@ -6,76 +6,107 @@
 
 #include <cmocka.h>
 
+#include "base/minmax.h"
+#include "base/rng.h"
 #include "region/ownership/clocks.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define HOURS(n) ((n)*3600 * HR_NS_PER_S)
 
-static void the_earliest_clock_that_a_majority_is_near_counts(void **state)
+static struct hr_clock_readings readings_of(const int64_t *hours, uint32_t known, uint32_t all)
+{
+    struct hr_clock_readings readings = {.known = known, .all = all};
+    for (uint32_t i = 0; i < known; i++) {
+        readings.least_ns[i] = readings.most_ns[i] = HOURS(hours[i]);
+    }
+    return readings;
+}
+
+static void the_time_moves_only_with_a_majority(void **state)
 {
     (void)state;
     static const struct {
         int64_t hours[5];
         uint32_t known, all;
-        int64_t agreed; /* -1: none */
+        int64_t before, after;
     } cases[] = {
-        {{7}, 1, 1, 7},
-        {{7}, 1, 2, -1},
-        {{7, 9600}, 2, 2, -1},
-        {{7, 8}, 2, 2, 7},
-        {{8, 7}, 2, 3, 7},
-        {{7, 9600, 7}, 3, 3, 7},
-        {{9600, 9600, 7}, 3, 3, 9600},
-        {{9600, 7, 8, 9}, 4, 4, 8},
-        {{9600, 7, 7}, 3, 4, -1},
-        {{0, 9600, 7, 8, 7}, 5, 5, 7},
-        {{0, 2, 4, 6, 8}, 5, 5, -1},
+        {{9}, 1, 1, 7, 7},
+        {{9}, 1, 3, 7, 7},
+        {{7, 9600}, 2, 2, 7, 7},
+        {{7, 0}, 2, 2, 7, 7},
+        {{9, 8}, 2, 2, 7, 8},
+        {{5, 6}, 2, 2, 7, 6},
+        {{0, 7}, 2, 3, 7, 7},
+        {{7, 9600, 7}, 3, 3, 9600, 7},
+        {{9600, 9600, 7}, 3, 3, 7, 9600},
+        {{9600, 9600, 7, 7}, 4, 4, 7, 7},
+        {{9600, 9600}, 2, 5, 7, 7},
+        {{0, 0, 7}, 3, 5, 7, 7},
+        {{0, 2, 4, 6, 8}, 5, 5, 7, 4},
     };
     for (uint32_t i = 0; i < COUNT(cases); i++) {
-        int64_t ahead[5], agreed = HOURS(-1);
-        for (uint32_t k = 0; k < 5; k++) {
-            ahead[k] = HOURS(cases[i].hours[k]);
-        }
-        bool is_agreed = hr_clocks_agree(ahead, cases[i].known, cases[i].all, &agreed);
-        if (is_agreed != (cases[i].agreed >= 0) || agreed != HOURS(cases[i].agreed)) {
-            fail_msg("case %u: %ld h", i, (long)(agreed / HOURS(1)));
+        const struct hr_clock_readings readings = readings_of(cases[i].hours, cases[i].known, cases[i].all);
+        int64_t after = hr_clocks_agree(&readings, HOURS(cases[i].before));
+        if (after != HOURS(cases[i].after)) {
+            fail_msg("case %u: %ld h", i, (long)(after / HOURS(1)));
         }
     }
 }
 
-static void clocks_at_either_end_of_time_are_not_near(void **state)
+/* The right clocks show 100 to 102, and so does the time at first. */
+static void no_half_takes_the_time_out_of_the_range_of_the_others(void **state)
 {
     (void)state;
-    assert_false(hr_clocks_are_near(-HR_TIME_NS_MAX, HR_TIME_NS_MAX));
-    assert_false(hr_clocks_are_near(HR_TIME_NS_MAX, -HR_TIME_NS_MAX));
-    assert_true(hr_clocks_are_near(HR_TIME_NS_MAX, HR_TIME_NS_MAX));
+    struct hr_rng rng = {1};
+    int64_t time = HOURS(101), hours[9];
+    for (uint32_t round = 0; round < 20000; round++) {
+        uint32_t all = 1 + (uint32_t)hr_rng_below(&rng, 9), known = 1 + (uint32_t)hr_rng_below(&rng, all);
+        for (uint32_t i = 0; i < known; i++) {
+            hours[i] = (int64_t)(i < hr_max(all / 2, 1U) ? hr_rng_below(&rng, 200) : 100 + hr_rng_below(&rng, 3));
+        }
+        const struct hr_clock_readings readings = readings_of(hours, known, all);
+        time = hr_clocks_agree(&readings, time);
+        assert_in_range(time, HOURS(100), HOURS(102));
+    }
+}
+
+static void late_messages_do_not_set_the_time_back(void **state)
+{
+    (void)state;
+    struct hr_clock_readings readings = readings_of((int64_t[]){7, 5, 5}, 3, 3);
+    readings.most_ns[1] = readings.most_ns[2] = HOURS(8);
+    assert_int_equal(hr_clocks_agree(&readings, HOURS(7)), HOURS(7));
 }
 
 static void a_message_comes_as_it_was_written_or_not_at_all(void **state)
 {
     (void)state;
-    uint8_t bytes[HR_CLOCK_MESSAGE_BYTES + 1] = {0};
-    struct hr_wall back = {0};
-    hr_clock_message_encode((struct hr_wall){HR_TIME_NS_MAX}, bytes);
-    for (size_t count = 0; count <= sizeof(bytes); count++) {
-        enum hr_err expected = count == HR_CLOCK_MESSAGE_BYTES ? HR_OK : HR_E_CORRUPT;
-        assert_int_equal(hr_clock_message_decode((struct hr_span){(const char *)bytes, count}, &back), expected);
-    }
-    assert_int_equal(back.ns, HR_TIME_NS_MAX);
-    static const size_t bad_at[] = {0, 8}; /* version, and sign */
-    for (uint32_t i = 0; i < COUNT(bad_at); i++) {
-        hr_clock_message_encode((struct hr_wall){1}, bytes);
-        bytes[bad_at[i]] = 0xff;
-        struct hr_span body = {(const char *)bytes, HR_CLOCK_MESSAGE_BYTES};
-        assert_int_equal(hr_clock_message_decode(body, &back), HR_E_CORRUPT);
+    for (int has_common = 0; has_common < 2; has_common++) {
+        const struct hr_clock_message message = {{HR_TIME_NS_MAX}, has_common, {has_common}};
+        uint8_t bytes[HR_CLOCK_MESSAGE_BYTES_MAX + 1] = {0};
+        struct hr_clock_message back = {0};
+        size_t length = hr_clock_message_encode(&message, bytes);
+        assert_int_equal(length, has_common ? 17 : 9);
+        for (size_t count = 0; count <= sizeof(bytes); count++) {
+            enum hr_err expected = count == length ? HR_OK : HR_E_CORRUPT;
+            assert_int_equal(hr_clock_message_decode((struct hr_span){(const char *)bytes, count}, &back), expected);
+        }
+        assert_true(back.own.ns == HR_TIME_NS_MAX && back.has_common == has_common && back.common.ns == has_common);
+        for (size_t at = 0; at < length; at += 8) { /* the version, and the signs */
+            (void)hr_clock_message_encode(&message, bytes);
+            bytes[at] = 0xff;
+            assert_int_equal(hr_clock_message_decode((struct hr_span){(const char *)bytes, length}, &back),
+                             HR_E_CORRUPT);
+        }
     }
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_earliest_clock_that_a_majority_is_near_counts),
-        cmocka_unit_test(clocks_at_either_end_of_time_are_not_near),
+        cmocka_unit_test(the_time_moves_only_with_a_majority),
+        cmocka_unit_test(no_half_takes_the_time_out_of_the_range_of_the_others),
+        cmocka_unit_test(late_messages_do_not_set_the_time_back),
         cmocka_unit_test(a_message_comes_as_it_was_written_or_not_at_all),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

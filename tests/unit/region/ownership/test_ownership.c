@@ -957,7 +957,9 @@ static void a_node_that_comes_back_looks_for_the_other_before_it_takes_its_part(
     region_run(sim, SECONDS(1));
     region_start(sim, lesser);
     region_run(sim, SECONDS(4));
-    assert_in_range(owned_by(sim, lesser), HR_PARTITIONS * 45 / 100, HR_PARTITIONS * 55 / 100);
+    assert_in_range(hr_ownership_counts(sim->nodes[lesser].ownership, 0).held, HR_PARTITIONS * 45 / 100,
+                    HR_PARTITIONS * 55 / 100);
+    assert_int_equal(owned_by(sim, lesser), 0); /* nobody has confirmed its clock */
     region_run(sim, SECONDS(3));
     assert_int_equal(owned_by(sim, lesser), HR_PARTITIONS);
     region_free(sim);

@@ -451,6 +451,16 @@ static void know_nothing_held(struct one *one)
     hr_ownership_adopt(one->ownership, &map, one->now);
 }
 
+/* A node has no lease before it has heard the time. */
+static void hear_the_time(struct one *one)
+{
+    const struct hr_now now = {one->now, {SECONDS(FIXTURE_START_S)}};
+    uint8_t bytes[HR_CLOCK_MESSAGE_BYTES_MAX];
+    size_t used = hr_clock_message_encode(&(struct hr_clock_message){.own = now.wall}, bytes);
+    hr_ownership_receive(one->ownership, HR_PEER_MESSAGE_CLOCK, 0, (struct hr_span){(char *)bytes, used}, now);
+    hr_ownership_tick(one->ownership, now);
+}
+
 static void one_open(struct one *one)
 {
     memset(one, 0, sizeof(*one));
@@ -479,6 +489,7 @@ static void one_open(struct one *one)
     one->ownership = hr_ownership_init(&config, one->now, one->memory, bytes);
     assert_non_null(one->ownership);
     know_nothing_held(one);
+    hear_the_time(one);
 }
 
 static void one_close(struct one *one)
