@@ -44,6 +44,7 @@ enum {
     HR_LEVEL_TABLE_MORE = 3,         /* a table exchange whose kind of message is older never sends MORE */
 
     HR_LEVEL_JOURNAL = 4, /* the node keeps no marks, merges only by maximum, and can vouch only for admitted calls */
+    HR_LEVEL_COMMON_WALL = 4, /* the node is told its peers' wall clocks, but not the time that they go by */
 };
 
 #endif

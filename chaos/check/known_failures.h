@@ -6,7 +6,6 @@
 
 /* HR_KNOWN_ before it in C, name, what goes wrong */
 #define HR_KNOWN_LIST(X)                                                                                            \
-    X(CLOCK_PERIOD, "clock-period", "one node's wrong wall clock moves usage to another period")                    \
     X(SHARE_FORFEITED, "share-forfeited", "a region whose nodes return one by one loses its share of a strict cap") \
     X(OTHER_FILE_SERVES, "other-file-serves", "a node with another limits file admits what the region's file denies")
 

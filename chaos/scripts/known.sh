@@ -30,7 +30,6 @@ show() {
     done
 }
 
-show clock-period quota '10s 20s step-wall eu-1 1d;12s 10s stop eu-2;12s 10s stop eu-3'
 show share-forfeited strict '10s 25s reboot eu 8s' --regions 2 --rps 30 --keys 300
 show other-file-serves spent '20s 15s limits-missing eu-1'
 

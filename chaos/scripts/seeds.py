@@ -100,6 +100,9 @@ class Summary:
         self.failed += not report["passed"]
         for kind in ("admissions", "denials"):
             self.counts.update({f"{kind} {key}": count for key, count in report.get(kind, {}).items()})
+        for each in report.get("invariants", ()):
+            if each["name"] == "usage-exact":
+                self.counts.update({"figures judged": each["checked"], "figures skipped": each["skipped"]})
         for limit in report.get("central", {}).get("limits", ()):
             if limit["decided"] > 0:
                 algorithm = limit["algorithm"]
@@ -159,10 +162,12 @@ def report_of(run: Run) -> dict[str, typing.Any]:
 
 
 def print_summary(summaries: dict[str, Summary], known: dict[str, list[Run]]) -> None:
-    print(f"{'mode':10} {'runs':>6} {'hours':>7} {'failed':>7} {'admissions judged':>18} {'denials judged':>15}")
+    print(f"{'mode':10} {'runs':>6} {'hours':>7} {'failed':>7} {'admissions judged':>18} {'denials judged':>15} "
+          f"{'figures judged':>15}")
     for name, summary in summaries.items():
         print(f"{name:10} {summary.runs:6} {summary.seconds / 3600:7.1f} {summary.failed:7} "
-              f"{summary.judged('admissions'):18.1%} {summary.judged('denials'):15.1%}")
+              f"{summary.judged('admissions'):18.1%} {summary.judged('denials'):15.1%} "
+              f"{summary.judged('figures'):15.1%}")
     for name, runs in sorted(known.items()):
         print(f"known failure {name}: {len(runs)} runs, such as {shlex.join(runs[0].command)}")
 

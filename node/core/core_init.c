@@ -380,6 +380,7 @@ struct hr_core *hr_core_init(const struct hr_core_config *config, struct hr_now 
         hr_limiter_set_is_own(core->limiter, is_own, core);
         core->journal = hr_holds_journal(core->holds);
         hr_shard_set_executed(core->shard, hr_journal_executed(core->journal));
+        (void)hr_limiter_set_common_wall(core->limiter, (struct hr_common_wall){.is_awaited = true});
     }
     if (core->router != NULL) {
         hr_shard_set_is_here(core->shard, hr_core_is_here, core);

@@ -59,9 +59,13 @@ static void note_support(struct hr_leader *leader, hr_node_set supported, hr_ns 
     }
 }
 
+/* A node that lost its store proposes its own eviction, because the others may be no majority without it. */
 static bool is_leader(const struct hr_leader *leader, hr_node_set supported, hr_ns now)
 {
     const struct hr_view *view = leader->view;
+    if (view->has_lost_store) {
+        return hr_voter_may_vote(leader->voter, now);
+    }
     for (uint8_t i = 0; i < view->map.count; i++) {
         const struct hr_peer *peer = hr_view_peer(view, i);
         if (view->map.members[i] < view->self_id && is_present(leader, i, now) && (peer == NULL || !peer->is_mute)) {
@@ -90,8 +94,9 @@ static struct hr_plan_node plan_self(const struct hr_leader *leader, const uint8
     return (struct hr_plan_node){
         .candidate = hr_partition_candidate(&view->members->all[view->members->self], view->members->self),
         .is_gone = view->is_leaving,
-        .is_eligible =
-            !view->is_leaving && (!hr_recovery_is_active(leader->recovery, now) || owns_any(&view->map, view->self)),
+        .is_dead = view->has_lost_store,
+        .is_eligible = !view->is_leaving && !view->has_lost_store &&
+                       (!hr_recovery_is_active(leader->recovery, now) || owns_any(&view->map, view->self)),
         .held = held,
     };
 }
@@ -135,14 +140,18 @@ static bool make_plan(struct hr_leader *leader, struct hr_partition_map *ret_nex
     const struct hr_view *view = leader->view;
     struct hr_plan *plan = &leader->plan;
     uint8_t held[HR_PARTITION_SET_BYTES];
-    bool is_urgent, has_held = hr_holdings_report(leader->holdings, held, now);
+    bool is_urgent = false, has_held = hr_holdings_report(leader->holdings, held, now);
     plan->current = &view->map;
     plan->count = view->map.count;
     for (uint8_t i = 0; i < view->map.count; i++) {
         plan->nodes[i] = i == view->self ? plan_self(leader, has_held ? held : NULL, now) : plan_other(leader, i, now);
     }
+    bool may_plan = true; /* a node that lost its store gives nothing to an heir that may just have died */
+    for (uint8_t i = 0; i < view->map.count && view->has_lost_store; i++) {
+        may_plan &= plan->nodes[i].is_dead || !plan->nodes[i].is_silent;
+    }
     add_newcomers(plan, view, now);
-    bool is_changed = hr_plan_next(plan, ret_next, &is_urgent);
+    bool is_changed = may_plan && hr_plan_next(plan, ret_next, &is_urgent);
     plan->nodes[view->self].held = NULL;
     return is_changed && (is_urgent || now - view->adopted_at >= MAP_INTERVAL_NS);
 }

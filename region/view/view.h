@@ -48,8 +48,12 @@ struct hr_view {
     bool is_leaving;
     uint8_t backlog;        /* for its heartbeats */
     uint64_t first_version; /* of the first map that it has adopted in this run; 0: none */
-    bool is_any_moving;     /* a partition of the map has a source */
-    hr_node_set gone;       /* the nodes whose peers have is_gone */
+    bool has_lost_store;    /* the map names it as a holder of counters that it does not have (adoption.c) */
+    /* It must not decide. It has no lease, and its heartbeats say that it hears nobody, so that its peers give it no
+     * partition and may evict it. It still votes, grants leases and takes copies. */
+    bool is_withdrawn;
+    bool is_any_moving; /* a partition of the map has a source */
+    hr_node_set gone;   /* the nodes whose peers have is_gone */
     hr_ns started_at, adopted_at;
     hr_ns remade_at;    /* when a map with different members was adopted */
     hr_ns silent_until; /* the node lost its store, and acts dead until then (adoption.c); 0: it did not */
