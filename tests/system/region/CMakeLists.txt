@@ -1,6 +1,6 @@
 # A region of real nodes on loopback. Each script is one test: python3 SCRIPT BUILD; some seconds for each of its cases.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
-foreach(subject IN ITEMS alike caps counting changes fallback memory retries start strangers workers)
+foreach(subject IN ITEMS alike caps counting changes fallback memory retries start strangers usage_faults workers)
   add_test(NAME region/${subject}
            COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/test_${subject}.py"
                    "$<TARGET_FILE_DIR:headroomd>")
@@ -10,7 +10,7 @@ endforeach()
 set_tests_properties(region/caps region/fallback region/memory region/retries region/start region/strangers
                      PROPERTIES PROCESSORS 1)
 # The slowest start first, so that a parallel run does not end on one of them.
-set_tests_properties(region/caps region/changes PROPERTIES COST 100)
+set_tests_properties(region/caps region/changes region/usage_faults PROPERTIES COST 100)
 headroom_label(slow region/memory region/strangers)
 
 # Each of these needs the machine to itself: full-length loads (--long), or the stated failover times (--strict).

@@ -183,12 +183,13 @@ class Node(Server):
                     "workers": self.cluster.workers, "advertise": {}, **changes}
         advertise = ", ".join(f'{key}: "{value}"' for key, value in settings["advertise"].items())
         http = f', http: "{self.host}:{self.http_port}"' if settings.get("http") else ""
+        deadline = f", call_deadline: {settings['deadline']}" if settings["deadline"] else ""
         lines = [f"node: {{name: {self.name}, region: {settings['region']}, data: {self.data}, "
                  f"workers: {settings['workers']}}}",
                  f'listen: {{rpc: "{self.host}:{self.rpc_port}", gossip: "{self.gossip}"{http}}}',
                  f"advertise: {{{advertise}}}" if advertise else "",
                  f"cluster: {{name: {settings['cluster']}, join: {settings['join']}, "
-                 f"secret_file: {settings['secret_file']}, call_deadline: {settings['deadline']}}}",
+                 f"secret_file: {settings['secret_file']}{deadline}}}",
                  f"limits: {settings['limits']}",
                  "memory: {counters: 20k, leases: 4k, log_blocks: 4k, reserved: 4k, global: 2k}",
                  "storage: {map_max: 1GiB}"]
@@ -254,7 +255,7 @@ class Cluster:
         self.name = "c" + secrets.token_hex(4)
         self.region = region
         self.host = own_host()
-        self.deadline = deadline  # for another node's answer
+        self.deadline = deadline  # for another node's answer; None: the node's default
         self.workers = workers  # of each node
         self.limits_file = os.path.join(folder, "limits.yaml")
         self.secret_file = os.path.join(folder, "secret")
