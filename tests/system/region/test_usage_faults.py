@@ -287,8 +287,9 @@ class Network(Usage):
 
 class Starved(Usage):
     def test_denied_requests_are_not_charged(self):
-        """Each request has a customer of its own, and every other one an organization that has nothing left."""
-        nodes = self.start(TOKENS, "name: orgs, key: [org], quota: 1M/year")
+        """Each request has a customer of its own. Every other one has an organization that has nothing left, and
+        the rest are denied while the owner of theirs is silent."""
+        nodes = self.start(TOKENS, "name: orgs, key: [org], quota: 1M/year, on_unavailable: deny")
         spent = [f"spent {i}" for i in range(12)]
         self.ask_until_answered(nodes, "check", [case.check({"org": org}, 1_000_000, id=org) for org in spent])
         time.sleep(FLUSH_S)
