@@ -10,6 +10,8 @@
 #include "limiter/decide/wait.h"
 #include "limiter/memory/key_text.h"
 #include "limiter/override/lookup.h"
+#include "limiter/policy/invalid.h"
+#include "limiter/policy/match.h"
 #include "limiter/policy/placement.h"
 #include "limiter/policy/terms_of.h"
 
@@ -55,21 +57,59 @@ static void stage(struct hr_limiter *limiter, const struct hr_request *request)
                  &limiter->resolver->staged);
 }
 
+static enum hr_err match_staged(struct hr_limiter *limiter, const struct hr_request *request)
+{
+    struct hr_resolver *resolver = limiter->resolver;
+    resolver->match.count = 0;
+    stage(limiter, request);
+    const struct hr_attribute *invalid =
+        request->invalid_count == 0 ? NULL : hr_invalid_in_use(limiter->set, &resolver->staged, request);
+    if (invalid != NULL) {
+        return hr_resolve_refuse(limiter, "", invalid->value, "");
+    }
+    resolver->rule = rule_for(&resolver->staged, request->purpose);
+    bool is_decided = resolver->rule != NULL && resolver->rule->action != HR_ACCESS_REQUIRE_LIMIT;
+    return is_decided ? HR_OK : hr_limit_set_match_staged(limiter->set, &resolver->staged, &resolver->match);
+}
+
+static bool is_head(const struct hr_match *match)
+{
+    bool is = false;
+    for (uint32_t i = 0; i < match->known_count; i++) {
+        is |= hr_attribute_is_head(&match->attributes[match->positions[i]]);
+    }
+    return is;
+}
+
 static enum hr_err match_limits(struct hr_limiter *limiter, const struct hr_request *request)
 {
     struct hr_resolver *resolver = limiter->resolver;
     struct hr_match *match = &resolver->match;
     match->count = 0;
     resolver->rule = NULL;
-    if (limiter->set != NULL && limiter->set->policy != NULL) { /* match_names stays 0 */
-        stage(limiter, request);
-        resolver->rule = rule_for(&resolver->staged, request->purpose);
-        bool is_decided = resolver->rule != NULL && resolver->rule->action != HR_ACCESS_REQUIRE_LIMIT;
-        return is_decided ? HR_OK : hr_limit_set_match_staged(limiter->set, &resolver->staged, match);
+    resolver->match_names = 0;
+    if (limiter->set == NULL) {
+        return HR_OK;
     }
-    enum hr_err err = limiter->set == NULL ? HR_OK : hr_limit_set_match(limiter->set, request, match);
+    if (limiter->set->policy != NULL || request->full_path.bytes > 0 || request->invalid_count > 0) {
+        return match_staged(limiter, request);
+    }
+    enum hr_err err = hr_limit_set_match(limiter->set, request, match);
     resolver->match_names = err == HR_OK && !match->needs_values ? request->names : 0;
-    return err;
+    return match->needs_values && is_head(match) ? match_staged(limiter, request) : err;
+}
+
+/* True if a matched limit has `path` in its key, and applies to the routed path but not to the full one. It counts by
+ * the former: with a mount such as /:language, each prefix would otherwise be another counter. */
+static bool counts_by_routed_path(const struct hr_staged *staged, const struct hr_limit *limit)
+{
+    const struct hr_span *full_path = hr_staged_second(staged, HR_SPAN("path"));
+    for (uint32_t i = 0; full_path != NULL && i < limit->when_count; i++) {
+        if (hr_span_equal(limit->when[i].attribute, HR_SPAN("path")) && hr_limit_has_in_key(limit, HR_SPAN("path"))) {
+            return !hr_condition_holds_live(&limit->when[i], full_path, NULL, staged->live, staged->now.wall);
+        }
+    }
+    return false;
 }
 
 HR_APART static enum hr_err match_uncached(struct hr_limiter *limiter, const struct hr_request *request)
@@ -78,7 +118,10 @@ HR_APART static enum hr_err match_uncached(struct hr_limiter *limiter, const str
     enum hr_err err = match_limits(limiter, request);
     bool is_plain = err == HR_OK && resolver->rule == NULL;
     for (uint32_t i = 0; is_plain && i < resolver->match.count; i++) {
-        is_plain = !hr_limiter_version(limiter, resolver->match.limits[i])->has_terms;
+        uint32_t limit = resolver->match.limits[i];
+        is_plain =
+            !hr_limiter_version(limiter, limit)->has_terms &&
+            (request->full_path.bytes == 0 || !counts_by_routed_path(&resolver->staged, &limiter->set->limits[limit]));
     }
     resolver->is_plain_by_file = is_plain;
     resolver->is_match_plain = is_plain && limiter->live.overrides == NULL;
@@ -164,17 +207,19 @@ static inline void identify(struct hr_limiter *limiter, struct hr_resolved *reso
     }
 }
 
-/* --- whole requests --- */
-
-static bool is_selected(const struct hr_request *request, const struct hr_limit *limit)
+static void identify_by_routed_path(struct hr_limiter *limiter, struct hr_resolved *resolved)
 {
-    for (uint32_t i = 0; i < request->limit_count; i++) {
-        if (hr_span_equal(request->limits[i], limit->name)) {
-            return true;
+    struct hr_staged *staged = &limiter->resolver->staged;
+    for (struct hr_touched *touched = resolved->at; touched < resolved->at + resolved->count; touched++) {
+        if (counts_by_routed_path(staged, touched->limit)) {
+            staged->own_keys[staged->path_at].value = staged->attributes[staged->path_at].value;
+            touched->id = identity(limiter, touched->version->limit, touched->version, &(struct hashed_tenant){0});
+            staged->own_keys[staged->path_at].value = *hr_staged_second(staged, HR_SPAN("path"));
         }
     }
-    return false;
 }
+
+/* --- whole requests --- */
 
 enum hr_err hr_resolve_refuse(struct hr_limiter *limiter, const char *before, struct hr_span name, const char *after)
 {
@@ -209,7 +254,9 @@ static enum hr_err identify_by_key(struct hr_limiter *limiter, struct hr_touched
         if (value == NULL) {
             return hr_resolve_refuse(limiter, "attribute ", touched->limit->key[i], " is in the key, but is missing");
         }
-        hr_key_text_add(&text, *value);
+        bool is_routed = hr_span_equal(touched->limit->key[i], HR_SPAN("path")) &&
+                         counts_by_routed_path(&resolver->staged, touched->limit);
+        hr_key_text_add(&text, is_routed ? *hr_staged_value(&resolver->staged, HR_SPAN("path")) : *value);
     }
     touched->id =
         hr_keyed_hash(&touched->version->name_key, resolver->key_words, hr_key_text_end(&text, resolver->key_words));
@@ -266,7 +313,7 @@ static enum hr_err select_limits(struct hr_limiter *limiter, struct hr_resolved 
     }
     uint32_t count = 0;
     for (uint32_t i = 0; i < resolved->count; i++) {
-        if (is_selected(request, resolved->at[i].limit)) {
+        if (hr_request_selects(request, resolved->at[i].limit)) {
             resolved->at[count++] = resolved->at[i];
         }
     }
@@ -380,6 +427,9 @@ static bool is_rule_satisfied(const struct hr_limiter *limiter, const struct hr_
 HR_APART static enum hr_err refine(struct hr_limiter *limiter, struct hr_resolved *resolved,
                                    const struct hr_request *request)
 {
+    if (request->full_path.bytes > 0) {
+        identify_by_routed_path(limiter, resolved);
+    }
     enum hr_err err = request->limit_count > 0 ? select_limits(limiter, resolved, request) : HR_OK;
     if (request->key_costs != NULL && request->purpose == HR_FOR_CHARGE) {
         select_by_key_costs(resolved, request);
@@ -441,6 +491,11 @@ static bool pays(const struct hr_resolved *resolved, const struct hr_touched *ot
     return false;
 }
 
+static inline bool has_other_path(const struct hr_request *request)
+{
+    return (request->other_path.bytes | request->other_full_path.bytes) != 0;
+}
+
 /* Nobody knows which path the application serves, so the request's own must escape nothing that holds for the other. */
 HR_APART static enum hr_err resolve_both_paths(struct hr_limiter *limiter, struct hr_resolved *resolved,
                                                const struct hr_request *request)
@@ -449,10 +504,12 @@ HR_APART static enum hr_err resolve_both_paths(struct hr_limiter *limiter, struc
     struct hr_request reading = *request;
     struct hr_resolved other;
     reading.attributes = attributes;
+    reading.full_path = request->other_full_path.bytes > 0 ? request->other_full_path : request->full_path;
     for (uint32_t i = 0; i < request->attribute_count; i++) {
         attributes[i] = request->attributes[i];
-        attributes[i].value =
-            hr_span_equal(attributes[i].name, HR_SPAN("path")) ? request->other_path : attributes[i].value;
+        if (request->other_path.bytes > 0 && hr_span_equal(attributes[i].name, HR_SPAN("path"))) {
+            attributes[i].value = request->other_path;
+        }
     }
     enum hr_err err = resolve(limiter, &other, &reading);
     err = err != HR_OK ? err : resolve(limiter, resolved, request);
@@ -505,8 +562,8 @@ enum hr_err hr_resolve(struct hr_limiter *limiter, struct hr_resolved *resolved,
     if (request->purpose >= HR_FOR_RESET && (request->limit_count > 0 || request->purpose == HR_FOR_USAGE)) {
         return (request->limit_count > 0 ? resolve_named : resolve_reading)(limiter, resolved, request);
     }
-    return request->other_path.bytes > 0 ? resolve_both_paths(limiter, resolved, request)
-                                         : resolve(limiter, resolved, request);
+    return has_other_path(request) ? resolve_both_paths(limiter, resolved, request)
+                                   : resolve(limiter, resolved, request);
 }
 
 enum hr_err hr_resolve_part(struct hr_limiter *limiter, struct hr_resolved *resolved, struct hr_counters part)
@@ -570,7 +627,7 @@ static inline bool can_prepare(const struct hr_limiter *limiter, const struct hr
 {
     const struct hr_match *match = &limiter->resolver->match;
     bool can = request->limit_count == 0 && request->key_costs == NULL && match->count <= HR_PREPARED_TOUCHED_MAX &&
-               request->other_path.bytes == 0;
+               !has_other_path(request);
     for (uint32_t i = 0; request->has_max_wait && can && i < match->count; i++) {
         can = !hr_wait_concerns(request, &limiter->set->limits[match->limits[i]]);
     }

@@ -98,15 +98,16 @@ struct hr_when {
     uint32_t count;
 };
 
-/* One entry of `cost`: a fixed amount, or the product of attributes. */
+/* One entry of `cost`: a fixed amount, the product of attributes, or the sum of attributes times their prices. */
 struct hr_cost {
     struct hr_when when;
     uint64_t amount; /* without `from`: 0 to HR_COST_MAX */
     const struct hr_span *from;
-    uint32_t from_count; /* 0 to HR_COST_FACTORS_MAX */
+    const uint64_t *prices; /* of a sum: one for each of `from`; else NULL */
+    uint32_t from_count;    /* 0 to HR_COST_FACTORS_MAX */
     bool has_default;
     uint64_t default_value; /* used for each missing attribute */
-    uint64_t max;           /* upper bound of the product; 0: unbounded */
+    uint64_t max;           /* upper bound of the product or sum; 0: unbounded */
 };
 
 /* One entry of `overrides`. Its rule has the limit's algorithm. Only a bucket's override may change the period. */
@@ -206,7 +207,7 @@ enum hr_purpose {
     HR_FOR_USAGE,  /* likewise, but the other terms are read */
 };
 
-/* The cost for the limits that have this attribute in their key (terms_of.h). */
+/* A number for an attribute: the cost for the limits that have it in their key, or its actual amount (terms_of.h). */
 struct hr_key_cost {
     struct hr_span attribute;
     uint64_t cost; /* 0 to HR_COST_MAX */
@@ -238,7 +239,22 @@ struct hr_request {
     uint32_t max_wait_ms;      /* if has_max_wait: a limit denies what it would delay for longer */
     struct hr_span other_path; /* if not empty: how some servers read the attribute `path` */
     struct hr_span cost_from;  /* if `settles`: the attribute that has the estimate; empty: the check's cost had it */
+    struct hr_span full_path;  /* if not empty: the second value of `path` (stage.h) */
+    struct hr_span other_full_path; /* likewise, of other_path */
+    const struct hr_key_cost
+        *actuals; /* if `settles`: the actual amounts of attributes, in place of cost_from and cost */
+    const struct hr_attribute *invalid; /* attributes that the sender could not read, with the reasons (invalid.h) */
+    uint32_t actual_count, invalid_count;
 };
+
+static inline bool hr_request_selects(const struct hr_request *request, const struct hr_limit *limit)
+{
+    bool selects = request->limit_count == 0;
+    for (uint32_t i = 0; i < request->limit_count; i++) {
+        selects |= hr_span_equal(request->limits[i], limit->name);
+    }
+    return selects;
+}
 
 /* The fastest path that can decide a limit. The general path (decide/check.c) supports every limit. */
 enum hr_path {

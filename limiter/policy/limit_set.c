@@ -134,6 +134,7 @@ static uint32_t number_of(struct hr_limit_set *set, struct hr_span name)
     struct hr_set_entry *entry = name_entry(set, name);
     if (!entry->used) {
         occupy(entry, name, 0, set->attribute_count++);
+        entry->has_values = hr_span_equal(name, HR_SPAN("method")); /* even a key depends on it: HEAD counts as GET */
     }
     return entry->number;
 }
@@ -546,11 +547,32 @@ enum hr_err hr_limit_set_match(const struct hr_limit_set *set, const struct hr_r
     return match_attributes(set, request->attributes, request->attribute_count, ret_match);
 }
 
+/* Adds the limits that are indexed under an attribute's second value, but not under its first. */
+static bool add_second(const struct hr_limit_set *set, const struct hr_attribute *second, struct hr_match *match)
+{
+    const struct hr_set_entry *name = name_entry(set, second->name);
+    const struct hr_posting all =
+        name->has_values ? value_entry(set, name->number, second->value)->posting : (struct hr_posting){0};
+    for (uint32_t at = all.first; at < all.first + all.count; at++) {
+        bool is_new = true;
+        for (uint32_t i = 0; i < match->count; i++) {
+            is_new &= match->limits[i] != set->postings[at].limit;
+        }
+        if (is_new && !add_candidates(set, &(struct hr_posting){at, 1}, match)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 enum hr_err hr_limit_set_match_staged(const struct hr_limit_set *set, const struct hr_staged *staged,
                                       struct hr_match *ret_match)
 {
     ret_match->staged = staged;
     enum hr_err err = match_attributes(set, staged->attributes, staged->attribute_count, ret_match);
+    for (uint32_t i = 0; err == HR_OK && i < staged->second_count; i++) {
+        err = add_second(set, &staged->seconds[i], ret_match) ? HR_OK : HR_E_TOO_MANY;
+    }
     ret_match->attributes = staged->keys;
     ret_match->needs_values |= set->policy != NULL;
     return err;

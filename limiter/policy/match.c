@@ -73,17 +73,18 @@ static bool pattern_matches(const struct hr_pattern *pattern, struct hr_span val
 }
 
 bool hr_condition_holds_live(const struct hr_condition *condition, const struct hr_span *value,
-                             const struct hr_live *live, struct hr_wall now)
+                             const struct hr_span *second, const struct hr_live *live, struct hr_wall now)
 {
     bool any = false;
     for (uint32_t i = 0; i < condition->pattern_count && !any; i++) {
         const struct hr_pattern *pattern = &condition->patterns[i];
-        any = (value != NULL && pattern_matches(pattern, *value, live, now)) != pattern->negated;
+        bool matches = value != NULL && pattern_matches(pattern, *value, live, now);
+        any = (matches || (second != NULL && pattern_matches(pattern, *second, live, now))) != pattern->negated;
     }
     return any != condition->negated;
 }
 
 bool hr_condition_holds(const struct hr_condition *condition, const struct hr_span *value)
 {
-    return hr_condition_holds_live(condition, value, NULL, (struct hr_wall){0});
+    return hr_condition_holds_live(condition, value, NULL, NULL, (struct hr_wall){0});
 }

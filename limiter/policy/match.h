@@ -12,10 +12,11 @@
 /* value is NULL if the request lacks the attribute. */
 bool hr_condition_holds(const struct hr_condition *condition, const struct hr_span *value);
 
-/* The same, with the list entries that were added or removed at run time. live may be NULL. */
+/* The same, with the list entries that were added or removed at run time, and the attribute's second value (stage.h).
+ * live and second may be NULL. */
 struct hr_live;
 bool hr_condition_holds_live(const struct hr_condition *condition, const struct hr_span *value,
-                             const struct hr_live *live, struct hr_wall now);
+                             const struct hr_span *second, const struct hr_live *live, struct hr_wall now);
 
 /* `*` matches any sequence of bytes, including the empty one. Every other byte matches itself. */
 bool hr_glob_matches(struct hr_span pattern, struct hr_span value);

@@ -1,6 +1,9 @@
 #include "limiter/policy/stage.h"
 
+#include <string.h>
+
 #include "base/assert.h"
+#include "base/inline.h"
 #include "limiter/policy/fold.h"
 #include "limiter/policy/match.h"
 #include "limiter/signal/live.h"
@@ -20,10 +23,16 @@ const struct hr_span *hr_staged_value(const struct hr_staged *staged, struct hr_
     return value_among(staged->attributes, staged->attribute_count, name);
 }
 
+const struct hr_span *hr_staged_second(const struct hr_staged *staged, struct hr_span name)
+{
+    return value_among(staged->seconds, staged->second_count, name);
+}
+
 bool hr_staged_condition_holds(const struct hr_staged *staged, const struct hr_condition *condition,
                                const struct hr_span *value)
 {
-    return hr_condition_holds_live(condition, value, staged->live, staged->now.wall);
+    return hr_condition_holds_live(condition, value, hr_staged_second(staged, condition->attribute), staged->live,
+                                   staged->now.wall);
 }
 
 bool hr_staged_holds(const struct hr_staged *staged, struct hr_when when)
@@ -116,6 +125,34 @@ static void add_signals(struct hr_staged *staged, const struct hr_policy *policy
     }
 }
 
+HR_APART static void add_second(struct hr_staged *staged, const struct hr_policy *policy, uint32_t index,
+                                struct hr_span value)
+{
+    const struct hr_span name = staged->attributes[index].name;
+    const struct hr_declared_attribute *declared = policy == NULL ? NULL : hr_policy_attribute(policy, name);
+    hr_assert(staged->second_count < 2); /* names are unique */
+    value = declared != NULL && declared->trim ? hr_trim(value) : value;
+    value = declared != NULL && declared->fold_case ? hr_fold_case(value, staged->second_texts[staged->second_count])
+                                                    : value;
+    staged->seconds[staged->second_count++] = (struct hr_attribute){name, value};
+    staged->keys = memmove(staged->own_keys, staged->keys, staged->attribute_count * sizeof(*staged->keys));
+    staged->own_keys[index].value = value;
+}
+
+static void add_seconds(struct hr_staged *staged, const struct hr_policy *policy, const struct hr_request *request)
+{
+    staged->second_count = 0;
+    for (uint32_t i = 0; i < staged->attribute_count; i++) {
+        const struct hr_attribute *attribute = &staged->attributes[i];
+        if (hr_attribute_is_head(attribute)) {
+            add_second(staged, policy, i, attribute->value.at[0] == 'H' ? HR_SPAN("GET") : HR_SPAN("get"));
+        } else if (request->full_path.bytes > 0 && hr_span_equal(attribute->name, HR_SPAN("path"))) {
+            add_second(staged, policy, i, request->full_path);
+            staged->path_at = i;
+        }
+    }
+}
+
 void hr_stage_run(const struct hr_policy *policy, const struct hr_request *request, const struct hr_live *live,
                   struct hr_now now, struct hr_staged *ret_staged)
 {
@@ -137,6 +174,7 @@ void hr_stage_run(const struct hr_policy *policy, const struct hr_request *reque
         }
         add_signals(ret_staged, policy);
     }
+    add_seconds(ret_staged, policy, request);
     for (uint32_t i = 0; policy != NULL && i < policy->rule_count && ret_staged->rule == NULL; i++) {
         ret_staged->rule = hr_staged_holds(ret_staged, policy->rules[i].when) ? &policy->rules[i] : NULL;
     }

@@ -5,7 +5,10 @@
  *     if (staged.rule == NULL || staged.rule->action == HR_ACCESS_REQUIRE_LIMIT)
  *         hr_limit_set_match_staged(set, &staged, &match);
  *
- * Without a policy the attributes are unchanged, and hr_limit_set_match gives the same result.
+ * Two attributes may have a second value: `path` has the request's full_path, and the `method` HEAD has GET, since
+ * servers run the same handler for both. A pattern matches if it matches either value, and keys see the second.
+ *
+ * Without a policy and second values the attributes are unchanged, and hr_limit_set_match gives the same result.
  *
  * Thread: any. Pure. Memory: the caller's; a result borrows the request, the policy and the live state. */
 #ifndef HR_LIMITER_POLICY_STAGE_H
@@ -28,14 +31,24 @@ struct hr_live;
 struct hr_staged {
     const struct hr_attribute *attributes; /* as conditions see them */
     const struct hr_attribute *keys;       /* as keys see them: an address is cut to its declared prefix */
-    uint32_t attribute_count;
+    uint32_t attribute_count, second_count;
+    struct hr_attribute seconds[2];
+    uint32_t path_at;                  /* the index of `path`, if it has a second value */
     const struct hr_access_rule *rule; /* the first that matches; NULL: none */
     const struct hr_live *live;
     struct hr_now now;
 
     struct hr_attribute own_attributes[HR_STAGED_MAX], own_keys[HR_STAGED_MAX];
     char texts[HR_DECLARED_ATTRIBUTES_MAX][HR_ATTRIBUTE_VALUE_BYTES_MAX];
+    char second_texts[2][HR_ATTRIBUTE_VALUE_BYTES_MAX];
 };
+
+/* True for the `method` HEAD. */
+static inline bool hr_attribute_is_head(const struct hr_attribute *attribute)
+{
+    return hr_span_equal(attribute->name, HR_SPAN("method")) &&
+           (hr_span_equal(attribute->value, HR_SPAN("HEAD")) || hr_span_equal(attribute->value, HR_SPAN("head")));
+}
 
 /* policy and live may be NULL. Values that the request sends for derived attributes or declared signals are ignored. */
 void hr_stage_run(const struct hr_policy *policy, const struct hr_request *request, const struct hr_live *live,
@@ -43,6 +56,9 @@ void hr_stage_run(const struct hr_policy *policy, const struct hr_request *reque
 
 /* NULL: the request has no such attribute. */
 const struct hr_span *hr_staged_value(const struct hr_staged *staged, struct hr_span name);
+
+/* NULL: the attribute has no second value. */
+const struct hr_span *hr_staged_second(const struct hr_staged *staged, struct hr_span name);
 
 /* True if all conditions hold, or there are none. */
 bool hr_staged_holds(const struct hr_staged *staged, struct hr_when when);

@@ -47,18 +47,26 @@ static bool read_whole(struct hr_span text, uint64_t *ret_number)
     return digits > 0 && at == text.bytes;
 }
 
-/* The actual amount, of which a settling request has the estimate and the difference. */
-static uint64_t actual_of(const struct hr_request *settling, uint64_t estimate)
+/* An attribute's actual amount. A settling request has that, or for cost_from its difference from the estimate. */
+static uint64_t actual_of(const struct hr_request *settling, struct hr_span attribute, uint64_t estimate)
 {
+    for (uint32_t i = 0; i < settling->actual_count; i++) {
+        if (hr_span_equal(settling->actuals[i].attribute, attribute)) {
+            return settling->actuals[i].cost;
+        }
+    }
+    if (!hr_span_equal(attribute, settling->cost_from)) {
+        return estimate;
+    }
     return settling->is_refund ? estimate - hr_min(estimate, settling->cost) : estimate + settling->cost;
 }
 
-/* With `settling`, its attribute cost_from counts with the actual amount. */
-static enum hr_err read_product(const struct hr_limit *limit, const struct hr_cost *cost,
+/* A product or a sum. With `settling`, attributes count with their actual amounts. */
+static enum hr_err compute_cost(const struct hr_limit *limit, const struct hr_cost *cost,
                                 const struct hr_staged *staged, const struct hr_request *settling, uint64_t *ret_cost,
                                 struct hr_request_fault *ret_fault)
 {
-    uint64_t product = 1;
+    uint64_t total = cost->prices == NULL;
     for (uint32_t i = 0; i < cost->from_count; i++) {
         const struct hr_span *value = hr_staged_value(staged, cost->from[i]);
         uint64_t factor = cost->default_value;
@@ -69,16 +77,16 @@ static enum hr_err read_product(const struct hr_limit *limit, const struct hr_co
             return attribute_error(limit, cost->from[i], HR_SPAN(" gives the cost, but is not a whole number"),
                                    ret_fault);
         }
-        if (settling != NULL && hr_span_equal(cost->from[i], settling->cost_from)) {
-            factor = actual_of(settling, factor);
-        }
-        product = hr_u128_saturate(hr_u128_mul(product, factor), TOO_LARGE);
+        factor = settling == NULL ? factor : actual_of(settling, cost->from[i], factor);
+        uint64_t product =
+            hr_u128_saturate(hr_u128_mul(cost->prices == NULL ? total : cost->prices[i], factor), TOO_LARGE);
+        total = cost->prices == NULL ? product : hr_min(total + product, TOO_LARGE);
     }
-    product = cost->max != 0 && product > cost->max ? cost->max : product;
-    if (product == TOO_LARGE) {
+    total = cost->max != 0 && total > cost->max ? cost->max : total;
+    if (total == TOO_LARGE) {
         return attribute_error(limit, cost->from[0], HR_SPAN(" gives a cost above 2^53 - 1"), ret_fault);
     }
-    *ret_cost = product;
+    *ret_cost = total;
     return HR_OK;
 }
 
@@ -101,7 +109,7 @@ static enum hr_err read_cost(const struct hr_limit *limit, const struct hr_stage
     }
     terms->has_cost = true;
     terms->cost = cost->amount;
-    return cost->from_count == 0 ? HR_OK : read_product(limit, cost, staged, NULL, &terms->cost, ret_fault);
+    return cost->from_count == 0 ? HR_OK : compute_cost(limit, cost, staged, NULL, &terms->cost, ret_fault);
 }
 
 enum hr_err hr_terms_settle(const struct hr_limit *limit, const struct hr_staged *staged,
@@ -109,18 +117,18 @@ enum hr_err hr_terms_settle(const struct hr_limit *limit, const struct hr_staged
                             struct hr_request_fault *ret_fault)
 {
     const struct hr_cost *cost = find_cost(limit, staged);
-    if (request->cost_from.bytes == 0) {
+    if (request->cost_from.bytes == 0 && request->actual_count == 0) {
         return cost == NULL ? HR_OK : HR_E_NOT_FOUND;
     }
     if (cost == NULL || cost->from_count == 0) {
         return HR_E_NOT_FOUND;
     }
     uint64_t actual = 0;
-    enum hr_err err = read_product(limit, cost, staged, request, &actual, ret_fault);
+    enum hr_err err = compute_cost(limit, cost, staged, request, &actual, ret_fault);
     if (err != HR_OK) {
         return err;
     }
-    terms->cost = request->is_refund ? terms->cost - actual : actual - terms->cost;
+    terms->cost = request->is_refund ? terms->cost - hr_min(actual, terms->cost) : actual - hr_min(actual, terms->cost);
     return terms->cost > 0 ? HR_OK : HR_E_NOT_FOUND;
 }
 

@@ -50,7 +50,8 @@ bool hr_wait_is_refused(const struct hr_request *request, const struct hr_limit 
                         struct hr_request_fault *ret_fault);
 
 /* Turns the terms of a check into those of the charge or refund that settles it: the cost becomes what the actual
- * amount changes at this limit. HR_E_NOT_FOUND: nothing, as for a limit that counts requests. HR_E_INVALID: as above.
+ * amount changes at this limit. HR_E_NOT_FOUND: nothing, as for a limit that counts requests, or a change in the other
+ * direction. HR_E_INVALID: as above.
  */
 HR_MUST enum hr_err hr_terms_settle(const struct hr_limit *limit, const struct hr_staged *staged,
                                     const struct hr_request *request, struct hr_terms *terms,

@@ -318,6 +318,14 @@ static bool read_key(struct reading *r, struct hr_span *key)
 
 #define write_key write_text
 
+static bool read_path(struct reading *r, struct hr_span *path)
+{
+    return (hr_unpack_text(&r->in, path) == HR_OK && path->bytes > 0 && hr_attribute_value_is_valid(*path)) ||
+           refuse_value(r, "text of 1 to 1024 bytes of UTF-8 without NUL");
+}
+
+#define write_path write_text
+
 static bool read_name(struct reading *r, struct hr_span *name)
 {
     return (hr_unpack_text(&r->in, name) == HR_OK && hr_limit_name_is_valid(*name)) ||
@@ -452,6 +460,15 @@ static bool read_attributes(struct reading *r, uint32_t *count)
     return true;
 }
 
+static void write_pairs(struct writing w, const struct hr_attribute *pairs, uint32_t count)
+{
+    hr_pack_map(w.out, count);
+    for (uint32_t i = 0; i < count; i++) {
+        hr_pack_text(w.out, pairs[i].name);
+        hr_pack_text(w.out, pairs[i].value);
+    }
+}
+
 static void write_attributes(struct writing w, uint32_t count)
 {
     if (count == 0 && w.params->is_converted) { /* all were null, and an empty map is refused */
@@ -460,11 +477,7 @@ static void write_attributes(struct writing w, uint32_t count)
         hr_pack_nil(w.out);
         return;
     }
-    hr_pack_map(w.out, count);
-    for (uint32_t i = 0; i < count; i++) {
-        hr_pack_text(w.out, w.params->attributes[i].name);
-        hr_pack_text(w.out, w.params->attributes[i].value);
-    }
+    write_pairs(w, w.params->attributes, count);
 }
 
 static bool read_limits(struct reading *r, uint32_t *count)
@@ -490,12 +503,12 @@ static void write_limits(struct writing w, uint32_t count)
     }
 }
 
-static bool read_key_costs(struct reading *r, uint32_t *count)
+static bool read_numbers(struct reading *r, struct hr_key_cost *entries, uint32_t *count)
 {
     if (hr_unpack_map(&r->in, count) != HR_OK || !is_in_range(r, *count)) {
         return refuse_range(r, "a map with a size");
     }
-    for (struct hr_key_cost *entry = r->params->key_costs; entry < r->params->key_costs + *count; entry++) {
+    for (struct hr_key_cost *entry = entries; entry < entries + *count; entry++) {
         if (hr_unpack_text(&r->in, &entry->attribute) != HR_OK || !hr_attribute_name_is_valid(entry->attribute) ||
             !unpack_whole(r, &entry->cost) || entry->cost > HR_COST_MAX) {
             return refuse_value(r, "a map from names of attributes to whole numbers from 0 to 2^53 - 1");
@@ -504,14 +517,36 @@ static bool read_key_costs(struct reading *r, uint32_t *count)
     return true;
 }
 
-static void write_key_costs(struct writing w, uint32_t count)
+static void write_numbers(struct writing w, const struct hr_key_cost *entries, uint32_t count)
 {
     hr_pack_map(w.out, count);
     for (uint32_t i = 0; i < count; i++) {
-        hr_pack_text(w.out, w.params->key_costs[i].attribute);
-        hr_pack_whole(w.out, w.params->key_costs[i].cost);
+        hr_pack_text(w.out, entries[i].attribute);
+        hr_pack_whole(w.out, entries[i].cost);
     }
 }
+
+#define read_key_costs(r, count) read_numbers(r, (r)->params->key_costs, count)
+#define write_key_costs(w, count) write_numbers(w, (w).params->key_costs, count)
+#define read_actuals(r, count) read_numbers(r, (r)->params->actuals, count)
+#define write_actuals(w, count) write_numbers(w, (w).params->actuals, count)
+
+static bool read_invalid(struct reading *r, uint32_t *count)
+{
+    if (hr_unpack_map(&r->in, count) != HR_OK || !is_in_range(r, *count)) {
+        return refuse_range(r, "a map with a size");
+    }
+    for (struct hr_attribute *entry = r->params->invalid; entry < r->params->invalid + *count; entry++) {
+        if (hr_unpack_text(&r->in, &entry->name) != HR_OK || !hr_attribute_name_is_valid(entry->name) ||
+            hr_unpack_text(&r->in, &entry->value) != HR_OK || entry->value.bytes < 1 ||
+            entry->value.bytes > HR_REASON_BYTES_MAX) {
+            return refuse_value(r, "a map from names of attributes to texts of 1 to 200 bytes");
+        }
+    }
+    return true;
+}
+
+#define write_invalid(w, count) write_pairs(w, (w).params->invalid, count)
 
 bool hr_values_next(struct hr_values *values, struct hr_span *ret_value)
 {
@@ -663,6 +698,7 @@ static bool check_form(struct reading *r, const struct hr_method_info *form)
 {
     uint64_t present = r->params->present;
     uint64_t foreign = present & ~(form->required | form->optional), missing = form->required & ~present;
+    missing &= (present & P(ACTUAL)) != 0 ? ~P(COST) : missing;
     if (foreign != 0) {
         return refuse_quoting(
             r, (present & P(KEY)) != 0 ? "a request with key cannot have " : "only a request with key can have ",
@@ -676,6 +712,14 @@ static bool check_combination(struct reading *r)
     const struct hr_params *params = r->params;
     if ((params->present & (P(ID) | P(ID_TTL_MS))) == P(ID_TTL_MS)) {
         return refuse(r, "id_ttl_ms needs an id");
+    }
+    if ((params->present & P(ACTUAL)) != 0 && (params->present & (P(COST) | P(COST_FROM) | P(KEY_COSTS))) != 0) {
+        return refuse(r, "actual takes the place of cost, cost_from and key_costs");
+    }
+    for (uint32_t i = 0; i < params->invalid_count; i++) {
+        if (has_attribute(params, params->invalid[i].name)) {
+            return refuse_quoting(r, "an attribute is in invalid_attributes too: ", params->invalid[i].name);
+        }
     }
     if ((params->present & P(CAP)) != 0 && params->scope != HR_SCOPE_GLOBAL) {
         return refuse(r, "cap needs scope: global");
@@ -904,8 +948,14 @@ struct hr_request hr_params_request(const struct hr_params *params, uint64_t ser
         .may_wait = has_max_wait && params->max_wait_ms > 0,
         .max_wait_ms = (uint32_t)(has_max_wait ? params->max_wait_ms : params->max_delay_ms),
         .other_path = params->other_path,
-        .settles = params->settle || params->cost_from.bytes > 0,
+        .settles = params->settle || params->cost_from.bytes > 0 || (params->present & P(ACTUAL)) != 0,
         .cost_from = params->cost_from,
+        .full_path = params->full_path,
+        .other_full_path = params->other_full_path,
+        .actuals = params->actuals,
+        .actual_count = params->actual_count,
+        .invalid = params->invalid,
+        .invalid_count = params->invalid_count,
     };
 }
 

@@ -27,6 +27,7 @@
 #define HR_VALUES_MAX 1000        /* `values` or `items` of one call, and a page of overrides.list */
 #define HR_TEXT_BYTES_MAX 1000000 /* the limits file of one limits.diff */
 #define HR_TOKEN_BYTES_MAX 512
+#define HR_REASON_BYTES_MAX 200                         /* in invalid_attributes */
 #define HR_AGE_MS_MAX (HR_PERIOD_NS_MAX / HR_NS_PER_MS) /* a greater age_ms means the same */
 
 /* Bounds of this implementation. */
@@ -67,6 +68,7 @@ struct hr_values {
 #define HR_PARAM_TYPE_bytes struct hr_span /* likewise, and written as bin */
 #define HR_PARAM_TYPE_rate struct hr_span  /* likewise: a text such as "50/s", not parsed yet */
 #define HR_PARAM_TYPE_key struct hr_span   /* a valid attribute value */
+#define HR_PARAM_TYPE_path struct hr_span  /* likewise, but not empty */
 #define HR_PARAM_TYPE_name struct hr_span  /* a valid limit name */
 #define HR_PARAM_TYPE_lease struct hr_id128
 #define HR_PARAM_TYPE_algorithm enum hr_algorithm /* one that has a rate */
@@ -77,6 +79,8 @@ struct hr_values {
 #define HR_PARAM_TYPE_attributes uint32_t         /* the length of hr_params.attributes; min to max were sent */
 #define HR_PARAM_TYPE_limits uint32_t             /* the length of hr_params.limits: min to max */
 #define HR_PARAM_TYPE_key_costs uint32_t          /* the length of hr_params.key_costs: min to max */
+#define HR_PARAM_TYPE_actuals uint32_t            /* the length of hr_params.actuals: min to max */
+#define HR_PARAM_TYPE_invalid uint32_t            /* the length of hr_params.invalid: min to max */
 #define HR_PARAM_TYPE_values struct hr_values     /* min to max valid attribute values */
 #define HR_PARAM_TYPE_maps struct hr_values       /* min to max maps, whose contents are not checked */
 #define HR_PARAM_TYPE_requests struct hr_requests /* min to max valid checks */
@@ -92,52 +96,57 @@ enum hr_param_trait {
 /* All parameters, in the order in which they are written. The level is the first protocol level that reads the key.
  *
  *    name, key, field of hr_params, type, (min, max) if the type takes them, default, level, traits */
-#define HR_PARAM_LIST(X)                                                                                  \
-    X(ATTRIBUTES, "attributes", attribute_count, attributes, (1, HR_ATTRIBUTES_MAX), 0, 0, HR_FAST)       \
-    X(COST, "cost", cost, whole, (0, HR_COST_MAX), 1, 0, HR_FAST)                                         \
-    X(ID, "id", id, bytes, (1, HR_ID_BYTES_MAX), HR_SPAN(""), 0, 0)                                       \
-    X(ID_TTL_MS, "id_ttl_ms", id_ttl_ms, whole16, (1, HR_ID_TTL_MS_MAX), HR_ID_TTL_MS_MAX, 1, HR_HINT)    \
-    X(PEEK, "peek", peek, flag, (), false, 0, HR_FAST)                                                    \
-    X(DETAIL, "detail", detail, flag, (), true, 0, HR_FAST)                                               \
-    X(REQUESTS, "requests", requests, requests, (0, HR_REQUESTS_MAX), HR_NO_REQUESTS, 0, 0)               \
-    X(KEY, "key", key, key, (), HR_SPAN(""), 0, 0)                                                        \
-    X(RATE, "rate", rate, rate, (1, HR_RATE_BYTES_MAX), HR_SPAN(""), 0, 0)                                \
-    X(BURST, "burst", burst, whole, (1, HR_COST_MAX), 0, 0, 0)                                            \
-    X(ALGORITHM, "algorithm", algorithm, algorithm, (), HR_TOKEN_BUCKET, 0, 0)                            \
-    X(SCOPE, "scope", scope, scope, (), HR_SCOPE_REGION, 0, 0)                                            \
-    X(CAP, "cap", cap, cap, (), HR_CAP_STRICT, 1, 0)                                                      \
-    X(ON_PARTITION, "on_partition", on_partition, on_partition, (), HR_PARTITION_SHARE, 1, 0)             \
-    X(LEASE, "lease", lease, lease, (), (struct hr_id128){0}, 0, 0)                                       \
-    X(NAME, "name", name, name, (), HR_SPAN(""), 0, 0)                                                    \
-    X(PARTITIONS, "partitions", partitions, flag, (), false, 0, 0)                                        \
-    X(STEADY_OFFSET_MS, "steady_offset_ms", steady_offset_ms, offset, (0, HR_OFFSET_MS_MAX), 0, 0, 0)     \
-    X(WALL_OFFSET_MS, "wall_offset_ms", wall_offset_ms, offset, (0, HR_OFFSET_MS_MAX), 0, 0, 0)           \
-    X(LIMITS, "limits", limit_count, limits, (1, HR_SELECTED_MAX), 0, 1, HR_FAST)                         \
-    X(AGE_MS, "age_ms", age_ms, age, (0, HR_AGE_MS_MAX), 0, 1, 0)                                         \
-    X(STATUS, "status", status, status, (), 0, 1, 0)                                                      \
-    X(VALUE, "value", value_millionths, millionths, (), 0, 1, 0)                                          \
-    X(VALUES, "values", values, values, (1, HR_VALUES_MAX), HR_NO_VALUES, 1, 0)                           \
-    X(TTL, "ttl", ttl_ns, period, (), 0, 1, 0)                                                            \
-    X(TOKEN, "token", token, text, (1, HR_TOKEN_BYTES_MAX), HR_SPAN(""), 1, 0)                            \
-    X(COUNT_DENIED, "count_denied", count_denied, flag, (), false, 1, 0)                                  \
-    X(DURABILITY, "durability", durability, durability, (), HR_PERIODIC, 1, 0)                            \
-    X(WINDOWS, "windows", windows, flag, (), false, 1, HR_HINT | HR_FAST)                                 \
-    X(ANY_PERIOD, "any_period", any_period, flag, (), false, 1, HR_HINT)                                  \
-    X(MAX_WAIT_MS, "max_wait_ms", max_wait_ms, age, (0, UINT32_MAX), UINT32_MAX, 3, HR_HINT | HR_FAST)    \
-    X(MAX_DELAY_MS, "max_delay_ms", max_delay_ms, age, (0, UINT32_MAX), UINT32_MAX, 3, HR_HINT | HR_FAST) \
-    X(ITEMS, "items", items, maps, (1, HR_VALUES_MAX), HR_NO_VALUES, 3, 0)                                \
-    X(TEXT, "text", text, text, (1, HR_TEXT_BYTES_MAX), HR_SPAN(""), 3, 0)                                \
-    X(LISTS_DIGEST, "lists_digest", lists_digest, whole, (0, HR_COST_MAX), 0, 3, 0)                       \
-    X(KEY_COSTS, "key_costs", key_cost_count, key_costs, (0, HR_ATTRIBUTES_MAX), 0, 3, HR_HINT)           \
-    X(DATA, "data", data, bytes, (1, HR_DATA_BYTES_MAX), HR_SPAN(""), 3, 0)                               \
-    X(LIMIT, "limit", limit_name, name, (), HR_SPAN(""), 3, 0)                                            \
-    X(AMOUNT, "amount", amount, amount, (0, HR_COST_MAX), 0, 3, 0)                                        \
-    X(NOTE, "note", note, text, (0, HR_OVERRIDE_NOTE_BYTES_MAX), HR_SPAN(""), 3, 0)                       \
-    X(AFTER, "after", after, lease, (), (struct hr_id128){0}, 3, 0)                                       \
-    X(COUNT_MAX, "count", count_max, whole16, (1, HR_VALUES_MAX), 100, 3, 0)                              \
-    X(SETTLE, "settle", settle, flag, (), false, 3, 0)                                                    \
-    X(COST_FROM, "cost_from", cost_from, name, (), HR_SPAN(""), 3, 0)                                     \
-    X(OTHER_PATH, "other_path", other_path, text, (1, HR_ATTRIBUTE_VALUE_BYTES_MAX), HR_SPAN(""), 3, HR_HINT)
+#define HR_PARAM_LIST(X)                                                                                      \
+    X(ATTRIBUTES, "attributes", attribute_count, attributes, (1, HR_ATTRIBUTES_MAX), 0, 0, HR_FAST)           \
+    X(COST, "cost", cost, whole, (0, HR_COST_MAX), 1, 0, HR_FAST)                                             \
+    X(ID, "id", id, bytes, (1, HR_ID_BYTES_MAX), HR_SPAN(""), 0, 0)                                           \
+    X(ID_TTL_MS, "id_ttl_ms", id_ttl_ms, whole16, (1, HR_ID_TTL_MS_MAX), HR_ID_TTL_MS_MAX, 1, HR_HINT)        \
+    X(PEEK, "peek", peek, flag, (), false, 0, HR_FAST)                                                        \
+    X(DETAIL, "detail", detail, flag, (), true, 0, HR_FAST)                                                   \
+    X(REQUESTS, "requests", requests, requests, (0, HR_REQUESTS_MAX), HR_NO_REQUESTS, 0, 0)                   \
+    X(KEY, "key", key, key, (), HR_SPAN(""), 0, 0)                                                            \
+    X(RATE, "rate", rate, rate, (1, HR_RATE_BYTES_MAX), HR_SPAN(""), 0, 0)                                    \
+    X(BURST, "burst", burst, whole, (1, HR_COST_MAX), 0, 0, 0)                                                \
+    X(ALGORITHM, "algorithm", algorithm, algorithm, (), HR_TOKEN_BUCKET, 0, 0)                                \
+    X(SCOPE, "scope", scope, scope, (), HR_SCOPE_REGION, 0, 0)                                                \
+    X(CAP, "cap", cap, cap, (), HR_CAP_STRICT, 1, 0)                                                          \
+    X(ON_PARTITION, "on_partition", on_partition, on_partition, (), HR_PARTITION_SHARE, 1, 0)                 \
+    X(LEASE, "lease", lease, lease, (), (struct hr_id128){0}, 0, 0)                                           \
+    X(NAME, "name", name, name, (), HR_SPAN(""), 0, 0)                                                        \
+    X(PARTITIONS, "partitions", partitions, flag, (), false, 0, 0)                                            \
+    X(STEADY_OFFSET_MS, "steady_offset_ms", steady_offset_ms, offset, (0, HR_OFFSET_MS_MAX), 0, 0, 0)         \
+    X(WALL_OFFSET_MS, "wall_offset_ms", wall_offset_ms, offset, (0, HR_OFFSET_MS_MAX), 0, 0, 0)               \
+    X(LIMITS, "limits", limit_count, limits, (1, HR_SELECTED_MAX), 0, 1, HR_FAST)                             \
+    X(AGE_MS, "age_ms", age_ms, age, (0, HR_AGE_MS_MAX), 0, 1, 0)                                             \
+    X(STATUS, "status", status, status, (), 0, 1, 0)                                                          \
+    X(VALUE, "value", value_millionths, millionths, (), 0, 1, 0)                                              \
+    X(VALUES, "values", values, values, (1, HR_VALUES_MAX), HR_NO_VALUES, 1, 0)                               \
+    X(TTL, "ttl", ttl_ns, period, (), 0, 1, 0)                                                                \
+    X(TOKEN, "token", token, text, (1, HR_TOKEN_BYTES_MAX), HR_SPAN(""), 1, 0)                                \
+    X(COUNT_DENIED, "count_denied", count_denied, flag, (), false, 1, 0)                                      \
+    X(DURABILITY, "durability", durability, durability, (), HR_PERIODIC, 1, 0)                                \
+    X(WINDOWS, "windows", windows, flag, (), false, 1, HR_HINT | HR_FAST)                                     \
+    X(ANY_PERIOD, "any_period", any_period, flag, (), false, 1, HR_HINT)                                      \
+    X(MAX_WAIT_MS, "max_wait_ms", max_wait_ms, age, (0, UINT32_MAX), UINT32_MAX, 3, HR_HINT | HR_FAST)        \
+    X(MAX_DELAY_MS, "max_delay_ms", max_delay_ms, age, (0, UINT32_MAX), UINT32_MAX, 3, HR_HINT | HR_FAST)     \
+    X(ITEMS, "items", items, maps, (1, HR_VALUES_MAX), HR_NO_VALUES, 3, 0)                                    \
+    X(TEXT, "text", text, text, (1, HR_TEXT_BYTES_MAX), HR_SPAN(""), 3, 0)                                    \
+    X(LISTS_DIGEST, "lists_digest", lists_digest, whole, (0, HR_COST_MAX), 0, 3, 0)                           \
+    X(KEY_COSTS, "key_costs", key_cost_count, key_costs, (0, HR_ATTRIBUTES_MAX), 0, 3, HR_HINT)               \
+    X(DATA, "data", data, bytes, (1, HR_DATA_BYTES_MAX), HR_SPAN(""), 3, 0)                                   \
+    X(LIMIT, "limit", limit_name, name, (), HR_SPAN(""), 3, 0)                                                \
+    X(AMOUNT, "amount", amount, amount, (0, HR_COST_MAX), 0, 3, 0)                                            \
+    X(NOTE, "note", note, text, (0, HR_OVERRIDE_NOTE_BYTES_MAX), HR_SPAN(""), 3, 0)                           \
+    X(AFTER, "after", after, lease, (), (struct hr_id128){0}, 3, 0)                                           \
+    X(COUNT_MAX, "count", count_max, whole16, (1, HR_VALUES_MAX), 100, 3, 0)                                  \
+    X(SETTLE, "settle", settle, flag, (), false, 3, 0)                                                        \
+    X(COST_FROM, "cost_from", cost_from, name, (), HR_SPAN(""), 3, 0)                                         \
+    X(OTHER_PATH, "other_path", other_path, text, (1, HR_ATTRIBUTE_VALUE_BYTES_MAX), HR_SPAN(""), 3, HR_HINT) \
+    X(FULL_PATH, "full_path", full_path, path, (), HR_SPAN(""), 4, HR_HINT)                                   \
+    X(OTHER_FULL_PATH, "other_full_path", other_full_path, path, (), HR_SPAN(""), 4, HR_HINT)                 \
+    X(INVALID, "invalid_attributes", invalid_count, invalid, (0, HR_ATTRIBUTES_MAX), 0, 4, HR_HINT)           \
+    X(ACTUAL, "actual", actual_count, actuals, (1, HR_ATTRIBUTES_MAX), 0, 4, 0)                               \
+    X(DELAY_LEFT_MS, "delay_left_ms", delay_left_ms, age, (0, UINT32_MAX), 0, 4, HR_HINT)
 
 #define HR_PARAM_ENUM(name, ...) HR_PARAM_##name,
 enum hr_param { HR_PARAM_LIST(HR_PARAM_ENUM) HR_PARAM_COUNT };
@@ -156,8 +165,9 @@ struct hr_params {
     struct hr_span limit; /* of limits.put: a map of unique text keys, for hr_pairs_begin; else empty */
     struct hr_attribute attributes[HR_ATTRIBUTES_MAX]; /* valid, with unique names */
     struct hr_span limits[HR_SELECTED_MAX];            /* valid limit names; none: all limits */
-    struct hr_key_cost key_costs[HR_ATTRIBUTES_MAX];
-    struct hr_digits digits[HR_ATTRIBUTES_MAX]; /* the texts of attributes that came as numbers */
+    struct hr_key_cost key_costs[HR_ATTRIBUTES_MAX], actuals[HR_ATTRIBUTES_MAX];
+    struct hr_attribute invalid[HR_ATTRIBUTES_MAX]; /* the values are the reasons */
+    struct hr_digits digits[HR_ATTRIBUTES_MAX];     /* the texts of attributes that came as numbers */
 };
 
 /* The parameters that have a trait, and those that a node of this protocol level cannot read. */

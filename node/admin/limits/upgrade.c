@@ -67,6 +67,15 @@ static bool has_new_condition(const struct hr_limit *limit)
     return has;
 }
 
+static bool has_cost_sum(const struct hr_limit *limit)
+{
+    bool has = false;
+    for (uint32_t i = 0; i < limit->cost_count; i++) {
+        has |= limit->costs[i].prices != NULL;
+    }
+    return has;
+}
+
 static bool allows_fields(const struct hr_member *old, const struct hr_limit *limit, struct hr_problem *problem)
 {
     uint64_t present = hr_limit_fields_of(limit);
@@ -97,6 +106,7 @@ static bool allows_limit(const struct hr_member *old, const struct hr_limit *lim
         {!is_old_name(limit->name, "-"), HR_LEVEL_POLICY, "a name with capitals, '_' or '.'"},
         {has_new_attribute_name(limit), HR_LEVEL_POLICY, "an attribute with capitals"},
         {limit->on_partition == HR_PARTITION_OBSERVED, HR_LEVEL_PARTITION_OBSERVED, "\"on_partition: observed\""},
+        {has_cost_sum(limit), HR_LEVEL_COST_SUM, "a cost with \"sum\""},
     };
     return allows(old, limit->name, algorithms, sizeof(algorithms) / sizeof(algorithms[0]), problem) &&
            allows_fields(old, limit, problem) &&

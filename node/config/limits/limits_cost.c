@@ -1,17 +1,39 @@
-/* A limit's `cost`: a number, {from: ...}, or a list of those with conditions. */
+/* A limit's `cost`: a number, {from: ...}, {sum: ...}, or a list of those with conditions. */
 #include "node/config/limits/limits_reader.h"
+
+static bool read_sum(struct hr_limits_reader *r, hr_doc_node node, struct hr_cost *cost)
+{
+    if (!hr_limits_expect_entries(r, node, HR_DOC_MAP, "sum", HR_COST_FACTORS_MAX)) {
+        return false;
+    }
+    cost->from_count = hr_doc_count(r->doc, node);
+    struct hr_span *names = hr_limits_take(r, node, cost->from_count, sizeof(*names));
+    uint64_t *prices = hr_limits_take(r, node, cost->from_count, sizeof(*prices));
+    cost->from = names;
+    cost->prices = prices;
+    bool is_read = names != NULL && prices != NULL;
+    for (hr_doc_node key = hr_doc_first(r->doc, node); is_read && key != 0; key = hr_doc_next(r->doc, key)) {
+        is_read = hr_limits_read_attribute(r, key, names++) && hr_limits_expect_first(r, node, key) &&
+                  hr_limits_read_amount(r, hr_doc_value(r->doc, key), "a price",
+                                        (struct hr_limits_range){0, HR_COST_MAX}, prices++);
+    }
+    return is_read;
+}
 
 static bool read_from(struct hr_limits_reader *r, hr_doc_node node, struct hr_cost *cost)
 {
-    enum { FROM, DEFAULT, MAX, KEYS };
-    static const char *const names[KEYS] = {"from", "default", "max"};
+    enum { FROM, SUM, DEFAULT, MAX, KEYS };
+    static const char *const names[KEYS] = {"from", "sum", "default", "max"};
     static const struct hr_doc_keys keys = {"a cost", KEYS, names};
     hr_doc_node values[KEYS];
     if (!hr_doc_fields(r->doc, node, &keys, values, r->problem)) {
         return false;
     }
     cost->has_default = values[DEFAULT] != 0;
-    return hr_limits_expect_given(r, node, keys.what, values[FROM], "from") &&
+    if ((values[FROM] == 0) == (values[SUM] == 0)) {
+        return hr_limits_fault(r, node, "a cost needs \"from\" or \"sum\"%s", values[SUM] == 0 ? "" : ", but not both");
+    }
+    return (values[SUM] == 0 || read_sum(r, values[SUM], cost)) &&
            hr_limits_read_attributes(r, values[FROM], "from", HR_COST_FACTORS_MAX, &cost->from, &cost->from_count) &&
            hr_limits_read_amount(r, values[DEFAULT], "default", (struct hr_limits_range){0, HR_COST_MAX},
                                  &cost->default_value) &&

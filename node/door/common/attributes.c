@@ -79,12 +79,7 @@ static void set_conflict(const struct hr_mapping *mapping, struct hr_fault *ret_
 
 bool hr_http_is_checkable(const struct hr_gateway_request *from, struct hr_fault *ret_fault)
 {
-    uint32_t conflicting = from->head->conflicting & present_in(from);
-    for (uint32_t left = from->config->query_places; left != 0; left &= left - 1) {
-        struct hr_span value;
-        uint32_t place = (uint32_t)__builtin_ctz(left);
-        conflicting |= find_value(from, place, &value) ? 0 : BIT(place);
-    }
+    uint32_t conflicting = from->head->conflicting & present_in(from) & ALWAYS_BITS;
     if (conflicting != 0) {
         set_conflict(&from->config->mappings[__builtin_ctz(conflicting)], ret_fault);
         return false;
@@ -92,19 +87,44 @@ bool hr_http_is_checkable(const struct hr_gateway_request *from, struct hr_fault
     return hr_http_path_is_clear(target_of(from), ret_fault);
 }
 
-/* Gives each attribute but those of ALWAYS_BITS its first source that is present. Returns a bit for each that won. */
-static uint32_t choose_sources(const struct hr_gateway_request *from, struct hr_span ret_values[HR_ATTRIBUTES_MAX])
+/* A bit for each mapping whose value is sent, and for the first conflicting one of each attribute that has any. */
+struct sources {
+    uint32_t chosen, invalid;
+    struct hr_span values[HR_ATTRIBUTES_MAX];
+};
+
+/* Gives each attribute but those of ALWAYS_BITS its first source that is present, unless any is conflicting. */
+static void choose_sources(const struct hr_gateway_request *from, struct sources *ret_sources)
 {
-    uint32_t chosen = 0, served = 0;
+    uint32_t served = 0, present = 0;
+    ret_sources->chosen = ret_sources->invalid = 0;
     for (uint32_t left = (from->head->present & ~ALWAYS_BITS) | from->config->query_places; left != 0;
          left &= left - 1) {
         uint32_t place = (uint32_t)__builtin_ctz(left), attribute = BIT(from->config->mappings[place].first);
-        if ((served & attribute) == 0 && find_value(from, place, &ret_values[place]) && ret_values[place].bytes > 0) {
-            chosen |= BIT(place);
+        if (find_value(from, place, &ret_sources->values[place]) && (from->head->conflicting & BIT(place)) == 0) {
+            present |= ret_sources->values[place].bytes > 0 ? BIT(place) : 0;
+        } else {
+            ret_sources->invalid |= (served & attribute) == 0 ? BIT(place) : 0;
             served |= attribute;
         }
     }
-    return chosen;
+    for (; present != 0; present &= present - 1) {
+        uint32_t place = (uint32_t)__builtin_ctz(present), attribute = BIT(from->config->mappings[place].first);
+        ret_sources->chosen |= (served & attribute) == 0 ? BIT(place) : 0;
+        served |= attribute;
+    }
+}
+
+HR_APART static void pack_invalid(struct hr_packer *params, const struct hr_gateway_request *from, uint32_t invalid)
+{
+    hr_pack_text(params, HR_SPAN("invalid_attributes"));
+    hr_pack_map(params, (uint32_t)__builtin_popcount(invalid));
+    for (; invalid != 0; invalid &= invalid - 1) {
+        const struct hr_mapping *mapping = &from->config->mappings[__builtin_ctz(invalid)];
+        struct hr_fault reason;
+        set_conflict(mapping, &reason);
+        pack_pair(params, mapping, hr_fault_text(&reason));
+    }
 }
 
 HR_APART static void pack_decoded(struct hr_packer *params, const struct hr_mapping *mapping, struct hr_span value)
@@ -113,26 +133,25 @@ HR_APART static void pack_decoded(struct hr_packer *params, const struct hr_mapp
     pack_pair(params, mapping, hr_http_value(hr_http_source_decode(mapping, value, decoded), room));
 }
 
-static void pack_attributes(struct hr_packer *params, const struct hr_gateway_request *from, struct hr_span path)
+static void pack_attributes(struct hr_packer *params, const struct hr_gateway_request *from,
+                            const struct sources *sources, struct hr_span path)
 {
     char room[HR_ATTRIBUTE_VALUE_BYTES_MAX];
     const struct hr_http_request *head = from->head;
     const struct hr_mapping *mappings = from->config->mappings;
     const struct hr_ip_text client = hr_http_client_address(from->peer, &head->forwarded_for, from->config);
-    struct hr_span values[HR_ATTRIBUTES_MAX];
-    const uint32_t chosen = choose_sources(from, values);
     hr_pack_text(params, HR_SPAN("attributes"));
-    hr_pack_map(params, (uint32_t)__builtin_popcount(chosen | ALWAYS_BITS));
+    hr_pack_map(params, (uint32_t)__builtin_popcount(sources->chosen | ALWAYS_BITS));
     pack_pair(params, &mappings[HR_MAPPING_IP], (struct hr_span){client.at, client.bytes});
     pack_pair(params, &mappings[HR_MAPPING_METHOD], fold(mapped_or(from, HR_MAPPING_METHOD, head->method), 'a', room));
     pack_pair(params, &mappings[HR_MAPPING_PATH], path);
     pack_pair(params, &mappings[HR_MAPPING_HOST], hr_http_host(mapped_or(from, HR_MAPPING_HOST, head->host), room));
-    for (uint32_t left = chosen; left != 0; left &= left - 1) {
+    for (uint32_t left = sources->chosen; left != 0; left &= left - 1) {
         const int place = __builtin_ctz(left);
         if (mappings[place].kind == HR_SOURCE_HEADER) {
-            pack_pair(params, &mappings[place], hr_http_value(values[place], room));
+            pack_pair(params, &mappings[place], hr_http_value(sources->values[place], room));
         } else {
-            pack_decoded(params, &mappings[place], values[place]);
+            pack_decoded(params, &mappings[place], sources->values[place]);
         }
     }
 }
@@ -140,8 +159,10 @@ static void pack_attributes(struct hr_packer *params, const struct hr_gateway_re
 void hr_http_pack_report(struct hr_packer *params, const struct hr_gateway_request *from)
 {
     char room[HR_ATTRIBUTE_VALUE_BYTES_MAX];
+    struct sources sources;
+    choose_sources(from, &sources);
     hr_pack_map(params, 2);
-    pack_attributes(params, from, hr_http_path(target_of(from), room));
+    pack_attributes(params, from, &sources, hr_http_path(target_of(from), room));
     hr_pack_text(params, HR_SPAN("status"));
     hr_pack_text(params, hr_http_value(from->head->headroom_status, room));
 }
@@ -150,8 +171,13 @@ static void pack_check(struct hr_packer *params, const struct hr_gateway_request
 {
     char room[HR_ATTRIBUTE_VALUE_BYTES_MAX];
     const struct hr_span other_path = hr_http_other_path(target_of(from), room);
-    hr_pack_map(params, 3U + (other_path.bytes > 0));
-    pack_attributes(params, from, path);
+    struct sources sources;
+    choose_sources(from, &sources);
+    hr_pack_map(params, 3U + (other_path.bytes > 0) + (sources.invalid != 0));
+    pack_attributes(params, from, &sources, path);
+    if (sources.invalid != 0) {
+        pack_invalid(params, from, sources.invalid);
+    }
     if (other_path.bytes > 0) {
         hr_pack_text(params, HR_SPAN("other_path"));
         hr_pack_text(params, other_path);

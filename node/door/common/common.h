@@ -53,10 +53,10 @@ struct hr_gateway_request {
     const struct hr_api_config *config;
 };
 
-/* False: nobody knows how the application will read a mapped source or the path. Pack nothing then. */
+/* False: nobody knows how the application will read the method, the host or the path. Pack nothing then. */
 HR_MUST bool hr_http_is_checkable(const struct hr_gateway_request *from, struct hr_fault *ret_fault);
 
-/* Every value is made valid (value.c). */
+/* Every value is made valid (value.c). An attribute with a conflicting source goes into invalid_attributes. */
 void hr_http_pack_check(struct hr_packer *params, const struct hr_gateway_request *from);
 
 /* The same check with the literal path (path.c). False, with nothing packed: that is the same path. */

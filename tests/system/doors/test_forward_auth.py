@@ -151,6 +151,26 @@ class Sources(NodeCase):
         self.assertNotIn(b"zqxjmark", kept())
 
 
+class Unused(NodeCase):
+    LIMITS = f"""limits:
+  - {{name: session, key: [sid], when: {{path: /cart}}, {HOURLY}}}
+  - {{name: reads, when: {{method: GET, path: /read}}, {HOURLY}}}
+"""
+    MORE = "api: {attributes: {sid: [{cookie: sid}, {query: sid}], plan: X-Plan}}\n"
+
+    def test_an_ambiguous_source_is_refused_only_where_a_limit_uses_it(self):
+        for headers, query, reason in (({"Cookie": "sid=a; sid=b"}, "sid=c", "a cookie has several values"),
+                                       ({"Cookie": "sid=a"}, "sid=b&sid=c", "a query parameter has several values")):
+            self.assertEqual(self.send(auth(headers, f"/v1/auth/logout?{query}")).status, 200)
+            self.assert_problem(self.send(auth(headers, f"/v1/auth/cart?{query}")), 400, reason)
+        unused = [("Cookie", "sid=a"), ("X-Plan", "free"), ("X-Plan", "pro"), ("X-Api-Key", "a"), ("X-Api-Key", "b")]
+        self.assertEqual([self.send(auth(unused, "/v1/auth/cart")).status for _ in range(3)], [200, 200, 429])
+
+    def test_head_counts_under_a_limit_on_get(self):
+        asked = [auth({"X-Forwarded-Uri": "/read", "X-Forwarded-Method": method}) for method in ("HEAD", "GET", "HEAD")]
+        self.assertEqual([self.send(one).status for one in asked], [200, 200, 429])
+
+
 class Configured(NodeCase):
     LIMITS = f"""limits:
   - {{name: per-user, key: [user], {HOURLY}}}

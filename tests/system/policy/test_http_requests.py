@@ -1,0 +1,120 @@
+"""What middleware and gateways rely on, at three real nodes: full_path, HEAD and invalid_attributes."""
+import os
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "region"))
+import case  # noqa: E402  its folder is known only now
+import rpc  # noqa: E402
+
+LIMITS = case.limits_file(
+    "name: full, key: [ip], when: {path: /api/login}, quota: 3/year",
+    "name: routed, key: [ip], when: {path: /login}, quota: 5/year",
+    "name: both, key: [ip], when: {path: [/login, /api/login]}, quota: 100/year,"
+    " cost: [{when: {path: /api/login}, cost: 10}]",
+    "name: others, key: [ip], when: {path: {not: [/login, '/api/x*']}}, quota: 100/year",
+    "name: each-path, key: [user, path], quota: 100/year",
+    "name: each-form, key: [user, path], when: {path: [/reset, /join]}, quota: 100/year",
+    "name: reads, key: [reader], when: {method: GET}, quota: 4/year",
+    "name: heads, key: [reader], when: {method: HEAD}, quota: 100/year",
+    "name: writes, key: [reader], when: {method: {not: GET}}, quota: 100/year",
+    "name: each-method, key: [caller, method], quota: 100/year",
+    "name: session, key: [sid], when: {page: cart}, quota: 100/year",
+    "name: pair, key: [sid, org], quota: 100/year",
+    "name: anonymous, when: {page: search, sid: {not: '*'}}, quota: 100/year",
+    "name: plans, when: {page: export}, quota: 100/year, overrides: [{when: {sid: vip}, scale: 200%}]",
+    "name: priced, when: {page: print}, quota: 100/year, cost: {from: sid, default: 1}",
+    "name: trial, key: [sid], quota: 100/year, mode: shadow")
+POLICY = """attributes: {path: {fold_case: true}, method: {fold_case: true}}
+rules:
+  - {name: health, when: {path: /api/health}, action: allow}
+  - {name: closed, when: {path: '/api/closed/*'}, action: deny}
+  - {name: banned, when: {page: forum, sid: troll}, action: deny}
+"""
+REASON = 'a cookie has several values: "sid"'
+
+
+class Requests(case.Case):
+    FILE = LIMITS
+
+    def setUp(self):
+        super().setUp()
+        self.nodes = self.region(self.FILE, deadline="5s").start().nodes
+
+    def ask(self, method, attributes, **params):
+        return self.dice.choice(self.nodes).ask(method, attributes=attributes, **params)
+
+    def left(self, attributes, **params):
+        return [(row["name"], row["remaining"]) for row in self.ask("check", attributes, **params)["limits"]]
+
+    def test_all(self):
+        for part in self.both_paths_apply, self.keys_with_a_path, self.head_is_a_get, self.invalid_attributes:
+            with self.subTest(part.__name__):
+                part()
+
+    def both_paths_apply(self):
+        for ip in range(6):
+            login = {"ip": ip, "path": "/login"}
+            self.assertEqual(self.left(login, full_path="/api/login"), [("full", 2), ("routed", 4), ("both", 90)])
+            self.assertEqual([self.ask("check", login, full_path="/api/login")["allowed"] for _ in range(3)],
+                             [True, True, False])
+            self.ask("refund", login, cost=1, full_path="/api/login")
+            self.assertEqual(self.left(login, full_path="/api/login"), [("full", 0), ("routed", 2), ("both", 70)])
+            self.assertEqual(self.left(login), [("routed", 1), ("both", 69)])
+        self.assertEqual(self.left({"ip": 0, "path": "/x"}, full_path="/api/x"), [])
+        self.assertEqual(self.left({"ip": 0, "path": "/y"}, full_path="/api/y"), [("others", 99)])
+        with self.assertRaisesRegex(rpc.Refused, "two readings"):
+            self.ask("check", {"ip": 9, "path": "/x"}, full_path="/api/x", other_full_path="/api/login")
+
+    def keys_with_a_path(self):
+        for mount in "/users", "/orders":
+            self.assertEqual(self.left({"user": "a", "path": "/"}, full_path=mount), [("each-path", 99)])
+        for left, language in enumerate(("/de", "/en"), 1):
+            self.assertEqual(self.left({"user": "a", "path": "/reset"}, full_path=language + "/reset"),
+                             [("each-path", 99), ("each-form", 100 - left)])
+        usage = self.ask("usage", {"user": "a", "path": "/reset"}, full_path="/de/reset",
+                         limits=["each-path", "each-form"])
+        self.assertEqual([row["used"] for row in usage["limits"]], [1, 2])
+
+    def head_is_a_get(self):
+        for reader in range(6):
+            get, head = ({"reader": reader, "method": method} for method in ("GET", "HEAD"))
+            self.assertEqual(self.left(get), [("reads", 3)])
+            self.assertEqual(self.left(head), [("reads", 2), ("heads", 99)])
+            self.assertEqual([self.ask("check", head)["allowed"] for _ in range(3)], [True, True, False])
+        self.assertEqual([self.nodes[0].ask("check", attributes={"caller": "a", "method": method})["limits"][0][
+            "remaining"] for method in ["GET"] * 8 + ["HEAD"] * 8 + ["PUT"]], [*range(99, 83, -1), 99])
+
+    def refuses(self, **attributes):
+        try:
+            self.assertTrue(self.ask("check", attributes, invalid_attributes={"sid": REASON})["allowed"])
+        except rpc.Refused as refusal:
+            self.assertEqual(str(refusal), f"INVALID_ARGUMENT: {REASON}")
+            return True
+        return False
+
+    def invalid_attributes(self):
+        self.assertEqual([page for page in ("logout", "cart", "search", "export", "print") if self.refuses(page=page)],
+                         ["cart", "search", "export", "print"])
+        self.assertTrue(self.refuses(page="logout", org="o"))
+        self.assertEqual(self.left({"page": "export"}), [("plans", 99)])
+        self.assertEqual(self.left({"page": "cart"}, invalid_attributes={"sid": REASON}, limits=["plans"]), [])
+        with self.assertRaisesRegex(rpc.Refused, "invalid_attributes too"):
+            self.ask("check", {"sid": "a"}, invalid_attributes={"sid": REASON})
+
+
+class UnderAPolicy(Requests):
+    FILE = POLICY + LIMITS
+
+    def invalid_attributes(self):
+        super().invalid_attributes()
+        self.assertTrue(self.refuses(page="forum"))
+        self.assertFalse(self.refuses(page="cart", path="/api/health"))
+
+    def both_paths_apply(self):
+        super().both_paths_apply()
+        self.assertEqual([self.ask("check", {"path": "/x"}, full_path=path)["decided_by"]
+                          for path in ("/API/health", "/Api/closed/x")], ["health", "closed"])
+
+
+if __name__ == "__main__":
+    case.main()
