@@ -21,7 +21,7 @@ void hr_debt_log_init(struct hr_debt_log *debt_log, uint32_t counters_max, struc
 struct hr_debt_log_entry *hr_debt_log_next(struct hr_debt_log *debt_log)
 {
     while (debt_log->taken < debt_log->count) {
-        struct hr_debt_log_entry *entry = &debt_log->entries[debt log->taken++];
+        struct hr_debt_log_entry *entry = &debt_log->entries[debt_log->taken++];
         if (entry->version != 0) {
             return entry;
         }

@@ -57,7 +57,7 @@ static inline bool hr_debt_log_note(struct hr_debt_log *debt_log, struct hr_cell
         }
         cell->state.bucket.place = debt_log->count;
         cell->state.bucket.round = debt_log->round;
-        entry = &debt_log->entries[debt log->count++];
+        entry = &debt_log->entries[debt_log->count++];
         entry->id = cell->id;
     }
     /* Copy the halves separately, as they were just written: one 16-byte load would stall on store forwarding. */
