@@ -43,6 +43,8 @@ enum {
     HR_LEVEL_RELOAD_PARSED = 3,      /* the reload barrier compares limits as written, not as parsed */
     HR_LEVEL_TABLE_MORE = 3,         /* a table exchange whose kind of message is older never sends MORE */
 
+    HR_LEVEL_SETTLES = 4, /* holds do not say that a charge corrects an estimate */
+
     HR_LEVEL_COST_SUM = 4, /* a `cost` with `sum` is refused */
 };
 

@@ -40,6 +40,7 @@ static struct hr_limiter *lay_out(const struct hr_limiter_sizes *sizes, struct h
     hr_versions_init(&parts->versions, sizes->limits_max, bump);
     const struct hr_table_range ids = {sizes->first_id, sizes->last_id > 0 ? sizes->last_id : UINT64_MAX};
     hr_table_init(&parts->table, sizes->counters_max, ids, bump);
+    hr_shadow_log_init(&parts->shadow_log, sizes->counters_max, bump);
     hr_usage_pool_init(&parts->usage, sizes->counters_max, &sizes->regions, bump);
     hr_debt_log_init(&parts->changes.debt_log, sizes->saves ? sizes->counters_max : 0, bump);
     return limiter;

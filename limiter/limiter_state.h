@@ -12,6 +12,7 @@
 
 #include "base/rng.h"
 #include "limiter/algorithm/algorithm.h"
+#include "limiter/decide/shadow_log.h"
 #include "limiter/limiter.h"
 #include "limiter/memory/budget.h"
 #include "limiter/memory/sweep.h"
@@ -49,6 +50,7 @@ struct hr_limiter {
     struct hr_reserve_pool reserves;
     struct hr_allocation_pool allocations;
     struct hr_usage_pool usage;
+    struct hr_shadow_log shadow_log;
     struct hr_outstanding_pool *outstanding; /* NULL: this limiter grants no hot blocks */
 
     /* Upkeep. */

@@ -94,6 +94,24 @@ static enum hr_err open_all(struct hr_limiter *limiter, struct hr_resolved *reso
     return err == HR_OK && awaits_recall(limiter, resolved, kind, context) ? HR_E_PENDING : err;
 }
 
+/* Takes the cost off each counter in shadow that did not charge the check to which a refund or settlement belongs. A
+ * plain charge belongs to none, and may be refunded itself. */
+static void skip_uncharged(struct hr_limiter *limiter, struct hr_resolved *resolved, bool is_refund, hr_ns age_ns)
+{
+    for (struct hr_touched *touched = resolved->at; touched < resolved->at + resolved->count; touched++) {
+        if (touched->mode != HR_SHADOW || touched->cost == 0) {
+            continue;
+        }
+        struct hr_shadow_check check = {touched->id.lo, touched->cost, limiter->now.steady - age_ns, true};
+        if (is_refund || (touched->terms.options & HR_TERM_SETTLES) != 0) {
+            check.cost = is_refund ? check.cost : 0;
+            touched->cost = hr_shadow_log_pair(&limiter->shadow_log, check) ? 0 : touched->cost;
+        } else {
+            hr_shadow_log_add(&limiter->shadow_log, check);
+        }
+    }
+}
+
 static enum hr_err refund(struct hr_limiter *limiter, struct hr_resolved *resolved, const struct hr_request *request,
                           struct hr_context *context)
 {
@@ -106,6 +124,9 @@ static enum hr_err refund(struct hr_limiter *limiter, struct hr_resolved *resolv
         }
     }
     enum hr_err err = open_all(limiter, resolved, request, HR_ADJUST_REFUND, context);
+    if (err == HR_OK) {
+        skip_uncharged(limiter, resolved, true, age_ns);
+    }
     uint64_t excess[HR_TOUCHED_MAX] = {0};
     bool any = false;
     for (uint32_t i = 0; err == HR_OK && i < resolved->count; i++) {
@@ -140,10 +161,14 @@ static enum hr_err charge(struct hr_limiter *limiter, struct hr_resolved *resolv
         resolved->at[i].is_charged = resolved->at[i].cost > 0 && !is_on_loan(&resolved->at[i], context);
     }
     err = err != HR_OK ? err : hr_counter_prepare_charges(limiter, resolved, context);
+    if (err == HR_OK) { /* only now, because a request that has to wait is repeated */
+        skip_uncharged(limiter, resolved, false, 0);
+    }
     bool any = false;
     for (uint32_t i = 0; err == HR_OK && i < resolved->count; i++) {
         struct hr_touched *touched = &resolved->at[i];
         uint64_t cost = hr_defect(CHARGE_SHORT) ? 1 : touched->cost;
+        touched->is_charged &= touched->cost > 0;
         any |= touched->is_charged && hr_counter_book(limiter, resolved, touched, cost, context) == HR_OK;
     }
     return err != HR_OK || any ? err : HR_E_NOT_FOUND;

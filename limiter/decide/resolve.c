@@ -372,6 +372,8 @@ static enum hr_err select_settled(struct hr_resolver *resolver, struct hr_resolv
         enum hr_err err =
             hr_terms_settle(touched->limit, &resolver->staged, request, &touched->terms, &resolver->fault);
         if (err == HR_OK) {
+            bool is_shadow = hr_terms_mode(&touched->terms, touched->limit) == HR_SHADOW;
+            touched->terms.options |= is_shadow && !request->is_refund ? HR_TERM_SETTLES : 0;
             resolved->at[count++] = *touched;
         } else if (err == HR_E_INVALID && hr_limit_is_enforced_for(touched->limit, &resolver->staged)) {
             return err;

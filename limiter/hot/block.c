@@ -49,9 +49,10 @@ void hr_hot_block_set_level(struct hr_hot_block *block, const struct hr_rule *ru
     lower_level(block, rule, block->spent - update->spent, now);
 }
 
-enum hr_hot_verdict hr_hot_block_judge(const struct hr_hot_block *block, const struct hr_rule *rule, uint64_t cost,
+enum hr_hot_verdict hr_hot_block_judge(const struct hr_hot_block *block, const struct hr_limit *limit, uint64_t cost,
                                        hr_ns now)
 {
+    const struct hr_rule *rule = &limit->rule;
     hr_assert(cost > 0);
     if (now >= block->valid_until || cost > rule->capacity) {
         return HR_HOT_ASK_OWNER;
@@ -63,7 +64,8 @@ enum hr_hot_verdict hr_hot_block_judge(const struct hr_hot_block *block, const s
         return HR_HOT_DENY;
     }
     bool may_fit = is_bucket(rule) ? hr_gcra_fits(&block->bucket, rule, cost, now) : cost <= block->remaining;
-    return may_fit ? HR_HOT_ASK_OWNER : HR_HOT_DENY;
+    bool may_be_estimate = limit->mode == HR_SHADOW && cost > 1; /* the owner must log it (decide/shadow_log.h) */
+    return may_fit || may_be_estimate ? HR_HOT_ASK_OWNER : HR_HOT_DENY;
 }
 
 void hr_hot_block_presume(struct hr_hot_block *block, const struct hr_rule *rule, uint64_t cost, hr_ns now)

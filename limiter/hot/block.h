@@ -56,7 +56,7 @@ void hr_hot_block_set_level(struct hr_hot_block *block, const struct hr_rule *ru
                             hr_ns now);
 
 /* `cost` is 1 or more, here and below. */
-enum hr_hot_verdict hr_hot_block_judge(const struct hr_hot_block *block, const struct hr_rule *rule, uint64_t cost,
+enum hr_hot_verdict hr_hot_block_judge(const struct hr_hot_block *block, const struct hr_limit *limit, uint64_t cost,
                                        hr_ns now);
 
 static inline void hr_hot_block_note_demand(struct hr_hot_block *block, uint64_t cost)

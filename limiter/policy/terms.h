@@ -20,7 +20,8 @@ enum hr_term_option {
     HR_TERM_BORROWS = 4,     /* its lender is among the request's counters */
     HR_TERM_LENDS = 8,       /* to another of them */
     HR_TERM_LOAN_ASKED = 16, /* and that one, at another owner, is known to need a loan */
-    HR_TERM_OPTIONS = 31,
+    HR_TERM_SETTLES = 32,    /* of a charge to any limit in shadow: it corrects an estimate (decide/shadow_log.h) */
+    HR_TERM_OPTIONS = 63,
 };
 
 struct hr_terms {

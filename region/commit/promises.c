@@ -27,7 +27,7 @@ static void use_block(const struct hr_commit_context *context, struct hr_transac
 {
     const struct hr_rule *rule = &counter->touch.limit->rule;
     uint64_t cost = txn->request.cost;
-    enum hr_hot_verdict verdict = hr_hot_block_judge(block, rule, cost, now);
+    enum hr_hot_verdict verdict = hr_hot_block_judge(block, counter->touch.limit, cost, now);
     hr_hot_block_note_demand(block, cost);
     if (verdict == HR_HOT_ASK_OWNER) {
         if (block->is_exhausted && cost <= rule->capacity) {

@@ -25,9 +25,9 @@ struct hr_hot_counters hr_router_find_hot(struct hr_router *router, const struct
             found.hot |= (uint32_t)(own != NULL && own->holders > 0) << i;
             continue;
         }
-        const struct hr_rule *rule = &hr_limiter_limit(router->config.limiter, counters->limits[i])->rule;
+        const struct hr_limit *limit = hr_limiter_limit(router->config.limiter, counters->limits[i]);
         found.hot |= 1U << i;
-        if (hr_hot_block_judge(block, rule, known->cost, now) != HR_HOT_ASK_OWNER) {
+        if (hr_hot_block_judge(block, limit, known->cost, now) != HR_HOT_ASK_OWNER) {
             found.by_block |= 1U << i;
             router->plan.blocks[router->plan.count++] = block;
         }

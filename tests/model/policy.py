@@ -223,6 +223,7 @@ class Limiter:
                         for name, spec in policy["signals"].items()}
         self.counters, self.standings, self.overrides = {}, {}, {}
         self.ledger = Counter()  # what each quota has spent, by place and period
+        self.shadow_checks = {}  # by place: (time, cost, whether it was counted)
         self.now, self.values, self.keys = model.Now(0, 0), {}, {}
 
     def stage(self, attributes):
@@ -341,7 +342,10 @@ class Limiter:
             keeps_rate = is_slowed(before, counter.rule, now) and not (fit and allowed and touch.cost > 0)
             kept = self.counters[touch.place] = before if keeps_rate else counter
             counts_excess = allowed and touch.is_shadow and isinstance(counter, model.Quota)
-            if touch.cost > 0 and (counts_excess or (step is None and ((fit and allowed) or spec.get("count_denied")))):
+            is_counted = counts_excess or (step is None and ((fit and allowed) or spec.get("count_denied")))
+            if allowed:
+                self.note_shadow(touch, is_counted)
+            if touch.cost > 0 and is_counted:
                 kept.take(touch.cost, now, *([0] if isinstance(counter, model.Concurrency) else []))
             if keeps_rate:
                 rule, counter = counter.rule, copy.copy(kept)
@@ -368,11 +372,23 @@ class Limiter:
     def adjusted(self, op):
         return [touch for touch in self.unless_exempt(op) if not isinstance(touch.counter, model.Concurrency)]
 
+    def note_shadow(self, touch, is_counted):
+        if touch.is_shadow:
+            self.shadow_checks.setdefault(touch.place, []).append((self.now.steady, touch.cost, is_counted))
+
+    def was_counted(self, touch, age_ns):
+        """In shadow, a refund belongs to the latest check of its age that cost as much, and has had no refund yet."""
+        checks = self.shadow_checks.get(touch.place, []) if touch.is_shadow and touch.cost > 0 else []
+        fitting = [i for i, (at, cost, _) in enumerate(checks)
+                   if at <= self.now.steady - age_ns + 500_000 and cost >= touch.cost]
+        return not fitting or checks.pop(fitting[-1])[2]
+
     def charge(self, op):
         touches = self.adjusted(op)
         for touch in touches:
             self.counters[touch.place] = touch.counter
             if touch.cost > 0:
+                self.note_shadow(touch, True)
                 touch.counter.take(touch.cost, self.now)
         return {"charged": any(touch.cost > 0 for touch in touches)}
 
@@ -381,7 +397,7 @@ class Limiter:
         self.counters.update({touch.place: touch.counter for touch in touches})
         age_ns = op.get("age_ms", 0) * 10**6
         return {"refunded": any([refund(touch.counter, touch.cost, age_ns, self.now) or self.refund_late(touch, age_ns)
-                                 for touch in touches])}
+                                 for touch in touches if self.was_counted(touch, age_ns)])}
 
     def last_period(self, touch):
         return touch.counter.rule.calendar.period(touch.counter.current(self.now)[0] - 1)
