@@ -23,9 +23,12 @@ struct hr_row {
         bool is_shared;  /* a strict cap over several regions: `elsewhere` is set */
         bool is_unknown; /* the same of a reading, which then has only the capacity */
     };
-    bool is_shadow;          /* in shadow for this key, whatever the limit's mode: see hr_row_mode */
-    bool has_capacity;       /* `capacity` replaces the limit's own: see hr_row_capacity */
-    bool warning;            /* it admits, and the request takes it to warn_at or beyond */
+    bool is_shadow;    /* in shadow for this key, whatever the limit's mode: see hr_row_mode */
+    bool has_capacity; /* `capacity` replaces the limit's own: see hr_row_capacity */
+    union {
+        bool warning;        /* it admits, and the request takes it to warn_at or beyond */
+        bool lacks_previous; /* of a reading: the count of the last period is not known */
+    };
     uint8_t reason;          /* enum hr_reason: a penalty denies */
     struct hr_id128 counter; /* the counter's id */
     uint64_t capacity;

@@ -5,6 +5,7 @@
 #include "limiter/hot/outstanding.h"
 #include "limiter/limiter_state.h"
 #include "limiter/memory/accounts.h"
+#include "limiter/memory/previous.h"
 #include "limiter/persist/dormant.h"
 #include "limiter/persist/save.h"
 
@@ -84,6 +85,9 @@ static enum hr_err load_versions(struct hr_limiter *limiter, const struct hr_lim
 {
     hr_limiter_spill_notes(limiter); /* their versions may retire */
     *ret_has_leaving = hr_dormant_prepare_load(limiter, set, now);
+    if (limiter->versions.ends_keeping) {
+        hr_previous_close_all(limiter);
+    }
     return hr_versions_load(&limiter->versions, set, &limiter->counter_secret, now, limiter->sweep.pass);
 }
 
@@ -101,6 +105,7 @@ enum hr_err hr_limiter_load(struct hr_limiter *limiter, const struct hr_limit_se
     }
     if (err == HR_OK) {
         limiter->set = set;
+        limiter->history = (struct hr_history){(uint64_t)(now.wall.ns / HR_NS_PER_S), .is_load_new = true};
         hr_limiter_open_accounts(limiter);
         hr_resolver_forget(limiter->resolver);
         hr_signals_load(&limiter->live.signals, set->policy);

@@ -15,6 +15,7 @@
 #include "limiter/decide/shadow_log.h"
 #include "limiter/limiter.h"
 #include "limiter/memory/budget.h"
+#include "limiter/memory/history.h"
 #include "limiter/memory/sweep.h"
 #include "limiter/memory/table.h"
 #include "limiter/persist/changes.h"
@@ -39,6 +40,7 @@ struct hr_limiter {
 
     /* Policy. */
     const struct hr_limit_set *set; /* NULL: none yet */
+    struct hr_history history;
     struct hr_versions versions;
     struct hr_live live;
     struct hr_resolver *resolver;

@@ -163,10 +163,8 @@ void hr_ledger_judge_usage(struct hr_ledger *ledger, const struct hr_bounds_quer
         return;
     }
     judge_figure(ledger, bill, &(struct figure){query, touch, HR_BILL_CURRENT, usage->used});
-    if (usage->has_previous) {
-        judge_figure(ledger, bill, &(struct figure){query, touch, HR_BILL_PREVIOUS, usage->previous});
-    } else if (limit->limit->keep_previous) {
-        hr_checker_note(ledger->config.checker, HR_CHECK_USAGE, false, query->at, "%.*s: `previous` is missing",
-                        (int)limit->limit->name.bytes, limit->limit->name.at);
+    if (limit->limit->keep_previous) { /* `previous` may be absent only if nothing was spent */
+        judge_figure(ledger, bill,
+                     &(struct figure){query, touch, HR_BILL_PREVIOUS, usage->has_previous ? usage->previous : 0});
     }
 }

@@ -131,7 +131,7 @@ enum headroom_status headroom_report(struct headroom *client, const struct headr
 struct headroom_limit_usage {
     const char *name;
     int64_t used;     /* may exceed `limit`; -1: a strict global cap, whose total no region knows */
-    int64_t previous; /* `used` of the last period; -1: the limit has no keep_previous */
+    int64_t previous; /* `used` of the last period; -1: not known, or the limit has no keep_previous */
     int64_t limit, reset_after_ms;
     bool estimate; /* it may differ from what was spent, as while a region is cut off */
 };

@@ -5,6 +5,7 @@
 #include "limiter/decide/model.h"
 #include "limiter/decide/resolve.h"
 #include "limiter/decide/row.h"
+#include "limiter/memory/history.h"
 #include "limiter/memory/previous.h"
 
 /* True if other nodes hold units of the counter that may be unspent. */
@@ -64,6 +65,9 @@ static void read_counter(struct hr_limiter *limiter, struct hr_touched *touched,
     if (touched->limit->keep_previous) {
         read_previous(limiter, touched->id, row);
         read_previous(limiter, hr_previous_id(touched->id), row);
+    }
+    if (hr_algorithm_has_calendar(rule->algorithm)) {
+        hr_history_qualify(limiter, hr_limiter_base(limiter, touched->version), touched->state->quota.period, row);
     }
 }
 

@@ -112,6 +112,16 @@ HR_APART void hr_previous_close(struct hr_limiter *limiter, struct hr_id128 id)
     }
 }
 
+void hr_previous_close_all(struct hr_limiter *limiter)
+{
+    for (uint64_t i = 0; i < hr_table_cell_count(&limiter->table); i++) {
+        struct hr_cell *cell = hr_table_settle(&limiter->table, &limiter->table.cells[i]);
+        if (hr_cell_version(limiter, cell)->keeps_previous) {
+            (void)close_if_due(limiter, cell, true);
+        }
+    }
+}
+
 bool hr_previous_rescue(struct hr_limiter *limiter, struct hr_cell *cell)
 {
     return hr_cell_version(limiter, cell)->keeps_previous && !hr_defect(PREVIOUS_LOST) &&

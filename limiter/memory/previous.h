@@ -35,6 +35,9 @@ bool hr_previous_is_due(const struct hr_cell *cell, const struct hr_version *ver
 /* Closes the counter if it is due. `id` is its own or that of its previous period. */
 void hr_previous_close(struct hr_limiter *limiter, struct hr_id128 id);
 
+/* Closes all counters that are due, before a load would drop their counts. It visits every cell. */
+void hr_previous_close_all(struct hr_limiter *limiter);
+
 /* Call before a record from the store or the owner replaces or deletes a cell. The record of the closed counter may not
  * have been written, so the cell is closed, unless that record has arrived. True: the cell now holds the previous
  * period, and must stay. */

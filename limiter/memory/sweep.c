@@ -70,6 +70,16 @@ static void refresh_cell(struct hr_limiter *limiter, struct hr_cell *cell)
     }
 }
 
+/* A closed cell proves that its period was kept, where the history (history.h) is younger: after an upgrade or a
+ * restore. */
+static void note_kept(struct hr_version *base, const struct hr_cell *cell)
+{
+    if (base->kept_since_s == 0 && base->keeps_previous && hr_id_is_previous(cell->id)) {
+        base->kept_since_s =
+            (uint64_t)hr_period_numbered(base->rule.zone, base->rule.unit, cell->state.quota.period).begin_s;
+    }
+}
+
 /* True if the cell was dropped. Another cell may then have moved into its place. */
 static bool sweep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context)
 {
@@ -97,6 +107,7 @@ static bool sweep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct 
     }
     if (hr_algorithm_has_calendar(version->rule.algorithm)) {
         hr_stats_count_quota(&limiter->stats, cell, version, context);
+        note_kept(hr_limiter_base(limiter, version), cell);
     }
     if (cell->reserve != 0 &&
         hr_reserve_trim(&limiter->reserves, cell->reserve, version->rule.capacity, context->now.steady)) {

@@ -360,6 +360,7 @@ bool hr_versions_mark_leaving(struct hr_versions *versions, const struct hr_limi
 {
     struct hr_version *all = versions->versions;
     bool has_any = false;
+    versions->ends_keeping = false;
     for (uint32_t i = 0; i < versions->limit_count; i++) {
         struct hr_version *old = &all[versions->of_limit[i]];
         old->is_leaving = old->has_variants || hr_algorithm_is_long_lived(old->rule.algorithm, old->rule.period_ns);
@@ -377,6 +378,8 @@ bool hr_versions_mark_leaving(struct hr_versions *versions, const struct hr_limi
         if (old->is_leaving) {
             const struct hr_version next = new_version(&set->limits[i], secret, now, versions->has_allocations);
             old->is_leaving = !has_shape(old, &next);
+            versions->ends_keeping |= old->keeps_previous && (!set->limits[i].keep_previous ||
+                                                              hr_version_calendar(old) != hr_version_calendar(&next));
             versions->reshaped_count += old->is_leaving && hr_limit_is_loose(&set->limits[i]);
         }
     }

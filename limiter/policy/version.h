@@ -25,6 +25,7 @@ struct hr_version {
     struct hr_rule rule;
     struct hr_quota_clock clock;   /* quota; frozen when the version retires */
     int64_t first_period;          /* quota: the current period when this version was created */
+    uint64_t kept_since_s;         /* quota: the end of a period that the sweep has found kept; 0: none */
     struct hr_hash_key name_key;   /* derived from the limit's name: the hash key for counter ids */
     struct hr_id128 limit_id;      /* derived from the limit's name: identifies the limit in stored records */
     struct hr_hash_key tenant_key; /* shard_by: the hash key for tenants (placement.h) */
@@ -81,6 +82,14 @@ static inline bool hr_version_is_strict(const struct hr_version *version)
     return version->cap.number != 0;
 }
 
+/* A quota's hash of what decides when its periods end. It is stored, so it must never change. Not for a retired one. */
+static inline uint64_t hr_version_calendar(const struct hr_version *version)
+{
+    const uint64_t words[] = {version->rule.unit, version->rule.zone != NULL ? version->rule.zone->id : 0,
+                              version->clock.is_anchor_fixed ? version->clock.anchor_day : 0};
+    return hr_plain_hash(words, sizeof(words), 0);
+}
+
 /* Copies the options that may change without a new version. */
 static inline void hr_version_set_options(struct hr_version *version, const struct hr_limit *limit)
 {
@@ -110,6 +119,7 @@ struct hr_versions {
     uint16_t free_inline;
     uint32_t generation;     /* loads so far */
     uint32_t reshaped_count; /* how often a long-lived loose limit has kept its name and got another shape */
+    bool ends_keeping;       /* the next load takes keep_previous from a quota that has it, or changes its calendar */
     bool has_allocations;    /* false: global limits are decided as if they were regional */
 
     const struct hr_cap_aliases *aliases; /* NULL: none */
@@ -134,8 +144,8 @@ uint16_t hr_versions_named(const struct hr_versions *versions, uint64_t name);
 uint16_t hr_versions_matching(const struct hr_versions *versions, uint64_t name, enum hr_algorithm algorithm,
                               uint32_t shape);
 
-/* Before `set` is loaded: sets is_leaving and is_deleted in the current versions. False: no long-lived counter can be
- * leaving. */
+/* Before `set` is loaded: sets ends_keeping, and is_leaving and is_deleted in the current versions. False: no
+ * long-lived counter can be leaving. */
 bool hr_versions_mark_leaving(struct hr_versions *versions, const struct hr_limit_set *set,
                               const struct hr_hash_key *secret, struct hr_now now);
 

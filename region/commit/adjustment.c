@@ -83,6 +83,7 @@ void hr_adjustment_answer_usage(const struct hr_decision *reading, struct hr_wir
         ret_held->rows[i] = (struct hr_held_row){.allowed = true,
                                                  .wants_share = row->is_estimate,
                                                  .is_shared = row->is_unknown,
+                                                 .warning = row->lacks_previous,
                                                  .has_capacity = true,
                                                  .capacity = hr_row_capacity(row),
                                                  .remaining_before = row->previous,
@@ -98,6 +99,7 @@ void hr_adjustment_collect_usage(const struct hr_transaction *txn, struct hr_dec
         const struct hr_held_row *held = &txn->counters[i].row;
         ret_reading->rows[i] = (struct hr_row){.limit = txn->counters[i].touch.limit,
                                                .is_estimate = held->wants_share,
+                                               .lacks_previous = held->warning,
                                                .is_unknown = held->is_shared || !txn->counters[i].has_row,
                                                .has_capacity = true,
                                                .capacity = held->capacity,

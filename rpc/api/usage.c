@@ -13,13 +13,14 @@ static void pack_number(struct hr_packer *packer, const char *key, uint64_t numb
 static void pack_row(struct hr_packer *packer, const struct hr_row *row)
 {
     bool has_flag = row->is_unknown || row->is_estimate;
-    hr_pack_map(packer, 4 + (uint32_t)row->limit->keep_previous + (uint32_t)has_flag);
+    bool has_previous = row->limit->keep_previous && !row->lacks_previous;
+    hr_pack_map(packer, 4 + (uint32_t)has_previous + (uint32_t)has_flag);
     hr_pack_text(packer, HR_SPAN("name"));
     hr_pack_text(packer, row->limit->name);
     pack_number(packer, "used", row->used, row->is_unknown);
     pack_number(packer, "limit", hr_row_capacity(row), false);
     pack_number(packer, "reset_after_ms", (uint64_t)row->reset_after_ms, row->is_unknown);
-    if (row->limit->keep_previous) {
+    if (has_previous) {
         pack_number(packer, "previous", row->previous, false);
     }
     if (has_flag) {

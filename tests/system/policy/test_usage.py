@@ -62,7 +62,7 @@ def figures(node, key):
         rows = node.ask("usage", attributes={"api_key": key}, limits=["calls", "exports"])["limits"]
     except rpc.Refused:
         return None
-    return None if any(row.get("estimate") for row in rows) else [(row["used"], row["previous"]) for row in rows]
+    return None if any(row.get("estimate") for row in rows) else [(row["used"], row.get("previous")) for row in rows]
 
 
 def headroom(node, *arguments, stdin=None):
@@ -95,7 +95,7 @@ class Region(Figures):
         region = self.start(3, 2, "1s")
         go_to_yesterday(region.nodes)
         self.charge(region.nodes[0], 1300)
-        self.await_figures(region.nodes, 1300, 0)
+        self.await_figures(region.nodes, 1300, None)
         backup = os.path.join(region.folder, "backup")
         self.assertEqual(headroom(region.nodes[0], "backup", backup).returncode, 0)
         set_clocks(region.nodes, 0)
@@ -176,7 +176,7 @@ class Regions(Figures):
         world.start()
         go_to_yesterday(nodes)
         self.charge(eu, 700)
-        self.await_figures(nodes, 700, 0)
+        self.await_figures(nodes, 700, None)
 
         eu.pause()
         cluster.until("the silence is noticed", lambda: figures(us, "k0") is None)

@@ -1,0 +1,246 @@
+/* Readings of a daily quota whose settings change. Two nodes share one table of marks, as gossip makes them. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "limiter/memory/estimates.h"
+#include "limiter/memory/history.h"
+#include "tests/lib/reading.h"
+
+#define ANN "user=ann"
+#define IDLE "user=idle"
+#define TO_MIDNIGHT SECONDS(6400) /* from FIXTURE_START_S */
+#define HOURS(n) SECONDS((n)*3600)
+#define ABSENT (-1)
+
+static struct fixture node, other;
+static struct hr_marks marks;
+static void *marks_memory;
+
+static void empty_marks(void)
+{
+    struct hr_bump bump = {0};
+    marks = (struct hr_marks){0};
+    hr_marks_init(&marks, &bump);
+    free(marks_memory);
+    marks_memory = calloc(1, bump.taken + 64);
+    bump = (struct hr_bump){.at = (void *)((char *)marks_memory + (-(uintptr_t)marks_memory & 63))};
+    hr_marks_init(&marks, &bump);
+}
+
+static void tick(struct fixture *fixture)
+{
+    hr_history_commit(fixture->limiter, fixture->now);
+}
+
+static void load(struct fixture *fixture, enum hr_calendar_unit unit, bool keeps)
+{
+    const struct fixture_limit limit = {
+        .name = "l", .key = "user", .rule = quota(1000, unit, NULL), .keep_previous = keeps};
+    fixture_load(fixture, &limit, 1);
+    tick(fixture);
+}
+
+static void open_node(struct fixture *fixture)
+{
+    fixture_open_ample(fixture);
+    hr_limiter_estimates(fixture->limiter)->marks = &marks;
+}
+
+static int set_up(void **state)
+{
+    (void)state;
+    empty_marks();
+    open_node(&node);
+    open_node(&other);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    fixture_close(&node);
+    fixture_close(&other);
+    free(marks_memory);
+    marks_memory = NULL;
+    return 0;
+}
+
+/* Only `node` runs meanwhile. */
+static void pass(int64_t ns)
+{
+    fixture_pass(&node, ns);
+    other.now = node.now;
+    tick(&node);
+}
+
+#define assert_reading(fixture, attributes, want_used, want_previous, want_estimate)            \
+    do {                                                                                        \
+        const struct hr_row *row = &(fixture)->decision.rows[0];                                \
+        assert_int_equal(try_reading(fixture, attributes), HR_OK);                              \
+        assert_int_equal(row->used, want_used);                                                 \
+        assert_int_equal(row->lacks_previous ? ABSENT : (int64_t)row->previous, want_previous); \
+        assert_int_equal(row->is_estimate, want_estimate);                                      \
+    } while (0)
+
+/* Ann has spent 700 yesterday. Her counter is not closed yet. */
+static void begin_second_day(bool keeps)
+{
+    load(&node, HR_DAY, keeps);
+    assert_true(fixture_take(&node, ANN, 700));
+    pass(TO_MIDNIGHT + HOURS(1));
+}
+
+static void a_new_quota_has_no_previous_period_until_one_has_ended(void **state)
+{
+    (void)state;
+    begin_second_day(true);
+    assert_reading(&node, ANN, 0, 700, false);
+    load(&other, HR_DAY, true); /* a node that joins */
+    assert_reading(&other, IDLE, 0, 0, false);
+    empty_marks();
+    load(&other, HR_DAY, true);
+    assert_reading(&other, IDLE, 0, ABSENT, false);
+}
+
+static void keep_previous_that_comes_late_holds_from_the_next_period(void **state)
+{
+    (void)state;
+    begin_second_day(false);
+    assert_true(fixture_take(&node, ANN, 5));
+    load(&node, HR_DAY, true);
+    assert_reading(&node, ANN, 5, ABSENT, false);
+    pass(DAYS(1));
+    assert_reading(&node, ANN, 0, 5, false);
+    assert_reading(&node, IDLE, 0, 0, false);
+}
+
+static void a_rollback_within_the_period_loses_nothing(void **state)
+{
+    (void)state;
+    begin_second_day(true);
+    for (enum hr_calendar_unit unit = HR_HOUR; unit <= HR_YEAR; unit++) {
+        load(&node, unit, unit != HR_DAY);
+        assert_true(fixture_take(&node, ANN, 1));
+        fixture_sweep(&node);
+        if (unit != HR_DAY) {
+            assert_reading(&node, ANN, unit + 1, ABSENT, true);
+        }
+        pass(SECONDS(60));
+        load(&node, HR_DAY, true);
+        assert_reading(&node, ANN, unit + 1, 700, false);
+        assert_reading(&node, IDLE, 0, 0, false);
+    }
+}
+
+static void a_period_that_ends_under_the_wrong_calendar_makes_an_estimate(void **state)
+{
+    (void)state;
+    begin_second_day(true);
+    assert_true(fixture_take(&node, ANN, 5));
+    load(&node, HR_HOUR, true);
+    pass(HOURS(1));
+    assert_true(fixture_take(&node, ANN, 1));
+    load(&node, HR_DAY, true);
+    assert_reading(&node, ANN, 1, ABSENT, true);
+    pass(DAYS(1));
+    assert_reading(&node, ANN, 0, 1, true);
+    assert_reading(&node, IDLE, 0, ABSENT, false);
+    pass(DAYS(1));
+    assert_reading(&node, ANN, 0, 0, false);
+}
+
+static void a_period_that_should_have_ended_makes_an_estimate(void **state)
+{
+    (void)state;
+    begin_second_day(true);
+    assert_true(fixture_take(&node, ANN, 5));
+    load(&node, HR_MONTH, true);
+    pass(DAYS(1));
+    load(&node, HR_DAY, true);
+    assert_reading(&node, ANN, 5, ABSENT, true);
+}
+
+static void a_period_that_ends_while_no_node_runs_is_judged_at_the_start(void **state)
+{
+    (void)state;
+    load(&node, HR_DAY, true);
+    fixture_pass(&other, TO_MIDNIGHT);
+    load(&other, HR_DAY, true);
+    assert_reading(&other, IDLE, 0, 0, false);
+    fixture_close(&node);
+    open_node(&node);
+    fixture_pass(&node, DAYS(1) + TO_MIDNIGHT);
+    load(&node, HR_DAY, false);
+    load(&node, HR_DAY, true);
+    assert_reading(&node, IDLE, 0, ABSENT, false);
+}
+
+static void a_quota_that_was_missing_for_a_whole_period_has_no_previous_one(void **state)
+{
+    (void)state;
+    begin_second_day(true);
+    fixture_load(&node, &(struct fixture_limit){.name = "typo", .rule = quota(1, HR_DAY, NULL)}, 1);
+    pass(DAYS(2));
+    load(&node, HR_DAY, true);
+    assert_reading(&node, IDLE, 0, ABSENT, false);
+}
+
+static void nodes_with_different_calendars_say_estimate_until_they_agree(void **state)
+{
+    (void)state;
+    begin_second_day(true);
+    load(&other, HR_DAY, true);
+    load(&other, HR_WEEK, true);
+    pass(SECONDS(60));
+    tick(&other);
+    assert_reading(&node, ANN, 0, ABSENT, true);
+    assert_reading(&other, IDLE, 0, ABSENT, true);
+    load(&other, HR_DAY, true);
+    assert_reading(&node, ANN, 0, 700, false);
+}
+
+static void regions_may_give_a_regional_quota_different_calendars(void **state)
+{
+    (void)state;
+    begin_second_day(true);
+    hr_limiter_estimates(other.limiter)->region = 0x100;
+    load(&other, HR_WEEK, true);
+    assert_reading(&node, ANN, 0, 700, false);
+    assert_reading(&other, IDLE, 0, ABSENT, false);
+}
+
+static void after_an_upgrade_a_closed_counter_proves_that_the_period_was_kept(void **state)
+{
+    (void)state;
+    begin_second_day(true);
+    empty_marks();
+    load(&node, HR_DAY, true);
+    assert_reading(&node, ANN, 0, 700, false);
+    fixture_sweep(&node);
+    pass(SECONDS(60));
+    load(&other, HR_DAY, true);
+    assert_reading(&other, IDLE, 0, 0, false);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_new_quota_has_no_previous_period_until_one_has_ended),
+        TEST(keep_previous_that_comes_late_holds_from_the_next_period),
+        TEST(a_rollback_within_the_period_loses_nothing),
+        TEST(a_period_that_ends_under_the_wrong_calendar_makes_an_estimate),
+        TEST(a_period_that_should_have_ended_makes_an_estimate),
+        TEST(a_period_that_ends_while_no_node_runs_is_judged_at_the_start),
+        TEST(a_quota_that_was_missing_for_a_whole_period_has_no_previous_one),
+        TEST(nodes_with_different_calendars_say_estimate_until_they_agree),
+        TEST(regions_may_give_a_regional_quota_different_calendars),
+        TEST(after_an_upgrade_a_closed_counter_proves_that_the_period_was_kept),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
