@@ -12,7 +12,6 @@
 #define FULL_RETRY_MS 5000    /* as in node/door/common/common.h */
 #define REMEMBER_MS_MAX 250
 #define ID_BYTES 16
-#define ID_TTL_MARGIN_MS 1000
 
 /* More than any valid request has. A node drops the connection for a huge one, which would look like an outage and let
  * the request through. */
@@ -94,7 +93,7 @@ static bool run_with_id(struct headroom *client, struct hrc_call *call, struct h
         return false;
     }
     params.id = (struct headroom_bytes){id, sizeof(id)};
-    params.id_ttl_ms = (uint32_t)hrc_min(call->timeout_ms, HRC_RESEND_MS_MAX) + ID_TTL_MARGIN_MS;
+    params.id_ttl_ms = (uint32_t)hrc_min(call->timeout_ms, HRC_RESEND_MS_MAX) + HRC_ID_TTL_MARGIN_MS;
     bool is_done = run(client, call, &params);
     params.id_ttl_ms = 0;
     if (was_refused_for(client, HEADROOM_INVALID_ARGUMENT, "unknown key \"id_ttl_ms\"")) { /* by the first release */
@@ -145,6 +144,8 @@ static bool take_decision(struct headroom *client, const struct hrc_call *call, 
     }
     if (client->decision.degraded && call->owner != NULL) {
         hrc_owner_forget(call->owner);
+    } else if (client->decision.degraded) {
+        hrc_leave_degraded(client);
     }
     int64_t remember_ms = client->decision.allowed ? 0 : hrc_decode_remember_ms(client->arena, call->result);
     if (remember_ms > 0 && encode_for_denials(client, params)) {

@@ -28,6 +28,7 @@ struct headroom {
     int64_t home_at_ms;      /* when to return to the home node */
     struct hrc_place silent; /* the last node that timed out */
     int64_t silent_until_ms; /* ... and until when it is avoided */
+    int64_t stays_until_ms;  /* a degraded answer causes no failover before this time */
     int64_t probe_at_ms;     /* not 0: no node answered the last call, and none is asked before this time */
 
     struct hrc_owners owners;

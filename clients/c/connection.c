@@ -17,12 +17,15 @@ static bool fail_errno(struct hrc_error *error, int number)
     return hrc_fail_errno(error, HEADROOM_UNREACHABLE, "the node cannot be reached", number);
 }
 
-static bool wait_for(const struct hrc_connection *connection, short events, int64_t deadline_ms,
-                     struct hrc_error *error)
+static bool wait_for(struct hrc_connection *connection, short events, int64_t deadline_ms, struct hrc_error *error)
 {
-    for (int64_t left_ms; (left_ms = deadline_ms - hrc_now_ms()) > 0;) {
+    for (int64_t left_ms; (left_ms = deadline_ms - connection->clock_ms) > 0;) {
+        const int64_t before_ms = hrc_now_ms();
         struct pollfd wanted = {.fd = connection->fd, .events = events};
         int ready = poll(&wanted, 1, (int)hrc_min(left_ms, INT_MAX));
+        /* A late return is the process's own delay. Half of what was left then remains for the next step. */
+        const int64_t waited_ms = hrc_now_ms() - before_ms;
+        connection->clock_ms += waited_ms < left_ms ? waited_ms : ready > 0 ? left_ms / 2 : left_ms;
         if (ready > 0) {
             return true;
         }

@@ -20,6 +20,9 @@ struct hrc_connection {
     struct hrc_tls *tls; /* NULL: in clear */
     struct hrc_buffer input;
     size_t delivered; /* the first bytes of `input`: the value that was received last */
+    /* Deadlines are compared with this clock. The caller sets it to the time, and it advances only while the connection
+     * waits for the node: a process that does not get the CPU must not take that for the node's silence. */
+    int64_t clock_ms;
 };
 
 #define HRC_NOT_A_NODE "the server at this address is not a Headroom node"

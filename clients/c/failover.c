@@ -13,6 +13,7 @@
 #define ROUNDS_MAX 2 /* of failed connections: behind one address may be a load balancer */
 #define AWAY_MS 30000
 #define AVOID_MS 5000
+#define DEGRADED_STAY_MS 100
 #define PLACEMENT_MS_MAX 50
 #define DIRECT_MS_MAX 200 /* twice as long as an owner waits for another */
 
@@ -29,9 +30,9 @@ static int64_t timeout_of(const struct hrc_call *call)
     return call->probe_ms > 0 && !call->was_answered ? hrc_min(call->probe_ms, call->timeout_ms) : call->timeout_ms;
 }
 
-static int64_t deadline_of(const struct hrc_call *call)
+static int64_t left_ms_of(const struct hrc_call *call)
 {
-    return call->started_ms + timeout_of(call);
+    return timeout_of(call) - call->waited_ms;
 }
 
 /* --- one attempt --- */
@@ -62,7 +63,8 @@ static enum outcome exchange(struct headroom *client, struct hrc_connection *con
         case HRC_MESSAGE_INVALID:
             (void)hrc_fail(&client->error, HEADROOM_BAD_ANSWER, HRC_NOT_A_NODE);
             return LOST;
-        case HRC_MESSAGE_OTHER:
+        case HRC_MESSAGE_OTHER: /* a server that never stops sending must not stop the clock */
+            connection->clock_ms++;
             break;
         }
     }
@@ -89,7 +91,9 @@ static enum outcome ensure_connection(struct headroom *client, unsigned node, in
         return ANSWERED;
     }
     hrc_connection_close(connection);
-    if (!hrc_nodes_resolve(&client->nodes, node, deadline_ms, &address, &client->error) ||
+    bool is_resolved = hrc_nodes_resolve(&client->nodes, node, deadline_ms, &address, &client->error);
+    connection->clock_ms = hrc_min(hrc_now_ms(), is_resolved ? (connection->clock_ms + deadline_ms) / 2 : deadline_ms);
+    if (!is_resolved ||
         !hrc_connection_open(connection, &address, client->nodes.all[node].host.name, deadline_ms, &client->error)) {
         return NOT_SENT;
     }
@@ -98,13 +102,16 @@ static enum outcome ensure_connection(struct headroom *client, unsigned node, in
 
 static enum outcome attempt(struct headroom *client, struct hrc_call *call, unsigned node, int64_t ms_max)
 {
-    int64_t deadline_ms = hrc_min(hrc_now_ms() + hrc_min(call->attempt_ms, ms_max), deadline_of(call));
+    struct hrc_connection *connection = connection_to(client, node);
+    const int64_t began_ms = connection->clock_ms = hrc_now_ms();
+    int64_t deadline_ms = began_ms + hrc_min(hrc_min(call->attempt_ms, ms_max), left_ms_of(call));
     enum outcome outcome = ensure_connection(client, node, deadline_ms);
-    if (outcome != ANSWERED || call->method == NULL) {
-        return outcome;
+    if (outcome == ANSWERED && call->method != NULL) {
+        deadline_ms = call->delivery == HRC_ONCE ? began_ms + left_ms_of(call) : deadline_ms;
+        outcome = exchange(client, connection, call->method, call->params, deadline_ms, &call->result);
     }
-    deadline_ms = call->delivery == HRC_ONCE ? deadline_of(call) : deadline_ms;
-    return exchange(client, connection_to(client, node), call->method, call->params, deadline_ms, &call->result);
+    call->waited_ms += connection->clock_ms - began_ms;
+    return outcome;
 }
 
 static void note_outcome(const struct headroom *client, struct hrc_call *call, enum outcome outcome)
@@ -127,7 +134,7 @@ static enum outcome attempt_at(struct headroom *client, struct hrc_call *call, c
     return outcome;
 }
 
-static void ask_placement(struct headroom *client, const struct hrc_call *check)
+static void ask_placement(struct headroom *client, struct hrc_call *check)
 {
     struct hrc_owner *owner = hrc_owners_next_to_ask(&client->owners, check->started_ms);
     if (owner != NULL) {
@@ -136,6 +143,7 @@ static void ask_placement(struct headroom *client, const struct hrc_call *check)
                                 .timeout_ms = check->timeout_ms / 4,
                                 .attempt_ms = check->attempt_ms};
         bool is_answered = attempt_at(client, &call, owner, PLACEMENT_MS_MAX) == ANSWERED;
+        check->waited_ms += call.waited_ms;
         hrc_owner_learn(owner, is_answered ? HEADROOM_OK : client->error.status, call.result);
     }
 }
@@ -175,6 +183,16 @@ static void move_on(struct headroom *client)
     client->home_at_ms = hrc_now_ms() + AWAY_MS;
 }
 
+/* Not while a node is known to be silent: it may be the next one, and the cause of the degraded answer. */
+void hrc_leave_degraded(struct headroom *client)
+{
+    const int64_t now_ms = hrc_now_ms();
+    if (now_ms >= client->stays_until_ms && now_ms >= client->silent_until_ms && hrc_nodes_stops(&client->nodes) > 1) {
+        client->stays_until_ms = now_ms + DEGRADED_STAY_MS;
+        move_on(client);
+    }
+}
+
 /* Only with a request that can be repeated, in case the home node is still silent. */
 static void return_home_if_due(struct headroom *client, const struct hrc_call *call)
 {
@@ -209,12 +227,12 @@ static bool recover_from_failure(struct headroom *client, struct hrc_call *call,
 
 /* The node answered with an error. True: try again, as during a failover. A silent node is passed over: it is probably
  * the owner that this one could not reach. */
-static bool recover_from_refusal(struct headroom *client, const struct hrc_call *call, struct retries *retries)
+static bool recover_from_refusal(struct headroom *client, struct hrc_call *call, struct retries *retries)
 {
     enum headroom_status status = client->error.status;
     const struct timespec until = hrc_timespec(hrc_now_ms() + retries->pause_ms);
     if (call->delivery != HRC_REPEATABLE || (status != HEADROOM_UNAVAILABLE && status != HEADROOM_DEADLINE_EXCEEDED) ||
-        hrc_now_ms() + 2 * retries->pause_ms >= deadline_of(call)) {
+        2 * retries->pause_ms >= left_ms_of(call)) {
         return false;
     }
     move_on(client);
@@ -223,14 +241,16 @@ static bool recover_from_refusal(struct headroom *client, const struct hrc_call 
     }
     while (clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &until, NULL) == EINTR) {
     }
+    call->waited_ms += retries->pause_ms;
     *retries = (struct retries){.pause_ms = hrc_min(2 * retries->pause_ms, PAUSE_MS_MAX)};
     return true;
 }
 
+/* A call that may have run is sent again only while its id is remembered, which is a matter of real time. */
 static bool has_time_left(const struct hrc_call *call)
 {
-    return hrc_now_ms() - call->started_ms <
-           hrc_min(timeout_of(call), call->is_in_doubt ? HRC_RESEND_MS_MAX : INT64_MAX);
+    int64_t resend_ms = hrc_min(call->timeout_ms + HRC_ID_TTL_MARGIN_MS / 2, HRC_RESEND_MS_MAX);
+    return left_ms_of(call) > 0 && (!call->is_in_doubt || hrc_now_ms() - call->started_ms < resend_ms);
 }
 
 static bool give_up(struct headroom *client, const struct hrc_call *call)

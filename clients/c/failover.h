@@ -10,6 +10,7 @@
 
 /* A node remembers an id for 60 s at most, so nothing is sent again later than this. */
 #define HRC_RESEND_MS_MAX 59000
+#define HRC_ID_TTL_MARGIN_MS 1000  /* by which an id outlasts the timeout */
 #define HRC_PROBE_INTERVAL_MS 1000 /* during an outage */
 
 enum hrc_delivery {
@@ -23,6 +24,7 @@ struct hrc_call {
     struct headroom_bytes params;
     enum hrc_delivery delivery;
     int64_t started_ms, timeout_ms;
+    int64_t waited_ms;  /* for nodes; the process's own delays do not count against the timeout */
     int64_t attempt_ms; /* of the next attempt */
     int64_t probe_ms;   /* not 0: the call probes an outage, and gives up so soon unless a node answers */
 
@@ -39,5 +41,8 @@ struct hrc_call hrc_call_begin(const struct headroom *client, const char *method
 
 /* False: client->error says why. The same call may be run again with other params, in the time that it has left. */
 bool hrc_call_run(struct headroom *client, struct hrc_call *call);
+
+/* After a degraded answer of the current node, which may be cut off from the others: later calls go to the next. */
+void hrc_leave_degraded(struct headroom *client);
 
 #endif

@@ -50,6 +50,7 @@ class Case(unittest.TestCase):
                                             for key, value in fields.items()})
 
         self.addCleanup(close)
+        call.process = process
         return call
 
     def assert_has(self, outcome, **expected):

@@ -1,4 +1,5 @@
 """What libheadroom sends, and returns, when servers misbehave."""
+import signal
 import socket
 import subprocess
 import threading
@@ -46,6 +47,24 @@ class Failover(app.Case):
             with self.subTest(bad=bad):
                 call = self.client(bad, good.address, attempt_timeout_ms=100)
                 self.assert_has(call("check"), status=app.OK, failure=app.OK, allowed=1, node=good.address, error="")
+
+    def test_the_applications_own_delay_is_not_the_nodes_silence(self):
+        """The application is stopped for longer than its timeout, between logging in and asking."""
+        def stall(_params):
+            call.process.send_signal(signal.SIGSTOP)
+            threading.Timer(1.2, call.process.send_signal, [signal.SIGCONT]).start()
+            return {"name": "app", "role": "check"}
+
+        node = self.node({"auth": stall, "check": {"allowed": False}})
+        call = self.client(node.address, token="secret", timeout_ms=1000, attempt_timeout_ms=1000)
+        self.assert_has(call("check"), failure=app.OK, allowed=0)
+
+    def test_a_degraded_answer_is_returned_and_causes_a_failover(self):
+        cut_off, good = self.node({"check": {"allowed": False, "degraded": True}}), self.node()
+        call = self.client(cut_off.address, good.address, flags=app.NO_DIRECT)
+        self.assert_has(call("check"), failure=app.OK, allowed=0)
+        for _ in range(3):
+            self.assert_has(call("check"), allowed=1, node=good.address)
 
     def test_a_retry_has_the_same_id_and_the_next_call_another(self):
         for method in "check", "charge", "refund":
