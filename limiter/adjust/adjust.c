@@ -4,6 +4,7 @@
 #include "base/minmax.h"
 #include "limiter/adjust/refund.h"
 #include "limiter/decide/counter.h"
+#include "limiter/decide/loan.h"
 #include "limiter/decide/model.h"
 #include "limiter/decide/penalty.h"
 #include "limiter/decide/resolve.h"
@@ -107,18 +108,24 @@ static enum hr_err refund(struct hr_limiter *limiter, struct hr_resolved *resolv
     }
     enum hr_err err = open_all(limiter, resolved, request, HR_ADJUST_REFUND, context);
     uint64_t excess[HR_TOUCHED_MAX] = {0};
-    bool any = false;
+    bool any = false, is_due[HR_TOUCHED_MAX];
     for (uint32_t i = 0; err == HR_OK && i < resolved->count; i++) {
         struct hr_touched *touched = &resolved->at[i];
         touched->cost *= hr_defect(REFUND_DOUBLES) ? 2 : 1;
-        if (hr_algorithm_can_owe(touched->limit->rule.algorithm) && !(hr_defect(REFUND_FIRST) && i > 0)) {
+        is_due[i] = hr_algorithm_can_owe(touched->limit->rule.algorithm) && !hr_wait_has_followers(touched, context);
+        if (is_due[i] && !(hr_defect(REFUND_FIRST) && i > 0)) {
             hr_context_select(context, touched->version);
             excess[i] = hr_refund_excess(limiter, touched, age_ns, context);
             any |= hr_refund_counter(limiter, touched, age_ns, context);
         }
     }
     for (uint32_t i = 0; err == HR_OK && i < resolved->count; i++) { /* last, because it moves cells */
-        any |= hr_model_refund_elsewhere(limiter, &resolved->at[i], excess[i], context);
+        const struct hr_touched *touched = &resolved->at[i];
+        any |= hr_model_refund_elsewhere(limiter, touched, excess[i], context);
+        any |= is_due[i] && hr_wait_refund(limiter, touched);
+        if (is_due[i] && (touched->terms.options & HR_TERM_LENDS) != 0) {
+            hr_loan_refund(limiter, touched->id, touched->cost);
+        }
     }
     return err != HR_OK || any ? err : HR_E_NOT_FOUND;
 }
@@ -146,6 +153,9 @@ static enum hr_err charge(struct hr_limiter *limiter, struct hr_resolved *resolv
         uint64_t cost = hr_defect(CHARGE_SHORT) ? 1 : touched->cost;
         any |= touched->is_charged && hr_counter_book(limiter, resolved, touched, cost, context) == HR_OK;
     }
+    for (uint32_t i = 0; err == HR_OK && i < resolved->count; i++) { /* last, because it moves cells */
+        hr_loan_note_charge(limiter, &resolved->at[i], true);
+    }
     return err != HR_OK || any ? err : HR_E_NOT_FOUND;
 }
 
@@ -160,7 +170,8 @@ static enum hr_err reset(struct hr_limiter *limiter, const struct hr_resolved *r
         if (hr_algorithm_has_twin(touched->limit->rule.algorithm)) {
             any |= hr_model_reset(limiter, touched->version, hr_retry_budget_twin(touched->id), context);
         }
-        any |= hr_algorithm_is_bucket(touched->limit->rule.algorithm) && hr_wait_clear_queue(limiter, touched, context);
+        any |= hr_wait_clear_queue(limiter, touched);
+        hr_loan_refund(limiter, touched->id, HR_COST_MAX);
         any |= !hr_defect(RESET_KEEPS) && hr_model_reset(limiter, touched->version, touched->id, context);
     }
     return any ? HR_OK : HR_E_NOT_FOUND;

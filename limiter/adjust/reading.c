@@ -49,7 +49,7 @@ static void read_counter(struct hr_limiter *limiter, struct hr_touched *touched,
     struct hr_row judged;
     (void)hr_row_judge(limiter, touched, &(struct hr_request){.peek = true}, context, &judged);
     hr_context_select(context, touched->version);
-    hr_row_report(touched, context, &judged);
+    hr_row_report(limiter, touched, context, &judged);
     bool is_first_try =
         hr_algorithm_has_twin(rule->algorithm) && !touched->terms.is_retry; /* a budget counts retries */
     uint64_t spent = is_first_try ? touched->twin_spent : hr_state_spent(touched->state, rule, context);
@@ -58,7 +58,7 @@ static void read_counter(struct hr_limiter *limiter, struct hr_touched *touched,
     row->used = hr_usage_excess(spent, hr_model_presumed(limiter, touched, context));
     row->reset_after_ms = hr_algorithm_has_calendar(rule->algorithm) /* even at 0, the period's end names the period */
                               ? hr_algorithm(rule->algorithm)->reset_ms(touched->state, rule, context)
-                              : hr_state_reset_ms(touched->state, rule, context);
+                              : hr_counter_reset_ms(limiter, touched, hr_state_reset_ms(touched->state, rule, context));
     row->is_estimate = may_lack_usage(limiter, touched) ||
                        (spent > 0 && touched->cell != NULL && (touched->cell->flags & HR_CELL_ASSUMED) != 0);
     if (touched->limit->keep_previous) {

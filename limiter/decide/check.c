@@ -189,10 +189,16 @@ HR_APART HR_FLAT enum hr_err hr_check_general(struct hr_limiter *limiter, struct
         tally(limiter, resolved, decision, is_admitted);
     }
     for (uint32_t i = 0; !request->brief && i < resolved->count; i++) {
-        hr_row_report(&resolved->at[i], &context, &decision->rows[i]);
+        hr_row_report(limiter, &resolved->at[i], &context, &decision->rows[i]);
     }
     if (counts && !all_fit) {
         strike_denied(limiter, resolved, &context);
+    }
+    for (uint32_t i = 0; counts && is_admitted && i < resolved->count; i++) { /* last, because it moves cells */
+        if (resolved->at[i].is_charged && resolved->at[i].needs_gap) {
+            hr_wait_take_gap(limiter, &resolved->at[i]);
+        }
+        hr_loan_note_charge(limiter, &resolved->at[i], false);
     }
     if (request->may_wait && counts && decision->delay_ms > 0) {
         hr_wait_postpone_all(limiter, resolved, decision->delay_ms);

@@ -36,6 +36,8 @@ static enum hr_err apply_terms(struct hr_limiter *limiter, const struct hr_resol
     touched->is_closed = limit->denies_all && !touched->version->is_share;
     touched->fits = touched->is_charged = touched->is_too_late = false;
     touched->slowed_from = 0;
+    touched->needs_gap = false;
+    touched->gap = 0;
     touched->penalty = (struct hr_penalty_effect){0};
     bool may_vary = (hr_limit_has_variants(limit) || touched->terms.has_amount) && !touched->version->is_share;
     return may_vary ? choose_variant(limiter, resolved, touched, context) : HR_OK;
@@ -98,12 +100,29 @@ HR_APART static bool keeps_rate(const struct hr_touched *touched, const struct h
            !hr_u128_le(hr_u128_mul(from->rate, to->period_ns), hr_u128_mul(to->rate, from->period_ns));
 }
 
+/* The same for a throttle, whose rate is lowered as a limit's is by a reload. */
+HR_APART static bool throttle_keeps_rate(const struct hr_touched *touched, const struct hr_version *version,
+                                         const struct hr_context *context)
+{
+    const struct hr_rule *from = &version->rule;
+    return version->account == HR_ACCOUNT_THROTTLE && !version->is_loose && !touched->version->is_loose &&
+           hr_algorithm_is_bucket(from->algorithm) &&
+           hr_algorithm_is_same(from->algorithm, touched->version->rule.algorithm) &&
+           hr_rule_slows_debt(from, &touched->version->rule,
+                              hr_u128_sub_floor(touched->cell->state.gcra.arrival,
+                                                hr_u128_mul((uint64_t)context->now.steady, from->rate)));
+}
+
 int64_t hr_counter_wait_ms(struct hr_limiter *limiter, const struct hr_touched *touched, int64_t wait_ms)
 {
     const struct hr_rule *own = &touched->version->rule;
     const struct hr_rule *kept = touched->cell != NULL ? &hr_cell_version(limiter, touched->cell)->rule : own;
     if (kept == own || wait_ms <= 0 || !hr_algorithm_is_bucket(own->algorithm) || touched->penalty.to_ppm != 0) {
         return wait_ms;
+    }
+    if (wait_ms == HR_ANSWER_MAX && !touched->terms.has_max_wait) { /* it is too long to be converted */
+        const struct hr_rule rule = {.capacity = own->capacity, .rate = kept->rate, .period_ns = kept->period_ns};
+        return hr_gcra_retry_ms(&touched->cell->state.gcra, &rule, touched->cost, limiter->now.steady);
     }
     struct hr_u128 slow = hr_u128_mul(own->rate, kept->period_ns), fast = hr_u128_mul(kept->rate, own->period_ns);
     while (slow.hi != 0 || fast.hi != 0) {
@@ -122,7 +141,10 @@ static void open_state(struct hr_limiter *limiter, struct hr_touched *touched, c
     struct hr_version *version = cell == NULL ? touched->version : hr_cell_update(limiter, cell, context);
     if (version != touched->version) {
         if (!hr_limiter_is_of_limit(limiter, version, touched->version)) {
-            take_over_cell(limiter, touched, context);
+            if (version == NULL || request->purpose != HR_FOR_CHECK ||
+                !throttle_keeps_rate(touched, version, context)) {
+                take_over_cell(limiter, touched, context);
+            }
         } else if (!only_looks && !(request->purpose == HR_FOR_CHECK && keeps_rate(touched, version, context))) {
             hr_cell_switch(limiter, cell, touched->version, context);
         }

@@ -5,7 +5,7 @@
 #ifndef HR_LIMITER_DECIDE_COUNTER_H
 #define HR_LIMITER_DECIDE_COUNTER_H
 
-#include "limiter/limiter_state.h"
+#include "limiter/memory/cell.h"
 #include "limiter/resolved.h"
 
 /* For each touched counter: sets its cost, mode and version from its terms and penalty, finds its cell and allocation,
@@ -16,6 +16,19 @@ HR_MUST enum hr_err hr_counter_open_all(struct hr_limiter *limiter, struct hr_re
 
 /* Converts a wait at the request's rate into the real one: a denied request does not slow a bucket's refill. */
 int64_t hr_counter_wait_ms(struct hr_limiter *limiter, const struct hr_touched *touched, int64_t wait_ms);
+
+/* The same for the time until the counter is full. */
+static inline int64_t hr_counter_reset_ms(const struct hr_limiter *limiter, const struct hr_touched *touched,
+                                          int64_t reset_ms)
+{
+    if (touched->state != &touched->fresh || touched->cell == NULL ||
+        !hr_algorithm_is_bucket(touched->version->rule.algorithm)) {
+        return reset_ms;
+    }
+    int64_t kept_ms = hr_gcra_reset_ms(&touched->cell->state.gcra, &hr_cell_version(limiter, touched->cell)->rule,
+                                       limiter->now.steady);
+    return kept_ms < reset_ms ? kept_ms : reset_ms;
+}
 
 /* Stores the working copy in the cell. Call it before the state changes. */
 static inline void hr_counter_write_back(struct hr_touched *touched)

@@ -4,10 +4,15 @@
  * Each of the two is judged alone, so they may have different owners. The borrower's row asks for a loan, the lender's
  * says when it can give one, and whoever has both rows combines them with hr_loan_retry_ms.
  *
+ * A charge after the work, such as the settling of too low an estimate, could take the half that loans must leave. What
+ * would do so is the lender's overdraft. It is in the lender's level, so nobody borrows until it is repaid, but
+ * borrowers that have their own tokens are judged without it.
+ *
  * Thread: the limiter's. Pure. */
 #ifndef HR_LIMITER_DECIDE_LOAN_H
 #define HR_LIMITER_DECIDE_LOAN_H
 
+#include "limiter/limiter.h"
 #include "limiter/resolved.h"
 
 /* Why a limit cannot lend, as the rest of a sentence about it; NULL: it can. */
@@ -44,5 +49,20 @@ bool hr_loan_ask(const struct hr_touched *touched, struct hr_row *row);
  * elsewhere gets none. */
 bool hr_loan_judge_all(const struct hr_resolved *resolved, const struct hr_context *context,
                        struct hr_decision *decision);
+
+/* For an open lender. False: it has no overdraft. */
+bool hr_loan_without_overdraft(struct hr_limiter *limiter, const struct hr_touched *lender, union hr_state *ret_state);
+
+/* After a counter was charged, by a check or (is_late) after the work. Invalidates pointers to cells. */
+void hr_loan_update_overdraft(struct hr_limiter *limiter, const struct hr_touched *lender, bool is_late);
+static inline void hr_loan_note_charge(struct hr_limiter *limiter, const struct hr_touched *touched, bool is_late)
+{
+    if (touched->is_charged && (touched->terms.options & HR_TERM_LENDS) != 0) {
+        hr_loan_update_overdraft(limiter, touched, is_late);
+    }
+}
+
+/* After a cost was given back to a counter that may be a lender. */
+void hr_loan_refund(struct hr_limiter *limiter, struct hr_id128 counter, uint64_t cost);
 
 #endif

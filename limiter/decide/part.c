@@ -2,8 +2,10 @@
 
 #include "base/assert.h"
 #include "limiter/decide/check.h"
+#include "limiter/decide/loan.h"
 #include "limiter/decide/model.h"
 #include "limiter/decide/resolve.h"
+#include "limiter/decide/wait.h"
 #include "limiter/memory/previous.h"
 
 static struct hr_touch touch_of(const struct hr_limiter *limiter, uint32_t limit, struct hr_id128 counter)
@@ -104,7 +106,8 @@ enum hr_err hr_part_take(struct hr_limiter *limiter, struct hr_resolved *resolve
                                    .slowed_from = touched->slowed_from,
                                    .counts_denied = touched->limit->count_denied,
                                    .is_trial = request->is_trial,
-                                   .options = touched->terms.options};
+                                   .options = touched->terms.options,
+                                   .gap = touched->gap};
         hr_model_mark(limiter, touched, taken);
         tally_taken(&hr_limiter_base(limiter, touched->version)->tally, request->is_trial);
     }
@@ -177,5 +180,11 @@ struct hr_u128 hr_limiter_give_back(struct hr_limiter *limiter, const struct hr_
     struct hr_version *before = slowed == NULL ? NULL : version_before(limiter, slowed, taken);
     struct hr_u128 moved = hr_model_undo(limiter, taken, &context);
     restore_rate(limiter, slowed, before, &context);
+    if (taken->gap != 0) {
+        hr_wait_undo_gap(limiter, taken);
+    }
+    if ((taken->options & HR_TERM_LENDS) != 0) {
+        hr_loan_refund(limiter, taken->counter, taken->cost);
+    }
     return moved;
 }

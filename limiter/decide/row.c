@@ -4,6 +4,7 @@
 #include "base/inline.h"
 #include "base/minmax.h"
 #include "limiter/decide/counter.h"
+#include "limiter/decide/loan.h"
 #include "limiter/decide/model.h"
 #include "limiter/decide/wait.h"
 
@@ -113,14 +114,26 @@ static int64_t delay_ms_of(const struct hr_touched *touched, const struct hr_con
 
 /* The time until the delay is within the request's max_wait_ms. A cost of 0 takes no place in a leaky bucket's queue,
  * so it has none there. */
-static int64_t excess_delay_ms(struct hr_limiter *limiter, const struct hr_touched *touched,
-                               const struct hr_context *context)
+static int64_t excess_delay_ms(const struct hr_touched *touched, const struct hr_context *context)
 {
     if (!touched->terms.has_max_wait || (touched->cost == 0 && !hr_touched_may_wait(touched))) {
         return 0;
     }
-    return hr_max(delay_ms_of(touched, context) - touched->terms.max_wait_ms,
-                  hr_wait_turn(limiter, touched, context).retry_ms);
+    return hr_max(delay_ms_of(touched, context) - touched->terms.max_wait_ms, (int64_t)0);
+}
+
+static struct hr_turn turn_of(struct hr_limiter *limiter, const struct hr_touched *touched)
+{
+    bool may_be_queued =
+        (touched->terms.options & HR_TERM_WAITS) != 0 || hr_limiter_base(limiter, touched->version)->queued_until != 0;
+    return may_be_queued ? hr_wait_turn(limiter, touched) : (struct hr_turn){0};
+}
+
+static int64_t queue_retry_ms(struct hr_limiter *limiter, const struct hr_touched *touched,
+                              const struct hr_context *context)
+{
+    const int64_t retry_ms = turn_of(limiter, touched).retry_ms;
+    return hr_max(excess_delay_ms(touched, context), retry_ms);
 }
 
 static int64_t level_retry_ms(const struct hr_touched *touched, const struct hr_context *context)
@@ -142,7 +155,7 @@ HR_APART static bool fits_without_presumed(struct hr_limiter *limiter, const str
         return false;
     }
     uint64_t capacity = has_twin(touched) ? budget_of(touched, context).capacity : rule->capacity;
-    uint64_t excess_ms = (uint64_t)excess_delay_ms(limiter, touched, context);
+    uint64_t excess_ms = (uint64_t)queue_retry_ms(limiter, touched, context);
     return (can_wait(touched, context) ||
             hr_state_spent(touched->state, rule, context) + touched->cost <= capacity + presumed) &&
            hr_u128_le(hr_u128_mul(excess_ms, rule->rate), hr_u128_mul(presumed, rule->period_ns / HR_NS_PER_MS));
@@ -166,7 +179,7 @@ HR_APART int64_t hr_row_retry_ms(struct hr_limiter *limiter, const struct hr_tou
     }
     context->clock = &touched->version->clock;
     int64_t wait_ms = touched->is_too_late ? 0 : level_retry_ms(touched, context);
-    wait_ms = wait_ms == HR_NEVER_MS ? wait_ms : hr_max(wait_ms, excess_delay_ms(limiter, touched, context));
+    wait_ms = wait_ms == HR_NEVER_MS ? wait_ms : hr_max(wait_ms, queue_retry_ms(limiter, touched, context));
     wait_ms = hr_counter_wait_ms(limiter, touched, wait_ms);
     wait_ms = touched->is_presumed ? hr_min(wait_ms, (int64_t)HR_LOOSE_RETRY_MS) : wait_ms;
     bool has_jitter = touched->limit->jitter_ppm != 0 && wait_ms != HR_NEVER_MS;
@@ -174,10 +187,12 @@ HR_APART int64_t hr_row_retry_ms(struct hr_limiter *limiter, const struct hr_tou
     return has_jitter ? hr_row_add_jitter(touched->limit, touched->id, tally, wait_ms, context->now.steady) : wait_ms;
 }
 
-void hr_row_report(const struct hr_touched *touched, struct hr_context *context, struct hr_row *row)
+void hr_row_report(const struct hr_limiter *limiter, const struct hr_touched *touched, struct hr_context *context,
+                   struct hr_row *row)
 {
     context->clock = &touched->version->clock;
     hr_model_report(touched, context, row);
+    row->reset_after_ms = hr_counter_reset_ms(limiter, touched, row->reset_after_ms);
     if (has_twin(touched)) {
         report_budget(touched, context, row);
     }
@@ -197,10 +212,11 @@ bool hr_row_warns(const struct hr_limit *limit, uint64_t capacity, uint64_t rema
     return hr_u128_le(hr_u128_mul(capacity, limit->warn_ppm), hr_u128_mul(used, HR_PPM));
 }
 
-HR_APART static bool warns(const struct hr_touched *touched, struct hr_context *context)
+HR_APART static bool warns(const struct hr_limiter *limiter, const struct hr_touched *touched,
+                           struct hr_context *context)
 {
     struct hr_row before = {.limit = touched->limit};
-    hr_row_report(touched, context, &before);
+    hr_row_report(limiter, touched, context, &before);
     if (has_twin(touched) && !touched->terms.is_retry) {
         return false;
     }
@@ -208,8 +224,8 @@ HR_APART static bool warns(const struct hr_touched *touched, struct hr_context *
     return hr_row_warns(touched->limit, capacity, before.remaining, touched->cost);
 }
 
-int64_t hr_row_judge(struct hr_limiter *limiter, struct hr_touched *touched, const struct hr_request *request,
-                     struct hr_context *context, struct hr_row *ret_row)
+static inline int64_t judge(struct hr_limiter *limiter, struct hr_touched *touched, const struct hr_request *request,
+                            struct hr_context *context, struct hr_row *ret_row)
 {
     const struct hr_rule *rule = &touched->version->rule;
     bool is_barred = hr_touched_is_barred(touched);
@@ -220,7 +236,9 @@ int64_t hr_row_judge(struct hr_limiter *limiter, struct hr_touched *touched, con
     touched->fits = !is_barred && (!hr_version_has_cell(touched->version) || has_room(touched, rule, context) ||
                                    can_wait(touched, context));
     hr_model_judge(limiter, touched, !request->peek && !request->only_reserves && !is_barred, context);
-    touched->is_too_late = touched->fits && excess_delay_ms(limiter, touched, context) > 0;
+    const struct hr_turn turn = turn_of(limiter, touched);
+    touched->needs_gap = turn.needs_gap;
+    touched->is_too_late = touched->fits && (turn.retry_ms > 0 || excess_delay_ms(touched, context) > 0);
     touched->fits &= !touched->is_too_late;
     hr_row_init(ret_row, touched->limit, touched->id, touched->fits);
     ret_row->is_shadow = touched->terms.is_shadow;
@@ -234,11 +252,20 @@ int64_t hr_row_judge(struct hr_limiter *limiter, struct hr_touched *touched, con
         ret_row->retry_after_ms = hr_row_retry_ms(limiter, touched, context);
         return 0;
     }
-    ret_row->warning = touched->limit->warn_ppm != 0 && warns(touched, context);
-    int64_t delay_ms = touched->mode == HR_ENFORCE ? delay_ms_of(touched, context) : 0;
-    if (!touched->terms.has_max_wait || touched->mode != HR_ENFORCE) {
-        return delay_ms;
+    ret_row->warning = touched->limit->warn_ppm != 0 && warns(limiter, touched, context);
+    int64_t delay_ms = touched->mode == HR_ENFORCE ? hr_max(delay_ms_of(touched, context), turn.delay_ms) : 0;
+    return touched->terms.has_max_wait ? hr_min(delay_ms, (int64_t)touched->terms.max_wait_ms) : delay_ms;
+}
+
+/* A lender is judged without its overdraft, which counts only against loans. */
+int64_t hr_row_judge(struct hr_limiter *limiter, struct hr_touched *touched, const struct hr_request *request,
+                     struct hr_context *context, struct hr_row *ret_row)
+{
+    union hr_state *const state = touched->state, lender;
+    if ((touched->terms.options & HR_TERM_LENDS) != 0 && hr_loan_without_overdraft(limiter, touched, &lender)) {
+        touched->state = &lender;
     }
-    delay_ms = hr_max(delay_ms, hr_wait_turn(limiter, touched, context).delay_ms);
-    return hr_min(delay_ms, (int64_t)touched->terms.max_wait_ms);
+    int64_t delay_ms = judge(limiter, touched, request, context, ret_row);
+    touched->state = state;
+    return delay_ms;
 }

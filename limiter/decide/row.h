@@ -14,7 +14,8 @@ int64_t hr_row_judge(struct hr_limiter *limiter, struct hr_touched *touched, con
 int64_t hr_row_retry_ms(struct hr_limiter *limiter, const struct hr_touched *touched, struct hr_context *context);
 
 /* Fills in remaining and reset_after_ms from the current state. */
-void hr_row_report(const struct hr_touched *touched, struct hr_context *context, struct hr_row *row);
+void hr_row_report(const struct hr_limiter *limiter, const struct hr_touched *touched, struct hr_context *context,
+                   struct hr_row *row);
 
 /* Lengthens a wait other than HR_NEVER_MS by up to the limit's jitter. */
 int64_t hr_row_add_jitter(const struct hr_limit *limit, struct hr_id128 counter, const struct hr_tally *tally,

@@ -4,8 +4,7 @@
 #include "base/inline.h"
 #include "base/minmax.h"
 #include "limiter/decide/part.h"
-#include "limiter/memory/room.h"
-#include "limiter/regional/regional.h"
+#include "limiter/decide/queue.h"
 
 void hr_wait_set_terms(struct hr_resolved *resolved, const struct hr_request *request)
 {
@@ -34,109 +33,123 @@ HR_APART bool hr_wait_note_delay(struct hr_resolved *resolved)
 
 /* --- the queue --- */
 
-/* The ids of a queue's two cells are the bucket's with these bits flipped, which keeps them in its partition. */
-#define END_MASK UINT64_C(0x7175657565656e64)
-#define RUN_MASK UINT64_C(0x717565756572756e)
-
-static struct hr_id128 id_of(struct hr_id128 bucket, uint64_t mask)
+static bool can_queue(const struct hr_version *version)
 {
-    return (struct hr_id128){bucket.hi, bucket.lo ^ mask};
+    return hr_algorithm_is_bucket(version->rule.algorithm) && !hr_version_is_strict(version);
 }
 
-static bool has_queue(uint8_t options, const struct hr_version *version)
+static bool takes_turns(uint8_t options)
 {
-    return (options & (HR_TERM_WAITS | HR_TERM_BORROWS)) == HR_TERM_WAITS &&
-           hr_algorithm_is_bucket(version->rule.algorithm) && !hr_version_is_strict(version);
+    return (options & (HR_TERM_WAITS | HR_TERM_BORROWS)) == HR_TERM_WAITS;
 }
 
-/* The state of one of a queue's cells, under the bucket's rule. */
-static union hr_state load(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_rule *rule,
-                           struct hr_context context)
+static struct hr_bucket_ref bucket_of(struct hr_limiter *limiter, const struct hr_touched *touched)
 {
-    union hr_state state = {0};
-    const struct hr_cell *cell = hr_cell_find(limiter, id, &context);
-    if (cell != NULL && hr_algorithm_is_bucket(hr_cell_version(limiter, cell)->rule.algorithm)) {
-        state.gcra = cell->state.gcra;
-        hr_gcra_adopt(&state.gcra, &hr_cell_version(limiter, cell)->rule, rule, context.now.steady);
+    return (struct hr_bucket_ref){limiter, touched->id, touched->version};
+}
+
+static int64_t ms_of(struct hr_bucket_ref bucket, struct hr_u128 time)
+{
+    return hr_gcra_reset_ms(&(struct hr_gcra){time}, &bucket.version->rule, 0);
+}
+
+static struct hr_u128 time_of(struct hr_bucket_ref bucket, hr_ns ns)
+{
+    return hr_u128_mul((uint64_t)ns, bucket.version->rule.rate);
+}
+
+/* When a call that is not booked wants to be made, at a bucket with this level. */
+static struct hr_u128 own_time(const struct hr_touched *touched, struct hr_u128 level)
+{
+    return hr_algorithm_delays(touched->version->rule.algorithm) ? level : (struct hr_u128){0};
+}
+
+/* While a limit has a queue on this worker, its checks leave the fast path, which does not look for one. */
+static void note_queue(struct hr_bucket_ref bucket, struct hr_u128 end)
+{
+    hr_version_note_queue(hr_limiter_base(bucket.limiter, bucket.version), bucket.limiter->now.steady,
+                          ms_of(bucket, end));
+}
+
+HR_APART struct hr_turn hr_wait_turn(struct hr_limiter *limiter, const struct hr_touched *touched)
+{
+    const struct hr_bucket_ref bucket = bucket_of(limiter, touched);
+    struct hr_version *base = hr_limiter_base(limiter, touched->version);
+    if (base->queued_until != 0 && base->queued_until <= limiter->now.steady) {
+        base->queued_until = 0;
+        base->path = hr_limit_path(touched->limit);
     }
-    return state;
-}
-
-/* Invalidates pointers to cells. False: there is no memory. */
-static bool store(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_version *version, struct hr_gcra gcra)
-{
-    struct hr_cell *cell = hr_table_find(&limiter->table, id);
-    cell = cell != NULL ? cell : hr_room_insert_cell(limiter, id, version);
-    if (cell == NULL) {
-        return false;
-    }
-    cell->state.gcra = gcra;
-    if (hr_cell_version(limiter, cell) != version) {
-        hr_cell_set_version(limiter, cell, version);
-        hr_cell_note_converted(limiter, cell, version);
-    }
-    hr_cell_note_change(limiter, cell, version);
-    return true;
-}
-
-HR_APART struct hr_turn hr_wait_turn(struct hr_limiter *limiter, const struct hr_touched *touched,
-                                     const struct hr_context *context)
-{
-    const struct hr_rule *rule = &touched->version->rule;
-    if (!has_queue(touched->terms.options, touched->version) || touched->cost == 0 || touched->cost > rule->capacity) {
+    if (!can_queue(touched->version) || touched->cost == 0 || touched->cost > touched->version->rule.capacity) {
         return (struct hr_turn){0};
     }
-    const union hr_state end = load(limiter, id_of(touched->id, END_MASK), rule, *context);
-    if (hr_state_is_untouched(&end, rule, context)) {
+    const struct hr_u128 level = hr_u128_sub_floor(touched->state->gcra.arrival, hr_bucket_now(bucket));
+    struct hr_queue queue;
+    if (hr_u128_le(hr_queue_end(bucket), level)) {
         return (struct hr_turn){0};
     }
-    const union hr_state run = load(limiter, id_of(touched->id, RUN_MASK), rule, *context);
-    union hr_state charged = {.gcra = touched->state->gcra};
-    (void)hr_state_book(&charged, rule, touched->cost, context);
-    bool is_before_run = hr_u128_le(charged.gcra.arrival, run.gcra.arrival);
-    if (is_before_run && (touched->terms.options & HR_TERM_QUEUED) == 0) {
-        return (struct hr_turn){0};
+    hr_queue_load(&queue, bucket, touched->cost);
+    const int64_t most_ms = touched->terms.has_max_wait ? touched->terms.max_wait_ms : HR_ANSWER_MAX;
+    const int64_t gap_ms = ms_of(bucket, hr_queue_find(&queue, own_time(touched, level)));
+    const bool is_queued = (touched->terms.options & HR_TERM_QUEUED) != 0;
+    if (!takes_turns(touched->terms.options) || (gap_ms == 0 && !is_queued)) {
+        bool delays = hr_algorithm_delays(touched->version->rule.algorithm);
+        return (struct hr_turn){delays ? gap_ms : 0, delays ? hr_max(gap_ms - most_ms, (int64_t)0) : gap_ms, true};
     }
-    int64_t most_ms = touched->terms.max_wait_ms;
-    int64_t delay_ms = hr_algorithm_delays(rule->algorithm)
-                           ? hr_state_delay_ms(&end, rule, context)
-                           : hr_gcra_retry_ms(&end.gcra, rule, touched->cost, context->now.steady);
-    int64_t retry_ms = hr_max(delay_ms - most_ms, (int64_t)0);
-    /* The delay that sent the request here is over within max_wait_ms, and it then goes before the run. */
-    return (struct hr_turn){delay_ms, is_before_run ? hr_min(retry_ms, most_ms) : retry_ms};
+    const int64_t delay_ms = ms_of(bucket, hr_queue_turn(&queue));
+    const int64_t retry_ms = hr_max(delay_ms - most_ms, queue.free_slot == 0 ? ms_of(bucket, queue.gaps[0].end) : 0);
+    /* Another bucket's delay is over within max_wait_ms, and the call may then use a gap. */
+    return (struct hr_turn){delay_ms, hr_min(retry_ms, is_queued ? hr_max(gap_ms, most_ms) : gap_ms), false};
 }
 
-/* Books a cost that `bucket` has been charged. A queue that ends no later than the bucket's own arrival time would
- * change no answer, so a request with one bucket needs no cells. False: there is no memory. */
-static bool enqueue(struct hr_limiter *limiter, const struct hr_taken *taken, const struct hr_version *version,
-                    struct hr_gcra bucket, hr_ns delay_ns, const struct hr_context *context)
+HR_APART void hr_wait_take_gap(struct hr_limiter *limiter, struct hr_touched *touched)
 {
-    const struct hr_rule *rule = &version->rule;
-    union hr_state end = load(limiter, id_of(taken->counter, END_MASK), rule, *context), run = {0};
-    (void)hr_state_book(&end, rule, taken->cost, context);
-    end.gcra = hr_u128_le(end.gcra.arrival, bucket.arrival) ? bucket : end.gcra;
-    const struct hr_u128 without_gap = end.gcra.arrival;
-    hr_bucket_postpone(&end, rule, taken->cost, delay_ns, context);
-    hr_bucket_postpone(&run, rule, 0, delay_ns, context);
-    return hr_u128_le(end.gcra.arrival, bucket.arrival) ||
-           (store(limiter, id_of(taken->counter, END_MASK), version, end.gcra) &&
-            (hr_u128_le(end.gcra.arrival, without_gap) ||
-             store(limiter, id_of(taken->counter, RUN_MASK), version, run.gcra)));
+    struct hr_queue queue;
+    hr_queue_load(&queue, bucket_of(limiter, touched), touched->cost);
+    const struct hr_u128 level = hr_u128_sub_floor(hr_auxiliary_load(queue.bucket, 0), queue.length);
+    touched->gap = hr_queue_take(&queue, own_time(touched, level));
+    note_queue(queue.bucket, hr_queue_end(queue.bucket));
+}
+
+void hr_wait_undo_gap(struct hr_limiter *limiter, const struct hr_taken *taken)
+{
+    const struct hr_bucket_ref bucket = {limiter, taken->counter, &limiter->versions.versions[taken->version]};
+    struct hr_queue queue;
+    if (bucket.version->in_use && !bucket.version->is_retired && can_queue(bucket.version)) {
+        hr_queue_load(&queue, bucket, taken->cost);
+        hr_queue_undo(&queue, taken->gap);
+    }
+}
+
+/* Books a cost that the bucket has been charged. A call that waits for this bucket alone is in its arrival time, so a
+ * request with one bucket needs no queue. False: there is no memory. */
+static bool enqueue(struct hr_bucket_ref bucket, uint64_t cost, hr_ns delay_ns)
+{
+    struct hr_queue queue;
+    hr_queue_load(&queue, bucket, cost);
+    const struct hr_u128 at = time_of(bucket, delay_ns), charged = hr_auxiliary_load(bucket, 0);
+    const struct hr_u128 level = hr_u128_sub_floor(charged, queue.length);
+    if (hr_u128_le(queue.end, level) && hr_u128_le(hr_u128_add(at, queue.window), charged)) {
+        return true;
+    }
+    bool is_booked = hr_queue_book(&queue, at, level);
+    note_queue(bucket, hr_queue_end(bucket));
+    return is_booked;
 }
 
 /* A delay is rounded up. Taking the earliest time that rounds to it keeps the exact rate of the bucket that set it. A
  * fallback counter has no queue, nor has a bucket while memory is full: their own arrival time is moved instead. */
 void hr_limiter_postpone(struct hr_limiter *limiter, const struct hr_taken *taken, int64_t delay_ms, struct hr_now now)
 {
-    if (delay_ms == 0 || (taken->options & HR_TERM_WAITS) == 0 || hr_defect(DELAYS_BUNCH)) {
+    if (delay_ms == 0 || !takes_turns(taken->options) || hr_defect(DELAYS_BUNCH)) {
         return;
     }
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_cell *cell = hr_cell_find(limiter, taken->counter, &context);
-    const struct hr_version *version = cell == NULL ? NULL : hr_cell_version(limiter, cell);
+    struct hr_version *version = cell == NULL ? NULL : hr_cell_version(limiter, cell);
     hr_ns delay_ns = (delay_ms - 1) * HR_NS_PER_MS + 1;
-    if (version == NULL || !has_queue(taken->options, version) ||
-        (!version->is_share && enqueue(limiter, taken, version, cell->state.gcra, delay_ns, &context))) {
+    if (version == NULL || !can_queue(version) ||
+        (!version->is_share &&
+         enqueue((struct hr_bucket_ref){limiter, taken->counter, version}, taken->cost, delay_ns))) {
         return;
     }
     cell = hr_table_find(&limiter->table, taken->counter);
@@ -146,10 +159,37 @@ void hr_limiter_postpone(struct hr_limiter *limiter, const struct hr_taken *take
     }
 }
 
-bool hr_wait_clear_queue(struct hr_limiter *limiter, const struct hr_touched *touched, struct hr_context *context)
+bool hr_wait_has_followers(const struct hr_touched *touched, const struct hr_context *context)
 {
-    (void)hr_regional_reset(limiter, id_of(touched->id, RUN_MASK), context);
-    return hr_regional_reset(limiter, id_of(touched->id, END_MASK), context);
+    const struct hr_rule *rule = &touched->version->rule;
+    if (!touched->terms.has_max_wait || !can_queue(touched->version)) {
+        return false;
+    }
+    struct hr_gcra last = touched->state->gcra; /* is moved to the last call's turn */
+    uint64_t window = hr_algorithm_delays(rule->algorithm) ? touched->cost : rule->capacity;
+    hr_gcra_give_back(&last, rule, window, context->now.steady);
+    return hr_gcra_reset_ms(&last, rule, context->now.steady) > touched->terms.max_wait_ms;
+}
+
+bool hr_wait_refund(struct hr_limiter *limiter, const struct hr_touched *touched)
+{
+    const struct hr_bucket_ref bucket = bucket_of(limiter, touched);
+    struct hr_queue queue;
+    if (!can_queue(touched->version) || hr_u128_is_zero(hr_queue_end(bucket))) {
+        return false;
+    }
+    hr_queue_load(&queue, bucket, touched->cost);
+    if (touched->terms.has_max_wait) {
+        hr_queue_cancel(&queue, time_of(bucket, touched->terms.max_wait_ms * HR_NS_PER_MS));
+    } else {
+        hr_queue_refund(&queue);
+    }
+    return !hr_u128_le(queue.end, hr_queue_end(bucket));
+}
+
+bool hr_wait_clear_queue(struct hr_limiter *limiter, const struct hr_touched *touched)
+{
+    return can_queue(touched->version) && hr_queue_clear(bucket_of(limiter, touched));
 }
 
 HR_APART void hr_wait_postpone_all(struct hr_limiter *limiter, const struct hr_resolved *resolved, int64_t delay_ms)

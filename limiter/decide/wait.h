@@ -1,11 +1,10 @@
 /* Wait: with max_wait_ms, a token bucket admits a cost whose tokens come within that time, and goes into debt.
  *
  * A request's delay is the longest of its buckets'. Every bucket is charged at once, and also books the call in its
- * queue, for the end of that delay. Delayed calls take their turns from the queues, so they do not bunch up. Calls that
- * need no delay go before them (docs/internals/adr/0050-borrowing-and-waiting.md).
+ * queue (queue.h), for the end of that delay. Delayed calls take their turns from the queues, so they do not bunch up.
+ * Calls that need no delay use the gaps between them.
  *
- * A queue is two more cells, each with a bucket's state, so they expire, are saved and are handed over like the bucket.
- * `end` is the arrival time after the booked calls. `run` is the time from which they use the bucket's whole rate.
+ * The refund of a cancelled call has the rest of its delay in the terms' max_wait_ms.
  * Private to the limiter. */
 #ifndef HR_LIMITER_DECIDE_WAIT_H
 #define HR_LIMITER_DECIDE_WAIT_H
@@ -28,16 +27,26 @@ static inline bool hr_touched_may_wait(const struct hr_touched *touched)
 /* What an open counter's queue demands of the request. */
 struct hr_turn {
     int64_t delay_ms;
-    int64_t retry_ms; /* 0 if the delay is within max_wait_ms */
+    int64_t retry_ms; /* 0 if the queue admits it */
+    bool needs_gap;   /* the call will not be booked */
 };
-struct hr_turn hr_wait_turn(struct hr_limiter *limiter, const struct hr_touched *touched,
-                            const struct hr_context *context);
+struct hr_turn hr_wait_turn(struct hr_limiter *limiter, const struct hr_touched *touched);
+
+/* After the charge of a counter with needs_gap, and for undoing it. These invalidate pointers to cells. */
+void hr_wait_take_gap(struct hr_limiter *limiter, struct hr_touched *touched);
+void hr_wait_undo_gap(struct hr_limiter *limiter, const struct hr_taken *taken);
+
+/* For a refund: true if it cancels a call that another waits behind. Its turn would then be given out twice. */
+bool hr_wait_has_followers(const struct hr_touched *touched, const struct hr_context *context);
+
+/* Applies a refund to the bucket's queue. True if that has become shorter. Invalidates pointers to cells. */
+bool hr_wait_refund(struct hr_limiter *limiter, const struct hr_touched *touched);
 
 /* For a request that is delayed: sets HR_TERM_QUEUED. True if that is new, so that it must be judged again. */
 bool hr_wait_note_delay(struct hr_resolved *resolved);
 
 /* For a reset. True if the bucket had a queue. */
-bool hr_wait_clear_queue(struct hr_limiter *limiter, const struct hr_touched *touched, struct hr_context *context);
+bool hr_wait_clear_queue(struct hr_limiter *limiter, const struct hr_touched *touched);
 
 /* After the charge of a delayed request: books it in the queues of its buckets. Invalidates pointers to cells. */
 void hr_wait_postpone_all(struct hr_limiter *limiter, const struct hr_resolved *resolved, int64_t delay_ms);

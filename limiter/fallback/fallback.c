@@ -82,7 +82,7 @@ static enum hr_err look_up(struct hr_limiter *limiter, struct hr_counter counter
     struct hr_row *row = &ret_known->row;
     int64_t delay_ms = hr_row_judge(limiter, touched, &peek, &context, row);
     ret_known->delay_ms = (counter.terms.options & HR_TERM_WAITS) != 0 ? delay_ms : 0;
-    hr_row_report(touched, &context, row);
+    hr_row_report(limiter, touched, &context, row);
     if (touched->cell != NULL && touched->cell->reserve != 0) {
         const struct hr_reserve *reserve = &limiter->reserves.reserves[touched->cell->reserve];
         row->remaining = minus(row->remaining, reserve->is_copy ? reserve->left : 0);

@@ -23,7 +23,7 @@ void hr_cell_note_converted(struct hr_limiter *limiter, struct hr_cell *cell, co
 void hr_cell_note_lowered(struct hr_cell *cell, const struct hr_version *old, struct hr_version *version,
                           struct hr_context context)
 {
-    if (version->rule.capacity >= old->rule.capacity || old->base != 0) {
+    if ((version->rule.capacity >= old->rule.capacity && version->base == 0) || old->base != 0) {
         return;
     }
     hr_context_select(&context, version);
@@ -39,7 +39,8 @@ HR_APART struct hr_version *hr_cell_convert(struct hr_limiter *limiter, struct h
                                             const struct hr_context *context)
 {
     hr_assert(hr_cell_version(limiter, cell)->is_retired);
-    uint16_t number = hr_versions_restate(&limiter->versions, cell->version, &cell->state, context);
+    uint16_t number =
+        hr_versions_restate(&limiter->versions, cell->version, &cell->state, context, limiter->sweep.pass);
     if (number == 0) {
         return NULL;
     }

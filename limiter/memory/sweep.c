@@ -92,7 +92,8 @@ static bool sweep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct 
         forget(limiter, cell, context)) {
         return true;
     }
-    if ((cell->flags & HR_CELL_LOWERED) != 0 && hr_state_remaining(&cell->state, &version->rule, context) > 0) {
+    if ((cell->flags & HR_CELL_LOWERED) != 0 && version->base == 0 &&
+        hr_state_remaining(&cell->state, &version->rule, context) > 0) {
         cell->flags &= (uint16_t)~HR_CELL_LOWERED;
     }
     if (hr_algorithm_has_calendar(version->rule.algorithm)) {

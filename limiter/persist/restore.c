@@ -43,6 +43,10 @@ static struct hr_version *variant_of(struct hr_limiter *limiter, const struct hr
     if (snapshot->algorithm == HR_STRIKES) {
         return hr_versions_strikes(versions, base, limiter->sweep.pass);
     }
+    if (numbers.capacity == 0 &&
+        hr_rule_slows_debt(&numbers, &base->rule, (struct hr_u128){snapshot->words[0], snapshot->words[1]})) {
+        return hr_versions_at_rate(versions, base, &numbers, limiter->sweep.pass);
+    }
     return numbers.capacity == 0 ? base : hr_versions_variant_or_base(versions, base, &numbers, limiter->sweep.pass);
 }
 
@@ -180,5 +184,9 @@ void hr_limiter_decode_snapshot(const struct hr_counter_snapshot *snapshot, stru
     }
     if (!hr_version_moves_when_charged(version)) {
         hr_state_advance(state, &version->rule, context);
+    }
+    if (hr_algorithm_is_bucket(version->rule.algorithm) && version->base == 0 &&
+        hr_state_spent(state, &version->rule, context) > version->rule.capacity) { /* it may be a queue */
+        hr_version_note_queue(version, context->now.steady, hr_state_reset_ms(state, &version->rule, context));
     }
 }

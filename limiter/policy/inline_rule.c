@@ -226,6 +226,13 @@ struct hr_version *hr_versions_variant_or_base(struct hr_versions *versions, str
     return variant != NULL ? variant : base;
 }
 
+struct hr_version *hr_versions_at_rate(struct hr_versions *versions, struct hr_version *base, const struct hr_rule *old,
+                                       uint32_t pass)
+{
+    const struct hr_rule numbers = {.capacity = base->rule.capacity, .rate = old->rate, .period_ns = old->period_ns};
+    return hr_versions_variant_or_base(versions, base, &numbers, pass);
+}
+
 /* --- dormant counters --- */
 
 static bool is_deleted(struct hr_versions *versions, uint64_t name, const struct hr_hash_key *secret)

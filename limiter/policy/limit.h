@@ -235,8 +235,8 @@ struct hr_request {
     bool settles;       /* charge or refund: `cost` corrects the estimate of an earlier check (terms_of.h) */
     bool is_refund;
     bool has_max_wait;
-    bool may_wait;             /* token buckets delay too, within max_wait_ms (decide/wait.h) */
-    uint32_t max_wait_ms;      /* if has_max_wait: a limit denies what it would delay for longer */
+    bool may_wait;        /* token buckets delay too, within max_wait_ms (decide/wait.h) */
+    uint32_t max_wait_ms; /* if has_max_wait: a limit denies what it would delay for longer; of a refund: see wait.h */
     struct hr_span other_path; /* if not empty: how some servers read the attribute `path` */
     struct hr_span cost_from;  /* if `settles`: the attribute that has the estimate; empty: the check's cost had it */
     struct hr_span full_path;  /* if not empty: the second value of `path` (stage.h) */

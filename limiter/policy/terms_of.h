@@ -41,8 +41,9 @@ HR_MUST enum hr_err hr_terms_of(const struct hr_limit *limit, const struct hr_st
 /* True if the request's longest wait is a term of this limit's counters. */
 static inline bool hr_wait_concerns(const struct hr_request *request, const struct hr_limit *limit)
 {
-    return request->has_max_wait && (request->may_wait ? hr_algorithm_is_bucket(limit->rule.algorithm)
-                                                       : hr_algorithm_delays(limit->rule.algorithm));
+    return request->has_max_wait &&
+           (request->may_wait || request->is_refund ? hr_algorithm_is_bucket(limit->rule.algorithm)
+                                                    : hr_algorithm_delays(limit->rule.algorithm));
 }
 
 /* True, with *ret_fault, if the request offers to wait for a limit that cannot be spent ahead. */

@@ -271,6 +271,7 @@ static uint16_t assign_version(struct hr_versions *versions, const struct hr_ver
     if (*slot != 0) {
         versions->versions[fresh].tally = old->tally;
         versions->versions[fresh].account = old->account;
+        versions->versions[fresh].queued_until = old->queued_until;
         inherit_calendar(&versions->versions[fresh], old);
         retire(old, fresh, now, pass);
     }
@@ -437,8 +438,17 @@ uint16_t hr_versions_newest(const struct hr_versions *versions, uint16_t from)
     return from;
 }
 
-uint16_t hr_versions_restate(const struct hr_versions *versions, uint16_t from, union hr_state *state,
-                             const struct hr_context *context)
+static bool keeps_shape(const struct hr_versions *versions, uint16_t from)
+{
+    const struct hr_version *old = &versions->versions[from];
+    while (old->is_retired && has_shape(old, &versions->versions[old->successor])) {
+        old = &versions->versions[old->successor];
+    }
+    return !old->is_retired;
+}
+
+uint16_t hr_versions_restate(struct hr_versions *versions, uint16_t from, union hr_state *state,
+                             const struct hr_context *context, uint32_t pass)
 {
     uint16_t newest = hr_versions_newest(versions, from);
     while (newest != 0 && from != newest) {
@@ -447,6 +457,15 @@ uint16_t hr_versions_restate(const struct hr_versions *versions, uint16_t from, 
         struct hr_context then = *context;
         then.now.steady = old->retired_at;
         then.clock = &old->clock;
+        if (keeps_shape(versions, from) &&
+            hr_rule_slows_debt(
+                &old->rule, &next->rule,
+                hr_u128_sub_floor(state->gcra.arrival, hr_u128_mul((uint64_t)old->retired_at, old->rule.rate)))) {
+            const struct hr_version *kept =
+                hr_versions_at_rate(versions, &versions->versions[newest], &old->rule, pass);
+            hr_state_adopt(state, &old->rule, &kept->rule, to_period, &then);
+            return (uint16_t)(kept - versions->versions);
+        }
         if (has_shape(old, next)) {
             hr_state_adopt(state, &old->rule, &next->rule, to_period, &then);
         } else {

@@ -35,6 +35,7 @@ struct hr_version {
     struct hr_id128 key_shape; /* hash of the key's attribute names */
     struct hr_tally tally;
     hr_ns retired_at;
+    hr_ns queued_until;     /* not 0: a bucket of the limit may have a queue (decide/queue.h) until then */
     uint32_t shape;         /* key_shape as snapshots carry it; 0 for `throttle` rules and shares */
     uint32_t strict_number; /* global limit: the cap.number that it has, or would have if it were strict */
     uint32_t retired_pass;  /* the sweep pass at retirement */
@@ -81,10 +82,21 @@ static inline bool hr_version_is_strict(const struct hr_version *version)
     return version->cap.number != 0;
 }
 
+/* Keeps a base version off the fast path for so long. */
+static inline void hr_version_note_queue(struct hr_version *base, hr_ns now, int64_t for_ms)
+{
+    hr_ns until = for_ms < (INT64_MAX - now) / HR_NS_PER_MS ? now + for_ms * HR_NS_PER_MS : INT64_MAX;
+    base->queued_until = until > base->queued_until ? until : base->queued_until;
+    base->path = base->path == HR_PATH_FAST ? HR_PATH_CROSS_SHARD : base->path;
+}
+
 /* Copies the options that may change without a new version. */
 static inline void hr_version_set_options(struct hr_version *version, const struct hr_limit *limit)
 {
     version->path = hr_limit_path(limit);
+    if (version->queued_until != 0) {
+        hr_version_note_queue(version, 0, 0);
+    }
     version->has_variants = hr_limit_has_variants(limit);
     version->is_loose = hr_limit_is_loose(limit);
     version->keeps_previous = limit->keep_previous;
@@ -174,6 +186,11 @@ struct hr_version *hr_versions_strikes(struct hr_versions *versions, const struc
 struct hr_version *hr_versions_variant_or_base(struct hr_versions *versions, struct hr_version *base,
                                                const struct hr_rule *numbers, uint32_t pass);
 
+/* The same for a bucket that keeps its old rate when its limit is lowered (hr_rule_slows_debt), as after an override.
+ */
+struct hr_version *hr_versions_at_rate(struct hr_versions *versions, struct hr_version *base, const struct hr_rule *old,
+                                       uint32_t pass);
+
 /* Copies from the base version every field that is not specific to the variant. */
 void hr_versions_follow(struct hr_versions *versions, struct hr_version *variant, const struct hr_version *base);
 
@@ -200,12 +217,20 @@ static inline struct hr_id128 hr_version_stored_id(const struct hr_version *vers
 
 bool hr_rule_is_same(const struct hr_rule *a, const struct hr_rule *b);
 
+/* True if a bucket with this debt under `old` is over the burst of `rule`, and would refill more slowly under it. */
+static inline bool hr_rule_slows_debt(const struct hr_rule *old, const struct hr_rule *rule, struct hr_u128 debt)
+{
+    return hr_algorithm_is_bucket(rule->algorithm) && !hr_u128_le(debt, hr_u128_mul(rule->capacity, old->period_ns)) &&
+           !hr_u128_le(hr_u128_mul(old->rate, rule->period_ns), hr_u128_mul(rule->rate, old->period_ns));
+}
+
 /* Follows the successors of `from` to the current version; 0: the limit was removed. */
 uint16_t hr_versions_newest(const struct hr_versions *versions, uint16_t from);
 
-/* Converts a state of version `from` to the current version and returns that version. Returns 0 and leaves the state
- * unchanged if the limit was removed. The context is as for hr_state_advance, but its time and clock are not used. */
-uint16_t hr_versions_restate(const struct hr_versions *versions, uint16_t from, union hr_state *state,
-                             const struct hr_context *context);
+/* Converts a state of version `from` to the current version or to the variant of hr_versions_at_rate, and returns that.
+ * Returns 0 and leaves the state unchanged if the limit was removed. The context is as for hr_state_advance, but its
+ * time and clock are not used. */
+uint16_t hr_versions_restate(struct hr_versions *versions, uint16_t from, union hr_state *state,
+                             const struct hr_context *context, uint32_t pass);
 
 #endif

@@ -944,9 +944,11 @@ struct hr_request hr_params_request(const struct hr_params *params, uint64_t ser
         .key_costs = (params->present & P(KEY_COSTS)) != 0 ? params->key_costs : NULL,
         .key_cost_count = params->key_cost_count,
         .age_ms = params->age_ms,
-        .has_max_wait = (params->present & (P(MAX_WAIT_MS) | P(MAX_DELAY_MS))) != 0,
+        .has_max_wait = (params->present & (P(MAX_WAIT_MS) | P(MAX_DELAY_MS) | P(DELAY_LEFT_MS))) != 0,
         .may_wait = has_max_wait && params->max_wait_ms > 0,
-        .max_wait_ms = (uint32_t)(has_max_wait ? params->max_wait_ms : params->max_delay_ms),
+        .max_wait_ms = (uint32_t)(has_max_wait                                ? params->max_wait_ms
+                                  : (params->present & P(DELAY_LEFT_MS)) != 0 ? params->delay_left_ms
+                                                                              : params->max_delay_ms),
         .other_path = params->other_path,
         .settles = params->settle || params->cost_from.bytes > 0 || (params->present & P(ACTUAL)) != 0,
         .cost_from = params->cost_from,

@@ -10,6 +10,7 @@ Where the contract leaves room, the choice is:
   - A limit that a reload leaves out is forgotten, and its leases with it.
 """
 import bisect
+import copy
 import ipaddress
 import re
 from collections import deque, namedtuple
@@ -199,6 +200,19 @@ class Bucket(Counter):
     def reshape(self, rule, now):
         self.missing = div_up(self.level(now) * rule.period_ns, self.rule.period_ns)
         self.rule, self.at = rule, now.steady
+
+
+def is_slowed(counter, rule, now):
+    return (isinstance(counter, Bucket) and counter.level(now) > 0 and
+            rule.rate * counter.rule.period_ns < counter.rule.rate * rule.period_ns)
+
+
+def at_kept_rate(wait_ms, rule, kept):
+    """A wait under `rule`, for a bucket that refills by `kept`. The ratio of the rates has 64 bits."""
+    slow, fast = rule.rate * kept.period_ns, kept.rate * rule.period_ns
+    while max(slow, fast) >> 64:
+        slow, fast = div_up(slow, 2), fast // 2
+    return div_up(wait_ms * slow, fast) if wait_ms > 0 and slow < fast else wait_ms
 
 
 class Used(Counter):
@@ -411,6 +425,7 @@ class Limit:
     def __init__(self, name, rule, key=(), when=None, shadow=False):
         self.name, self.rule, self.key, self.when, self.shadow = name, rule, tuple(key), when or {}, shadow
         self.counters = {}
+        self.lowered = set()  # the keys of buckets that keep an earlier rate until a request is admitted
 
     def algorithm(self):
         return "token_bucket" if self.rule.algorithm == "gcra" else self.rule.algorithm  # one algorithm, two names
@@ -419,17 +434,25 @@ class Limit:
         return (all(name in attributes for name in self.key) and
                 all(matches(pattern, attributes.get(name)) for name, pattern in self.when.items()))
 
-    def counter_of(self, attributes):
+    def counter_of(self, attributes, now):
         """The counter's key, and the counter: a fresh one where nothing was spent yet."""
         key = tuple(attributes[name] for name in self.key)
+        if key in self.lowered:
+            counter = copy.copy(self.counters[key])
+            counter.reshape(self.rule, now)
+            return key, counter
         return key, self.counters.get(key) or COUNTERS[self.rule.algorithm](self.rule)
 
     def inherit(self, old, now):
         """Keep what a limit of the same name has spent, if the key and the algorithm are still the same."""
         if old and old.key == self.key and old.algorithm() == self.algorithm():
-            self.counters = old.counters
-            for counter in self.counters.values():
-                counter.reshape(self.rule, now)
+            self.counters, self.lowered = old.counters, old.lowered
+            for key, counter in self.counters.items():
+                if (is_slowed(counter, self.rule, now) and
+                        counter.level(now) > self.rule.capacity * counter.rule.period_ns):
+                    self.lowered.add(key)
+                if key not in self.lowered:
+                    counter.reshape(self.rule, now)
 
 
 # ---------------------------------------------------------------- decisions
@@ -460,11 +483,16 @@ class Limiter:
 
     def check(self, attributes, cost, peek, serial, steady, wall):
         now = self.now(steady, wall)
-        touched = [(limit, *limit.counter_of(attributes)) for limit in self.limits if limit.applies(attributes)]
+        touched = [(limit, *limit.counter_of(attributes, now)) for limit in self.limits if limit.applies(attributes)]
         fits = [cost == 0 or counter.fits(cost, now) for _, _, counter in touched]
         denying = [limit for (limit, _, _), fit in zip(touched, fits) if not fit and not limit.shadow]
         delay_ms = max((counter.delay_ms(now) for limit, _, counter in touched if not limit.shadow), default=0)
         spends = not denying and not peek and cost > 0
+        for (limit, key, counter), fit in zip(touched, fits):
+            if key in limit.lowered and not peek and ((spends and fit) or
+                                                      not is_slowed(limit.counters[key], limit.rule, now)):
+                limit.lowered.remove(key)
+                limit.counters[key] = counter
         rows = [self.row(limit, key, counter, fit, spends, cost, serial, now)
                 for (limit, key, counter), fit in zip(touched, fits)]
         if not denying:
@@ -482,7 +510,15 @@ class Limiter:
                 self.leases.append(lease)
             else:
                 counter.take(cost, now)
-        return Row(limit, key, fit, counter.remaining(now), retry_ms, counter.reset_ms(now), lease)
+        reset_ms = counter.reset_ms(now)
+        if key in limit.lowered:
+            kept = limit.counters[key]
+            reset_ms = min(reset_ms, kept.reset_ms(now))
+            if retry_ms == ANSWER_MAX:
+                retry_ms = ms_up(kept.wait_ns(cost + kept.rule.capacity - limit.rule.capacity, now))
+            else:
+                retry_ms = at_kept_rate(retry_ms, limit.rule, kept.rule)
+        return Row(limit, key, fit, counter.remaining(now), retry_ms, reset_ms, lease)
 
     def release(self, lease, steady, wall):
         now = self.now(steady, wall)

@@ -157,11 +157,6 @@ def with_amount(rule, text, most):
     return rule._replace(capacity=math.ceil(Fraction(rule.capacity, rule.rate) * amount), rate=amount)
 
 
-def is_slowed(counter, rule, now):
-    return (isinstance(counter, model.Bucket) and counter.level(now) > 0 and
-            Fraction(rule.rate, rule.period_ns) < Fraction(counter.rule.rate, counter.rule.period_ns))
-
-
 def refund(counter, cost, age_ns, now):
     """Gives back no more than still counts of a charge of that age. Age 0 is an unknown one. Returns whether that
     was anything."""
@@ -336,9 +331,9 @@ class Limiter:
         warns = "warn_at" in spec and capacity - counter.remaining(now) + touch.cost >= part(spec["warn_at"]) * capacity
         _, reduced_until = touch.standing.step(True, now.steady)
         before = self.counters.get(touch.place)
-        is_faster = is_slowed(before, counter.rule, now) and not reduced_until
+        is_faster = model.is_slowed(before, counter.rule, now) and not reduced_until
         if not peek:
-            keeps_rate = is_slowed(before, counter.rule, now) and not (fit and allowed and touch.cost > 0)
+            keeps_rate = model.is_slowed(before, counter.rule, now) and not (fit and allowed and touch.cost > 0)
             kept = self.counters[touch.place] = before if keeps_rate else counter
             counts_excess = allowed and touch.is_shadow and isinstance(counter, model.Quota)
             if touch.cost > 0 and (counts_excess or (step is None and ((fit and allowed) or spec.get("count_denied")))):
@@ -405,6 +400,7 @@ class Limiter:
         counter, now = touch.counter, self.now
         row = {"name": touch.spec["name"], "limit": counter.rule.capacity, "reset_after_ms": counter.reset_ms(now)}
         if isinstance(counter, model.Bucket):
+            row["reset_after_ms"] = min(row["reset_after_ms"], self.counters.get(touch.place, counter).reset_ms(now))
             row["used"] = -(-counter.level(now) // counter.rule.period_ns)
         elif isinstance(counter, model.SlidingWindow):
             row["used"] = counter.rule.capacity - counter.room(now) // counter.rule.period_ns

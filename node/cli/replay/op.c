@@ -12,7 +12,7 @@ static const struct hr_op_form forms[HR_OP_KIND_COUNT] = {
     [HR_OP_RELEASE] = {"release", "released", F(LINE), 0},
     [HR_OP_RENEW] = {"renew", "renewed", F(LINE), 0},
     [HR_OP_CHARGE] = {"charge", "charged", F(ATTRIBUTES), F(COST) | F(LIMITS) | F(ID)},
-    [HR_OP_REFUND] = {"refund", "refunded", F(ATTRIBUTES) | F(COST), F(LIMITS) | F(AGE_MS) | F(ID)},
+    [HR_OP_REFUND] = {"refund", "refunded", F(ATTRIBUTES) | F(COST), F(LIMITS) | F(AGE_MS) | F(ID) | F(DELAY_LEFT_MS)},
     [HR_OP_RESET] = {"reset", "reset", F(ATTRIBUTES) | F(LIMITS), 0},
     [HR_OP_REPORT] = {"report", "reported", F(ATTRIBUTES) | F(STATUS), 0},
     [HR_OP_USAGE] = {"usage", NULL, F(ATTRIBUTES), F(LIMITS)},
@@ -140,8 +140,9 @@ bool hr_op_set(struct hr_op *op, enum hr_op_field field, const struct hr_op_valu
         op->value_count = value->count;
         return true;
     case HR_FIELD_MAX_WAIT_MS:
+    case HR_FIELD_DELAY_LEFT_MS:
         request->has_max_wait = true;
-        request->may_wait = value->number > 0;
+        request->may_wait = field == HR_FIELD_MAX_WAIT_MS && value->number > 0;
         request->max_wait_ms = (uint32_t)hr_min(value->number, UINT32_MAX);
         return true;
     case HR_FIELD_LINE:

@@ -19,22 +19,23 @@
 enum hr_op_type { HR_OP_PAIRS, HR_OP_NUMBER, HR_OP_FLAG, HR_OP_TEXT, HR_OP_DECIMAL, HR_OP_TEXTS, HR_OP_EARLIER_LINE };
 
 /* Columns: the enum value, the key, the type, and the largest number or the most entries. */
-#define HR_OP_FIELD_LIST(X)                               \
-    X(ATTRIBUTES, "attributes", PAIRS, HR_ATTRIBUTES_MAX) \
-    X(COST, "cost", NUMBER, HR_COST_MAX)                  \
-    X(PEEK, "peek", FLAG, 0)                              \
-    X(LIMITS, "limits", TEXTS, HR_SELECTED_MAX)           \
-    X(ID, "id", TEXT, 0)                                  \
-    X(AGE_MS, "age_ms", NUMBER, HR_COST_MAX)              \
-    X(STATUS, "status", TEXT, 0)                          \
-    X(NAME, "name", TEXT, 0)                              \
-    X(VALUE, "value", DECIMAL, 0)                         \
-    X(VALUES, "values", TEXTS, HR_VALUES_MAX)             \
-    X(TTL, "ttl", TEXT, 0)                                \
-    X(LIMIT, "limit", TEXT, 0)                            \
-    X(AMOUNT, "amount", TEXT, 0)                          \
-    X(NOTE, "note", TEXT, 0)                              \
-    X(MAX_WAIT_MS, "max_wait_ms", NUMBER, HR_COST_MAX)    \
+#define HR_OP_FIELD_LIST(X)                                \
+    X(ATTRIBUTES, "attributes", PAIRS, HR_ATTRIBUTES_MAX)  \
+    X(COST, "cost", NUMBER, HR_COST_MAX)                   \
+    X(PEEK, "peek", FLAG, 0)                               \
+    X(LIMITS, "limits", TEXTS, HR_SELECTED_MAX)            \
+    X(ID, "id", TEXT, 0)                                   \
+    X(AGE_MS, "age_ms", NUMBER, HR_COST_MAX)               \
+    X(STATUS, "status", TEXT, 0)                           \
+    X(NAME, "name", TEXT, 0)                               \
+    X(VALUE, "value", DECIMAL, 0)                          \
+    X(VALUES, "values", TEXTS, HR_VALUES_MAX)              \
+    X(TTL, "ttl", TEXT, 0)                                 \
+    X(LIMIT, "limit", TEXT, 0)                             \
+    X(AMOUNT, "amount", TEXT, 0)                           \
+    X(NOTE, "note", TEXT, 0)                               \
+    X(MAX_WAIT_MS, "max_wait_ms", NUMBER, HR_COST_MAX)     \
+    X(DELAY_LEFT_MS, "delay_left_ms", NUMBER, HR_COST_MAX) \
     X(LINE, "line", EARLIER_LINE, 0)
 
 enum hr_op_field {

@@ -17,6 +17,10 @@ LIMITS = case.limits_file(
     "name: tenant, key: [tenant], rate: 25/s, borrow_from: backend",
     "name: account, key: [account], rate: 1/10h",
     "name: provider, key: [provider], rate: 1/h",
+    "name: models, key: [lender], rate: 1000/100d",
+    "name: team, key: [lender, team], rate: 250/100d, borrow_from: models",
+    "name: shared, key: [shared], rate: 10/s",
+    "name: second, key: [second], rate: 1/2s",
     "name: kept, key: [kept], rate: 1/h, durability: reserved")
 LOOSE_LIMITS = case.limits_file(
     "name: member, key: [org, user], rate: 2/100d, borrow_from: org, scope: global, cap: loose",
@@ -66,6 +70,21 @@ class Borrowing(case.Case):
             admitted, _, seconds = self.offer(pool, ["a"] * 50, with_ids)
             self.assertGreater(admitted["a"], 75 * seconds)
 
+    def test_a_settle_above_the_estimate_leaves_the_quiet_their_half(self):
+        nodes = self.region(LIMITS, deadline="1s").start().nodes
+        for lender in KEYS:
+            def ask(method, team, cost, lender=lender, **more):
+                return self.dice.choice(nodes).ask(method, attributes={"lender": lender, "team": team}, cost=cost, **more)
+
+            self.assertEqual([ask("check", "busy", 100)["allowed"] for _ in range(6)], [True] * 5 + [False])
+            for _ in range(5):
+                ask("charge", "busy", 400, settle=True)
+            self.assertEqual([ask("check", "busy", 100)["allowed"] for _ in range(20)], [False] * 20)
+            self.assertEqual([ask("check", team, 50)["allowed"] for team in "ab" * 5], [True] * 10)
+            self.assertEqual(ask("check", "c", 50)["decided_by"], "models")  # it is still a cap
+            usage = nodes[0].ask("usage", attributes={"lender": lender}, limits=["models"])
+            self.assertEqual(usage["limits"][0]["used"], 3000)
+
     def test_a_put_needs_a_lender(self):
         node = self.region(LIMITS, size=1).start().nodes[0]
         with self.assertRaisesRegex(rpc.Refused, 'INVALID_ARGUMENT.*"bakend", which is not the name of a limit'):
@@ -113,6 +132,45 @@ class Waiting(case.Case):
         for key in KEYS:
             self.assertEqual(turn(nodes[key % 3], account=key, tenant=key), 0)
             self.assertEqual(nodes[key % 3].ask("check", attributes={"tenant": key})["action"], "allow")
+
+    def test_a_cancelled_turn_is_given_back_only_if_nobody_is_behind_it(self):
+        nodes = self.region(LIMITS, deadline="1s").start().nodes
+        for key in KEYS:
+            def cancel(hour, key=key):
+                return self.dice.choice(nodes).ask("refund", attributes={"provider": key, "tenant": key}, cost=1,
+                                                   delay_left_ms=hour * HOUR_MS)
+
+            self.assertEqual([turn(nodes[0], provider=key) for _ in range(12)], list(range(12)))
+            turns = []
+            for hour in range(1, 11):
+                cancel(hour)
+                turns.append(turn(nodes[1], provider=key))
+            self.assertEqual(turns, list(range(12, 22)))
+            cancel(21)
+            cancel(20)
+            self.assertEqual(turn(nodes[2], provider=key), 20)
+
+    def test_delayed_and_undelayed_calls_share_one_burst(self):
+        """Ten calls wait 2 s for their own keys, while others ask all the time."""
+        region = self.region(LIMITS, deadline="1s").start()
+        pool, calls = self.pool(region.nodes), []
+
+        def ask(requests, **more):
+            before = time.monotonic()
+            answers = pool.ask_all([(i % 3, "check", case.check(one, **more)) for i, one in enumerate(requests)])
+            calls.extend((before + answer["delay_ms"] / 1000, time.monotonic() + answer["delay_ms"] / 1000)
+                         for one, answer in zip(requests, answers) if answer["allowed"] and "shared" in one)
+
+        ask([{"second": key} for key in range(10)])
+        ask([{"second": key, "shared": "s"} for key in range(10)], max_wait_ms=60000)
+        self.assertEqual(len(calls), 10)
+        time.sleep(max(0, calls[0][0] - time.monotonic() - 0.2))
+        while time.monotonic() < calls[0][1] + 0.3 or len(calls) == 10:
+            ask([{"shared": "s"}] * 10)
+        for begin, _ in calls:
+            for _, end in calls:
+                within = sum(begin <= earliest and latest <= end for earliest, latest in calls)
+                self.assertLessEqual(within, 10 + 10 * max(0, end - begin + 0.002))
 
     def test_debt_survives_a_handover_and_a_restart(self):
         region = self.region(LIMITS, deadline="1s").start()

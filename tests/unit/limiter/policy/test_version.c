@@ -171,7 +171,7 @@ static void a_state_goes_through_every_version_that_came_since(void **state)
         assert_int_equal(load(&bench), HR_OK);
     }
     struct hr_context context = {.now = bench.now};
-    assert_int_equal(hr_versions_restate(&bench.versions, first, &counter, &context), bench.versions.of_limit[0]);
+    assert_int_equal(hr_versions_restate(&bench.versions, first, &counter, &context, 0), bench.versions.of_limit[0]);
     assert_int_equal(hr_gcra_remaining(&counter.gcra, &bench.limits[0].rule, bench.now.steady), 10 + 20);
     free(bench.memory);
 }
@@ -187,7 +187,7 @@ static void a_state_whose_limit_is_gone_is_left_as_it_was(void **state)
     bench.set.limit_count = 0;
     assert_int_equal(load(&bench), HR_OK);
     struct hr_context context = {.now = bench.now};
-    assert_int_equal(hr_versions_restate(&bench.versions, version, &counter, &context), 0);
+    assert_int_equal(hr_versions_restate(&bench.versions, version, &counter, &context, 0), 0);
     assert_true(counter.gcra.arrival.hi == 1 && counter.gcra.arrival.lo == 2);
     free(bench.memory);
 }

@@ -1,5 +1,6 @@
 /* borrow_from and max_wait_ms on every route, with many requests in flight at once. Tests run over several keys or
  * seeds, so that the counters are on every combination of cores. */
+#include "limiter/decide/queue.h"
 #include "node/core/core_state.h"
 #include "tests/lib/chosen_defect.h"
 #include "tests/unit/node/core/route_cluster.h"
@@ -17,6 +18,7 @@ static const char limits_text[] = "limits:\n"
                                   "- {name: paced, key: [a], rate: 10/s, burst: 2}\n"
                                   "- {name: slow, key: [b], rate: 3/s, burst: 1}\n"
                                   "- {name: smooth, key: [c], algorithm: leaky_bucket, rate: 20/s, burst: 50}\n"
+                                  "- {name: wide, key: [w], rate: 1000/s, burst: 100}\n"
                                   "- {name: cap, key: [s], rate: 5/s, scope: global}\n";
 
 struct answer {
@@ -400,6 +402,93 @@ static void a_call_does_not_go_beside_a_run_of_delayed_ones(void **state)
     }
 }
 
+/* A gap cannot grow at a small bucket, so the key that has used up all of them is the one that is denied. */
+static void a_queue_has_a_bounded_number_of_gaps(void **state)
+{
+    (void)state;
+    for (enum route route = FAST; route <= NODES; route++) {
+        open_route(route, 1);
+        for (uint32_t i = 0; i < 70; i++) {
+            assert_int_equal(check(i, slow_and("a", 0, 0, 60000))->allowed, i <= HR_QUEUE_GAPS_MAX);
+        }
+        for (uint32_t i = 0; i < 50; i++) {
+            advance(&cluster, i == 0 ? 480000 : 333333);
+            assert_int_equal(check(i, params_for("a", 0, 0))->action, HR_ALLOW);
+        }
+        close_cluster(&cluster);
+    }
+}
+
+/* Other calls get the rest of the rate, also beside a flood of requests that hold the bucket and are then denied. */
+static void a_large_bucket_keeps_its_rate_beside_many_delayed_calls(void **state)
+{
+    (void)state;
+    for (enum route route = FAST; route <= NODES; route++) {
+        uint32_t admitted = 0;
+        open_route(route, 1);
+        for (uint32_t i = 0; i < 100; i++) { /* 50 ms apart */
+            struct hr_params *params = params_for("c", i / 50, 5000);
+            add(params, "w", 0);
+            admitted += check(i, params)->allowed;
+        }
+        assert_int_equal(admitted, 100);
+        admitted = 0;
+        for (uint32_t ms = 0; ms < 1000; ms += 10) {
+            const hr_ns next = cluster.now.steady + 10 * HR_NS_PER_MS;
+            sent = answered = 0;
+            for (uint32_t i = 0; i < 24; i++) {
+                (void)start(i, i < 12 ? slow_and("w", i % 4, 0, 0) : params_for("w", 0, 0));
+            }
+            finish_all();
+            for (uint32_t i = 0; i < sent; i++) {
+                admitted += answers[i].allowed;
+            }
+            advance(&cluster, (uint64_t)(next - cluster.now.steady) / 1000);
+        }
+        assert_in_range(admitted, 940, 1060);
+        close_cluster(&cluster);
+    }
+}
+
+/* Each call is settled at five times its estimate. A second's rate is 100, and the own rate of a tenant 25. */
+static uint32_t offer_and_settle(uint32_t tenants, uint32_t *ret_quiet_denied)
+{
+    uint32_t spent = 0;
+    for (uint32_t round = 0; round < 200; round++) {
+        bool is_admitted[16];
+        for (uint32_t i = 0; i < 16; i++) {
+            is_admitted[i] = check(i, params_for("t", i % tenants, 0))->allowed;
+        }
+        for (uint32_t i = 0; i < 16; i++) {
+            struct hr_params *params = params_for("t", i % tenants, 0);
+            params->cost = 4;
+            if (is_admitted[i]) {
+                call(i, HR_METHOD_CHARGE, params);
+                spent += round >= 100 ? 5 : 0;
+            }
+        }
+        *ret_quiet_denied += !check(round, params_for("t", 31, 0))->allowed;
+        advance(&cluster, 50000);
+    }
+    return spent;
+}
+
+static void an_overdraft_is_repaid_by_those_who_borrow(void **state)
+{
+    (void)state;
+    for (enum route route = FAST; route <= NODES; route++) {
+        uint32_t denied = 0;
+        open_route(route, 1);
+        assert_in_range(offer_and_settle(1, &denied), 5 * 80 - 80, 5 * 80 + 80);
+        assert_int_equal(denied, 0);
+        close_cluster(&cluster);
+        open_route(route, 1); /* 16 tenants, whose own rates add up to four times the lender's */
+        uint32_t spent = offer_and_settle(16, &denied);
+        assert_in_range(spent, 5 * 80 - 80, 5 * 100 + 100);
+        close_cluster(&cluster);
+    }
+}
+
 static void a_strict_cap_refuses_waiting(void **state)
 {
     (void)state;
@@ -452,14 +541,14 @@ static int compare_times(const void *a, const void *b)
     return (*(const hr_ns *)a > *(const hr_ns *)b) - (*(const hr_ns *)a < *(const hr_ns *)b);
 }
 
-/* No interval has more delayed calls, or more of the others, than the burst and its refill, if it is lengthened by the
+/* No interval has more calls, delayed or not, than the burst and its refill, if it is lengthened by the
  * rounding of a delay and the trip of an answer. */
-static bool conforms(size_t bucket, int8_t key, bool are_delayed)
+static bool conforms(size_t bucket, int8_t key)
 {
     static hr_ns times[CALLS_MAX];
     int64_t count = 0;
     for (uint32_t i = 0; i < sent; i++) {
-        if (answers[i].allowed && (answers[i].delay_ms > 0) == are_delayed && keys_of[i][bucket] == key) {
+        if (answers[i].allowed && keys_of[i][bucket] == key) {
             times[count++] = answers[i].at + answers[i].delay_ms * HR_NS_PER_MS;
         }
     }
@@ -515,7 +604,7 @@ static bool delayed_calls_conform(enum route route, uint64_t seed)
     bool do_all = true;
     for (size_t bucket = 0; bucket < COUNT(buckets); bucket++) {
         for (int8_t key = 0; key < 6; key++) {
-            do_all &= conforms(bucket, key, true) && conforms(bucket, key, false);
+            do_all &= conforms(bucket, key);
         }
     }
     close_cluster(&cluster);
@@ -546,6 +635,9 @@ int main(void)
         cmocka_unit_test(debt_is_kept_through_retries_and_refunds),
         cmocka_unit_test(a_waiting_key_does_not_hold_up_the_others),
         cmocka_unit_test(a_call_does_not_go_beside_a_run_of_delayed_ones),
+        cmocka_unit_test(a_queue_has_a_bounded_number_of_gaps),
+        cmocka_unit_test(a_large_bucket_keeps_its_rate_beside_many_delayed_calls),
+        cmocka_unit_test(an_overdraft_is_repaid_by_those_who_borrow),
         cmocka_unit_test(a_strict_cap_refuses_waiting),
         cmocka_unit_test(the_fallback_lets_requests_wait_in_turn),
         cmocka_unit_test(delayed_calls_conform_to_every_bucket),

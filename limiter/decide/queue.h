@@ -1,0 +1,62 @@
+/* Queue: the schedule of a bucket whose calls are delayed by another
+ * (docs/internals/adr/0050-borrowing-and-waiting.md).
+ *
+ * Each call occupies as much time as the bucket needs to refill its cost, somewhere in its window. The window begins
+ * when the call is made, and is as long as the burst; in a leaky bucket, as the cost. No two calls occupy the same
+ * time, so all of them together conform to the bucket.
+ *
+ * The queue stores what is free: all time after its end, and the gaps before that. Delayed calls are booked at the end,
+ * and the others use the gaps. A gap that is lost therefore admits nothing. Times are as in auxiliary.h.
+ *
+ * Private to the limiter. Functions that change a queue invalidate pointers to cells. */
+#ifndef HR_LIMITER_DECIDE_QUEUE_H
+#define HR_LIMITER_DECIDE_QUEUE_H
+
+#include "limiter/decide/auxiliary.h"
+
+#define HR_QUEUE_GAPS_MAX 64
+
+struct hr_gap {
+    struct hr_u128 begin, end;
+    uint8_t slot; /* 1 to HR_QUEUE_GAPS_MAX; one more for the time after the queue's end */
+};
+
+struct hr_queue {
+    struct hr_bucket_ref bucket;
+    struct hr_u128 end;            /* of the booked calls */
+    struct hr_u128 length, window; /* of the call at hand */
+    uint32_t count;
+    uint8_t free_slot;                         /* 0: none */
+    struct hr_gap gaps[HR_QUEUE_GAPS_MAX + 1]; /* in order; [count] is the time after `end` */
+};
+
+/* The end of a bucket's queue; 0: it has none. */
+struct hr_u128 hr_queue_end(struct hr_bucket_ref bucket);
+
+/* For a call whose cost is at most the burst. */
+void hr_queue_load(struct hr_queue *queue, struct hr_bucket_ref bucket, uint64_t cost);
+
+/* The earliest time at which the call can be made behind all that are booked. */
+struct hr_u128 hr_queue_turn(const struct hr_queue *queue);
+
+/* A time, `from` or else soon after, at which the call can be made in the gaps or behind the queue. */
+struct hr_u128 hr_queue_find(const struct hr_queue *queue, struct hr_u128 from);
+
+/* Occupies what hr_queue_find has found. Returns the slot of the gap that had all of it, or 0. */
+uint8_t hr_queue_take(struct hr_queue *queue, struct hr_u128 from);
+void hr_queue_undo(struct hr_queue *queue, uint8_t slot);
+
+/* Books a call at the end, for a time no earlier than its turn. `level` is the bucket's own, without the call. False:
+ * there is no memory. */
+bool hr_queue_book(struct hr_queue *queue, struct hr_u128 at, struct hr_u128 level);
+
+/* Removes the call that was booked for that time, unless another is behind it. */
+void hr_queue_cancel(struct hr_queue *queue, struct hr_u128 at);
+
+/* Frees the time of a cost that was not used. */
+void hr_queue_refund(struct hr_queue *queue);
+
+/* False: there was no queue. */
+bool hr_queue_clear(struct hr_bucket_ref bucket);
+
+#endif
