@@ -12,9 +12,11 @@
 
 #include "base/rng.h"
 #include "limiter/algorithm/algorithm.h"
+#include "limiter/decide/shadow_log.h"
 #include "limiter/limiter.h"
 #include "limiter/memory/budget.h"
 #include "limiter/memory/estimates.h"
+#include "limiter/memory/history.h"
 #include "limiter/memory/sweep.h"
 #include "limiter/memory/table.h"
 #include "limiter/persist/changes.h"
@@ -40,6 +42,7 @@ struct hr_limiter {
 
     /* Policy. */
     const struct hr_limit_set *set; /* NULL: none yet */
+    struct hr_history history;
     struct hr_versions versions;
     struct hr_live live;
     struct hr_resolver *resolver;
@@ -51,6 +54,7 @@ struct hr_limiter {
     struct hr_reserve_pool reserves;
     struct hr_allocation_pool allocations;
     struct hr_usage_pool usage;
+    struct hr_shadow_log shadow_log;
     struct hr_outstanding_pool *outstanding; /* NULL: this limiter grants no hot blocks */
 
     /* Upkeep. */

@@ -4,6 +4,7 @@
 #include "base/minmax.h"
 #include "limiter/adjust/refund.h"
 #include "limiter/decide/counter.h"
+#include "limiter/decide/loan.h"
 #include "limiter/decide/model.h"
 #include "limiter/decide/penalty.h"
 #include "limiter/decide/resolve.h"
@@ -111,6 +112,24 @@ static bool defer_excess(struct hr_limiter *limiter, struct hr_touched *touched,
     return is_deferred;
 }
 
+/* Takes the cost off each counter in shadow that did not charge the check to which a refund or settlement belongs. A
+ * plain charge belongs to none, and may be refunded itself. */
+static void skip_uncharged(struct hr_limiter *limiter, struct hr_resolved *resolved, bool is_refund, hr_ns age_ns)
+{
+    for (struct hr_touched *touched = resolved->at; touched < resolved->at + resolved->count; touched++) {
+        if (touched->mode != HR_SHADOW || touched->cost == 0) {
+            continue;
+        }
+        struct hr_shadow_check check = {touched->id.lo, touched->cost, limiter->now.steady - age_ns, true};
+        if (is_refund || (touched->terms.options & HR_TERM_SETTLES) != 0) {
+            check.cost = is_refund ? check.cost : 0;
+            touched->cost = hr_shadow_log_pair(&limiter->shadow_log, check) ? 0 : touched->cost;
+        } else {
+            hr_shadow_log_add(&limiter->shadow_log, check);
+        }
+    }
+}
+
 static enum hr_err refund(struct hr_limiter *limiter, struct hr_resolved *resolved, const struct hr_request *request,
                           struct hr_context *context)
 {
@@ -125,12 +144,16 @@ static enum hr_err refund(struct hr_limiter *limiter, struct hr_resolved *resolv
         }
     }
     enum hr_err err = open_all(limiter, resolved, request, HR_ADJUST_REFUND, context);
+    if (err == HR_OK) {
+        skip_uncharged(limiter, resolved, true, age_ns);
+    }
     uint64_t excess[HR_TOUCHED_MAX] = {0};
-    bool any = false;
+    bool any = false, is_due[HR_TOUCHED_MAX];
     for (uint32_t i = 0; err == HR_OK && i < resolved->count; i++) {
         struct hr_touched *touched = &resolved->at[i];
         touched->cost *= hr_defect(REFUND_DOUBLES) ? 2 : 1;
-        if (hr_algorithm_can_owe(touched->limit->rule.algorithm) && !(hr_defect(REFUND_FIRST) && i > 0)) {
+        is_due[i] = hr_algorithm_can_owe(touched->limit->rule.algorithm) && !hr_wait_has_followers(touched, context);
+        if (is_due[i] && !(hr_defect(REFUND_FIRST) && i > 0)) {
             hr_context_select(context, touched->version);
             const struct hr_counter counter = {ids[i], touched->version->limit_id.lo, touched->terms};
             any |= defer_excess(limiter, touched, counter, age_ns, context);
@@ -139,7 +162,12 @@ static enum hr_err refund(struct hr_limiter *limiter, struct hr_resolved *resolv
         }
     }
     for (uint32_t i = 0; err == HR_OK && i < resolved->count; i++) { /* last, because it moves cells */
-        any |= hr_model_refund_elsewhere(limiter, &resolved->at[i], excess[i], context);
+        const struct hr_touched *touched = &resolved->at[i];
+        any |= hr_model_refund_elsewhere(limiter, touched, excess[i], context);
+        any |= is_due[i] && hr_wait_refund(limiter, touched);
+        if (is_due[i] && (touched->terms.options & HR_TERM_LENDS) != 0) {
+            hr_loan_refund(limiter, touched->id, touched->cost);
+        }
     }
     return err != HR_OK || any ? err : HR_E_NOT_FOUND;
 }
@@ -161,11 +189,18 @@ static enum hr_err charge(struct hr_limiter *limiter, struct hr_resolved *resolv
         resolved->at[i].is_charged = resolved->at[i].cost > 0 && !is_on_loan(&resolved->at[i], context);
     }
     err = err != HR_OK ? err : hr_counter_prepare_charges(limiter, resolved, context);
+    if (err == HR_OK) { /* only now, because a request that has to wait is repeated */
+        skip_uncharged(limiter, resolved, false, 0);
+    }
     bool any = false;
     for (uint32_t i = 0; err == HR_OK && i < resolved->count; i++) {
         struct hr_touched *touched = &resolved->at[i];
         uint64_t cost = hr_defect(CHARGE_SHORT) ? 1 : touched->cost;
+        touched->is_charged &= touched->cost > 0;
         any |= touched->is_charged && hr_counter_book(limiter, resolved, touched, cost, context) == HR_OK;
+    }
+    for (uint32_t i = 0; err == HR_OK && i < resolved->count; i++) { /* last, because it moves cells */
+        hr_loan_note_charge(limiter, &resolved->at[i], true);
     }
     return err != HR_OK || any ? err : HR_E_NOT_FOUND;
 }
@@ -184,7 +219,8 @@ static enum hr_err reset(struct hr_limiter *limiter, const struct hr_resolved *r
         if (hr_algorithm_has_twin(touched->limit->rule.algorithm)) {
             any |= hr_model_reset(limiter, touched->version, hr_retry_budget_twin(touched->id), context);
         }
-        any |= hr_algorithm_is_bucket(touched->limit->rule.algorithm) && hr_wait_clear_queue(limiter, touched, context);
+        any |= hr_wait_clear_queue(limiter, touched);
+        hr_loan_refund(limiter, touched->id, HR_COST_MAX);
         any |= !hr_defect(RESET_KEEPS) && hr_model_reset(limiter, touched->version, touched->id, context);
     }
     return any ? HR_OK : HR_E_NOT_FOUND;

@@ -41,8 +41,9 @@ HR_MUST enum hr_err hr_terms_of(const struct hr_limit *limit, const struct hr_st
 /* True if the request's longest wait is a term of this limit's counters. */
 static inline bool hr_wait_concerns(const struct hr_request *request, const struct hr_limit *limit)
 {
-    return request->has_max_wait && (request->may_wait ? hr_algorithm_is_bucket(limit->rule.algorithm)
-                                                       : hr_algorithm_delays(limit->rule.algorithm));
+    return request->has_max_wait &&
+           (request->may_wait || request->is_refund ? hr_algorithm_is_bucket(limit->rule.algorithm)
+                                                    : hr_algorithm_delays(limit->rule.algorithm));
 }
 
 /* True, with *ret_fault, if the request offers to wait for a limit that cannot be spent ahead. */
@@ -50,7 +51,8 @@ bool hr_wait_is_refused(const struct hr_request *request, const struct hr_limit 
                         struct hr_request_fault *ret_fault);
 
 /* Turns the terms of a check into those of the charge or refund that settles it: the cost becomes what the actual
- * amount changes at this limit. HR_E_NOT_FOUND: nothing, as for a limit that counts requests. HR_E_INVALID: as above.
+ * amount changes at this limit. HR_E_NOT_FOUND: nothing, as for a limit that counts requests, or a change in the other
+ * direction. HR_E_INVALID: as above.
  */
 HR_MUST enum hr_err hr_terms_settle(const struct hr_limit *limit, const struct hr_staged *staged,
                                     const struct hr_request *request, struct hr_terms *terms,

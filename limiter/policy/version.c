@@ -271,6 +271,7 @@ static uint16_t assign_version(struct hr_versions *versions, const struct hr_ver
     if (*slot != 0) {
         versions->versions[fresh].tally = old->tally;
         versions->versions[fresh].account = old->account;
+        versions->versions[fresh].queued_until = old->queued_until;
         inherit_calendar(&versions->versions[fresh], old);
         retire(old, fresh, now, pass);
     }
@@ -360,6 +361,7 @@ bool hr_versions_mark_leaving(struct hr_versions *versions, const struct hr_limi
 {
     struct hr_version *all = versions->versions;
     bool has_any = false;
+    versions->ends_keeping = false;
     for (uint32_t i = 0; i < versions->limit_count; i++) {
         struct hr_version *old = &all[versions->of_limit[i]];
         old->is_leaving = old->has_variants || hr_algorithm_is_long_lived(old->rule.algorithm, old->rule.period_ns);
@@ -377,6 +379,8 @@ bool hr_versions_mark_leaving(struct hr_versions *versions, const struct hr_limi
         if (old->is_leaving) {
             const struct hr_version next = new_version(&set->limits[i], secret, now, versions->has_allocations);
             old->is_leaving = !has_shape(old, &next);
+            versions->ends_keeping |= old->keeps_previous && (!set->limits[i].keep_previous ||
+                                                              hr_version_calendar(old) != hr_version_calendar(&next));
             versions->reshaped_count += old->is_leaving && hr_limit_is_loose(&set->limits[i]);
         }
     }
@@ -437,8 +441,17 @@ uint16_t hr_versions_newest(const struct hr_versions *versions, uint16_t from)
     return from;
 }
 
-uint16_t hr_versions_restate(const struct hr_versions *versions, uint16_t from, union hr_state *state,
-                             const struct hr_context *context)
+static bool keeps_shape(const struct hr_versions *versions, uint16_t from)
+{
+    const struct hr_version *old = &versions->versions[from];
+    while (old->is_retired && has_shape(old, &versions->versions[old->successor])) {
+        old = &versions->versions[old->successor];
+    }
+    return !old->is_retired;
+}
+
+uint16_t hr_versions_restate(struct hr_versions *versions, uint16_t from, union hr_state *state,
+                             const struct hr_context *context, uint32_t pass)
 {
     uint16_t newest = hr_versions_newest(versions, from);
     while (newest != 0 && from != newest) {
@@ -447,6 +460,15 @@ uint16_t hr_versions_restate(const struct hr_versions *versions, uint16_t from, 
         struct hr_context then = *context;
         then.now.steady = old->retired_at;
         then.clock = &old->clock;
+        if (keeps_shape(versions, from) &&
+            hr_rule_slows_debt(
+                &old->rule, &next->rule,
+                hr_u128_sub_floor(state->gcra.arrival, hr_u128_mul((uint64_t)old->retired_at, old->rule.rate)))) {
+            const struct hr_version *kept =
+                hr_versions_at_rate(versions, &versions->versions[newest], &old->rule, pass);
+            hr_state_adopt(state, &old->rule, &kept->rule, to_period, &then);
+            return (uint16_t)(kept - versions->versions);
+        }
         if (has_shape(old, next)) {
             hr_state_adopt(state, &old->rule, &next->rule, to_period, &then);
         } else {

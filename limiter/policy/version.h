@@ -25,6 +25,7 @@ struct hr_version {
     struct hr_rule rule;
     struct hr_quota_clock clock;   /* quota; frozen when the version retires */
     int64_t first_period;          /* quota: the current period when this version was created */
+    uint64_t kept_since_s;         /* quota: the end of a period that the sweep has found kept; 0: none */
     struct hr_hash_key name_key;   /* derived from the limit's name: the hash key for counter ids */
     struct hr_id128 limit_id;      /* derived from the limit's name: identifies the limit in stored records */
     struct hr_hash_key tenant_key; /* shard_by: the hash key for tenants (placement.h) */
@@ -35,6 +36,7 @@ struct hr_version {
     struct hr_id128 key_shape; /* hash of the key's attribute names */
     struct hr_tally tally;
     hr_ns retired_at;
+    hr_ns queued_until;     /* not 0: a bucket of the limit may have a queue (decide/queue.h) until then */
     uint32_t shape;         /* key_shape as snapshots carry it; 0 for `throttle` rules and shares */
     uint32_t strict_number; /* global limit: the cap.number that it has, or would have if it were strict */
     uint32_t retired_pass;  /* the sweep pass at retirement */
@@ -81,10 +83,29 @@ static inline bool hr_version_is_strict(const struct hr_version *version)
     return version->cap.number != 0;
 }
 
+/* A quota's hash of what decides when its periods end. It is stored, so it must never change. Not for a retired one. */
+static inline uint64_t hr_version_calendar(const struct hr_version *version)
+{
+    const uint64_t words[] = {version->rule.unit, version->rule.zone != NULL ? version->rule.zone->id : 0,
+                              version->clock.is_anchor_fixed ? version->clock.anchor_day : 0};
+    return hr_plain_hash(words, sizeof(words), 0);
+}
+
+/* Keeps a base version off the fast path for so long. */
+static inline void hr_version_note_queue(struct hr_version *base, hr_ns now, int64_t for_ms)
+{
+    hr_ns until = for_ms < (INT64_MAX - now) / HR_NS_PER_MS ? now + for_ms * HR_NS_PER_MS : INT64_MAX;
+    base->queued_until = until > base->queued_until ? until : base->queued_until;
+    base->path = base->path == HR_PATH_FAST ? HR_PATH_CROSS_SHARD : base->path;
+}
+
 /* Copies the options that may change without a new version. */
 static inline void hr_version_set_options(struct hr_version *version, const struct hr_limit *limit)
 {
     version->path = hr_limit_path(limit);
+    if (version->queued_until != 0) {
+        hr_version_note_queue(version, 0, 0);
+    }
     version->has_variants = hr_limit_has_variants(limit);
     version->is_loose = hr_limit_is_loose(limit);
     version->keeps_previous = limit->keep_previous;
@@ -110,6 +131,7 @@ struct hr_versions {
     uint16_t free_inline;
     uint32_t generation;     /* loads so far */
     uint32_t reshaped_count; /* how often a long-lived loose limit has kept its name and got another shape */
+    bool ends_keeping;       /* the next load takes keep_previous from a quota that has it, or changes its calendar */
     bool has_allocations;    /* false: global limits are decided as if they were regional */
 
     const struct hr_cap_aliases *aliases; /* NULL: none */
@@ -134,8 +156,8 @@ uint16_t hr_versions_named(const struct hr_versions *versions, uint64_t name);
 uint16_t hr_versions_matching(const struct hr_versions *versions, uint64_t name, enum hr_algorithm algorithm,
                               uint32_t shape);
 
-/* Before `set` is loaded: sets is_leaving and is_deleted in the current versions. False: no long-lived counter can be
- * leaving. */
+/* Before `set` is loaded: sets ends_keeping, and is_leaving and is_deleted in the current versions. False: no
+ * long-lived counter can be leaving. */
 bool hr_versions_mark_leaving(struct hr_versions *versions, const struct hr_limit_set *set,
                               const struct hr_hash_key *secret, struct hr_now now);
 
@@ -174,6 +196,11 @@ struct hr_version *hr_versions_strikes(struct hr_versions *versions, const struc
 struct hr_version *hr_versions_variant_or_base(struct hr_versions *versions, struct hr_version *base,
                                                const struct hr_rule *numbers, uint32_t pass);
 
+/* The same for a bucket that keeps its old rate when its limit is lowered (hr_rule_slows_debt), as after an override.
+ */
+struct hr_version *hr_versions_at_rate(struct hr_versions *versions, struct hr_version *base, const struct hr_rule *old,
+                                       uint32_t pass);
+
 /* Copies from the base version every field that is not specific to the variant. */
 void hr_versions_follow(struct hr_versions *versions, struct hr_version *variant, const struct hr_version *base);
 
@@ -200,12 +227,20 @@ static inline struct hr_id128 hr_version_stored_id(const struct hr_version *vers
 
 bool hr_rule_is_same(const struct hr_rule *a, const struct hr_rule *b);
 
+/* True if a bucket with this debt under `old` is over the burst of `rule`, and would refill more slowly under it. */
+static inline bool hr_rule_slows_debt(const struct hr_rule *old, const struct hr_rule *rule, struct hr_u128 debt)
+{
+    return hr_algorithm_is_bucket(rule->algorithm) && !hr_u128_le(debt, hr_u128_mul(rule->capacity, old->period_ns)) &&
+           !hr_u128_le(hr_u128_mul(old->rate, rule->period_ns), hr_u128_mul(rule->rate, old->period_ns));
+}
+
 /* Follows the successors of `from` to the current version; 0: the limit was removed. */
 uint16_t hr_versions_newest(const struct hr_versions *versions, uint16_t from);
 
-/* Converts a state of version `from` to the current version and returns that version. Returns 0 and leaves the state
- * unchanged if the limit was removed. The context is as for hr_state_advance, but its time and clock are not used. */
-uint16_t hr_versions_restate(const struct hr_versions *versions, uint16_t from, union hr_state *state,
-                             const struct hr_context *context);
+/* Converts a state of version `from` to the current version or to the variant of hr_versions_at_rate, and returns that.
+ * Returns 0 and leaves the state unchanged if the limit was removed. The context is as for hr_state_advance, but its
+ * time and clock are not used. */
+uint16_t hr_versions_restate(struct hr_versions *versions, uint16_t from, union hr_state *state,
+                             const struct hr_context *context, uint32_t pass);
 
 #endif

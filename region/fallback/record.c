@@ -114,7 +114,10 @@ static void record_counter(const struct hr_commit_context *context, const struct
         (hr_ns)hr_min(request->age_ms, HR_PERIOD_NS_MAX / HR_NS_PER_MS) * HR_NS_PER_MS,
         request->verb == HR_HOLD_REFUND};
     const bool is_billed = hr_limiter_is_billed(context->config.limiter, change.counter.name);
-    if (change.units == 0 || !hr_limiter_takes_late_changes(context->config.limiter, change.counter.name)) {
+    /* By the time the refund of a cancelled wait arrives, others may be booked behind its turn. */
+    const bool is_turn =
+        change.is_refund && change.counter.terms.has_max_wait && hr_algorithm_is_bucket(limit->rule.algorithm);
+    if (change.units == 0 || is_turn || !hr_limiter_takes_late_changes(context->config.limiter, change.counter.name)) {
         return;
     }
     if (hr_algorithm_has_leases(limit->rule.algorithm)) {
