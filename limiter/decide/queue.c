@@ -9,16 +9,16 @@
 
 static const struct hr_u128 none, forever = {UINT64_MAX >> 1, 0};
 
-struct hr_u128 hr_queue_end(struct hr_bucket_ref bucket)
+struct hr_u128 hr_bucket_queue_end(struct hr_bucket_ref bucket)
 {
     return hr_auxiliary_load(bucket, END);
 }
 
-void hr_queue_load(struct hr_queue *queue, struct hr_bucket_ref bucket, uint64_t cost)
+void hr_bucket_queue_load(struct hr_bucket_queue *queue, struct hr_bucket_ref bucket, uint64_t cost)
 {
     const struct hr_rule *rule = &bucket.version->rule;
     queue->bucket = bucket;
-    queue->end = hr_queue_end(bucket);
+    queue->end = hr_bucket_queue_end(bucket);
     queue->length = hr_bucket_length(bucket, cost);
     queue->window = hr_bucket_length(bucket, hr_algorithm_delays(rule->algorithm) ? cost : rule->capacity);
     queue->count = 0;
@@ -38,13 +38,13 @@ void hr_queue_load(struct hr_queue *queue, struct hr_bucket_ref bucket, uint64_t
     queue->gaps[queue->count] = (struct hr_gap){queue->end, forever, HR_QUEUE_GAPS_MAX + 1};
 }
 
-static bool store_gap(const struct hr_queue *queue, struct hr_gap gap)
+static bool store_gap(const struct hr_bucket_queue *queue, struct hr_gap gap)
 {
     return hr_auxiliary_store(queue->bucket, GAP_BEGIN(gap.slot), gap.begin) &&
            hr_auxiliary_store(queue->bucket, GAP_END(gap.slot), gap.end);
 }
 
-struct hr_u128 hr_queue_turn(const struct hr_queue *queue)
+struct hr_u128 hr_bucket_queue_turn(const struct hr_bucket_queue *queue)
 {
     return hr_u128_sub_floor(hr_u128_add(queue->end, queue->length), queue->window);
 }
@@ -57,7 +57,7 @@ struct place {
     struct hr_u128 at, end;
 };
 
-static struct place find_place(const struct hr_queue *queue, struct hr_u128 from)
+static struct place find_place(const struct hr_bucket_queue *queue, struct hr_u128 from)
 {
     for (struct place place = {0};; place.first++) {
         struct hr_u128 left = queue->length;
@@ -76,13 +76,13 @@ static struct place find_place(const struct hr_queue *queue, struct hr_u128 from
     }
 }
 
-struct hr_u128 hr_queue_find(const struct hr_queue *queue, struct hr_u128 from)
+struct hr_u128 hr_bucket_queue_find(const struct hr_bucket_queue *queue, struct hr_u128 from)
 {
     return find_place(queue, from).at;
 }
 
 /* Moves the end behind a call that is made at `at`. `gap_end` is that of the last gap. */
-static bool move_end(const struct hr_queue *queue, struct hr_u128 end, struct hr_u128 at, struct hr_u128 gap_end,
+static bool move_end(const struct hr_bucket_queue *queue, struct hr_u128 end, struct hr_u128 at, struct hr_u128 gap_end,
                      struct hr_u128 latest)
 {
     const struct hr_u128 slack = hr_u128_sub_floor(hr_u128_add(at, queue->window), end);
@@ -90,12 +90,12 @@ static bool move_end(const struct hr_queue *queue, struct hr_u128 end, struct hr
     return hr_auxiliary_store(queue->bucket, LATEST, latest) && hr_auxiliary_store(queue->bucket, END, end);
 }
 
-static struct hr_gap last_gap(const struct hr_queue *queue)
+static struct hr_gap last_gap(const struct hr_bucket_queue *queue)
 {
     return queue->count > 0 ? queue->gaps[queue->count - 1] : (struct hr_gap){0};
 }
 
-uint8_t hr_queue_take(struct hr_queue *queue, struct hr_u128 from)
+uint8_t hr_bucket_queue_take(struct hr_bucket_queue *queue, struct hr_u128 from)
 {
     const struct place place = find_place(queue, from);
     bool is_split = false;
@@ -113,7 +113,7 @@ uint8_t hr_queue_take(struct hr_queue *queue, struct hr_u128 from)
 }
 
 /* Later calls in that gap were made within the same round trip, so they can move up. At the end, they may be booked. */
-void hr_queue_undo(struct hr_queue *queue, uint8_t slot)
+void hr_bucket_queue_undo(struct hr_bucket_queue *queue, uint8_t slot)
 {
     const bool is_gap = slot <= HR_QUEUE_GAPS_MAX;
     const uint64_t mask = is_gap ? GAP_BEGIN(slot) : END;
@@ -126,7 +126,7 @@ void hr_queue_undo(struct hr_queue *queue, uint8_t slot)
 /* --- booked calls --- */
 
 /* Where the calls behind the last gap can move up to this one, that gap grows. So a large bucket needs few gaps. */
-bool hr_queue_book(struct hr_queue *queue, struct hr_u128 at, struct hr_u128 level)
+bool hr_bucket_queue_book(struct hr_bucket_queue *queue, struct hr_u128 at, struct hr_u128 level)
 {
     const struct hr_u128 free = hr_u128_max(queue->end, level), idle = hr_u128_sub_floor(at, free);
     struct hr_u128 latest = hr_u128_le(level, queue->end) ? hr_auxiliary_load(queue->bucket, LATEST) : none;
@@ -142,7 +142,7 @@ bool hr_queue_book(struct hr_queue *queue, struct hr_u128 at, struct hr_u128 lev
     return move_end(queue, hr_u128_add(hr_u128_max(free, at), queue->length), at, gap.end, latest);
 }
 
-void hr_queue_cancel(struct hr_queue *queue, struct hr_u128 at)
+void hr_bucket_queue_cancel(struct hr_bucket_queue *queue, struct hr_u128 at)
 {
     struct hr_u128 end = hr_u128_sub_floor(queue->end, queue->length);
     const struct hr_gap gap = last_gap(queue);
@@ -157,7 +157,7 @@ void hr_queue_cancel(struct hr_queue *queue, struct hr_u128 at)
     (void)hr_auxiliary_store(queue->bucket, END, end);
 }
 
-void hr_queue_refund(struct hr_queue *queue)
+void hr_bucket_queue_refund(struct hr_bucket_queue *queue)
 {
     struct hr_gap gap = queue->gaps[0];
     if (queue->count == 0) {
@@ -169,9 +169,9 @@ void hr_queue_refund(struct hr_queue *queue)
     (void)store_gap(queue, gap);
 }
 
-bool hr_queue_clear(struct hr_bucket_ref bucket)
+bool hr_bucket_queue_clear(struct hr_bucket_ref bucket)
 {
-    bool had_queue = !hr_u128_is_zero(hr_queue_end(bucket));
+    bool had_queue = !hr_u128_is_zero(hr_bucket_queue_end(bucket));
     for (uint64_t i = 0; had_queue && i < 2 * (HR_QUEUE_GAPS_MAX + 1); i++) {
         (void)hr_auxiliary_store(bucket, END ^ i, none);
     }

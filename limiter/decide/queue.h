@@ -21,7 +21,7 @@ struct hr_gap {
     uint8_t slot; /* 1 to HR_QUEUE_GAPS_MAX; one more for the time after the queue's end */
 };
 
-struct hr_queue {
+struct hr_bucket_queue {
     struct hr_bucket_ref bucket;
     struct hr_u128 end;            /* of the booked calls */
     struct hr_u128 length, window; /* of the call at hand */
@@ -31,32 +31,32 @@ struct hr_queue {
 };
 
 /* The end of a bucket's queue; 0: it has none. */
-struct hr_u128 hr_queue_end(struct hr_bucket_ref bucket);
+struct hr_u128 hr_bucket_queue_end(struct hr_bucket_ref bucket);
 
 /* For a call whose cost is at most the burst. */
-void hr_queue_load(struct hr_queue *queue, struct hr_bucket_ref bucket, uint64_t cost);
+void hr_bucket_queue_load(struct hr_bucket_queue *queue, struct hr_bucket_ref bucket, uint64_t cost);
 
 /* The earliest time at which the call can be made behind all that are booked. */
-struct hr_u128 hr_queue_turn(const struct hr_queue *queue);
+struct hr_u128 hr_bucket_queue_turn(const struct hr_bucket_queue *queue);
 
 /* A time, `from` or else soon after, at which the call can be made in the gaps or behind the queue. */
-struct hr_u128 hr_queue_find(const struct hr_queue *queue, struct hr_u128 from);
+struct hr_u128 hr_bucket_queue_find(const struct hr_bucket_queue *queue, struct hr_u128 from);
 
-/* Occupies what hr_queue_find has found. Returns the slot of the gap that had all of it, or 0. */
-uint8_t hr_queue_take(struct hr_queue *queue, struct hr_u128 from);
-void hr_queue_undo(struct hr_queue *queue, uint8_t slot);
+/* Occupies what hr_bucket_queue_find has found. Returns the slot of the gap that had all of it, or 0. */
+uint8_t hr_bucket_queue_take(struct hr_bucket_queue *queue, struct hr_u128 from);
+void hr_bucket_queue_undo(struct hr_bucket_queue *queue, uint8_t slot);
 
 /* Books a call at the end, for a time no earlier than its turn. `level` is the bucket's own, without the call. False:
  * there is no memory. */
-bool hr_queue_book(struct hr_queue *queue, struct hr_u128 at, struct hr_u128 level);
+bool hr_bucket_queue_book(struct hr_bucket_queue *queue, struct hr_u128 at, struct hr_u128 level);
 
 /* Removes the call that was booked for that time, unless another is behind it. */
-void hr_queue_cancel(struct hr_queue *queue, struct hr_u128 at);
+void hr_bucket_queue_cancel(struct hr_bucket_queue *queue, struct hr_u128 at);
 
 /* Frees the time of a cost that was not used. */
-void hr_queue_refund(struct hr_queue *queue);
+void hr_bucket_queue_refund(struct hr_bucket_queue *queue);
 
 /* False: there was no queue. */
-bool hr_queue_clear(struct hr_bucket_ref bucket);
+bool hr_bucket_queue_clear(struct hr_bucket_ref bucket);
 
 #endif

@@ -83,19 +83,19 @@ HR_APART struct hr_turn hr_wait_turn(struct hr_limiter *limiter, const struct hr
         return (struct hr_turn){0};
     }
     const struct hr_u128 level = hr_u128_sub_floor(touched->state->gcra.arrival, hr_bucket_now(bucket));
-    struct hr_queue queue;
-    if (hr_u128_le(hr_queue_end(bucket), level)) {
+    struct hr_bucket_queue queue;
+    if (hr_u128_le(hr_bucket_queue_end(bucket), level)) {
         return (struct hr_turn){0};
     }
-    hr_queue_load(&queue, bucket, touched->cost);
+    hr_bucket_queue_load(&queue, bucket, touched->cost);
     const int64_t most_ms = touched->terms.has_max_wait ? touched->terms.max_wait_ms : HR_ANSWER_MAX;
-    const int64_t gap_ms = ms_of(bucket, hr_queue_find(&queue, own_time(touched, level)));
+    const int64_t gap_ms = ms_of(bucket, hr_bucket_queue_find(&queue, own_time(touched, level)));
     const bool is_queued = (touched->terms.options & HR_TERM_QUEUED) != 0;
     if (!takes_turns(touched->terms.options) || (gap_ms == 0 && !is_queued)) {
         bool delays = hr_algorithm_delays(touched->version->rule.algorithm);
         return (struct hr_turn){delays ? gap_ms : 0, delays ? hr_max(gap_ms - most_ms, (int64_t)0) : gap_ms, true};
     }
-    const int64_t delay_ms = ms_of(bucket, hr_queue_turn(&queue));
+    const int64_t delay_ms = ms_of(bucket, hr_bucket_queue_turn(&queue));
     const int64_t retry_ms = hr_max(delay_ms - most_ms, queue.free_slot == 0 ? ms_of(bucket, queue.gaps[0].end) : 0);
     /* Another bucket's delay is over within max_wait_ms, and the call may then use a gap. */
     return (struct hr_turn){delay_ms, hr_min(retry_ms, is_queued ? hr_max(gap_ms, most_ms) : gap_ms), false};
@@ -103,20 +103,20 @@ HR_APART struct hr_turn hr_wait_turn(struct hr_limiter *limiter, const struct hr
 
 HR_APART void hr_wait_take_gap(struct hr_limiter *limiter, struct hr_touched *touched)
 {
-    struct hr_queue queue;
-    hr_queue_load(&queue, bucket_of(limiter, touched), touched->cost);
+    struct hr_bucket_queue queue;
+    hr_bucket_queue_load(&queue, bucket_of(limiter, touched), touched->cost);
     const struct hr_u128 level = hr_u128_sub_floor(hr_auxiliary_load(queue.bucket, 0), queue.length);
-    touched->gap = hr_queue_take(&queue, own_time(touched, level));
-    note_queue(queue.bucket, hr_queue_end(queue.bucket));
+    touched->gap = hr_bucket_queue_take(&queue, own_time(touched, level));
+    note_queue(queue.bucket, hr_bucket_queue_end(queue.bucket));
 }
 
 void hr_wait_undo_gap(struct hr_limiter *limiter, const struct hr_taken *taken)
 {
     const struct hr_bucket_ref bucket = {limiter, taken->counter, &limiter->versions.versions[taken->version]};
-    struct hr_queue queue;
+    struct hr_bucket_queue queue;
     if (bucket.version->in_use && !bucket.version->is_retired && can_queue(bucket.version)) {
-        hr_queue_load(&queue, bucket, taken->cost);
-        hr_queue_undo(&queue, taken->gap);
+        hr_bucket_queue_load(&queue, bucket, taken->cost);
+        hr_bucket_queue_undo(&queue, taken->gap);
     }
 }
 
@@ -124,15 +124,15 @@ void hr_wait_undo_gap(struct hr_limiter *limiter, const struct hr_taken *taken)
  * request with one bucket needs no queue. False: there is no memory. */
 static bool enqueue(struct hr_bucket_ref bucket, uint64_t cost, hr_ns delay_ns)
 {
-    struct hr_queue queue;
-    hr_queue_load(&queue, bucket, cost);
+    struct hr_bucket_queue queue;
+    hr_bucket_queue_load(&queue, bucket, cost);
     const struct hr_u128 at = time_of(bucket, delay_ns), charged = hr_auxiliary_load(bucket, 0);
     const struct hr_u128 level = hr_u128_sub_floor(charged, queue.length);
     if (hr_u128_le(queue.end, level) && hr_u128_le(hr_u128_add(at, queue.window), charged)) {
         return true;
     }
-    bool is_booked = hr_queue_book(&queue, at, level);
-    note_queue(bucket, hr_queue_end(bucket));
+    bool is_booked = hr_bucket_queue_book(&queue, at, level);
+    note_queue(bucket, hr_bucket_queue_end(bucket));
     return is_booked;
 }
 
@@ -174,22 +174,22 @@ bool hr_wait_has_followers(const struct hr_touched *touched, const struct hr_con
 bool hr_wait_refund(struct hr_limiter *limiter, const struct hr_touched *touched)
 {
     const struct hr_bucket_ref bucket = bucket_of(limiter, touched);
-    struct hr_queue queue;
-    if (!can_queue(touched->version) || hr_u128_is_zero(hr_queue_end(bucket))) {
+    struct hr_bucket_queue queue;
+    if (!can_queue(touched->version) || hr_u128_is_zero(hr_bucket_queue_end(bucket))) {
         return false;
     }
-    hr_queue_load(&queue, bucket, touched->cost);
+    hr_bucket_queue_load(&queue, bucket, touched->cost);
     if (touched->terms.has_max_wait) {
-        hr_queue_cancel(&queue, time_of(bucket, touched->terms.max_wait_ms * HR_NS_PER_MS));
+        hr_bucket_queue_cancel(&queue, time_of(bucket, touched->terms.max_wait_ms * HR_NS_PER_MS));
     } else {
-        hr_queue_refund(&queue);
+        hr_bucket_queue_refund(&queue);
     }
-    return !hr_u128_le(queue.end, hr_queue_end(bucket));
+    return !hr_u128_le(queue.end, hr_bucket_queue_end(bucket));
 }
 
 bool hr_wait_clear_queue(struct hr_limiter *limiter, const struct hr_touched *touched)
 {
-    return can_queue(touched->version) && hr_queue_clear(bucket_of(limiter, touched));
+    return can_queue(touched->version) && hr_bucket_queue_clear(bucket_of(limiter, touched));
 }
 
 HR_APART void hr_wait_postpone_all(struct hr_limiter *limiter, const struct hr_resolved *resolved, int64_t delay_ms)

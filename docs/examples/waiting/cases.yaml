@@ -25,6 +25,12 @@ tests:
       - {at: 200ms, attributes: {account: b, provider: mail}, expect: {action: allow}}
       - {attributes: {account: c, provider: mail}, max_wait_ms: 2000, expect: {action: allow}}
 
+  - name: calls that wait and calls that do not share one burst
+    steps:
+      - {attributes: {account: a}, expect: {allowed: true}}
+      - {attributes: {account: a, provider: mail}, max_wait_ms: 2000, expect: {delay_ms: 1000}}
+      - {at: 1s, attributes: *call, times: 2, expect: {allowed: 1, denied: 1}}
+
   - name: without max_wait_ms nobody waits
     steps:
       - {attributes: *call, times: 5, expect: {allowed: 2, denied: 3}}

@@ -147,6 +147,9 @@ static void exactly_the_released_keys_are_of_level_zero(void **state)
 #define SAMPLE_durability "\246memory"
 #define SAMPLE_attributes "\201\241a\241b"
 #define SAMPLE_key_costs "\201\241a\002"
+#define SAMPLE_actuals SAMPLE_key_costs
+#define SAMPLE_invalid "\201\241i\241r"
+#define SAMPLE_path "\241/"
 #define SAMPLE_limits "\221\241n"
 #define SAMPLE_values "\221\241v"
 #define SAMPLE_maps "\x91\x80"
@@ -205,6 +208,7 @@ static void a_new_key_is_dropped_if_it_is_a_hint_and_else_refused(void **state)
         const struct hr_method_info *info = hr_method_info(method);
         for (unsigned param = 0; info->routing != HR_ROUTING_NONE && param < HR_PARAM_COUNT; param++) {
             uint64_t bit = HR_PARAM_BIT(param), keys = info->required | with_needs(param);
+            keys &= param == HR_PARAM_ACTUAL ? ~P(COST) : keys; /* it takes the place of that */
             if (((info->required | info->optional) & bit) == 0) {
                 continue;
             }
