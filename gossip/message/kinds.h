@@ -30,7 +30,7 @@ enum hr_peer_receiver {
 };
 
 /* Name, wire number, protocol level (protocol_level.h), channel, senders, receiver; and where the body is defined.
- * Numbers are consecutive, and a released row never changes. SWIM may send its member table on either channel. */
+ * Numbers are consecutive, and a released row never changes. SWIM and CATCH_UP may take either channel. */
 /* clang-format off */
 #define HR_PEER_MESSAGE_LIST(X)                                                                                       \
     X(HR_PEER_MESSAGE_SWIM,              1, 0, GOSSIP, ANYONE,        NODE)   /* gossip/swim/swim_wire.h */           \
@@ -60,7 +60,8 @@ enum hr_peer_receiver {
     X(HR_PEER_MESSAGE_SEARCH,           25, 3, GOSSIP, CLUSTER,       NODE)   /* node/daemon/daemon.h */              \
     X(HR_PEER_MESSAGE_BACKUP,           26, 3, PEER,   REGION,        NODE)   /* node/core/backup/step.h */           \
     X(HR_PEER_MESSAGE_PLACEMENT,        27, 3, PEER,   REGION,        NODE)   /* node/core/placement_check.h */       \
-    X(HR_PEER_MESSAGE_OVERRIDES,        28, 3, GOSSIP, CLUSTER,       NODE)   /* gossip/sync/table_exchange.h */
+    X(HR_PEER_MESSAGE_OVERRIDES,        28, 3, GOSSIP, CLUSTER,       NODE)   /* gossip/sync/table_exchange.h */      \
+    X(HR_PEER_MESSAGE_CATCH_UP,         29, 4, GOSSIP, CLUSTER,       NODE)   /* node/core/catch_up.h */
 /* clang-format on */
 
 enum hr_peer_message_kind {

@@ -427,6 +427,13 @@ static uint32_t draw_member(struct hr_replicated_map *map, const struct hr_membe
     return chosen;
 }
 
+void hr_replicated_map_compare(struct hr_replicated_map *map, uint64_t member, struct hr_outbox *outbox)
+{
+    struct hr_le_writer writer = begin(map, SUM);
+    hr_le_write_uint(&writer, hr_replicated_map_sum(map), 8);
+    send(outbox, member, &writer);
+}
+
 void hr_replicated_map_tick(struct hr_replicated_map *map, const struct hr_members *members, struct hr_outbox *outbox,
                             hr_ns now)
 {
@@ -436,9 +443,7 @@ void hr_replicated_map_tick(struct hr_replicated_map *map, const struct hr_membe
     map->compare_at = now + HR_REPLICATED_MAP_COMPARE_NS;
     uint32_t member = draw_member(map, members);
     if (member != HR_MEMBER_NONE) {
-        struct hr_le_writer writer = begin(map, SUM);
-        hr_le_write_uint(&writer, hr_replicated_map_sum(map), 8);
-        send(outbox, members->all[member].id, &writer);
+        hr_replicated_map_compare(map, members->all[member].id, outbox);
     }
 }
 

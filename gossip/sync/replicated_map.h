@@ -100,6 +100,9 @@ void hr_replicated_map_receive(struct hr_replicated_map *map, uint64_t from, str
 /* Asks a member for the entries that this node missed while it was down. Only the first call does anything. */
 void hr_replicated_map_catch_up(struct hr_replicated_map *map, uint64_t member, struct hr_outbox *outbox);
 
+/* Compares with the member now. */
+void hr_replicated_map_compare(struct hr_replicated_map *map, uint64_t member, struct hr_outbox *outbox);
+
 /* Compares with one live member, if that is due. */
 void hr_replicated_map_tick(struct hr_replicated_map *map, const struct hr_members *members, struct hr_outbox *outbox,
                             hr_ns now);

@@ -184,6 +184,16 @@ void hr_table_exchange_receive(struct hr_table_exchange *exchange, uint64_t from
     }
 }
 
+uint64_t hr_table_exchange_sum(const struct hr_table_exchange *exchange)
+{
+    return sum_of(exchange->table);
+}
+
+void hr_table_exchange_compare(struct hr_table_exchange *exchange, uint64_t member)
+{
+    send_sum(exchange, SUM, member);
+}
+
 /* False: there is no peer. */
 static bool compare(struct hr_table_exchange *exchange, const struct hr_members *members)
 {

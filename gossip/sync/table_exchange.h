@@ -40,6 +40,12 @@ void hr_table_exchange_init(struct hr_table_exchange *exchange, struct hr_live_t
 void hr_table_exchange_receive(struct hr_table_exchange *exchange, uint64_t from, struct hr_span body,
                                struct hr_wall now);
 
+/* Equal on two nodes that have the same entries. */
+uint64_t hr_table_exchange_sum(const struct hr_table_exchange *exchange);
+
+/* Compares with the member now. */
+void hr_table_exchange_compare(struct hr_table_exchange *exchange, uint64_t member);
+
 /* Sends this node's new changes. Once a second it also drops expired entries, and compares with a peer. */
 void hr_table_exchange_tick(struct hr_table_exchange *exchange, const struct hr_members *members, struct hr_now now);
 

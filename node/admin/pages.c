@@ -11,6 +11,16 @@ static struct hr_page text_page(unsigned status, const char *text)
     return (struct hr_page){status, "text/plain; charset=utf-8", hr_span_of(text)};
 }
 
+static struct hr_page not_ready_page(enum hr_wait_reason reason)
+{
+    static const char *const texts[] = {
+#define X(name, text) "not ready\n" text "\n",
+        HR_WAIT_REASON_LIST(X)
+#undef X
+    };
+    return text_page(503, reason == HR_WAIT_NONE ? "not ready\n" : texts[reason]);
+}
+
 static struct hr_page data_page(const char *content_type, struct hr_span text)
 {
     return text.bytes > 0 ? (struct hr_page){200, content_type, text} : text_page(500, "not enough memory\n");
@@ -42,7 +52,8 @@ bool hr_pages_find(struct hr_control *control, uint32_t worker, struct hr_span p
         return true;
     }
     if (hr_span_equal(path, HR_SPAN("/readyz"))) {
-        *ret_page = hr_is_ready(control) ? text_page(200, "ok\n") : text_page(503, "not ready\n");
+        *ret_page =
+            hr_is_ready(control) ? text_page(200, "ok\n") : not_ready_page(hr_core_wait_reason(control->cores[0]));
         return true;
     }
     if (hr_span_equal(path, HR_SPAN("/metrics"))) {

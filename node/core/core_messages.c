@@ -125,6 +125,9 @@ static void dispatch(struct hr_core *core, const struct hr_opened *message, uint
     case HR_PEER_MESSAGE_PLACEMENT:
         hr_placement_check_receive(core, member, body);
         break;
+    case HR_PEER_MESSAGE_CATCH_UP:
+        hr_catch_up_receive(core, member, body);
+        break;
     case HR_PEER_MESSAGE_BACKUP:
         hr_backup_receive(core, from, body, now);
         break;
@@ -237,7 +240,8 @@ bool hr_core_next_packet(struct hr_core *core, struct hr_now now, struct hr_pack
     while (core->router != NULL && next_message(core, now, &message)) {
         const struct hr_peer_message_info *info = hr_peer_message_info(message.kind);
         uint64_t worker = message.to - core->node;
-        hr_assert(message.channel == info->channel || message.kind == HR_PEER_MESSAGE_SWIM);
+        hr_assert(message.channel == info->channel || message.kind == HR_PEER_MESSAGE_SWIM ||
+                  message.kind == HR_PEER_MESSAGE_CATCH_UP);
         *ret_packet = (struct hr_packet){.kind = message.kind, .is_inside = worker < core->slice.count};
         if (ret_packet->is_inside && info->receiver == HR_RECEIVER_NODE) {
             continue; /* a reply to a sender that used one of this node's own ids */

@@ -9,6 +9,7 @@
 #include "gossip/sync/reload_barrier.h"
 #include "gossip/sync/signal_exchange.h"
 #include "gossip/sync/table_exchange.h"
+#include "node/core/catch_up.h"
 #include "node/core/core.h"
 #include "node/core/cross_shard.h"
 #include "node/core/placement_check.h"
@@ -81,6 +82,7 @@ struct hr_core {
     } handlers[HR_PEER_MESSAGE_KIND_MAX + 1];
     struct hr_reload_barrier reload_barrier;
     struct hr_placement_check placement_check;
+    struct hr_catch_up catch_up;
     struct hr_backup *backup; /* first core only; NULL until hr_core_attach_backup */
     struct hr_core_store store;
     bool has_left;

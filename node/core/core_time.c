@@ -82,6 +82,7 @@ void hr_core_tick_region(struct hr_core *core, struct hr_now now)
     hr_replicated_map_tick(&core->replicated_map, core->members, &core->outbox, now.steady);
     hr_table_exchange_tick(&core->list_exchange, core->members, now);
     hr_table_exchange_tick(&core->override_exchange, core->members, now);
+    hr_catch_up_tick(core, now.steady);
     hr_core_replicate_batches(core, now);
     if (now.steady >= hr_ownership_deadline(core->ownership)) {
         if (hr_ownership_cluster_id(core->ownership) == 0) {

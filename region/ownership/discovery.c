@@ -119,7 +119,10 @@ static enum hr_wait_reason judge_evidence(const struct hr_discovery *discovery, 
         return HR_WAIT_SEEDS;
     }
     bool may_know_too_few = nodes->elsewhere > 0 && seeds->is_unanswered; /* their member table has not come */
-    return nodes->met > nodes->known / 2 && !may_know_too_few ? HR_WAIT_DISCOVERY : HR_WAIT_MEMBERS;
+    if (nodes->met <= nodes->known / 2 || may_know_too_few) {
+        return HR_WAIT_MEMBERS;
+    }
+    return discovery->view->is_behind ? HR_WAIT_CATCH_UP : HR_WAIT_DISCOVERY;
 }
 
 bool hr_discovery_tick(struct hr_discovery *discovery, hr_ns now)
@@ -156,6 +159,8 @@ void hr_discovery_note_region(struct hr_discovery *discovery, bool has_majority,
     bool is_overdue = discovery->reason == HR_WAIT_OWNERS && now - discovery->reason_at >= OWNERS_NS;
     if (discovery->view->has_lost_store) {
         set_reason(discovery, HR_WAIT_STORE_LOST, now);
+    } else if (discovery->view->is_behind || discovery->has_served) {
+        set_reason(discovery, discovery->view->is_behind ? HR_WAIT_CATCH_UP : HR_WAIT_NONE, now);
     } else if (!has_majority && !hr_defect(SERVES_ALONE)) {
         set_reason(discovery, HR_WAIT_MAJORITY, now);
     } else {

@@ -196,6 +196,14 @@ void hr_ownership_extend_discovery(struct hr_ownership *ownership, hr_ns now)
     hr_discovery_extend(&ownership->discovery, now);
 }
 
+void hr_ownership_set_behind(struct hr_ownership *ownership, bool is_behind)
+{
+    if (is_behind != ownership->view.is_behind) {
+        ownership->view.is_behind = is_behind;
+        ownership->tick_at = ownership->deadline = 0;
+    }
+}
+
 static void found_region(struct hr_ownership *ownership, hr_ns now)
 {
     struct hr_view *view = &ownership->view;
@@ -245,7 +253,7 @@ static void note_withdrawal(struct hr_ownership *ownership, struct hr_now now)
         hr_ownership_await_eviction(ownership, now.steady);
     }
     hr_clocks_weigh(&ownership->clocks, now);
-    bool is_withdrawn = view->has_lost_store || ownership->clocks.wall.is_awaited;
+    bool is_withdrawn = view->has_lost_store || view->is_behind || ownership->clocks.wall.is_awaited;
     if (is_withdrawn != view->is_withdrawn) {
         view->is_withdrawn = is_withdrawn;
         hr_grants_renew(&ownership->grants);
@@ -382,7 +390,7 @@ enum hr_standing hr_ownership_standing(const struct hr_ownership *ownership, uin
         return HR_STANDING_MOVING; /* a standby's copy is in transit to this node, and no node holds the partition */
     }
     const struct hr_peer *holder = hr_view_peer(&ownership->view, holdings->holders[partition]);
-    if (holder == NULL || !hr_peer_is_heard(holder, HR_LEASE_NS, now)) {
+    if (holder == NULL || ownership->view.is_behind || !hr_peer_is_heard(holder, HR_LEASE_NS, now)) {
         return no_owner(ownership, now);
     }
     *ret_member = holder->member;

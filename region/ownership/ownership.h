@@ -119,6 +119,9 @@ void hr_ownership_note_seeds(struct hr_ownership *ownership, struct hr_swim_seed
 /* More nodes are expected: no region is founded now, and the wait of HR_OWNERSHIP_ALONE_NS starts again. */
 void hr_ownership_extend_discovery(struct hr_ownership *ownership, hr_ns now);
 
+/* While the node lacks what was changed at run time, it founds no region, gets no partition and routes no request. */
+void hr_ownership_set_behind(struct hr_ownership *ownership, bool is_behind);
+
 /* Starts or continues a clean stop, which hands everything over. True when the region can go on without this node; only
  * then may the node announce that it left. If that takes too long, it must stop silently and be treated as dead. */
 bool hr_ownership_leave(struct hr_ownership *ownership, hr_ns now);

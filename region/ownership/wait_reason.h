@@ -12,7 +12,8 @@
     X(HR_WAIT_MEMBERS, "it has no data, and half or more of its region's known nodes are silent") \
     X(HR_WAIT_STORE_LOST, "it has lost its store, and the standbys are taking over")              \
     X(HR_WAIT_MAJORITY, "it has not been part of a majority of its region since it started")      \
-    X(HR_WAIT_OWNERS, "an owner in its region has not answered yet")
+    X(HR_WAIT_OWNERS, "an owner in its region has not answered yet")                              \
+    X(HR_WAIT_CATCH_UP, "it is fetching overrides, list edits and run-time limits from the others")
 
 enum hr_wait_reason {
 #define X(name, text) name,

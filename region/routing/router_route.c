@@ -192,6 +192,7 @@ void hr_router_defer(struct hr_router *router, uint64_t id, const char *why, str
 
 void hr_job_defer_for_move(struct hr_router *router, struct hr_job *job, hr_ns now)
 {
+    job->known.counters.is_known = false; /* a starting node may get overrides meanwhile */
     defer_or_return(router, job, "its counters are being moved, or the nodes' limits differ", now);
 }
 

@@ -60,6 +60,7 @@ static const char *advice_for(enum hr_wait_reason reason)
     case HR_WAIT_NONE:
     case HR_WAIT_DISCOVERY:
     case HR_WAIT_OWNERS:
+    case HR_WAIT_CATCH_UP:
         break;
     }
     return "Wait a few seconds.";

@@ -1,13 +1,14 @@
 # A region of real nodes on loopback. Each script is one test: python3 SCRIPT BUILD; some seconds for each of its cases.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
-foreach(subject IN ITEMS alike caps counting changes fallback memory retries start strangers workers)
+foreach(subject IN ITEMS alike caps clocks counting changes fallback memory retries returns start strangers workers)
   add_test(NAME region/${subject}
            COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/test_${subject}.py"
                    "$<TARGET_FILE_DIR:headroomd>")
   set_tests_properties(region/${subject} PROPERTIES LABELS region TIMEOUT 600 PROCESSORS 2)
 endforeach()
 # These mostly wait: two of them may run at a time.
-set_tests_properties(region/caps region/fallback region/memory region/retries region/start region/strangers
+set_tests_properties(region/caps region/clocks region/fallback region/memory region/retries region/returns
+                     region/start region/strangers
                      PROPERTIES PROCESSORS 1)
 # The slowest start first, so that a parallel run does not end on one of them.
 set_tests_properties(region/caps region/changes PROPERTIES COST 100)

@@ -1,5 +1,6 @@
 /* Cores of one region on a virtual network, with all their protocols: sealed packets are all that passes between them.
  * Nothing here sleeps; schedules follow from a seed. */
+#include "limiter/override/override_table.h"
 #include "storage/format/segment.h"
 #include "tests/lib/cluster.h"
 
@@ -968,6 +969,71 @@ static void where_no_majority_agrees_both_nodes_say_so(void **state)
     close_cluster(cluster);
 }
 
+/* --- catching up --- */
+
+/* A change that the node does not send at once. */
+static void override_quietly(struct cluster *cluster, uint32_t node, uint64_t id)
+{
+    struct hr_override_table *overrides = hr_core_overrides(cluster->cores[node]);
+    const struct hr_override_entry entry = {.id = {id, id}, .amount = 5, .ends_at = HR_TIME_NS_MAX};
+    assert_int_equal(hr_override_table_set(overrides, &entry, 1, cluster->now.wall), HR_OK);
+    overrides->table.has_unsent = false;
+}
+
+/* The time until the node answers requests. It must then have so many overrides. */
+static hr_ns time_to_serve(struct cluster *cluster, uint32_t node, uint32_t overrides)
+{
+    const hr_ns began = cluster->now.steady;
+    while (hr_core_wait_reason(cluster->cores[node]) != HR_WAIT_NONE) {
+        assert_true(cluster->now.steady - began < MS(20000));
+        cluster_step(cluster);
+    }
+    assert_int_equal(hr_core_overrides(cluster->cores[node])->table.count, overrides);
+    return cluster->now.steady - began;
+}
+
+static void a_starting_node_has_the_overrides_before_it_serves(void **state)
+{
+    (void)state;
+    struct cluster *cluster = open_quotas(1, 3, 10, 10);
+    settle(cluster);
+    cluster_crash(cluster, 2);
+    settle(cluster);
+    override_quietly(cluster, 0, 1);
+    override_quietly(cluster, 1, 2);
+    cluster_run(cluster, MS(5000));
+    cluster_boot(cluster, 2);
+    assert_in_range(time_to_serve(cluster, 2, 2), 0, MS(300));
+    settle(cluster);
+    cluster_crash(cluster, 1);
+    cluster_crash(cluster, 2);
+    cluster_run(cluster, MS(1200)); /* the first has no majority now, and has yet to find the second dead */
+    cluster_boot(cluster, 2);
+    cluster_run(cluster, MS(1500));
+    assert_int_not_equal(hr_core_wait_reason(cluster->cores[2]), HR_WAIT_CATCH_UP);
+    assert_int_equal(hr_core_overrides(cluster->cores[2])->table.count, 2);
+    close_cluster(cluster);
+}
+
+static void a_node_that_was_cut_off_stays_in_service_and_catches_up_at_once(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        struct cluster *cluster = open_quotas(seed, 3, 10, 10);
+        settle(cluster);
+        cluster_run(cluster, MS(4000));
+        cluster->is_mute[2] = cluster->is_deaf[2] = true;
+        override_quietly(cluster, 0, 1);
+        cluster_run(cluster, MS(3000));
+        assert_int_equal(hr_core_wait_reason(cluster->cores[2]), HR_WAIT_NONE);
+        assert_int_equal(hr_core_overrides(cluster->cores[1])->table.count, 1);
+        cluster->is_mute[2] = cluster->is_deaf[2] = false;
+        cluster_run(cluster, MS(150));
+        assert_int_equal(time_to_serve(cluster, 2, 1), 0);
+        close_cluster(cluster);
+    }
+}
+
 static void bytes_that_nobody_sealed_change_nothing(void **state)
 {
     (void)state;
@@ -1047,6 +1113,8 @@ int main(void)
         cmocka_unit_test(a_node_that_starts_with_a_wrong_clock_moves_no_quota_to_another_period),
         cmocka_unit_test(a_clock_that_steps_far_moves_no_quota_to_another_period),
         cmocka_unit_test(a_year_begins_on_time_whatever_one_clock_says),
+        cmocka_unit_test(a_starting_node_has_the_overrides_before_it_serves),
+        cmocka_unit_test(a_node_that_was_cut_off_stays_in_service_and_catches_up_at_once),
         cmocka_unit_test(where_no_majority_agrees_both_nodes_say_so),
         cmocka_unit_test(bytes_that_nobody_sealed_change_nothing),
     };
