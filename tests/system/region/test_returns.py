@@ -88,7 +88,7 @@ class RunTimeChanges(case.Case):
         return node
 
     def assert_never_denies(self, node, checks):
-        """Asks from the node's first moment until it has answered everything."""
+        """Asks from the node's first moment until it is ready, and so owns counters."""
         client = node.client()
         self.addCleanup(client.close)
         said = set()
@@ -98,10 +98,9 @@ class RunTimeChanges(case.Case):
             answers = client.ask_all([("check", check) for check in checks])
             decided = [answer for answer in answers if not isinstance(answer, rpc.Refused)]
             self.assertEqual([answer for answer in decided if not answer["allowed"] and "degraded" not in answer], [])
-            return len(decided) == len(checks) and all(answer["allowed"] for answer in decided)
+            return "ok\n" in said and sum(answer["allowed"] for answer in decided) == len(checks)
 
         cluster.until("it admits all", answers_all)
-        cluster.until("it is ready", lambda: readiness(node) == "ok\n")
         self.assertLessEqual({FETCHING, f"not ready\n{FETCHING}\n"}, said)
 
     def test_a_new_node_decides_nothing_without_them(self):
@@ -113,7 +112,7 @@ class RunTimeChanges(case.Case):
         region = self.region(POLICY, deadline="2s")
         node = self.slow_down(region.nodes[2])
         region.start()
-        node.kill()
+        node.stop()
         region.settle()
         checks = self.change(region.nodes[0])
         self.assert_never_denies(node.start(), checks)
