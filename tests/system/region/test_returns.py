@@ -29,11 +29,12 @@ FETCHING = "it is fetching overrides, list edits and run-time limits from the ot
 class SlowRelay(relay.Relay):
     """The overrides take a few seconds."""
 
-    @staticmethod
-    def pass_on(source, sink, copy):
+    pause_s = 0.02
+
+    def pass_on(self, source, sink, copy):  # pylint: disable=arguments-differ
         with contextlib.suppress(OSError):
             while data := source.recv(1 << 15):
-                time.sleep(0.02)
+                time.sleep(self.pause_s)
                 sink.sendall(data)
         sink.close()
 
@@ -76,9 +77,10 @@ class RunTimeChanges(case.Case):
         node.ask("limits.put", name="exports", key=["org"], quota="1000000000/year")
         return [case.check(attributes, 11) for attributes in USERS + [{"user": "partner"}, {"org": "o"}]]
 
-    def slow_down(self, node):
+    def slow_down(self, node, times=1):
         """Gossip reaches the node over a narrow link."""
         link = SlowRelay(node.host, (node.host, node.gossip_port))
+        link.pause_s *= times
         self.addCleanup(link.close)
         with open(node.file, encoding="utf-8") as file:
             weights = [line for line in file if line.startswith("regions:")]
@@ -118,11 +120,10 @@ class RunTimeChanges(case.Case):
         self.assert_never_denies(node.start(), checks)
 
     def test_the_first_node_of_a_new_region_decides_nothing_without_them(self):
-        world = self.enterContext(regions.World(case.OPTIONS.build, self.folder, POLICY, ("eu", "us"), size=2))
+        world = self.enterContext(regions.World(case.OPTIONS.build, self.folder, POLICY, ("eu", "us"), size=1))
         first = world.regions["eu"].start().nodes[0]
         checks = self.change(first)
-        node, other = (self.slow_down(node) for node in world.regions["us"].nodes)
-        other.start()
+        node = self.slow_down(world.regions["us"].nodes[0], times=3)  # it would found its region after 3 s
         self.assert_never_denies(node.start(), checks)
 
 
