@@ -55,16 +55,20 @@ static void pass_to_driver(struct hr_core *core, const struct hr_opened *message
     }
 }
 
-/* The handler of each kind in gossip/message/kinds.h. There is no default, so a missing kind does not compile. `member`
- * is the sender's index, if it is another member. */
 static void receive_table(struct hr_core *core, const struct hr_opened *message, struct hr_wall now)
 {
+    if (message->kind == HR_PEER_MESSAGE_CATALOG) {
+        hr_replicated_map_receive(&core->replicated_map, message->from, message->body, &core->outbox);
+        return;
+    }
     bool is_lists = message->kind == HR_PEER_MESSAGE_LISTS;
     hr_table_exchange_receive(is_lists ? &core->list_exchange : &core->override_exchange, message->from, message->body,
                               now);
     hr_core_note_overrides(core);
 }
 
+/* The handler of each kind in gossip/message/kinds.h. There is no default, so a missing kind does not compile. `member`
+ * is the sender's index, if it is another member. */
 static void dispatch(struct hr_core *core, const struct hr_opened *message, uint32_t member, struct hr_now now)
 {
     const uint64_t from = message->from;
@@ -110,8 +114,6 @@ static void dispatch(struct hr_core *core, const struct hr_opened *message, uint
         receive_global(core, message, member, now);
         break;
     case HR_PEER_MESSAGE_CATALOG:
-        hr_replicated_map_receive(&core->replicated_map, from, body, &core->outbox);
-        break;
     case HR_PEER_MESSAGE_LISTS:
     case HR_PEER_MESSAGE_OVERRIDES:
         receive_table(core, message, now.wall);
