@@ -1,4 +1,5 @@
 """A node that joins or returns: with an empty disk, or without what was changed at run time."""
+import concurrent.futures
 import contextlib
 import shutil
 import time
@@ -95,14 +96,20 @@ class RunTimeChanges(case.Case):
         self.addCleanup(client.close)
         said = set()
 
-        def answers_all():
+        def is_ready():
             said.update((readiness(node), node.ask("status").get("waiting")))
+            return "ok\n" in said
+
+        def answers_all():
+            was_ready = watch.done()
             answers = client.ask_all([("check", check) for check in checks])
             decided = [answer for answer in answers if not isinstance(answer, rpc.Refused)]
             self.assertEqual([answer for answer in decided if not answer["allowed"] and "degraded" not in answer], [])
-            return "ok\n" in said and sum(answer["allowed"] for answer in decided) == len(checks)
+            return was_ready and sum(answer["allowed"] for answer in decided) == len(checks)
 
-        cluster.until("it admits all", answers_all)
+        with concurrent.futures.ThreadPoolExecutor() as threads:  # the first checks wait for seconds
+            watch = threads.submit(cluster.until, "it is ready", is_ready)
+            cluster.until("it admits all", answers_all)
         self.assertLessEqual({FETCHING, f"not ready\n{FETCHING}\n"}, said)
 
     def test_a_new_node_decides_nothing_without_them(self):
