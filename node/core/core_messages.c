@@ -56,16 +56,20 @@ static void pass_to_driver(struct hr_core *core, const struct hr_opened *message
     }
 }
 
-/* The handler of each kind in gossip/message/kinds.h. There is no default, so a missing kind does not compile. `member`
- * is the sender's index, if it is another member. */
 static void receive_table(struct hr_core *core, const struct hr_opened *message, struct hr_wall now)
 {
+    if (message->kind == HR_PEER_MESSAGE_CATALOG) {
+        hr_replicated_map_receive(&core->replicated_map, message->from, message->body, &core->outbox);
+        return;
+    }
     bool is_lists = message->kind == HR_PEER_MESSAGE_LISTS;
     hr_table_exchange_receive(is_lists ? &core->list_exchange : &core->override_exchange, message->from, message->body,
                               now);
     hr_core_note_overrides(core);
 }
 
+/* The handler of each kind in gossip/message/kinds.h. There is no default, so a missing kind does not compile. `member`
+ * is the sender's index, if it is another member. */
 static void dispatch(struct hr_core *core, const struct hr_opened *message, uint32_t member, struct hr_now now)
 {
     const uint64_t from = message->from;
@@ -111,8 +115,6 @@ static void dispatch(struct hr_core *core, const struct hr_opened *message, uint
         receive_global(core, message, member, now);
         break;
     case HR_PEER_MESSAGE_CATALOG:
-        hr_replicated_map_receive(&core->replicated_map, from, body, &core->outbox);
-        break;
     case HR_PEER_MESSAGE_LISTS:
     case HR_PEER_MESSAGE_OVERRIDES:
         receive_table(core, message, now.wall);
@@ -129,6 +131,9 @@ static void dispatch(struct hr_core *core, const struct hr_opened *message, uint
         break;
     case HR_PEER_MESSAGE_PLACEMENT:
         hr_placement_check_receive(core, member, body);
+        break;
+    case HR_PEER_MESSAGE_CATCH_UP:
+        hr_catch_up_receive(core, member, body);
         break;
     case HR_PEER_MESSAGE_BACKUP:
         hr_backup_receive(core, from, body, now);
@@ -242,7 +247,8 @@ bool hr_core_next_packet(struct hr_core *core, struct hr_now now, struct hr_pack
     while (core->router != NULL && next_message(core, now, &message)) {
         const struct hr_peer_message_info *info = hr_peer_message_info(message.kind);
         uint64_t worker = message.to - core->node;
-        hr_assert(message.channel == info->channel || message.kind == HR_PEER_MESSAGE_SWIM);
+        hr_assert(message.channel == info->channel || message.kind == HR_PEER_MESSAGE_SWIM ||
+                  message.kind == HR_PEER_MESSAGE_CATCH_UP);
         *ret_packet = (struct hr_packet){.kind = message.kind, .is_inside = worker < core->slice.count};
         if (ret_packet->is_inside && info->receiver == HR_RECEIVER_NODE) {
             continue; /* a reply to a sender that used one of this node's own ids */
