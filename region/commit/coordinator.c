@@ -19,8 +19,9 @@
 /* The shortest interval for resending an unanswered HOLD. */
 #define RESEND_NS (5 * HR_NS_PER_MS)
 
-/* The longest wait for the journal's store. */
-#define STORING_NS_MAX (500 * HR_NS_PER_MS)
+/* The longest wait for the journal's store. Counting steps keeps a stall of this node from using up the time. */
+#define STORING_STEP_NS (10 * HR_NS_PER_MS)
+#define STORING_STEPS 50
 
 void hr_coordinator_init(struct hr_coordinator *coordinator, uint32_t count_max, struct hr_bump *bump)
 {
@@ -187,7 +188,12 @@ static void poll_store(struct hr_coordinator *coordinator, struct hr_transaction
 {
     hr_assert(txn->state == HR_TXN_STORING);
     bool is = is_stored(coordinator, txn);
-    if (!is && now < txn->resume_at) {
+    if (now >= txn->resume_at) {
+        txn->resume_at = now + STORING_STEP_NS;
+        txn->storing_steps++;
+        hr_commit_wake_by(coordinator->context, txn->resume_at);
+    }
+    if (!is && txn->storing_steps <= STORING_STEPS) {
         hr_journal_progress(coordinator->context->journal)->is_awaited = true;
         return;
     }
@@ -239,8 +245,7 @@ static void complete(struct hr_coordinator *coordinator, struct hr_transaction *
         return;
     }
     txn->journal_position = progress->queued;
-    txn->resume_at = now.steady + STORING_NS_MAX;
-    hr_commit_wake_by(coordinator->context, txn->resume_at);
+    txn->resume_at = now.steady;
     coordinator->storing_count++;
     poll_store(coordinator, txn, now.steady);
 }

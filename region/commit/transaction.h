@@ -10,7 +10,7 @@ enum hr_txn_state {
     HR_TXN_PAUSED,
     HR_TXN_ASKING,
     HR_TXN_FALLING_BACK, /* all owners have answered or are silent, and a counter has no owner (unavailable.h) */
-    HR_TXN_STORING,      /* the outcome is sent, and the result waits for the journal's store until resume_at */
+    HR_TXN_STORING,      /* the outcome is sent, and the result waits for the journal's store */
     HR_TXN_DONE,         /* the outcome is sent, and the result not yet collected */
 };
 
@@ -65,7 +65,7 @@ struct hr_transaction {
     hr_ns resume_at, resend_at;
     bool is_degraded;
     enum hr_hold_verb fallback_verb;
-    uint32_t standbys_awaited, standby_tries;
+    uint32_t standbys_awaited, standby_tries, storing_steps;
     bool is_changed;    /* an adjustment has changed a counter, in any attempt */
     bool counts_denial; /* a denial changes one of its counters */
     bool is_denied;     /* by a hot block, or by an earlier attempt that booked the denial */

@@ -5,8 +5,8 @@
 #include "base/assert.h"
 
 #define SET_ENTRIES 8U
-#define EXECUTION_MASK UINT64_C(3)
-#define ASKER_MASK (UINT64_C(0xffff) << 2)
+#define EXECUTION_MASK UINT64_C(7)
+#define ASKER_MASK (UINT64_C(0xffff) << 3)
 #define HASH_MASK (~(ASKER_MASK | EXECUTION_MASK))
 
 void hr_executed_init(struct hr_executed *executed, uint32_t count, struct hr_bump *bump)
@@ -18,7 +18,7 @@ void hr_executed_init(struct hr_executed *executed, uint32_t count, struct hr_bu
 static uint64_t hash_of(struct hr_id128 ticket)
 {
     uint64_t hash = (ticket.hi ^ ticket.lo * UINT64_C(0xff51afd7ed558ccd)) * UINT64_C(0x9e3779b97f4a7c15);
-    return (hash & HASH_MASK) | (ASKER_MASK + 4); /* never 0 */
+    return (hash & HASH_MASK) | (ASKER_MASK + 8); /* never 0 */
 }
 
 static struct hr_executed_entry *set_of(const struct hr_executed *executed, uint64_t word)
@@ -41,9 +41,9 @@ void hr_executed_note(struct hr_executed *executed, struct hr_id128 ticket, enum
 static enum hr_execution tell(struct hr_executed_entry *entry, uint64_t asker)
 {
     const uint64_t execution = entry->word & EXECUTION_MASK, told = entry->word & ASKER_MASK;
-    const uint64_t bits = (asker % 0xffff + 1) << 2;
+    const uint64_t bits = (asker % 0xffff + 1) << 3;
     if (execution != HR_EXECUTED || asker == 0) {
-        return execution <= HR_EXECUTED ? (enum hr_execution)execution : HR_MAYBE_EXECUTED;
+        return execution <= HR_YIELDED ? (enum hr_execution)execution : HR_MAYBE_EXECUTED;
     }
     entry->word |= told == 0 ? bits : 0;
     return told == 0 || told == bits ? HR_EXECUTED : HR_NOT_EXECUTED;
@@ -55,7 +55,8 @@ enum hr_execution hr_executed_ask(struct hr_executed *executed, const struct hr_
     const uint64_t hash = hash_of(query->ticket);
     struct hr_executed_entry *set = set_of(executed, hash), *oldest = &set[SET_ENTRIES - 1];
     for (struct hr_executed_entry *entry = set; entry <= oldest; entry++) {
-        if ((entry->word & HASH_MASK) == hash && entry->at >= query->since && entry->at <= query->until) {
+        if ((entry->word & HASH_MASK) == hash && entry->at >= query->since &&
+            (entry->at <= query->until || (entry->word & EXECUTION_MASK) >= HR_CONTESTED)) {
             return tell(entry, query->asker);
         }
     }

@@ -12,11 +12,19 @@
 #include "base/units.h"
 
 /* Stored: never renumbered. */
-enum hr_execution { HR_NOT_EXECUTED, HR_EXECUTED, HR_MAYBE_EXECUTED };
+enum hr_execution {
+    HR_NOT_EXECUTED,
+    HR_EXECUTED,
+    HR_MAYBE_EXECUTED,
+    /* An admission of an id that another worker may have admitted too: */
+    HR_CLAIMED,   /* this worker has not asked the others yet */
+    HR_CONTESTED, /* it is asking them, or has */
+    HR_YIELDED,   /* another worker's admission counts */
+};
 
 struct hr_executed_entry {
-    uint64_t
-        word; /* from the top: 46 bits of the ticket's hash, 16 of the first asker's, enum hr_execution. 0: empty */
+    /* From the top: 45 bits of the ticket's hash, 16 of the first asker's, enum hr_execution. 0: empty */
+    uint64_t word;
     hr_ns at;
 };
 
@@ -36,7 +44,7 @@ void hr_executed_restore(struct hr_executed *executed, struct hr_executed_entry 
 
 struct hr_executed_query {
     struct hr_id128 ticket;
-    hr_ns since, until; /* an execution at another time is of an earlier or later use of the ticket */
+    hr_ns since, until; /* an execution at another time is of another use of the ticket; a contest may be later */
     uint64_t asker;     /* if not 0, only the first node that asks is told of an execution, so only one undoes it */
 };
 

@@ -7,7 +7,11 @@
  *   maybe executed  as if not, and the counter is marked
  *
  * A change is held back only while its owner can be expected to answer. After a failover it is added, so that the limit
- * holds, and its remedy becomes an undo. A rate is merged only by maximum, so its doubt ends there. */
+ * holds, and its remedy becomes an undo. A rate is merged only by maximum, so its doubt ends there.
+ *
+ * Several workers may doubt their admissions of one id, and exactly one must stay. A worker that is asked yields,
+ * unless its admission is certain, or it is asking too and has the lower id. Yielding also holds for a later admission.
+ */
 #include <string.h>
 
 #include "base/assert.h"
@@ -52,7 +56,7 @@ static void end_executed(struct hr_journal *journal, struct hr_journal_entry *en
         hr_journal_mark_entry(journal, entry, now.steady);
     }
     if (entry->doubt.member == 0) { /* this worker's admission of the id no longer counts */
-        hr_executed_note(&journal->executed, entry->doubt.ticket, HR_NOT_EXECUTED, now.steady);
+        hr_executed_note(&journal->executed, entry->doubt.ticket, HR_YIELDED, now.steady);
     }
     hr_journal_set_kind(journal, entry, HR_ENTRY_ENDED, now.steady);
 }
@@ -74,11 +78,26 @@ static uint64_t next_worker(const struct hr_journal *journal, uint64_t after)
     return next;
 }
 
+/* What this worker itself knows of an id. False: it has yielded. */
+static bool contest(struct hr_journal *journal, const struct hr_journal_entry *entry, hr_ns now)
+{
+    const struct hr_executed_query query = {entry->doubt.ticket, entry->doubt.since, INT64_MAX, 0};
+    const enum hr_execution own = hr_executed_ask(&journal->executed, &query);
+    if (entry->sent_to == 0 && (own == HR_MAYBE_EXECUTED || journal->executed.unknown_before > query.since)) {
+        hr_journal_mark_entry(journal, entry, now);
+    }
+    if (entry->sent_to == 0 && own != HR_YIELDED && own != HR_CONTESTED) {
+        hr_executed_note(&journal->executed, query.ticket, HR_CONTESTED, now);
+    }
+    return own != HR_YIELDED;
+}
+
 static void take_verdict(struct hr_journal *journal, struct hr_journal_entry *entry, enum hr_execution verdict,
                          struct hr_now now)
 {
     hr_assert(entry->kind == HR_ENTRY_DOUBT);
-    if (verdict == HR_EXECUTED) {
+    if (verdict == HR_EXECUTED ||
+        (entry->doubt.member == 0 && entry->sent_to != 0 && !contest(journal, entry, now.steady))) {
         end_executed(journal, entry, now);
         return;
     }
@@ -125,9 +144,6 @@ bool hr_journal_add_doubt(struct hr_journal *journal, const struct hr_journal_ch
     if (!hr_journal_has_room(journal, is_unlikely ? HR_ROOM_RETRIES : HR_ROOM_HINTS, 1)) {
         hr_journal_mark_entry(journal, &entry, now.steady);
         return doubt->remedy != HR_REMEDY_DROP || hr_journal_apply_entry(journal, &entry, entry.is_refund, now);
-    }
-    if (doubt->member == 0 && journal->executed.unknown_before > doubt->since) { /* this worker is not asked */
-        hr_journal_mark_entry(journal, &entry, now.steady);
     }
     entry.kind = HR_ENTRY_DOUBT;
     entry.key = claim != NULL ? hr_doubt_key(claim->key, claim->claim.doubt_count++) : hr_journal_new_ticket(journal);
@@ -186,6 +202,8 @@ void hr_doubt_step(struct hr_journal *journal, struct hr_journal_entry *entry, s
     }
     if (!entry->is_refund && !hr_journal_age_entry(journal, entry, now)) {
         hr_journal_set_kind(journal, entry, HR_ENTRY_ENDED, now.steady);
+    } else if (entry->doubt.member == 0 && !contest(journal, entry, now.steady)) {
+        end_executed(journal, entry, now);
     }
     while (entry->kind == HR_ENTRY_DOUBT && has_owner &&
            (entry->sent_to == 0 || is_gone(journal, entry, now.steady, &verdict))) {
@@ -204,12 +222,26 @@ void hr_doubt_step(struct hr_journal *journal, struct hr_journal_entry *entry, s
 
 /* --- messages --- */
 
+static enum hr_execution verdict_on_id(struct hr_journal *journal, const struct hr_executed_query *query, uint64_t from,
+                                       hr_ns now)
+{
+    const enum hr_execution own = hr_executed_ask(&journal->executed, query);
+    if (own == HR_EXECUTED || (own == HR_CONTESTED && journal->config.self < from)) {
+        return HR_EXECUTED;
+    }
+    if (own != HR_YIELDED && own != HR_MAYBE_EXECUTED) {
+        hr_executed_note(&journal->executed, query->ticket, HR_YIELDED, now);
+    }
+    return own == HR_MAYBE_EXECUTED ? own : HR_NOT_EXECUTED;
+}
+
 /* An older node asks about a call, and does not say when that was. */
 static void answer(struct hr_journal *journal, uint64_t from, struct hr_journal_item *item, hr_ns now)
 {
-    static const enum hr_journal_verb verbs[] = {[HR_NOT_EXECUTED] = HR_JOURNAL_NOT_EXECUTED,
-                                                 [HR_EXECUTED] = HR_JOURNAL_EXECUTED,
-                                                 [HR_MAYBE_EXECUTED] = HR_JOURNAL_MAYBE_EXECUTED};
+    static const enum hr_journal_verb verbs[] = {
+        [HR_NOT_EXECUTED] = HR_JOURNAL_NOT_EXECUTED,     [HR_EXECUTED] = HR_JOURNAL_EXECUTED,
+        [HR_MAYBE_EXECUTED] = HR_JOURNAL_MAYBE_EXECUTED, [HR_CLAIMED] = HR_JOURNAL_MAYBE_EXECUTED,
+        [HR_CONTESTED] = HR_JOURNAL_MAYBE_EXECUTED,      [HR_YIELDED] = HR_JOURNAL_NOT_EXECUTED};
     const struct hr_journal_config *config = &journal->config;
     if (config->is_deciding != NULL && config->is_deciding(config->user, item->ticket)) {
         return;
@@ -219,7 +251,8 @@ static void answer(struct hr_journal *journal, uint64_t from, struct hr_journal_
     struct hr_executed_query query = {item->ticket, is_old ? INT64_MIN : now - item->age_ns, INT64_MAX, 0};
     query.until = is_id ? query.since + hr_min(item->period, HR_TIME_NS_MAX / 2) + PATIENCE_NS : INT64_MAX;
     query.asker = is_id ? 0 : node == HR_MEMBER_NONE ? from : config->members->all[node].id;
-    enum hr_execution execution = hr_executed_ask(&journal->executed, &query);
+    enum hr_execution execution =
+        is_id ? verdict_on_id(journal, &query, from, now) : hr_executed_ask(&journal->executed, &query);
     item->verb = verbs[is_old && execution != HR_EXECUTED ? HR_NOT_EXECUTED : execution];
     hr_journal_queue(journal, from, item);
 }

@@ -39,12 +39,16 @@ static void doubt_id(const struct hr_commit_context *context, const struct hr_tr
     bool needs_claim = kind == HR_PLACE_AT || kind == HR_PLACE_NOBODY || is_anchor_owed(txn);
     bool is_doubted = needs_claim || txn->request.unanswered.members[0] != 0 ||
                       hr_estimates_has_failed(hr_limiter_estimates(context->config.limiter), id->anchor, id->ttl_ms);
-    hr_executed_note(hr_journal_executed(context->journal), id->key, is_doubted ? HR_MAYBE_EXECUTED : HR_EXECUTED,
-                     now.steady);
+    const hr_ns since = txn->began_at - id->ttl_ms * HR_NS_PER_MS;
+    struct hr_executed *executed = hr_journal_executed(context->journal);
+    if (!is_doubted ||
+        hr_executed_ask(executed, &(struct hr_executed_query){id->key, since, INT64_MAX, 0}) != HR_YIELDED) {
+        hr_executed_note(executed, id->key, is_doubted ? HR_CLAIMED : HR_EXECUTED, now.steady);
+    }
     if (is_doubted) {
         doubts->at[doubts->count++] = (struct hr_doubt){
             .ticket = id->key,
-            .since = txn->began_at - id->ttl_ms * HR_NS_PER_MS,
+            .since = since,
             .ttl_ms = id->ttl_ms,
             .remedy = HR_REMEDY_UNDO,
             .claim =
