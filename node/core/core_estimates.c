@@ -1,6 +1,7 @@
 /* Keeps the marks and cases of limiter/memory/estimates.h up to date for all workers of the node. */
 #include "base/assert.h"
 #include "base/defect.h"
+#include "limiter/memory/history.h"
 #include "node/core/core_state.h"
 
 /* The region has been settled for this long before open failovers are given up, and between two looks at them. */
@@ -167,6 +168,7 @@ void hr_core_update_estimates(struct hr_core *core, struct hr_now now)
         core->is_alone || core->store.is_draining || hr_ownership_has_majority(core->ownership, now.steady);
     for (uint32_t i = 0; may_commit && i < worker_count(core); i++) {
         hr_estimates_commit(core->all[i]->estimates);
+        hr_history_commit(core->all[i]->limiter, now);
     }
     if (settling->changes != core->marks.changes) {
         settling->changes = core->marks.changes;
