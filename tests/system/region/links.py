@@ -56,8 +56,10 @@ class Links:
         ends = [f"{int.from_bytes(socket.inet_aton(host), sys.byteorder):08X}:{port:04X}"
                 for host, port in (connection.getpeername(), connection.getsockname())]
         with open("/proc/net/tcp", encoding="ascii") as table:
-            wanted = {f"socket:[{row.split()[9]}]" for row in table if " ".join(ends) in row}
-        return next((node for node in self.nodes if wanted & open_files(node.process)), None)
+            text = table.read()
+        at = text.find(" ".join(ends))
+        wanted = f"socket:[{text[at:at + 200].split()[8]}]" if at >= 0 else None
+        return next((node for node in self.nodes if wanted in open_files(node.process)), None)
 
 
 def open_files(process):
@@ -78,6 +80,10 @@ class Link(relay.Relay):
         super().__init__(node.host, (node.host, port))
 
     def lead(self, near):
+        """Finding the opener takes a while on a loaded machine, and must not hold up later connections."""
+        threading.Thread(target=self.connect, args=(near,), daemon=True).start()
+
+    def connect(self, near):
         try:
             opener = self.links.opener(near)
             far = opener and socket.create_connection(self.target)
