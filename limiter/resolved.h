@@ -25,6 +25,7 @@ struct hr_touched {
     union hr_state fresh;             /* the state of a new counter, or a working copy until the charge */
     union hr_state *state;            /* points to the cell's state, or to `fresh` */
     uint64_t cost;                    /* what the request costs this counter */
+    uint64_t logged;                  /* its entry in the shadow log (decide/shadow_log.h); 0: none */
     struct hr_allocation *allocation; /* of a strict cap; otherwise NULL */
     uint64_t twin_spent;              /* of a retry budget's other counter (decide/row.c) */
     struct hr_penalty_effect penalty;

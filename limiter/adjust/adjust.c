@@ -125,7 +125,7 @@ static void skip_uncharged(struct hr_limiter *limiter, struct hr_resolved *resol
             check.cost = is_refund ? check.cost : 0;
             touched->cost = hr_shadow_log_pair(&limiter->shadow_log, check) ? 0 : touched->cost;
         } else {
-            hr_shadow_log_add(&limiter->shadow_log, check);
+            (void)hr_shadow_log_add(&limiter->shadow_log, check);
         }
     }
 }

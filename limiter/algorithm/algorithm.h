@@ -67,6 +67,7 @@ struct hr_taken {
     uint64_t cost;
     struct hr_u128 before; /* buckets: the arrival time without this cost, as of the take or later */
     int64_t mark;          /* windows and quotas: the window's number; logs and buckets: the time of the take */
+    uint64_t logged;       /* its entry in the shadow log; 0: none. With an entry, the cost may be 0 */
     uint16_t version;
     uint16_t slowed_from; /* buckets: the version whose rate this take replaced; else 0 */
     bool counts_denied;   /* count_denied: not undone if another owner denies the request */

@@ -63,24 +63,24 @@ static void tally_one(struct hr_tally *tally, const struct hr_limit *limit, enum
 }
 
 /* With count_denied, book_denied charges what does not fit. */
-HR_APART static void log_shadow(struct hr_limiter *limiter, const struct hr_touched *touched)
+HR_APART static void log_shadow(struct hr_limiter *limiter, struct hr_touched *touched)
 {
     bool is_charged = touched->is_charged || (touched->limit->count_denied && !hr_touched_is_barred(touched));
-    hr_shadow_log_add(&limiter->shadow_log,
-                      (struct hr_shadow_check){touched->id.lo, touched->cost, limiter->now.steady,
-                                               is_charged || (touched->fits && touched->cost == 0)});
+    touched->logged = hr_shadow_log_add(&limiter->shadow_log,
+                                        (struct hr_shadow_check){touched->id.lo, touched->cost, limiter->now.steady,
+                                                                 is_charged || (touched->fits && touched->cost == 0)});
 }
 
-static void tally(struct hr_limiter *limiter, const struct hr_resolved *resolved, const struct hr_decision *decision,
+static void tally(struct hr_limiter *limiter, struct hr_resolved *resolved, const struct hr_decision *decision,
                   bool is_admitted)
 {
     for (uint32_t i = 0; i < resolved->count; i++) {
-        const struct hr_touched *touched = &resolved->at[i];
+        struct hr_touched *touched = &resolved->at[i];
         if (!hr_row_asks_loan(&decision->rows[i])) {
             tally_one(&hr_limiter_base(limiter, touched->version)->tally, touched->limit, touched->mode,
                       decision->rows[i].allowed, is_admitted);
         }
-        if (touched->mode == HR_SHADOW && is_admitted) {
+        if (touched->mode == HR_SHADOW && is_admitted && !touched->version->is_share) {
             log_shadow(limiter, touched);
         }
     }

@@ -36,6 +36,7 @@ static enum hr_err apply_terms(struct hr_limiter *limiter, const struct hr_resol
     touched->is_closed = limit->denies_all && !touched->version->is_share;
     touched->fits = touched->is_charged = touched->is_too_late = false;
     touched->slowed_from = 0;
+    touched->logged = 0;
     touched->needs_gap = false;
     touched->gap = 0;
     touched->penalty = (struct hr_penalty_effect){0};

@@ -96,12 +96,19 @@ enum hr_err hr_part_take(struct hr_limiter *limiter, struct hr_resolved *resolve
     for (uint32_t i = 0; is_charged && i < resolved->count; i++) {
         const struct hr_touched *touched = &resolved->at[i];
         if (!touched->is_charged) { /* a shadow counter that does not fit or has no memory, or a cost of 0 */
+            if (touched->logged != 0) {
+                ret_taken[(*ret_taken_count)++] =
+                    (struct hr_taken){.counter = touched->id,
+                                      .logged = touched->logged,
+                                      .version = hr_limiter_version_number(limiter, touched->version)};
+            }
             continue;
         }
         struct hr_taken *taken = &ret_taken[(*ret_taken_count)++];
         *taken = (struct hr_taken){.counter = touched->id,
                                    .lease = ret_decision->rows[i].lease,
                                    .cost = touched->cost,
+                                   .logged = touched->logged,
                                    .version = hr_limiter_version_number(limiter, touched->version),
                                    .slowed_from = touched->slowed_from,
                                    .counts_denied = touched->limit->count_denied,
@@ -164,6 +171,7 @@ static void restore_rate(struct hr_limiter *limiter, struct hr_cell *cell, struc
 
 void hr_limiter_keep_denied(struct hr_limiter *limiter, const struct hr_taken *taken, struct hr_now now)
 {
+    hr_shadow_log_cancel(&limiter->shadow_log, taken->logged);
     struct hr_cell *cell = taken->slowed_from == 0 ? NULL : hr_table_find(&limiter->table, taken->counter);
     if (cell != NULL) {
         struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
@@ -174,6 +182,10 @@ void hr_limiter_keep_denied(struct hr_limiter *limiter, const struct hr_taken *t
 struct hr_u128 hr_limiter_give_back(struct hr_limiter *limiter, const struct hr_taken *taken, struct hr_now now)
 {
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
+    hr_shadow_log_cancel(&limiter->shadow_log, taken->logged);
+    if (taken->cost == 0) {
+        return (struct hr_u128){0};
+    }
     struct hr_taken closed;
     taken = hr_previous_follow(limiter, taken, &closed);
     struct hr_cell *slowed = taken->slowed_from == 0 ? NULL : hr_cell_find(limiter, taken->counter, &context);

@@ -32,15 +32,24 @@ static bool holds(const struct hr_shadow_log *log, uint64_t number)
     return number != 0 && log->count - number <= log->mask;
 }
 
-void hr_shadow_log_add(struct hr_shadow_log *log, struct hr_shadow_check check)
+uint64_t hr_shadow_log_add(struct hr_shadow_log *log, struct hr_shadow_check check)
 {
     struct hr_shadow_chain *chain = &log->chains[check.counter & log->mask];
     if (check.is_charged && !holds(log, chain->latest_denial)) {
-        return;
+        return 0;
     }
     log->entries[++log->count & log->mask] = (struct hr_shadow_entry){check, chain->latest};
     chain->latest = log->count;
     chain->latest_denial = check.is_charged ? chain->latest_denial : log->count;
+    return log->count;
+}
+
+/* The entry stays in its chain, in which no counter has the inverted id. */
+void hr_shadow_log_cancel(struct hr_shadow_log *log, uint64_t number)
+{
+    if (holds(log, number)) {
+        log->entries[number & log->mask].check.counter ^= UINT64_MAX;
+    }
 }
 
 bool hr_shadow_log_pair(struct hr_shadow_log *log, struct hr_shadow_check wanted)

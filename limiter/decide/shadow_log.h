@@ -36,7 +36,11 @@ struct hr_shadow_log {
 
 void hr_shadow_log_init(struct hr_shadow_log *log, uint32_t counters_max, struct hr_bump *bump);
 
-void hr_shadow_log_add(struct hr_shadow_log *log, struct hr_shadow_check check);
+/* Returns the entry's number; 0 if the check needs none. */
+uint64_t hr_shadow_log_add(struct hr_shadow_log *log, struct hr_shadow_check check);
+
+/* Cancels an entry whose request another owner has denied. Does nothing for 0. */
+void hr_shadow_log_cancel(struct hr_shadow_log *log, uint64_t number);
 
 /* Removes the counter's latest check that was made by `wanted.at` and cost at least `wanted.cost`. True if there is one
  * and it was not charged. */

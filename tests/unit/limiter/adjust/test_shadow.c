@@ -91,6 +91,28 @@ static void a_denial_that_is_never_settled_takes_no_later_refund(void **state)
     fixture_close(&node);
 }
 
+static void a_check_that_another_owner_denies_takes_no_refund(void **state)
+{
+    (void)state;
+    static struct hr_touches touches;
+    struct fixture_request asked;
+    struct hr_taken taken;
+    uint32_t count;
+    open_with(HR_TOKEN_BUCKET, 1024);
+    assert_true(reserve(ANN, 80));
+    fixture_request(ANN, 70, &asked);
+    assert_int_equal(hr_limiter_touches(node.limiter, &asked.request, &touches), HR_OK);
+    const struct hr_counter counter = hr_touch_counter(&touches.at[0]);
+    assert_int_equal(hr_limiter_take_part(node.limiter, &asked.request, (struct hr_counters){&counter, 1}, node.now,
+                                          &node.decision, &taken, &count),
+                     HR_OK);
+    assert_int_equal(count, 1);
+    (void)hr_limiter_give_back(node.limiter, &taken, node.now);
+    assert_true(adjust(HR_ADJUST_REFUND, true, 30, 0));
+    assert_int_equal(used(), 50);
+    fixture_close(&node);
+}
+
 /* Their ages do not tell them apart, and there are more than a pairing passes over. */
 static void a_burst_of_reservations_settles_to_the_admitted_ones(void **state)
 {
@@ -126,6 +148,7 @@ int main(void)
         cmocka_unit_test(only_the_admitted_check_is_settled_in_either_order),
         cmocka_unit_test(a_denied_check_is_neither_cancelled_nor_settled_upwards),
         cmocka_unit_test(a_denial_that_is_never_settled_takes_no_later_refund),
+        cmocka_unit_test(a_check_that_another_owner_denies_takes_no_refund),
         cmocka_unit_test(a_burst_of_reservations_settles_to_the_admitted_ones),
         cmocka_unit_test(a_full_log_forgets_its_oldest_denials),
     };

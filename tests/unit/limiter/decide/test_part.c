@@ -258,7 +258,8 @@ static void a_shadow_is_charged_and_given_back_and_never_denies(void **state)
     assert_int_equal(take(&fixture, "user=ann", 2, 3), 2);
     give(&fixture, taken, 2);
     assert_int_equal(fixture_remaining(&fixture, "user=ann", "b"), 2);
-    assert_int_equal(take(&fixture, "user=ann", 3, 3), 1);
+    assert_int_equal(take(&fixture, "user=ann", 3, 3), 2);
+    assert_int_equal(taken[1].cost, 0); /* only its entry in the shadow log is to be undone */
     assert_true(decision.allowed);
     assert_false(decision.rows[1].allowed);
     fixture_close(&fixture);
