@@ -98,13 +98,13 @@ struct hr_when {
     uint32_t count;
 };
 
-/* One entry of `cost`: a fixed amount, the product of attributes, or the sum of attributes times their prices. */
+/* One entry of `cost`: a fixed amount, the product of attributes, or the sum of attributes times their weights. */
 struct hr_cost {
     struct hr_when when;
     uint64_t amount; /* without `from`: 0 to HR_COST_MAX */
     const struct hr_span *from;
-    const uint64_t *prices; /* of a sum: one for each of `from`; else NULL */
-    uint32_t from_count;    /* 0 to HR_COST_FACTORS_MAX */
+    const uint64_t *weights; /* of a sum: one for each of `from`; else NULL */
+    uint32_t from_count;     /* 0 to HR_COST_FACTORS_MAX */
     bool has_default;
     uint64_t default_value; /* used for each missing attribute */
     uint64_t max;           /* upper bound of the product or sum; 0: unbounded */

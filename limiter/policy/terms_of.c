@@ -66,7 +66,7 @@ static enum hr_err compute_cost(const struct hr_limit *limit, const struct hr_co
                                 const struct hr_staged *staged, const struct hr_request *settling, uint64_t *ret_cost,
                                 struct hr_request_fault *ret_fault)
 {
-    uint64_t total = cost->prices == NULL;
+    uint64_t total = cost->weights == NULL;
     for (uint32_t i = 0; i < cost->from_count; i++) {
         const struct hr_span *value = hr_staged_value(staged, cost->from[i]);
         uint64_t factor = cost->default_value;
@@ -79,8 +79,8 @@ static enum hr_err compute_cost(const struct hr_limit *limit, const struct hr_co
         }
         factor = settling == NULL ? factor : actual_of(settling, cost->from[i], factor);
         uint64_t product =
-            hr_u128_saturate(hr_u128_mul(cost->prices == NULL ? total : cost->prices[i], factor), TOO_LARGE);
-        total = cost->prices == NULL ? product : hr_min(total + product, TOO_LARGE);
+            hr_u128_saturate(hr_u128_mul(cost->weights == NULL ? total : cost->weights[i], factor), TOO_LARGE);
+        total = cost->weights == NULL ? product : hr_min(total + product, TOO_LARGE);
     }
     total = cost->max != 0 && total > cost->max ? cost->max : total;
     if (total == TOO_LARGE) {

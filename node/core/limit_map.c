@@ -219,13 +219,13 @@ static void put_anchor_day(struct map *map, const struct hr_limit *limit)
 static void put_cost_from(struct map *map, const void *source)
 {
     const struct hr_cost *cost = source;
-    if (cost->prices == NULL) {
+    if (cost->weights == NULL) {
         put_names(map, "from", cost->from, cost->from_count);
     } else {
         hr_pack_map(put_key(map, "sum"), cost->from_count);
         for (uint32_t i = 0; i < cost->from_count; i++) {
             hr_pack_text(map->packer, cost->from[i]);
-            hr_pack_whole(map->packer, cost->prices[i]);
+            hr_pack_whole(map->packer, cost->weights[i]);
         }
     }
     if (cost->has_default) {

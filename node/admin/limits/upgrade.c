@@ -71,7 +71,7 @@ static bool has_cost_sum(const struct hr_limit *limit)
 {
     bool has = false;
     for (uint32_t i = 0; i < limit->cost_count; i++) {
-        has |= limit->costs[i].prices != NULL;
+        has |= limit->costs[i].weights != NULL;
     }
     return has;
 }

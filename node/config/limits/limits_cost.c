@@ -8,14 +8,14 @@ static bool read_sum(struct hr_limits_reader *r, hr_doc_node node, struct hr_cos
     }
     cost->from_count = hr_doc_count(r->doc, node);
     struct hr_span *names = hr_limits_take(r, node, cost->from_count, sizeof(*names));
-    uint64_t *prices = hr_limits_take(r, node, cost->from_count, sizeof(*prices));
+    uint64_t *weights = hr_limits_take(r, node, cost->from_count, sizeof(*weights));
     cost->from = names;
-    cost->prices = prices;
-    bool is_read = names != NULL && prices != NULL;
+    cost->weights = weights;
+    bool is_read = names != NULL && weights != NULL;
     for (hr_doc_node key = hr_doc_first(r->doc, node); is_read && key != 0; key = hr_doc_next(r->doc, key)) {
         is_read = hr_limits_read_attribute(r, key, names++) && hr_limits_expect_first(r, node, key) &&
                   hr_limits_read_amount(r, hr_doc_value(r->doc, key), "a price",
-                                        (struct hr_limits_range){0, HR_COST_MAX}, prices++);
+                                        (struct hr_limits_range){0, HR_COST_MAX}, weights++);
     }
     return is_read;
 }

@@ -74,7 +74,8 @@ class Borrowing(case.Case):
         nodes = self.region(LIMITS, deadline="1s").start().nodes
         for lender in KEYS:
             def ask(method, team, cost, lender=lender, **more):
-                return self.dice.choice(nodes).ask(method, attributes={"lender": lender, "team": team}, cost=cost, **more)
+                attributes = {"lender": lender, "team": team}
+                return self.dice.choice(nodes).ask(method, attributes=attributes, cost=cost, **more)
 
             self.assertEqual([ask("check", "busy", 100)["allowed"] for _ in range(6)], [True] * 5 + [False])
             for _ in range(5):

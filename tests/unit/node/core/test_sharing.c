@@ -352,6 +352,11 @@ static void expect_no_harm(const char *limit, const char *shared, uint32_t key)
         assert_true(got->allowed && (i < 9 || got->delay_ms >= 1900));
         advance(&cluster, 100000);
     }
+    struct hr_params *beside = params_for(shared, key, 0); /* a booked call is made now */
+    beside->peek = true;
+    beside->present |= BIT(PEEK);
+    assert_int_equal(check(key, beside)->delay_ms, shared[0] == 'c' ? 50 : 0);
+    advance(&cluster, 50000);
     static const uint64_t waits_ms[] = {0, 250, 5000};
     for (size_t i = 0; i < COUNT(waits_ms); i++) {
         assert_int_equal(check(key, params_for(shared, key, waits_ms[i]))->action, HR_ALLOW);
@@ -408,11 +413,14 @@ static void a_queue_has_a_bounded_number_of_gaps(void **state)
     (void)state;
     for (enum route route = FAST; route <= NODES; route++) {
         open_route(route, 1);
-        for (uint32_t i = 0; i < 70; i++) {
-            assert_int_equal(check(i, slow_and("a", 0, 0, 60000))->allowed, i <= HR_QUEUE_GAPS_MAX);
+        uint32_t admitted = 0;
+        for (uint32_t i = 0; i < 120; i++) { /* 36 of them are made in these 12 s */
+            admitted += check(i, slow_and("a", 0, 0, 60000))->allowed;
+            advance(&cluster, 100000);
         }
+        assert_in_range(admitted, 35 + HR_QUEUE_GAPS_MAX, 37 + HR_QUEUE_GAPS_MAX);
         for (uint32_t i = 0; i < 50; i++) {
-            advance(&cluster, i == 0 ? 480000 : 333333);
+            advance(&cluster, i == 0 ? 150000 : 333333);
             assert_int_equal(check(i, params_for("a", 0, 0))->action, HR_ALLOW);
         }
         close_cluster(&cluster);
