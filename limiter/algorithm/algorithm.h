@@ -72,7 +72,7 @@ struct hr_taken {
     bool counts_denied;   /* count_denied: not undone if another owner denies the request */
     bool is_trial;        /* not counted as admitted until it is committed */
     uint8_t options;      /* of its terms (policy/terms.h) */
-    uint8_t gap;          /* buckets: the slot of the gap in the queue (decide/queue.h) that it used; else 0 */
+    bool took_gap;        /* buckets: in the queue (decide/queue.h) */
     uint32_t number;      /* the cap number of a strict allocation (strict/allocation.h); else 0 */
     uint32_t next_reset;  /* the number of the limiter's first reset after the take; 0: none is looked for */
 };

@@ -107,7 +107,7 @@ enum hr_err hr_part_take(struct hr_limiter *limiter, struct hr_resolved *resolve
                                    .counts_denied = touched->limit->count_denied,
                                    .is_trial = request->is_trial,
                                    .options = touched->terms.options,
-                                   .gap = touched->gap};
+                                   .took_gap = touched->needs_gap};
         hr_model_mark(limiter, touched, taken);
         tally_taken(&hr_limiter_base(limiter, touched->version)->tally, request->is_trial);
     }
@@ -180,7 +180,7 @@ struct hr_u128 hr_limiter_give_back(struct hr_limiter *limiter, const struct hr_
     struct hr_version *before = slowed == NULL ? NULL : version_before(limiter, slowed, taken);
     struct hr_u128 moved = hr_model_undo(limiter, taken, &context);
     restore_rate(limiter, slowed, before, &context);
-    if (taken->gap != 0) {
+    if (taken->took_gap) {
         hr_wait_undo_gap(limiter, taken);
     }
     if ((taken->options & HR_TERM_LENDS) != 0) {

@@ -18,16 +18,17 @@
 
 struct hr_gap {
     struct hr_u128 begin, end;
-    uint8_t slot; /* 1 to HR_QUEUE_GAPS_MAX; one more for the time after the queue's end */
+    uint8_t slot; /* 1 to HR_QUEUE_GAPS_MAX; 0 for the time after the booked calls */
 };
 
 struct hr_bucket_queue {
     struct hr_bucket_ref bucket;
-    struct hr_u128 end;            /* of the booked calls */
+    struct hr_u128 end;            /* of all calls */
+    struct hr_u128 used;           /* the gaps are taken up to here */
     struct hr_u128 length, window; /* of the call at hand */
     uint32_t count;
     uint8_t free_slot;                         /* 0: none */
-    struct hr_gap gaps[HR_QUEUE_GAPS_MAX + 1]; /* in order; [count] is the time after `end` */
+    struct hr_gap gaps[HR_QUEUE_GAPS_MAX + 1]; /* in order; [count] is the time after the booked calls */
 };
 
 /* The end of a bucket's queue; 0: it has none. */
@@ -42,9 +43,11 @@ struct hr_u128 hr_bucket_queue_turn(const struct hr_bucket_queue *queue);
 /* A time, `from` or else soon after, at which the call can be made in the gaps or behind the queue. */
 struct hr_u128 hr_bucket_queue_find(const struct hr_bucket_queue *queue, struct hr_u128 from);
 
-/* Occupies what hr_bucket_queue_find has found. Returns the slot of the gap that had all of it, or 0. */
-uint8_t hr_bucket_queue_take(struct hr_bucket_queue *queue, struct hr_u128 from);
-void hr_bucket_queue_undo(struct hr_bucket_queue *queue, uint8_t slot);
+/* Occupies what hr_bucket_queue_find has found. */
+void hr_bucket_queue_take(struct hr_bucket_queue *queue, struct hr_u128 from);
+
+/* Frees the call's length of what was taken last. Returns the part of it that is over. */
+struct hr_u128 hr_bucket_queue_undo(struct hr_bucket_queue *queue);
 
 /* Books a call at the end, for a time no earlier than its turn. `level` is the bucket's own, without the call. False:
  * there is no memory. */

@@ -101,12 +101,12 @@ HR_APART struct hr_turn hr_wait_turn(struct hr_limiter *limiter, const struct hr
     return (struct hr_turn){delay_ms, hr_min(retry_ms, is_queued ? hr_max(gap_ms, most_ms) : gap_ms), false};
 }
 
-HR_APART void hr_wait_take_gap(struct hr_limiter *limiter, struct hr_touched *touched)
+HR_APART void hr_wait_take_gap(struct hr_limiter *limiter, const struct hr_touched *touched)
 {
     struct hr_bucket_queue queue;
     hr_bucket_queue_load(&queue, bucket_of(limiter, touched), touched->cost);
     const struct hr_u128 level = hr_u128_sub_floor(hr_auxiliary_load(queue.bucket, 0), queue.length);
-    touched->gap = hr_bucket_queue_take(&queue, own_time(touched, level));
+    hr_bucket_queue_take(&queue, own_time(touched, level));
     note_queue(queue.bucket, hr_bucket_queue_end(queue.bucket));
 }
 
@@ -116,7 +116,7 @@ void hr_wait_undo_gap(struct hr_limiter *limiter, const struct hr_taken *taken)
     struct hr_bucket_queue queue;
     if (bucket.version->in_use && !bucket.version->is_retired && can_queue(bucket.version)) {
         hr_bucket_queue_load(&queue, bucket, taken->cost);
-        hr_bucket_queue_undo(&queue, taken->gap);
+        (void)hr_bucket_queue_undo(&queue);
     }
 }
 

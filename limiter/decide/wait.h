@@ -33,7 +33,7 @@ struct hr_turn {
 struct hr_turn hr_wait_turn(struct hr_limiter *limiter, const struct hr_touched *touched);
 
 /* After the charge of a counter with needs_gap, and for undoing it. These invalidate pointers to cells. */
-void hr_wait_take_gap(struct hr_limiter *limiter, struct hr_touched *touched);
+void hr_wait_take_gap(struct hr_limiter *limiter, const struct hr_touched *touched);
 void hr_wait_undo_gap(struct hr_limiter *limiter, const struct hr_taken *taken);
 
 /* For a refund: true if it cancels a call that another waits behind. Its turn would then be given out twice. */

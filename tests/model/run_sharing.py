@@ -31,7 +31,7 @@ class Queue:
 
     def __init__(self, rule):
         self.rule, self.window = rule, rule.capacity * rule.period_ns
-        self.now, self.end, self.gaps = 0, 0, []
+        self.now, self.end, self.used, self.gaps = 0, 0, 0, []
         self.slack = 0  # by how much the calls behind the last gap can be moved
 
     def at(self, now):
@@ -56,10 +56,10 @@ class Queue:
         raise AssertionError("there is always room after the end")
 
     def take(self, cost):
-        _, until = self.find(cost)
-        self.gaps = [[min(max(begin, until), end), end] for begin, end in self.gaps]
-        if until > self.end:
-            self.end, self.slack = until, min(self.slack, self.now + self.window - until)
+        _, self.used = self.find(cost)
+        self.gaps = [[min(max(begin, self.used), end), end] for begin, end in self.gaps]
+        if self.used > self.end:
+            self.end, self.slack = self.used, 0
 
     def book(self, cost, delay_ms, level):
         """For the first nanosecond that rounds up to the delay. `level` is the bucket's, without the call."""
@@ -79,7 +79,7 @@ class Queue:
 
     def cancel(self, cost, left_ms):
         end = self.end - cost * self.rule.period_ns
-        if self.end > self.now and end <= self.now + left_ms * model.NS_PER_MS * self.rule.rate:
+        if self.end > max(self.now, self.used) and end <= self.now + left_ms * model.NS_PER_MS * self.rule.rate:
             self.end = end
             if self.gaps and end <= self.gaps[-1][1]:
                 self.end, self.slack = self.gaps.pop()[0], 0

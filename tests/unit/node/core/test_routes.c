@@ -195,7 +195,7 @@ static void compare_with_replay(struct cluster *cluster, enum route route, uint6
     for (uint32_t i = 1; i <= 2000; i++) {
         advance(cluster, hr_rng_below(&rng, 20000));
         draw_request(&rng, &params);
-        if (waits && hr_rng_chance(&rng, 1, 2)) {
+        if (waits && i > 300 && hr_rng_chance(&rng, 1, 2)) { /* a limit with a queue leaves the fast path */
             params.present |= BIT(MAX_WAIT_MS);
             params.max_wait_ms = hr_rng_below(&rng, 400);
         }

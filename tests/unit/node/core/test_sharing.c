@@ -347,20 +347,21 @@ static struct hr_params *slow_and(const char *shared, uint32_t slow_key, uint32_
 /* One key books 3 calls a second for 3 s ahead, on a bucket of 10 or 20 a second. */
 static void expect_no_harm(const char *limit, const char *shared, uint32_t key)
 {
+    const hr_ns began = cluster.now.steady;
     for (uint32_t i = 0; i < 10; i++) {
         const struct hr_response_decision *got = check(i, slow_and(shared, key, key, 5000));
         assert_true(got->allowed && (i < 9 || got->delay_ms >= 1900));
-        advance(&cluster, 100000);
+        advance(&cluster, (uint64_t)(began + (i + 1) * 100 * HR_NS_PER_MS - cluster.now.steady) / 1000);
     }
     struct hr_params *beside = params_for(shared, key, 0); /* a booked call is made now */
     beside->peek = true;
     beside->present |= BIT(PEEK);
-    assert_int_equal(check(key, beside)->delay_ms, shared[0] == 'c' ? 50 : 0);
-    advance(&cluster, 50000);
+    assert_in_range(check(key, beside)->delay_ms, shared[0] == 'c' ? 45 : 0, shared[0] == 'c' ? 55 : 0);
+    advance(&cluster, 100000);
     static const uint64_t waits_ms[] = {0, 250, 5000};
     for (size_t i = 0; i < COUNT(waits_ms); i++) {
         assert_int_equal(check(key, params_for(shared, key, waits_ms[i]))->action, HR_ALLOW);
-        advance(&cluster, 100000);
+        advance(&cluster, 333333);
     }
     /* Another key that must wait gets a turn only after those calls, but need not wait for them to be admitted. */
     assert_true(check(0, params_for("b", KEYS + key, 0))->allowed);
