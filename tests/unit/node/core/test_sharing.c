@@ -375,7 +375,9 @@ static void expect_no_harm(const char *limit, const char *shared, uint32_t key)
     reset->limits[reset->limit_count++] = hr_span_of(limit);
     call(key, HR_METHOD_RESET, reset);
     assert_int_equal(check(0, slow_and(shared, KEYS + key, key, 400))->delay_ms, 334);
-    advance(&cluster, 5000000);
+    for (uint32_t i = 0; i < 500; i++) { /* in steps, or the nodes would seem silent */
+        advance(&cluster, 10000);
+    }
 }
 
 static void a_waiting_key_does_not_hold_up_the_others(void **state)
