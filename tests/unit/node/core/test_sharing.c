@@ -347,15 +347,21 @@ static struct hr_params *slow_and(const char *shared, uint32_t slow_key, uint32_
 /* One key books 3 calls a second for 3 s ahead, on a bucket of 10 or 20 a second. */
 static void expect_no_harm(const char *limit, const char *shared, uint32_t key)
 {
+    const hr_ns began = cluster.now.steady;
     for (uint32_t i = 0; i < 10; i++) {
         const struct hr_response_decision *got = check(i, slow_and(shared, key, key, 5000));
         assert_true(got->allowed && (i < 9 || got->delay_ms >= 1900));
-        advance(&cluster, 100000);
+        advance(&cluster, (uint64_t)(began + (i + 1) * 100 * HR_NS_PER_MS - cluster.now.steady) / 1000);
     }
+    struct hr_params *beside = params_for(shared, key, 0); /* a booked call is made now */
+    beside->peek = true;
+    beside->present |= BIT(PEEK);
+    assert_in_range(check(key, beside)->delay_ms, shared[0] == 'c' ? 45 : 0, shared[0] == 'c' ? 55 : 0);
+    advance(&cluster, 100000);
     static const uint64_t waits_ms[] = {0, 250, 5000};
     for (size_t i = 0; i < COUNT(waits_ms); i++) {
         assert_int_equal(check(key, params_for(shared, key, waits_ms[i]))->action, HR_ALLOW);
-        advance(&cluster, 100000);
+        advance(&cluster, 333333);
     }
     /* Another key that must wait gets a turn only after those calls, but need not wait for them to be admitted. */
     assert_true(check(0, params_for("b", KEYS + key, 0))->allowed);
@@ -369,7 +375,9 @@ static void expect_no_harm(const char *limit, const char *shared, uint32_t key)
     reset->limits[reset->limit_count++] = hr_span_of(limit);
     call(key, HR_METHOD_RESET, reset);
     assert_int_equal(check(0, slow_and(shared, KEYS + key, key, 400))->delay_ms, 334);
-    advance(&cluster, 5000000);
+    for (uint32_t i = 0; i < 500; i++) { /* in steps, or the nodes would seem silent */
+        advance(&cluster, 10000);
+    }
 }
 
 static void a_waiting_key_does_not_hold_up_the_others(void **state)
@@ -408,11 +416,14 @@ static void a_queue_has_a_bounded_number_of_gaps(void **state)
     (void)state;
     for (enum route route = FAST; route <= NODES; route++) {
         open_route(route, 1);
-        for (uint32_t i = 0; i < 70; i++) {
-            assert_int_equal(check(i, slow_and("a", 0, 0, 60000))->allowed, i <= HR_QUEUE_GAPS_MAX);
+        uint32_t admitted = 0;
+        for (uint32_t i = 0; i < 120; i++) { /* 36 of them are made in these 12 s */
+            admitted += check(i, slow_and("a", 0, 0, 60000))->allowed;
+            advance(&cluster, 100000);
         }
+        assert_in_range(admitted, 35 + HR_QUEUE_GAPS_MAX, 37 + HR_QUEUE_GAPS_MAX);
         for (uint32_t i = 0; i < 50; i++) {
-            advance(&cluster, i == 0 ? 480000 : 333333);
+            advance(&cluster, i == 0 ? 150000 : 333333);
             assert_int_equal(check(i, params_for("a", 0, 0))->action, HR_ALLOW);
         }
         close_cluster(&cluster);
