@@ -61,6 +61,8 @@ static struct fixture *start_regions(void **state, const char *limit, uint32_t r
         false,
         20000 * DAY_NS - 30 * S,
         100 * S,
+        NULL,
+        NULL,
     });
     assert_non_null(fixture->ledger);
     fixture->shape = (struct hr_shape){.touch_count = 1, .touches = &fixture->touch};
