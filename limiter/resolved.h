@@ -25,13 +25,13 @@ struct hr_touched {
     union hr_state fresh;             /* the state of a new counter, or a working copy until the charge */
     union hr_state *state;            /* points to the cell's state, or to `fresh` */
     uint64_t cost;                    /* what the request costs this counter */
+    uint64_t logged;                  /* its entry in the shadow log (decide/shadow_log.h); 0: none */
     struct hr_allocation *allocation; /* of a strict cap; otherwise NULL */
     uint64_t twin_spent;              /* of a retry budget's other counter (decide/row.c) */
     struct hr_penalty_effect penalty;
     enum hr_mode mode;
     uint16_t slowed_from; /* once charged: as in hr_taken */
     bool needs_gap;       /* once judged: as in hr_turn (decide/wait.h) */
-    uint8_t gap;          /* once charged: as in hr_taken */
     bool is_closed;       /* its amount is 0 */
     bool is_too_late;     /* it has room, but its queue has none, or only after too long a delay */
     bool is_presumed;     /* once it is judged not to fit: only presumed usage of silent regions is the cause */
