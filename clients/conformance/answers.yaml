@@ -37,3 +37,12 @@ limits:
   - {name: m7, key: api_key, when: {host: many}, rate: 17/d}
   - {name: m8, key: api_key, when: {host: many}, rate: 16/d}
   - {name: m9, key: api_key, when: {host: many}, rate: 16/d}
+  - {name: full-path, key: api_key, when: {host: mounted, path: /api/login}, rate: 2/d}
+  - {name: routed-path, key: api_key, when: {host: mounted, path: /reset}, rate: 2/d}
+  - {name: either-path, key: api_key, when: {host: mounted, path: [/api/both, /both]}, rate: 2/d}
+  - {name: reads, key: api_key, when: {host: reads, method: GET}, rate: 2/d}
+  - {name: session, key: session, when: {host: cookies, path: /cart}, rate: 1000/d}
+  - {name: users, key: user, when: {host: users}, rate: 2/d}
+  - {name: units, key: api_key, when: {host: routes}, rate: 1/d, burst: 10}
+  - {name: requests, key: api_key, when: {host: routes}, rate: 1/d, burst: 20, cost: 1}
+  - {name: accounts, key: account, when: {host: routes}, rate: 1/d, burst: 30}

@@ -6,3 +6,5 @@ limits:
   - {name: quick, key: quick, rate: 5/s, burst: 1}
   - {name: job, key: job, slots: 1, ttl: 1h}
   - {name: short, key: short, slots: 1, ttl: 5s}
+  - {name: thousand, key: thousand, rate: 1/d, burst: 1000}
+  - {name: turn, key: turn, rate: 1/d, burst: 1}

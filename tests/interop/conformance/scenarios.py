@@ -12,7 +12,7 @@ import suite
 
 until = suite.cluster.until
 CLIENTS = {"python-sync": "python", "python-asyncio": "python", "c": "c", "go": "go", "node": "node"}
-NOT_IN_C = {"lease", "wait", "reserve"}
+IN_C = {None, "check", "charge", "refund", "report"}
 SECURED = "auth: {tokens_file: tokens}\ntls: {rpc: {certificate: node.pem, key: node.key}}\n"
 
 
@@ -50,9 +50,10 @@ class Player:
     def open(self, step):
         options, targets = dict(step["open"]), itertools.cycle(self.region.nodes)
         nodes = {node.name: suite.address(node) for node in self.region.nodes}
-        options["nodes"] = [self.region.free_address() if name == "dead" else
-                            self.relays.add(next(targets)) if name == "relay" else nodes[name]
-                            for name in options.get("nodes", nodes)]
+        others = {"dead": self.region.free_address, "relay": lambda: self.relays.add(next(targets)),
+                  "relay to n1": lambda: self.relays.add(self.region.nodes[0]),
+                  "healthy": lambda: suite.address(start_region(self.stack, "one").nodes[0])}
+        options["nodes"] = [nodes.get(name) or others[name]() for name in options.get("nodes", nodes)]
         if "tls_ca" in options:
             options["tls_ca"] = f"{self.region.folder}/{options['tls_ca']}.pem"
         mode = "asyncio-agent" if self.name == "python-asyncio" else "agent"
@@ -62,6 +63,8 @@ class Player:
         call = {name: step[name] for name in step.keys() - {"key", "expect", "times", "until", "takes_ms"}}
         if "key" in step:
             call["attributes"] = {step["key"]: self.key}
+        elif step["call"] == "throttle":
+            call["name"] = self.key
         elif "attributes" in step:
             call["attributes"] = {name: suite.expand(text).decode() for name, text in step["attributes"].items()}
         if step["call"] == "check":
@@ -111,6 +114,10 @@ class Player:
     def reset(self, step):
         self.region.nodes[0].ask("reset", attributes={step["reset"]: self.key}, limits=[step["reset"]])
 
+    def in_minority(self, step):
+        node = next(node for node in self.region.nodes if node.name == step["in_minority"])
+        until(step, lambda: not node.ask("status")["cluster"]["has_lease"])
+
     def outlast_ms(self, step):
         time.sleep(step["outlast_ms"] / 1000)
 
@@ -140,7 +147,7 @@ class Scenarios(unittest.TestCase):
 
     def play(self, steps):
         calls = {step.get("call") for step in steps}
-        everyone = playing = [Player(name, self.region) for name in self.names if name != "c" or not calls & NOT_IN_C]
+        everyone = playing = [Player(name, self.region) for name in self.names if name != "c" or calls <= IN_C]
         try:
             for step in steps:
                 if step.keys() & {"kill", "start", "pause", "resume"}:

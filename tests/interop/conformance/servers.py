@@ -5,6 +5,7 @@ import http.client
 import json
 import pathlib
 import re
+import select
 import socket
 import sys
 import types
@@ -15,7 +16,11 @@ import suite
 sys.path.insert(0, str(suite.INTEROP.parent / "lib" / "py"))
 import grpc_wire
 
-CLIENTS = {"asgi": "python", "express": "node", "fastify": "node", "http": "go", "grpc": "go"}
+CLIENTS = {"asgi": "python", "wsgi": "python", "express": "node", "fastify": "node", "http": "go", "echo": "go",
+           "grpc": "go"}
+WEBSOCKETS = {"asgi", "express", "http", "echo"}
+HANDSHAKE = [(b"Connection", b"Upgrade"), (b"Upgrade", b"websocket"), (b"Sec-WebSocket-Version", b"13"),
+             (b"Sec-WebSocket-Key", b"dGhlIHNhbXBsZSBub25jZQ==")]
 API_KEYS = "attributes", "trusted_proxies", "x_ratelimit_headers"
 HTTP_STATUSES = {0: 200, 3: 400, 7: 403, 8: 429, 14: 503, 16: 401}  # by gRPC code
 
@@ -42,27 +47,53 @@ class Server:
 
 
 class Http(Server):
+    def can_send(self, request):
+        return "upgrade" not in request or self.name in WEBSOCKETS
+
     def send(self, request):
-        return self.exchange(request, request.get("method", "GET").encode(), target_of(request))
+        line = request.get("method", "GET").encode(), target_of(request)
+        if request.get("test") == "work":
+            return self.abandon(request, *line)
+        return self.exchange(request, *line, HANDSHAKE if "upgrade" in request else ())
+
+    def abandon(self, request, method, target):
+        """Hangs up once the handler works, which it does for as long as its own connection is held."""
+        with (socket.create_server(("127.0.0.1", 0)) as listener,
+              self.open({**request, "test": f"work:{listener.getsockname()[1]}"}, method, target) as connection):
+            assert listener in select.select([listener, connection], [], [], suite.ANSWER_S_MAX)[0], "no handler works"
+            self.held.enter_context(listener.accept()[0])
+        return Response(None, {}, None)
+
+    def open(self, request, method, target, more=()):
+        headers = [(b"Host", request.get("host", "app.example").encode()), *headers_of(request), *more]
+        connection = socket.create_connection(self.address, suite.ANSWER_S_MAX)
+        connection.sendall(b"\r\n".join([b"%s %s HTTP/1.1" % (method, target), *map(b": ".join, headers), b"\r\n"]))
+        return connection
 
     def exchange(self, request, method, target, more=()):
-        headers = [(b"Host", request.get("host", "app.example").encode()), *headers_of(request), *more]
         with contextlib.ExitStack() as stack:
-            connection = stack.enter_context(socket.create_connection(self.address, suite.ANSWER_S_MAX))
-            connection.sendall(b"\r\n".join([b"%s %s HTTP/1.1" % (method, target), *map(b": ".join, headers), b"\r\n"]))
-            response = stack.enter_context(http.client.HTTPResponse(connection))
+            connection = stack.enter_context(self.open(request, method, target, more))
+            response = stack.enter_context(http.client.HTTPResponse(connection, method=method.decode()))
             try:
                 response.begin()
             except ConnectionError:
                 return Response(None, {}, None)
-            if request.get("test") == "hold" and response.status == 200:
+            if response.status == 101 or (request.get("test") in ("hold", "large") and response.status == 200):
                 self.held.push(stack.pop_all())
                 body = b""
             else:
                 body = response.read()
-            is_problem = response.headers.get_content_type() == "application/problem+json"
+            is_problem = body and response.headers.get_content_type() == "application/problem+json"
             return Response(response.status, {name.lower(): response.getheader(name) for name in response.headers},
                             json.loads(body) if is_problem else None)
+
+
+class Wsgi(Http):
+    def can_send(self, request):
+        """The server joins a header's lines, and drops or rewrites odd names, before the middleware sees them."""
+        names = [name.lower() for name, _ in headers_of(request) if name.lower() != b"x-forwarded-for"]
+        return (super().can_send(request) and len(set(names)) == len(names)
+                and all(re.fullmatch(rb"[a-z-]+", name) for name in names))
 
 
 class ForwardAuth(Http):
@@ -114,32 +145,32 @@ class Grpc(Server):
 def start(stack, names, options):
     """The adapters' servers of these names, which end with the ExitStack."""
     adapters = [stack.enter_context(suite.Adapter(CLIENTS.get(name, "node"), name, options)) for name in names]
-    return [(Grpc if name == "grpc" else Http)(name, "127.0.0.1", adapter.read())
-            for name, adapter in zip(names, adapters)]
+    started = [{"grpc": Grpc, "wsgi": Wsgi}.get(name, Http)(name, "127.0.0.1", adapter.read())
+               for name, adapter in zip(names, adapters)]
+    for server, adapter in zip(started, adapters):
+        server.read_log = adapter.read_log
+    return started
 
 
 class Sites:
-    """For each set of options in the groups a node, with forward auth and the chosen servers before it."""
+    """For each set of options in the groups the chosen servers, and a node with forward auth."""
 
     def __init__(self, stack, limits_file, groups):
         self.stack, self.limits = stack, (suite.DATA / limits_file).read_text(encoding="utf-8")
         self.names = suite.chosen({"forward-auth": None, **CLIENTS})
         # A node takes seconds to get ready, so all start now. Servers start when they are needed.
-        self.nodes = {key: self.start_node(*json.loads(key)) for key in set(map(site_key, groups))}
+        self.nodes = {key: self.start_node(*json.loads(key)) for key in set(map(node_key, groups))}
         self.sites = {}
 
     def of(self, group):
         """The site for a group of the data, and the servers that run that group."""
-        key = site_key(group)
+        key = json.dumps([group.get("options"), node_key(group)])
         if key not in self.sites:
-            self.sites[key] = self.start_site(self.nodes[key], group.get("options", {}))
+            self.sites[key] = self.start_site(self.nodes[node_key(group)], group.get("options", {}))
         site, has_reference = self.sites[key], "forward-auth" in self.names and group.get("only") != "middleware"
         return site, [site.reference] * has_reference + site.middleware
 
-    def start_node(self, options, counters):
-        api = {key: options[key] for key in API_KEYS if key in options}
-        if "max_delay_ms" in options:
-            api["max_delay"] = f"{options['max_delay_ms']}ms"
+    def start_node(self, api, counters):
         node = suite.new_region(self.stack, self.limits, f"api: {json.dumps(api)}\n").nodes[0]
         file = pathlib.Path(node.file)
         file.write_text(re.sub("memory: .*", f"memory: {{counters: {counters}}}", file.read_text()))
@@ -147,12 +178,21 @@ class Sites:
 
     def start_site(self, node, options):
         nodes = [node.cluster.free_address() if options.get("nodes") == ["dead"] else suite.address(node)]
-        names = [name for name in self.names if name in CLIENTS and not (name == "grpc" and "mount" in options)]
+        names = [name for name in self.names if name in CLIENTS and takes(name, options)]
         middleware = start(self.stack, names, {**options, "nodes": nodes})
         suite.cluster.until("the node is ready", lambda: suite.gateway.is_ready(node))
         return types.SimpleNamespace(node=node, middleware=middleware,
                                      reference=ForwardAuth(node, options.get("report")))
 
 
-def site_key(group):
-    return json.dumps([group.get("options", {}), group.get("counters", "20k")])
+def takes(server, options):
+    """A gRPC method has no prefix, and in Go the types leave `identify` nothing but text to return."""
+    return not (server == "grpc" and "mount" in options) and not (CLIENTS[server] == "go" and "identify" in options)
+
+
+def node_key(group):
+    options = group.get("options", {})
+    api = {key: options[key] for key in API_KEYS if key in options}
+    if "max_delay_ms" in options:
+        api["max_delay"] = f"{options['max_delay_ms']}ms"
+    return json.dumps([api, group.get("counters", "20k")])

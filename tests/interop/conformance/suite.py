@@ -131,7 +131,7 @@ class Adapter:
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self.log, bufsize=0)
 
     def read_log(self):
-        return os.pread(self.log.fileno(), 4000, 0).decode(errors="replace")
+        return os.pread(self.log.fileno(), 16000, 0).decode(errors="replace")
 
     def read(self):
         is_ready = select.select([self.process.stdout], [], [], ANSWER_S_MAX)[0]

@@ -27,23 +27,30 @@ class Answers(unittest.TestCase):
     def run_scenario(self, scenario):
         site, chosen = self.sites.of(scenario)
         for server in chosen:
-            if not all(map(server.can_send, scenario["steps"])):
-                continue
             key = "key-" + suite.new_key()
             with self.subTest(server.name), server.held:
+                if not all(map(server.can_send, scenario["steps"])):
+                    self.skipTest("this server cannot get such a request")
                 for step in scenario["steps"]:
                     if "until" in step:
-                        self.wait_for(site.node, step["until"], {"api_key": key, "host": scenario["host"]})
+                        self.wait_for(site.node, step["until"], scenario["host"], key)
                     elif "fill" in step:
                         suite.cluster.until("the node is full", lambda: is_full(site.node, scenario["host"]))
                     elif "hang_up" in step:
                         server.held.close()
+                    elif "outlast_ms" in step:
+                        time.sleep(step["outlast_ms"] / 1000)
+                    elif "logged" in step:
+                        suite.cluster.until(step, lambda log=server.read_log, text=step["logged"]: text in log())
                     else:
-                        self.send(server, {"host": scenario["host"], "headers": [("X-Api-Key", key)], **step})
+                        headers = [(step.get("key_in", "X-Api-Key"), key)]
+                        self.send(server, {"host": scenario["host"], "headers": headers, **step})
 
-    def wait_for(self, node, states, attributes):
+    def wait_for(self, node, states, host, key):
+        attributes = {"api_key": key, "user": key, "account": key, "host": host, "path": "/guess"}
+
         def state(limit):
-            answer = node.ask("check", attributes={**attributes, "path": "/guess"}, limits=[limit], cost=0, peek=True)
+            answer = node.ask("check", attributes=attributes, limits=[limit], cost=0, peek=True)
             return "blocked" if answer.get("reason") == "block" else answer["limits"][0]["remaining"]
         suite.cluster.until(states, lambda: states == {limit: state(limit) for limit in states})
 

@@ -2,6 +2,7 @@
 
     python3 test_attributes.py BUILD [--only NAME]... [UNITTEST_ARGUMENT...]"""
 import contextlib
+import itertools
 import random
 import re
 import unittest
@@ -40,8 +41,10 @@ class Attributes(unittest.TestCase):
     def run_cases(self, group):
         site, chosen = self.sites.of(group)
         for server in chosen:
-            for case in filter(server.can_send, group["cases"]):
+            for case in group["cases"]:
                 with self.subTest(server.name, case=case):
+                    if not server.can_send(case):
+                        self.skipTest("this server cannot get such a request")
                     self.run_case(site.node, server, case)
 
     def run_case(self, node, server, case):
@@ -67,11 +70,12 @@ class Attributes(unittest.TestCase):
     def run_random(self, group):
         site, _ = self.sites.of(group)
         for server in site.middleware:
-            if server.can_send({"target": "/"}):
+            if server.name != "grpc":
                 with self.subTest(server.name):
                     dice = random.Random(1)
-                    compared = sum(self.compare(site.reference, server, random_request(group, dice))
-                                   for _ in range(group["requests"]))
+                    requests = filter(server.can_send, (random_request(group, dice) for _ in itertools.count()))
+                    compared = sum(self.compare(site.reference, server, request)
+                                   for request in itertools.islice(requests, group["requests"]))
                     self.assertGreater(compared, group["requests"] / 2)
 
     def compare(self, reference, server, request):
