@@ -8,3 +8,4 @@ limits:
   - {name: short, key: short, slots: 1, ttl: 5s}
   - {name: thousand, key: thousand, rate: 1/d, burst: 1000}
   - {name: turn, key: turn, rate: 1/d, burst: 1}
+  - {name: priced, key: priced, rate: 1/d, burst: 100000, cost: {sum: {input: 3, output: 15}}}
