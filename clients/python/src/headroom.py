@@ -7,6 +7,8 @@ Type checkers read single files only through stubs, which are in `headroom-stubs
 import sys
 
 import headroom_client.asgi
+import headroom_client.testing
+import headroom_client.wsgi
 
 sys.modules.update({__name__ + name.removeprefix(headroom_client.__name__): module
                     for name, module in sys.modules.copy().items()

@@ -4,13 +4,15 @@
     if client.check({"api_key": key}):
         ...
 
-The middleware for FastAPI, Starlette and other ASGI applications is in `headroom.asgi`. The names `headroom` and
-`headroom_client` stand for the same package.
+The middleware for FastAPI, Starlette and other ASGI applications is in `headroom.asgi`, that for Flask and Django in
+`headroom.wsgi`, and nodes for tests are in `headroom.testing`. The names `headroom` and `headroom_client` stand for the
+same package.
 """
 
 from ._async import AsyncClient, AsyncReservation
 from ._decision import Decision, Limit
 from ._errors import Denied, Error, InvalidArgument, Unauthorized, Unavailable
+from ._event import Event
 from ._failover import Options
 from ._headers import response_headers
 from ._lease import Lease
@@ -28,6 +30,7 @@ __all__ = [
     "Decision",
     "Denied",
     "Error",
+    "Event",
     "InvalidArgument",
     "Lease",
     "Limit",

@@ -2,11 +2,13 @@
 
 import math
 import threading
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from typing import Any, TypeAlias
 
 from . import _methods
 from ._decision import Decision, Limit
 from ._errors import Denied, Error, InvalidArgument
+from ._event import Event
 from ._failover import Failover, Steps
 from ._lease import Lease
 
@@ -14,6 +16,9 @@ WAIT_MAX = (2**32 - 1) / 1000  # The protocol's longest max_wait_ms.
 AMOUNT_MAX = 2**53 - 1
 PAUSE_MIN = 0.01
 SLOT_POLL_INTERVAL = 0.1
+
+Amounts: TypeAlias = int | Mapping[str, int]
+"""A cost, or the values of the attributes that limits take their cost from."""
 
 
 class Admission:
@@ -28,7 +33,7 @@ class Admission:
 
     def ask(self) -> Steps[float]:
         """The seconds to sleep. Raises `Denied` if there is no point in asking again."""
-        yield from self._check()
+        self._conclude((yield from self._check()))
         if not self.decision:
             raise Denied(self.decision)
         return self.decision.delay
@@ -39,18 +44,23 @@ class Admission:
         if not decision:
             return
         yield from Lease(self._core, decision)._release()
-        # A bucket gets no age: it would take its refill off the refund, although the call has not had its turn.
-        for refills, age in (True, None), (False, self._age()):
+        # A bucket gets no age: it would take its refill off the refund, although the call has not had its turn. It
+        # is told when that turn is, and keeps one that others are booked behind, or two calls would leave together.
+        turn = {"delay_left_ms": math.ceil(max(0.0, decision.delay - self._age()) * 1000)}
+        for refills, more in (True, turn), (False, {"age_ms": round(self._age() * 1000)}):
             if names := [limit.name for limit in decision.limits if limit.refills == refills and not limit.lease]:
-                try:
-                    yield from _methods.refund(self._core, self._attributes, cost=self._cost, limits=names, age=age)
-                except Error as error:
-                    self._core.warn(f"cannot give units back: {error}")
+                outcome = yield from self._core.call("refund", _methods.select(self._attributes, names,
+                                                                               cost=self._cost, **more))
+                if isinstance(outcome, Error):
+                    self._core.warn(f"cannot give units back: {outcome}")
 
-    def _check(self, max_wait: float | None = None, max_delay: float | None = None) -> Steps[None]:
-        self.decision = yield from _methods.check(self._core, self._attributes, cost=self._cost, limits=self._limits,
-                                                  max_wait=max_wait, max_delay=max_delay)
+    def _check(self, **more: Any) -> Steps[Event]:
+        return _methods.ask(self._core, "check",
+                            _methods.check_params(self._attributes, self._limits, cost=self._cost, **more))
+
+    def _conclude(self, event: Event) -> None:
         self._decided_at = self._core.clock()
+        self.decision = _methods.conclude(self._core, event)
 
     def _age(self) -> float:
         return self._core.clock() - self._decided_at
@@ -67,7 +77,7 @@ class Wait(Admission):
 
     def ask(self) -> Steps[float]:
         left = round(min(self._left(), WAIT_MAX), 3)
-        yield from self._check_within(left)
+        self._conclude((yield from self._check_within(left)))
         if not self.decision:
             return (yield from self._pause_after(self.decision))
         if (delay := self.decision.delay) > left:  # An older node ignores the bound.
@@ -78,20 +88,20 @@ class Wait(Admission):
     def _left(self) -> float:
         return max(0.0, self._deadline - self._core.clock())
 
-    def _check_within(self, left: float) -> Steps[None]:
+    def _check_within(self, left: float) -> Steps[Event]:
         if self._buckets_wait:
-            try:
-                return (yield from self._check(max_wait=left))
-            except InvalidArgument:  # A strict cap cannot delay. Any other cause is raised again below.
-                self._buckets_wait = False
+            event = yield from self._check(max_wait=left)
+            if not isinstance(event.error, InvalidArgument):
+                return event
+            self._buckets_wait = False  # A strict cap cannot delay. Any other cause comes up again below.
         return (yield from self._check(max_delay=left))
 
     def _pause_after(self, denial: Decision) -> Steps[float]:
         if any(limit.refills for limit in _denying(denial)):
             # A bucket has only said when its delay will be short enough. A peek says when the call could be made.
-            peek = yield from _methods.check(self._core, self._attributes, cost=self._cost, limits=self._limits,
-                                             peek=True, max_delay=0)
-            denial = denial if peek or peek.failure else peek
+            peek = yield from self._check(peek=True, max_delay=0)
+            if peek.decision is not None and not (peek.decision or peek.error):
+                denial = peek.decision
         if denial.retry_after is None:
             raise Denied(denial)
         pause, denying = denial.retry_after, _denying(denial)
@@ -105,47 +115,83 @@ class Wait(Admission):
 class Estimate(Admission):
     """An admission whose cost is corrected afterwards."""
 
-    def __init__(self, core: Failover, attributes: _methods.Attributes, estimate: int, limits: Sequence[str] | None,
-                 cost_from: str | None) -> None:
-        self.amount = _whole("estimate", estimate)
-        super().__init__(core, {**attributes, cost_from: self.amount} if cost_from else attributes,
-                         1 if cost_from else self.amount, limits)
-        self._cost_from = cost_from
+    def __init__(self, core: Failover, attributes: _methods.Attributes, estimate: Amounts,
+                 limits: Sequence[str] | None, cost_from: str | None) -> None:
+        if isinstance(estimate, Mapping) and (cost_from or not estimate):
+            raise InvalidArgument("INVALID_ARGUMENT", "an estimate by attributes needs at least one, and no cost_from")
+        self._is_by_name, self._cost_from = isinstance(estimate, Mapping), cost_from
+        self._estimates = self._by_name("estimate", estimate)
+        """By attribute. The name None stands for the request's cost."""
+        named = {name: amount for name, amount in self._estimates.items() if name is not None}
+        super().__init__(core, {**attributes, **named} if named else attributes, self._estimates.get(None, 1), limits)
         self._once = threading.Lock()
 
-    def settle(self, actual: int) -> Steps[bool] | None:
+    def settle(self, actual: Amounts) -> Steps[bool] | None:
         """The steps for the first caller, and None for all others."""
-        difference = _whole("actual", actual) - self.amount
-        return self._correct(difference) if self._once.acquire(blocking=False) else None
+        amounts = self._by_name("actual", actual)
+        if unknown := amounts.keys() - self._estimates.keys():
+            raise InvalidArgument("INVALID_ARGUMENT", f"{unknown.pop()!r} was not estimated")
+        return self._settle(amounts)
 
-    def amount_after(self, error: BaseException | None) -> int:
-        """For a block that has not settled. A cancellation is no failure: a user who hangs up has caused the work."""
-        return 0 if isinstance(error, Exception) else self.amount
+    def cancel(self) -> Steps[bool] | None:
+        return self._settle(dict.fromkeys(self._estimates, 0))
 
-    def _correct(self, difference: int) -> Steps[bool]:
-        if difference == 0 or not self.decision.limits:  # A decision that failed open has none.
+    def keep(self) -> Steps[bool] | None:
+        """Lets the estimate stand. Whatever has ended the work, as when its user hung up, most of it may be done."""
+        return self._settle({})
+
+    def _by_name(self, what: str, amounts: Amounts) -> dict[str | None, int]:
+        if not self._is_by_name:
+            return {self._cost_from or None: whole(what, amounts)}
+        if not isinstance(amounts, Mapping):
+            raise InvalidArgument("INVALID_ARGUMENT", f"{what} must be a mapping, as the estimate was, not {amounts!r}")
+        return {name: whole(f"{what}[{name!r}]", amount) for name, amount in amounts.items()}
+
+    def _settle(self, amounts: Mapping[str | None, int]) -> Steps[bool] | None:
+        changed = {name: amount for name, amount in amounts.items() if amount != self._estimates[name]}
+        return self._correct(changed) if self._once.acquire(blocking=False) else None
+
+    def _correct(self, changed: Mapping[str | None, int]) -> Steps[bool]:
+        """If amounts have both risen and fallen, the node adjusts each limit in one of the two calls."""
+        if not self.decision.limits:  # A decision that failed open has none.
             return True
+        differences = {name: amount - self._estimates[name] for name, amount in changed.items()}
+        params: dict[str, object] = {"actual": changed}
+        if len(differences) == 1:  # Nodes of version 0.2 know only this form.
+            (name, difference), = differences.items()
+            params = {"settle": True, "cost": abs(difference), "cost_from": name}
+        is_done, refusal = True, None
+        if any(difference > 0 for difference in differences.values()):
+            try:
+                is_done = yield from self._charge(params)
+            except InvalidArgument as error:
+                refusal = error
+        if any(difference < 0 for difference in differences.values()):
+            is_done &= yield from self._send("refund", self._limits, params | {"age_ms": round(self._age() * 1000)})
+        if refusal:
+            raise refusal
+        return is_done
+
+    def _charge(self, params: Mapping[str, object]) -> Steps[bool]:
         try:
-            return (yield from self._send(difference, self._limits))
+            return (yield from self._send("charge", self._limits, params))
         except InvalidArgument:
             # A strict cap cannot go into debt, which must not keep the other limits from being charged.
             others = [limit.name for limit in self.decision.limits if limit.region_remaining is None]
-            if difference > 0 and 0 < len(others) < len(self.decision.limits):
-                yield from self._send(difference, others)
+            if 0 < len(others) < len(self.decision.limits):
+                yield from self._send("charge", others, params)
             raise
 
-    def _send(self, difference: int, limits: Sequence[str] | None) -> Steps[bool]:
-        method, age_ms = ("charge", None) if difference > 0 else ("refund", round(self._age() * 1000))
-        params = _methods.select(self._attributes, limits, cost=abs(difference), age_ms=age_ms, settle=True,
-                                 cost_from=self._cost_from)
-        return not _methods.is_outage(self._core, (yield from self._core.call(method, params)))
+    def _send(self, method: str, limits: Sequence[str] | None, params: Mapping[str, object]) -> Steps[bool]:
+        outcome = yield from self._core.call(method, _methods.select(self._attributes, limits, **params))
+        return not _methods.is_outage(self._core, outcome)
 
 
 def _denying(decision: Decision) -> list[Limit]:
     return [limit for limit in decision.limits if not limit.allowed and limit.mode == "enforce"]
 
 
-def _whole(name: str, amount: object) -> int:
+def whole(name: str, amount: object) -> int:
     if not isinstance(amount, int | float) or not 0 <= amount <= AMOUNT_MAX or amount != int(amount):
         raise InvalidArgument("INVALID_ARGUMENT", f"{name} must be a whole number from 0 to 2^53 - 1, not {amount!r}")
     return int(amount)

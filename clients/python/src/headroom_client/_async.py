@@ -3,14 +3,14 @@
 import asyncio
 import contextlib
 import functools
-import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Coroutine, Generator, Iterable, Sequence
-from typing import Any, Concatenate, ParamSpec, Self, TypeAlias, TypeVar, Unpack, cast
+from collections.abc import AsyncIterator, Callable, Collection, Coroutine, Generator, Iterable, Sequence
+from typing import Any, Concatenate, ParamSpec, Self, TypeVar, Unpack, cast
 
 from . import _methods, _overrides
-from ._admission import Admission, Estimate, Wait
+from ._admission import Admission, Amounts, Estimate, Wait
+from ._clocks import LoopClock, LoopClocks
 from ._decision import Decision
-from ._errors import Denied, Error
+from ._errors import Denied
 from ._failover import Exchange, Failover, Options, Steps
 from ._lease import Lease
 from ._sockets import CLOSED, Host, reset_on_close
@@ -18,7 +18,8 @@ from ._wire import Address, Decoder
 
 P = ParamSpec("P")
 T = TypeVar("T")
-Release: TypeAlias = Callable[[], Awaitable[None]]
+
+TURNS_MIN = 16  # A node is silent only after so many turns of the event loop. Connecting with TLS takes half of them.
 
 
 def _awaitable(method: Callable[Concatenate[Failover, P], Steps[T]]
@@ -35,6 +36,8 @@ class AsyncClient:
 
     def __init__(self, nodes: str | Iterable[str] = "127.0.0.1:7400", **options: Unpack[Options]) -> None:
         self._core = Failover(nodes, options)
+        self._clocks = clocks = LoopClocks(self._core.patience / TURNS_MIN)
+        self._core.deadline_clock = lambda: clocks.current()()
         self._connections: dict[tuple[asyncio.AbstractEventLoop, Address], _Connection] = {}
         self._hosts = {node: Host(node.host) for node in self._core.nodes}
         self._tasks: set[asyncio.Task[Any]] = set()
@@ -61,14 +64,17 @@ class AsyncClient:
                     ) -> AsyncIterator[Lease]:
         """Checks a request and waits out its delay, or raises `Denied`. A task renews its slots during the block, and
         they are released at the end, also after a cancellation."""
-        lease, release = await self._acquire(attributes, cost, limits)
-        if not lease.decision:
-            raise Denied(lease.decision)
+        decision = await self._run(_methods.check(self._core, attributes, cost=cost, limits=limits),
+                                   on_cancel=lambda late: Lease(self._core, late)._release())
+        if not decision:
+            raise Denied(decision)
+        slots = AsyncSlots(self, Lease(self._core, decision))
+        slots.keep()
         try:
-            await asyncio.sleep(lease.decision.delay)
-            yield lease
+            await asyncio.sleep(decision.delay)
+            yield slots.lease
         finally:
-            await release()
+            await slots.release()
 
     async def wait(self, attributes: _methods.Attributes, timeout: float | None, *, cost: int = 1,
                    limits: Sequence[str] | None = None) -> Decision:
@@ -76,10 +82,11 @@ class AsyncClient:
         `timeout` seconds. A cancellation gives the units back."""
         return await self._admit(Wait(self._core, attributes, cost, limits, timeout))
 
-    def reserve(self, attributes: _methods.Attributes, estimate: int, *, cost_from: str | None = None,
+    def reserve(self, attributes: _methods.Attributes, estimate: Amounts, *, cost_from: str | None = None,
                 limits: Sequence[str] | None = None) -> "_Reserving":
         """Checks a request at an estimated cost and waits out its delay, or raises `Denied`. The estimate is the
-        request's cost, or the value of the attribute `cost_from`. Use it with `await` or `async with`."""
+        request's cost, the value of the attribute `cost_from`, or a mapping of such attributes to their values. Use it
+        with `await` or `async with`."""
         return _Reserving(self, Estimate(self._core, attributes, estimate, limits, cost_from))
 
     async def aclose(self) -> None:
@@ -98,15 +105,6 @@ class AsyncClient:
 
     async def __aexit__(self, *_: object) -> None:
         await self.aclose()
-
-    async def _acquire(self, attributes: _methods.Attributes, cost: int = 1, limits: Sequence[str] | None = None,
-                       max_delay: float | None = None, other_path: bytes | None = None) -> tuple[Lease, Release]:
-        """Checks a request, and renews its slots until the returned function is called."""
-        check = _methods.check(self._core, attributes, cost=cost, limits=limits, max_delay=max_delay,
-                               other_path=other_path)
-        slots = _Slots(self, await self._run(check, on_cancel=lambda late: Lease(self._core, late)._release()))
-        slots.keep()
-        return slots.lease, slots.release
 
     async def _admit(self, admission: Admission) -> Decision:
         while not admission.decision:
@@ -137,57 +135,63 @@ class AsyncClient:
 
     async def _run(self, steps: Steps[T], on_cancel: Callable[[T], Steps[None]] | None = None) -> T:
         """With `on_cancel`, a task of its own finishes the steps after a cancellation, and has their result undone."""
-        while True:
-            try:
-                step = next(steps)
-            except StopIteration as end:
-                result: T = end.value
-                return result
-            if isinstance(step, Exchange):
-                finished = self._connection_to(step.node).start(step)
-            else:
-                finished = asyncio.Event()
-                asyncio.get_running_loop().call_later(step, finished.set)
-            try:
-                await finished.wait()
-            except asyncio.CancelledError:
-                if on_cancel:
-                    self._spawn(self._undo(steps, finished, on_cancel))
-                raise
+        with self._clocks.current():
+            while True:
+                try:
+                    step = next(steps)
+                except StopIteration as end:
+                    result: T = end.value
+                    return result
+                finished = self._start(step)
+                try:
+                    await finished.wait()
+                except asyncio.CancelledError:
+                    if on_cancel:
+                        self._spawn(self._undo(steps, finished, on_cancel))
+                    raise
+
+    def _start(self, step: Exchange | float) -> asyncio.Event:
+        if isinstance(step, Exchange):
+            return self._connection_to(step.node).start(step)
+        finished = asyncio.Event()
+        asyncio.get_running_loop().call_later(step, finished.set)
+        return finished
 
     def _connection_to(self, node: Address) -> "_Connection":
         key = asyncio.get_running_loop(), node
         if key not in self._connections:
-            self._connections[key] = _Connection(self._core, node, self._hosts[node],
+            self._connections[key] = _Connection(self._core, node, self._hosts[node], self._clocks.current(),
                                                  on_end=lambda: self._connections.pop(key))
         return self._connections[key]
 
 
 class AsyncReservation:
-    """An admitted request whose cost is an estimate. As a context it renews its slots, and settles at the end unless
-    the block has: with 0 after an `Exception`, and else with the estimate."""
+    """An admitted request whose cost is an estimate. As a context it renews its slots, and releases them at the end.
+    The estimate stands unless it is settled or cancelled, however the block ends."""
 
     def __init__(self, client: AsyncClient, estimate: Estimate) -> None:
         self.decision = estimate.decision
         self._client, self._estimate = client, estimate
-        self._slots = _Slots(client, self.decision)
+        self._slots = AsyncSlots(client, Lease(client._core, self.decision))
 
-    async def settle(self, actual: int) -> bool:
-        """Charges or refunds the difference, and releases the slots, also if the caller is cancelled meanwhile. False
-        if it was settled before, or if no node answered."""
-        if not (steps := self._estimate.settle(actual)):
-            return False
-        return await asyncio.shield(self._client._spawn(self._settle(steps)))
+    async def settle(self, actual: Amounts) -> bool:
+        """Charges or refunds the difference, and releases the slots, also if the caller is cancelled meanwhile. An
+        attribute that `actual` omits keeps its estimate. False if it was settled before, or if no node answered."""
+        return await self._end(self._estimate.settle(actual))
+
+    async def cancel(self) -> bool:
+        """Settles with 0, for work that was not done."""
+        return await self._end(self._estimate.cancel())
 
     async def __aenter__(self) -> Self:
         self._slots.keep()
         return self
 
-    async def __aexit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
-        try:
-            await self.settle(self._estimate.amount_after(error))
-        except Error as problem:
-            self._client._core.warn(f"cannot settle a reservation: {problem}")
+    async def __aexit__(self, *_: object) -> None:
+        await self._end(self._estimate.keep())
+
+    async def _end(self, steps: Steps[bool] | None) -> bool:
+        return steps is not None and await asyncio.shield(self._client._spawn(self._settle(steps)))
 
     async def _settle(self, steps: Steps[bool]) -> bool:
         try:
@@ -214,22 +218,22 @@ class _Reserving:
         await self._reservation.__aexit__(kind, error, traceback)
 
 
-class _Slots:
+class AsyncSlots:
     """The slots of a decision, and the task that renews them."""
 
-    def __init__(self, client: AsyncClient, decision: Decision) -> None:
-        self.lease = Lease(client._core, decision)
+    def __init__(self, client: AsyncClient, lease: Lease) -> None:
+        self.lease = lease
         self._client = client
-        self._are_held = self.lease._interval() is not None
+        self.are_held = self.lease._interval() is not None
         self._renewer: asyncio.Task[None] | None = None
 
     def keep(self) -> None:
-        if self._are_held and not self._renewer:
+        if self.are_held and not self._renewer:
             self._renewer = asyncio.create_task(self._renew())
 
     async def release(self) -> None:
-        if self._are_held:
-            self._are_held = False
+        if self.are_held:
+            self.are_held = False
             if self._renewer:
                 self._renewer.cancel()
             await self._client._clean_up(self.lease._release())
@@ -243,14 +247,15 @@ class _Slots:
 class _Connection(asyncio.Protocol):
     """Its task connects, and ends with the connection. So the end of the event loop closes it too."""
 
-    def __init__(self, core: Failover, node: Address, host: Host, on_end: Callable[[], object]) -> None:
-        self._loop = asyncio.get_running_loop()
+    def __init__(self, core: Failover, node: Address, host: Host, clock: LoopClock, on_end: Callable[[], object]
+                 ) -> None:
+        self._loop, self._clock = asyncio.get_running_loop(), clock
         self._greeting = core.greeting
-        self._batch: dict[Exchange, float] = {}  # To be written at the end of this turn; when each was started.
+        self._batch: dict[Exchange, None] = {}  # To be written at the end of this turn.
         self._on_end = on_end
         self._transport: asyncio.Transport | None = None
         self._decoder = Decoder()
-        self._heard_at = time.monotonic()
+        self._heard_at = self._clock()
         self._has_ended = False
         self._waiters: dict[Exchange, asyncio.Event] = {}
         self._timers: dict[Exchange, asyncio.TimerHandle] = {}
@@ -266,27 +271,24 @@ class _Connection(asyncio.Protocol):
         if is_busy:
             if not self._batch:
                 self._loop.call_soon(self._send_batch)
-            self._batch[exchange] = time.monotonic()
+            self._batch[exchange] = None
         else:
             self._send([exchange])
-            self._set_timer(exchange, time.monotonic())
+            self._set_timer(exchange, self._clock())
         return finished
 
     def _send_batch(self) -> None:
-        """The time that other tasks took until now does not count against the node."""
-        batch, self._batch, now = self._batch, {}, time.monotonic()
+        batch, self._batch, now = self._batch, {}, self._clock()
         self._send(batch)
-        for exchange, started_at in batch.items():
-            exchange.deadline += now - started_at
+        for exchange in batch:
             self._set_timer(exchange, now)
 
     def _set_timer(self, exchange: Exchange, quiet_since: float) -> None:
-        """The loop reads before it runs timers, so a stall of its own is not taken for the node's silence."""
-        delay = exchange.expires_at(quiet_since) - time.monotonic()
+        delay = exchange.expires_at(quiet_since) - self._clock()
         self._timers[exchange] = self._loop.call_later(delay, self._on_timer, exchange, quiet_since)
 
     def _on_timer(self, exchange: Exchange, quiet_since: float) -> None:
-        now, quiet_since = time.monotonic(), max(quiet_since, self._heard_at)
+        now, quiet_since = self._clock(), max(quiet_since, self._heard_at)
         if now < exchange.expires_at(quiet_since):
             self._set_timer(exchange, quiet_since)
         elif exchange.sent and now >= quiet_since + exchange.patience:
@@ -296,7 +298,7 @@ class _Connection(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)
-        self._heard_at = time.monotonic()
+        self._heard_at = self._clock()
         if self._has_ended:
             self._transport.abort()
             return
@@ -304,7 +306,7 @@ class _Connection(asyncio.Protocol):
         self._send(self._waiters)
 
     def data_received(self, data: bytes) -> None:
-        self._heard_at = time.monotonic()
+        self._heard_at = self._clock()
         try:
             responses = self._decoder.feed(data)
         except ConnectionError as problem:
@@ -326,7 +328,7 @@ class _Connection(asyncio.Protocol):
         try:
             if lookup := host.refresh():
                 with contextlib.suppress(TimeoutError):
-                    async with asyncio.timeout(host.patience(core.timeout)):
+                    async with self._clock.timeout(host.patience(core.timeout)):
                         await asyncio.wrap_future(lookup)
             *others, last = host.addresses()
             for address in others:
@@ -340,7 +342,7 @@ class _Connection(asyncio.Protocol):
             self._end(problem)
 
     async def _connect(self, core: Failover, node: Address, host: str, timeout: float) -> None:
-        async with asyncio.timeout(timeout):
+        async with self._clock.timeout(timeout):
             await self._loop.create_connection(lambda: self, host, node.port, ssl=core.tls,
                                                server_hostname=node.host if core.tls else None)
 
@@ -354,7 +356,9 @@ class _Connection(asyncio.Protocol):
         exchange.problem = problem
         for msgid in exchange.msgids:
             del self._exchanges[msgid]
-        if self._batch.pop(exchange, None) is None:
+        if exchange in self._batch:
+            del self._batch[exchange]
+        else:
             self._timers.pop(exchange).cancel()
         self._waiters.pop(exchange).set()
 

@@ -28,7 +28,7 @@ class Limit:
     retry_after: float | None
     reset_after: float
     window: float | None = None
-    """The time that `limit` is for. None for slots."""
+    """The time that `limit` is for. None for slots, or with `window_unknown`."""
     lease: str | None = None
     """Set if slots were taken."""
     region_remaining: int | None = None
@@ -39,11 +39,13 @@ class Limit:
     """Its units return one by one over `window`."""
     hidden: bool = False
     """Response headers leave it out."""
+    window_unknown: bool = field(default=False, compare=False)
+    """The node has told no windows, as for a throttle, so the lack of one does not stand for slots."""
 
     __setstate__ = _unpickle
 
     @classmethod
-    def from_wire(cls, row: Mapping[str, Any]) -> Self:
+    def from_wire(cls, row: Mapping[str, Any], *, windows: bool = True) -> Self:
         return cls(
             name=row["name"],
             allowed=row["allowed"],
@@ -58,6 +60,7 @@ class Limit:
             share=row.get("share", False),
             refills=row.get("refills", False),
             hidden=row.get("hidden", False),
+            window_unknown=not windows and "lease" not in row,
         )
 
 
@@ -95,7 +98,7 @@ class Decision:
         return cls(allowed=False, retry_after=FULL_RETRY_AFTER, reason="full")
 
     @classmethod
-    def from_wire(cls, result: Mapping[str, Any]) -> Self:
+    def from_wire(cls, result: Mapping[str, Any], *, windows: bool = True) -> Self:
         return cls(
             allowed=result["allowed"],
             retry_after=_wait(result["retry_after_ms"]),
@@ -103,7 +106,7 @@ class Decision:
             decided_by=result.get("decided_by"),
             reason=result.get("reason"),
             warning=result.get("warning", False),
-            limits=tuple(map(Limit.from_wire, result.get("limits", ()))),
+            limits=tuple(Limit.from_wire(row, windows=windows) for row in result.get("limits", ())),
             node=result["node"],
             region=result["region"],
             degraded=result.get("degraded", False),

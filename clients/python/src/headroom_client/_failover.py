@@ -7,6 +7,7 @@ A request is *in doubt* if it was sent and nothing says that the node has not ca
 again only if that cannot charge twice: it has an id, or its method is idempotent.
 """
 
+import inspect
 import itertools
 import logging
 import math
@@ -20,6 +21,7 @@ from typing import Any, Literal, TypeAlias, TypedDict, TypeVar
 
 from ._denials import Denials
 from ._errors import Error, Unavailable, parse_error, unknown_key
+from ._event import Event
 from ._placement import Owners
 from ._wire import Address, encode
 
@@ -34,10 +36,12 @@ ROUTED = frozenset({"check", "throttle"})
 KEEPS_DENIALS = DECIDES | {"charge", "report", "renew", "release", "usage"}
 TRANSIENT = frozenset({"UNAVAILABLE", "DEADLINE_EXCEEDED"})
 # Keys that older nodes refuse and that a request can do without.
-HINTS = frozenset({"id_ttl_ms", "windows", "max_wait_ms", "max_delay_ms", "other_path"})
+HINTS = frozenset({"id_ttl_ms", "windows", "max_wait_ms", "max_delay_ms", "other_path", "full_path",
+                   "other_full_path", "delay_left_ms"})
 TIMEOUT_MAX = 59.0  # Nodes remember an id for a minute at most.
 PIPELINE_MAX = 256  # A node stops reading from a client that leaves many answers unread.
 RETURN_AFTER = 30.0  # Clients go back to their first node, so that the load evens out after a rolling restart.
+MOVE_INTERVAL = 0.1  # If all nodes give degraded answers, a client moves on no more often than this.
 THROTTLE_IDS_AFTER = 30.0  # Once a throttle's id is refused, throttles have none for so long. It saves a round trip.
 OUTAGE_NODES = 3  # So many nodes stand for all, since a call has no time for many more silent ones.
 WARNING_INTERVAL = 5.0
@@ -59,6 +63,8 @@ class Options(TypedDict, total=False):
     """Send each check to the listed node that owns its counters. Default: True."""
     remember_denials: bool
     """Repeat a denial without asking, for as long as the node permits: 250 ms at most. Default: True."""
+    on_event: Callable[[Event], object] | None
+    """Is called with each decision and each failed call, in the caller's thread or task. It must not block."""
 
 
 @dataclass(slots=True, eq=False)
@@ -88,7 +94,7 @@ T = TypeVar("T")
 Steps: TypeAlias = Generator[Exchange | float, None, T]
 
 
-class _Request:
+class Request:
     """One request over all its attempts. `outcome` is its result, or the latest error."""
 
     def __init__(self, method: str, params: Mapping[str, Any], timeout: float, *, throttle_ids: bool = True) -> None:
@@ -102,6 +108,11 @@ class _Request:
         if self.has_generated_id:
             self.params.update(id=os.urandom(16), id_ttl_ms=math.ceil(timeout * 1000) + 1000)
             self.is_repeatable = True
+
+    @property
+    def is_degraded(self) -> bool:
+        results = self.outcome if isinstance(self.outcome, list) else [self.outcome]
+        return self.method in DECIDES and any(isinstance(one, dict) and one.get("degraded") for one in results)
 
     def fail(self, error: Error, *, in_doubt: bool) -> None:
         self.outcome = error
@@ -167,61 +178,90 @@ class Failover:
         tls, token = options.get("tls"), options.get("token")
         if not isinstance(tls, ssl.SSLContext | bool | None):
             raise TypeError("tls is True or an ssl.SSLContext, such as ssl.create_default_context(cafile=...)")
+        self._on_event = hook = options.get("on_event")
+        if hook is not None and (not callable(hook) or inspect.iscoroutinefunction(hook)):
+            raise TypeError(f"on_event is a function that is not async, not {hook!r}")
         self.tls = ssl.create_default_context() if tls is True else tls or None
         self.greeting = encode(0, "auth", {"token": token.strip()}) if token else b""
         """The first bytes of each connection. Nobody waits for their answer."""
         self.patience = self.timeout / 4
         self.clock = clock
+        self.deadline_clock = clock
+        """The time of deadlines. A client sets one that leaves out its own process's delays."""
         self.denials = Denials() if options.get("remember_denials", True) else None
         self._owners = Owners(self.nodes, clock) if options.get("direct", True) and len(self.nodes) > 1 else None
         self._msgids = itertools.count(1)
         self._first = self._current = random.SystemRandom().choice(self.nodes)
         self._outage: str | None = None
         self._answers = 0
-        self._probe_at = self._return_at = self._warn_at = self._throttle_ids_at = -math.inf
+        self._probe_at = self._return_at = self._move_at = self._warn_at = self._throttle_ids_at = -math.inf
 
     def warn(self, message: str) -> None:
         if self.clock() >= self._warn_at:
             self._warn_at = self.clock() + WARNING_INTERVAL
             log.warning("%s", message)
 
+    def emit(self, event: Event) -> None:
+        if self._on_event:
+            try:
+                self._on_event(event)
+            except Exception as error:
+                self.warn(f"on_event has raised {error!r}")
+
     def call(self, method: str, params: Mapping[str, Any]) -> Steps[Any]:
         """The result, or an Error."""
         return (yield from self.pipeline([(method, params)]))[0]
 
     def pipeline(self, calls: Iterable[tuple[str, Mapping[str, Any]]]) -> Steps[list[Any]]:
-        """For each call its result, or an Error."""
-        calls = list(calls)
+        """For each call its result, or an Error, of which the hook is told."""
+        calls, started_at = list(calls), self.clock()
+
+        def note(method: str, params: Mapping[str, Any], outcome: object) -> None:
+            if isinstance(outcome, Error) and (method, outcome.code) != ("overrides.get", "NOT_FOUND"):
+                self.emit(Event(method, params.get("attributes") or {}, None, outcome, self.clock() - started_at))
+
+        try:
+            requests = yield from self.send(calls)
+        except Error as error:
+            for call in calls:
+                note(*call, error)
+            raise
+        for request in requests:
+            note(request.method, request.params, request.outcome)
+        return [request.outcome for request in requests]
+
+    def send(self, calls: Sequence[tuple[str, Mapping[str, Any]]]) -> Steps[list[Request]]:
+        """The finished requests. Raises if one cannot be encoded."""
         timeout = self.timeout if all(method in DECIDES for method, _ in calls) else self._long_timeout
         throttle_ids = self.clock() >= self._throttle_ids_at
-        requests = [_Request(method, params, timeout, throttle_ids=throttle_ids) for method, params in calls]
+        requests = [Request(method, params, timeout, throttle_ids=throttle_ids) for method, params in calls]
         try:
-            yield from self._complete(requests, self.clock() + timeout)
+            yield from self._complete(requests, self.deadline_clock() + timeout)
         finally:
             if self.denials and any(method not in KEEPS_DENIALS for method, _ in calls):
                 self.denials = Denials()
         if any(request.met_older_node for request in requests):
             self._throttle_ids_at = self.clock() + THROTTLE_IDS_AFTER
-        return [request.outcome for request in requests]
+        return requests
 
-    def check_many(self, checks: Iterable[Mapping[str, Any]]) -> Steps[list[Any]]:
-        """For each check its result, or an Error. Those that fail within the batch are retried on their own."""
-        deadline = self.clock() + self.timeout
-        requests = [_Request("check", params, self.timeout) for params in checks]
+    def check_many(self, checks: Iterable[Mapping[str, Any]]) -> Steps[list[Request]]:
+        """The finished checks. Those that fail within the batch are retried on their own."""
+        deadline = self.deadline_clock() + self.timeout
+        requests = [Request("check", params, self.timeout) for params in checks]
         if not requests:
             return []
-        batch = _Request("check_many", {"requests": [request.params for request in requests]}, self.timeout)
+        batch = Request("check_many", {"requests": [request.params for request in requests]}, self.timeout)
         batch.is_repeatable = True
         yield from self._complete([batch], deadline)
         if isinstance(batch.outcome, Error):
-            return [batch.outcome] * len(requests)
-        for request, result in zip(requests, batch.outcome):
-            request.is_in_doubt = batch.is_in_doubt
+            return [batch] * len(requests)
+        for request, params, result in zip(requests, batch.params["requests"], batch.outcome):
+            request.params, request.is_in_doubt = params, batch.is_in_doubt
             request.answer(parse_error(result["error"]) if "error" in result else result)
         yield from self._complete([request for request in requests if not request.is_done], deadline)
-        return [request.outcome for request in requests]
+        return requests
 
-    def _complete(self, requests: list[_Request], deadline: float) -> Steps[None]:
+    def _complete(self, requests: list[Request], deadline: float) -> Steps[None]:
         if requests and (outage := self._outage):
             if self.clock() < self._probe_at:
                 for request in requests:
@@ -231,7 +271,7 @@ class Failover:
         for start in range(0, len(requests), PIPELINE_MAX):
             yield from self._retry(requests[start:start + PIPELINE_MAX], deadline)
 
-    def _retry(self, pending: list[_Request], deadline: float) -> Steps[None]:
+    def _retry(self, pending: list[Request], deadline: float) -> Steps[None]:
         started_at, answers = self.clock(), self._answers
         if started_at >= self._return_at:
             self._current = self._first
@@ -243,14 +283,14 @@ class Failover:
                 return
         node, pause, refusals = self._current, 0.01, 0
         # One refusal more than there are nodes, because the first may be an old connection's to a node that is back.
-        while pending and refusals <= len(self.nodes) and self.clock() < deadline:
+        while pending and refusals <= len(self.nodes) and self.deadline_clock() < deadline:
             exchange = yield from self._attempt(node, pending, deadline)
             pending = [request for request in pending if not request.is_done]
             if exchange.is_complete:
                 self._outage, refusals = None, 0
                 failures.pop(node, None)
                 if any(request.outcome.code in TRANSIENT for request in pending):
-                    yield max(0.0, min(random.uniform(pause / 2, pause), deadline - self.clock()))
+                    yield max(0.0, min(random.uniform(pause / 2, pause), deadline - self.deadline_clock()))
                     node, pause = self._after(node, failures), min(2 * pause, 0.2)
             else:
                 refusals += not isinstance(exchange.problem, TimeoutError)
@@ -262,21 +302,22 @@ class Failover:
 
     def _ask_placement(self, owners: Owners, deadline: float) -> Steps[None]:
         if node := owners.next_to_ask():
-            request = _Request("placement", {}, self.timeout)
-            yield from self._attempt(node, [request], min(deadline, self.clock() + min(PLACEMENT_WAIT, self.patience)))
+            request = Request("placement", {}, self.timeout)
+            wait = min(PLACEMENT_WAIT, self.patience)
+            yield from self._attempt(node, [request], min(deadline, self.deadline_clock() + wait))
             owners.learn(node, request.outcome)
 
-    def _try_owner(self, owners: Owners, request: _Request, deadline: float, failures: dict[Address, str]
+    def _try_owner(self, owners: Owners, request: Request, deadline: float, failures: dict[Address, str]
                    ) -> Steps[None]:
         """One attempt, which leaves the current node as it is."""
         if request.is_repeatable and (node := owners.find(self._current, request.method, request.params)):
             exchange = yield from self._attempt(node, [request], deadline, DIRECT_PATIENCE)
             if not exchange.is_complete:
                 failures[node] = _describe(exchange)
-            if not request.is_done or (isinstance(request.outcome, dict) and request.outcome.get("degraded")):
+            if not request.is_done or request.is_degraded:
                 owners.forget(node)
 
-    def _attempt(self, node: Address, requests: list[_Request], deadline: float, patience_max: float = math.inf
+    def _attempt(self, node: Address, requests: list[Request], deadline: float, patience_max: float = math.inf
                  ) -> Steps[Exchange]:
         msgids = [next(self._msgids) for _ in requests]
         data = b"".join(encode(msgid, one.method, one.params) for msgid, one in zip(msgids, requests))
@@ -292,6 +333,10 @@ class Failover:
                 request.answer(exchange.answers[msgid])
             else:
                 request.fail(Unavailable("UNAVAILABLE", _describe(exchange)), in_doubt=exchange.sent)
+        if node == self._current and self.clock() >= self._move_at and any(one.is_degraded for one in requests):
+            # It may be in a minority. Its answers stand, since they may have charged.
+            self._current = self._after(node, ())
+            self._move_at, self._return_at = self.clock() + MOVE_INTERVAL, self.clock() + RETURN_AFTER
         return exchange
 
     def _after(self, node: Address, failed: Container[Address]) -> Address:

@@ -43,7 +43,8 @@ def _tightness(limit: Limit) -> tuple[bool, int]:
 
 
 def _policy(limit: Limit) -> str:
-    window = f";w={math.ceil(limit.window)}" if limit.window else ';qu="concurrent-requests"'
+    unit = "" if limit.window_unknown else ';qu="concurrent-requests"'
+    window = f";w={math.ceil(limit.window)}" if limit.window else unit
     return f'"{limit.name}";q={min(limit.limit, FIELD_INTEGER_MAX)}{window}'  # No name needs an escape.
 
 

@@ -7,7 +7,8 @@ from typing import Any, Literal, Required, TypeAlias, TypedDict
 
 from ._decision import Decision
 from ._errors import Error, Unavailable
-from ._failover import Failover, Steps
+from ._event import Event
+from ._failover import Failover, Request, Steps
 from ._usage import Usage
 
 Attributes: TypeAlias = Mapping[str, str | bytes | int | uuid.UUID | IPv4Address | IPv6Address | None]
@@ -34,15 +35,23 @@ def check(core: Failover, /, attributes: Attributes, *, cost: int = 1, limits: S
     to get the same answer when you repeat the call within a minute. With `max_wait`, buckets admit with a `delay` of up
     to so many seconds, which the caller waits out. `max_delay` only bounds the delay of leaky buckets.
     `other_path` is a second reading of the attribute `path`."""
-    params = select(attributes, limits, cost=cost, peek=peek or None, id=id, windows=True, other_path=other_path,
-                     max_wait_ms=_ms(max_wait), max_delay_ms=_ms(max_delay))
-    return (yield from _decide(core, "check", params))
+    params = check_params(attributes, limits, cost=cost, peek=peek or None, id=id, other_path=other_path,
+                          max_wait=max_wait, max_delay=max_delay)
+    return conclude(core, (yield from ask(core, "check", params)))
 
 
 def check_many(core: Failover, /, requests: Iterable[Check]) -> Steps[list[Decision]]:
     """Decides up to 1,000 requests in one round trip. If one is malformed, none is charged."""
     checks = [_select_one_of_many(request) for request in requests]
-    return [_decision(core, outcome) for outcome in (yield from core.check_many(checks))]
+    asked_at = core.clock()
+    try:
+        events = [_event(core, "check", params, request, asked_at)
+                  for params, request in zip(checks, (yield from core.check_many(checks)))]
+    except Error as error:
+        events = [Event("check", params["attributes"], None, error, 0.0) for params in checks]
+    for event in events:
+        core.emit(event)
+    return list(map(_decision_of, events))
 
 
 def throttle(core: Failover, /, key: str, rate: str, *, cost: int = 1, burst: int | None = None, peek: bool = False,
@@ -52,7 +61,7 @@ def throttle(core: Failover, /, key: str, rate: str, *, cost: int = 1, burst: in
     `peek`, `id` and `max_wait` are as in `check`. The `fail` option decides if the key's owner stays silent."""
     params = {"key": key, "rate": rate, "cost": cost, "burst": burst, "peek": peek or None, "id": id,
               "max_wait_ms": _ms(max_wait), **more}
-    return (yield from _decide(core, "throttle", params))
+    return conclude(core, (yield from ask(core, "throttle", params)))
 
 
 def charge(core: Failover, /, attributes: Attributes, *, cost: int | None = None, limits: Sequence[str] | None = None,
@@ -117,6 +126,11 @@ def select(attributes: Attributes, limits: Sequence[str] | None, **more: object)
     return {"attributes": present, "limits": [limits] if isinstance(limits, str) else limits, **more}
 
 
+def check_params(attributes: Attributes, limits: Sequence[str] | None, *, max_wait: float | None = None,
+                 max_delay: float | None = None, **more: object) -> dict[str, Any]:
+    return select(attributes, limits, **more, windows=True, max_wait_ms=_ms(max_wait), max_delay_ms=_ms(max_delay))
+
+
 def _select_one_of_many(request: Check) -> dict[str, Any]:
     if "attributes" not in request:
         raise TypeError("each request of check_many has the form {'attributes': {...}}")
@@ -139,27 +153,55 @@ def is_outage(core: Failover, outcome: object) -> bool:
     return True
 
 
-def _decide(core: Failover, method: str, params: Mapping[str, Any]) -> Steps[Decision]:
-    """A peek asks how things are now, and a caller's id may have an answer already, so neither is remembered."""
-    denials = core.denials if params["peek"] is None and params["id"] is None else None
+def ask(core: Failover, method: str, params: Mapping[str, Any]) -> Steps[Event]:
+    """A check or throttle that raises nothing and is not yet told to the hook, so that it can serve as a probe.
+
+    A peek asks how things are now, and a caller's id may have an answer already, so neither is remembered."""
+    denials = core.denials if params.get("peek") is None and params.get("id") is None else None
     asked_at = core.clock()
-    if denials and (remembered := denials.find(method, params, asked_at)) is not None:
-        return remembered
-    outcome = yield from core.call(method, params)
-    decision = _decision(core, outcome)
-    if denials and not decision and isinstance(outcome, dict) and "remember_ms" in outcome:
-        denials.add(method, params, decision, now=core.clock(), expires_at=asked_at + outcome["remember_ms"] / 1000)
-    return decision
+    try:
+        if denials and (remembered := denials.find(method, params, asked_at)) is not None:
+            return Event(method, params.get("attributes", {}), remembered, None, core.clock() - asked_at)
+        request, = yield from core.send([(method, params)])
+    except Error as error:
+        return Event(method, params.get("attributes", {}), None, error, core.clock() - asked_at)
+    event = _event(core, method, params, request, asked_at)
+    if denials and event.decision is not None and not (event.decision or event.error) and (
+            ms := request.outcome.get("remember_ms")):
+        denials.add(method, params, event.decision, now=core.clock(), expires_at=asked_at + ms / 1000)
+    return event
 
 
-def _decision(core: Failover, outcome: Any) -> Decision:
-    if isinstance(outcome, Error) and outcome.code == "RESOURCE_EXHAUSTED" and core.fail != "raise":
-        core.warn(f"denying: {outcome}")
+def conclude(core: Failover, event: Event) -> Decision:
+    """Tells the hook. Raises the error if there is no decision."""
+    core.emit(event)
+    return _decision_of(event)
+
+
+def _decision_of(event: Event) -> Decision:
+    if event.decision is None:
+        assert event.error
+        raise event.error
+    return event.decision
+
+
+def _event(core: Failover, method: str, params: Mapping[str, Any], request: Request, asked_at: float) -> Event:
+    if isinstance(error := request.outcome, Error):
+        decision = _without_node(core, error)
+    else:
+        decision, error = Decision.from_wire(request.outcome, windows="windows" in request.params), None
+    return Event(method, params.get("attributes", {}), decision, error, core.clock() - asked_at)
+
+
+def _without_node(core: Failover, error: Error) -> Decision | None:
+    if core.fail == "raise" or not isinstance(error, Unavailable):
+        return None
+    if error.code == "RESOURCE_EXHAUSTED":
+        core.warn(f"denying: {error}")
         return Decision.full()
-    if not is_outage(core, outcome):
-        return Decision.from_wire(outcome)
+    core.warn(f"failing {core.fail}: {error}")
     allowed = core.fail == "open"
-    return Decision(allowed, retry_after=0.0 if allowed else 1.0, degraded=True, failure=str(outcome))
+    return Decision(allowed, retry_after=0.0 if allowed else 1.0, degraded=True, failure=str(error))
 
 
 def _confirmed(core: Failover, key: str, outcome: Any) -> bool:

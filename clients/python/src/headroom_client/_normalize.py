@@ -61,7 +61,7 @@ _ROUTE_BYTE = re.compile(rb"[A-Za-z0-9_~./\\-]")
 _CONTROL = re.compile(rb"[\x00-\x1f\x7f]|%00")
 
 
-def _target_path(target: bytes) -> bytes:
+def target_path(target: bytes) -> bytes:
     match = _TARGET.match(target)
     return match[1] if match else b""
 
@@ -81,7 +81,7 @@ def path(target: bytes, keeps_dots: bool = False) -> bytes:
     Raises InvalidArgument for a path that servers take to different routes."""
     if 0 < len(target) <= VALUE_BYTES_MAX and _PLAIN.fullmatch(target):
         return target
-    written = _target_path(target)
+    written = target_path(target)
     names: list[bytes] = []
     has_control, has_split_parameters = bool(_CONTROL.search(written)), False
     goes_up, is_unclear = False, any(map(_is_encoded_twice, _ESCAPE.finditer(written)))
@@ -108,11 +108,11 @@ def path(target: bytes, keeps_dots: bool = False) -> bytes:
     return value((b"/" + b"/".join(names if ends_in_name else [*names, b""]))[:VALUE_BYTES_MAX])
 
 
-def without_root(target: bytes, decoded: str, root: str) -> bytes:
+def without_root(target: bytes, decoded: str, root: str) -> bytes | None:
     """What follows the prefix `root`, however the client has escaped that. `decoded` is the server's reading of the
-    target. If that has no such prefix, a proxy has removed it already."""
+    target. None if that has no such prefix, because a proxy has removed it already."""
     if not (decoded + "/").startswith(root + "/"):
-        return target
+        return None
     spellings = (b"(?:%s|%%(?i:%02x))" % (re.escape(bytes([byte])), byte) for byte in root.encode(errors="replace"))
     match = re.match(b"".join(spellings) + rb"(?:/|%2[Ff]|\Z)", target)
     return b"/" + target[match.end():] if match else quote(decoded[len(root):] or "/", errors="replace").encode()
@@ -130,7 +130,7 @@ def _unclear(cause: str) -> InvalidArgument:
 
 def literal_path(target: bytes) -> bytes:
     """As a server reads it that normalizes nothing: escapes but those of slashes and backslashes are decoded once."""
-    decoded = unquote_to_bytes(re.sub(rb"%(?=2[Ff]|5[Cc])", b"%25", _target_path(target)))
+    decoded = unquote_to_bytes(re.sub(rb"%(?=2[Ff]|5[Cc])", b"%25", target_path(target)))
     return value(decoded[:VALUE_BYTES_MAX] or b"/")
 
 

@@ -12,7 +12,8 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Concatenate, ParamSpec, Self, TypeVar, Unpack
 
 from . import _methods, _overrides
-from ._admission import Admission, Estimate, Wait
+from ._admission import Admission, Amounts, Estimate, Wait
+from ._clocks import ThreadClock
 from ._decision import Decision
 from ._errors import Denied, Error
 from ._failover import Exchange, Failover, Options, Steps
@@ -37,6 +38,7 @@ class Client:
 
     def __init__(self, nodes: str | Iterable[str] = "127.0.0.1:7400", **options: Unpack[Options]) -> None:
         self._core = Failover(nodes, options)
+        self._core.deadline_clock = self._clock = ThreadClock(self._core.patience)
         self._idle = {node: deque[_Connection]() for node in self._core.nodes}
         self._hosts = {node: Host(node.host) for node in self._core.nodes}
 
@@ -65,7 +67,7 @@ class Client:
         decision = self.check(attributes, cost=cost, limits=limits)
         if not decision:
             raise Denied(decision)
-        slots = _Slots(self, decision)
+        slots = Slots(self, Lease(self._core, decision))
         slots.keep()
         try:
             time.sleep(decision.delay)
@@ -79,10 +81,10 @@ class Client:
         `timeout` seconds. An interruption, such as KeyboardInterrupt, gives the units back."""
         return self._admit(Wait(self._core, attributes, cost, limits, timeout))
 
-    def reserve(self, attributes: _methods.Attributes, estimate: int, *, cost_from: str | None = None,
+    def reserve(self, attributes: _methods.Attributes, estimate: Amounts, *, cost_from: str | None = None,
                 limits: Sequence[str] | None = None) -> "Reservation":
         """Checks a request at an estimated cost and waits out its delay, or raises `Denied`. The estimate is the
-        request's cost, or the value of the attribute `cost_from`."""
+        request's cost, the value of the attribute `cost_from`, or a mapping of such attributes to their values."""
         admission = Estimate(self._core, attributes, estimate, limits, cost_from)
         self._admit(admission)
         return Reservation(self, admission)
@@ -127,13 +129,25 @@ class Client:
     def _carry_out(self, step: Exchange | float) -> None:
         if not isinstance(step, Exchange):
             time.sleep(step)
+            self._clock.has_waited(step)
             return
+        wait = 0.0
+
+        def time_left() -> float:
+            nonlocal wait
+            now = self._clock()
+            if not (wait := max(0.0, step.expires_at(now) - now)):
+                raise TimeoutError
+            return wait
+
         try:
-            connection = self._take_idle(step.node) or _Connection(self._core, self._hosts[step.node], step)
-            connection.carry_out(step)
+            connection = self._take_idle(step.node) or _Connection(self._core, self._hosts[step.node], step, time_left)
+            connection.carry_out(step, time_left)
             self._idle[step.node].append(connection)
         except OSError as problem:
             step.problem = problem
+            if isinstance(problem, TimeoutError):
+                self._clock.has_waited(wait)
 
     def _take_idle(self, node: Address) -> "_Connection | None":
         while True:
@@ -147,40 +161,44 @@ class Client:
 
 
 class Reservation:
-    """An admitted request whose cost is an estimate. As a context it renews its slots, and settles at the end unless
-    the block has: with 0 after an `Exception`, and else with the estimate."""
+    """An admitted request whose cost is an estimate. As a context it renews its slots, and releases them at the end.
+    The estimate stands unless it is settled or cancelled, however the block ends."""
 
     def __init__(self, client: Client, estimate: Estimate) -> None:
         self.decision = estimate.decision
         self._client, self._estimate = client, estimate
-        self._slots = _Slots(client, self.decision)
+        self._slots = Slots(client, Lease(client._core, self.decision))
 
-    def settle(self, actual: int) -> bool:
-        """Charges or refunds the difference, and releases the slots. False if it was settled before, or if no node
-        answered."""
-        if not (steps := self._estimate.settle(actual)):
+    def settle(self, actual: Amounts) -> bool:
+        """Charges or refunds the difference, and releases the slots. An attribute that `actual` omits keeps its
+        estimate. False if it was settled before, or if no node answered."""
+        return self._end(self._estimate.settle(actual))
+
+    def cancel(self) -> bool:
+        """Settles with 0, for work that was not done."""
+        return self._end(self._estimate.cancel())
+
+    def __enter__(self) -> Self:
+        self._slots.keep()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._end(self._estimate.keep())
+
+    def _end(self, steps: Steps[bool] | None) -> bool:
+        if not steps:
             return False
         try:
             return self._client._run(steps, finishes=True)
         finally:
             self._slots.release()
 
-    def __enter__(self) -> Self:
-        self._slots.keep()
-        return self
 
-    def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
-        try:
-            self.settle(self._estimate.amount_after(error))
-        except Error as problem:
-            self._client._core.warn(f"cannot settle a reservation: {problem}")
-
-
-class _Slots:
+class Slots:
     """The slots of a decision, and the thread that renews them."""
 
-    def __init__(self, client: Client, decision: Decision) -> None:
-        self.lease = Lease(client._core, decision)
+    def __init__(self, client: Client, lease: Lease) -> None:
+        self.lease = lease
         self._client, self._pid = client, os.getpid()
         self._ended = threading.Event()
         self._renewer: threading.Thread | None = None
@@ -203,8 +221,8 @@ class _Slots:
 
 
 class _Connection:
-    def __init__(self, core: Failover, host: Host, exchange: Exchange) -> None:
-        self.socket = _connect(host, exchange)
+    def __init__(self, core: Failover, host: Host, exchange: Exchange, time_left: Callable[[], float]) -> None:
+        self.socket = _connect(host, exchange.node.port, time_left)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if core.tls:
             self.socket = core.tls.wrap_socket(self.socket, server_hostname=exchange.node.host)
@@ -223,15 +241,15 @@ class _Connection:
             return isinstance(problem, BlockingIOError | ssl.SSLWantReadError)
         return False
 
-    def carry_out(self, exchange: Exchange) -> None:
+    def carry_out(self, exchange: Exchange, time_left: Callable[[], float]) -> None:
         """Completes the exchange, or closes the connection and raises."""
         try:
-            self.socket.settimeout(_time_left(exchange))
+            self.socket.settimeout(time_left())
             exchange.sent = True
             self.socket.sendall(self._unsent + exchange.data)
             self._unsent = b""
             while not exchange.is_complete:
-                self.socket.settimeout(_time_left(exchange))
+                self.socket.settimeout(time_left())
                 if not (data := self.socket.recv(1 << 16)):
                     raise ConnectionError(CLOSED)
                 exchange.answers.update(pair for pair in self._decoder.feed(data) if pair[0] in exchange.msgids)
@@ -241,19 +259,12 @@ class _Connection:
             raise
 
 
-def _time_left(exchange: Exchange) -> float:
-    now = time.monotonic()
-    if now >= exchange.deadline:
-        raise TimeoutError
-    return exchange.expires_at(now) - now
-
-
-def _connect(host: Host, exchange: Exchange) -> socket.socket:
+def _connect(host: Host, port: int, time_left: Callable[[], float]) -> socket.socket:
     if lookup := host.refresh():
         with contextlib.suppress(TimeoutError):
-            lookup.result(host.patience(_time_left(exchange)))
+            lookup.result(host.patience(time_left()))
     *others, last = host.addresses()
     for address in others:
         with contextlib.suppress(OSError):
-            return socket.create_connection((address, exchange.node.port), _time_left(exchange))
-    return socket.create_connection((last, exchange.node.port), _time_left(exchange))
+            return socket.create_connection((address, port), time_left())
+    return socket.create_connection((last, port), time_left())

@@ -1,15 +1,18 @@
 """The Python client's adapter for clients/conformance/. Its further mode `asyncio-agent` uses the AsyncClient."""
 import asyncio
+import concurrent.futures
 import contextlib
 import inspect
 import json
+import os
 import signal
-import socket
 import ssl
 import sys
-import threading
+import time
 
 import headroom
+
+FLOOD_THREADS = 500
 
 
 def client_options(given):
@@ -29,12 +32,35 @@ def interrupt(*_):
     raise KeyboardInterrupt
 
 
+def compute(ms):
+    ends_at = time.thread_time() + ms / 1000
+    while time.thread_time() < ends_at:
+        pass
+
+
+class Waiter:
+    """A blocking `wait` in a process of its own, since only a main thread can be interrupted."""
+
+    def __init__(self, client, *arguments):
+        self.pid = os.fork()
+        if self.pid == 0:
+            with contextlib.suppress(BaseException):
+                signal.signal(signal.SIGTERM, interrupt)
+                client.wait(*arguments)
+            os._exit(0)
+
+    def cancel(self):
+        os.kill(self.pid, signal.SIGTERM)
+        os.waitpid(self.pid, 0)
+
+
 class Agent:
     """Each call is a method. The blocking client blocks the event loop, which has nothing else to do."""
 
-    def __init__(self, client):
-        self.client, self.leases = client, contextlib.AsyncExitStack()
-        self.is_async = isinstance(client, headroom.AsyncClient)
+    def __init__(self, kind, options):
+        self.seen, self.waiting = [], []
+        self.client, self.leases = kind(**options, on_event=self.seen.append), contextlib.AsyncExitStack()
+        self.is_async = kind is headroom.AsyncClient
         self.held = self.reservation = None
 
     async def check(self, **arguments):
@@ -42,6 +68,31 @@ class Agent:
         return {"allowed": decision.allowed, "failed": decision.failure is not None, "degraded": decision.degraded,
                 "remembered": decision.remembered, "decided_by": decision.decided_by,
                 "remaining": {limit.name: limit.remaining for limit in decision.limits}}
+
+    async def throttle(self, name, rate):
+        decision = await result(self.client.throttle(name, rate))
+        return {"allowed": decision.allowed, "policy": headroom.response_headers(decision)["RateLimit-Policy"]}
+
+    async def flood(self, attributes, calls, work_ms):
+        def work(decision):
+            compute(work_ms * decision.allowed)
+            return decision
+
+        async def handle():
+            return work(await self.client.check(attributes))
+
+        if self.is_async:
+            decisions = await asyncio.gather(*(handle() for _ in range(calls)))
+        else:
+            with concurrent.futures.ThreadPoolExecutor(FLOOD_THREADS) as pool:
+                decisions = list(pool.map(lambda _: work(self.client.check(attributes)), range(calls)))
+        return {"allowed": sum(map(bool, decisions)), "failed": sum(bool(one.failure) for one in decisions)}
+
+    async def events(self):
+        events = [{"method": event.method, "allowed": getattr(event.decision, "allowed", None),
+                   "error": event.error and event.error.code} for event in self.seen]
+        self.seen.clear()
+        return {"events": events}
 
     async def charge(self, **arguments):
         return {"done": await result(self.client.charge(**arguments))}
@@ -75,6 +126,28 @@ class Agent:
         except (KeyboardInterrupt, TimeoutError):
             return {"cancelled": True}
 
+    async def waiters(self, attributes, calls, timeout_ms):
+        arguments = attributes, timeout_ms / 1000
+        self.waiting += [asyncio.create_task(self.client.wait(*arguments)) if self.is_async
+                         else Waiter(self.client, *arguments) for _ in range(calls)]
+
+    async def cancel_waiters(self, calls):
+        for waiter in self.waiting[:calls]:
+            waiter.cancel()
+            if self.is_async:
+                await asyncio.wait([waiter])
+        del self.waiting[:calls]
+
+    async def reserve_and_fail(self, attributes, estimate):
+        with contextlib.suppress(BrokenPipeError):
+            async with contextlib.AsyncExitStack() as stack:
+                enter = stack.enter_async_context if self.is_async else stack.enter_context
+                await result(enter(self.client.reserve(attributes, estimate)))
+                raise BrokenPipeError
+
+    async def cancel(self):
+        await result(self.reservation.cancel())
+
     async def reserve(self, attributes, estimate):
         self.reservation = await result(self.client.reserve(attributes, estimate))
         return {"allowed": True}
@@ -92,53 +165,18 @@ class Agent:
             except headroom.Error as error:
                 output = {"error": error.code}
             print(json.dumps(output), flush=True)
+        await self.cancel_waiters(len(self.waiting))
         await result(self.client.aclose() if self.is_async else self.client.close())
 
 
-def serve(given):
-    import uvicorn
-    from headroom.asgi import RateLimitMiddleware
-    from starlette.applications import Starlette
-    from starlette.middleware import Middleware
-    from starlette.responses import PlainTextResponse, StreamingResponse
-    from starlette.routing import Mount, Route
-
-    async def hold():
-        yield "ok"
-        await asyncio.Event().wait()
-
-    async def handle(request):
-        test = request.headers.get("x-test", "200")
-        if test == "crash":
-            raise RuntimeError("a crash was asked for")
-        return StreamingResponse(hold()) if test == "hold" else PlainTextResponse("ok", int(test))
-
-    options = {name: given[name] for name in ("attributes", "trusted_proxies", "x_ratelimit_headers", "report")
-               if name in given}
-    if "max_delay_ms" in given:
-        options["max_delay"] = given["max_delay_ms"] / 1000
-    app = Starlette(routes=[Route("/{rest:path}", handle, methods=["GET", "POST", "DELETE"])],
-                    middleware=[Middleware(RateLimitMiddleware, **options, **client_options(given))])
-    if "mount" in given:
-        app = Starlette(routes=[Mount(given["mount"], app)])
-    server = uvicorn.Server(uvicorn.Config(app, proxy_headers=False, log_level="warning"))
-
-    def exit_at_the_end_of_input():
-        sys.stdin.read()
-        server.should_exit = True
-
-    threading.Thread(target=exit_at_the_end_of_input).start()
-    listener = socket.create_server(("127.0.0.1", 0))
-    print(listener.getsockname()[1], flush=True)
-    server.run([listener])
-
-
 def main(mode, text):
-    if mode == "asgi":
-        serve(json.loads(text))
+    given = json.loads(text)
+    if mode in ("asgi", "wsgi"):
+        import servers
+        getattr(servers, mode)(given, client_options(given))
     else:
         kind = {"agent": headroom.Client, "asyncio-agent": headroom.AsyncClient}[mode]
-        asyncio.run(Agent(kind(**client_options(json.loads(text)))).run())
+        asyncio.run(Agent(kind, client_options(given)).run())
 
 
 if __name__ == "__main__":

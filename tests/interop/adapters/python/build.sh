@@ -6,8 +6,8 @@ out=${1:?usage: build.sh OUT}
 
 python3 -m venv "$out/venv"
 "$out/venv/bin/pip" install --quiet --disable-pip-version-check --only-binary :all: \
-    --constraint "$here/../../python_client/requirements.txt" msgpack starlette uvicorn
-cp -R "$here/../../../../clients/python/src/." "$here/adapter.py" "$out"
+    --constraint "$here/../../python_client/requirements.txt" msgpack starlette uvicorn websockets flask gunicorn
+cp -R "$here/../../../../clients/python/src/." "$here"/*.py "$out"
 cat >"$out/adapter" <<'END'
 #!/bin/sh
 exec "${0%/*}/venv/bin/python" "$0.py" "$@"

@@ -1,0 +1,1 @@
+from headroom_client.testing import *  # noqa: F403

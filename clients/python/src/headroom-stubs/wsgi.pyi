@@ -1,0 +1,1 @@
+from headroom_client.wsgi import *  # noqa: F403

@@ -1,0 +1,274 @@
+"""What the ASGI and the WSGI middleware share: a request's attributes, its check, and the answers. No I/O.
+
+A request is an ASGI scope, or those of its keys that the WSGI middleware makes from its environ."""
+
+import json
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from http import HTTPStatus
+from typing import Any, Literal, NamedTuple, TypeAlias
+from urllib.parse import quote
+
+from . import _methods, _normalize, _sources
+from ._admission import whole
+from ._decision import Decision, Limit
+from ._errors import Error, InvalidArgument, Unavailable, unknown_key
+from ._event import Event
+from ._failover import Failover, Steps
+from ._headers import response_headers
+from ._lease import Lease
+
+Request: TypeAlias = Mapping[str, Any]
+Identity: TypeAlias = Mapping[str, object]
+"""What `identify` returns. A value is text, a number, or an object with a `__str__` of its own."""
+Cost: TypeAlias = int | Callable[[Any], int]
+Status: TypeAlias = int | Literal["timeout"]
+Params: TypeAlias = dict[str, Any]
+
+DEFAULT_HEADERS = {"ip": "X-Forwarded-For", "api_key": "X-Api-Key"}
+FULL_DETAIL = "the rate limiter has no room for this request"
+LIMITS_MAX = 32
+REASON_BYTES_MAX = 200
+LARGE_BYTES = 1 << 16
+"""So much of a response fits a socket's buffer. Sending more can take as long as the caller likes."""
+
+
+class Refusal(NamedTuple):
+    status: int
+    headers: list[tuple[str, str]]
+    body: bytes
+
+
+class _Charge(NamedTuple):
+    row: Limit
+    params: Params
+    at: float
+
+
+@dataclass(slots=True)
+class Record:
+    """What the instances of the middleware have done for one request. The outermost makes it, and sends its headers."""
+
+    charges: dict[str, _Charge] = field(default_factory=dict)
+    """By the name of the limit."""
+    decision: Decision = Decision(allowed=True)
+    """The latest, with the rows of all."""
+    x_ratelimit: bool = False
+    attributes: dict[str, Any] = field(default_factory=dict)
+    reporter: "Gate | None" = None
+    report: Params = field(default_factory=dict)
+
+    def headers(self) -> list[tuple[str, str]]:
+        return list(response_headers(self.decision, x_ratelimit=self.x_ratelimit).items())
+
+
+class Gate:
+    def __init__(self, core: Failover, *, attributes: Mapping[str, _sources.Specs] | None,
+                 trusted_proxies: Iterable[str] | None, limits: Sequence[str] | None, cost: Cost, max_delay: float,
+                 x_ratelimit_headers: bool, report: bool, own_root: str = "") -> None:
+        self.record_key = "headroom.record " + ",".join(sorted(map(str, core.nodes)))
+        """Where a request keeps its record. Other nodes have other counters, whatever their limits are called."""
+        specs: dict[str, _sources.Specs] = {**DEFAULT_HEADERS, **(attributes or {})}
+        self._sources = {name: _sources.parse(name, spec) for name, spec in specs.items()}
+        self._ip_header = next((source.name for source in self._sources.pop("ip")), b"")
+        self._proxies = _normalize.Proxies(trusted_proxies)
+        self._limits = None if limits is None else [limits] if isinstance(limits, str) else list(limits)
+        if self._limits is not None and not (0 < len(self._limits) <= LIMITS_MAX
+                                             and all(isinstance(name, str) for name in self._limits)):
+            raise ValueError(f"limits is a list of 1 to {LIMITS_MAX} names, not {limits!r}")
+        self._cost = cost if callable(cost) else _whole_cost(cost)
+        self._core, self._max_delay, self._own_root = core, max_delay, own_root
+        self._x_ratelimit, self._reports = x_ratelimit_headers, report
+
+    def cost_of(self, request: object) -> int:
+        return _whole_cost(self._cost(request)) if callable(self._cost) else self._cost
+
+    def delay_of(self, lease: Lease) -> float:
+        return min(lease.decision.delay, self._max_delay)  # Only a node of an older release answers with more.
+
+    def admit(self, request: Request, identity: Identity, cost: int, record: Record) -> Steps[Lease | Refusal]:
+        """A refusal lacks the headers of the record."""
+        if b"#" in (request.get("raw_path") or b"") + request.get("query_string", b""):
+            # HTTP forbids it. This server takes it for a letter and forward auth for the end, so no reading is safe.
+            return Refusal(400, [("Content-Type", "text/plain")], b"400 Bad Request: the target has a fragment\n")
+        try:
+            params, targets = self.describe(request, identity)
+        except InvalidArgument as error:
+            return _problem(400, detail=error.message, code=error.code)
+        params |= {"cost": cost, "limits": self._limits, "windows": True, "max_delay_ms": round(self._max_delay * 1000)}
+        event = yield from self._check(params, record)
+        if targets and event.decision and event.decision.reason == "rule":
+            # An allow rule must hold for the literal path too. It has charged nothing, so that check takes its place.
+            literal = _with_paths(params, *map(_normalize.literal_path, targets))
+            if literal != params:
+                event = yield from self._check(literal | {"other_path": None, "other_full_path": None}, record)
+        try:
+            decision = _methods.conclude(self._core, event)
+        except InvalidArgument as error:
+            self._core.warn(f"answering 400: {error}")
+            is_older_node = unknown_key(error) == "invalid_attributes"
+            detail = min(params["invalid_attributes"].values()) if is_older_node else error.message
+            return _problem(400, detail=detail, code=error.code)
+        except Unavailable as error:
+            self._core.warn(f"failing closed: {error}")
+            if error.code != "RESOURCE_EXHAUSTED":
+                return _outage()
+            decision = Decision.full()
+        if decision.failure and not decision:
+            return _outage()
+        self._note(record, decision, params)
+        return Lease(self._core, decision) if decision else _denial(decision)
+
+    def report(self, record: Record, status: Status) -> Steps[None]:
+        if record.reporter is self:
+            record.reporter = None
+            try:
+                outcome = yield from self._core.call("report", record.report | {"status": status})
+                _methods.is_outage(self._core, outcome)
+            except Error as error:
+                self._core.warn(f"cannot report an outcome: {error}")
+
+    def describe(self, request: Request, identity: Identity) -> tuple[Params, tuple[bytes, ...]]:
+        """The params that say what the request is, and its routed and full targets unless `identify` gives the path."""
+        if not isinstance(identity, Mapping):
+            raise TypeError(f"identify must return a mapping such as {{'user': 'ann'}} or None, "
+                            f"not a {type(identity).__name__}")
+        more = {name: _identified(name, value) for name, value in identity.items()}
+        found, invalid = self._read_sources(request)
+        # The request line is the application's own. Headers such as X-Forwarded-Uri would let a client forge it.
+        targets = (found.pop("path"),) * 2 if "path" in found else self._targets(request)
+        peer, _ = request.get("client") or ("", 0)
+        attributes = {
+            "ip": self._proxies.client(peer, _sources.header_values(request, self._ip_header)),
+            "method": _normalize.value(found.pop("method", request.get("method", "GET").encode())).upper(),
+            "host": _normalize.host(found.pop("host", [b"", *_sources.header_values(request, b"host")][-1])),
+            **{name: _normalize.value(value) for name, value in found.items()},
+            **more,
+        }
+        params = _methods.select(attributes, None, invalid_attributes={
+            name: reason for name, reason in invalid.items() if name not in more} or None)
+        if "path" in more:
+            return params, ()
+        routed, full = targets
+        path = _normalize.path(routed)
+        params = _with_paths(params, path, path if full == routed else _normalize.path(full))
+        params["other_path"] = _normalize.other_path(routed)
+        params["other_full_path"] = params["full_path"] and _normalize.other_path(full)
+        return params, targets
+
+    def _read_sources(self, request: Request) -> tuple[dict[str, bytes], dict[str, str]]:
+        """The values, and for the ambiguous ones a reason. Only the node knows whether a limit or rule uses those."""
+        found, invalid = {}, {}
+        for name, sources in self._sources.items():
+            try:
+                if value := _sources.first_value(request, name, sources):
+                    found[name] = value
+            except InvalidArgument as error:
+                if name in _sources.REQUEST_LINE:
+                    raise
+                invalid[name] = error.message.encode()[:REASON_BYTES_MAX].decode(errors="ignore")
+        return found, invalid
+
+    def _targets(self, request: Request) -> tuple[bytes, bytes]:
+        """As the client wrote them: the path that the application routes on, and that with its root path or mount."""
+        target = request.get("raw_path") or quote(request["path"], errors="replace").encode()
+        if not (root := self._own_root or request.get("root_path")):
+            return target, target
+        if (routed := _normalize.without_root(target, request["path"], root)) is None:
+            return target, quote(root.rstrip("/"), errors="replace").encode() + _normalize.target_path(target)
+        return routed, target
+
+    def _check(self, params: Params, record: Record) -> Steps[Event]:
+        """A request pays each limit once, at the highest cost that an instance names."""
+        if not record.charges:
+            return (yield from _methods.ask(self._core, "check", params))
+        peek = yield from _methods.ask(self._core, "check", params | {"cost": 0, "peek": True})
+        if peek.decision is None or peek.error or peek.decision.reason:
+            return peek
+        names = [row.name for row in peek.decision.limits]
+        yield from self._refund_cheaper(record, names, params["cost"])
+        if unpaid := [name for name in names if name not in record.charges]:
+            return (yield from _methods.ask(self._core, "check", params | {"limits": unpaid}))
+        return replace(peek, decision=replace(record.decision, delay=0.0, limits=()))
+
+    def _refund_cheaper(self, record: Record, names: Sequence[str], cost: int) -> Steps[None]:
+        """Charging the difference instead would make a limit with a cost of its own pay twice."""
+        refunds = []
+        for name in names:
+            charge = record.charges.get(name)
+            if charge and charge.params["cost"] < cost and charge.row.allowed and not charge.row.lease:
+                del record.charges[name]
+                refunds.append(("refund", {**_subject(charge.params), "cost": charge.params["cost"], "limits": [name],
+                                           "age_ms": round((self._core.clock() - charge.at) * 1000)}))
+        for outcome in (yield from self._core.pipeline(refunds)) if refunds else ():
+            if isinstance(outcome, Error):
+                self._core.warn(f"cannot give units back: {outcome}")
+
+    def _note(self, record: Record, decision: Decision, params: Params) -> None:
+        rows = {name: charge.row for name, charge in record.charges.items()}
+        merged = rows | {row.name: row for row in decision.limits}
+        record.decision = replace(decision, limits=tuple(merged.values())) if rows else decision
+        record.x_ratelimit |= self._x_ratelimit
+        if decision:
+            record.charges |= {row.name: _Charge(row, params, self._core.clock()) for row in decision.limits}
+            record.attributes |= params["attributes"]
+            if self._reports:
+                record.reporter, record.report = self, _subject(params) | {"attributes": record.attributes.copy()}
+
+
+def body_bytes(method: str, status: int, length: str | bytes | None) -> float:
+    """After so many bytes of the body the caller has the whole response. Infinite if only the body's end tells."""
+    if status in (204, 304):
+        return 0
+    if length is None or not (length.isascii() and length.isdigit()):
+        return float("inf")  # Also for HEAD: a handler that streams goes on working.
+    return 0 if method == "HEAD" else int(length)
+
+
+def _subject(params: Params) -> Params:
+    """What the later calls for a request repeat of its check."""
+    return {"attributes": params["attributes"], "full_path": params.get("full_path")}
+
+
+def _with_paths(params: Params, routed: bytes, full: bytes) -> Params:
+    attributes = params["attributes"] | {"path": routed}
+    return params | {"attributes": attributes, "full_path": None if full == routed else full}
+
+
+def _whole_cost(cost: object) -> int:
+    try:
+        return whole("cost", cost)
+    except InvalidArgument as error:  # The application's mistake, which must not look like its caller's.
+        raise ValueError(error.message) from None
+
+
+def _identified(name: str, value: object) -> bytes | bool | None:
+    if value is None or isinstance(value, bool):
+        return value
+    if isinstance(value, bytes | bytearray):
+        return _normalize.value(bytes(value))
+    if isinstance(value, int | float):
+        value = int(value) if value % 1 == 0 else value
+    elif type(value).__str__ is object.__str__:
+        raise TypeError(f"identify has given {name!r} a value of type {type(value).__name__}, which has no text")
+    return _normalize.value((value if isinstance(value, str) else str(value)).encode(errors="surrogatepass"))
+
+
+def _denial(decision: Decision) -> Refusal:
+    status, cause = (403, "denied by the rule") if decision.reason == "rule" else (429, "over the limit")
+    return _problem(status, detail=FULL_DETAIL if decision.reason == "full" else f"{cause} {decision.decided_by}",
+                    decided_by=decision.decided_by or "", **({"reason": decision.reason} if decision.reason else {}),
+                    retry_after_ms=-1 if decision.retry_after is None else round(decision.retry_after * 1000))
+
+
+def _outage() -> Refusal:
+    """The cause names the nodes, so it goes to the log only."""
+    refusal = _problem(503, detail="the rate limiter cannot decide now", code="UNAVAILABLE")
+    return refusal._replace(headers=[*refusal.headers, ("Retry-After", "1")])
+
+
+def _problem(status: int, /, **members: object) -> Refusal:
+    """As in RFC 9457."""
+    problem = {"type": "about:blank", "title": HTTPStatus(status).phrase, "status": status, **members}
+    return Refusal(status, [("Content-Type", "application/problem+json")],
+                   json.dumps(problem, separators=(",", ":")).encode() + b"\n")

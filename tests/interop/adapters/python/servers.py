@@ -1,0 +1,152 @@
+"""The adapter's servers: Starlette on uvicorn, and Flask on gunicorn."""
+import asyncio
+import contextlib
+import os
+import signal
+import socket
+import sys
+import threading
+import time
+
+LARGE = 32 << 20
+
+
+class ObjectId:
+    def __init__(self, text):
+        self.text = text
+
+    def __str__(self):
+        return self.text
+
+
+def instances(given, client_options, key_of):
+    """The options of each middleware, from the outside in."""
+    def options_of(given):
+        names = "attributes", "trusted_proxies", "x_ratelimit_headers", "report", "limits", "cost"
+        options = {name: given[name] for name in names if name in given}
+        if "max_delay_ms" in given:
+            options["max_delay"] = given["max_delay_ms"] / 1000
+        if "identify" in given:
+            options["identify"] = lambda request: {
+                "user": ObjectId(key_of(request)) if given["identify"] == "object" else object()}
+        return options | client_options
+
+    return [options_of(one) for one in (given, given.get("inner")) if one]
+
+
+def work(test):
+    with socket.create_connection(("127.0.0.1", int(test.removeprefix("work:")))) as connection:
+        connection.recv(1)
+
+
+def listen(stop):
+    """Calls `stop` at the end of the input."""
+    def wait():
+        while os.read(sys.stdin.fileno(), 1):
+            pass
+        stop()
+
+    threading.Thread(target=wait, daemon=True).start()
+    listener = socket.create_server(("127.0.0.1", 0))
+    print(listener.getsockname()[1], flush=True)
+    return listener
+
+
+def asgi(given, client_options):
+    import uvicorn
+    from headroom.asgi import RateLimitMiddleware
+    from starlette.applications import Starlette
+    from starlette.middleware import Middleware
+    from starlette.responses import PlainTextResponse, Response, StreamingResponse
+    from starlette.routing import Mount, Route, WebSocketRoute
+
+    def authentication(app):
+        async def authenticate(scope, receive, send):
+            for name, value in list(scope.get("headers", ())):
+                if name == b"x-login":
+                    scope["headers"].append((b"x-api-key", value))
+            await app(scope, receive, send)
+        return authenticate
+
+    async def hold():
+        yield "ok"
+        await asyncio.Event().wait()
+
+    async def handle(request):
+        match request.headers.get("x-test", "200"):
+            case "crash":
+                raise RuntimeError("a crash was asked for")
+            case "hold":
+                return StreamingResponse(hold())
+            case "large":
+                return Response(bytes(LARGE))
+            case test if test.startswith("work:"):
+                await asyncio.to_thread(work, test)
+                return PlainTextResponse("ok")
+            case test:
+                return PlainTextResponse("ok", int(test))
+
+    async def accept(websocket):
+        await websocket.accept()
+        await websocket.receive()
+
+    options = instances(given, client_options, lambda scope: dict(scope["headers"])[b"x-api-key"].decode())
+    app = Starlette(routes=[Route("/{rest:path}", handle, methods=["GET", "POST", "DELETE"]),
+                            WebSocketRoute("/{rest:path}", accept)],
+                    middleware=[Middleware(authentication),
+                                *(Middleware(RateLimitMiddleware, **one) for one in options)])
+    if "mount" in given:
+        app = Starlette(routes=[Mount(given["mount"], app)])
+    server = uvicorn.Server(uvicorn.Config(app, proxy_headers=False, log_level="warning"))
+    server.run([listen(lambda: setattr(server, "should_exit", True))])
+
+
+def wsgi(given, client_options):
+    import flask
+    import gunicorn.app.base
+    from headroom.wsgi import RateLimitMiddleware
+    from werkzeug.middleware.dispatcher import DispatcherMiddleware
+
+    app = flask.Flask(__name__)
+
+    def hold():
+        """Only a write tells a WSGI application that its caller has hung up."""
+        while True:
+            yield "ok"
+            time.sleep(0.02)
+
+    @app.before_request
+    def handle():
+        match flask.request.headers.get("x-test", "200"):
+            case "crash":
+                raise RuntimeError("a crash was asked for")
+            case "hold":
+                return hold()
+            case "large":
+                return bytes(LARGE)
+            case test if test.startswith("work:"):
+                work(test)
+                return "ok"
+            case test:
+                return "ok", int(test)
+
+    for options in reversed(instances(given, client_options, lambda environ: environ["HTTP_X_API_KEY"])):
+        app.wsgi_app = RateLimitMiddleware(app.wsgi_app, **options)
+
+    def authenticate(environ, start_response):
+        with contextlib.suppress(KeyError):
+            environ["HTTP_X_API_KEY"] = environ["HTTP_X_LOGIN"]
+        return app(environ, start_response)
+
+    class Server(gunicorn.app.base.BaseApplication):
+        def load_config(self):
+            settings = {"bind": f"fd://{listener.detach()}", "threads": 8, "loglevel": "warning", "keepalive": 0,
+                        "limit_request_line": 0, "limit_request_field_size": 1 << 16, "control_socket_disable": True}
+            for name, value in settings.items():
+                self.cfg.set(name, value)
+
+        def load(self):
+            return DispatcherMiddleware(None, {given["mount"]: authenticate}) if "mount" in given else authenticate
+
+    listener = listen(lambda: os.kill(os.getpid(), signal.SIGTERM))
+    Server().run()
