@@ -142,6 +142,10 @@ class Reserving(unittest.TestCase):
   - {name: payments, key: payer, rate: 1/day, burst: 1000, cost: 1}
   - {name: uncosted, key: shop, rate: 1/day, burst: 1000}
   - {name: priced, key: shop, rate: 1/day, burst: 1000, cost: {from: [items, price], max: 100}}
+  - {name: money, key: team, rate: 1/day, burst: 1000, cost: {sum: {input: 3, output: 15}}}
+  - {name: inputs, key: team, rate: 1/day, burst: 1000, cost: {from: input}}
+  - {name: outputs, key: team, rate: 1/day, burst: 1000, cost: {from: output}}
+  - {name: calls, key: team, rate: 1/day, burst: 1000}
   - {name: brief, key: job, slots: 1, ttl: 3s, cost: 1}
 """
 
@@ -197,9 +201,9 @@ class Reserving(unittest.TestCase):
             self.assertEqual(used(self.node, **attributes), {"uncosted": 1, "priced": cost})
 
     @with_both_clients
-    def test_the_end_of_a_block_settles(self, connect):
+    def test_the_end_of_a_block_keeps_the_estimate(self, connect):
         client = connect()
-        for actual, error, tokens in (None, None, 500), (None, KeyError, 0), (80, KeyError, 80):
+        for actual, error, tokens in (None, None, 500), (None, KeyError, 500), (80, KeyError, 80):
             attributes = self.caller()
             with (self.assertRaises(error) if error else contextlib.nullcontext(),
                   client.reserve(attributes, 500, cost_from="tokens") as reservation):
@@ -208,6 +212,39 @@ class Reserving(unittest.TestCase):
                 if error:
                     raise error
             self.assert_gateway(attributes, tokens)
+
+    def test_a_stream_that_its_user_closes_pays_the_estimate(self):
+        def stream(client, attributes):
+            with client.reserve(attributes, 500, cost_from="tokens"):
+                yield "chunk"
+
+        async def async_stream(attributes):
+            async with (headroom.AsyncClient(self.address, **PATIENT) as client,
+                        client.reserve(attributes, 500, cost_from="tokens")):
+                yield "chunk"
+
+        async def read_and_close(chunks):
+            await anext(chunks)
+            await chunks.aclose()
+
+        with headroom.Client(self.address, **PATIENT) as client:
+            with contextlib.closing(stream(client, first := self.caller())) as chunks:
+                next(chunks)
+        asyncio.run(read_and_close(async_stream(second := self.caller())))
+        self.assert_gateway(first, 500)
+        self.assert_gateway(second, 500)
+
+    @with_both_clients
+    def test_priced_amounts_and_their_mistakes(self, connect):
+        client, attributes = connect(), {"team": new_key()}
+        with client.reserve(attributes, {"input": 10, "output": 20}) as reservation:
+            for bad in 5, {"outptu": 5}, {"input": -1}:
+                self.assertRaises(headroom.InvalidArgument, reservation.settle, bad)
+            self.assertTrue(reservation.settle({"input": 30, "output": 2}))
+        self.assertEqual(used(self.node, **attributes), {"money": 120, "inputs": 30, "outputs": 2, "calls": 1})
+        for estimate, options in ({}, {}), ({"input": 1}, {"cost_from": "input"}), ({"input": 0.5}, {}):
+            with self.assertRaises(headroom.InvalidArgument), client.reserve(attributes, estimate, **options):
+                pass
 
     @with_both_clients
     def test_a_denial_raises_and_takes_nothing(self, connect):

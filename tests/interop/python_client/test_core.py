@@ -6,6 +6,7 @@ import headroom
 import msgpack
 from headroom._errors import parse_error
 from headroom._failover import Exchange, Failover
+from headroom._gate import Gate, Record
 from headroom._wire import Address, Decoder
 from headroom.asgi import RateLimitMiddleware
 
@@ -23,8 +24,10 @@ class Script:
 
     def call(self, method, params, events):
         """events: what happens to each attempt; the last one repeats. Keeps (node, params) of each in `attempts`."""
+        return self.run(self.core.call(method, params), events)
+
+    def run(self, steps, events):
         self.attempts = []
-        steps = self.core.call(method, params)
         try:
             while True:
                 step = next(steps)
@@ -88,6 +91,25 @@ class Rules(unittest.TestCase):
         self.assertIsInstance(script.call("check", CHECK, [unknown]), headroom.InvalidArgument)
         self.assertEqual(len(script.attempts), 2)
 
+    def test_an_older_node_gets_the_routed_path_alone_and_no_ambiguous_request(self):
+        def admit(headers, unknown):
+            request = {"path": "/api/login", "root_path": "/api", "headers": headers}
+            row = {"name": "a", "allowed": True, "mode": "enforce", "limit": 5, "remaining": 4, "retry_after_ms": 0,
+                   "reset_after_ms": 1}
+            answer = {"allowed": True, "retry_after_ms": 0, "delay_ms": 0, "node": "a", "region": "eu", "limits": [row]}
+            return script.run(gate.admit(request, {}, 1, Record()),
+                              [*(f'INVALID_ARGUMENT: unknown key "{key}"' for key in unknown), answer])
+
+        script = Script()
+        gate = Gate(script.core, attributes=None, trusted_proxies=None, limits=None, cost=1, max_delay=5,
+                    x_ratelimit_headers=False, report=False)
+        decision = admit([], ["full_path", "windows"]).decision
+        self.assertEqual([(params["attributes"]["path"], params.get("full_path")) for _, params in script.attempts],
+                         [(b"/login", b"/api/login"), (b"/login", None), (b"/login", None)])
+        self.assertEqual(headroom.response_headers(decision)["RateLimit-Policy"], '"a";q=5')
+        refusal = admit([(b"x-api-key", b"a"), (b"x-api-key", b"b")], ["invalid_attributes"])
+        self.assertEqual((refusal.status, b"several values" in refusal.body), (400, True))
+
     def test_older_nodes_get_a_throttle_without_its_id_and_only_once(self):
         for refusal in 'INVALID_ARGUMENT: unknown key "id"', "UNAVAILABLE: in any words [OLDER_NODE]":
             script = Script()
@@ -121,6 +143,13 @@ class Rules(unittest.TestCase):
         for script.now, node in (29, second), (31, first):
             script.call("check", CHECK, [OK])
             self.assertEqual(script.nodes(), [node])
+
+    def test_a_degraded_answer_stands_and_moves_the_client_on_at_most_once_in_100_ms(self):
+        script, degraded, nodes = Script(direct=False), {"degraded": True}, []
+        for script.now, answer in (0, degraded), (0.05, degraded), (0.1, degraded), (0.2, OK), (29, OK):
+            self.assertEqual(script.call("check", CHECK, [answer]), answer)
+            nodes += script.nodes()
+        self.assertEqual([nodes.index(node) for node in nodes], [0, 1, 1, 3, 3])
 
     def test_in_an_outage_calls_fail_at_once_until_a_probe_succeeds(self):
         for event, took, rest in (SILENT, 2, 1), (REFUSED, 0, 0.1):

@@ -1,14 +1,17 @@
 """What is special to the ASGI middleware, and the FastAPI example. clients/conformance/ has the rest."""
 import asyncio
 import contextlib
+import decimal
 import http.client
 import json
 import os
+import pathlib
 import re
 import socket
 import subprocess
 import sys
 import time
+import uuid
 
 import gateway
 import headroom
@@ -95,6 +98,26 @@ limits:
             free = []
             response = self.call(self.wrap(stream), self.scope, lambda _, free=free: free.append(self.free_slots()))
             self.assertEqual((response.body, free), (b"ab", expected))
+
+    def test_a_head_request_holds_its_slot_while_the_handler_streams(self):
+        free = []
+        self.call(self.wrap(), {**self.scope, "method": "HEAD"}, lambda _: free.append(self.free_slots()))
+        self.assertEqual(free, [0, 1])
+
+    def test_a_large_body_arrives_whole_and_holds_its_slot_until_the_last_byte(self):
+        async def large(scope, receive, send):
+            await send({"type": "http.response.start", "status": 200})
+            await send({"type": "http.response.body", "body": body})
+
+        body, sent = os.urandom(1 << 20), []
+        response = self.call(self.wrap(large), self.scope,
+                             lambda message: sent.append((len(message.get("body", b"")), self.free_slots())))
+        self.assertEqual((response.body, [size for size, free in sent if free]), (body, [1]))
+
+    def test_identify_may_give_whatever_has_a_text(self):
+        for value in decimal.Decimal("1.50"), 2.5, 1 << 70, pathlib.PurePath("a"), uuid.uuid4():
+            self.call(self.wrap(identify=lambda scope, value=value: {"user": value}), scope_of())
+            self.assertEqual(self.remaining("user", user=str(value)), 0, value)
 
     def test_an_error_frees_the_slot_and_reaches_the_server(self):
         for error in KeyError, asyncio.CancelledError:

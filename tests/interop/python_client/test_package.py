@@ -6,7 +6,7 @@ import shutil
 import subprocess
 import sys
 
-from support import ROOT, NodeCase, code_of
+from support import BUILD, ROOT, NodeCase, code_of
 
 INSTALLS = os.environ["HEADROOM_INSTALLS"].split(os.pathsep)  # from a wheel, and from a git URL
 OLD_PICKLE = (b"\x80\x04\x95k\x00\x00\x00\x00\x00\x00\x00\x8c\x12headroom._decision\x94\x8c\x08Decision\x93)"
@@ -20,7 +20,8 @@ class Package(NodeCase):
 
     def run_python(self, install, code):
         return subprocess.run([sys.executable, "-B", "-c", code], cwd=self.folder,
-                              env={"PYTHONPATH": str(install)}, check=True, stdout=subprocess.PIPE, text=True).stdout
+                              env={"PYTHONPATH": str(install), "HEADROOMD": f"{BUILD}/headroomd"}, check=True,
+                              stdout=subprocess.PIPE, text=True).stdout
 
     def test_the_readme(self):
         code = re.sub(r"10\.0\.0\.\d:7400", self.address, code_of("clients/python/README.md"))

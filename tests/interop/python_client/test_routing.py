@@ -1,4 +1,4 @@
-"""The middleware limits the path that FastAPI routes on, however uvicorn serves the application."""
+"""The middleware limits the path that FastAPI routes on and the full one, however uvicorn serves the application."""
 import contextlib
 import socket
 import threading
@@ -13,6 +13,7 @@ from support import PATIENT, NodeCase, new_key, until
 class Routing(NodeCase):
     LIMITS = """limits:
   - {name: login, key: api_key, when: {method: POST, path: /login}, rate: 2/d}
+  - {name: signups, key: api_key, when: {path: /api/signup}, rate: 2/d}
   - {name: visits, key: ip, when: {path: /visit}, rate: 2/d}
   - {name: resets, key: api_key, when: {path: "/users/*/reset"}, rate: 0/d}
 """
@@ -20,6 +21,7 @@ class Routing(NodeCase):
     def application(self, middleware=None, **options):
         app = fastapi.FastAPI(**options)
         app.post("/login")(lambda: "in")
+        app.post("/signup")(lambda: "welcome")
         app.post("/visit")(lambda: "hello")
         app.post("/users/{name}/reset")(lambda: "sent")
         if middleware is not False:
@@ -59,6 +61,11 @@ class Routing(NodeCase):
         self.assert_limited(self.application(root_path="/api"), paths)
         wrapped = RateLimitMiddleware(self.application(middleware=False, root_path="/api"), self.address, **PATIENT)
         self.assert_limited(wrapped, paths)
+
+    def test_a_limit_on_the_full_path(self):
+        self.assert_limited(self.application(), ["/signup"], root_path="/api")
+        self.assert_limited(self.application(root_path="/api"), ["/signup", "/api/signup", "/%61pi/signup"])
+        self.assert_limited(self.mounted("/api"), ["/api/signup"])
 
     def test_a_root_path_that_only_begins_like_the_route(self):
         self.assert_limited(self.application(root_path="/log"), ["/login", "/log/login"])
