@@ -8,8 +8,6 @@ import time
 import headroom
 from support import NodeCase, new_key
 
-TIMEOUT = 1.0
-
 
 class Busy(NodeCase):
     LIMITS = "limits: [{name: one, key: k, rate: 1/d}]"
@@ -29,33 +27,36 @@ class Busy(NodeCase):
 
         return asyncio.run(check())
 
-    def check_beside_a_thread_that_computes(self, seconds, timeout):
-        """After each system call the caller waits so long for the interpreter's lock."""
+    def check_beside_a_thread_that_blocks(self, seconds, timeout):
+        """Whenever the caller has sent something, another thread computes for so long before it may go on."""
         def compute():
-            while not is_over:
+            ends_at = time.thread_time() + seconds
+            while time.thread_time() < ends_at:
                 pass
 
-        is_over, thread, interval = False, threading.Thread(target=compute), sys.getswitchinterval()
-        sys.setswitchinterval(seconds)
-        try:
-            with headroom.Client(self.address, timeout=timeout) as client:
+        def after_a_send(_frame, event, function):
+            if event == "c_return" and function.__name__ == "sendall":
+                thread = threading.Thread(target=compute)
                 thread.start()
+                thread.join()
+
+        with headroom.Client(self.address, timeout=timeout) as client:
+            sys.setprofile(after_a_send)
+            try:
                 return client.check({"k": new_key()})
-        finally:
-            is_over = True
-            sys.setswitchinterval(interval)
-            thread.join()
+            finally:
+                sys.setprofile(None)
 
     def test_a_healthy_node_decides(self):
-        for check in self.check_beside_a_task_that_blocks, self.check_beside_a_thread_that_computes:
+        for check in self.check_beside_a_task_that_blocks, self.check_beside_a_thread_that_blocks:
             with self.subTest(check.__name__):
-                self.assertIsNone(check(0.3 * TIMEOUT, TIMEOUT).failure)
+                self.assertIsNone(check(0.5, 0.4).failure)
 
     def test_a_hung_node_is_still_given_up(self):
         self.node.pause()
         try:
             os.waitid(os.P_PID, self.node.process.pid, os.WSTOPPED)
-            for check in self.check_beside_a_task_that_blocks, self.check_beside_a_thread_that_computes:
+            for check in self.check_beside_a_task_that_blocks, self.check_beside_a_thread_that_blocks:
                 self.assertIn("in time", check(0.005, 0.1).failure)
         finally:
             self.node.resume()
