@@ -98,6 +98,10 @@ class Decision:
         return cls(allowed=False, retry_after=FULL_RETRY_AFTER, reason="full")
 
     @classmethod
+    def without_node(cls, *, allowed: bool, failure: str) -> Self:
+        return cls(allowed, retry_after=0.0 if allowed else 1.0, degraded=True, failure=failure)
+
+    @classmethod
     def from_wire(cls, result: Mapping[str, Any], *, windows: bool = True) -> Self:
         return cls(
             allowed=result["allowed"],

@@ -51,7 +51,7 @@ class Record:
 
     charges: dict[str, _Charge] = field(default_factory=dict)
     """By the name of the limit."""
-    decision: Decision = Decision(allowed=True)
+    decision: Decision | None = None
     """The latest, with the rows of all."""
     x_ratelimit: bool = False
     attributes: dict[str, Any] = field(default_factory=dict)
@@ -59,6 +59,8 @@ class Record:
     report: Params = field(default_factory=dict)
 
     def headers(self) -> list[tuple[str, str]]:
+        if self.decision is None:
+            return []
         return list(response_headers(self.decision, x_ratelimit=self.x_ratelimit).items())
 
 
@@ -111,11 +113,8 @@ class Gate:
             return _problem(400, detail=detail, code=error.code)
         except Unavailable as error:
             self._core.warn(f"failing closed: {error}")
-            if error.code != "RESOURCE_EXHAUSTED":
-                return _outage()
-            decision = Decision.full()
-        if decision.failure and not decision:
-            return _outage()
+            decision = (Decision.full() if error.code == "RESOURCE_EXHAUSTED" else
+                        Decision.without_node(allowed=False, failure=str(error)))
         self._note(record, decision, params)
         return Lease(self._core, decision) if decision else _denial(decision)
 
@@ -189,7 +188,9 @@ class Gate:
         yield from self._refund_cheaper(record, names, params["cost"])
         if unpaid := [name for name in names if name not in record.charges]:
             return (yield from _methods.ask(self._core, "check", params | {"limits": unpaid}))
-        return replace(peek, decision=replace(record.decision, delay=0.0, limits=()))
+        paid = Decision(allowed=True, warning=peek.decision.warning, node=peek.decision.node,
+                        region=peek.decision.region, degraded=peek.decision.degraded)
+        return replace(peek, decision=paid)
 
     def _refund_cheaper(self, record: Record, names: Sequence[str], cost: int) -> Steps[None]:
         """Charging the difference instead would make a limit with a cost of its own pay twice."""
@@ -255,16 +256,12 @@ def _identified(name: str, value: object) -> bytes | bool | None:
 
 
 def _denial(decision: Decision) -> Refusal:
+    if decision.failure:  # The cause names the nodes, so it goes to the log only.
+        return _problem(503, detail="the rate limiter cannot decide now", code="UNAVAILABLE")
     status, cause = (403, "denied by the rule") if decision.reason == "rule" else (429, "over the limit")
     return _problem(status, detail=FULL_DETAIL if decision.reason == "full" else f"{cause} {decision.decided_by}",
                     decided_by=decision.decided_by or "", **({"reason": decision.reason} if decision.reason else {}),
                     retry_after_ms=-1 if decision.retry_after is None else round(decision.retry_after * 1000))
-
-
-def _outage() -> Refusal:
-    """The cause names the nodes, so it goes to the log only."""
-    refusal = _problem(503, detail="the rate limiter cannot decide now", code="UNAVAILABLE")
-    return refusal._replace(headers=[*refusal.headers, ("Retry-After", "1")])
 
 
 def _problem(status: int, /, **members: object) -> Refusal:

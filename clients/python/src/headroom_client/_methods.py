@@ -200,8 +200,7 @@ def _without_node(core: Failover, error: Error) -> Decision | None:
         core.warn(f"denying: {error}")
         return Decision.full()
     core.warn(f"failing {core.fail}: {error}")
-    allowed = core.fail == "open"
-    return Decision(allowed, retry_after=0.0 if allowed else 1.0, degraded=True, failure=str(error))
+    return Decision.without_node(allowed=core.fail == "open", failure=str(error))
 
 
 def _confirmed(core: Failover, key: str, outcome: Any) -> bool:

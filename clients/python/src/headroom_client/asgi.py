@@ -103,7 +103,8 @@ class RateLimitMiddleware:
 
         steps = self._gate.admit(scope, identity, self._gate.cost_of(scope), record)
         verdict = await self.client._run(steps, on_cancel=_release)
-        scope["headroom"] = record.decision
+        if record.decision is not None:
+            scope["headroom"] = record.decision
         if isinstance(verdict, Refusal):
             await _refuse(scope, receive, send, verdict)
             return

@@ -96,7 +96,8 @@ class _Response:
     def run(self, app: WSGIApplication, identity: Identity) -> Iterable[bytes]:
         gate, environ = self._gate, self._environ
         verdict = self._client._run(gate.admit(_request(environ), identity, gate.cost_of(environ), self._record))
-        environ["headroom"] = self._record.decision
+        if self._record.decision is not None:
+            environ["headroom"] = self._record.decision
         if isinstance(verdict, Refusal):
             self._start(f"{verdict.status} {HTTPStatus(verdict.status).phrase}",
                         [("Content-Length", str(len(verdict.body))), *verdict.headers])
