@@ -151,6 +151,14 @@ class Rules(unittest.TestCase):
             nodes += script.nodes()
         self.assertEqual([nodes.index(node) for node in nodes], [0, 1, 1, 3, 3])
 
+    def test_a_degraded_answer_does_not_lead_back_to_a_silent_node(self):
+        script = Script(direct=False)
+        script.call("check", CHECK, [SILENT, OK])
+        silent, _ = script.nodes()
+        for script.now in 1, 2, 3, 4:
+            script.call("check", CHECK, [{"degraded": True}])
+            self.assertNotEqual(script.nodes(), [silent])
+
     def test_in_an_outage_calls_fail_at_once_until_a_probe_succeeds(self):
         for event, took, rest in (SILENT, 2, 1), (REFUSED, 0, 0.1):
             script = Script()

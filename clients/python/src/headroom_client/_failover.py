@@ -42,6 +42,7 @@ TIMEOUT_MAX = 59.0  # Nodes remember an id for a minute at most.
 PIPELINE_MAX = 256  # A node stops reading from a client that leaves many answers unread.
 RETURN_AFTER = 30.0  # Clients go back to their first node, so that the load evens out after a rolling restart.
 MOVE_INTERVAL = 0.1  # If all nodes give degraded answers, a client moves on no more often than this.
+SILENT_FOR = 5.0  # For so long after a timeout, a degraded answer does not lead to that node.
 THROTTLE_IDS_AFTER = 30.0  # Once a throttle's id is refused, throttles have none for so long. It saves a round trip.
 OUTAGE_NODES = 3  # So many nodes stand for all, since a call has no time for many more silent ones.
 WARNING_INTERVAL = 5.0
@@ -193,6 +194,7 @@ class Failover:
         self._msgids = itertools.count(1)
         self._first = self._current = random.SystemRandom().choice(self.nodes)
         self._outage: str | None = None
+        self._silent_until = dict.fromkeys(self.nodes, -math.inf)
         self._answers = 0
         self._probe_at = self._return_at = self._move_at = self._warn_at = self._throttle_ids_at = -math.inf
 
@@ -333,11 +335,18 @@ class Failover:
                 request.answer(exchange.answers[msgid])
             else:
                 request.fail(Unavailable("UNAVAILABLE", _describe(exchange)), in_doubt=exchange.sent)
-        if node == self._current and self.clock() >= self._move_at and any(one.is_degraded for one in requests):
-            # It may be in a minority. Its answers stand, since they may have charged.
-            self._current = self._after(node, ())
-            self._move_at, self._return_at = self.clock() + MOVE_INTERVAL, self.clock() + RETURN_AFTER
+        if isinstance(exchange.problem, TimeoutError):
+            self._silent_until[node] = self.clock() + SILENT_FOR
+        elif node == self._current and any(one.is_degraded for one in requests):
+            self._move_on()
         return exchange
+
+    def _move_on(self) -> None:
+        """A node with degraded answers may be in a minority. Or the cause is a silent node, which is passed over."""
+        if (now := self.clock()) >= self._move_at:
+            silent = [node for node, until in self._silent_until.items() if now < until]
+            self._current = self._after(self._current, silent)
+            self._move_at, self._return_at = now + MOVE_INTERVAL, now + RETURN_AFTER
 
     def _after(self, node: Address, failed: Container[Address]) -> Address:
         """The next node in the ring, but one that has failed only if all have."""
