@@ -62,7 +62,7 @@ class Player:
     def call(self, step):
         call = {name: step[name] for name in step.keys() - {"key", "expect", "times", "until", "takes_ms"}}
         if "key" in step:
-            call["attributes"] = {step["key"]: self.key}
+            call["attributes"] = {**step.get("attributes", {}), step["key"]: self.key}
         elif step["call"] == "throttle":
             call["name"] = self.key
         elif "attributes" in step:
