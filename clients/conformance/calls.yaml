@@ -6,3 +6,8 @@ limits:
   - {name: quick, key: quick, rate: 5/s, burst: 1}
   - {name: job, key: job, slots: 1, ttl: 1h}
   - {name: short, key: short, slots: 1, ttl: 5s}
+  - {name: thousand, key: thousand, rate: 1/d, burst: 1000}
+  - {name: turn, key: turn, rate: 1/d, burst: 1}
+  - {name: priced, key: priced, rate: 1/d, burst: 100000, cost: {sum: {input: 3, output: 15}}}
+  - {name: lender, key: lender, rate: 1/d, burst: 400}
+  - {name: tenant, key: [lender, tenant], rate: 1/d, burst: 100, borrow_from: lender}
