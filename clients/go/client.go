@@ -47,6 +47,7 @@ type Config struct {
 
 	// Timeout bounds a call with all its retries. The default is 2 s for a decision, and 5 s for the other calls, which
 	// may have to wait for a failover. A node that sends nothing for a quarter of a decision's timeout is left.
+	// Only waiting for nodes counts: a process that is too busy to send or to read takes longer, and keeps its limits.
 	Timeout time.Duration
 
 	// Fail decides when no node can. It does not cover ErrInvalidArgument and ErrUnauthorized, so that neither an

@@ -5,17 +5,13 @@ import (
 	"errors"
 	"io"
 	"net"
+	"os"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"headroom.example/headroom/internal/wire"
 )
-
-// silenceTicks is the number of steps in which silence is measured. A pause of this process counts as one step however
-// long it is, and so is not taken for the node's silence.
-const silenceTicks = 8
 
 var (
 	errSilent     = errors.New("did not answer in time")
@@ -27,16 +23,20 @@ var (
 // the next one.
 type conn struct {
 	cancelDial context.CancelFunc
-	reads      atomic.Uint64 // Grows whenever the node is heard.
+	tickEvery  time.Duration
 
 	mu      sync.Mutex
-	socket  *net.TCPConn
+	socket  *socket
 	stream  net.Conn // Nil until it is connected.
 	err     error    // Why it has ended.
 	msgid   uint32
 	waiting map[uint32]*exchange
 	queue   []*exchange // Those of waiting that are not sent yet.
 	writing bool
+	batches uint64 // How many the writer has taken.
+	written uint64 // How many of those it has written.
+	ticking bool   // The reader has a deadline, which is its next tick.
+	heard   bool   // Since the last tick.
 	buffer  []byte // Belongs to the writer.
 }
 
@@ -46,19 +46,30 @@ type exchange struct {
 	body  []byte
 	done  chan struct{}
 
-	sent     bool
+	watch    stopwatch
+	patience time.Duration // The longest silence.
+	quiet    time.Duration // The silence so far.
+	timeLeft time.Duration // Of the call.
+
+	batch    uint64 // Zero while it is queued.
 	response wire.Response
 	err      error
 }
 
+func (x *exchange) isSent() bool { return x.batch != 0 }
+
 // newConn returns at once. Requests wait in the queue while it connects.
 func newConn(e *endpoint, cfg *Config) *conn {
 	ctx, cancel := context.WithCancel(context.Background())
-	c := &conn{cancelDial: cancel, waiting: map[uint32]*exchange{}}
-	c.authenticate(cfg.Token)
+	c := &conn{cancelDial: cancel, tickEvery: tickFor(cfg.patience()), waiting: map[uint32]*exchange{}}
+	c.authenticate(cfg)
 	go func() {
+		ctx, cancel := withTimeout(ctx, cfg.decisionTimeout(), c.tickWhileDialing)
 		socket, stream, err := e.dial(ctx, cfg)
-		if err == nil {
+		if err != nil && ctx.Err() != nil {
+			err = errSilent
+		}
+		if cancel(); err == nil {
 			err = c.serve(socket, stream)
 			socket.Close()
 		}
@@ -68,43 +79,22 @@ func newConn(e *endpoint, cfg *Config) *conn {
 }
 
 // authenticate sends the token, if any. Nobody waits for the answer: a refusal shows in the calls that follow.
-func (c *conn) authenticate(token string) {
-	if token != "" {
-		body, _ := wire.Body("auth", wire.Params{"token": token})
-		c.start(body)
+func (c *conn) authenticate(cfg *Config) {
+	if cfg.Token != "" {
+		body, _ := wire.Body("auth", wire.Params{"token": cfg.Token})
+		c.start(body, cfg.otherTimeout(), cfg.otherTimeout())
 	}
 }
 
 // roundTrip sends a request and waits for its outcome. It ends the connection if the node sends nothing for patience.
-func (c *conn) roundTrip(body []byte, patience time.Duration, deadline time.Time) *exchange {
-	x := c.start(body)
-	tick := patience / silenceTicks
-	timer := time.NewTimer(min(tick, time.Until(deadline)))
-	defer timer.Stop()
-	for reads, quiet := c.reads.Load(), 0; ; {
-		select {
-		case <-x.done:
-			return x
-		case <-timer.C:
-		}
-		if quiet++; c.reads.Load() != reads {
-			reads, quiet = c.reads.Load(), 0
-		}
-		switch {
-		case quiet >= silenceTicks && c.isConnected():
-			c.end(errSilent)
-		case quiet >= silenceTicks: // The dial goes on, for later calls.
-			c.abandon(x, errSilent)
-		case !time.Now().Before(deadline):
-			c.abandon(x, errLate)
-		default:
-			timer.Reset(min(tick, time.Until(deadline)))
-		}
-	}
+func (c *conn) roundTrip(body []byte, patience, timeLeft time.Duration) *exchange {
+	x := c.start(body, patience, timeLeft)
+	<-x.done
+	return x
 }
 
-func (c *conn) start(body []byte) *exchange {
-	x := &exchange{body: body, done: make(chan struct{})}
+func (c *conn) start(body []byte, patience, timeLeft time.Duration) *exchange {
+	x := &exchange{body: body, done: make(chan struct{}), watch: startStopwatch(patience), patience: patience, timeLeft: timeLeft}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.err != nil {
@@ -115,17 +105,51 @@ func (c *conn) start(body []byte) *exchange {
 	x.msgid = c.msgid
 	c.waiting[x.msgid] = x
 	c.queue = append(c.queue, x)
-	c.wakeWriter()
+	c.wake()
 	return x
 }
 
-func (c *conn) abandon(x *exchange, err error) {
+func (c *conn) tickWhileDialing() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.waiting[x.msgid] == x {
-		c.queue = slices.DeleteFunc(c.queue, func(queued *exchange) bool { return queued == x })
-		c.finish(x, err)
+	if c.stream == nil {
+		c.tick(true)
 	}
+}
+
+// tick counts the time for which the node has kept requests waiting, and ends those that have waited enough. One that
+// is not written yet waits for this process, unless the connection is blocked. It needs c.mu.
+func (c *conn) tick(isBlocked bool) {
+	now, before := time.Now(), len(c.waiting)
+	for _, x := range c.waiting {
+		if !isBlocked && (!x.isSent() || x.batch > c.written) {
+			continue
+		}
+		waited := x.watch.step(now)
+		if x.timeLeft, x.quiet = x.timeLeft-waited, x.quiet+waited; c.heard {
+			x.quiet = 0
+		}
+		switch {
+		case x.quiet >= x.patience && c.stream != nil:
+			c.endLocked(errSilent)
+		case x.quiet >= x.patience: // The dial goes on, for later calls.
+			c.finish(x, errSilent)
+		case x.timeLeft <= 0:
+			c.finish(x, errLate)
+		}
+	}
+	if c.heard = false; len(c.waiting) < before {
+		c.queue = slices.DeleteFunc(c.queue, func(x *exchange) bool { return x.err != nil })
+	}
+}
+
+// scheduleTick needs c.mu. An idle connection has no ticks.
+func (c *conn) scheduleTick() {
+	var next time.Time
+	if c.ticking = len(c.waiting) > 0; c.ticking {
+		next = time.Now().Add(c.tickEvery)
+	}
+	c.stream.SetReadDeadline(next)
 }
 
 // finish needs c.mu.
@@ -135,8 +159,11 @@ func (c *conn) finish(x *exchange, err error) {
 	close(x.done)
 }
 
-// wakeWriter needs c.mu.
-func (c *conn) wakeWriter() {
+// wake sets the writer and the ticks going. It needs c.mu.
+func (c *conn) wake() {
+	if c.stream != nil && !c.ticking {
+		c.scheduleTick()
+	}
 	if c.stream != nil && !c.writing {
 		c.writing = true
 		go c.write()
@@ -155,12 +182,14 @@ func (c *conn) write() {
 func (c *conn) nextBatch() []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.written = c.batches
 	if c.writing = len(c.queue) > 0; !c.writing {
 		return nil
 	}
 	c.buffer = c.buffer[:0]
+	c.batches++
 	for _, x := range c.queue {
-		c.buffer, x.sent = wire.AppendRequest(c.buffer, x.msgid, x.body), true
+		c.buffer, x.batch = wire.AppendRequest(c.buffer, x.msgid, x.body), c.batches
 	}
 	clear(c.queue)
 	c.queue = c.queue[:0]
@@ -168,11 +197,10 @@ func (c *conn) nextBatch() []byte {
 }
 
 // serve hands out responses until the connection fails.
-func (c *conn) serve(socket *net.TCPConn, stream net.Conn) error {
+func (c *conn) serve(socket *socket, stream net.Conn) error {
 	c.mu.Lock()
-	c.socket, c.stream = socket, stream
-	c.reads.Add(1)
-	c.wakeWriter()
+	c.socket, c.stream, c.heard = socket, stream, true
+	c.wake()
 	err := c.err
 	c.mu.Unlock()
 
@@ -185,20 +213,32 @@ func (c *conn) serve(socket *net.TCPConn, stream net.Conn) error {
 	return err
 }
 
-// Read reads from the node, and notes that it was heard.
+// Read reads from the node, and ticks meanwhile. Between two ticks it has thus looked for an answer.
 func (c *conn) Read(p []byte) (int, error) {
-	n, err := c.stream.Read(p)
-	c.reads.Add(1)
-	if err == io.EOF {
-		err = errNodeClosed
+	for {
+		n, err := c.stream.Read(p)
+		isTick := errors.Is(err, os.ErrDeadlineExceeded)
+		c.mu.Lock()
+		if c.heard = c.heard || n > 0; isTick {
+			c.tick(c.socket.wasFull.Swap(false))
+			c.scheduleTick()
+			err = nil
+		}
+		c.mu.Unlock()
+		if err == io.EOF {
+			err = errNodeClosed
+		}
+		if n > 0 || err != nil {
+			return n, err
+		}
 	}
-	return n, err
 }
 
 func (c *conn) deliver(response wire.Response) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if x := c.waiting[response.MsgID]; x != nil && x.sent {
+	if x := c.waiting[response.MsgID]; x != nil && x.isSent() {
+		x.timeLeft -= x.watch.step(time.Now())
 		x.response = response
 		c.finish(x, nil)
 	}
@@ -208,6 +248,10 @@ func (c *conn) deliver(response wire.Response) {
 func (c *conn) end(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.endLocked(err)
+}
+
+func (c *conn) endLocked(err error) {
 	if c.err != nil {
 		return
 	}
@@ -222,12 +266,6 @@ func (c *conn) end(err error) {
 	for _, x := range c.waiting {
 		c.finish(x, err)
 	}
-}
-
-func (c *conn) isConnected() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.stream != nil
 }
 
 func (c *conn) hasEnded() bool {

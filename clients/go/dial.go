@@ -49,23 +49,23 @@ func parseEndpoint(text string) (*endpoint, error) {
 func (e *endpoint) String() string { return net.JoinHostPort(e.host, strconv.Itoa(int(e.port))) }
 
 // dial connects to one of the host's addresses. It returns the socket, and the stream that runs over it.
-func (e *endpoint) dial(ctx context.Context, cfg *Config) (socket *net.TCPConn, stream net.Conn, err error) {
-	ctx, cancel := context.WithTimeout(ctx, cfg.decisionTimeout())
-	defer cancel()
+func (e *endpoint) dial(ctx context.Context, cfg *Config) (*socket, net.Conn, error) {
+	var tcp net.Conn
 	addresses, err := e.resolve(ctx, cfg)
 	for tried, i := range rand.Perm(len(addresses)) {
-		var dialer net.Dialer
+		ctx, cancel := ctx, func() {}
 		if tried < len(addresses)-1 {
-			dialer.Timeout = cfg.patience()
+			ctx, cancel = withTimeout(ctx, cfg.patience(), nil)
 		}
-		if stream, err = dialer.DialContext(ctx, "tcp", netip.AddrPortFrom(addresses[i], e.port).String()); err == nil {
+		tcp, err = new(net.Dialer).DialContext(ctx, "tcp", netip.AddrPortFrom(addresses[i], e.port).String())
+		if cancel(); err == nil {
 			break
 		}
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	socket = stream.(*net.TCPConn)
+	socket := &socket{TCPConn: tcp.(*net.TCPConn)}
 	if cfg.TLS == nil {
 		return socket, socket, nil
 	}
@@ -112,7 +112,7 @@ func (e *endpoint) resolve(ctx context.Context, cfg *Config) ([]netip.Addr, erro
 }
 
 func (e *endpoint) lookUp(resolver *net.Resolver) {
-	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
+	ctx, cancel := withTimeout(context.Background(), lookupTimeout, nil)
 	defer cancel()
 	addresses, err := resolver.LookupNetIP(ctx, "ip", e.host)
 

@@ -101,7 +101,9 @@ func (g *region) complete(r *request) {
 		case err == nil:
 			refusals = 0
 			if !r.done && r.err.isTransient() {
-				time.Sleep(min(pause/2+rand.N(pause/2), time.Until(r.deadline)))
+				wait := min(pause/2+rand.N(pause/2), r.timeLeft)
+				time.Sleep(wait)
+				r.timeLeft -= wait
 				n, pause = g.after(n, failed), min(2*pause, maxPause)
 			}
 		case !errors.Is(err, errLate):
@@ -111,7 +113,7 @@ func (g *region) complete(r *request) {
 			failed = append(failed, n)
 			n = g.leave(n, failed, r.err)
 		}
-		if !time.Now().Before(r.deadline) {
+		if r.timeLeft <= 0 {
 			break
 		}
 	}
@@ -167,16 +169,16 @@ func (g *region) attempt(n *node, r *request, patience time.Duration) error {
 		return ErrClosed
 	}
 	if r.resendsToken {
-		conn.authenticate(g.cfg.Token)
+		conn.authenticate(g.cfg)
 	}
 	if !r.repeatable {
 		patience *= 2 // What cannot be sent again gains nothing from giving up early.
 	}
-	x := conn.roundTrip(body, patience, r.deadline)
-	if x.err == nil {
+	x := conn.roundTrip(body, patience, r.timeLeft)
+	if r.timeLeft = x.timeLeft; x.err == nil {
 		r.answer(x.response.Result, x.response.Error)
 	} else {
-		r.fail(unavailable(n.String()+": "+x.err.Error()), x.sent)
+		r.fail(unavailable(n.String()+": "+x.err.Error()), x.isSent())
 	}
 
 	g.mu.Lock()

@@ -51,7 +51,7 @@ var hints = []string{"id_ttl_ms", "windows", "max_wait_ms", "max_delay_ms", "oth
 type request struct {
 	method   string
 	params   wire.Params
-	deadline time.Time
+	timeLeft time.Duration // For waiting for nodes.
 
 	repeatable   bool
 	generatedID  bool
@@ -65,7 +65,7 @@ type request struct {
 }
 
 func newRequest(method string, params wire.Params, timeout time.Duration, mayGenerateID bool) *request {
-	r := &request{method: method, params: maps.Clone(params), deadline: time.Now().Add(timeout)}
+	r := &request{method: method, params: maps.Clone(params), timeLeft: timeout}
 	r.repeatable = methods[method]&idempotent != 0 || params["id"] != nil || params["peek"] == true
 	isRefundOfKey := method == "refund" && params["attributes"] == nil
 	if !r.repeatable && mayGenerateID && methods[method]&takesID != 0 && !isRefundOfKey {

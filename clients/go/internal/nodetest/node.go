@@ -62,6 +62,13 @@ func Client(t testing.TB, cfg headroom.Config, nodes ...string) *headroom.Client
 	return client
 }
 
+// Context returns a context that ends with the test. Go 1.23 lacks t.Context.
+func Context(t testing.TB) context.Context {
+	ctx, cancel := context.WithCancel(context.Background())
+	t.Cleanup(cancel)
+	return ctx
+}
+
 // Used returns what the API key "k" has used of a limit.
 func Used(t testing.TB, client *headroom.Client, limit string) int64 {
 	t.Helper()
