@@ -45,33 +45,78 @@ func (c *Client) CheckMany(ctx context.Context, requests []Request) ([]Decision,
 	for i, r := range requests {
 		params[i] = checkParams(r.Attributes, r.Options...)
 	}
-	return run(ctx, c, func() ([]Decision, error) { return c.decideMany(params) }, func(decisions []Decision) {
-		for i, d := range decisions {
-			c.releaseUnwanted(params[i], d)
+	started := time.Now()
+	results, err := run(ctx, c, func() ([]result, error) { return c.decideMany(params) }, func(results []result) {
+		for i, r := range results {
+			c.releaseUnwanted(params[i], r.Decision)
 		}
 	})
+	if err != nil {
+		for _, p := range params {
+			c.emitFailure(ctx, "check", p, started, err)
+		}
+		return nil, err
+	}
+	decisions, errs := make([]Decision, len(results)), make([]error, len(results))
+	for i, r := range results {
+		c.emitDecision(ctx, "check", params[i], started, r.answer, r.err)
+		decisions[i], errs[i] = r.Decision, r.err
+	}
+	return decisions, errors.Join(errs...)
+}
+
+// A result is that of one check of a batch.
+type result struct {
+	answer
+	err error
 }
 
 // decide calls undo with a decision that comes after ctx has ended.
 func (c *Client) decide(ctx context.Context, method string, params wire.Params, undo func(Decision)) (Decision, error) {
+	started := time.Now()
+	a, err := c.ask(ctx, method, params, undo)
+	c.emitDecision(ctx, method, params, started, a, err)
+	return a.Decision, err
+}
+
+// ask is decide without an event.
+func (c *Client) ask(ctx context.Context, method string, params wire.Params, undo func(Decision)) (answer, error) {
 	// A peek asks how things are now, and a caller's id may have an answer already.
 	remembers := !c.cfg.DisableRememberedDenials && params["peek"] == nil && params["id"] == nil
 	denials, asked := c.denials.Load(), time.Now()
 	if remembers {
 		if d, ok := denials.find(method, params, asked); ok {
-			return d, nil
+			return answer{Decision: d}, nil
 		}
 	}
-	return run(ctx, c, func() (Decision, error) {
-		a, err := complete(c, method, params, readAnswer)
+	return run(ctx, c, func() (answer, error) {
+		r := c.region.newRequest(method, params)
+		c.region.complete(r)
+		a, err := c.answerTo(r)
 		if remembers {
 			denials.add(method, params, a, asked, time.Now())
 		}
-		return c.applyFailMode(a.Decision, err)
-	}, undo)
+		return a, err
+	}, func(a answer) {
+		if undo != nil {
+			undo(a.Decision)
+		}
+	})
 }
 
-func (c *Client) decideMany(params []wire.Params) ([]Decision, error) {
+// answerTo returns the decision for a request that is complete.
+func (c *Client) answerTo(r *request) (answer, error) {
+	a, err := outcomeOf(r, readAnswer)
+	if err != nil {
+		return c.applyFailMode(err)
+	}
+	if a.Degraded {
+		c.region.avoid(r.node)
+	}
+	return a, nil
+}
+
+func (c *Client) decideMany(params []wire.Params) ([]result, error) {
 	checks, items := make([]*request, len(params)), make([]any, len(params))
 	for i := range params {
 		checks[i] = c.region.newRequest("check", params[i])
@@ -80,23 +125,23 @@ func (c *Client) decideMany(params []wire.Params) ([]Decision, error) {
 	batch := c.region.newRequest("check_many", wire.Params{"requests": items})
 	batch.repeatable = true // Each of its checks is.
 	c.region.complete(batch)
-	results, err := outcomeOf(batch, func(v *wire.Value) [][]byte {
+	encoded, err := outcomeOf(batch, func(v *wire.Value) [][]byte {
 		results := list((*wire.Value).Raw)(v)
 		v.Require(len(results) == len(checks), "it has another number of decisions")
 		return results
 	})
 	if err != nil {
-		d, err := c.applyFailMode(Decision{}, err)
+		a, err := c.applyFailMode(err)
 		if err != nil {
 			return nil, err
 		}
-		return slices.Repeat([]Decision{d}, len(checks)), nil
+		return slices.Repeat([]result{{answer: a}}, len(checks)), nil
 	}
 	var retries sync.WaitGroup
 	for i, r := range checks {
-		r.inDoubt, r.result = batch.inDoubt, results[i]
+		r.inDoubt, r.node, r.result = batch.inDoubt, batch.node, encoded[i]
 		errorText, _ := outcomeOf(r, field("error", (*wire.Value).Text))
-		if r.answer(results[i], errorText); !r.done {
+		if r.answer(encoded[i], errorText); !r.done {
 			retries.Add(1)
 			go func() {
 				defer retries.Done()
@@ -105,31 +150,32 @@ func (c *Client) decideMany(params []wire.Params) ([]Decision, error) {
 		}
 	}
 	retries.Wait()
-	decisions, errs := make([]Decision, len(checks)), make([]error, len(checks))
+	results := make([]result, len(checks))
 	for i, r := range checks {
-		a, err := outcomeOf(r, readAnswer)
-		decisions[i], errs[i] = c.applyFailMode(a.Decision, err)
+		results[i].answer, results[i].err = c.answerTo(r)
 	}
-	return decisions, errors.Join(errs...)
+	return results, nil
 }
 
 // applyFailMode turns an outage into a decision. A full node is no outage, because end users can fill it.
-func (c *Client) applyFailMode(d Decision, err error) (Decision, error) {
+func (c *Client) applyFailMode(err error) (answer, error) {
 	if !errors.Is(err, ErrUnavailable) || c.cfg.Fail == FailError {
-		return d, err
+		return answer{}, err
 	}
 	var e *Error
+	a := answer{cause: err}
 	switch {
 	case errors.As(err, &e) && e.Code == CodeResourceExhausted:
 		c.log.Warn("denying, because a node is full", err)
-		return Decision{Reason: ReasonFull, RetryAfter: retryAfterFull}, nil
+		a.Decision = Decision{Reason: ReasonFull, RetryAfter: retryAfterFull}
 	case c.cfg.Fail == FailClosed:
 		c.log.Warn("failing closed", err)
-		return Decision{RetryAfter: retryAfterOutage, Degraded: true, Failure: err}, nil
+		a.Decision = Decision{RetryAfter: retryAfterOutage, Degraded: true, Failure: err}
 	default:
 		c.log.Warn("failing open", err)
-		return Decision{Allowed: true, Degraded: true, Failure: err}, nil
+		a.Decision = Decision{Allowed: true, Degraded: true, Failure: err}
 	}
+	return a, nil
 }
 
 // releaseUnwanted frees the slots of a decision that nobody has received, unless its caller can ask for it again.

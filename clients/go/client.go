@@ -2,8 +2,8 @@
 //
 // A [Client] talks to the nodes of one region. It moves to another node when one fails, and its retries charge once.
 // [Client.Check] decides a request, [Client.Wait] blocks until it may go ahead, [Client.Acquire] holds concurrency
-// slots, and [Client.Reserve] is for costs that are known only afterwards. The packages headroomhttp and headroomgrpc
-// limit the requests of a server.
+// slots, and [Client.Reserve] is for costs that are known only afterwards. The packages headroomhttp, headroomecho
+// and headroomgrpc limit the requests of a server, and headroomtest has nodes for tests.
 //
 // # Contexts
 //
@@ -19,11 +19,13 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"headroom.example/headroom/internal/bridge"
 	"headroom.example/headroom/internal/warn"
 	"headroom.example/headroom/internal/wire"
 )
@@ -69,6 +71,10 @@ type Config struct {
 	// Resolver looks up host names. The default is net.DefaultResolver.
 	Resolver *net.Resolver
 
+	// OnEvent is called for each decision and for each call that fails, also in the background. It runs before the call
+	// returns, and gets its context. It must be quick, and safe for concurrent use. A panic in it is logged.
+	OnEvent func(context.Context, Event)
+
 	// Logger gets the problems that no call returns, such as failing open. The default is slog.Default.
 	Logger *slog.Logger
 }
@@ -82,12 +88,15 @@ type Client struct {
 	cfg     Config
 	log     warn.Logger
 	region  *region
+	nodes   string // The addresses, sorted.
 	denials atomic.Pointer[denials]
 
 	mu     sync.RWMutex // Orders the closing of closed and the start of calls.
 	closed chan struct{}
 	calls  sync.WaitGroup
 }
+
+func init() { bridge.Nodes = func(client any) string { return client.(*Client).nodes } }
 
 // New returns a client that connects on first use. It fails only for a bad configuration.
 func New(cfg Config) (*Client, error) {
@@ -107,6 +116,12 @@ func New(cfg Config) (*Client, error) {
 	if c.region, err = newRegion(&c.cfg, &c.log); err != nil {
 		return nil, err
 	}
+	var addresses []string
+	for _, n := range c.region.nodes {
+		addresses = append(addresses, n.String())
+	}
+	slices.Sort(addresses)
+	c.nodes = strings.Join(addresses, ",")
 	return c, nil
 }
 
@@ -197,7 +212,19 @@ func (c *Client) cleanUp(work func()) {
 
 // call makes a call that is no decision.
 func call[T any](ctx context.Context, c *Client, method string, params wire.Params, read func(*wire.Value) T) (T, error) {
-	return run(ctx, c, func() (T, error) { return complete(c, method, params, read) }, nil)
+	started := time.Now()
+	result, err := run(ctx, c, func() (T, error) { return complete(c, method, params, read) }, nil)
+	c.emitFailure(ctx, method, params, started, err)
+	return result, err
+}
+
+// undo makes a call that no caller waits for, from within run or cleanUp.
+func (c *Client) undo(method string, params wire.Params, warning string) {
+	started := time.Now()
+	if _, err := complete(c, method, params, (*wire.Value).Raw); err != nil {
+		c.log.Warn(warning, err)
+		c.emitFailure(context.Background(), method, params, started, err)
+	}
 }
 
 // complete makes a call from within run or cleanUp.

@@ -56,6 +56,7 @@ type Limit struct {
 type answer struct {
 	Decision
 	remember time.Duration
+	cause    error // Why the client has made the decision itself.
 }
 
 func readAnswer(v *wire.Value) (a answer) {

@@ -31,8 +31,11 @@ func FuzzResponses(f *testing.F) {
 	route := wire.Params{"by": []any{"a"}, "when": wire.Params{"b": []any{1}}, "hash_key": make([]byte, 16)}
 	seed, _ := msgp.AppendIntf(nil, []any{1, 1, nil, wire.Params{"region": "eu", "routes": []any{route}}})
 	f.Add(seed)
+	body, _ := wire.Body("check", route)
+	f.Add(wire.AppendRequest(nil, 1, body))
 
 	f.Fuzz(func(t *testing.T, stream []byte) {
+		wire.NewReader(bytes.NewReader(stream)).NextRequest()
 		responses := wire.NewReader(bytes.NewReader(stream))
 		for response, err := responses.Next(); err == nil; response, err = responses.Next() {
 			r := newRequest("check", checkParams(Attributes{"a": "1"}), time.Second, true)

@@ -70,7 +70,7 @@ func ExampleClient_Reserve() {
 	err = r.Run(ctx, func(ctx context.Context) error {
 		tokens, err := complete(ctx)
 		if err != nil {
-			return err // Run refunds the estimate.
+			return err // The estimate stands. Call r.Cancel if the failure has cost nothing.
 		}
 		return r.Settle(tokens)
 	})

@@ -17,6 +17,8 @@ const (
 	returnAfter      = 30 * time.Second // Clients go back to their first node, so that load evens out after restarts.
 	throttleIDsAfter = 30 * time.Second // Once a throttle's id is refused, throttles have none for so long.
 
+	avoidEvery = 100 * time.Millisecond // Answers that were under way must not move the client round the ring.
+
 	minPause, maxPause   = 10 * time.Millisecond, 200 * time.Millisecond // Between attempts that a node turns down.
 	minOutage, maxOutage = 100 * time.Millisecond, time.Second           // Until the first probe.
 )
@@ -32,6 +34,7 @@ type region struct {
 	mu            sync.Mutex
 	current       *node
 	returnAt      time.Time
+	avoidAt       time.Time
 	outage        *Error // While it is set, calls fail at once, but for a probe now and then.
 	probeAt       time.Time
 	throttleIDsAt time.Time
@@ -51,7 +54,7 @@ type node struct {
 
 func newRegion(cfg *Config, log *warn.Logger) (*region, error) {
 	g := &region{cfg: cfg, log: log}
-	for text := range strings.SplitSeq(strings.Join(cfg.Nodes, ","), ",") {
+	for _, text := range strings.Split(strings.Join(cfg.Nodes, ","), ",") {
 		e, err := parseEndpoint(text)
 		if err != nil {
 			return nil, err
@@ -174,6 +177,7 @@ func (g *region) attempt(n *node, r *request, patience time.Duration) error {
 	if !r.repeatable {
 		patience *= 2 // What cannot be sent again gains nothing from giving up early.
 	}
+	r.node = n
 	x := conn.roundTrip(body, patience, r.timeLeft)
 	if r.timeLeft = x.timeLeft; x.err == nil {
 		r.answer(x.response.Result, x.response.Error)
@@ -213,6 +217,16 @@ func (g *region) after(n *node, failed []*node) *node {
 		}
 	}
 	return g.nodes[place%len(g.nodes)]
+}
+
+// avoid lets later calls start at the next node, if they would have started at n, which has given a degraded answer.
+// It may be cut off from the majority. Its connection stays open.
+func (g *region) avoid(n *node) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if now := time.Now(); g.current == n && !now.Before(g.avoidAt) {
+		g.current, g.returnAt, g.avoidAt = g.after(n, nil), now.Add(returnAfter), now.Add(avoidEvery)
+	}
 }
 
 // leave returns the node to try after n has failed. Later calls start there, if they would have started at n.

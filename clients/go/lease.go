@@ -116,9 +116,7 @@ func (l *Lease) markLost() {
 // releaseSlots runs within run or cleanUp.
 func (c *Client) releaseSlots(d Decision) {
 	for _, slot := range d.slots() {
-		if _, err := complete(c, "release", wire.Params{"lease": slot.Lease}, flag("released")); err != nil {
-			c.log.Warn("cannot release a lease", err)
-		}
+		c.undo("release", wire.Params{"lease": slot.Lease}, "cannot release a lease")
 	}
 }
 

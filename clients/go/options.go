@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"headroom.example/headroom/internal/bridge"
 	"headroom.example/headroom/internal/wire"
 )
 
@@ -64,7 +65,12 @@ func TTL(d time.Duration) Option {
 func Note(text string) Option { return Option{"note", text} }
 
 // Param sets any other parameter of the protocol, such as the "algorithm" of [Client.Throttle].
-func Param[T string | bool | int | int64](key string, value T) Option { return Option{key, value} }
+func Param[T string | bool | int | int64 | map[string]string](key string, value T) Option {
+	if texts, ok := any(value).(map[string]string); ok {
+		return Option{key, maps.Clone(texts)}
+	}
+	return Option{key, value}
+}
 
 func millis(d time.Duration) int64 { return min(max(d.Milliseconds(), 0), math.MaxUint32) }
 
@@ -77,10 +83,21 @@ func with(params wire.Params, opts ...Option) wire.Params {
 	return params
 }
 
+// pick returns those of the params that have these keys.
+func pick(params wire.Params, keys ...string) wire.Params {
+	picked := wire.Params{}
+	for _, key := range keys {
+		if value, ok := params[key]; ok {
+			picked[key] = value
+		}
+	}
+	return picked
+}
+
 // paramsOf copies the attributes, because a call may outlast its caller.
 func paramsOf(attrs Attributes, opts ...Option) wire.Params {
 	if len(attrs) == 0 {
-		attrs = Attributes{"no_attributes": "true"} // Nodes refuse an empty map.
+		attrs = Attributes{bridge.NoAttributes: "true"}
 	}
 	return with(wire.Params{"attributes": map[string]string(maps.Clone(attrs))}, opts...)
 }

@@ -42,7 +42,7 @@ var methods = map[string]traits{
 }
 
 // hints are the parameters that a request can do without if a node is too old for them.
-var hints = []string{"id_ttl_ms", "windows", "max_wait_ms", "max_delay_ms", "other_path"}
+var hints = []string{"id_ttl_ms", "windows", "max_wait_ms", "max_delay_ms", "other_path", "full_path", "other_full_path", "delay_left_ms"}
 
 // A request is one call over all its attempts.
 //
@@ -60,6 +60,7 @@ type request struct {
 	metOlderNode bool
 
 	done   bool
+	node   *node // That of the last attempt.
 	result []byte
 	err    *Error // The latest one; nil with a result.
 }

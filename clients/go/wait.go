@@ -20,7 +20,7 @@ const (
 // and ask other limits again when they have room.
 //
 // It returns a [*DeniedError] as soon as it is clear that the turn would come after the deadline of ctx, or after
-// [MaxWait]. If ctx ends first, it gives the request's units back. Its other options are [Cost] and [Limits]. The
+// [MaxWait]. If ctx ends first, it gives the request's units back, but for a turn that others are behind. Its other options are [Cost] and [Limits]. The
 // caller releases the decision's leases.
 func (c *Client) Wait(ctx context.Context, attrs Attributes, opts ...Option) (Decision, error) {
 	params := checkParams(attrs, opts...)
@@ -36,20 +36,20 @@ func (c *Client) Wait(ctx context.Context, attrs Attributes, opts ...Option) (De
 	giveBack := func(d Decision) { c.giveBack(params, d, time.Now()) }
 
 	for bound := MaxWait; ; {
-		left := timeLeft()
+		left, asked := timeLeft(), time.Now()
 		check := with(maps.Clone(params), bound(left))
-		d, err := c.decide(ctx, "check", check, giveBack)
+		a, err := c.ask(ctx, "check", check, giveBack)
 		if errors.Is(err, ErrInvalidArgument) && check["max_wait_ms"] != nil {
 			bound = MaxDelay // A bucket that is a strict cap cannot book turns.
 			continue
 		}
-		if err != nil {
+		if c.emitDecision(ctx, "check", check, asked, a, err); err != nil {
 			return Decision{}, err
 		}
-		if d.Allowed {
-			return c.awaitTurn(ctx, params, d, left)
+		if a.Allowed {
+			return c.awaitTurn(ctx, params, a.Decision, left)
 		}
-		d = c.withTimeUntilTokens(ctx, params, d)
+		d := c.withTimeUntilTokens(ctx, params, a.Decision)
 		pause := d.pause()
 		if d.RetryAfter < 0 || pause > timeLeft() {
 			return Decision{}, &DeniedError{d}
@@ -90,11 +90,11 @@ func (c *Client) withTimeUntilTokens(ctx context.Context, params wire.Params, d 
 	if d.limitNames(func(l Limit) bool { return l.denies() && l.Refills }) == nil {
 		return d
 	}
-	peek, err := c.decide(ctx, "check", with(maps.Clone(params), Peek(), MaxDelay(0)), nil)
+	peek, err := c.ask(ctx, "check", with(maps.Clone(params), Peek(), MaxDelay(0)), nil)
 	if err != nil || peek.Allowed || peek.Failure != nil {
 		return d
 	}
-	return peek
+	return peek.Decision
 }
 
 // pause returns the time to wait before a denied request is sent again.
@@ -115,16 +115,14 @@ func (c *Client) giveBack(params wire.Params, d Decision, admitted time.Time) {
 		return
 	}
 	c.releaseSlots(d)
-	refund := func(limits []string, opts ...Option) {
-		if len(limits) == 0 {
-			return
-		}
-		p := wire.Params{"attributes": params["attributes"], "cost": cmp.Or(params["cost"], any(1)), "limits": limits}
-		if _, err := complete(c, "refund", with(p, opts...), flag("refunded")); err != nil {
-			c.log.Warn("cannot give units back", err)
+	refund := func(limits []string, opt Option) {
+		if len(limits) > 0 {
+			p := with(pick(params, "attributes", "full_path"), Option{"cost", cmp.Or(params["cost"], any(1))}, Limits(limits...), opt)
+			c.undo("refund", p, "cannot give units back")
 		}
 	}
-	// With an age, a bucket's refill would swallow the refund of a call that has not had its turn.
-	refund(d.limitNames(func(l Limit) bool { return l.Refills }))
+	// A bucket gives a turn back only if nobody is behind it. With an age, its refill would swallow the refund.
+	delayLeft := millis(d.Delay - time.Since(admitted) + time.Millisecond - 1)
+	refund(d.limitNames(func(l Limit) bool { return l.Refills }), Param("delay_left_ms", delayLeft))
 	refund(d.limitNames(func(l Limit) bool { return !l.Refills && l.Lease == "" }), Age(time.Since(admitted)))
 }

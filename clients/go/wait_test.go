@@ -14,7 +14,7 @@ import (
 
 func TestWaitKnowsTheDeadlineOfItsContext(t *testing.T) {
 	client := start(t, `limits: [{name: hourly, key: api_key, rate: 1/h}]`)
-	ctx, cancel := context.WithTimeout(t.Context(), 45*time.Minute)
+	ctx, cancel := context.WithTimeout(nodetest.Context(t), 45*time.Minute)
 	defer cancel()
 	_, err := client.Wait(ctx, key)
 	check(t, err)
@@ -29,9 +29,9 @@ func TestCloseGivesBackTheUnitsOfAWait(t *testing.T) {
 	for want, cancels := range map[error]bool{context.Canceled: true, headroom.ErrClosed: false} {
 		node := nodetest.Start(t, `limits: [{name: daily, key: api_key, rate: 1/d}]`)
 		client, observer := nodetest.Client(t, headroom.Config{}, node), nodetest.Client(t, headroom.Config{}, node)
-		_, err := client.Check(t.Context(), key)
+		_, err := client.Check(nodetest.Context(t), key)
 		check(t, err)
-		ctx, cancel := context.WithCancel(t.Context())
+		ctx, cancel := context.WithCancel(nodetest.Context(t))
 		defer cancel()
 		errs := make(chan error, 1)
 		go func() {
@@ -52,11 +52,11 @@ func TestCloseGivesBackTheUnitsOfAWait(t *testing.T) {
 func TestWaitGetsASlotThatIsFreed(t *testing.T) {
 	relay := nodetest.NewRelay(t, nodetest.Start(t, limits))
 	client := nodetest.Client(t, headroom.Config{}, relay.Address)
-	lease, err := client.Acquire(t.Context(), slot)
+	lease, err := client.Acquire(nodetest.Context(t), slot)
 	check(t, err)
 	errs := make(chan error)
 	go func() {
-		_, err := client.Wait(t.Context(), slot, headroom.MaxWait(nodetest.Patience))
+		_, err := client.Wait(nodetest.Context(t), slot, headroom.MaxWait(nodetest.Patience))
 		errs <- err
 	}()
 	nodetest.Eventually(t, "Wait has asked again", func() bool { return relay.Reads.Load() >= 3 })
@@ -67,7 +67,7 @@ func TestWaitGetsASlotThatIsFreed(t *testing.T) {
 
 func TestSettleCountsOnce(t *testing.T) {
 	client := start(t, limits)
-	r, err := client.Reserve(t.Context(), slot, 10)
+	r, err := client.Reserve(nodetest.Context(t), slot, 10)
 	check(t, err)
 	wantError(t, r.Settle(-1), headroom.ErrInvalidArgument)
 	var settled atomic.Int64
@@ -91,7 +91,7 @@ limits:
   - {name: requests, key: api_key, rate: 100/d, algorithm: sliding_log}
   - {name: tokens, key: api_key, rate: 100/d, algorithm: sliding_log, cost: {from: tokens}}
 `)
-	r, err := client.Reserve(t.Context(), key, 10, headroom.CostFrom("tokens"))
+	r, err := client.Reserve(nodetest.Context(t), key, 10, headroom.CostFrom("tokens"))
 	check(t, err)
 	check(t, r.Settle(4))
 	wantUsed(t, client, "requests", 1)
@@ -107,14 +107,15 @@ func TestRunSettles(t *testing.T) {
 		want int64
 	}{
 		"success":          {func(*headroom.Reservation, func()) error { return nil }, 10},
-		"error":            {func(*headroom.Reservation, func()) error { return io.EOF }, 0},
-		"panic":            {func(*headroom.Reservation, func()) error { panic(io.EOF) }, 0},
+		"error":            {func(*headroom.Reservation, func()) error { return io.EOF }, 10},
+		"panic":            {func(*headroom.Reservation, func()) error { panic(io.EOF) }, 10},
 		"cancelled":        {func(_ *headroom.Reservation, cancel func()) error { cancel(); return io.EOF }, 10},
+		"Cancel":           {func(r *headroom.Reservation, _ func()) error { r.Cancel(); return io.EOF }, 0},
 		"settled and fail": {func(r *headroom.Reservation, _ func()) error { r.Settle(3); return io.EOF }, 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			client := start(t, limits)
-			ctx, cancel := context.WithCancel(t.Context())
+			ctx, cancel := context.WithCancel(nodetest.Context(t))
 			defer cancel()
 			r, err := client.Reserve(ctx, slot, 10)
 			check(t, err)

@@ -32,6 +32,12 @@ type Config struct {
 	// for an absent attribute.
 	Identify func(ctx context.Context, fullMethod string) (attrs headroom.Attributes, check bool)
 
+	// Limits names the only limits that apply. With nil, all do.
+	Limits []string
+
+	// Cost returns the units that a call takes. With nil, it is 1.
+	Cost func(ctx context.Context, fullMethod string) int64
+
 	// TrustedProxies are the addresses, networks, "loopback" and "private" whose x-forwarded-for is believed. With nil, a
 	// peer on loopback or a private network is believed for the last entry. So set an empty list, []string{}, if clients
 	// come from such a network without a proxy, or through a balancer that only rewrites their source address: otherwise
@@ -52,7 +58,8 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// A Source is a place in a call that may hold an attribute. A call with two different values in one is refused.
+// A Source is a place in a call that may hold an attribute. A call with two different values in one is refused,
+// if a limit or rule uses the attribute.
 type Source = gate.Source
 
 // Metadata reads the metadata with this key.
@@ -65,15 +72,20 @@ func Bearer() Source { return gate.Bearer() }
 func FromContext(ctx context.Context) (headroom.Decision, bool) { return gate.FromContext(ctx) }
 
 // A Limiter has the interceptors. They hold and renew a call's concurrency slots until its handler ends.
+//
+// A call may pass several limiters. If their clients have the same nodes, it pays each limit once, at the highest cost
+// that they name, gets one set of headers, and is reported once.
 type Limiter struct {
 	gate     *gate.Gate
 	identify func(context.Context, string) (headroom.Attributes, bool)
+	cost     func(context.Context, string) int64
 }
 
 // New returns a limiter. It fails only for a bad configuration.
 func New(client *headroom.Client, cfg Config) (*Limiter, error) {
 	g, err := gate.New(client, gate.Config{
 		Attributes:        cfg.Attributes,
+		Limits:            cfg.Limits,
 		TrustedProxies:    cfg.TrustedProxies,
 		MaxDelay:          cfg.MaxDelay,
 		XRateLimitHeaders: cfg.XRateLimitHeaders,
@@ -83,7 +95,7 @@ func New(client *headroom.Client, cfg Config) (*Limiter, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Limiter{g, cfg.Identify}, nil
+	return &Limiter{g, cfg.Identify, cfg.Cost}, nil
 }
 
 // Unary is a [grpc.UnaryServerInterceptor].
@@ -103,13 +115,6 @@ func (l *Limiter) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamSer
 	})
 }
 
-type streamWithContext struct {
-	grpc.ServerStream
-	ctx context.Context
-}
-
-func (s streamWithContext) Context() context.Context { return s.ctx }
-
 func (l *Limiter) serve(ctx context.Context, fullMethod string, next func(context.Context) error) error {
 	request := requestOf(ctx, fullMethod)
 	if l.identify != nil {
@@ -117,6 +122,9 @@ func (l *Limiter) serve(ctx context.Context, fullMethod string, next func(contex
 		if request.More, check = l.identify(ctx, fullMethod); !check {
 			return next(ctx)
 		}
+	}
+	if l.cost != nil {
+		request.Cost = l.cost(ctx, fullMethod)
 	}
 	pass, refusal := l.gate.Admit(ctx, request)
 	if refusal != nil {
@@ -127,21 +135,22 @@ func (l *Limiter) serve(ctx context.Context, fullMethod string, next func(contex
 		return status.Error(refusalCodes[refusal.Status], refusal.Detail)
 	}
 	outcome := http.StatusInternalServerError // Stays after a panic.
+	inner := withHeader(ctx, pass)
 	defer func() {
+		inner.setHeader()
 		pass.Release()
-		if outcome != 0 {
+		if pass.TakeReport() {
 			pass.Report(outcome)
 		}
 	}()
-	grpc.SetHeader(ctx, metadataOf(pass.Header))
-	err := next(pass.NewContext(ctx))
+	err := next(inner)
 	outcome = outcomeOf(ctx, err)
 	return err
 }
 
 func requestOf(ctx context.Context, fullMethod string) *gate.Request {
 	md, _ := metadata.FromIncomingContext(ctx)
-	r := &gate.Request{Method: http.MethodPost, Path: fullMethod, Header: md}
+	r := &gate.Request{Method: http.MethodPost, Path: fullMethod, Target: fullMethod, Cost: 1, Header: md}
 	if authority := md[":authority"]; len(authority) > 0 {
 		r.Host = authority[0]
 	}

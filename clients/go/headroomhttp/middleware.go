@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,6 +27,12 @@ type Config struct {
 	// Identify returns more attributes, such as the plan of the signed-in user, or false to leave the request unchecked.
 	// An empty value stands for an absent attribute.
 	Identify func(*http.Request) (attrs headroom.Attributes, check bool)
+
+	// Limits names the only limits that apply. With nil, all do.
+	Limits []string
+
+	// Cost returns the units that a request takes. With nil, it is 1.
+	Cost func(*http.Request) int64
 
 	// TrustedProxies are the addresses, networks, "loopback" and "private" whose X-Forwarded-For is believed. With nil, a
 	// peer on loopback or a private network is believed for the last entry. So set an empty list, []string{}, if clients
@@ -47,7 +54,8 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// A Source is a place in a request that may hold an attribute. Two different values in one source get 400.
+// A Source is a place in a request that may hold an attribute. Two different values in one source get 400, if a
+// limit or rule uses the attribute.
 type Source = gate.Source
 
 // Header reads the header of this name.
@@ -64,12 +72,16 @@ func Bearer() Source { return gate.Bearer() }
 
 // Middleware returns a middleware that passes only admitted requests on. It fails only for a bad configuration.
 //
-// The attribute "path" is that of the request's URL, which the next handler routes on: inside [http.StripPrefix] it
-// lacks the prefix. Concurrency slots are held and renewed until the response is complete, the handler panics, or a
-// connection that it has hijacked is closed.
+// Inside [http.StripPrefix], limits apply on both the path that the end user has sent and the rest that the next handler
+// routes on. Concurrency slots are held and renewed until the response is complete, the handler ends, or a connection that
+// it has hijacked is closed.
+//
+// A request may pass several instances, such as one for the server and one for its route. If their clients have the same
+// nodes, it pays each limit once, at the highest cost that they name, gets one set of headers, and is reported once.
 func Middleware(client *headroom.Client, cfg Config) (func(http.Handler) http.Handler, error) {
 	g, err := gate.New(client, gate.Config{
 		Attributes:        cfg.Attributes,
+		Limits:            cfg.Limits,
 		TrustedProxies:    cfg.TrustedProxies,
 		MaxDelay:          cfg.MaxDelay,
 		XRateLimitHeaders: cfg.XRateLimitHeaders,
@@ -97,6 +109,7 @@ type handler struct {
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	request := gate.Request{
 		Method: r.Method, Host: r.Host, Path: writtenPath(r.URL), Query: r.URL.RawQuery, Peer: r.RemoteAddr, Header: r.Header,
+		Target: r.RequestURI, Cost: 1,
 	}
 	if h.cfg.Identify != nil {
 		var check bool
@@ -105,19 +118,29 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	if strings.Contains(request.Path, "#") || strings.Contains(request.Query, "#") {
+	if sent, _, _ := strings.Cut(r.RequestURI, "?"); sent != request.Path {
+		if u, err := url.ParseRequestURI(sent); err == nil {
+			request.FullPath = writtenPath(u)
+		}
+	}
+	if strings.Contains(request.Path, "#") || strings.Contains(request.FullPath, "#") || strings.Contains(request.Query, "#") {
 		// HTTP forbids it. Package http takes it for a letter and forward auth for the end, so no reading is safe.
 		http.Error(w, "400 Bad Request: the target has a fragment", http.StatusBadRequest)
 		return
 	}
+	if h.cfg.Cost != nil {
+		request.Cost = h.cfg.Cost(r)
+	}
 	pass, refusal := h.gate.Admit(r.Context(), &request)
 	if refusal != nil {
+		removeHeaders(w.Header(), refusal.Outer)
 		addAll(w.Header(), refusal.Header)
 		w.Header().Set("Content-Type", "application/problem+json")
 		w.WriteHeader(refusal.Status)
 		json.NewEncoder(w).Encode(refusal)
 		return
 	}
+	removeHeaders(w.Header(), pass.Outer)
 	addAll(w.Header(), pass.Header)
 	r = r.WithContext(pass.NewContext(r.Context()))
 	if pass.HoldsSlots() || h.cfg.Report {
@@ -136,6 +159,18 @@ func writtenPath(u *url.URL) string {
 		}
 	}
 	return u.EscapedPath()
+}
+
+// removeHeaders removes what was added for a pass, unless that is nil.
+func removeHeaders(h http.Header, pass *gate.Pass) {
+	if pass == nil {
+		return
+	}
+	for name, added := range pass.Header {
+		if h[name] = slices.DeleteFunc(h[name], func(v string) bool { return slices.Contains(added, v) }); len(h[name]) == 0 {
+			delete(h, name)
+		}
+	}
 }
 
 func addAll(to, from http.Header) {

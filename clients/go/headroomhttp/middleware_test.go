@@ -77,7 +77,7 @@ func TestWriterKeepsItsInterfaces(t *testing.T) {
 		w.Header().Set("X-Can", fmt.Sprint(flushes, hijacks, setsDeadlines))
 	})
 	recorder := httptest.NewRecorder()
-	handler.ServeHTTP(recorder, request(t.Context(), "/"))
+	handler.ServeHTTP(recorder, request(nodetest.Context(t), "/"))
 	if got := recorder.Header().Get("X-Can"); got != "true false false" {
 		t.Errorf("a recorder can: %s", got)
 	}
@@ -92,7 +92,7 @@ func TestSlotIsFreeWhenTheResponseIsComplete(t *testing.T) {
 		w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 		io.CopyN(w, strings.NewReader(body), int64(len(body)))
 		w.(http.Flusher).Flush()
-		<-t.Context().Done()
+		<-nodetest.Context(t).Done()
 	})
 	_, err := io.Copy(io.Discard, get(t, handler).Body)
 	nodetest.Check(t, err)
@@ -141,7 +141,7 @@ func TestOutcomes(t *testing.T) {
 		"hanging up escapes no penalty": {true, 401, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			ctx, hangUp := context.WithCancel(t.Context())
+			ctx, hangUp := context.WithCancel(nodetest.Context(t))
 			defer hangUp()
 			client, handler := limited(t, headroomhttp.Config{Report: true}, func(w http.ResponseWriter, r *http.Request) {
 				if test.hangsUp {
@@ -162,7 +162,7 @@ func TestOutcomes(t *testing.T) {
 				handler.ServeHTTP(httptest.NewRecorder(), request(ctx, "/"))
 			}()
 			nodetest.Eventually(t, "the slot is free and the penalty right", func() bool {
-				d, _ := client.Check(t.Context(), headroom.Attributes{"api_key": "k"}, headroom.Peek())
+				d, _ := client.Check(nodetest.Context(t), headroom.Attributes{"api_key": "k"}, headroom.Peek())
 				return nodetest.Used(t, client, "slots") == 0 && (d.Reason == headroom.ReasonBlock) == test.counts
 			})
 		})
@@ -173,13 +173,13 @@ func TestRequestsThatMustNotPassUnchecked(t *testing.T) {
 	_, handler := limited(t, headroomhttp.Config{}, func(_ http.ResponseWriter, r *http.Request) {
 		t.Errorf("%s has passed", r.URL)
 	})
-	ended, cancel := context.WithCancel(t.Context())
+	ended, cancel := context.WithCancel(nodetest.Context(t))
 	cancel()
 	for r, want := range map[*http.Request]int{
-		request(ended, "/"):                    http.StatusServiceUnavailable,
-		request(t.Context(), "/?#&apikey=k"):   http.StatusBadRequest,
-		request(t.Context(), "/a#/../login"):   http.StatusBadRequest,
-		request(t.Context(), `/é/a%2F..%2F..`): http.StatusBadRequest,
+		request(ended, "/"):                            http.StatusServiceUnavailable,
+		request(nodetest.Context(t), "/?#&apikey=k"):   http.StatusBadRequest,
+		request(nodetest.Context(t), "/a#/../login"):   http.StatusBadRequest,
+		request(nodetest.Context(t), `/é/a%2F..%2F..`): http.StatusBadRequest,
 	} {
 		recorder := httptest.NewRecorder()
 		if handler.ServeHTTP(recorder, r); recorder.Code != want {
@@ -198,7 +198,7 @@ func TestIdentify(t *testing.T) {
 	})
 	for target, want := range map[string]string{"/healthz?k": "false 0", "/": "true 0", "/?other": "true 2"} {
 		recorder := httptest.NewRecorder()
-		if handler.ServeHTTP(recorder, request(t.Context(), target)); recorder.Body.String() != want {
+		if handler.ServeHTTP(recorder, request(nodetest.Context(t), target)); recorder.Body.String() != want {
 			t.Errorf("%s: got %q, want %q", target, recorder.Body, want)
 		}
 	}
@@ -209,7 +209,7 @@ func TestIdentify(t *testing.T) {
 
 func TestHeadersOfAThrottle(t *testing.T) {
 	client := nodetest.Client(t, headroom.Config{}, nodetest.Start(t, limits))
-	d, err := client.Throttle(t.Context(), "k", "5/h")
+	d, err := client.Throttle(nodetest.Context(t), "k", "5/h")
 	nodetest.Check(t, err)
 	h := http.Header{}
 	if headroomhttp.AddHeaders(h, d); h.Get("RateLimit-Policy") != `"throttle";q=5` {

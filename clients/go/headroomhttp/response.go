@@ -19,7 +19,8 @@ import (
 
 // A response follows a handler's answer to an admitted request.
 //
-// It frees the slots before the end user has the last byte, or their next request could find its own slot taken.
+// It frees the slots just before the last byte. Any later, the end user's next request could find its own slot taken. Any
+// earlier, slow readers of large responses would hold no slot.
 type response struct {
 	pass      *gate.Pass
 	request   *http.Request
@@ -38,8 +39,8 @@ func watch(next http.Handler, w http.ResponseWriter, r *http.Request, pass *gate
 		if panicked || !s.hijacked {
 			pass.Release()
 		}
-		if status := s.outcome(panicked); status != 0 {
-			pass.Report(status)
+		if pass.TakeReport() {
+			pass.Report(s.outcome(panicked))
 		}
 	}()
 	next.ServeHTTP(s.wrap(w), r)
@@ -66,8 +67,7 @@ func (s *response) outcome(panicked bool) int {
 // wrap returns a writer that has exactly the optional interfaces of w.
 func (s *response) wrap(w http.ResponseWriter) http.ResponseWriter {
 	write := writerFunc(func(p []byte) (int, error) {
-		s.beforeSending(len(p))
-		return w.Write(p)
+		return s.write(w, p)
 	})
 	return httpsnoop.Wrap(w, httpsnoop.Hooks{
 		Write: func(httpsnoop.WriteFunc) httpsnoop.WriteFunc { return httpsnoop.WriteFunc(write) },
@@ -79,7 +79,9 @@ func (s *response) wrap(w http.ResponseWriter) http.ResponseWriter {
 		},
 		Flush: func(next httpsnoop.FlushFunc) httpsnoop.FlushFunc {
 			return func() {
-				s.beforeSending(0)
+				if s.noteHead(http.StatusOK); s.bytesLeft == 0 {
+					s.complete()
+				}
 				next()
 			}
 		},
@@ -119,12 +121,29 @@ func (s *response) noteHead(status int) {
 	}
 }
 
-func (s *response) beforeSending(bytes int) {
+func (s *response) write(w io.Writer, p []byte) (int, error) {
 	s.noteHead(http.StatusOK)
-	if s.bytesLeft >= 0 {
-		if s.bytesLeft = max(s.bytesLeft-int64(bytes), 0); s.bytesLeft == 0 {
-			s.pass.Release()
+	if len(p) == 0 || int64(len(p)) != s.bytesLeft || !s.pass.HoldsSlots() {
+		n, err := w.Write(p)
+		if s.bytesLeft > 0 {
+			s.bytesLeft -= int64(n)
 		}
+		return n, err
+	}
+	n, err := w.Write(p[:len(p)-1])
+	if err != nil {
+		return n, err
+	}
+	s.bytesLeft = 0
+	s.complete()
+	last, err := w.Write(p[n:])
+	return n + last, err
+}
+
+// complete frees the slots, unless the end user has hung up. Then they last as long as the handler.
+func (s *response) complete() {
+	if s.request.Context().Err() == nil {
+		s.pass.Release()
 	}
 }
 
@@ -135,7 +154,7 @@ func (s *response) noteHijack(conn net.Conn) net.Conn {
 	}
 	leased := &leasedConn{conn, s.pass.Lease}
 	// The runtime closes a connection that its handler has dropped, so the slots go then too.
-	runtime.AddCleanup(leased, func(l *headroom.Lease) { go l.Release() }, leased.lease)
+	runtime.SetFinalizer(leased, func(c *leasedConn) { go c.lease.Release() })
 	return leased
 }
 

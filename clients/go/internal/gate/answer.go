@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"math"
 	"math/bits"
 	"net/http"
@@ -32,6 +33,7 @@ type Refusal struct {
 	RetryAfterMS *int64          `json:"retry_after_ms,omitempty"`
 
 	Header http.Header `json:"-"`
+	Outer  *Pass       `json:"-"` // The pass whose headers these replace, if any.
 }
 
 func problem(status int, code headroom.Code, detail string) *Refusal {
@@ -42,21 +44,39 @@ func invalid(message string) error {
 	return &headroom.Error{Code: headroom.CodeInvalidArgument, Message: message}
 }
 
-// refusal shows the end user no cause that names the nodes.
-func (g *Gate) refusal(err error) *Refusal {
+// denialOf returns the decision, if the error stands for a node's denial.
+func denialOf(err error) (headroom.Decision, bool) {
 	var denied *headroom.DeniedError
 	var failed *headroom.Error
+	if errors.As(err, &denied) && denied.Decision.Failure == nil {
+		return denied.Decision, true
+	}
+	isFull := errors.As(err, &failed) && failed.Code == headroom.CodeResourceExhausted
+	return headroom.Decision{Reason: headroom.ReasonFull, RetryAfter: retryAfterFull}, isFull
+}
+
+// refusalOfCheck logs what the node finds invalid, because the application may be the cause, and then all get 400.
+func (g *Gate) refusalOfCheck(q *question, err error) *Refusal {
+	var failed *headroom.Error
+	if errors.As(err, &failed) && failed.Code == headroom.CodeInvalidArgument {
+		if q.invalid != nil && failed.Message == `unknown key "invalid_attributes"` { // An older node.
+			err = invalid(slices.Min(slices.Collect(maps.Values(q.invalid))))
+		}
+		g.log.Warn("a node finds a request invalid", err)
+	}
+	return g.refusal(err)
+}
+
+// refusal shows the end user no cause that names the nodes.
+func (g *Gate) refusal(err error) *Refusal {
+	var failed *headroom.Error
 	switch {
-	case errors.As(err, &denied) && denied.Decision.Failure == nil:
-		return g.denial(denied.Decision)
 	case errors.As(err, &failed) && failed.Code == headroom.CodeInvalidArgument:
 		return problem(http.StatusBadRequest, failed.Code, failed.Message)
-	case failed != nil && failed.Code == headroom.CodeResourceExhausted:
-		return g.denial(headroom.Decision{Reason: headroom.ReasonFull, RetryAfter: retryAfterFull})
 	case failed != nil && !errors.Is(err, headroom.ErrUnavailable):
 		g.log.Warn("cannot check a request", err)
 		return problem(http.StatusInternalServerError, headroom.CodeInternal, "the rate limiter refuses this server")
-	case denied == nil && !errors.Is(err, context.Canceled):
+	case !errors.As(err, new(*headroom.DeniedError)) && !errors.Is(err, context.Canceled):
 		g.log.Warn("cannot check a request", err)
 	}
 	r := problem(http.StatusServiceUnavailable, headroom.CodeUnavailable, "the rate limiter cannot decide now")
@@ -64,7 +84,7 @@ func (g *Gate) refusal(err error) *Refusal {
 	return r
 }
 
-func (g *Gate) denial(d headroom.Decision) *Refusal {
+func denial(d headroom.Decision, xRateLimit bool) *Refusal {
 	r := problem(http.StatusTooManyRequests, "", "over the limit "+d.DecidedBy)
 	switch d.Reason {
 	case headroom.ReasonRule:
@@ -74,7 +94,7 @@ func (g *Gate) denial(d headroom.Decision) *Refusal {
 	}
 	retryAfter := d.RetryAfter.Milliseconds()
 	r.DecidedBy, r.Reason, r.RetryAfterMS = &d.DecidedBy, d.Reason, &retryAfter
-	r.Header = Headers(d, g.cfg.XRateLimitHeaders)
+	r.Header = Headers(d, xRateLimit)
 	return r
 }
 

@@ -19,11 +19,12 @@ func FuzzAttributes(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, path, query, cookie, forwardedFor, authorization, host string) {
 		header := map[string][]string{"cookie": {cookie}, "x-forwarded-for": {forwardedFor}, "authorization": {authorization}}
-		attributes, err := g.attributes(&Request{Method: "get", Host: host, Path: path, Query: query, Peer: "10.0.0.2:1", Header: header})
+		q, err := g.question(&Request{Method: "get", Host: host, Path: path, FullPath: "/api" + path, Query: query, Peer: "10.0.0.2:1", Header: header})
 		if err != nil {
 			return
 		}
-		attributes["literal"] = literalPath(path)
+		attributes := q.attributes
+		attributes["literal"], attributes["full"], attributes["literal full"] = q.literal.routed, q.paths.full, q.literal.full
 		if attributes["other"], err = cleanPath(path, true); err != nil {
 			t.Errorf("only the other reading of %q is refused: %v", path, err)
 		}

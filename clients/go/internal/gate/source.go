@@ -37,15 +37,15 @@ func Query(name string) Source  { return Source{query, name} }
 func Cookie(name string) Source { return Source{cookie, name} }
 func Bearer() Source            { return Source{bearer, "authorization"} }
 
-// firstValue returns the value of the first source that has one. Two different values in any source are an error,
+// firstValue returns the value of the first source that has one. Two different values in any source are a conflict,
 // because the application might read the other one.
-func firstValue(r *Request, attribute string, sources []Source) (first string, err error) {
+func firstValue(r *Request, attribute string, sources []Source) (first, conflict string) {
 	for _, s := range sources {
 		values := slices.Compact(slices.DeleteFunc(s.values(r), func(v string) bool { return v == "" }))
 		// A gateway that removes a client's X-Plan leaves its X_Plan, so only an API key may be spelt otherwise.
 		isMisspelt := s.kind == header && len(values) > 0 && attribute != "api_key" && len(r.lines(s.name)) == 0
 		if len(values) > 1 || isMisspelt {
-			return "", invalid(fmt.Sprintf("%s: %q", conflicts[s.kind], s.name))
+			return "", fmt.Sprintf("%s: %q", conflicts[s.kind], s.name)
 		}
 		if first == "" && len(values) > 0 {
 			if first = values[0]; s.kind == query || s.kind == cookie {
@@ -53,7 +53,7 @@ func firstValue(r *Request, attribute string, sources []Source) (first string, e
 			}
 		}
 	}
-	return first, nil
+	return first, ""
 }
 
 func (s Source) values(r *Request) (values []string) {
@@ -67,13 +67,13 @@ func (s Source) values(r *Request) (values []string) {
 			}
 		}
 	case query:
-		for pair := range strings.SplitSeq(strings.ReplaceAll(r.Query, "+", " "), "&") {
+		for _, pair := range strings.Split(strings.ReplaceAll(r.Query, "+", " "), "&") {
 			if name, value, _ := strings.Cut(pair, "="); unescape(name, "") == s.name {
 				values = append(values, unescape(value, ""))
 			}
 		}
 	case cookie:
-		for pair := range strings.SplitSeq(strings.Join(r.lines("cookie"), ";"), ";") {
+		for _, pair := range strings.Split(strings.Join(r.lines("cookie"), ";"), ";") {
 			if name, value, _ := strings.Cut(pair, "="); trimBlanks(name) == s.name {
 				values = append(values, decodeCookie(trimBlanks(value)))
 			}

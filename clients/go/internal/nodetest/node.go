@@ -2,60 +2,33 @@
 package nodetest
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"io"
 	"log/slog"
 	"net"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"headroom.example/headroom"
+	"headroom.example/headroom/headroomtest"
 )
 
 // Patience is how long a test waits for what must happen, also on a loaded machine.
 const Patience = 30 * time.Second
 
-// Start runs the program $HEADROOMD with these limits until the test ends, and returns its RPC address.
+// Start runs a node with these limits until the test ends, and returns its RPC address.
 func Start(t testing.TB, limits string) string {
 	t.Helper()
-	program := os.Getenv("HEADROOMD")
-	if program == "" {
-		t.Skip("set HEADROOMD to the path of headroomd")
-	}
-	dir := t.TempDir()
-	file := filepath.Join(dir, "limits.yaml")
-	Check(t, os.WriteFile(file, []byte(limits), 0o600))
-	node := exec.Command(program, "--dev", "--rpc", "127.0.0.1:0", "--limits", file, "--data", filepath.Join(dir, "data"))
-	output, err := node.StderrPipe()
-	Check(t, err)
-	Check(t, node.Start())
-	t.Cleanup(func() {
-		node.Process.Kill()
-		node.Wait()
-	})
-	ready := regexp.MustCompile(`event=ready .*rpc=(\S+)`)
-	for lines := bufio.NewScanner(output); lines.Scan(); t.Log(lines.Text()) {
-		if found := ready.FindStringSubmatch(lines.Text()); found != nil {
-			go io.Copy(io.Discard, output)
-			return found[1]
-		}
-	}
-	t.Fatal("the node has not started")
-	return ""
+	return headroomtest.StartNode(t, limits).Address
 }
 
 // Client returns a patient client that is closed when the test ends.
 func Client(t testing.TB, cfg headroom.Config, nodes ...string) *headroom.Client {
 	t.Helper()
-	cfg.Nodes, cfg.Timeout, cfg.Logger = nodes, cmp.Or(cfg.Timeout, Patience), slog.New(slog.DiscardHandler)
+	cfg.Nodes, cfg.Timeout, cfg.Logger = nodes, cmp.Or(cfg.Timeout, Patience), slog.New(slog.NewTextHandler(io.Discard, nil))
 	client, err := headroom.New(cfg)
 	Check(t, err)
 	t.Cleanup(func() { client.Close() })

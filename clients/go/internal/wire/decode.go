@@ -46,18 +46,9 @@ func NewReader(source io.Reader) *Reader {
 
 // Next returns the next response. After an error the stream is unusable.
 func (r *Reader) Next() (Response, error) {
-	r.source.N = maxResponseBytes
-	if r.message.Reset(); r.message.Cap() > 1<<20 {
-		r.message = bytes.Buffer{}
-	}
-	if _, err := r.decoder.CopyNext(&r.message); r.source.N <= 0 {
-		return Response{}, errTooLarge
-	} else if err != nil {
+	v, err := r.nextMessage(1)
+	if err != nil {
 		return Response{}, err
-	}
-	v := Value{rest: r.message.Bytes()}
-	if read(&v, msgp.ReadArrayHeaderBytes) != 4 || v.Int() != 1 {
-		return Response{}, errNotRPC
 	}
 	response := Response{MsgID: read(&v, msgp.ReadUint32Bytes), Error: v.Text()}
 	if v.err != nil {
@@ -65,6 +56,24 @@ func (r *Reader) Next() (Response, error) {
 	}
 	response.Result = bytes.Clone(v.rest)
 	return response, nil
+}
+
+// nextMessage returns what follows the type of the next message, which must be this one.
+func (r *Reader) nextMessage(messageType int64) (Value, error) {
+	r.source.N = maxResponseBytes
+	if r.message.Reset(); r.message.Cap() > 1<<20 {
+		r.message = bytes.Buffer{}
+	}
+	if _, err := r.decoder.CopyNext(&r.message); r.source.N <= 0 {
+		return Value{}, errTooLarge
+	} else if err != nil {
+		return Value{}, err
+	}
+	v := Value{rest: r.message.Bytes()}
+	if read(&v, msgp.ReadArrayHeaderBytes) != 4 || v.Int() != messageType {
+		return Value{}, errNotRPC
+	}
+	return v, nil
 }
 
 // Decode calls decode with the result of a response, and returns the first error that its reads met.

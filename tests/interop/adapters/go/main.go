@@ -24,31 +24,39 @@ type options struct {
 	Direct          bool
 	RememberDenials bool `json:"remember_denials"`
 
-	Attributes        map[string]any
 	TrustedProxies    []string `json:"trusted_proxies"`
 	XRateLimitHeaders bool     `json:"x_ratelimit_headers"`
 	MaxDelayMS        int64    `json:"max_delay_ms"`
-	Report            bool
 	Mount             string
+	instance
+	Inner *instance
+}
+
+// An instance has the options in which the two instances of a middleware differ.
+type instance struct {
+	Attributes map[string]any
+	Limits     []string
+	Cost       *int64
+	Report     bool
 }
 
 func main() {
 	if len(os.Args) != 3 {
-		log.Fatal("usage: adapter agent|http|grpc OPTIONS")
+		log.Fatal("usage: adapter agent|http|echo|grpc OPTIONS")
 	}
 	o := options{Direct: true, RememberDenials: true}
 	if err := json.Unmarshal([]byte(os.Args[2]), &o); err != nil {
 		log.Fatal(err)
 	}
-	client := must(headroom.New(o.config()))
-	defer client.Close()
 	switch os.Args[1] {
 	case "agent":
-		runAgent(client)
+		runAgent(o.config())
 	case "http":
-		serve(httpServer(client, o).Serve)
+		serve(httpServer(o).Serve)
+	case "echo":
+		serve(echoServer(o).Serve)
 	case "grpc":
-		serve(grpcServer(client, o).Serve)
+		serve(grpcServer(o).Serve)
 	default:
 		log.Fatalf("no mode %q", os.Args[1])
 	}
@@ -70,6 +78,14 @@ func (o options) config() headroom.Config {
 		cfg.TLS.RootCAs.AppendCertsFromPEM(must(os.ReadFile(o.TLSCA)))
 	}
 	return cfg
+}
+
+// instances returns the middleware's instances, the outer one first.
+func (o options) instances() []instance {
+	if o.Inner == nil {
+		return []instance{o.instance}
+	}
+	return []instance{o.instance, *o.Inner}
 }
 
 func serve(accept func(net.Listener) error) {

@@ -2,11 +2,18 @@ package main
 
 import (
 	"context"
+	"crypto/sha1"
+	"encoding/base64"
+	"errors"
+	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 
+	"github.com/labstack/echo/v4"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	health "google.golang.org/grpc/health/grpc_health_v1"
@@ -14,45 +21,134 @@ import (
 	"google.golang.org/grpc/status"
 
 	"headroom.example/headroom"
+	"headroom.example/headroom/headroomecho"
 	"headroom.example/headroom/headroomgrpc"
 	"headroom.example/headroom/headroomhttp"
 )
 
-func httpServer(client *headroom.Client, o options) *http.Server {
-	limit := must(headroomhttp.Middleware(client, headroomhttp.Config{
-		Attributes:        o.attributes(),
-		TrustedProxies:    o.TrustedProxies,
-		MaxDelay:          millis(o.MaxDelayMS),
-		XRateLimitHeaders: o.XRateLimitHeaders,
-		Report:            o.Report,
-	}))
-	return &http.Server{Handler: http.StripPrefix(o.Mount, limit(http.HandlerFunc(application)))}
+func httpServer(o options) *http.Server {
+	var handler http.Handler = http.HandlerFunc(application)
+	for _, i := range slices.Backward(o.instances()) {
+		cfg := headroomhttp.Config{
+			Attributes:        i.attributes(),
+			Limits:            i.Limits,
+			TrustedProxies:    o.TrustedProxies,
+			MaxDelay:          millis(o.MaxDelayMS),
+			XRateLimitHeaders: o.XRateLimitHeaders,
+			Report:            i.Report,
+		}
+		if i.Cost != nil {
+			cfg.Cost = func(*http.Request) int64 { return *i.Cost }
+		}
+		handler = must(headroomhttp.Middleware(must(headroom.New(o.config())), cfg))(handler)
+	}
+	return &http.Server{Handler: authenticate(http.StripPrefix(o.Mount, handler))}
+}
+
+func echoServer(o options) *http.Server {
+	e := echo.New()
+	for _, i := range o.instances() {
+		cfg := headroomecho.Config{
+			Attributes:        i.attributes(),
+			Limits:            i.Limits,
+			TrustedProxies:    o.TrustedProxies,
+			MaxDelay:          millis(o.MaxDelayMS),
+			XRateLimitHeaders: o.XRateLimitHeaders,
+			Report:            i.Report,
+		}
+		if i.Cost != nil {
+			cfg.Cost = func(echo.Context) int64 { return *i.Cost }
+		}
+		e.Use(must(headroomecho.Middleware(must(headroom.New(o.config())), cfg)))
+	}
+	e.RouteNotFound("/*", func(c echo.Context) error { // It takes any method.
+		test := c.Request().Header.Get("X-Test")
+		if code, _ := strconv.Atoi(test); code >= http.StatusBadRequest {
+			return echo.NewHTTPError(code)
+		} else if test == "crash" {
+			return errors.New("as asked")
+		}
+		application(c.Response(), c.Request())
+		return nil
+	})
+	return &http.Server{Handler: authenticate(http.StripPrefix(o.Mount, e))}
+}
+
+func authenticate(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if login := r.Header.Get("X-Login"); login != "" {
+			r.Header.Set("X-Api-Key", login)
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 func application(w http.ResponseWriter, r *http.Request) {
-	test := r.Header.Get("X-Test")
-	if test == "crash" {
-		panic(http.ErrAbortHandler)
-	}
-	if code, err := strconv.Atoi(test); err == nil {
+	test, port, _ := strings.Cut(r.Header.Get("X-Test"), ":")
+	body := []byte("ok")
+	switch code, err := strconv.Atoi(test); {
+	case strings.EqualFold(r.Header.Get("Upgrade"), "websocket"):
+		acceptWebSocket(w, r)
+		return
+	case err == nil:
 		w.WriteHeader(code)
+	case test == "crash":
+		panic(http.ErrAbortHandler)
+	case test == "work":
+		work(port)
+	case test == "large":
+		body = make([]byte, 32<<20)
+		w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	}
-	io.WriteString(w, "ok")
+	w.Write(body)
 	if test == "hold" {
 		w.(http.Flusher).Flush()
 		<-r.Context().Done()
 	}
 }
 
-func grpcServer(client *headroom.Client, o options) *grpc.Server {
-	limiter := must(headroomgrpc.New(client, headroomgrpc.Config{
-		Attributes:        o.attributes(),
-		TrustedProxies:    o.TrustedProxies,
-		MaxDelay:          millis(o.MaxDelayMS),
-		XRateLimitHeaders: o.XRateLimitHeaders,
-		Report:            o.Report,
-	}))
-	server := grpc.NewServer(grpc.UnaryInterceptor(limiter.Unary), grpc.StreamInterceptor(limiter.Stream))
+// work returns when the runner closes the connection.
+func work(port string) {
+	conn := must(net.Dial("tcp", "127.0.0.1:"+port))
+	defer conn.Close()
+	io.Copy(io.Discard, conn)
+}
+
+// acceptWebSocket keeps the connection beyond the handler, until the caller closes it.
+func acceptWebSocket(w http.ResponseWriter, r *http.Request) {
+	conn, _, err := http.NewResponseController(w).Hijack()
+	if err != nil {
+		panic(err)
+	}
+	sum := sha1.Sum([]byte(r.Header.Get("Sec-WebSocket-Key") + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"))
+	w.Header().Set("Sec-WebSocket-Accept", base64.StdEncoding.EncodeToString(sum[:]))
+	fmt.Fprint(conn, "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n")
+	w.Header().Write(conn)
+	fmt.Fprint(conn, "\r\n")
+	go func() {
+		defer conn.Close()
+		io.Copy(io.Discard, conn)
+	}()
+}
+
+func grpcServer(o options) *grpc.Server {
+	var interceptors []grpc.ServerOption
+	for _, i := range o.instances() {
+		cfg := headroomgrpc.Config{
+			Attributes:        i.attributes(),
+			Limits:            i.Limits,
+			TrustedProxies:    o.TrustedProxies,
+			MaxDelay:          millis(o.MaxDelayMS),
+			XRateLimitHeaders: o.XRateLimitHeaders,
+			Report:            i.Report,
+		}
+		if i.Cost != nil {
+			cfg.Cost = func(context.Context, string) int64 { return *i.Cost }
+		}
+		limiter := must(headroomgrpc.New(must(headroom.New(o.config())), cfg))
+		interceptors = append(interceptors, grpc.ChainUnaryInterceptor(limiter.Unary), grpc.ChainStreamInterceptor(limiter.Stream))
+	}
+	server := grpc.NewServer(interceptors...)
 	health.RegisterHealthServer(server, healthServer{})
 	return server
 }
@@ -64,8 +160,12 @@ type healthServer struct {
 var serving = &health.HealthCheckResponse{Status: health.HealthCheckResponse_SERVING}
 
 func (healthServer) Check(ctx context.Context, _ *health.HealthCheckRequest) (*health.HealthCheckResponse, error) {
-	if slices.Contains(metadata.ValueFromIncomingContext(ctx, "x-test"), "401") {
-		return nil, status.Error(codes.Unauthenticated, "as asked")
+	for _, test := range metadata.ValueFromIncomingContext(ctx, "x-test") {
+		if port, ok := strings.CutPrefix(test, "work:"); ok {
+			work(port)
+		} else if test == "401" {
+			return nil, status.Error(codes.Unauthenticated, "as asked")
+		}
 	}
 	return serving, nil
 }
@@ -78,9 +178,9 @@ func (healthServer) Watch(_ *health.HealthCheckRequest, stream health.Health_Wat
 	return stream.Context().Err()
 }
 
-func (o options) attributes() map[string][]headroomhttp.Source {
+func (i instance) attributes() map[string][]headroomhttp.Source {
 	attributes := map[string][]headroomhttp.Source{}
-	for name, spec := range o.Attributes {
+	for name, spec := range i.Attributes {
 		attributes[name] = sources(spec)
 	}
 	return attributes
