@@ -282,3 +282,16 @@ func BenchmarkCheck(b *testing.B) {
 		})
 	})
 }
+
+func TestDegradedAnswerMovesToTheNextNode(t *testing.T) {
+	node := nodetest.Start(t, limits)
+	minority := nodetest.Filter(t, node, func(result map[string]any) { result["degraded"] = true })
+	concurrently(16, func(int) { // Each client starts at a random node.
+		client := nodetest.Client(t, headroom.Config{DisableDirect: true}, minority, node)
+		for i := range 3 {
+			if d, err := client.Check(nodetest.Context(t), key); err != nil || d.Degraded && i > 0 {
+				t.Errorf("call %d gives %+v, %v", i, d, err)
+			}
+		}
+	})
+}

@@ -132,3 +132,55 @@ func TestRunSettles(t *testing.T) {
 		})
 	}
 }
+
+const pricedLimits = `
+limits:
+  - {name: requests, key: api_key, rate: 100/d, algorithm: sliding_log}
+  - {name: input, key: api_key, rate: 1000/d, algorithm: sliding_log, cost: {from: input}}
+  - {name: money, key: api_key, rate: 10000/d, algorithm: sliding_log, cost: {sum: {input: 3, output: 15}}}
+`
+
+type amounts = map[string]int64
+
+func TestSettleAmounts(t *testing.T) {
+	for name, test := range map[string]struct {
+		actual       amounts // Nil cancels.
+		input, money int64
+	}{
+		"both rise":           {amounts{"input": 20, "output": 60}, 20, 960},
+		"one rises one falls": {amounts{"input": 20, "output": 5}, 20, 135},
+		"one is left out":     {amounts{"output": 5}, 10, 105},
+		"cancelled":           {nil, 0, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			client := start(t, pricedLimits)
+			r, err := client.ReserveAmounts(nodetest.Context(t), key, amounts{"input": 10, "output": 50})
+			check(t, err)
+			wantUsed(t, client, "money", 780)
+			for _, err := range []error{r.Settle(1), r.SettleAmounts(amounts{"other": 1}), r.SettleAmounts(amounts{"input": -1})} {
+				wantError(t, err, headroom.ErrInvalidArgument)
+			}
+			if test.actual == nil {
+				check(t, r.Cancel())
+			} else {
+				check(t, r.SettleAmounts(test.actual))
+			}
+			wantError(t, r.Cancel(), headroom.ErrSettled)
+			wantUsed(t, client, "requests", 1)
+			wantUsed(t, client, "input", test.input)
+			wantUsed(t, client, "money", test.money)
+		})
+	}
+}
+
+func TestOlderNodeSettlesOneAmountOnly(t *testing.T) {
+	client := nodetest.Client(t, headroom.Config{}, nodetest.Filter(t, nodetest.Start(t, pricedLimits), nil, "actual"))
+	settle := func(actual amounts) error {
+		r, err := client.ReserveAmounts(nodetest.Context(t), key, amounts{"input": 10, "output": 50})
+		check(t, err)
+		return r.SettleAmounts(actual)
+	}
+	check(t, settle(amounts{"input": 4, "output": 50}))
+	wantError(t, settle(amounts{"input": 4, "output": 5}), headroom.ErrInvalidArgument)
+	wantUsed(t, client, "input", 14)
+}

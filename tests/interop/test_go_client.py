@@ -1,4 +1,4 @@
-"""The Go client: its own tests under the race detector, and its README's example outside the checkout, installed from
+"""The Go client: its own tests under the race detector, and its README's examples outside the checkout, installed from
 a module zip and from a clone by git URL.
 
     python3 test_go_client.py BUILD [UNITTEST_ARGUMENT...]"""
@@ -21,11 +21,12 @@ import programs
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 PACKAGE = pathlib.Path(__file__).resolve().parents[2] / "clients" / "go"
 MODULE, VERSION = "headroom.example/headroom", "v0.0.1"
+MODULES = sorted(file.parent for file in PACKAGE.rglob("go.mod"))
 START_S_MAX = 60
 
 
-def readme_block(language):
-    return re.search(rf"```{language}\n(.*?)```", (PACKAGE / "README.md").read_text(), re.DOTALL)[1]
+def readme_block(language, index=0):
+    return re.findall(rf"```{language}\n(.*?)```", (PACKAGE / "README.md").read_text(), re.DOTALL)[index]
 
 
 def run(*command, cwd, **environment):
@@ -44,10 +45,47 @@ def running(*command, **options):
 
 class OwnTests(unittest.TestCase):
     def test_all_pass_and_none_is_skipped(self):
-        done = subprocess.run(["go", "test", "-race", "-count=1", "-v", "./..."], cwd=PACKAGE, check=False, text=True,
-                              env={**os.environ, "HEADROOMD": str(BUILD / "headroomd")}, stdout=subprocess.PIPE)
-        self.assertEqual(done.returncode, 0, done.stdout)
-        self.assertNotIn("--- SKIP", done.stdout)
+        for module in MODULES:
+            with self.subTest(module.name):
+                done = subprocess.run(["go", "test", "-race", "-count=1", "-v", "./..."], cwd=module, check=False,
+                                      env={**os.environ, "HEADROOMD": str(BUILD / "headroomd")}, text=True,
+                                      stdout=subprocess.PIPE)
+                self.assertEqual(done.returncode, 0, done.stdout)
+                self.assertIn("--- PASS", done.stdout)
+                self.assertNotIn("--- SKIP", done.stdout)
+
+
+class Versions(unittest.TestCase):
+    def setUp(self):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (folder / "headroom" / "clients").mkdir(parents=True)
+        (folder / "headroom" / "clients" / "go").symlink_to(PACKAGE)
+        self.app = folder / "app"
+        self.app.mkdir()
+        (self.app / "main.go").write_text(readme_block("go"))
+        (self.app / "go.mod").write_text(f"module app.example/app\ngo 1.23\nrequire google.golang.org/grpc v1.64.1\n"
+                                         f"replace {MODULE} => ../headroom/clients/go\n")
+
+    def versions_with(self, *packages):
+        """Those of Go and all modules, once the application imports these packages."""
+        (self.app / "more.go").write_text("package main\n" + "".join(f'import _ "{name}"\n' for name in packages))
+        run("go", "mod", "tidy", cwd=self.app)
+        run("go", "vet", cwd=self.app)
+        lines = run("go", "list", "-m", "-f", "{{.Path}} {{.Version}}", "go", "all", cwd=self.app).splitlines()
+        return dict(line.split(" ") for line in lines)
+
+    def test_the_client_raises_neither_grpc_nor_go(self):
+        versions = self.versions_with("google.golang.org/grpc/codes", f"{MODULE}/headroomtest")
+        self.assertEqual((versions["go"], versions["google.golang.org/grpc"]), ("1.23", "v1.64.1"))
+        self.assertEqual([name for name in versions if re.search("labstack|opentelemetry", name)], [])
+
+    def test_the_client_uses_nothing_of_a_later_go(self):
+        run("go", "vet", "-stdversion", "./...", cwd=PACKAGE)
+
+    def test_the_adapters_install_as_the_readme_says(self):
+        run("sh", "-ec", readme_block("sh", 1), cwd=self.app)
+        adapters = {f"{MODULE}/headroomgrpc", f"{MODULE}/headroomecho"}
+        self.assertLess(adapters, set(self.versions_with(*adapters)))
 
 
 class Readme(unittest.TestCase):
@@ -87,10 +125,14 @@ class Readme(unittest.TestCase):
         shutil.copy(PACKAGE / "go.mod", versions / f"{VERSION}.mod")
         with zipfile.ZipFile(versions / f"{VERSION}.zip", "w") as archive:
             for file in filter(pathlib.Path.is_file, PACKAGE.rglob("*")):
-                archive.write(file, f"{MODULE}@{VERSION}/{file.relative_to(PACKAGE)}")
+                if set(file.parents) & set(MODULES) == {PACKAGE}:  # A zip leaves out the modules within.
+                    archive.write(file, f"{MODULE}@{VERSION}/{file.relative_to(PACKAGE)}")
         self.in_app("go", "mod", "tidy")
         self.assertIn(f"{MODULE} {VERSION}", (self.app / "go.mod").read_text())
         self.assert_example_limits()
+        (self.app / "main_test.go").write_text(readme_block("go", 1))
+        self.environment["HEADROOMD"] = str(BUILD / "headroomd")
+        self.assertIn("--- PASS", self.in_app("go", "test", "-v"))
 
     def test_from_a_clone(self):
         repository = self.folder / "repository"  # A copy, so that uncommitted changes count.

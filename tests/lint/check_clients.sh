@@ -14,11 +14,12 @@ for tool in go gofmt npm; do
     }
 done
 
-for module in clients/go tests/interop/adapters/go bench/middleware_go; do
-    if gofmt -l $module | grep .; then
-        echo "these files need gofmt"
-        status=1
-    fi
+if gofmt -l clients/go tests/interop/adapters/go bench/middleware_go | grep .; then
+    echo "these files need gofmt"
+    status=1
+fi
+for module in clients/go clients/go/headroomgrpc clients/go/headroomecho clients/go/examples/opentelemetry \
+    tests/interop/adapters/go bench/middleware_go; do
     go vet -C $module ./... || status=1
     go run -C $module $staticcheck ./... || status=1
 done

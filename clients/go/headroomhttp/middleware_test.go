@@ -59,6 +59,7 @@ func TestBadConfig(t *testing.T) {
 	for _, cfg := range []headroomhttp.Config{
 		{TrustedProxies: []string{"proxy.example"}},
 		{MaxDelay: -time.Second},
+		{Limits: []string{}},
 		{Attributes: map[string][]headroomhttp.Source{"ip": {headroomhttp.Query("ip")}}},
 		{Attributes: map[string][]headroomhttp.Source{"api key": {headroomhttp.Bearer()}}},
 		{Attributes: map[string][]headroomhttp.Source{"user": {{}}}},
