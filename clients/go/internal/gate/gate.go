@@ -41,6 +41,8 @@ type Request struct {
 	Peer         string
 	Header       map[string][]string
 	More         headroom.Attributes // The application's own, which replace those of the same name.
+
+	invalid map[string]string
 }
 
 // A Gate admits or refuses requests.

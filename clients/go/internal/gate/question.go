@@ -28,69 +28,73 @@ type paths struct{ routed, full string }
 
 // question reads a request.
 func (g *Gate) question(r *Request) (q question, err error) {
-	q = question{attributes: headroom.Attributes{}, cost: r.Cost}
-	path, fullPath := r.Path, cmp.Or(r.FullPath, r.Path)
+	if q.attributes, err = g.attributes(r); err != nil {
+		return q, err
+	}
+	q.invalid, q.cost = r.invalid, r.Cost
+	if _, ok := r.More["path"]; ok {
+		return q, nil
+	}
+	q.paths.routed, q.literal.routed = q.attributes["path"], literalPath(r.Path)
+	q.other.routed = otherPath(r.Path, q.paths.routed)
+	if r.FullPath == "" {
+		return q, nil
+	}
+	full, err := cleanPath(r.FullPath, false)
+	if full != q.paths.routed {
+		q.paths.full, q.other.full = full, otherPath(r.FullPath, full)
+	}
+	if literal := literalPath(r.FullPath); literal != q.literal.routed {
+		q.literal.full = literal
+	}
+	return q, err
+}
+
+// attributes also notes in r which of them are invalid, and replaces its paths if a header is configured to give the path.
+func (g *Gate) attributes(r *Request) (headroom.Attributes, error) {
+	attributes := headroom.Attributes{}
 	for name, sources := range g.cfg.Attributes {
 		found, conflict := firstValue(r, name, sources)
 		_, isReplaced := r.More[name]
 		switch {
 		case conflict != "" && slices.Contains(requestLine, name):
-			return q, invalid(conflict)
+			return nil, invalid(conflict)
 		case conflict != "" && !isReplaced:
-			if q.invalid == nil {
-				q.invalid = map[string]string{}
+			if r.invalid == nil {
+				r.invalid = map[string]string{}
 			}
-			q.invalid[name] = truncate(conflict, maxReasonBytes)
+			r.invalid[name] = truncate(conflict, maxReasonBytes)
 		case found == "":
 		case name == "path":
-			path = found[:strings.IndexAny(found+"?", "?#")]
-			fullPath = path
+			r.Path, r.FullPath = found[:strings.IndexAny(found+"?", "?#")], ""
 		default:
-			q.attributes[name] = value(found)
+			attributes[name] = value(found)
 		}
 	}
-	if err := q.readPaths(path, fullPath); err != nil {
-		return q, err
+	path, err := cleanPath(r.Path, false)
+	if err != nil {
+		return nil, err
 	}
-	q.attributes["path"] = q.paths.routed
-	q.attributes["ip"] = formatAddress(g.proxies.client(r.Peer, r.lines(g.ipHeader)))
-	q.attributes["method"] = strings.Map(upper, cmp.Or(q.attributes["method"], value(r.Method)))
-	q.attributes["host"] = host(cmp.Or(q.attributes["host"], r.Host))
+	attributes["path"] = path
+	attributes["ip"] = formatAddress(g.proxies.client(r.Peer, r.lines(g.ipHeader)))
+	attributes["method"] = strings.Map(upper, cmp.Or(attributes["method"], value(r.Method)))
+	attributes["host"] = host(cmp.Or(attributes["host"], r.Host))
 	for name, text := range r.More {
-		if delete(q.attributes, name); text != "" {
-			q.attributes[name] = value(text)
+		if delete(attributes, name); text != "" {
+			attributes[name] = value(text)
 		}
 	}
-	if _, ok := r.More["path"]; ok {
-		q.paths, q.other, q.literal = paths{}, paths{}, paths{}
-	}
-	return q, nil
+	return attributes, nil
 }
 
-func (q *question) readPaths(path, fullPath string) (err error) {
-	if q.paths.routed, q.other.routed, err = readings(path); err != nil {
-		return err
-	}
-	if q.literal.routed = literalPath(path); fullPath == path {
-		return nil
-	}
-	if q.paths.full, q.other.full, err = readings(fullPath); q.paths.full == q.paths.routed {
-		q.paths.full, q.other.full = "", ""
-	}
-	if q.literal.full = literalPath(fullPath); q.literal.full == q.literal.routed {
-		q.literal.full = ""
-	}
-	return err
-}
-
-// readings returns a clean path, and how routers read it that take ".." for a name, if that differs.
-func readings(path string) (clean, other string, err error) {
-	if clean, err = cleanPath(path, false); err == nil && strings.ContainsAny(path, ".%") {
-		if other, _ = cleanPath(path, true); other == clean {
-			other = ""
+// otherPath returns how routers read a path that take ".." for a name, if that differs from the clean one.
+func otherPath(path, clean string) string {
+	if strings.ContainsAny(path, ".%") {
+		if other, _ := cleanPath(path, true); other != clean {
+			return other
 		}
 	}
-	return clean, other, err
+	return ""
 }
 
 // literally returns the question for routers that clean nothing.
