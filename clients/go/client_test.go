@@ -295,3 +295,19 @@ func TestDegradedAnswerMovesToTheNextNode(t *testing.T) {
 		}
 	})
 }
+
+func TestDegradedAnswerDoesNotLeadBackToASilentNode(t *testing.T) {
+	node := nodetest.Start(t, limits)
+	silent := nodetest.NewRelay(t, node)
+	silent.Hold.Lock()
+	defer silent.Hold.Unlock()
+	degraded := nodetest.Filter(t, node, func(result map[string]any) { result["degraded"] = true })
+	client := nodetest.Client(t, headroom.Config{Timeout: 2 * time.Second, DisableDirect: true}, silent.Address, degraded)
+	for range 4 {
+		client.Check(nodetest.Context(t), key)
+		time.Sleep(100 * time.Millisecond) // The client moves no more often.
+	}
+	if got := silent.Connections.Load(); got != 1 {
+		t.Errorf("tried the silent node %d times, want once", got)
+	}
+}

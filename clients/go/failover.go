@@ -17,7 +17,8 @@ const (
 	returnAfter      = 30 * time.Second // Clients go back to their first node, so that load evens out after restarts.
 	throttleIDsAfter = 30 * time.Second // Once a throttle's id is refused, throttles have none for so long.
 
-	avoidEvery = 100 * time.Millisecond // Answers that were under way must not move the client round the ring.
+	avoidEvery  = 100 * time.Millisecond // Answers that were under way must not move the client round the ring.
+	passOverFor = 5 * time.Second        // A silent node may be the cause of the others' degraded answers.
 
 	minPause, maxPause   = 10 * time.Millisecond, 200 * time.Millisecond // Between attempts that a node turns down.
 	minOutage, maxOutage = 100 * time.Millisecond, time.Second           // Until the first probe.
@@ -48,6 +49,7 @@ type node struct {
 	// The region's mutex guards these.
 	conn       *conn
 	failure    *Error // That of the last attempt, unless it was answered.
+	silentAt   time.Time
 	askAt      time.Time
 	askBackoff time.Duration
 }
@@ -192,6 +194,9 @@ func (g *region) attempt(n *node, r *request, patience time.Duration) error {
 	} else if !errors.Is(x.err, errLate) {
 		n.failure = r.err
 	}
+	if errors.Is(x.err, errSilent) {
+		n.silentAt = time.Now()
+	}
 	return x.err
 }
 
@@ -225,7 +230,8 @@ func (g *region) avoid(n *node) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if now := time.Now(); g.current == n && !now.Before(g.avoidAt) {
-		g.current, g.returnAt, g.avoidAt = g.after(n, nil), now.Add(returnAfter), now.Add(avoidEvery)
+		silent := slices.DeleteFunc(slices.Clone(g.nodes), func(m *node) bool { return m == n || now.Sub(m.silentAt) > passOverFor })
+		g.current, g.returnAt, g.avoidAt = g.after(n, silent), now.Add(returnAfter), now.Add(avoidEvery)
 	}
 }
 
