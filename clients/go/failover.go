@@ -17,6 +17,9 @@ const (
 	returnAfter      = 30 * time.Second // Clients go back to their first node, so that load evens out after restarts.
 	throttleIDsAfter = 30 * time.Second // Once a throttle's id is refused, throttles have none for so long.
 
+	avoidEvery  = 100 * time.Millisecond // Answers that were under way must not move the client round the ring.
+	passOverFor = 5 * time.Second        // A silent node may be the cause of the others' degraded answers.
+
 	minPause, maxPause   = 10 * time.Millisecond, 200 * time.Millisecond // Between attempts that a node turns down.
 	minOutage, maxOutage = 100 * time.Millisecond, time.Second           // Until the first probe.
 )
@@ -32,6 +35,7 @@ type region struct {
 	mu            sync.Mutex
 	current       *node
 	returnAt      time.Time
+	avoidAt       time.Time
 	outage        *Error // While it is set, calls fail at once, but for a probe now and then.
 	probeAt       time.Time
 	throttleIDsAt time.Time
@@ -45,13 +49,14 @@ type node struct {
 	// The region's mutex guards these.
 	conn       *conn
 	failure    *Error // That of the last attempt, unless it was answered.
+	silentAt   time.Time
 	askAt      time.Time
 	askBackoff time.Duration
 }
 
 func newRegion(cfg *Config, log *warn.Logger) (*region, error) {
 	g := &region{cfg: cfg, log: log}
-	for text := range strings.SplitSeq(strings.Join(cfg.Nodes, ","), ",") {
+	for _, text := range strings.Split(strings.Join(cfg.Nodes, ","), ",") {
 		e, err := parseEndpoint(text)
 		if err != nil {
 			return nil, err
@@ -101,7 +106,9 @@ func (g *region) complete(r *request) {
 		case err == nil:
 			refusals = 0
 			if !r.done && r.err.isTransient() {
-				time.Sleep(min(pause/2+rand.N(pause/2), time.Until(r.deadline)))
+				wait := min(pause/2+rand.N(pause/2), r.timeLeft)
+				time.Sleep(wait)
+				r.timeLeft -= wait
 				n, pause = g.after(n, failed), min(2*pause, maxPause)
 			}
 		case !errors.Is(err, errLate):
@@ -111,7 +118,7 @@ func (g *region) complete(r *request) {
 			failed = append(failed, n)
 			n = g.leave(n, failed, r.err)
 		}
-		if !time.Now().Before(r.deadline) {
+		if r.timeLeft <= 0 {
 			break
 		}
 	}
@@ -167,16 +174,17 @@ func (g *region) attempt(n *node, r *request, patience time.Duration) error {
 		return ErrClosed
 	}
 	if r.resendsToken {
-		conn.authenticate(g.cfg.Token)
+		conn.authenticate(g.cfg)
 	}
 	if !r.repeatable {
 		patience *= 2 // What cannot be sent again gains nothing from giving up early.
 	}
-	x := conn.roundTrip(body, patience, r.deadline)
-	if x.err == nil {
+	r.node = n
+	x := conn.roundTrip(body, patience, r.timeLeft)
+	if r.timeLeft = x.timeLeft; x.err == nil {
 		r.answer(x.response.Result, x.response.Error)
 	} else {
-		r.fail(unavailable(n.String()+": "+x.err.Error()), x.sent)
+		r.fail(unavailable(n.String()+": "+x.err.Error()), x.isSent())
 	}
 
 	g.mu.Lock()
@@ -185,6 +193,9 @@ func (g *region) attempt(n *node, r *request, patience time.Duration) error {
 		n.failure, g.outage = nil, nil
 	} else if !errors.Is(x.err, errLate) {
 		n.failure = r.err
+	}
+	if errors.Is(x.err, errSilent) {
+		n.silentAt = time.Now()
 	}
 	return x.err
 }
@@ -211,6 +222,17 @@ func (g *region) after(n *node, failed []*node) *node {
 		}
 	}
 	return g.nodes[place%len(g.nodes)]
+}
+
+// avoid lets later calls start at the next node, if they would have started at n, which has given a degraded answer.
+// It may be cut off from the majority. Its connection stays open.
+func (g *region) avoid(n *node) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if now := time.Now(); g.current == n && !now.Before(g.avoidAt) {
+		silent := slices.DeleteFunc(slices.Clone(g.nodes), func(m *node) bool { return m == n || now.Sub(m.silentAt) > passOverFor })
+		g.current, g.returnAt, g.avoidAt = g.after(n, silent), now.Add(returnAfter), now.Add(avoidEvery)
+	}
 }
 
 // leave returns the node to try after n has failed. Later calls start there, if they would have started at n.

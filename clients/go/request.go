@@ -42,7 +42,7 @@ var methods = map[string]traits{
 }
 
 // hints are the parameters that a request can do without if a node is too old for them.
-var hints = []string{"id_ttl_ms", "windows", "max_wait_ms", "max_delay_ms", "other_path"}
+var hints = []string{"id_ttl_ms", "windows", "max_wait_ms", "max_delay_ms", "other_path", "full_path", "other_full_path", "delay_left_ms"}
 
 // A request is one call over all its attempts.
 //
@@ -51,7 +51,7 @@ var hints = []string{"id_ttl_ms", "windows", "max_wait_ms", "max_delay_ms", "oth
 type request struct {
 	method   string
 	params   wire.Params
-	deadline time.Time
+	timeLeft time.Duration // For waiting for nodes.
 
 	repeatable   bool
 	generatedID  bool
@@ -60,12 +60,13 @@ type request struct {
 	metOlderNode bool
 
 	done   bool
+	node   *node // That of the last attempt.
 	result []byte
 	err    *Error // The latest one; nil with a result.
 }
 
 func newRequest(method string, params wire.Params, timeout time.Duration, mayGenerateID bool) *request {
-	r := &request{method: method, params: maps.Clone(params), deadline: time.Now().Add(timeout)}
+	r := &request{method: method, params: maps.Clone(params), timeLeft: timeout}
 	r.repeatable = methods[method]&idempotent != 0 || params["id"] != nil || params["peek"] == true
 	isRefundOfKey := method == "refund" && params["attributes"] == nil
 	if !r.repeatable && mayGenerateID && methods[method]&takesID != 0 && !isRefundOfKey {
