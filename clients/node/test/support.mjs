@@ -1,42 +1,46 @@
 // Real nodes for the tests. HEADROOMD names the program.
 
-import { spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
 import { once } from "node:events";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import http from "node:http";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { createInterface } from "node:readline";
+import net from "node:net";
 import { setTimeout } from "node:timers/promises";
+import { decodeMultiStream, encode } from "@msgpack/msgpack";
+import * as testing from "headroom-client/testing";
 
 /** On a loaded machine, a slow node must not count as an outage. */
 export const PATIENT = { timeoutMs: 30_000, fail: "throw" };
 export const SILENT_LOGGER = { warn() {} };
 
+export const newKey = () => ({ "X-Api-Key": randomUUID() });
+export const ok = (_request, response) => response.send("ok");
+
 /** A standalone node with these limits, on a free port of loopback. */
 export async function startNode(limits) {
-  const folder = await mkdtemp(join(tmpdir(), "headroom-node-"));
-  await writeFile(join(folder, "limits.yaml"), limits);
-  const options = ["--dev", "--rpc", "127.0.0.1:0", "--data", "data", "--limits", "limits.yaml"];
-  const child = spawn(process.env.HEADROOMD ?? "headroomd", options, { cwd: folder });
-  const exited = once(child, "exit");
-  const address = await new Promise((resolve, reject) => {
-    let log = "";
-    for (const input of [child.stdout, child.stderr]) {
-      createInterface({ input }).on("line", (line) => {
-        log += `${line}\n`;
-        const found = /^headroomd: rpc ([\d.:]+)/.exec(line);
-        if (found) resolve(found[1]);
-      });
-    }
-    exited.then(() => reject(new Error(`the node has not started:\n${log}`)), reject);
+  const { address, close } = await testing.startNode(limits);
+  return { address, port: Number(address.split(":")[1]), stop: close };
+}
+
+/** A way to the node that refuses these parameters, as a node of an older release does. */
+export async function olderNode(t, node, unknownKeys) {
+  const relay = net.createServer((socket) => {
+    const upstream = net.connect(node.port, "127.0.0.1").on("error", () => socket.destroy());
+    upstream.pipe(socket).on("close", () => upstream.destroy());
+    const forward = async () => {
+      for await (const request of decodeMultiStream(socket)) {
+        const key = unknownKeys.find((name) => name in request[3][0]);
+        if (key) socket.write(encode([1, request[1], `INVALID_ARGUMENT: unknown key "${key}"`, null]));
+        else upstream.write(encode(request));
+      }
+    };
+    forward().catch(() => socket.destroy());
   });
-  async function stop() {
-    child.kill("SIGKILL");
-    await exited;
-    await rm(folder, { recursive: true, force: true });
-  }
-  return { address, port: Number(address.split(":")[1]), stop };
+  return `127.0.0.1:${await listen(t, relay)}`;
+}
+
+/** The units that a key has used, by limit. */
+export async function usage(client, attributes) {
+  return Object.fromEntries((await client.usage(attributes)).map(({ name, used }) => [name, used]));
 }
 
 export async function until(condition) {
@@ -57,6 +61,21 @@ export async function listen(t, server) {
     for (const socket of sockets) socket.destroy();
   });
   return server.address().port;
+}
+
+export const serve = (t, app) => listen(t, http.createServer(app));
+
+export async function serveFastify(t, app) {
+  t.after(() => app.close());
+  await app.listen({ host: "127.0.0.1", port: 0 });
+  return app.server.address().port;
+}
+
+/** Writes requests without waiting for answers. */
+export function pipeline(port, paths, key) {
+  const socket = net.connect(port, "127.0.0.1").on("error", () => {});
+  socket.write(paths.map((path) => `GET ${path} HTTP/1.1\r\nHost: h\r\nX-Api-Key: ${key}\r\n\r\n`).join(""));
+  return socket.resume();
 }
 
 /** Sends the path as it is written, which fetch does not. */
