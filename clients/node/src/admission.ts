@@ -27,11 +27,18 @@ export class Admission {
     this.lease = new Lease(session, decision);
   }
 
-  static check(session: Session, attributes: Attributes, options: CheckOptions): Promise<Admission> {
+  /** The hook is not told of an error that the caller `expects`. */
+  static check(
+    session: Session,
+    attributes: Attributes,
+    options: CheckOptions,
+    expects?: (error: unknown) => boolean,
+  ): Promise<Admission> {
     const params = checkParams(attributes, options);
+    const ask = () => session.ask("check", params);
     return abortable(
       options.signal,
-      async () => new Admission(session, params, await session.decide("check", params)),
+      async () => new Admission(session, params, (await session.observe("check", params, ask, expects)).decision),
       (unwanted) => unwanted.giveBack(),
     );
   }
@@ -50,13 +57,18 @@ export class Admission {
   async giveBack(): Promise<void> {
     if (!this.decision.allowed) return;
     const spent = this.decision.limits.filter((limit) => !limit.lease);
-    const refund = async (refills: boolean, age_ms?: number) => {
+    const refund = async (refills: boolean, timing: Fields) => {
       const limits = spent.filter((limit) => limit.refills === refills).map((limit) => limit.name);
       const { attributes, cost = 1 } = this.params;
-      if (limits.length > 0) await this.session.call("refund", { attributes, cost, limits, age_ms });
+      if (limits.length > 0) await this.session.call("refund", { attributes, cost, limits, ...timing });
     };
-    // With an age, a bucket's refill would swallow the refund of a call that has not had its turn.
-    const refunds = [refund(true), refund(false, Math.floor(performance.now() - this.answeredAt))];
+    const ageMs = performance.now() - this.answeredAt;
+    // With an age, a bucket's refill would swallow the refund of a call that has not had its turn. What is left of the
+    // delay tells the bucket which turn that is: it takes back only one that nobody is booked behind.
+    const refunds = [
+      refund(true, { delay_left_ms: Math.max(0, Math.ceil(this.decision.delayMs - ageMs)) }),
+      refund(false, { age_ms: Math.floor(ageMs) }),
+    ];
     await Promise.all([this.lease.release(), this.session.cleanUp("give units back", Promise.all(refunds))]);
   }
 }
@@ -71,16 +83,16 @@ export async function wait(
     throw new RangeError(`timeoutMs is a number of at least 0, not ${inspect(timeoutMs)}`);
   }
   const deadline = performance.now() + timeoutMs;
-  const check = (more: CheckOptions) => Admission.check(session, attributes, { cost, limits, signal, ...more });
   const left = () => Math.min(Math.max(Math.floor(deadline - performance.now()), 0), WAIT_MS_MAX);
   let bound: "maxWaitMs" | "maxDelayMs" = "maxWaitMs";
+  const refusesBound = (error: unknown) => bound === "maxWaitMs" && hasCode(error, "INVALID_ARGUMENT");
   for (;;) {
     const leftMs = left();
     let admission: Admission;
     try {
-      admission = await check({ [bound]: leftMs });
+      admission = await Admission.check(session, attributes, { cost, limits, signal, [bound]: leftMs }, refusesBound);
     } catch (error) {
-      if (bound === "maxDelayMs" || !hasCode(error, "INVALID_ARGUMENT")) throw error;
+      if (!refusesBound(error)) throw error;
       bound = "maxDelayMs"; // A bucket that is a strict cap books no turns.
       continue;
     }
@@ -96,7 +108,7 @@ export async function wait(
     if (denying(decision).some((limit) => limit.refills)) {
       // A bucket has told when its delay is short enough, but the deadline comes nearer at the same pace.
       const params = checkParams(attributes, { cost, limits, peek: true, maxDelayMs: 0 });
-      const peek = await abortable(signal, () => session.decide("check", params));
+      const { decision: peek } = await abortable(signal, () => session.ask("check", params));
       if (!peek.allowed && !peek.failure) decision = peek;
     }
     const pauseMs = pauseAfter(decision);

@@ -8,7 +8,7 @@ import type {
   ThrottleOptions,
 } from "./options.js";
 import { type Override, readOverride, readUsage, type Usage } from "./plans.js";
-import { Reservation, type ReserveOptions } from "./reservation.js";
+import { type Amounts, Reservation, type ReserveOptions } from "./reservation.js";
 import { type Fields, list, map } from "./rpc/shape.js";
 import { Session } from "./session.js";
 import { abortable } from "./time.js";
@@ -67,18 +67,21 @@ export class Client {
     return lease;
   }
 
-  /** Charges an estimate, such as of an LLM's tokens, or throws a DeniedError. `settle` corrects it after the work. */
-  reserve(attributes: Attributes, estimate: number, options: ReserveOptions = {}): Promise<Reservation> {
+  /**
+   * Charges an estimate, such as of an LLM's tokens, or throws a DeniedError. `settle` corrects it after the work.
+   * For limits with prices, it is an amount for each attribute: `{ input: 100, output: 500 }`.
+   */
+  reserve(attributes: Attributes, estimate: number | Amounts, options: ReserveOptions = {}): Promise<Reservation> {
     return Reservation.open(this.session, attributes, estimate, options);
   }
 
   /**
-   * Runs `handler` with a reservation, and renews its slots meanwhile. If the handler does not settle, its cost is 0
-   * if it has thrown, and the estimate if it has returned or was aborted.
+   * Runs `handler` with a reservation, and renews its slots meanwhile. The estimate stands unless the handler settles
+   * or cancels, also if it throws.
    */
   async withReservation<T>(
     attributes: Attributes,
-    estimate: number,
+    estimate: number | Amounts,
     handler: (reservation: Reservation) => T | Promise<T>,
     options: ReserveOptions = {},
   ): Promise<T> {

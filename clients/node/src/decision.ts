@@ -11,6 +11,8 @@ export interface Limit {
   readonly resetAfterMs: number;
   /** The time that `limit` is for. Slots have none. */
   readonly windowMs?: number;
+  /** It is the rate of a `throttle`, which has no `windowMs` either. */
+  readonly throttle?: true;
   /** Its units return one by one over `windowMs`. */
   readonly refills: boolean;
   /** Set if slots were taken. */
@@ -53,8 +55,9 @@ export function withoutNode(allowed: boolean, failure: string): Decision {
   return { ...BLANK, allowed, retryAfterMs: allowed ? 0 : 1000, degraded: true, failure };
 }
 
-export function readDecision(result: unknown): Decision {
+export function readDecision(result: unknown, method = "check"): Decision {
   const fields = map(result);
+  const limits = list(fields.limits ?? []).map(readLimit);
   return {
     allowed: flag(fields.allowed),
     retryAfterMs: readWait(fields.retry_after_ms),
@@ -62,7 +65,7 @@ export function readDecision(result: unknown): Decision {
     decidedBy: optional(text, fields.decided_by),
     reason: optional(text, fields.reason) as Decision["reason"],
     warning: fields.warning === true,
-    limits: list(fields.limits ?? []).map(readLimit),
+    limits: method === "throttle" ? limits.map((limit) => ({ ...limit, throttle: true })) : limits,
     node: text(fields.node),
     region: text(fields.region),
     degraded: fields.degraded === true,

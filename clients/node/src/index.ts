@@ -4,8 +4,8 @@ export { DeniedError, HeadroomError } from "./errors.js";
 export { responseHeaders } from "./http/headers.js";
 export type { Lease } from "./lease.js";
 export type {
-  Abortable, Attributes, ChargeOptions, CheckOptions, ClientOptions, CostOptions, RefundOptions, Selection,
-  ThrottleOptions,
+  Abortable, Attributes, ChargeOptions, CheckOptions, ClientOptions, CostOptions, Event, RefundOptions,
+  Selection, ThrottleOptions,
 } from "./options.js";
 export type { Override, Usage } from "./plans.js";
-export type { Reservation, ReserveOptions } from "./reservation.js";
+export type { Amounts, Reservation, ReserveOptions } from "./reservation.js";

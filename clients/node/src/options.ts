@@ -1,6 +1,8 @@
 /** The arguments of the client, and their form in the protocol. */
 
 import type { ConnectionOptions } from "node:tls";
+import type { Decision } from "./decision.js";
+import type { HeadroomError } from "./errors.js";
 import type { Fields } from "./rpc/shape.js";
 
 export interface ClientOptions {
@@ -17,8 +19,21 @@ export interface ClientOptions {
   direct?: boolean;
   /** Repeat a denial without asking, for as long as the node permits: 250 ms at most. Default: true. */
   rememberDenials?: boolean;
-  /** Gets a warning at most every 5 s. Default: console. */
+  /** Gets a warning of each kind at most every 5 s. Default: console. */
   logger?: { warn(message: string): void };
+  /** Called in the caller's context for each decision, and for each other call that fails. Its errors are logged. */
+  onEvent?: (event: Event) => unknown;
+}
+
+/** A decision or a failure. A decision that `fail` or a full node has made has an `error` too. */
+export interface Event {
+  /** The protocol's method, such as "check". */
+  readonly method: string;
+  /** They may be secrets, such as API keys. */
+  readonly attributes: Attributes;
+  readonly decision?: Decision;
+  readonly error?: HeadroomError;
+  readonly durationMs: number;
 }
 
 /** What limits know of a request. One that is null or undefined is absent. */

@@ -8,8 +8,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { promisify } from "node:util";
-import { Client, DeniedError } from "headroom-client";
-import { listen, PATIENT, startNode, until } from "./support.mjs";
+import { Client, DeniedError, responseHeaders } from "headroom-client";
+import { listen, olderNode, PATIENT, startNode, until, usage } from "./support.mjs";
 
 const node = await startNode(`limits:
   - {name: slow, key: slow, rate: 1/h}
@@ -19,11 +19,15 @@ const node = await startNode(`limits:
   - {name: tokens, key: llm, rate: 1000 per 366d, cost: {from: tokens}}
   - {name: streams, key: llm, slots: 1, cost: 1}
   - {name: slot, key: slot, slots: 1}
+  - {name: throttle, key: named, slots: 1}
+  - {name: money, key: priced, rate: 100000 per 366d, cost: {sum: {input: 3, output: 15}}}
+  - {name: input, key: priced, rate: 10000 per 366d, cost: {from: input}}
+  - {name: calls, key: priced, rate: 100 per 366d}
 `);
 after(node.stop);
 const connect = (options) => new Client({ nodes: node.address, ...PATIENT, ...options });
 const client = connect();
-const used = async (attributes) => Object.fromEntries((await client.usage(attributes)).map((u) => [u.name, u.used]));
+const used = (attributes) => usage(client, attributes);
 const block = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 
 test("bad options and arguments are errors that name the cause", async () => {
@@ -198,8 +202,9 @@ for (const [name, handler, tokens] of [
   ["settles more, twice at once", (reservation) => Promise.all([reservation.settle(150), reservation.settle(9)]), 150],
   ["settles and then fails", (reservation) => reservation.settle(30).then(fail(new Error("late"))), 30],
   ["returns without settling", () => {}, 100],
-  ["fails", fail(new Error("the model is down")), 0],
-  ["settles a fraction", (reservation) => reservation.settle(0.5), 0],
+  ["fails", fail(new Error("the stream was closed")), 100],
+  ["cancels and then fails", (reservation) => reservation.cancel().then(fail(new Error("the model is down"))), 0],
+  ["settles a fraction", (reservation) => reservation.settle(0.5), 100],
   ["is aborted", fail(AbortSignal.abort().reason), 100],
 ]) {
   test(`a handler that ${name} pays ${tokens} of an estimate of 100`, async () => {
@@ -215,4 +220,56 @@ for (const [name, handler, tokens] of [
 test("an estimate that does not fit is denied, and its handler does not run", async () => {
   const reserved = client.withReservation({ llm: randomUUID() }, 1001, assert.fail, { costFrom: "tokens" });
   await assert.rejects(reserved, (error) => error instanceof DeniedError && error.decision.decidedBy === "tokens");
+});
+
+const ESTIMATE = { input: 100, output: 500 };
+for (const [actual, money, input] of [
+  [{ input: 120, output: 700 }, 10_860, 120],
+  [{ input: 200, output: 100 }, 2100, 200],
+  [{ input: 50, output: 600 }, 9150, 50],
+  [{ output: 10 }, 450, 100],
+  [ESTIMATE, 7800, 100],
+  [undefined, 0, 0],
+]) {
+  test(`a priced reservation that is ${actual ? `settled with ${JSON.stringify(actual)}` : "cancelled"}`, async () => {
+    const key = { priced: randomUUID() };
+    const reservation = await client.reserve(key, ESTIMATE);
+    assert.equal(await (actual ? reservation.settle(actual) : reservation.cancel()), true);
+    assert.equal(await reservation.cancel(), false);
+    assert.deepEqual(await used({ ...key, ...ESTIMATE }), { money, input, calls: 1 });
+  });
+}
+
+test("amounts that do not match the estimate are refused, and leave the settle", async () => {
+  await assert.rejects(client.reserve({}, ESTIMATE, { costFrom: "input" }), /costFrom/);
+  for (const estimate of [{}, [1], null, { input: -1 }]) await assert.rejects(client.reserve({}, estimate), /estimate/);
+  const reservation = await client.reserve({ priced: randomUUID() }, ESTIMATE);
+  await assert.rejects(reservation.settle(5), /is an object/);
+  await assert.rejects(reservation.settle({ ouput: 5 }), /no amount of ouput/);
+  await assert.rejects(reservation.settle({ input: undefined }), /of input is a whole number/);
+  assert.equal(await reservation.settle({ input: 5 }), true);
+});
+
+test("an older node settles one amount, and takes back a cancelled turn", async (t) => {
+  const older = connect({ nodes: await olderNode(t, node, ["actual", "delay_left_ms"]) });
+  const key = { priced: randomUUID(), ...ESTIMATE };
+  await (await older.reserve(key, ESTIMATE)).settle({ input: 100, output: 0 });
+  await assert.rejects((await older.reserve(key, ESTIMATE)).cancel(), /unknown key "actual"/);
+  assert.equal((await used(key)).money, 300 + 7800);
+
+  const rare = { rare: randomUUID() };
+  await older.check(rare);
+  const controller = new AbortController();
+  const waiting = assert.rejects(older.wait(rare, Infinity, { signal: controller.signal }));
+  await until(async () => (await used(rare)).rare === 2);
+  controller.abort();
+  await waiting;
+  await older.close();
+  assert.deepEqual(await used(rare), { rare: 1 });
+});
+
+test("headers label only slots as concurrent requests, whatever their name", async () => {
+  const policy = (decision) => responseHeaders(decision)["RateLimit-Policy"];
+  assert.equal(policy(await client.throttle(randomUUID(), "10/m")), '"throttle";q=10');
+  assert.equal(policy(await client.check({ named: randomUUID() })), '"throttle";q=1;qu="concurrent-requests"');
 });

@@ -44,9 +44,10 @@ function tightestFirst(a: Limit, b: Limit): number {
   return a.allowed ? a.remaining - b.remaining : reset(b) - reset(a);
 }
 
-function policy({ name, limit, windowMs }: Limit): string {
-  const window = windowMs ? `w=${seconds(windowMs)}` : 'qu="concurrent-requests"';
-  return `"${name}";q=${Math.min(limit, FIELD_INTEGER_MAX)};${window}`; // No name needs an escape.
+function policy({ name, limit, windowMs, throttle }: Limit): string {
+  const quota = `"${name}";q=${Math.min(limit, FIELD_INTEGER_MAX)}`; // No name needs an escape.
+  if (windowMs) return `${quota};w=${seconds(windowMs)}`;
+  return throttle ? quota : `${quota};qu="concurrent-requests"`;
 }
 
 function state(limit: Limit): string {

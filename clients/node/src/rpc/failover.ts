@@ -15,6 +15,10 @@ const RETURN_AFTER_MS = 30_000;
 const DIRECT_PATIENCE_MS = 200;
 /** So many nodes stand for all, since a call has no time for many more silent ones. */
 const OUTAGE_NODES = 3;
+/** Degraded answers move the client on to another node at most so often. */
+const MOVE_INTERVAL_MS = 100;
+/** For so long, they do not move it to a node that has not answered. It may be on the same side of a partition. */
+const AVOID_MS = 5000;
 
 export interface FailoverOptions extends Pick<Settings, "tls" | "token"> {
   timeoutMs: number;
@@ -34,6 +38,8 @@ export class Failover {
   readonly #first: Address;
   #current: Address;
   #returnAt = 0;
+  #moveAt = 0;
+  readonly #failedAt = new Map<Address, number>();
   #answers = 0;
   /** While all nodes fail, calls fail at once with this reason, but for one probe now and then. */
   #outage: { reason: string; probeAt: number } | undefined;
@@ -113,7 +119,7 @@ export class Failover {
     if (!owner) return;
     const problem = await this.#attempt(owner, call, deadline, DIRECT_PATIENCE_MS);
     if (problem) failures.set(owner, problem.reason);
-    if (!call.isDone || (call.outcome as Fields | null)?.degraded) owners.forget(owner);
+    if (!call.isDone || isDegraded(call.outcome)) owners.forget(owner);
   }
 
   async #askPlacement(owners: Owners, node: Address): Promise<void> {
@@ -138,6 +144,7 @@ export class Failover {
       this.#outage = undefined;
       refusals = 0;
       failures.delete(node);
+      if (node === this.#current && isDegraded(call.outcome)) this.#moveOn();
       if (call.needsPause) {
         await sleep(Math.min((pauseMs * (1 + Math.random())) / 2, deadline - this.#clock.now));
         pauseMs = Math.min(2 * pauseMs, 200);
@@ -158,25 +165,48 @@ export class Failover {
     const patienceMs = Math.min(this.patienceMs * (call.isRepeatable ? 1 : 2), patienceMsMax);
     const outcome = await connection.send({ method: call.method, params: call.params, patienceMs, deadline });
     call.record(outcome);
-    if (outcome instanceof NoAnswer) return outcome;
+    if (outcome instanceof NoAnswer) {
+      this.#failedAt.set(node, performance.now());
+      return outcome;
+    }
     this.#answers++;
     return undefined;
   }
 
+  /** All nodes in turn, with this one last. */
+  #ringAfter(node: Address): Address[] {
+    const next = this.nodes.indexOf(node) + 1;
+    return [...this.nodes.slice(next), ...this.nodes.slice(0, next)];
+  }
+
   /** The next node in the ring, but one that has failed only if all have. */
   #after(node: Address, failures: Map<Address, string>): Address {
-    const next = this.nodes.indexOf(node) + 1;
-    const ring = [...this.nodes.slice(next), ...this.nodes.slice(0, next)];
+    const ring = this.#ringAfter(node);
     return ring.find((other) => !failures.has(other)) ?? ring[0];
   }
 
   #leave(node: Address, failures: Map<Address, string>): Address {
     const next = this.#after(node, failures);
     this.#owners?.forget(node);
-    if (this.#current === node) {
-      this.#current = next;
-      this.#returnAt = performance.now() + RETURN_AFTER_MS;
-    }
+    if (this.#current === node) this.#moveTo(next);
     return next;
   }
+
+  /** The current node may be in a minority, where it answers for as long as the partition lasts. */
+  #moveOn(): void {
+    const now = performance.now();
+    if (now < this.#moveAt) return;
+    this.#moveAt = now + MOVE_INTERVAL_MS;
+    const isUsable = (node: Address) => now - (this.#failedAt.get(node) ?? -Infinity) >= AVOID_MS;
+    this.#moveTo(this.#ringAfter(this.#current).find(isUsable) ?? this.#current);
+  }
+
+  #moveTo(node: Address): void {
+    this.#current = node;
+    this.#returnAt = performance.now() + RETURN_AFTER_MS;
+  }
+}
+
+function isDegraded(outcome: unknown): boolean {
+  return Array.isArray(outcome) ? outcome.some(isDegraded) : (outcome as Fields | null)?.degraded === true;
 }
