@@ -23,7 +23,8 @@ export function headroom({ caseSensitive = false, strict = false, ...options }: 
   const middleware = new Middleware(options, { caseSensitive, strict });
 
   const admit = async (request: Request, response: Response): Promise<boolean> => {
-    const target = { sent: request.originalUrl, path: routedPath(request, handler), url: request.url };
+    const { originalUrl: sent, url, headers } = request;
+    const target = { sent, path: routedPath(request, handler), fullPath: pathOf(sent), url, headers };
     const verdict = await middleware.admit(request, request, response, target);
     if (verdict.action === "drop" || response.headersSent) return false;
     for (const [name, value] of Object.entries(verdict.headers)) response.setHeader(name, value);

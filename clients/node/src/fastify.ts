@@ -28,8 +28,11 @@ export const headroom: FastifyPluginAsync<FastifyOptions> = async (app, { hook =
   const hasSemicolonQuery = [routerOptions, config].some((one) => Reflect.get(one ?? {}, "useSemicolonDelimiter"));
 
   const admit = async (request: FastifyRequest, reply: FastifyReply): Promise<boolean> => {
-    const url = hasSemicolonQuery ? request.url.replace(/[;?]/, "?") : request.url;
-    const target = { sent: request.url, path: below(app.prefix, pathOf(url)), url };
+    const [url, originalUrl] = [request.url, request.originalUrl].map((one) =>
+      hasSemicolonQuery ? one.replace(/[;?]/, "?") : one,
+    );
+    const path = below(app.prefix, pathOf(url));
+    const target = { sent: request.url, path, fullPath: pathOf(originalUrl), url, headers: request.headers };
     const verdict = await middleware.admit(request, request.raw, reply.raw, target);
     if (verdict.action === "drop") reply.hijack();
     else if (verdict.action === "refuse") reply.code(verdict.status).headers(verdict.headers).send(verdict.body);

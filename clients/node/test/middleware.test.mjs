@@ -14,7 +14,9 @@ import fastify from "fastify";
 import { Client } from "headroom-client";
 import { headroom } from "headroom-client/express";
 import { headroom as plugin } from "headroom-client/fastify";
-import { get, listen, PATIENT, startNode, statuses, until } from "./support.mjs";
+import {
+  get, listen, newKey, ok, PATIENT, pipeline, serve, serveFastify, startNode, statuses, until,
+} from "./support.mjs";
 
 const LIMITS = `limits:
   - {name: login, key: api_key, when: {path: /login}, rate: 1/h}
@@ -35,19 +37,8 @@ const LIMITS = `limits:
 const node = await startNode(LIMITS);
 after(node.stop);
 const client = new Client({ nodes: node.address, ...PATIENT });
-const newKey = () => ({ "X-Api-Key": randomUUID() });
-const ok = (_request, response) => response.send("ok");
-
-/** Writes requests without waiting for answers. */
-function pipeline(port, paths, key) {
-  const socket = net.connect(port, "127.0.0.1");
-  socket.write(paths.map((path) => `GET ${path} HTTP/1.1\r\nHost: h\r\nX-Api-Key: ${key}\r\n\r\n`).join(""));
-  return socket.resume();
-}
 
 for (const [name, express] of Object.entries({ "Express 4": express4, "Express 5": express5 })) {
-  const serve = (t, app) => listen(t, http.createServer(app));
-
   test(`${name}: all spellings of a route share its limit`, async (t) => {
     const port = await serve(t, express().use(headroom({ client })).get(["/login", "/users"], ok));
     const spellings = ["/LOGIN/", "/login", "/Login", "/login/", "http://h/LOGIN?x"];
@@ -100,13 +91,15 @@ for (const [name, express] of Object.entries({ "Express 4": express4, "Express 5
     assert.deepEqual(await statuses(await serve(t, app), ["/", "/", "/health", "/bad"]), [201, 429, 200, 500]);
   });
 
-  test(`${name}: a hang-up frees the slots of pipelined requests`, async (t) => {
-    let running = 0;
-    const port = await serve(t, express().use(headroom({ client }), () => running++));
+  test(`${name}: pipelined requests free their slots after a hang-up`, async (t) => {
+    const running = [];
+    const port = await serve(t, express().use(headroom({ client }), (_request, response) => running.push(response)));
     const api_key = randomUUID();
     const socket = pipeline(port, ["/hold", "/hold", "/hold"], api_key);
-    await until(() => running === 3);
+    await until(() => running.length === 3);
     socket.destroy();
+    await once(running[0], "close");
+    for (const response of running) response.end();
     await until(async () => (await client.usage({ api_key, path: "/hold" }))[0].used === 0);
   });
 
@@ -147,12 +140,6 @@ test("a release that hangs does not hold up its address's next request until it 
   await until(() => releases > 0);
   assert.deepEqual([await statuses(port, ["/"], newKey()), warnings], [[200], []]);
 });
-
-async function serveFastify(t, app) {
-  t.after(() => app.close());
-  await app.listen({ host: "127.0.0.1", port: 0 });
-  return app.server.address().port;
-}
 
 test("Fastify: spellings share a limit if the router takes them for one route", async (t) => {
   const loose = { caseSensitive: false, ignoreTrailingSlash: true };
@@ -214,5 +201,8 @@ test("bad options are errors at the start", async () => {
   assert.throws(() => headroom({ trustedProxies: ["10.0.0/8"] }), /trusted proxy/);
   assert.throws(() => headroom({ attributes: { user: { body: "id" } } }), /a source of user/);
   assert.throws(() => headroom({ client, timeoutMs: 1 }), /timeoutMs/);
+  for (const limits of [[], "login", ["a b"]]) assert.throws(() => headroom({ limits }), /limits is a list/);
+  for (const cost of [-1, 0.5, "2"]) assert.throws(() => headroom({ cost }), /cost is a whole number/);
+  assert.throws(() => headroom({ onEvent: {} }), /onEvent is a function/);
   await assert.rejects(fastify().register(plugin, { maxDelayMs: -1 }).ready(), /maxDelayMs/);
 });

@@ -3,7 +3,16 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 
+/** After a hang-up, a handler that has not ended its response counts as running for so long at most. */
+const HANDLER_MS_MAX = 60_000;
+/** One that had begun its response counts as running only until it has written nothing for so long. */
+const WRITE_PAUSE_MS_MAX = 2000;
+
+/** Node sets `upgrade` if the server has handed the socket over to another protocol. */
+type Message = IncomingMessage & { upgrade?: boolean };
+
 const watchers = new WeakMap<Socket, Set<() => void>>();
+const ownListeners = new WeakSet();
 
 export function hasEnded({ socket }: IncomingMessage, response: ServerResponse): boolean {
   return socket.destroyed || response.destroyed || response.writableEnded;
@@ -21,7 +30,64 @@ export function onEnd(request: IncomingMessage, response: ServerResponse, listen
     if (open.delete(end)) listener();
   };
   open.add(end);
+  ownListeners.add(end);
   response.once("finish", end).once("close", end);
+}
+
+/**
+ * Calls `listener` once, when the work for a request is over. A hang-up does not stop a handler, and nothing tells when
+ * one returns. So it counts as running until it ends the response, destroys it, or leaves it to a stream.
+ */
+export function onWorkEnd(request: Message, response: ServerResponse, listener: () => void): void {
+  const closeListeners = () =>
+    [...request.listeners("close"), ...response.listeners("close")].filter((one) => !ownListeners.has(one)).length;
+  const listenersBefore = closeListeners();
+  let hasLetGo = false;
+  const letGo = () => (hasLetGo = true);
+  // Under serverless-http, "finish" comes before `writableEnded` is set.
+  response.once("finish", letGo).once("pipe", letGo);
+  before(response, "destroy", letGo);
+  onEnd(request, response, () => {
+    // A handler of an endless response, such as of server-sent events, stops on "close" and never calls `end`.
+    const stopsOnClose = response.headersSent && closeListeners() > listenersBefore;
+    if (response.writableEnded || request.upgrade || hasLetGo || stopsOnClose) listener();
+    else onHandlerEnd(response, listener);
+  });
+}
+
+function onHandlerEnd(response: ServerResponse, listener: () => void): void {
+  let isOver = false;
+  const end = () => {
+    if (isOver) return;
+    isOver = true;
+    clearTimeout(deadline);
+    clearTimeout(pause);
+    listener();
+  };
+  const deadline = setTimeout(end, HANDLER_MS_MAX).unref();
+  let pause: NodeJS.Timeout | undefined;
+  const awaitWrite = () => {
+    clearTimeout(pause);
+    if (!isOver) pause = setTimeout(end, WRITE_PAUSE_MS_MAX).unref();
+  };
+  if (response.headersSent) awaitWrite();
+  before(response, "write", awaitWrite);
+  before(response, "end", end);
+  before(response, "destroy", end);
+  response.once("pipe", end);
+}
+
+/** Calls `listener` with the first argument of each later call of a method. */
+export function before<Name extends string>(
+  target: Record<Name, (...parameters: never[]) => unknown>,
+  method: Name,
+  listener: (first: unknown) => void,
+): void {
+  const original = target[method].bind(target);
+  target[method] = (...parameters) => {
+    listener(parameters[0]);
+    return original(...parameters);
+  };
 }
 
 function watchersOf(socket: Socket): Set<() => void> {
@@ -45,10 +111,9 @@ export function onStatus(response: ServerResponse, listener: (status: number) =>
     listener(response.statusCode);
     return;
   }
-  const end = response.end.bind(response);
-  response.end = ((...parameters: Parameters<typeof end>) => {
-    response.end = end;
-    if (response.statusCode < 500) listener(response.statusCode);
-    return end(...parameters);
-  }) as typeof end;
+  let isTold = false;
+  before(response, "end", () => {
+    if (!isTold && response.statusCode < 500) listener(response.statusCode);
+    isTold = true;
+  });
 }

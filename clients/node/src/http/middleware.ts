@@ -1,19 +1,27 @@
 /** What the middleware of every framework does. */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { inspect } from "node:util";
 import { Client } from "../client.js";
 import { type Decision, FULL, withoutNode } from "../decision.js";
-import { hasCode, HeadroomError } from "../errors.js";
+import { hasCode, HeadroomError, invalidArgument } from "../errors.js";
 import { Lease } from "../lease.js";
-import type { Attributes, ClientOptions } from "../options.js";
+import { type Attributes, checkParams, type ClientOptions } from "../options.js";
+import type { Fields } from "../rpc/shape.js";
+import { unknownKey } from "../rpc/wire.js";
 import { sleep } from "../time.js";
-import { hasEnded, onEnd, onStatus } from "./ending.js";
+import { type Identity, type Reading, RequestReader, type Target } from "./attributes.js";
+import { Charges, type Checked } from "./charges.js";
+import { hasEnded, onEnd, onStatus, onWorkEnd } from "./ending.js";
 import { responseHeaders } from "./headers.js";
-import { isWellFormed, literalPath, normalPath, pathOf } from "./path.js";
-import { Proxies } from "./proxies.js";
+import { isWellFormed } from "./path.js";
 import { badRequest, denial, MALFORMED, type Refusal } from "./refusal.js";
-import { firstValue, headerValues, type ParsedSource, parseSources, type Sources } from "./sources.js";
-import { type Raw, toHost, toRaw, toValue } from "./values.js";
+import type { Sources } from "./sources.js";
+import { type Routing, Spellings } from "./spellings.js";
+
+export type { Routing };
+
+const LIMITS_MAX = 32;
 
 export interface SharedClient extends ClientOptions {
   /** A client that your handlers use too, in place of the options for a new one. */
@@ -24,7 +32,11 @@ export interface MiddlewareOptions<Request> extends SharedClient {
   /** More attributes, or other sources for a default one. Of a list the first that is present counts. */
   attributes?: Readonly<Record<string, Sources>>;
   /** Returns further attributes, such as the signed-in user's plan, or null to leave the request unchecked. */
-  identify?: (request: Request) => Attributes | null | Promise<Attributes | null>;
+  identify?: (request: Request) => Identity | null | Promise<Identity | null>;
+  /** The only limits that apply. */
+  limits?: readonly string[];
+  /** Default: 1. A request that passes several instances pays each limit once, at the highest cost. */
+  cost?: number | ((request: Request) => number | Promise<number>);
   /** Addresses, networks, "loopback" and "private", whose X-Forwarded-For is believed. `[]` ignores that header. */
   trustedProxies?: readonly string[];
   /** The longest wait for a leaky bucket. A request with a longer delay is denied. Default: 5000. */
@@ -35,29 +47,10 @@ export interface MiddlewareOptions<Request> extends SharedClient {
   report?: boolean;
 }
 
-/** Which spellings of a path the application's router tells apart. */
-export interface Routing {
-  caseSensitive: boolean;
-  /** A trailing slash makes another route. */
-  strict: boolean;
-}
-
-/** A request's target: as it was sent, and the path and URL that the application takes its route and query from. */
-export interface Target {
-  sent: Raw;
-  path: Raw;
-  url: Raw;
-}
-
 export type Verdict =
   | { action: "pass"; decision?: Decision; headers: Record<string, string> }
   | ({ action: "refuse" } & Refusal)
   | { action: "drop" };
-
-interface Checked {
-  attributes: Attributes;
-  decision: Decision;
-}
 
 export function clientOf({ client, ...options }: SharedClient): Client {
   if (!client) return new Client(options);
@@ -65,13 +58,22 @@ export function clientOf({ client, ...options }: SharedClient): Client {
   return client;
 }
 
+function requireCost(cost: unknown): number {
+  if (typeof cost === "number" && Number.isSafeInteger(cost) && cost >= 0) return cost;
+  throw new RangeError(`cost is a whole number of at least 0, not ${inspect(cost)}`);
+}
+
+function requireLimits(limits: unknown): void {
+  const isName = (name: unknown) => typeof name === "string" && /^[\w.-]{1,64}$/.test(name);
+  if (Array.isArray(limits) && limits.length > 0 && limits.length <= LIMITS_MAX && limits.every(isName)) return;
+  throw new TypeError(`limits is a list of 1 to ${LIMITS_MAX} names, not ${inspect(limits)}`);
+}
+
 export class Middleware<Request> {
   readonly client: Client;
-  readonly #options: Pick<MiddlewareOptions<Request>, "identify" | "xRateLimitHeaders" | "report">;
+  readonly #options: Pick<MiddlewareOptions<Request>, "identify" | "limits" | "cost" | "xRateLimitHeaders" | "report">;
   readonly #maxDelayMs: number;
-  readonly #proxies: Proxies;
-  readonly #ipHeader: string;
-  readonly #sources: [string, ParsedSource[]][];
+  readonly #reader: RequestReader;
   /** The releases under way, by `ip`. A client's next request waits for them, or it could find its own slot taken. */
   readonly #releases = new Map<unknown, Promise<void>>();
 
@@ -79,15 +81,15 @@ export class Middleware<Request> {
     options: MiddlewareOptions<Request>,
     private readonly routing: Routing,
   ) {
-    const { attributes, identify, trustedProxies, maxDelayMs = 5000, xRateLimitHeaders, report, ...others } = options;
+    const { attributes, trustedProxies, maxDelayMs = 5000, ...rest } = options;
+    const { identify, limits, cost, xRateLimitHeaders, report, ...others } = rest;
     // A bad parameter would make every request a 400.
     if (!(maxDelayMs >= 0 && maxDelayMs <= 60_000)) throw new RangeError(`maxDelayMs is 0 to 60000, not ${maxDelayMs}`);
-    const { ip, ...sources } = { ip: "X-Forwarded-For", api_key: "X-Api-Key", ...attributes };
-    this.#options = { identify, xRateLimitHeaders, report };
+    if (limits !== undefined) requireLimits(limits);
+    if (cost !== undefined && typeof cost !== "function") requireCost(cost);
+    this.#options = { identify, limits, cost, xRateLimitHeaders, report };
     this.#maxDelayMs = maxDelayMs;
-    this.#proxies = new Proxies(trustedProxies);
-    this.#ipHeader = parseSources("ip", ip).at(0)?.name ?? "";
-    this.#sources = Object.entries(sources).map(([name, source]) => [name, parseSources(name, source)]);
+    this.#reader = new RequestReader(attributes, trustedProxies);
     this.client = clientOf(others);
   }
 
@@ -96,109 +98,71 @@ export class Middleware<Request> {
     const { socket } = message;
     const peer = socket.remoteAddress;
     // A connection that was reset has no peer any more. It must not be trusted like a Unix socket.
-    if (!peer && (socket.destroyed || socket.localAddress)) return { action: "drop" };
-    const identified = await this.#options.identify?.(request);
-    if (identified === null) return { action: "pass", headers: {} };
+    if (!peer && (socket.destroyed || socket.localAddress)) return drop(response);
+    const identity = await this.#options.identify?.(request);
+    if (identity === null) return { action: "pass", headers: {} };
     if (!isWellFormed(target.sent)) return { action: "refuse", ...MALFORMED };
+    const { cost: costOf } = this.#options;
+    const cost = typeof costOf === "function" ? await costOf(request) : costOf;
+    const charges = Charges.of(message, this.client.session);
+    charges.xRateLimitHeaders ||= this.#options.xRateLimitHeaders;
     let checked: Checked;
     try {
-      checked = await this.#check(message, peer, target, identified ?? {});
+      if (typeof costOf === "function") requireCost(cost);
+      checked = await this.#check(this.#reader.read(message, peer, target, identity), cost, charges);
     } catch (error) {
-      if (hasCode(error, "INVALID_ARGUMENT")) return { action: "refuse", ...badRequest(error) };
-      if (!(error instanceof HeadroomError && error.isOutage)) throw error;
-      this.client.session.warn("failing closed", error);
-      return this.#refuse(error.code === "RESOURCE_EXHAUSTED" ? FULL : withoutNode(false, error.message));
+      return this.#refuseAfter(error, charges);
     }
-    const { decision } = checked;
-    if (!decision.allowed) return this.#refuse(decision);
-    const holdsSlots = decision.limits.some((limit) => limit.lease);
+    const decision = charges.merge(checked.decision);
+    if (!decision.allowed) return refuse(decision, charges);
+    charges.add(checked);
+    const holdsSlots = checked.decision.limits.some((limit) => limit.lease);
     if (holdsSlots) this.#holdSlots(checked, message, response);
     // Only a node of an older release answers with more than maxDelayMs.
     if (decision.delayMs > 0) await sleep(Math.min(decision.delayMs, this.#maxDelayMs));
-    if (holdsSlots && hasEnded(message, response)) return { action: "drop" }; // Its work would run without them.
-    if (this.#options.report) this.#reportOutcome(checked, message, response);
-    return { action: "pass", decision, headers: responseHeaders(decision, this.#options) };
+    if (holdsSlots && hasEnded(message, response)) return drop(response); // Nobody waits for its work.
+    if (this.#options.report) this.#reportOutcome(checked, charges, message, response);
+    return { action: "pass", decision, headers: responseHeaders(decision, charges) };
   }
 
-  #refuse(decision: Decision): Verdict {
-    return { action: "refuse", ...denial(decision, responseHeaders(decision, this.#options)) };
+  /** Throws what is the application's fault, so that the framework answers with 500. */
+  #refuseAfter(error: unknown, charges: Charges): Verdict {
+    const { session } = this.client;
+    if (hasCode(error, "INVALID_ARGUMENT")) {
+      session.warn("refusing a request", error, "request");
+      return { action: "refuse", ...badRequest(error) };
+    }
+    if (error instanceof HeadroomError && error.isOutage) {
+      session.warn("failing closed", error);
+      return refuse(error.code === "RESOURCE_EXHAUSTED" ? FULL : withoutNode(false, error.message), charges);
+    }
+    session.warn("cannot check a request", error, "application");
+    throw error;
   }
 
-  async #check(message: IncomingMessage, peer: string | undefined, target: Target, more: Attributes): Promise<Checked> {
-    // The request line is the application's own. Headers such as X-Forwarded-Uri would let a client forge it.
-    const authority = headerValues(message, ":authority").at(0) ?? headerValues(message, "host").at(-1) ?? "";
-    const attributes: Record<string, Attributes[string]> = {
-      ip: this.#proxies.client(peer, headerValues(message, this.#ipHeader)),
-      method: toValue(message.method ?? "").toUpperCase(),
-      host: toHost(authority),
-      path: undefined,
-    };
-    let { path } = target;
-    for (const [name, sources] of this.#sources) {
-      const value = firstValue({ url: target.url, rawHeaders: message.rawHeaders }, name, sources);
-      if (!value) continue;
-      if (name === "path") path = pathOf(value);
-      else if (name === "host") attributes.host = toHost(value);
-      else attributes[name] = name === "method" ? toValue(value).toUpperCase() : toValue(value);
-    }
-    for (const [name, value] of Object.entries(more)) {
-      attributes[name] = typeof value === "string" ? toValue(toRaw(value)) : value;
-    }
+  async #check({ attributes, paths, invalid }: Reading, cost: number | undefined, charges: Charges): Promise<Checked> {
     if (this.#releases.size > 0) await this.#releases.get(attributes.ip);
-    if ("path" in more) return this.#ask(attributes);
-
-    const checked = await this.#checkSpellings(attributes, path);
-    if (!checked.decision.allowed || checked.decision.reason !== "rule") return checked;
-    // An allow rule must hold for the literal path too. It has charged nothing, so that check takes its place.
-    const literal = this.#fold(literalPath(path));
-    return literal === checked.attributes.path ? checked : this.#ask({ ...attributes, path: literal });
-  }
-
-  /**
-   * Spellings that reach one route share the counters of one: lower case, without a trailing slash. But a limit that
-   * is written for "/getUser" must not miss that path, so a spelling stays if it meets all those limits and more.
-   */
-  async #checkSpellings(attributes: Attributes, raw: Raw): Promise<Checked> {
-    const written = normalPath(raw);
-    const withDots = normalPath(raw, true);
-    const folded = this.#fold(written);
-    if (withDots !== written) return this.#ask({ ...attributes, path: folded }, this.#fold(withDots));
-    if (folded !== written) {
-      const usual = await this.#askIfCovers(attributes, folded, written);
-      if (usual) return usual;
-      const own = await this.#askIfCovers(attributes, written, folded);
-      if (own) {
-        const advice = "set fold_case for the attribute path, and write it without a trailing slash";
-        this.client.session.warn(`a limit on ${JSON.stringify(written)} misses other spellings`, advice);
-        return own;
+    const { session } = this.client;
+    const options = { cost, limits: this.#options.limits, maxDelayMs: this.#maxDelayMs };
+    const ask = async (path: Attributes[string], readings?: Fields) => {
+      const params = checkParams(Object.assign({}, attributes, { path }), options);
+      try {
+        return await charges.check(session, Object.assign(params, readings, { invalid_attributes: invalid }));
+      } catch (error) {
+        // An older node cannot tell whether a limit uses the attribute.
+        const isOlder = invalid && error instanceof HeadroomError && unknownKey(error) === "invalid_attributes";
+        throw isOlder ? invalidArgument(Object.values(invalid)[0]) : error;
       }
-    }
-    return this.#ask({ ...attributes, path: folded });
+    };
+    return session.observe("check", { attributes }, () =>
+      paths ? new Spellings(this.routing, session, ask).check(paths) : ask(attributes.path),
+    );
   }
 
-  /** The node refuses the check, and charges nothing, if `otherPath` meets a limit that `path` does not. */
-  async #askIfCovers(attributes: Attributes, path: string, otherPath: string): Promise<Checked | undefined> {
-    try {
-      return await this.#ask({ ...attributes, path }, otherPath);
-    } catch (error) {
-      if (hasCode(error, "INVALID_ARGUMENT")) return undefined;
-      throw error;
-    }
-  }
-
-  #fold(path: string): string {
-    const { caseSensitive, strict } = this.routing;
-    const cased = caseSensitive ? path : toValue(toRaw(path.toLowerCase()));
-    return !strict && cased.length > 1 && cased.endsWith("/") ? cased.slice(0, -1) : cased;
-  }
-
-  async #ask(attributes: Attributes, otherPath?: string): Promise<Checked> {
-    return { attributes, decision: await this.client.check(attributes, { otherPath, maxDelayMs: this.#maxDelayMs }) };
-  }
-
-  #holdSlots({ attributes: { ip }, decision }: Checked, message: IncomingMessage, response: ServerResponse): void {
+  #holdSlots({ params, decision }: Checked, message: IncomingMessage, response: ServerResponse): void {
+    const { ip } = params.attributes as Fields;
     const lease = new Lease(this.client.session, decision).keep();
-    onEnd(message, response, () => {
+    onWorkEnd(message, response, () => {
       const released = lease.release().then(() => {
         if (this.#releases.get(ip) === released) this.#releases.delete(ip);
       });
@@ -206,12 +170,26 @@ export class Middleware<Request> {
     });
   }
 
-  #reportOutcome({ attributes }: Checked, message: IncomingMessage, response: ServerResponse): void {
-    const report = (status: number) => {
-      void this.client.session.quietly("report an outcome", this.client.report(attributes, status));
+  #reportOutcome({ params }: Checked, charges: Charges, message: IncomingMessage, response: ServerResponse): void {
+    const { session } = this.client;
+    const request = { attributes: { ...charges.attributes }, full_path: params.full_path };
+    const isWatched = charges.report !== undefined;
+    charges.report = (status) => {
+      void session.quietly("report an outcome", session.adjust("report", { ...request, status }));
     };
+    if (isWatched) return;
     onEnd(message, response, () => {
-      onStatus(response, report);
+      onStatus(response, (status) => charges.report?.(status));
     });
   }
+}
+
+function refuse(decision: Decision, charges: Charges): Verdict {
+  return { action: "refuse", ...denial(decision, responseHeaders(decision, charges)) };
+}
+
+/** No handler will end the response, which is what the request's slots wait for. */
+function drop(response: ServerResponse): Verdict {
+  if (!response.writableEnded) response.destroy();
+  return { action: "drop" };
 }

@@ -1,5 +1,6 @@
 /** Where the middleware finds an attribute: in a header, the query, a cookie or a bearer token. */
 
+import { isUtf8 } from "node:buffer";
 import { invalidArgument } from "../errors.js";
 import { percentDecode, type Raw, toRaw, trimBlanks } from "./values.js";
 
@@ -10,6 +11,8 @@ export type Sources = Source | readonly Source[] | null;
 export interface Head {
   url?: Raw;
   rawHeaders: Raw[];
+  /** What the application reads. Authentication may have changed it, and a serverless adapter sets nothing else. */
+  headers: Readonly<Record<string, unknown>>;
 }
 
 export interface ParsedSource {
@@ -18,7 +21,7 @@ export interface ParsedSource {
 }
 
 const DECODED_BYTES_MAX = 8192;
-const REQUEST_LINE = ["method", "path", "host"];
+export const REQUEST_LINE = ["method", "path", "host"];
 const CONFLICTS = {
   header: "a header has several values, or is misspelt",
   query: "a query parameter has several values",
@@ -52,14 +55,29 @@ export function firstValue(head: Head, attribute: string, sources: ParsedSource[
   return sources.map((source) => onlyValue(head, attribute, source)).find(Boolean);
 }
 
-/** A header's values that are not empty. */
-export function headerValues({ rawHeaders }: Head, name: string, spelling = lowerCase): Raw[] {
-  const values: Raw[] = [];
-  for (let i = 0; i < rawHeaders.length; i += 2) {
-    if (rawHeaders[i].length !== name.length || spelling(rawHeaders[i]) !== spelling(name)) continue;
-    values.push(trimBlanks(rawHeaders[i + 1]));
+/** A header's values that are not empty: its lines as they were sent, unless the application has set or removed it. */
+export function headerValues({ headers, rawHeaders }: Head, name: string, spelling = lowerCase): Raw[] {
+  const linesOf = new Map<string, Raw[]>();
+  for (const key of Object.keys(headers)) {
+    if (key.length === name.length && spelling(key) === spelling(name)) linesOf.set(key, []);
   }
-  return values.filter(Boolean);
+  for (let i = 0; i < rawHeaders.length; i += 2) {
+    if (rawHeaders[i].length === name.length) linesOf.get(lowerCase(rawHeaders[i]))?.push(rawHeaders[i + 1]);
+  }
+  const values: Raw[] = [];
+  for (const [key, lines] of linesOf) {
+    const value = headers[key];
+    // Of several lines, Node keeps the first or joins them.
+    const isAsSent = value === lines[0] || value === lines.join(key === "cookie" ? "; " : ", ");
+    values.push(...(isAsSent ? lines : [value ?? []].flat().map(assignedValue)));
+  }
+  return values.map(trimBlanks).filter(Boolean);
+}
+
+/** The application may assign text, or the bytes that it has found in another header. */
+function assignedValue(value: unknown): Raw {
+  const text = String(value);
+  return /^[^\u0100-\uffff]*$/.test(text) && isUtf8(Buffer.from(text, "latin1")) ? text : toRaw(text);
 }
 
 function lowerCase(name: string): string {

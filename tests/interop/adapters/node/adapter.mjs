@@ -1,9 +1,11 @@
 #!/usr/bin/env node
 // The agent and the servers that clients/conformance/README.md asks of a client.
 
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import net from "node:net";
 import { createInterface } from "node:readline";
-import { Client, DeniedError, HeadroomError } from "headroom-client";
+import { Client, DeniedError, HeadroomError, responseHeaders } from "headroom-client";
 
 const [mode, json] = process.argv.slice(2);
 const given = JSON.parse(json);
@@ -23,10 +25,22 @@ const middlewareOptions = {
   xRateLimitHeaders: given.x_ratelimit_headers,
   maxDelayMs: given.max_delay_ms,
   report: given.report,
+  limits: given.limits,
+  cost: given.cost,
+  identify: {
+    object: ({ headers }) => ({ user: { toString: () => headers["x-api-key"] } }),
+    opaque: () => ({ user: {} }),
+  }[given.identify],
 };
+const instances = [middlewareOptions, ...(given.inner ? [{ ...clientOptions, fail: given.fail, ...given.inner }] : [])];
+const LARGE_BYTES = 32 << 20;
 
 async function agent() {
-  const client = new Client({ ...clientOptions, fail: given.fail });
+  const events = [];
+  const waiters = [];
+  const onEvent = ({ method, decision, error }) =>
+    events.push({ method, allowed: decision?.allowed ?? null, error: error?.code ?? null });
+  const client = new Client({ ...clientOptions, fail: given.fail, onEvent });
   let lease, reservation;
   const calls = {
     async check({ attributes, cost }) {
@@ -52,11 +66,48 @@ async function agent() {
       return { allowed: true };
     },
     settle: async ({ actual }) => void (await reservation.settle(actual)),
+    cancel: async () => void (await reservation.cancel()),
+    async reserve_and_fail({ attributes, estimate }) {
+      const failure = new Error("the work fails");
+      await client.withReservation(attributes, estimate, () => Promise.reject(failure)).catch((error) => {
+        if (error !== failure) throw error;
+      });
+    },
+    waiters({ attributes, calls, timeout_ms }) {
+      for (let i = 0; i < calls; i++) {
+        const controller = new AbortController();
+        const ended = Promise.allSettled([client.wait(attributes, timeout_ms, { signal: controller.signal })]);
+        waiters.push({ controller, ended });
+      }
+    },
+    async cancel_waiters({ calls }) {
+      for (const { controller, ended } of waiters.splice(0, calls)) {
+        controller.abort();
+        await ended;
+      }
+    },
+    async throttle({ name, rate }) {
+      const decision = await client.throttle(name, rate);
+      return { allowed: decision.allowed, policy: responseHeaders(decision)["RateLimit-Policy"] };
+    },
+    async flood({ attributes, calls, work_ms }) {
+      const counts = { allowed: 0, failed: 0 };
+      const handle = async () => {
+        const { allowed, failure } = await client.check(attributes);
+        counts.allowed += Number(allowed);
+        counts.failed += Number(Boolean(failure));
+        for (const end = performance.now() + work_ms; allowed && performance.now() < end; );
+      };
+      await Promise.all(Array.from({ length: calls }, handle));
+      return counts;
+    },
+    events: () => ({ events: events.splice(0) }),
   };
   for await (const line of createInterface({ input: process.stdin })) {
     const input = JSON.parse(line);
     console.log(JSON.stringify(await answer(() => calls[input.call](input))));
   }
+  await calls.cancel_waiters({ calls: waiters.length });
   await client.close();
 }
 
@@ -71,24 +122,47 @@ async function answer(call) {
   }
 }
 
+function authenticate({ headers }, _response, next) {
+  if (headers["x-login"]) headers["x-api-key"] = headers["x-login"];
+  next();
+}
+
+/** The status and body for a header X-Test other than "hold". */
+async function outcome(test = "200") {
+  if (test === "crash") throw new Error("the handler crashes");
+  if (test === "large") return [200, Buffer.alloc(LARGE_BYTES)];
+  if (!test.startsWith("work:")) return [Number(test), "ok"];
+  await once(net.connect(Number(test.slice("work:".length)), "127.0.0.1").resume(), "close");
+  return [200, "ok"];
+}
+
 async function serveExpress(middleware) {
   const { default: express } = await import("express");
-  const app = express().use(middleware, (request, response) => {
-    const test = request.get("X-Test");
-    if (test === "crash") throw new Error("the handler crashes");
-    if (test === "hold") response.write("ok");
-    else response.status(Number(test ?? 200)).end("ok");
+  const app = express().use(authenticate, middleware, async (request, response) => {
+    if (request.get("X-Test") === "hold") {
+      response.write("ok");
+      return once(response, "close");
+    }
+    const [status, body] = await outcome(request.get("X-Test"));
+    response.status(status).end(body);
   });
   const server = (given.mount ? express().use(given.mount, app) : app).listen(0, "127.0.0.1", () => {
     console.log(server.address().port);
   });
+  return server;
 }
 
 const servers = {
   async express() {
     const { headroom } = await import("headroom-client/express");
+    const { limitUpgrades } = await import("headroom-client/upgrade");
+    const { WebSocketServer } = await import("ws");
     // The application has no router that ignores letter case or a trailing slash, and neither does forward auth.
-    await serveExpress(headroom({ ...middlewareOptions, caseSensitive: true, strict: true }));
+    const routing = { caseSensitive: true, strict: true };
+    const server = await serveExpress(instances.map((options) => headroom({ ...options, ...routing })));
+    const sockets = new WebSocketServer({ noServer: true });
+    const accept = (request, socket, head) => sockets.handleUpgrade(request, socket, head, () => {});
+    server.on("upgrade", limitUpgrades({ ...middlewareOptions, ...routing }, accept));
   },
 
   async "express-rate-limit"() {
@@ -108,16 +182,18 @@ const servers = {
     const { default: fastify } = await import("fastify");
     const { headroom } = await import("headroom-client/fastify");
     const { PassThrough } = await import("node:stream");
-    const handler = (request, reply) => {
-      const test = request.headers["x-test"];
-      if (test === "crash") throw new Error("the handler crashes");
-      if (test !== "hold") return reply.code(Number(test ?? 200)).send("ok");
+    const handler = async (request, reply) => {
+      if (request.headers["x-test"] !== "hold") {
+        const [status, body] = await outcome(request.headers["x-test"]);
+        return reply.code(status).send(body);
+      }
       const body = new PassThrough();
       body.write("ok");
       return reply.send(body);
     };
     const application = async (app) => {
-      await app.register(headroom, middlewareOptions);
+      app.addHook("onRequest", authenticate);
+      for (const options of instances) await app.register(headroom, options);
       app.all("/*", handler).setNotFoundHandler(handler);
     };
     const server = fastify().register(application, { prefix: given.mount });
