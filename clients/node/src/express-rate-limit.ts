@@ -6,12 +6,17 @@ import { clientOf, type SharedClient } from "./http/middleware.js";
 import { toRaw, toValue } from "./http/values.js";
 import type { Fields } from "./rpc/shape.js";
 
-/** A store only counts, since express-rate-limit may compute another limit for each request. */
+/** A regional store only counts, since express-rate-limit may compute another limit for each request. */
 const UNREACHABLE = Number.MAX_SAFE_INTEGER;
 
 export interface StoreOptions extends Omit<SharedClient, "fail"> {
   /** Limiters with the same prefix and window share their counts. Default: "rl:". */
   prefix?: string;
+  /** "global" counts over all regions. It needs `cap: "loose"`, and a limiter whose `limit` is a number. */
+  scope?: "region" | "global";
+  cap?: "loose";
+  /** What each side of a network partition may use of a global limit. Default: "share". */
+  onPartition?: "share" | "observed" | "whole";
 }
 
 /**
@@ -22,16 +27,30 @@ export class HeadroomStore implements Store {
   readonly prefix: string;
   readonly localKeys = false;
   readonly #client: Client;
+  /** The parameters of a global counter. */
+  readonly #global: Fields | undefined;
   #windowMs = 60_000;
+  #limit: unknown;
 
-  constructor({ prefix = "rl:", ...options }: StoreOptions = {}) {
+  constructor({ prefix = "rl:", scope = "region", cap, onPartition, ...options }: StoreOptions = {}) {
     if ("fail" in options) throw new TypeError("in place of fail, give passOnStoreError to express-rate-limit");
+    if (!["region", "global"].includes(scope)) throw new TypeError(`scope is "region" or "global", not "${scope}"`);
+    if (scope === "global" ? cap !== "loose" : (cap ?? onPartition)) {
+      throw new TypeError('a store that counts over all regions has both scope: "global" and cap: "loose"');
+    }
+    if (onPartition && !["share", "observed", "whole"].includes(onPartition)) {
+      throw new TypeError(`onPartition is "share", "observed" or "whole", not "${onPartition}"`);
+    }
     this.prefix = prefix;
+    // express-rate-limit takes back denied hits too, so they must have been counted.
+    this.#global = cap && { scope, cap, on_partition: onPartition, count_denied: true };
     this.#client = clientOf(options);
   }
 
-  init({ windowMs }: { windowMs: number }): void {
+  init({ windowMs, limit }: { windowMs: number; limit?: unknown }): void {
     this.#windowMs = Math.ceil(windowMs);
+    this.#limit = limit;
+    this.#amount();
   }
 
   async increment(key: string): Promise<ClientRateLimitInfo> {
@@ -41,7 +60,7 @@ export class HeadroomStore implements Store {
       if (!hasCode(error, "RESOURCE_EXHAUSTED")) throw error;
       // Whoever can make up keys can fill a node, so this is a denial and no outage.
       this.#client.session.warn("denying", error);
-      return { totalHits: UNREACHABLE, resetTime: new Date(Date.now() + Number(FULL.retryAfterMs)) };
+      return hits(UNREACHABLE, Number(FULL.retryAfterMs));
     }
   }
 
@@ -64,13 +83,26 @@ export class HeadroomStore implements Store {
     return this.#client.close();
   }
 
+  /** Regions tell each other of hits as the limit comes near, so a global counter must have the real one. */
+  #amount(): number {
+    if (!this.#global) return UNREACHABLE;
+    if (typeof this.#limit === "number") return Math.min(Math.floor(this.#limit), UNREACHABLE);
+    throw new TypeError("a global store needs a limit that is a number: make a limiter for each amount");
+  }
+
   #counter(key: string): Fields {
-    const rate = `${UNREACHABLE} per ${this.#windowMs}ms`;
-    return { key: toValue(toRaw(this.prefix + key)), rate, algorithm: "fixed_window" };
+    const rate = `${this.#amount()} per ${this.#windowMs}ms`;
+    return { key: toValue(toRaw(this.prefix + key)), rate, algorithm: "fixed_window", ...this.#global };
   }
 
   async #count(key: string, params: Fields): Promise<ClientRateLimitInfo> {
     const [row] = readDecision(await this.#client.call("throttle", { ...this.#counter(key), ...params })).limits;
-    return { totalHits: row.limit - row.remaining, resetTime: new Date(Date.now() + row.resetAfterMs) };
+    // A node does not tell by how much a limit is exceeded.
+    if (!row.allowed) return hits(this.#amount() + 1, row.retryAfterMs ?? row.resetAfterMs);
+    return hits(row.limit - row.remaining, row.resetAfterMs);
   }
+}
+
+function hits(totalHits: number, resetAfterMs: number): ClientRateLimitInfo {
+  return { totalHits, resetTime: new Date(Date.now() + resetAfterMs) };
 }

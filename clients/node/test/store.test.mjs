@@ -1,11 +1,15 @@
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
+import { once } from "node:events";
 import http from "node:http";
 import net from "node:net";
+import { createInterface } from "node:readline";
 import { after, test } from "node:test";
 import express from "express";
 import { rateLimit } from "express-rate-limit";
 import { HeadroomStore } from "headroom-client/express-rate-limit";
+import { startFake } from "headroom-client/testing";
 import { get, listen, SILENT_LOGGER, startNode, statuses, until } from "./support.mjs";
 
 /** A window with more than a day left, so that no test crosses its end. */
@@ -68,4 +72,44 @@ test("in an outage passOnStoreError decides, and decrement does not reject", asy
   const warnings = [];
   await new HeadroomStore({ ...down, logger: { warn: (warning) => warnings.push(warning) } }).decrement("k");
   assert.match(warnings.join(), /cannot take back a hit/);
+});
+
+const GLOBAL = { scope: "global", cap: "loose" };
+
+test("a global store counts the hits of all regions", async (t) => {
+  const program = (process.env.HEADROOMD ?? "headroomd").replace(/d$/, "");
+  const local = spawn(program, ["local", "--regions", "eu,us", "--json"], { stdio: ["ignore", "pipe", "ignore"] });
+  const exited = once(local, "exit");
+  t.after(() => local.kill("SIGINT") && exited);
+  const [line] = await Promise.race([once(createInterface(local.stdout), "line"), exited]);
+  const options = { ...GLOBAL, onPartition: "whole", prefix: "all:" };
+  const [eu, us] = await Promise.all(JSON.parse(line).nodes.map(({ rpc }) => serve(t, {}, { ...options, nodes: rpc })));
+  assert.deepEqual(await statuses(eu.port, ["/200", "/200"]), [200, 200]);
+  await until(async () => (await us.limiter.getKey("k"))?.totalHits === 2);
+  assert.deepEqual(await statuses(us.port, ["/200"]), [429]);
+});
+
+test("a global store tells the node the real limit, by which regions time their reports", async (t) => {
+  const fake = await startFake();
+  t.after(fake.close);
+  await get((await serve(t, { limit: 7 }, { ...GLOBAL, nodes: fake.address })).port, "/200");
+  assert.equal(fake.calls[0].params.rate, `7 per ${WINDOW_MS}ms`);
+});
+
+test("a global store takes back a denied hit without freeing another", async (t) => {
+  const { port, limiter } = await serve(t, { skipFailedRequests: true }, GLOBAL);
+  assert.deepEqual(await statuses(port, ["/200", "/200"]), [200, 200]);
+  for (let i = 0; i < 3; i++) {
+    assert.deepEqual(await statuses(port, ["/200"]), [429]);
+    await until(async () => (await limiter.getKey("k")).totalHits === 2);
+  }
+  await limiter.resetKey("k");
+  assert.deepEqual(await statuses(port, ["/200"]), [200]);
+});
+
+test("a global store refuses what it cannot hold", () => {
+  for (const options of [{ scope: "global" }, { cap: "loose" }, { ...GLOBAL, cap: "strict" }]) {
+    assert.throws(() => new HeadroomStore(options), /both scope: "global" and cap: "loose"/);
+  }
+  assert.throws(() => new HeadroomStore(GLOBAL).init({ windowMs: 1000, limit: () => 5 }), /limit that is a number/);
 });
