@@ -28,10 +28,13 @@ LIMITS = """limits:
 """
 # The README's servers listen on any free port of loopback, and print it.
 LISTEN = {
+    "const server = app.listen(3000);": "app.listen(3000);",
     "app.listen(3000);": 'const server = app.listen(0, "127.0.0.1", () => console.log(server.address()));',
     "app.listen({ port: 3000 });":
         'app.listen({ host: "127.0.0.1", port: 0 }).then(() => console.log(app.server.address()));',
 }
+HANDSHAKE = {"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13",
+             "Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ=="}
 
 
 def blocks(language):
@@ -60,9 +63,9 @@ def started(folder, pattern, *command):
             process.kill()
 
 
-def log_in(port):
+def log_in(port, headers):
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", int(port), timeout=60)) as connection:
-        connection.request("POST", "/login")
+        connection.request("GET" if headers else "POST", "/login", headers=headers)
         return connection.getresponse().status
 
 
@@ -88,19 +91,22 @@ class NodeClient(unittest.TestCase):
         (folder / "package.json").write_text("{}")
         (folder / "limits.yaml").write_text(LIMITS)
         run(folder, *install)
-        for package in ("express", "express-rate-limit", "fastify", "@types"):
+        for package in ("express", "express-rate-limit", "fastify", "ws", "@types"):
             (folder / "node_modules" / package).symlink_to(self.source / "node_modules" / package)
         return folder
 
     def run_the_readme(self, folder):
-        *servers, client = blocks("js")
-        self.assertEqual(len(servers), 3)
+        *servers, client, tests = blocks("js")
+        self.assertEqual(len(servers), 4)
         for script in (folder / "example.mjs", folder / "example.cjs"):
             for code in servers:
                 with self.example(script, code), started(folder, r"port: (\d+)", "node", script) as port:
+                    headers, admitted = (HANDSHAKE, 101) if "limitUpgrades" in code else ({}, 200)
                     # The store's window can end between two requests, but not twice.
-                    statuses = [log_in(port) for _ in range(5 if "HeadroomStore" in code else 3)]
-                    self.assertEqual((statuses[:2], 429 in statuses), ([200, 200], True), code)
+                    statuses = [log_in(port, headers) for _ in range(5 if "HeadroomStore" in code else 3)]
+                    self.assertEqual((statuses[:2], 429 in statuses), ([admitted] * 2, True), code)
+            with self.example(script, tests):
+                self.assertRegex(run(folder, "node", script), r"(?m)^. pass 2$")
             with self.example(script, client) as address:
                 self.assertEqual(run(folder, "node", script), "go ahead\n")
                 ask = f"""new (require("headroom-client").Client)({{ nodes: "{address}", timeoutMs: 30000 }})
