@@ -1,0 +1,63 @@
+"""A process's own delay is not its node's silence. clients/conformance/ has a flood of requests."""
+import asyncio
+import os
+import sys
+import threading
+import time
+
+import headroom
+from support import NodeCase, new_key
+
+
+class Busy(NodeCase):
+    LIMITS = "limits: [{name: one, key: k, rate: 1/d}]"
+
+    def check_beside_a_task_that_blocks(self, seconds, timeout):
+        async def block():
+            while True:
+                await asyncio.sleep(0)
+                time.sleep(seconds)
+
+        async def check():
+            async with headroom.AsyncClient(self.address, timeout=timeout) as client:
+                blocker = asyncio.create_task(block())
+                decision = await client.check({"k": new_key()})
+                blocker.cancel()
+                return decision
+
+        return asyncio.run(check())
+
+    def check_beside_a_thread_that_blocks(self, seconds, timeout):
+        """Whenever the caller has sent something, another thread computes for so long before it may go on."""
+        def compute():
+            ends_at = time.thread_time() + seconds
+            while time.thread_time() < ends_at:
+                pass
+
+        def after_a_send(_frame, event, function):
+            if event == "c_return" and function.__name__ == "sendall":
+                thread = threading.Thread(target=compute)
+                thread.start()
+                thread.join()
+
+        with headroom.Client(self.address, timeout=timeout) as client:
+            sys.setprofile(after_a_send)
+            try:
+                return client.check({"k": new_key()})
+            finally:
+                sys.setprofile(None)
+
+    def test_a_healthy_node_decides(self):
+        for check in self.check_beside_a_task_that_blocks, self.check_beside_a_thread_that_blocks:
+            with self.subTest(check.__name__):
+                self.assertIsNone(check(0.5, 0.4).failure)
+
+    def test_a_hung_node_is_still_given_up(self):
+        self.node.pause()
+        try:
+            os.waitid(os.P_PID, self.node.process.pid, os.WSTOPPED)
+            for check in self.check_beside_a_task_that_blocks, self.check_beside_a_thread_that_blocks:
+                self.assertIn("in time", check(0.005, 0.1).failure)
+        finally:
+            self.node.resume()
+            self.region.settle()
