@@ -2,7 +2,7 @@
 
 #include "base/minmax.h"
 
-#define ENTRIES_MIN 16U
+#define ENTRIES_MIN 4096U
 
 /* Callers round an age to milliseconds. */
 #define ROUNDING_NS (HR_NS_PER_MS / 2)
@@ -44,11 +44,11 @@ uint64_t hr_shadow_log_add(struct hr_shadow_log *log, struct hr_shadow_check che
     return log->count;
 }
 
-/* The entry stays in its chain, in which no counter has the inverted id. */
+/* The entry stays in its chain, under an id that no counter has. */
 void hr_shadow_log_cancel(struct hr_shadow_log *log, uint64_t number)
 {
     if (holds(log, number)) {
-        log->entries[number & log->mask].check.counter ^= UINT64_MAX;
+        log->entries[number & log->mask].check.counter = 0;
     }
 }
 

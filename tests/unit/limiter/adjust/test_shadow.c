@@ -133,11 +133,11 @@ static void a_full_log_forgets_its_oldest_denials(void **state)
     (void)state;
     open_with(HR_FIXED_WINDOW, 256);
     assert_true(reserve(ANN, 100));
-    for (int i = 0; i < 40; i++) {
+    for (int i = 0; i < 5000; i++) {
         assert_false(reserve(ANN, 10));
     }
-    for (int i = 0; i <= 256 / 16; i++) {
-        assert_int_equal(adjust(HR_ADJUST_REFUND, true, 1, 0), i == 256 / 16);
+    for (int i = 0; i <= 4096; i++) {
+        assert_int_equal(adjust(HR_ADJUST_REFUND, true, 1, 0), i == 4096);
     }
     fixture_close(&node);
 }
