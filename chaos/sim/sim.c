@@ -161,7 +161,7 @@ static void end_boot(struct hr_sim *sim, uint32_t node)
 
 /* The process ends, and all that it had is on its disk first; but on a disk that takes nothing it is as after a crash.
  */
-static void end_cleanly(struct hr_sim *sim, uint32_t node)
+void hr_sim_end_cleanly(struct hr_sim *sim, uint32_t node)
 {
     struct hr_sim_member *member = &sim->members[node];
     struct hr_now now = hr_sim_now(sim, member);
@@ -208,7 +208,7 @@ static void wake(struct hr_sim *sim, uint32_t node)
         hr_sim_take_answers(sim, node, now);
     }
     if (member->is_leaving && hr_sim_node_leave(&member->node, now)) {
-        end_cleanly(sim, node);
+        hr_sim_end_cleanly(sim, node);
         return;
     }
     hr_sim_turn(sim, node, now);

@@ -156,15 +156,24 @@ static void set_clock(struct hr_sim *sim, uint32_t node, const struct condition 
     hr_checker_stepped(sim->checker, hr_sim_domain(sim, node), hr_sim_now(sim, member));
 }
 
-/* A node that is still stopping when it is due to start is killed. A start syncs the store, so it waits for a disk that
- * hangs. */
+static bool has_crashes(const struct hr_sim *sim)
+{
+    bool has = false;
+    for (uint32_t i = 0; i < sim->schedule->count; i++) {
+        has |= sim->schedule->all[i].strike == HR_STRIKE_CRASH;
+    }
+    return has;
+}
+
+/* A node that is still handing over when it is due to start gives that up, as after its timeout; in a schedule with
+ * crashes it is killed. A start syncs the store, so it waits for a disk that hangs. */
 static void set_boot(struct hr_sim *sim, uint32_t node, const struct condition *condition)
 {
     struct hr_sim_member *member = &sim->members[node];
     bool is_up = hr_sim_node_is_up(&member->node);
     bool is_late = member->is_leaving && !condition->is_stopped;
     if (is_up && (condition->is_down || is_late)) {
-        hr_sim_crash(sim, node);
+        (condition->is_down || member->is_paused || has_crashes(sim) ? hr_sim_crash : hr_sim_end_cleanly)(sim, node);
         is_up = false;
     }
     if (condition->is_wiped) {

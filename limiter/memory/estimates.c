@@ -77,6 +77,11 @@ static void write_loss(struct hr_marks *marks, uint64_t region, uint32_t partiti
     }
 }
 
+void hr_estimates_mark_loose(struct hr_estimates *estimates)
+{
+    write_loss(estimates->marks, ANY_REGION, HR_ALL_PARTITIONS, HR_LOSS_ANY, seconds_of(estimates));
+}
+
 static bool is_new_bucket(const struct hr_estimates *estimates, uint32_t bucket)
 {
     return (estimates->new_buckets[bucket / 8] >> bucket % 8 & 1) != 0;

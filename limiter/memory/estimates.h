@@ -62,6 +62,9 @@ void hr_estimates_mark_counter(struct hr_estimates *estimates, struct hr_id128 c
 /* `partition` may be HR_ALL_PARTITIONS. */
 void hr_estimates_mark_partition(struct hr_estimates *estimates, uint32_t partition, enum hr_loss loss);
 
+/* Writes a mark for all loose counters to the table. */
+void hr_estimates_mark_loose(struct hr_estimates *estimates);
+
 /* Writes the new marks to the table. */
 void hr_estimates_commit(struct hr_estimates *estimates);
 

@@ -328,7 +328,12 @@ static enum hr_err merge_state(struct intake *in, struct hr_cell *cell)
         return HR_OK;
     }
     (void)hr_cell_drop_note(in->limiter, cell);
+    const uint64_t before = is_quota ? cell->state.quota.used : 0;
     hr_merge_states(&cell->state, &theirs, proof, version, &in->context);
+    if (is_quota && in->arrival->source == HR_FROM_RETURNING_OWNER && in->arrival->proof == HR_PROOF_NONE &&
+        cell->state.quota.used != before) {
+        hr_estimates_mark_counter(&in->limiter->estimates, cell->id);
+    }
     if (is_quota && theirs.quota.used > 0) {
         note_merged_quota(in, cell, &theirs.quota, proof);
     }

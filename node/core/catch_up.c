@@ -138,6 +138,9 @@ void hr_catch_up_receive(struct hr_core *first, uint32_t member, struct hr_span 
     if (flags & FLAG_ASKS) {
         send_sum(first, &first->members->all[member], FLAG_ANSWERS, own_sum(first));
     }
+    if (!first->catch_up.is_current && known->flags == 0) { /* marks change too often to wait until they are equal */
+        hr_table_exchange_compare(&first->mark_exchange, first->members->all[member].id);
+    }
     if (!first->catch_up.is_current) {
         known->flags = flags;
         known->sum = hr_load64(body.at + 1);

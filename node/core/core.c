@@ -90,7 +90,7 @@ void hr_core_note_overrides(struct hr_core *core)
 {
     struct hr_core *first = core->first;
     bool is_first_entry = first->live->overrides == NULL && first->overrides.table.count > 0;
-    for (uint32_t i = 0; is_first_entry && i < hr_max(first->slice.count, 1U); i++) {
+    for (uint32_t i = 0; is_first_entry && i < first->slice.count; i++) {
         hr_limiter_use_overrides(first->limiters[i], &first->overrides);
     }
 }
@@ -152,7 +152,11 @@ enum hr_err hr_core_forget(struct hr_core *core, struct hr_span region, struct h
 
 enum hr_err hr_core_remove_region(struct hr_core *core, struct hr_span region, struct hr_now now)
 {
-    return core->caps == NULL ? HR_E_NOT_FOUND : hr_cap_keeper_remove_region(core->caps, region, now);
+    enum hr_err err = core->caps == NULL ? HR_E_NOT_FOUND : hr_cap_keeper_remove_region(core->caps, region, now);
+    if (err == HR_OK) { /* it may not have reported its last spending */
+        hr_estimates_mark_loose(core->estimates);
+    }
+    return err;
 }
 
 /* --- accessors --- */

@@ -251,6 +251,16 @@ const struct hr_holds *hr_core_holds(const struct hr_core *core);
 const struct hr_hot *hr_core_hot(const struct hr_core *core);
 struct hr_hot_counts hr_core_hot_counts(const struct hr_core *core); /* zeros on a standalone node */
 
+/* The journals of all workers, which must be paused. Zeros on a standalone node. */
+struct hr_core_journals {
+    uint64_t entries, entries_max, charged, dropped; /* as in hr_journal_counts */
+    hr_ns age_ns;                                    /* of the oldest entry */
+    uint32_t away;                                   /* nodes of the region that are away and may hold entries */
+    uint32_t left;                                   /* those of them that have left the cluster */
+};
+
+struct hr_core_journals hr_core_journals(const struct hr_core *first, hr_ns now);
+
 /* Packets refused for `reason`. The first core's count includes the other cores', as of their last pause. */
 uint64_t hr_core_refused(const struct hr_core *core, enum hr_refusal reason);
 struct hr_cap_keeper *hr_core_caps(const struct hr_core *core);

@@ -13,13 +13,12 @@
 /* How long a node that leaves waits for the journals of its region to be empty. */
 #define LEAVE_NS HR_NS_PER_S
 
+/* A node that stops with all others stays this long at least, because the leader may not know yet that it is leaving.
+ */
+#define LINGER_NS (50 * HR_NS_PER_MS)
+
 /* By then a working store has confirmed that the node is running. */
 #define STORE_NS HR_NS_PER_S
-
-static uint32_t worker_count(const struct hr_core *core)
-{
-    return hr_max(core->slice.count, 1U);
-}
 
 /* An exact merge would clear the flags that a crash has left on `reserved` counters. */
 void hr_core_mark_own(struct hr_core *core, enum hr_loss loss)
@@ -50,6 +49,12 @@ bool hr_core_write_off(struct hr_core *core, uint64_t member)
     return false;
 }
 
+static bool has_left(const struct hr_core *core, uint64_t id)
+{
+    const uint32_t member = hr_members_find(core->members, id);
+    return member == HR_MEMBER_NONE || core->members->all[member].state == HR_MEMBER_LEFT;
+}
+
 /* Returns whether a node of this region is still absent. This node's own absence ends when it has delivered all that it
  * brought. If the absence is older than its store, that was lost. */
 static bool review_absences(struct hr_core *core, bool has_delivered)
@@ -57,8 +62,7 @@ static bool review_absences(struct hr_core *core, bool has_delivered)
     struct hr_absence absence;
     bool has_absent = false;
     for (uint32_t cursor = 0; hr_estimates_next_absence(core->estimates, &cursor, &absence);) {
-        const uint32_t member = hr_members_find(core->members, absence.member);
-        const bool is_gone = member == HR_MEMBER_NONE || core->members->all[member].state == HR_MEMBER_LEFT;
+        const bool is_gone = has_left(core, absence.member);
         if (absence.member == core->node && has_delivered && !core->has_left) {
             hr_estimates_close_absence(core->estimates, cursor, absence.state.version <= core->run.first_version);
         } else if (is_gone && has_delivered && core->estimates->wall.ns / HR_NS_PER_S - absence.state.at_s > ABSENT_S) {
@@ -81,6 +85,33 @@ bool hr_core_may_leave(struct hr_core *core, hr_ns now)
     return !settling->has_backlog || now >= settling->leave_at;
 }
 
+bool hr_core_may_stop(struct hr_core *core, hr_ns now)
+{
+    struct hr_core_settling *settling = &core->settling;
+    settling->last_since = settling->last_since != 0 ? settling->last_since : now;
+    return now - settling->last_since >= LINGER_NS && hr_ownership_is_at_rest(core->ownership, now) &&
+           (!settling->has_backlog || now - settling->last_since >= LEAVE_NS);
+}
+
+struct hr_core_journals hr_core_journals(const struct hr_core *first, hr_ns now)
+{
+    struct hr_core_journals sum = {0};
+    struct hr_absence absence;
+    for (uint32_t i = 0; !first->is_alone && i < first->slice.count; i++) {
+        const struct hr_journal_counts one = hr_journal_counts(first->all[i]->journal);
+        sum.entries += one.entries;
+        sum.entries_max += one.entries_max;
+        sum.charged += one.charged;
+        sum.dropped += one.dropped;
+        sum.age_ns = hr_max(sum.age_ns, now - hr_min(one.oldest_at, now));
+    }
+    for (uint32_t cursor = 0; !first->is_alone && hr_estimates_next_absence(first->estimates, &cursor, &absence);) {
+        sum.away += absence.is_of_region;
+        sum.left += absence.is_of_region && has_left(first, absence.member);
+    }
+    return sum;
+}
+
 /* --- the region --- */
 
 /* When all nodes are back, a failover that is still open will not be merged. */
@@ -99,7 +130,7 @@ static void review_store(struct hr_core *core, hr_ns now)
 {
     struct hr_core_settling *settling = &core->settling;
     bool is_unconfirmed = false;
-    for (uint32_t i = 0; core->saves && i < worker_count(core); i++) {
+    for (uint32_t i = 0; core->saves && i < core->slice.count; i++) {
         is_unconfirmed |= core->all[i]->run.saved == 0;
     }
     if (is_unconfirmed && now - settling->started_at > STORE_NS) {
@@ -117,7 +148,7 @@ static void note_majority(struct hr_core *core, const struct hr_unsettled *unset
     if (core->estimates->has_crashed && !hr_defect(CRASH_UNMARKED)) {
         hr_core_mark_own(core, HR_LOSS_UNFLUSHED);
     }
-    for (uint32_t i = 0; i < worker_count(core); i++) {
+    for (uint32_t i = 0; i < core->slice.count; i++) {
         core->all[i]->estimates->has_crashed = false;
     }
     if (core->caps != NULL) {
@@ -129,7 +160,7 @@ static void review_region(struct hr_core *core, hr_ns now)
 {
     struct hr_core_settling *settling = &core->settling;
     enum hr_backlog own = HR_BACKLOG_NONE;
-    for (uint32_t i = 0; i < worker_count(core); i++) {
+    for (uint32_t i = 0; i < core->slice.count; i++) {
         own = hr_max(own, hr_journal_backlog(core->all[i]->journal));
     }
     const struct hr_unsettled unsettled = hr_ownership_unsettled(core->ownership, (uint8_t)own, now);
@@ -145,7 +176,7 @@ static void review_region(struct hr_core *core, hr_ns now)
         settling->review_at = now + REVIEW_NS;
         review_failovers(core);
     }
-    for (uint32_t i = 0; i < worker_count(core); i++) {
+    for (uint32_t i = 0; i < core->slice.count; i++) {
         core->all[i]->estimates->is_unsettled = !settling->is_settled;
         core->all[i]->estimates->awaits_charges = is_incomplete || unsettled.backlog >= HR_BACKLOG_QUOTA_CHARGES;
     }
@@ -157,7 +188,7 @@ void hr_core_update_estimates(struct hr_core *core, struct hr_now now)
     struct hr_core_settling *settling = &core->settling;
     hr_assert(core->first == core);
     const struct hr_wall wall = hr_limiter_wall(core->limiter, now);
-    for (uint32_t i = 0; i < worker_count(core); i++) {
+    for (uint32_t i = 0; i < core->slice.count; i++) {
         core->all[i]->estimates->wall = wall;
         core->all[i]->estimates->has_crashed &= !core->is_alone;
     }
@@ -166,7 +197,7 @@ void hr_core_update_estimates(struct hr_core *core, struct hr_now now)
     }
     bool may_commit =
         core->is_alone || core->store.is_draining || hr_ownership_has_majority(core->ownership, now.steady);
-    for (uint32_t i = 0; may_commit && i < worker_count(core); i++) {
+    for (uint32_t i = 0; may_commit && i < core->slice.count; i++) {
         hr_estimates_commit(core->all[i]->estimates);
         hr_history_commit(core->all[i]->limiter, now);
     }
@@ -174,7 +205,7 @@ void hr_core_update_estimates(struct hr_core *core, struct hr_now now)
         settling->changes = core->marks.changes;
         settling->changed_at = now.steady;
     }
-    for (uint32_t i = 0; i < worker_count(core); i++) {
+    for (uint32_t i = 0; i < core->slice.count; i++) {
         core->all[i]->estimates->may_have_failed =
             !core->is_alone && settling->changes > 0 &&
             now.steady - settling->changed_at < 2 * HR_ID_TTL_MS_MAX * HR_NS_PER_MS;

@@ -1,4 +1,5 @@
 #include "base/bump.h"
+#include "base/minmax.h"
 #include "node/core/core_state.h"
 #include "region/global/loose/peers.h"
 
@@ -329,7 +330,7 @@ static bool is_own(const void *core, struct hr_id128 counter, struct hr_now now)
 static void join_worker_pool(struct hr_core *core, const struct hr_core_config *config)
 {
     struct hr_slice slice = config->shard.slice;
-    core->slice = slice;
+    core->slice = (struct hr_slice){.number = slice.number, .count = hr_max(slice.count, 1U)};
     core->first = config->first == NULL ? core : config->first;
     core->first->all[slice.number] = core;
     core->first->limiters[slice.number] = core->limiter;

@@ -81,7 +81,7 @@ static void put_record(struct hr_core *core, hr_ns now)
     hr_le_write_i64(&out, now);
     hr_le_write_u8(&out, (uint8_t)core->slice.number);
     hr_le_write_u8(&out, core->run.saving);
-    hr_le_write_u8(&out, (uint8_t)(hr_max(core->slice.count, 1U) - 1));
+    hr_le_write_u8(&out, (uint8_t)(core->slice.count - 1));
     hr_le_write_u64(&out, core->first->run.first_version);
     hr_le_write_i64(&out, unknown_before == INT64_MIN ? -1 : now - unknown_before);
     enum hr_err err = hr_batch_put(&core->run.batch, &key, (struct hr_span){(const char *)bytes, out.used});
@@ -173,7 +173,7 @@ enum hr_err hr_core_restore_marks(struct hr_core *core, const struct hr_record *
 
 static void forget_executed(struct hr_core *first, hr_ns before)
 {
-    for (uint32_t i = 0; first->journal != NULL && i < hr_max(first->slice.count, 1U); i++) {
+    for (uint32_t i = 0; first->journal != NULL && i < first->slice.count; i++) {
         struct hr_executed *executed = hr_journal_executed(first->all[i]->journal);
         executed->unknown_before = hr_max(executed->unknown_before, before);
     }
@@ -181,7 +181,7 @@ static void forget_executed(struct hr_core *first, hr_ns before)
 
 static void note_crash(struct hr_core *first, hr_ns now)
 {
-    for (uint32_t i = 0; i < hr_max(first->slice.count, 1U); i++) {
+    for (uint32_t i = 0; i < first->slice.count; i++) {
         first->all[i]->estimates->has_crashed = true;
     }
     forget_executed(first, now);
@@ -210,7 +210,7 @@ static enum hr_err restore_run(struct hr_core *core, const struct hr_journal_hea
     run->has_executed |= (flags & FLAG_EXECUTED) != 0;
     if ((flags & FLAG_RUNNING) != 0) {
         note_crash(core, now);
-    } else if ((flags & FLAG_EXECUTED) != 0 && worker_count != hr_max(core->slice.count, 1U)) {
+    } else if ((flags & FLAG_EXECUTED) != 0 && worker_count != core->slice.count) {
         forget_executed(core, now); /* other nodes will ask the wrong worker */
     } else if (unknown_age_ns >= 0) {
         forget_executed(core, now - hr_min(hr_clamp_time(elapsed_ns), now) - hr_min(unknown_age_ns, HR_TIME_NS_MAX));
@@ -223,7 +223,7 @@ enum hr_err hr_core_restore_journal(struct hr_core *core, const struct hr_journa
                                     struct hr_now now)
 {
     hr_assert(core->first == core);
-    struct hr_journal *journal = core->all[head->worker % hr_max(core->slice.count, 1U)]->journal;
+    struct hr_journal *journal = core->all[head->worker % core->slice.count]->journal;
     if (head->type == HR_JOURNAL_RUN) {
         return restore_run(core, head, elapsed_ns, now.steady);
     }

@@ -59,7 +59,7 @@ struct hr_core_run {
 struct hr_core_settling {
     bool is_settled;
     bool has_backlog; /* a node that is in contact has something to deliver */
-    hr_ns started_at, review_at, leave_at;
+    hr_ns started_at, review_at, leave_at, last_since;
     uint64_t changes; /* of the marks, as of changed_at */
     hr_ns changed_at;
 };
@@ -210,6 +210,8 @@ void hr_core_mark_own(struct hr_core *core, enum hr_loss loss);
 
 /* Call before the node announces that it has left. False: it should wait a little for the journals of the region. */
 bool hr_core_may_leave(struct hr_core *core, hr_ns now);
+/* Call instead while all other nodes are leaving too. False: it should wait for moves, merges or journals. */
+bool hr_core_may_stop(struct hr_core *core, hr_ns now);
 
 /* The member will not return with its journal. False: it was not absent. */
 bool hr_core_write_off(struct hr_core *core, uint64_t member);

@@ -160,7 +160,7 @@ bool hr_core_leave(struct hr_core *core, struct hr_now now)
     }
     bool has_no_blocks = stop_hot_counters(core, now.steady);
     if (!hr_ownership_leave(core->ownership, now.steady)) {
-        return has_no_blocks && hr_ownership_is_last(core->ownership);
+        return has_no_blocks && hr_ownership_is_last(core->ownership) && hr_core_may_stop(core, now.steady);
     }
     if (!has_no_blocks || !hr_core_may_leave(core, now.steady)) {
         return false;

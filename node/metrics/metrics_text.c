@@ -105,6 +105,15 @@ static void put_memory(struct hr_metrics_writer *writer, const struct hr_metrics
     put_pools(writer, &source->memory);
 }
 
+static void put_journal(struct hr_metrics_writer *writer, const struct hr_metrics_journal *journal)
+{
+    hr_metrics_single(writer, "headroom_journal_entries", "Charges, refunds and releases that wait for their owner.",
+                      journal->entries);
+    put_seconds(writer, "headroom_journal_age_seconds", "Age of the oldest entry of the journal.", journal->age_ns);
+    hr_metrics_single(writer, "headroom_journal_dropped_total", "Units that found no room in the journal.",
+                      journal->dropped);
+}
+
 static void put_store(struct hr_metrics_writer *writer, const struct hr_metrics_store *store)
 {
     put_seconds(writer, "headroom_store_lag_seconds", "Age of the oldest change that is not committed to disk.",
@@ -313,6 +322,7 @@ size_t hr_metrics_write(const struct hr_metrics_source *source, size_t room, cha
     put_requests(&writer, source);
     put_memory(&writer, source);
     put_store(&writer, &source->store);
+    put_journal(&writer, &source->journal);
     put_reload(&writer, &source->reload);
     put_log(&writer, source);
     put_listeners(&writer, source->listeners, source->listener_count);

@@ -102,6 +102,10 @@ struct hr_metrics_store {
     uint64_t failures, damaged_records, damaged_bytes, map_bytes, map_bytes_max;
 };
 
+struct hr_metrics_journal {
+    uint64_t entries, dropped, age_ns;
+};
+
 struct hr_metrics_reload {
     bool is_ok;             /* the last reload succeeded */
     uint64_t ok_at_unix_ns; /* time of the last successful reload */
@@ -151,6 +155,7 @@ struct hr_metrics_source {
     struct hr_metrics_use counters, leases, log_blocks, replies;
     struct hr_metrics_memory memory;
     struct hr_metrics_store store;
+    struct hr_metrics_journal journal;
     struct hr_metrics_reload reload;
     struct hr_metrics_loose loose;
     struct hr_metrics_hot hot;

@@ -235,6 +235,24 @@ static bool plan_assignments(struct hr_plan *plan, struct hr_partition_map *next
     return is_changed;
 }
 
+/* All that changes while every node is leaving. */
+static bool end_finished_moves(const struct hr_plan *plan, struct hr_partition_map *next)
+{
+    bool is_changed = false;
+    next->evicted = 0;
+    next->has_other_members = false;
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        struct hr_assignment *assignment = &next->assignments[p];
+        const uint8_t *held = plan->nodes[assignment->owner].held;
+        if (hr_assignment_is_moving(assignment) && held != NULL && hr_partition_set_has(held, p)) {
+            assignment->source = HR_NODE_NONE;
+            assignment->mode = 0;
+            is_changed = true;
+        }
+    }
+    return is_changed;
+}
+
 /* The number of partitions for which each node is the standby, now and by the placement. */
 struct standbys {
     uint32_t have[HR_REGION_NODES_MAX], fair[HR_REGION_NODES_MAX];
@@ -387,10 +405,10 @@ bool hr_plan_next(struct hr_plan *plan, struct hr_partition_map *ret_next, bool 
         return false;
     }
     *ret_next = *current;
-    if (place_eligible(plan) == 0) {
-        return false;
-    }
     ret_next->version = current->version + 1;
+    if (place_eligible(plan) == 0) {
+        return end_finished_moves(plan, ret_next);
+    }
     for (uint32_t i = current->count; i < plan->count; i++) {
         ret_next->members[i] = plan->nodes[i].candidate.id;
     }

@@ -33,3 +33,19 @@ bool hr_ownership_may_hold(const struct hr_ownership *ownership, uint32_t partit
         assignment->owner == view->self || (assignment->source == view->self && hr_assignment_is_moving(assignment));
     return (view->self != HR_NODE_NONE && is_named) || hr_recovery_keeps(&ownership->handover.recovery, partition);
 }
+
+bool hr_ownership_is_at_rest(const struct hr_ownership *ownership, hr_ns now)
+{
+    const struct hr_view *view = &ownership->view;
+    const hr_node_set contacts = hr_view_contacts(view, now);
+    bool is = ownership->voter.ballot.promised == 0;
+    for (const struct hr_peer *peer = view->peers; peer < view->peers + view->peer_count; peer++) {
+        is &= !hr_peer_is_in_contact(peer, now) || hr_view_is_shared(view, peer);
+    }
+    for (uint32_t p = 0; p < HR_PARTITIONS && view->is_any_moving && is; p++) {
+        const struct hr_assignment *assignment = &view->map.assignments[p];
+        is = !hr_assignment_is_moving(assignment) ||
+             ((hr_node_bit(assignment->owner) | hr_node_bit(assignment->source)) & ~contacts) != 0;
+    }
+    return is || !hr_view_is_majority(view, contacts);
+}

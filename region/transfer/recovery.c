@@ -84,9 +84,11 @@ void hr_recovery_review(struct hr_recovery *recovery, const struct hr_partition_
     bool holds = hr_holdings_has(hand->holdings, partition);
     bool has_moved =
         map->cluster_id != next->cluster_id || old->epoch != assignment->epoch || old->source != assignment->source;
+    bool may_have_held =
+        is_in_move(hand, map, partition) && (old->owner != hand->view->self || recovery->may_have_held[partition]);
     if (will_hold) {
         set_state(recovery, partition, HR_RECOVERY_NONE);
-    } else if (has_moved && (holds || (is_in_move(hand, map, partition) && !is_in_move(hand, next, partition)))) {
+    } else if (has_moved && (holds || (may_have_held && !is_in_move(hand, next, partition)))) {
         set_state(recovery, partition, HR_RECOVERY_UNSENT);
         recovery->held_epochs[partition] = holds ? old->epoch : 0;
         recovery->is_complete[partition] = holds && !estimates_of(recovery, partition)->has_crashed;
@@ -245,12 +247,16 @@ static enum hr_proof proof_of(const struct hr_recovery *recovery, struct hr_hand
                : HR_PROOF_NONE;
 }
 
-/* A sender that has crashed brings all but its last changes. */
+/* A sender that has crashed brings all but its last changes. One without any proof leaves its failover open, if there
+ * is one, and marks just the counters that it raises. */
 static void end_merge(struct hr_recovery *recovery, struct hr_hand_head head, bool has_all, struct hr_now now)
 {
     struct hr_estimates *estimates = estimates_of(recovery, head.partition);
     const struct hr_case failover = hr_estimates_failover(estimates, head.partition);
-    if (head.epoch == 0 || failover.version != head.epoch || (failover.is_open && !has_all)) {
+    if (proof_of(recovery, head) == HR_PROOF_NONE) {
+        return;
+    }
+    if (failover.version != head.epoch || (failover.is_open && !has_all)) {
         hr_estimates_mark_partition(estimates, head.partition, HR_LOSS_ANY);
     } else if (proof_of(recovery, head) == HR_PROOF_COMPLETE) {
         hr_limiter_range_end_merge(hr_holdings_limiter(recovery->hand->holdings, head.partition),

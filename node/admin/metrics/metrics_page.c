@@ -126,6 +126,8 @@ static void read_node(struct sample *sample, const struct hr_control *control, s
     source->shards = sample->shards;
     source->shard_count = control->worker_count;
     source->imbalance_permille = hr_metrics_read_partitions(control, sample->shards);
+    const struct hr_core_journals journals = hr_core_journals(control->cores[0], now.steady);
+    source->journal = (struct hr_metrics_journal){journals.entries, journals.dropped, (uint64_t)journals.age_ns};
     source->signals = sample->signals;
     source->signal_count = read_signals(&hr_core_live(control->cores[0])->signals, now.steady, sample->signals);
     sample->labels = &hr_shard_meter(hr_core_shard(control->cores[0]))->node_labels;

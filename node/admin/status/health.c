@@ -12,6 +12,7 @@
 #define PROBLEMS_MAX 32
 #define NAMES_SHOWN_MAX 8
 #define SILENT_NS (3 * HR_NS_PER_S) /* by then, gossip suspects a node that has crashed */
+#define JOURNAL_STUCK_NS (30 * HR_NS_PER_S)
 #define S_PER_DAY 86400
 #define EXPIRY_WARNING_DAYS 14 /* as in the alert HeadroomCertificateExpiring */
 
@@ -146,6 +147,21 @@ static void check_members(const struct hr_control *control, hr_ns now, struct pr
               "alive, but out of reach by RPC", &silent);
 }
 
+/* Entries also wait for a node that is down, which is a problem of its own. */
+static void check_journal(const struct hr_core *first, hr_ns now, struct problems *problems)
+{
+    const struct hr_core_journals journals = hr_core_journals(first, now);
+    if (journals.left > 0) {
+        add(problems, "usage_incomplete",
+            "Start each. For one that is gone for good, run: headroom members forget NAME",
+            "%" PRIu32 " %s left with undelivered usage, so all usage is marked as an estimate.", journals.left,
+            journals.left == 1 ? "node has" : "nodes have");
+    } else if (journals.away == 0 && journals.age_ns > JOURNAL_STUCK_NS) {
+        add(problems, "journal_stuck", "Check the status of the other nodes of the region.",
+            "Its journal has an entry that no owner has taken for %" PRId64 " s.", journals.age_ns / HR_NS_PER_S);
+    }
+}
+
 static void check_regions(const struct hr_control *control, hr_ns now, struct problems *problems)
 {
     struct hr_metrics_region regions[HR_REGIONS_MAX];
@@ -248,6 +264,7 @@ void hr_pack_problems(const struct hr_control *control, struct hr_now now, struc
     check_readiness(control, now.steady, &problems);
     check_store(control, now.steady, &problems);
     check_members(control, now.steady, &problems);
+    check_journal(control->cores[0], now.steady, &problems);
     if (hr_core_wait_reason(control->cores[0]) != HR_WAIT_REFUSED) { /* else the other regions are not to blame */
         check_regions(control, now.steady, &problems);
     }

@@ -29,18 +29,6 @@ static void sum_counts(struct hr_core *const *cores, uint32_t count, struct hr_r
     }
 }
 
-static struct hr_journal_counts sum_ledgers(struct hr_core *const *cores, uint32_t count)
-{
-    struct hr_journal_counts sum = {0};
-    for (uint32_t i = 0; i < count; i++) {
-        struct hr_journal_counts ledger = hr_journal_counts(hr_holds_journal(hr_core_holds(cores[i])));
-        sum.entries += ledger.entries;
-        sum.charged += ledger.charged;
-        sum.dropped += ledger.dropped;
-    }
-    return sum;
-}
-
 static uint64_t sum_open_holds(struct hr_core *const *cores, uint32_t count)
 {
     uint64_t sum = 0;
@@ -76,7 +64,7 @@ void hr_pack_region_status(struct hr_core *const *cores, uint32_t core_count, st
     struct hr_router_counts router;
     struct hr_holds_counts holds;
     sum_counts(cores, core_count, &router, &holds);
-    const struct hr_journal_counts ledger = sum_ledgers(cores, core_count);
+    const struct hr_core_journals journals = hr_core_journals(cores[0], now.steady);
     const struct hr_hot_counts hot = sum_hot(cores, core_count);
     struct hr_map map = hr_map_begin(out);
     hr_map_add_flag(&map, "has_lease", ownership.has_lease);
@@ -95,9 +83,12 @@ void hr_pack_region_status(struct hr_core *const *cores, uint32_t core_count, st
     hr_map_add_number(&map, "requests_led", holds.coordinated);
     hr_map_add_number(&map, "requests_degraded", holds.degraded);
     hr_map_add_number(&map, "holds_open", sum_open_holds(cores, core_count));
-    hr_map_add_number(&map, "fallback_pending", ledger.entries);
-    hr_map_add_number(&map, "fallback_charged", ledger.charged);
-    hr_map_add_number(&map, "fallback_dropped", ledger.dropped);
+    hr_map_add_number(&map, "fallback_pending", journals.entries);
+    hr_map_add_number(&map, "fallback_pending_max", journals.entries_max);
+    hr_map_add_number(&map, "fallback_oldest_ms", (uint64_t)(journals.age_ns / HR_NS_PER_MS));
+    hr_map_add_number(&map, "fallback_charged", journals.charged);
+    hr_map_add_number(&map, "fallback_dropped", journals.dropped);
+    hr_map_add_number(&map, "nodes_away", journals.away);
     hr_map_add_number(&map, "hot_counters", hot.counters);
     hr_map_add_number(&map, "hot_blocks", hot.blocks);
     hr_map_add_number(&map, "hot_advanced", hot.grantor.issued);

@@ -180,7 +180,7 @@ class Node(Server):
         """The node file. changes: what is other than in the cluster's other ones."""
         settings = {"cluster": self.cluster.name, "region": self.region, "secret_file": self.cluster.secret_file,
                     "join": self.cluster.seeds, "limits": self.cluster.limits_file, "deadline": self.cluster.deadline,
-                    "workers": self.cluster.workers, "advertise": {}, **changes}
+                    "workers": self.cluster.workers, "advertise": {}, "counters": self.cluster.counters, **changes}
         advertise = ", ".join(f'{key}: "{value}"' for key, value in settings["advertise"].items())
         http = f', http: "{self.host}:{self.http_port}"' if settings.get("http") else ""
         deadline = f", call_deadline: {settings['deadline']}" if settings["deadline"] else ""
@@ -191,7 +191,7 @@ class Node(Server):
                  f"cluster: {{name: {settings['cluster']}, join: {settings['join']}, "
                  f"secret_file: {settings['secret_file']}{deadline}}}",
                  f"limits: {settings['limits']}",
-                 "memory: {counters: 20k, leases: 4k, log_blocks: 4k, reserved: 4k, global: 2k}",
+                 f"memory: {{counters: {settings['counters']}, leases: 4k, log_blocks: 4k, reserved: 4k, global: 2k}}",
                  "storage: {map_max: 1GiB}"]
         with open(self.file, "w", encoding="utf-8") as file:
             file.write("\n".join(lines).replace("'", '"') + "\n")
@@ -249,7 +249,7 @@ class Node(Server):
 class Cluster:
     """In a folder that is there. A context: its nodes are killed at the end."""
 
-    def __init__(self, build, folder, limits, size=3, region="eu", deadline="20ms", workers=1):
+    def __init__(self, build, folder, limits, size=3, region="eu", deadline="20ms", workers=1, counters="20k"):
         self.program = os.path.join(os.path.abspath(build), "headroomd")
         self.folder = folder
         self.name = "c" + secrets.token_hex(4)
@@ -257,6 +257,7 @@ class Cluster:
         self.host = own_host()
         self.deadline = deadline  # for another node's answer; None: the node's default
         self.workers = workers  # of each node
+        self.counters = counters  # memory.counters
         self.limits_file = os.path.join(folder, "limits.yaml")
         self.secret_file = os.path.join(folder, "secret")
         self.nodes = []

@@ -47,8 +47,9 @@ class Usage(case.Case):
         self.ledger = collections.Counter()
         self.cluster = self.links = None
 
-    def start(self, *limits, relayed=False):
-        self.cluster = self.region(case.limits_file(*limits), deadline=None)
+    def start(self, *limits, relayed=False, counters="1M"):
+        """The default of `counters` is the product's. It also sets the size of the journal."""
+        self.cluster = self.region(case.limits_file(*limits), deadline=None, counters=counters)
         if relayed:
             self.links = links.Links(self.cluster)
             self.addCleanup(self.links.close)
@@ -349,6 +350,25 @@ class Marks(Usage):
         self.cluster.settle()
         for node in nodes[:2]:
             self.assert_marked(node, set(self.ledger))
+
+    def test_a_full_journal_marks_what_it_drops(self):
+        nodes = self.start(TOKENS, relayed=True, counters="20k")
+        self.links.cut(nodes[2])
+        self.cluster.settle(nodes[:2])
+        room = nodes[2].ask("status")["cluster"]["fallback_pending_max"]
+        self.spend(nodes[2:], [call(name) for name in customers(room)])
+        status = nodes[2].ask("status")["cluster"]
+        self.assertEqual(status["fallback_pending"] + status["fallback_dropped"], room)
+        self.assertGreater(status["fallback_dropped"], 0)
+        self.assertGreater(status["fallback_oldest_ms"], 0)
+        self.assertEqual(nodes[0].ask("status")["cluster"]["nodes_away"], 1)
+        self.links.heal()
+        self.await_healing()
+        cluster.until("only a few others share the marks",
+                      lambda: len(self.marked(nodes[0])) < 1.2 * status["fallback_dropped"], HEAL_S_MAX)
+        figures = self.figures(nodes[0])
+        self.assert_as_told({key: figure for key, figure in figures.items() if not figure.is_estimate})
+        self.assertEqual(sum(figure.used for figure in figures.values()), status["fallback_pending"])
 
     def test_a_standalone_node_marks_its_figures_after_a_crash_but_not_after_a_stop(self):
         node = self.region(case.limits_file(TOKENS), size=1).nodes[0]
