@@ -80,6 +80,7 @@ struct hr_ledger_marks {
     uint64_t uncopied;  /* likewise without a complete copy; or the region is founded again */
     uint64_t wipes;     /* a store is emptied, and no backup is going to replace it */
     uint64_t restores;  /* one is going to */
+    uint64_t crashes;
 };
 
 /* The worst of what goes on. */

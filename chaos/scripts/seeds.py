@@ -138,7 +138,7 @@ def draw(chaos: str, seed: int, mode: Mode, kinds: list[str], longer: int, clean
     if faults == "half":
         faults = ",".join(rng.sample(kinds, len(kinds) // 2))
     if clean:
-        faults = "stop --clocks right"
+        faults = "stop,reboot --clocks right"
     options = (f"--seed {seed} --regions {rng.choice(mode.regions)} --nodes {rng.choice(mode.nodes)} "
                f"--workers {rng.choice((1, 1, 2, 3))} --rps {rng.choice(mode.rps)} --lasts {seconds}s {mode.more} "
                f"{'--limits ' if limits.endswith('.yaml') else ''}{limits} "

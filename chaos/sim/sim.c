@@ -315,6 +315,7 @@ void hr_sim_crash(struct hr_sim *sim, uint32_t node)
 
 void hr_sim_wipe(struct hr_sim *sim, uint32_t node)
 {
+    hr_sim_ledger_wipe(sim, node);
     sim->members[node].wipes++;
     sim->members[node].has_copy = false;
     hr_disk_contents_deinit(&sim->members[node].disk.platter);

@@ -26,11 +26,11 @@ enum hr_err hr_sim_ledger_init(struct hr_sim *sim)
     ledger->book =
         hr_ledger_new(&(struct hr_ledger_config){sim->universe, sim->checker, sim->options->shape.regions,
                                                  sim->bounds == NULL, epoch, sim->options->lasts_ns, may_lack, sim});
-    ledger->cluster_ids = calloc(sim->node_count, sizeof(*ledger->cluster_ids));
+    ledger->maps = calloc(sim->node_count, sizeof(*ledger->maps));
     ledger->was_asked = calloc(sim->universe->shape_count + 1, sizeof(bool));
     ledger->is_audited = calloc(sim->universe->counter_count + 1, sizeof(bool));
     ledger->billed_in = calloc(sim->universe->counter_count + 1, sizeof(*ledger->billed_in));
-    if (ledger->book == NULL || ledger->billed_in == NULL || ledger->cluster_ids == NULL || ledger->was_asked == NULL ||
+    if (ledger->book == NULL || ledger->billed_in == NULL || ledger->maps == NULL || ledger->was_asked == NULL ||
         ledger->is_audited == NULL) {
         return HR_E_MEMORY;
     }
@@ -46,7 +46,7 @@ enum hr_err hr_sim_ledger_init(struct hr_sim *sim)
 void hr_sim_ledger_deinit(struct hr_sim *sim)
 {
     hr_ledger_free(sim->ledger.book);
-    free(sim->ledger.cluster_ids);
+    free(sim->ledger.maps);
     free(sim->ledger.was_asked);
     free(sim->ledger.is_audited);
     free(sim->ledger.billed_in);
@@ -60,14 +60,16 @@ static void add_node_marks(struct hr_sim *sim, uint32_t node, struct hr_ledger_m
     struct hr_ownership_counts counts = {0};
     if (sim->bounds != NULL && hr_sim_node_is_up(&member->node)) {
         const struct hr_ownership *ownership = hr_core_ownership(member->node.core);
-        uint64_t id = hr_ownership_cluster_id(ownership), *last = &sim->ledger.cluster_ids[node];
+        uint64_t id = hr_ownership_cluster_id(ownership), *last = &sim->ledger.maps[node].cluster_id;
         counts = hr_ownership_counts(ownership, 0);
         sim->ledger.foundings[member->region] += id != 0 && *last != 0 && id != *last;
         *last = id != 0 ? id : *last;
+        sim->ledger.maps[node].is_wiped &= id == 0;
     }
     const uint64_t moves[] = {marks->moves,       counts.version,    counts.taken,
                               member->node.boots, member->file.edit, member->overruled};
     marks->moves = hr_plain_hash(moves, sizeof(moves), 0);
+    marks->crashes += member->crashes;
     marks->failovers += member->crashes + member->inherited + counts.inherited;
     marks->uncopied += member->uncopied + counts.uncopied;
     marks->wipes += member->wipes;
@@ -85,6 +87,23 @@ static void note_reboot(struct hr_sim *sim, uint32_t region)
     reboot->down_at = up == 0 ? sim->at : reboot->down_at;
     reboot->is_on = (reboot->is_on || (up == 0 && sim->at > 0)) && up < nodes;
     reboot->failovers += reboot->is_on && up > 0 && sim->at > reboot->down_at;
+}
+
+/* When the last store of the only region is gone, nothing is left that could mark its figures. */
+void hr_sim_ledger_wipe(struct hr_sim *sim, uint32_t node)
+{
+    if (sim->ledger.book == NULL) {
+        return;
+    }
+    bool is_known = sim->options->shape.regions > 1 || hr_sim_is_restoring(sim, 0);
+    for (uint32_t i = 0; i < sim->node_count; i++) {
+        is_known |= i != node && !sim->ledger.maps[i].is_wiped &&
+                    sim->ledger.maps[i].cluster_id == sim->ledger.maps[node].cluster_id;
+    }
+    if (!is_known && !sim->ledger.maps[node].is_wiped) {
+        hr_ledger_lose_region(sim->ledger.book, 0);
+    }
+    sim->ledger.maps[node].is_wiped = true;
 }
 
 /* A region that is founded again has lost its stores. */
@@ -116,9 +135,9 @@ static void update(struct hr_sim *sim, uint32_t region)
             hr_ledger_update(sim->ledger.book, i, &conditions[i], sim->at);
         }
         const struct hr_ledger_marks *one = &conditions[i].marks;
-        all = (struct hr_ledger_marks){all.moves + one->moves, all.failovers + one->failovers,
+        all = (struct hr_ledger_marks){all.moves + one->moves,       all.failovers + one->failovers,
                                        all.uncopied + one->uncopied, all.wipes + one->wipes,
-                                       all.restores + one->restores};
+                                       all.restores + one->restores, all.crashes + one->crashes};
     }
     if (sim->loose.checker != NULL) {
         conditions[regions].marks = all;

@@ -184,11 +184,14 @@ struct hr_sim_ledger {
     struct hr_ledger_clocks clocks; /* at the start */
     struct hr_ledger_condition conditions[HR_SIM_REGIONS_MAX + 1];
     uint64_t foundings[HR_SIM_REGIONS_MAX], wipes[HR_SIM_REGIONS_MAX];
-    hr_ns disturbed_at;    /* when something worse than a clean stop last went on; 0: never */
-    uint64_t *cluster_ids; /* of each node: the last one that it had */
-    bool *was_asked;       /* of each shape */
-    uint8_t *billed_in;    /* of each counter: a bit for each region whose `usage` was judged */
-    bool *is_audited;      /* of each counter */
+    hr_ns disturbed_at; /* when something worse than a clean stop last went on; 0: never */
+    struct hr_sim_map {
+        uint64_t cluster_id; /* the last one that the node had */
+        bool is_wiped;
+    } * maps;           /* of each node */
+    bool *was_asked;    /* of each shape */
+    uint8_t *billed_in; /* of each counter: a bit for each region whose `usage` was judged */
+    bool *is_audited;   /* of each counter */
 };
 
 struct hr_sim_backup {
@@ -347,7 +350,8 @@ void hr_sim_balance_audit(struct hr_sim *sim, uint32_t done);
 HR_MUST enum hr_err hr_sim_ledger_init(struct hr_sim *sim);
 void hr_sim_ledger_deinit(struct hr_sim *sim);
 void hr_sim_ledger_watch(struct hr_sim *sim);
-bool hr_sim_has_only_stops(const struct hr_sim *sim); /* nothing worse has happened anywhere lately */
+void hr_sim_ledger_wipe(struct hr_sim *sim, uint32_t node); /* just before its store is wiped */
+bool hr_sim_has_only_stops(const struct hr_sim *sim);       /* nothing worse has happened anywhere lately */
 struct hr_ledger_finding hr_sim_ledger_note(struct hr_sim *sim, enum hr_loose_event event,
                                             const struct hr_bounds_query *query);
 void hr_sim_ledger_release(struct hr_sim *sim, enum hr_loose_event event, const struct hr_sim_query *ask);

@@ -212,9 +212,8 @@ static enum hr_err reset(struct hr_limiter *limiter, const struct hr_resolved *r
     bool any = false;
     for (uint32_t i = 0; i < resolved->count; i++) {
         const struct hr_touched *touched = &resolved->at[i];
-        /* What was spent before the reset may arrive after it. */
-        if (limiter->estimates.awaits_charges && hr_algorithm_has_calendar(touched->limit->rule.algorithm)) {
-            hr_estimates_mark_counter(&limiter->estimates, touched->id);
+        if (hr_algorithm_has_calendar(touched->limit->rule.algorithm)) {
+            hr_estimates_note_reset(&limiter->estimates, touched->id);
         }
         any |= !hr_defect(RESET_BLOCKS) && hr_penalty_clear(limiter, touched, context);
         if (hr_algorithm_has_twin(touched->limit->rule.algorithm)) {

@@ -13,6 +13,7 @@ enum kind {
     KIND_FAILOVER = 4,                 /* by partition */
     KIND_BUCKET = 6,                   /* of no region */
     KIND_LOSS = 8,                     /* plus twice the loss, by partition */
+    KIND_RESET = 16,                   /* by bucket; of no region */
 };
 
 #define KIND_MASK UINT64_C(0xff)
@@ -51,13 +52,45 @@ static int64_t seconds_of(const struct hr_estimates *estimates)
 
 /* --- marks --- */
 
+static void set_bit(uint8_t *bits, uint32_t bucket)
+{
+    bits[bucket / 8] |= (uint8_t)(1U << bucket % 8);
+}
+
+static bool has_bit(const uint8_t *bits, uint32_t bucket)
+{
+    return (bits[bucket / 8] >> bucket % 8 & 1) != 0;
+}
+
+static int64_t get_seconds(const struct hr_estimates *estimates, struct hr_id128 key)
+{
+    return (int64_t)hr_min(hr_marks_get(estimates->marks, key), (uint64_t)UINT32_MAX);
+}
+
 void hr_estimates_mark_counter(struct hr_estimates *estimates, struct hr_id128 counter)
 {
-    const uint32_t buckets[] = {bucket_of(estimates->region, counter), bucket_of(ANY_REGION, counter)};
-    for (size_t i = 0; i < 2; i++) {
-        estimates->new_buckets[buckets[i] / 8] |= (uint8_t)(1U << buckets[i] % 8);
-    }
+    set_bit(estimates->new_buckets, bucket_of(estimates->region, counter));
+    set_bit(estimates->new_buckets, bucket_of(ANY_REGION, counter));
     estimates->has_new = true;
+}
+
+void hr_estimates_note_reset(struct hr_estimates *estimates, struct hr_id128 counter)
+{
+    if (estimates->is_unsettled) {
+        set_bit(estimates->new_resets, bucket_of(estimates->region, counter));
+        estimates->has_new = true;
+    }
+}
+
+void hr_estimates_note_late_change(struct hr_estimates *estimates, struct hr_id128 counter, hr_ns age_ns)
+{
+    const uint32_t bucket = bucket_of(estimates->region, counter);
+    const int64_t reset_s =
+        estimates->marks == NULL ? 0 : get_seconds(estimates, key_of(ANY_REGION, KIND_RESET, bucket));
+    if (has_bit(estimates->new_resets, bucket) ||
+        (reset_s > 0 && reset_s + SKEW_S >= seconds_of(estimates) - age_ns / HR_NS_PER_S - 1)) {
+        hr_estimates_mark_counter(estimates, counter);
+    }
 }
 
 void hr_estimates_mark_partition(struct hr_estimates *estimates, uint32_t partition, enum hr_loss loss)
@@ -82,11 +115,6 @@ void hr_estimates_mark_loose(struct hr_estimates *estimates)
     write_loss(estimates->marks, ANY_REGION, HR_ALL_PARTITIONS, HR_LOSS_ANY, seconds_of(estimates));
 }
 
-static bool is_new_bucket(const struct hr_estimates *estimates, uint32_t bucket)
-{
-    return (estimates->new_buckets[bucket / 8] >> bucket % 8 & 1) != 0;
-}
-
 void hr_estimates_commit(struct hr_estimates *estimates)
 {
     if (!estimates->has_new) {
@@ -96,18 +124,17 @@ void hr_estimates_commit(struct hr_estimates *estimates)
         write_loss(estimates->marks, estimates->region, p, estimates->new_losses[p], seconds_of(estimates));
     }
     for (uint32_t bucket = 0; bucket < HR_ESTIMATE_BUCKETS; bucket++) {
-        if (is_new_bucket(estimates, bucket)) {
+        if (has_bit(estimates->new_buckets, bucket)) {
             hr_marks_raise(estimates->marks, key_of(ANY_REGION, KIND_BUCKET, bucket), (uint64_t)seconds_of(estimates));
+        }
+        if (has_bit(estimates->new_resets, bucket)) {
+            hr_marks_raise(estimates->marks, key_of(ANY_REGION, KIND_RESET, bucket), (uint64_t)seconds_of(estimates));
         }
     }
     memset(estimates->new_losses, 0, sizeof(estimates->new_losses));
     memset(estimates->new_buckets, 0, sizeof(estimates->new_buckets));
+    memset(estimates->new_resets, 0, sizeof(estimates->new_resets));
     estimates->has_new = false;
-}
-
-static int64_t get_seconds(const struct hr_estimates *estimates, struct hr_id128 key)
-{
-    return (int64_t)hr_min(hr_marks_get(estimates->marks, key), (uint64_t)UINT32_MAX);
 }
 
 static int64_t lost_until(const struct hr_estimates *estimates, uint64_t region, uint32_t partition, enum hr_loss least)
@@ -134,7 +161,7 @@ int64_t hr_estimates_marked_until(const struct hr_estimates *estimates, struct h
     const uint32_t bucket = bucket_of(region, counter);
     struct hr_absence absence;
     uint32_t cursor = 0;
-    if (estimates->is_unsettled || estimates->marks->table.dropped > 0 || is_new_bucket(estimates, bucket) ||
+    if (estimates->is_unsettled || estimates->marks->table.dropped > 0 || has_bit(estimates->new_buckets, bucket) ||
         hr_estimates_failover(estimates, partition_of(counter)).is_open ||
         (is_loose && hr_estimates_next_absence(estimates, &cursor, &absence))) {
         return INT64_MAX;

@@ -54,6 +54,7 @@ struct hr_estimates {
     bool has_new;
     uint8_t new_losses[HR_ESTIMATE_PARTITIONS + 1]; /* enum hr_loss */
     uint8_t new_buckets[HR_ESTIMATE_BUCKETS / 8];
+    uint8_t new_resets[HR_ESTIMATE_BUCKETS / 8];
 };
 
 /* --- marks --- */
@@ -61,6 +62,11 @@ struct hr_estimates {
 void hr_estimates_mark_counter(struct hr_estimates *estimates, struct hr_id128 counter);
 /* `partition` may be HR_ALL_PARTITIONS. */
 void hr_estimates_mark_partition(struct hr_estimates *estimates, uint32_t partition, enum hr_loss loss);
+
+/* A reset cannot tell which changes are still on their way. So it is noted while the region is unsettled, and a late
+ * change that may be older marks the counter. */
+void hr_estimates_note_reset(struct hr_estimates *estimates, struct hr_id128 counter);
+void hr_estimates_note_late_change(struct hr_estimates *estimates, struct hr_id128 counter, hr_ns age_ns);
 
 /* Writes a mark for all loose counters to the table. */
 void hr_estimates_mark_loose(struct hr_estimates *estimates);

@@ -99,6 +99,7 @@ void hr_merge_nothing(struct hr_limiter *limiter, struct hr_cell *cell, struct h
         return;
     }
     if ((int64_t)cell->state.quota.used != cell->state.quota.recent || (cell->flags & HR_CELL_ASSUMED) != 0) {
+        hr_estimates_note_late_change(&limiter->estimates, cell->id, HR_TIME_NS_MAX);
         rebase(&cell->state.quota, 0);
         cell->flags &= (uint16_t)~HR_CELL_ASSUMED;
         hr_cell_note_imported(limiter, cell, version);

@@ -330,9 +330,11 @@ static enum hr_err merge_state(struct intake *in, struct hr_cell *cell)
     (void)hr_cell_drop_note(in->limiter, cell);
     const uint64_t before = is_quota ? cell->state.quota.used : 0;
     hr_merge_states(&cell->state, &theirs, proof, version, &in->context);
-    if (is_quota && in->arrival->source == HR_FROM_RETURNING_OWNER && in->arrival->proof == HR_PROOF_NONE &&
-        cell->state.quota.used != before) {
+    bool is_changed = is_quota && in->arrival->source == HR_FROM_RETURNING_OWNER && cell->state.quota.used != before;
+    if (is_changed && in->arrival->proof == HR_PROOF_NONE) {
         hr_estimates_mark_counter(&in->limiter->estimates, cell->id);
+    } else if (is_changed) {
+        hr_estimates_note_late_change(&in->limiter->estimates, cell->id, HR_TIME_NS_MAX);
     }
     if (is_quota && theirs.quota.used > 0) {
         note_merged_quota(in, cell, &theirs.quota, proof);

@@ -16,6 +16,7 @@ struct hr_holds {
 
 /* At 10,000 forwarded admissions a second, a worker can tell for some three seconds what it has executed. */
 #define EXECUTED_PER_HOLD 64U
+#define EXECUTED_PER_ENTRY 4U
 
 static bool is_deciding(const void *holds, struct hr_id128 ticket)
 {
@@ -25,9 +26,11 @@ static bool is_deciding(const void *holds, struct hr_id128 ticket)
 static struct hr_journal *init_journal(const struct hr_holds *holds, const struct hr_holds_config *config,
                                        struct hr_bump *bump)
 {
+    const uint32_t executed_max =
+        hr_max(EXECUTED_PER_HOLD * config->holds_max, EXECUTED_PER_ENTRY * hr_min(config->journal_max, 1U << 18));
     const struct hr_journal_config journal = {
         .entries_max = hr_max(hr_max(config->journal_max, config->holds_max), 4U),
-        .executed_max = config->is_one_process ? 1 : EXECUTED_PER_HOLD * config->holds_max,
+        .executed_max = config->is_one_process ? 1 : executed_max,
         .self = config->self,
         .first_serial = config->first_serial ^ UINT64_C(1) << 50, /* its tickets must differ from those of holds */
         .saves = config->saves,

@@ -4,6 +4,7 @@
 #include "base/feature_level.h"
 #include "limiter/adjust/adjust.h"
 #include "limiter/fallback/fallback.h"
+#include "limiter/memory/estimates.h"
 #include "region/fallback/journal_state.h"
 
 /* Entries do not wait longer for a store that hangs or fails, because limits would not hold meanwhile. */
@@ -62,6 +63,7 @@ static bool serve(struct hr_journal *journal, struct hr_journal_item *item, stru
                           : book_refund(journal, item, now);
     if (err == HR_OK || err == HR_E_PENDING) {
         hr_executed_note(&journal->executed, item->ticket, HR_EXECUTED, now.steady);
+        hr_estimates_note_late_change(hr_limiter_estimates(journal->config.limiter), item->counter.id, item->age_ns);
     }
     return err == HR_OK;
 }

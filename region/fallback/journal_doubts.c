@@ -92,6 +92,22 @@ static bool contest(struct hr_journal *journal, const struct hr_journal_entry *e
     return own != HR_YIELDED;
 }
 
+/* Moves on to the next worker to ask about an id, or to none. */
+static void advance(const struct hr_journal *journal, struct hr_journal_entry *entry, hr_ns now)
+{
+    uint64_t next = next_worker(journal, entry->sent_to);
+    for (; !entry->skipped.are_due && next != 0 && !hr_places_in_contact(&journal->config.places, next, now);
+         next = next_worker(journal, next)) {
+        entry->skipped.first = entry->skipped.first != 0 ? entry->skipped.first : next;
+        entry->skipped.last = next;
+    }
+    if (!entry->skipped.are_due && next == 0) {
+        entry->skipped.are_due = true;
+        next = entry->skipped.first;
+    }
+    entry->sent_to = entry->skipped.are_due && next > entry->skipped.last ? 0 : next;
+}
+
 static void take_verdict(struct hr_journal *journal, struct hr_journal_entry *entry, enum hr_execution verdict,
                          struct hr_now now)
 {
@@ -104,7 +120,11 @@ static void take_verdict(struct hr_journal *journal, struct hr_journal_entry *en
     if (verdict == HR_MAYBE_EXECUTED) {
         hr_journal_mark_entry(journal, entry, now.steady);
     }
-    entry->sent_to = entry->doubt.member == 0 ? next_worker(journal, entry->sent_to) : 0;
+    if (entry->doubt.member == 0) {
+        advance(journal, entry, now.steady);
+    } else {
+        entry->sent_to = 0;
+    }
     entry->resend_at = entry->sent_at = 0;
     if (entry->sent_to == 0) {
         end_unexecuted(journal, entry, now);

@@ -45,6 +45,10 @@ struct hr_journal_entry {
     hr_ns sent_at, resend_at;
     uint64_t record;   /* the number of its record; 0: it has none */
     uint64_t position; /* progress.queued just after it was last queued */
+    struct {           /* DOUBT of an id: silent workers are asked last, so that the others still remember */
+        uint64_t first, last;
+        bool are_due;
+    } skipped;
     union {
         struct hr_id128 last_ticket; /* ACCOUNT */
         hr_ns deferred_until;        /* REFUND: it exceeds a local counter, and waits for its charge; or 0 */

@@ -107,7 +107,8 @@ static void plan_stationary(const struct draft *draft)
         if (is_named(heir)) {
             give_outright(draft, heir);
         }
-    } else if (is_named(draft->first) && draft->first != assignment->owner) {
+    } else if (is_named(draft->first) && draft->first != assignment->owner &&
+               !draft->plan->nodes[draft->first].is_silent) {
         begin_move(draft);
     } else {
         choose_standby(draft);

@@ -125,7 +125,7 @@ class Usage(case.Case):
             marked = {key for key, figure in figures.items() if figure.is_estimate}
             if marked != expected and time.monotonic() > end:
                 self.fail(f"of {len(figures)} figures at {node.name}, {len(marked - expected)} have `estimate` "
-                          f"wrongly and {len(expected - marked)} lack it")
+                          f"wrongly and {len(expected - marked)} lack it, such as {sorted(marked ^ expected)[:3]}")
             return marked == expected
         end = time.monotonic() + HEAL_S_MAX
         cluster.until("the marks are as expected", has_healed)
