@@ -225,10 +225,9 @@ static enum hr_err open_cell(struct intake *in, struct hr_cell **ret_cell)
 
 /* Keeps a copy's reserved units, to be charged on takeover. Charged now, they would drain long before the owner spends
  * them, which it does without replicating. They are charged now only if the pool is short of room. Units that this node
- * reserved as a former owner are discarded. */
-static void keep_reserved(struct intake *in, struct hr_cell *cell)
+ * reserved as a former owner, or that an earlier record had, are discarded. */
+static void keep_reserved(struct intake *in, struct hr_cell *cell, uint64_t units)
 {
-    const uint64_t units = in->snapshot->reserved_units;
     if (cell->reserve == 0 && units > 0 && !in->version->is_dormant &&
         hr_reserve_pool_has_room(&in->limiter->reserves)) {
         hr_room_add_reserve(in->limiter, cell);
@@ -266,16 +265,12 @@ static void replace_state(struct intake *in, struct hr_cell *cell)
     hr_limiter_decode_snapshot(snapshot, in->version, in->age_ns, &in->context, &cell->state);
     hr_usage_follow_clock(&limiter->usage, cell, snapshot, hr_clamp_time(now - in->age_ns));
     hr_merge_restore_recent(cell, in->version, snapshot);
-    if (in->source->is_stored && snapshot->reserved_units > 0 && awaits_time(in, cell)) {
-        limiter->has_uncharged = true;
-        keep_reserved(in, cell);
-    } else if (in->source->is_stored) {
-        hr_limiter_charge_reserved(cell, in->version, snapshot->reserved_units, &in->context);
-        if (limiter->estimates.has_crashed) {
-            hr_limiter_flag_reserved(limiter, cell);
-        }
-    } else {
-        keep_reserved(in, cell);
+    const bool is_charged = in->source->is_stored && !(snapshot->reserved_units > 0 && awaits_time(in, cell));
+    limiter->has_uncharged |= in->source->is_stored && !is_charged;
+    keep_reserved(in, cell, is_charged ? 0 : snapshot->reserved_units);
+    hr_limiter_charge_reserved(cell, in->version, is_charged ? snapshot->reserved_units : 0, &in->context);
+    if (in->source->is_stored && limiter->estimates.has_crashed) {
+        hr_limiter_flag_reserved(limiter, cell);
     }
 }
 

@@ -99,6 +99,7 @@ static void begin_move(const struct draft *draft)
     keep_copy(draft);
 }
 
+/* No move begins at a silent node: if it were evicted meanwhile, nobody could tell who held the partition last. */
 static void plan_stationary(const struct draft *draft)
 {
     struct hr_assignment *assignment = draft->assignment;
@@ -108,7 +109,7 @@ static void plan_stationary(const struct draft *draft)
             give_outright(draft, heir);
         }
     } else if (is_named(draft->first) && draft->first != assignment->owner &&
-               !draft->plan->nodes[draft->first].is_silent) {
+               !draft->plan->nodes[draft->first].is_silent && !draft->plan->nodes[assignment->owner].is_silent) {
         begin_move(draft);
     } else {
         choose_standby(draft);
