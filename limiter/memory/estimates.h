@@ -44,6 +44,7 @@ struct hr_estimates {
     /* The first worker sets these. */
     bool has_crashed;     /* the last run did not stop cleanly, and the node has not been part of a majority since */
     struct hr_wall wall;  /* the time of what is written to the table */
+    bool has_majority;    /* so the table reaches other nodes */
     bool may_have_failed; /* the table has changed within the longest ttl of an id */
     bool is_unsettled;    /* a node of the region is away, or has something to deliver */
     bool awaits_charges;  /* and that may raise a counter */

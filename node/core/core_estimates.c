@@ -195,8 +195,8 @@ void hr_core_update_estimates(struct hr_core *core, struct hr_now now)
     if (!core->is_alone) {
         review_region(core, now.steady);
     }
-    bool may_commit =
-        core->is_alone || core->store.is_draining || hr_ownership_has_majority(core->ownership, now.steady);
+    const bool has_majority = !core->is_alone && hr_ownership_has_majority(core->ownership, now.steady);
+    const bool may_commit = core->is_alone || core->store.is_draining || has_majority;
     for (uint32_t i = 0; may_commit && i < core->slice.count; i++) {
         hr_estimates_commit(core->all[i]->estimates);
         hr_history_commit(core->all[i]->limiter, now);
@@ -206,6 +206,7 @@ void hr_core_update_estimates(struct hr_core *core, struct hr_now now)
         settling->changed_at = now.steady;
     }
     for (uint32_t i = 0; i < core->slice.count; i++) {
+        core->all[i]->estimates->has_majority = has_majority;
         core->all[i]->estimates->may_have_failed =
             !core->is_alone && settling->changes > 0 &&
             now.steady - settling->changed_at < 2 * HR_ID_TTL_MS_MAX * HR_NS_PER_MS;

@@ -151,6 +151,13 @@ static const struct hr_store_batch *next_main_batch(struct hr_core *core, struct
     return batch;
 }
 
+static void note_busy(struct hr_core *core, hr_ns since)
+{
+    if (core->journal != NULL) {
+        hr_journal_progress(core->journal)->busy_since = since;
+    }
+}
+
 /* The store has one batch of a core at a time. A run batch is not replicated, so it can go while another batch waits
  * for its standbys, as it does when one of them has failed. Otherwise the two take turns. */
 const struct hr_store_batch *hr_core_next_batch(struct hr_core *core, struct hr_now now, bool force,
@@ -165,6 +172,7 @@ const struct hr_store_batch *hr_core_next_batch(struct hr_core *core, struct hr_
     const struct hr_store_batch *batch = is_run_first ? NULL : next_main_batch(core, now, force, ret_ticket);
     run->is_shard_due &= batch == NULL;
     if (batch != NULL) {
+        note_busy(core, now.steady);
         return batch;
     }
     bool is_last = force && !is_run_first && core->store.is_draining && core->store.ticket == 0;
@@ -174,6 +182,7 @@ const struct hr_store_batch *hr_core_next_batch(struct hr_core *core, struct hr_
     batch = hr_core_next_run_batch(core, is_last, now.steady, ret_ticket);
     run->is_shard_due |= batch != NULL;
     if (batch != NULL && core->journal != NULL) { /* its heartbeats tell of the journal */
+        note_busy(core, now.steady);
         nudge(core, 0);
     }
     return batch;
@@ -213,6 +222,7 @@ void hr_core_finish_batch(struct hr_core *core, struct hr_now now)
 void hr_core_persisted(struct hr_core *core, uint64_t ticket, enum hr_err err, struct hr_now now)
 {
     core->now = now;
+    note_busy(core, 0);
     if (ticket == core->run.ticket && ticket != 0) {
         hr_core_run_saved(core, err == HR_OK, now.steady);
         if (core->journal != NULL) {

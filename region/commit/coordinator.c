@@ -3,6 +3,7 @@
 #include "base/feature_level.h"
 #include "limiter/adjust/adjust.h"
 #include "limiter/fallback/fallback.h"
+#include "limiter/memory/estimates.h"
 #include "region/commit/adjustment.h"
 #include "region/commit/loans.h"
 #include "region/commit/promises.h"
@@ -22,6 +23,7 @@
 /* The longest wait for the journal's store. Counting steps keeps a stall of this node from using up the time. */
 #define STORING_STEP_NS (10 * HR_NS_PER_MS)
 #define STORING_STEPS 50
+#define STORING_STEPS_IF_HUNG 3 /* the store has been busy with one batch for that whole time already */
 
 void hr_coordinator_init(struct hr_coordinator *coordinator, uint32_t count_max, struct hr_bump *bump)
 {
@@ -184,6 +186,17 @@ static bool is_stored(const struct hr_coordinator *coordinator, const struct hr_
                                  progress->stored >= hr_min(txn->journal_position, progress->queued));
 }
 
+/* Instead of the store, the other nodes can remember that the request's quotas may be wrong. False: they cannot. */
+static bool mark_unstored(const struct hr_coordinator *coordinator, const struct hr_transaction *txn)
+{
+    struct hr_estimates *estimates = hr_limiter_estimates(coordinator->context->config.limiter);
+    const bool can = estimates->has_majority && !hr_hold_verb_adjusts(txn->request.verb);
+    for (uint32_t i = 0; can && i < txn->counter_count; i++) {
+        hr_estimates_mark_counter(estimates, txn->counters[i].touch.counter);
+    }
+    return can;
+}
+
 static void poll_store(struct hr_coordinator *coordinator, struct hr_transaction *txn, hr_ns now)
 {
     hr_assert(txn->state == HR_TXN_STORING);
@@ -193,11 +206,13 @@ static void poll_store(struct hr_coordinator *coordinator, struct hr_transaction
         txn->storing_steps++;
         hr_commit_wake_by(coordinator->context, txn->resume_at);
     }
-    if (!is && txn->storing_steps <= STORING_STEPS) {
-        hr_journal_progress(coordinator->context->journal)->is_awaited = true;
+    struct hr_journal_progress *progress = hr_journal_progress(coordinator->context->journal);
+    bool is_hung = progress->busy_since != 0 && now - progress->busy_since > STORING_STEPS * STORING_STEP_NS;
+    if (!is && txn->storing_steps <= (is_hung ? STORING_STEPS_IF_HUNG : STORING_STEPS)) {
+        progress->is_awaited = true;
         return;
     }
-    if (!is) {
+    if (!is && !mark_unstored(coordinator, txn)) {
         txn->outcome = HR_TXN_FAULT;
         txn->code = HR_CODE_UNAVAILABLE;
         txn->error_text = "a counter's owner is unreachable, and this node's store is not responding";

@@ -1,7 +1,8 @@
 /* Feeds sealed messages of every kind in gossip/message/kinds.h, with arbitrary bodies, to a node of a running cluster.
  * The other targets cover the decoders; this one covers the handlers, whose assertions no peer may be able to trip.
  *
- * The input is a sequence of steps: a kind (0: a client's check), a flags byte, a length (u16) and that many bytes. */
+ * The input is a sequence of steps: a kind (0: a client's check, or a stored record), a flags byte, a length (u16)
+ * and that many bytes. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,7 +20,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 enum { TARGET, NEIGHBOUR, REMOTE, NODES };
 enum { FROM_REMOTE = 1, LOSES_PACKETS = 2, TIME_SHIFT = 2 }; /* the flags; their upper bits are milliseconds */
-enum { STEPS_MAX = 64, NODE_BYTES = 256 << 20 };
+enum { FIRST_RECORD = 0xfc, STEPS_MAX = 64, NODE_BYTES = 256 << 20 };
 
 static const char limits[] = "limits:\n"
                              "  - {name: user, key: [user], rate: 5/s}\n"
@@ -160,6 +161,23 @@ static void check(struct hr_core *core, struct hr_span user)
     (void)hr_core_serve(core, &call, now, &out);
 }
 
+/* The first byte selects a record of the journal or of the marks. */
+static void restore(struct hr_core *core, struct hr_span body)
+{
+    const uint8_t type = (uint8_t)((uint8_t)body.at[0] - FIRST_RECORD);
+    const bool is_journal = type <= HR_JOURNAL_ENTRY;
+    const struct hr_store_key key = is_journal ? hr_store_key_of_id(HR_RECORD_JOURNAL, (struct hr_id128){type, 1})
+                                               : hr_store_key_of_number(HR_RECORD_MARK, 0);
+    const struct hr_record record = {
+        is_journal ? HR_RECORD_JOURNAL : HR_RECORD_MARK, hr_store_key_span(&key), {body.at + 1, body.bytes - 1}};
+    struct hr_journal_head head;
+    enum hr_err err = is_journal ? hr_journal_read_head(&record, &head) : hr_core_restore_marks(core, &record, now);
+    if (is_journal && err == HR_OK) {
+        err = hr_core_restore_journal(core, &head, 0, now);
+    }
+    require(err == HR_OK || err == HR_E_CORRUPT);
+}
+
 /* The name of a member's digest of its caps (cap_agreement.c) has its id, which a fuzzer would not find. */
 static void publish_digest(struct hr_core *from, struct hr_span value)
 {
@@ -219,7 +237,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         if (in.failed) {
             break;
         }
-        if (kind == 0) {
+        if (kind == 0 && body.bytes > 1 && (uint8_t)body.at[0] >= FIRST_RECORD) {
+            restore(cores[TARGET], body);
+        } else if (kind == 0) {
             check(cores[flags & FROM_REMOTE ? REMOTE : TARGET], body);
         } else {
             send_to_target(cores[flags & FROM_REMOTE ? REMOTE : NEIGHBOUR], (enum hr_peer_message_kind)kind, body);

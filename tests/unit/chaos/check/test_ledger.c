@@ -335,6 +335,12 @@ static void usage_must_equal_what_clients_were_told_or_be_marked(void **state)
     assert_int_equal(bill(fixture, 4, 6), WRONG);
     assert_int_equal(bill(fixture, 4, 8), WRONG);
     assert_int_equal(bill_as(fixture, (struct hr_ledger_usage){.used = 4}), WRONG);
+    assert_int_equal(bill_as(fixture, (struct hr_ledger_usage){.used = 4, .is_estimate = true}), WRONG);
+    pass(fixture, 1, HR_LEDGER_STOPS);
+    pass(fixture, 12, HR_LEDGER_CALM);
+    assert_int_equal(bill_as(fixture, (struct hr_ledger_usage){.used = 4, .is_estimate = true}), WRONG);
+    pass(fixture, 1, HR_LEDGER_LOSSES);
+    pass(fixture, 12, HR_LEDGER_CALM);
     assert_int_equal(bill_as(fixture, (struct hr_ledger_usage){.used = 9, .is_estimate = true}), SKIPPED);
 }
 

@@ -262,11 +262,11 @@ static void assert_remaining(uint64_t units)
     (void)ask(region.third, 1, 0);
     assert_false(region.last.degraded);
     assert_int_equal(region.last.rows[0].remaining, units);
-    for (uint32_t i = 0; i < NODES * region.workers; i++) {
-        const struct hr_sim_node *node = &region.nodes[i % NODES].sim;
-        if (hr_sim_node_is_up(node)) {
-            assert_int_equal(hr_journal_counts(hr_holds_journal(hr_core_holds(node->cores[i / NODES]))).entries, 0);
-        }
+    for (uint32_t i = 0; i < NODES; i++) { /* only doubts remain, for a node that has crashed */
+        const struct hr_sim_node *node = &region.nodes[i].sim;
+        const struct hr_core_journals journals =
+            hr_sim_node_is_up(node) ? hr_core_journals(node->core, 0) : (struct hr_core_journals){0};
+        assert_true(journals.entries == 0 || journals.away > 0);
     }
 }
 

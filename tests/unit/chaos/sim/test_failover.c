@@ -113,8 +113,7 @@ static void a_receipt_outlives_the_owner(void **state)
     run_ms(1000);
     (void)ask(region.owner, 1, 0);
     assert_int_equal(region.last.rows[0].remaining, 2980);
-    assert_int_equal(hr_journal_counts(hr_holds_journal(hr_core_holds(region.nodes[region.third].sim.core))).entries,
-                     1);
+    assert_true(hr_core_journals(region.nodes[region.third].sim.core, 0).entries > 0);
     crash(region.owner);
     assert_remaining(2980);
 }

@@ -94,8 +94,10 @@ static void a_second_admission_is_undone_at_every_owner(void **state)
     (void)state;
     choose_both();
     set_id(1);
+    region.nodes[0].drops[1] = KIND(STREAM); /* so the standby lacks the answer */
     assert_int_equal(ask(0, 1, 7), 7);
-    pause_nodes(1); /* before the standby has the answer */
+    pause_nodes(1);
+    region.nodes[0].drops[1] = 0;
     assert_int_equal(ask(2, 1, 7), 7);
     assert_true(region.last.degraded);
     pause_nodes(0);
@@ -181,8 +183,10 @@ static void an_admission_after_a_remembered_denial_is_charged(void **state)
     (void)state;
     choose_both();
     set_id(1);
+    region.nodes[0].drops[1] = KIND(STREAM);
     assert_int_equal(ask(0, 1, QUOTA + 1), 0);
     pause_nodes(1);
+    region.nodes[0].drops[1] = 0;
     assert_int_equal(ask(2, 1, 7), 7);
     pause_nodes(0);
     assert_both_spent(7);

@@ -110,21 +110,23 @@ static void a_charge_whose_answer_was_lost_is_booked_once(void **state)
 static void a_charge_with_an_id_is_booked_once_however_often_it_is_sent(void **state)
 {
     (void)state;
-    uint32_t refused = 0;
+    uint32_t degraded = 0;
     for (uint32_t key = 0; key < KEYS; key++) {
         struct hr_params *params = params_for("a", key, 300);
         params->present |= BIT(ID);
         params->id = params->attributes[0].value;
         ask_in_outage(&cluster.is_mute[SILENT], UINT32_MAX, HR_METHOD_CHARGE, params);
-        refused += is_unavailable();
+        assert_true(last_flag(&cluster, HR_SPAN("charged")));
+        degraded += last_flag(&cluster, HR_SPAN("degraded"));
         pass_ms(300);
         for (uint32_t node = 0; node < CORES_MAX; node++) {
             send_call(&cluster, node, HR_METHOD_CHARGE, params);
             assert_true(last_flag(&cluster, HR_SPAN("charged")));
         }
+        pass_ms(300);
         expect_remaining("a", key, 700, 993);
     }
-    assert_in_range(refused, 1, KEYS - 1);
+    assert_in_range(degraded, 1, KEYS - 1);
 }
 
 static void a_reset_succeeds_only_if_it_has_reached_every_owner(void **state)
@@ -210,7 +212,7 @@ static uint64_t silent_calls(void)
 }
 
 /* One check follows the other while a node leaves, so one of them finds the old and the new owner silent. */
-static void a_check_is_degraded_if_its_counter_moves_between_silent_owners(void **state)
+static void a_check_counts_once_or_is_marked_if_it_moves_between_silent_owners(void **state)
 {
     uint32_t asked_twice = 0;
     for (uint32_t round = 0; round < 2 * KEYS && asked_twice < 2; round++) {
@@ -218,6 +220,7 @@ static void a_check_is_degraded_if_its_counter_moves_between_silent_owners(void 
         cluster.loses_answers = true;
         assert_false(hr_core_leave(cluster.cores[1 + round % 2], cluster.now));
         pass_ms(7); /* so that the heartbeat which names the new owner arrives during a call */
+        uint64_t admitted = 0;
         while (cluster.now.steady < end) {
             uint64_t before = silent_calls();
             send_call(&cluster, 0, HR_METHOD_CHECK, params_for("c", round / 2, 1));
@@ -226,9 +229,18 @@ static void a_check_is_degraded_if_its_counter_moves_between_silent_owners(void 
                 pass_ms(1);
             } while (cluster.answer.wanted == 0);
             assert_false(hr_unpack_error(cluster_last_answer(&cluster).error, &(struct hr_fault){0}));
-            assert_true(silent_calls() < before + 2 || last_decision(&cluster)->degraded);
+            admitted += last_decision(&cluster)->allowed;
             asked_twice += silent_calls() == before + 2;
         }
+        cluster.loses_answers = false;
+        pass_ms(1500);
+        struct hr_params *usage = params_for("c", round / 2, 0);
+        usage->present = BIT(ATTRIBUTES);
+        send_call(&cluster, 0, HR_METHOD_USAGE, usage);
+        const struct hr_span result = cluster_last_answer(&cluster).result;
+        bool is_marked = memmem(result.at, result.bytes, "estimate", 8) != NULL;
+        send_call(&cluster, 0, HR_METHOD_CHECK, params_for("c", round / 2, 1));
+        assert_true(is_marked || last_decision(&cluster)->rows[0].remaining == 1000 - admitted - 1);
         tear_down(state);
         set_up(state);
     }
@@ -247,7 +259,7 @@ int main(void)
         TEST(require_limit_denies_instead_of_degrading),
         TEST(the_fallback_charges_each_limit_its_own_cost),
         TEST(a_denial_is_booked_once),
-        TEST(a_check_is_degraded_if_its_counter_moves_between_silent_owners),
+        TEST(a_check_counts_once_or_is_marked_if_it_moves_between_silent_owners),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

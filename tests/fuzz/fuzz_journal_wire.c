@@ -1,4 +1,4 @@
-/* Feeds arbitrary bytes to the decoder of ledger items. What it accepts must encode to the same bytes again. */
+/* Feeds arbitrary bytes to the decoder of journal items. What it accepts must encode to the same bytes again. */
 #include <stdlib.h>
 #include <string.h>
 
