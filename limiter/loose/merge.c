@@ -32,6 +32,12 @@ void hr_usage_add_totals(struct hr_usage_totals *sum, struct hr_usage_totals tot
     sum->generation = hr_max(sum->generation, totals.generation);
 }
 
+/* A replaced generation cannot return, so it leaves the orphans' generation alone. */
+static void add_replaced(struct hr_usage_totals *orphans, struct hr_usage_totals totals)
+{
+    hr_usage_add_totals(orphans, (struct hr_usage_totals){totals.spent, totals.refunded, 0});
+}
+
 /* Totals that a record lacks may be among its orphans, if their region was removed and has returned. */
 static void remove_orphans(struct hr_usage_totals *orphans, struct hr_usage_totals totals)
 {
@@ -89,7 +95,7 @@ bool hr_usage_renew_generation(const struct hr_usage_counter *counter)
         return false;
     }
     struct hr_usage_totals orphans = orphans_of(counter);
-    hr_usage_add_totals(&orphans, own);
+    add_replaced(&orphans, own);
     set_orphans(counter, orphans);
     hr_usage_set_totals(counter->record, self,
                         (struct hr_usage_totals){1, 1, hr_max(hr_usage_new_generation(counter), own.generation + 1)});
@@ -195,7 +201,7 @@ static struct hr_usage_totals merge_region(struct hr_usage_totals ours, struct h
         return greater(ours, theirs);
     }
     bool is_later = theirs.generation > ours.generation;
-    hr_usage_add_totals(is_later ? &orphans->ours : &orphans->theirs, is_later ? ours : theirs);
+    add_replaced(is_later ? &orphans->ours : &orphans->theirs, is_later ? ours : theirs);
     orphans->has_replaced = true;
     return is_later ? theirs : ours;
 }

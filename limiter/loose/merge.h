@@ -6,8 +6,8 @@
  * groups. Two records are brought to the same generations, and then their orphans are merged by maximum. So a merge can
  * be repeated, and counts no unit twice (docs/internals/adr/0041).
  *
- * In a period, orphans are exact, and their `generation` is the latest one among them. Of decaying usage, they are an
- * upper bound on what has not drained. Private to the limiter. */
+ * In a period, orphans are exact, and their `generation` is the latest one of a removed region. Of decaying usage, they
+ * are an upper bound on what has not drained. Private to the limiter. */
 #ifndef HR_LIMITER_LOOSE_MERGE_H
 #define HR_LIMITER_LOOSE_MERGE_H
 

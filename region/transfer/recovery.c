@@ -148,7 +148,8 @@ static void send_chunk(struct hr_recovery *recovery, const struct hr_peer *peer,
     struct hr_hand *hand = recovery->hand;
     uint32_t p = recovery->partition;
     struct hr_limiter *limiter = hr_holdings_limiter(hand->holdings, p);
-    if (!recovery->is_begun) {
+    if (!recovery->is_begun) { /* reserved units may have been left uncharged at the start (limiter/limiter.h) */
+        hr_limiter_range_accept(limiter, hr_partition_range(p), now.steady);
         hr_range_cursor_init(&recovery->cursor, hr_partition_range(p));
         recovery->sent_count = 0;
     }

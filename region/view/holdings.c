@@ -24,7 +24,9 @@ void hr_holdings_take_over(struct hr_holdings *holdings, uint32_t p, hr_ns now)
     hr_limiter_range_take_over(limiter, hr_partition_range(p), now);
     if (holdings->view->map.cluster_id != 0) { /* it is not the first map */
         holdings->uncopied += !holdings->has_copy[p];
-        hr_estimates_open_failover(hr_limiter_estimates(limiter), p, holdings->view->map.assignments[p].epoch);
+        const uint32_t asked = holdings->asked_epochs[p];
+        hr_estimates_open_failover(hr_limiter_estimates(limiter), p,
+                                   asked != 0 ? asked : holdings->view->map.assignments[p].epoch);
     }
 }
 
@@ -99,6 +101,11 @@ void hr_holdings_adopt(struct hr_holdings *holdings, const struct hr_partition_m
         hr_assert(id_of(next, next->assignments[p].owner) == holdings->view->self_id);
         hr_holdings_take_over(holdings, p, now);
         holdings->inherited += cluster_id != 0;
+    }
+    const struct hr_assignment *old = &holdings->view->map.assignments[p], *assignment = &next->assignments[p];
+    if (!hr_assignment_is_moving(assignment) || assignment->epoch != old->epoch) {
+        bool is_asked = hr_assignment_is_moving(assignment) && assignment->mode == HR_SOURCE_ASKED;
+        holdings->asked_epochs[p] = is_asked && next->version == holdings->view->map.version + 1 ? old->epoch : 0;
     }
     holdings->has_copy[p] &= cluster_id == next->cluster_id && !(part & (HR_PART_HOLDS | HR_PART_DROPPED));
     set_part(holdings, p, part);

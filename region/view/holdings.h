@@ -25,6 +25,7 @@ struct hr_holdings {
     uint64_t taken, given, inherited, uncopied; /* see hr_ownership_counts */
     uint8_t parts[HR_PARTITIONS];               /* HR_PART_... */
     uint8_t holders[HR_PARTITIONS];             /* of those not held, by the map and heartbeats */
+    uint32_t asked_epochs[HR_PARTITIONS];       /* of a move with HR_SOURCE_ASKED: that of its dead owner; or 0 */
     bool has_copy[HR_PARTITIONS];               /* of those not held: see hr_ownership_has_copy */
 };
 
