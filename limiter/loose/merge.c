@@ -82,26 +82,32 @@ void hr_usage_want_resync(const struct hr_usage_counter *counter, uint8_t region
     hr_usage_mark(counter->pool, counter->index, true);
 }
 
-/* Empty totals would let the old generation return, so the new one has a unit that is spent and refunded. */
-bool hr_usage_renew_generation(const struct hr_usage_counter *counter)
+static int64_t signed_net(struct hr_usage_totals totals)
+{
+    return (int64_t)totals.spent - (int64_t)totals.refunded;
+}
+
+void hr_usage_inherit(const struct hr_usage_counter *counter)
+{
+    hr_assert(counter->kind == HR_USAGE_PERIODIC);
+    counter->record->inherited = signed_net(hr_usage_totals(counter->record, counter->pool->regions.self));
+}
+
+/* Totals of another generation have become orphans instead. */
+void hr_usage_replace_inherited(const struct hr_usage_counter *counter, const struct hr_usage *former, bool is_complete)
 {
     hr_assert(counter->kind == HR_USAGE_PERIODIC);
     const uint32_t self = counter->pool->regions.self;
-    const struct hr_usage_totals own = hr_usage_totals(counter->record, self);
-    if (hr_usage_totals_are_empty(own)) {
-        return true;
+    const struct hr_usage_totals theirs = hr_usage_totals(former, self);
+    struct hr_usage_totals own = hr_usage_totals(counter->record, self);
+    const int64_t change = signed_net(theirs) - counter->record->inherited;
+    if (hr_usage_totals_are_empty(theirs) || theirs.generation != own.generation || (change < 0 && !is_complete)) {
+        return;
     }
-    if (own.generation == 0 || own.generation == HR_USAGE_PERIOD_GENERATION_MAX || counter->pool->is_mixed) {
-        return false;
-    }
-    struct hr_usage_totals orphans = orphans_of(counter);
-    add_replaced(&orphans, own);
-    set_orphans(counter, orphans);
-    hr_usage_set_totals(counter->record, self,
-                        (struct hr_usage_totals){1, 1, hr_max(hr_usage_new_generation(counter), own.generation + 1)});
-    counter->record->unreported = 0;
-    hr_usage_want_resync(counter, hr_usage_other_regions(counter->pool));
-    return true;
+    hr_usage_add_totals(
+        &own, (struct hr_usage_totals){(uint64_t)hr_max(change, (int64_t)0), (uint64_t)hr_max(-change, (int64_t)0), 0});
+    hr_usage_set_totals(counter->record, self, own);
+    counter->record->inherited += change;
 }
 
 struct hr_usage_totals hr_usage_merge_totals(const struct hr_usage_counter *counter, uint32_t region,
@@ -226,6 +232,8 @@ bool hr_usage_merge_period(const struct hr_usage_counter *counter, const struct 
     bool has_recovered = exceeds(merged, own) || (merged.generation != own.generation && own.generation != 0);
     hr_assert(merged.generation >= own.generation || hr_usage_totals_are_empty(own));
     if (has_recovered) {
+        bool is_replaced = merged.generation != own.generation && own.generation != 0;
+        record->inherited = signed_net(merged) - (is_replaced ? 0 : signed_net(own) - record->inherited);
         record->unreported = 0;
     }
     if (has_recovered || orphans.has_replaced || exceeds(before, orphans.ours)) { /* a third region may lack that too */

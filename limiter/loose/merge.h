@@ -24,10 +24,14 @@ void hr_usage_add_totals(struct hr_usage_totals *sum, struct hr_usage_totals tot
 /* Makes orphans of the units of a period that no totals account for, as in a record of protocol level 2. */
 void hr_usage_find_orphans(const struct hr_usage_counter *counter);
 
-/* In a period, after a failover: makes orphans of this region's totals, and begins a new generation. The former owner's
- * totals then merge with those orphans, and what is spent from now on is added. False: it is not possible, because the
- * totals have no generation, or a node is too old. */
-bool hr_usage_renew_generation(const struct hr_usage_counter *counter);
+/* In a period, at a failover: all of this region's totals are inherited. Totals of its own that it learns of later are
+ * too, so  net - inherited  stays what it has spent since. */
+void hr_usage_inherit(const struct hr_usage_counter *counter);
+
+/* After hr_usage_merge_period with a former owner's record from before the failover: replaces the inherited part with
+ * its totals, if that is more or is_complete. The totals only grow, so a decrease is booked as a refund. */
+void hr_usage_replace_inherited(const struct hr_usage_counter *counter, const struct hr_usage *former,
+                                bool is_complete);
 
 /* Decaying usage: raises the orphans to `units` if they are fewer, and lowers them to the level. */
 void hr_usage_bound_orphans(const struct hr_usage_counter *counter, uint64_t units);

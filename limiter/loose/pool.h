@@ -68,6 +68,7 @@ struct hr_usage {
     bool is_in_strict_share : 1; /* convert.h: the strict share has been charged with the totals */
     struct hr_usage_epoch epoch;
     uint64_t pending;         /* refunds.h: refunded units that this region has not heard of yet */
+    int64_t inherited;        /* of a period: the part of this region's net totals that predates the last failover */
     uint32_t refunded_at_ms;  /* steady clock, wrapping; 0: never */
     uint32_t queued, overdue; /* parts of `pending`: refunded after that time; asked for in earlier rounds */
     uint8_t awaited;          /* bit per region: it may have unreported usage from before that time */

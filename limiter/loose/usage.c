@@ -94,6 +94,7 @@ static void enter_period(const struct hr_usage_counter *counter)
             record->pending = record->unsent = record->awaited = 0;
         }
         memset(record->totals, 0, hr_usage_totals_bytes(counter->pool));
+        record->inherited = 0;
     }
 }
 
@@ -335,6 +336,7 @@ void hr_usage_enter_epoch(struct hr_usage_counter *counter, struct hr_usage_epoc
     record->presumed = record->unreported = record->own = 0;
     record->has_estimate = false;
     memset(record->totals, 0, hr_usage_totals_bytes(counter->pool));
+    record->inherited = 0;
     counter->level = 0;
 }
 

@@ -59,7 +59,7 @@ static void flip_cell(struct hr_limiter *limiter, struct hr_cell *cell, const st
     hr_cell_set_version(limiter, cell, version);
     hr_usage_restore(&limiter->usage, cell, flipped, context->now.steady);
     hr_limiter_decode_snapshot(flipped, version, 0, context, &cell->state);
-    hr_merge_restore_recent(cell, version, flipped);
+    hr_merge_restore_recent(limiter, cell, version, flipped);
     hr_limiter_charge_reserved(cell, version, reserved, context);
     if ((before.flags & HR_CELL_OUTSTANDING) != 0) {
         hr_outstanding_follow(limiter, before.id, cell);
@@ -99,7 +99,7 @@ static void keep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct h
     version->keeps_previous |= old->keeps_previous;
     version->is_waking = /* its limit may be back already */
         hr_versions_matching(&limiter->versions, snapshot.limit.lo, version->rule.algorithm, snapshot.shape) != 0;
-    hr_merge_save_recent(cell, old, &snapshot);
+    hr_merge_save_recent(limiter, cell, old, &snapshot);
     hr_snapshot_flip(&snapshot);
     flip_cell(limiter, cell, &snapshot, version, context);
 }
@@ -160,7 +160,7 @@ static void wake_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct h
     if (!take_snapshot(limiter, cell, context, &snapshot)) {
         return;
     }
-    hr_merge_save_recent(cell, hr_cell_version(limiter, cell), &snapshot);
+    hr_merge_save_recent(limiter, cell, hr_cell_version(limiter, cell), &snapshot);
     hr_snapshot_flip(&snapshot);
     if (hr_limiter_check_snapshot(limiter, &snapshot, &version) != HR_OK || /* strikes without a penalty */
         is_outdated(limiter, cell, snapshot.id, *context) ||

@@ -48,37 +48,50 @@ void hr_merge_note_failover(struct hr_limiter *limiter, struct hr_cell *cell, st
     if (version == NULL || hr_quota_is_over(context->clock, cell->state.quota.period)) {
         return;
     }
-    bool is_renewed = false;
-    if (version->is_loose && hr_usage_is_on(context->usage) && (cell->flags & HR_CELL_USAGE) != 0) {
+    const bool has_totals = version->is_loose && hr_usage_is_on(context->usage) && (cell->flags & HR_CELL_USAGE) != 0;
+    if (has_totals) {
         const struct hr_usage_counter counter = hr_usage_open(cell, version, context);
-        is_renewed = hr_usage_renew_generation(&counter);
+        hr_usage_inherit(&counter);
     }
-    if (!is_renewed || (cell->flags & HR_CELL_ASSUMED) != 0) { /* the other regions take assumed units for spent */
+    if (!has_totals || (cell->flags & HR_CELL_ASSUMED) != 0) { /* the other regions take assumed units for spent */
         hr_estimates_mark_counter(&limiter->estimates, cell->id);
     }
 }
 
-/* `recent` travels in words[2] of a quota's snapshot. A quota with a zone needs that word for the zone's id, and uses
- * an entry instead. Nodes that do not know either place ignore it. */
-void hr_merge_save_recent(const struct hr_cell *cell, const struct hr_version *version,
-                          struct hr_counter_snapshot *snapshot)
+static struct hr_usage *record_of(const struct hr_limiter *limiter, const struct hr_cell *cell)
 {
-    if (is_quota(version) && snapshot->period_ns == 0) {
-        snapshot->words[2] = (uint64_t)cell->state.quota.recent;
-    } else if (is_quota(version)) {
-        snapshot->entries[0] =
-            (struct hr_entry_snapshot){(uint64_t)cell->state.quota.recent, hr_quota_saved_bits(cell, version)};
+    const struct hr_usage_pool *pool = &limiter->usage;
+    return (cell->flags & HR_CELL_USAGE) != 0 ? hr_usage_at(pool, hr_usage_find(pool, cell->id)) : NULL;
+}
+
+/* `recent`, or `inherited` of a loose quota, travels in words[2] of the snapshot. A quota with a zone needs that word
+ * for the zone's id, and uses an entry instead. Nodes that do not know either place ignore it. */
+void hr_merge_save_recent(const struct hr_limiter *limiter, const struct hr_cell *cell,
+                          const struct hr_version *version, struct hr_counter_snapshot *snapshot)
+{
+    if (!is_quota(version)) {
+        return;
+    }
+    const struct hr_usage *record = record_of(limiter, cell);
+    const uint64_t word = (uint64_t)(record != NULL ? record->inherited : cell->state.quota.recent);
+    if (snapshot->period_ns == 0) {
+        snapshot->words[2] = word;
+    } else {
+        snapshot->entries[0] = (struct hr_entry_snapshot){word, hr_quota_saved_bits(cell, version)};
         snapshot->entry_count = 1;
     }
 }
 
-void hr_merge_restore_recent(struct hr_cell *cell, const struct hr_version *version,
+void hr_merge_restore_recent(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_version *version,
                              const struct hr_counter_snapshot *snapshot)
 {
-    uint64_t in_entry = snapshot->entry_count > 0 ? snapshot->entries[0].age_ns : 0;
-    uint64_t recent = snapshot->period_ns == 0 ? snapshot->words[2] : in_entry;
-    if (is_quota(version) && cell->state.quota.used - recent <= HR_COST_MAX) {
-        cell->state.quota.recent = (int64_t)recent;
+    const uint64_t in_entry = snapshot->entry_count > 0 ? snapshot->entries[0].age_ns : 0;
+    const uint64_t word = snapshot->period_ns == 0 ? snapshot->words[2] : in_entry;
+    struct hr_usage *record = is_quota(version) ? record_of(limiter, cell) : NULL;
+    if (record != NULL) {
+        record->inherited = word + HR_COST_MAX <= 2 * HR_COST_MAX ? (int64_t)word : 0;
+    } else if (is_quota(version) && snapshot->usage_bytes == 0 && cell->state.quota.used - word <= HR_COST_MAX) {
+        cell->state.quota.recent = (int64_t)word;
     }
 }
 
@@ -169,12 +182,20 @@ void hr_merge_states(union hr_state *state, union hr_state *theirs, enum hr_proo
 
 /* Books the change of a period's totals. The rest of the saved count is presumed, refunded since, or of regions that
  * are gone; only the last stays in `theirs`. */
-static void merge_period(struct hr_usage_counter *counter, const struct hr_usage *saved, union hr_state *theirs)
+static void merge_period(struct hr_usage_counter *counter, const struct hr_usage *saved, enum hr_proof proof,
+                         union hr_state *theirs)
 {
     hr_usage_find_orphans(counter);
     uint64_t before = hr_usage_net(counter), refunded = 0, saved_refunds = 0;
     if (!hr_defect(RESTORE_NO_TOTALS)) {
         (void)hr_usage_merge_period(counter, saved, true);
+    }
+    const uint64_t merged = hr_usage_net(counter);
+    if (proof != HR_PROOF_NONE) {
+        hr_usage_replace_inherited(counter, saved, proof == HR_PROOF_COMPLETE && !hr_defect(MERGE_KEEPS_MORE));
+    }
+    if (hr_usage_net(counter) != merged) {
+        hr_usage_want_resync(counter, hr_usage_other_regions(counter->pool));
     }
     if (hr_usage_net(counter) > before) {
         (void)hr_usage_book(counter, hr_usage_net(counter) - before);
@@ -205,7 +226,7 @@ static void merge_decaying(struct hr_usage_counter *counter, const struct hr_usa
 }
 
 bool hr_merge_usage(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_version *version,
-                    union hr_state *theirs, const struct hr_counter_snapshot *snapshot,
+                    union hr_state *theirs, const struct hr_counter_snapshot *snapshot, enum hr_proof proof,
                     const struct hr_context *context)
 {
     const struct hr_rule *rule = &version->rule;
@@ -245,7 +266,7 @@ bool hr_merge_usage(struct hr_limiter *limiter, struct hr_cell *cell, const stru
         counter.record->epoch = saved.record.epoch;
     }
     if (is_periodic) {
-        merge_period(&counter, &saved.record, theirs);
+        merge_period(&counter, &saved.record, proof, theirs);
     } else if (!hr_defect(RESTORE_NO_TOTALS)) {
         merge_decaying(&counter, &saved.record, theirs);
     }

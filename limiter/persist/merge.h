@@ -6,7 +6,7 @@
  * change, so the two are added. If the snapshot is known to be complete, it replaces what the copy had, also with less:
  * then the former owner's refunds hold, and reserved units that it did not spend are given back.
  *
- * A loose quota gets the same result from its totals, because a failover begins a new generation (loose/merge.h).
+ * A loose quota does the same with its region's totals (loose/merge.h).
  *
  * Private to the limiter; merges arrive through receive.h. */
 #ifndef HR_LIMITER_PERSIST_MERGE_H
@@ -33,7 +33,7 @@ bool hr_merge_is_worthwhile(const struct hr_limiter *limiter, const struct hr_ce
  * add nothing. False: `theirs` does not count, because its period is over, it has been reset, or a strict entry has it.
  */
 bool hr_merge_usage(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_version *version,
-                    union hr_state *theirs, const struct hr_counter_snapshot *snapshot,
+                    union hr_state *theirs, const struct hr_counter_snapshot *snapshot, enum hr_proof proof,
                     const struct hr_context *context);
 
 /* Merges a decoded snapshot into a state, and takes over or frees its log blocks. */
@@ -46,9 +46,9 @@ void hr_merge_note_failover(struct hr_limiter *limiter, struct hr_cell *cell, st
 /* For a cell that a former owner with HR_PROOF_COMPLETE has not sent: it had nothing spent there. */
 void hr_merge_nothing(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context);
 
-void hr_merge_save_recent(const struct hr_cell *cell, const struct hr_version *version,
-                          struct hr_counter_snapshot *snapshot);
-void hr_merge_restore_recent(struct hr_cell *cell, const struct hr_version *version,
+void hr_merge_save_recent(const struct hr_limiter *limiter, const struct hr_cell *cell,
+                          const struct hr_version *version, struct hr_counter_snapshot *snapshot);
+void hr_merge_restore_recent(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_version *version,
                              const struct hr_counter_snapshot *snapshot);
 
 #endif

@@ -264,7 +264,7 @@ static void replace_state(struct intake *in, struct hr_cell *cell)
     hr_usage_restore(&limiter->usage, cell, snapshot, now);
     hr_limiter_decode_snapshot(snapshot, in->version, in->age_ns, &in->context, &cell->state);
     hr_usage_follow_clock(&limiter->usage, cell, snapshot, hr_clamp_time(now - in->age_ns));
-    hr_merge_restore_recent(cell, in->version, snapshot);
+    hr_merge_restore_recent(limiter, cell, in->version, snapshot);
     const bool is_charged = in->source->is_stored && !(snapshot->reserved_units > 0 && awaits_time(in, cell));
     limiter->has_uncharged |= in->source->is_stored && !is_charged;
     keep_reserved(in, cell, is_charged ? 0 : snapshot->reserved_units);
@@ -318,7 +318,7 @@ static enum hr_err merge_state(struct intake *in, struct hr_cell *cell)
         hr_state_clear(&theirs, &version->rule, &in->context);
         return HR_OK;
     }
-    if (!hr_merge_usage(in->limiter, cell, version, &theirs, in->snapshot, &in->context)) {
+    if (!hr_merge_usage(in->limiter, cell, version, &theirs, in->snapshot, in->arrival->proof, &in->context)) {
         hr_state_clear(&theirs, &version->rule, &in->context);
         return HR_OK;
     }

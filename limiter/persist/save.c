@@ -76,7 +76,7 @@ HR_FLAT static bool save_cell(struct hr_limiter *limiter, struct hr_cell *cell, 
     if (!hr_limiter_snapshot_of(limiter, cell, context, snapshot)) {
         return false;
     }
-    hr_merge_save_recent(cell, hr_cell_version(limiter, cell), snapshot);
+    hr_merge_save_recent(limiter, cell, hr_cell_version(limiter, cell), snapshot);
     cell->flags = (uint16_t)((cell->flags & ~HR_CELL_MARK) | HR_CELL_STORED | limiter->changes.refresh.mark);
     return true;
 }
