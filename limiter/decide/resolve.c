@@ -99,17 +99,15 @@ static enum hr_err match_limits(struct hr_limiter *limiter, const struct hr_requ
     return match->needs_values && is_head(match) ? match_staged(limiter, request) : err;
 }
 
-/* True if a matched limit has `path` in its key, and applies to the routed path but not to the full one. It counts by
- * the former: with a mount such as /:language, each prefix would otherwise be another counter. */
-static bool counts_by_routed_path(const struct hr_staged *staged, const struct hr_limit *limit)
+/* True if a matched limit counts by another value than the match has for its key. */
+static bool has_own_key(const struct hr_match *match, const struct hr_limit *limit)
 {
-    const struct hr_span *full_path = hr_staged_second(staged, HR_SPAN("path"));
-    for (uint32_t i = 0; full_path != NULL && i < limit->when_count; i++) {
-        if (hr_span_equal(limit->when[i].attribute, HR_SPAN("path")) && hr_limit_has_in_key(limit, HR_SPAN("path"))) {
-            return !hr_condition_holds_live(&limit->when[i], full_path, NULL, staged->live, staged->now.wall);
-        }
+    const struct hr_staged *staged = match->staged;
+    bool has = false;
+    for (uint32_t i = 0; staged != NULL && staged->second_count > 0 && i < limit->key_count; i++) {
+        has |= hr_staged_key_of(staged, limit, limit->key[i]) != hr_staged_key(staged, limit->key[i]);
     }
-    return false;
+    return has;
 }
 
 HR_APART static enum hr_err match_uncached(struct hr_limiter *limiter, const struct hr_request *request)
@@ -119,9 +117,8 @@ HR_APART static enum hr_err match_uncached(struct hr_limiter *limiter, const str
     bool is_plain = err == HR_OK && resolver->rule == NULL;
     for (uint32_t i = 0; is_plain && i < resolver->match.count; i++) {
         uint32_t limit = resolver->match.limits[i];
-        is_plain =
-            !hr_limiter_version(limiter, limit)->has_terms &&
-            (request->full_path.bytes == 0 || !counts_by_routed_path(&resolver->staged, &limiter->set->limits[limit]));
+        is_plain = !hr_limiter_version(limiter, limit)->has_terms &&
+                   !has_own_key(&resolver->match, &limiter->set->limits[limit]);
     }
     resolver->is_plain_by_file = is_plain;
     resolver->is_match_plain = is_plain && limiter->live.overrides == NULL;
@@ -207,18 +204,6 @@ static inline void identify(struct hr_limiter *limiter, struct hr_resolved *reso
     }
 }
 
-static void identify_by_routed_path(struct hr_limiter *limiter, struct hr_resolved *resolved)
-{
-    struct hr_staged *staged = &limiter->resolver->staged;
-    for (struct hr_touched *touched = resolved->at; touched < resolved->at + resolved->count; touched++) {
-        if (counts_by_routed_path(staged, touched->limit)) {
-            staged->own_keys[staged->path_at].value = staged->attributes[staged->path_at].value;
-            touched->id = identity(limiter, touched->version->limit, touched->version, &(struct hashed_tenant){0});
-            staged->own_keys[staged->path_at].value = *hr_staged_second(staged, HR_SPAN("path"));
-        }
-    }
-}
-
 /* --- whole requests --- */
 
 enum hr_err hr_resolve_refuse(struct hr_limiter *limiter, const char *before, struct hr_span name, const char *after)
@@ -240,9 +225,11 @@ static enum hr_err find_named(struct hr_limiter *limiter, struct hr_span name, u
     return HR_OK;
 }
 
-static enum hr_err refuse_without_tenant(struct hr_limiter *limiter, struct hr_span shard_by)
+static enum hr_err require_tenant(struct hr_limiter *limiter, const struct hr_limit *limit)
 {
-    return hr_resolve_refuse(limiter, "attribute ", shard_by, " is the limit's shard_by, but is missing");
+    return limit->shard_by.bytes > 0 && hr_staged_key(&limiter->resolver->staged, limit->shard_by) == NULL
+               ? hr_resolve_refuse(limiter, "attribute ", limit->shard_by, " is the limit's shard_by, but is missing")
+               : HR_OK;
 }
 
 static enum hr_err identify_by_key(struct hr_limiter *limiter, struct hr_touched *touched)
@@ -250,21 +237,16 @@ static enum hr_err identify_by_key(struct hr_limiter *limiter, struct hr_touched
     struct hr_resolver *resolver = limiter->resolver;
     struct hr_key_text text = {.words = resolver->key_words};
     for (uint32_t i = 0; i < touched->limit->key_count; i++) {
-        const struct hr_span *value = hr_staged_key(&resolver->staged, touched->limit->key[i]);
+        const struct hr_span *value = hr_staged_key_of(&resolver->staged, touched->limit, touched->limit->key[i]);
         if (value == NULL) {
             return hr_resolve_refuse(limiter, "attribute ", touched->limit->key[i], " is in the key, but is missing");
         }
-        bool is_routed = hr_span_equal(touched->limit->key[i], HR_SPAN("path")) &&
-                         counts_by_routed_path(&resolver->staged, touched->limit);
-        hr_key_text_add(&text, is_routed ? *hr_staged_value(&resolver->staged, HR_SPAN("path")) : *value);
+        hr_key_text_add(&text, *value);
     }
     touched->id =
         hr_keyed_hash(&touched->version->name_key, resolver->key_words, hr_key_text_end(&text, resolver->key_words));
     const struct hr_span shard_by = touched->limit->shard_by;
     const struct hr_span *tenant = shard_by.bytes > 0 ? hr_staged_key(&resolver->staged, shard_by) : NULL;
-    if (shard_by.bytes > 0 && tenant == NULL) {
-        return refuse_without_tenant(limiter, shard_by);
-    }
     touched->id = place(limiter, touched->version, touched->id, tenant, &(struct hashed_tenant){0});
     return HR_OK;
 }
@@ -297,6 +279,7 @@ HR_APART static enum hr_err touch_named(struct hr_limiter *limiter, struct hr_re
             set_limit(limiter, touched, limit);
             touched->terms = (struct hr_terms){0};
             err = identify_by_key(limiter, touched);
+            err = err != HR_OK ? err : require_tenant(limiter, touched->limit);
         }
     }
     return err;
@@ -372,8 +355,10 @@ static enum hr_err select_settled(struct hr_resolver *resolver, struct hr_resolv
         enum hr_err err =
             hr_terms_settle(touched->limit, &resolver->staged, request, &touched->terms, &resolver->fault);
         if (err == HR_OK) {
-            bool is_shadow = hr_terms_mode(&touched->terms, touched->limit) == HR_SHADOW;
-            touched->terms.options |= is_shadow && !request->is_refund ? HR_TERM_SETTLES : 0;
+            bool matters = request->is_refund
+                               ? hr_algorithm_is_bucket(touched->limit->rule.algorithm) && !request->has_max_wait
+                               : hr_terms_mode(&touched->terms, touched->limit) == HR_SHADOW;
+            touched->terms.options |= matters ? HR_TERM_SETTLES : 0;
             resolved->at[count++] = *touched;
         } else if (err == HR_E_INVALID && hr_limit_is_enforced_for(touched->limit, &resolver->staged)) {
             return err;
@@ -429,8 +414,10 @@ static bool is_rule_satisfied(const struct hr_limiter *limiter, const struct hr_
 HR_APART static enum hr_err refine(struct hr_limiter *limiter, struct hr_resolved *resolved,
                                    const struct hr_request *request)
 {
-    if (request->full_path.bytes > 0) {
-        identify_by_routed_path(limiter, resolved);
+    for (uint32_t i = 0; i < resolved->count; i++) {
+        if (has_own_key(&limiter->resolver->match, resolved->at[i].limit)) {
+            (void)identify_by_key(limiter, &resolved->at[i]); /* a matched limit has its key */
+        }
     }
     enum hr_err err = request->limit_count > 0 ? select_limits(limiter, resolved, request) : HR_OK;
     if (request->key_costs != NULL && request->purpose == HR_FOR_CHARGE) {
@@ -551,10 +538,7 @@ HR_APART static enum hr_err resolve_reading(struct hr_limiter *limiter, struct h
         stage(limiter, request);
     }
     for (uint32_t i = 0; err == HR_OK && i < resolved->count; i++) {
-        const struct hr_span shard_by = resolved->at[i].limit->shard_by;
-        if (shard_by.bytes > 0 && hr_staged_key(&limiter->resolver->staged, shard_by) == NULL) {
-            return refuse_without_tenant(limiter, shard_by);
-        }
+        err = require_tenant(limiter, resolved->at[i].limit);
     }
     return err;
 }

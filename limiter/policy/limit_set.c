@@ -134,7 +134,6 @@ static uint32_t number_of(struct hr_limit_set *set, struct hr_span name)
     struct hr_set_entry *entry = name_entry(set, name);
     if (!entry->used) {
         occupy(entry, name, 0, set->attribute_count++);
-        entry->has_values = hr_span_equal(name, HR_SPAN("method")); /* even a key depends on it: HEAD counts as GET */
     }
     return entry->number;
 }

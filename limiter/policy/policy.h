@@ -58,8 +58,8 @@ enum hr_access { HR_ACCESS_ALLOW, HR_ACCESS_DENY, HR_ACCESS_REQUIRE_LIMIT };
 
 /* One entry of `rules`. Its name differs from the names of all limits. */
 struct hr_access_rule {
-    struct hr_span name;
     struct hr_when when;
+    struct hr_span name;
     enum hr_access action;
     bool audit; /* log every request that the rule matches */
 };

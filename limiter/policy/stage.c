@@ -28,11 +28,35 @@ const struct hr_span *hr_staged_second(const struct hr_staged *staged, struct hr
     return value_among(staged->seconds, staged->second_count, name);
 }
 
+const struct hr_span *hr_staged_key(const struct hr_staged *staged, struct hr_span name)
+{
+    return value_among(staged->keys, staged->attribute_count, name);
+}
+
+static bool holds_for(const struct hr_staged *staged, const struct hr_condition *condition, const struct hr_span *value,
+                      const struct hr_span *second)
+{
+    return hr_condition_holds_live(condition, value, second, staged->live, staged->now.wall);
+}
+
+const struct hr_span *hr_staged_key_of(const struct hr_staged *staged, const struct hr_limit *limit,
+                                       struct hr_span name)
+{
+    const struct hr_span *key = hr_staged_key(staged, name), *second = hr_staged_second(staged, name);
+    for (uint32_t i = 0; second != NULL && i < limit->when_count; i++) {
+        if (hr_span_equal(limit->when[i].attribute, name) && !holds_for(staged, &limit->when[i], key, NULL)) {
+            return second == staged->get ? second : hr_staged_value(staged, name);
+        }
+    }
+    return key;
+}
+
 bool hr_staged_condition_holds(const struct hr_staged *staged, const struct hr_condition *condition,
                                const struct hr_span *value)
 {
-    return hr_condition_holds_live(condition, value, hr_staged_second(staged, condition->attribute), staged->live,
-                                   staged->now.wall);
+    const struct hr_span *second = hr_staged_second(staged, condition->attribute);
+    return holds_for(staged, condition, value, second) ||
+           (second != NULL && second == staged->get && holds_for(staged, condition, value, NULL));
 }
 
 bool hr_staged_holds(const struct hr_staged *staged, struct hr_when when)
@@ -44,6 +68,35 @@ bool hr_staged_holds(const struct hr_staged *staged, struct hr_when when)
         }
     }
     return true;
+}
+
+/* For a HEAD request: true if the conditions on `method` hold for HEAD alone, or else for GET alone. */
+static bool method_holds(const struct hr_staged *staged, struct hr_when when, bool for_head)
+{
+    const struct hr_span *method = for_head ? hr_staged_value(staged, HR_SPAN("method")) : staged->get;
+    bool holds = true;
+    for (uint32_t i = 0; i < when.count; i++) {
+        holds &= !hr_span_equal(when.conditions[i].attribute, HR_SPAN("method")) ||
+                 holds_for(staged, &when.conditions[i], method, NULL);
+    }
+    return holds;
+}
+
+const void *hr_staged_first(const struct hr_staged *staged, const struct hr_when *first, uint32_t count, size_t stride)
+{
+    const struct hr_when *as_get = NULL;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct hr_when *when = (const void *)((const char *)first + i * stride);
+        if (!hr_staged_holds(staged, *when)) {
+            continue;
+        }
+        if (staged->get != NULL && !method_holds(staged, *when, true)) {
+            as_get = as_get != NULL ? as_get : when;
+        } else {
+            return as_get != NULL && method_holds(staged, *when, false) ? as_get : when;
+        }
+    }
+    return as_get;
 }
 
 static void add(struct hr_staged *staged, struct hr_attribute attribute, struct hr_span key)
@@ -125,32 +178,34 @@ static void add_signals(struct hr_staged *staged, const struct hr_policy *policy
     }
 }
 
-HR_APART static void add_second(struct hr_staged *staged, const struct hr_policy *policy, uint32_t index,
-                                struct hr_span value)
+HR_APART static const struct hr_span *add_second(struct hr_staged *staged, const struct hr_policy *policy,
+                                                 struct hr_span name, struct hr_span value)
 {
-    const struct hr_span name = staged->attributes[index].name;
     const struct hr_declared_attribute *declared = policy == NULL ? NULL : hr_policy_attribute(policy, name);
     hr_assert(staged->second_count < 2); /* names are unique */
     value = declared != NULL && declared->trim ? hr_trim(value) : value;
     value = declared != NULL && declared->fold_case ? hr_fold_case(value, staged->second_texts[staged->second_count])
                                                     : value;
-    staged->seconds[staged->second_count++] = (struct hr_attribute){name, value};
-    staged->keys = memmove(staged->own_keys, staged->keys, staged->attribute_count * sizeof(*staged->keys));
-    staged->own_keys[index].value = value;
+    staged->seconds[staged->second_count] = (struct hr_attribute){name, value};
+    return &staged->seconds[staged->second_count++].value;
 }
 
-static void add_seconds(struct hr_staged *staged, const struct hr_policy *policy, const struct hr_request *request)
+static void apply_rules(struct hr_staged *staged, const struct hr_policy *policy, const struct hr_request *request,
+                        bool head_is_get)
 {
     staged->second_count = 0;
+    staged->get = NULL;
     for (uint32_t i = 0; i < staged->attribute_count; i++) {
         const struct hr_attribute *attribute = &staged->attributes[i];
-        if (hr_attribute_is_head(attribute)) {
-            add_second(staged, policy, i, attribute->value.at[0] == 'H' ? HR_SPAN("GET") : HR_SPAN("get"));
+        if (head_is_get && hr_attribute_is_head(attribute)) {
+            staged->get = add_second(staged, policy, attribute->name,
+                                     attribute->value.at[0] == 'H' ? HR_SPAN("GET") : HR_SPAN("get"));
         } else if (request->full_path.bytes > 0 && hr_span_equal(attribute->name, HR_SPAN("path"))) {
-            add_second(staged, policy, i, request->full_path);
-            staged->path_at = i;
+            staged->keys = memmove(staged->own_keys, staged->keys, staged->attribute_count * sizeof(*staged->keys));
+            staged->own_keys[i].value = *add_second(staged, policy, attribute->name, request->full_path);
         }
     }
+    staged->rule = policy == NULL ? NULL : HR_STAGED_FIRST(staged, policy->rules, policy->rule_count);
 }
 
 void hr_stage_run(const struct hr_policy *policy, const struct hr_request *request, const struct hr_live *live,
@@ -158,7 +213,6 @@ void hr_stage_run(const struct hr_policy *policy, const struct hr_request *reque
 {
     ret_staged->live = live;
     ret_staged->now = now;
-    ret_staged->rule = NULL;
     if (policy == NULL || (policy->attribute_count == 0 && policy->signal_count == 0)) {
         ret_staged->attributes = ret_staged->keys = request->attributes;
         ret_staged->attribute_count = request->attribute_count;
@@ -174,8 +228,10 @@ void hr_stage_run(const struct hr_policy *policy, const struct hr_request *reque
         }
         add_signals(ret_staged, policy);
     }
-    add_seconds(ret_staged, policy, request);
-    for (uint32_t i = 0; policy != NULL && i < policy->rule_count && ret_staged->rule == NULL; i++) {
-        ret_staged->rule = hr_staged_holds(ret_staged, policy->rules[i].when) ? &policy->rules[i] : NULL;
+    apply_rules(ret_staged, policy, request, true);
+    const struct hr_access_rule *rule = ret_staged->rule;
+    if (ret_staged->get != NULL && rule != NULL && rule->action == HR_ACCESS_ALLOW &&
+        !method_holds(ret_staged, rule->when, true)) { /* GET is exempt, so there is nothing for HEAD to share */
+        apply_rules(ret_staged, policy, request, false);
     }
 }

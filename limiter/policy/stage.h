@@ -6,7 +6,8 @@
  *         hr_limit_set_match_staged(set, &staged, &match);
  *
  * Two attributes may have a second value: `path` has the request's full_path, and the `method` HEAD has GET, since
- * servers run the same handler for both. A pattern matches if it matches either value, and keys see the second.
+ * servers run the same handler for both. A pattern matches if it matches either value. GET only adds to what holds for
+ * HEAD: `{not: GET}` still does, and a rule that allows GET alone does not allow HEAD.
  *
  * Without a policy and second values the attributes are unchanged, and hr_limit_set_match gives the same result.
  *
@@ -33,7 +34,7 @@ struct hr_staged {
     const struct hr_attribute *keys;       /* as keys see them: an address is cut to its declared prefix */
     uint32_t attribute_count, second_count;
     struct hr_attribute seconds[2];
-    uint32_t path_at;                  /* the index of `path`, if it has a second value */
+    const struct hr_span *get;         /* the second value of HEAD; else NULL */
     const struct hr_access_rule *rule; /* the first that matches; NULL: none */
     const struct hr_live *live;
     struct hr_now now;
@@ -59,6 +60,20 @@ const struct hr_span *hr_staged_value(const struct hr_staged *staged, struct hr_
 
 /* NULL: the attribute has no second value. */
 const struct hr_span *hr_staged_second(const struct hr_staged *staged, struct hr_span name);
+
+/* An attribute as keys see it: `path` is the full one. NULL: the request has no such attribute. */
+const struct hr_span *hr_staged_key(const struct hr_staged *staged, struct hr_span name);
+
+/* The same for one limit, which counts by the attribute's other value if its condition needs that. HEAD then shares the
+ * counter of GET, and the prefixes of a mount such as /:language share one. */
+const struct hr_span *hr_staged_key_of(const struct hr_staged *staged, const struct hr_limit *limit,
+                                       struct hr_span name);
+
+/* Of rules, costs or overrides, which begin with their `when`: the first that holds, or NULL. One that holds for HEAD
+ * only as a GET gives way if the next that holds for HEAD itself does not for GET. */
+#define HR_STAGED_FIRST(staged, entries, count) \
+    hr_staged_first(staged, (const void *)(entries), count, sizeof(*(entries)))
+const void *hr_staged_first(const struct hr_staged *staged, const struct hr_when *first, uint32_t count, size_t stride);
 
 /* True if all conditions hold, or there are none. */
 bool hr_staged_holds(const struct hr_staged *staged, struct hr_when when);

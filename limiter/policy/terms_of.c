@@ -90,20 +90,10 @@ static enum hr_err compute_cost(const struct hr_limit *limit, const struct hr_co
     return HR_OK;
 }
 
-static const struct hr_cost *find_cost(const struct hr_limit *limit, const struct hr_staged *staged)
-{
-    for (uint32_t i = 0; i < limit->cost_count; i++) {
-        if (hr_staged_holds(staged, limit->costs[i].when)) {
-            return &limit->costs[i];
-        }
-    }
-    return NULL;
-}
-
 static enum hr_err read_cost(const struct hr_limit *limit, const struct hr_staged *staged, struct hr_terms *terms,
                              struct hr_request_fault *ret_fault)
 {
-    const struct hr_cost *cost = find_cost(limit, staged);
+    const struct hr_cost *cost = HR_STAGED_FIRST(staged, limit->costs, limit->cost_count);
     if (cost == NULL) {
         return HR_OK;
     }
@@ -116,7 +106,7 @@ enum hr_err hr_terms_settle(const struct hr_limit *limit, const struct hr_staged
                             const struct hr_request *request, struct hr_terms *terms,
                             struct hr_request_fault *ret_fault)
 {
-    const struct hr_cost *cost = find_cost(limit, staged);
+    const struct hr_cost *cost = HR_STAGED_FIRST(staged, limit->costs, limit->cost_count);
     if (request->cost_from.bytes == 0 && request->actual_count == 0) {
         return cost == NULL ? HR_OK : HR_E_NOT_FOUND;
     }
@@ -183,22 +173,8 @@ static enum hr_err read_amount(const struct hr_limit *limit, const struct hr_sta
 
 static uint8_t find_override(const struct hr_limit *limit, const struct hr_staged *staged)
 {
-    for (uint32_t i = 0; i < limit->override_count; i++) {
-        if (hr_staged_holds(staged, limit->overrides[i].when)) {
-            return (uint8_t)(i + 1);
-        }
-    }
-    return 0;
-}
-
-const struct hr_span *hr_staged_key(const struct hr_staged *staged, struct hr_span name)
-{
-    for (uint32_t i = 0; i < staged->attribute_count; i++) {
-        if (hr_span_equal(staged->keys[i].name, name)) {
-            return &staged->keys[i].value;
-        }
-    }
-    return NULL;
+    const struct hr_override *found = HR_STAGED_FIRST(staged, limit->overrides, limit->override_count);
+    return found == NULL ? 0 : (uint8_t)(found - limit->overrides + 1);
 }
 
 /* The hash has no secret, so that a replay picks the same keys as a cluster. */
@@ -206,7 +182,7 @@ static bool is_in_canary(const struct hr_limit *limit, const struct hr_staged *s
 {
     uint64_t hash = hr_plain_hash(limit->name.at, limit->name.bytes, 0);
     for (uint32_t k = 0; k < limit->key_count; k++) {
-        const struct hr_span *value = hr_staged_key(staged, limit->key[k]);
+        const struct hr_span *value = hr_staged_key_of(staged, limit, limit->key[k]);
         hash = value != NULL ? hr_plain_hash(value->at, value->bytes, hash) : hash;
     }
     return hash % HR_PPM < limit->canary_ppm;

@@ -16,9 +16,6 @@ struct hr_request_fault {
 /* Concatenates the parts, truncating the text if necessary. */
 void hr_request_fault_set(struct hr_request_fault *fault, const struct hr_span *parts, uint32_t count);
 
-/* An attribute's value as used in keys. NULL if the request lacks it. */
-const struct hr_span *hr_staged_key(const struct hr_staged *staged, struct hr_span name);
-
 /* The request's entry for the first attribute of the limit's key that has one, or of its `when` if it has no key. NULL:
  * there is none. */
 const struct hr_key_cost *hr_key_cost_of(const struct hr_limit *limit, const struct hr_request *request);

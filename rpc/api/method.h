@@ -61,7 +61,7 @@ enum hr_role { HR_ROLE_CHECK, HR_ROLE_READ, HR_ROLE_ADMIN, HR_ROLE_PEER, HR_ROLE
     X(LISTS_ADD, "lists.add", NONE, ADMIN, P(NAME) | P(VALUES), P(TTL))                                              \
     X(LISTS_REMOVE, "lists.remove", NONE, ADMIN, P(NAME) | P(VALUES), P(TTL))                                        \
     X(AUTH, "auth", NONE, ANY, P(TOKEN), 0)                                                                          \
-    X(EXPLAIN, "explain", NONE, READ, P(ATTRIBUTES), P(COST) | P(DETAIL) | P(MAX_WAIT_MS))                           \
+    X(EXPLAIN, "explain", NONE, READ, P(ATTRIBUTES), P(COST) | P(DETAIL) | P(MAX_WAIT_MS) | P(FULL_PATH))            \
     X(AUDIT_SEARCH, "audit.search", NONE, ADMIN, 0, 0)                                                               \
     X(LIMITS_PUT_MANY, "limits.put_many", NONE, ADMIN, P(ITEMS), 0)                                                  \
     X(LIMITS_REVERT, "limits.revert", NONE, ADMIN, P(NAME), 0)                                                       \

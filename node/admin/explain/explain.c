@@ -5,20 +5,10 @@ bool hr_explain_skips_limits(const struct hr_explain *explain)
     return explain->staged->rule != NULL && explain->staged->rule->action != HR_ACCESS_REQUIRE_LIMIT;
 }
 
-const struct hr_span *hr_explain_key(const struct hr_explain *explain, struct hr_span name)
-{
-    for (uint32_t i = 0; i < explain->staged->attribute_count; i++) {
-        if (hr_span_equal(explain->staged->keys[i].name, name)) {
-            return &explain->staged->keys[i].value;
-        }
-    }
-    return NULL;
-}
-
 static bool is_touched(const struct hr_explain *explain, const struct hr_limit *limit)
 {
     for (uint32_t i = 0; i < limit->key_count; i++) {
-        if (hr_explain_key(explain, limit->key[i]) == NULL) {
+        if (hr_staged_key(explain->staged, limit->key[i]) == NULL) {
             return false;
         }
     }

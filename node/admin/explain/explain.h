@@ -43,9 +43,6 @@ struct hr_terms hr_explained_terms(const struct hr_explained_limit *explained);
 /* True if a rule decides the request, so that no limit applies to it. */
 bool hr_explain_skips_limits(const struct hr_explain *explain);
 
-/* An attribute's value as a key has it; NULL: it is absent. */
-const struct hr_span *hr_explain_key(const struct hr_explain *explain, struct hr_span name);
-
 const char *hr_access_name(enum hr_access action);
 const char *hr_penalty_action_name(enum hr_penalty_action action);
 

@@ -28,7 +28,7 @@ static void add_key_and_when(struct hr_map *map, const struct hr_explain *explai
     for (uint32_t i = 0; i < limit->key_count; i++) {
         struct hr_map part = hr_map_begin(hr_array_add(&key));
         hr_map_add_span(&part, "attribute", limit->key[i]);
-        hr_map_add_flag(&part, "present", hr_explain_key(explain, limit->key[i]) != NULL);
+        hr_map_add_flag(&part, "present", hr_staged_key(explain->staged, limit->key[i]) != NULL);
     }
     struct hr_array when = hr_array_begin(hr_map_add(map, "when"));
     for (uint32_t i = 0; i < limit->when_count; i++) {

@@ -103,7 +103,11 @@ static void print_attributes(FILE *out, const struct hr_explain *explain)
             (void)fputs(", sent as ", out);
             hr_text_print_json(out, *sent);
         }
-        if (!hr_span_equal(explain->staged->keys[i].value, attribute->value)) {
+        const struct hr_span *second = hr_staged_second(explain->staged, attribute->name);
+        if (second != NULL) {
+            (void)fputs(", and also ", out);
+            hr_text_print_json(out, *second);
+        } else if (!hr_span_equal(explain->staged->keys[i].value, attribute->value)) {
             (void)fputs(", keyed as ", out);
             hr_text_print_json(out, explain->staged->keys[i].value);
         }
@@ -255,7 +259,7 @@ static void print_limit(FILE *out, const struct hr_explain *explain, const struc
         (void)fputs("  key ", out);
         hr_text_print(out, limit->key[i]);
         (void)fputs(": ", out);
-        print_value(out, hr_explain_key(explain, limit->key[i]));
+        print_value(out, hr_staged_key_of(explain->staged, limit, limit->key[i]));
     }
     print_when(out, explain->staged, (struct hr_when){limit->when, limit->when_count}, "  ");
     if (explained->is_invalid) {
@@ -272,8 +276,10 @@ void hr_explain_print(const struct hr_explain *explain, FILE *out)
 {
     const struct hr_access_rule *rule = explain->staged->rule;
     uint32_t touched = 0, enforced = 0, satisfying = 0;
-    if (explain->policy != NULL) {
+    if (explain->policy != NULL || explain->staged->second_count > 0) {
         print_attributes(out, explain);
+    }
+    if (explain->policy != NULL) {
         print_rules(out, explain);
     }
     for (uint32_t i = 0; i < explain->limit_count && !hr_explain_skips_limits(explain); i++) {

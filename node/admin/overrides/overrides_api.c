@@ -24,7 +24,8 @@ static bool has(const struct hr_params *params, enum hr_param param)
 static struct hr_override_request request_of(const struct hr_params *params)
 {
     return (struct hr_override_request){params->limit_name, params->attributes, params->attribute_count,
-                                        params->amount,     params->ttl_ns,     params->note};
+                                        params->amount,     params->ttl_ns,     params->note,
+                                        HR_SPAN("")};
 }
 
 /* Packs the error, and returns false. */

@@ -137,16 +137,22 @@ int hr_cmd_explain(int argc, char **argv)
     struct hr_ask ask;
     struct hr_params params = {.cost = 1};
     struct hr_problem problem;
-    const char *path = NULL, *cost_option = NULL;
+    const char *path = NULL, *cost_option = NULL, *full_path = NULL;
     const struct hr_option options[] = {
         {"limits", "FILE", "the limits file; no node is asked", .text = &path},
         {"cost", "N", "the request's cost (default 1)", .number = &params.cost, .max = HR_COST_MAX,
          .given = &cost_option},
+        {"full-path", "PATH", "the attribute path with its mount or prefix", .text = &full_path},
         hr_request_max_wait_option("show which limits may delay a check with this option", &params),
         {0},
     };
     int status = hr_ask_attributes(hr_ask_parse(argc, argv, &help, options, &ask), &params);
     params.present |= cost_option != NULL ? HR_PARAM_BIT(HR_PARAM_COST) : 0;
+    params.full_path = hr_span_of(full_path != NULL ? full_path : "");
+    params.present |= params.full_path.bytes > 0 ? HR_PARAM_BIT(HR_PARAM_FULL_PATH) : 0;
+    if (status == HR_EXIT_DONE && !hr_attribute_value_is_valid(params.full_path)) {
+        return hr_cmd_usage("--full-path must be at most 1024 bytes of UTF-8");
+    }
     if (status != HR_EXIT_DONE || path == NULL) {
         return status != HR_EXIT_DONE ? status : explain_at_node(&ask, &params);
     }

@@ -23,12 +23,10 @@ struct hr_diff {
     void *tree; /* of the same records, for tsearch */
 };
 
-static void add_to_key(struct hr_denier *denier, const struct hr_staged *staged, struct hr_span name)
+static void add_to_key(struct hr_denier *denier, struct hr_span name, const struct hr_span *value)
 {
-    for (uint32_t i = 0; i < staged->attribute_count && denier->key_count < HR_ATTRIBUTES_MAX; i++) {
-        if (hr_span_equal(staged->keys[i].name, name)) {
-            denier->key[denier->key_count++] = (struct hr_attribute){name, staged->keys[i].value};
-        }
+    if (value != NULL && denier->key_count < HR_ATTRIBUTES_MAX) {
+        denier->key[denier->key_count++] = (struct hr_attribute){name, *value};
     }
 }
 
@@ -39,11 +37,13 @@ void hr_denier_find(const struct hr_decision *decision, const struct hr_staged *
     ret_denier->key_count = 0;
     if (!ret_denier->is_rule) {
         for (uint32_t i = 0; i < decision->decided_by->key_count; i++) {
-            add_to_key(ret_denier, staged, decision->decided_by->key[i]);
+            const struct hr_span name = decision->decided_by->key[i];
+            add_to_key(ret_denier, name, hr_staged_key_of(staged, decision->decided_by, name));
         }
     } else if (staged->rule != NULL) {
         for (uint32_t i = 0; i < staged->rule->when.count; i++) {
-            add_to_key(ret_denier, staged, staged->rule->when.conditions[i].attribute);
+            const struct hr_span name = staged->rule->when.conditions[i].attribute;
+            add_to_key(ret_denier, name, hr_staged_key(staged, name));
         }
     }
 }

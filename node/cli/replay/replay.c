@@ -320,7 +320,7 @@ static enum hr_err change_override(struct hr_replay *replay, const struct hr_op 
                                    struct hr_problem *problem)
 {
     const struct hr_override_request request = {
-        op->name, op->request.attributes, op->request.attribute_count, op->amount, op->ttl_ns, op->note};
+        op->name, op->request.attributes, op->request.attribute_count, op->amount, op->ttl_ns, op->note, HR_SPAN("")};
     struct hr_override_entry entry;
     bool is_set = op->kind == HR_OP_OVERRIDES_SET;
     if ((is_set ? hr_override_make(replay->limiter, &request, now.wall, &entry)

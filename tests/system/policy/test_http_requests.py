@@ -18,6 +18,10 @@ LIMITS = case.limits_file(
     "name: heads, key: [reader], when: {method: HEAD}, quota: 100/year",
     "name: writes, key: [reader], when: {method: {not: GET}}, quota: 100/year",
     "name: each-method, key: [caller, method], quota: 100/year",
+    "name: each-read, key: [viewer, method], when: {method: [GET, PUT]}, quota: 100/year",
+    "name: by-method, key: [buyer], quota: 100/year, cost: [{when: {method: GET, page: report}, cost: 10},"
+    " {when: {method: GET, page: list}, cost: 5}, {when: {method: HEAD, page: list}, cost: 1},"
+    " {when: {method: [GET, HEAD]}, cost: 2}]",
     "name: session, key: [sid], when: {page: cart}, quota: 100/year",
     "name: pair, key: [sid, org], quota: 100/year",
     "name: anonymous, when: {page: search, sid: {not: '*'}}, quota: 100/year",
@@ -29,6 +33,10 @@ rules:
   - {name: health, when: {path: /api/health}, action: allow}
   - {name: closed, when: {path: '/api/closed/*'}, action: deny}
   - {name: banned, when: {page: forum, sid: troll}, action: deny}
+  - {name: read-only, when: {page: archive, method: {not: GET}}, action: deny}
+  - {name: public, when: {page: [news, feed], method: GET}, action: allow}
+  - {name: private, when: {page: news}, action: deny}
+  - {name: no-dumps, when: {page: dump, method: GET}, action: deny}
 """
 REASON = 'a cookie has several values: "sid"'
 
@@ -74,15 +82,22 @@ class Requests(case.Case):
         usage = self.ask("usage", {"user": "a", "path": "/reset"}, full_path="/de/reset",
                          limits=["each-path", "each-form"])
         self.assertEqual([row["used"] for row in usage["limits"]], [1, 2])
+        text = self.ask("explain", {"user": "a", "path": "/reset"}, full_path="/de/reset", detail=True)["text"]
+        for name, path in ("each-path", "/de/reset"), ("each-form", "/reset"):
+            self.assertRegex(text, f'{name}: touched\n  key user.*\n  key path.*"{path}"')
 
     def head_is_a_get(self):
         for reader in range(6):
             get, head = ({"reader": reader, "method": method} for method in ("GET", "HEAD"))
             self.assertEqual(self.left(get), [("reads", 3)])
-            self.assertEqual(self.left(head), [("reads", 2), ("heads", 99)])
+            self.assertEqual(self.left(head), [("reads", 2), ("heads", 99), ("writes", 99)])
             self.assertEqual([self.ask("check", head)["allowed"] for _ in range(3)], [True, True, False])
         self.assertEqual([self.nodes[0].ask("check", attributes={"caller": "a", "method": method})["limits"][0][
-            "remaining"] for method in ["GET"] * 8 + ["HEAD"] * 8 + ["PUT"]], [*range(99, 83, -1), 99])
+            "remaining"] for method in ["GET"] * 8 + ["HEAD"] * 8 + ["PUT"]], [*range(99, 91, -1)] * 2 + [99])
+        self.assertEqual([self.left({"viewer": "a", "method": method}) for method in ("GET", "HEAD", "PUT")],
+                         [[("each-read", left)] for left in (99, 98, 99)])
+        self.assertEqual([self.left({"buyer": "a", "method": "HEAD", "page": page}) for page in ("list", "report")],
+                         [[("by-method", 99)], [("by-method", 89)]])
 
     def refuses(self, **attributes):
         try:
@@ -109,6 +124,12 @@ class UnderAPolicy(Requests):
         super().invalid_attributes()
         self.assertTrue(self.refuses(page="forum"))
         self.assertFalse(self.refuses(page="cart", path="/api/health"))
+
+    def head_is_a_get(self):
+        super().head_is_a_get()
+        self.assertEqual([self.ask("check", {"page": page, "method": "HEAD"})["decided_by"]
+                          for page in ("archive", "news", "dump")], ["read-only", "private", "no-dumps"])
+        self.assertEqual(self.left({"page": "feed", "method": "HEAD", "reader": "x"}), [("heads", 99), ("writes", 99)])
 
     def both_paths_apply(self):
         super().both_paths_apply()
