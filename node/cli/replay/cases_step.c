@@ -78,6 +78,22 @@ static bool read_texts(struct hr_cases_reader *r, enum hr_op_field field, hr_doc
     return true;
 }
 
+/* Anything but a map of the right size is passed on as an empty one. */
+static bool read_amounts(struct hr_cases_reader *r, uint32_t max, hr_doc_node map, struct hr_case_step *step,
+                         struct hr_op_value *out)
+{
+    bool is_map = hr_doc_kind(r->doc, map) == HR_DOC_MAP && hr_doc_count(r->doc, map) <= max;
+    out->amounts = step->amounts = hr_cases_allocate(r, map, max, sizeof(step->amounts[0]));
+    bool good = step->amounts != NULL;
+    for (hr_doc_node key = is_map ? hr_doc_first(r->doc, map) : 0; good && key != 0; key = hr_doc_next(r->doc, key)) {
+        struct hr_key_cost *amount = &step->amounts[out->count++];
+        amount->attribute = hr_doc_text(r->doc, key);
+        good = hr_doc_number(r->doc, hr_doc_value(r->doc, key), "an actual amount", HR_COST_MAX, &amount->cost,
+                             r->problem);
+    }
+    return good;
+}
+
 static bool read_value(struct hr_cases_reader *r, enum hr_op_field field, hr_doc_node node, struct hr_case_step *step,
                        struct hr_op_value *out)
 {
@@ -89,6 +105,8 @@ static bool read_value(struct hr_cases_reader *r, enum hr_op_field field, hr_doc
         return hr_doc_number(r->doc, node, spec->name, spec->max, &out->number, r->problem);
     case HR_OP_FLAG:
         return hr_doc_bool(r->doc, node, spec->name, &out->flag, r->problem);
+    case HR_OP_AMOUNTS:
+        return read_amounts(r, HR_ATTRIBUTES_MAX, node, step, out);
     case HR_OP_TEXTS:
         return read_texts(r, field, node, step, out);
     default:

@@ -147,6 +147,7 @@ void hr_cases_free(struct hr_cases *cases)
             free(test->steps[j].wants);
             free(test->steps[j].attributes);
             free(test->steps[j].texts);
+            free(test->steps[j].amounts);
         }
         free(test->steps);
     }

@@ -81,6 +81,7 @@ struct hr_case_step {
     struct hr_want *wants;
     struct hr_attribute *attributes;
     struct hr_span *texts; /* the op's limits or values */
+    struct hr_key_cost *amounts;
 };
 
 struct hr_case_test {

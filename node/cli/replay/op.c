@@ -6,16 +6,18 @@
 #include "rpc/msgpack/scalar.h"
 
 #define F(field) (1U << HR_FIELD_##field)
+#define ADJUSTS (F(LIMITS) | F(ID) | F(FULL_PATH) | F(ACTUAL))
 
 static const struct hr_op_form forms[HR_OP_KIND_COUNT] = {
-    [HR_OP_CHECK] = {"check", NULL, F(ATTRIBUTES), F(COST) | F(PEEK) | F(LIMITS) | F(ID) | F(MAX_WAIT_MS)},
+    [HR_OP_CHECK] = {"check", NULL, F(ATTRIBUTES),
+                     F(COST) | F(PEEK) | F(LIMITS) | F(ID) | F(MAX_WAIT_MS) | F(FULL_PATH)},
     [HR_OP_RELEASE] = {"release", "released", F(LINE), 0},
     [HR_OP_RENEW] = {"renew", "renewed", F(LINE), 0},
-    [HR_OP_CHARGE] = {"charge", "charged", F(ATTRIBUTES), F(COST) | F(LIMITS) | F(ID)},
-    [HR_OP_REFUND] = {"refund", "refunded", F(ATTRIBUTES) | F(COST), F(LIMITS) | F(AGE_MS) | F(ID) | F(DELAY_LEFT_MS)},
+    [HR_OP_CHARGE] = {"charge", "charged", F(ATTRIBUTES), F(COST) | ADJUSTS},
+    [HR_OP_REFUND] = {"refund", "refunded", F(ATTRIBUTES) | F(COST), ADJUSTS | F(AGE_MS) | F(DELAY_LEFT_MS)},
     [HR_OP_RESET] = {"reset", "reset", F(ATTRIBUTES) | F(LIMITS), 0},
-    [HR_OP_REPORT] = {"report", "reported", F(ATTRIBUTES) | F(STATUS), 0},
-    [HR_OP_USAGE] = {"usage", NULL, F(ATTRIBUTES), F(LIMITS)},
+    [HR_OP_REPORT] = {"report", "reported", F(ATTRIBUTES) | F(STATUS), F(FULL_PATH)},
+    [HR_OP_USAGE] = {"usage", NULL, F(ATTRIBUTES), F(LIMITS) | F(FULL_PATH)},
     [HR_OP_SIGNALS_SET] = {"signals.set", "set", F(NAME) | F(VALUE), 0},
     [HR_OP_LISTS_ADD] = {"lists.add", "added", F(NAME) | F(VALUES), F(TTL)},
     [HR_OP_LISTS_REMOVE] = {"lists.remove", "removed", F(NAME) | F(VALUES), F(TTL)},
@@ -87,6 +89,10 @@ static bool set_text(struct hr_op *op, enum hr_op_field field, struct hr_span te
     case HR_FIELD_ID:
         op->id = text;
         return (text.bytes >= 1 && text.bytes <= HR_ID_BYTES_MAX) || refuse(ret_problem, "id must have 1 to 128 bytes");
+    case HR_FIELD_FULL_PATH:
+        op->request.full_path = text;
+        return (text.bytes > 0 && hr_attribute_value_is_valid(text)) ||
+               refuse(ret_problem, "full_path must have 1 to 1024 bytes of UTF-8 without NUL");
     case HR_FIELD_STATUS:
         return hr_op_parse_status(text, &op->status) ||
                refuse(ret_problem, "status must be a number from 0 to 999, such as 503, or timeout");
@@ -132,6 +138,15 @@ bool hr_op_set(struct hr_op *op, enum hr_op_field field, const struct hr_op_valu
         request->limits = value->texts;
         request->limit_count = value->count;
         return true;
+    case HR_FIELD_ACTUAL:
+        request->settles = true;
+        request->actuals = value->amounts;
+        request->actual_count = value->count;
+        bool is_valid = value->count > 0;
+        for (uint32_t i = 0; i < value->count; i++) {
+            is_valid &= hr_attribute_name_is_valid(value->amounts[i].attribute);
+        }
+        return is_valid || refuse(ret_problem, "actual must map 1 to 32 names of attributes to whole numbers");
     case HR_FIELD_AGE_MS:
         request->age_ms = value->number;
         return true;
@@ -156,7 +171,9 @@ bool hr_op_set(struct hr_op *op, enum hr_op_field field, const struct hr_op_valu
 bool hr_op_has_form(enum hr_op_kind kind, unsigned fields, enum hr_op_field *ret_field, struct hr_problem *ret_problem)
 {
     const struct hr_op_form *form = &forms[kind];
-    unsigned missing = form->required & ~fields, foreign = fields & ~(form->required | form->optional);
+    const unsigned replaced = (fields & form->optional & F(ACTUAL)) != 0 ? F(COST) : 0;
+    unsigned missing = form->required & ~fields & ~replaced;
+    unsigned foreign = fields & (~(form->required | form->optional) | replaced);
     if ((missing | foreign) == 0) {
         return true;
     }
@@ -164,7 +181,8 @@ bool hr_op_has_form(enum hr_op_kind kind, unsigned fields, enum hr_op_field *ret
     if (missing != 0) {
         hr_problem_what(ret_problem, "%s is missing", hr_op_fields[*ret_field].name);
     } else {
-        hr_problem_what(ret_problem, "%s is not allowed in a %s", hr_op_fields[*ret_field].name, form->name);
+        hr_problem_what(ret_problem, "%s is not allowed in a %s%s", hr_op_fields[*ret_field].name, form->name,
+                        (foreign & replaced) != 0 ? " with actual" : "");
     }
     return false;
 }

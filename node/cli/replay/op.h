@@ -16,7 +16,16 @@
 #define HR_OP_AT_US_MAX (HR_TIME_NS_MAX / HR_NS_PER_US)
 
 /* The JSON and the YAML reader each know how these types are written. A DECIMAL is passed on as its text. */
-enum hr_op_type { HR_OP_PAIRS, HR_OP_NUMBER, HR_OP_FLAG, HR_OP_TEXT, HR_OP_DECIMAL, HR_OP_TEXTS, HR_OP_EARLIER_LINE };
+enum hr_op_type {
+    HR_OP_PAIRS,
+    HR_OP_NUMBER,
+    HR_OP_FLAG,
+    HR_OP_TEXT,
+    HR_OP_DECIMAL,
+    HR_OP_TEXTS,
+    HR_OP_AMOUNTS,
+    HR_OP_EARLIER_LINE
+};
 
 /* Columns: the enum value, the key, the type, and the largest number or the most entries. */
 #define HR_OP_FIELD_LIST(X)                                \
@@ -36,6 +45,8 @@ enum hr_op_type { HR_OP_PAIRS, HR_OP_NUMBER, HR_OP_FLAG, HR_OP_TEXT, HR_OP_DECIM
     X(NOTE, "note", TEXT, 0)                               \
     X(MAX_WAIT_MS, "max_wait_ms", NUMBER, HR_COST_MAX)     \
     X(DELAY_LEFT_MS, "delay_left_ms", NUMBER, HR_COST_MAX) \
+    X(FULL_PATH, "full_path", TEXT, 0)                     \
+    X(ACTUAL, "actual", AMOUNTS, HR_ATTRIBUTES_MAX)        \
     X(LINE, "line", EARLIER_LINE, 0)
 
 enum hr_op_field {
@@ -60,7 +71,8 @@ struct hr_op_value {
     struct hr_span text;
     const struct hr_span *texts;
     const struct hr_attribute *pairs;
-    uint32_t count; /* of texts or pairs */
+    const struct hr_key_cost *amounts;
+    uint32_t count; /* of texts, pairs or amounts */
 };
 
 enum hr_op_kind {

@@ -23,6 +23,7 @@ struct hr_request_decoder {
     enum hr_op_kind default_kind;
     bool outgrown; /* something found no room: what was read cannot be trusted, as jansson may have cut it short */
     struct hr_attribute attributes[HR_ATTRIBUTES_MAX];
+    struct hr_key_cost amounts[HR_ATTRIBUTES_MAX];
     struct hr_span texts[HR_VALUES_MAX];
     _Alignas(ARENA_ALIGNMENT) char arena[ARENA_BYTES];
 };
@@ -224,6 +225,21 @@ static bool read_texts(struct reading *r, const struct hr_op_field_spec *spec, c
     return good;
 }
 
+/* Anything but an object of the right size is passed on as an empty one. */
+static bool read_amounts(struct reading *r, const struct hr_op_field_spec *spec, json_t *value, struct hr_op_value *out)
+{
+    out->amounts = r->decoder->amounts;
+    void *i = json_object_size(value) <= spec->max ? json_object_iter(value) : NULL;
+    for (; i != NULL; i = json_object_iter_next(value, i)) {
+        struct hr_key_cost *amount = &r->decoder->amounts[out->count++];
+        amount->attribute = (struct hr_span){json_object_iter_key(i), json_object_iter_key_len(i)};
+        if (!read_whole(r, json_object_iter_value(i), "an actual amount", HR_COST_MAX, &amount->cost)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool read_value(struct reading *r, enum hr_op_field field, json_t *value, struct hr_op_value *out)
 {
     const struct hr_op_field_spec *spec = &hr_op_fields[field];
@@ -240,6 +256,8 @@ static bool read_value(struct reading *r, enum hr_op_field field, json_t *value,
         return json_is_boolean(value);
     case HR_OP_TEXTS:
         return read_texts(r, spec, value, out);
+    case HR_OP_AMOUNTS:
+        return read_amounts(r, spec, value, out);
     case HR_OP_EARLIER_LINE:
         return read_line(r, value, &out->number);
     case HR_OP_DECIMAL:
