@@ -44,7 +44,11 @@ struct hr_row {
     };
     int64_t retry_after_ms; /* 0 if allowed, HR_NEVER_MS if no wait helps */
     int64_t reset_after_ms;
-    struct hr_id128 lease;
+    union {
+        struct hr_id128 lease;
+        int64_t
+            denied_reset_ms; /* of a bucket that a hold has slowed: reset_after_ms if it stays charged but is denied */
+    };
 };
 
 struct hr_decision {

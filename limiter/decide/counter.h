@@ -17,13 +17,12 @@ HR_MUST enum hr_err hr_counter_open_all(struct hr_limiter *limiter, struct hr_re
 /* Converts a wait at the request's rate into the real one: a denied request does not slow a bucket's refill. */
 int64_t hr_counter_wait_ms(struct hr_limiter *limiter, const struct hr_touched *touched, int64_t wait_ms);
 
-/* The same for the time until the counter is full. Under count_denied, a cost that fits is shown as if it were
- * admitted: its owner may not know the verdict. */
+/* The same for the time until the counter is full. */
 static inline int64_t hr_counter_reset_ms(const struct hr_limiter *limiter, const struct hr_touched *touched,
                                           int64_t reset_ms)
 {
-    if (touched->state != &touched->fresh || (touched->limit->count_denied && touched->fits && touched->cost > 0) ||
-        touched->cell == NULL || !hr_algorithm_is_bucket(touched->version->rule.algorithm)) {
+    if (touched->state != &touched->fresh || touched->cell == NULL ||
+        !hr_algorithm_is_bucket(touched->version->rule.algorithm)) {
         return reset_ms;
     }
     int64_t kept_ms = hr_gcra_reset_ms(&touched->cell->state.gcra, &hr_cell_version(limiter, touched->cell)->rule,

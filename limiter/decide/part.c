@@ -116,6 +116,13 @@ enum hr_err hr_part_take(struct hr_limiter *limiter, struct hr_resolved *resolve
                                    .options = touched->terms.options,
                                    .took_gap = touched->needs_gap};
         hr_model_mark(limiter, touched, taken);
+        if (taken->counts_denied && taken->slowed_from != 0 &&
+            hr_algorithm_is_bucket(touched->version->rule.algorithm)) {
+            const struct hr_rule *kept = &limiter->versions.versions[taken->slowed_from].rule;
+            struct hr_gcra gcra = hr_table_find(&limiter->table, touched->id)->state.gcra;
+            hr_gcra_adopt(&gcra, &touched->version->rule, kept, limiter->now.steady);
+            ret_decision->rows[i].denied_reset_ms = hr_gcra_reset_ms(&gcra, kept, limiter->now.steady);
+        }
         tally_taken(&hr_limiter_base(limiter, touched->version)->tally, request->is_trial);
     }
     return err;

@@ -125,6 +125,10 @@ static void fill_row(const struct hr_row *before, const struct hr_row *after, bo
         row->reset_before_ms = before->reset_after_ms;
         row->remaining_after = after->remaining;
         row->reset_after_ms = after->reset_after_ms;
+        if (!after->has_lease && after->denied_reset_ms != 0) { /* a denial keeps the charge, but not the rate */
+            row->remaining_before = after->remaining;
+            row->reset_before_ms = after->denied_reset_ms;
+        }
         row->is_shared = after->is_shared;
         row->elsewhere = after->is_shared ? after->elsewhere : 0;
         row->earned = after->capacity > before->capacity ? after->capacity - before->capacity : 0;

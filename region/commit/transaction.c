@@ -16,6 +16,7 @@ static const struct hr_txn_counter *find_counter(const struct hr_transaction *tx
 static void fill_row(const struct hr_touch *touch, const struct hr_held_row *held, bool is_taken, struct hr_row *row)
 {
     bool is_charged = is_taken || touch->limit->count_denied;
+    bool keeps_rate = !is_taken && held->allowed && held->remaining_before == held->remaining_after; /* participant.c */
     uint64_t remaining = is_charged ? held->remaining_after : held->remaining_before;
     uint64_t most = held->has_capacity ? held->capacity + (is_taken ? held->earned : 0) : touch->limit->rule.capacity;
     *row = (struct hr_row){
@@ -33,7 +34,7 @@ static void fill_row(const struct hr_touch *touch, const struct hr_held_row *hel
         .counter = touch->counter,
         .remaining = hr_min(remaining, most), /* the owner may have had another limit */
         .retry_after_ms = held->retry_after_ms,
-        .reset_after_ms = is_charged ? held->reset_after_ms : held->reset_before_ms,
+        .reset_after_ms = is_charged && !keeps_rate ? held->reset_after_ms : held->reset_before_ms,
         .lease = held->lease,
     };
 }

@@ -69,5 +69,19 @@ class Lowering(case.Case):
         self.assertAlmostEqual(usage["reset_after_ms"] / HOUR_MS, 30, delta=0.05)
 
 
+class CountDenied(case.Case):
+    def test_a_denial_by_another_limit_shows_the_rate_that_stays(self):
+        nodes = self.region(case.limits_file(
+            "name: api, key: [k], rate: 60/60h, count_denied: true, overrides: [{when: {plan: pro}, rate: 6000/60h}]",
+            "name: other, key: [o], quota: 1/year"), deadline="5s").start().nodes
+        for key in range(9):
+            self.assertTrue(nodes[0].ask("check", attributes={"o": key})["allowed"])
+            self.assertTrue(nodes[0].ask("check", attributes={"k": key, "plan": "pro"}, cost=30)["allowed"])
+            for spent, peek in (31, False), (31, True), (32, False):
+                row = nodes[key % 3].ask("check", attributes={"k": key, "o": key}, peek=peek)["limits"][0]
+                self.assertEqual((row["allowed"], row["remaining"]), (True, 60 - spent))
+                self.assertAlmostEqual(row["reset_after_ms"] / HOUR_MS, spent / 100, delta=0.004)
+
+
 if __name__ == "__main__":
     case.main()
