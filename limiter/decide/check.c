@@ -45,6 +45,9 @@ static enum hr_err charge_all(struct hr_limiter *limiter, struct hr_resolved *re
             context->clock = &touched->version->clock;
             context->account = touched->version->account;
             hr_counter_adopt_terms(limiter, touched, context);
+            if (!touched->fits) { /* the excess is debt */
+                touched->cell->flags &= (uint16_t)~HR_CELL_LOWERED;
+            }
             hr_model_charge(limiter, resolved, touched, request->serial, context, &decision->rows[i]);
         }
     }

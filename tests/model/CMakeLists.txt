@@ -14,6 +14,10 @@ add_test(NAME model/quick
 add_test(NAME model/idle_release
   COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/run.py" $<TARGET_FILE:model_stream>
           --seed 4291600775 --episode 40)
+# A quota in shadow is in debt, and a check costs 0.
+add_test(NAME model/shadow_debt
+  COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/run.py" $<TARGET_FILE:model_stream>
+          --seed 2 --episode 19)
 
 # The policy language, through `headroom replay`. Without options it takes a new seed and a thousand episodes.
 add_test(NAME model/policy

@@ -7,7 +7,8 @@ Where the contract leaves room, the choice is:
   - Looking changes nothing: a peek, a denial, a cost of 0 and a sweep leave every counter as it was.
   - A reload takes effect at its own instant: what is spent then, under the old numbers, is what the new ones start
     from, rounded up where the new ones count in other parts.
-  - A limit that a reload leaves out is forgotten, and its leases with it.
+  - A limit that a reload leaves out is forgotten, and its leases with it. Its counters may take memory until they
+    expire.
 """
 import bisect
 import copy
@@ -165,6 +166,10 @@ class Counter:
     def delay_ms(self, now):
         return 0
 
+    def owes(self, now):
+        """Debt denies even a cost of 0. A counter that is only above a lowered capacity has none."""
+        return False
+
 
 class Bucket(Counter):
     """Token and leaky buckets: what is missing from a full token bucket is the level of a leaky one. Both in parts of
@@ -250,6 +255,10 @@ class Quota(Used):
 
     def __init__(self, rule):
         self.rule, self.period, self.spent = rule, (0, 0), 0
+        self.has_excess = False  # it was counted beyond its capacity, in shadow
+
+    def owes(self, now):
+        return self.has_excess and self.used(now) > self.rule.capacity
 
     def current(self, now):
         return max(self.period, self.rule.calendar.period(now.wall))
@@ -259,6 +268,7 @@ class Quota(Used):
 
     def take(self, cost, now):
         self.spent, self.period = self.used(now) + cost, self.current(now)
+        self.has_excess = self.spent > self.rule.capacity
 
     def wait_ns(self, cost, now):
         return self.current(now)[1] - now.wall
@@ -268,6 +278,7 @@ class Quota(Used):
 
     def reshape(self, rule, now):
         """A new calendar begins in the period that the wall clock shows, with what is spent now."""
+        self.has_excess = self.owes(now)
         if rule.calendar is not self.rule.calendar:
             self.spent = self.used(now)
             self.period = rule.calendar.period(now.wall) if self.spent else (0, 0)
@@ -464,6 +475,7 @@ Decision = namedtuple("Decision", "allowed action decided_by retry_ms delay_ms r
 class Limiter:
     def __init__(self):
         self.limits, self.leases, self.steady = [], [], 0
+        self.dormant = []  # counters that a reload has left behind, which the engine may keep for a rollback
 
     def now(self, steady, wall):
         """Steady time never runs backwards; both clocks stay within what the engine can hold."""
@@ -476,6 +488,8 @@ class Limiter:
         for limit in limits:
             limit.inherit(old.get(limit.name), now)
         kept = {id(counter) for limit in limits for counter in limit.counters.values()}
+        self.dormant += [counter for limit in self.limits for counter in limit.counters.values()
+                         if id(counter) not in kept and not isinstance(counter, Concurrency)]
         for lease in self.leases:
             if id(lease.counter) not in kept:
                 lease.until = 0
@@ -484,7 +498,7 @@ class Limiter:
     def check(self, attributes, cost, peek, serial, steady, wall):
         now = self.now(steady, wall)
         touched = [(limit, *limit.counter_of(attributes, now)) for limit in self.limits if limit.applies(attributes)]
-        fits = [cost == 0 or counter.fits(cost, now) for _, _, counter in touched]
+        fits = [counter.fits(cost, now) if cost else not counter.owes(now) for _, _, counter in touched]
         denying = [limit for (limit, _, _), fit in zip(touched, fits) if not fit and not limit.shadow]
         delay_ms = max((counter.delay_ms(now) for limit, _, counter in touched if not limit.shadow), default=0)
         spends = not denying and not peek and cost > 0

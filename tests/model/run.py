@@ -303,7 +303,8 @@ class Episode:
         """At the end of time, what is as if untouched takes no memory."""
         self.steady, self.offset = model.TIME_NS_MAX, 0
         now = self.model.now(self.steady, self.wall())
-        if all(counter.reset_ns(now) == 0 for limit in self.model.limits for counter in limit.counters.values()):
+        counters = [counter for limit in self.model.limits for counter in limit.counters.values()]
+        if all(counter.reset_ns(now) == 0 for counter in counters + self.model.dormant):
             self.say(f"S {self.steady} {self.wall()} {CELLS_ALL}", "S")
             self.say("U", "U 0 0 0")
             self.count["emptied"] += 1
