@@ -152,7 +152,8 @@ static enum hr_err refund(struct hr_limiter *limiter, struct hr_resolved *resolv
     for (uint32_t i = 0; err == HR_OK && i < resolved->count; i++) {
         struct hr_touched *touched = &resolved->at[i];
         touched->cost *= hr_defect(REFUND_DOUBLES) ? 2 : 1;
-        is_due[i] = hr_algorithm_can_owe(touched->limit->rule.algorithm) && !hr_wait_has_followers(touched, context);
+        is_due[i] = hr_algorithm_can_owe(touched->limit->rule.algorithm) &&
+                    !hr_wait_has_followers(limiter, touched, age_ns, context);
         if (is_due[i] && !(hr_defect(REFUND_FIRST) && i > 0)) {
             hr_context_select(context, touched->version);
             const struct hr_counter counter = {ids[i], touched->version->limit_id.lo, touched->terms};

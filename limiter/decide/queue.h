@@ -14,11 +14,15 @@
 
 #include "limiter/decide/auxiliary.h"
 
-#define HR_QUEUE_GAPS_MAX 64
+/* Gaps are stored in pages. A call loads the two that come next, and the last. */
+#define HR_QUEUE_PAGES 64
+#define HR_QUEUE_PAGE_GAPS 64
+#define HR_QUEUE_PAGES_LOADED 3
 
 struct hr_gap {
     struct hr_u128 begin, end;
-    uint8_t slot; /* 1 to HR_QUEUE_GAPS_MAX; 0 for the time after the booked calls */
+    struct hr_u128 latest; /* how far the booked calls behind it can move up before one reaches the end of its window */
+    uint16_t slot;         /* from 1; 0 for the time after the booked calls */
 };
 
 struct hr_bucket_queue {
@@ -27,8 +31,10 @@ struct hr_bucket_queue {
     struct hr_u128 used;           /* the gaps are taken up to here */
     struct hr_u128 length, window; /* of the call at hand */
     uint32_t count;
-    uint8_t free_slot;                         /* 0: none */
-    struct hr_gap gaps[HR_QUEUE_GAPS_MAX + 1]; /* in order; [count] is the time after the booked calls */
+    uint16_t free_slot; /* 0: none */
+    struct hr_u128 first_page_end;
+    struct hr_gap
+        gaps[HR_QUEUE_PAGES_LOADED * HR_QUEUE_PAGE_GAPS + 1]; /* in order; [count] is the time after the booked calls */
 };
 
 /* The end of a bucket's queue; 0: it has none. */
@@ -55,6 +61,15 @@ bool hr_bucket_queue_book(struct hr_bucket_queue *queue, struct hr_u128 at, stru
 
 /* Removes the call that was booked for that time, unless another is behind it. */
 void hr_bucket_queue_cancel(struct hr_bucket_queue *queue, struct hr_u128 at);
+
+/* The time of the last call that has another booked behind it; 0: it is over. */
+struct hr_u128 hr_bucket_queue_followed(struct hr_bucket_ref bucket);
+
+/* Call it for every delayed call, before it is booked. */
+void hr_bucket_queue_follow(const struct hr_bucket_queue *queue, struct hr_u128 level);
+
+/* The time that the booked calls occupy, or more. */
+struct hr_u128 hr_bucket_queue_booked(const struct hr_bucket_queue *queue);
 
 /* Frees the time of a cost that was not used. */
 void hr_bucket_queue_refund(struct hr_bucket_queue *queue);

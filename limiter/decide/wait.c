@@ -84,7 +84,10 @@ HR_APART struct hr_turn hr_wait_turn(struct hr_limiter *limiter, const struct hr
     }
     const struct hr_u128 level = hr_u128_sub_floor(touched->state->gcra.arrival, hr_bucket_now(bucket));
     struct hr_bucket_queue queue;
-    if (hr_u128_le(hr_bucket_queue_end(bucket), level)) {
+    const struct hr_outstanding *blocks = /* their units are in the level, but use the gaps only once they are spent */
+        hr_limiter_has_outstanding(limiter) ? hr_outstanding_find(limiter->outstanding, touched->id) : NULL;
+    const struct hr_u128 unspent = hr_bucket_length(bucket, blocks != NULL ? blocks->units : 0);
+    if (hr_u128_le(hr_bucket_queue_end(bucket), hr_u128_sub_floor(level, unspent))) {
         return (struct hr_turn){0};
     }
     hr_bucket_queue_load(&queue, bucket, touched->cost);
@@ -96,7 +99,7 @@ HR_APART struct hr_turn hr_wait_turn(struct hr_limiter *limiter, const struct hr
         return (struct hr_turn){delays ? gap_ms : 0, delays ? hr_max(gap_ms - most_ms, (int64_t)0) : gap_ms, true};
     }
     const int64_t delay_ms = ms_of(bucket, hr_bucket_queue_turn(&queue));
-    const int64_t retry_ms = hr_max(delay_ms - most_ms, queue.free_slot == 0 ? ms_of(bucket, queue.gaps[0].end) : 0);
+    const int64_t retry_ms = hr_max(delay_ms - most_ms, queue.free_slot == 0 ? ms_of(bucket, queue.first_page_end) : 0);
     /* Another bucket's delay is over within max_wait_ms, and the call may then use a gap. */
     return (struct hr_turn){delay_ms, hr_min(retry_ms, is_queued ? hr_max(gap_ms, most_ms) : gap_ms), false};
 }
@@ -120,6 +123,24 @@ void hr_wait_undo_gap(struct hr_limiter *limiter, const struct hr_taken *taken)
     }
 }
 
+uint64_t hr_wait_booked(struct hr_limiter *limiter, const struct hr_touched *touched)
+{
+    struct hr_bucket_queue queue;
+    if (!can_queue(touched->version) || hr_limiter_base(limiter, touched->version)->queued_until == 0) {
+        return 0;
+    }
+    hr_bucket_queue_load(&queue, bucket_of(limiter, touched), 0);
+    return hr_u128_saturate(hr_u128_div_ceil(hr_bucket_queue_booked(&queue), touched->version->rule.period_ns),
+                            HR_COST_MAX);
+}
+
+bool hr_wait_is_crowded(struct hr_limiter *limiter, const struct hr_touched *touched)
+{
+    const uint64_t booked = hr_wait_booked(limiter, touched);
+    return booked > 0 &&
+           hr_gcra_remaining(&touched->state->gcra, &touched->version->rule, limiter->now.steady) < 2 * booked;
+}
+
 /* Books a cost that the bucket has been charged. A call that waits for this bucket alone is in its arrival time, so a
  * request with one bucket needs no queue. False: there is no memory. */
 static bool enqueue(struct hr_bucket_ref bucket, uint64_t cost, hr_ns delay_ns)
@@ -128,6 +149,7 @@ static bool enqueue(struct hr_bucket_ref bucket, uint64_t cost, hr_ns delay_ns)
     hr_bucket_queue_load(&queue, bucket, cost);
     const struct hr_u128 at = time_of(bucket, delay_ns), charged = hr_auxiliary_load(bucket, 0);
     const struct hr_u128 level = hr_u128_sub_floor(charged, queue.length);
+    hr_bucket_queue_follow(&queue, level);
     if (hr_u128_le(queue.end, level) && hr_u128_le(hr_u128_add(at, queue.window), charged)) {
         return true;
     }
@@ -159,11 +181,16 @@ void hr_limiter_postpone(struct hr_limiter *limiter, const struct hr_taken *take
     }
 }
 
-bool hr_wait_has_followers(const struct hr_touched *touched, const struct hr_context *context)
+bool hr_wait_has_followers(struct hr_limiter *limiter, const struct hr_touched *touched, hr_ns age_ns,
+                           const struct hr_context *context)
 {
     const struct hr_rule *rule = &touched->version->rule;
-    if (!touched->terms.has_max_wait || !can_queue(touched->version)) {
+    if (!can_queue(touched->version) || (touched->terms.options & HR_TERM_SETTLES) != 0) {
         return false;
+    }
+    if (!touched->terms.has_max_wait) {
+        bool corrects_estimate = age_ns > 0 && touched->cost > 1;
+        return !corrects_estimate && !hr_u128_is_zero(hr_bucket_queue_followed(bucket_of(limiter, touched)));
     }
     struct hr_gcra last = touched->state->gcra; /* is moved to the last call's turn */
     uint64_t window = hr_algorithm_delays(rule->algorithm) ? touched->cost : rule->capacity;

@@ -36,8 +36,16 @@ struct hr_turn hr_wait_turn(struct hr_limiter *limiter, const struct hr_touched 
 void hr_wait_take_gap(struct hr_limiter *limiter, const struct hr_touched *touched);
 void hr_wait_undo_gap(struct hr_limiter *limiter, const struct hr_taken *taken);
 
-/* For a refund: true if it cancels a call that another waits behind. Its turn would then be given out twice. */
-bool hr_wait_has_followers(const struct hr_touched *touched, const struct hr_context *context);
+/* The units of the delayed calls in a bucket's queue, or more. */
+uint64_t hr_wait_booked(struct hr_limiter *limiter, const struct hr_touched *touched);
+
+/* True if an open bucket has too little left for hot blocks beside those calls. */
+bool hr_wait_is_crowded(struct hr_limiter *limiter, const struct hr_touched *touched);
+
+/* For a refund: true if it may cancel a call that another waits behind. Its turn would then be given out twice. Without
+ * the rest of the delay, any refund may be that of any call, unless it corrects an estimate. */
+bool hr_wait_has_followers(struct hr_limiter *limiter, const struct hr_touched *touched, hr_ns age_ns,
+                           const struct hr_context *context);
 
 /* Applies a refund to the bucket's queue. True if that has become shorter. Invalidates pointers to cells. */
 bool hr_wait_refund(struct hr_limiter *limiter, const struct hr_touched *touched);

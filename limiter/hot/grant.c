@@ -5,6 +5,7 @@
 #include "limiter/decide/counter.h"
 #include "limiter/decide/model.h"
 #include "limiter/decide/resolve.h"
+#include "limiter/decide/wait.h"
 
 /* Opens the counter. NULL: it is dormant, or the record is void, or becomes void because its cell was evicted. */
 static struct hr_touched *open_counter(struct hr_limiter *limiter, struct hr_resolved *resolved,
@@ -70,7 +71,7 @@ bool hr_outstanding_view(struct hr_limiter *limiter, struct hr_outstanding *reco
     *ret_view = (struct hr_outstanding_view){level_of(touched, unspent, &context), rule, marked.mark,
                                              window_left_ns(touched, &context),
                                              hr_model_presumed(limiter, touched, &context) > 0};
-    return true;
+    return !hr_wait_is_crowded(limiter, touched);
 }
 
 bool hr_outstanding_counts_excess(const struct hr_limiter *limiter, const struct hr_outstanding *record)
@@ -99,7 +100,11 @@ void hr_outstanding_release(struct hr_limiter *limiter, struct hr_outstanding *r
     struct hr_resolved resolved;
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     if (units > 0 && hr_algorithm_is_bucket(limiter->versions.versions[record->version].rule.algorithm)) {
-        (void)open_counter(limiter, &resolved, record, &context); /* holds back the refill up to now */
+        struct hr_touched *touched = open_counter(limiter, &resolved, record, &context); /* holds back the refill */
+        if (touched != NULL && hr_wait_booked(limiter, touched) > 0) {
+            touched->cost = units;
+            hr_wait_take_gap(limiter, touched);
+        }
     }
     hr_assert(units <= record->units);
     record->units -= units;
@@ -117,6 +122,7 @@ void hr_outstanding_give_back(struct hr_limiter *limiter, const struct hr_outsta
                                    .cost = unspent->units,
                                    .mark = is_bucket ? unspent->released_at : unspent->window,
                                    .version = record->version,
-                                   .is_trial = true};
+                                   .is_trial = true,
+                                   .took_gap = is_bucket};
     (void)hr_limiter_give_back(limiter, &taken, now);
 }

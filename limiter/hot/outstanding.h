@@ -72,7 +72,7 @@ void hr_outstanding_reload(struct hr_limiter *limiter);
 void hr_outstanding_follow(struct hr_limiter *limiter, struct hr_id128 from, struct hr_cell *cell);
 
 /* The counter's level as if `unspent` outstanding units had been returned, and the time left in its window. False: the
- * record is void or outdated. */
+ * record is void or outdated, or blocks might leave too little of a bucket for the calls in its queue. */
 struct hr_outstanding_view {
     struct hr_hot_level level;
     const struct hr_rule *rule;

@@ -26,17 +26,23 @@ def soonest(*waits):
     return min((wait for wait in waits if wait != model.NEVER), default=model.NEVER)
 
 
+class Gap:
+    def __init__(self, begin, end, slack):
+        self.begin, self.end = begin, end
+        self.slack = slack  # by how much the booked calls behind it can be moved
+
+
 class Queue:
     """What is free of a bucket's time: the gaps, and all after the end. Times are in 1/rate ns."""
 
     def __init__(self, rule):
         self.rule, self.window = rule, rule.capacity * rule.period_ns
         self.now, self.end, self.used, self.gaps = 0, 0, 0, []
-        self.slack = 0  # by how much the calls behind the last gap can be moved
+        self.booked = 0  # the end of the booked calls
 
     def at(self, now):
         self.now = now.steady * self.rule.rate
-        self.gaps = [[max(begin, self.now), end] for begin, end in self.gaps if end > self.now]
+        self.gaps = [gap for gap in self.gaps if gap.end > self.now]
         return self
 
     def ms_until(self, time):
@@ -44,22 +50,27 @@ class Queue:
 
     def find(self, cost):
         """When a call can be made in the free time, and up to where it then occupies that."""
-        free = [*self.gaps, (max(self.end, self.now), math.inf)]
-        for first, (start, _) in enumerate(free):
+        free, least = [*self.gaps, Gap(self.booked, math.inf, 0)], max(self.now, self.used)
+        for first, start in enumerate(free):
             left = cost * self.rule.period_ns
-            for begin, end in free[first:]:
-                if begin + left <= end:
+            for index, gap in enumerate(free[first:], first):  # noqa: B007  the last gap is used below
+                end = max(gap.begin, least) + left
+                if end <= gap.end:
                     break
-                left -= end - begin
-            if (at := max(self.now, begin + left - self.window)) <= start:
-                return at, begin + left
+                left = min(left, end - gap.end)
+            at = max(self.now, end - self.window)
+            if index > 0:  # it may go before the booked calls in front of this gap
+                before = free[index - 1]
+                shift = end - gap.begin
+                sooner = max(self.now, before.end + shift - self.window)
+                at = sooner if shift <= before.slack and sooner < before.end else at
+            if at <= max(start.begin, least):
+                return at, end
         raise AssertionError("there is always room after the end")
 
     def take(self, cost):
         _, self.used = self.find(cost)
-        self.gaps = [[min(max(begin, self.used), end), end] for begin, end in self.gaps]
-        if self.used > self.end:
-            self.end, self.slack = self.used, 0
+        self.end = max(self.end, self.used)
 
     def book(self, cost, delay_ms, level):
         """For the first nanosecond that rounds up to the delay. `level` is the bucket's, without the call."""
@@ -67,22 +78,22 @@ class Queue:
         free = max(self.end, self.now + level)
         if self.end <= self.now + level and at + self.window <= free + length:
             return
-        self.slack = self.slack if free == max(self.end, self.now) else 0
-        if self.gaps and 0 < at - free <= self.slack:
-            self.gaps[-1][1] += at - free
-            self.slack -= at - free
+        if self.gaps and free > max(self.booked, self.now):
+            self.gaps[-1].slack = 0
+        if self.gaps and 0 < at - free <= self.gaps[-1].slack:
+            self.gaps[-1].end += at - free
+            self.gaps[-1].slack -= at - free
         elif at > free:
-            self.gaps.append([free, at])
-            self.slack = math.inf
-        self.end = max(free, at) + length
-        self.slack = min(self.slack, max(0, at + self.window - self.end))
+            self.gaps.append(Gap(free, at, math.inf))
+        self.end = self.booked = max(free, at) + length
+        if self.gaps:
+            self.gaps[-1].slack = min(self.gaps[-1].slack, max(0, at + self.window - self.end))
 
     def cancel(self, cost, left_ms):
         end = self.end - cost * self.rule.period_ns
         if self.end > max(self.now, self.used) and end <= self.now + left_ms * model.NS_PER_MS * self.rule.rate:
-            self.end = end
-            if self.gaps and end <= self.gaps[-1][1]:
-                self.end, self.slack = self.gaps.pop()[0], 0
+            self.booked = self.gaps.pop().begin if self.gaps and end <= self.gaps[-1].end else end
+            self.end = max(self.booked, self.used)
 
 
 class Limiter:

@@ -1,4 +1,5 @@
 """borrow_from and max_wait_ms on three real nodes with default settings, and on two regions under loose caps."""
+import itertools
 import os
 import sys
 import time
@@ -150,6 +151,44 @@ class Waiting(case.Case):
             cancel(21)
             cancel(20)
             self.assertEqual(turn(nodes[2], provider=key), 20)
+
+    def test_a_queue_has_room_for_4096_gaps(self):
+        """Each call waits 10 minutes longer than the last for its account, which leaves a gap at the provider."""
+        node = self.region(case.limits_file("name: account, key: [account], rate: 1/10m",
+                                            "name: provider, rate: 1/m"), size=1, deadline="5s").start().nodes[0]
+
+        def ask():
+            return node.ask("check", attributes={"account": "a"}, max_wait_ms=2**32 - 1)
+
+        self.assertTrue(all(ask()["allowed"] for _ in range(1 + 4096)))
+        denial = ask()
+        self.assertEqual(denial["decided_by"], "provider")
+        self.assertTrue(0 < denial["retry_after_ms"] <= 64 * 600_000)
+
+    def test_a_plain_refund_gives_no_turn_out_twice(self):
+        """As the C client and released clients cancel."""
+        nodes = self.region(LIMITS, deadline="1s").start().nodes
+        for key, more in zip(KEYS, itertools.cycle(({}, {"age_ms": 20}, {"limits": ["provider"]}))):
+            def refund(key=key, cost=1, **more):
+                return self.dice.choice(nodes).ask("refund", attributes={"provider": key, "tenant": key}, cost=cost,
+                                                   **more)
+
+            self.assertEqual([turn(nodes[0], provider=key) for _ in range(2)], [0, 1])
+            self.assertTrue(refund(**more)["refunded"])  # it is the only one that waits
+            self.assertEqual([turn(nodes[0], provider=key) for _ in range(11)], list(range(1, 12)))
+            turns = []
+            for _ in range(10):
+                refund(**more)
+                turns.append(turn(nodes[1], provider=key))
+            self.assertEqual(turns, list(range(12, 22)))
+            refund(settle=True)  # corrections of an estimate always count
+            refund(cost=2, age_ms=20)
+            self.assertEqual(turn(nodes[2], provider=key), 19)
+
+            debtor = {"provider": f"debtor {key}"}
+            nodes[0].ask("charge", attributes=debtor, cost=5)
+            nodes[1].ask("refund", attributes=debtor, cost=1, **more)
+            self.assertEqual(turn(nodes[2], **debtor), 4)
 
     def test_delayed_and_undelayed_calls_share_one_burst(self):
         """Ten calls wait 2 s for their own keys, while others ask all the time."""

@@ -58,8 +58,7 @@ static void send(uint32_t index, enum hr_method method, struct hr_params params)
     char key[16];
     int key_bytes = snprintf(key, sizeof(key), "k%u", (unsigned)(seen.sent++ % KEYS));
     params.present |= BIT(ATTRIBUTES);
-    params.attribute_count = 1;
-    params.attributes[0] = (struct hr_attribute){HR_SPAN("key"), {key, (size_t)key_bytes}};
+    params.attributes[params.attribute_count++] = (struct hr_attribute){HR_SPAN("key"), {key, (size_t)key_bytes}};
     struct hr_call call = {.connection = 1, .method = method, .params = cluster_encode(&params)};
     hr_core_prepare(cluster.cores[index], &call, 1);
     cluster_serve(&cluster, index, &call, note_answer);
@@ -300,6 +299,36 @@ static void a_bucket_does_not_refill_outstanding_units(void **state)
     assert_in_range((seen.admitted - before) * 10, 20000 - 900, 20000);
 }
 
+/* A call waits 1 s for another limit. When it is made, the bucket is asked for everything. */
+static void blocks_leave_room_for_a_delayed_call(void **state)
+{
+    (void)state;
+    for (uint64_t cost = 2000; cost <= 14000; cost += 12000) {
+        open_hot("limits:\n  - {name: all, rate: 100000/s, burst: 20000}\n"
+                 "  - {name: slow, key: [slow], rate: 1/s, cost: 1}\n");
+        struct hr_params waiter = costing(cost);
+        waiter.present |= BIT(MAX_WAIT_MS);
+        waiter.max_wait_ms = 5000;
+        waiter.attributes[waiter.attribute_count++] = (struct hr_attribute){HR_SPAN("slow"), HR_SPAN("a")};
+        assert_int_equal(ask(0, waiter)->action, HR_ALLOW);
+        pass(200 * MS);
+        const int64_t delay_ms = ask(0, waiter)->delay_ms;
+        assert_in_range(delay_ms, 700, 800);
+        load((uint32_t)delay_ms);
+        assert_int_equal(seen.denied, 0);
+        assert_true(cost > 2000 || totals().blocks == 2);
+        uint64_t before = seen.admitted;
+        for (uint32_t i = 0; i < 3000; i++) {
+            send(i % 3, HR_METHOD_CHECK, costing(10));
+            pass(0);
+        }
+        assert_in_range((seen.admitted - before) * 10 + cost, 20000 - 1500, 20000 + 200);
+        if (cost == 2000) {
+            close_cluster(&cluster);
+        }
+    }
+}
+
 static void an_exhausted_counter_is_denied_without_its_owner(void **state)
 {
     (void)state;
@@ -518,6 +547,7 @@ int main(void)
         TEST(a_request_that_needs_outstanding_units_waits_for_them),
         TEST(a_request_that_another_limit_denies_spends_no_block),
         TEST(a_bucket_does_not_refill_outstanding_units),
+        TEST(blocks_leave_room_for_a_delayed_call),
         TEST(an_exhausted_counter_is_denied_without_its_owner),
         TEST(a_reset_or_a_refund_ends_local_denials),
         TEST(a_reset_takes_blocks_back_first),

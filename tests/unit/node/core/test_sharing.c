@@ -1,6 +1,5 @@
 /* borrow_from and max_wait_ms on every route, with many requests in flight at once. Tests run over several keys or
  * seeds, so that the counters are on every combination of cores. */
-#include "limiter/decide/queue.h"
 #include "node/core/core_state.h"
 #include "tests/lib/chosen_defect.h"
 #include "tests/unit/node/core/route_cluster.h"
@@ -327,7 +326,12 @@ static void debt_is_kept_through_retries_and_refunds(void **state)
                 assert_int_equal(check(core, params)->delay_ms, 300);
             }
             params->present = BIT(ATTRIBUTES) | BIT(COST);
+            call(key, HR_METHOD_REFUND, params); /* it may cancel any of the three that wait */
+            assert_int_equal(check(key, params)->retry_after_ms, 400);
+            params->settle = true;
+            params->present |= BIT(SETTLE);
             call(key, HR_METHOD_REFUND, params);
+            params->present &= ~BIT(SETTLE);
             assert_int_equal(check(key, params)->retry_after_ms, 300);
             params->max_delay_ms = 5000; /* as a gateway asks */
             params->present |= BIT(MAX_DELAY_MS);
@@ -357,12 +361,13 @@ static void expect_no_harm(const char *limit, const char *shared, uint32_t key)
     beside->peek = true;
     beside->present |= BIT(PEEK);
     assert_in_range(check(key, beside)->delay_ms, shared[0] == 'c' ? 45 : 0, shared[0] == 'c' ? 55 : 0);
-    advance(&cluster, 100000);
+    advance(&cluster, shared[0] == 'c' ? 55000 : 0); /* a leaky bucket makes one call at a time */
     static const uint64_t waits_ms[] = {0, 250, 5000};
     for (size_t i = 0; i < COUNT(waits_ms); i++) {
         assert_int_equal(check(key, params_for(shared, key, waits_ms[i]))->action, HR_ALLOW);
-        advance(&cluster, 333333);
+        advance(&cluster, 100000);
     }
+    advance(&cluster, (uint64_t)(began + 1510 * HR_NS_PER_MS - cluster.now.steady) / 1000); /* past a booked call */
     /* Another key that must wait gets a turn only after those calls, but need not wait for them to be admitted. */
     assert_true(check(0, params_for("b", KEYS + key, 0))->allowed);
     const struct hr_response_decision *late = check(1, slow_and(shared, KEYS + key, key, 400));
@@ -410,21 +415,24 @@ static void a_call_does_not_go_beside_a_run_of_delayed_ones(void **state)
     }
 }
 
-/* A gap cannot grow at a small bucket, so the key that has used up all of them is the one that is denied. */
-static void a_queue_has_a_bounded_number_of_gaps(void **state)
+/* A gap cannot grow at a small bucket, so each call of the slow key leaves one. Others use them all. */
+static void a_long_queue_keeps_its_gaps(void **state)
 {
     (void)state;
     for (enum route route = FAST; route <= NODES; route++) {
         open_route(route, 1);
-        uint32_t admitted = 0;
-        for (uint32_t i = 0; i < 120; i++) { /* 36 of them are made in these 12 s */
-            admitted += check(i, slow_and("a", 0, 0, 60000))->allowed;
+        const hr_ns began = cluster.now.steady;
+        for (uint32_t i = 0; i < 450; i++) {
+            assert_true(check(i, slow_and("a", 0, 0, 200000))->allowed);
             advance(&cluster, 100000);
         }
-        assert_in_range(admitted, 35 + HR_QUEUE_GAPS_MAX, 37 + HR_QUEUE_GAPS_MAX);
-        for (uint32_t i = 0; i < 50; i++) {
-            advance(&cluster, i == 0 ? 150000 : 333333);
-            assert_int_equal(check(i, params_for("a", 0, 0))->action, HR_ALLOW);
+        for (int64_t turn = 140; turn < 450; turn++) {
+            const hr_ns at = began + turn * HR_NS_PER_S / 3 + 10 * HR_NS_PER_MS;
+            while (cluster.now.steady < at - 1000) {
+                advance(&cluster, (uint64_t)hr_min(at - cluster.now.steady, 50 * HR_NS_PER_MS) / 1000);
+            }
+            assert_int_equal(check(0, params_for("a", 0, 0))->action, HR_ALLOW);
+            assert_false(check(1, params_for("a", 0, 0))->allowed); /* the booked call had the other token */
         }
         close_cluster(&cluster);
     }
@@ -646,7 +654,7 @@ int main(void)
         cmocka_unit_test(debt_is_kept_through_retries_and_refunds),
         cmocka_unit_test(a_waiting_key_does_not_hold_up_the_others),
         cmocka_unit_test(a_call_does_not_go_beside_a_run_of_delayed_ones),
-        cmocka_unit_test(a_queue_has_a_bounded_number_of_gaps),
+        cmocka_unit_test(a_long_queue_keeps_its_gaps),
         cmocka_unit_test(a_large_bucket_keeps_its_rate_beside_many_delayed_calls),
         cmocka_unit_test(an_overdraft_is_repaid_by_those_who_borrow),
         cmocka_unit_test(a_strict_cap_refuses_waiting),
