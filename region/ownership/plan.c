@@ -99,6 +99,7 @@ static void begin_move(const struct draft *draft)
     keep_copy(draft);
 }
 
+/* No move begins at a silent node: if it were evicted meanwhile, nobody could tell who held the partition last. */
 static void plan_stationary(const struct draft *draft)
 {
     struct hr_assignment *assignment = draft->assignment;
@@ -107,7 +108,8 @@ static void plan_stationary(const struct draft *draft)
         if (is_named(heir)) {
             give_outright(draft, heir);
         }
-    } else if (is_named(draft->first) && draft->first != assignment->owner) {
+    } else if (is_named(draft->first) && draft->first != assignment->owner &&
+               !draft->plan->nodes[draft->first].is_silent && !draft->plan->nodes[assignment->owner].is_silent) {
         begin_move(draft);
     } else {
         choose_standby(draft);
@@ -231,6 +233,24 @@ static bool plan_assignments(struct hr_plan *plan, struct hr_partition_map *next
         *ret_is_urgent |=
             !is_same(&before, assignment) &&
             (plan->nodes[before.owner].is_dead || (is_named(before.source) && plan->nodes[before.source].is_dead));
+    }
+    return is_changed;
+}
+
+/* All that changes while every node is leaving. */
+static bool end_finished_moves(const struct hr_plan *plan, struct hr_partition_map *next)
+{
+    bool is_changed = false;
+    next->evicted = 0;
+    next->has_other_members = false;
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        struct hr_assignment *assignment = &next->assignments[p];
+        const uint8_t *held = plan->nodes[assignment->owner].held;
+        if (hr_assignment_is_moving(assignment) && held != NULL && hr_partition_set_has(held, p)) {
+            assignment->source = HR_NODE_NONE;
+            assignment->mode = 0;
+            is_changed = true;
+        }
     }
     return is_changed;
 }
@@ -387,10 +407,10 @@ bool hr_plan_next(struct hr_plan *plan, struct hr_partition_map *ret_next, bool 
         return false;
     }
     *ret_next = *current;
-    if (place_eligible(plan) == 0) {
-        return false;
-    }
     ret_next->version = current->version + 1;
+    if (place_eligible(plan) == 0) {
+        return end_finished_moves(plan, ret_next);
+    }
     for (uint32_t i = current->count; i < plan->count; i++) {
         ret_next->members[i] = plan->nodes[i].candidate.id;
     }
