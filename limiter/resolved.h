@@ -32,6 +32,7 @@ struct hr_touched {
     enum hr_mode mode;
     uint16_t slowed_from; /* once charged: as in hr_taken */
     bool needs_gap;       /* once judged: as in hr_turn (decide/wait.h) */
+    bool is_crowded;      /* hot blocks might leave too little for its queue */
     bool is_closed;       /* its amount is 0 */
     bool is_too_late;     /* it has room, but its queue has none, or only after too long a delay */
     bool is_presumed;     /* once it is judged not to fit: only presumed usage of silent regions is the cause */

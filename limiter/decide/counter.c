@@ -37,7 +37,7 @@ static enum hr_err apply_terms(struct hr_limiter *limiter, const struct hr_resol
     touched->fits = touched->is_charged = touched->is_too_late = false;
     touched->slowed_from = 0;
     touched->logged = 0;
-    touched->needs_gap = false;
+    touched->needs_gap = touched->is_crowded = false;
     touched->penalty = (struct hr_penalty_effect){0};
     bool may_vary = (hr_limit_has_variants(limit) || touched->terms.has_amount) && !touched->version->is_share;
     return may_vary ? choose_variant(limiter, resolved, touched, context) : HR_OK;

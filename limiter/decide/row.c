@@ -238,6 +238,7 @@ static inline int64_t judge(struct hr_limiter *limiter, struct hr_touched *touch
     hr_model_judge(limiter, touched, !request->peek && !request->only_reserves && !is_barred, context);
     const struct hr_turn turn = turn_of(limiter, touched);
     touched->needs_gap = turn.needs_gap;
+    touched->is_crowded = turn.needs_gap && hr_limiter_has_outstanding(limiter) && hr_wait_is_crowded(limiter, touched);
     touched->is_too_late = touched->fits && (turn.retry_ms > 0 || excess_delay_ms(touched, context) > 0);
     touched->fits &= !touched->is_too_late;
     hr_row_init(ret_row, touched->limit, touched->id, touched->fits);

@@ -3,7 +3,6 @@
 #include "base/assert.h"
 #include "base/defect.h"
 #include "base/inline.h"
-#include "limiter/decide/wait.h"
 #include "limiter/limiter_state.h"
 #include "limiter/resolved.h"
 
@@ -169,11 +168,11 @@ HR_APART bool hr_outstanding_delays_check(struct hr_limiter *limiter, const stru
         const struct hr_touched *touched = &resolved->at[i];
         bool may_yet_fit = !touched->fits && touched->cost <= touched->version->rule.capacity;
         bool is_delayed = (touched->terms.options & HR_TERM_QUEUED) != 0; /* returned units would let calls bunch up */
-        bool is_needed = may_yet_fit || is_delayed || asks_for_level(request, touched);
         struct hr_outstanding *record =
-            is_needed || touched->needs_gap ? hr_outstanding_find(limiter->outstanding, touched->id) : NULL;
-        if (record != NULL && record->units > 0 && (is_needed || hr_wait_is_crowded(limiter, touched)) &&
-            !hr_defect(RECALL_SKIPPED)) {
+            may_yet_fit || is_delayed || touched->is_crowded || asks_for_level(request, touched)
+                ? hr_outstanding_find(limiter->outstanding, touched->id)
+                : NULL;
+        if (record != NULL && record->units > 0 && !hr_defect(RECALL_SKIPPED)) {
             hr_outstanding_recall(limiter->outstanding, record);
             delays = true;
         }

@@ -184,7 +184,9 @@ static void ask_with_retry(struct cluster *cluster, struct hr_params *params, ui
     }
 }
 
-static void compare_with_replay(struct cluster *cluster, enum route route, uint64_t seed, bool has_delays, bool waits)
+/* A limit with a queue leaves the fast path, so only the requests before first_wait are sure to take it. */
+static void compare_with_replay(struct cluster *cluster, enum route route, uint64_t seed, bool has_delays,
+                                uint32_t first_wait)
 {
     static struct hr_params params;
     struct hr_problem problem;
@@ -195,7 +197,7 @@ static void compare_with_replay(struct cluster *cluster, enum route route, uint6
     for (uint32_t i = 1; i <= 2000; i++) {
         advance(cluster, hr_rng_below(&rng, 20000));
         draw_request(&rng, &params);
-        if (waits && hr_rng_chance(&rng, 1, 2)) {
+        if (i >= first_wait && hr_rng_chance(&rng, 1, 2)) {
             params.present |= BIT(MAX_WAIT_MS);
             params.max_wait_ms = hr_rng_below(&rng, 400);
         }
@@ -219,7 +221,7 @@ static void compare_with_replay(struct cluster *cluster, enum route route, uint6
     }
     assert_in_range(skipped, 0, 1);
     assert_true(actions[HR_ALLOW] > 100 && (actions[HR_DELAY] > 10) == has_delays && actions[HR_DENY] > 100);
-    assert_int_equal(cluster->fast > 0, route != GENERAL);
+    assert_true(route == GENERAL ? cluster->fast == 0 : cluster->fast > 0 || first_wait == 1);
     assert_int_equal(cluster->waited > 0, cluster->count > 1);
     hr_replay_close(replay);
 }
@@ -265,13 +267,15 @@ static void run_route(enum route route)
     for (uint64_t seed = 1; seed <= 4; seed++) {
         print_message("seed %u\n", (unsigned)seed);
         open_cluster(&cluster, route, limits_text, seed);
-        compare_with_replay(&cluster, route, seed, true, false);
+        compare_with_replay(&cluster, route, seed, true, UINT32_MAX);
         close_cluster(&cluster);
-        open_cluster(&cluster, route, sharing_text, seed);
-        compare_with_replay(&cluster, route, seed, true, true);
-        close_cluster(&cluster);
+        for (uint32_t first_wait = 1; first_wait <= 301; first_wait += 300) {
+            open_cluster(&cluster, route, sharing_text, seed);
+            compare_with_replay(&cluster, route, seed, true, first_wait);
+            close_cluster(&cluster);
+        }
         open_cluster(&cluster, route, plain_text, seed);
-        compare_with_replay(&cluster, route, seed, false, false);
+        compare_with_replay(&cluster, route, seed, false, UINT32_MAX);
         close_cluster(&cluster);
         open_cluster(&cluster, route, policy_text, seed);
         compare_with_one_limiter(&cluster, seed);
