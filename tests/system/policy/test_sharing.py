@@ -154,8 +154,8 @@ class Waiting(case.Case):
 
     def test_a_queue_has_room_for_4096_gaps(self):
         """Each call waits 10 minutes longer than the last for its account, which leaves a gap at the provider."""
-        node = self.region(case.limits_file("name: account, key: [account], rate: 1/10m",
-                                            "name: provider, rate: 1/m"), size=1, deadline="5s").start().nodes[0]
+        limits = case.limits_file("name: account, key: [account], rate: 1/10m", "name: provider, rate: 1/m")
+        node = self.region(limits, size=1, deadline="5s", counters="1M").start().nodes[0]  # it takes 12,000 cells
 
         def ask():
             return node.ask("check", attributes={"account": "a"}, max_wait_ms=2**32 - 1)
