@@ -3,6 +3,7 @@ rules:
   - {name: closed, when: {host: closed}, action: deny}
   - {name: private, when: {host: paths, path: "/private/*"}, action: deny}
   - {name: open, when: {host: paths, path: [/health, "/public/*"]}, action: allow}
+  - {name: counted, when: {host: required}, action: require_limit}
 limits:
   - {name: burst, key: api_key, when: {host: two}, rate: 5/d, burst: 10}
   - {name: two, key: api_key, when: {host: two}, algorithm: sliding_log, rate: 2/h}
@@ -46,3 +47,10 @@ limits:
   - {name: units, key: api_key, when: {host: routes}, rate: 1/d, burst: 10}
   - {name: requests, key: api_key, when: {host: routes}, rate: 1/d, burst: 20, cost: 1}
   - {name: accounts, key: account, when: {host: routes}, rate: 1/d, burst: 30}
+  - {name: keys, key: api_key, when: {host: layers}, rate: 1/d, burst: 100}
+  - {name: teams, key: account, when: {host: layers}, rate: 1/d, burst: 100}
+  - {name: jobs, key: api_key, when: {host: layers}, slots: 100, ttl: 1h}
+  - {name: tokens, key: api_key, when: {host: tokens}, rate: 1/d, burst: 1000, cost: {from: tokens, default: 0}}
+  - {name: prompts, key: api_key, when: {host: tokens}, rate: 1/d, burst: 100}
+  - {name: base, key: api_key, when: {host: required}, rate: 1/d, burst: 100}
+  - {name: trial, key: account, when: {host: required}, rate: 1/d, mode: shadow}

@@ -73,7 +73,7 @@ func FromContext(ctx context.Context) (headroom.Decision, bool) { return gate.Fr
 
 // A Limiter has the interceptors. They hold and renew a call's concurrency slots until its handler ends.
 //
-// A call may pass several limiters. If their clients have the same nodes, it pays each limit once, at the highest cost
+// A call may pass several limiters. If their clients have the same nodes, it pays each counter once, at the highest cost
 // that they name, gets one set of headers, and is reported once.
 type Limiter struct {
 	gate     *gate.Gate

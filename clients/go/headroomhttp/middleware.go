@@ -77,7 +77,7 @@ func Bearer() Source { return gate.Bearer() }
 // it has hijacked is closed.
 //
 // A request may pass several instances, such as one for the server and one for its route. If their clients have the same
-// nodes, it pays each limit once, at the highest cost that they name, gets one set of headers, and is reported once.
+// nodes, it pays each counter once, at the highest cost that they name, gets one set of headers, and is reported once.
 func Middleware(client *headroom.Client, cfg Config) (func(http.Handler) http.Handler, error) {
 	g, err := gate.New(client, gate.Config{
 		Attributes:        cfg.Attributes,

@@ -43,7 +43,7 @@ class Answers(unittest.TestCase):
                     elif "logged" in step:
                         suite.cluster.until(step, lambda log=server.read_log, text=step["logged"]: text in log())
                     else:
-                        headers = [(step.get("key_in", "X-Api-Key"), key)]
+                        headers = [(step.get("key_in", "X-Api-Key"), key), *step.get("more_headers", ())]
                         self.send(server, {"host": scenario["host"], "headers": headers, **step})
 
     def wait_for(self, node, states, host, key):

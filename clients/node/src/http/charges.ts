@@ -1,7 +1,8 @@
-/** What one request has paid. With several instances of the middleware it pays each limit once, at the highest cost. */
+/** What one request has paid. With several instances of the middleware it pays each counter once, at the highest cost. */
 
 import type { IncomingMessage } from "node:http";
 import type { Decision, Limit } from "../decision.js";
+import { hasCode } from "../errors.js";
 import type { Fields } from "../rpc/shape.js";
 import type { Answer, Session } from "../session.js";
 
@@ -16,6 +17,38 @@ export interface Checked extends Answer {
 
 function costOf({ cost = 1 }: Fields): number {
   return cost as number;
+}
+
+/** The path is the same on both sides of a mount. */
+function valuesOf({ attributes, full_path }: Fields): Fields {
+  return { ...(attributes as Fields), ...(full_path ? { path: full_path } : {}) };
+}
+
+function peek(session: Session, params: Fields): Promise<Answer> {
+  return session.ask("check", { ...params, cost: 0, peek: true });
+}
+
+/** For a peek that the node may refuse. */
+function orRefusal(error: unknown): undefined {
+  if (!hasCode(error, "INVALID_ARGUMENT")) throw error;
+}
+
+function asPaid({ decision }: Answer): Answer {
+  const admission = { allowed: true, retryAfterMs: 0, delayMs: 0, decidedBy: undefined, warning: false, limits: [] };
+  return { decision: { ...decision, ...admission } };
+}
+
+/** Undefined if these limits use no attribute that is new or has changed. Else those whose key has none of them. */
+async function sameCounters(session: Session, limits: string[], earlier: Fields, params: Fields) {
+  const [before, now] = [earlier, params].map(valuesOf);
+  const changed = Object.keys(now).filter((name) => !(name in before) || String(before[name]) !== String(now[name]));
+  if (changed.length === 0) return undefined;
+  const kept = Object.entries(earlier.attributes as Fields).filter(([name]) => !changed.includes(name));
+  const full_path = changed.includes("path") ? undefined : earlier.full_path;
+  const rest = { attributes: Object.fromEntries(kept), full_path, limits };
+  const invalid_attributes = Object.fromEntries(changed.map((name) => [name, "it has changed"]));
+  if (await peek(session, { ...rest, invalid_attributes }).catch(orRefusal)) return undefined;
+  return (await peek(session, rest).catch(orRefusal))?.decision.limits.map(({ name }) => name) ?? [];
 }
 
 export class Charges {
@@ -37,7 +70,7 @@ export class Charges {
 
   /** Checks the limits that the request has not paid at this cost. */
   async check(session: Session, params: Fields): Promise<Checked> {
-    const answer = await (this.#paid.size === 0 ? session.ask("check", params) : this.#checkRest(session, params));
+    const answer = await (this.#paid.size === 0 ? session.ask("check", params) : this.#checkAgain(session, params));
     return { decision: answer.decision, error: answer.error, params, answeredAt: performance.now() };
   }
 
@@ -57,29 +90,49 @@ export class Charges {
     return { ...decision, warning, limits: [...earlier, ...decision.limits] };
   }
 
-  async #checkRest(session: Session, params: Fields): Promise<Answer> {
-    const peek = await session.ask("check", { ...params, cost: 0, peek: true });
-    if (peek.error ?? peek.decision.reason) return peek;
-    const names = peek.decision.limits.map(({ name }) => name);
-    await this.#refundCheaper(session, names, costOf(params));
-    const limits = names.filter((name) => !this.#paid.has(name));
-    if (limits.length > 0) return session.ask("check", { ...params, limits });
-    const admission = { allowed: true, retryAfterMs: 0, delayMs: 0, decidedBy: undefined, warning: false, limits: [] };
-    return { decision: { ...peek.decision, ...admission } };
+  async #checkAgain(session: Session, params: Fields): Promise<Answer> {
+    const limits = [...this.#paid.keys()];
+    const answer = await this.#checkRest(session, params);
+    const { allowed, reason, degraded } = answer.decision;
+    if (allowed || reason !== "rule" || degraded) return answer;
+    // It may be a require_limit rule, which the limits that are paid satisfy.
+    const paid = await peek(session, { ...params, limits }).catch(orRefusal);
+    return paid?.decision.allowed && !paid.error ? asPaid(paid) : answer;
   }
 
-  /** To charge only the difference would make a limit with a `cost` of its own pay twice. */
-  async #refundCheaper(session: Session, names: string[], cost: number): Promise<void> {
-    const cheaper = new Map<Checked, string[]>();
+  async #checkRest(session: Session, params: Fields): Promise<Answer> {
+    const all = await peek(session, params);
+    if (all.error ?? all.decision.reason) return all;
+    const names = all.decision.limits.map(({ name }) => name);
+    const paid = new Map<Checked, Limit[]>();
     for (const [name, { limit, checked }] of this.#paid) {
-      if (!names.includes(name) || limit.lease || costOf(checked.params) >= cost) continue;
-      cheaper.set(checked, [...(cheaper.get(checked) ?? []), name]);
-      this.#paid.delete(name);
+      if (names.includes(name)) paid.set(checked, [...(paid.get(checked) ?? []), limit]);
     }
-    for (const [{ params, answeredAt }, limits] of cheaper) {
-      const { attributes, full_path } = params;
-      const age_ms = Math.floor(performance.now() - answeredAt);
-      await session.adjust("refund", { attributes, full_path, cost: costOf(params), limits, age_ms });
+    for (const [checked, rows] of paid) await this.#reopen(session, rows, checked, params);
+    const limits = names.filter((name) => !this.#paid.has(name));
+    return limits.length > 0 ? session.ask("check", { ...params, limits }) : asPaid(all);
+  }
+
+  /**
+   * Forgets those charges of an earlier check that do not cover this one, and refunds them if they are on the same
+   * counter. To charge only the difference would make a limit with a `cost` of its own pay twice.
+   */
+  async #reopen(session: Session, rows: Limit[], { params: earlier, answeredAt }: Checked, params: Fields) {
+    const same = await sameCounters(session, rows.map(({ name }) => name), earlier, params);
+    const cost = costOf(earlier);
+    const mayCostMore = cost < costOf(params) || (same !== undefined && cost === costOf(params));
+    const limits = [];
+    for (const { name, allowed, lease } of rows) {
+      if (same && !same.includes(name)) {
+        this.#paid.delete(name);
+      } else if (mayCostMore && allowed && !lease) {
+        this.#paid.delete(name);
+        limits.push(name);
+      }
     }
+    if (limits.length === 0) return;
+    const { attributes, full_path } = earlier;
+    const age_ms = Math.floor(performance.now() - answeredAt);
+    await session.quietly("give units back", session.call("refund", { attributes, full_path, cost, limits, age_ms }));
   }
 }

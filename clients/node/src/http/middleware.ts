@@ -35,7 +35,7 @@ export interface MiddlewareOptions<Request> extends SharedClient {
   identify?: (request: Request) => Identity | null | Promise<Identity | null>;
   /** The only limits that apply. */
   limits?: readonly string[];
-  /** Default: 1. A request that passes several instances pays each limit once, at the highest cost. */
+  /** Default: 1. A request that passes several instances pays each counter once, at the highest cost. */
   cost?: number | ((request: Request) => number | Promise<number>);
   /** Addresses, networks, "loopback" and "private", whose X-Forwarded-For is believed. `[]` ignores that header. */
   trustedProxies?: readonly string[];

@@ -3,6 +3,7 @@
 A request is an ASGI scope, or those of its keys that the WSGI middleware makes from its environ."""
 
 import json
+import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from http import HTTPStatus
@@ -11,9 +12,9 @@ from urllib.parse import quote
 
 from . import _methods, _normalize, _sources
 from ._admission import whole
-from ._decision import Decision, Limit
+from ._charges import Charge, Charges, Params, subject
+from ._decision import Decision
 from ._errors import Error, InvalidArgument, Unavailable, unknown_key
-from ._event import Event
 from ._failover import Failover, Steps
 from ._headers import response_headers
 from ._lease import Lease
@@ -23,7 +24,6 @@ Identity: TypeAlias = Mapping[str, object]
 """What `identify` returns. A value is text, a number, or an object with a `__str__` of its own."""
 Cost: TypeAlias = int | Callable[[Any], int]
 Status: TypeAlias = int | Literal["timeout"]
-Params: TypeAlias = dict[str, Any]
 
 DEFAULT_HEADERS = {"ip": "X-Forwarded-For", "api_key": "X-Api-Key"}
 FULL_DETAIL = "the rate limiter has no room for this request"
@@ -39,18 +39,10 @@ class Refusal(NamedTuple):
     body: bytes
 
 
-class _Charge(NamedTuple):
-    row: Limit
-    params: Params
-    at: float
-
-
 @dataclass(slots=True)
-class Record:
+class Record(Charges):
     """What the instances of the middleware have done for one request. The outermost makes it, and sends its headers."""
 
-    charges: dict[str, _Charge] = field(default_factory=dict)
-    """By the name of the limit."""
     decision: Decision | None = None
     """The latest, with the rows of all."""
     x_ratelimit: bool = False
@@ -76,7 +68,7 @@ class Gate:
         self._proxies = _normalize.Proxies(trusted_proxies)
         self._limits = None if limits is None else [limits] if isinstance(limits, str) else list(limits)
         if self._limits is not None and not (0 < len(self._limits) <= LIMITS_MAX
-                                             and all(isinstance(name, str) for name in self._limits)):
+                                             and all(map(_is_name, self._limits))):
             raise ValueError(f"limits is a list of 1 to {LIMITS_MAX} names, not {limits!r}")
         self._cost = cost if callable(cost) else _whole_cost(cost)
         self._core, self._max_delay, self._own_root = core, max_delay, own_root
@@ -98,12 +90,13 @@ class Gate:
         except InvalidArgument as error:
             return _problem(400, detail=error.message, code=error.code)
         params |= {"cost": cost, "limits": self._limits, "windows": True, "max_delay_ms": round(self._max_delay * 1000)}
-        event = yield from self._check(params, record)
+        event = yield from record.check(self._core, params)
         if targets and event.decision and event.decision.reason == "rule":
             # An allow rule must hold for the literal path too. It has charged nothing, so that check takes its place.
             literal = _with_paths(params, *map(_normalize.literal_path, targets))
             if literal != params:
-                event = yield from self._check(literal | {"other_path": None, "other_full_path": None}, record)
+                literal |= {"other_path": None, "other_full_path": None}
+                event = yield from record.check(self._core, literal)
         try:
             decision = _methods.conclude(self._core, event)
         except InvalidArgument as error:
@@ -177,44 +170,16 @@ class Gate:
             return target, quote(root.rstrip("/"), errors="replace").encode() + _normalize.target_path(target)
         return routed, target
 
-    def _check(self, params: Params, record: Record) -> Steps[Event]:
-        """A request pays each limit once, at the highest cost that an instance names."""
-        if not record.charges:
-            return (yield from _methods.ask(self._core, "check", params))
-        peek = yield from _methods.ask(self._core, "check", params | {"cost": 0, "peek": True})
-        if peek.decision is None or peek.error or peek.decision.reason:
-            return peek
-        names = [row.name for row in peek.decision.limits]
-        yield from self._refund_cheaper(record, names, params["cost"])
-        if unpaid := [name for name in names if name not in record.charges]:
-            return (yield from _methods.ask(self._core, "check", params | {"limits": unpaid}))
-        paid = Decision(allowed=True, warning=peek.decision.warning, node=peek.decision.node,
-                        region=peek.decision.region, degraded=peek.decision.degraded)
-        return replace(peek, decision=paid)
-
-    def _refund_cheaper(self, record: Record, names: Sequence[str], cost: int) -> Steps[None]:
-        """Charging the difference instead would make a limit with a cost of its own pay twice."""
-        refunds = []
-        for name in names:
-            charge = record.charges.get(name)
-            if charge and charge.params["cost"] < cost and charge.row.allowed and not charge.row.lease:
-                del record.charges[name]
-                refunds.append(("refund", {**_subject(charge.params), "cost": charge.params["cost"], "limits": [name],
-                                           "age_ms": round((self._core.clock() - charge.at) * 1000)}))
-        for outcome in (yield from self._core.pipeline(refunds)) if refunds else ():
-            if isinstance(outcome, Error):
-                self._core.warn(f"cannot give units back: {outcome}")
-
     def _note(self, record: Record, decision: Decision, params: Params) -> None:
         rows = {name: charge.row for name, charge in record.charges.items()}
         merged = rows | {row.name: row for row in decision.limits}
         record.decision = replace(decision, limits=tuple(merged.values())) if rows else decision
         record.x_ratelimit |= self._x_ratelimit
         if decision:
-            record.charges |= {row.name: _Charge(row, params, self._core.clock()) for row in decision.limits}
+            record.charges |= {row.name: Charge(row, params, self._core.clock()) for row in decision.limits}
             record.attributes |= params["attributes"]
             if self._reports:
-                record.reporter, record.report = self, _subject(params) | {"attributes": record.attributes.copy()}
+                record.reporter, record.report = self, subject(params) | {"attributes": record.attributes.copy()}
 
 
 def body_bytes(method: str, status: int, length: str | bytes | None) -> float:
@@ -226,9 +191,8 @@ def body_bytes(method: str, status: int, length: str | bytes | None) -> float:
     return 0 if method == "HEAD" else int(length)
 
 
-def _subject(params: Params) -> Params:
-    """What the later calls for a request repeat of its check."""
-    return {"attributes": params["attributes"], "full_path": params.get("full_path")}
+def _is_name(name: object) -> bool:
+    return isinstance(name, str) and bool(re.fullmatch(r"[A-Za-z0-9_.-]{1,64}", name))
 
 
 def _with_paths(params: Params, routed: bytes, full: bytes) -> Params:

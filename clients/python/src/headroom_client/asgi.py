@@ -36,8 +36,8 @@ class RateLimitMiddleware:
         {"cookie": NAME} or {"bearer": True}. Of a list the first that is present counts; None reads nothing.
     identify: returns further attributes for a request's scope, or None to leave it unchecked. It may be async.
     limits: the names of the only limits that apply.
-    cost: a request's cost, or a function of its scope. With several instances, a request pays each limit once, at the
-        highest cost that they name for it.
+    cost: a request's cost, or a function of its scope. With several instances, a request pays each counter once, at
+        the highest cost that they name for it.
     trusted_proxies: addresses, networks, "loopback" and "private", whose X-Forwarded-For is believed.
     max_delay: the longest wait for a leaky bucket, in seconds. A request with a longer delay is denied.
     x_ratelimit_headers: also send X-RateLimit-Limit, -Remaining and -Reset.
