@@ -1,5 +1,7 @@
+import { subscribe } from "node:diagnostics_channel";
 import type { FastifyPluginAsync, FastifyReply, FastifyRequest } from "fastify";
 import type { Decision } from "./decision.js";
+import { before } from "./http/ending.js";
 import { Middleware, type MiddlewareOptions } from "./http/middleware.js";
 import { below, pathOf } from "./http/path.js";
 
@@ -12,6 +14,24 @@ declare module "fastify" {
 export interface FastifyOptions extends MiddlewareOptions<FastifyRequest> {
   /** A later hook lets `identify` see what authentication or the body's parser has found. Default: "onRequest". */
   hook?: "onRequest" | "preValidation" | "preHandler";
+}
+
+/** The replies whose work is over when their async handler has returned. */
+let watched: WeakSet<FastifyReply> | undefined;
+
+/**
+ * After a hang-up, Fastify does not end the response of a handler that returns nothing or a web stream, and that is what
+ * the slots wait for. A handler that awaits its reply returns at the hang-up, while its work goes on.
+ */
+function destroyAfterHandler(reply: FastifyReply): void {
+  if (!watched) {
+    subscribe("tracing:fastify.request.handler:asyncEnd", (message) => {
+      const { reply: ended } = message as { reply: FastifyReply };
+      if (watched?.has(ended) && ended.request.raw.socket.destroyed) ended.raw.destroy();
+    });
+  }
+  (watched ??= new WeakSet()).add(reply);
+  before(reply, "then", () => watched?.delete(reply));
 }
 
 /** A plugin for Fastify, which checks each request of its context and answers as forward auth does. */
@@ -37,6 +57,7 @@ export const headroom: FastifyPluginAsync<FastifyOptions> = async (app, { hook =
     if (verdict.action === "drop") reply.hijack();
     else if (verdict.action === "refuse") reply.code(verdict.status).headers(verdict.headers).send(verdict.body);
     else reply.headers(verdict.headers).request.headroom = verdict.decision;
+    if (verdict.action === "pass" && verdict.decision?.limits.some(({ lease }) => lease)) destroyAfterHandler(reply);
     return verdict.action === "pass";
   };
 

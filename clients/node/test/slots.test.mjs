@@ -129,6 +129,26 @@ for (const [name, start] of Object.entries(frameworks)) {
   });
 }
 
+test("Fastify: after a hang-up, an async handler holds its slot until its work is over", async (t) => {
+  captureTimers(t, 2000, 60_000);
+  for (const handler of [
+    async (work, reply) => void (await work, reply.code(204)),
+    async (work) => (await work, new Response("late")),
+    async (work, reply) => (work.then(() => reply.send("late")), reply),
+  ]) {
+    let finish;
+    const work = new Promise((resolve) => (finish = resolve));
+    const start = (t, begin) => {
+      const route = (_, reply) => (begin(reply.raw, reply), handler(work, reply));
+      return serveFastify(t, fastify().register(plugin, { client }).get("/", route));
+    };
+    const { key } = await abandon(t, start);
+    assert.deepEqual([await held(key), await held(key)], [1, 1]);
+    finish();
+    await freed(key);
+  }
+});
+
 function streamFor(response) {
   return response.sendFile ? [fileURLToPath(import.meta.url), { dotfiles: "allow" }] : [new PassThrough().end("late")];
 }
