@@ -114,9 +114,11 @@ func (s *response) noteHead(status int) {
 		return
 	}
 	s.status, s.abandoned = status, errors.Is(s.request.Context().Err(), context.Canceled)
-	if s.request.Method == http.MethodHead || status == http.StatusNoContent || status == http.StatusNotModified {
+	// Without a length the handler may be streaming, which it does for HEAD too.
+	length, err := strconv.ParseInt(s.header.Get("Content-Length"), 10, 64)
+	if status == http.StatusNoContent || status == http.StatusNotModified || err == nil && s.request.Method == http.MethodHead {
 		s.bytesLeft = 0
-	} else if length, err := strconv.ParseInt(s.header.Get("Content-Length"), 10, 64); err == nil {
+	} else if err == nil {
 		s.bytesLeft = length
 	}
 }

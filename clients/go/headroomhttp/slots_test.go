@@ -49,3 +49,19 @@ func TestSlotLastsWhileNobodyHasTheResponse(t *testing.T) {
 		}
 	}
 }
+
+func TestStreamHoldsItsSlotForHead(t *testing.T) {
+	var slots func() int64
+	client, handler := limited(t, headroomhttp.Config{}, func(w http.ResponseWriter, r *http.Request) {
+		io.WriteString(w, "data: 1\n\n")
+		if w.(http.Flusher).Flush(); slots() != 1 {
+			t.Error("the handler streams without its slot")
+		}
+	})
+	slots = func() int64 { return nodetest.Used(t, client, "slots") }
+	r := request(nodetest.Context(t), "/")
+	r.Method = http.MethodHead
+	if handler.ServeHTTP(httptest.NewRecorder(), r); slots() != 0 {
+		t.Error("the slot outlasts the handler")
+	}
+}
