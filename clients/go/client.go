@@ -16,6 +16,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -214,7 +215,9 @@ func (c *Client) cleanUp(work func()) {
 func call[T any](ctx context.Context, c *Client, method string, params wire.Params, read func(*wire.Value) T) (T, error) {
 	started := time.Now()
 	result, err := run(ctx, c, func() (T, error) { return complete(c, method, params, read) }, nil)
-	c.emitFailure(ctx, method, params, started, err)
+	if isAbsent := method == "overrides.get" && errors.Is(err, ErrNotFound); !isAbsent {
+		c.emitFailure(ctx, method, params, started, err)
+	}
 	return result, err
 }
 

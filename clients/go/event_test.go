@@ -33,6 +33,7 @@ func TestEvents(t *testing.T) {
 	check(t, err)
 	client.Wait(ctx, key, headroom.MaxWait(time.Second)) // Its peek is no event.
 	client.Charge(ctx, key)
+	client.Override(ctx, "hourly", key) // That it has none is no failure.
 	client.Check(ctx, key, headroom.Cost(-1))
 	node.Close()
 	reservation.Settle(2)

@@ -60,6 +60,7 @@ func TestBadConfig(t *testing.T) {
 		{TrustedProxies: []string{"proxy.example"}},
 		{MaxDelay: -time.Second},
 		{Limits: []string{}},
+		{Limits: []string{"per-key, per-ip"}},
 		{Attributes: map[string][]headroomhttp.Source{"ip": {headroomhttp.Query("ip")}}},
 		{Attributes: map[string][]headroomhttp.Source{"api key": {headroomhttp.Bearer()}}},
 		{Attributes: map[string][]headroomhttp.Source{"user": {{}}}},

@@ -121,7 +121,7 @@ func TestMistakesOfTheApplicationAreLogged(t *testing.T) {
 		cause  string
 	}{
 		{headroomhttp.Config{Identify: badName}, 400, "INVALID_ARGUMENT"},
-		{costs(-1), 400, "cost"},
+		{costs(-1), 500, "cost"},
 		{headroomhttp.Config{Limits: []string{"misspelt"}}, 500, "misspelt"},
 	} {
 		var log bytes.Buffer

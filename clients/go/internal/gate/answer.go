@@ -40,6 +40,10 @@ func problem(status int, code headroom.Code, detail string) *Refusal {
 	return &Refusal{Type: "about:blank", Title: http.StatusText(status), Status: status, Code: code, Detail: detail}
 }
 
+func misconfigured() *Refusal {
+	return problem(http.StatusInternalServerError, headroom.CodeInternal, "the rate limiter refuses this server")
+}
+
 func invalid(message string) error {
 	return &headroom.Error{Code: headroom.CodeInvalidArgument, Message: message}
 }
@@ -75,7 +79,7 @@ func (g *Gate) refusal(err error) *Refusal {
 		return problem(http.StatusBadRequest, failed.Code, failed.Message)
 	case failed != nil && !errors.Is(err, headroom.ErrUnavailable):
 		g.log.Warn("cannot check a request", err)
-		return problem(http.StatusInternalServerError, headroom.CodeInternal, "the rate limiter refuses this server")
+		return misconfigured()
 	case !errors.As(err, new(*headroom.DeniedError)) && !errors.Is(err, context.Canceled):
 		g.log.Warn("cannot check a request", err)
 	}

@@ -18,7 +18,11 @@ import (
 	"headroom.example/headroom/internal/warn"
 )
 
-const defaultMaxDelay = 5 * time.Second
+const (
+	defaultMaxDelay = 5 * time.Second
+	maxCost         = 1<<53 - 1
+	maxLimits       = 32
+)
 
 // Config is the settings that packages headroomhttp and headroomgrpc document.
 type Config struct {
@@ -60,14 +64,15 @@ func New(client *headroom.Client, cfg Config) (*Gate, error) {
 	if client == nil || cfg.MaxDelay < 0 {
 		return nil, errors.New("headroom: the client must not be nil, nor MaxDelay negative")
 	}
-	if cfg.Limits != nil && len(cfg.Limits) == 0 || slices.Contains(cfg.Limits, "") {
-		return nil, errors.New("headroom: Limits must have names, or be nil for all limits")
+	isBad := func(name string) bool { return !namePattern.MatchString(name) }
+	if cfg.Limits != nil && len(cfg.Limits) == 0 || len(cfg.Limits) > maxLimits || slices.ContainsFunc(cfg.Limits, isBad) {
+		return nil, fmt.Errorf("headroom: Limits must have 1 to %d names, or be nil for all limits, not %q", maxLimits, cfg.Limits)
 	}
 	sources := map[string][]Source{"ip": {Header("X-Forwarded-For")}, "api_key": {Header("X-Api-Key")}}
 	maps.Copy(sources, cfg.Attributes)
 	for name, list := range sources {
 		// A bad name would otherwise show only as a 400 for each request.
-		if !namePattern.MatchString(name) || slices.ContainsFunc(list, func(s Source) bool { return s.name == "" }) {
+		if isBad(name) || slices.ContainsFunc(list, func(s Source) bool { return s.name == "" }) {
 			return nil, fmt.Errorf("headroom: the attribute %q has a bad name, or a source without one", name)
 		}
 		isOneHeader := len(list) == 1 && list[0].kind == header
@@ -93,6 +98,10 @@ func (g *Gate) Admit(ctx context.Context, r *Request) (*Pass, *Refusal) {
 	p := &Pass{gate: g, ctx: ctx, target: r.Target, xRateLimit: g.cfg.XRateLimitHeaders}
 	if outer, ok := ctx.Value(g.nodes).(*Pass); ok && outer.target == r.Target {
 		p.Outer, p.xRateLimit = outer, p.xRateLimit || outer.xRateLimit
+	}
+	if r.Cost < 0 || r.Cost > maxCost { // The application's mistake, which must not look like its caller's.
+		g.log.Warn("cannot check a request", fmt.Errorf("the cost must be from 0 to 2^53 - 1, not %d", r.Cost))
+		return nil, misconfigured()
 	}
 	var err error
 	if p.question, err = g.question(r); err != nil {
