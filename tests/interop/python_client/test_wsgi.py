@@ -116,6 +116,12 @@ class Wsgi(NodeCase):
         self.assertEqual((self.ask(self.wrap(app, report=True), "/crash").status_code, self.free_slots()), (500, 1))
         self.assertEqual(self.ask(self.wrap(app), "/crash").json["reason"], "block")
 
+    def test_flask_s_test_client_which_closes_no_response_sees_a_penalty(self):
+        app = flask_app()
+        app.wsgi_app = self.wrap(app.wsgi_app, report=True)
+        statuses = [app.test_client().get("/crash", headers={"X-Api-Key": self.key}).status_code for _ in range(2)]
+        self.assertEqual(statuses, [500, 429])
+
     def test_an_error_that_reaches_the_server_frees_the_slot_and_is_reported(self):
         def at_once(environ, start_response):
             raise KeyError
@@ -160,7 +166,7 @@ class Wsgi(NodeCase):
 
     def test_the_application_s_mistakes_are_no_bad_requests(self):
         app = APPS["flask"]
-        for options in {"limits": []}, {"limits": [1]}, {"cost": -1}, {"cost": "2"}:
+        for options in {"limits": []}, {"limits": [1]}, {"limits": "a, b"}, {"cost": -1}, {"cost": "2"}:
             self.assertRaises(ValueError, self.wrap, app, **options)
         self.assertRaisesRegex(TypeError, "takes a Client", RateLimitMiddleware, app, headroom.AsyncClient())
         for error, text, options in [

@@ -118,17 +118,18 @@ class _Response:
         try:
             for chunk in self._body:
                 self._bytes_left -= len(chunk)
-                if self._slots and self._bytes_left <= 0:
-                    # The slot is held while a large chunk is written, yet free before the caller's next request.
-                    if len(chunk) > LARGE_BYTES:
+                if self._bytes_left <= 0:
+                    # The slot is held while a large chunk is written. Yet it is free, and a penalty holds, before the
+                    # caller's next request.
+                    if self._slots and len(chunk) > LARGE_BYTES:
                         yield chunk[:-1]
                         chunk = chunk[-1:]
-                    self._release()
+                    self._end()
                 yield chunk
         except Exception as error:
             self.fail(error)
             raise
-        self._release()
+        self._end()
 
     def fail(self, error: BaseException) -> None:
         if isinstance(error, Exception):
@@ -150,14 +151,11 @@ class _Response:
         own = self._record.headers() if self._is_outermost else []
         return self._start_response(status, [*headers, *own], *exc_info, **named)
 
-    def _release(self) -> None:
-        slots, self._slots = self._slots, None
-        if slots:
-            slots.release()
-
     def _end(self) -> None:
         if self._is_outermost:
             self._environ.pop(self._gate.record_key, None)
-        self._release()
+        slots, self._slots = self._slots, None
+        if slots:
+            slots.release()
         if self._status:
             self._client._run(self._gate.report(self._record, self._status))
