@@ -159,6 +159,13 @@ class Rules(unittest.TestCase):
             script.call("check", CHECK, [{"degraded": True}])
             self.assertNotEqual(script.nodes(), [silent])
 
+    def test_a_degraded_answer_leads_nowhere_if_all_other_nodes_are_silent(self):
+        script = Script("a,b", direct=False)
+        script.call("check", CHECK, [SILENT, SILENT, {"degraded": True}])
+        answering = script.nodes()[-1]
+        script.call("check", CHECK, [OK])
+        self.assertEqual(script.nodes(), [answering])
+
     def test_in_an_outage_calls_fail_at_once_until_a_probe_succeeds(self):
         for event, took, rest in (SILENT, 2, 1), (REFUSED, 0, 0.1):
             script = Script()

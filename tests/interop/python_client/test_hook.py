@@ -5,6 +5,8 @@ import runpy
 import unittest.mock
 
 import headroom
+import werkzeug
+from headroom.wsgi import RateLimitMiddleware
 from opentelemetry.sdk.metrics import MeterProvider
 from opentelemetry.sdk.metrics.export import InMemoryMetricReader
 from opentelemetry.sdk.trace import TracerProvider
@@ -29,6 +31,21 @@ class Hook(NodeCase):
                           ("check", False, None)])
         self.assertEqual(events[0].attributes, key)
         self.assertGreater(events[0].duration, 0)
+
+    def test_attributes_are_text_and_the_hook_s_own(self):
+        def hook(event):
+            seen.append(dict(event.attributes))
+            event.attributes.clear()
+
+        seen, key = [], new_key()
+        client = self.enterContext(headroom.Client(self.address, **PATIENT, on_event=hook))
+        app = RateLimitMiddleware(werkzeug.Response(), client, identify=lambda _: {"k": key})
+        werkzeug.Client(app).get("/a")
+        client.check({})
+        self.assertEqual(seen, [{"ip": "127.0.0.1", "method": "GET", "host": "localhost", "path": "/a", "k": key}, {}])
+        with client.reserve({"k": (key := new_key())}, 1) as reservation:
+            reservation.cancel()
+        self.assertEqual(self.remaining("one", k=key), 1)
 
     @with_both_clients
     def test_a_call_that_raises_is_an_event(self, connect):

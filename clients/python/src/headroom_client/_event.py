@@ -1,7 +1,7 @@
 """What the option `on_event` is called with."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from ._decision import Decision
@@ -20,3 +20,8 @@ class Event:
     error: Error | None
     duration: float
     """In seconds, with all retries."""
+
+    def _for_hook(self) -> "Event":
+        """With a copy of the attributes, in which the middleware's bytes are text."""
+        return replace(self, attributes={name: value.decode(errors="replace") if isinstance(value, bytes) else value
+                                         for name, value in self.attributes.items() if name != "no_attributes"})

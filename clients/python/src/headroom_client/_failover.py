@@ -206,7 +206,7 @@ class Failover:
     def emit(self, event: Event) -> None:
         if self._on_event:
             try:
-                self._on_event(event)
+                self._on_event(event._for_hook())
             except Exception as error:
                 self.warn(f"on_event has raised {error!r}")
 
@@ -344,7 +344,7 @@ class Failover:
     def _move_on(self) -> None:
         """A node with degraded answers may be in a minority. Or the cause is a silent node, which is passed over."""
         if (now := self.clock()) >= self._move_at:
-            silent = [node for node, until in self._silent_until.items() if now < until]
+            silent = [node for node, until in self._silent_until.items() if now < until and node != self._current]
             self._current = self._after(self._current, silent)
             self._move_at, self._return_at = now + MOVE_INTERVAL, now + RETURN_AFTER
 
