@@ -139,11 +139,10 @@ static inline bool hr_run_has_cap(const struct hr_run *run)
 /* Fills in phases and checks from what was counted. */
 void hr_run_judge(struct hr_run *run);
 
-/* Requests that got no decision. */
+/* Requests that were due in it and never got a decision, so that the figures of phases add up to that of the run. */
 static inline uint32_t hr_run_unanswered(const struct hr_run_slot *slot)
 {
-    uint32_t answered = slot->admitted + slot->denied;
-    return slot->offered > answered ? slot->offered - answered : 0;
+    return slot->offered - slot->due_decided;
 }
 
 struct hr_run_slot hr_run_total(const struct hr_run *run);

@@ -25,6 +25,7 @@ struct hr_run_slot {
     uint32_t offered; /* what was due */
     uint32_t admitted, denied;
     uint32_t due_admitted; /* of what was due in it, however late the answer came */
+    uint32_t due_decided;  /* likewise: admitted or denied */
     uint32_t errors;       /* answers that are none */
     uint32_t degraded;     /* of the admitted: by a node that could not ask the counter's owner */
 };

@@ -86,6 +86,7 @@ static void count_outcome(struct hr_run_load *load, const struct hr_run_outcome 
     slot->denied += !outcome->allowed && !outcome->is_error;
     slot->degraded += outcome->allowed && outcome->degraded;
     slot_at(load, outcome->node, outcome->due)->due_admitted += outcome->allowed;
+    slot_at(load, outcome->node, outcome->due)->due_decided += !outcome->is_error;
     hr_histogram_add(&load->latency[hr_phase_at(load->plan.timing, outcome->answered)],
                      (uint64_t)(outcome->answered - outcome->due));
 }

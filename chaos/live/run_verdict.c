@@ -23,6 +23,7 @@ static struct hr_run_slot count(const struct hr_run *run, uint32_t region, hr_ns
             sum.offered += slots[i].offered;
             sum.admitted += slots[i].admitted;
             sum.due_admitted += slots[i].due_admitted;
+            sum.due_decided += slots[i].due_decided;
             sum.denied += slots[i].denied;
             sum.errors += slots[i].errors;
             sum.degraded += slots[i].degraded;

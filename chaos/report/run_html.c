@@ -164,6 +164,7 @@ static void put_phases(const struct hr_run *run, FILE *out)
         put_phase(run, &run->phases[i], out);
     }
     hr_page_table_end(out);
+    (void)fputs("<p>An answer counts as admitted or denied in the phase in which it arrived.</p>", out);
     hr_page_latency(names, latency, run->phase_count, out);
 }
 

@@ -76,6 +76,16 @@ class Run(unittest.TestCase):
         self.assertEqual(offered, 15 * 3 * 600)
         self.assertEqual(os.listdir(self.folder), [])
 
+    def test_answers_that_arrive_in_a_later_phase_are_not_missing(self):
+        for fault, are_missing in ("pause", False), ("kill", True):
+            scenario = self.write(f"{ALONE}faults: [{{at: 1s, for: 600ms, {fault}: eu-1}}]\n")
+            answer = json.loads(self.run_chaos("run", scenario, "--json", "--report", "r.html").stdout)
+            rows = [phase["regions"][0] for phase in answer["phases"]]
+            missing = sum(row["offered"] - row["admitted"] - row["denied"] for row in rows)
+            self.assertEqual((sum(row["no_answer"] for row in rows), missing > 0), (missing, are_missing), rows)
+            with open(os.path.join(self.folder, "r.html"), encoding="utf-8") as page:
+                self.assertRegex(page.read(), rf">{missing:,}(<[^>]*>|\s)+without an answer")
+
     def test_a_loose_limit_denies_fewer_honest_requests_than_a_strict_one(self):
         central = {}
         for cap in ("loose", "strict"):
