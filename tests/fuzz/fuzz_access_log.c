@@ -7,6 +7,8 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 
+static char room[HR_ACCESS_LINE_BYTES_MAX];
+
 static void require(bool holds)
 {
     if (!holds) {
@@ -19,7 +21,7 @@ static void check_line(struct hr_span text)
     static struct hr_access_request request;
     struct hr_access_line line;
     const uint32_t fields[] = {0, 0, 1, 9, HR_ACCESS_FIELD_LAST};
-    require(hr_access_line_parse(text, fields[text.bytes % 5], &line) == NULL);
+    require(hr_access_line_parse(text, fields[text.bytes % 5], room, &line) == NULL);
     require(line.at_us >= 0 && (line.status == 0 || (line.status >= 100 && line.status <= 599)));
     hr_access_request_read(&line, &request);
     require(request.attribute_count >= 1 && request.attribute_count <= HR_ACCESS_ATTRIBUTES_MAX);
@@ -38,7 +40,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
         const uint8_t *end = memchr(data + at, '\n', bytes - at);
         const struct hr_span text = {(const char *)data + at, end != NULL ? (size_t)(end - data) - at : bytes - at};
         struct hr_access_line line;
-        if (hr_access_line_parse(text, 0, &line) == NULL) {
+        if (hr_access_line_parse(text, 0, room, &line) == NULL) {
             require(hr_log_order_put(order, &(struct hr_log_entry){line.at_us, false, ++count, text}));
         }
         at += text.bytes + 1;

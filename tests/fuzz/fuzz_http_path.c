@@ -35,7 +35,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 {
     char room[HR_ATTRIBUTE_VALUE_BYTES_MAX];
     struct hr_span input = {(const char *)data, bytes};
-    require(hr_attribute_value_is_valid(hr_http_value(input, room)));
+    require(hr_attribute_value_is_valid(hr_attribute_text(input, room)));
     struct hr_fault fault;
     require(hr_attribute_value_is_valid(hr_http_literal_path(input, room)));
     require(hr_attribute_value_is_valid(hr_http_other_path(input, room)));

@@ -3,6 +3,7 @@
 
 #include "node/cli/client/client.h"
 #include "node/cli/commands.h"
+#include "node/text/attribute_text.h"
 #include "node/text/time_text.h"
 #include "node/text/value_text.h"
 #include "rpc/api/response.h"
@@ -192,14 +193,16 @@ static int add_attribute(const char *argument, struct hr_params *params)
     if (equals == NULL) {
         return hr_cmd_usage("an attribute must be NAME=VALUE, not \"%s\"", argument);
     }
-    const struct hr_attribute attribute = {{argument, (size_t)(equals - argument)}, hr_span_of(equals + 1)};
+    static char rooms[HR_ATTRIBUTES_MAX][HR_ATTRIBUTE_VALUE_BYTES_MAX]; /* a command has one list of attributes */
+    const struct hr_attribute attribute = {
+        {argument, (size_t)(equals - argument)},
+        hr_attribute_shorten(hr_span_of(equals + 1), rooms[params->attribute_count])};
     if (!hr_attribute_name_is_valid(attribute.name)) {
         return hr_cmd_usage("an attribute's name must be 1 to 64 of A-Z, a-z, 0-9, _ . -, not \"%.*s\"",
                             (int)(equals - argument), argument);
     }
     if (!hr_attribute_value_is_valid(attribute.value)) {
-        return hr_cmd_usage("a value must be at most %d bytes of UTF-8: attribute %.*s", HR_ATTRIBUTE_VALUE_BYTES_MAX,
-                            (int)(equals - argument), argument);
+        return hr_cmd_usage("a value must be UTF-8: attribute %.*s", (int)(equals - argument), argument);
     }
     if (has_attribute(params, attribute.name)) {
         return hr_cmd_usage("the attribute %.*s is given twice", (int)(equals - argument), argument);

@@ -29,8 +29,9 @@ static const struct hr_help help = {
               "and says what is wrong with it and where. The file's own keys tell which of the two it is.\n"
               "Lists and GeoIP databases are read too, and so are the secret and the TLS files: if those\n"
               "cannot be read here, a note says so. Notes also warn of what is valid but probably unintended.\n"
-              "A line for each limit says whether it takes the fast path and whether its counters can be\n"
-              "hot, or what prevents that. A tip says where shard_by would save a two-phase commit.\n"
+              "A line for each limit says whether its checks take the least CPU, and whether all nodes can\n"
+              "share the load of a very busy key. What prevents either is in parentheses. A tip says where\n"
+              "shard_by would let one node decide a check, instead of several.\n"
               "With a node file, the limits are also held against those that the node last accepted, if its\n"
               "data folder is here. For a limits file alone, `headroom limits diff` asks a running node.\n"
               "FILE may also be a folder with a node.yaml, or a folder or file of envoyproxy/ratelimit.\n",

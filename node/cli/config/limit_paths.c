@@ -143,11 +143,12 @@ void hr_limit_paths_print(const struct hr_limits_file *file, uint32_t region_cou
         const char *slow = hr_limit_why_not_fast(limit), *cold = why_not_hot(limit, region_count);
         (void)printf("  %-*.*s  ", (int)width, TEXT(limit->name));
         if (slow == NULL || (cold != NULL && strcmp(slow, cold) == 0)) {
-            (void)printf("%s path, ", slow == NULL ? "fast" : "general");
+            (void)printf("%s CPU per check; ", slow == NULL ? "least" : "more");
         } else {
-            (void)printf("general path (%s), ", slow);
+            (void)printf("more CPU per check (%s); ", slow);
         }
-        (void)(cold == NULL ? puts("can be hot") : printf("never hot (%s)\n", cold));
+        (void)(cold == NULL ? puts("all nodes can share a busy key")
+                            : printf("one node decides a busy key (%s)\n", cold));
     }
     print_tip(file, "tip: ", "\n");
 }

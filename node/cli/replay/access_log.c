@@ -216,10 +216,99 @@ static const char *parse_tail(struct hr_span tail, struct hr_access_line *line)
     return NULL;
 }
 
+/* Formats */
+
+/* Takes what follows the last `" "` of a text. Empty if it has none. */
+static struct hr_span take_last_quoted(struct hr_span *rest)
+{
+    for (size_t at = rest->bytes; at >= 3; at--) {
+        if (memcmp(rest->at + at - 3, "\" \"", 3) == 0) {
+            const struct hr_span field = from(*rest, at);
+            rest->bytes = at - 3;
+            return field;
+        }
+    }
+    return HR_SPAN("");
+}
+
+/* What follows the request's opening quote. Envoy escapes nothing. But a target has no space, and the user agent is
+ * whatever the other fields leave. */
+static const char *parse_envoy(struct hr_span tail, struct hr_access_line *line)
+{
+    line->request.at = tail.at;
+    (void)take_word(&tail);
+    (void)take_word(&tail);
+    line->request.bytes = (size_t)(tail.at - line->request.at);
+    (void)take_word(&tail);
+    line->status = parse_status(take_word(&tail));
+    (void)take_last_quoted(&tail);
+    line->host = take_last_quoted(&tail);
+    (void)take_last_quoted(&tail);
+    const char *open = memchr(tail.at, '"', tail.bytes), *close = memmem(tail.at, tail.bytes, "\" \"", 3);
+    if (close == NULL || open == close) {
+        return "the line lacks the client's address, and fields of Envoy's default format";
+    }
+    line->client = line->forwarded = (struct hr_span){open + 1, (size_t)(close - open) - 1};
+    line->user_agent = from(tail, (size_t)(close - tail.at) + 3);
+    return NULL;
+}
+
+/* False: this is no line of HAProxy's. It escapes quotes, braces and bars in the headers that it captures. */
+static bool parse_haproxy(struct hr_span text, struct hr_access_line *line)
+{
+    const size_t time_bytes = sizeof("[10/Oct/2000:13:55:36.123]") - 1;
+    struct hr_span word = take_word(&text);
+    do {
+        line->client = word;
+        word = take_word(&text);
+    } while (word.bytes > 0 && (word.bytes != time_bytes || word.at[0] != '[' || word.at[3] != '/'));
+    char stamp[TIME_BYTES_MAX];
+    (void)snprintf(stamp, sizeof(stamp), "%.24s +0000", word.bytes > 0 ? word.at + 1 : "");
+    const char *port = memrchr(line->client.at, ':', line->client.bytes), *quote = memchr(text.at, '"', text.bytes);
+    if (port == NULL || quote == NULL || !parse_time(hr_span_of(stamp), &line->at_us)) {
+        return false;
+    }
+    line->client.bytes = (size_t)(port - line->client.at);
+    line->request = hr_http_before(from(text, (size_t)(quote - text.at) + 1), '"');
+    text.bytes = (size_t)(quote - text.at);
+    line->status = parse_status(field_of(text, 4));
+    const struct hr_span head = hr_http_before(text, '}');
+    for (size_t at = 0; head.bytes < text.bytes && at < head.bytes; at++) { /* the last captured request header */
+        line->forwarded = head.at[at] == '{' || head.at[at] == '|' ? from(head, at + 1) : line->forwarded;
+    }
+    line->has_fraction = line->lacks_zone = true;
+    line->escape = '#';
+    return true;
+}
+
+/* The client chooses the user's name, and may put a time into it. But nginx and Apache escape quotes there, so the
+ * first `] "` is the one behind the real time. */
+static const char *parse_text(struct hr_span text, struct hr_access_line *line)
+{
+    const char *close = text.bytes > 0 ? memmem(text.at, text.bytes, "] \"", 3) : NULL;
+    const char *open = close != NULL ? memrchr(text.at, '[', (size_t)(close - text.at)) : NULL;
+    if (open == NULL) {
+        return text.bytes > 0 && parse_haproxy(text, line) ? NULL : "there is no [TIME] \"REQUEST\"";
+    }
+    const struct hr_span time = {open + 1, (size_t)(close - open) - 1};
+    if (!parse_time(time, &line->at_us)) {
+        return "the time is not like [10/Oct/2024:13:55:36 +0200]";
+    }
+    line->has_fraction = memchr(time.at, '.', time.bytes) != NULL;
+    if (open == text.at) {
+        return parse_envoy(from(text, (size_t)(close - text.at) + 3), line);
+    }
+    line->escape = '\\';
+    parse_head((struct hr_span){text.at, (size_t)(open - text.at)}, line);
+    return parse_tail(from(text, (size_t)(close - text.at) + 1), line);
+}
+
 /* A request that did not come through the balancer has "-" in the named field, and keeps its usual client. */
 static void choose_client(struct hr_span text, uint32_t ip_field, struct hr_access_line *line)
 {
-    struct hr_span named = client_in(field_of(text, ip_field));
+    line->client = client_in(line->client);
+    line->forwarded = line->forwarded.bytes > 0 ? client_in(line->forwarded) : HR_SPAN("-");
+    struct hr_span named = line->escape == '\\' ? client_in(field_of(text, ip_field)) : line->forwarded;
     if (ip_field != 0 && !hr_span_equal(named, HR_SPAN("-"))) {
         line->client = named.bytes > 0 ? named : HR_SPAN("-");
     }
@@ -227,30 +316,19 @@ static void choose_client(struct hr_span text, uint32_t ip_field, struct hr_acce
     line->is_forwarded = ip_field == 0 && is_address(line->forwarded) && !hr_span_equal(line->forwarded, line->client);
 }
 
-/* The client chooses the user's name, and may put a time into it. But both servers escape quotes there, so the first
- * `] "` is the one behind the real time. */
-const char *hr_access_line_parse(struct hr_span text, uint32_t ip_field, struct hr_access_line *ret_line)
+const char *hr_access_line_parse(struct hr_span text, uint32_t ip_field, char room[HR_ACCESS_LINE_BYTES_MAX],
+                                 struct hr_access_line *ret_line)
 {
-    struct hr_access_line line = {0};
+    struct hr_access_line line = {.host = HR_SPAN("")};
     if (text.bytes > HR_ACCESS_LINE_BYTES_MAX) {
         return "the line is longer than 256 KiB";
     }
     text.bytes -= text.bytes > 0 && text.at[text.bytes - 1] == '\r';
-    const char *close = text.bytes > 0 ? memmem(text.at, text.bytes, "] \"", 3) : NULL;
-    const char *open = close != NULL ? memrchr(text.at, '[', (size_t)(close - text.at)) : NULL;
-    if (open == NULL) {
-        return "there is no [TIME] \"REQUEST\"";
-    }
-    const struct hr_span time = {open + 1, (size_t)(close - open) - 1};
-    if (!parse_time(time, &line.at_us)) {
-        return "the time is not like [10/Oct/2024:13:55:36 +0200]";
-    }
-    line.has_fraction = memchr(time.at, '.', time.bytes) != NULL;
-    parse_head((struct hr_span){text.at, (size_t)(open - text.at)}, &line);
-    if (line.client.bytes == 0) {
+    bool is_json = text.bytes > 0 && text.at[0] == '{';
+    const char *fault = is_json ? hr_access_json_parse(text, room, &line) : parse_text(text, &line);
+    if (fault == NULL && line.client.bytes == 0) {
         return "the client's address is missing";
     }
-    const char *fault = parse_tail(from(text, (size_t)(close - text.at) + 1), &line);
     if (fault == NULL) {
         choose_client(text, ip_field, &line);
         *ret_line = line;
@@ -269,26 +347,29 @@ static int hex_value(char digit)
     return letter >= 'a' && letter <= 'f' ? letter - 'a' + 10 : -1;
 }
 
-/* Takes one byte of a field. nginx escapes as \xHH; Apache also as in C. */
-static char take_byte(struct hr_span *rest)
+/* Takes one byte of a field. nginx escapes as \xHH, Apache also as in C, and HAProxy as #HH. */
+static char take_byte(struct hr_span *rest, char escape)
 {
     static const char letters[] = "\"\\bfnrtv", bytes[] = "\"\\\b\f\n\r\t\v";
     const char *at = rest->at;
-    if (at[0] == '\\' && rest->bytes >= 4 && at[1] == 'x' && hex_value(at[2]) >= 0 && hex_value(at[3]) >= 0) {
-        *rest = from(*rest, 4);
-        return (char)(hex_value(at[2]) * 16 + hex_value(at[3]));
+    const bool is_escape = escape != 0 && at[0] == escape && rest->bytes >= 2;
+    const size_t hex = escape == '#' ? 1 : 2;
+    if (is_escape && rest->bytes >= hex + 2 && (escape == '#' || at[1] == 'x') && hex_value(at[hex]) >= 0 &&
+        hex_value(at[hex + 1]) >= 0) {
+        *rest = from(*rest, hex + 2);
+        return (char)(hex_value(at[hex]) * 16 + hex_value(at[hex + 1]));
     }
-    const char *letter = at[0] == '\\' && rest->bytes >= 2 ? memchr(letters, at[1], sizeof(letters) - 1) : NULL;
+    const char *letter = is_escape && escape == '\\' ? memchr(letters, at[1], sizeof(letters) - 1) : NULL;
     *rest = from(*rest, letter != NULL ? 2 : 1);
     return *(letter != NULL ? &bytes[letter - letters] : at);
 }
 
 /* The result is valid until the next call. */
-static struct hr_span unescape(struct hr_access_request *request, struct hr_span field)
+static struct hr_span unescape(struct hr_access_request *request, struct hr_span field, char escape)
 {
     size_t bytes = 0;
     while (field.bytes > 0) {
-        request->unescaped[bytes++] = take_byte(&field);
+        request->unescaped[bytes++] = take_byte(&field, escape);
     }
     return (struct hr_span){request->unescaped, bytes};
 }
@@ -296,15 +377,15 @@ static struct hr_span unescape(struct hr_access_request *request, struct hr_span
 static void add(struct hr_access_request *request, const char *name, struct hr_span bytes)
 {
     char *room = request->values[request->attribute_count];
-    struct hr_span value = hr_http_value(bytes, room);
+    struct hr_span value = hr_attribute_text(bytes, room);
     value.at = memmove(room, value.at, value.bytes);
     request->attributes[request->attribute_count++] = (struct hr_attribute){hr_span_of(name), value};
 }
 
-static void add_field(struct hr_access_request *request, const char *name, struct hr_span field)
+static void add_field(struct hr_access_request *request, const char *name, struct hr_span field, char escape)
 {
     if (field.bytes > 0 && !hr_span_equal(field, HR_SPAN("-")) && !hr_span_equal(field, HR_SPAN("\"\""))) {
-        add(request, name, unescape(request, field));
+        add(request, name, unescape(request, field, escape));
     }
 }
 
@@ -320,17 +401,17 @@ static bool is_method(struct hr_span word)
 }
 
 /* "METHOD TARGET HTTP/1.1". Servers also log lines without a version, and targets with spaces. */
-static void add_request_line(struct hr_access_request *request, struct hr_span field)
+static void add_request_line(struct hr_access_request *request, struct hr_span field, char escape)
 {
     char room[HR_ATTRIBUTE_VALUE_BYTES_MAX];
-    struct hr_span target = unescape(request, field);
+    struct hr_span target = unescape(request, field, escape);
     struct hr_span method = take_word(&target);
     const char *space = memrchr(target.at, ' ', target.bytes);
     if (space != NULL && target.at + target.bytes - space > 5 && memcmp(space, " HTTP/", 6) == 0) {
         target.bytes = (size_t)(space - target.at);
     }
     target = hr_http_trim(target);
-    if (is_method(method) && target.bytes > 0) {
+    if (is_method(method) && !hr_span_equal(method, HR_SPAN("-")) && target.bytes > 0) {
         add(request, "method", method);
         add(request, "path", hr_http_path(target, room));
     }
@@ -338,13 +419,13 @@ static void add_request_line(struct hr_access_request *request, struct hr_span f
 
 void hr_access_request_read(const struct hr_access_line *line, struct hr_access_request *ret_request)
 {
-    char room[HR_NETWORK_TEXT_BYTES];
+    char room[HR_ATTRIBUTE_VALUE_BYTES_MAX];
     struct hr_cidr address;
     ret_request->attribute_count = 0;
     add(ret_request, "ip", hr_ip_parse_endpoint(line->client, &address) ? hr_cidr_text(&address, room) : line->client);
-    add_request_line(ret_request, line->request);
-    add_field(ret_request, "host", line->host);
-    add_field(ret_request, "user", line->user);
-    add_field(ret_request, "referer", line->referer);
-    add_field(ret_request, "user_agent", line->user_agent);
+    add_request_line(ret_request, line->request, line->escape);
+    add_field(ret_request, "host", hr_http_host(line->host, room), line->escape);
+    add_field(ret_request, "user", line->user, line->escape);
+    add_field(ret_request, "referer", line->referer, line->escape);
+    add_field(ret_request, "user_agent", line->user_agent, line->escape);
 }

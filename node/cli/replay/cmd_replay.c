@@ -57,8 +57,8 @@ static int parse(int argc, char **argv, struct options *options)
     const struct hr_option table[] = {
         {"limits", "FILE", "the limits file", .text = &options->limits_path, .is_required = true},
         {"format", "NAME",
-         "jsonl (default), or combined: an access log of nginx or Apache, which gives the attributes ip, method, path, "
-         "user, referer and user_agent",
+         "jsonl (default), or combined: an access log of nginx, Apache, Caddy, Envoy, HAProxy or Traefik, which gives "
+         "the attributes ip, method, path, host, user, referer and user_agent",
          .parse = hr_input_format_parse, .to = &options->format, .must = "be jsonl or combined"},
         HR_INPUT_IP_FIELD_OPTION(&options->format),
         {"overrides", "FILE", "run-time overrides as for headroom override import, which hold throughout",

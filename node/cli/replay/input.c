@@ -25,8 +25,9 @@ struct hr_input {
     struct hr_log_order *order;
     bool has_requests;
     uint32_t ip_field;
-    struct odd_lines skipped, late, without_address, forwarded;
+    struct odd_lines skipped, late, without_address, forwarded, without_zone;
     const char *skip_reason; /* of the first */
+    char room[HR_ACCESS_LINE_BYTES_MAX];
     struct hr_access_request request;
     struct hr_lines lines;
 };
@@ -34,7 +35,11 @@ struct hr_input {
 bool hr_input_format_parse(const char *text, void *ret_format)
 {
     struct hr_input_format *format = ret_format;
-    format->is_access_log = strcmp(text, "combined") == 0 || strcmp(text, "common") == 0;
+    static const char *const logs[] = {"combined", "common", "nginx", "apache", "caddy", "envoy", "haproxy", "traefik"};
+    format->is_access_log = false;
+    for (size_t i = 0; i < sizeof(logs) / sizeof(logs[0]); i++) {
+        format->is_access_log |= strcmp(text, logs[i]) == 0;
+    }
     return format->is_access_log || strcmp(text, "jsonl") == 0;
 }
 
@@ -163,7 +168,8 @@ static enum hr_input_step next_json(struct hr_input *input, struct hr_op *ret_op
     if (encoding_fault(input, text) != NULL) {
         return fail(input, encoding_fault(input, text), problem);
     }
-    if (text.at[0] != '{' && hr_access_line_parse(text, 0, &line) == NULL) {
+    bool is_message = memmem(text.at, text.bytes, "{\"level\":", 9) == text.at; /* as Caddy's log begins */
+    if (is_message || hr_access_line_parse(text, 0, input->room, &line) == NULL) {
         return fail(input, "this is a line of an access log: use --format combined", problem);
     }
     hr_input_where(input, input->line_number, problem);
@@ -179,7 +185,7 @@ static void note_odd(struct odd_lines *lines, uint64_t number)
 static bool queue_log_line(struct hr_input *input, struct hr_span text)
 {
     struct hr_access_line line;
-    const char *fault = hr_access_line_parse(text, input->ip_field, &line);
+    const char *fault = hr_access_line_parse(text, input->ip_field, input->room, &line);
     if (fault != NULL) {
         input->skip_reason = input->skipped.count == 0 ? fault : input->skip_reason;
         note_odd(&input->skipped, input->line_number);
@@ -187,6 +193,9 @@ static bool queue_log_line(struct hr_input *input, struct hr_span text)
     }
     if (hr_log_order_is_late(input->order, line.at_us)) {
         note_odd(&input->late, input->line_number);
+    }
+    if (line.lacks_zone) {
+        note_odd(&input->without_zone, input->line_number);
     }
     if (!line.has_address) {
         note_odd(&input->without_address, input->line_number);
@@ -201,7 +210,7 @@ static bool queue_log_line(struct hr_input *input, struct hr_span text)
 static enum hr_input_step give_log_line(struct hr_input *input, const struct hr_log_entry *entry, struct hr_op *ret_op)
 {
     struct hr_access_line line = {0};
-    (void)hr_access_line_parse(entry->text, input->ip_field, &line); /* it was parsed before it was queued */
+    (void)hr_access_line_parse(entry->text, input->ip_field, input->room, &line); /* as when it was queued */
     hr_access_request_read(&line, &input->request);
     *ret_op = (struct hr_op){
         .kind = HR_OP_CHECK,
@@ -220,7 +229,7 @@ static enum hr_input_step end_log(const struct hr_input *input, struct hr_proble
     if (input->has_requests || input->skipped.count == 0) {
         return HR_INPUT_END;
     }
-    hr_problem_what(problem, "no line is in the common or combined log format: %s", input->skip_reason);
+    hr_problem_what(problem, "no line is in a known format of access logs: %s", input->skip_reason);
     hr_input_where(input, input->skipped.first, problem);
     return HR_INPUT_FAILED;
 }
@@ -275,6 +284,8 @@ uint32_t hr_input_warnings(const struct hr_input *input, struct hr_problem ret_w
         {input->without_address, "lines whose client is no address", "name the right field with --ip-field", ""},
         {input->forwarded, "lines that also have another address than their client's",
          "behind a load balancer, name that field with --ip-field, as last or by its number", ""},
+        {input->without_zone, "lines whose time has no zone", "they were read as UTC, which matters to calendar quotas",
+         ""},
     };
     uint32_t count = 0;
     for (size_t i = 0; i < HR_INPUT_WARNINGS_MAX; i++) {

@@ -21,7 +21,7 @@ struct hr_input_format {
     const char *ip_field_text;
 };
 
-/* The parsers of --format ("jsonl", "combined" or "common") and --ip-field, into a struct hr_input_format. */
+/* The parsers of --format ("jsonl", or any name of an access log) and --ip-field, into a struct hr_input_format. */
 bool hr_input_format_parse(const char *text, void *ret_format);
 bool hr_input_ip_field_parse(const char *text, void *ret_format);
 
@@ -60,7 +60,7 @@ void hr_input_where(const struct hr_input *input, uint64_t line, struct hr_probl
 
 /* What a user should know about lines that were skipped, came late or have a doubtful client. Returns how many
  * warnings there are. */
-#define HR_INPUT_WARNINGS_MAX 4
+#define HR_INPUT_WARNINGS_MAX 5
 uint32_t hr_input_warnings(const struct hr_input *input, struct hr_problem ret_warnings[HR_INPUT_WARNINGS_MAX]);
 
 #endif

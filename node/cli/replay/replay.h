@@ -61,9 +61,12 @@ struct hr_limiter *hr_replay_limiter(struct hr_replay *replay);
 const struct hr_staged *hr_replay_stage(struct hr_replay *replay, const struct hr_request *request);
 
 /* --- access_log.c ---
- * Access log: one line of an nginx or Apache access log, in the common or the combined format, as a request.
+ * Access log: one line of an access log as a request. Its format is told from the line: the common or combined format,
+ * Envoy's default, HAProxy's httplog, or the JSON of Caddy or Traefik (access_log_jansson.c).
  *
  *     [HOST[:PORT]] CLIENT IDENT USER [TIME] "REQUEST" STATUS BYTES ["REFERER" "USER-AGENT"] [more fields]
+ *     [TIME] "REQUEST" STATUS ... "X-FORWARDED-FOR" "USER-AGENT" "REQUEST-ID" "HOST" "UPSTREAM"
+ *     [syslog's head] CLIENT:PORT [TIME] FRONTEND BACKEND TIMERS STATUS ... [{CAPTURED|HEADERS}] "REQUEST"
  *
  * CLIENT may be a forwarded-for list, whose last public address counts. Its port is dropped.
  *
@@ -75,20 +78,26 @@ const struct hr_staged *hr_replay_stage(struct hr_replay *replay, const struct h
 #define HR_ACCESS_ATTRIBUTES_MAX 7
 #define HR_ACCESS_FIELD_LAST UINT32_MAX
 
-/* A line cut into fields. The spans point into the line and are still escaped. */
+/* A line cut into fields. The spans point into the line, where they are still escaped, or into the parser's room. */
 struct hr_access_line {
     int64_t at_us;     /* Unix time */
     bool has_fraction; /* the log tells the time more exactly than to the second */
+    bool lacks_zone;   /* the time was taken for UTC */
+    char escape;       /* what begins an escape in the fields: a backslash, '#', or 0 for nothing */
     uint32_t status;   /* 100 to 599, or 0: none was logged */
     struct hr_span host, client, user, request, referer, user_agent;
-    struct hr_span forwarded; /* the client according to the first or else the last of the further fields */
+    struct hr_span forwarded; /* the client according to X-Forwarded-For, or to what may be that field */
     bool has_address;         /* the client is an address */
     bool is_forwarded;        /* no field was named, and `forwarded` is another address, as behind a load balancer */
 };
 
 /* NULL, or why this is not a line of an access log. ip_field: the number of the field that has the client, from 1, or
- * HR_ACCESS_FIELD_LAST; 0: CLIENT. */
-const char *hr_access_line_parse(struct hr_span text, uint32_t ip_field, struct hr_access_line *ret_line);
+ * HR_ACCESS_FIELD_LAST; 0: CLIENT. In formats other than common and combined, any but 0 names `forwarded`. */
+const char *hr_access_line_parse(struct hr_span text, uint32_t ip_field, char room[HR_ACCESS_LINE_BYTES_MAX],
+                                 struct hr_access_line *ret_line);
+
+/* For hr_access_line_parse: the fields of a line of JSON. `client` and `forwarded` may be lists. Memory: heap. */
+const char *hr_access_json_parse(struct hr_span text, char room[HR_ACCESS_LINE_BYTES_MAX], struct hr_access_line *line);
 
 /* The attributes of a line, all valid, and the room for their values. */
 struct hr_access_request {

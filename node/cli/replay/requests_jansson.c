@@ -6,6 +6,7 @@
 
 #include "base/minmax.h"
 #include "node/cli/replay/replay.h"
+#include "node/text/attribute_text.h"
 #include "node/text/suggestion.h"
 #include "node/text/time_text.h"
 
@@ -23,6 +24,7 @@ struct hr_request_decoder {
     enum hr_op_kind default_kind;
     bool outgrown; /* something found no room: what was read cannot be trusted, as jansson may have cut it short */
     struct hr_attribute attributes[HR_ATTRIBUTES_MAX];
+    char long_values[HR_ATTRIBUTES_MAX][HR_ATTRIBUTE_VALUE_BYTES_MAX];
     struct hr_span texts[HR_VALUES_MAX];
     _Alignas(ARENA_ALIGNMENT) char arena[ARENA_BYTES];
 };
@@ -179,8 +181,9 @@ static bool read_attribute(struct reading *r, struct hr_span name, const json_t 
         hr_problem_what(r->problem, "attribute %s must be a string, an integer or a boolean", name.at);
         return false;
     }
+    text = hr_attribute_shorten(text, r->decoder->long_values[out->count]);
     if (!hr_attribute_value_is_valid(text)) {
-        hr_problem_what(r->problem, "attribute %s must be at most %d bytes", name.at, HR_ATTRIBUTE_VALUE_BYTES_MAX);
+        hr_problem_what(r->problem, "attribute %s must not contain NUL", name.at);
         return false;
     }
     r->decoder->attributes[out->count++] = (struct hr_attribute){name, text};

@@ -5,6 +5,7 @@
 #include "node/cli/commands.h"
 #include "node/cli/usage/key_file.h"
 #include "node/cli/usage/usage_text.h"
+#include "node/text/attribute_text.h"
 #include "rpc/msgpack/pairs.h"
 #include "rpc/msgpack/reader.h"
 
@@ -105,6 +106,7 @@ struct batch {
     struct hr_key_row rows[BATCH_KEYS];
     struct hr_params params[BATCH_KEYS];
     struct hr_pipelined requests[BATCH_KEYS];
+    char long_values[BATCH_KEYS][HR_ATTRIBUTES_MAX][HR_ATTRIBUTE_VALUE_BYTES_MAX];
 };
 
 static struct hr_usage_label label_of(const struct hr_key_file *file, const struct hr_key_row *row)
@@ -118,12 +120,14 @@ static struct hr_usage_label label_of(const struct hr_key_file *file, const stru
     return label;
 }
 
-static void fill_params(const struct run *run, struct hr_key_row *row, struct hr_params *params)
+static void fill_params(const struct run *run, struct hr_key_row *row, char (*rooms)[HR_ATTRIBUTE_VALUE_BYTES_MAX],
+                        struct hr_params *params)
 {
     *params = run->given;
     params->present |= HR_PARAM_BIT(HR_PARAM_ATTRIBUTES);
     for (uint32_t i = 0; i < run->file.column_count; i++) {
-        const struct hr_attribute attribute = {hr_span_of(run->file.columns[i].name), row->values[i]};
+        const struct hr_attribute attribute = {hr_span_of(run->file.columns[i].name),
+                                               hr_attribute_shorten(row->values[i], rooms[i])};
         uint32_t at = 0;
         while (at < params->attribute_count && !hr_span_equal(params->attributes[at].name, attribute.name)) {
             at++;
@@ -162,7 +166,7 @@ static void ask_for_keys(struct run *run)
     static struct batch batch;
     for (uint32_t count = BATCH_KEYS; count == BATCH_KEYS && !ferror(stdout);) {
         for (count = 0; count < BATCH_KEYS && hr_key_file_next(&run->file, &batch.rows[count]); count++) {
-            fill_params(run, &batch.rows[count], &batch.params[count]);
+            fill_params(run, &batch.rows[count], batch.long_values[count], &batch.params[count]);
             batch.requests[count] =
                 (struct hr_pipelined){.params = batch.rows[count].fault == NULL ? &batch.params[count] : NULL};
         }

@@ -40,7 +40,7 @@ void hr_key_file_free(struct hr_key_file *file);
 
 struct hr_key_row {
     struct hr_span values[HR_ATTRIBUTES_MAX]; /* by column; empty: absent */
-    const char *fault;                        /* why it cannot be asked for; NULL: its values are valid */
+    const char *fault;                        /* why it cannot be asked for; NULL: its values are UTF-8 */
 };
 
 /* The next row that is not empty. False: there is none. */

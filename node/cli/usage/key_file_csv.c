@@ -1,10 +1,10 @@
 #include <csv.h>
 #include <ctype.h>
-#include <iconv.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
+#include "base/utf8.h"
 #include "node/cli/usage/key_file.h"
 
 #define ROW_END '\1'
@@ -245,22 +245,32 @@ static bool parse(struct hr_span text, const struct hr_key_schema *schema, struc
     return false;
 }
 
-/* The result is the caller's to free. NULL: the text is not UTF-16. */
+static uint32_t utf16_unit(struct hr_span text, size_t at)
+{
+    bool is_big_endian = text.at[0] == '\xfe';
+    return (uint32_t)(uint8_t)text.at[at + !is_big_endian] << 8 | (uint8_t)text.at[at + is_big_endian];
+}
+
+/* The text begins with a byte order mark. The result is the caller's to free. NULL: the text is not UTF-16.
+ * iconv would load a module of the machine's C library, which a static program cannot rely on. */
 static char *from_utf16(struct hr_span text, size_t *ret_bytes)
 {
-    size_t room = 2 * text.bytes;
-    char *utf8 = malloc(room), *out = utf8, *in = NULL;
-    iconv_t converter = iconv_open("UTF-8", "UTF-16");
-    bool is_open = (intptr_t)converter != -1;
-    memcpy(&in, &text.at, sizeof(in)); /* iconv takes its input without const, and does not change it */
-    if (utf8 == NULL || !is_open || iconv(converter, &in, &text.bytes, &out, &room) == (size_t)-1) {
-        free(utf8);
-        utf8 = out = NULL;
+    static const uint8_t first_bits[] = {0, 0xc0, 0xe0, 0xf0};
+    char *utf8 = text.bytes % 2 == 0 ? malloc(2 * text.bytes) : NULL;
+    size_t bytes = 0;
+    for (size_t at = 2; utf8 != NULL && at < text.bytes; at += 2) {
+        uint32_t code = utf16_unit(text, at);
+        if (code >> 10 == 0x36 && at + 2 < text.bytes && utf16_unit(text, at + 2) >> 10 == 0x37) { /* surrogates */
+            at += 2;
+            code = 0x10000 + ((code & 0x3ff) << 10 | (utf16_unit(text, at) & 0x3ff));
+        }
+        int more = (code >= 0x80) + (code >= 0x800) + (code >= 0x10000);
+        utf8[bytes++] = (char)(first_bits[more] | code >> 6 * more);
+        while (more-- > 0) {
+            utf8[bytes++] = (char)(0x80 | (code >> 6 * more & 0x3f));
+        }
     }
-    if (is_open) {
-        (void)iconv_close(converter);
-    }
-    *ret_bytes = utf8 != NULL ? (size_t)(out - utf8) : 0;
+    *ret_bytes = bytes;
     return utf8;
 }
 
@@ -307,8 +317,8 @@ static const char *fault_of(const struct hr_key_file *file, const struct hr_key_
     bool has_key = false;
     for (uint32_t i = 0; i < file->column_count; i++) {
         has_key |= file->columns[i].is_key && row->values[i].bytes > 0;
-        if (!hr_attribute_value_is_valid(row->values[i])) {
-            return "a value is not UTF-8, or is longer than 1024 bytes";
+        if (!hr_utf8_is_valid(row->values[i])) {
+            return "a value is not UTF-8";
         }
         if (file->columns[i].is_key && is_rounded_number(row->values[i])) {
             return "a spreadsheet has rounded this key: format its column as text";

@@ -345,9 +345,22 @@ void hr_notes_add_lists(struct hr_notes *notes, const struct hr_limits_file *fil
     }
 }
 
+/* Not for a node's log: there, entries may have been added at run time. */
+static void note_empty_lists(struct hr_notes *notes, const struct hr_limits_file *file)
+{
+    for (uint32_t i = 0; file->list_reports != NULL && i < file->policy->list_count; i++) {
+        const struct hr_list_report *report = &file->list_reports[i];
+        if (report->addresses + report->texts == 0 && !report->has_empty_file) {
+            hr_notes_add(notes, "%s is empty: nothing is in it until `headroom lists add` adds an entry",
+                         named("the list ", file->policy->lists[i].name).text);
+        }
+    }
+}
+
 void hr_notes_add_limits(struct hr_notes *notes, const struct hr_limits_file *file, uint32_t region_count)
 {
     hr_notes_add_lists(notes, file);
+    note_empty_lists(notes, file);
     if (file->policy != NULL) {
         note_policy(notes, file);
         for (uint32_t i = 0; i < file->policy->rule_count && notes->count < HR_NOTES_MAX; i++) {

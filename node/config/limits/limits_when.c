@@ -9,6 +9,7 @@
 #include "limiter/policy/decimal.h"
 #include "limiter/policy/fold.h"
 #include "node/config/limits/limits_reader.h"
+#include "node/text/attribute_text.h"
 
 enum { CIDR, NOT, IN, ABOVE, AT_LEAST, BELOW, AT_MOST, OPERATORS };
 
@@ -137,11 +138,16 @@ static bool read_text(struct hr_limits_reader *r, hr_doc_node node, struct subje
     if (hr_doc_is_null(r->doc, node)) {
         return hr_limits_fault(r, node, "empty condition: a value must be given, \"\" for an empty one");
     }
+    char room[HR_ATTRIBUTE_VALUE_BYTES_MAX];
+    pattern->kind = memchr(text.at, '*', text.bytes) == NULL ? HR_MATCH_EXACT : HR_MATCH_GLOB;
+    if (pattern->kind == HR_MATCH_EXACT && text.bytes > HR_ATTRIBUTE_VALUE_BYTES_MAX &&
+        !hr_limits_keep_text(r, node, hr_attribute_text(text, room), &text)) {
+        return false;
+    }
     if (!hr_attribute_value_is_valid(text)) {
         return hr_limits_fault(r, node, "a value must be at most %d bytes of UTF-8 without NUL",
                                HR_ATTRIBUTE_VALUE_BYTES_MAX);
     }
-    pattern->kind = memchr(text.at, '*', text.bytes) == NULL ? HR_MATCH_EXACT : HR_MATCH_GLOB;
     pattern->text = text;
     return subject.declared == NULL || normalize(r, node, subject.declared, &pattern->text);
 }

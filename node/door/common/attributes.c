@@ -8,7 +8,7 @@
 /* The value, with the letters from `first` on in the other case. */
 static struct hr_span fold(struct hr_span text, char first, char room[HR_ATTRIBUTE_VALUE_BYTES_MAX])
 {
-    struct hr_span value = hr_http_value(text, room);
+    struct hr_span value = hr_attribute_text(text, room);
     for (size_t i = 0; i < value.bytes; i++) {
         char c = value.at[i];
         room[i] = (char)(c >= first && c < first + 26 ? c ^ 0x20 : c);
@@ -130,7 +130,7 @@ HR_APART static void pack_invalid(struct hr_packer *params, const struct hr_gate
 HR_APART static void pack_decoded(struct hr_packer *params, const struct hr_mapping *mapping, struct hr_span value)
 {
     char decoded[HR_SOURCE_BYTES_MAX], room[HR_ATTRIBUTE_VALUE_BYTES_MAX];
-    pack_pair(params, mapping, hr_http_value(hr_http_source_decode(mapping, value, decoded), room));
+    pack_pair(params, mapping, hr_attribute_text(hr_http_source_decode(mapping, value, decoded), room));
 }
 
 static void pack_attributes(struct hr_packer *params, const struct hr_gateway_request *from,
@@ -149,7 +149,7 @@ static void pack_attributes(struct hr_packer *params, const struct hr_gateway_re
     for (uint32_t left = sources->chosen; left != 0; left &= left - 1) {
         const int place = __builtin_ctz(left);
         if (mappings[place].kind == HR_SOURCE_HEADER) {
-            pack_pair(params, &mappings[place], hr_http_value(sources->values[place], room));
+            pack_pair(params, &mappings[place], hr_attribute_text(sources->values[place], room));
         } else {
             pack_decoded(params, &mappings[place], sources->values[place]);
         }
@@ -164,7 +164,7 @@ void hr_http_pack_report(struct hr_packer *params, const struct hr_gateway_reque
     hr_pack_map(params, 2);
     pack_attributes(params, from, &sources, hr_http_path(target_of(from), room));
     hr_pack_text(params, HR_SPAN("status"));
-    hr_pack_text(params, hr_http_value(from->head->headroom_status, room));
+    hr_pack_text(params, hr_attribute_text(from->head->headroom_status, room));
 }
 
 static void pack_check(struct hr_packer *params, const struct hr_gateway_request *from, struct hr_span path)

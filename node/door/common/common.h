@@ -13,6 +13,7 @@
 #include "limiter/policy/limit.h"
 #include "node/config/node/node.h"
 #include "node/door/http/request.h"
+#include "node/text/attribute_text.h"
 #include "rpc/api/fault.h"
 #include "rpc/msgpack/pack_msgpack.h"
 
@@ -176,12 +177,7 @@ struct hr_span hr_http_source_decode(const struct hr_mapping *mapping, struct hr
                                      char room[HR_SOURCE_BYTES_MAX]);
 
 /* --- value.c ---
- * Value: makes a valid attribute value of any bytes, so that no header or path can turn a check into an error. */
-
-/* A valid value is returned as it is. Of any other, the result lies in `room`, which must not overlap it: its start,
- * with NUL and bytes above 127 as %XX unless it is valid text, then '#' and a hash of the whole. Patterns
- * still match the start, and different inputs keep different counters. */
-struct hr_span hr_http_value(struct hr_span bytes, char room[HR_ATTRIBUTE_VALUE_BYTES_MAX]);
+ * Value: the parts of a header's value. */
 
 /* Without the spaces and tabs at its ends. */
 struct hr_span hr_http_trim(struct hr_span text);

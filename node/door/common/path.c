@@ -123,7 +123,7 @@ static bool end_segment(struct path *path)
 
 static struct hr_span value_in(struct hr_span bytes, char room[HR_ATTRIBUTE_VALUE_BYTES_MAX])
 {
-    struct hr_span value = hr_http_value(bytes, room);
+    struct hr_span value = hr_attribute_text(bytes, room);
     memmove(room, value.at, value.bytes);
     return (struct hr_span){room, value.bytes};
 }

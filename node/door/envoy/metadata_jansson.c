@@ -45,8 +45,8 @@ static json_t *of_descriptor(const struct hr_envoy_descriptor *descriptor)
     json_t *entries = json_array();
     for (size_t i = 0; i < descriptor->entry_count; i++) {
         char key_room[HR_ATTRIBUTE_VALUE_BYTES_MAX], value_room[HR_ATTRIBUTE_VALUE_BYTES_MAX];
-        struct hr_span key = hr_http_value(descriptor->entries[i].key, key_room);
-        struct hr_span value = hr_http_value(descriptor->entries[i].value, value_room);
+        struct hr_span key = hr_attribute_text(descriptor->entries[i].key, key_room);
+        struct hr_span value = hr_attribute_text(descriptor->entries[i].value, value_room);
         (void)json_array_append_new(entries, json_pack("s%++%", key.at, key.bytes, "=", value.at, value.bytes));
     }
     json_t *hits = descriptor->has_hits ? json_real((double)descriptor->hits) : NULL;

@@ -112,7 +112,7 @@ static struct hr_span value_of(struct hr_envoy_entry entry, bool is_literal, cha
         return is_literal ? hr_http_literal_path(entry.value, room) : hr_http_path(entry.value, room);
     }
     return hr_span_equal(entry.key, HR_SPAN(":authority")) ? hr_http_host(entry.value, room)
-                                                           : hr_http_value(entry.value, room);
+                                                           : hr_attribute_text(entry.value, room);
 }
 
 /* False: it is one too many. */

@@ -31,8 +31,10 @@ void hr_forward_auth_wake(struct hr_http_session *session);
  * Params: a request's JSON body as the MessagePack params of a call. The core checks what they mean.
  * Thread: any. Memory: heap during the call, bounded by the body. */
 
-/* The body is one JSON object; an empty body stands for {}. False: *ret_fault says where it is wrong. */
-HR_MUST bool hr_http_pack_params(struct hr_packer *params, struct hr_span body, struct hr_fault *ret_fault);
+/* The body is one JSON object; an empty body stands for {}. Long values of attributes are shortened, and is_peek adds
+ * "peek": true. False: *ret_fault says where it is wrong. */
+HR_MUST bool hr_http_pack_params(struct hr_packer *params, struct hr_span body, bool is_peek,
+                                 struct hr_fault *ret_fault);
 
 /* --- routes.c ---
  * Routes: what each path does. */

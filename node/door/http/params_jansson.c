@@ -35,9 +35,24 @@ static bool pack_array(struct hr_packer *out, const json_t *array, unsigned dept
     return is_packed;
 }
 
+/* Without memory a value stays too long, and is refused. */
+static void shorten_values(json_t *attributes)
+{
+    char room[HR_ATTRIBUTE_VALUE_BYTES_MAX];
+    for (void *at = json_object_iter(attributes); at != NULL; at = json_object_iter_next(attributes, at)) {
+        json_t *value = json_object_iter_value(at);
+        struct hr_span text = {json_string_value(value), json_string_length(value)};
+        if (text.bytes > HR_ATTRIBUTE_VALUE_BYTES_MAX && memchr(text.at, '\0', text.bytes) == NULL) {
+            text = hr_attribute_text(text, room);
+            (void)json_string_setn_nocheck(value, text.at, text.bytes);
+        }
+    }
+}
+
 static bool pack_object(struct hr_packer *out, json_t *object, unsigned depth)
 {
     bool is_packed = true;
+    shorten_values(json_object_get(object, "attributes"));
     hr_pack_map(out, (uint32_t)json_object_size(object));
     for (void *at = json_object_iter(object); is_packed && at != NULL; at = json_object_iter_next(object, at)) {
         hr_pack_text(out, hr_span_of(json_object_iter_key(at)));
@@ -84,7 +99,17 @@ static void describe(const json_error_t *error, struct hr_fault *ret_fault)
     hr_fault_add_text(ret_fault, hr_span_of(error->text));
 }
 
-bool hr_http_pack_params(struct hr_packer *params, struct hr_span body, struct hr_fault *ret_fault)
+/* NULL, or why not. */
+static const char *make_peek(json_t *root)
+{
+    const json_t *given = json_object_get(root, "peek");
+    if (given != NULL && !json_is_true(given) && !json_is_null(given)) {
+        return "a peek spends nothing: leave out \"peek\", or use /v1/check";
+    }
+    return json_object_set_new(root, "peek", json_true()) == 0 ? NULL : "there is no memory for the body";
+}
+
+bool hr_http_pack_params(struct hr_packer *params, struct hr_span body, bool is_peek, struct hr_fault *ret_fault)
 {
     json_error_t error;
     body = body.bytes == 0 ? HR_SPAN("{}") : hr_utf8_skip_bom(body);
@@ -96,12 +121,14 @@ bool hr_http_pack_params(struct hr_packer *params, struct hr_span body, struct h
         describe(&error, ret_fault);
         return false;
     }
-    bool is_object = json_is_object(root);
-    bool is_packed = is_object && pack_value(params, root, 0);
-    json_decref(root);
-    if (!is_packed) {
-        hr_fault_set(ret_fault, HR_CODE_INVALID_ARGUMENT,
-                     is_object ? "the body is nested too deeply" : "the body must be a JSON object");
+    const char *why = json_is_object(root) ? NULL : "the body must be a JSON object";
+    why = why == NULL && is_peek ? make_peek(root) : why;
+    if (why == NULL && !pack_value(params, root, 0)) {
+        why = "the body is nested too deeply";
     }
-    return is_packed;
+    json_decref(root);
+    if (why != NULL) {
+        hr_fault_set(ret_fault, HR_CODE_INVALID_ARGUMENT, why);
+    }
+    return why == NULL;
 }

@@ -125,7 +125,8 @@ static enum hr_method method_at(const struct hr_http_session *session, struct hr
 static bool accept_call(struct hr_http_session *session, const struct hr_http_request *request, struct hr_span path)
 {
     struct hr_fault fault;
-    session->method = method_at(session, path);
+    session->is_peek = hr_span_equal(path, HR_SPAN(API "peek"));
+    session->method = session->is_peek ? HR_METHOD_CHECK : method_at(session, path);
     enum hr_role role = is_dashboard(session) ? HR_ROLE_READ : hr_method_info(session->method)->role;
     if (session->method == HR_METHOD_UNKNOWN || hr_method_is_binary(session->method)) {
         hr_http_refuse(session, 404, HR_CODE_UNIMPLEMENTED, "there is no such method; /openapi.json lists them");
@@ -205,7 +206,7 @@ static void begin_exchange(struct hr_http_session *session, struct hr_http_pendi
 static unsigned pack_call(const struct hr_http_session *session, struct hr_span body, struct hr_packer *params,
                           struct hr_fault *ret_fault)
 {
-    if (!hr_http_pack_params(params, body, ret_fault)) {
+    if (!hr_http_pack_params(params, body, session->is_peek, ret_fault)) {
         return 400;
     }
     if (!hr_packer_fits(params)) {

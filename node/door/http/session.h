@@ -58,6 +58,7 @@ struct hr_http_session {
     /* The current request, once its head was read. */
     struct hr_http_form form;
     enum hr_method method;
+    bool is_peek; /* /v1/peek: a check that spends nothing */
     bool in_body;
     bool needs_body; /* else it has its ticket, and the body is dropped */
     bool is_last;

@@ -33,18 +33,30 @@ class Config(cli.Case):
             self.assertEqual(json.loads(self.prints("config", "check", "--json", path))["lists"],
                              [{"list": "l", "addresses": addresses, "texts": texts}])
 
+    def test_an_empty_list_is_noted(self):
+        rules = "rules: [{name: r, when: {ip: {in: l}}, action: deny}]\nlimits: []\n"
+        for empty in "[]", "{values: []}", "{}", "null":
+            self.assertIn("\nnote: the list l is empty: nothing is in it until `headroom lists add` adds an entry\n",
+                          self.prints("config", "check", self.write("l.yaml", f"lists: {{l: {empty}}}\n{rules}")))
+        self.assertNotIn("note", self.prints("config", "check", self.write("l.yaml", "lists: {l: ['::1']}\n" + rules)))
+
     def test_each_limit_has_its_path_and_what_keeps_it_from_a_faster_one(self):
-        for limit, path in (("rate: 9/s", "fast path, can be hot"),
-                            ("quota: 9/day, warn_at: 50%", "general path (warn_at), can be hot"),
-                            ("rate: 9/s, algorithm: fixed_window", "general path (fixed_window), can be hot"),
-                            ("rate: 9/s, durability: reserved", "fast path, never hot (durability: reserved)"),
-                            ("rate: 9/s, scope: global", "fast path, never hot (strict cap)"),
-                            ("rate: 9/s, scope: global, cap: loose", "fast path, can be hot"),
-                            ("rate: 9/s, cost: 2", "general path, never hot (cost)"),
-                            ("rate: 0/s", "general path, never hot (an amount of 0)"),
-                            ("slots: 9", "general path, never hot (concurrency)"),
+        for limit, path in (("rate: 9/s", "least CPU per check; all nodes can share a busy key"),
+                            ("quota: 9/day, warn_at: 50%",
+                             "more CPU per check (warn_at); all nodes can share a busy key"),
+                            ("rate: 9/s, algorithm: fixed_window",
+                             "more CPU per check (fixed_window); all nodes can share a busy key"),
+                            ("rate: 9/s, durability: reserved",
+                             "least CPU per check; one node decides a busy key (durability: reserved)"),
+                            ("rate: 9/s, scope: global",
+                             "least CPU per check; one node decides a busy key (strict cap)"),
+                            ("rate: 9/s, scope: global, cap: loose",
+                             "least CPU per check; all nodes can share a busy key"),
+                            ("rate: 9/s, cost: 2", "more CPU per check; one node decides a busy key (cost)"),
+                            ("rate: 0/s", "more CPU per check; one node decides a busy key (an amount of 0)"),
+                            ("slots: 9", "more CPU per check; one node decides a busy key (concurrency)"),
                             ("rate: 9/s, jitter: 5%, count_denied: true",
-                             "general path (jitter), never hot (count_denied)")):
+                             "more CPU per check (jitter); one node decides a busy key (count_denied)")):
             self.assertEqual(self.lines_for(f"name: a, {limit}")[0], f"  a  {path}")
         self.assertEqual(json.loads(self.prints("config", "check", "--json", "l.yaml"))["paths"], [
             {"limit": "a", "fast": False, "why_not_fast": "jitter", "hot": False, "why_not_hot": "count_denied"}])
@@ -72,7 +84,8 @@ class Config(cli.Case):
 
     def test_a_limits_file_is_counted(self):
         path = self.write("l.yaml", LIMITS)
-        self.assertEqual(self.prints("config", "check", path), "l.yaml: ok, 1 limit\n  a  fast path, can be hot\n")
+        self.assertEqual(self.prints("config", "check", path),
+                         "l.yaml: ok, 1 limit\n  a  least CPU per check; all nodes can share a busy key\n")
         self.assertEqual(self.prints("config", "check", "--json", path),
                          '{"ok":true,"kind":"limits","limits":1,' + PATHS + "}\n")
 
@@ -80,7 +93,8 @@ class Config(cli.Case):
         self.write("l.yaml", LIMITS)
         path = self.write("n.yaml", NODE + "limits: l.yaml\n")
         self.assertEqual(self.prints("config", "check", path),
-                         "n.yaml: ok, node eu-1 in region eu\nl.yaml: ok, 1 limit\n  a  fast path, can be hot\n")
+                         "n.yaml: ok, node eu-1 in region eu\nl.yaml: ok, 1 limit\n"
+                         "  a  least CPU per check; all nodes can share a busy key\n")
         self.assertEqual(self.prints("config", "check", "--json", path),
                          '{"ok":true,"kind":"node","node":"eu-1","region":"eu","limits":1,' + PATHS + "}\n")
 

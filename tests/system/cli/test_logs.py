@@ -84,8 +84,10 @@ class Logs(Runs):
                              f"headroom: warning: {warning} (standard input:1)\n" if warning else "")
 
     def test_a_file_that_is_no_access_log_is_an_error(self):
-        self.fails(2, 'no line is in the common or combined log format: there is no [TIME] "REQUEST" '
-                   "(standard input:1)", *self.arguments(self.ONE_A_SECOND), stdin=b'{"at_us": 1}\n')
+        self.fails(2, 'no line is in a known format of access logs: there is no [TIME] "REQUEST" '
+                   "(standard input:1)", *self.arguments(self.ONE_A_SECOND), stdin=b"at_us=1\n")
+        self.fails(2, "no line is in a known format of access logs: the JSON is no entry of Caddy's or Traefik's "
+                   "access log (standard input:1)", *self.arguments(self.ONE_A_SECOND), stdin=b'{"at_us": 1}\n')
 
 
 class Against(Runs):

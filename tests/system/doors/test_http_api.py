@@ -28,6 +28,19 @@ class Api(NodeCase):
         self.assertEqual(self.result("limits.list"), self.node.ask("limits.list"))
         self.assertEqual(self.send(request("POST", "/v1/status")).json().keys(), self.node.ask("status").keys())
 
+    def test_a_peek_is_a_check_that_spends_nothing(self):
+        attributes = {"api_key": "peeking"}
+        self.result("check", attributes=attributes, cost=40)
+        for cost, allowed in (60, True), (60, True), (61, False):
+            self.assertEqual(self.result("peek", attributes=attributes, cost=cost)["allowed"], allowed)
+        self.assertEqual(self.send(call("peek", attributes=attributes, peek=False)).status, 400)
+        self.assertEqual(self.send(request("GET", "/v1/peek")).status, 405)
+        self.assertEqual(self.remaining("peeking"), 60)
+        connection = self.connect()
+        for method in "peek", "check":
+            self.assertEqual(connection.send(call(method, attributes=attributes)).read().status, 200)
+        self.assertEqual(self.remaining("peeking"), 59)
+
     def test_a_denial_is_200(self):
         allowed = [self.result("throttle", key="k", rate="2/h")["allowed"] for _ in range(3)]
         self.assertEqual(allowed, [True, True, False])
@@ -136,7 +149,8 @@ class Api(NodeCase):
         source = (ROOT / "rpc/api/method.h").read_text()
         methods = set(re.findall(r'X\(\w+, "([\w.]+)", ', source))
         methods -= {"peer", "auth", "backup.begin", "restore.begin", "backup.step", "placement"}
-        self.assertEqual({path[4:] for path, item in served.json()["paths"].items() if "post" in item}, methods)
+        self.assertEqual({path[4:] for path, item in served.json()["paths"].items() if "post" in item},
+                         methods | {"peek"})
         keys = set(re.findall(r'X\(\w+, "(\w+)", ', (ROOT / "rpc/api/params.h").read_text()))
         self.assertIn("id_ttl_ms", keys)
         for name in keys - {"token", "data"}:

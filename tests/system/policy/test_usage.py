@@ -263,6 +263,7 @@ class Command(case.Case):
     def test_files_from_spreadsheets(self):
         text = 'Customers;;\r\n\r\nCompany;API Key;Plan\r\n"A; B";müller ;pro\r\n;;\r\nC;007;\r\n'
         for keys in (text.encode("utf-8-sig"), text.replace(";", "\t").encode("utf-16"),
+                     f"\ufeff{text}".replace("A; B", "\u20ac\U0001f600").encode("utf-16-be"),
                      text.replace(";", ",").replace("\r\n", "\r").encode()):
             self.assertEqual([(row["api_key"], row["used"], row["limit"]) for row in self.table(keys)],
                              [("müller", "4", "5000"), ("'007", "7", "1000")])

@@ -1,4 +1,4 @@
-/* Lines of access logs, as nginx and Apache write them. */
+/* Lines of access logs, as nginx, Apache, Envoy, HAProxy, Caddy and Traefik write them. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,6 +12,8 @@
 
 #define TIME "[10/Oct/2024:13:55:36 +0200]"
 #define TIME_US INT64_C(1728561336000000)
+
+static char room[HR_ACCESS_LINE_BYTES_MAX];
 
 /* As NAME=VALUE with a '|' behind each. */
 static const char *attributes_of(const struct hr_access_line *line)
@@ -56,7 +58,7 @@ static void a_line_gives_its_attributes_and_status(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         struct hr_access_line line;
-        assert_null(hr_access_line_parse(hr_span_of(rows[i].text), 0, &line));
+        assert_null(hr_access_line_parse(hr_span_of(rows[i].text), 0, room, &line));
         assert_string_equal(attributes_of(&line), rows[i].attributes);
         assert_int_equal(line.status, rows[i].status);
         assert_int_equal(line.at_us, TIME_US);
@@ -65,6 +67,45 @@ static void a_line_gives_its_attributes_and_status(void **state)
 }
 
 #define REST TIME " \"-\" 200 1 \"-\" \"a, b\""
+
+static void the_lines_of_proxies_give_the_same(void **state)
+{
+    static const struct {
+        const char *text, *attributes;
+        uint32_t status;
+    } rows[] = {
+        {"[2024-10-10T11:55:36.000Z] \"GET /\"a\" HTTP/1.1\" 404 NR 0 0 1 - \"6.6.6.6,192.0.2.1\" \"a\" \"b\\x41\" "
+         "\"id\" "
+         "\"H.example:80\" \"-\"",
+         "ip=192.0.2.1|method=GET|path=/\"a\"|host=h.example|user_agent=a\" \"b\\x41|", 404},
+        {"[2024-10-10T11:55:36.000Z] \"- - HTTP/1.1\" 400 DPE 0 11 0 - \"::1\" \"-\" \"-\" \"-\" \"-\"", "ip=::1|",
+         400},
+        {"Oct  7 11:55:36 h haproxy[7]: ::1:5001 [10/Oct/2024:11:55:36.000] f~ b/s 0/0/0/0/0 429 93 - - ---- 1/1/0/0/0 "
+         "0/0 "
+         "{a #22b|} \"GET https://h/#22\\x41 HTTP/2.0\" 0/0/0/0/0 h/TLSv1.3/A",
+         "ip=::1|method=GET|path=/\"\\x41|", 429},
+        {"192.0.2.1:5001 [10/Oct/2024:11:55:36.000] f f/<NOSRV> -1/-1/-1/-1/0 -1 0 - - CR-- 1/1/0/0/0 0/0 \"<BADREQ>\"",
+         "ip=192.0.2.1|", 0},
+        {"{\"ts\":1728561338,\"duration\":2,\"logger\":\"http.log.access.log0\",\"request\":{\"remote_ip\":\"10.0.0."
+         "1\","
+         "\"client_ip\":\"::1\",\"method\":\"GET\",\"uri\":\"/"
+         "\\u0061?b\",\"headers\":{\"User-Agent\":[\"\\\\n\"]}},\"status\":200}",
+         "ip=::1|method=GET|path=/a|user_agent=\\n|", 200},
+        {"{\"ClientHost\":\"192.0.2.1, "
+         "10.0.0.1\",\"ClientUsername\":\"ann\",\"DownstreamStatus\":502,\"RequestAddr\":\"h:80\","
+         "\"RequestMethod\":\"PUT\",\"RequestPath\":\"/%61\",\"StartUTC\":\"2024-10-10T11:55:36.000000001Z\"}",
+         "ip=192.0.2.1|method=PUT|path=/a|host=h|user=ann|", 502},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        struct hr_access_line line;
+        assert_null(hr_access_line_parse(hr_span_of(rows[i].text), 0, room, &line));
+        assert_string_equal(attributes_of(&line), rows[i].attributes);
+        assert_int_equal(line.status, rows[i].status);
+        assert_int_equal(line.at_us, TIME_US);
+        assert_true(line.has_fraction);
+    }
+}
 
 static void the_client_is_found_in_each_shape_of_line(void **state)
 {
@@ -100,7 +141,7 @@ static void the_client_is_found_in_each_shape_of_line(void **state)
         struct hr_access_line line;
         char expected[128];
         (void)snprintf(expected, sizeof(expected), "%suser_agent=a, b|", rows[i].attributes);
-        assert_null(hr_access_line_parse(hr_span_of(rows[i].text), rows[i].ip_field, &line));
+        assert_null(hr_access_line_parse(hr_span_of(rows[i].text), rows[i].ip_field, room, &line));
         assert_string_equal(attributes_of(&line), expected);
         assert_int_equal(line.has_address, rows[i].has_address);
         assert_int_equal(line.is_forwarded, rows[i].is_forwarded);
@@ -111,7 +152,7 @@ static void a_time_may_have_a_fraction(void **state)
 {
     struct hr_access_line line;
     (void)state;
-    assert_null(hr_access_line_parse(HR_SPAN("::1 - - [10/Oct/2024:06:25:36.025 -0530] \"-\" 200 1"), 0, &line));
+    assert_null(hr_access_line_parse(HR_SPAN("::1 - - [10/Oct/2024:06:25:36.025 -0530] \"-\" 200 1"), 0, room, &line));
     assert_int_equal(line.at_us, TIME_US + 25000);
     assert_true(line.has_fraction);
 }
@@ -126,12 +167,15 @@ static void other_lines_are_refused_with_the_reason(void **state)
         {"::1 - - [31/Sep/2024:13:55:36 +0200] \"-\" 200 1", "the time"},
         {"::1 - - [10/Oct/2024:13:55:36] \"-\" 200 1", "the time"},
         {TIME " \"-\" 200 1", "address"},
+        {"{\"ts\":1,\"logger\":\"http.log.error\",\"request\":{\"remote_ip\":\"::1\"},\"status\":502}", "no entry"},
+        {"{\"ts\":1e300,\"logger\":\"http.log.access\",\"request\":{\"remote_ip\":\"::1\"}}", "time"},
+        {"{\"RequestMethod\":\"GET\",\"StartUTC\":\"2024-10-10T11:55:36Z\"}", "address"},
         {"::1 - - " TIME " \"GET /a\\\"", "closing quote"},
     };
     (void)state;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         struct hr_access_line line;
-        const char *fault = hr_access_line_parse(hr_span_of(rows[i].text), 0, &line);
+        const char *fault = hr_access_line_parse(hr_span_of(rows[i].text), 0, room, &line);
         assert_non_null(fault);
         assert_non_null(strstr(fault, rows[i].says));
     }
@@ -146,7 +190,7 @@ static void no_prefix_of_a_line_is_read_past_its_end(void **state)
         char *copy = malloc(cut);
         assert_non_null(copy);
         memcpy(copy, text, cut);
-        if (hr_access_line_parse((struct hr_span){copy, cut}, 0, &line) == NULL) {
+        if (hr_access_line_parse((struct hr_span){copy, cut}, 0, room, &line) == NULL) {
             assert_non_null(strstr(attributes_of(&line), "ip=::1|method=GET|"));
         }
         free(copy);
@@ -157,6 +201,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_line_gives_its_attributes_and_status),
+        cmocka_unit_test(the_lines_of_proxies_give_the_same),
         cmocka_unit_test(the_client_is_found_in_each_shape_of_line),
         cmocka_unit_test(a_time_may_have_a_fraction),
         cmocka_unit_test(other_lines_are_refused_with_the_reason),

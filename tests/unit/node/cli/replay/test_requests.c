@@ -246,7 +246,7 @@ static enum hr_err decode_shape(void **state, struct shape shape, struct hr_op *
     return err;
 }
 
-static void the_largest_valid_line_is_read_and_one_more_of_anything_is_refused(void **state)
+static void the_largest_valid_line_is_read_and_a_pair_more_or_a_longer_name_is_refused(void **state)
 {
     struct hr_op line;
     assert_int_equal(decode_shape(state, (struct shape){32, 64, 1024}, &line), HR_OK);
@@ -255,7 +255,8 @@ static void the_largest_valid_line_is_read_and_one_more_of_anything_is_refused(v
     assert_int_equal(line.request.attributes[31].value.bytes, 1024);
     assert_int_equal(decode_shape(state, (struct shape){33, 64, 1024}, &line), HR_E_INVALID);
     assert_int_equal(decode_shape(state, (struct shape){32, 65, 1024}, &line), HR_E_INVALID);
-    assert_int_equal(decode_shape(state, (struct shape){32, 64, 1025}, &line), HR_E_INVALID);
+    assert_int_equal(decode_shape(state, (struct shape){32, 64, 1025}, &line), HR_OK); /* it is shortened */
+    assert_int_equal(line.request.attributes[31].value.bytes, 1024);
 }
 
 static void a_line_that_holds_too_much_is_refused_and_the_next_one_is_read(void **state)
@@ -301,7 +302,7 @@ int main(void)
         cmocka_unit_test(a_malformed_line_is_refused_with_words),
         cmocka_unit_test(the_first_line_can_release_nothing),
         cmocka_unit_test(a_raw_nul_is_refused),
-        cmocka_unit_test(the_largest_valid_line_is_read_and_one_more_of_anything_is_refused),
+        cmocka_unit_test(the_largest_valid_line_is_read_and_a_pair_more_or_a_longer_name_is_refused),
         cmocka_unit_test(a_line_that_holds_too_much_is_refused_and_the_next_one_is_read),
         cmocka_unit_test(every_prefix_of_a_line_is_refused),
     };

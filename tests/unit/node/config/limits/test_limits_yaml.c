@@ -590,7 +590,9 @@ static void value_of_1024_bytes_is_read_and_one_more_refused(void **state)
     value[sizeof(value) - 1] = '\0';
     (void)snprintf(text, sizeof(text), BUCKET_RATED "    when: {a: %s}\n", value + 1);
     hr_limits_file_free(parse_good(text));
-    (void)snprintf(text, sizeof(text), BUCKET_RATED "    when: {a: %s}\n", value);
+    (void)snprintf(text, sizeof(text), BUCKET_RATED "    when: {a: %s}\n", value); /* it is shortened */
+    hr_limits_file_free(parse_good(text));
+    (void)snprintf(text, sizeof(text), BUCKET_RATED "    when: {a: %s*}\n", value + 1);
     assert_refused(0, text, "a value must be at most 1024 bytes of UTF-8 without NUL", "f:5:15");
 }
 

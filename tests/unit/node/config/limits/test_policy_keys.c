@@ -269,7 +269,7 @@ static const char *const traps[][2] = {
     {"lists: {l: ['allow 10.0.0.1;']}\n" WHEN("ip: {in: l}"), "the list l has entries that contain an address"},
     {"lists: {l: ['<!DOCTYPE html>', x]}\n" WHEN("ip: {in: l}"), "the list l holds a page of HTML"},
     {"lists: {l: [Not Found]}\n" WHEN("ip: {in: l}"), "a looks for an address in the list l"},
-    {"lists: {l: [k1, 10.0.0.1], m: []}\n" WHEN("k: {in: l}, ip: {in: m}"), NULL},
+    {"lists: {l: [k1, 10.0.0.1], m: []}\n" WHEN("k: {in: l}, ip: {in: m}"), "the list m is empty"},
 };
 
 static void traps_are_noted_and_nothing_else(void **state)

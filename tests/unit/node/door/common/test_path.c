@@ -135,9 +135,9 @@ static void long_values_keep_their_start_and_stay_apart(void **state)
     (void)state;
     char text[4001], one[HR_ATTRIBUTE_VALUE_BYTES_MAX], other[HR_ATTRIBUTE_VALUE_BYTES_MAX];
     size_t bytes = repeat(text, repeat(text, 0, "\xc3\xa9", 2000), "a", 1);
-    struct hr_span first = hr_http_value((struct hr_span){text, bytes}, one);
+    struct hr_span first = hr_attribute_text((struct hr_span){text, bytes}, one);
     text[bytes - 1] = 'b';
-    struct hr_span second = hr_http_value((struct hr_span){text, bytes}, other);
+    struct hr_span second = hr_attribute_text((struct hr_span){text, bytes}, other);
     assert_true(hr_attribute_value_is_valid(first) && hr_attribute_value_is_valid(second));
     assert_memory_equal(first.at, text, 990);
     assert_false(hr_span_equal(first, second));

@@ -1,0 +1,57 @@
+"""A key of more than 1,024 bytes, which forward auth counts, names the same counter for operators.
+
+    python3 test_long_keys.py BUILD"""
+import json
+import os
+import subprocess
+import unittest
+
+from http_node import BUILD, NodeCase, request
+
+
+def long_key(ending):
+    return "k" * 2000 + ending
+
+
+class LongKeys(NodeCase):
+    LIMITS = f"""limits:
+  - {{name: q, key: [api_key], rate: 100/365d, overrides: [{{when: {{api_key: {long_key("file")}}}, rate: 7/365d}}]}}
+"""
+
+    def spend(self, key):
+        """One request through forward auth. Returns the key's amount, and what remains of it."""
+        headers = self.send(request("GET", "/v1/auth", {"X-Api-Key": key})).headers
+        return tuple(int(headers[name].split(";")[1][2:]) for name in ("RateLimit-Policy", "RateLimit"))
+
+    def command(self, *arguments, stdin=""):
+        return subprocess.run([os.path.join(BUILD, "headroom"), *arguments, "--timeout", "30s", "--node",
+                               f"{self.node.host}:{self.node.rpc_port}"], input=stdin, stdout=subprocess.PIPE,
+                              text=True, check=True).stdout
+
+    def test_the_commands(self):
+        key, other = long_key("a"), long_key("b")
+        self.assertEqual([self.spend(one) for one in (key, key, other)], [(100, 99), (100, 98), (100, 99)])
+        self.assertIn(" 2 of 100", self.command("usage", f"api_key={key}"))
+        rows = self.command("usage", "--keys", "-", "--attribute", "api_key", "--json", stdin=f"{key}\n{other}\n")
+        self.assertEqual([(row["attributes"]["api_key"], row["limits"][0]["used"])
+                          for row in map(json.loads, rows.splitlines())], [(key, 2), (other, 1)])
+        self.command("reset", "--limits", "q", f"api_key={key}")
+        self.assertEqual([self.spend(key), self.spend(other)], [(100, 99), (100, 98)])
+        self.command("override", "set", "q", "50", f"api_key={key}")
+        self.command("override", "import", "-",
+                     stdin=json.dumps({"limit": "q", "attributes": {"api_key": other}, "amount": "60"}))
+        self.assertEqual([self.spend(key)[0], self.spend(other)[0]], [50, 60])
+
+    def test_the_json_api(self):
+        key = long_key("json")
+        self.spend(key)
+        self.assertEqual(self.result("usage", attributes={"api_key": key})["limits"][0]["used"], 1)
+        self.result("reset", attributes={"api_key": key}, limits=["q"])
+        self.assertEqual(self.spend(key), (100, 99))
+
+    def test_an_override_in_the_limits_file(self):
+        self.assertEqual([self.spend(long_key(ending))[0] for ending in ("file", "files")], [7, 100])
+
+
+if __name__ == "__main__":
+    unittest.main()
