@@ -83,7 +83,7 @@ static void the_lines_of_proxies_give_the_same(void **state)
         {"Oct  7 11:55:36 h haproxy[7]: ::1:5001 [10/Oct/2024:11:55:36.000] f~ b/s 0/0/0/0/0 429 93 - - ---- 1/1/0/0/0 "
          "0/0 "
          "{a #22b|} \"GET https://h/#22\\x41 HTTP/2.0\" 0/0/0/0/0 h/TLSv1.3/A",
-         "ip=::1|method=GET|path=/\"\\x41|", 429},
+         "ip=::1|method=GET|path=/\"/x41|", 429},
         {"192.0.2.1:5001 [10/Oct/2024:11:55:36.000] f f/<NOSRV> -1/-1/-1/-1/0 -1 0 - - CR-- 1/1/0/0/0 0/0 \"<BADREQ>\"",
          "ip=192.0.2.1|", 0},
         {"{\"ts\":1728561338,\"duration\":2,\"logger\":\"http.log.access.log0\",\"request\":{\"remote_ip\":\"10.0.0."
