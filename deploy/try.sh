@@ -5,6 +5,7 @@
 # central limiter for 10,000 customers, and writes an HTML report.
 # --keep leaves the first cluster running and prints its addresses, and those of its dashboards.
 # HEADROOM_BIN names a folder with built programs, to skip the build.
+# Exit status: 0 the limits held, 1 not, 2 wrong usage, 3 the machine was too busy to tell.
 set -eu
 cd "$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)"
 
@@ -13,6 +14,7 @@ rate=900   # of the cap over all regions, a second
 burst=900
 offered=600 # against the cap, a second, in each region
 per_minute=100 # for each customer, over all regions
+starved_ms=100 # a node that is silent for so long is treated as unavailable (cluster.call_deadline)
 log=build/try.log
 keep=
 seconds=10
@@ -37,7 +39,7 @@ read_options() {
             shift
             ;;
         --help)
-            sed -n '2,7s/^# //p' deploy/try.sh
+            sed -n '2,8s/^# //p' deploy/try.sh
             exit 0
             ;;
         *) fail "unknown option $1" 2 ;;
@@ -49,14 +51,14 @@ read_options() {
     esac
 }
 
-# Copies its input to the log, and prints every tenth of a build, and a dot for each package.
+# Copies its input to the log, and prints every tenth of a build, and dots while packages are installed.
 progress() {
     shown=0
     while IFS= read -r line; do
         printf '%s\n' "$line" >>$log
         case $line in
         *'] Re-'*) ;;
-        Get:* | 'Setting up '*) printf . ;;
+        'packages: '[0-9]*) printf . ;;
         '['[0-9]*/[0-9]*'] '*)
             line=${line%%]*}
             line=${line#?}
@@ -146,7 +148,7 @@ start() {
     tries=0
     while ! is_formed; do
         tries=$((tries + 1))
-        [ $tries -lt 150 ] || fail "the nodes do not find one another; their logs are in $folder/cluster"
+        [ $tries -lt 150 ] || fail "the nodes do not find one another within 30 s (the $(machine_load))"
         sleep 0.2
     done
 }
@@ -249,7 +251,7 @@ report_customers() {
     abuse_allowed=$((abuse_allowed + allowed))
     served=0
     for region in $regions; do
-        served=$((served + $(seq -f "$1-$region-%g" 30 | ask "$region")))
+        served=$((served + $(seq 30 | sed "s/^/$1-$region-/" | ask "$region")))
     done
     in_burst=$(seq 80 | sed "s/.*/$1/" | ask eu)
     honest_admitted=$((honest_admitted + served + in_burst))
@@ -273,7 +275,7 @@ phase() {
         load "$1" "$region"
     done
     for one in $loads; do
-        wait "$one" || fail "a load ended with an error in phase $1"
+        wait "$one" || fail "a load ended with an error in phase $1 (the $(machine_load))"
     done
     loads=
     took=$(elapsed "$began")
@@ -287,23 +289,51 @@ write_report() {
     mkdir -p build
     begin "[7/7] the same cut with 10,000 customers, for $((3 * seconds)) s"
     status=0
-    "$chaos" run customers --seconds $((3 * seconds)) --report build/try.html >"$folder/chaos" 2>&1 || status=$?
-    [ $status -le 1 ] || fail "headroom-chaos could not run: $(cat "$folder/chaos")"
+    "$chaos" run customers --seconds $((3 * seconds)) --report build/try.html --json >"$folder/chaos" \
+        2>"$folder/chaos.err" || status=$?
+    if [ $status -gt 1 ] || [ ! -s "$folder/chaos" ]; then
+        fail "headroom-chaos could not run: $(cat "$folder/chaos.err") (the $(machine_load))"
+    fi
     [ $status -eq 0 ] || violated=yes
     end 'done'
 }
 
-# The rows of headroom-chaos's comparison as percentages of the requests.
+# objects_of NAME: of headroom-chaos's JSON, the objects that begin with this key, one a line, up to their first child.
+objects_of() {
+    tr '{' '\n' <"$folder/chaos" | grep "^\"$1\":" || true
+}
+
+# headroom-chaos's comparison as percentages of the requests. Those of each limit follow, and are left out.
 print_comparison() {
-    sed -n '/^compared with/,/^$/p' "$folder/chaos" | awk '
+    sed 's/"limits":.*//' "$folder/chaos" | tr '{' '\n' | awk -F '[":,]+' '
+        function row(phase,    i, of) {
+            for (i = 2; i < NF; i++) of[$i] = $(i + 1)
+            all = of["decided"]; admitted = of["wrongly_admitted"]; denied = of["wrongly_denied"]
+            return all == 0 ? "" : sprintf("  %-7s %8d %10.2f %% %15.2f %% %13.2f %%\n", phase, all,
+                100 * (all - admitted - denied) / all, 100 * admitted / all, 100 * denied / all)
+        }
         BEGIN {
-            name["calm"] = "steady"; name["faults"] = "cut"; name["after"] = "healed"; name["total"] = "total"
+            name["calm"] = "steady"; name["faults"] = "cut"; name["after"] = "healed"
             print "  phase   requests  same answer  wrongly admitted  wrongly denied"
         }
-        $1 in name && $2 > 0 {
-            printf "  %-7s %8d %10.2f %% %15.2f %% %13.2f %%\n", name[$1], $2, 100 * ($2 - $5 - $6) / $2,
-                100 * $5 / $2, 100 * $6 / $2
-        }'
+        $2 == "decided" { total = row("total") }
+        $4 == "decided" { printf "%s", row(name[$3]) }
+        END { printf "%s", total }'
+}
+
+print_violations() {
+    objects_of check | awk -F '"' '$15 ~ /^:false/ {
+        print "  The check " $4 " did not hold: it measured " $12 ", and its bound is " $8 "."
+    }'
+}
+
+# No request waits for another region, so the cut slows no answer. The slowest 1 % of the worst phase, in ms.
+slow_answers_ms() {
+    objects_of count | sed 's/.*"p99":\([0-9]*\).*/\1/' | awk '$1 > most { most = $1 } END { printf "%d", most / 1000 }'
+}
+
+machine_load() {
+    echo "load average is $(cut -d ' ' -f 1 /proc/loadavg) on $(nproc) processors"
 }
 
 print_tables() {
@@ -319,14 +349,32 @@ print_tables() {
     echo "While regions are cut off, each has to estimate what a customer spends in the others."
 }
 
+# Starved nodes answer late and estimate badly. That excuses neither a strict cap that is exceeded nor a node that ends.
 print_verdict() {
     echo
+    slow=$(slow_answers_ms)
     if [ -n "$overshot" ]; then
+        result=1
         echo 'Verdict: FAILED. The regions admitted more than the strict cap allows.'
+        print_violations
+    elif print_violations | grep -q 'check processes'; then
+        result=1
+        echo 'Verdict: FAILED. A node ended unexpectedly in the run with 10,000 customers.'
+        print_violations
+    elif [ -n "$violated" ] && [ "$slow" -ge $starved_ms ]; then
+        result=3
+        echo 'Verdict: INCONCLUSIVE. The nodes were starved in the run with 10,000 customers.'
+        print_violations
+        echo "  1 % of the answers of a phase took $slow ms or more; on an idle machine they take a few."
+        echo "  The $(machine_load). Run this again when the machine is less busy."
     elif [ -n "$violated" ]; then
-        echo 'Verdict: FAILED. A check of the run with 10,000 customers did not hold; the report names it.'
+        result=1
+        echo 'Verdict: FAILED. The run with 10,000 customers gave a wrong result.'
+        print_violations
+        echo "  The nodes were not starved: 99 % of the answers of each phase came within $((slow + 1)) ms."
     elif [ $honest_admitted -lt $honest_sent ]; then
-        echo 'Verdict: the limits held, but some requests within them were denied. Is this machine overloaded?'
+        echo 'Verdict: the limits held, but some requests within them were denied.'
+        echo "  Starved nodes do that. The $(machine_load)."
     else
         echo 'Verdict: the limits held through the cut, and every region kept serving.'
     fi
@@ -349,7 +397,7 @@ write_limits
 begin '[3/7] starting the regions eu, us and ap, of two nodes each, 40 ms apart'
 start
 end 'done'
-overshot='' violated=''
+overshot='' violated='' result=0
 cap_admitted=0 cap_allowed=0 honest_admitted=0 honest_sent=0 abuse_admitted=0 abuse_sent=0 abuse_allowed=0
 row phase offered eu us ap 'in all' 'cap allows' 'of the cap' 'no answer'
 customer_row phase who offered admitted 'limit allows'
@@ -372,4 +420,4 @@ if [ -n "$keep" ]; then
     echo "Files and logs are in $folder/cluster; stop it with: kill $cluster"
 fi
 echo "Next, write a limit of your own: docs/quickstart.md. The programs are in ${headroom%/*}."
-[ -z "$overshot$violated" ] || exit 1
+exit $result

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Installs missing Debian packages, builds with the address and undefined behaviour sanitizers, and runs tests. It
-# prints a summary, and the output of the tests that fail.
+# Installs missing packages, builds with the address and undefined behaviour sanitizers, and runs tests. It prints its
+# progress, a summary, the output of the tests that fail, and what was skipped and why.
 #
 #   tests/run.sh                    the unit tests, except those labelled heavy, and one test of a real cluster
 #   tests/run.sh --all [ARGUMENT]   every test but the full-scale runs of .ci/long
@@ -8,6 +8,7 @@
 set -eu
 cd "$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)"
 jobs=$(nproc)
+began=$(date +%s)
 
 targets=all
 if [ $# -eq 0 ]; then
@@ -22,6 +23,12 @@ sh deploy/install-packages.sh build test
 echo 'building with sanitizers in build/asan'
 bash tests/quiet.sh cmake --preset asan -DBUILD_TESTING=ON
 # shellcheck disable=SC2086 # one word for each target
-bash tests/quiet.sh cmake --build --preset asan --parallel "$jobs" --target $targets
+bash tests/quiet.sh --progress cmake --build --preset asan --parallel "$jobs" --target $targets
 echo 'testing'
-exec bash tests/quiet.sh ctest --preset asan --parallel "$jobs" --no-label-summary "$@"
+status=0
+log=build/asan/Testing/Temporary/LastTest.log
+rm -f $log
+bash tests/quiet.sh --progress ctest --preset asan --parallel "$jobs" --no-label-summary "$@" || status=$?
+[ ! -e $log ] || awk -f tests/skips.awk $log
+echo "$(($(date +%s) - began)) s in all"
+exit $status

@@ -253,6 +253,7 @@ static void let_open_files(rlim_t count)
     struct rlimit limit;
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &limit), 0);
     if (limit.rlim_max < count) {
+        print_message("skipped: it needs more file descriptors than `ulimit -Hn` allows\n");
         skip();
     }
     limit.rlim_cur = limit.rlim_cur < count ? count : limit.rlim_cur;
@@ -572,6 +573,7 @@ static void a_port_that_accepts_both_still_checks_certificates(void **state)
     static char large[40000] = "large";
     struct identities ids;
     if (!run("openssl version >/dev/null 2>&1")) {
+        print_message("skipped: openssl is not installed\n");
         skip();
     }
     assert_true(make_identities(&ids));
@@ -608,6 +610,7 @@ static void over_tls_only_nodes_under_the_same_ca_meet(void **state)
     (void)state;
     struct identities ids;
     if (!run("openssl version >/dev/null 2>&1")) {
+        print_message("skipped: openssl is not installed\n");
         skip();
     }
     assert_true(make_identities(&ids));

@@ -159,7 +159,7 @@ static void promtool_has_no_remark(void **state)
 {
     (void)state;
     if (system("command -v promtool >/dev/null") != 0) {
-        print_message("promtool is not installed: its check is skipped\n");
+        print_message("skipped: promtool is not installed\n");
         skip();
     }
     char *text = write_text();

@@ -347,6 +347,7 @@ static void store_large_values(struct rig *rig)
     struct statfs system;
     assert_int_equal(statfs(rig->dir.path, &system), 0);
     if (system.f_type == TMPFS_MAGIC) {
+        print_message("skipped: the temporary folder is in memory, not on a disk\n");
         skip();
     }
     open_store(rig);

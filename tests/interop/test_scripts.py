@@ -1,0 +1,70 @@
+"""What the scripts of the README say: of missing packages, of progress, and of skipped tests.
+
+    python3 test_scripts.py BUILD"""
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+
+import tools
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+
+
+def run(*command, **options):
+    return subprocess.run(command, text=True, capture_output=True, check=False, timeout=120, **options)
+
+
+class Scripts(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def without_apt(self, name, hidden="", script=ROOT / "deploy/install-packages.sh", **added):
+        path = tools.path_without(self.folder / name, f"{tools.APT}|dnf|apk|{hidden}", **added)
+        done = run("sh", script, "build", env={"PATH": path})
+        return done.returncode, done.stdout + done.stderr
+
+    def test_a_machine_with_all_libraries_needs_no_apt(self):
+        self.assertEqual(self.without_apt("bin"), (0, "packages: all are installed\n"))
+
+    def test_what_is_missing_is_named_with_the_command_of_this_machine(self):
+        script = shutil.copy(ROOT / "deploy/install-packages.sh", self.folder)
+        (self.folder / "packages.txt").write_text((ROOT / "deploy/packages.txt").read_text().replace(" uv.h", " no.h"))
+        commands = {"apt": "apt-get install ninja-build libuv1-dev", "dnf": "dnf install ninja-build libuv-devel",
+                    "apk": "apk add samurai libuv-dev"}
+        for manager in "dnf", "apk", "none":
+            status, printed = self.without_apt(manager, "ninja.*", script, **{manager: "/bin/false"})
+            self.assertEqual((status, re.findall(r"(?m)^    (.*)", printed)),
+                             (1, [commands[manager]] if manager in commands else list(commands.values())))
+
+    def test_builds_and_tests_show_progress_and_the_reasons_of_skips(self):
+        (self.folder / "CMakeLists.txt").write_text("""
+            cmake_minimum_required(VERSION 3.22)
+            project(p NONE)
+            enable_testing()
+            foreach(i RANGE 1 40)
+              add_custom_target(t${i} ALL COMMAND true)
+              add_test(NAME t${i} COMMAND true)
+            endforeach()
+            add_test(NAME whole COMMAND sh -c "echo 'skipped: no tool' && exit 77")
+            set_tests_properties(whole PROPERTIES SKIP_RETURN_CODE 77)
+            add_test(NAME part COMMAND printf "%s\\\\n" "[ RUN      ] a_case" "skipped: no disk")""")
+        run("cmake", "-G", "Ninja", ".", cwd=self.folder)
+        for command, total in (["cmake", "--build", "."], 40), (["ctest"], 42):
+            printed = run("bash", ROOT / "tests/quiet.sh", "--progress", *command, cwd=self.folder).stdout
+            counts = re.findall(rf"(?m)^  (\d+) of {total}, after \d+ s$", printed)
+            self.assertTrue(10 <= len(counts) < 20 and counts[-1] == str(total), printed)
+        skips = run("awk", "-f", ROOT / "tests/skips.awk", self.folder / "Testing/Temporary/LastTest.log")
+        self.assertEqual(skips.stdout, "skipped whole: no tool\nskipped part, a_case: no disk\n")
+
+    def test_each_skip_in_c_has_its_reason(self):
+        for file in (ROOT / "tests").rglob("*.c"):
+            for before in re.findall(r"(?m)^(.*)\n *skip\(\);", file.read_text()):
+                self.assertIn('print_message("skipped: ', before, file)
+
+
+if __name__ == "__main__":
+    unittest.main(argv=sys.argv[:1])
