@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.22)
 project(headroom VERSION 0.2.0 LANGUAGES C)
 
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/cmake")
@@ -6,6 +6,7 @@ include(GNUInstallDirs)
 include(HeadroomTesting) # BUILD_TESTING
 include(HeadroomOptions) # standard, warnings, sanitizers
 include(HeadroomVersion) # HEADROOM_BUILD
+include(HeadroomStatic)  # HEADROOM_STATIC
 include(HeadroomLlhttp)  # the library llhttp
 include(HeadroomLayer)   # headroom_layer(), headroom_program(), headroom_tests(), headroom_fuzzers()
 

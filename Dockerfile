@@ -6,22 +6,21 @@ WORKDIR /src
 COPY deploy/install-packages.sh deploy/packages.txt deploy/
 RUN sh deploy/install-packages.sh build
 COPY . .
-RUN cmake --preset release -DBUILD_TESTING=OFF \
- && cmake --build --preset release --target headroom headroomd \
- && install -D -s -t /out build/release/headroom build/release/headroomd
+RUN cmake --preset static \
+ && cmake --build --preset static --target headroom headroomd headroom-ready \
+ && install -D -s -t /out/usr/local/bin build/static/headroom build/static/headroomd build/static/headroom-ready \
+ && install -d /out/etc /out/usr/share /out/var/lib/headroom \
+ && install -d -m 1777 /out/tmp \
+ && chown 10001:10001 /out/var/lib/headroom && chmod 0750 /out/var/lib/headroom \
+ && cp -RP /usr/share/zoneinfo /lib/terminfo /out/usr/share \
+ && echo 'headroom:x:10001:10001::/var/lib/headroom:/sbin/nologin' >/out/etc/passwd \
+ && echo 'headroom:x:10001:' >/out/etc/group
 
-FROM debian:12-slim
-RUN apt-get update \
- && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-      libcsv3 libjansson4 liblmdb0 libmaxminddb0 libmbedtls14 libmsgpackc2 libncursesw6 libnghttp2-14 libnng1 \
-      libprotobuf-c1 libsodium23 libssl3 libutf8proc2 libuv1 libyaml-0-2 tzdata zlib1g \
- && rm -rf /var/lib/apt/lists/* \
- && groupadd --gid 10001 headroom \
- && useradd --uid 10001 --gid 10001 --no-create-home --home-dir /var/lib/headroom --shell /usr/sbin/nologin headroom \
- && install -d -o 10001 -g 10001 -m 0750 /var/lib/headroom
-COPY --from=build /out/ /usr/local/bin/
-COPY deploy/docker/headroom-ready.sh /usr/local/bin/headroom-ready
+# No distribution: static programs, time zones, and terminal descriptions for `headroom top`.
+FROM scratch
+COPY --from=build /out/ /
 COPY --chown=10001:10001 deploy/docker/etc/ /etc/headroom/
+ENV PATH=/usr/local/bin
 
 # Numeric, so that Kubernetes can verify runAsNonRoot.
 USER 10001:10001

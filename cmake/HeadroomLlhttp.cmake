@@ -1,5 +1,9 @@
 # The library `llhttp`. Debian 13 has it as libllhttp-dev.
-find_library(LLHTTP_LIBRARY llhttp)
+if(HEADROOM_STATIC)
+  find_library(LLHTTP_LIBRARY libllhttp.a)
+else()
+  find_library(LLHTTP_LIBRARY llhttp)
+endif()
 if(LLHTTP_LIBRARY)
   find_path(LLHTTP_INCLUDE_DIR llhttp.h REQUIRED)
   add_library(llhttp INTERFACE)

@@ -1,4 +1,5 @@
-# The manual, the service, and a package for Debian, which is the target `deb` (docs/operate/install.md).
+# The manual, the service, a package for Debian, which is the target `deb` (docs/operate/install.md), and in a static
+# build the target `tarball` (docs/operate/platforms.md).
 
 install(CODE "set(source [[${PROJECT_SOURCE_DIR}]])
               set(destination [[${CMAKE_INSTALL_DOCDIR}]])
@@ -17,7 +18,11 @@ set(CPACK_PACKAGING_INSTALL_PREFIX /usr)
 set(CPACK_STRIP_FILES ON)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION net)
-set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
+if(HEADROOM_STATIC) # only the C client needs libraries
+  set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "libmsgpackc2, libsodium23, libssl3")
+else()
+  set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
+endif()
 set(CPACK_DEBIAN_PACKAGE_DEPENDS "passwd, tzdata")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA postinst prerm postrm triggers)
 list(TRANSFORM CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA PREPEND "${PROJECT_SOURCE_DIR}/deploy/debian/")
@@ -32,3 +37,11 @@ add_custom_target(deb
   COMMAND "${CMAKE_CPACK_COMMAND}" -G DEB
   WORKING_DIRECTORY "${PROJECT_BINARY_DIR}" VERBATIM)
 add_dependencies(deb headroom headroomd headroom-chaos libheadroom)
+
+if(HEADROOM_STATIC)
+  add_custom_target(tarball
+    COMMAND sh "${PROJECT_SOURCE_DIR}/deploy/static/tarball.sh" "${CMAKE_COMMAND}"
+            "headroom-${PROJECT_VERSION}-linux-${CMAKE_SYSTEM_PROCESSOR}"
+    WORKING_DIRECTORY "${PROJECT_BINARY_DIR}" VERBATIM)
+  add_dependencies(tarball headroom headroomd headroom-chaos)
+endif()

@@ -1,6 +1,6 @@
 # Runs at install time, with `source` and `destination` set. Installs README.md, docs/ and everything that a page links
 # to, in the layout of the source, so that relative links work as they do there.
-cmake_policy(VERSION 3.25)
+cmake_policy(VERSION 3.22)
 
 # files_of(PATH RESULT): that file, or those below that folder, without what tools leave in a checkout.
 function(files_of path result)

@@ -4,6 +4,10 @@ find_package(OpenSSL 3 REQUIRED)
 find_package(Threads REQUIRED)
 find_library(MSGPACK_LIBRARY NAMES msgpack-c msgpackc REQUIRED)
 set(libraries "${MSGPACK_LIBRARY}" OpenSSL::SSL sodium Threads::Threads)
+if(HEADROOM_STATIC) # by name, so that a program takes the archives and libheadroom the shared libraries
+  string(REGEX REPLACE ".*/lib(.*)[.](so|a)$" "\\1" msgpack "${MSGPACK_LIBRARY}")
+  set(libraries ${msgpack} ssl crypto sodium Threads::Threads)
+endif()
 
 headroom_layer(libheadroom FOLDERS . USES ${libraries})
 set_target_properties(hr_libheadroom PROPERTIES POSITION_INDEPENDENT_CODE ON)

@@ -3,14 +3,14 @@
 name: headroom
 
 x-container: &container
-  image: headroom
-  pull_policy: never
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
 
 x-node: &node
   <<: *container
+  image: headroom
+  pull_policy: never
   restart: unless-stopped
   stop_grace_period: 60s
   depends_on:
@@ -23,17 +23,19 @@ x-mounts:
 
 services:
   # Generates the cluster's secret once, as the nodes' user. A file from the host would have the wrong owner or mode.
+  # The image has no shell, so this runs in the stage that builds it.
   secret:
     <<: *container
-    build: ../..
+    build: {context: ../.., target: build}
+    user: "10001:10001"
     network_mode: none
-    volumes: ["secret:/var/lib/headroom"]
-    working_dir: /var/lib/headroom
-    healthcheck: {disable: true}
+    volumes: ["secret:/out/var/lib/headroom"]
+    working_dir: /out/var/lib/headroom
     command: [sh, -c, "umask 077; test -s secret || head -c 32 /dev/urandom > secret"]
 
   node-1:
     <<: *node
+    build: ../..
     environment: {NODE_NAME: node-1}
     volumes: [*node-file, *limits, *secret, "data-1:/var/lib/headroom"]
     ports: ["127.0.0.1:7400:7400", "127.0.0.1:7402:7402", "127.0.0.1:7403:7403"]

@@ -31,7 +31,7 @@ def enter_mount_namespace():
     run(["mount", "--make-rprivate", "/"])
 
 
-def bare_root(build):
+def bare_root(build, suite=SUITE):
     """The smallest Debian, from the mirror that this machine's apt uses."""
     def fetch(folder):
         def mirrors():
@@ -39,8 +39,8 @@ def bare_root(build):
                                  "Label: Debian"]).split()
         if not mirrors():
             programs.run(["apt-get", "update"])
-        programs.run(["debootstrap", "--variant=minbase", SUITE, folder / "root", mirrors()[0]])
-    return programs.fetched(build, "debian", SUITE, fetch) / "root"
+        programs.run(["debootstrap", "--variant=minbase", suite, folder / "root", mirrors()[0]])
+    return programs.fetched(build, f"debian-{suite}", suite, fetch) / "root"
 
 
 def copy_of(root, folder):

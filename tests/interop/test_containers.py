@@ -230,20 +230,11 @@ class Docker(Case):
         files = chart.ROOT / "deploy" / "docker"
         node = self.start("headroom", IMAGE_COMMAND, {},
                           [(files / "etc", "/etc/headroom", True), (self.volume("data"), "/var/lib/headroom", False)])
-        probe = ["nsenter", f"--net=/run/netns/{node.namespace}", files / "headroom-ready.sh"]
+        probe = ["nsenter", f"--net=/run/netns/{node.namespace}", self.image.build / "headroom-ready"]
         cluster.until("it is healthy", lambda: subprocess.run(probe, capture_output=True, check=False).returncode == 0)
         self.assertTrue(node.ask("throttle", key="k", rate="1/h")["allowed"])
         self.assertEqual(subprocess.run([*probe, "7409"], capture_output=True, check=False).returncode, 1)
         containers.stop([node])
-
-    def test_the_image_installs_every_library_of_the_programs(self):
-        listed = re.search(r"--no-install-recommends(.*?)&&", DOCKERFILE, re.DOTALL).group(1).replace("\\", "").split()
-        for program in "headroom", "headroomd":
-            path = pathlib.Path(BUILD, program)
-            needed = re.findall(r"NEEDED +(\S+)", programs.run(["objdump", "-p", path]))
-            owners = {programs.run(["dpkg-query", "-S", f"*-linux-gnu/{name}"]).split(":")[0] for name in needed}
-            implied = {"libc6", "libtinfo6", "libmbedx509-1", "libmbedcrypto7", "libasan8", "libubsan1", "libtsan2"}
-            self.assertEqual(owners - implied - set(listed), set())
 
     def test_the_compose_file_gives_a_region(self):
         file = chart.ROOT / "deploy" / "compose" / "compose.yaml"

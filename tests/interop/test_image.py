@@ -26,7 +26,7 @@ class Image(unittest.TestCase):
         self.addCleanup(machines.run, ["umount", "-n", "--lazy", folder])
         buildah = ["buildah", f"--root={folder}/root", f"--runroot={folder}/run", "--storage-driver=vfs"]
 
-        [base] = set(re.findall(r"^FROM (\S+)", (ROOT / "Dockerfile").read_text(), re.MULTILINE))
+        [base] = set(re.findall(r"^FROM (\S+)", (ROOT / "Dockerfile").read_text(), re.MULTILINE)) - {"scratch"}
         machines.run([*buildah, "from", "--name=base", "scratch"])
         machines.run([*buildah, "add", "base", machines.bare_root(BUILD), "/"])
         machines.run([*buildah, "commit", "--rm", "--disable-compression", "base", base])
@@ -47,7 +47,13 @@ class Image(unittest.TestCase):
             return subprocess.run([*inside, *config["Healthcheck"]["Test"][1:]], check=False).returncode == 0
 
         cluster.until("the health check passes", is_healthy)
-        self.assertEqual(machines.run([*inside, "id", "-u"]), "10001\n")
+        root = pathlib.Path(machines.run([*buildah, "mount", "node"]).strip())
+        self.assertEqual(sorted(str(path.relative_to(root)) for path in root.rglob("*")
+                                if path.is_file() and path.read_bytes().startswith((b"\x7fELF", b"#!"))),
+                         [f"usr/local/bin/{name}" for name in ("headroom", "headroom-ready", "headroomd")])
+        self.assertEqual((config["User"], (root / "var/lib/headroom").stat().st_uid), ("10001:10001", 10001))
+        (root / "tmp/zone.yaml").write_text("limits: [{name: a, quota: 1/day, time_zone: Asia/Tokyo}]")
+        machines.run([*inside, "headroom", "config", "check", "/tmp/zone.yaml"])
         answer = json.loads(machines.run([*inside, "headroom", "check", "--json", "api_key=k"]))
         self.assertEqual((answer["allowed"], answer["limits"][0]["name"]), (True, "per-key"))
 
