@@ -52,7 +52,7 @@ static bool read_caddy(const json_t *root, char *room, struct hr_access_line *li
     line->status = status_of(root, "status");
     const json_t *end = json_object_get(root, "ts");
     double at_us = 1e6 * (json_number_value(end) - json_number_value(json_object_get(root, "duration")));
-    if (json_is_number(end) && at_us >= 0 && at_us <= (double)HR_OP_AT_US_MAX) {
+    if (json_is_number(end) && at_us >= 0 && at_us <= (double)HR_TIME_NS_MAX / 1e3) {
         line->at_us = (int64_t)at_us;
         return true;
     }
