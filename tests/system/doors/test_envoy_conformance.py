@@ -39,5 +39,6 @@ class Conformance(unittest.TestCase):
 
 if __name__ == "__main__":
     if not CASES.is_dir():
+        print("skipped: the recorded answers of envoyproxy/ratelimit are not here")
         sys.exit(77)
     unittest.main()
