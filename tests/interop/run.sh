@@ -56,7 +56,7 @@ stop_node() {
 
 skip() {
     if [ -z "${CI:-}" ]; then
-        echo "interop: $1 skipped: $2"
+        echo "skipped: $1: $2"
         return
     fi
     echo "interop: $1 FAILED: $2"
