@@ -45,7 +45,7 @@ enum {
 
     HR_LEVEL_JOURNAL = 4, /* the node keeps no marks, merges only by maximum, and can vouch only for admitted calls */
     HR_LEVEL_COMMON_WALL = 4, /* the node is told its peers' wall clocks, but not the time that they go by */
-    HR_LEVEL_SETTLES = 4,     /* holds do not say that a charge corrects an estimate */
+    HR_LEVEL_CORRECTIONS = 4, /* holds do not say that a charge corrects an estimate */
 
     HR_LEVEL_COST_SUM = 4, /* a `cost` with `sum` is refused */
 };

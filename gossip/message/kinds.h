@@ -51,7 +51,7 @@ enum hr_peer_receiver {
     X(HR_PEER_MESSAGE_USAGE,            16, 1, GOSSIP, OTHER_REGIONS, NODE)   /* region/global/loose/wire.h */        \
     X(HR_PEER_MESSAGE_STANDBY_HOLD,     17, 1, PEER,   REGION,        WORKER) /* region/fallback/unavailable.h */     \
     X(HR_PEER_MESSAGE_STANDBY_HELD,     18, 1, PEER,   REGION,        WORKER) /* region/fallback/unavailable.h */     \
-    X(HR_PEER_MESSAGE_LATE_CHARGES,     19, 1, PEER,   REGION,        WORKER) /* region/fallback/journal.h */    \
+    X(HR_PEER_MESSAGE_LATE_CHARGES,     19, 1, PEER,   REGION,        WORKER) /* region/fallback/journal.h */         \
     X(HR_PEER_MESSAGE_SIGNALS,          20, 1, PEER,   REGION,        WORKER) /* gossip/sync/signal_exchange.h */     \
     X(HR_PEER_MESSAGE_LISTS,            21, 1, GOSSIP, CLUSTER,       NODE)   /* gossip/sync/table_exchange.h */      \
     X(HR_PEER_MESSAGE_ACTIVITY,         22, 2, PEER,   REGION,        NODE)   /* node/admin/dashboard/exchange.h */   \
@@ -61,7 +61,7 @@ enum hr_peer_receiver {
     X(HR_PEER_MESSAGE_BACKUP,           26, 3, PEER,   REGION,        NODE)   /* node/core/backup/step.h */           \
     X(HR_PEER_MESSAGE_PLACEMENT,        27, 3, PEER,   REGION,        NODE)   /* node/core/placement_check.h */       \
     X(HR_PEER_MESSAGE_OVERRIDES,        28, 3, GOSSIP, CLUSTER,       NODE)   /* gossip/sync/table_exchange.h */      \
-    X(HR_PEER_MESSAGE_CATCH_UP,         29, 4, GOSSIP, CLUSTER,       NODE)   /* node/core/catch_up.h */                  \
+    X(HR_PEER_MESSAGE_CATCH_UP,         29, 4, GOSSIP, CLUSTER,       NODE)   /* node/core/catch_up.h */              \
     X(HR_PEER_MESSAGE_MARKS,            30, 4, GOSSIP, CLUSTER,       NODE)   /* gossip/sync/table_exchange.h */
 /* clang-format on */
 

@@ -121,7 +121,7 @@ static void skip_uncharged(struct hr_limiter *limiter, struct hr_resolved *resol
             continue;
         }
         struct hr_shadow_check check = {touched->id.lo, touched->cost, limiter->now.steady - age_ns, true};
-        if (is_refund || (touched->terms.options & HR_TERM_SETTLES) != 0) {
+        if (is_refund || (touched->terms.options & HR_TERM_CORRECTS) != 0) {
             check.cost = is_refund ? check.cost : 0;
             touched->cost = hr_shadow_log_pair(&limiter->shadow_log, check) ? 0 : touched->cost;
         } else {

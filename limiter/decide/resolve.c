@@ -358,7 +358,7 @@ static enum hr_err select_settled(struct hr_resolver *resolver, struct hr_resolv
             bool matters = request->is_refund
                                ? hr_algorithm_is_bucket(touched->limit->rule.algorithm) && !request->has_max_wait
                                : hr_terms_mode(&touched->terms, touched->limit) == HR_SHADOW;
-            touched->terms.options |= matters ? HR_TERM_SETTLES : 0;
+            touched->terms.options |= matters ? HR_TERM_CORRECTS : 0;
             resolved->at[count++] = *touched;
         } else if (err == HR_E_INVALID && hr_limit_is_enforced_for(touched->limit, &resolver->staged)) {
             return err;

@@ -185,7 +185,7 @@ bool hr_wait_has_followers(struct hr_limiter *limiter, const struct hr_touched *
                            const struct hr_context *context)
 {
     const struct hr_rule *rule = &touched->version->rule;
-    if (!can_queue(touched->version) || (touched->terms.options & HR_TERM_SETTLES) != 0) {
+    if (!can_queue(touched->version) || (touched->terms.options & HR_TERM_CORRECTS) != 0) {
         return false;
     }
     if (!touched->terms.has_max_wait) {

@@ -87,10 +87,9 @@ static int64_t signed_net(struct hr_usage_totals totals)
     return (int64_t)totals.spent - (int64_t)totals.refunded;
 }
 
-void hr_usage_inherit(const struct hr_usage_counter *counter)
+void hr_usage_inherit(const struct hr_usage_pool *pool, struct hr_usage *record)
 {
-    hr_assert(counter->kind == HR_USAGE_PERIODIC);
-    counter->record->inherited = signed_net(hr_usage_totals(counter->record, counter->pool->regions.self));
+    record->inherited = signed_net(hr_usage_totals(record, pool->regions.self));
 }
 
 /* Totals of another generation have become orphans instead. */

@@ -26,7 +26,7 @@ void hr_usage_find_orphans(const struct hr_usage_counter *counter);
 
 /* In a period, at a failover: all of this region's totals are inherited. Totals of its own that it learns of later are
  * too, so  net - inherited  stays what it has spent since. */
-void hr_usage_inherit(const struct hr_usage_counter *counter);
+void hr_usage_inherit(const struct hr_usage_pool *pool, struct hr_usage *record);
 
 /* After hr_usage_merge_period with a former owner's record from before the failover: replaces the inherited part with
  * its totals, if that is more or is_complete. The totals only grow, so a decrease is booked as a refund. */

@@ -4,7 +4,7 @@
 #include "limiter/limiter_state.h"
 
 /* The marks of one quota. Times are Unix seconds. Stored: never renumbered. */
-enum fact {
+enum field {
     SETTINGS, /* when they were put in force, above the SETTINGS_BITS of settings_of */
     BORN,     /* when the quota was first seen, negated, so that the earliest time wins */
     ROLLED,   /* when a period last ended, by whichever calendar was in force */
@@ -12,7 +12,7 @@ enum fact {
     END,      /* of a calendar: twice the end of its latest period, plus 1 if it was replaced during that period */
     MIXED,    /* of a calendar: when it last took over counts that are not those of its own period */
     OLD_END,  /* the END of the calendar that is being replaced */
-    FACTS,
+    FIELDS,
 };
 
 #define SETTINGS_BITS 28
@@ -28,9 +28,9 @@ enum fact {
 /* Between loads and the ends of periods, only the sweep and other nodes bring news. */
 #define REVIEW_S 10
 
-struct facts {
-    struct hr_id128 keys[FACTS];
-    uint64_t at[FACTS];
+struct history {
+    struct hr_id128 keys[FIELDS];
+    uint64_t at[FIELDS];
 };
 
 /* A hash of the calendar, and KEEPS. Never 0. */
@@ -39,89 +39,90 @@ static uint64_t settings_of(const struct hr_version *version)
     return (hr_version_calendar(version) << 2 | 2 | (version->keeps_previous ? KEEPS : 0)) & SETTINGS_MASK;
 }
 
-static void load(const struct hr_limiter *limiter, const struct hr_version *version, enum fact fact, uint64_t settings,
-                 struct facts *facts)
+static void load(const struct hr_limiter *limiter, const struct hr_version *version, enum field field,
+                 uint64_t settings, struct history *history)
 {
     uint64_t region = (version->shape & HR_SHAPE_REGIONAL) != 0 ? limiter->estimates.region : 0;
-    uint64_t calendar = fact >= END ? settings | KEEPS : 0;
-    facts->keys[fact] =
-        (struct hr_id128){(region & ~UINT64_C(0xff)) | (FIRST_KIND + 2U * (fact == OLD_END ? END : fact)),
+    uint64_t calendar = field >= END ? settings | KEEPS : 0;
+    history->keys[field] =
+        (struct hr_id128){(region & ~UINT64_C(0xff)) | (FIRST_KIND + 2U * (field == OLD_END ? END : field)),
                           version->limit_id.lo ^ version->key_shape.lo ^ calendar};
-    facts->at[fact] = hr_marks_get(limiter->estimates.marks, facts->keys[fact]);
+    history->at[field] = hr_marks_get(limiter->estimates.marks, history->keys[field]);
 }
 
-static void raise_to(struct facts *facts, enum fact fact, uint64_t value)
+static void raise_to(struct history *history, enum field field, uint64_t value)
 {
-    facts->at[fact] = hr_max(facts->at[fact], value);
+    history->at[field] = hr_max(history->at[field], value);
 }
 
-static void note_period_end(struct facts *facts, uint64_t at_s, bool is_kept)
+static void note_period_end(struct history *history, uint64_t at_s, bool is_kept)
 {
-    raise_to(facts, ROLLED, at_s);
-    raise_to(facts, UNKEPT, is_kept ? 0 : at_s);
+    raise_to(history, ROLLED, at_s);
+    raise_to(history, UNKEPT, is_kept ? 0 : at_s);
 }
 
 /* Counters keep their counts under a new calendar. Those are exact only if it is the one that they left in this period,
  * and no period has ended since. An anchored month never is: its counters have lost their anchor days. */
-static void note_calendar(struct facts *facts, const struct hr_version *version, uint64_t now_s)
+static void note_calendar(struct history *history, const struct hr_version *version, uint64_t now_s)
 {
     const struct hr_period period = version->clock.current;
-    bool is_rollback = facts->at[END] == 2 * (uint64_t)period.end_s + 1 &&
-                       (int64_t)facts->at[ROLLED] <= period.begin_s && version->rule.unit != HR_ANCHORED_MONTH;
-    raise_to(facts, MIXED, is_rollback ? 0 : now_s);
-    facts->at[OLD_END] |= 1;
+    bool is_rollback = history->at[END] == 2 * (uint64_t)period.end_s + 1 &&
+                       (int64_t)history->at[ROLLED] <= period.begin_s && version->rule.unit != HR_ANCHORED_MONTH;
+    raise_to(history, MIXED, is_rollback ? 0 : now_s);
+    history->at[OLD_END] |= 1;
 }
 
 /* The history of a limit in force, with what this node has to add. Its settings replace older ones: those from before
  * its last load, or from before the end of its last period. */
-static struct facts facts_of(const struct hr_limiter *limiter, struct hr_version *version)
+static struct history history_of(const struct hr_limiter *limiter, struct hr_version *version)
 {
-    struct facts facts;
+    struct history history;
     hr_quota_clock_set(&version->clock, &version->rule, limiter->now.wall);
     const uint64_t own = settings_of(version), now_s = (uint64_t)(limiter->now.wall.ns / HR_NS_PER_S);
     const uint64_t begin_s = (uint64_t)hr_max(version->clock.current.begin_s, (int64_t)0);
-    for (enum fact fact = 0; fact < OLD_END; fact++) {
-        load(limiter, version, fact, own, &facts);
+    for (enum field field = 0; field < OLD_END; field++) {
+        load(limiter, version, field, own, &history);
     }
-    const uint64_t old = facts.at[SETTINGS] != 0 ? facts.at[SETTINGS] & SETTINGS_MASK : own;
-    const uint64_t since_s = facts.at[SETTINGS] >> SETTINGS_BITS, loaded_s = limiter->history.loaded_at_s;
-    load(limiter, version, OLD_END, old, &facts);
-    raise_to(&facts, BORN, ~(version->kept_since_s != 0 ? hr_min(now_s, version->kept_since_s - 1) : now_s));
+    const uint64_t old = history.at[SETTINGS] != 0 ? history.at[SETTINGS] & SETTINGS_MASK : own;
+    const uint64_t since_s = history.at[SETTINGS] >> SETTINGS_BITS, loaded_s = limiter->history.loaded_at_s;
+    load(limiter, version, OLD_END, old, &history);
+    raise_to(&history, BORN, ~(version->kept_since_s != 0 ? hr_min(now_s, version->kept_since_s - 1) : now_s));
     if (loaded_s < begin_s) {
-        note_period_end(&facts, begin_s, version->keeps_previous);
+        note_period_end(&history, begin_s, version->keeps_previous);
     }
     if (old != own && !limiter->history.is_load_new && since_s >= hr_max(loaded_s, begin_s)) {
-        return facts;
+        return history;
     }
-    const uint64_t old_end_s = facts.at[OLD_END] / 2;
+    const uint64_t old_end_s = history.at[OLD_END] / 2;
     const bool is_same_calendar = (old ^ own) <= KEEPS;
     if (old_end_s != 0 && old_end_s <= now_s) {
         uint64_t slack_s = version->rule.unit == HR_ANCHORED_MONTH ? ANCHORED_PERIOD_S : 0;
         bool was_absent = old_end_s + slack_s < begin_s && old_end_s <= loaded_s; /* for a whole period */
-        note_period_end(&facts, is_same_calendar ? begin_s : now_s, (old & own & KEEPS) != 0 && !was_absent);
+        note_period_end(&history, is_same_calendar ? begin_s : now_s, (old & own & KEEPS) != 0 && !was_absent);
     }
     if (!is_same_calendar) {
-        note_calendar(&facts, version, now_s);
+        note_calendar(&history, version, now_s);
     }
     /* A node may not have the others' marks yet, so the first settings get the time 0, which replaces none. */
-    raise_to(&facts, SETTINGS, (old == own ? 0 : hr_max(hr_max(now_s, loaded_s), since_s + 1)) << SETTINGS_BITS | own);
-    raise_to(&facts, END, 2 * (uint64_t)version->clock.current.end_s);
-    return facts;
+    raise_to(&history, SETTINGS,
+             (old == own ? 0 : hr_max(hr_max(now_s, loaded_s), since_s + 1)) << SETTINGS_BITS | own);
+    raise_to(&history, END, 2 * (uint64_t)version->clock.current.end_s);
+    return history;
 }
 
 /* The counters of a deleted limit are dropped, so its period is not kept if the name returns. */
 static void commit_version(struct hr_limiter *limiter, struct hr_version *version)
 {
-    struct facts facts = {0};
+    struct history history = {0};
     if (!version->is_retired) {
-        facts = facts_of(limiter, version);
+        history = history_of(limiter, version);
         limiter->history.due_s = hr_min(limiter->history.due_s, (uint64_t)version->clock.current.end_s);
     } else if (version->is_deleted) {
-        load(limiter, version, UNKEPT, 0, &facts);
-        raise_to(&facts, UNKEPT, (uint64_t)version->clock.current.end_s);
+        load(limiter, version, UNKEPT, 0, &history);
+        raise_to(&history, UNKEPT, (uint64_t)version->clock.current.end_s);
     }
-    for (enum fact fact = 0; fact < FACTS; fact++) {
-        hr_marks_raise(limiter->estimates.marks, facts.keys[fact], facts.at[fact]);
+    for (enum field field = 0; field < FIELDS; field++) {
+        hr_marks_raise(limiter->estimates.marks, history.keys[field], history.at[field]);
     }
 }
 
@@ -150,14 +151,15 @@ void hr_history_qualify(struct hr_limiter *limiter, struct hr_version *version, 
         return;
     }
     const struct hr_rule *rule = &version->rule;
-    const struct facts facts = facts_of(limiter, version);
+    const struct history history = history_of(limiter, version);
     const int64_t begin_s = hr_period_numbered(rule->zone, rule->unit, period).begin_s;
     const int64_t last = hr_quota_period_at(rule, hr_quota_anchor_of(period), begin_s - 1);
-    const int64_t mixed_s = facts.at[MIXED] != 0 ? (int64_t)facts.at[MIXED] : INT64_MIN;
-    bool is_mixed = mixed_s >= begin_s || ((facts.at[SETTINGS] & SETTINGS_MASK) ^ settings_of(version)) > KEEPS;
+    const int64_t mixed_s = history.at[MIXED] != 0 ? (int64_t)history.at[MIXED] : INT64_MIN;
+    bool is_mixed = mixed_s >= begin_s || ((history.at[SETTINGS] & SETTINGS_MASK) ^ settings_of(version)) > KEEPS;
     bool is_last_doubtful =
-        mixed_s >= hr_period_numbered(rule->zone, rule->unit, last).begin_s || (int64_t)facts.at[UNKEPT] >= begin_s;
-    row->lacks_previous = is_mixed || (row->previous == 0 && (is_last_doubtful || (int64_t)~facts.at[BORN] >= begin_s));
+        mixed_s >= hr_period_numbered(rule->zone, rule->unit, last).begin_s || (int64_t)history.at[UNKEPT] >= begin_s;
+    row->lacks_previous =
+        is_mixed || (row->previous == 0 && (is_last_doubtful || (int64_t)~history.at[BORN] >= begin_s));
     row->previous = row->lacks_previous ? 0 : row->previous;
     row->is_estimate |= is_mixed || (row->previous > 0 && is_last_doubtful);
 }

@@ -50,8 +50,7 @@ void hr_merge_note_failover(struct hr_limiter *limiter, struct hr_cell *cell, st
     }
     const bool has_totals = version->is_loose && hr_usage_is_on(context->usage) && (cell->flags & HR_CELL_USAGE) != 0;
     if (has_totals) {
-        const struct hr_usage_counter counter = hr_usage_open(cell, version, context);
-        hr_usage_inherit(&counter);
+        hr_usage_inherit(&limiter->usage, hr_usage_open(cell, version, context).record);
     }
     if (!has_totals || (cell->flags & HR_CELL_ASSUMED) != 0) { /* the other regions take assumed units for spent */
         hr_estimates_mark_counter(&limiter->estimates, cell->id);
@@ -62,6 +61,19 @@ static struct hr_usage *record_of(const struct hr_limiter *limiter, const struct
 {
     const struct hr_usage_pool *pool = &limiter->usage;
     return (cell->flags & HR_CELL_USAGE) != 0 ? hr_usage_at(pool, hr_usage_find(pool, cell->id)) : NULL;
+}
+
+void hr_merge_note_crash(struct hr_limiter *limiter, struct hr_cell *cell)
+{
+    struct hr_usage *record = record_of(limiter, cell);
+    if (!is_quota(hr_cell_version(limiter, cell))) {
+        return;
+    }
+    cell->state.quota.recent = 0;
+    hr_limiter_flag_reserved(limiter, cell);
+    if (record != NULL) {
+        hr_usage_inherit(&limiter->usage, record);
+    }
 }
 
 /* `recent`, or `inherited` of a loose quota, travels in words[2] of the snapshot. A quota with a zone needs that word
@@ -191,7 +203,7 @@ static void merge_period(struct hr_usage_counter *counter, const struct hr_usage
         (void)hr_usage_merge_period(counter, saved, true);
     }
     const uint64_t merged = hr_usage_net(counter);
-    if (proof != HR_PROOF_NONE) {
+    if (proof != HR_PROOF_NONE && is_quota(counter->version)) {
         hr_usage_replace_inherited(counter, saved, proof == HR_PROOF_COMPLETE && !hr_defect(MERGE_KEEPS_MORE));
     }
     if (hr_usage_net(counter) != merged) {

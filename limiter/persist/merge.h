@@ -43,6 +43,9 @@ void hr_merge_states(union hr_state *state, union hr_state *theirs, enum hr_proo
 /* For each cell that is taken over from a copy, after its reserved units are charged. */
 void hr_merge_note_failover(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context);
 
+/* For each cell that is restored after a crash. Its record may be older than the last failover. */
+void hr_merge_note_crash(struct hr_limiter *limiter, struct hr_cell *cell);
+
 /* For a cell that a former owner with HR_PROOF_COMPLETE has not sent: it had nothing spent there. */
 void hr_merge_nothing(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context);
 

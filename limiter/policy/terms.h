@@ -20,7 +20,7 @@ enum hr_term_option {
     HR_TERM_BORROWS = 4,     /* its lender is among the request's counters */
     HR_TERM_LENDS = 8,       /* to another of them */
     HR_TERM_LOAN_ASKED = 16, /* and that one, at another owner, is known to need a loan */
-    HR_TERM_SETTLES = 32, /* it corrects an estimate: a charge in shadow (decide/shadow_log.h), or a bucket's refund */
+    HR_TERM_CORRECTS = 32, /* it corrects an estimate: a charge in shadow (decide/shadow_log.h), or a bucket's refund */
     HR_TERM_OPTIONS = 63,
 };
 

@@ -119,7 +119,8 @@ static bool run_round(struct hr_core *first, bool serves, hr_ns now)
 void hr_catch_up_tick(struct hr_core *first, hr_ns now)
 {
     struct hr_catch_up *catch_up = &first->catch_up;
-    bool serves = hr_core_wait_reason(first) == HR_WAIT_NONE && hr_ownership_has_majority(first->ownership, now);
+    bool serves = hr_ownership_wait_state(first->ownership).reason == HR_WAIT_NONE &&
+                  hr_ownership_has_majority(first->ownership, now);
     catch_up->is_current &= serves;
     if (!catch_up->is_current && run_round(first, serves, now) && serves) {
         catch_up->is_current = catch_up->has_served = true;

@@ -20,7 +20,7 @@
 /* By then a working store has confirmed that the node is running. */
 #define STORE_NS HR_NS_PER_S
 
-/* An exact merge would clear the flags that a crash has left on `reserved` counters. */
+/* After a crash, the counters no longer know their change since a failover, so that cannot be merged exactly. */
 void hr_core_mark_own(struct hr_core *core, enum hr_loss loss)
 {
     if (core->is_alone) {
@@ -29,8 +29,11 @@ void hr_core_mark_own(struct hr_core *core, enum hr_loss loss)
     }
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         if (hr_ownership_may_hold(core->ownership, p)) {
-            bool is_merged = loss == HR_LOSS_UNFLUSHED && hr_estimates_failover(core->estimates, p).is_open;
-            hr_estimates_mark_partition(core->estimates, p, is_merged ? HR_LOSS_ANY : loss);
+            hr_estimates_mark_partition(core->estimates, p, loss);
+        }
+        if (loss == HR_LOSS_UNFLUSHED && hr_ownership_may_hold(core->ownership, p) &&
+            hr_estimates_failover(core->estimates, p).is_open) {
+            hr_estimates_close_failover(core->estimates, p, HR_LOSS_ANY);
         }
     }
 }

@@ -56,15 +56,20 @@ static void pass_to_driver(struct hr_core *core, const struct hr_opened *message
     }
 }
 
-static void receive_table(struct hr_core *core, const struct hr_opened *message, struct hr_wall now)
+static void receive_table(struct hr_core *core, const struct hr_opened *message, struct hr_now now)
 {
     if (message->kind == HR_PEER_MESSAGE_CATALOG) {
         hr_replicated_map_receive(&core->replicated_map, message->from, message->body, &core->outbox);
         return;
     }
+    if (message->kind == HR_PEER_MESSAGE_MARKS) {
+        hr_table_exchange_receive(&core->mark_exchange, message->from, message->body, now.wall);
+        hr_core_update_estimates(core, now);
+        return;
+    }
     bool is_lists = message->kind == HR_PEER_MESSAGE_LISTS;
     hr_table_exchange_receive(is_lists ? &core->list_exchange : &core->override_exchange, message->from, message->body,
-                              now);
+                              now.wall);
     hr_core_note_overrides(core);
 }
 
@@ -117,11 +122,8 @@ static void dispatch(struct hr_core *core, const struct hr_opened *message, uint
     case HR_PEER_MESSAGE_CATALOG:
     case HR_PEER_MESSAGE_LISTS:
     case HR_PEER_MESSAGE_OVERRIDES:
-        receive_table(core, message, now.wall);
-        break;
     case HR_PEER_MESSAGE_MARKS:
-        hr_table_exchange_receive(&core->mark_exchange, from, body, now.wall);
-        hr_core_update_estimates(core, now);
+        receive_table(core, message, now);
         break;
     case HR_PEER_MESSAGE_SIGNALS:
         hr_signal_exchange_receive(&core->signals, from, body, now.steady);

@@ -55,7 +55,7 @@ struct hr_core_run {
     uint64_t first_version; /* of the first partition map that the store has seen; UINT64_MAX: none yet */
 };
 
-/* What the first core knows of usage that is still on its way. */
+/* What the first core knows of usage that has not reached its owner yet. */
 struct hr_core_settling {
     bool is_settled;
     bool has_backlog; /* a node that is in contact has something to deliver */

@@ -300,8 +300,8 @@ static void note_touches(const struct hr_coordinator *coordinator, struct hr_tra
         if (touches->at[i].terms.options != 0 && hr_commit_region_level(coordinator->context) < HR_LEVEL_MAX_WAIT) {
             txn->counters[i].touch.terms.options = 0;
         }
-        if (hr_commit_region_level(coordinator->context) < HR_LEVEL_SETTLES) {
-            txn->counters[i].touch.terms.options &= (uint8_t)~HR_TERM_SETTLES;
+        if (hr_commit_region_level(coordinator->context) < HR_LEVEL_CORRECTIONS) {
+            txn->counters[i].touch.terms.options &= (uint8_t)~HR_TERM_CORRECTS;
         }
         txn->options |= txn->counters[i].touch.terms.options;
         txn->counters[i].is_done = txn->counters[i].has_row = txn->counters[i].is_held_up = false;

@@ -21,14 +21,14 @@ static uint64_t hash_of(struct hr_id128 ticket)
     return (hash & HASH_MASK) | (ASKER_MASK + 8); /* never 0 */
 }
 
-static struct hr_executed_entry *set_of(const struct hr_executed *executed, uint64_t word)
+static struct hr_executed_entry *set_of(const struct hr_executed *executed, uint64_t tag)
 {
-    return &executed->entries[((word >> 32) * executed->count >> 32) / SET_ENTRIES * SET_ENTRIES];
+    return &executed->entries[((tag >> 32) * executed->count >> 32) / SET_ENTRIES * SET_ENTRIES];
 }
 
 void hr_executed_restore(struct hr_executed *executed, struct hr_executed_entry entry)
 {
-    struct hr_executed_entry *set = set_of(executed, entry.word);
+    struct hr_executed_entry *set = set_of(executed, entry.tag);
     memmove(set + 1, set, (SET_ENTRIES - 1) * sizeof(*set));
     set[0] = entry;
 }
@@ -40,12 +40,12 @@ void hr_executed_note(struct hr_executed *executed, struct hr_id128 ticket, enum
 
 static enum hr_execution tell(struct hr_executed_entry *entry, uint64_t asker)
 {
-    const uint64_t execution = entry->word & EXECUTION_MASK, told = entry->word & ASKER_MASK;
+    const uint64_t execution = entry->tag & EXECUTION_MASK, told = entry->tag & ASKER_MASK;
     const uint64_t bits = (asker % 0xffff + 1) << 3;
     if (execution != HR_EXECUTED || asker == 0) {
         return execution <= HR_YIELDED ? (enum hr_execution)execution : HR_MAYBE_EXECUTED;
     }
-    entry->word |= told == 0 ? bits : 0;
+    entry->tag |= told == 0 ? bits : 0;
     return told == 0 || told == bits ? HR_EXECUTED : HR_NOT_EXECUTED;
 }
 
@@ -55,11 +55,11 @@ enum hr_execution hr_executed_ask(struct hr_executed *executed, const struct hr_
     const uint64_t hash = hash_of(query->ticket);
     struct hr_executed_entry *set = set_of(executed, hash), *oldest = &set[SET_ENTRIES - 1];
     for (struct hr_executed_entry *entry = set; entry <= oldest; entry++) {
-        if ((entry->word & HASH_MASK) == hash && entry->at >= query->since &&
-            (entry->at <= query->until || (entry->word & EXECUTION_MASK) >= HR_CONTESTED)) {
+        if ((entry->tag & HASH_MASK) == hash && entry->at >= query->since &&
+            (entry->at <= query->until || (entry->tag & EXECUTION_MASK) >= HR_CONTESTED)) {
             return tell(entry, query->asker);
         }
     }
-    bool has_forgotten = executed->unknown_before > query->since || (oldest->word != 0 && oldest->at >= query->since);
+    bool has_forgotten = executed->unknown_before > query->since || (oldest->tag != 0 && oldest->at >= query->since);
     return has_forgotten ? HR_MAYBE_EXECUTED : HR_NOT_EXECUTED;
 }

@@ -24,7 +24,7 @@ enum hr_execution {
 
 struct hr_executed_entry {
     /* From the top: 45 bits of the ticket's hash, 16 of the first asker's, enum hr_execution. 0: empty */
-    uint64_t word;
+    uint64_t tag;
     hr_ns at;
 };
 

@@ -75,7 +75,7 @@ static uint64_t worker_of(const struct hr_journal *journal, struct hr_place owne
     return owner.kind == HR_PLACE_HERE ? journal->config.self : owner.kind == HR_PLACE_AT ? owner.member : 0;
 }
 
-/* One charge of an account is under way at a time, so an owner that does not answer costs no more entries. */
+/* One charge of an account is in flight at a time, so an owner that does not answer costs no more entries. */
 static void step_account(struct hr_journal *journal, struct hr_journal_entry *account, struct hr_now now)
 {
     const struct hr_journal_entry *last = hr_journal_find_entry(journal, account->last_ticket);

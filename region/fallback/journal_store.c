@@ -3,7 +3,7 @@
  *   ENTRY     kind u8, flags u8, key 16, counter 16, limit name u64, terms, units u64, their age i64, period i64,
  *             the entry's age i64, the worker that has it or is asked u64
  *             of a doubt also: ticket 16, age i64, ttl_ms u16, remedy u8
- *   TICKETS   { word u64, age i64 }...; its number is the worker's times 2^32, plus the first one's index */
+ *   TICKETS   { tag u64, age i64 }...; its number is the worker's times 2^32, plus the first one's index */
 #include "base/assert.h"
 #include "base/defect.h"
 #include "base/le.h"
@@ -119,8 +119,8 @@ bool hr_journal_save_executed(struct hr_journal *journal, uint32_t worker, uint3
         const struct hr_store_key key = key_of(HR_JOURNAL_TICKETS, (uint64_t)worker << 32 | *cursor);
         struct hr_le_writer out = begin_record(journal, worker, now);
         for (uint32_t i = hr_min(*cursor + EXECUTED_PER_RECORD, executed->count); i-- > *cursor;) {
-            if (executed->entries[i].word != 0) {
-                hr_le_write_u64(&out, executed->entries[i].word);
+            if (executed->entries[i].tag != 0) {
+                hr_le_write_u64(&out, executed->entries[i].tag);
                 hr_le_write_i64(&out, now - executed->entries[i].at);
             }
         }
@@ -214,8 +214,8 @@ enum hr_err hr_journal_restore(struct hr_journal *journal, const struct hr_journ
     }
     struct hr_le_reader in = hr_le_reader_of(head->body);
     while (head->body.bytes % 16 == 0 && !hr_le_is_at_end(&in)) {
-        const uint64_t word = hr_le_read_u64(&in);
-        hr_executed_restore(&journal->executed, (struct hr_executed_entry){word, read_time(&in, saved_at)});
+        const uint64_t tag = hr_le_read_u64(&in);
+        hr_executed_restore(&journal->executed, (struct hr_executed_entry){tag, read_time(&in, saved_at)});
     }
     return hr_le_is_at_end(&in) ? HR_OK : HR_E_CORRUPT;
 }

@@ -130,8 +130,8 @@ bool hr_ownership_leave(struct hr_ownership *ownership, hr_ns now);
  * will come back with what its store holds. */
 bool hr_ownership_is_last(const struct hr_ownership *ownership);
 
-/* True unless a move or a ballot is under way that the nodes in contact can finish. The last nodes wait for this before
- * they stop, so that each partition has one known holder, whichever of them returns late. */
+/* True unless a move or a ballot is in progress that the nodes in contact can finish. The last nodes wait for this
+ * before they stop, so that each partition has one known holder, whichever of them returns late. */
 bool hr_ownership_is_at_rest(const struct hr_ownership *ownership, hr_ns now);
 
 /* --- request path: O(1) --- */

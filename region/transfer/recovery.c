@@ -242,7 +242,8 @@ static enum hr_proof proof_of(const struct hr_recovery *recovery, struct hr_hand
 {
     const struct hr_case failover = hr_estimates_failover(estimates_of(recovery, head.partition), head.partition);
     bool is_awaited = head.epoch != 0 && failover.version == head.epoch;
-    return is_awaited && failover.is_open && (head.flags & HR_HAND_COMPLETE) != 0 ? HR_PROOF_COMPLETE
+    bool is_complete = (head.flags & HR_HAND_COMPLETE) != 0 && !estimates_of(recovery, head.partition)->has_crashed;
+    return is_awaited && failover.is_open && is_complete ? HR_PROOF_COMPLETE
            : is_awaited || (head.epoch != 0 && head.epoch <= recovery->failed_epochs[head.partition])
                ? HR_PROOF_PREDATES
                : HR_PROOF_NONE;
