@@ -34,45 +34,26 @@ bool hr_merge_is_worthwhile(const struct hr_limiter *limiter, const struct hr_ce
             hr_state_reset_ms(&cell->state, &version->rule, context) >= HR_MERGE_RESET_MS_MIN);
 }
 
-void hr_merge_note_failover(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context)
-{
-    if (!is_quota(hr_cell_version(limiter, cell))) {
-        return;
-    }
-    cell->state.quota.recent = 0;
-    if ((cell->flags & HR_CELL_USAGE) == 0) {
-        hr_limiter_flag_reserved(limiter, cell);
-        return;
-    }
-    const struct hr_version *version = hr_cell_update(limiter, cell, context);
-    if (version == NULL || hr_quota_is_over(context->clock, cell->state.quota.period)) {
-        return;
-    }
-    const bool has_totals = version->is_loose && hr_usage_is_on(context->usage) && (cell->flags & HR_CELL_USAGE) != 0;
-    if (has_totals) {
-        hr_usage_inherit(&limiter->usage, hr_usage_open(cell, version, context).record);
-    }
-    if (!has_totals || (cell->flags & HR_CELL_ASSUMED) != 0) { /* the other regions take assumed units for spent */
-        hr_estimates_mark_counter(&limiter->estimates, cell->id);
-    }
-}
-
 static struct hr_usage *record_of(const struct hr_limiter *limiter, const struct hr_cell *cell)
 {
     const struct hr_usage_pool *pool = &limiter->usage;
     return (cell->flags & HR_CELL_USAGE) != 0 ? hr_usage_at(pool, hr_usage_find(pool, cell->id)) : NULL;
 }
 
-void hr_merge_note_crash(struct hr_limiter *limiter, struct hr_cell *cell)
+void hr_merge_note_failover(struct hr_limiter *limiter, struct hr_cell *cell)
 {
     struct hr_usage *record = record_of(limiter, cell);
     if (!is_quota(hr_cell_version(limiter, cell))) {
         return;
     }
     cell->state.quota.recent = 0;
-    hr_limiter_flag_reserved(limiter, cell);
-    if (record != NULL) {
-        hr_usage_inherit(&limiter->usage, record);
+    if (record == NULL) {
+        hr_limiter_flag_reserved(limiter, cell);
+        return;
+    }
+    hr_usage_inherit(&limiter->usage, record);
+    if ((cell->flags & HR_CELL_ASSUMED) != 0) { /* the other regions take assumed units for spent */
+        hr_estimates_mark_counter(&limiter->estimates, cell->id);
     }
 }
 

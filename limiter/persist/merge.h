@@ -40,11 +40,8 @@ bool hr_merge_usage(struct hr_limiter *limiter, struct hr_cell *cell, const stru
 void hr_merge_states(union hr_state *state, union hr_state *theirs, enum hr_proof proof,
                      const struct hr_version *version, const struct hr_context *context);
 
-/* For each cell that is taken over from a copy, after its reserved units are charged. */
-void hr_merge_note_failover(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context);
-
-/* For each cell that is restored after a crash. Its record may be older than the last failover. */
-void hr_merge_note_crash(struct hr_limiter *limiter, struct hr_cell *cell);
+/* For each cell that is taken over from a copy or restored after a crash, once its reserved units are charged. */
+void hr_merge_note_failover(struct hr_limiter *limiter, struct hr_cell *cell);
 
 /* For a cell that a former owner with HR_PROOF_COMPLETE has not sent: it had nothing spent there. */
 void hr_merge_nothing(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context);

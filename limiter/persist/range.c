@@ -211,7 +211,7 @@ static void take_ownership(struct hr_limiter *limiter, struct hr_range range, bo
     for (; cell != NULL; cell = hr_table_walk_on(&limiter->table, &walk, cell + 1)) {
         charge_copy(limiter, cell, &context);
         if (is_failover && !is_local(limiter, cell)) {
-            hr_merge_note_failover(limiter, cell, &context);
+            hr_merge_note_failover(limiter, cell);
         }
         cell->flags &= (uint16_t)~HR_CELL_APPLIED;
         mark_for_saving(limiter, cell);

@@ -270,7 +270,7 @@ static void replace_state(struct intake *in, struct hr_cell *cell)
     keep_reserved(in, cell, is_charged ? 0 : snapshot->reserved_units);
     hr_limiter_charge_reserved(cell, in->version, is_charged ? snapshot->reserved_units : 0, &in->context);
     if (in->source->is_stored && limiter->estimates.has_crashed) {
-        hr_merge_note_crash(limiter, cell);
+        hr_merge_note_failover(limiter, cell);
     }
 }
 

@@ -151,9 +151,10 @@ static const struct hr_store_batch *next_main_batch(struct hr_core *core, struct
     return batch;
 }
 
+/* A store that fails stays busy. */
 static void note_busy(struct hr_core *core, hr_ns since)
 {
-    if (core->journal != NULL) {
+    if (core->journal != NULL && (since == 0 || hr_journal_progress(core->journal)->busy_since == 0)) {
         hr_journal_progress(core->journal)->busy_since = since;
     }
 }
@@ -222,7 +223,9 @@ void hr_core_finish_batch(struct hr_core *core, struct hr_now now)
 void hr_core_persisted(struct hr_core *core, uint64_t ticket, enum hr_err err, struct hr_now now)
 {
     core->now = now;
-    note_busy(core, 0);
+    if (err == HR_OK) {
+        note_busy(core, 0);
+    }
     if (ticket == core->run.ticket && ticket != 0) {
         hr_core_run_saved(core, err == HR_OK, now.steady);
         if (core->journal != NULL) {

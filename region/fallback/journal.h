@@ -129,7 +129,7 @@ struct hr_journal_progress {
     uint64_t queued, stored; /* changes of entries, since the start */
     uint64_t billed;         /* those among `queued` that concern quotas */
     hr_ns billed_at;         /* the last of them */
-    hr_ns busy_since;        /* set by the caller: the store has had a batch since then; 0: it has none */
+    hr_ns busy_since;        /* set by the caller: the store has taken no batch since then; 0: it is idle */
     bool is_open;            /* set by the caller */
     bool is_awaited;         /* an answer waits for the store; cleared by the caller */
 };

@@ -238,15 +238,19 @@ void hr_recovery_tick(struct hr_recovery *recovery, uint64_t budget, hr_ns now)
 
 /* --- receiving --- */
 
+/* The counters know their change since the open failover only. A holder of an earlier release records none. */
 static enum hr_proof proof_of(const struct hr_recovery *recovery, struct hr_hand_head head)
 {
-    const struct hr_case failover = hr_estimates_failover(estimates_of(recovery, head.partition), head.partition);
-    bool is_awaited = head.epoch != 0 && failover.version == head.epoch;
-    bool is_complete = (head.flags & HR_HAND_COMPLETE) != 0 && !estimates_of(recovery, head.partition)->has_crashed;
-    return is_awaited && failover.is_open && is_complete ? HR_PROOF_COMPLETE
-           : is_awaited || (head.epoch != 0 && head.epoch <= recovery->failed_epochs[head.partition])
-               ? HR_PROOF_PREDATES
-               : HR_PROOF_NONE;
+    const struct hr_estimates *estimates = estimates_of(recovery, head.partition);
+    const struct hr_case failover = hr_estimates_failover(estimates, head.partition);
+    if (head.epoch == 0 || estimates->has_crashed) {
+        return HR_PROOF_NONE;
+    }
+    if (failover.is_open && failover.version == head.epoch) {
+        return (head.flags & HR_HAND_COMPLETE) != 0 ? HR_PROOF_COMPLETE : HR_PROOF_PREDATES;
+    }
+    bool is_unrecorded = failover.version < head.epoch && head.epoch <= recovery->failed_epochs[head.partition];
+    return is_unrecorded ? HR_PROOF_PREDATES : HR_PROOF_NONE;
 }
 
 /* A sender that has crashed brings all but its last changes. One without any proof leaves its failover open, if there
@@ -258,13 +262,13 @@ static void end_merge(struct hr_recovery *recovery, struct hr_hand_head head, bo
     if (proof_of(recovery, head) == HR_PROOF_NONE) {
         return;
     }
-    if (failover.version != head.epoch || (failover.is_open && !has_all)) {
+    if (failover.version != head.epoch || !has_all) {
         hr_estimates_mark_partition(estimates, head.partition, HR_LOSS_ANY);
     } else if (proof_of(recovery, head) == HR_PROOF_COMPLETE) {
         hr_limiter_range_end_merge(hr_holdings_limiter(recovery->hand->holdings, head.partition),
                                    hr_partition_range(head.partition), now);
         hr_estimates_close_failover(estimates, head.partition, HR_LOSS_MEMORY);
-    } else if (failover.is_open) {
+    } else {
         hr_estimates_close_failover(estimates, head.partition, HR_LOSS_UNFLUSHED);
     }
 }
