@@ -64,7 +64,7 @@ MODES = (
     Mode("ids", ("", *samples("hot", "hot-first")), nodes=(1, 3, 3, 4), rps=(1000,), seconds=(150,), more="--ids"),
     Mode("hot-loose", samples("hot-loose"), regions=(2,), nodes=(2, 3), rps=(2000,), seconds=(40,), more="--keys 10"),
     Mode("strict", ("--caps",), regions=(2, 3), nodes=(2, 3), rps=(30, 100, 200), seconds=(60, 90)),
-    Mode("loose", ("--loose", *samples("loose-small")), regions=(2, 3), nodes=(2, 3), rps=(30, 100, 200),
+    Mode("loose", ("--loose", *samples("loose-small")), regions=(1, 2, 3), nodes=(2, 3), rps=(30, 100, 200),
          seconds=(60, 90)),
     Mode("customers", ("--loose",), regions=(2, 3), nodes=(2, 3), rps=(100, 200), seconds=(60, 90),
          faults=("all", "half", "cut"), workload="customers"),

@@ -11,6 +11,7 @@ enum field {
     UNKEPT,   /* when a period last ended that was not kept */
     END,      /* of a calendar: twice the end of its latest period, plus 1 if it was replaced during that period */
     MIXED,    /* of a calendar: when it last took over counts that are not those of its own period */
+    LOST,     /* of a calendar: the end of the latest period in which counters were lost to full memory */
     OLD_END,  /* the END of the calendar that is being replaced */
     FIELDS,
 };
@@ -72,6 +73,12 @@ static void note_calendar(struct history *history, const struct hr_version *vers
     history->at[OLD_END] |= 1;
 }
 
+static bool has_lost_counters(const struct hr_limiter *limiter, const struct hr_version *version)
+{
+    const struct hr_account *account = &limiter->budget.accounts[version->account];
+    return account->evicted > 0 || (limiter->set->limits[version->limit].mode == HR_SHADOW && account->refused > 0);
+}
+
 /* The history of a limit in force, with what this node has to add. Its settings replace older ones: those from before
  * its last load, or from before the end of its last period. */
 static struct history history_of(const struct hr_limiter *limiter, struct hr_version *version)
@@ -106,6 +113,7 @@ static struct history history_of(const struct hr_limiter *limiter, struct hr_ver
     /* A node may not have the others' marks yet, so the first settings get the time 0, which replaces none. */
     raise_to(&history, SETTINGS,
              (old == own ? 0 : hr_max(hr_max(now_s, loaded_s), since_s + 1)) << SETTINGS_BITS | own);
+    raise_to(&history, LOST, has_lost_counters(limiter, version) ? (uint64_t)version->clock.current.end_s : 0);
     raise_to(&history, END, 2 * (uint64_t)version->clock.current.end_s);
     return history;
 }
@@ -126,11 +134,11 @@ static void commit_version(struct hr_limiter *limiter, struct hr_version *versio
     }
 }
 
-void hr_history_commit(struct hr_limiter *limiter, struct hr_now now)
+void hr_history_commit(struct hr_limiter *limiter, bool is_stopping, struct hr_now now)
 {
     const uint64_t now_s = (uint64_t)(hr_limiter_set_time(limiter, now).wall.ns / HR_NS_PER_S);
     const uint64_t due_s = limiter->history.due_s;
-    bool is_due = limiter->history.is_load_new || now_s >= due_s || now_s + REVIEW_S < due_s;
+    bool is_due = is_stopping || limiter->history.is_load_new || now_s >= due_s || now_s + REVIEW_S < due_s;
     if (!is_due || limiter->estimates.marks == NULL || limiter->common_wall.is_awaited) {
         return;
     }
@@ -161,5 +169,7 @@ void hr_history_qualify(struct hr_limiter *limiter, struct hr_version *version, 
     row->lacks_previous =
         is_mixed || (row->previous == 0 && (is_last_doubtful || (int64_t)~history.at[BORN] >= begin_s));
     row->previous = row->lacks_previous ? 0 : row->previous;
-    row->is_estimate |= is_mixed || (row->previous > 0 && is_last_doubtful);
+    const int64_t from_s = version->keeps_previous ? hr_period_numbered(rule->zone, rule->unit, last).begin_s : begin_s;
+    row->is_estimate |=
+        (int64_t)history.at[LOST] > hr_max(from_s, (int64_t)0) || is_mixed || (row->previous > 0 && is_last_doubtful);
 }

@@ -17,7 +17,7 @@ struct hr_history {
 };
 
 /* Writes what is new to the table. Call it on every tick, while the node's other workers are paused. */
-void hr_history_commit(struct hr_limiter *limiter, struct hr_now now);
+void hr_history_commit(struct hr_limiter *limiter, bool is_stopping, struct hr_now now);
 
 /* Private to the limiter: marks a quota's reading as an estimate, or takes its `previous` away, as the history demands.
  * `period` is the counter's current one. */

@@ -100,7 +100,8 @@ void hr_merge_nothing(struct hr_limiter *limiter, struct hr_cell *cell, struct h
 {
     struct hr_version *version =
         is_quota(hr_cell_version(limiter, cell)) ? hr_cell_update(limiter, cell, context) : NULL;
-    if (version == NULL || (cell->flags & HR_CELL_USAGE) != 0 || version->is_loose ||
+    if (version == NULL || (cell->flags & HR_CELL_USAGE) != 0 ||
+        (version->is_loose && hr_usage_is_on(context->usage)) ||
         !hr_merge_is_worthwhile(limiter, cell, version, context)) {
         return;
     }

@@ -2,6 +2,7 @@
 
 #include "base/defect.h"
 #include "limiter/loose/codec.h"
+#include "limiter/loose/usage.h"
 #include "limiter/memory/accounts.h"
 #include "limiter/memory/cell_check.h"
 #include "limiter/memory/previous.h"
@@ -309,7 +310,10 @@ static enum hr_err merge_state(struct intake *in, struct hr_cell *cell)
         return HR_E_NOT_FOUND;
     }
     const bool is_quota = hr_algorithm_has_calendar(version->rule.algorithm);
-    const enum hr_proof proof = in->has_totals ? HR_PROOF_NONE : in->arrival->proof;
+    /* A period may arrive twice, open and closed. Then the greater count wins (memory/previous.c). */
+    const bool is_repeated = in->arrival->proof == HR_PROOF_COMPLETE && (cell->flags & HR_CELL_APPLIED) != 0;
+    const enum hr_proof known = is_repeated ? HR_PROOF_PREDATES : in->arrival->proof;
+    const enum hr_proof proof = in->has_totals && hr_usage_is_on(in->context.usage) ? HR_PROOF_NONE : known;
     union hr_state theirs = {.quota = {0}};
     hr_limiter_decode_snapshot(in->snapshot, version, in->age_ns, &in->context, &theirs);
     bool has_refunds =
@@ -318,7 +322,7 @@ static enum hr_err merge_state(struct intake *in, struct hr_cell *cell)
         hr_state_clear(&theirs, &version->rule, &in->context);
         return HR_OK;
     }
-    if (!hr_merge_usage(in->limiter, cell, version, &theirs, in->snapshot, in->arrival->proof, &in->context)) {
+    if (!hr_merge_usage(in->limiter, cell, version, &theirs, in->snapshot, known, &in->context)) {
         hr_state_clear(&theirs, &version->rule, &in->context);
         return HR_OK;
     }

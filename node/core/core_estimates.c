@@ -202,7 +202,7 @@ void hr_core_update_estimates(struct hr_core *core, struct hr_now now)
     const bool may_commit = core->is_alone || core->store.is_draining || has_majority;
     for (uint32_t i = 0; may_commit && i < core->slice.count; i++) {
         hr_estimates_commit(core->all[i]->estimates);
-        hr_history_commit(core->all[i]->limiter, now);
+        hr_history_commit(core->all[i]->limiter, core->store.is_draining || core->settling.leave_at != 0, now);
     }
     if (settling->changes != core->marks.changes) {
         settling->changes = core->marks.changes;

@@ -252,7 +252,7 @@ bool hr_core_next_packet(struct hr_core *core, struct hr_now now, struct hr_pack
         hr_assert(message.channel == info->channel || message.kind == HR_PEER_MESSAGE_SWIM ||
                   message.kind == HR_PEER_MESSAGE_CATCH_UP);
         *ret_packet = (struct hr_packet){.kind = message.kind, .is_inside = worker < core->slice.count};
-        if (ret_packet->is_inside && info->receiver == HR_RECEIVER_NODE) {
+        if (ret_packet->is_inside && (info->receiver == HR_RECEIVER_NODE || core->slice.count == 1)) {
             continue; /* a reply to a sender that used one of this node's own ids */
         }
         if (ret_packet->is_inside) {

@@ -225,6 +225,10 @@ void hr_doubt_step(struct hr_journal *journal, struct hr_journal_entry *entry, s
     } else if (entry->doubt.member == 0 && !contest(journal, entry, now.steady)) {
         end_executed(journal, entry, now);
     }
+    if (entry->kind == HR_ENTRY_DOUBT && entry->sent_to == journal->config.self) { /* it was the owner for a while */
+        const struct hr_executed_query query = {entry->doubt.ticket, entry->doubt.since, INT64_MAX, 0};
+        take_verdict(journal, entry, hr_executed_ask(&journal->executed, &query), now);
+    }
     while (entry->kind == HR_ENTRY_DOUBT && has_owner &&
            (entry->sent_to == 0 || is_gone(journal, entry, now.steady, &verdict))) {
         take_verdict(journal, entry, verdict, now);

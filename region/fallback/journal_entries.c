@@ -121,6 +121,7 @@ void hr_journal_queue(struct hr_journal *journal, uint64_t to, const struct hr_j
 void hr_journal_send(struct hr_journal *journal, struct hr_journal_entry *entry, uint64_t to,
                      const struct hr_journal_item *item, hr_ns now)
 {
+    hr_assert(to != journal->config.self);
     if ((to == entry->sent_to && now < entry->resend_at) || !hr_places_in_contact(&journal->config.places, to, now)) {
         return;
     }

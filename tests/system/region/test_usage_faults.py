@@ -232,6 +232,17 @@ class Reserved(Usage):
         self.pause(self.cluster.nodes[2])
         self.assert_exact_or_marked_everywhere(far)
 
+    def test_quotas_of_one_region_are_exact_after_pauses_under_load(self):
+        nodes = self.start(TOKENS + ", scope: global, cap: loose", BUDGET)
+        with concurrent.futures.ThreadPoolExecutor() as threads:
+            for node in nodes[1:]:
+                paused = threads.submit(self.pause, node)
+                while not paused.done():
+                    requests = [call(name) for name in customers(60)]
+                    self.note_checks(requests, self.ask_all(nodes[:1], "check", requests), ("tokens", "budget"))
+                self.cluster.settle()
+        self.assert_exact()
+
     def test_a_regional_quota_is_exact_after_a_pause(self):
         nodes = self.start(RESERVED)
         self.spend(nodes, [call(name, 1000) for name in customers(60)])
@@ -369,6 +380,13 @@ class Marks(Usage):
         figures = self.figures(nodes[0])
         self.assert_as_told({key: figure for key, figure in figures.items() if not figure.is_estimate})
         self.assertEqual(sum(figure.used for figure in figures.values()), status["fallback_pending"])
+
+    def test_counters_that_found_no_room_stay_marked_after_a_restart(self):
+        region = self.cluster = self.region(case.limits_file(TOKENS + ", mode: shadow"), size=1, counters="2k").start()
+        self.spend(region.nodes, [call(name, 1000) for name in customers(3000)])
+        region.nodes[0].stop()
+        region.start()
+        self.assert_marked(region.nodes[0], set(self.ledger))
 
     def test_a_standalone_node_marks_its_figures_after_a_crash_but_not_after_a_stop(self):
         node = self.region(case.limits_file(TOKENS), size=1).nodes[0]

@@ -33,7 +33,7 @@ static void empty_marks(void)
 
 static void tick(struct fixture *fixture)
 {
-    hr_history_commit(fixture->limiter, fixture->now);
+    hr_history_commit(fixture->limiter, false, fixture->now);
 }
 
 static void load(struct fixture *fixture, enum hr_calendar_unit unit, bool keeps)
