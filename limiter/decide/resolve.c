@@ -246,7 +246,9 @@ static enum hr_err identify_by_key(struct hr_limiter *limiter, struct hr_touched
     touched->id =
         hr_keyed_hash(&touched->version->name_key, resolver->key_words, hr_key_text_end(&text, resolver->key_words));
     const struct hr_span shard_by = touched->limit->shard_by;
-    const struct hr_span *tenant = shard_by.bytes > 0 ? hr_staged_key(&resolver->staged, shard_by) : NULL;
+    const struct hr_span *tenant = hr_limit_has_in_key(touched->limit, shard_by)
+                                       ? hr_staged_key_of(&resolver->staged, touched->limit, shard_by)
+                                       : hr_staged_key(&resolver->staged, shard_by);
     touched->id = place(limiter, touched->version, touched->id, tenant, &(struct hashed_tenant){0});
     return HR_OK;
 }

@@ -1,7 +1,5 @@
 #include "limiter/policy/stage.h"
 
-#include <string.h>
-
 #include "base/assert.h"
 #include "base/inline.h"
 #include "limiter/policy/fold.h"
@@ -44,8 +42,10 @@ const struct hr_span *hr_staged_key_of(const struct hr_staged *staged, const str
 {
     const struct hr_span *key = hr_staged_key(staged, name), *second = hr_staged_second(staged, name);
     for (uint32_t i = 0; second != NULL && i < limit->when_count; i++) {
-        if (hr_span_equal(limit->when[i].attribute, name) && !holds_for(staged, &limit->when[i], key, NULL)) {
-            return second == staged->get ? second : hr_staged_value(staged, name);
+        const struct hr_condition *condition = &limit->when[i];
+        if (hr_span_equal(condition->attribute, name) && !holds_for(staged, condition, key, NULL) &&
+            holds_for(staged, condition, second, NULL)) {
+            return second;
         }
     }
     return key;
@@ -201,8 +201,7 @@ static void apply_rules(struct hr_staged *staged, const struct hr_policy *policy
             staged->get = add_second(staged, policy, attribute->name,
                                      attribute->value.at[0] == 'H' ? HR_SPAN("GET") : HR_SPAN("get"));
         } else if (request->full_path.bytes > 0 && hr_span_equal(attribute->name, HR_SPAN("path"))) {
-            staged->keys = memmove(staged->own_keys, staged->keys, staged->attribute_count * sizeof(*staged->keys));
-            staged->own_keys[i].value = *add_second(staged, policy, attribute->name, request->full_path);
+            (void)add_second(staged, policy, attribute->name, request->full_path);
         }
     }
     staged->rule = policy == NULL ? NULL : HR_STAGED_FIRST(staged, policy->rules, policy->rule_count);

@@ -61,11 +61,10 @@ const struct hr_span *hr_staged_value(const struct hr_staged *staged, struct hr_
 /* NULL: the attribute has no second value. */
 const struct hr_span *hr_staged_second(const struct hr_staged *staged, struct hr_span name);
 
-/* An attribute as keys see it: `path` is the full one. NULL: the request has no such attribute. */
+/* An attribute as keys see it. NULL: the request has no such attribute. */
 const struct hr_span *hr_staged_key(const struct hr_staged *staged, struct hr_span name);
 
-/* The same for one limit, which counts by the attribute's other value if its condition needs that. HEAD then shares the
- * counter of GET, and the prefixes of a mount such as /:language share one. */
+/* The same for one limit, which counts by the attribute's second value if its condition holds only for that. */
 const struct hr_span *hr_staged_key_of(const struct hr_staged *staged, const struct hr_limit *limit,
                                        struct hr_span name);
 

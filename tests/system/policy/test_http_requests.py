@@ -4,6 +4,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "region"))
 import case  # noqa: E402  its folder is known only now
+import cluster  # noqa: E402
 import rpc  # noqa: E402
 
 LIMITS = case.limits_file(
@@ -13,7 +14,9 @@ LIMITS = case.limits_file(
     " cost: [{when: {path: /api/login}, cost: 10}]",
     "name: others, key: [ip], when: {path: {not: [/login, '/api/x*']}}, quota: 100/year",
     "name: each-path, key: [user, path], quota: 100/year",
-    "name: each-form, key: [user, path], when: {path: [/reset, /join]}, quota: 100/year",
+    "name: each-form, key: [user, path], when: {path: [/reset, /join, /de/reset]}, quota: 100/year",
+    "name: each-shop, key: [user, path], when: {path: '/shops/*'}, quota: 100/year",
+    "name: each-site, key: [user, path], shard_by: path, when: {path: '/sites/*'}, quota: 100/year",
     "name: reads, key: [reader], when: {method: GET}, quota: 4/year",
     "name: heads, key: [reader], when: {method: HEAD}, quota: 100/year",
     "name: writes, key: [reader], when: {method: {not: GET}}, quota: 100/year",
@@ -55,7 +58,8 @@ class Requests(case.Case):
         return [(row["name"], row["remaining"]) for row in self.ask("check", attributes, **params)["limits"]]
 
     def test_all(self):
-        for part in self.both_paths_apply, self.keys_with_a_path, self.head_is_a_get, self.invalid_attributes:
+        for part in (self.both_paths_apply, self.keys_with_a_path, self.overrides_with_a_path, self.head_is_a_get,
+                     self.invalid_attributes):
             with self.subTest(part.__name__):
                 part()
 
@@ -74,17 +78,28 @@ class Requests(case.Case):
             self.ask("check", {"ip": 9, "path": "/x"}, full_path="/api/x", other_full_path="/api/login")
 
     def keys_with_a_path(self):
-        for mount in "/users", "/orders":
-            self.assertEqual(self.left({"user": "a", "path": "/"}, full_path=mount), [("each-path", 99)])
-        for left, language in enumerate(("/de", "/en"), 1):
-            self.assertEqual(self.left({"user": "a", "path": "/reset"}, full_path=language + "/reset"),
-                             [("each-path", 99), ("each-form", 100 - left)])
-        usage = self.ask("usage", {"user": "a", "path": "/reset"}, full_path="/de/reset",
-                         limits=["each-path", "each-form"])
-        self.assertEqual([row["used"] for row in usage["limits"]], [1, 2])
-        text = self.ask("explain", {"user": "a", "path": "/reset"}, full_path="/de/reset", detail=True)["text"]
-        for name, path in ("each-path", "/de/reset"), ("each-form", "/reset"):
+        form = {"user": "a", "path": "/reset"}
+        self.assertEqual(self.left(form), [("each-path", 99), ("each-form", 99)])
+        for left, prefix in (98, "/de"), (97, "/en"):
+            self.assertEqual(self.left(form, full_path=prefix + "/reset"), [("each-path", left), ("each-form", left)])
+        for left, prefix in (96, "/shops/a"), (95, "/shops/b"):
+            self.assertEqual(self.left(form, full_path=prefix + "/reset"),
+                             [("each-path", left), ("each-form", left), ("each-shop", 99)])
+        for name, path in ("each-shop", "/shops/c/cart"), ("each-site", "/sites/c/cart"):
+            self.assertIn((name, 99), self.left({"user": "a", "path": path}))
+            self.assertIn((name, 98), self.left({"user": "a", "path": "/cart"}, full_path=path))
+        usage = self.ask("usage", form, full_path="/shops/a/reset", limits=["each-path", "each-form", "each-shop"])
+        self.assertEqual([row["used"] for row in usage["limits"]], [5, 5, 1])
+        text = self.ask("explain", form, full_path="/shops/a/reset", detail=True)["text"]
+        for name, path in ("each-path", "/reset"), ("each-shop", "/shops/a/reset"):
             self.assertRegex(text, f'{name}: touched\n  key user.*\n  key path.*"{path}"')
+
+    def overrides_with_a_path(self):
+        node, cart = self.nodes[0], {"user": "b", "path": "/cart"}
+        for name, path, amount in ("each-path", "/cart", 7), ("each-shop", "/shops/a/cart", 9):
+            node.ask("overrides.set", limit=name, attributes=cart | {"path": path}, amount=amount)
+        cluster.until("the overrides have reached the counters' owners", lambda: [7, 9] == [
+            row["limit"] for row in node.ask("usage", attributes=cart, full_path="/shops/a/cart")["limits"]])
 
     def head_is_a_get(self):
         for reader in range(6):
