@@ -54,3 +54,4 @@ limits:
   - {name: prompts, key: api_key, when: {host: tokens}, rate: 1/d, burst: 100}
   - {name: base, key: api_key, when: {host: required}, rate: 1/d, burst: 100}
   - {name: trial, key: account, when: {host: required}, rate: 1/d, mode: shadow}
+  - {name: queue, key: api_key, when: {host: queue}, algorithm: leaky_bucket, rate: 1/s, burst: 200}

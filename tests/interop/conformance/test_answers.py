@@ -1,6 +1,7 @@
 """Forward auth and each middleware give the same statuses, headers and bodies, hold slots and report outcomes.
 
     python3 test_answers.py BUILD [--only NAME]... [UNITTEST_ARGUMENT...]"""
+import concurrent.futures
 import contextlib
 import math
 import re
@@ -11,6 +12,7 @@ import servers
 import suite
 
 SCENARIOS = suite.load("answers.json")
+QUEUE = {"only": "middleware", "options": {"max_delay_ms": 2000, "cost": 2, "inner": {"cost": 3}}}
 
 
 def is_full(node, host):
@@ -22,7 +24,7 @@ def is_full(node, host):
 class Answers(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.sites = servers.Sites(cls.enterClassContext(contextlib.ExitStack()), "answers.yaml", SCENARIOS)
+        cls.sites = servers.Sites(cls.enterClassContext(contextlib.ExitStack()), "answers.yaml", [*SCENARIOS, QUEUE])
 
     def run_scenario(self, scenario):
         site, chosen = self.sites.of(scenario)
@@ -45,6 +47,27 @@ class Answers(unittest.TestCase):
                     else:
                         headers = [(step.get("key_in", "X-Api-Key"), key), *step.get("more_headers", ())]
                         self.send(server, {"host": scenario["host"], "headers": headers, **step})
+
+    def test_a_second_instance_gives_back_no_turn_that_a_call_is_behind(self):
+        site, chosen = self.sites.of(QUEUE)
+        for server, result in zip(chosen, suite.at_once(lambda one: self.book_behind(site.node, one), chosen)):
+            with self.subTest(server.name):
+                result.result()
+
+    def book_behind(self, node, server):
+        """Books 100 seconds while the first instance waits for its turn."""
+        key = suite.new_key()
+
+        def book(cost, **more):
+            return node.ask("check", attributes={"api_key": key, "host": "queue"}, cost=cost, **more)
+        book(1)
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            response = pool.submit(server.send, {"host": "queue", "headers": [("X-Api-Key", key)]})
+            suite.cluster.until("the first instance has booked", lambda: response.done() or
+                                book(0, peek=True)["limits"][0]["reset_after_ms"] > 1000)
+            ends_at = time.monotonic() + book(100)["delay_ms"] / 1000 + 100
+            self.assertIn(response.result().status, (200, 429))
+        self.assertGreaterEqual(book(1)["delay_ms"] / 1000 + time.monotonic(), ends_at - 0.002)
 
     def wait_for(self, node, states, host, key):
         attributes = {"api_key": key, "user": key, "account": key, "host": host, "path": "/guess"}

@@ -118,7 +118,8 @@ func (g *Gate) reopen(ctx context.Context, payments []*payment, earlier, q *ques
 	if len(refunds) == 0 {
 		return
 	}
-	opts := append(earlier.adjustment(), headroom.Limits(refunds...), headroom.Age(time.Since(payments[0].at)))
+	opts := append(earlier.adjustment(), headroom.Limits(refunds...), headroom.Age(time.Since(payments[0].at)),
+		headroom.Param("delay_left_ms", 0)) // A bucket then keeps a turn that another call is booked behind.
 	if _, err := g.client.Refund(ctx, earlier.attributes, opts...); err != nil && !errors.Is(err, context.Canceled) {
 		g.log.Warn("cannot refund the cost of an outer middleware", err)
 	}

@@ -117,7 +117,7 @@ export class Charges {
    * Forgets those charges of an earlier check that do not cover this one, and refunds them if they are on the same
    * counter. To charge only the difference would make a limit with a `cost` of its own pay twice.
    */
-  async #reopen(session: Session, rows: Limit[], { params: earlier, answeredAt }: Checked, params: Fields) {
+  async #reopen(session: Session, rows: Limit[], { params: earlier, answeredAt, decision }: Checked, params: Fields) {
     const same = await sameCounters(session, rows.map(({ name }) => name), earlier, params);
     const cost = costOf(earlier);
     const mayCostMore = cost < costOf(params) || (same !== undefined && cost === costOf(params));
@@ -133,6 +133,9 @@ export class Charges {
     if (limits.length === 0) return;
     const { attributes, full_path } = earlier;
     const age_ms = Math.floor(performance.now() - answeredAt);
-    await session.quietly("give units back", session.call("refund", { attributes, full_path, cost, limits, age_ms }));
+    // With this, a bucket keeps a turn that another call is booked behind.
+    const delay_left_ms = Math.max(0, decision.delayMs - age_ms);
+    const refund = session.call("refund", { attributes, full_path, cost, limits, age_ms, delay_left_ms });
+    await session.quietly("give units back", refund);
   }
 }

@@ -52,7 +52,8 @@ class Charges:
 
     def _reopen(self, core: Failover, paid: dict[str, Charge], earlier: Params, params: Params) -> Steps[None]:
         """Forgets those charges of an earlier check that do not cover this one, and refunds them if they are on the
-        same counter. Charging the difference instead would make a limit with a cost of its own pay twice."""
+        same counter. Charging the difference instead would make a limit with a cost of its own pay twice. With
+        delay_left_ms, a bucket keeps a turn that another call is booked behind."""
         same_counter = yield from _same_counters(core, list(paid), earlier, params)
         may_cost_more = earlier["cost"] < params["cost"] or (
             same_counter is not None and earlier["cost"] == params["cost"])
@@ -63,7 +64,7 @@ class Charges:
             elif may_cost_more and charge.row.allowed and not charge.row.lease:
                 del self.charges[name]
                 refunds.append(("refund", {**subject(earlier), "cost": earlier["cost"], "limits": [name],
-                                           "age_ms": round((core.clock() - charge.at) * 1000)}))
+                                           "age_ms": round((core.clock() - charge.at) * 1000), "delay_left_ms": 0}))
         for outcome in (yield from core.pipeline(refunds)) if refunds else ():
             if isinstance(outcome, Error):
                 core.warn(f"cannot give units back: {outcome}")
