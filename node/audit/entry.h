@@ -1,4 +1,4 @@
-/* Entries of the decision log: one line of JSON each, with its newline (docs/internals/observability.md). Every line
+/* Entries of the decision log: one line of JSON each, with its newline (docs/reference/logs.md). Every line
  * begins with {"ts":"..." and a time of fixed length, which searches rely on.
  *
  * Thread: any; an author belongs to one at a time. Pure. Memory: the packer's, which serves as a bounded text. */

@@ -55,7 +55,7 @@ struct hr_query_context {
     struct hr_wall now;
 };
 
-/* Reads the params of audit.search (docs/internals/observability.md). False: *ret_fault says what is wrong. */
+/* Reads the params of audit.search (docs/reference/logs.md). False: *ret_fault says what is wrong. */
 HR_MUST bool hr_query_read(struct hr_span params, const struct hr_query_context *context, struct hr_query *ret_query,
                            struct hr_fault *ret_fault);
 

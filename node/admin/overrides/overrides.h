@@ -12,7 +12,7 @@
 /* --- override_map.c ---
  * A run-time override as answers show it. Thread: the limiter's. */
 
-/* Packs a current entry as a map (docs/internals/customers.md). */
+/* Packs a current entry as a map (docs/reference/usage.md). */
 void hr_override_pack(const struct hr_limiter *limiter, const struct hr_override_entry *entry, struct hr_wall now,
                       struct hr_packer *out);
 

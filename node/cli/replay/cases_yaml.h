@@ -1,4 +1,4 @@
-/* Cases: the if-then tables of `headroom test` (docs/internals/replay.md), read and checked against their
+/* Cases: the if-then tables of `headroom test` (docs/reference/replay.md), read and checked against their
  * limits file, so that running them can only differ, never fail. Strict: whatever is unknown, impossible or without
  * effect is a problem with file, line and column.
  *

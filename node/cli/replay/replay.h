@@ -206,7 +206,7 @@ HR_MUST bool hr_overrides_file_read(const char *path, hr_overrides_visit *visit,
                                     struct hr_problem *ret_problem);
 
 /* --- requests_jansson.c ---
- * Requests: one line of a requests file (docs/internals/replay.md) to an op. An unknown or repeated key, a
+ * Requests: one line of a requests file (docs/reference/replay.md) to an op. An unknown or repeated key, a
  * wrong type or a value out of its bounds is a problem in words; nothing half-read is ever returned.
  * Thread: each decoder belongs to one. Memory: one block from the heap at the start, then none: whatever a line holds
  * is decoded inside that block, which is larger than any valid line needs. Reads no file. */
