@@ -1,4 +1,4 @@
-/* What the regions across a network partition are presumed to spend (usage.h, docs/internals/adr/0040). */
+/* What the regions across a network partition are presumed to spend (usage.h, docs/internals/caps.md). */
 #include "base/defect.h"
 #include "base/minmax.h"
 #include "limiter/loose/usage.h"

@@ -3,7 +3,7 @@
  * The first bits of a counter's id select its partition. With `shard_by`, they come from a keyed hash of the tenant,
  * and the other bits from the key and the tenant together. With `with: NAME`, the tenant's hash is the id of its
  * counter under the limit NAME. That limit's counters stay in place, and the others move to them
- * (docs/internals/adr/0025).
+ * (docs/internals/algorithms.md#placement).
  *
  * Thread: any. Pure. */
 #ifndef HR_LIMITER_POLICY_PLACEMENT_H

@@ -1,5 +1,5 @@
 /* Deferred commits: a commit far from any limit waits for the next message to its participant, so that it needs no
- * write and no wake-up of its own (docs/internals/adr/0045-commits-ride-on-other-messages.md).
+ * write and no wake-up of its own (docs/internals/adr/0007-holds-presume-a-commit.md).
  *
  * Both sides tell from the HELD message whether its commit may be deferred. Before a participant makes anything wait
  * for such a hold, it queries the coordinator, which then commits at once.

@@ -1,5 +1,5 @@
 /* Compact decision: a full answer without its keys, as the node that decided sends it to the node that the client
- * asked, which expands it (docs/internals/adr/0029-compact-answers.md). Clients never see it.
+ * asked, which expands it (docs/internals/architecture.md#between-nodes). Clients never see it.
  *
  *   0xc1          which begins no MessagePack value
  *   origin        length u8, then `node` and `region` as packed

@@ -18,7 +18,7 @@
 #include "node/metrics/safe_attributes.h"
 
 /* --- dashboard.c ---
- * Dashboard: the data behind the page at / of the operator's port (docs/internals/adr/0028). Each node records a sample
+ * Dashboard: the data behind the operator's page at / (docs/internals/observability.md). Each node records a sample
  * of its own decisions every two seconds. The node that serves the page fetches those of the others, and the browser
  * adds them up. node/door/web/api.js describes the JSON.
  * Thread: the state is the first worker's; others use it while all are paused. Memory: heap. */
