@@ -67,6 +67,11 @@ static int64_t get_seconds(const struct hr_estimates *estimates, struct hr_id128
     return (int64_t)hr_min(hr_marks_get(estimates->marks, key), (uint64_t)UINT32_MAX);
 }
 
+static bool is_within(const struct hr_estimates *estimates, int64_t at_s, hr_ns span_ns)
+{
+    return at_s > 0 && at_s >= (estimates->wall.ns - span_ns) / HR_NS_PER_S - SKEW_S;
+}
+
 void hr_estimates_mark_counter(struct hr_estimates *estimates, struct hr_id128 counter)
 {
     set_bit(estimates->new_buckets, bucket_of(estimates->region, counter));
@@ -87,8 +92,7 @@ void hr_estimates_note_late_change(struct hr_estimates *estimates, struct hr_id1
     const uint32_t bucket = bucket_of(estimates->region, counter);
     const int64_t reset_s =
         estimates->marks == NULL ? 0 : get_seconds(estimates, key_of(ANY_REGION, KIND_RESET, bucket));
-    if (has_bit(estimates->new_resets, bucket) ||
-        (reset_s > 0 && reset_s + SKEW_S >= seconds_of(estimates) - age_ns / HR_NS_PER_S - 1)) {
+    if (has_bit(estimates->new_resets, bucket) || is_within(estimates, reset_s, age_ns)) {
         hr_estimates_mark_counter(estimates, counter);
     }
 }
@@ -214,6 +218,11 @@ void hr_estimates_close_failover(struct hr_estimates *estimates, uint32_t partit
     close_case(estimates->marks, key_of(estimates->region, KIND_FAILOVER, partition));
 }
 
+bool hr_estimates_has_failed_over(const struct hr_estimates *estimates, struct hr_id128 counter, hr_ns span_ns)
+{
+    return is_within(estimates, hr_estimates_failover(estimates, partition_of(counter)).at_s, span_ns);
+}
+
 bool hr_estimates_has_failed(const struct hr_estimates *estimates, struct hr_id128 counter, uint16_t span_ms)
 {
     if (!estimates->may_have_failed) {
@@ -221,7 +230,7 @@ bool hr_estimates_has_failed(const struct hr_estimates *estimates, struct hr_id1
     }
     int64_t at_s = hr_max(hr_estimates_failover(estimates, partition_of(counter)).at_s,
                           lost_until(estimates, estimates->region, partition_of(counter), HR_LOSS_UNFLUSHED));
-    return at_s > 0 && at_s >= (estimates->wall.ns - span_ms * HR_NS_PER_MS) / HR_NS_PER_S - SKEW_S;
+    return is_within(estimates, at_s, span_ms * HR_NS_PER_MS);
 }
 
 /* Every node opens the absence, at slightly different times. */

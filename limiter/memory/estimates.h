@@ -96,6 +96,9 @@ void hr_estimates_open_failover(struct hr_estimates *estimates, uint32_t partiti
 /* Marks the partition for `loss`, as of the failover. */
 void hr_estimates_close_failover(struct hr_estimates *estimates, uint32_t partition, enum hr_loss loss);
 
+/* True if the counter's partition has failed over within that time. */
+bool hr_estimates_has_failed_over(const struct hr_estimates *estimates, struct hr_id128 counter, hr_ns span_ns);
+
 /* True if the counter's owner has crashed or was replaced within that time, and so may have forgotten ids. */
 bool hr_estimates_has_failed(const struct hr_estimates *estimates, struct hr_id128 counter, uint16_t span_ms);
 

@@ -99,6 +99,11 @@ static void begin_held(struct hr_participant *participant, enum hr_held_result r
 static bool answer_plainly(struct hr_participant *participant, struct hr_hold *hold, enum hr_held_result result,
                            enum hr_code code)
 {
+    /* An adjustment has no outcome that could undo it, so a resent HOLD must get the same answer. */
+    if (hr_hold_verb_adjusts(participant->wire->verb) && participant->wire->verb != HR_HOLD_USAGE) {
+        hr_assert(result != FINISHED);
+        hr_recent_add(&participant->finished, hold->key.coordinator, hold->key.serial, (uint8_t)result);
+    }
     begin_held(participant, result, code);
     answer(participant, hold);
     return true;
@@ -363,9 +368,7 @@ static bool adjust(struct hr_participant *participant, struct hr_hold *hold, str
     }
     hr_executed_note(hr_journal_executed(participant->context->journal),
                      (struct hr_id128){hold->key.coordinator, wire->serial}, HR_EXECUTED, now.steady);
-    enum hr_held_result result = err == HR_OK ? HR_HELD_CHANGED : HR_HELD_NOTHING;
-    hr_recent_add(&participant->finished, hold->key.coordinator, hold->key.serial, (uint8_t)result);
-    return answer_plainly(participant, hold, result, 0);
+    return answer_plainly(participant, hold, err == HR_OK ? HR_HELD_CHANGED : HR_HELD_NOTHING, 0);
 }
 
 /* A reading changes nothing, so a resent HOLD is simply read again. */
@@ -471,7 +474,10 @@ static bool receive_hold(struct hr_participant *participant, struct hr_hold_key 
     bool is_resent =
         !hr_defect(HOLD_TWICE) && hr_recent_find(&participant->finished, key.coordinator, key.serial, &earlier);
     if (is_resent && earlier != COUNTED) {
-        return earlier != FINISHED && answer_at_once(participant, key, (enum hr_held_result)earlier, 0);
+        const enum hr_code code = earlier == HR_HELD_BUSY    ? HR_CODE_UNAVAILABLE
+                                  : earlier == HR_HELD_FAULT ? HR_CODE_RESOURCE_EXHAUSTED
+                                                             : 0;
+        return earlier != FINISHED && answer_at_once(participant, key, (enum hr_held_result)earlier, code);
     }
     struct hr_hold *hold = hr_hold_new(&participant->holds, key);
     if (hold == NULL) {

@@ -75,6 +75,7 @@ enum hr_remedy {
     HR_REMEDY_UNDO, /* it has taken effect at one of the two, and must not */
     HR_REMEDY_UNDO_AND_MARK,
     HR_REMEDY_MARK,
+    HR_REMEDY_MARK_AFTER_FAILOVER, /* a hand-over has brought its receipt along */
 };
 
 struct hr_doubt {

@@ -122,7 +122,7 @@ static void change_owner(struct hr_journal *journal, struct hr_journal_entry *en
         const struct hr_doubt doubt = {.ticket = entry->key,
                                        .member = entry->sent_to,
                                        .since = entry->made_at - CLOCKS_APART_NS,
-                                       .remedy = HR_REMEDY_MARK};
+                                       .remedy = HR_REMEDY_MARK_AFTER_FAILOVER};
         (void)hr_journal_add_doubt(journal, &change, &doubt, now);
     }
     entry->sent_to = owner;

@@ -52,7 +52,7 @@ static void end_executed(struct hr_journal *journal, struct hr_journal_entry *en
     if ((remedy == HR_REMEDY_UNDO || remedy == HR_REMEDY_UNDO_AND_MARK) && !hr_defect(DUPLICATE_KEPT)) {
         (void)hr_journal_apply_entry(journal, entry, !entry->is_refund, now);
     }
-    if (remedy == HR_REMEDY_UNDO_AND_MARK || remedy == HR_REMEDY_MARK) {
+    if (remedy >= HR_REMEDY_UNDO_AND_MARK) {
         hr_journal_mark_entry(journal, entry, now.steady);
     }
     if (entry->doubt.member == 0) { /* this worker's admission of the id no longer counts */
@@ -212,12 +212,30 @@ static void ask(struct hr_journal *journal, struct hr_journal_entry *entry, hr_n
     hr_journal_send(journal, entry, entry->sent_to, &item, now);
 }
 
+/* True while a doubt that only a failover makes real is not to be asked. News of one takes a moment. */
+static bool awaits_failover(struct hr_journal *journal, struct hr_journal_entry *entry, hr_ns now)
+{
+    const struct hr_estimates *estimates = hr_limiter_estimates(journal->config.limiter);
+    if (entry->doubt.remedy != HR_REMEDY_MARK_AFTER_FAILOVER ||
+        hr_estimates_has_failed_over(estimates, entry->counter.id, now - entry->doubt.since)) {
+        return false;
+    }
+    entry->made_at = estimates->has_majority ? entry->made_at : now;
+    if (now - entry->made_at >= PATIENCE_NS) {
+        hr_journal_set_kind(journal, entry, HR_ENTRY_ENDED, now);
+    }
+    return true;
+}
+
 void hr_doubt_step(struct hr_journal *journal, struct hr_journal_entry *entry, struct hr_now now)
 {
     const struct hr_place owner = hr_journal_owner(journal, entry, now.steady);
     const bool has_owner = owner.kind == HR_PLACE_HERE || owner.kind == HR_PLACE_AT;
     enum hr_execution verdict = HR_NOT_EXECUTED;
     if (!is_zero(entry->doubt.claim) || (entry->sent_to == 0 && !has_owner)) { /* it may not know the members yet */
+        return;
+    }
+    if (awaits_failover(journal, entry, now.steady)) {
         return;
     }
     if (!entry->is_refund && !hr_journal_age_entry(journal, entry, now)) {

@@ -163,6 +163,15 @@ class Settling(Usage):
         self.assertEqual(set(self.ledger.values()), {500})
         self.assert_as_told(self.figures(nodes[0]))
 
+    def test_charges_that_wait_for_the_disk_are_booked_once(self):
+        nodes, names = self.start(BUDGET, RESERVED), customers(3000)
+        for first in range(0, len(names), 300):
+            answers = self.ask_all(nodes, "charge", [call(name, 7) for name in names[first:first + 300]])
+            self.assertEqual([one for one in answers if not (isinstance(one, dict) and one["charged"])], [])
+        self.ledger.update({(limit, name): 7 for limit in ("budget", "tokens") for name in names})
+        self.await_healing()
+        self.assert_as_told(self.figures(nodes[0]))
+
     def test_a_rolling_restart_under_load_leaves_all_exact(self):
         nodes, names, is_over = self.start(BUDGET, TOKENS), customers(30), threading.Event()
 

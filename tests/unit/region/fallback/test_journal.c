@@ -81,6 +81,32 @@ static void an_outage_over_midnight_is_charged_to_both_days(void **state)
     fixture_close(&fixture);
 }
 
+/* The worker was the entry's owner for a moment. No member is known, and there is no outbox. */
+static void a_doubt_about_the_own_worker_is_answered_without_a_message(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    static struct hr_touches touches;
+    const struct fixture_limit limit = {.name = "all", .rule = quota(100, HR_DAY, NULL), .keep_previous = true};
+    fixture_open_ample(&fixture);
+    fixture_load(&fixture, &limit, 1);
+    assert_int_equal(hr_limiter_touches(fixture.limiter, &(struct hr_request){.cost = 1}, &touches), HR_OK);
+    void *memory;
+    struct hr_journal *journal = new_charges(&fixture, &memory);
+    owner = HR_PLACE_HERE;
+    hr_executed_note(hr_journal_executed(journal), (struct hr_id128){5, 1}, HR_EXECUTED, fixture.now.steady);
+    for (uint64_t serial = 1; serial <= 2; serial++) {
+        const struct hr_journal_change change = {hr_touch_counter(&touches.at[0]), 10 * serial, 0, false};
+        const struct hr_doubt doubt = {.ticket = {5, serial}, .member = 1, .since = fixture.now.steady};
+        assert_true(hr_journal_add_doubt(journal, &change, &doubt, fixture.now));
+    }
+    run(journal, &fixture);
+    assert_usage(&fixture, "user=ann", 20, 0);
+    assert_int_equal(hr_journal_counts(journal).entries, 0);
+    free(memory);
+    fixture_close(&fixture);
+}
+
 /* The units were a second old when they were sent, and their message took 400 ms. They count for a minute in all. The
  * owner allows for drift, which adds 0.8 ms to their age. */
 static void assert_transit_counts(struct hr_rule rule, enum hr_journal_verb verb)
@@ -161,6 +187,7 @@ static void a_charge_that_waited_for_its_claim_keeps_its_age(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_doubt_about_the_own_worker_is_answered_without_a_message),
         cmocka_unit_test(an_outage_over_midnight_is_charged_to_both_days),
         cmocka_unit_test(a_slow_message_does_not_prolong_an_adopted_lease),
         cmocka_unit_test(a_slow_message_does_not_prolong_a_late_charge),

@@ -1,0 +1,132 @@
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "limiter/memory/estimates.h"
+
+#define NOW_S 1700000000
+
+/* Two regions, with one table as if it had been exchanged. */
+static struct hr_marks marks;
+static struct hr_estimates eu, us;
+
+static struct hr_id128 counter_of(uint32_t partition, uint64_t number)
+{
+    return (struct hr_id128){(uint64_t)partition << 52 | number, 1};
+}
+
+static int64_t marked_until(const struct hr_estimates *region, struct hr_id128 counter, bool is_loose)
+{
+    return hr_estimates_marked_until(region, counter, is_loose, HR_LOSS_UNFLUSHED);
+}
+
+static void pass_s(int64_t seconds)
+{
+    us.wall.ns = eu.wall.ns += seconds * HR_NS_PER_S;
+}
+
+static int set_up(void **state)
+{
+    struct hr_bump bump = {0};
+    hr_marks_init(&marks, &bump);
+    *state = calloc(1, bump.taken + 64);
+    hr_marks_init(&marks, &(struct hr_bump){.at = (uint8_t *)*state + (64 - (uintptr_t)*state % 64)});
+    eu = (struct hr_estimates){.marks = &marks, .region = UINT64_C(0x1234567800)};
+    us = (struct hr_estimates){.marks = &marks, .region = UINT64_C(0x8765432100)};
+    pass_s(NOW_S);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    free(*state);
+    return 0;
+}
+
+static void a_mark_covers_its_counter_and_that_of_a_loose_cap_in_all_regions(void **state)
+{
+    (void)state;
+    hr_estimates_mark_counter(&eu, counter_of(7, 1));
+    assert_int_equal(marked_until(&eu, counter_of(7, 1), false), INT64_MAX);
+    hr_estimates_commit(&eu);
+    pass_s(100);
+    assert_int_equal(marked_until(&eu, counter_of(7, 1), false), NOW_S);
+    assert_int_equal(marked_until(&us, counter_of(7, 1), true), NOW_S);
+    assert_int_equal(marked_until(&us, counter_of(7, 1), false), 0);
+    assert_int_equal(marked_until(&eu, counter_of(7, 2), false), 0);
+}
+
+static void a_loss_spares_the_counters_that_are_more_durable(void **state)
+{
+    (void)state;
+    hr_estimates_mark_partition(&eu, 7, HR_LOSS_UNFLUSHED);
+    hr_estimates_commit(&eu);
+    assert_int_equal(hr_estimates_marked_until(&eu, counter_of(7, 1), false, HR_LOSS_MEMORY), NOW_S);
+    assert_int_equal(hr_estimates_marked_until(&eu, counter_of(7, 1), false, HR_LOSS_UNFLUSHED), NOW_S);
+    assert_int_equal(hr_estimates_marked_until(&eu, counter_of(7, 1), false, HR_LOSS_ANY), 0);
+    assert_int_equal(marked_until(&eu, counter_of(8, 1), false), 0);
+}
+
+static void a_failover_marks_until_it_is_merged_and_for_good_if_another_follows(void **state)
+{
+    (void)state;
+    hr_estimates_open_failover(&eu, 7, 3);
+    assert_int_equal(marked_until(&eu, counter_of(7, 1), false), INT64_MAX);
+    hr_estimates_close_failover(&eu, 7, HR_LOSS_MEMORY);
+    assert_int_equal(marked_until(&eu, counter_of(7, 1), false), 0);
+    pass_s(10);
+    hr_estimates_open_failover(&eu, 7, 4);
+    pass_s(10);
+    hr_estimates_open_failover(&eu, 7, 5);
+    hr_estimates_close_failover(&eu, 7, HR_LOSS_MEMORY);
+    assert_int_equal(marked_until(&eu, counter_of(7, 1), false), NOW_S + 10);
+    assert_true(hr_estimates_has_failed_over(&eu, counter_of(7, 1), 0));
+    assert_false(hr_estimates_has_failed_over(&us, counter_of(7, 1), 0));
+}
+
+static void an_absent_node_marks_loose_caps_everywhere_and_its_region_if_it_is_lost(void **state)
+{
+    (void)state;
+    struct hr_absence absence;
+    uint32_t cursor = 0;
+    hr_estimates_open_absence(&eu, 42, 3);
+    assert_int_equal(marked_until(&us, counter_of(7, 1), true), INT64_MAX);
+    assert_true(hr_estimates_next_absence(&us, &cursor, &absence));
+    assert_true(absence.member == 42 && !absence.is_of_region);
+    hr_estimates_close_absence(&us, cursor, true);
+    assert_int_equal(marked_until(&eu, counter_of(7, 1), false), NOW_S);
+    assert_int_equal(marked_until(&us, counter_of(7, 1), true), NOW_S);
+    assert_int_equal(marked_until(&us, counter_of(7, 1), false), 0);
+}
+
+static void only_a_change_from_before_a_reset_marks_the_counter(void **state)
+{
+    (void)state;
+    eu.is_unsettled = true;
+    hr_estimates_note_reset(&eu, counter_of(7, 1));
+    hr_estimates_commit(&eu);
+    eu.is_unsettled = false;
+    pass_s(60);
+    hr_estimates_note_late_change(&eu, counter_of(7, 1), 50 * HR_NS_PER_S);
+    hr_estimates_note_late_change(&eu, counter_of(7, 2), 70 * HR_NS_PER_S);
+    assert_false(eu.has_new);
+    hr_estimates_note_late_change(&eu, counter_of(7, 1), 70 * HR_NS_PER_S);
+    assert_int_equal(marked_until(&eu, counter_of(7, 1), false), INT64_MAX);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_mark_covers_its_counter_and_that_of_a_loose_cap_in_all_regions),
+        TEST(a_loss_spares_the_counters_that_are_more_durable),
+        TEST(a_failover_marks_until_it_is_merged_and_for_good_if_another_follows),
+        TEST(an_absent_node_marks_loose_caps_everywhere_and_its_region_if_it_is_lost),
+        TEST(only_a_change_from_before_a_reset_marks_the_counter),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
