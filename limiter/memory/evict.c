@@ -137,9 +137,13 @@ bool hr_evict_one(struct hr_limiter *limiter, const struct hr_eviction *eviction
     if (sample.least == NULL) {
         return false;
     }
-    struct hr_account *account = &limiter->budget.accounts[hr_cell_version(limiter, sample.least)->account];
+    const struct hr_version *version = hr_cell_version(limiter, sample.least);
+    struct hr_account *account = &limiter->budget.accounts[version->account];
     account->evicted += sample.spent > 0;
     account->short_of = eviction->pool;
+    if (sample.spent > 0 && version->is_dormant && hr_algorithm_has_calendar(version->rule.algorithm)) {
+        hr_estimates_mark_counter(&limiter->estimates, sample.least->id); /* its limit has no account that could tell */
+    }
     drop(limiter, sample.least, &sample.context);
     return true;
 }

@@ -1,6 +1,8 @@
 /* Keeps the marks and cases of limiter/memory/estimates.h up to date for all workers of the node. */
 #include "base/assert.h"
 #include "base/defect.h"
+#include "base/feature_level.h"
+#include "gossip/message/protocol_level.h"
 #include "limiter/memory/history.h"
 #include "node/core/core_state.h"
 
@@ -52,10 +54,12 @@ bool hr_core_write_off(struct hr_core *core, uint64_t member)
     return false;
 }
 
+/* A node that was rolled back to a release without a journal delivers nothing either. */
 static bool has_left(const struct hr_core *core, uint64_t id)
 {
     const uint32_t member = hr_members_find(core->members, id);
-    return member == HR_MEMBER_NONE || core->members->all[member].state == HR_MEMBER_LEFT;
+    return member == HR_MEMBER_NONE || core->members->all[member].state == HR_MEMBER_LEFT ||
+           hr_member_level(&core->members->all[member]) < HR_LEVEL_JOURNAL;
 }
 
 /* Returns whether a node of this region is still absent. This node's own absence ends when it has delivered all that it
