@@ -147,9 +147,14 @@ static void answer_late(struct hr_coordinator *coordinator, uint64_t owner, uint
     }
 }
 
-bool hr_coordinator_is_deciding(const struct hr_coordinator *coordinator, uint64_t serial)
+bool hr_coordinator_is_deciding(const struct hr_coordinator *coordinator, struct hr_id128 ticket)
 {
-    return find_asking(coordinator, serial) != NULL;
+    bool is = find_asking(coordinator, ticket.lo) != NULL;
+    for (uint32_t i = 0; i < coordinator->slots.count && !is; i++) {
+        const struct hr_transaction *txn = &coordinator->transactions[coordinator->slots.order[i]];
+        is = (txn->state == HR_TXN_PAUSED || is_asking(txn)) && hr_id128_equal(txn->request.unanswered.ticket, ticket);
+    }
+    return is;
 }
 
 void hr_coordinator_query(struct hr_coordinator *coordinator, uint64_t from, uint64_t serial, hr_ns now)

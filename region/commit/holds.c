@@ -20,7 +20,7 @@ struct hr_holds {
 
 static bool is_deciding(const void *holds, struct hr_id128 ticket)
 {
-    return hr_coordinator_is_deciding(&((const struct hr_holds *)holds)->coordinator, ticket.lo);
+    return hr_coordinator_is_deciding(&((const struct hr_holds *)holds)->coordinator, ticket);
 }
 
 static struct hr_journal *init_journal(const struct hr_holds *holds, const struct hr_holds_config *config,

@@ -37,7 +37,7 @@ struct hr_journal_config {
     struct hr_places places;
     struct hr_outbox *outbox;
     struct hr_id_table ids;
-    /* True while the outcome of the hold with this ticket is open. Optional */
+    /* True while the outcome of the hold or call with this ticket is open. Optional */
     bool (*is_deciding)(const void *user, struct hr_id128 ticket);
     const void *user;
 };

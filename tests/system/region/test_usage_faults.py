@@ -307,6 +307,31 @@ class Network(Usage):
 
 
 class Starved(Usage):
+    @staticmethod
+    def starve(node, pauses):
+        for seconds in pauses:
+            node.pause()
+            time.sleep(seconds)
+            node.resume()
+            time.sleep(0.003)
+
+    def test_a_charge_over_several_owners_is_booked_once(self):
+        nodes = self.start(TOKENS, BUDGET)
+        pool = self.pool(nodes)
+        with concurrent.futures.ThreadPoolExecutor() as threads:
+            starvers = [threads.submit(self.starve, node, [self.dice.uniform(0.02, 0.2) for _ in range(30)])
+                        for node in nodes[1:]]
+            first = 0
+            while not all(starver.done() for starver in starvers):
+                names = [f"c{i}" for i in range(first, first + 30)]
+                first += len(names)
+                for name, answer in zip(names, pool.ask_all([(0, "charge", call(name, 7)) for name in names])):
+                    self.assertTrue(answer["charged"])
+                    self.ledger.update({("tokens", name): 7, ("budget", name): 7})
+        self.await_healing()
+        cluster.until("few figures are marked", lambda: len(self.marked(nodes[0])) < 0.1 * len(self.ledger), HEAL_S_MAX)
+        self.assert_as_told({key: figure for key, figure in self.figures(nodes[0]).items() if not figure.is_estimate})
+
     def test_denied_requests_are_not_charged(self):
         """Each request has a customer of its own. Every other one has an organization that has nothing left, and
         the rest are denied while the owner of theirs is silent."""
@@ -315,16 +340,9 @@ class Starved(Usage):
         self.ask_until_answered(nodes, "check", [case.check({"org": org}, 1_000_000, id=org) for org in spent])
         time.sleep(FLUSH_S)
 
-        def starve(node, pauses):
-            for seconds in pauses:
-                node.pause()
-                time.sleep(seconds)
-                node.resume()
-                time.sleep(0.003)
-
         pool, admitted = self.pool(nodes), 0
         with concurrent.futures.ThreadPoolExecutor() as threads:
-            starvers = [threads.submit(starve, node, [self.dice.uniform(0.02, 0.3) for _ in range(40)])
+            starvers = [threads.submit(self.starve, node, [self.dice.uniform(0.02, 0.3) for _ in range(40)])
                         for node in nodes]
             while not all(starver.done() for starver in starvers):
                 requests = [case.check({"customer": f"c{i}", "org": self.dice.choice(spent) if i % 2 else f"o{i}"})
