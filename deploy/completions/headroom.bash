@@ -18,7 +18,7 @@ _headroom_options() {
     peek) echo "--cost $ask $common" ;;
     release | renew | status | limits | signals) echo "$ask $common" ;;
     reload) echo "--config $ask $common" ;;
-    explain) echo "--limits --cost --max-wait $ask $common" ;;
+    explain) echo "--limits --cost --full-path --max-wait $ask $common" ;;
     reset) echo "--limits $ask $common" ;;
     init) echo "--name --add --as --data --listen --tls-name $common" ;;
     local) echo "--regions --nodes --limits --envoy-config --data --wan-delay --json $common" ;;

@@ -90,7 +90,8 @@ void hr_recovery_review(struct hr_recovery *recovery, const struct hr_partition_
         set_state(recovery, partition, HR_RECOVERY_NONE);
     } else if (has_moved && (holds || (may_have_held && !is_in_move(hand, next, partition)))) {
         set_state(recovery, partition, HR_RECOVERY_UNSENT);
-        recovery->held_epochs[partition] = holds ? old->epoch : 0;
+        recovery->held_epochs[partition] =
+            holds ? hr_holdings_epoch(hand->holdings, partition, old->owner != hand->view->self) : 0;
         recovery->is_complete[partition] = holds && !estimates_of(recovery, partition)->has_crashed;
     } else if (has_moved && hr_recovery_keeps(recovery, partition)) {
         set_state(recovery, partition, HR_RECOVERY_UNSENT);

@@ -20,13 +20,18 @@ static void set_part(struct hr_holdings *holdings, uint32_t p, uint8_t part)
 
 void hr_holdings_take_over(struct hr_holdings *holdings, uint32_t p, hr_ns now)
 {
-    struct hr_limiter *limiter = hr_holdings_limiter(holdings, p);
-    hr_limiter_range_take_over(limiter, hr_partition_range(p), now);
-    if (holdings->view->map.cluster_id != 0) { /* it is not the first map */
-        holdings->uncopied += !holdings->has_copy[p];
-        const uint32_t asked = holdings->asked_epochs[p];
-        hr_estimates_open_failover(hr_limiter_estimates(limiter), p,
-                                   asked != 0 ? asked : holdings->view->map.assignments[p].epoch);
+    hr_limiter_range_take_over(hr_holdings_limiter(holdings, p), hr_partition_range(p), now);
+    holdings->uncopied += holdings->view->map.cluster_id != 0 && !holdings->has_copy[p];
+}
+
+/* Only the new holder records a failover. A source that sends its copy cannot know whether that is needed. If this node
+ * was to get the partition, the failed holder is the one from before the move. */
+static void open_failover(const struct hr_holdings *holdings, uint32_t p)
+{
+    const struct hr_view *view = holdings->view;
+    if (view->map.cluster_id != 0) { /* it is not the first map */
+        hr_estimates_open_failover(hr_limiter_estimates(hr_holdings_limiter(holdings, p)), p,
+                                   hr_holdings_epoch(holdings, p, view->map.assignments[p].owner == view->self));
     }
 }
 
@@ -100,12 +105,13 @@ void hr_holdings_adopt(struct hr_holdings *holdings, const struct hr_partition_m
         hr_assert(!hr_assignment_is_moving(&next->assignments[p]));
         hr_assert(id_of(next, next->assignments[p].owner) == holdings->view->self_id);
         hr_holdings_take_over(holdings, p, now);
+        open_failover(holdings, p);
         holdings->inherited += cluster_id != 0;
     }
     const struct hr_assignment *old = &holdings->view->map.assignments[p], *assignment = &next->assignments[p];
     if (!hr_assignment_is_moving(assignment) || assignment->epoch != old->epoch) {
-        bool is_asked = hr_assignment_is_moving(assignment) && assignment->mode == HR_SOURCE_ASKED;
-        holdings->asked_epochs[p] = is_asked && next->version == holdings->view->map.version + 1 ? old->epoch : 0;
+        bool is_known = hr_assignment_is_moving(assignment) && next->version == holdings->view->map.version + 1;
+        holdings->prior_epochs[p] = is_known ? old->epoch : 0;
     }
     holdings->has_copy[p] &= cluster_id == next->cluster_id && !(part & (HR_PART_HOLDS | HR_PART_DROPPED));
     set_part(holdings, p, part);
@@ -148,6 +154,9 @@ void hr_holdings_take(struct hr_holdings *holdings, uint32_t p, bool is_from_own
         hr_holdings_take_over(holdings, p, now);
     } else {
         hr_limiter_range_accept(hr_holdings_limiter(holdings, p), hr_partition_range(p), now);
+    }
+    if (is_from_own_copy || holdings->view->map.assignments[p].mode == HR_SOURCE_COPY) {
+        open_failover(holdings, p);
     }
     holdings->has_copy[p] = false;
     holdings->taken++;

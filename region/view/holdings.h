@@ -25,7 +25,7 @@ struct hr_holdings {
     uint64_t taken, given, inherited, uncopied; /* see hr_ownership_counts */
     uint8_t parts[HR_PARTITIONS];               /* HR_PART_... */
     uint8_t holders[HR_PARTITIONS];             /* of those not held, by the map and heartbeats */
-    uint32_t asked_epochs[HR_PARTITIONS];       /* of a move with HR_SOURCE_ASKED: that of its dead owner; or 0 */
+    uint32_t prior_epochs[HR_PARTITIONS];       /* of a partition that moves: its epoch before that; 0: unknown */
     bool has_copy[HR_PARTITIONS];               /* of those not held: see hr_ownership_has_copy */
 };
 
@@ -43,6 +43,14 @@ void hr_holdings_forget(struct hr_holdings *holdings);
 
 /* Makes this node's copy the partition's state, because its holder under the current map has failed. */
 void hr_holdings_take_over(struct hr_holdings *holdings, uint32_t p, hr_ns now);
+
+/* The epoch that names the partition's holder, in a failover and in its merge. A source may not have learnt of the
+ * move, so it goes by the epoch before that. */
+static inline uint32_t hr_holdings_epoch(const struct hr_holdings *holdings, uint32_t p, bool is_before_move)
+{
+    const uint32_t prior = is_before_move ? holdings->prior_epochs[p] : 0;
+    return prior != 0 ? prior : holdings->view->map.assignments[p].epoch;
+}
 
 /* The two ends of a hand-over. is_from_own_copy: the source had nothing to send. */
 void hr_holdings_give(struct hr_holdings *holdings, uint32_t p);

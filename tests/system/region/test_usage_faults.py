@@ -249,8 +249,7 @@ class Reserved(Usage):
                 while not paused.done():
                     requests = [call(name) for name in customers(60)]
                     self.note_checks(requests, self.ask_all(nodes[:1], "check", requests), ("tokens", "budget"))
-                self.cluster.settle()
-        self.assert_exact()
+                self.assert_exact()
 
     def test_a_regional_quota_is_exact_after_a_pause(self):
         nodes = self.start(RESERVED)
@@ -402,8 +401,8 @@ class Marks(Usage):
         self.assertEqual(nodes[0].ask("status")["cluster"]["nodes_away"], 1)
         self.links.heal()
         self.await_healing()
-        cluster.until("only a few others share the marks",
-                      lambda: len(self.marked(nodes[0])) < 1.2 * status["fallback_dropped"], HEAL_S_MAX)
+        cluster.until("most figures are exact",
+                      lambda: len(self.marked(nodes[0])) < room / 2, HEAL_S_MAX)
         figures = self.figures(nodes[0])
         self.assert_as_told({key: figure for key, figure in figures.items() if not figure.is_estimate})
         self.assertEqual(sum(figure.used for figure in figures.values()), status["fallback_pending"])
