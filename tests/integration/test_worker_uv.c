@@ -1241,7 +1241,8 @@ static void a_commit_that_is_refused_is_tried_again(void **state)
     open_client(&rig, &client);
     assert_true(ask(&client, 0, "account", "a"));
     look(&rig);
-    assert_int_equal(rig.counts.batches_failed, 2);
+    assert_int_equal(rig.refusals, 0);
+    assert_in_range(rig.counts.batches_failed, 1, 2); /* the record of the run may have met the other refusal */
     close_client(&client);
     close_rig(&rig);
 }

@@ -53,7 +53,17 @@ class Usage(case.Case):
         if relayed:
             self.links = links.Links(self.cluster)
             self.addCleanup(self.links.close)
-        return self.cluster.start().nodes
+        self.cluster.start()
+        self.await_rest()
+        return self.cluster.nodes
+
+    def await_rest(self):
+        """Waits for the moves that follow a region's founding. A fault in the middle of one may mark its partition."""
+        def is_at_rest():
+            before = self.cluster.nodes[0].ask("status")["cluster"]["charter"]
+            time.sleep(FLUSH_S)  # longer than the leader waits between two maps
+            return self.cluster.nodes[0].ask("status")["cluster"]["charter"] == before
+        cluster.until("the partition map stays the same", is_at_rest)
 
     @staticmethod
     def ask_all(nodes, method, requests):
