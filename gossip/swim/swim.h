@@ -11,7 +11,7 @@
  * a total order, so views converge regardless of message order and duplicates. Only a member itself raises its
  * incarnation.
  *
- * Dead nodes, and seeds that are not live members, are retried periodically, so a network partition heals by itself. Of
+ * Dead nodes, and seeds that are not live members, are retried periodically, so a network split heals by itself. Of
  * two nodes with the same region and name, the later boot generation stays, or on a tie the greater address. The other
  * is notified (HR_SWIM_USURPED) and falls silent.
  *

@@ -15,7 +15,7 @@ export interface StoreOptions extends Omit<SharedClient, "fail"> {
   /** "global" counts over all regions. It needs `cap: "loose"`, and a limiter whose `limit` is a number. */
   scope?: "region" | "global";
   cap?: "loose";
-  /** What each side of a network partition may use of a global limit. Default: "share". */
+  /** What each side of a network split may use of a global limit. Default: "share". */
   onPartition?: "share" | "observed" | "whole";
 }
 

@@ -1,7 +1,7 @@
 # To try these over three regions: headroom local --regions eu,us,ap --wan-delay 40ms --limits limits.yaml
 limits:
   # A customer has all 100 in any region; what is spent in one is soon gone in the others.
-  # In a network partition, each side keeps the fraction that the customer was using there.
+  # In a network split, each side keeps the fraction that the customer was using there.
   - name: per-customer
     key: [customer]
     algorithm: token_bucket
@@ -10,7 +10,7 @@ limits:
     cap: loose
     on_partition: observed
 
-  # A paid quota: in a network partition, rather admit too much than deny what was paid for.
+  # A paid quota: in a network split, rather admit too much than deny what was paid for.
   - name: monthly
     key: [customer]
     algorithm: quota
