@@ -102,6 +102,11 @@ is_offered() {
     apt-cache show "$1" 2>/dev/null | grep -q '^Package:'
 }
 
+for section in "${@:-}"; do
+    grep -qxF "[$section]" "$here/packages.txt" && continue
+    echo "packages: name one or more sections of packages.txt, such as build, not \"$section\"" >&2
+    exit 2
+done
 missing=$(missing_rows "$@")
 if [ -z "$missing" ]; then
     echo 'packages: all are installed'

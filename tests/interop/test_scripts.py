@@ -30,6 +30,12 @@ class Scripts(unittest.TestCase):
     def test_a_machine_with_all_libraries_needs_no_apt(self):
         self.assertEqual(self.without_apt("bin"), (0, "packages: all are installed\n"))
 
+    def test_a_wrong_section_is_not_reported_as_installed(self):
+        for sections in [], ["build", "tset"]:
+            done = run("sh", ROOT / "deploy/install-packages.sh", *sections)
+            self.assertEqual((done.returncode, done.stdout), (2, ""))
+            self.assertIn("sections of packages.txt", done.stderr)
+
     def test_what_is_missing_is_named_with_the_command_of_this_machine(self):
         script = shutil.copy(ROOT / "deploy/install-packages.sh", self.folder)
         (self.folder / "packages.txt").write_text((ROOT / "deploy/packages.txt").read_text().replace(" uv.h", " no.h"))
