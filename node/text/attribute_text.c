@@ -53,3 +53,12 @@ struct hr_span hr_attribute_text(struct hr_span bytes, char room[HR_ATTRIBUTE_VA
     hr_hex_write(hr_keyed_hash(&key, bytes.at, bytes.bytes), room + used);
     return (struct hr_span){room, used + HR_LEASE_TEXT_BYTES};
 }
+
+struct hr_span hr_attribute_shorten(struct hr_span name, struct hr_span text, char room[HR_ATTRIBUTE_VALUE_BYTES_MAX])
+{
+    if (text.bytes <= HR_ATTRIBUTE_VALUE_BYTES_MAX) {
+        return text;
+    }
+    text.bytes = hr_span_equal(name, HR_SPAN("path")) ? HR_ATTRIBUTE_VALUE_BYTES_MAX : text.bytes;
+    return hr_attribute_text(text, room);
+}

@@ -13,10 +13,7 @@
 struct hr_span hr_attribute_text(struct hr_span bytes, char room[HR_ATTRIBUTE_VALUE_BYTES_MAX]);
 
 /* The same for a value that is too long, so that it names the counter that a gateway's request has. Any other is
- * returned as it is, for the caller to validate. */
-static inline struct hr_span hr_attribute_shorten(struct hr_span text, char room[HR_ATTRIBUTE_VALUE_BYTES_MAX])
-{
-    return text.bytes > HR_ATTRIBUTE_VALUE_BYTES_MAX ? hr_attribute_text(text, room) : text;
-}
+ * returned as it is, for the caller to validate. A path is cut, as gateways and middleware do. */
+struct hr_span hr_attribute_shorten(struct hr_span name, struct hr_span text, char room[HR_ATTRIBUTE_VALUE_BYTES_MAX]);
 
 #endif

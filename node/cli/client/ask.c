@@ -194,9 +194,8 @@ static int add_attribute(const char *argument, struct hr_params *params)
         return hr_cmd_usage("an attribute must be NAME=VALUE, not \"%s\"", argument);
     }
     static char rooms[HR_ATTRIBUTES_MAX][HR_ATTRIBUTE_VALUE_BYTES_MAX]; /* a command has one list of attributes */
-    const struct hr_attribute attribute = {
-        {argument, (size_t)(equals - argument)},
-        hr_attribute_shorten(hr_span_of(equals + 1), rooms[params->attribute_count])};
+    struct hr_attribute attribute = {{argument, (size_t)(equals - argument)}, hr_span_of(equals + 1)};
+    attribute.value = hr_attribute_shorten(attribute.name, attribute.value, rooms[params->attribute_count]);
     if (!hr_attribute_name_is_valid(attribute.name)) {
         return hr_cmd_usage("an attribute's name must be 1 to 64 of A-Z, a-z, 0-9, _ . -, not \"%.*s\"",
                             (int)(equals - argument), argument);

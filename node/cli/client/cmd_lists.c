@@ -3,6 +3,7 @@
 
 #include "node/cli/client/client.h"
 #include "node/cli/commands.h"
+#include "node/text/attribute_text.h"
 
 static const struct hr_help help = {
     .before = "usage: headroom lists add | remove NAME VALUE... [OPTION...]\n"
@@ -15,8 +16,9 @@ static const struct hr_help help = {
 
 static void pack_values(struct hr_packer *packer, char *const *values, uint32_t count)
 {
+    char room[HR_ATTRIBUTE_VALUE_BYTES_MAX];
     for (uint32_t i = 0; i < count; i++) {
-        hr_pack_text(packer, hr_span_of(values[i]));
+        hr_pack_text(packer, hr_attribute_shorten(HR_SPAN(""), hr_span_of(values[i]), room));
     }
 }
 

@@ -1,22 +1,32 @@
 #include <stdio.h>
 
 #include "node/cli/replay/cases_reader.h"
+#include "node/text/attribute_text.h"
 #include "node/text/time_text.h"
 
-static bool read_attribute(struct hr_cases_reader *r, hr_doc_node key, struct hr_attribute *ret_attribute)
+static bool read_attribute(struct hr_cases_reader *r, hr_doc_node key, struct hr_case_step *step, uint32_t index)
 {
-    ret_attribute->name = hr_doc_text(r->doc, key);
-    if (!hr_attribute_name_is_valid(ret_attribute->name)) {
+    struct hr_attribute *attribute = &step->attributes[index];
+    attribute->name = hr_doc_text(r->doc, key);
+    if (!hr_attribute_name_is_valid(attribute->name)) {
         return hr_doc_fault(r->doc, key, r->problem, "an attribute's name must be 1 to %d of A-Z, a-z, 0-9, _ . -",
                             HR_ATTRIBUTE_NAME_BYTES_MAX);
     }
     hr_doc_node value = hr_doc_value(r->doc, key);
-    if (!hr_doc_scalar(r->doc, value, "an attribute's value", &ret_attribute->value, r->problem)) {
+    if (!hr_doc_scalar(r->doc, value, "an attribute's value", &attribute->value, r->problem)) {
         return false;
     }
-    return hr_attribute_value_is_valid(ret_attribute->value) ||
-           hr_doc_fault(r->doc, value, r->problem, "an attribute's value must be at most %d bytes of UTF-8 without NUL",
-                        HR_ATTRIBUTE_VALUE_BYTES_MAX);
+    if (attribute->value.bytes > HR_ATTRIBUTE_VALUE_BYTES_MAX) {
+        if (step->long_values == NULL) {
+            step->long_values = hr_cases_allocate(r, value, HR_ATTRIBUTES_MAX, sizeof(step->long_values[0]));
+        }
+        if (step->long_values == NULL) {
+            return false;
+        }
+        attribute->value = hr_attribute_shorten(attribute->name, attribute->value, step->long_values[index]);
+    }
+    return hr_attribute_value_is_valid(attribute->value) ||
+           hr_doc_fault(r->doc, value, r->problem, "an attribute's value must be UTF-8 without NUL");
 }
 
 /* For a problem whose words are there already. */
@@ -43,7 +53,7 @@ static bool read_attributes(struct hr_cases_reader *r, hr_doc_node map, struct h
         if (hr_doc_is_null(r->doc, hr_doc_value(r->doc, key))) {
             continue;
         }
-        if (!read_attribute(r, key, &step->attributes[out->count])) {
+        if (!read_attribute(r, key, step, out->count)) {
             return false;
         }
         for (uint32_t i = 0; i < out->count; i++) {

@@ -146,6 +146,7 @@ void hr_cases_free(struct hr_cases *cases)
         for (uint32_t j = 0; j < test->step_count; j++) {
             free(test->steps[j].wants);
             free(test->steps[j].attributes);
+            free(test->steps[j].long_values);
             free(test->steps[j].texts);
             free(test->steps[j].amounts);
         }

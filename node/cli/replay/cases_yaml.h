@@ -80,7 +80,8 @@ struct hr_case_step {
     uint32_t want_count;
     struct hr_want *wants;
     struct hr_attribute *attributes;
-    struct hr_span *texts; /* the op's limits or values */
+    char (*long_values)[HR_ATTRIBUTE_VALUE_BYTES_MAX]; /* by attribute; NULL: none was shortened */
+    struct hr_span *texts;                             /* the op's limits or values */
     struct hr_key_cost *amounts;
 };
 

@@ -182,7 +182,7 @@ static bool read_attribute(struct reading *r, struct hr_span name, const json_t 
         hr_problem_what(r->problem, "attribute %s must be a string, an integer or a boolean", name.at);
         return false;
     }
-    text = hr_attribute_shorten(text, r->decoder->long_values[out->count]);
+    text = hr_attribute_shorten(name, text, r->decoder->long_values[out->count]);
     if (!hr_attribute_value_is_valid(text)) {
         hr_problem_what(r->problem, "attribute %s must not contain NUL", name.at);
         return false;

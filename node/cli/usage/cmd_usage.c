@@ -126,8 +126,8 @@ static void fill_params(const struct run *run, struct hr_key_row *row, char (*ro
     *params = run->given;
     params->present |= HR_PARAM_BIT(HR_PARAM_ATTRIBUTES);
     for (uint32_t i = 0; i < run->file.column_count; i++) {
-        const struct hr_attribute attribute = {hr_span_of(run->file.columns[i].name),
-                                               hr_attribute_shorten(row->values[i], rooms[i])};
+        const struct hr_span name = hr_span_of(run->file.columns[i].name);
+        const struct hr_attribute attribute = {name, hr_attribute_shorten(name, row->values[i], rooms[i])};
         uint32_t at = 0;
         while (at < params->attribute_count && !hr_span_equal(params->attributes[at].name, attribute.name)) {
             at++;

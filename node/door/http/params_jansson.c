@@ -43,7 +43,7 @@ static void shorten_values(json_t *attributes)
         json_t *value = json_object_iter_value(at);
         struct hr_span text = {json_string_value(value), json_string_length(value)};
         if (text.bytes > HR_ATTRIBUTE_VALUE_BYTES_MAX && memchr(text.at, '\0', text.bytes) == NULL) {
-            text = hr_attribute_text(text, room);
+            text = hr_attribute_shorten(hr_span_of(json_object_iter_key(at)), text, room);
             (void)json_string_setn_nocheck(value, text.at, text.bytes);
         }
     }

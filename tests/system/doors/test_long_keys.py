@@ -3,8 +3,11 @@
     python3 test_long_keys.py BUILD"""
 import json
 import os
+import pathlib
 import subprocess
+import tempfile
 import unittest
+import urllib.parse
 
 from http_node import BUILD, NodeCase, request
 
@@ -14,7 +17,10 @@ def long_key(ending):
 
 
 class LongKeys(NodeCase):
-    LIMITS = f"""limits:
+    LIMITS = f"""lists: {{banned: []}}
+rules: [{{name: ban, when: {{api_key: {{in: banned}}}}, action: deny}}]
+limits:
+  - {{name: page, key: [path], when: {{path: /long/*}}, rate: 100/365d}}
   - {{name: q, key: [api_key], rate: 100/365d, overrides: [{{when: {{api_key: {long_key("file")}}}, rate: 7/365d}}]}}
 """
 
@@ -48,6 +54,29 @@ class LongKeys(NodeCase):
         self.assertEqual(self.result("usage", attributes={"api_key": key})["limits"][0]["used"], 1)
         self.result("reset", attributes={"api_key": key}, limits=["q"])
         self.assertEqual(self.spend(key), (100, 99))
+
+    def test_a_path_is_cut_as_forward_auth_does(self):
+        for path in "/long/" + "a" * 2000, "/long/b" + "\u00e9" * 1000:
+            self.send(request("GET", "/v1/auth", {"X-Forwarded-Uri": urllib.parse.quote(path)}))
+            self.assertIn(" 1 of 100", self.command("usage", f"path={path}"))
+            self.assertEqual(self.result("usage", attributes={"path": path})["limits"][0]["used"], 1)
+
+    def test_a_ban(self):
+        for edit, statuses in ("add", [403, 200]), ("remove", [200, 200]):
+            self.command("lists", edit, "banned", long_key("bad"))
+            self.assertEqual([self.send(request("GET", "/v1/auth", {"X-Api-Key": long_key(ending)})).status
+                              for ending in ("bad", "good")], statuses)
+
+    def test_a_file_of_cases(self):
+        steps = [{"attributes": {"user": long_key("u"), "api_key": long_key(ending)},
+                  "expect": {"limits": {"q": {"remaining": remaining}}}}
+                 for ending, remaining in (("file", 6), ("files", 99), ("file", 5))]
+        with tempfile.TemporaryDirectory() as folder:
+            pathlib.Path(folder, "limits.yaml").write_text(self.LIMITS)
+            cases = pathlib.Path(folder, "cases.yaml")
+            cases.write_text(json.dumps({"limits": "limits.yaml", "tests": [{"name": "long", "steps": steps}]}))
+            done = subprocess.run([os.path.join(BUILD, "headroom"), "test", cases], capture_output=True, text=True)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
 
     def test_an_override_in_the_limits_file(self):
         self.assertEqual([self.spend(long_key(ending))[0] for ending in ("file", "files")], [7, 100])
