@@ -1,12 +1,25 @@
 """A process's own delay is not its node's silence. clients/conformance/ has a flood of requests."""
 import asyncio
+import concurrent.futures
+import contextlib
 import os
+import resource
 import sys
 import threading
 import time
 
 import headroom
 from support import NodeCase, new_key
+
+
+@contextlib.contextmanager
+def no_more_files():
+    limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (3, limits[1]))  # It also bounds the sockets of one poll.
+    try:
+        yield
+    finally:
+        resource.setrlimit(resource.RLIMIT_NOFILE, limits)
 
 
 class Busy(NodeCase):
@@ -51,6 +64,17 @@ class Busy(NodeCase):
         for check in self.check_beside_a_task_that_blocks, self.check_beside_a_thread_that_blocks:
             with self.subTest(check.__name__):
                 self.assertIsNone(check(0.5, 0.4).failure)
+
+    def test_calls_share_a_connection_when_the_process_has_no_more_files(self):
+        def failures():
+            with concurrent.futures.ThreadPoolExecutor(20) as pool, no_more_files():
+                return set(pool.map(lambda _: client.check({"k": new_key()}).failure, range(400)))
+
+        with headroom.Client(self.address, timeout=40) as client:
+            client.check({})
+            self.assertEqual(failures(), {None})
+            client.close()
+            self.assertEqual({"Too many open files" in failure for failure in failures()}, {True})
 
     def test_a_hung_node_is_still_given_up(self):
         self.node.pause()

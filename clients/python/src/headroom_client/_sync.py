@@ -1,6 +1,7 @@
 """The blocking client. Each call that is under way has a connection to itself; idle ones are kept for the next."""
 
 import contextlib
+import errno
 import functools
 import os
 import socket
@@ -24,6 +25,8 @@ from ._wire import Address, Decoder
 P = ParamSpec("P")
 T = TypeVar("T")
 
+FILE_PAUSE_MIN, FILE_PAUSE_MAX = 0.002, 0.05
+
 
 def _blocking(method: Callable[Concatenate[Failover, P], Steps[T]]) -> Callable[Concatenate["Client", P], T]:
     @functools.wraps(method)
@@ -40,6 +43,7 @@ class Client:
         self._core = Failover(nodes, options)
         self._core.deadline_clock = self._clock = ThreadClock(self._core.patience)
         self._idle = {node: deque[_Connection]() for node in self._core.nodes}
+        self._active = {node: set[Exchange]() for node in self._core.nodes}  # Those that have a socket.
         self._hosts = {node: Host(node.host) for node in self._core.nodes}
 
     check = _blocking(_methods.check)
@@ -141,13 +145,33 @@ class Client:
             return wait
 
         try:
-            connection = self._take_idle(step.node) or _Connection(self._core, self._hosts[step.node], step, time_left)
+            connection = self._connection_for(step, time_left)
             connection.carry_out(step, time_left)
             self._idle[step.node].append(connection)
         except OSError as problem:
             step.problem = problem
             if isinstance(problem, TimeoutError):
                 self._clock.has_waited(wait)
+        finally:
+            self._active[step.node].discard(step)
+
+    def _connection_for(self, exchange: Exchange, time_left: Callable[[], float]) -> "_Connection":
+        """A crowd of callers can use up the process's open files. That is no outage, so the call waits for the
+        connection of another."""
+        node, pause = exchange.node, FILE_PAUSE_MIN
+        while True:
+            answers = self._core._answers
+            self._active[node].add(exchange)
+            try:
+                return self._take_idle(node) or _Connection(self._core, self._hosts[node], exchange, time_left)
+            except OSError as problem:
+                self._active[node].discard(exchange)
+                if problem.errno not in (errno.EMFILE, errno.ENFILE) or not (self._active[node] or self._idle[node]):
+                    raise
+            time.sleep(pause)
+            if self._core._answers == answers:
+                self._clock.has_waited(pause)
+            pause = min(2 * pause, FILE_PAUSE_MAX)
 
     def _take_idle(self, node: Address) -> "_Connection | None":
         while True:
