@@ -29,7 +29,7 @@ export function headroom({ caseSensitive = false, strict = false, ...options }: 
     if (verdict.action === "drop" || response.headersSent) return false;
     for (const [name, value] of Object.entries(verdict.headers)) response.setHeader(name, value);
     if (verdict.action === "refuse") response.status(verdict.status).end(verdict.body);
-    else request.headroom = verdict.decision;
+    else if (verdict.decision) request.headroom = verdict.decision;
     return verdict.action === "pass";
   };
 

@@ -56,7 +56,7 @@ export const headroom: FastifyPluginAsync<FastifyOptions> = async (app, { hook =
     const verdict = await middleware.admit(request, request.raw, reply.raw, target);
     if (verdict.action === "drop") reply.hijack();
     else if (verdict.action === "refuse") reply.code(verdict.status).headers(verdict.headers).send(verdict.body);
-    else reply.headers(verdict.headers).request.headroom = verdict.decision;
+    else if (verdict.decision) reply.headers(verdict.headers).request.headroom = verdict.decision;
     if (verdict.action === "pass" && verdict.decision?.limits.some(({ lease }) => lease)) destroyAfterHandler(reply);
     return verdict.action === "pass";
   };

@@ -36,6 +36,7 @@ const frameworks = {
 for (const [name, start] of Object.entries(frameworks)) {
   for (const [what, outer, inner, used] of [
     ["the same", {}, {}, { units: 1, requests: 1 }],
+    ["a request that it skips", {}, { identify: () => null }, { units: 1, requests: 1 }],
     ["other limits", { limits: ["requests"] }, { limits: ["units"], cost: 3 }, { units: 3, requests: 1 }],
     ["a higher cost", {}, { cost: async ({ query }) => Number(query.cost) }, { units: 4, requests: 1 }],
     ["a cost after none", { cost: 0 }, { cost: 2 }, { units: 2, requests: 1 }],
