@@ -1,5 +1,6 @@
-"""A process's own delay is not its node's silence. clients/conformance/ has a flood of requests."""
+"""A process's own delay is not its node's silence."""
 import asyncio
+import collections
 import concurrent.futures
 import contextlib
 import os
@@ -8,8 +9,16 @@ import sys
 import threading
 import time
 
+import fastapi
 import headroom
+from headroom.asgi import RateLimitMiddleware
 from support import NodeCase, new_key
+
+
+def compute(seconds):
+    ends_at = time.thread_time() + seconds
+    while time.thread_time() < ends_at:
+        pass
 
 
 @contextlib.contextmanager
@@ -23,7 +32,7 @@ def no_more_files():
 
 
 class Busy(NodeCase):
-    LIMITS = "limits: [{name: one, key: k, rate: 1/d}]"
+    LIMITS = "limits: [{name: one, key: k, rate: 1/d}, {name: thousand, key: api_key, rate: 1/d, burst: 1000}]"
 
     def check_beside_a_task_that_blocks(self, seconds, timeout):
         async def block():
@@ -42,14 +51,9 @@ class Busy(NodeCase):
 
     def check_beside_a_thread_that_blocks(self, seconds, timeout):
         """Whenever the caller has sent something, another thread computes for so long before it may go on."""
-        def compute():
-            ends_at = time.thread_time() + seconds
-            while time.thread_time() < ends_at:
-                pass
-
         def after_a_send(_frame, event, function):
             if event == "c_return" and function.__name__ == "sendall":
-                thread = threading.Thread(target=compute)
+                thread = threading.Thread(target=compute, args=(seconds,))
                 thread.start()
                 thread.join()
 
@@ -64,6 +68,25 @@ class Busy(NodeCase):
         for check in self.check_beside_a_task_that_blocks, self.check_beside_a_thread_that_blocks:
             with self.subTest(check.__name__):
                 self.assertIsNone(check(0.5, 0.4).failure)
+
+    def test_fastapi_admits_its_limit_of_5000_requests_at_once(self):
+        app, statuses = fastapi.FastAPI(), collections.Counter()
+        app.add_middleware(RateLimitMiddleware, nodes=self.address)
+        scope = {"type": "http", "method": "GET", "path": "/", "query_string": b"", "headers": [(b"x-api-key", b"k")]}
+
+        @app.get("/")
+        async def work():
+            compute(0.002)
+
+        async def send(message):
+            if "status" in message:
+                statuses[message["status"]] += 1
+
+        async def flood():
+            await asyncio.gather(*(app(dict(scope), asyncio.Event().wait, send) for _ in range(5000)))
+
+        asyncio.run(flood())
+        self.assertEqual(statuses, {200: 1000, 429: 4000})
 
     def test_calls_share_a_connection_when_the_process_has_no_more_files(self):
         def failures():
