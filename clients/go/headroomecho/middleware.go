@@ -39,12 +39,8 @@ func Middleware(client *headroom.Client, cfg Config) (echo.MiddlewareFunc, error
 		XRateLimitHeaders: cfg.XRateLimitHeaders,
 		Report:            cfg.Report,
 		Logger:            cfg.Logger,
-	}
-	if cfg.Identify != nil {
-		plain.Identify = func(r *http.Request) (headroom.Attributes, bool) { return cfg.Identify(callOf(r).context) }
-	}
-	if cfg.Cost != nil {
-		plain.Cost = func(r *http.Request) int64 { return cfg.Cost(callOf(r).context) }
+		Identify:          func(r *http.Request) (headroom.Attributes, bool) { return callOf(r).attrs, true },
+		Cost:              func(r *http.Request) int64 { return callOf(r).cost },
 	}
 	limit, err := headroomhttp.Middleware(client, plain)
 	if err != nil {
@@ -53,7 +49,17 @@ func Middleware(client *headroom.Client, cfg Config) (echo.MiddlewareFunc, error
 	handler := limit(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { callOf(r).serve(w, r) }))
 	return func(next echo.HandlerFunc) echo.HandlerFunc {
 		return func(c echo.Context) error {
-			call := &call{context: c, next: next, front: echo.NewResponse(c.Response(), c.Echo())}
+			call := &call{context: c, next: next, cost: 1, front: echo.NewResponse(c.Response(), c.Echo())}
+			// These run before the request is copied, or the handler would miss a form or body that they have read.
+			if cfg.Identify != nil {
+				var check bool
+				if call.attrs, check = cfg.Identify(c); !check {
+					return next(c)
+				}
+			}
+			if cfg.Cost != nil {
+				call.cost = cfg.Cost(c)
+			}
 			handler.ServeHTTP(call.front, c.Request().WithContext(context.WithValue(c.Request().Context(), callKey{}, call)))
 			return call.err
 		}
@@ -64,6 +70,8 @@ func Middleware(client *headroom.Client, cfg Config) (echo.MiddlewareFunc, error
 type call struct {
 	context echo.Context
 	next    echo.HandlerFunc
+	attrs   headroom.Attributes
+	cost    int64
 	err     error
 
 	// The middleware writes here. A refusal goes on to echo's response, so that loggers see it. For an admitted request

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
@@ -82,6 +83,25 @@ func TestRouteWithItsOwnCost(t *testing.T) {
 		}
 		if daily, slots := nodetest.Used(t, client, "daily"), nodetest.Used(t, client, "slots"); daily != 6 || slots != 0 {
 			t.Errorf("used %d and %d slots, want 6 and 0", daily, slots)
+		}
+	}
+}
+
+func TestHandlerGetsTheFormThatAnOptionHasRead(t *testing.T) {
+	client := nodetest.Client(t, headroom.Config{}, nodetest.Start(t, limits))
+	for name, cfg := range map[string]headroomecho.Config{
+		"Identify": {Identify: func(c echo.Context) (headroom.Attributes, bool) {
+			return headroom.Attributes{"api_key": c.FormValue("user")}, true
+		}},
+		"a skip": {Identify: func(c echo.Context) (headroom.Attributes, bool) { return nil, c.FormValue("user") == "" }},
+		"Cost":   {Cost: func(c echo.Context) int64 { return int64(len(c.FormValue("user"))) }},
+	} {
+		e := echo.New()
+		e.POST("/", func(c echo.Context) error { return c.String(http.StatusOK, c.FormValue("user")) }, limit(t, client, cfg))
+		r, got := httptest.NewRequest(http.MethodPost, "/", strings.NewReader("user=ann")), httptest.NewRecorder()
+		r.Header.Set(echo.HeaderContentType, echo.MIMEApplicationForm)
+		if e.ServeHTTP(got, r); got.Body.String() != "ann" {
+			t.Errorf("after %s, the handler has the user %q, want ann", name, got.Body)
 		}
 	}
 }
