@@ -112,12 +112,13 @@ func (f *Fake) answer(c Call) (result any, errorText string) {
 	}
 	switch {
 	case c.Method == "check" || c.Method == "throttle":
-		return f.decide(), ""
+		return f.decide(c.Params), ""
 	case c.Method == "check_many":
 		requests, _ := c.Params["requests"].([]any)
 		decisions := make([]any, len(requests))
 		for i := range decisions {
-			decisions[i] = f.decide()
+			params, _ := requests[i].(map[string]any)
+			decisions[i] = f.decide(params)
 		}
 		return decisions, ""
 	case successes[c.Method] != nil:
@@ -126,22 +127,40 @@ func (f *Fake) answer(c Call) (result any, errorText string) {
 	return nil, "UNIMPLEMENTED: the stand-in for a node does not have this method"
 }
 
-// decide needs f.mu. A decision has one limit, or a reservation would have nothing to settle.
-func (f *Fake) decide() wire.Params {
-	s := allow
-	if len(f.script) > 0 {
-		if s, f.script[0].times = f.script[0], f.script[0].times-1; f.script[0].times == 0 {
+// next needs f.mu. A peek leaves the script as it is. Middleware asks which limits apply with one of cost 0, which passes.
+func (f *Fake) next(params map[string]any) step {
+	isPeek, _ := params["peek"].(bool)
+	if len(f.script) == 0 || isPeek && params["cost"] == int64(0) {
+		return allow
+	}
+	s := f.script[0]
+	if !isPeek {
+		if f.script[0].times--; f.script[0].times == 0 {
 			f.script = f.script[1:]
 		}
 	}
-	wait := s.retryAfter.Milliseconds()
-	limit := wire.Params{
-		"name": s.limit, "allowed": s.allowed, "limit": 1, "remaining": 1,
-		"retry_after_ms": wait, "reset_after_ms": max(wait, 0), "window_ms": max(wait, 1000),
-	}
-	decision := wire.Params{"allowed": s.allowed, "retry_after_ms": wait, "limits": []any{limit}, "node": "fake", "region": "fake"}
+	return s
+}
+
+// decide needs f.mu. A decision has at least one limit, or a reservation would have nothing to settle.
+func (f *Fake) decide(params map[string]any) wire.Params {
+	s := f.next(params)
+	wait, remaining := s.retryAfter.Milliseconds(), 1
+	decision := wire.Params{"allowed": s.allowed, "retry_after_ms": wait, "node": "fake", "region": "fake"}
 	if !s.allowed {
-		decision["decided_by"], limit["remaining"] = s.limit, 0
+		decision["decided_by"], remaining = s.limit, 0
 	}
+	names, _ := params["limits"].([]any)
+	if !s.allowed || len(names) == 0 {
+		names = []any{s.limit}
+	}
+	var limits []any
+	for _, name := range names {
+		limits = append(limits, wire.Params{
+			"name": name, "allowed": s.allowed, "limit": 1, "remaining": remaining,
+			"retry_after_ms": wait, "reset_after_ms": max(wait, 0), "window_ms": max(wait, 1000),
+		})
+	}
+	decision["limits"] = limits
 	return decision
 }

@@ -81,6 +81,27 @@ func TestFakeFollowsItsScript(t *testing.T) {
 	}
 }
 
+func TestSecondInstanceTakesAnAnswerOnlyIfItCharges(t *testing.T) {
+	for want, limits := range map[[3]int][]string{{404, 429, 404}: nil, {429, 404, 404}: {"export"}} {
+		fake := headroomtest.StartFake(t)
+		fake.Allow(1)
+		fake.Deny("export", time.Second, 1)
+		outer, err := headroomhttp.Middleware(fake.Client(), headroomhttp.Config{})
+		nodetest.Check(t, err)
+		inner, err := headroomhttp.Middleware(fake.Client(), headroomhttp.Config{Limits: limits})
+		nodetest.Check(t, err)
+		var got [3]int
+		for i := range got {
+			w := httptest.NewRecorder()
+			outer(inner(http.NotFoundHandler())).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
+			got[i] = w.Code
+		}
+		if got != want {
+			t.Errorf("with the limits %q: got %v, want %v", limits, got, want)
+		}
+	}
+}
+
 func TestFakeTakesOtherCalls(t *testing.T) {
 	fake := headroomtest.StartFake(t)
 	client := fake.Client()

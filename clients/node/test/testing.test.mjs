@@ -69,3 +69,14 @@ test("the fake serves batches, reservations and the store, and refuses what it c
   const port = await serve(t, express().use(rateLimit({ store: new HeadroomStore({ client }) }), ok));
   assert.deepEqual(await statuses(port, ["/", "/"]), [200, 429]);
 });
+
+test("a second instance takes a decision of the script only if it charges", async (t) => {
+  const fake = await startFake();
+  t.after(fake.close);
+  const client = fake.client();
+  for (const [limits, expected] of [[undefined, [200, 429, 200]], [["export"], [429, 200, 200]]]) {
+    const port = await serve(t, express().use(headroom({ client }), headroom({ client, limits }), ok));
+    fake.allow().deny({ limit: "export" });
+    assert.deepEqual(await statuses(port, ["/", "/", "/"]), expected);
+  }
+});

@@ -44,6 +44,20 @@ class Fake(unittest.TestCase):
         self.assertEqual([(call.method, call.params["attributes"]["api_key"]) for call in self.node.calls],
                          [("check", "k1")] * 4)
 
+    def test_a_second_instance_takes_a_decision_only_if_it_charges(self):
+        for limits, statuses in (None, [200, 429, 200]), (["export"], [429, 200, 200]):
+            app, client = flask.Flask(__name__), self.node.client()
+            app.get("/")(lambda: "ok")
+            app.wsgi_app = RateLimitMiddleware(RateLimitMiddleware(app.wsgi_app, client, limits=limits), client)
+            self.node.allow()
+            self.node.deny("export")
+            self.assertEqual([app.test_client().get("/").status_code for _ in range(3)], statuses)
+
+    def test_a_peek_leaves_the_script(self):
+        client = self.node.client()
+        self.node.deny()
+        self.assertEqual([client.check({}, peek=peek).allowed for peek in (True, False, False)], [False, False, True])
+
     def test_other_calls(self):
         client = self.node.client(token="any")
         with client.reserve({"org": 7}, 10) as reservation:

@@ -85,8 +85,9 @@ export class FakeNode extends TestNode {
   }
 
   /** A peek shows the next decision, and leaves it in the script. */
-  #decide({ peek, limits = ["test"] }: Fields): Fields {
-    const step = this.#script.at(0);
+  #decide({ peek, cost, limits = ["test"] }: Fields): Fields {
+    // Middleware asks which limits apply with a peek of cost 0, which passes.
+    const step = peek && cost === 0 ? undefined : this.#script.at(0);
     if (step && !peek && --step.times === 0) this.#script.shift();
     const denial = step?.denial;
     const waitMs = denial?.retryAfterMs ?? 0;

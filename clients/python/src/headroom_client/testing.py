@@ -155,24 +155,32 @@ class FakeNode(_Node):
                 request["attributes"] = {name: _text(value) for name, value in request["attributes"].items()}
         self.calls.append(Call(method, params))
         if method in ("check", "throttle"):
-            return None, self._decide()
+            return None, self._decide(params)
         if method == "check_many":
-            return None, [self._decide() for _ in params["requests"]]
+            return None, [self._decide(request) for request in params["requests"]]
         if method in CONFIRMATIONS:
             return None, {CONFIRMATIONS[method]: True}
         return f"UNIMPLEMENTED: a FakeNode has no method {method}: use a DevNode", None
 
-    def _decide(self) -> dict[str, object]:
-        """An admission has a row too, or no reservation would be settled."""
+    def _next_denial(self, params: dict[str, Any]) -> tuple[str, int] | None:
+        """A peek leaves the script as it is. Middleware asks which limits apply with one of cost 0, which passes."""
         try:
-            denial = self._script.popleft()
+            if params.get("peek"):
+                return None if params.get("cost") == 0 else self._script[0]
+            return self._script.popleft()
         except IndexError:
-            denial = None
+            return None
+
+    def _decide(self, params: dict[str, Any]) -> dict[str, object]:
+        """An admission has a row too, or no reservation would be settled."""
+        denial = self._next_denial(params)
         name, wait_ms = denial or ("test", 0)
-        row = {"name": name, "allowed": not denial, "mode": "enforce", "limit": 1, "remaining": int(not denial),
+        names = [name] if denial else params.get("limits") or [name]
+        row = {"allowed": not denial, "mode": "enforce", "limit": 1, "remaining": int(not denial),
                "retry_after_ms": wait_ms, "reset_after_ms": wait_ms, "window_ms": max(wait_ms, 1000)}
         return {"allowed": not denial, "action": "deny" if denial else "allow", "decided_by": denial and name,
-                "retry_after_ms": wait_ms, "delay_ms": 0, "limits": [row], "node": "fake", "region": "local"}
+                "retry_after_ms": wait_ms, "delay_ms": 0, "limits": [row | {"name": one} for one in names],
+                "node": "fake", "region": "local"}
 
 
 def _text(value: object) -> str:
