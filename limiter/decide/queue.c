@@ -1,14 +1,15 @@
 #include "limiter/decide/queue.h"
 
-/* The masks of a queue's cells. USED is how far the calls that are not booked have used the free time. No gap of a page
- * ends after its PAGE_END. */
+/* The masks of a queue's cells. USED is how far the calls that are not booked have used the free time. LAST is the time
+ * of the last delayed call. No gap of a page ends after its PAGE_END. */
 #define END UINT64_C(0x7175657565656e64)
 #define USED (END ^ 1)
 #define FOLLOWED (END ^ 2)
-#define PAGE_END (END ^ 3)
-#define GAP_BEGIN (END ^ 4)
-#define GAP_END (END ^ 5)
-#define GAP_LATEST (END ^ 6)
+#define LAST (END ^ 3)
+#define PAGE_END (END ^ 4)
+#define GAP_BEGIN (END ^ 5)
+#define GAP_END (END ^ 6)
+#define GAP_LATEST (END ^ 7)
 
 static const struct hr_u128 none, forever = {UINT64_MAX >> 1, 0};
 
@@ -227,10 +228,14 @@ struct hr_u128 hr_bucket_queue_followed(struct hr_bucket_ref bucket)
     return hr_auxiliary_load(bucket, FOLLOWED);
 }
 
-void hr_bucket_queue_follow(const struct hr_bucket_queue *queue, struct hr_u128 level)
+/* The level alone may be a debt that nobody waits for, and LAST alone may be a call that was cancelled. */
+void hr_bucket_queue_follow(const struct hr_bucket_queue *queue, struct hr_u128 at, struct hr_u128 level)
 {
     const struct hr_u128 booked = hr_u128_sub_floor(queue->gaps[queue->count].begin, queue->length);
-    (void)hr_auxiliary_store(queue->bucket, FOLLOWED, hr_u128_max(booked, hr_u128_sub_floor(level, queue->window)));
+    const struct hr_u128 ahead = hr_u128_max(booked, hr_u128_sub_floor(level, queue->window));
+    const struct hr_u128 last = hr_auxiliary_load(queue->bucket, LAST);
+    (void)hr_auxiliary_store(queue->bucket, FOLLOWED, hr_u128_min(ahead, last));
+    (void)hr_auxiliary_store(queue->bucket, LAST, hr_u128_max(at, last));
 }
 
 struct hr_u128 hr_bucket_queue_booked(const struct hr_bucket_queue *queue)
@@ -261,7 +266,7 @@ bool hr_bucket_queue_clear(struct hr_bucket_ref bucket)
     for (uint32_t slot = 1; had_queue && slot <= HR_QUEUE_PAGES * HR_QUEUE_PAGE_GAPS; slot++) {
         (void)store_gap(&empty, (struct hr_gap){.slot = (uint16_t)slot});
     }
-    for (uint64_t mask = 0; mask <= (END ^ FOLLOWED); mask++) {
+    for (uint64_t mask = 0; mask <= (END ^ LAST); mask++) {
         (void)hr_auxiliary_store(bucket, END ^ mask, none);
     }
     return had_queue;

@@ -66,7 +66,7 @@ void hr_bucket_queue_cancel(struct hr_bucket_queue *queue, struct hr_u128 at);
 struct hr_u128 hr_bucket_queue_followed(struct hr_bucket_ref bucket);
 
 /* Call it for every delayed call, before it is booked. */
-void hr_bucket_queue_follow(const struct hr_bucket_queue *queue, struct hr_u128 level);
+void hr_bucket_queue_follow(const struct hr_bucket_queue *queue, struct hr_u128 at, struct hr_u128 level);
 
 /* The time that the booked calls occupy, or more. */
 struct hr_u128 hr_bucket_queue_booked(const struct hr_bucket_queue *queue);

@@ -149,7 +149,7 @@ static bool enqueue(struct hr_bucket_ref bucket, uint64_t cost, hr_ns delay_ns)
     hr_bucket_queue_load(&queue, bucket, cost);
     const struct hr_u128 at = time_of(bucket, delay_ns), charged = hr_auxiliary_load(bucket, 0);
     const struct hr_u128 level = hr_u128_sub_floor(charged, queue.length);
-    hr_bucket_queue_follow(&queue, level);
+    hr_bucket_queue_follow(&queue, at, level);
     if (hr_u128_le(queue.end, level) && hr_u128_le(hr_u128_add(at, queue.window), charged)) {
         return true;
     }

@@ -189,6 +189,8 @@ class Waiting(case.Case):
             nodes[0].ask("charge", attributes=debtor, cost=5)
             nodes[1].ask("refund", attributes=debtor, cost=1, **more)
             self.assertEqual(turn(nodes[2], **debtor), 4)
+            self.assertTrue(nodes[1].ask("refund", attributes=debtor, cost=1, **more)["refunded"])  # only one waits
+            self.assertEqual(turn(nodes[2], **debtor), 4)
 
     def test_delayed_and_undelayed_calls_share_one_burst(self):
         """Ten calls wait 2 s for their own keys, while others ask all the time."""
