@@ -204,6 +204,8 @@ static void charge(const struct hr_ledger_entry *entry, const struct hr_response
     if (query->max_wait_ms > 0 && told->delay_ms > 0 && hr_entry_is_bucket(entry)) {
         /* The holds before a delayed call give nothing back (region/commit/undo_log.h). */
         hr_ledger_raise(entry->ledger, account, query->at, account->pending + hr_ledger_held(entry), HR_NO_LEASE);
+        account->followed_until = account->waited_until;
+        account->waited_until = hr_max(account->waited_until, query->at + told->delay_ms * HR_NS_PER_MS);
     }
     hr_bill_charge(entry->ledger, account, query, entry->touch->cost, true);
     account->debited_at = is_debit ? query->at : account->debited_at;
@@ -349,7 +351,10 @@ static void end_credit(const struct hr_ledger_entry *entry, enum hr_loose_event 
         return;
     }
     hr_bill_credit(entry->ledger, account, query, units, is_told);
-    if (is_done && !hr_domain_is_disturbed(entry->domain) && !(is_reset && entry->limit->is_loose)) {
+    /* A bucket gives back no turn that another call waits behind, and this refund does not say whose it is. */
+    bool may_cancel =
+        !is_reset && query->sent < (account->pending > 0 ? account->waited_until : account->followed_until);
+    if (is_done && !may_cancel && !hr_domain_is_disturbed(entry->domain) && !(is_reset && entry->limit->is_loose)) {
         note_unsafe(entry, lower_most(entry, units), HR_NO_LEASE, true);
     }
 }
