@@ -38,7 +38,7 @@ enum hr_err hr_generation_read(struct hr_store *store, struct hr_wall now, uint6
         return err;
     }
     uint64_t boot = last == 0 ? seconds + 1 : hr_max(seconds, last + 1);
-    hr_ns ahead_ns = last == 0 ? 0 : (hr_ns)boot * HR_NS_PER_S - hr_clamp_time(now.ns);
+    hr_ns ahead_ns = (hr_ns)boot * HR_NS_PER_S - hr_clamp_time(now.ns);
     *ret_wait_ns = ahead_ns > 0 && ahead_ns <= WAIT_NS_MAX ? ahead_ns : 0;
     *ret_boot = boot < HR_GENERATION_MAX ? boot : HR_GENERATION_MAX;
     return HR_OK;

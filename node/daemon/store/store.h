@@ -80,8 +80,8 @@ int64_t hr_down_time_since(const struct hr_down_time *down, hr_ns saved_at);
  * Thread: one at a time, before the node serves. Reads the store. */
 
 /* Returns the next generation: above the stored one, and at least the wall clock's seconds; with none stored, the next
- * second. A node with peers must first wait for *ret_wait_ns, so that quick restarts do not run ahead of the clock, and
- * use a generation that it would choose again after losing its store. Errors: of hr_store_load. */
+ * second. A node with peers must first wait for *ret_wait_ns, until the clock has reached its generation. Otherwise it
+ * could choose the same one again after losing its store. Errors: of hr_store_load. */
 HR_MUST enum hr_err hr_generation_read(struct hr_store *store, struct hr_wall now, uint64_t *ret_boot,
                                        hr_ns *ret_wait_ns);
 

@@ -82,8 +82,7 @@ class World:
 
     def __enter__(self):
         self.links = self.spawn("headroom-chaos", "links", "links", log="links")
-        for node in self.all:
-            node.start()
+        cluster.start_all(self.all)
         for node in self.all:
             cluster.until(f"{node.name} knows all", lambda node=node: len(self.alive(node)) == len(self.all))
             cluster.until(f"{node.name} knows its past", lambda node=node: regions.knows_its_past(node))

@@ -10,7 +10,7 @@ import time
 
 TESTS = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(TESTS / "system" / "region"))
-from cluster import Cluster, until
+from cluster import Cluster, start_all, until
 import grpc_wire
 
 HOUR_S = 3600
@@ -43,8 +43,7 @@ class Doors:
             pathlib.Path(node.file).write_text(text, encoding="utf-8")
 
     def start(self):
-        for node in self.nodes:
-            node.start()
+        start_all(self.nodes)
         if len(self.nodes) > 1:
             self.cluster.settle()
         for node in self.nodes:

@@ -148,8 +148,7 @@ class Deployment(cluster.Cluster):
         return sorted({node.region for node in self.running()})
 
     def start(self):
-        for node in self.nodes:
-            node.start()
+        cluster.start_all(self.nodes)
         self.settle()
         return self
 

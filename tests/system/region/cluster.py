@@ -2,6 +2,7 @@
 
 Nodes end by their process id. Each cluster listens on a loopback address of its own, so that clusters that run at the
 same time do not take each other's ports."""
+import concurrent.futures
 import itertools
 import os
 import random
@@ -35,6 +36,12 @@ def until(what, condition, seconds=SETTLE_S_MAX):
         if time.monotonic() >= end:
             raise AssertionError(f"not within {seconds} s: {what}")
         time.sleep(0.02)
+
+
+def start_all(nodes):
+    """Side by side, since each new node waits for the next second."""
+    with concurrent.futures.ThreadPoolExecutor(len(nodes) + 1) as pool:
+        list(pool.map(lambda node: node.start(), nodes))
 
 
 def own_host():
@@ -291,8 +298,7 @@ class Cluster:
         return node
 
     def start(self):
-        for node in self.nodes:
-            node.start()
+        start_all(self.nodes)
         self.settle()
         return self
 

@@ -44,9 +44,7 @@ class World:
 
     def start(self):
         """All at once: then wait until each region is one, and knows whether it is new."""
-        for region in self.regions.values():
-            for node in region.nodes:
-                node.start()
+        cluster.start_all([node for region in self.regions.values() for node in region.nodes])
         for region in self.regions.values():
             region.settle()
         for region in self.regions.values():

@@ -67,6 +67,19 @@ class EmptyDisk(case.Case):
                 self.spend(region.start())
                 self.replace_disk(region, region.nodes[index], away_s)
 
+    def test_a_node_that_loses_its_disk_in_its_first_second_joins_again(self):
+        region = self.region(RESERVED, size=2, deadline="2s")
+        first, second = region.nodes
+        first.start()
+        time.sleep(1 - time.time() % 1)
+        second.start()
+        time.sleep(0.75)
+        second.kill()
+        shutil.rmtree(second.data)
+        second.start()
+        region.settle()
+        self.spend(region)
+
 
 class RunTimeChanges(case.Case):
     def change(self, node):

@@ -17,8 +17,7 @@ def resident_mib(node):
 class Start(case.Case):
     def test_nodes_that_have_just_met_admit_exactly_the_quota(self):
         region = self.region(LIMITS, deadline="2s")
-        for node in region.nodes:
-            node.start()
+        cluster.start_all(region.nodes)
         cluster.until("all see each other", lambda: all(len(region.states(node)) == 3 for node in region.nodes))
         pool = self.pool(region.nodes)
         calls = [(i % 3, "check", case.check({"user": "ann"}, detail=False)) for i in range(300)]

@@ -79,7 +79,7 @@ static void a_wiped_node_is_above_its_quick_restarts(void **state)
         assert_int_equal(hr_generation_read(kept, wall, &boot, &wait_ns), HR_OK);
         put(kept, boot);
         wall.ns += wait_ns + HR_NS_PER_S / 10;
-        assert_true(restarts == 0 ? wait_ns == 0 : next(wiped, (uint64_t)(wall.ns / HR_NS_PER_S)) > boot);
+        assert_true(next(wiped, (uint64_t)(wall.ns / HR_NS_PER_S)) > boot);
     }
     hr_store_close(kept);
     hr_store_close(wiped);
