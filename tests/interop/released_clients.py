@@ -1,7 +1,7 @@
 """The tests of each released client, from the repository's history, against today's client and node. They include that
 release's examples and conformance suite. Exactly those in released/CLIENT.txt must fail.
 
-    python3 released_clients.py BUILD [python|go|node]..."""
+    python3 released_clients.py BUILD [c|python|go|node]..."""
 import json
 import os
 import pathlib
@@ -44,6 +44,12 @@ def unittest_result(name, status, output):
     return name, status, output, count, {test.replace("__main__", name) for test in failed}
 
 
+def c(tree, build):
+    """The tests drive libheadroom through the small applications of today's build."""
+    for file in sorted(tree.glob("tests/system/client/test_*.py")):
+        yield unittest_result(file.stem, *run(tree, sys.executable, "-B", file, build))
+
+
 def python(tree, build):
     replace(tree, "clients/python/src")
     program = programs.pypi(build, "python-client", HERE / "python_client" / "requirements.txt") / "python"
@@ -82,7 +88,8 @@ def node(tree, build):
 def conformance(tree, build, client):
     """In a build folder of its own, since the release's adapters are not today's."""
     (tree / "build").mkdir()
-    (tree / "build/headroomd").symlink_to(build / "headroomd")
+    for name in "headroomd", "tests":  # CMake builds the adapter of the C client.
+        (tree / "build" / name).symlink_to(build / name)
     for file in sorted(tree.glob("tests/interop/conformance/test_*.py")):
         yield unittest_result(file.stem, *run(tree, sys.executable, "-B", file, "build", "--only", client))
 
@@ -109,7 +116,7 @@ def passes(build, client, commit):
     return not problems
 
 
-CLIENTS = {"python": python, "go": go, "node": node}
+CLIENTS = {"c": c, "python": python, "go": go, "node": node}
 
 if __name__ == "__main__":
     BUILD = pathlib.Path(sys.argv[1]).resolve()
