@@ -119,7 +119,7 @@ static enum gap gap_of_trial(void)
     if (trial.identity == OWN_AMOUNT && is_strict) {
         return NO_OWN_AMOUNT;
     }
-    return trial.source == HR_FROM_RETURNING_OWNER && (has_leases || is_strict) ? NOT_RETURNED : NONE;
+    return trial.source == HR_FROM_RETURNING_OWNER && has_leases ? NOT_RETURNED : NONE;
 }
 
 /* --- the nodes --- */
@@ -317,9 +317,7 @@ static void prepare(void)
 
 static void run_trial(void)
 {
-    /* A handback replaces a strict cap, unless it is dormant and so not known to be one. */
-    const bool is_strict_handback = trial.model == STRICT && trial.source == HR_FROM_HANDBACK;
-    const bool merges = is_strict_handback ? is_dormant_at(DORMANT_AT_RECEIVER) : sources[trial.source].merges;
+    const bool merges = sources[trial.source].merges;
     const bool is_late = merges && trial.has_older_copy && hr_algorithm_has_rate(trial.algorithm);
     open_nodes();
     prepare();
@@ -334,11 +332,7 @@ static void run_trial(void)
 
     const struct hr_row once = reading_of(&receiver);
     deliver(trial.source);
-    if (is_strict_handback && merges) { /* it has woken, so this delivery has replaced it */
-        compare("the usage after a second delivery", 0);
-    } else {
-        expect_unchanged("the counter after a second delivery", once);
-    }
+    expect_unchanged("the counter after a second delivery", once);
     if (has_report() && once.used > 0) { /* an untouched counter may forget the totals */
         import_report(&receiver);
         expect_unchanged("the counter after a repeated report", once);
@@ -405,13 +399,13 @@ static void a_counter_that_moves_equals_one_that_stays(void **state)
     assert_int_equal(failures, 0);
 
     /* A sliding log cannot be strict. Slots are never dormant. Only a regional or loose quota has a previous period. A
-     * strict cap takes no override. A returning owner sends neither slots (2 x 2 + 1) nor other strict caps (6 x 4). */
+     * strict cap takes no override. A returning owner sends no slots (2 x 2 + 1). */
     assert_int_equal(counts[NOT_STRICT], IDENTITIES * per_identity);
     assert_int_equal(counts[NOT_DORMANT], MODELS * 3 * per_identity);
     assert_int_equal(counts[NO_PREVIOUS], (ALGORITHM_COUNT * MODELS - 1 - 2) * per_identity);
     assert_int_equal(counts[NO_OWN_AMOUNT], (ALGORITHM_COUNT - 1) * per_identity);
-    assert_int_equal(counts[NOT_RETURNED], (5 + 24) * variants);
-    assert_int_equal(counts[NONE], 6780);
+    assert_int_equal(counts[NOT_RETURNED], 5 * variants);
+    assert_int_equal(counts[NONE], 7020);
 }
 
 int main(void)
