@@ -9,6 +9,12 @@
 #include "limiter/persist/range.h"
 #include "limiter/regional/regional.h"
 
+/* The nodes of a region enter a period, and note the period of a change, within this time. */
+#define SKEW_S 5
+
+/* Only the owner knows a counter's anchor day, so a charge is kept for as long as two months can last. */
+#define ANCHORED_DAYS 62
+
 /* --- ageing --- */
 
 static void drain(struct hr_late_charge *charge, const struct hr_rule *rule, uint64_t age_ns)
@@ -18,15 +24,25 @@ static void drain(struct hr_late_charge *charge, const struct hr_rule *rule, uin
     charge->since += (hr_ns)hr_u128_saturate(hr_u128_div_ceil(hr_u128_mul(units, rule->period_ns), rule->rate), age_ns);
 }
 
+static bool is_period_over(const struct hr_late_charge *charge, const struct hr_version *version, hr_ns now)
+{
+    const int64_t current = version->clock.current.number;
+    if (charge->period >= current) { /* a later one is about to begin here, or is of another calendar */
+        return charge->period > current && now - charge->since > SKEW_S * HR_NS_PER_S;
+    }
+    if (version->rule.unit == HR_ANCHORED_MONTH) {
+        return charge->period < current - (int64_t)ANCHORED_DAYS * HR_ANCHORS;
+    }
+    return !version->keeps_previous || charge->period <= 0 ||
+           hr_quota_next_period(&version->clock, &version->rule, charge->period) < current;
+}
+
 static bool is_over(const struct hr_late_charge *charge, const struct hr_version *version, hr_ns now)
 {
     const struct hr_rule *rule = &version->rule;
     hr_ns period_ns = (hr_ns)rule->period_ns;
     if (hr_algorithm_has_calendar(rule->algorithm)) {
-        int64_t current = version->clock.current.number;
-        return charge->period != current &&
-               !(version->keeps_previous && charge->period > 0 && charge->period < current &&
-                 hr_quota_next_period(&version->clock, rule, charge->period) >= current);
+        return is_period_over(charge, version, now);
     }
     if (hr_algorithm_resets_each_period(rule->algorithm)) {
         return charge->since / period_ns < now / period_ns;
@@ -44,6 +60,20 @@ static struct hr_rule rule_of(const struct hr_limiter *limiter, const struct hr_
     return hr_terms_numbers(&terms, limit);
 }
 
+void hr_limiter_check_date(struct hr_limiter *limiter, struct hr_counter counter, struct hr_late_charge change,
+                           struct hr_now now)
+{
+    if (change.units == 0 || !hr_limiter_is_billed(limiter, counter.name)) {
+        return;
+    }
+    const struct hr_rule *rule = &hr_limiter_fallback_version(limiter, counter.name)->rule;
+    const int64_t at_s = (hr_limiter_wall(limiter, now).ns - hr_clamp_time(now.steady - change.since)) / HR_NS_PER_S;
+    if (change.period < hr_period_at(rule->zone, rule->unit, hr_max(at_s - SKEW_S, (int64_t)0)).number ||
+        change.period > hr_period_at(rule->zone, rule->unit, hr_max(at_s + SKEW_S, (int64_t)0)).number) {
+        hr_estimates_mark_counter(&limiter->estimates, counter.id);
+    }
+}
+
 void hr_limiter_age_charge(struct hr_limiter *limiter, struct hr_counter counter, struct hr_late_charge *charge,
                            struct hr_now now)
 {
@@ -59,7 +89,9 @@ void hr_limiter_age_charge(struct hr_limiter *limiter, struct hr_counter counter
         const struct hr_rule rule = rule_of(limiter, version, counter.terms);
         drain(charge, &rule, (uint64_t)(steady - charge->since));
     }
-    if (charge->units == 0 || is_over(charge, version, steady)) {
+    const bool awaits_time = limiter->common_wall.is_awaited && hr_algorithm_has_calendar(version->rule.algorithm);
+    if (charge->units == 0 || (!awaits_time && is_over(charge, version, steady))) {
+        hr_limiter_check_date(limiter, counter, *charge, now);
         *charge = (struct hr_late_charge){.since = steady, .period = version->clock.current.number};
     }
 }
@@ -128,9 +160,20 @@ static bool choose_period(struct hr_limiter *limiter, struct hr_counter *counter
     return hr_table_find(&limiter->table, hr_previous_id(receipt)) == NULL;
 }
 
-static void fill_receipt(struct hr_limiter *limiter, struct hr_cell *receipt, const struct hr_version *version,
-                         uint64_t units, const struct hr_context *context)
+/* With an anchor day, a charge's period is its day. True if that lies before the counter's own month. */
+static bool precedes_month(const struct hr_cell *cell, const struct hr_rule *rule, int64_t day)
 {
+    return rule->unit == HR_ANCHORED_MONTH && !hr_id_is_previous(cell->id) &&
+           hr_period_numbered(rule->zone, rule->unit, day).begin_s <
+               hr_period_numbered(rule->zone, rule->unit, cell->state.quota.period).begin_s;
+}
+
+static void fill_receipt(struct hr_limiter *limiter, struct hr_cell *receipt, const struct hr_version *version,
+                         uint64_t units, struct hr_terms terms, const struct hr_context *context)
+{
+    if (version->rule.unit == HR_ANCHORED_MONTH) { /* so that it lasts as long as its counter's month */
+        hr_quota_set_anchor(&receipt->state.quota, context->clock, terms.anchor_day);
+    }
     hr_usage_note_take(receipt, version, 0, context); /* so that a loose cap reports none of its units */
     (void)hr_state_book(&receipt->state, &version->rule, hr_max(units, version->rule.capacity), context);
     hr_cell_note_change(limiter, receipt, version);
@@ -155,7 +198,7 @@ enum hr_err hr_limiter_add_receipt(struct hr_limiter *limiter, struct hr_counter
     *ret_is_new = receipt != NULL &&
                   (hr_state_is_untouched(&receipt->state, &version->rule, &context) || hr_defect(CHARGE_TWICE));
     if (*ret_is_new) {
-        fill_receipt(limiter, receipt, version, 1, &context);
+        fill_receipt(limiter, receipt, version, 1, counter.terms, &context);
     }
     return receipt != NULL ? HR_OK : HR_E_FULL;
 }
@@ -177,6 +220,10 @@ enum hr_err hr_limiter_book_charge(struct hr_limiter *limiter, struct hr_counter
         return HR_OK;
     }
     const struct hr_rule *rule = &version->rule;
+    if (hr_algorithm_has_calendar(rule->algorithm) &&
+        (charge.period > version->clock.current.number || limiter->common_wall.is_awaited)) {
+        return HR_E_NOT_FOUND;
+    }
     const struct hr_id128 receipt_id = hr_limiter_sibling_id(limiter, counter.id, ticket);
     if (version->keeps_previous && !choose_period(limiter, &counter, receipt_id, charge.period)) {
         return HR_OK;
@@ -192,8 +239,11 @@ enum hr_err hr_limiter_book_charge(struct hr_limiter *limiter, struct hr_counter
     }
     if (hr_state_is_untouched(&receipt->state, rule, &context) || hr_defect(CHARGE_TWICE)) {
         start_under_terms(limiter, cell, counter.terms, &context);
+        if (precedes_month(cell, rule, charge.period)) {
+            return HR_OK;
+        }
         book_as_of_admission(limiter, cell, &charge, &context);
-        fill_receipt(limiter, receipt, version, charge.units, &context);
+        fill_receipt(limiter, receipt, version, charge.units, counter.terms, &context);
     }
     bool is_stored = cell->reserve == 0 || hr_reserve_has(&limiter->reserves, cell->reserve, 1) ||
                      !hr_reserve_is_raising(&limiter->reserves, cell->reserve);

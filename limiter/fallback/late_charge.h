@@ -17,7 +17,7 @@
 struct hr_late_charge {
     uint64_t units; /* at most HR_COST_MAX */
     hr_ns since;    /* when the first unit was admitted; for a bucket, the time up to which it has drained */
-    int64_t period; /* of a quota: the number of the calendar period */
+    int64_t period; /* of a quota: the number of the calendar period; with an anchor day, of the day */
 };
 
 /* Removes the expired units: all of them, if the limit is gone or counts slots. Units may be added afterwards, if the
@@ -25,9 +25,14 @@ struct hr_late_charge {
 void hr_limiter_age_charge(struct hr_limiter *limiter, struct hr_counter counter, struct hr_late_charge *charge,
                            struct hr_now now);
 
+/* Marks a quota's counter if `since` does not lie in `period`. The calendar has then changed or a clock was wrong, so
+ * the change may be dropped or booked in the wrong period. */
+void hr_limiter_check_date(struct hr_limiter *limiter, struct hr_counter counter, struct hr_late_charge change,
+                           struct hr_now now);
+
 /* Books the charge, beyond the limit if need be, unless there is a receipt for `ticket`. ticket.hi is not 0. Call again
  * after an error. HR_E_PENDING: it is booked, but a reserved counter's record is not stored yet. HR_E_FULL: no memory.
- * HR_E_NOT_FOUND: the limit is not in force here. */
+ * HR_E_NOT_FOUND: the limit is not in force here, or the period has not begun. */
 HR_MUST enum hr_err hr_limiter_book_charge(struct hr_limiter *limiter, struct hr_counter counter,
                                            struct hr_id128 ticket, struct hr_late_charge charge, struct hr_now now);
 

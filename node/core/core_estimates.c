@@ -184,8 +184,8 @@ static void review_region(struct hr_core *core, hr_ns now)
         review_failovers(core);
     }
     for (uint32_t i = 0; i < core->slice.count; i++) {
-        core->all[i]->estimates->is_unsettled = !settling->is_settled;
-        core->all[i]->estimates->awaits_charges = is_incomplete || unsettled.backlog >= HR_BACKLOG_QUOTA_CHARGES;
+        hr_estimates_set_unsettled(core->all[i]->estimates, !settling->is_settled, now);
+        core->all[i]->estimates->awaits_charges = is_incomplete || unsettled.backlog >= HR_BACKLOG_CHARGES;
     }
 }
 

@@ -162,15 +162,15 @@ struct hr_journal_progress *hr_journal_progress(struct hr_journal *journal)
 
 enum hr_backlog hr_journal_backlog(const struct hr_journal *journal)
 {
-    return journal->backlogs[HR_BACKLOG_QUOTA_CHARGES] > 0 ? HR_BACKLOG_QUOTA_CHARGES
-           : journal->backlogs[HR_BACKLOG_CHANGES] > 0     ? HR_BACKLOG_CHANGES
-                                                           : HR_BACKLOG_NONE;
+    return journal->backlogs[HR_BACKLOG_CHARGES] > 0   ? HR_BACKLOG_CHARGES
+           : journal->backlogs[HR_BACKLOG_CHANGES] > 0 ? HR_BACKLOG_CHANGES
+                                                       : HR_BACKLOG_NONE;
 }
 
 struct hr_journal_counts hr_journal_counts(const struct hr_journal *journal)
 {
     uint64_t entries = 0;
-    for (enum hr_backlog backlog = 0; backlog <= HR_BACKLOG_QUOTA_CHARGES; backlog++) {
+    for (enum hr_backlog backlog = 0; backlog <= HR_BACKLOG_CHARGES; backlog++) {
         entries += journal->backlogs[backlog];
     }
     return (struct hr_journal_counts){journal->charged, journal->dropped, entries, journal->config.entries_max,

@@ -167,7 +167,7 @@ HR_MUST enum hr_err hr_journal_restore(struct hr_journal *journal, const struct 
 /* --- status --- */
 
 /* What a journal may still do to counters. Each includes the one before it. On the wire: never renumbered. */
-enum hr_backlog { HR_BACKLOG_NONE, HR_BACKLOG_CHANGES, HR_BACKLOG_QUOTA_CHARGES };
+enum hr_backlog { HR_BACKLOG_NONE, HR_BACKLOG_CHANGES, HR_BACKLOG_CHARGES };
 
 enum hr_backlog hr_journal_backlog(const struct hr_journal *journal);
 

@@ -14,6 +14,9 @@
 /* An owner may have booked a ticket this long before the sender noted that it was sent. */
 #define CLOCKS_APART_NS HR_NS_PER_S
 
+/* Longer than the region's journals take to deliver their charges to an owner that has appeared. */
+#define CHARGES_NS (2 * HR_NS_PER_S)
+
 /* --- as the owner --- */
 
 static enum hr_err refund(struct hr_journal *journal, struct hr_counter counter, uint64_t units, hr_ns age_ns,
@@ -146,10 +149,14 @@ static bool may_send(struct hr_journal *journal, const struct hr_journal_entry *
     return is_covered || may_mark;
 }
 
-static void acknowledge(struct hr_journal *journal, struct hr_journal_entry *entry, hr_ns now)
+static void acknowledge(struct hr_journal *journal, struct hr_journal_entry *entry, struct hr_now now)
 {
+    if (entry->kind == HR_ENTRY_REFUND) { /* the owner has gone by its age alone */
+        const struct hr_late_charge made = {entry->charge.units, entry->made_at, entry->charge.period};
+        hr_limiter_check_date(journal->config.limiter, entry->counter, made, now);
+    }
     journal->charged += entry->kind == HR_ENTRY_CHARGE ? entry->charge.units : 0;
-    hr_journal_set_kind(journal, entry, entry->kind == HR_ENTRY_CLOSE ? HR_ENTRY_ENDED : HR_ENTRY_CLOSE, now);
+    hr_journal_set_kind(journal, entry, entry->kind == HR_ENTRY_CLOSE ? HR_ENTRY_ENDED : HR_ENTRY_CLOSE, now.steady);
 }
 
 static enum hr_journal_verb verb_of(const struct hr_journal_entry *entry)
@@ -173,6 +180,17 @@ static bool is_needed(struct hr_journal *journal, struct hr_journal_entry *entry
     return is;
 }
 
+/* A refund that overtakes its charge finds nothing to give back. The owner of a quota notices that, and defers it. The
+ * owner of a rate cannot tell it from one whose units have drained, so the sender lets charges go first. */
+static bool awaits_charges(const struct hr_journal *journal, struct hr_journal_entry *entry, hr_ns now)
+{
+    if (entry->kind != HR_ENTRY_REFUND || entry->is_quota || entry->is_undo || entry->sent_to != 0) {
+        return false;
+    }
+    entry->resend_at = entry->resend_at != 0 ? entry->resend_at : now + CHARGES_NS;
+    return now < entry->resend_at && hr_limiter_estimates(journal->config.limiter)->awaits_charges;
+}
+
 static void step_sent(struct hr_journal *journal, struct hr_journal_entry *entry, struct hr_now now)
 {
     const uint64_t owner = worker_of(journal, hr_journal_owner(journal, entry, now.steady));
@@ -181,6 +199,10 @@ static void step_sent(struct hr_journal *journal, struct hr_journal_entry *entry
         return;
     }
     if (owner == 0 || !hr_places_in_contact(&journal->config.places, owner, now.steady)) {
+        entry->resend_at = 0;
+        return;
+    }
+    if (awaits_charges(journal, entry, now.steady)) {
         return;
     }
     if (entry->kind == HR_ENTRY_REFUND && entry->deferred_until != 0 && entry->sent_to == 0 &&
@@ -203,7 +225,7 @@ static void step_sent(struct hr_journal *journal, struct hr_journal_entry *entry
     if (owner != journal->config.self) {
         hr_journal_send(journal, entry, owner, &item, now.steady);
     } else if (serve(journal, &item, now)) {
-        acknowledge(journal, entry, now.steady);
+        acknowledge(journal, entry, now);
     }
 }
 
@@ -224,6 +246,6 @@ void hr_delivery_receive(struct hr_journal *journal, uint64_t from, struct hr_jo
     struct hr_journal_entry *entry = hr_journal_find_entry(journal, item->ticket);
     if (entry != NULL && entry->kind >= HR_ENTRY_CHARGE && entry->kind <= HR_ENTRY_CLOSE &&
         item->verb == hr_journal_acknowledgement(verb_of(entry))) {
-        acknowledge(journal, entry, now.steady);
+        acknowledge(journal, entry, now);
     }
 }

@@ -28,9 +28,7 @@ static enum hr_backlog backlog_of(const struct hr_journal_entry *entry)
 {
     bool may_charge =
         entry->kind == HR_ENTRY_ACCOUNT || entry->kind == HR_ENTRY_CHARGE || entry->kind == HR_ENTRY_DOUBT;
-    return may_charge && entry->is_quota                  ? HR_BACKLOG_QUOTA_CHARGES
-           : may_charge || entry->kind == HR_ENTRY_REFUND ? HR_BACKLOG_CHANGES
-                                                          : HR_BACKLOG_NONE;
+    return may_charge ? HR_BACKLOG_CHARGES : entry->kind == HR_ENTRY_REFUND ? HR_BACKLOG_CHANGES : HR_BACKLOG_NONE;
 }
 
 static void note_billed(struct hr_journal *journal, hr_ns now)

@@ -37,6 +37,7 @@ enum hr_journal_kind {
 struct hr_journal_entry {
     enum hr_journal_kind kind;
     bool is_quota, is_refund;
+    bool is_undo;        /* it takes back a change that was carried out twice; not stored */
     struct hr_id128 key; /* in the index */
     struct hr_counter counter;
     struct hr_late_charge charge;
@@ -70,7 +71,7 @@ struct hr_journal {
     struct hr_journal_entry *entries;
     struct hr_slots slots;
     struct hr_id_index index;
-    uint32_t backlogs[HR_BACKLOG_QUOTA_CHARGES + 1]; /* entries */
+    uint32_t backlogs[HR_BACKLOG_CHARGES + 1]; /* entries */
     uint32_t scan_at;
     hr_ns wake_at, oldest_at, scan_oldest_at;
     uint64_t serial, charged, dropped;

@@ -1,6 +1,6 @@
 # A region of real nodes on loopback. Each script is one test: python3 SCRIPT BUILD; some seconds for each of its cases.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
-foreach(subject IN ITEMS alike caps clocks counting changes fallback memory retries returns start strangers
+foreach(subject IN ITEMS alike caps clocks counting changes fallback journal memory retries returns start strangers
                          usage_faults workers)
   add_test(NAME region/${subject}
            COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/test_${subject}.py"
@@ -9,11 +9,11 @@ foreach(subject IN ITEMS alike caps clocks counting changes fallback memory retr
 endforeach()
 # These mostly wait: two of them may run at a time.
 set_tests_properties(region/caps region/clocks region/fallback region/memory region/retries region/returns
-                     region/start region/strangers
+                     region/journal region/start region/strangers
                      PROPERTIES PROCESSORS 1)
 # The slowest start first, so that a parallel run does not end on one of them.
 set_tests_properties(region/caps region/changes region/usage_faults PROPERTIES COST 100)
-headroom_label(slow region/memory region/strangers)
+headroom_label(slow region/journal region/memory region/strangers)
 
 # Each of these needs the machine to itself: full-length loads (--long), or the stated failover times (--strict).
 function(add_serial_test name subject option)

@@ -286,6 +286,22 @@ static void a_late_charge_is_booked_once_in_its_period(void **state)
     assert_usage(&node, ANN, 0, 60);
 }
 
+static void a_late_charge_waits_for_a_period_that_its_sender_has_entered(void **state)
+{
+    (void)state;
+    const struct hr_counter counter = counter_of_ann();
+    const struct hr_id128 ticket = {1, 1};
+    struct hr_late_charge charge = {0};
+    pass(TO_MIDNIGHT - MS(10));
+    fixture_pass(&other, MS(15));
+    hr_limiter_age_charge(other.limiter, counter, &charge, other.now);
+    charge = (struct hr_late_charge){30, node.now.steady, charge.period};
+    assert_int_equal(hr_limiter_book_charge(node.limiter, counter, ticket, charge, node.now), HR_E_NOT_FOUND);
+    pass(MS(20));
+    assert_int_equal(hr_limiter_book_charge(node.limiter, counter, ticket, charge, node.now), HR_OK);
+    assert_usage(&node, ANN, 30, 0);
+}
+
 static void units_of_a_hot_block_are_recalled_first(void **state)
 {
     (void)state;
@@ -435,6 +451,7 @@ int main(void)
         TEST(an_unclosed_period_is_handed_over_merged_and_restored),
         TEST(a_refund_or_an_abort_after_midnight_corrects_the_last_period),
         TEST(a_late_charge_is_booked_once_in_its_period),
+        TEST(a_late_charge_waits_for_a_period_that_its_sender_has_entered),
         TEST(units_of_a_hot_block_are_recalled_first),
         TEST(reserved_units_show_only_after_a_crash_and_as_an_estimate),
         TEST(the_mark_of_an_estimate_is_stored_and_ends_with_its_period),
