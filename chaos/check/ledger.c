@@ -189,13 +189,18 @@ static void charge_least(const struct hr_ledger_entry *entry, struct hr_id128 le
 }
 
 /* A node that has given up on an owner may have had the call decided a second time. */
+static bool may_have_given_up(const struct hr_ledger_entry *entry, const struct hr_response_decision *told)
+{
+    bool was_slow = entry->query->at - entry->query->sent >= HR_CALL_DEADLINE_NS - HR_NS_PER_MS;
+    return (told->degraded && is_in_outage(entry)) || (was_slow && hr_domain_is_disturbed(entry->domain));
+}
+
 static void charge(const struct hr_ledger_entry *entry, const struct hr_response_decision *told)
 {
     const struct hr_bounds_query *query = entry->query;
     struct hr_account *account = entry->account;
     const struct hr_id128 lease = hr_decision_lease(told, entry->limit->limit);
     bool is_debit = query->adjusts == HR_ADJUST_CHARGE || query->max_wait_ms > 0 || !told->allowed || told->degraded;
-    bool was_slow = query->at - query->sent >= HR_CALL_DEADLINE_NS - HR_NS_PER_MS;
     if (told->degraded && entry->rule->algorithm != HR_CONCURRENCY) {
         raise_most_late(entry);
     } else {
@@ -212,7 +217,7 @@ static void charge(const struct hr_ledger_entry *entry, const struct hr_response
     if (!told->degraded) {
         charge_least(entry, lease);
     }
-    if ((told->degraded && is_in_outage(entry)) || (was_slow && hr_domain_is_disturbed(entry->domain))) {
+    if (may_have_given_up(entry, told)) {
         charge_again(entry, query->has_id || !hr_entry_has_others(entry));
     } else if (hr_entry_is_bucket(entry) && hr_entry_is_regional(entry) && account->debited_at < query->sent &&
                account->credits == 0 &&
@@ -272,6 +277,9 @@ static void end_charge(const struct hr_ledger_entry *entry, enum hr_loose_event 
     if (event == HR_LOOSE_LOST || may_lack_limit(entry) || (is_repeat && query->has_other_limits)) {
         charge_possibly(entry);
         hr_bill_charge(entry->ledger, entry->account, query, entry->touch->cost, false);
+        if (event == HR_LOOSE_DECIDED && told->allowed && may_have_given_up(entry, told)) {
+            charge_again(entry, false); /* nothing is undone without the limit */
+        }
     } else if (is_repeat) {
         if (may_be_decided_again(entry)) {
             charge_again(entry,

@@ -494,6 +494,12 @@ static bool is_presumed(const struct hr_response_decision *decision)
     return decision->degraded && row != NULL && row->wants_share && !row->is_shared;
 }
 
+/* True if a node may have given up on an owner, and had the call decided a second time. */
+static bool is_slow(const struct hr_bounds_query *query)
+{
+    return query->at - query->sent >= HR_CALL_DEADLINE_NS - HR_NS_PER_MS;
+}
+
 /* Where owners may be silent, the fallback may have decided the other limits of such an answer. */
 static bool may_have_fallen_back(const struct hr_loose_checker *loose, const struct hr_response_decision *decision)
 {
@@ -533,8 +539,7 @@ static void note_decision(struct hr_loose_checker *loose, const struct hr_bounds
     struct counter *counter = &loose->counters[index];
     uint64_t cost = touch->cost;
     bool has_fallen_back = decision->degraded && !is_presumed(decision);
-    bool was_retried =
-        may_have_fallen_back(loose, decision) || query->at - query->sent >= HR_CALL_DEADLINE_NS - HR_NS_PER_MS;
+    bool was_retried = may_have_fallen_back(loose, decision) || is_slow(query);
     struct usage usage = {.counter = index, .region = query->region, .possible = was_retried ? cost : 0};
     if (!decision->allowed && !has_fallen_back && hr_span_equal(decision->decided_by, counter->limit->name)) {
         check_serves(loose, query, counter, cost);
@@ -612,6 +617,7 @@ enum hr_err hr_loose_checker_note(struct hr_loose_checker *loose, enum hr_loose_
             break;
         case HR_LOOSE_LOST:
             counter->pending -= cost;
+            cost *= query->has_other_limits && is_slow(query) ? 2 : 1; /* it may have had an answer, after a retry */
             add_usage(loose, &(struct usage){.counter = index, .possible = cost});
             break;
         case HR_LOOSE_PEEKED:
