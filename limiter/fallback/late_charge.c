@@ -60,6 +60,28 @@ static struct hr_rule rule_of(const struct hr_limiter *limiter, const struct hr_
     return hr_terms_numbers(&terms, limit);
 }
 
+/* After a restart with another key, only these show that there was an earlier one. */
+static bool has_dormant_counters(const struct hr_versions *versions, uint64_t name)
+{
+    bool has = false;
+    for (uint32_t i = versions->inline_first; versions->dormant_count > 0 && i < versions->inline_end && !has; i++) {
+        const struct hr_version *version = &versions->versions[i];
+        has = version->in_use && version->is_dormant && !version->is_waking && version->limit_id.lo == name;
+    }
+    return has;
+}
+
+void hr_limiter_check_key(struct hr_limiter *limiter, struct hr_counter counter, hr_ns age_ns, struct hr_now now)
+{
+    const struct hr_version *version = hr_limiter_fallback_version(limiter, counter.name);
+    const int64_t at_s = (hr_limiter_wall(limiter, now).ns - age_ns) / HR_NS_PER_S;
+    const bool precedes_load = at_s <= (int64_t)limiter->history.loaded_at_s;
+    if ((version != NULL && version->reshaped_at != 0 && now.steady - age_ns <= version->reshaped_at) ||
+        (precedes_load && has_dormant_counters(&limiter->versions, counter.name))) {
+        hr_estimates_mark_counter(&limiter->estimates, counter.id);
+    }
+}
+
 void hr_limiter_check_date(struct hr_limiter *limiter, struct hr_counter counter, struct hr_late_charge change,
                            struct hr_now now)
 {

@@ -25,6 +25,10 @@ struct hr_late_charge {
 void hr_limiter_age_charge(struct hr_limiter *limiter, struct hr_counter counter, struct hr_late_charge *charge,
                            struct hr_now now);
 
+/* At the owner: marks the counter if its limit may have got another key since a change of this age was accepted. The
+ * change names only the limit, so it would miss the dormant counter that a rollback brings back. */
+void hr_limiter_check_key(struct hr_limiter *limiter, struct hr_counter counter, hr_ns age_ns, struct hr_now now);
+
 /* Marks a quota's counter if `since` does not lie in `period`. The calendar has then changed or a clock was wrong, so
  * the change may be dropped or booked in the wrong period. */
 void hr_limiter_check_date(struct hr_limiter *limiter, struct hr_counter counter, struct hr_late_charge change,

@@ -36,6 +36,7 @@ struct hr_version {
     struct hr_id128 key_shape; /* hash of the key's attribute names */
     struct hr_tally tally;
     hr_ns retired_at;
+    hr_ns reshaped_at;      /* when a reload last gave the limit another key or algorithm; 0: never */
     hr_ns queued_until;     /* not 0: a bucket of the limit may have a queue (decide/queue.h) until then */
     uint32_t shape;         /* key_shape as snapshots carry it; 0 for `throttle` rules and shares */
     uint32_t strict_number; /* global limit: the cap.number that it has, or would have if it were strict */

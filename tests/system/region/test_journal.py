@@ -110,6 +110,20 @@ class Journal(Usage):
         self.await_healing()
         self.assert_exact_or_marked()
 
+    def test_charges_are_booked_or_marked_after_a_wrong_key_was_rolled_back(self):
+        def reload(limit):
+            self.cluster.set_limits(case.limits_file(limit))
+            for one in self.cluster.nodes:
+                one.ask("reload")
+
+        node = self.cut_off(DAILY)
+        self.spend([node], [call(name, 7) for name in NAMES])
+        reload(DAILY.replace("[customer]", "[client]"))
+        self.links.heal()
+        self.await_healing()
+        reload(DAILY)
+        self.assert_exact_or_marked()
+
     def test_a_settle_before_the_owner_notices_a_cut_is_booked_or_marked(self):
         nodes = self.start_in_the_evening(DAILY)
         owned = self.owned_by(nodes[2], NAMES)
