@@ -45,10 +45,10 @@ class Logs(unittest.TestCase):
         (self.folder / name).write_text(text)
         return name
 
-    def log_of(self, *command):
+    def log_of(self, *command, forwarded=(FORWARDED,)):
         """Of three requests that are answered with 401, and what else the proxy prints."""
         environment = programs.environment(self.root) | {"HOME": str(self.folder)}
-        headers = [("User-Agent", AGENT), ("X-Forwarded-For", FORWARDED)]
+        headers = [("User-Agent", AGENT), *(("X-Forwarded-For", address) for address in forwarded)]
         with Gateway("proxy", f"127.0.0.1:{self.port}", command, self.folder, environment) as proxy:
             def answers():
                 try:
@@ -76,7 +76,7 @@ class Logs(unittest.TestCase):
     def check_caddy(self, caddy):
         self.write("Caddyfile", "{\nadmin off\nauto_https off\ndefault_bind 127.0.0.1\n}\n"
                                 f":{self.port} {{\nlog\nreverse_proxy {self.upstream}\n}}\n")
-        log = self.log_of(caddy, "run")
+        log = self.log_of(caddy, "run", forwarded=(FORWARDED, "10.0.0.1"))
         self.check(log, ip=CLIENT, host="127.0.0.1", user_agent=AGENT)
         self.check(log, "--ip-field", "last", ip=FORWARDED)
         done = subprocess.run([BUILD / "headroom", "replay", "--limits", self.folder / "l.yaml", log], text=True,

@@ -231,6 +231,15 @@ static struct hr_span take_last_quoted(struct hr_span *rest)
     return HR_SPAN("");
 }
 
+/* Behind the request and the status, Envoy has flags and a size. The combined format has a size and a referer. */
+static bool has_envoy_fields(struct hr_span tail)
+{
+    for (int i = 0; i < 4; i++) {
+        (void)take_word(&tail);
+    }
+    return !is_digits(take_word(&tail)) && is_digits(take_word(&tail));
+}
+
 /* What follows the request's opening quote. Envoy escapes nothing. But a target has no space, and the user agent is
  * whatever the other fields leave. */
 static const char *parse_envoy(struct hr_span tail, struct hr_access_line *line)
@@ -295,8 +304,9 @@ static const char *parse_text(struct hr_span text, struct hr_access_line *line)
         return "the time is not like [10/Oct/2024:13:55:36 +0200]";
     }
     line->has_fraction = memchr(time.at, '.', time.bytes) != NULL;
-    if (open == text.at) {
-        return parse_envoy(from(text, (size_t)(close - text.at) + 3), line);
+    const struct hr_span request = from(text, (size_t)(close - text.at) + 3);
+    if (open == text.at || (close[-1] == 'Z' && has_envoy_fields(request))) {
+        return parse_envoy(request, line);
     }
     line->escape = '\\';
     parse_head((struct hr_span){text.at, (size_t)(open - text.at)}, line);
@@ -316,6 +326,16 @@ static void choose_client(struct hr_span text, uint32_t ip_field, struct hr_acce
     line->is_forwarded = ip_field == 0 && is_address(line->forwarded) && !hr_span_equal(line->forwarded, line->client);
 }
 
+/* Without the prefix that syslog or a container's log may add. Empty: the line is no JSON. */
+static struct hr_span json_in(struct hr_span text)
+{
+    const size_t quote = text.bytes > 0 ? hr_http_before(text, '"').bytes : 0;
+    if (quote > 0 && text.at[0] == '{') {
+        return text;
+    }
+    return from(text, quote > 0 && text.at[quote - 1] == '{' ? quote - 1 : text.bytes);
+}
+
 const char *hr_access_line_parse(struct hr_span text, uint32_t ip_field, char room[HR_ACCESS_LINE_BYTES_MAX],
                                  struct hr_access_line *ret_line)
 {
@@ -324,8 +344,8 @@ const char *hr_access_line_parse(struct hr_span text, uint32_t ip_field, char ro
         return "the line is longer than 256 KiB";
     }
     text.bytes -= text.bytes > 0 && text.at[text.bytes - 1] == '\r';
-    bool is_json = text.bytes > 0 && text.at[0] == '{';
-    const char *fault = is_json ? hr_access_json_parse(text, room, &line) : parse_text(text, &line);
+    const struct hr_span json = json_in(text);
+    const char *fault = json.bytes > 0 ? hr_access_json_parse(json, room, &line) : parse_text(text, &line);
     if (fault == NULL && line.client.bytes == 0) {
         return "the client's address is missing";
     }

@@ -7,12 +7,16 @@
 
 #define CADDY_LOGGER "http.log.access"
 
+static struct hr_span span_of(const json_t *value)
+{
+    return json_is_string(value) ? (struct hr_span){json_string_value(value), json_string_length(value)} : HR_SPAN("");
+}
+
 /* Of a header with several values, the last. Empty: it is no text. */
 static struct hr_span text_of(const json_t *object, const char *key)
 {
     const json_t *value = json_object_get(object, key);
-    value = json_is_array(value) ? json_array_get(value, json_array_size(value) - 1) : value;
-    return json_is_string(value) ? (struct hr_span){json_string_value(value), json_string_length(value)} : HR_SPAN("");
+    return span_of(json_is_array(value) ? json_array_get(value, json_array_size(value) - 1) : value);
 }
 
 /* Takes room for a copy. Each text of a line is copied once at most, so together they are shorter than the line. */
@@ -29,6 +33,17 @@ static struct hr_span keep_request(char **room, struct hr_span method, struct hr
     request.bytes += keep(room, HR_SPAN(" ")).bytes;
     request.bytes += keep(room, target).bytes;
     return request;
+}
+
+/* All values of a header, with commas between them. HAProxy adds a line to X-Forwarded-For, not an entry. */
+static struct hr_span keep_list(char **room, const json_t *values)
+{
+    struct hr_span list = keep(room, span_of(json_array_get(values, 0)));
+    for (size_t i = 1; i < json_array_size(values); i++) {
+        list.bytes += keep(room, HR_SPAN(",")).bytes;
+        list.bytes += keep(room, span_of(json_array_get(values, i))).bytes;
+    }
+    return list;
 }
 
 static uint32_t status_of(const json_t *object, const char *key)
@@ -48,7 +63,7 @@ static bool read_caddy(const json_t *root, char *room, struct hr_access_line *li
     line->user = keep(&room, text_of(root, "user_id"));
     line->referer = keep(&room, text_of(headers, "Referer"));
     line->user_agent = keep(&room, text_of(headers, "User-Agent"));
-    line->forwarded = keep(&room, text_of(headers, "X-Forwarded-For"));
+    line->forwarded = keep_list(&room, json_object_get(headers, "X-Forwarded-For"));
     line->status = status_of(root, "status");
     const json_t *end = json_object_get(root, "ts");
     double at_us = 1e6 * (json_number_value(end) - json_number_value(json_object_get(root, "duration")));

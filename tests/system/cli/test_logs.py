@@ -1,6 +1,7 @@
 """headroom replay on access logs, and against an older limits file."""
 import json
 import os
+import pathlib
 import random
 
 import cli
@@ -29,6 +30,21 @@ class Logs(Runs):
         answers = self.answers(self.ONE_A_SECOND, "".join(map(logged, seconds)))
         self.assertEqual([seconds[answer["line"] - 1] for answer in answers], list(range(2000)))
         self.assertTrue(all(answer["allowed"] for answer in answers))
+
+    def test_a_prefix_of_syslog_or_a_container_is_ignored(self):
+        corpus = pathlib.Path(__file__).resolve().parents[2] / "fuzz/corpus/access_log"
+        limits = "limits: [{name: a, when: {ip: [127.0.0.1, 192.0.2.2], path: /}, rate: 0/s}]"
+        for proxy in "caddy", "envoy", "traefik":
+            line = (corpus / proxy).read_text(encoding="utf-8").splitlines()[-1]
+            prefixes = "", " ", "Dec 27 05:58:42 h proxy[7]: ", "proxy-1  | ", "2026-12-27T05:58:42.1Z stdout F "
+            answers = self.answers(limits, "".join(f"{prefix}{line}\n" for prefix in prefixes))
+            self.assertEqual([answer["allowed"] for answer in answers], [False] * len(prefixes), proxy)
+
+    def test_a_combined_line_is_not_taken_for_another_format(self):
+        log = "".join(f'192.0.2.1 - {{ [2024-03-01T08:00:00.000Z] "GET /{{" 200 {rest}\n'
+                      for rest in ('- "-" "{"', '5 "1 2" "-"', "5 7 9"))
+        answers = self.answers("limits: [{name: a, when: {ip: 192.0.2.1}, rate: 0/s}]", log)
+        self.assertEqual([answer["allowed"] for answer in answers], [False] * 3)
 
     def test_every_kind_of_line_end_is_read(self):
         log = "".join(map(logged, range(20000)))  # longer than the reader's buffer
