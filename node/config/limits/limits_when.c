@@ -17,6 +17,7 @@ enum { CIDR, NOT, IN, ABOVE, AT_LEAST, BELOW, AT_MOST, OPERATORS };
 struct subject {
     const struct hr_declared_attribute *declared;
     const struct hr_signal *signal;
+    struct hr_span name;
 };
 
 /* A value with every {not: ...} around it taken off. */
@@ -141,7 +142,7 @@ static bool read_text(struct hr_limits_reader *r, hr_doc_node node, struct subje
     char room[HR_ATTRIBUTE_VALUE_BYTES_MAX];
     pattern->kind = memchr(text.at, '*', text.bytes) == NULL ? HR_MATCH_EXACT : HR_MATCH_GLOB;
     if (pattern->kind == HR_MATCH_EXACT && text.bytes > HR_ATTRIBUTE_VALUE_BYTES_MAX &&
-        !hr_limits_keep_text(r, node, hr_attribute_text(text, room), &text)) {
+        !hr_limits_keep_text(r, node, hr_attribute_shorten(subject.name, text, room), &text)) {
         return false;
     }
     if (!hr_attribute_value_is_valid(text)) {
@@ -246,7 +247,8 @@ static bool read_alternatives(struct hr_limits_reader *r, hr_doc_node list, stru
 static bool read_condition(struct hr_limits_reader *r, hr_doc_node node, struct hr_condition *condition)
 {
     const struct subject subject = {hr_policy_attribute(r->policy, condition->attribute),
-                                    hr_policy_signal(r->policy, hr_signal_name_in(condition->attribute))};
+                                    hr_policy_signal(r->policy, hr_signal_name_in(condition->attribute)),
+                                    condition->attribute};
     struct operand operand;
     if (!peel(r, node, &operand)) {
         return false;

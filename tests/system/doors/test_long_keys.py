@@ -18,7 +18,9 @@ def long_key(ending):
 
 class LongKeys(NodeCase):
     LIMITS = f"""lists: {{banned: []}}
-rules: [{{name: ban, when: {{api_key: {{in: banned}}}}, action: deny}}]
+rules:
+  - {{name: ban, when: {{api_key: {{in: banned}}}}, action: deny}}
+  - {{name: closed, when: {{path: /{long_key("")}}}, action: deny}}
 limits:
   - {{name: page, key: [path], when: {{path: /long/*}}, rate: 100/365d}}
   - {{name: q, key: [api_key], rate: 100/365d, overrides: [{{when: {{api_key: {long_key("file")}}}, rate: 7/365d}}]}}
@@ -60,6 +62,10 @@ limits:
             self.send(request("GET", "/v1/auth", {"X-Forwarded-Uri": urllib.parse.quote(path)}))
             self.assertIn(" 1 of 100", self.command("usage", f"path={path}"))
             self.assertEqual(self.result("usage", attributes={"path": path})["limits"][0]["used"], 1)
+
+    def test_a_condition_on_a_long_path(self):
+        self.assertEqual([self.send(request("GET", "/v1/auth", {"X-Forwarded-Uri": start + long_key("")})).status
+                          for start in ("/", "/a")], [403, 200])
 
     def test_a_ban(self):
         for edit, statuses in ("add", [403, 200]), ("remove", [200, 200]):
