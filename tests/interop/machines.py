@@ -31,15 +31,18 @@ def enter_mount_namespace():
     run(["mount", "--make-rprivate", "/"])
 
 
+def mirror():
+    """The Debian mirror that this machine's apt uses."""
+    command = ["apt-get", "indextargets", "--format", "$(REPO_URI)", "Created-By: Packages", "Label: Debian"]
+    if not programs.run(command):
+        programs.run(["apt-get", "update"])
+    return programs.run(command).split()[0]
+
+
 def bare_root(build, suite=SUITE):
-    """The smallest Debian, from the mirror that this machine's apt uses."""
+    """The smallest Debian. A debootstrap that is killed must not leave /proc mounted in the build folder."""
     def fetch(folder):
-        def mirrors():
-            return programs.run(["apt-get", "indextargets", "--format", "$(REPO_URI)", "Created-By: Packages",
-                                 "Label: Debian"]).split()
-        if not mirrors():
-            programs.run(["apt-get", "update"])
-        programs.run(["debootstrap", "--variant=minbase", suite, folder / "root", mirrors()[0]])
+        programs.run(["unshare", "--mount", "debootstrap", "--variant=minbase", suite, folder / "root", mirror()])
     return programs.fetched(build, f"debian-{suite}", suite, fetch) / "root"
 
 

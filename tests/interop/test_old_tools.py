@@ -1,4 +1,5 @@
 """deploy/try.sh, from a copy of the source, with the CMake and the gcc of Ubuntu 22.04, and without apt or dpkg.
+Some headers are Debian 11's, which are no newer than that Ubuntu's.
 
     python3 test_old_tools.py BUILD"""
 import os
@@ -9,11 +10,26 @@ import sys
 import tempfile
 import unittest
 
+import machines
 import programs
 import tools
 
 HERE = pathlib.Path(__file__).resolve().parent
 BUILD = sys.argv[1]
+OLD_PACKAGES = "libjansson-dev libmaxminddb-dev libmsgpack-dev libutf8proc-dev libxxhash-dev"
+
+
+def old_headers():
+    def fetch(folder):
+        (folder / "lists/partial").mkdir(parents=True)
+        (folder / "old.list").write_text(f"deb {machines.mirror()} bullseye main\n")
+        apt = ["apt-get", f"-oDir::Etc::SourceList={folder}/old.list", "-oDir::Etc::SourceParts=-",
+               f"-oDir::State::Lists={folder}/lists", f"-oDir::Cache={folder}", "-oDir::State::status=/dev/null"]
+        programs.run([*apt, "update"])
+        programs.run([*apt, "download", *OLD_PACKAGES.split()], cwd=folder)
+        for package in folder.glob("*.deb"):
+            programs.run(["dpkg-deb", "-x", package, folder])
+    return programs.fetched(BUILD, "old-headers", OLD_PACKAGES, fetch) / "usr/include"
 
 
 class OldTools(unittest.TestCase):
@@ -24,13 +40,14 @@ class OldTools(unittest.TestCase):
         source = shutil.copytree(HERE.parents[1], folder / "source",
                                  ignore=shutil.ignore_patterns("build", ".git", "node_modules"))
         path = tools.path_without(folder / "bin", tools.APT, cmake=cmake, gcc=gcc)
-        done = subprocess.run(["sh", "deploy/try.sh", "--seconds", "3"], cwd=source, env=os.environ | {"PATH": path},
-                              check=False)
-        self.assertEqual(done.returncode, 0)
+        flags = f"-isystem {old_headers()} -Werror=implicit-function-declaration"
+        done = subprocess.run(["sh", "deploy/try.sh", "--seconds", "3"], cwd=source, check=False,
+                              env=os.environ | {"PATH": path, "CFLAGS": flags})
         log = (source / "build/try.log").read_text()
         self.assertIn("packages: all are installed", log)
         self.assertIn("The C compiler identification is GNU 11.", log)
         self.assertIn("CMAKE_CACHE_MINOR_VERSION:INTERNAL=22\n", (source / "build/demo/CMakeCache.txt").read_text())
+        self.assertEqual(done.returncode, 0)
 
 
 if __name__ == "__main__":

@@ -201,7 +201,7 @@ static bool read_attributes(struct reading *r, json_t *value, struct hr_op_value
     }
     out->pairs = r->decoder->attributes;
     for (void *i = json_object_iter(value); i != NULL; i = json_object_iter_next(value, i)) {
-        struct hr_span name = {json_object_iter_key(i), json_object_iter_key_len(i)};
+        struct hr_span name = hr_span_of(json_object_iter_key(i)); /* jansson refuses NUL in a key */
         if (!read_attribute(r, name, json_object_iter_value(i), out)) {
             return false;
         }
@@ -235,7 +235,7 @@ static bool read_amounts(struct reading *r, const struct hr_op_field_spec *spec,
     void *i = json_object_size(value) <= spec->max ? json_object_iter(value) : NULL;
     for (; i != NULL; i = json_object_iter_next(value, i)) {
         struct hr_key_cost *amount = &r->decoder->amounts[out->count++];
-        amount->attribute = (struct hr_span){json_object_iter_key(i), json_object_iter_key_len(i)};
+        amount->attribute = hr_span_of(json_object_iter_key(i));
         if (!read_whole(r, json_object_iter_value(i), "an actual amount", HR_COST_MAX, &amount->cost)) {
             return false;
         }

@@ -23,6 +23,15 @@ static json_t *of_scalar(const struct hr_doc *doc, hr_doc_node node)
     return number != NULL ? number : json_stringn(text.at, text.bytes);
 }
 
+/* jansson takes the length of a key only from 2.14 on, and Ubuntu 22.04 has 2.13. */
+static int set_member(json_t *object, struct hr_span key, json_t *value)
+{
+    json_t *name = json_stringn(key.at, key.bytes);
+    int result = json_object_set_new(object, json_string_value(name), value);
+    json_decref(name);
+    return result;
+}
+
 json_t *hr_envoy_metadata_of_doc(const struct hr_doc *doc, hr_doc_node node)
 {
     enum hr_doc_kind kind = hr_doc_kind(doc, node);
@@ -33,8 +42,7 @@ json_t *hr_envoy_metadata_of_doc(const struct hr_doc *doc, hr_doc_node node)
     for (hr_doc_node item = hr_doc_first(doc, node); item != 0; item = hr_doc_next(doc, item)) {
         struct hr_span key = hr_doc_text(doc, item);
         json_t *value = hr_envoy_metadata_of_doc(doc, kind == HR_DOC_MAP ? hr_doc_value(doc, item) : item);
-        (void)(kind == HR_DOC_MAP ? json_object_setn_new(all, key.at, key.bytes, value)
-                                  : json_array_append_new(all, value));
+        (void)(kind == HR_DOC_MAP ? set_member(all, key, value) : json_array_append_new(all, value));
     }
     return all;
 }
@@ -170,7 +178,7 @@ void hr_envoy_metadata_pack(json_t *metadata, uint8_t field, struct hr_packer *o
     size_t start = begin_sized(out, field);
     for (void *pair = json_object_iter(metadata); pair != NULL; pair = json_object_iter_next(metadata, pair)) {
         size_t entry = begin_sized(out, 1);
-        pack_string(out, 1, json_object_iter_key(pair), json_object_iter_key_len(pair));
+        pack_string(out, 1, json_object_iter_key(pair), strlen(json_object_iter_key(pair)));
         pack_value(out, 2, json_object_iter_value(pair));
         end_sized(out, entry);
     }
