@@ -23,7 +23,7 @@ from containers import cluster
 ROOT = chart.ROOT
 BUILD = sys.argv[1]
 SUITES = "bullseye", "bookworm", "trixie"
-INSTALL = re.search(r"```sh\n(sha256sum .*?)```", (ROOT / "docs/operate/platforms.md").read_text(), re.DOTALL)[1]
+INSTALL, SERVICE = re.findall(r"```sh\n(.*?)```", (ROOT / "docs/operate/platforms.md").read_text(), re.DOTALL)
 
 
 class Release(unittest.TestCase):
@@ -36,6 +36,13 @@ class Release(unittest.TestCase):
         [cls.tarball] = cls.files.glob("*.tar.gz")
         cls.dns = programs.debian(BUILD, "dnsmasq", ["dnsmasq-base"])
         cls.debians = {suite: machines.bare_root(BUILD, suite) for suite in SUITES}
+        machines.enter_mount_namespace()
+        cls.copies = cls.folder / "machines"
+        cls.copies.mkdir()
+        machines.run(["mount", "-n", "-t", "tmpfs", "machines", cls.copies])
+        cls.addClassCleanup(machines.run, ["umount", "-n", "--lazy", cls.copies])
+        cls.with_systemd = machines.copy_of(cls.debians["bookworm"], cls.copies / "systemd")
+        machines.run_in(cls.with_systemd, "apt-get update; apt-get install -y --no-install-recommends systemd")
         containers.enter_namespaces()
 
     def mount(self, *arguments):
@@ -119,16 +126,29 @@ class Release(unittest.TestCase):
         midnight = (time.time() + usage["reset_after_ms"] / 1000) % 86400
         self.assertAlmostEqual(midnight, (18 * 60 + 15) * 60, delta=120)  # at UTC+05:45
 
+        by_system = command(0, "headroom", "members", "--tls", "--node", f"{hosts[1].name}:7400",
+                            "--token", (roots[0] / "c/clients/eu/admin/token").read_text().strip())
+        self.assertIn("certificate", machines.run(by_system, None, env=machines.ENVIRONMENT))
+        (roots[0] / "etc/pki/tls/certs").mkdir(parents=True)
+        shutil.copy(roots[0] / "c/clients/eu/admin/ca.pem", roots[0] / "etc/pki/tls/certs/ca-bundle.crt")
+        machines.run(by_system, env=machines.ENVIRONMENT)
+
+    def test_the_tarball_runs_as_a_service(self):
+        shutil.copytree(self.files, self.with_systemd / "root", dirs_exist_ok=True)
+        machine = machines.Machine(self.with_systemd, "service", "10.0.0.1")
+        self.addCleanup(machine.stop)
+        machine.wait_until_booted()
+        printed = machine.run(f"PATH=/usr/local/bin:$PATH\n{INSTALL}{SERVICE}systemctl reload headroomd")
+        self.assertRegex(printed, r"(?m)^allowed\n")
+
     def test_the_tarball_and_the_package_install_and_serve_on_each_debian(self):
         serve = """headroomd --dev --limits /tmp/limits.yaml & trap "kill $!; wait" EXIT
             for i in $(seq 300); do headroom peek api_key=k && break || sleep 0.1; done
             headroom check api_key=k"""
-        self.mount("-t", "tmpfs", "machines", tempfile.mkdtemp(dir=self.folder, prefix="machines"))
-        [folder] = self.folder.glob("machines*")
         for suite, bare in self.debians.items():
             for kind, install in ("tarball", INSTALL), ("package", "dpkg -i headroom_*.deb"):
                 with self.subTest(f"{suite}, {kind}"):
-                    root = machines.copy_of(bare, folder / suite / kind)
+                    root = machines.copy_of(bare, self.copies / suite / kind)
                     shutil.copytree(self.files, root / "tmp", dirs_exist_ok=True)
                     shutil.copy(ROOT / "docs/examples/first/limits.yaml", root / "tmp")
                     printed = machines.run_in(root, f"cd /tmp; PATH=/usr/local/bin:$PATH\n{install}\n{serve}")
