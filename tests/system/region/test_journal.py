@@ -2,12 +2,14 @@
 import calendar
 import collections
 import os
+import pathlib
 import time
 import unittest.mock
 
 import case
 import cluster
 import links
+import scrape
 from test_usage_faults import Usage, call, customers
 
 DAY_S = 86_400
@@ -30,8 +32,9 @@ class Journal(Usage):
         self.links = links.Links(self.cluster)
         self.addCleanup(self.links.close)
         for node in self.cluster.nodes:
-            with open(node.file, "a", encoding="utf-8") as file:
-                file.write("chaos: true\n")
+            file = pathlib.Path(node.file)
+            http = f'listen: {{http: "{node.host}:{node.http_port}", '
+            file.write_text(file.read_text("utf-8").replace("listen: {", http) + "chaos: true\n", "utf-8")
             self.launch(node)
         self.cluster.settle()
         self.await_rest()
@@ -63,6 +66,19 @@ class Journal(Usage):
             self.assert_as_told(exact)
             return len(exact.keys() & idle.keys()) > 0.9 * len(idle)
         cluster.until("idle customers are exact", has_healed)
+
+    def test_metrics_show_its_size_and_age(self):
+        node = self.cut_off(DAILY)
+        began = time.monotonic()
+        self.spend([node], [call(name) for name in NAMES])
+        time.sleep(1)
+        samples = scrape.Samples([node])
+        self.assertEqual(samples.sum("journal_entries"), len(NAMES))
+        self.assertTrue(1 <= samples.sum("journal_age_seconds") <= time.monotonic() - began)
+        self.links.heal()
+        self.assert_exact()
+        samples = scrape.Samples([node])
+        self.assertEqual((samples.sum("journal_entries"), samples.sum("journal_age_seconds")), (0, 0))
 
     def test_a_month_with_an_anchor_day_keeps_its_charges_over_midnight(self):
         month = "key: [customer], quota: 10M/month, anchor_day: {from: day}"

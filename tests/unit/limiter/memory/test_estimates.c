@@ -108,7 +108,8 @@ static void only_a_change_from_before_a_reset_marks_the_counter(void **state)
     eu.is_unsettled = true;
     hr_estimates_note_reset(&eu, counter_of(7, 1));
     hr_estimates_commit(&eu);
-    eu.is_unsettled = false;
+    hr_estimates_set_unsettled(&eu, false, 30 * HR_NS_PER_S);
+    hr_estimates_set_unsettled(&eu, false, 60 * HR_NS_PER_S);
     pass_s(60);
     hr_estimates_note_late_change(&eu, counter_of(7, 1), 50 * HR_NS_PER_S);
     hr_estimates_note_late_change(&eu, counter_of(7, 2), 70 * HR_NS_PER_S);
@@ -120,14 +121,14 @@ static void only_a_change_from_before_a_reset_marks_the_counter(void **state)
 static void a_reset_just_before_a_fault_is_noticed_counts_too(void **state)
 {
     (void)state;
-    for (uint32_t second = 1; second <= 2; second++) {
-        hr_estimates_note_reset(&eu, counter_of(7, second));
-        hr_estimates_set_unsettled(&eu, false, second * HR_NS_PER_S);
+    for (uint32_t i = 1; i <= 2; i++) {
+        hr_estimates_note_reset(&eu, counter_of(7, i));
+        hr_estimates_set_unsettled(&eu, false, 2 * HR_NS_PER_S * i);
     }
     assert_false(eu.has_new);
-    hr_estimates_set_unsettled(&eu, true, 3 * HR_NS_PER_S);
+    hr_estimates_set_unsettled(&eu, true, 5 * HR_NS_PER_S);
     hr_estimates_commit(&eu);
-    hr_estimates_set_unsettled(&eu, false, 4 * HR_NS_PER_S);
+    hr_estimates_set_unsettled(&eu, false, 6 * HR_NS_PER_S);
     hr_estimates_note_late_change(&eu, counter_of(7, 1), 5 * HR_NS_PER_S);
     assert_false(eu.has_new);
     hr_estimates_note_late_change(&eu, counter_of(7, 2), 5 * HR_NS_PER_S);
