@@ -89,19 +89,24 @@ static void note_reboot(struct hr_sim *sim, uint32_t region)
     reboot->failovers += reboot->is_on && up > 0 && sim->at > reboot->down_at;
 }
 
-/* When the last store of the only region is gone, nothing is left that could mark its figures. */
+/* When the last store of the only running region is gone, nothing is left that could mark its figures. */
 void hr_sim_ledger_wipe(struct hr_sim *sim, uint32_t node)
 {
     if (sim->ledger.book == NULL) {
         return;
     }
-    bool is_known = sim->options->shape.regions > 1 || hr_sim_is_restoring(sim, 0);
+    const uint32_t region = sim->members[node].region;
+    bool is_known = hr_sim_is_restoring(sim, region);
+    for (uint32_t i = 0; i < sim->options->shape.regions; i++) {
+        is_known |= i != region && (hr_sim_region_runs(sim, i) || hr_sim_is_restoring(sim, i));
+    }
     for (uint32_t i = 0; i < sim->node_count; i++) {
         is_known |= i != node && !sim->ledger.maps[i].is_wiped &&
                     sim->ledger.maps[i].cluster_id == sim->ledger.maps[node].cluster_id;
     }
     if (!is_known && !sim->ledger.maps[node].is_wiped) {
-        hr_ledger_lose_region(sim->ledger.book, 0);
+        hr_ledger_lose_region(sim->ledger.book, region);
+        hr_ledger_lose_region(sim->ledger.book, sim->options->shape.regions); /* the loose caps */
     }
     sim->ledger.maps[node].is_wiped = true;
 }
