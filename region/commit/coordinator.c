@@ -236,6 +236,22 @@ void hr_coordinator_wake(struct hr_coordinator *coordinator, hr_ns now)
     }
 }
 
+/* An adjustment is not confirmed if the journal has dropped a part of it. Clients do not retry this error, which would
+ * book the other parts twice. */
+static void record(struct hr_coordinator *coordinator, struct hr_transaction *txn, struct hr_now now)
+{
+    const struct hr_journal *journal = coordinator->context->journal;
+    const bool adjusts = txn->outcome == HR_TXN_ADJUSTED;
+    const uint64_t dropped = adjusts ? hr_journal_counts(journal).dropped : 0;
+    hr_record_transaction(coordinator->context, txn, now);
+    if (adjusts && hr_journal_counts(journal).dropped != dropped) {
+        txn->outcome = HR_TXN_FAULT;
+        txn->code = HR_CODE_RESOURCE_EXHAUSTED;
+        txn->error_text =
+            "it is booked only in part: a counter's owner is unreachable, and this node's journal is full";
+    }
+}
+
 /* Commits or aborts the request, and queues its result for the caller. */
 static void complete(struct hr_coordinator *coordinator, struct hr_transaction *txn, enum hr_txn_outcome outcome,
                      struct hr_now now)
@@ -259,7 +275,7 @@ static void complete(struct hr_coordinator *coordinator, struct hr_transaction *
         hr_unavailable_finish(&coordinator->fallback, txn, now);
     }
     const uint64_t billed = progress->billed;
-    hr_record_transaction(coordinator->context, txn, now);
+    record(coordinator, txn, now);
     if (progress->billed == billed) {
         queue_done(coordinator, txn);
         return;

@@ -140,6 +140,20 @@ class Journal(Usage):
         reload(DAILY)
         self.assert_exact_or_marked()
 
+    def test_a_settle_is_not_confirmed_if_a_full_journal_drops_a_part(self):
+        def dropped():
+            return node.ask("status")["cluster"]["fallback_dropped"]
+
+        def settle_with_a_loss():
+            self.ask_all([node], "check", [call(f"c{self.dice.random()}") for _ in range(200)])
+            before = dropped()
+            answer, = self.ask_all([node], "charge", [call(f"c{self.dice.random()}", 7, settle=True)])
+            return dropped() - before == 7 and str(answer)
+
+        node, _, other = self.start(DAILY, DAILY.replace("tokens", "calls"), relayed=True, counters="20k")
+        self.links.await_passage = lambda *ends: set(ends) != {node, other}  # both keep their partitions
+        self.assertRegex(cluster.until("a part is dropped", settle_with_a_loss), "^RESOURCE_EXHAUSTED: it is booked")
+
     def test_a_settle_before_the_owner_notices_a_cut_is_booked_or_marked(self):
         nodes = self.start_in_the_evening(DAILY)
         owned = self.owned_by(nodes[2], NAMES)
