@@ -16,7 +16,10 @@ class Workers(case.Case):
         """A region whose nodes have so many workers."""
         region = self.region(FILE, size=len(counts), **PATIENT)
         self.set_workers(region, *counts)
-        return region.start()
+        for node in region.nodes:  # in turn: members are listed in the order in which they joined
+            node.start()
+        region.settle()
+        return region
 
     def set_workers(self, region, *counts):
         for node, count in zip(region.nodes, counts):
