@@ -24,9 +24,6 @@ enum kind {
 /* Wall clocks of a region differ by less than this, and marks are rounded to seconds. */
 #define SKEW_S 2
 
-/* By then a node has noticed that another is silent or has a backlog, or that it has lost its majority. */
-#define NOTICE_NS (1500 * HR_NS_PER_MS)
-
 static struct hr_id128 key_of(uint64_t region, unsigned kind, uint64_t subject)
 {
     return (struct hr_id128){(region & ~KIND_MASK) | kind, subject};
@@ -82,39 +79,8 @@ void hr_estimates_mark_counter(struct hr_estimates *estimates, struct hr_id128 c
     estimates->has_new = true;
 }
 
-static void add_recent_resets(struct hr_estimates *estimates, uint8_t *bits)
-{
-    for (size_t i = 0; i < HR_ESTIMATE_BUCKETS / 8; i++) {
-        bits[i] |= estimates->recent_resets[0].buckets[i] | estimates->recent_resets[1].buckets[i];
-    }
-    estimates->has_new = true;
-}
-
-void hr_estimates_set_unsettled(struct hr_estimates *estimates, bool is_unsettled, hr_ns now)
-{
-    struct hr_reset_buckets *recent = estimates->recent_resets;
-    const bool was_settled = !estimates->is_unsettled;
-    estimates->is_unsettled = is_unsettled;
-    if (!recent[0].has_any && !recent[1].has_any) {
-        return;
-    }
-    if (estimates->awaits_charges && !estimates->has_majority) { /* the next owner would learn of them too late */
-        add_recent_resets(estimates, estimates->new_buckets);
-        memset(estimates->recent_resets, 0, sizeof(estimates->recent_resets));
-    } else if (is_unsettled && was_settled) {
-        add_recent_resets(estimates, estimates->new_resets);
-    } else if (now >= estimates->rotate_at) {
-        estimates->rotate_at = now + NOTICE_NS;
-        recent[1] = recent[0];
-        memset(&recent[0], 0, sizeof(recent[0]));
-    }
-}
-
 void hr_estimates_note_reset(struct hr_estimates *estimates, struct hr_id128 counter)
 {
-    set_bit(estimates->recent_resets[0].buckets, bucket_of(estimates->region, counter));
-    set_bit(estimates->recent_resets[0].buckets, bucket_of(ANY_REGION, counter)); /* in case it becomes a mark */
-    estimates->recent_resets[0].has_any = true;
     if (estimates->is_unsettled) {
         set_bit(estimates->new_resets, bucket_of(estimates->region, counter));
         estimates->has_new = true;
@@ -126,9 +92,7 @@ void hr_estimates_note_late_change(struct hr_estimates *estimates, struct hr_id1
     const uint32_t bucket = bucket_of(estimates->region, counter);
     const int64_t reset_s =
         estimates->marks == NULL ? 0 : get_seconds(estimates, key_of(ANY_REGION, KIND_RESET, bucket));
-    const struct hr_reset_buckets *recent = estimates->recent_resets;
-    const bool is_recent = has_bit(recent[0].buckets, bucket) || has_bit(recent[1].buckets, bucket);
-    if (is_recent || has_bit(estimates->new_resets, bucket) || is_within(estimates, reset_s, age_ns)) {
+    if (has_bit(estimates->new_resets, bucket) || is_within(estimates, reset_s, age_ns)) {
         hr_estimates_mark_counter(estimates, counter);
     }
 }

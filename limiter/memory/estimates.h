@@ -56,13 +56,6 @@ struct hr_estimates {
     uint8_t new_losses[HR_ESTIMATE_PARTITIONS + 1]; /* enum hr_loss */
     uint8_t new_buckets[HR_ESTIMATE_BUCKETS / 8];
     uint8_t new_resets[HR_ESTIMATE_BUCKETS / 8];
-
-    /* Resets of the last moments in which the region seemed settled, in two generations. */
-    struct hr_reset_buckets {
-        bool has_any;
-        uint8_t buckets[HR_ESTIMATE_BUCKETS / 8];
-    } recent_resets[2];
-    hr_ns rotate_at;
 };
 
 /* --- marks --- */
@@ -71,11 +64,8 @@ void hr_estimates_mark_counter(struct hr_estimates *estimates, struct hr_id128 c
 /* `partition` may be HR_ALL_PARTITIONS. */
 void hr_estimates_mark_partition(struct hr_estimates *estimates, uint32_t partition, enum hr_loss loss);
 
-/* Call on every tick. A node learns of a fault up to half a second late, so this also covers the last resets. */
-void hr_estimates_set_unsettled(struct hr_estimates *estimates, bool is_unsettled, hr_ns now);
-
-/* A reset, or a refund that exceeds its counter, cannot tell which changes are still on their way. So it is noted while
- * the region is unsettled, and a late change that may be older marks the counter. */
+/* A reset cannot tell which changes are still on their way. So it is noted while the region is unsettled, and a late
+ * change that may be older marks the counter. */
 void hr_estimates_note_reset(struct hr_estimates *estimates, struct hr_id128 counter);
 void hr_estimates_note_late_change(struct hr_estimates *estimates, struct hr_id128 counter, hr_ns age_ns);
 

@@ -184,8 +184,8 @@ static void review_region(struct hr_core *core, hr_ns now)
         review_failovers(core);
     }
     for (uint32_t i = 0; i < core->slice.count; i++) {
+        core->all[i]->estimates->is_unsettled = !settling->is_settled;
         core->all[i]->estimates->awaits_charges = is_incomplete || unsettled.backlog >= HR_BACKLOG_CHARGES;
-        hr_estimates_set_unsettled(core->all[i]->estimates, !settling->is_settled, now);
     }
 }
 
@@ -195,15 +195,14 @@ void hr_core_update_estimates(struct hr_core *core, struct hr_now now)
     struct hr_core_settling *settling = &core->settling;
     hr_assert(core->first == core);
     const struct hr_wall wall = hr_limiter_wall(core->limiter, now);
-    const bool has_majority = !core->is_alone && hr_ownership_has_majority(core->ownership, now.steady);
     for (uint32_t i = 0; i < core->slice.count; i++) {
         core->all[i]->estimates->wall = wall;
-        core->all[i]->estimates->has_majority = has_majority;
         core->all[i]->estimates->has_crashed &= !core->is_alone;
     }
     if (!core->is_alone) {
         review_region(core, now.steady);
     }
+    const bool has_majority = !core->is_alone && hr_ownership_has_majority(core->ownership, now.steady);
     const bool may_commit = core->is_alone || core->store.is_draining || has_majority;
     for (uint32_t i = 0; may_commit && i < core->slice.count; i++) {
         hr_estimates_commit(core->all[i]->estimates);
@@ -214,6 +213,7 @@ void hr_core_update_estimates(struct hr_core *core, struct hr_now now)
         settling->changed_at = now.steady;
     }
     for (uint32_t i = 0; i < core->slice.count; i++) {
+        core->all[i]->estimates->has_majority = has_majority;
         core->all[i]->estimates->may_have_failed =
             !core->is_alone && settling->changes > 0 &&
             now.steady - settling->changed_at < 2 * HR_ID_TTL_MS_MAX * HR_NS_PER_MS;
