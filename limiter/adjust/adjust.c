@@ -134,7 +134,7 @@ static enum hr_err refund(struct hr_limiter *limiter, struct hr_resolved *resolv
                           struct hr_context *context)
 {
     const hr_ns age_ns = (hr_ns)hr_min(request->age_ms, HR_PERIOD_NS_MAX / HR_NS_PER_MS) * HR_NS_PER_MS;
-    struct hr_id128 ids[HR_TOUCHED_MAX];
+    struct hr_id128 ids[HR_TOUCHED_MAX] = {{0}};
     for (struct hr_touched *touched = resolved->at; touched < resolved->at + resolved->count; touched++) {
         ids[touched - resolved->at] = touched->id;
         if (touched->version->keeps_previous && age_ns > 0) {
