@@ -60,6 +60,12 @@ static bool may_be_current(const struct hr_limiter *limiter, const struct hr_cel
            cell->state.quota.used > 0;
 }
 
+/* A tombstone from after the period's end closes the last record (previous.h), so that must not be outdated. */
+static bool has_outdated_record(const struct hr_cell *cell, const struct hr_version *version)
+{
+    return version->keeps_previous && (cell->flags & HR_CELL_STORED) != 0 && (cell->flags & HR_CELL_DIRTY) != 0;
+}
+
 /* Marks a cell dirty if its record is older than the running refresh. */
 static void refresh_cell(struct hr_limiter *limiter, struct hr_cell *cell)
 {
@@ -99,7 +105,7 @@ static bool sweep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct 
     if (hr_state_is_untouched(&cell->state, &version->rule, context) && !may_be_current(limiter, cell, version) &&
         !(version->is_dormant && hr_previous_is_due(cell, version, context)) && !hr_cell_keeps_refund(cell, version) &&
         !hr_usage_is_needed(cell, version, context) && !is_worth_keeping(limiter, cell, version, context->now.steady) &&
-        forget(limiter, cell, context)) {
+        !has_outdated_record(cell, version) && forget(limiter, cell, context)) {
         return true;
     }
     if ((cell->flags & HR_CELL_LOWERED) != 0 && version->base == 0 &&

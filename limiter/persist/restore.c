@@ -80,12 +80,22 @@ struct hr_cell *hr_limiter_find_forgotten(struct hr_limiter *limiter, struct hr_
     return NULL;
 }
 
-void hr_limiter_restore_forgotten(struct hr_limiter *limiter, struct hr_id128 counter, struct hr_now now)
+/* A counter that was forgotten before its period ended was emptied or handed over, not closed. */
+static bool was_closable(const struct hr_limiter *limiter, const struct hr_cell *cell, int64_t at_s)
+{
+    const struct hr_version *version = hr_cell_version(limiter, cell);
+    return version->keeps_previous &&
+           at_s >= hr_period_numbered(version->rule.zone, version->rule.unit, cell->state.quota.period).end_s;
+}
+
+void hr_limiter_restore_forgotten(struct hr_limiter *limiter, struct hr_id128 counter, struct hr_age age,
+                                  struct hr_now now)
 {
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_cell *cell = hr_limiter_find_forgotten(limiter, counter);
+    const int64_t forgotten_s = (context.now.wall.ns - hr_age_ns(age)) / HR_NS_PER_S;
     limiter->changes.is_loading = true;
-    if (cell != NULL && !hr_previous_rescue(limiter, cell)) {
+    if (cell != NULL && !(was_closable(limiter, cell, forgotten_s) && hr_previous_rescue(limiter, cell))) {
         hr_cell_erase(limiter, cell, &context);
     }
     limiter->changes.is_loading = false;

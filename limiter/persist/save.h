@@ -17,6 +17,7 @@
 
 #include "base/err.h"
 #include "limiter/limiter.h"
+#include "limiter/persist/age.h"
 #include "limiter/persist/snapshot.h"
 
 /* True if a write is needed before the next flush: a raise is urgent, or the queue of forgotten counters is half
@@ -69,8 +70,9 @@ void hr_limiter_forget_again(struct hr_limiter *limiter, struct hr_id128 counter
 void hr_limiter_begin_refresh(struct hr_limiter *limiter);
 bool hr_limiter_is_refreshing(const struct hr_limiter *limiter);
 
-/* At start: removes a counter that an earlier record has restored. */
-void hr_limiter_restore_forgotten(struct hr_limiter *limiter, struct hr_id128 counter, struct hr_now now);
+/* At start: removes a counter that an earlier record has restored. `age` is that of the tombstone. */
+void hr_limiter_restore_forgotten(struct hr_limiter *limiter, struct hr_id128 counter, struct hr_age age,
+                                  struct hr_now now);
 
 /* --- internal to the limiter --- */
 

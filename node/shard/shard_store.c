@@ -330,7 +330,7 @@ static enum hr_err read_some(const struct hr_shard *shard, struct hr_segment_rea
 static void restore_one(struct hr_shard *shard, const struct restored *one, int64_t elapsed_ns, struct hr_now now)
 {
     if (one->is_forgotten) {
-        hr_limiter_restore_forgotten(shard->limiter, one->snapshot.id, now);
+        hr_limiter_restore_forgotten(shard->limiter, one->snapshot.id, hr_age_measured(elapsed_ns), now);
     } else {
         const struct hr_arrival arrival = {HR_FROM_STORE, hr_age_measured(elapsed_ns), .counter = &one->snapshot};
         shard->counts.restored_without_room += hr_limiter_receive(shard->limiter, &arrival, now) == HR_E_FULL;

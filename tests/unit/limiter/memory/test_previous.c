@@ -29,6 +29,7 @@ static struct {
     struct {
         struct hr_counter_snapshot snapshot;
         bool is_forgotten;
+        hr_ns forgotten_at;
     } at[64];
 } records;
 
@@ -90,6 +91,7 @@ static struct hr_counter counter_of_ann(void)
 static void flush_of(struct fixture *from)
 {
     while (hr_limiter_next_forgotten(from->limiter, &records.at[records.count].snapshot.id)) {
+        records.at[records.count].forgotten_at = from->now.steady;
         records.at[records.count++].is_forgotten = true;
     }
     while (hr_limiter_next_raise(from->limiter, from->now, &records.at[records.count].snapshot) ||
@@ -113,9 +115,11 @@ static void replay(uint32_t count, bool is_standby)
     other.now = node.now;
     for (uint32_t i = 0; i < count; i++) {
         const struct hr_counter_snapshot *snapshot = &records.at[i].snapshot;
-        if (records.at[i].is_forgotten) {
-            (is_standby ? hr_limiter_apply_forgotten : hr_limiter_restore_forgotten)(other.limiter, snapshot->id,
-                                                                                     other.now);
+        if (records.at[i].is_forgotten && is_standby) {
+            hr_limiter_apply_forgotten(other.limiter, snapshot->id, other.now);
+        } else if (records.at[i].is_forgotten) {
+            const struct hr_age age = hr_age_measured(other.now.steady - records.at[i].forgotten_at);
+            hr_limiter_restore_forgotten(other.limiter, snapshot->id, age, other.now);
         } else {
             assert_int_equal(
                 receive_counter(other.limiter, is_standby ? HR_FROM_FULL_COPY : HR_FROM_STORE, snapshot, 0, other.now),
@@ -203,6 +207,34 @@ static void a_crash_at_any_record_keeps_the_last_period(void **state)
             assert_int_equal(other.decision.rows[0].previous, 700 - day + (day > 0 ? 5 : 0));
         }
     }
+}
+
+static void a_count_that_was_handed_over_is_not_the_last_period_after_a_restart(void **state)
+{
+    (void)state;
+    assert_true(fixture_take(&node, ANN, 700));
+    flush();
+    assert_true(hr_limiter_range_drop(node.limiter, everything, node.now));
+    flush();
+    pass(DAYS(1));
+    replay(records.count, false);
+    assert_usage(&other, ANN, 0, 0);
+}
+
+static void a_count_that_was_refunded_is_not_the_last_period_after_a_restart(void **state)
+{
+    (void)state;
+    assert_true(fixture_take(&node, ANN, 700));
+    flush();
+    assert_int_equal(adjust(HR_ADJUST_REFUND, 700, 0), HR_OK);
+    for (int i = 0; i < 2; i++) {
+        fixture_sweep(&node);
+        pass(i == 0 ? TO_MIDNIGHT : 0);
+        flush();
+    }
+    assert_int_equal(fixture_counters(&node), 0);
+    replay(records.count, false);
+    assert_usage(&other, ANN, 0, 0);
 }
 
 /* Each start reads the closing again. It must not write the deletion again, behind the new period's record. */
@@ -447,6 +479,8 @@ int main(void)
         TEST(an_idle_key_has_its_last_period_for_one_period),
         TEST(full_memory_loses_no_period),
         TEST(a_crash_at_any_record_keeps_the_last_period),
+        TEST(a_count_that_was_handed_over_is_not_the_last_period_after_a_restart),
+        TEST(a_count_that_was_refunded_is_not_the_last_period_after_a_restart),
         TEST(restarts_of_an_idle_key_keep_both_periods),
         TEST(an_unclosed_period_is_handed_over_merged_and_restored),
         TEST(a_refund_or_an_abort_after_midnight_corrects_the_last_period),

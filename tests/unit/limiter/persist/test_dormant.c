@@ -106,7 +106,7 @@ static void restart(struct fixture *node, struct log *log, const struct fixture_
     for (uint32_t i = 0; i < log->count; i++) {
         const struct hr_counter_snapshot *snapshot = &log->at[i].snapshot;
         if (log->at[i].is_forgotten) {
-            hr_limiter_restore_forgotten(node->limiter, snapshot->id, now);
+            hr_limiter_restore_forgotten(node->limiter, snapshot->id, hr_age_measured(0), now);
         } else {
             enum hr_err err =
                 receive_counter(node->limiter, HR_FROM_STORE, snapshot, now.steady - snapshot->saved_at, now);

@@ -272,8 +272,8 @@ static void the_last_record_of_a_counter_counts(void **state)
         assert_int_equal(receive_counter(back.limiter, HR_FROM_STORE, &early[0], 0, back.now), HR_OK);
         assert_int_equal(receive_counter(back.limiter, HR_FROM_STORE, &late[0], 0, back.now), HR_OK);
         assert_int_equal(fixture_remaining(&back, "user=a", "l"), 50);
-        hr_limiter_restore_forgotten(back.limiter, late[0].id, back.now);
-        hr_limiter_restore_forgotten(back.limiter, late[0].id, back.now);
+        hr_limiter_restore_forgotten(back.limiter, late[0].id, hr_age_measured(0), back.now);
+        hr_limiter_restore_forgotten(back.limiter, late[0].id, hr_age_measured(0), back.now);
         assert_int_equal(fixture_remaining(&back, "user=a", "l"), 100);
         assert_int_equal(hr_limiter_usage(back.limiter).counters, 0);
         assert_int_equal(hr_limiter_usage(back.limiter).log_blocks, 0);

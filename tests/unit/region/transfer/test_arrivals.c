@@ -243,9 +243,10 @@ static void deliver(enum hr_source source)
     bool is_forgotten;
     enum hr_err err = message.segment.used == 0 ? HR_E_NOT_FOUND : hr_segment_open(&record, &reader);
     while (err == HR_OK && (err = hr_segment_next(&reader, &counter, &is_forgotten)) == HR_OK) {
-        if (is_forgotten) {
-            (source == HR_FROM_STORE ? hr_limiter_restore_forgotten
-                                     : hr_limiter_apply_forgotten)(receiver.limiter, counter.id, receiver.now);
+        if (is_forgotten && source == HR_FROM_STORE) {
+            hr_limiter_restore_forgotten(receiver.limiter, counter.id, hr_age_measured(age_ns), receiver.now);
+        } else if (is_forgotten) {
+            hr_limiter_apply_forgotten(receiver.limiter, counter.id, receiver.now);
         } else {
             enum hr_err taken = receive_counter(receiver.limiter, source, &counter, age_ns, receiver.now);
             assert_true(taken == HR_OK ||
