@@ -4,7 +4,7 @@
 #include "limiter/fallback/fallback.h"
 #include "limiter/memory/estimates.h"
 
-/* An unanswered hold, two calls, and an id. */
+/* Two for each of two unanswered calls; or one for each, and one for an unanswered hold. */
 #define DOUBTS_MAX 4
 
 /* The doubts about one counter's change. */
@@ -57,16 +57,23 @@ static void doubt_id(const struct hr_commit_context *context, const struct hr_tr
     }
 }
 
-/* A node that has admitted an id goes on repeating that answer, although its charge is undone. */
+/* A node notes an admission under its id, if there is one, and goes on repeating that answer although its charge is
+ * undone. Only the call's ticket shows that it has passed the call on. */
 static void doubt_calls(const struct hr_transaction *txn, struct doubts *doubts)
 {
     const struct hr_unanswered *calls = &txn->request.unanswered;
     const bool has_id = txn->request.id.ttl_ms != 0;
     for (uint32_t i = 0; i < 2 && calls->members[i] != 0; i++) {
-        doubts->at[doubts->count++] = (struct hr_doubt){.ticket = has_id ? txn->request.id.key : calls->ticket,
-                                                        .member = calls->members[i],
-                                                        .since = calls->since,
-                                                        .remedy = has_id ? HR_REMEDY_UNDO_AND_MARK : HR_REMEDY_UNDO};
+        struct hr_doubt doubt = {.ticket = calls->ticket,
+                                 .member = calls->members[i],
+                                 .since = calls->since,
+                                 .remedy = has_id ? HR_REMEDY_MARK : HR_REMEDY_UNDO};
+        doubts->at[doubts->count++] = doubt;
+        if (has_id) {
+            doubt.ticket = txn->request.id.key;
+            doubt.remedy = HR_REMEDY_UNDO_AND_MARK;
+            doubts->at[doubts->count++] = doubt;
+        }
     }
 }
 
@@ -139,7 +146,9 @@ static void record_counter(const struct hr_commit_context *context, const struct
         doubt_hold(context, txn, counter, &doubts);
     }
     for (uint32_t i = 0; i < of_request->count && is_charged && may_be_doubled; i++) {
-        doubts.at[doubts.count++] = of_request->at[i];
+        hr_assert(doubts.count < DOUBTS_MAX);
+        doubts.at[doubts.count] = of_request->at[i];
+        doubts.count += is_billed || of_request->at[i].remedy != HR_REMEDY_MARK;
     }
     if (is_billed && limit->count_denied && request->unanswered.members[0] != 0) { /* a denial leaves no ticket */
         hr_estimates_mark_counter(hr_limiter_estimates(context->config.limiter), change.counter.id);
