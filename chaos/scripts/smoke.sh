@@ -239,6 +239,22 @@ sim --seed 4 --regions 3 --nodes 2 --rps 200 --faults none --limits "$folder/lim
 printf '%s\n' "23663 42021 cut-one-way us us-3" "56078 23922 cut-one-way eu ap-1" >"$folder/schedule"
 sim --seed 121207316429413 --regions 3 --nodes 3 --lasts 90s --keys 1000 --flush 100ms --workers 1 --route 100 --loose \
     --schedule "$folder/schedule"
+# Usage is exact or marked.
+echo "limits: [{name: a, key: user, quota: 1M/day}, {name: b, key: tenant, quota: 1M/day},
+    {name: r, key: api_key, rate: 2/s, burst: 4}]" >"$folder/limits.yaml"
+billed() {
+    found --seed 1 --regions 1 --nodes 3 --workers 1 --lasts 30s --keys 100 --rps 300 --limits "$folder/limits.yaml" \
+        --schedule "$folder/schedule" "$@"
+}
+# One of two regions that share no cap loses all its stores.
+echo "10000 3000 lose-store eu" >"$folder/schedule"
+billed --regions 2 --nodes 2
+# A node admits without its store while it is being cut off, and then crashes.
+printf '%s\n' "10000 6000 disk-fail eu-3" "12000 6000 cut eu-3 eu" "14000 3000 crash eu-3" >"$folder/schedule"
+billed
+# A node denies a check that the silent node has passed on to a third, which has admitted it.
+echo "8000 12000 clog eu-3 eu-2" >"$folder/schedule"
+billed --ids
 # A partition leaves between the decision of a check and the storing of its answer, and the retry is charged again.
 sim --seed 7471 --regions 1 --nodes 4 --workers 3 --rps 1000 --lasts 20s --ids --limits chaos/defects/hot.yaml \
     --faults none

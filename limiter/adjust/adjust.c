@@ -101,7 +101,11 @@ static bool defer_excess(struct hr_limiter *limiter, struct hr_touched *touched,
                          hr_ns age_ns, const struct hr_context *context)
 {
     struct hr_estimates *estimates = &limiter->estimates;
-    uint64_t excess = estimates->awaits_charges ? hr_refund_uncovered(limiter, touched, age_ns, context) : 0;
+    uint64_t excess = hr_refund_uncovered(limiter, touched, age_ns, context);
+    if (excess > 0 && !estimates->awaits_charges) { /* this node may not know yet that another holds a charge */
+        hr_estimates_note_reset(estimates, touched->id);
+        return false;
+    }
     bool is_deferred = excess > 0 && estimates->defer_refund != NULL &&
                        estimates->defer_refund(estimates->user, counter, excess, age_ns, context->now);
     if (is_deferred) {

@@ -14,6 +14,7 @@ enum kind {
     KIND_BUCKET = 6,                   /* of no region */
     KIND_LOSS = 8,                     /* plus twice the loss, by partition */
     KIND_RESET = 16,                   /* by bucket; of no region */
+    KIND_JOURNAL = 18,                 /* by member id */
 };
 
 #define KIND_MASK UINT64_C(0xff)
@@ -23,6 +24,9 @@ enum kind {
 
 /* Wall clocks of a region differ by less than this, and marks are rounded to seconds. */
 #define SKEW_S 2
+
+/* By then a node has noticed that another is silent or has a backlog, or that it has lost its majority. */
+#define NOTICE_NS (1500 * HR_NS_PER_MS)
 
 static struct hr_id128 key_of(uint64_t region, unsigned kind, uint64_t subject)
 {
@@ -79,8 +83,44 @@ void hr_estimates_mark_counter(struct hr_estimates *estimates, struct hr_id128 c
     estimates->has_new = true;
 }
 
+static void add_recent_resets(struct hr_estimates *estimates, uint8_t *bits)
+{
+    for (size_t i = 0; i < HR_ESTIMATE_BUCKETS / 8; i++) {
+        bits[i] |= estimates->recent_resets[0].buckets[i] | estimates->recent_resets[1].buckets[i];
+    }
+    estimates->has_new = true;
+}
+
+void hr_estimates_mark_recent_resets(struct hr_estimates *estimates)
+{
+    if (estimates->recent_resets[0].has_any || estimates->recent_resets[1].has_any) {
+        add_recent_resets(estimates, estimates->new_buckets);
+        memset(estimates->recent_resets, 0, sizeof(estimates->recent_resets));
+    }
+}
+
+void hr_estimates_set_unsettled(struct hr_estimates *estimates, bool is_unsettled, hr_ns now)
+{
+    struct hr_reset_buckets *recent = estimates->recent_resets;
+    const bool was_settled = !estimates->is_unsettled;
+    estimates->is_unsettled = is_unsettled;
+    if (!recent[0].has_any && !recent[1].has_any) {
+        return;
+    }
+    if (is_unsettled && was_settled) {
+        add_recent_resets(estimates, estimates->new_resets);
+    } else if (now >= estimates->rotate_at) {
+        estimates->rotate_at = now + NOTICE_NS;
+        recent[1] = recent[0];
+        memset(&recent[0], 0, sizeof(recent[0]));
+    }
+}
+
 void hr_estimates_note_reset(struct hr_estimates *estimates, struct hr_id128 counter)
 {
+    set_bit(estimates->recent_resets[0].buckets, bucket_of(estimates->region, counter));
+    set_bit(estimates->recent_resets[0].buckets, bucket_of(ANY_REGION, counter)); /* in case it becomes a mark */
+    estimates->recent_resets[0].has_any = true;
     if (estimates->is_unsettled) {
         set_bit(estimates->new_resets, bucket_of(estimates->region, counter));
         estimates->has_new = true;
@@ -92,7 +132,9 @@ void hr_estimates_note_late_change(struct hr_estimates *estimates, struct hr_id1
     const uint32_t bucket = bucket_of(estimates->region, counter);
     const int64_t reset_s =
         estimates->marks == NULL ? 0 : get_seconds(estimates, key_of(ANY_REGION, KIND_RESET, bucket));
-    if (has_bit(estimates->new_resets, bucket) || is_within(estimates, reset_s, age_ns)) {
+    const struct hr_reset_buckets *recent = estimates->recent_resets;
+    const bool is_recent = has_bit(recent[0].buckets, bucket) || has_bit(recent[1].buckets, bucket);
+    if (is_recent || has_bit(estimates->new_resets, bucket) || is_within(estimates, reset_s, age_ns)) {
         hr_estimates_mark_counter(estimates, counter);
     }
 }
@@ -276,7 +318,24 @@ void hr_estimates_close_absence(struct hr_estimates *estimates, uint32_t cursor,
     close_case(estimates->marks, key);
 }
 
-void hr_estimates_note_cluster(struct hr_estimates *estimates, uint64_t cluster_id)
+bool hr_estimates_has_open_journal(const struct hr_estimates *estimates, uint64_t member)
+{
+    return case_of(hr_marks_get(estimates->marks, key_of(estimates->region, KIND_JOURNAL, member))).is_open;
+}
+
+void hr_estimates_open_journal(struct hr_estimates *estimates, uint64_t member)
+{
+    open_case(estimates, key_of(estimates->region, KIND_JOURNAL, member), 0);
+}
+
+void hr_estimates_close_journal(struct hr_estimates *estimates, uint64_t member, bool is_lost)
+{
+    write_loss(estimates->marks, estimates->region, HR_ALL_PARTITIONS, is_lost ? HR_LOSS_ANY : HR_LOSS_NONE,
+               seconds_of(estimates));
+    close_case(estimates->marks, key_of(estimates->region, KIND_JOURNAL, member));
+}
+
+void hr_estimates_note_cluster(struct hr_estimates *estimates, uint64_t cluster_id, bool may_lose)
 {
     const struct hr_id128 own = key_of(estimates->region, KIND_CLUSTER, cluster_id);
     const struct hr_mark *mark;
@@ -286,7 +345,7 @@ void hr_estimates_note_cluster(struct hr_estimates *estimates, uint64_t cluster_
             close_case(estimates->marks, mark->key);
         }
     }
-    if (hr_marks_get(estimates->marks, own) == 0) {
+    if (may_lose && hr_marks_get(estimates->marks, own) == 0) {
         open_case(estimates, own, 0);
     }
 }

@@ -6,10 +6,11 @@
  * marks (limiter/signal/marks.h), which reaches all nodes of all regions. Any worker may note a mark; the first worker
  * later commits them to the table.
  *
- * The table also has two kinds of cases, which are opened by a fault and closed when its effects are known:
+ * The table also has three kinds of cases, which are opened by a fault and closed when its effects are known:
  *
- *   a failover   of a partition. Its former owner may have spent what the copy lacks
- *   an absence   of a node. It may hold journal entries for any counter
+ *   a failover        of a partition. Its former owner may have spent what the copy lacks
+ *   an absence        of a node. It may hold journal entries for any counter
+ *   an open journal   of a node whose store does not respond. It has such entries only in memory
  *
  * Thread: the limiter's. Functions that write the table need the node's other workers to be paused. Pure. Memory: the
  * struct, zero-filled. */
@@ -45,6 +46,7 @@ struct hr_estimates {
     bool has_crashed;     /* the last run did not stop cleanly, and the node has not been part of a majority since */
     struct hr_wall wall;  /* the time of what is written to the table */
     bool has_majority;    /* so the table reaches other nodes */
+    bool is_journal_open; /* in the table, and a majority knows */
     bool may_have_failed; /* the table has changed within the longest ttl of an id */
     bool is_unsettled;    /* a node of the region is away, or has something to deliver */
     bool awaits_charges;  /* and that may raise a counter */
@@ -56,6 +58,13 @@ struct hr_estimates {
     uint8_t new_losses[HR_ESTIMATE_PARTITIONS + 1]; /* enum hr_loss */
     uint8_t new_buckets[HR_ESTIMATE_BUCKETS / 8];
     uint8_t new_resets[HR_ESTIMATE_BUCKETS / 8];
+
+    /* Resets of the last seconds, in two generations. */
+    struct hr_reset_buckets {
+        bool has_any;
+        uint8_t buckets[HR_ESTIMATE_BUCKETS / 8];
+    } recent_resets[2];
+    hr_ns rotate_at;
 };
 
 /* --- marks --- */
@@ -64,8 +73,14 @@ void hr_estimates_mark_counter(struct hr_estimates *estimates, struct hr_id128 c
 /* `partition` may be HR_ALL_PARTITIONS. */
 void hr_estimates_mark_partition(struct hr_estimates *estimates, uint32_t partition, enum hr_loss loss);
 
-/* A reset cannot tell which changes are still on their way. So it is noted while the region is unsettled, and a late
- * change that may be older marks the counter. */
+/* Call on every tick. A node learns of a fault up to half a second late, so this also covers the last resets. */
+void hr_estimates_set_unsettled(struct hr_estimates *estimates, bool is_unsettled, hr_ns now);
+
+/* Call while the node is cut off: the next owner books late changes before it can learn of the last resets. */
+void hr_estimates_mark_recent_resets(struct hr_estimates *estimates);
+
+/* A reset, or a refund that exceeds its counter, cannot tell which changes are still on their way. So it is noted while
+ * the region is unsettled, and a late change that may be older marks the counter. */
 void hr_estimates_note_reset(struct hr_estimates *estimates, struct hr_id128 counter);
 void hr_estimates_note_late_change(struct hr_estimates *estimates, struct hr_id128 counter, hr_ns age_ns);
 
@@ -116,8 +131,13 @@ bool hr_estimates_next_absence(const struct hr_estimates *estimates, uint32_t *c
 /* Closes the absence that was found last. is_lost: the node's journal is gone, so all of its region is marked. */
 void hr_estimates_close_absence(struct hr_estimates *estimates, uint32_t cursor, bool is_lost);
 
-/* Tells the other regions the id of this region's partition map. If they know another, the region has lost its stores,
- * and all of it is marked. */
-void hr_estimates_note_cluster(struct hr_estimates *estimates, uint64_t cluster_id);
+bool hr_estimates_has_open_journal(const struct hr_estimates *estimates, uint64_t member);
+void hr_estimates_open_journal(struct hr_estimates *estimates, uint64_t member);
+/* is_lost: the node has crashed since, so all of its region is marked. */
+void hr_estimates_close_journal(struct hr_estimates *estimates, uint64_t member, bool is_lost);
+
+/* If the other regions know another id of this region's partition map, it has lost its stores, and all of it is marked.
+ * may_lose: tells them this id. */
+void hr_estimates_note_cluster(struct hr_estimates *estimates, uint64_t cluster_id, bool may_lose);
 
 #endif

@@ -22,6 +22,12 @@
 /* By then a working store has confirmed that the node is running. */
 #define STORE_NS HR_NS_PER_S
 
+/* A journal waits this long for its store. The other nodes then need two heartbeats, and a check waits 500 ms. */
+#define UNSTORED_NS (100 * HR_NS_PER_MS)
+
+/* By then nodes that have started together agree on one region. */
+#define FOUNDED_NS (15 * HR_NS_PER_S)
+
 /* After a crash, the counters no longer know their change since a failover, so that cannot be merged exactly. */
 void hr_core_mark_own(struct hr_core *core, enum hr_loss loss)
 {
@@ -146,6 +152,31 @@ static void review_store(struct hr_core *core, hr_ns now)
     }
 }
 
+/* Opens the journals in the table of marks while the store fails to. Answers may rely on that once a majority has
+ * heard a later heartbeat. A case that an earlier run has opened is closed, with a mark if that run has crashed. */
+static void review_journals(struct hr_core *core, const struct hr_unsettled *unsettled, hr_ns now)
+{
+    struct hr_core_settling *settling = &core->settling;
+    bool is_unstored = false;
+    for (uint32_t i = 0; i < core->slice.count; i++) {
+        is_unstored |= hr_core_awaits_open_journal(core->all[i], now);
+    }
+    settling->unstored_since = !is_unstored ? 0 : settling->unstored_since != 0 ? settling->unstored_since : now;
+    const bool is_earlier = settling->opened_at == 0, has_lease = unsettled->heard_at >= 0;
+    if (hr_estimates_has_open_journal(core->estimates, core->node) && (is_earlier ? has_lease : !is_unstored)) {
+        hr_estimates_close_journal(core->estimates, core->node, is_earlier && core->run.was_running);
+    }
+    settling->opened_at = is_unstored ? settling->opened_at : 0;
+    if (is_earlier && is_unstored && has_lease && now - settling->unstored_since >= UNSTORED_NS) {
+        hr_estimates_open_journal(core->estimates, core->node);
+        settling->opened_at = now;
+    }
+    const bool is_known = core->estimates->is_journal_open || unsettled->heard_at > settling->opened_at;
+    for (uint32_t i = 0; i < core->slice.count; i++) {
+        core->all[i]->estimates->is_journal_open = settling->opened_at != 0 && is_known;
+    }
+}
+
 /* A node that has crashed may have had partitions under a map that it had not stored. It gets the same ones back. */
 static void note_majority(struct hr_core *core, const struct hr_unsettled *unsettled)
 {
@@ -158,9 +189,17 @@ static void note_majority(struct hr_core *core, const struct hr_unsettled *unset
     for (uint32_t i = 0; i < core->slice.count; i++) {
         core->all[i]->estimates->has_crashed = false;
     }
-    if (core->caps != NULL) {
-        hr_estimates_note_cluster(core->estimates, hr_ownership_cluster_id(core->ownership));
+}
+
+/* Nodes that start together may found a region each, and drop all but one. That loses nothing if those had no counters.
+ */
+static void note_cluster(struct hr_core *core, hr_ns now)
+{
+    bool may_lose = now - core->settling.started_at >= FOUNDED_NS;
+    for (uint32_t i = 0; i < core->slice.count && !may_lose; i++) {
+        may_lose = hr_limiter_usage(core->all[i]->limiter).counters > 0;
     }
+    hr_estimates_note_cluster(core->estimates, hr_ownership_cluster_id(core->ownership), may_lose);
 }
 
 static void review_region(struct hr_core *core, hr_ns now)
@@ -173,8 +212,10 @@ static void review_region(struct hr_core *core, hr_ns now)
     const struct hr_unsettled unsettled = hr_ownership_unsettled(core->ownership, (uint8_t)own, now);
     if (unsettled.is_back) {
         note_majority(core, &unsettled);
+        note_cluster(core, now);
         review_store(core, now);
     }
+    review_journals(core, &unsettled, now);
     const bool is_incomplete = review_absences(core, unsettled.is_back) || unsettled.has_silent || unsettled.is_merging;
     settling->has_backlog = unsettled.backlog != HR_BACKLOG_NONE || unsettled.is_merging;
     settling->is_settled = !is_incomplete && !settling->has_backlog;
@@ -184,8 +225,11 @@ static void review_region(struct hr_core *core, hr_ns now)
         review_failovers(core);
     }
     for (uint32_t i = 0; i < core->slice.count; i++) {
-        core->all[i]->estimates->is_unsettled = !settling->is_settled;
         core->all[i]->estimates->awaits_charges = is_incomplete || unsettled.backlog >= HR_BACKLOG_CHARGES;
+        if (unsettled.is_cut_off) {
+            hr_estimates_mark_recent_resets(core->all[i]->estimates);
+        }
+        hr_estimates_set_unsettled(core->all[i]->estimates, !settling->is_settled, now);
     }
 }
 
@@ -195,14 +239,15 @@ void hr_core_update_estimates(struct hr_core *core, struct hr_now now)
     struct hr_core_settling *settling = &core->settling;
     hr_assert(core->first == core);
     const struct hr_wall wall = hr_limiter_wall(core->limiter, now);
+    const bool has_majority = !core->is_alone && hr_ownership_has_majority(core->ownership, now.steady);
     for (uint32_t i = 0; i < core->slice.count; i++) {
         core->all[i]->estimates->wall = wall;
+        core->all[i]->estimates->has_majority = has_majority;
         core->all[i]->estimates->has_crashed &= !core->is_alone;
     }
     if (!core->is_alone) {
         review_region(core, now.steady);
     }
-    const bool has_majority = !core->is_alone && hr_ownership_has_majority(core->ownership, now.steady);
     const bool may_commit = core->is_alone || core->store.is_draining || has_majority;
     for (uint32_t i = 0; may_commit && i < core->slice.count; i++) {
         hr_estimates_commit(core->all[i]->estimates);
@@ -213,7 +258,6 @@ void hr_core_update_estimates(struct hr_core *core, struct hr_now now)
         settling->changed_at = now.steady;
     }
     for (uint32_t i = 0; i < core->slice.count; i++) {
-        core->all[i]->estimates->has_majority = has_majority;
         core->all[i]->estimates->may_have_failed =
             !core->is_alone && settling->changes > 0 &&
             now.steady - settling->changed_at < 2 * HR_ID_TTL_MS_MAX * HR_NS_PER_MS;

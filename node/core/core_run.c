@@ -45,6 +45,17 @@ static bool must_save_executed(const struct hr_core *core)
     return core->journal != NULL && !(core->first->has_left && core->first->settling.is_settled);
 }
 
+static bool is_journal_busy(const struct hr_journal_progress *progress, hr_ns now)
+{
+    return progress->billed > 0 && (now - progress->billed_at < OPEN_NS || progress->is_awaited);
+}
+
+bool hr_core_awaits_open_journal(const struct hr_core *core, hr_ns now)
+{
+    const struct hr_journal_progress *progress = progress_of(core);
+    return !progress->is_open && (is_journal_busy(progress, now) || progress->stored < progress->billed_until);
+}
+
 /* A node that has crashed stays so until it has been part of a majority, because its standbys may know more. */
 static uint8_t flags_now(const struct hr_core *core, bool is_last, hr_ns now)
 {
@@ -55,7 +66,7 @@ static uint8_t flags_now(const struct hr_core *core, bool is_last, hr_ns now)
         return (uint8_t)(flags | FLAG_STOPPED |
                          (core->estimates->has_crashed || hr_defect(STOP_MARKS) ? FLAG_RUNNING : 0));
     }
-    bool is_busy = progress->billed > 0 && (now - progress->billed_at < OPEN_NS || progress->is_awaited);
+    bool is_busy = is_journal_busy(progress, now);
     bool stays_open = (core->run.saved & FLAG_OPEN) != 0 && (has_unsaved(core) || core->estimates->has_new);
     return (uint8_t)(flags | FLAG_RUNNING | (is_busy || stays_open || core->run.has_unsaved_loss ? FLAG_OPEN : 0));
 }
@@ -181,6 +192,7 @@ static void forget_executed(struct hr_core *first, hr_ns before)
 
 static void note_crash(struct hr_core *first, hr_ns now)
 {
+    first->run.was_running = true;
     for (uint32_t i = 0; i < first->slice.count; i++) {
         first->all[i]->estimates->has_crashed = true;
     }

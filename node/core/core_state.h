@@ -51,6 +51,7 @@ struct hr_core_run {
     /* First core only, from the records of the last run. */
     uint32_t worker_count; /* 0: there were none */
     bool has_executed;
+    bool was_running;       /* the node has crashed */
     bool has_unsaved_loss;  /* a journal was open, and its mark is not stored yet */
     uint64_t first_version; /* of the first partition map that the store has seen; UINT64_MAX: none yet */
 };
@@ -60,7 +61,8 @@ struct hr_core_settling {
     bool is_settled;
     bool has_backlog; /* a node that is in contact has something to deliver */
     hr_ns started_at, review_at, leave_at, last_since;
-    uint64_t changes; /* of the marks, as of changed_at */
+    hr_ns unstored_since, opened_at; /* a journal has waited for its store; it was opened in the table. 0: no */
+    uint64_t changes;                /* of the marks, as of changed_at */
     hr_ns changed_at;
 };
 
@@ -193,6 +195,9 @@ bool hr_core_next_cross_request(struct hr_core *core, struct hr_now now, struct 
 
 /* The flag in the tickets of these batches. */
 #define HR_CORE_RUN_TICKET (UINT64_C(1) << (HR_CORE_TICKET_BITS - 3))
+
+/* True while the journal has changes of quotas that the store has neither taken nor been opened for. */
+bool hr_core_awaits_open_journal(const struct hr_core *core, hr_ns now);
 
 /* is_last: all counters are stored, so a node that drains can record its clean stop. */
 bool hr_core_has_run_batch(const struct hr_core *core, bool is_last, hr_ns now);

@@ -152,7 +152,10 @@ bool hr_coordinator_is_deciding(const struct hr_coordinator *coordinator, struct
     bool is = find_asking(coordinator, ticket.lo) != NULL;
     for (uint32_t i = 0; i < coordinator->slots.count && !is; i++) {
         const struct hr_transaction *txn = &coordinator->transactions[coordinator->slots.order[i]];
-        is = (txn->state == HR_TXN_PAUSED || is_asking(txn)) && hr_id128_equal(txn->request.unanswered.ticket, ticket);
+        const struct hr_coordinator_request *request = &txn->request;
+        is = (txn->state == HR_TXN_PAUSED || is_asking(txn)) &&
+             (hr_id128_equal(request->unanswered.ticket, ticket) ||
+              (request->id.ttl_ms != 0 && hr_id128_equal(request->id.key, ticket)));
     }
     return is;
 }
@@ -187,19 +190,18 @@ static void queue_done(struct hr_coordinator *coordinator, struct hr_transaction
 static bool is_stored(const struct hr_coordinator *coordinator, const struct hr_transaction *txn)
 {
     const struct hr_journal_progress *progress = hr_journal_progress(coordinator->context->journal);
-    return progress->is_open && (!hr_hold_verb_adjusts(txn->request.verb) ||
-                                 progress->stored >= hr_min(txn->journal_position, progress->queued));
+    return hr_hold_verb_adjusts(txn->request.verb)
+               ? progress->is_open && progress->stored >= hr_min(txn->journal_position, progress->queued)
+               : hr_journal_is_open(coordinator->context->journal);
 }
 
-/* Instead of the store, the other nodes can remember that the request's quotas may be wrong. False: they cannot. */
-static bool mark_unstored(const struct hr_coordinator *coordinator, const struct hr_transaction *txn)
+/* True if the store has hung for so long that waiting is useless, unless the other nodes can stand in for it. */
+static bool is_hopeless(const struct hr_coordinator *coordinator, const struct hr_transaction *txn, hr_ns now)
 {
-    struct hr_estimates *estimates = hr_limiter_estimates(coordinator->context->config.limiter);
-    const bool can = estimates->has_majority && !hr_hold_verb_adjusts(txn->request.verb);
-    for (uint32_t i = 0; can && i < txn->counter_count; i++) {
-        hr_estimates_mark_counter(estimates, txn->counters[i].touch.counter);
-    }
-    return can;
+    const hr_ns busy_since = hr_journal_progress(coordinator->context->journal)->busy_since;
+    const bool has_majority = hr_limiter_estimates(coordinator->context->config.limiter)->has_majority;
+    return busy_since != 0 && now - busy_since > STORING_STEPS * STORING_STEP_NS &&
+           (hr_hold_verb_adjusts(txn->request.verb) || !has_majority);
 }
 
 static void poll_store(struct hr_coordinator *coordinator, struct hr_transaction *txn, hr_ns now)
@@ -211,13 +213,11 @@ static void poll_store(struct hr_coordinator *coordinator, struct hr_transaction
         txn->storing_steps++;
         hr_commit_wake_by(coordinator->context, txn->resume_at);
     }
-    struct hr_journal_progress *progress = hr_journal_progress(coordinator->context->journal);
-    bool is_hung = progress->busy_since != 0 && now - progress->busy_since > STORING_STEPS * STORING_STEP_NS;
-    if (!is && txn->storing_steps <= (is_hung ? STORING_STEPS_IF_HUNG : STORING_STEPS)) {
-        progress->is_awaited = true;
+    if (!is && txn->storing_steps <= (is_hopeless(coordinator, txn, now) ? STORING_STEPS_IF_HUNG : STORING_STEPS)) {
+        hr_journal_progress(coordinator->context->journal)->is_awaited = true;
         return;
     }
-    if (!is && !mark_unstored(coordinator, txn)) {
+    if (!is) {
         txn->outcome = HR_TXN_FAULT;
         txn->code = HR_CODE_UNAVAILABLE;
         txn->error_text = "a counter's owner is unreachable, and this node's store is not responding";

@@ -37,7 +37,7 @@ struct hr_journal_config {
     struct hr_places places;
     struct hr_outbox *outbox;
     struct hr_id_table ids;
-    /* True while the outcome of the hold or call with this ticket is open. Optional */
+    /* True while the outcome of the hold, call or id with this ticket is open. Optional */
     bool (*is_deciding)(const void *user, struct hr_id128 ticket);
     const void *user;
 };
@@ -125,17 +125,21 @@ void hr_journal_note_release(struct hr_journal *journal, struct hr_id128 lease);
 
 /* A journal is *open* while its store says that it may lack entries for quotas. A node that starts with an open journal
  * marks all of its region. So an answer that relies on such an entry waits until that is stored, or the journal is
- * open. */
+ * open. If the store does not respond, the journal is opened in the table of marks instead (hr_estimates). */
 struct hr_journal_progress {
     uint64_t queued, stored; /* changes of entries, since the start */
     uint64_t billed;         /* those among `queued` that concern quotas */
     hr_ns billed_at;         /* the last of them */
+    uint64_t billed_until;   /* `queued` just after it */
     hr_ns busy_since;        /* set by the caller: the store has taken no batch since then; 0: it is idle */
     bool is_open;            /* set by the caller */
     bool is_awaited;         /* an answer waits for the store; cleared by the caller */
 };
 
 struct hr_journal_progress *hr_journal_progress(struct hr_journal *journal);
+
+/* In the store or in the table of marks. */
+bool hr_journal_is_open(const struct hr_journal *journal);
 
 /* Puts the changed entries into the batch, as far as they fit. hr_journal_saved must follow. */
 void hr_journal_save(struct hr_journal *journal, uint32_t worker, struct hr_store_batch *batch, hr_ns now);

@@ -9,7 +9,6 @@
 
 /* Entries do not wait longer for a store that hangs or fails, because limits would not hold meanwhile. */
 #define STORE_NS_MAX (200 * HR_NS_PER_MS)
-#define FAILED_NS (2 * HR_NS_PER_S) /* likewise, if that costs a mark */
 
 /* An owner may have booked a ticket this long before the sender noted that it was sent. */
 #define CLOCKS_APART_NS HR_NS_PER_S
@@ -134,20 +133,11 @@ static void change_owner(struct hr_journal *journal, struct hr_journal_entry *en
     hr_journal_note_change(journal, entry, now.steady);
 }
 
-/* If an entry is sent before it is stored, a crash may have it booked twice. An open journal then marks the region.
- * Without one, the other nodes must remember the mark. */
-static bool may_send(struct hr_journal *journal, const struct hr_journal_entry *entry, hr_ns now)
+/* If an entry is sent before it is stored, a crash may have it booked twice. An open journal then marks the region. */
+static bool may_send(const struct hr_journal *journal, const struct hr_journal_entry *entry, hr_ns now)
 {
-    if (hr_journal_is_stored(journal, entry) || now - journal->unsaved_from <= STORE_NS_MAX) {
-        return hr_journal_is_stored(journal, entry);
-    }
-    struct hr_estimates *estimates = hr_limiter_estimates(journal->config.limiter);
-    bool is_covered = journal->progress.is_open || !entry->is_quota;
-    bool may_mark = !is_covered && estimates->has_majority && now - journal->unsaved_from > FAILED_NS;
-    if (may_mark) {
-        hr_estimates_mark_counter(estimates, entry->counter.id);
-    }
-    return is_covered || may_mark;
+    return hr_journal_is_stored(journal, entry) ||
+           (now - journal->unsaved_from > STORE_NS_MAX && (!entry->is_quota || hr_journal_is_open(journal)));
 }
 
 static void acknowledge(struct hr_journal *journal, struct hr_journal_entry *entry, struct hr_now now)

@@ -35,6 +35,7 @@ static void note_billed(struct hr_journal *journal, hr_ns now)
 {
     journal->progress.billed++;
     journal->progress.billed_at = now;
+    journal->progress.billed_until = journal->progress.queued;
 }
 
 void hr_journal_note_change(struct hr_journal *journal, struct hr_journal_entry *entry, hr_ns now)
@@ -43,13 +44,13 @@ void hr_journal_note_change(struct hr_journal *journal, struct hr_journal_entry 
     if (!journal->config.saves || entry->kind == HR_ENTRY_CLAIM) {
         return;
     }
-    if (entry->is_quota) {
-        note_billed(journal, now);
-    }
     if (entry->position <= journal->saving) {
         journal->unsaved_from = progress->queued == progress->stored ? now : journal->unsaved_from;
         *hr_journal_unsaved(journal, progress->queued++) = (uint32_t)(entry - journal->entries);
         entry->position = progress->queued;
+    }
+    if (entry->is_quota) {
+        note_billed(journal, now);
     }
     hr_assert(progress->queued - progress->stored <= 2 * (uint64_t)journal->config.entries_max);
 }
@@ -87,6 +88,11 @@ void hr_journal_set_kind(struct hr_journal *journal, struct hr_journal_entry *en
     } else {
         journal->backlogs[backlog_of(entry)]++;
     }
+}
+
+bool hr_journal_is_open(const struct hr_journal *journal)
+{
+    return journal->progress.is_open || hr_limiter_estimates(journal->config.limiter)->is_journal_open;
 }
 
 /* The mark is only in memory for a moment, so the journal has to be open. */

@@ -214,8 +214,10 @@ bool hr_ownership_has_joined(const struct hr_ownership *ownership, hr_ns now);
 struct hr_unsettled {
     uint8_t backlog;        /* the greatest that a node in contact reports (enum hr_backlog) */
     bool has_silent;        /* a node of the map is not in contact */
+    bool is_cut_off;        /* this node was replaced, or lacks a majority although the others have not stopped */
     bool is_merging;        /* a node has counters of partitions that it has lost */
     bool is_back;           /* this node is in the map, has an ownership lease, and has no such counters */
+    hr_ns heard_at;         /* a majority has received this node's heartbeats until then; negative: none has */
     uint64_t first_version; /* of the first map that it has adopted since its start; 0: none */
 };
 

@@ -6,8 +6,10 @@ struct hr_unsettled hr_ownership_unsettled(struct hr_ownership *ownership, uint8
     const bool is_merging = ownership->handover.recovery.count > 0;
     struct hr_unsettled unsettled = {
         .backlog = backlog,
+        .is_cut_off = is_merging,
         .is_merging = is_merging,
         .is_back = view->self != HR_NODE_NONE && hr_grants_has_lease(&ownership->grants, now) && !is_merging,
+        .heard_at = hr_grants_has_lease(&ownership->grants, now) ? ownership->grants.lease_until - HR_LEASE_NS : -1,
         .first_version = view->first_version,
     };
     if (backlog > view->backlog) {
@@ -20,7 +22,9 @@ struct hr_unsettled hr_ownership_unsettled(struct hr_ownership *ownership, uint8
             unsettled.backlog = peer->backlog > unsettled.backlog ? peer->backlog : unsettled.backlog;
             unsettled.is_merging |= peer->is_recovering;
         }
-        unsettled.has_silent |= peer->node != HR_NODE_NONE && !peer->has_left && !hr_peer_is_in_contact(peer, now);
+        const bool is_silent = peer->node != HR_NODE_NONE && !peer->has_left && !hr_peer_is_in_contact(peer, now);
+        unsettled.has_silent |= is_silent;
+        unsettled.is_cut_off |= is_silent && !peer->is_leaving && !hr_ownership_has_majority(ownership, now);
     }
     return unsettled;
 }

@@ -154,6 +154,19 @@ class Journal(Usage):
         self.links.await_passage = lambda *ends: set(ends) != {node, other}  # both keep their partitions
         self.assertRegex(cluster.until("a part is dropped", settle_with_a_loss), "^RESOURCE_EXHAUSTED: it is booked")
 
+    def test_a_settle_before_the_owner_notices_a_cut_is_booked_or_marked(self):
+        nodes = self.start_in_the_evening(DAILY)
+        owned = self.owned_by(nodes[2], NAMES)
+        self.spend(nodes[2:], [call(name) for name in owned])
+        self.links.cut(nodes[2])
+        self.spend(nodes[:1], [call(name, 20) for name in owned])
+        self.ask_until_answered(nodes[2:], "refund", [call(name, 15, settle=True, id=name) for name in owned])
+        self.ledger.subtract({("tokens", name): 15 for name in owned})
+        self.cluster.settle(nodes[:2])
+        self.links.heal()
+        self.await_healing()
+        self.assert_exact_or_marked()
+
     def test_a_global_quota_of_the_only_region_keeps_what_its_cut_off_owner_has_booked(self):
         nodes = self.start_in_the_evening(DAILY + ", scope: global")
         owned = self.owned_by(nodes[2], NAMES)

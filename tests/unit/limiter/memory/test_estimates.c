@@ -108,13 +108,41 @@ static void only_a_change_from_before_a_reset_marks_the_counter(void **state)
     eu.is_unsettled = true;
     hr_estimates_note_reset(&eu, counter_of(7, 1));
     hr_estimates_commit(&eu);
-    eu.is_unsettled = false;
+    hr_estimates_set_unsettled(&eu, false, 30 * HR_NS_PER_S);
+    hr_estimates_set_unsettled(&eu, false, 60 * HR_NS_PER_S);
     pass_s(60);
     hr_estimates_note_late_change(&eu, counter_of(7, 1), 50 * HR_NS_PER_S);
     hr_estimates_note_late_change(&eu, counter_of(7, 2), 70 * HR_NS_PER_S);
     assert_false(eu.has_new);
     hr_estimates_note_late_change(&eu, counter_of(7, 1), 70 * HR_NS_PER_S);
     assert_int_equal(marked_until(&eu, counter_of(7, 1), false), INT64_MAX);
+}
+
+static void a_reset_just_before_a_fault_is_noticed_counts_too(void **state)
+{
+    (void)state;
+    for (uint32_t i = 1; i <= 2; i++) {
+        hr_estimates_note_reset(&eu, counter_of(7, i));
+        hr_estimates_set_unsettled(&eu, false, 2 * HR_NS_PER_S * i);
+    }
+    assert_false(eu.has_new);
+    hr_estimates_set_unsettled(&eu, true, 5 * HR_NS_PER_S);
+    hr_estimates_commit(&eu);
+    hr_estimates_set_unsettled(&eu, false, 6 * HR_NS_PER_S);
+    hr_estimates_note_late_change(&eu, counter_of(7, 1), 5 * HR_NS_PER_S);
+    assert_false(eu.has_new);
+    hr_estimates_note_late_change(&eu, counter_of(7, 2), 5 * HR_NS_PER_S);
+    assert_int_equal(marked_until(&eu, counter_of(7, 2), false), INT64_MAX);
+}
+
+static void a_node_that_is_cut_off_marks_its_last_resets(void **state)
+{
+    (void)state;
+    hr_estimates_note_reset(&eu, counter_of(7, 1));
+    hr_estimates_mark_recent_resets(&eu);
+    hr_estimates_commit(&eu);
+    assert_true(marked_until(&eu, counter_of(7, 1), false) > 0);
+    assert_int_equal(marked_until(&eu, counter_of(7, 2), false), 0);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -126,6 +154,8 @@ int main(void)
         TEST(a_loss_spares_the_counters_that_are_more_durable),
         TEST(a_failover_marks_until_it_is_merged_and_for_good_if_another_follows),
         TEST(an_absent_node_marks_loose_caps_everywhere_and_its_region_if_it_is_lost),
+        TEST(a_reset_just_before_a_fault_is_noticed_counts_too),
+        TEST(a_node_that_is_cut_off_marks_its_last_resets),
         TEST(only_a_change_from_before_a_reset_marks_the_counter),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
