@@ -2,6 +2,7 @@
 
 #include "node/core/core_state.h"
 #include "region/fallback/journal.h"
+#include "rpc/api/compact.h"
 #include "rpc/api/message.h"
 #include "rpc/api/usage.h"
 
@@ -72,9 +73,12 @@ static void repeat(struct hr_core *core, const struct hr_local *local, const str
     hr_router_done(core->router, local->job, hr_packer_bytes(&out), false, core->now.steady);
 }
 
-/* Claims the request's id, if it has one, and completes *id. False: the request has been answered or deferred. */
-static bool claim(struct hr_core *core, const struct hr_local *local, struct hr_now now, struct hr_request_id *id)
+/* Claims the request's id, if it has one, and completes request->id. False: the request has been answered or deferred.
+ */
+static bool claim(struct hr_core *core, const struct hr_local *local, struct hr_now now,
+                  struct hr_coordinator_request *request)
 {
+    struct hr_request_id *id = &request->id;
     struct hr_fault fault;
     struct hr_span reply;
     if (!local->has_id || !hr_params_decode(local->method, local->params, &core->params, &fault)) {
@@ -86,6 +90,9 @@ static bool claim(struct hr_core *core, const struct hr_local *local, struct hr_
     case HR_ID_CLAIMED:
         return true;
     case HR_ID_KNOWN:
+        if (request->verb == HR_HOLD_TAKE && !hr_is_admission(reply)) {
+            hr_holds_repeat_denial(core->holds, request, now);
+        }
         repeat(core, local, &reply);
         break;
     case HR_ID_PENDING:
@@ -130,7 +137,7 @@ static void refuse_or_keep(struct hr_core *core, const struct hr_local *local, s
 static void coordinate(struct hr_core *core, const struct hr_local *local, struct hr_now now)
 {
     struct hr_coordinator_request request = local->coordinator;
-    if (!claim(core, local, now, &request.id)) {
+    if (!claim(core, local, now, &request)) {
         return;
     }
     request.wants_values = hr_observers_need_values(core->parts.observers, hr_observers_draw_for(local->job));

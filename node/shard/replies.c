@@ -351,6 +351,14 @@ void hr_replies_abandon(struct hr_replies *replies, struct hr_id128 id)
     free_slot(replies, slot);
 }
 
+void hr_replies_remove(struct hr_replies *replies, struct hr_id128 id)
+{
+    uint32_t slot = *link_to(replies, id);
+    if (slot != HR_SLOT_NONE && !replies->slots[slot].is_pending) {
+        forget(replies, slot);
+    }
+}
+
 /* --- encoding --- */
 
 static size_t encode(struct hr_replies *replies, const struct hr_reply_slot *slot, uint8_t *out)

@@ -121,6 +121,9 @@ HR_MUST enum hr_err hr_replies_find(struct hr_replies *replies, struct hr_id128 
 /* Drops the claim on a pending id. */
 void hr_replies_abandon(struct hr_replies *replies, struct hr_id128 id);
 
+/* Drops the answer of a known id, if it is one. */
+void hr_replies_remove(struct hr_replies *replies, struct hr_id128 id);
+
 /* Assigns a known id's answer to a partition (below HR_PARTITIONS), so that it moves with that partition. */
 void hr_replies_file(struct hr_replies *replies, struct hr_id128 id, uint32_t partition);
 

@@ -57,11 +57,14 @@ void hr_shard_set_executed(struct hr_shard *shard, struct hr_executed *executed)
     shard->executed = executed;
 }
 
-void hr_shard_note_executed(struct hr_shard *shard, struct hr_id128 key, hr_ns now)
+bool hr_shard_note_executed(struct hr_shard *shard, const struct hr_request_id *id, hr_ns now)
 {
-    if (shard->executed != NULL) {
-        hr_executed_note(shard->executed, key, HR_EXECUTED, now);
+    if (shard->executed == NULL) {
+        return true;
     }
+    const bool is_first = !hr_executed_has_yielded(shard->executed, id->key, now - id->ttl_ms * HR_NS_PER_MS);
+    hr_executed_note(shard->executed, id->key, HR_EXECUTED, now);
+    return is_first;
 }
 
 static enum hr_err find_answer(void *user, struct hr_id128 key, hr_ns now, struct hr_span *ret_answer)
@@ -79,7 +82,13 @@ static bool add_answer(void *user, const struct hr_request_id *id, struct hr_spa
     return is_new;
 }
 
+static void remove_answer(void *user, struct hr_id128 key)
+{
+    struct hr_shard *shard = user;
+    hr_replies_remove(&shard->replies, key);
+}
+
 struct hr_id_table hr_shard_id_table(struct hr_shard *shard)
 {
-    return (struct hr_id_table){find_answer, add_answer, shard};
+    return (struct hr_id_table){find_answer, add_answer, remove_answer, shard};
 }

@@ -3,6 +3,7 @@
 #include "base/minmax.h"
 #include "region/commit/conflict.h"
 #include "region/commit/coordinator.h"
+#include "region/fallback/record.h"
 #include "region/fallback/standby.h"
 
 struct hr_holds {
@@ -82,6 +83,11 @@ enum hr_err hr_holds_coordinate(struct hr_holds *holds, const struct hr_coordina
     enum hr_err err = hr_coordinator_begin(&holds->coordinator, request, now);
     retry_due(holds, now);
     return err;
+}
+
+void hr_holds_repeat_denial(struct hr_holds *holds, const struct hr_coordinator_request *request, struct hr_now now)
+{
+    hr_record_repeated_denial(&holds->context, request, now);
 }
 
 bool hr_holds_next_done(struct hr_holds *holds, struct hr_now now, struct hr_coordinator_done *ret_done)

@@ -128,6 +128,9 @@ struct hr_holds *hr_holds_init(const struct hr_holds_config *config, struct hr_b
 HR_MUST enum hr_err hr_holds_coordinate(struct hr_holds *holds, const struct hr_coordinator_request *request,
                                         struct hr_now now);
 
+/* Call instead for a check whose id has a remembered denial. */
+void hr_holds_repeat_denial(struct hr_holds *holds, const struct hr_coordinator_request *request, struct hr_now now);
+
 bool hr_holds_has_done(const struct hr_holds *holds);
 
 /* Pops the next finished request. False: there is none. */

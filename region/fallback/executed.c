@@ -12,7 +12,8 @@
 void hr_executed_init(struct hr_executed *executed, uint32_t count, struct hr_bump *bump)
 {
     count = (count + SET_ENTRIES - 1) / SET_ENTRIES * SET_ENTRIES;
-    *executed = (struct hr_executed){hr_bump_take(bump, count, sizeof(struct hr_executed_entry), 64), count, INT64_MIN};
+    *executed = (struct hr_executed){hr_bump_take(bump, count, sizeof(struct hr_executed_entry), 64), count, INT64_MIN,
+                                     INT64_MIN};
 }
 
 static uint64_t hash_of(struct hr_id128 ticket)
@@ -31,6 +32,9 @@ void hr_executed_restore(struct hr_executed *executed, struct hr_executed_entry 
     struct hr_executed_entry *set = set_of(executed, entry.tag);
     memmove(set + 1, set, (SET_ENTRIES - 1) * sizeof(*set));
     set[0] = entry;
+    if ((entry.tag & EXECUTION_MASK) == HR_YIELDED && entry.at > executed->yielded_at) {
+        executed->yielded_at = entry.at;
+    }
 }
 
 void hr_executed_note(struct hr_executed *executed, struct hr_id128 ticket, enum hr_execution execution, hr_ns now)

@@ -31,6 +31,7 @@ struct hr_executed_entry {
 struct hr_executed {
     struct hr_executed_entry *entries; /* in sets, the newest first */
     uint32_t count;
+    hr_ns yielded_at;     /* of the newest entry with HR_YIELDED; INT64_MIN: there is none */
     hr_ns unknown_before; /* the node has crashed, and forgotten what it did until then. INT64_MIN: it has not */
 };
 
@@ -49,5 +50,12 @@ struct hr_executed_query {
 };
 
 enum hr_execution hr_executed_ask(struct hr_executed *executed, const struct hr_executed_query *query);
+
+/* True if this worker has agreed, since then, that another worker's admission of the id counts. */
+static inline bool hr_executed_has_yielded(struct hr_executed *executed, struct hr_id128 id, hr_ns since)
+{
+    return executed->yielded_at >= since &&
+           hr_executed_ask(executed, &(struct hr_executed_query){id, since, INT64_MAX, 0}) == HR_YIELDED;
+}
 
 #endif

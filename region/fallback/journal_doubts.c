@@ -295,6 +295,9 @@ static void answer(struct hr_journal *journal, uint64_t from, struct hr_journal_
     query.asker = is_id ? 0 : node == HR_MEMBER_NONE ? from : config->members->all[node].id;
     enum hr_execution execution =
         is_id ? verdict_on_id(journal, &query, from, now) : hr_executed_ask(&journal->executed, &query);
+    if (!is_id && !is_old && execution == HR_EXECUTED) { /* if the ticket is an id, its admission will be undone */
+        config->ids.remove(config->ids.user, item->ticket);
+    }
     item->verb = verbs[is_old && execution != HR_EXECUTED ? HR_NOT_EXECUTED : execution];
     hr_journal_queue(journal, from, item);
 }

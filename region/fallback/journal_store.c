@@ -97,6 +97,7 @@ static void queue_again(struct hr_journal *journal)
         }
     }
     progress->queued = kept;
+    progress->billed_until = hr_min(progress->billed_until, kept);
     journal->saving = progress->stored;
 }
 

@@ -37,12 +37,12 @@ static void doubt_id(const struct hr_commit_context *context, const struct hr_tr
     const struct hr_request_id *id = &txn->request.id;
     enum hr_place_kind kind = hr_place_of(&context->config.places, id->anchor, now.steady).kind;
     bool needs_claim = kind == HR_PLACE_AT || kind == HR_PLACE_NOBODY || is_anchor_owed(txn);
-    bool is_doubted = needs_claim || txn->request.unanswered.members[0] != 0 ||
-                      hr_estimates_has_failed(hr_limiter_estimates(context->config.limiter), id->anchor, id->ttl_ms);
     const hr_ns since = txn->began_at - id->ttl_ms * HR_NS_PER_MS;
     struct hr_executed *executed = hr_journal_executed(context->journal);
-    if (!is_doubted ||
-        hr_executed_ask(executed, &(struct hr_executed_query){id->key, since, INT64_MAX, 0}) != HR_YIELDED) {
+    const bool has_yielded = hr_executed_has_yielded(executed, id->key, since);
+    bool is_doubted = needs_claim || has_yielded || txn->request.unanswered.members[0] != 0 ||
+                      hr_estimates_has_failed(hr_limiter_estimates(context->config.limiter), id->anchor, id->ttl_ms);
+    if (!has_yielded) {
         hr_executed_note(executed, id->key, is_doubted ? HR_CLAIMED : HR_EXECUTED, now.steady);
     }
     if (is_doubted) {
@@ -57,12 +57,12 @@ static void doubt_id(const struct hr_commit_context *context, const struct hr_tr
     }
 }
 
-/* A node notes an admission under its id, if there is one, and goes on repeating that answer although its charge is
+/* A node notes an admission under its id, if there is one. It may have repeated that answer before its charge is
  * undone. Only the call's ticket shows that it has passed the call on. */
-static void doubt_calls(const struct hr_transaction *txn, struct doubts *doubts)
+static void doubt_calls(const struct hr_coordinator_request *request, struct doubts *doubts)
 {
-    const struct hr_unanswered *calls = &txn->request.unanswered;
-    const bool has_id = txn->request.id.ttl_ms != 0;
+    const struct hr_unanswered *calls = &request->unanswered;
+    const bool has_id = request->id.ttl_ms != 0;
     for (uint32_t i = 0; i < 2 && calls->members[i] != 0; i++) {
         struct hr_doubt doubt = {.ticket = calls->ticket,
                                  .member = calls->members[i],
@@ -70,7 +70,7 @@ static void doubt_calls(const struct hr_transaction *txn, struct doubts *doubts)
                                  .remedy = has_id ? HR_REMEDY_MARK : HR_REMEDY_UNDO};
         doubts->at[doubts->count++] = doubt;
         if (has_id) {
-            doubt.ticket = txn->request.id.key;
+            doubt.ticket = request->id.key;
             doubt.remedy = HR_REMEDY_UNDO_AND_MARK;
             doubts->at[doubts->count++] = doubt;
         }
@@ -169,12 +169,27 @@ void hr_record_transaction(const struct hr_commit_context *context, const struct
     if (has_effect(txn) && request->id.ttl_ms != 0) {
         doubt_id(context, txn, now, &doubts);
     } else {
-        doubt_calls(txn, &doubts);
+        doubt_calls(request, &doubts);
     }
     if (has_effect(txn) && request->id.ttl_ms == 0 && request->unanswered.ticket.hi != context->config.self) {
         hr_executed_note(hr_journal_executed(context->journal), request->unanswered.ticket, HR_EXECUTED, now.steady);
     }
     for (uint32_t i = 0; (doubts.count > 0 || txn->is_degraded) && i < txn->counter_count; i++) {
         record_counter(context, txn, &txn->counters[i], &doubts, now);
+    }
+}
+
+void hr_record_repeated_denial(const struct hr_commit_context *context, const struct hr_coordinator_request *request,
+                               struct hr_now now)
+{
+    struct doubts doubts = {0};
+    doubt_calls(request, &doubts);
+    for (uint32_t i = 0; doubts.count > 0 && !context->config.is_one_process && i < request->touches->count; i++) {
+        const struct hr_touch *touch = &request->touches->at[i];
+        const struct hr_journal_change change = {.counter = hr_touch_counter(touch),
+                                                 .units = hr_terms_cost(&touch->terms, request->cost)};
+        if (change.units > 0 && hr_limiter_is_billed(context->config.limiter, change.counter.name)) {
+            record_change(context, &change, false, &doubts, now);
+        }
     }
 }

@@ -19,4 +19,8 @@
 void hr_record_transaction(const struct hr_commit_context *context, const struct hr_transaction *txn,
                            struct hr_now now);
 
+/* Call when a check gets a remembered denial instead of a transaction. A node that did not answer may not know that. */
+void hr_record_repeated_denial(const struct hr_commit_context *context, const struct hr_coordinator_request *request,
+                               struct hr_now now);
+
 #endif
