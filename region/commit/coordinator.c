@@ -106,6 +106,7 @@ static void send_outcome(struct hr_coordinator *coordinator, const struct hr_tra
         const struct hr_txn_owner *owner = &txn->owners[i];
         bool keeps = commits && owner->has_answered && !owner->is_silent;
         hr_assert(!keeps || owner->result != HR_HELD_NO); /* all or nothing */
+        hr_assert(!commits || keeps || owner->is_silent); /* an owner or the fallback has decided each counter */
         const struct hr_wire_outcome outcome = {txn->serial, commits && !keeps ? HR_OUTCOME_ABORT : verb,
                                                 owner->is_asked_again,
                                                 keeps && has_option(txn, HR_TERM_WAITS) ? (uint32_t)txn->delay_ms : 0};
@@ -453,11 +454,13 @@ static void give_up_on(struct hr_transaction *txn, uint32_t owner)
     }
 }
 
-/* Gives up on the nodes that still answer that they do not own their counters. */
+/* Gives up on the nodes that still answer that they do not own their counters, and on those that were not asked because
+ * of such an answer. A denial needs no more answers. */
 static void give_up_on_moved(struct hr_transaction *txn)
 {
     for (uint32_t i = 0; i < txn->owner_count; i++) {
-        if (txn->owners[i].has_answered && txn->owners[i].result == HR_HELD_MOVED) {
+        const struct hr_txn_owner *owner = &txn->owners[i];
+        if (owner->has_answered ? owner->result == HR_HELD_MOVED : !is_denied(txn)) {
             give_up_on(txn, i);
         }
     }
