@@ -381,6 +381,9 @@ enum hr_err hr_checker_adjust(struct hr_checker *checker, const struct hr_decide
         const struct hr_sim_touch *touch = &decided->shape->touches[i];
         const struct hr_limit *limit = limit_of(checker, touch->counter);
         err = hr_model_adjust(&domain->models[touch->counter], &limit->rule, kind, touch->cost, decided->now);
+        if (decided->delay_ms > 0) {
+            hr_model_note_wait(&domain->models[touch->counter], decided->now.steady + decided->delay_ms * HR_NS_PER_MS);
+        }
         if (err == HR_OK && kind == HR_ADJUST_CHARGE && limit->durability == HR_PERIODIC) {
             err =
                 remember(&domain->charges, &(struct charge){decided->now.steady, touch->counter, touch->cost, {0, 0}});

@@ -96,6 +96,7 @@ struct hr_decided {
     const struct hr_shape *shape;
     struct hr_now now; /* of the node that decided */
     hr_ns at;          /* since the run began: for the reader of a violation */
+    int64_t delay_ms;  /* of a check that has waited for one bucket, and counts as a charge */
 };
 
 /* A decision. The answer's rows are looked at where the shape holds leases. *ret_is_judged is false if it depends on a

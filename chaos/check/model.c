@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "limiter/calendar/calendar.h"
 
 enum form { BUCKET, FIXED, SLIDING, LOG, QUOTA, LEASES };
@@ -318,13 +319,23 @@ enum hr_err hr_model_adjust(struct hr_model *model, const struct hr_rule *rule, 
     } else if (form_of(rule) == BUCKET) { /* unlike a check, a charge can make it owe more than a full one */
         struct hr_u128 *debt = &model->bucket.debt, *worst = &model->bucket.worst;
         *debt = kind == HR_ADJUST_CHARGE ? hr_u128_add(*debt, units) : hr_u128_sub_floor(*debt, units);
-        *worst = kind == HR_ADJUST_CHARGE ? hr_u128_add(*worst, units) : hr_u128_sub_floor(*worst, units);
+        if (kind == HR_ADJUST_CHARGE) {
+            *worst = hr_u128_add(*worst, units);
+        } else if (now.steady >= model->bucket.followed_until) { /* no turn is given back that a call waits behind */
+            *worst = hr_u128_sub_floor(*worst, units);
+        }
     } else if (kind == HR_ADJUST_REFUND) {
         hr_model_forgive(model, rule, cost, (struct hr_id128){0, 0});
     } else {
         return hr_model_charge(model, rule, cost, now, (struct hr_id128){0, 0});
     }
     return HR_OK;
+}
+
+void hr_model_note_wait(struct hr_model *model, hr_ns until)
+{
+    model->bucket.followed_until = model->bucket.waited_until;
+    model->bucket.waited_until = hr_max(until, model->bucket.waited_until);
 }
 
 bool hr_model_release(struct hr_model *model, struct hr_id128 lease)

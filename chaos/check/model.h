@@ -30,6 +30,7 @@ struct hr_model {
             struct hr_u128 debt;  /* cost times period, less what has drained */
             struct hr_u128 worst; /* what it may be at most, since a crash: no more again once both are 0, or full */
             hr_ns at;             /* as of then */
+            hr_ns waited_until, followed_until; /* when the last delayed call is made; the last with one behind it */
         } bucket;
         struct {
             int64_t index; /* which window */
@@ -75,6 +76,9 @@ HR_MUST enum hr_err hr_model_charge(struct hr_model *model, const struct hr_rule
 /* What a charge, a refund without an age, or a reset does to a rate or a quota. HR_E_MEMORY, for a charge. */
 enum hr_err hr_model_adjust(struct hr_model *model, const struct hr_rule *rule, enum hr_adjust_kind kind, uint64_t cost,
                             struct hr_now now);
+
+/* After the charge of a bucket's call that is made at `until`. */
+void hr_model_note_wait(struct hr_model *model, hr_ns until);
 
 /* Raises a bucket's debt to so many units. No-op for other rules. */
 void hr_model_owe_at_least(struct hr_model *model, const struct hr_rule *rule, uint64_t units);

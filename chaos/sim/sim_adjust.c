@@ -294,11 +294,13 @@ void hr_sim_end_adjustment(struct hr_sim *sim, const struct hr_sim_query *ask, c
         hr_policy_checker_end_reset(sim->policy, &policy, is_answered && !sim->told.degraded);
     }
     book(sim, !is_read ? HR_LOOSE_LOST : ask->tries > 0 ? HR_LOOSE_REPEATED : HR_LOOSE_DECIDED, query);
-    sim->told = (struct hr_response_decision){.allowed = true, .degraded = sim->told.degraded};
+    sim->told =
+        (struct hr_response_decision){.allowed = true, .degraded = sim->told.degraded, .delay_ms = sim->told.delay_ms};
     if (sim->bounds != NULL) {
         end_in_cluster(sim, ask, &query, event);
     } else if (event == HR_LOOSE_DECIDED && ask->tries == 0) {
-        const struct hr_decided decided = {ask->node, query.shape, hr_sim_now(sim, &sim->members[ask->node]), sim->at};
+        const struct hr_decided decided = {ask->node, query.shape, hr_sim_now(sim, &sim->members[ask->node]), sim->at,
+                                           sim->told.delay_ms};
         enum hr_err err = hr_checker_adjust(sim->checker, &decided, ask->adjusts);
         sim->err = sim->err != HR_OK ? sim->err : err;
     }
