@@ -260,6 +260,7 @@ static bool claim(struct hr_replies *replies, struct hr_id128 id, hr_ns now)
     }
     replies->slots[slot].id = id;
     replies->slots[slot].is_pending = true;
+    replies->slots[slot].is_repeated = false;
     replies->slots[slot].partition = HR_REPLY_UNFILED;
     replies->pending_count++;
     add_to_index(replies, slot);
@@ -267,7 +268,7 @@ static bool claim(struct hr_replies *replies, struct hr_id128 id, hr_ns now)
 }
 
 /* The wheel frees an answer up to one tick late, so a lookup checks the exact time. */
-static const struct hr_reply_slot *find_live(struct hr_replies *replies, struct hr_id128 id, hr_ns now)
+static struct hr_reply_slot *find_live(struct hr_replies *replies, struct hr_id128 id, hr_ns now)
 {
     uint32_t slot = *link_to(replies, id);
     if (slot == HR_SLOT_NONE) {
@@ -284,7 +285,7 @@ enum hr_err hr_replies_begin(struct hr_replies *replies, struct hr_id128 id, hr_
                              struct hr_span *ret_answer)
 {
     hr_replies_expire(replies, now);
-    const struct hr_reply_slot *slot = find_live(replies, id, now);
+    struct hr_reply_slot *slot = find_live(replies, id, now);
     if (slot == NULL) {
         if (!claim(replies, id, now)) {
             return HR_E_FULL;
@@ -294,6 +295,7 @@ enum hr_err hr_replies_begin(struct hr_replies *replies, struct hr_id128 id, hr_
         replies->has_met_claim = true;
         *ret_state = HR_REPLY_PENDING;
     } else {
+        slot->is_repeated = true;
         *ret_state = HR_REPLY_KNOWN;
         *ret_answer = load_answer(replies, slot);
     }
@@ -351,12 +353,17 @@ void hr_replies_abandon(struct hr_replies *replies, struct hr_id128 id)
     free_slot(replies, slot);
 }
 
-void hr_replies_remove(struct hr_replies *replies, struct hr_id128 id)
+bool hr_replies_revoke(struct hr_replies *replies, struct hr_id128 id)
 {
     uint32_t slot = *link_to(replies, id);
-    if (slot != HR_SLOT_NONE && !replies->slots[slot].is_pending) {
-        forget(replies, slot);
+    if (slot == HR_SLOT_NONE || replies->slots[slot].is_pending) {
+        return true;
     }
+    if (replies->slots[slot].is_repeated) {
+        return false;
+    }
+    forget(replies, slot);
+    return true;
 }
 
 /* --- encoding --- */

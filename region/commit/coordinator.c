@@ -153,10 +153,7 @@ bool hr_coordinator_is_deciding(const struct hr_coordinator *coordinator, struct
     bool is = find_asking(coordinator, ticket.lo) != NULL;
     for (uint32_t i = 0; i < coordinator->slots.count && !is; i++) {
         const struct hr_transaction *txn = &coordinator->transactions[coordinator->slots.order[i]];
-        const struct hr_coordinator_request *request = &txn->request;
-        is = (txn->state == HR_TXN_PAUSED || is_asking(txn)) &&
-             (hr_id128_equal(request->unanswered.ticket, ticket) ||
-              (request->id.ttl_ms != 0 && hr_id128_equal(request->id.key, ticket)));
+        is = (txn->state == HR_TXN_PAUSED || is_asking(txn)) && hr_id128_equal(txn->request.unanswered.ticket, ticket);
     }
     return is;
 }

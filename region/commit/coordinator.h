@@ -49,7 +49,7 @@ bool hr_coordinator_owes_answer(const struct hr_coordinator *coordinator, uint32
 
 void hr_coordinator_tick(struct hr_coordinator *coordinator, struct hr_now now);
 
-/* True while the outcome of the hold, forwarded call or id with this ticket is open. */
+/* True while the outcome of the hold or of the forwarded call with this ticket is open. */
 bool hr_coordinator_is_deciding(const struct hr_coordinator *coordinator, struct hr_id128 ticket);
 
 /* Finishes the requests that have waited for the journal's store. */

@@ -37,7 +37,7 @@ struct hr_journal_config {
     struct hr_places places;
     struct hr_outbox *outbox;
     struct hr_id_table ids;
-    /* True while the outcome of the hold, call or id with this ticket is open. Optional */
+    /* True while the outcome of the hold or call with this ticket is open. Optional */
     bool (*is_deciding)(const void *user, struct hr_id128 ticket);
     const void *user;
 };
@@ -85,6 +85,7 @@ struct hr_doubt {
     uint16_t ttl_ms;        /* of an id; else 0 */
     enum hr_remedy remedy;
     struct hr_id128 claim; /* from hr_journal_claim, whose verdict comes first; or zero */
+    struct hr_id128 id;    /* of the call with that ticket, whose answer goes with its charge; or zero. Not stored */
 };
 
 /* False: there is no room. The counter is then marked, and a change that was to be held back is added. */

@@ -206,6 +206,7 @@ static void ask(struct hr_journal *journal, struct hr_journal_entry *entry, hr_n
         .verb = hr_journal_level_of(journal, entry->sent_to) >= HR_LEVEL_JOURNAL ? HR_JOURNAL_ASK : HR_JOURNAL_VERIFY,
         .counter.id = entry->key,
         .ticket = doubt->ticket,
+        .id = doubt->id,
         .age_ns = hr_clamp_time(now - doubt->since),
         .period = doubt->ttl_ms == 0 ? 0 : entry->made_at - doubt->since + doubt->ttl_ms * HR_NS_PER_MS,
     };
@@ -295,8 +296,8 @@ static void answer(struct hr_journal *journal, uint64_t from, struct hr_journal_
     query.asker = is_id ? 0 : node == HR_MEMBER_NONE ? from : config->members->all[node].id;
     enum hr_execution execution =
         is_id ? verdict_on_id(journal, &query, from, now) : hr_executed_ask(&journal->executed, &query);
-    if (!is_id && !is_old && execution == HR_EXECUTED) { /* if the ticket is an id, its admission will be undone */
-        config->ids.remove(config->ids.user, item->ticket);
+    if (execution == HR_EXECUTED && !is_zero(item->id) && !config->ids.revoke(config->ids.user, item->id)) {
+        execution = HR_MAYBE_EXECUTED; /* a retry has got that admission, so it must not be undone */
     }
     item->verb = verbs[is_old && execution != HR_EXECUTED ? HR_NOT_EXECUTED : execution];
     hr_journal_queue(journal, from, item);

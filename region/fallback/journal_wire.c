@@ -7,6 +7,11 @@ static bool has_units(enum hr_journal_verb verb)
     return verb == HR_JOURNAL_CHARGE || verb == HR_JOURNAL_REFUND || verb == HR_JOURNAL_ADOPT || verb == HR_JOURNAL_ASK;
 }
 
+static bool has_id(enum hr_journal_verb verb)
+{
+    return verb == HR_JOURNAL_CLAIM || verb == HR_JOURNAL_ASK;
+}
+
 void hr_wire_put_journal_item(struct hr_le_writer *out, const struct hr_journal_item *item)
 {
     hr_le_write_u8(out, (uint8_t)item->verb);
@@ -18,8 +23,11 @@ void hr_wire_put_journal_item(struct hr_le_writer *out, const struct hr_journal_
         hr_le_write_i64(out, item->age_ns);
         hr_le_write_i64(out, item->period);
         hr_terms_write(out, &item->counter.terms);
-    } else if (item->verb == HR_JOURNAL_CLAIM) {
+    }
+    if (has_id(item->verb)) {
         hr_le_write_id(out, item->id);
+    }
+    if (item->verb == HR_JOURNAL_CLAIM) {
         hr_le_write_u16(out, item->ttl_ms);
         hr_le_write_u16(out, (uint16_t)item->answer.bytes);
         hr_le_write_bytes(out, item->answer.at, item->answer.bytes);
@@ -38,8 +46,11 @@ enum hr_err hr_wire_get_journal_item(struct hr_le_reader *in, struct hr_journal_
         item.age_ns = hr_le_read_i64(in);
         item.period = hr_le_read_i64(in);
         item.counter.terms = hr_terms_read(in);
-    } else if (verb == HR_JOURNAL_CLAIM) {
+    }
+    if (has_id(item.verb)) {
         item.id = hr_le_read_id(in);
+    }
+    if (verb == HR_JOURNAL_CLAIM) {
         item.ttl_ms = hr_le_read_u16(in);
         item.answer = hr_le_read_bytes(in, hr_le_read_u16(in));
     }

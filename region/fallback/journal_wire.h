@@ -3,7 +3,8 @@
  *
  *   verb u8, counter 16 bytes, ticket 16 bytes
  *   for CHARGE, REFUND, ADOPT and ASK also: limit name u64, units u64, age_ns i64, period i64, terms (terms.h)
- *   for CLAIM also: id 16 bytes, ttl_ms u16, length u16, answer
+ *   for CLAIM and ASK also: id 16 bytes
+ *   for CLAIM also: ttl_ms u16, length u16, answer
  *
  * Thread: any. Pure. */
 #ifndef HR_REGION_FALLBACK_JOURNAL_WIRE_H
@@ -54,8 +55,8 @@ struct hr_journal_item {
     uint64_t units;
     hr_ns age_ns;
     int64_t period;
-    struct hr_id128 id; /* of a CLAIM, like the next two */
-    uint16_t ttl_ms;
+    struct hr_id128 id;    /* of a CLAIM; of the call that an ASK is about, or zero */
+    uint16_t ttl_ms;       /* of a CLAIM, like the answer */
     struct hr_span answer; /* borrowed */
 };
 

@@ -4,7 +4,7 @@
 #include "limiter/fallback/fallback.h"
 #include "limiter/memory/estimates.h"
 
-/* Two for each of two unanswered calls; or one for each, and one for an unanswered hold. */
+/* An unanswered hold, two calls, and an id. */
 #define DOUBTS_MAX 4
 
 /* The doubts about one counter's change. */
@@ -57,23 +57,17 @@ static void doubt_id(const struct hr_commit_context *context, const struct hr_tr
     }
 }
 
-/* A node notes an admission under its id, if there is one. It may have repeated that answer before its charge is
- * undone. Only the call's ticket shows that it has passed the call on. */
+/* With an id, a retry may have got the admission from a copy of its answer, so an undo is not certain to be right. */
 static void doubt_calls(const struct hr_coordinator_request *request, struct doubts *doubts)
 {
     const struct hr_unanswered *calls = &request->unanswered;
     const bool has_id = request->id.ttl_ms != 0;
     for (uint32_t i = 0; i < 2 && calls->members[i] != 0; i++) {
-        struct hr_doubt doubt = {.ticket = calls->ticket,
-                                 .member = calls->members[i],
-                                 .since = calls->since,
-                                 .remedy = has_id ? HR_REMEDY_MARK : HR_REMEDY_UNDO};
-        doubts->at[doubts->count++] = doubt;
-        if (has_id) {
-            doubt.ticket = request->id.key;
-            doubt.remedy = HR_REMEDY_UNDO_AND_MARK;
-            doubts->at[doubts->count++] = doubt;
-        }
+        doubts->at[doubts->count++] = (struct hr_doubt){.ticket = calls->ticket,
+                                                        .member = calls->members[i],
+                                                        .since = calls->since,
+                                                        .remedy = has_id ? HR_REMEDY_UNDO_AND_MARK : HR_REMEDY_UNDO,
+                                                        .id = has_id ? request->id.key : (struct hr_id128){0, 0}};
     }
 }
 
@@ -147,8 +141,7 @@ static void record_counter(const struct hr_commit_context *context, const struct
     }
     for (uint32_t i = 0; i < of_request->count && is_charged && may_be_doubled; i++) {
         hr_assert(doubts.count < DOUBTS_MAX);
-        doubts.at[doubts.count] = of_request->at[i];
-        doubts.count += is_billed || of_request->at[i].remedy != HR_REMEDY_MARK;
+        doubts.at[doubts.count++] = of_request->at[i];
     }
     if (is_billed && limit->count_denied && request->unanswered.members[0] != 0) { /* a denial leaves no ticket */
         hr_estimates_mark_counter(hr_limiter_estimates(context->config.limiter), change.counter.id);
@@ -171,7 +164,7 @@ void hr_record_transaction(const struct hr_commit_context *context, const struct
     } else {
         doubt_calls(request, &doubts);
     }
-    if (has_effect(txn) && request->id.ttl_ms == 0 && request->unanswered.ticket.hi != context->config.self) {
+    if (has_effect(txn) && request->unanswered.ticket.hi != context->config.self) {
         hr_executed_note(hr_journal_executed(context->journal), request->unanswered.ticket, HR_EXECUTED, now.steady);
     }
     for (uint32_t i = 0; (doubts.count > 0 || txn->is_degraded) && i < txn->counter_count; i++) {
