@@ -52,6 +52,20 @@ void hr_bill_charge(const struct hr_ledger *ledger, struct hr_account *account, 
     }
 }
 
+void hr_bill_repeat(const struct hr_ledger *ledger, struct hr_account *account, const struct hr_bounds_query *query,
+                    uint64_t units)
+{
+    struct hr_bill *bill = account->bill;
+    const struct periods periods = periods_of_call(ledger, account, query, true);
+    if (bill == NULL || periods.newest == periods.oldest) {
+        return;
+    }
+    bill->most[periods.newest] += units;
+    if (periods.oldest < HR_BILL_PERIODS) {
+        bill->least[periods.oldest] = hr_minus(bill->least[periods.oldest], units);
+    }
+}
+
 /* Charges that overlap the credit may have come after it, and then it has not touched them. A reset of a loose cap is
  * ordered by the regions' clocks, which the clients do not see. */
 void hr_bill_credit(const struct hr_ledger *ledger, struct hr_account *account, const struct hr_bounds_query *query,
