@@ -229,7 +229,9 @@ static void review_region(struct hr_core *core, hr_ns now)
         if (unsettled.is_cut_off) {
             hr_estimates_mark_recent_resets(core->all[i]->estimates);
         }
-        hr_estimates_set_unsettled(core->all[i]->estimates, !settling->is_settled, now);
+        if (!core->store.is_draining) { /* the holds that it keeps then are no sign of an earlier fault */
+            hr_estimates_set_unsettled(core->all[i]->estimates, !settling->is_settled, now);
+        }
     }
 }
 

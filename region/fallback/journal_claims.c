@@ -4,9 +4,9 @@
  * owner consults its table of ids, in this order:
  *
  *   the id is being decided     no verdict; the claim is resent
- *   the id has a marker         FIRST if the marker holds T, else DUPLICATE
- *   its answer is an admission  DUPLICATE: the owner has admitted the id itself
- *   otherwise                   FIRST; it stores a marker that holds T, and then the claim's answer
+ *   the id has a marker         FIRST if the marker holds T, or a claim that has lost at an earlier owner; else
+ * DUPLICATE its answer is an admission  DUPLICATE: the owner has admitted the id itself otherwise FIRST; it stores a
+ * marker that holds T, and then the claim's answer
  *
  * A claimant marks its own table too, because it may become the owner before the verdict. Its claim would then win
  * against the old owner's admission. So the copy of that admission, a rival, makes the claim lose at once.
@@ -78,7 +78,9 @@ static bool serve(struct hr_journal *journal, struct hr_journal_item *item, bool
     journal->has_served = true;
     bool is_first = err != HR_OK || (found.bytes > 0 && !hr_is_admission(found));
     if (find_marker(journal, id.key, now, &winner)) {
-        is_first = hr_id128_equal(winner, item->ticket) || hr_defect(CLAIM_TWICE);
+        uint8_t unused;
+        is_first = hr_id128_equal(winner, item->ticket) ||
+                   hr_recent_find(&journal->closed, winner.hi, winner.lo, &unused) || hr_defect(CLAIM_TWICE);
     } else if (is_first && mark(journal, &id, item->ticket, now) && has_answer && !hr_defect(CLAIM_FORGETS)) {
         (void)store(journal, id.key, &id, item->answer, now);
     }
@@ -186,6 +188,9 @@ void hr_claim_receive(struct hr_journal *journal, uint64_t from, struct hr_journ
     if (item->verb == HR_JOURNAL_CLAIM && serve(journal, item, true, now.steady)) {
         hr_journal_queue(journal, from, item);
     } else if (item->verb != HR_JOURNAL_CLAIM && is_claim(entry)) {
+        if (item->verb == HR_JOURNAL_DUPLICATE) {
+            hr_recent_add(&journal->closed, item->ticket.hi, item->ticket.lo, 0);
+        }
         end_claim(journal, entry, verdict_of(item), now);
     }
 }

@@ -84,7 +84,7 @@ struct hr_journal {
     hr_ns unsaved_from; /* the store has confirmed nothing since then, although there were changes */
 
     struct hr_executed executed;
-    struct hr_recent closed;   /* tickets */
+    struct hr_recent closed;   /* tickets, also of own claims that have lost */
     struct hr_recent released; /* leases */
     struct hr_recent awaited;  /* leases that were renewed before their adoption, with the tick of the first try */
 
