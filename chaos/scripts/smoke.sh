@@ -258,6 +258,9 @@ billed --ids
 # A partition leaves between the decision of a check and the storing of its answer, and the retry is charged again.
 sim --seed 7471 --regions 1 --nodes 4 --workers 3 --rps 1000 --lasts 20s --ids --limits chaos/defects/hot.yaml \
     --faults none
+# Most nodes start without their stores when the last fault ends, and must vote as soon as they have heard all others.
+printf '%s\n' "3000 17000 wipe-majority eu" "4000 16000 pause eu" >"$folder/schedule"
+sim --seed 1 --regions 1 --nodes 4 --lasts 30s --rps 30 --workers 1 --schedule "$folder/schedule"
 
 # Each kind of incident, on its own.
 for kind in dead-flow dead-flow-rpc congest disk-hang reboot power-loss lose-majority wipe-majority limits-missing \

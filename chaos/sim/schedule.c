@@ -95,7 +95,8 @@ void hr_schedule_deinit(struct hr_schedule *schedule)
 
 /* --- incidents --- */
 
-/* A region resumes this long after nodes with empty stores have made it a majority (docs/operate/runbook/nodes.md). */
+/* A region resumes within this time after nodes with empty stores have made it a majority
+ * (docs/operate/runbook/nodes.md). */
 #define REPAIR_NS (15 * HR_NS_PER_S)
 
 static bool is_reboot(enum hr_strike strike)

@@ -2,8 +2,10 @@
 
 #include "base/assert.h"
 
-/* A node that may have forgotten a vote abstains for this long, or until the next map. */
+/* A node that may have forgotten a vote abstains for at most this long. */
 #define FORGETFUL_NS (10 * HR_NS_PER_S)
+/* A running proposer has finished or abandoned a ballot this long after it began. */
+#define BALLOT_OVER_NS (HR_BALLOT_NS_MAX + 4 * HR_BALLOT_RESEND_NS)
 /* The shortest interval between sending the map to a peer that lacks it. */
 #define PUSH_NS (100 * HR_NS_PER_MS)
 
@@ -29,13 +31,25 @@ void hr_voter_push_map(struct hr_voter *voter, struct hr_peer *peer, hr_ns now)
     }
 }
 
-/* A node that is a majority by itself is the only voter that counts, so no other node can complete a ballot with a vote
- * that it has forgotten. */
+/* True if no ballot can have been won, or can still be won, with a vote that this node cast before its start: every
+ * other node has been heard for longer than a ballot lasts, and still has the current map. A node that is a majority by
+ * itself need not wait for that, because it is the only voter that counts. */
+static bool are_old_votes_void(const struct hr_view *view)
+{
+    hr_node_set open = hr_partition_map_all(&view->map) & ~view->gone & ~hr_node_bit(view->self);
+    for (const struct hr_peer *peer = view->peers; peer < view->peers + view->peer_count; peer++) {
+        if (hr_view_is_shared(view, peer) && peer->heard_at - peer->met_at >= BALLOT_OVER_NS) {
+            open &= ~hr_node_bit(peer->node);
+        }
+    }
+    return open == 0 || (view->has_lost_store && hr_view_is_majority(view, hr_node_bit(view->self)));
+}
+
 bool hr_voter_may_vote(const struct hr_voter *voter, hr_ns now)
 {
     const struct hr_view *view = voter->view;
-    bool is_forgetful = view->map.version == voter->forgetful_version && now < voter->forgetful_until &&
-                        !(view->has_lost_store && hr_view_is_majority(view, hr_node_bit(view->self)));
+    bool is_forgetful =
+        view->map.version == voter->forgetful_version && now < voter->forgetful_until && !are_old_votes_void(view);
     return view->self != HR_NODE_NONE && !is_forgetful &&
            (voter->changes->has_store || now - view->started_at > HR_LAPSE_NS);
 }

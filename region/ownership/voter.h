@@ -19,7 +19,7 @@ struct hr_voter {
         uint64_t number, change;
     } owed;
     uint64_t forgetful_version; /* the node abstains while this version is current, */
-    hr_ns forgetful_until;      /* until this time: it may have cast a vote that it has forgotten */
+    hr_ns forgetful_until;      /* at most until this time: it may have cast a vote that it has forgotten */
     struct hr_ballot ballot;
     uint8_t message[HR_VOTE_BYTES_MAX];
 };

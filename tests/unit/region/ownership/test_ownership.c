@@ -761,6 +761,38 @@ static void a_node_without_its_store_waits_for_the_copies_unless_they_are_lost_t
     }
 }
 
+/* Nodes 0 and 1 lose their stores, and node 2 keeps its own. A fourth node is dead: it may have won a ballot with the
+ * votes that they have forgotten. */
+static void nodes_without_their_stores_vote_once_they_have_heard_all(void **state)
+{
+    (void)state;
+    for (uint32_t count = 3; count <= 4; count++) {
+        struct sim *sim = region_new(count, count);
+        start_all(sim);
+        must_settle(sim, "at the start");
+        run_spending(sim, SECONDS(6));
+        region_run(sim, MS(400));
+        uint64_t safe[SIM_USERS], version = hr_ownership_counts(sim->nodes[2].ownership, 0).version;
+        for (uint32_t user = 0; user < SIM_USERS; user++) {
+            bool is_kept = hr_ownership_has_copy(sim->nodes[2].ownership, hr_partition_of(sim->counters[user]));
+            safe[user] = is_kept ? sim->spent[user] : 0;
+        }
+        if (count == 4) {
+            region_crash(sim, 3);
+        }
+        for (uint32_t i = 0; i < 2; i++) {
+            region_crash(sim, i);
+            region_wipe(sim, i);
+            region_start(sim, i);
+        }
+        region_run(sim, SECONDS(count == 3 ? 7 : 9));
+        assert_int_equal(hr_ownership_counts(sim->nodes[2].ownership, 0).version > version, count == 3);
+        must_settle(sim, "after the loss");
+        assert_true(safe_must_be_there(sim, safe) > 0);
+        region_free(sim);
+    }
+}
+
 /* The owner is out of reach, and meanwhile its standby is started anew, and takes over: what it had been told, and its
  * store had had the time to take, is there. */
 static void a_copy_outlives_a_restart_of_its_standby(void **state)
@@ -987,6 +1019,7 @@ int main(void)
         cmocka_unit_test(an_owner_that_comes_back_without_its_store_has_the_copies),
         cmocka_unit_test(a_node_that_is_needed_for_a_majority_evicts_itself_without_its_store),
         cmocka_unit_test(a_node_without_its_store_waits_for_the_copies_unless_they_are_lost_too),
+        cmocka_unit_test(nodes_without_their_stores_vote_once_they_have_heard_all),
         cmocka_unit_test(an_acknowledged_copy_outlives_an_owner_that_dies_while_it_leaves),
         cmocka_unit_test(an_acknowledged_copy_outlives_its_owner_while_standbys_change),
         cmocka_unit_test(an_owner_that_is_cut_off_takes_nothing_for_copied_while_it_answers),
