@@ -44,6 +44,7 @@ struct hr_sim_operator {
     uint32_t counters_max;                /* unless memory is short */
     struct hr_sim_backup backup;
     bool needs_adoption;
+    bool has_open_change; /* of weights or limits: not all regions have adopted it */
     enum wait waits_for;
     struct hr_sim_place waits_at;
     hr_ns waits_since;
@@ -539,9 +540,9 @@ static bool change_regions(struct hr_sim *sim)
 
 /* --- turns --- */
 
-static bool has_adopted(const struct hr_sim *sim)
+static bool has_adopted(const struct hr_sim *sim, struct hr_sim_place place)
 {
-    const struct hr_sim_member *console = find_console(sim, EVERYWHERE);
+    const struct hr_sim_member *console = find_console(sim, place);
     struct hr_cap_status status = {.is_adopted = console != NULL};
     if (console != NULL && hr_core_caps(console->node.core) != NULL) {
         hr_cap_keeper_status(hr_core_caps(console->node.core), hr_sim_now(sim, console).steady, &status);
@@ -557,7 +558,7 @@ static bool is_wait_over(struct hr_sim *sim)
         return console != NULL && hr_sim_backup_turn(sim, &ops->backup, console);
     }
     if (ops->waits_for == ADOPTION) {
-        return has_adopted(sim);
+        return has_adopted(sim, EVERYWHERE);
     }
     bool is_over = ops->waits_for != OUTAGE || find_action(sim, HR_STRIKE_SHORT_MEMORY, ops->waits_at.index) == NULL;
     for (uint32_t i = 0; i < sim->node_count; i++) {
@@ -570,15 +571,21 @@ static bool is_wait_over(struct hr_sim *sim)
     return is_over;
 }
 
+static bool has_faults(const struct hr_sim *sim)
+{
+    bool has = false;
+    for (uint32_t i = 0; i < sim->active_count; i++) {
+        has |= !hr_strike_is_procedure(active_at(sim, i)->strike);
+    }
+    return has;
+}
+
 /* Faults, late seeds and files that differ are reasons for a step to take long. */
 static void check_patience(struct hr_sim *sim)
 {
     struct hr_sim_operator *ops = sim->ops;
     char place[HR_SIM_PLACE_BYTES_MAX];
-    bool has_reason = ops->waits_for == OUTAGE;
-    for (uint32_t i = 0; i < sim->active_count; i++) {
-        has_reason |= !hr_strike_is_procedure(active_at(sim, i)->strike);
-    }
+    bool has_reason = ops->waits_for == OUTAGE || has_faults(sim);
     for (uint32_t i = 0; i < sim->node_count; i++) {
         const struct hr_sim_member *member = &sim->members[i];
         has_reason |= member->is_isolated ||
@@ -644,6 +651,22 @@ static bool has_equal_weights(const struct hr_sim *sim)
     return has;
 }
 
+/* A region gets a larger share only when all others have agreed. A fault, or a lost region that has not been declared
+ * so, prolongs a change that was not adopted before. */
+static void watch_shares(struct hr_sim *sim)
+{
+    struct hr_sim_operator *ops = sim->ops;
+    bool differ = !has_equal_weights(sim) || has_wrong_files(sim), is_open = differ, is_held_up = has_faults(sim);
+    for (uint32_t i = 0; i < sim->options->shape.regions && ops->has_open_change; i++) {
+        is_open |= ops->regions[i].runs && !has_adopted(sim, (struct hr_sim_place){HR_SIM_PLACE_REGION, i});
+        is_held_up |= ops->regions[i].is_lost && !ops->regions[i].is_declared_lost;
+    }
+    ops->has_open_change = is_open;
+    if (differ || (is_open && is_held_up)) {
+        hr_ledger_change_shares(sim->ledger.book, sim->at);
+    }
+}
+
 /* The counts of a deleted limit restart, on each node when the delete arrives. */
 static void forget_deleted(struct hr_sim *sim)
 {
@@ -674,9 +697,7 @@ void hr_sim_operator_turn(struct hr_sim *sim)
     if (!sim->ops->is_done || has_wrong_files(sim)) {
         sim->struck_at = sim->loose.disturbed_at = sim->at;
     }
-    if (!has_equal_weights(sim) || has_wrong_files(sim)) {
-        hr_ledger_change_shares(sim->ledger.book, sim->at);
-    }
+    watch_shares(sim);
     hr_sim_put(sim, sim->at + TURN_NS, HR_SIM_OPERATOR, 0, 0);
 }
 
