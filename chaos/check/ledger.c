@@ -399,6 +399,8 @@ static bool may_others_deny(struct hr_ledger *ledger, const struct hr_bounds_que
 static void note_sent(const struct hr_ledger_entry *entry)
 {
     struct hr_account *account = entry->account;
+    hr_ns since = hr_entry_has_others(entry) ? entry->query->sent : INT64_MAX;
+    account->holding_since = account->pending == 0 ? since : hr_min(account->holding_since, since);
     account->pending += entry->touch->cost;
     hr_spending_trim(&account->least, entry->rule, entry->times.least_early - HR_LEDGER_SETTLES_NS);
     hr_spending_trim(&account->most, entry->rule,

@@ -85,6 +85,13 @@ static uint64_t most_spent(const struct hr_ledger_entry *entry, bool counts_hold
     hr_ns lag_ns = (entry->domain->moving_since != 0 ? HR_LEDGER_TRANSIT_NS : 0) + (account->was_hot ? HOT_LAG_NS : 0) +
                    hr_entry_pairing_ns(entry);
     uint64_t units = hr_spending_spent(&account->most, entry->rule, entry->times.most_early - lag_ns);
+    /* A call in flight may have aborted a hold and taken another. The first leaves at most its cost, and at most what
+     * has drained since (note_holds). */
+    if (hr_entry_is_bucket(entry) && account->pending > 0 && account->low_at >= account->holding_since) {
+        lag_ns += hr_max(entry->query->sent - account->holding_since, (hr_ns)0);
+        units = hr_min(units + account->pending,
+                       hr_spending_spent(&account->most, entry->rule, entry->times.most_early - lag_ns));
+    }
     bool may_be_joined = outage->has_moved && entry->rule->algorithm == HR_SLIDING_LOG &&
                          account->outage_units > HR_SNAPSHOT_ENTRIES_MAX;
     if (may_be_joined || hr_outage_may_renew(entry->ledger, outage, entry->rule)) {

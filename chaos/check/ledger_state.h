@@ -53,6 +53,7 @@ struct hr_account {
     hr_ns freed_until;    /* `most` has shrunk: a call that was sent before may not have seen that */
     hr_ns refilled_at;    /* of a reserve: when it was last taken to be empty */
     hr_ns low_at;         /* of a bucket: when a call was last sent during which it may become full */
+    hr_ns holding_since;  /* when the first call with other limits was sent, since none was in flight; or INT64_MAX */
     hr_ns waited_until;   /* of a bucket: when its last delayed call is made */
     hr_ns followed_until; /* likewise, the last one that has another behind it */
     hr_ns booked_at;      /* when `least` last grew */

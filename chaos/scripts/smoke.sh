@@ -264,6 +264,10 @@ sim --seed 1 --regions 1 --nodes 4 --lasts 30s --rps 30 --workers 1 --schedule "
 # A lowered strict cap is rolled back just as the other region is lost, so the raise waits until that is declared.
 printf '%s\n' "6000 6000 reload-lower all" "12050 22000 lose-region us" >"$folder/schedule"
 found --seed 1 --regions 2 --nodes 2 --lasts 60s --rps 50 --keys 30 --workers 1 --quotas --schedule "$folder/schedule"
+# A request waits for a failing disk. A peek sees both its hold and what an earlier, aborted one has left in the bucket.
+echo "5395 4000 disk-fail us-3" >"$folder/schedule"
+sim --seed 128097786745172 --regions 3 --nodes 3 --lasts 20s --rps 30 --keys 100 --flush 10ms --workers 2 --route 50 \
+    --clocks right --caps --schedule "$folder/schedule"
 
 # Each kind of incident, on its own.
 for kind in dead-flow dead-flow-rpc congest disk-hang reboot power-loss lose-majority wipe-majority limits-missing \
