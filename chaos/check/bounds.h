@@ -58,7 +58,7 @@ struct hr_bounds_config {
 struct hr_bounds *hr_bounds_new(const struct hr_bounds_config *config);
 void hr_bounds_free(struct hr_bounds *bounds);
 
-/* A node has stopped with nobody left to hand over to: what is of durability memory is gone, and nothing else. */
+/* A node has stopped without handing over: what is of durability memory is gone, and nothing else. */
 void hr_bounds_forget_memory(struct hr_bounds *bounds, uint32_t region);
 
 /* A region is gone for good, and the others cannot know what it spent of strict caps. */

@@ -116,8 +116,9 @@ struct hr_ledger_clocks {
 /* To be called when a clock changes its speed or is stepped, and every second. */
 void hr_ledger_set_clocks(struct hr_ledger *ledger, const struct hr_ledger_clocks *clocks, hr_ns at);
 
-/* The region's last node has stopped, so counters of `durability: memory` are gone. */
-void hr_ledger_forget_memory(struct hr_ledger *ledger, uint32_t region);
+/* A node has stopped without handing over, so counters of `durability: memory` are gone. Unless it was the region's
+ * last, the others may still admit by its holds and hot blocks. */
+void hr_ledger_forget_memory(struct hr_ledger *ledger, uint32_t region, bool is_last);
 
 /* An operator has deleted the counter's limit, or given up a region that spent of it. */
 void hr_ledger_restart_counter(struct hr_ledger *ledger, uint32_t counter);

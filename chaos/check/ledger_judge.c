@@ -36,7 +36,7 @@ uint64_t hr_ledger_held(const struct hr_ledger_entry *entry)
 static bool has_least(const struct hr_ledger_entry *entry)
 {
     const struct hr_account *account = entry->account;
-    return hr_entry_is_regional(entry) && !hr_outage_may_lose(entry->ledger, &entry->domain->outage, entry->rule) &&
+    return hr_entry_is_regional(entry) && !hr_outage_may_lose(entry->ledger, &entry->domain->outage, entry->limit) &&
            account->credits == 0 && account->credited_until <= entry->query->sent;
 }
 

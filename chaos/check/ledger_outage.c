@@ -91,9 +91,15 @@ static bool may_shift(const struct hr_ledger *ledger, const struct hr_outage *ou
     return hr_spending_end(rule, times.most_early) != hr_spending_end(rule, times.most_late);
 }
 
-bool hr_outage_may_lose(const struct hr_ledger *ledger, const struct hr_outage *outage, const struct hr_rule *rule)
+static bool is_forgotten(const struct hr_outage *outage, const struct hr_ledger_limit *limit)
 {
-    return outage->has_failed_over || may_shift(ledger, outage, rule);
+    return (outage->has_failed_over || outage->has_lost_memory) && limit->limit->durability == HR_MEMORY;
+}
+
+bool hr_outage_may_lose(const struct hr_ledger *ledger, const struct hr_outage *outage,
+                        const struct hr_ledger_limit *limit)
+{
+    return outage->has_failed_over || is_forgotten(outage, limit) || may_shift(ledger, outage, &limit->rule);
 }
 
 bool hr_outage_may_renew(const struct hr_ledger *ledger, const struct hr_outage *outage, const struct hr_rule *rule)
@@ -155,10 +161,11 @@ static void forget(struct hr_account *account)
     }
 }
 
-void hr_ledger_forget_memory(struct hr_ledger *ledger, uint32_t region)
+void hr_ledger_forget_memory(struct hr_ledger *ledger, uint32_t region, bool is_last)
 {
     const uint32_t domains[] = {region, ledger->config.regions};
     for (uint32_t i = 0; i < 2; i++) {
+        ledger->domains[domains[i]].outage.has_lost_memory |= !is_last;
         for (struct hr_account *account = ledger->domains[domains[i]].first; account != NULL; account = account->next) {
             if (ledger->limits[account->limit].limit->durability == HR_MEMORY) {
                 hr_spending_clear(&account->least);
@@ -262,7 +269,7 @@ static void settle_least(struct hr_ledger *ledger, const struct hr_outage *outag
     bool is_returned = !outage->was_wiped && (outage->was_restored ? outage->trouble == HR_LEDGER_STOPS
                                                                    : outage->trouble != HR_LEDGER_DELAYS &&
                                                                          limit->rule.algorithm != HR_CONCURRENCY);
-    if ((outage->has_failed_over && limit->limit->durability == HR_MEMORY) || (outage->was_uncopied && !is_returned) ||
+    if (is_forgotten(outage, limit) || (outage->was_uncopied && !is_returned) ||
         may_shift(ledger, outage, &limit->rule)) {
         hr_spending_clear(&account->least);
     } else if (outage->was_uncopied && is_fractional(&limit->rule)) {

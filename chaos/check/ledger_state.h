@@ -74,7 +74,7 @@ struct hr_outage {
     enum hr_ledger_trouble trouble;          /* the worst so far; CALM: there is no outage */
     hr_ns began_at, moved_from, moved_until; /* the latter two: its first and its last move */
     bool has_moved, has_failed_over, was_uncopied, was_wiped, was_restored, is_wide, may_have_overflowed,
-        has_held_messages;
+        has_held_messages, has_lost_memory;
 };
 
 /* A region, or all of them for loose caps. */
@@ -196,7 +196,8 @@ void hr_ledger_raise(struct hr_ledger *ledger, struct hr_account *account, hr_ns
                      struct hr_id128 lease);
 
 /* True if `least` is no bound until the outage ends; if `most` does not drain until then. */
-bool hr_outage_may_lose(const struct hr_ledger *ledger, const struct hr_outage *outage, const struct hr_rule *rule);
+bool hr_outage_may_lose(const struct hr_ledger *ledger, const struct hr_outage *outage,
+                        const struct hr_ledger_limit *limit);
 bool hr_outage_may_renew(const struct hr_ledger *ledger, const struct hr_outage *outage, const struct hr_rule *rule);
 
 void hr_ledger_note_unsafe(struct hr_ledger *ledger, struct hr_ledger_domain *domain,

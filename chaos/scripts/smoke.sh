@@ -268,6 +268,11 @@ found --seed 1 --regions 2 --nodes 2 --lasts 60s --rps 50 --keys 30 --workers 1 
 echo "5395 4000 disk-fail us-3" >"$folder/schedule"
 sim --seed 128097786745172 --regions 3 --nodes 3 --lasts 20s --rps 30 --keys 100 --flush 10ms --workers 2 --route 50 \
     --clocks right --caps --schedule "$folder/schedule"
+# A node is restarted before it has handed over, and loses a bucket that is in memory alone.
+echo "limits: [{name: m, key: [tenant], rate: 20/m, burst: 20, durability: memory}]" >"$folder/limits.yaml"
+echo "6000 20 stop eu-1" >"$folder/schedule"
+sim --seed 1 --regions 1 --nodes 3 --lasts 30s --keys 10 --clocks right --limits "$folder/limits.yaml" \
+    --schedule "$folder/schedule"
 
 # Each kind of incident, on its own.
 for kind in dead-flow dead-flow-rpc congest disk-hang reboot power-loss lose-majority wipe-majority limits-missing \

@@ -159,6 +159,15 @@ static void end_boot(struct hr_sim *sim, uint32_t node)
     }
 }
 
+static bool may_hold_any(const struct hr_ownership *ownership)
+{
+    bool may = false;
+    for (uint32_t partition = 0; partition < HR_PARTITIONS; partition++) {
+        may |= hr_ownership_may_hold(ownership, partition);
+    }
+    return may;
+}
+
 /* The process ends, and all that it had is on its disk first; but on a disk that takes nothing it is as after a crash.
  */
 void hr_sim_end_cleanly(struct hr_sim *sim, uint32_t node)
@@ -175,8 +184,9 @@ void hr_sim_end_cleanly(struct hr_sim *sim, uint32_t node)
         hr_sim_node_persisted(&member->node, result.ticket, result.err, now);
     }
     sim->err = sim->err != HR_OK ? sim->err : hr_sim_node_drain(&member->node, &member->disk, now);
-    if (sim->bounds == NULL || hr_ownership_is_last(hr_core_ownership(member->node.core))) {
-        hr_ledger_forget_memory(sim->ledger.book, member->region);
+    bool is_last = sim->bounds == NULL || hr_ownership_is_last(hr_core_ownership(member->node.core));
+    if (is_last || may_hold_any(hr_core_ownership(member->node.core))) {
+        hr_ledger_forget_memory(sim->ledger.book, member->region, is_last);
         if (sim->bounds != NULL) {
             hr_bounds_forget_memory(sim->bounds, member->region);
         }
