@@ -261,6 +261,10 @@ sim --seed 7471 --regions 1 --nodes 4 --workers 3 --rps 1000 --lasts 20s --ids -
 # Most nodes start without their stores when the last fault ends, and must vote as soon as they have heard all others.
 printf '%s\n' "3000 17000 wipe-majority eu" "4000 16000 pause eu" >"$folder/schedule"
 sim --seed 1 --regions 1 --nodes 4 --lasts 30s --rps 30 --workers 1 --schedule "$folder/schedule"
+# The only node with a store was evicted before, and inherits without waiting for a merge that nobody can do.
+printf '%s\n' "33118 46882 cut-one-way eu-1 eu" "43554 35111 wipe-majority eu" >"$folder/schedule"
+sim --seed 307 --regions 1 --nodes 3 --lasts 90s --rps 50 --keys 10 --flush 1000ms --workers 1 --route 50 \
+    --schedule "$folder/schedule"
 # A lowered strict cap is rolled back just as the other region is lost, so the raise waits until that is declared.
 printf '%s\n' "6000 6000 reload-lower all" "12050 22000 lose-region us" >"$folder/schedule"
 found --seed 1 --regions 2 --nodes 2 --lasts 60s --rps 50 --keys 30 --workers 1 --quotas --schedule "$folder/schedule"

@@ -87,6 +87,13 @@ static bool owns_any(const struct hr_partition_map *map, uint8_t node)
     return false;
 }
 
+/* A recovering peer gets no partition until the holders have merged its counters. A node that lost its store can merge
+ * nothing, and may have no other heir. */
+static bool awaits_merge(const struct hr_view *view, const struct hr_peer *peer)
+{
+    return peer->is_recovering && !view->has_lost_store;
+}
+
 /* `held` is this node's report (hr_holdings_report), or NULL. */
 static struct hr_plan_node plan_self(const struct hr_leader *leader, const uint8_t *held, hr_ns now)
 {
@@ -112,7 +119,7 @@ static struct hr_plan_node plan_other(const struct hr_leader *leader, uint8_t no
         plan.is_gone = peer->is_leaving || peer->has_left;
         plan.is_silent = !hr_peer_is_in_contact(peer, now);
         plan.held = peer->has_held && hr_view_is_shared(view, peer) ? peer->held : NULL;
-        is_ready &= !peer->is_recovering;
+        is_ready &= !awaits_merge(view, peer);
     }
     bool is_sought =
         view->map.count == 2 && (peer == NULL || peer->heard_at < 0) && now - view->started_at < HR_OWNERSHIP_SEEKS_NS;
@@ -129,7 +136,7 @@ static void add_newcomers(struct hr_plan *plan, const struct hr_view *view, hr_n
         if (peer->node == HR_NODE_NONE && !peer->is_leaving && member->state != HR_MEMBER_LEFT &&
             hr_peer_is_in_contact(peer, now) && now - peer->contact_since >= HR_HEARD_NS) {
             plan->nodes[plan->count++] = (struct hr_plan_node){
-                .candidate = hr_partition_candidate(member, peer->member), .is_eligible = !peer->is_recovering};
+                .candidate = hr_partition_candidate(member, peer->member), .is_eligible = !awaits_merge(view, peer)};
         }
     }
 }
