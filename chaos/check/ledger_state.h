@@ -53,6 +53,7 @@ struct hr_account {
     hr_ns freed_until;    /* `most` has shrunk: a call that was sent before may not have seen that */
     hr_ns refilled_at;    /* of a reserve: when it was last taken to be empty */
     hr_ns low_at;         /* of a bucket: when a call was last sent during which it may become full */
+    hr_ns holding_since;  /* when the first call with other limits was sent, since none was in flight; or INT64_MAX */
     hr_ns waited_until;   /* of a bucket: when its last delayed call is made */
     hr_ns followed_until; /* likewise, the last one that has another behind it */
     hr_ns booked_at;      /* when `least` last grew */
@@ -73,7 +74,7 @@ struct hr_outage {
     enum hr_ledger_trouble trouble;          /* the worst so far; CALM: there is no outage */
     hr_ns began_at, moved_from, moved_until; /* the latter two: its first and its last move */
     bool has_moved, has_failed_over, was_uncopied, was_wiped, was_restored, is_wide, may_have_overflowed,
-        has_held_messages;
+        has_held_messages, has_lost_memory;
 };
 
 /* A region, or all of them for loose caps. */
@@ -195,7 +196,8 @@ void hr_ledger_raise(struct hr_ledger *ledger, struct hr_account *account, hr_ns
                      struct hr_id128 lease);
 
 /* True if `least` is no bound until the outage ends; if `most` does not drain until then. */
-bool hr_outage_may_lose(const struct hr_ledger *ledger, const struct hr_outage *outage, const struct hr_rule *rule);
+bool hr_outage_may_lose(const struct hr_ledger *ledger, const struct hr_outage *outage,
+                        const struct hr_ledger_limit *limit);
 bool hr_outage_may_renew(const struct hr_ledger *ledger, const struct hr_outage *outage, const struct hr_rule *rule);
 
 void hr_ledger_note_unsafe(struct hr_ledger *ledger, struct hr_ledger_domain *domain,

@@ -258,6 +258,25 @@ billed --ids
 # A partition leaves between the decision of a check and the storing of its answer, and the retry is charged again.
 sim --seed 7471 --regions 1 --nodes 4 --workers 3 --rps 1000 --lasts 20s --ids --limits chaos/defects/hot.yaml \
     --faults none
+# Most nodes start without their stores when the last fault ends, and must vote as soon as they have heard all others.
+printf '%s\n' "3000 17000 wipe-majority eu" "4000 16000 pause eu" >"$folder/schedule"
+sim --seed 1 --regions 1 --nodes 4 --lasts 30s --rps 30 --workers 1 --schedule "$folder/schedule"
+# The only node with a store was evicted before, and inherits without waiting for a merge that nobody can do.
+printf '%s\n' "33118 46882 cut-one-way eu-1 eu" "43554 35111 wipe-majority eu" >"$folder/schedule"
+sim --seed 307 --regions 1 --nodes 3 --lasts 90s --rps 50 --keys 10 --flush 1000ms --workers 1 --route 50 \
+    --schedule "$folder/schedule"
+# A lowered strict cap is rolled back just as the other region is lost, so the raise waits until that is declared.
+printf '%s\n' "6000 6000 reload-lower all" "12050 22000 lose-region us" >"$folder/schedule"
+found --seed 1 --regions 2 --nodes 2 --lasts 60s --rps 50 --keys 30 --workers 1 --quotas --schedule "$folder/schedule"
+# A request waits for a failing disk. A peek sees both its hold and what an earlier, aborted one has left in the bucket.
+echo "5395 4000 disk-fail us-3" >"$folder/schedule"
+sim --seed 128097786745172 --regions 3 --nodes 3 --lasts 20s --rps 30 --keys 100 --flush 10ms --workers 2 --route 50 \
+    --clocks right --caps --schedule "$folder/schedule"
+# A node is restarted before it has handed over, and loses a bucket that is in memory alone.
+echo "limits: [{name: m, key: [tenant], rate: 20/m, burst: 20, durability: memory}]" >"$folder/limits.yaml"
+echo "6000 20 stop eu-1" >"$folder/schedule"
+sim --seed 1 --regions 1 --nodes 3 --lasts 30s --keys 10 --clocks right --limits "$folder/limits.yaml" \
+    --schedule "$folder/schedule"
 
 # Each kind of incident, on its own.
 for kind in dead-flow dead-flow-rpc congest disk-hang reboot power-loss lose-majority wipe-majority limits-missing \
