@@ -255,6 +255,9 @@ billed
 # A node denies a check that the silent node has passed on to a third, which has admitted it.
 echo "8000 12000 clog eu-3 eu-2" >"$folder/schedule"
 billed --ids
+# A congested link drops an abort, and delivers its hold seconds later.
+echo "4000 16000 congest eu-3 eu-1 15000" >"$folder/schedule"
+billed
 # A partition leaves between the decision of a check and the storing of its answer, and the retry is charged again.
 sim --seed 7471 --regions 1 --nodes 4 --workers 3 --rps 1000 --lasts 20s --ids --limits chaos/defects/hot.yaml \
     --faults none

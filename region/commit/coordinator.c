@@ -136,15 +136,18 @@ static enum hr_outcome_verb denial_verb(struct hr_coordinator *coordinator, cons
     return is_counted ? HR_OUTCOME_DENIED : HR_OUTCOME_ABORT;
 }
 
-/* Answers a late HELD or a query, unless it cannot tell whether the hold was aborted. */
+/* Answers a late HELD or a query. If it cannot tell whether the hold was aborted, it sends the commits that are
+ * certain. */
 static void answer_late(struct hr_coordinator *coordinator, uint64_t owner, uint64_t serial, hr_ns now)
 {
-    const struct hr_executed_query query = {{owner, serial}, now - HR_HOLD_PRESUME_NS, INT64_MAX, 0};
+    const struct hr_executed_query query = {{owner, serial}, now - HR_HOLD_AGE_NS_MAX, INT64_MAX, 0};
     enum hr_execution abort = hr_executed_ask(hr_journal_executed(coordinator->context->journal), &query);
     const struct hr_wire_outcome outcome = {serial, abort == HR_EXECUTED ? HR_OUTCOME_ABORT : HR_OUTCOME_COMMIT, true,
                                             0};
     if (abort != HR_MAYBE_EXECUTED) {
         hr_commit_send_outcome(coordinator->context, owner, &outcome);
+    } else {
+        hr_deferred_send(&coordinator->deferred, coordinator->context, owner);
     }
 }
 

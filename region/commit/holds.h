@@ -50,6 +50,9 @@
 #define HR_HOLD_QUERY_NS (500 * HR_NS_PER_MS)
 #define HR_HOLD_PRESUME_NS (1500 * HR_NS_PER_MS)
 
+/* How long a HOLD may have been held up on a congested link. Its abort may be that much older than the hold. */
+#define HR_HOLD_AGE_NS_MAX (60 * HR_NS_PER_S)
+
 struct hr_holds_config {
     uint32_t holds_max;         /* waiting or open holds as a participant; 1 or more */
     uint32_t coordinators_max;  /* requests as a coordinator; 1 or more */

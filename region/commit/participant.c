@@ -29,9 +29,6 @@
 
 #define ASK_AGAIN_NS (50 * HR_NS_PER_MS)
 
-/* How long a HOLD may have been held up on a congested link. */
-#define HOLD_AGE_NS_MAX (60 * HR_NS_PER_S)
-
 /* Values in `finished`, besides an adjustment's hr_held_result. */
 #define FINISHED 0
 #define COUNTED UINT8_MAX /* it was denied, and the denial is booked */
@@ -599,7 +596,7 @@ static void presume_commit(struct hr_participant *participant, struct hr_hold *h
 {
     struct hr_doubt doubt = {.ticket = {participant->context->config.self, hold->key.serial},
                              .member = hold->key.coordinator,
-                             .since = hold->opened_at - HOLD_AGE_NS_MAX};
+                             .since = hold->opened_at - HR_HOLD_AGE_NS_MAX};
     for (uint32_t number = hold->taken; number != 0; number = participant->undo_log.all[number].next) {
         const struct hr_taken *taken = &participant->undo_log.all[number].taken;
         struct hr_journal_change change;
