@@ -39,6 +39,9 @@ enum hr_err hr_sim_ledger_init(struct hr_sim *sim)
         ledger->clocks.steady_error = hr_max(ledger->clocks.steady_error, imaxabs(now.steady - epoch));
         ledger->clocks.wall_error = hr_max(ledger->clocks.wall_error, imaxabs(now.wall.ns - epoch));
     }
+    if (ledger->clocks.wall_error > 0 && sim->options->shape.nodes > 1) { /* a region's time may lag all its clocks */
+        ledger->clocks.wall_error += HR_WALLS_APART_NS;
+    }
     hr_ledger_set_clocks(ledger->book, &ledger->clocks, 0);
     return HR_OK;
 }
