@@ -4,9 +4,9 @@
  * owner consults its table of ids, in this order:
  *
  *   the id is being decided     no verdict; the claim is resent
- *   the id has a marker         FIRST if the marker holds T, or a claim that has lost at an earlier owner; else
- * DUPLICATE its answer is an admission  DUPLICATE: the owner has admitted the id itself otherwise FIRST; it stores a
- * marker that holds T, and then the claim's answer
+ *   the id has a marker         FIRST if the marker holds T or is vacated, else DUPLICATE
+ *   its answer is an admission  DUPLICATE: the owner has admitted the id itself
+ *   otherwise                   FIRST; it stores a marker that holds T, and then the claim's answer
  *
  * A claimant marks its own table too, because it may become the owner before the verdict. Its claim would then win
  * against the old owner's admission. So the copy of that admission, a rival, makes the claim lose at once.
@@ -63,6 +63,14 @@ static bool find_marker(const struct hr_journal *journal, struct hr_id128 key, h
     return true;
 }
 
+/* True if a marker only says that this worker's own admission has lost. The one that won may still be claimed here,
+ * after a failover. If another is claimed instead, a quota's doubts find that out. */
+static bool is_vacated(const struct hr_journal *journal, struct hr_id128 marked)
+{
+    uint8_t unused;
+    return marked.hi == 0 || hr_recent_find(&journal->closed, marked.hi, marked.lo, &unused);
+}
+
 /* Turns the item into its verdict. False: there is none yet. A remembered denial has charged nothing, so a claim wins
  * against it. An answer is stored only after its marker, or a resent claim would take its own answer for an earlier
  * admission. */
@@ -78,9 +86,8 @@ static bool serve(struct hr_journal *journal, struct hr_journal_item *item, bool
     journal->has_served = true;
     bool is_first = err != HR_OK || (found.bytes > 0 && !hr_is_admission(found));
     if (find_marker(journal, id.key, now, &winner)) {
-        uint8_t unused;
-        is_first = hr_id128_equal(winner, item->ticket) ||
-                   hr_recent_find(&journal->closed, winner.hi, winner.lo, &unused) || hr_defect(CLAIM_TWICE);
+        is_first = hr_id128_equal(winner, item->ticket) || (has_answer && is_vacated(journal, winner)) ||
+                   hr_defect(CLAIM_TWICE);
     } else if (is_first && mark(journal, &id, item->ticket, now) && has_answer && !hr_defect(CLAIM_FORGETS)) {
         (void)store(journal, id.key, &id, item->answer, now);
     }
@@ -116,6 +123,9 @@ static void end_claim(struct hr_journal *journal, struct hr_journal_entry *claim
                       struct hr_now now)
 {
     hr_assert(is_claim(claim));
+    if (verdict == HR_EXECUTED) {
+        hr_recent_add(&journal->closed, claim->key.hi, claim->key.lo, 0);
+    }
     for (uint32_t i = 0; i < claim->claim.doubt_count; i++) {
         struct hr_journal_entry *doubt = hr_journal_find_entry(journal, hr_doubt_key(claim->key, i));
         hr_assert(doubt != NULL);
@@ -188,9 +198,6 @@ void hr_claim_receive(struct hr_journal *journal, uint64_t from, struct hr_journ
     if (item->verb == HR_JOURNAL_CLAIM && serve(journal, item, true, now.steady)) {
         hr_journal_queue(journal, from, item);
     } else if (item->verb != HR_JOURNAL_CLAIM && is_claim(entry)) {
-        if (item->verb == HR_JOURNAL_DUPLICATE) {
-            hr_recent_add(&journal->closed, item->ticket.hi, item->ticket.lo, 0);
-        }
         end_claim(journal, entry, verdict_of(item), now);
     }
 }
