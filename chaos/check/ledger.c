@@ -281,7 +281,7 @@ static void end_charge(const struct hr_ledger_entry *entry, enum hr_loose_event 
             charge_again(entry, false); /* nothing is undone without the limit */
         }
     } else if (is_repeat) {
-        if (may_be_decided_again(entry) && event == HR_LOOSE_DECIDED && told->allowed) {
+        if (may_be_decided_again(entry) && query->was_admitted) {
             hr_bill_repeat(entry->ledger, entry->account, query, entry->touch->cost);
         }
         if (may_be_decided_again(entry)) {

@@ -209,7 +209,7 @@ void hr_bill_charge(const struct hr_ledger *ledger, struct hr_account *account, 
 void hr_bill_credit(const struct hr_ledger *ledger, struct hr_account *account, const struct hr_bounds_query *query,
                     uint64_t units, bool is_certain);
 
-/* A retry was admitted anew. If a period has ended since its first admission, it counts in either of the two. */
+/* A retry may have been admitted anew. If a period has ended since its first admission, it counts in either of the two. */
 void hr_bill_repeat(const struct hr_ledger *ledger, struct hr_account *account, const struct hr_bounds_query *query,
                     uint64_t units);
 
