@@ -422,6 +422,9 @@ struct hr_ledger_finding hr_ledger_note(struct hr_ledger *ledger, enum hr_loose_
     for (uint32_t i = 0; i < query->shape->touch_count; i++) {
         const struct hr_ledger_entry entry = open_entry(ledger, query, &query->shape->touches[i]);
         struct hr_account *account = entry.account;
+        if (account->bill != NULL && event != HR_LOOSE_PEEKED) {
+            account->bill->was_missing |= may_lack_limit(&entry);
+        }
         if (event == HR_LOOSE_PEEKED) {
             hr_ledger_judge_peek(&entry, told);
         } else if (hr_query_is_credit(query)) {

@@ -27,6 +27,7 @@ enum hr_bill_period { HR_BILL_CURRENT, HR_BILL_PREVIOUS, HR_BILL_PERIODS };
 struct hr_bill {
     uint64_t least[HR_BILL_PERIODS], most[HR_BILL_PERIODS];
     uint64_t uncovered; /* of refunds of a loose cap, which may pay for later usage of a silent region */
+    bool was_missing;   /* a call came while some node lacked the limit, so a journal may have had to drop it */
     bool is_void;       /* the clients were promised no figure */
 };
 
@@ -209,7 +210,8 @@ void hr_bill_charge(const struct hr_ledger *ledger, struct hr_account *account, 
 void hr_bill_credit(const struct hr_ledger *ledger, struct hr_account *account, const struct hr_bounds_query *query,
                     uint64_t units, bool is_certain);
 
-/* A retry may have been admitted anew. If a period has ended since its first admission, it counts in either of the two. */
+/* A retry may have been admitted anew. If a period has ended since its first admission, it counts in either of the two.
+ */
 void hr_bill_repeat(const struct hr_ledger *ledger, struct hr_account *account, const struct hr_bounds_query *query,
                     uint64_t units);
 
