@@ -117,6 +117,7 @@ void hr_cell_clear(struct hr_limiter *limiter, struct hr_cell *cell, const struc
         hr_state_clear(&cell->state, rule, context);
         hr_state_advance(&cell->state, rule, context);
     }
+    cell->flags |= hr_algorithm_has_calendar(rule->algorithm) ? HR_CELL_RESET : 0;
     hr_cell_note_change(limiter, cell, version);
     if (cell->reserve != 0) { /* otherwise its stored record would not be rewritten */
         hr_reserve_void(&limiter->reserves, cell->reserve);

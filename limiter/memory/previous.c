@@ -52,7 +52,7 @@ static void close_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct 
 {
     hr_assert(!hr_id_is_previous(cell->id));
     hr_assert(kept == NULL || hr_id128_equal(kept->id, hr_previous_id(cell->id)));
-    const uint16_t moving = HR_CELL_USAGE | HR_CELL_OUTSTANDING | HR_CELL_ASSUMED | HR_CELL_FLIPPED;
+    const uint16_t moving = HR_CELL_USAGE | HR_CELL_OUTSTANDING | HR_CELL_ASSUMED | HR_CELL_FLIPPED | HR_CELL_RESET;
     const struct hr_cell before = *cell;
     struct hr_version *version = hr_cell_version(limiter, cell);
     bool is_copy = cell->reserve != 0 && limiter->reserves.reserves[cell->reserve].is_copy;
@@ -72,6 +72,7 @@ static void close_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct 
     kept->flags =
         (uint16_t)((kept->flags & ~moving) | (assumed > 0 ? HR_CELL_ASSUMED : before.flags & HR_CELL_ASSUMED));
     kept->flags |= before.flags & HR_CELL_APPLIED; /* or the end of a hand-over would drop it */
+    kept->flags |= before.flags & HR_CELL_RESET;
     hr_cell_note_imported(limiter, kept, version);
     if ((before.flags & HR_CELL_USAGE) != 0) {
         move_totals(limiter, before.id, before.state.quota.period, kept);

@@ -53,6 +53,7 @@ void hr_merge_note_failover(struct hr_limiter *limiter, struct hr_cell *cell)
         return;
     }
     cell->state.quota.recent = 0;
+    cell->flags &= (uint16_t)~HR_CELL_RESET;
     if (record == NULL) {
         hr_limiter_flag_reserved(limiter, cell);
         return;
@@ -102,11 +103,16 @@ static void rebase(struct hr_quota *quota, uint64_t before)
     quota->recent = (int64_t)quota->used - (int64_t)before;
 }
 
+bool hr_merge_is_superseded(const struct hr_cell *cell, enum hr_proof proof)
+{
+    return proof != HR_PROOF_NONE && (cell->flags & (HR_CELL_USAGE | HR_CELL_RESET)) == HR_CELL_RESET;
+}
+
 void hr_merge_nothing(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context)
 {
     struct hr_version *version =
         is_quota(hr_cell_version(limiter, cell)) ? hr_cell_update(limiter, cell, context) : NULL;
-    if (version == NULL || (cell->flags & HR_CELL_USAGE) != 0 ||
+    if (version == NULL || (cell->flags & (HR_CELL_USAGE | HR_CELL_RESET)) != 0 ||
         (version->is_loose && hr_usage_is_on(context->usage)) ||
         !hr_merge_is_worthwhile(limiter, cell, version, context)) {
         return;

@@ -43,6 +43,9 @@ void hr_merge_states(union hr_state *state, union hr_state *theirs, enum hr_proo
 /* For each cell that is taken over from a copy or restored after a crash, once its reserved units are charged. */
 void hr_merge_note_failover(struct hr_limiter *limiter, struct hr_cell *cell);
 
+/* True if a quota was reset after all that the former owner knows of it. A loose quota has epochs for this. */
+bool hr_merge_is_superseded(const struct hr_cell *cell, enum hr_proof proof);
+
 /* For a cell that a former owner with HR_PROOF_COMPLETE has not sent: it had nothing spent there. */
 void hr_merge_nothing(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context);
 

@@ -258,9 +258,9 @@ static void replace_state(struct intake *in, struct hr_cell *cell)
     }
     hr_state_clear(&cell->state, &hr_cell_version(limiter, cell)->rule, &in->context);
     hr_cell_set_version(limiter, cell, in->version);
-    cell->flags =
-        (uint16_t)(in->source->is_stored ? HR_CELL_STORED | limiter->changes.refresh.mark
-                                         : (cell->flags & ~(HR_CELL_ASSUMED | HR_CELL_FLIPPED)) | HR_CELL_APPLIED);
+    const unsigned of_old_state = HR_CELL_ASSUMED | HR_CELL_FLIPPED | HR_CELL_RESET;
+    cell->flags = (uint16_t)(in->source->is_stored ? HR_CELL_STORED | limiter->changes.refresh.mark
+                                                   : (cell->flags & ~of_old_state) | HR_CELL_APPLIED);
     cell->flags |= hr_quota_snapshot_has(snapshot, HR_QUOTA_SAVED_ASSUMED) ? HR_CELL_ASSUMED : 0;
     hr_usage_restore(&limiter->usage, cell, snapshot, now);
     hr_limiter_decode_snapshot(snapshot, in->version, in->age_ns, &in->context, &cell->state);
@@ -318,11 +318,9 @@ static enum hr_err merge_state(struct intake *in, struct hr_cell *cell)
     hr_limiter_decode_snapshot(in->snapshot, version, in->age_ns, &in->context, &theirs);
     bool has_refunds =
         is_quota && in->snapshot->usage_bytes > 0 && !hr_quota_is_over(in->context.clock, theirs.quota.period);
-    if (hr_state_is_untouched(&theirs, &version->rule, &in->context) && !has_refunds) {
-        hr_state_clear(&theirs, &version->rule, &in->context);
-        return HR_OK;
-    }
-    if (!hr_merge_usage(in->limiter, cell, version, &theirs, in->snapshot, known, &in->context)) {
+    if ((hr_state_is_untouched(&theirs, &version->rule, &in->context) && !has_refunds) ||
+        hr_merge_is_superseded(cell, proof) ||
+        !hr_merge_usage(in->limiter, cell, version, &theirs, in->snapshot, known, &in->context)) {
         hr_state_clear(&theirs, &version->rule, &in->context);
         return HR_OK;
     }

@@ -124,6 +124,37 @@ static void a_quota_adds_both_sides_and_keeps_refunds(void **state)
     }
 }
 
+static void a_reset_after_the_failover_outlasts_the_merge(void **state)
+{
+    static const struct {
+        bool is_reset_first;
+        uint64_t remaining;
+    } rows[] = {{false, 95}, {true, 45}};
+    (void)state;
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        struct fixture former, heir;
+        struct fixture_request request;
+        const struct hr_adjustment reset = {.kind = HR_ADJUST_RESET};
+        open_node(&former, quota(100, HR_DAY, NULL));
+        open_node(&heir, quota(100, HR_DAY, NULL));
+        fixture_request(ANN, 1, &request);
+        assert_true(fixture_take(&former, ANN, 30));
+        transfer(&former, &heir, HR_RANGE_UPPER_BOUND);
+        assert_true(fixture_take(&former, ANN, 20));
+        if (!rows[i].is_reset_first) {
+            hr_limiter_range_take_over(heir.limiter, everything, heir.now.steady);
+        }
+        assert_int_equal(hr_limiter_adjust(heir.limiter, &request.request, reset, heir.now), HR_OK);
+        if (rows[i].is_reset_first) {
+            hr_limiter_range_take_over(heir.limiter, everything, heir.now.steady);
+        }
+        assert_true(fixture_take(&heir, ANN, 5));
+        assert_int_equal(merge(&former, &heir, true), rows[i].remaining);
+        fixture_close(&former);
+        fixture_close(&heir);
+    }
+}
+
 static void another_period_is_not_charged(void **state)
 {
     (void)state;
@@ -302,6 +333,7 @@ int main(void)
         cmocka_unit_test(a_snapshot_that_was_held_up_has_drained),
         cmocka_unit_test(the_greater_count_holds_for_every_algorithm),
         cmocka_unit_test(a_quota_adds_both_sides_and_keeps_refunds),
+        cmocka_unit_test(a_reset_after_the_failover_outlasts_the_merge),
         cmocka_unit_test(another_period_is_not_charged),
         cmocka_unit_test(short_rates_and_slots_are_not_sent),
         cmocka_unit_test(an_invalid_snapshot_changes_nothing),
