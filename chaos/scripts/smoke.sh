@@ -252,6 +252,13 @@ billed --regions 2 --nodes 2
 # A node admits without its store while it is being cut off, and then crashes.
 printf '%s\n' "10000 6000 disk-fail eu-3" "12000 6000 cut eu-3 eu" "14000 3000 crash eu-3" >"$folder/schedule"
 billed
+# The same for the node that is a majority by itself in a region of two.
+printf '%s\n' "10000 6000 disk-fail eu-1" "12000 6000 cut eu-1 eu" "12600 3000 crash eu-1" >"$folder/schedule"
+billed --nodes 2
+# The same for a node whose heartbeats arrive, while its marks do not.
+printf '%s\n' "11000 6000 dead-flow eu-3 eu-1" "11000 6000 dead-flow eu-3 eu-2" "10000 6000 disk-fail eu-3" \
+    "11500 3000 pause eu-1" "12500 3000 crash eu-3" >"$folder/schedule"
+billed
 # A node denies a check that the silent node has passed on to a third, which has admitted it.
 echo "8000 12000 clog eu-3 eu-2" >"$folder/schedule"
 billed --ids

@@ -170,7 +170,7 @@ static bool may_hold_any(const struct hr_ownership *ownership)
 
 /* The process ends, and all that it had is on its disk first; but on a disk that takes nothing it is as after a crash.
  */
-void hr_sim_end_cleanly(struct hr_sim *sim, uint32_t node)
+void hr_sim_end_cleanly(struct hr_sim *sim, uint32_t node, bool is_cut_short)
 {
     struct hr_sim_member *member = &sim->members[node];
     struct hr_now now = hr_sim_now(sim, member);
@@ -185,7 +185,7 @@ void hr_sim_end_cleanly(struct hr_sim *sim, uint32_t node)
     }
     sim->err = sim->err != HR_OK ? sim->err : hr_sim_node_drain(&member->node, &member->disk, now);
     bool is_last = sim->bounds == NULL || hr_ownership_is_last(hr_core_ownership(member->node.core));
-    if (is_last || may_hold_any(hr_core_ownership(member->node.core))) {
+    if (is_last || (is_cut_short && may_hold_any(hr_core_ownership(member->node.core)))) {
         hr_ledger_forget_memory(sim->ledger.book, member->region, is_last);
         if (sim->bounds != NULL) {
             hr_bounds_forget_memory(sim->bounds, member->region);
@@ -218,7 +218,7 @@ static void wake(struct hr_sim *sim, uint32_t node)
         hr_sim_take_answers(sim, node, now);
     }
     if (member->is_leaving && hr_sim_node_leave(&member->node, now)) {
-        hr_sim_end_cleanly(sim, node);
+        hr_sim_end_cleanly(sim, node, false);
         return;
     }
     hr_sim_turn(sim, node, now);

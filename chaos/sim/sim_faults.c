@@ -173,7 +173,11 @@ static void set_boot(struct hr_sim *sim, uint32_t node, const struct condition *
     bool is_up = hr_sim_node_is_up(&member->node);
     bool is_late = member->is_leaving && !condition->is_stopped;
     if (is_up && (condition->is_down || is_late)) {
-        (condition->is_down || member->is_paused || has_crashes(sim) ? hr_sim_crash : hr_sim_end_cleanly)(sim, node);
+        if (condition->is_down || member->is_paused || has_crashes(sim)) {
+            hr_sim_crash(sim, node);
+        } else {
+            hr_sim_end_cleanly(sim, node, true);
+        }
         is_up = false;
     }
     if (condition->is_wiped) {

@@ -304,7 +304,8 @@ void hr_sim_turn(struct hr_sim *sim, uint32_t node, struct hr_now now);
 void hr_sim_start(struct hr_sim *sim, uint32_t node);
 void hr_sim_crash(struct hr_sim *sim, uint32_t node);
 void hr_sim_leave(struct hr_sim *sim, uint32_t node);
-void hr_sim_end_cleanly(struct hr_sim *sim, uint32_t node);
+/* is_cut_short: the node has not finished its hand-over. */
+void hr_sim_end_cleanly(struct hr_sim *sim, uint32_t node, bool is_cut_short);
 void hr_sim_resume(struct hr_sim *sim, uint32_t node);
 void hr_sim_wipe(struct hr_sim *sim, uint32_t node); /* empties the store of a node that is down */
 

@@ -345,7 +345,7 @@ void hr_estimates_note_cluster(struct hr_estimates *estimates, uint64_t cluster_
             close_case(estimates->marks, mark->key);
         }
     }
-    if (may_lose && hr_marks_get(estimates->marks, own) == 0) {
+    if (may_lose && !case_of(hr_marks_get(estimates->marks, own)).is_open) {
         open_case(estimates, own, 0);
     }
 }

@@ -152,8 +152,9 @@ static void review_store(struct hr_core *core, hr_ns now)
     }
 }
 
-/* Opens the journals in the table of marks while the store fails to. Answers may rely on that once a majority has
- * heard a later heartbeat. A case that an earlier run has opened is closed, with a mark if that run has crashed. */
+/* Opens the journals in the table of marks while the store fails to. Heartbeats make the other nodes do the same, and
+ * answers may rely on that once one is acknowledged. A case that an earlier run has opened is closed, with a mark if
+ * that run has crashed. */
 static void review_journals(struct hr_core *core, const struct hr_unsettled *unsettled, hr_ns now)
 {
     struct hr_core_settling *settling = &core->settling;
@@ -162,18 +163,23 @@ static void review_journals(struct hr_core *core, const struct hr_unsettled *uns
         is_unstored |= hr_core_awaits_open_journal(core->all[i], now);
     }
     settling->unstored_since = !is_unstored ? 0 : settling->unstored_since != 0 ? settling->unstored_since : now;
-    const bool is_earlier = settling->opened_at == 0, has_lease = unsettled->heard_at >= 0;
+    const bool is_earlier = !settling->has_opened, has_lease = unsettled->has_lease;
     if (hr_estimates_has_open_journal(core->estimates, core->node) && (is_earlier ? has_lease : !is_unstored)) {
         hr_estimates_close_journal(core->estimates, core->node, is_earlier && core->run.was_running);
     }
-    settling->opened_at = is_unstored ? settling->opened_at : 0;
+    settling->has_opened &= is_unstored;
+    const bool is_open = settling->has_opened && (core->estimates->is_journal_open || unsettled->is_backlog_known);
     if (is_earlier && is_unstored && has_lease && now - settling->unstored_since >= UNSTORED_NS) {
         hr_estimates_open_journal(core->estimates, core->node);
-        settling->opened_at = now;
+        settling->has_opened = true;
     }
-    const bool is_known = core->estimates->is_journal_open || unsettled->heard_at > settling->opened_at;
     for (uint32_t i = 0; i < core->slice.count; i++) {
-        core->all[i]->estimates->is_journal_open = settling->opened_at != 0 && is_known;
+        core->all[i]->estimates->is_journal_open = is_open;
+    }
+    for (uint64_t member; (member = hr_ownership_take_unstored(core->ownership)) != 0;) {
+        if (!hr_estimates_has_open_journal(core->estimates, member)) {
+            hr_estimates_open_journal(core->estimates, member);
+        }
     }
 }
 
@@ -205,7 +211,7 @@ static void note_cluster(struct hr_core *core, hr_ns now)
 static void review_region(struct hr_core *core, hr_ns now)
 {
     struct hr_core_settling *settling = &core->settling;
-    enum hr_backlog own = HR_BACKLOG_NONE;
+    enum hr_backlog own = settling->has_opened ? HR_BACKLOG_UNSTORED : HR_BACKLOG_NONE;
     for (uint32_t i = 0; i < core->slice.count; i++) {
         own = hr_max(own, hr_journal_backlog(core->all[i]->journal));
     }

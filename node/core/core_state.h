@@ -61,8 +61,9 @@ struct hr_core_settling {
     bool is_settled;
     bool has_backlog; /* a node that is in contact has something to deliver */
     hr_ns started_at, review_at, leave_at, last_since;
-    hr_ns unstored_since, opened_at; /* a journal has waited for its store; it was opened in the table. 0: no */
-    uint64_t changes;                /* of the marks, as of changed_at */
+    hr_ns unstored_since; /* a journal has waited for its store; 0: none does */
+    bool has_opened;      /* this run has opened it in the table of marks */
+    uint64_t changes;     /* of the marks, as of changed_at */
     hr_ns changed_at;
 };
 

@@ -21,6 +21,7 @@
 #include "gossip/message/outbox.h"
 #include "gossip/swim/member.h"
 #include "limiter/decide/part.h"
+#include "region/backlog.h"
 #include "region/fallback/executed.h"
 #include "region/fallback/id_table.h"
 #include "region/place.h"
@@ -170,9 +171,6 @@ HR_MUST enum hr_err hr_journal_restore(struct hr_journal *journal, const struct 
                                        int64_t elapsed_ns, struct hr_now now);
 
 /* --- status --- */
-
-/* What a journal may still do to counters. Each includes the one before it. On the wire: never renumbered. */
-enum hr_backlog { HR_BACKLOG_NONE, HR_BACKLOG_CHANGES, HR_BACKLOG_CHARGES };
 
 enum hr_backlog hr_journal_backlog(const struct hr_journal *journal);
 

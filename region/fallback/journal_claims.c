@@ -73,9 +73,10 @@ static bool is_vacated(const struct hr_journal *journal, struct hr_id128 marked)
 
 /* Turns the item into its verdict. False: there is none yet. A remembered denial has charged nothing, so a claim wins
  * against it. An answer is stored only after its marker, or a resent claim would take its own answer for an earlier
- * admission. */
-static bool serve(struct hr_journal *journal, struct hr_journal_item *item, bool has_answer, hr_ns now)
+ * admission. `from` is 0 for this worker's own claim. */
+static bool serve(struct hr_journal *journal, struct hr_journal_item *item, uint64_t from, hr_ns now)
 {
+    const bool has_answer = from != 0;
     const struct hr_request_id id = {item->id, item->counter.id, item->ttl_ms};
     struct hr_span found;
     struct hr_id128 winner;
@@ -86,7 +87,8 @@ static bool serve(struct hr_journal *journal, struct hr_journal_item *item, bool
     journal->has_served = true;
     bool is_first = err != HR_OK || (found.bytes > 0 && !hr_is_admission(found));
     if (find_marker(journal, id.key, now, &winner)) {
-        is_first = hr_id128_equal(winner, item->ticket) || (has_answer && is_vacated(journal, winner)) ||
+        const bool has_doubts = has_answer && hr_journal_level_of(journal, from) >= HR_LEVEL_JOURNAL;
+        is_first = hr_id128_equal(winner, item->ticket) || (has_doubts && is_vacated(journal, winner)) ||
                    hr_defect(CLAIM_TWICE);
     } else if (is_first && mark(journal, &id, item->ticket, now) && has_answer && !hr_defect(CLAIM_FORGETS)) {
         (void)store(journal, id.key, &id, item->answer, now);
@@ -187,7 +189,7 @@ void hr_claim_step(struct hr_journal *journal, struct hr_journal_entry *entry, s
         end_claim(journal, entry, HR_MAYBE_EXECUTED, now);
     } else if (owner.kind == HR_PLACE_AT) {
         hr_journal_send(journal, entry, owner.member, &item, now.steady);
-    } else if (serve(journal, &item, false, now.steady)) {
+    } else if (serve(journal, &item, 0, now.steady)) {
         end_claim(journal, entry, verdict_of(&item), now);
     }
 }
@@ -195,7 +197,7 @@ void hr_claim_step(struct hr_journal *journal, struct hr_journal_entry *entry, s
 void hr_claim_receive(struct hr_journal *journal, uint64_t from, struct hr_journal_item *item, struct hr_now now)
 {
     struct hr_journal_entry *entry = hr_journal_find_entry(journal, item->ticket);
-    if (item->verb == HR_JOURNAL_CLAIM && serve(journal, item, true, now.steady)) {
+    if (item->verb == HR_JOURNAL_CLAIM && serve(journal, item, from, now.steady)) {
         hr_journal_queue(journal, from, item);
     } else if (item->verb != HR_JOURNAL_CLAIM && is_claim(entry)) {
         end_claim(journal, entry, verdict_of(item), now);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/feature_level.h"
+#include "region/backlog.h"
 
 #define WINDOW_HEARTBEATS 10
 
@@ -57,6 +58,7 @@ static void note_status(struct hr_heartbeats *heartbeats, struct hr_peer *peer, 
     peer->hears = heartbeat->hears;
     peer->is_leaving = heartbeat->is_leaving;
     peer->is_stuck = heartbeat->is_stuck;
+    peer->is_newly_unstored |= heartbeat->backlog == HR_BACKLOG_UNSTORED && peer->backlog != HR_BACKLOG_UNSTORED;
     peer->backlog = heartbeat->backlog;
     peer->is_mute = heartbeat->is_mute;
     peer->has_lease = heartbeat->has_lease;

@@ -217,12 +217,16 @@ struct hr_unsettled {
     bool is_cut_off;        /* this node was replaced, or lacks a majority although the others have not stopped */
     bool is_merging;        /* a node has counters of partitions that it has lost */
     bool is_back;           /* this node is in the map, has an ownership lease, and has no such counters */
-    hr_ns heard_at;         /* a majority has received this node's heartbeats until then; negative: none has */
+    bool has_lease;         /* an ownership lease */
+    bool is_backlog_known;  /* a node that keeps marks has heard of this node's backlog, or there is no other node */
     uint64_t first_version; /* of the first map that it has adopted since its start; 0: none */
 };
 
 /* `backlog` is this node's own, for its heartbeats. O(nodes). */
 struct hr_unsettled hr_ownership_unsettled(struct hr_ownership *ownership, uint8_t backlog, hr_ns now);
+
+/* Returns each member once that has begun to report HR_BACKLOG_UNSTORED; then 0. O(nodes). */
+uint64_t hr_ownership_take_unstored(struct hr_ownership *ownership);
 
 /* How the node's wall clock differs from its region's. */
 struct hr_clock_doubt {

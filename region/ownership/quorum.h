@@ -46,7 +46,7 @@ struct hr_heartbeat {
     bool has_lease;               /* under that map, so it can answer for what it receives */
     bool is_recovering;           /* protocol level 1: it wants no partitions or copies yet (recovery.h) */
     bool is_discovering;          /* protocol level 1: no region should be founded yet (discovery.h) */
-    uint8_t backlog;              /* protocol level 4: what its journals hold (region/fallback/journal.h) */
+    uint8_t backlog;              /* protocol level 4: enum hr_backlog */
     uint64_t granted_boot;        /* of the receiver; 0: nothing was granted */
     hr_ns granted;                /* the receiver's stamp */
     uint64_t cluster_id, version; /* of the sender's partition map; 0: it has none */

@@ -1,3 +1,4 @@
+#include "base/feature_level.h"
 #include "region/ownership/ownership_state.h"
 
 struct hr_unsettled hr_ownership_unsettled(struct hr_ownership *ownership, uint8_t backlog, hr_ns now)
@@ -9,11 +10,13 @@ struct hr_unsettled hr_ownership_unsettled(struct hr_ownership *ownership, uint8
         .is_cut_off = is_merging,
         .is_merging = is_merging,
         .is_back = view->self != HR_NODE_NONE && hr_grants_has_lease(&ownership->grants, now) && !is_merging,
-        .heard_at = hr_grants_has_lease(&ownership->grants, now) ? ownership->grants.lease_until - HR_LEASE_NS : -1,
+        .has_lease = hr_grants_has_lease(&ownership->grants, now),
+        .is_backlog_known = (hr_partition_map_all(&view->map) & ~view->gone) == hr_node_bit(view->self),
         .first_version = view->first_version,
     };
     if (backlog > view->backlog) {
         hr_view_hurry_heartbeats(view);
+        view->backlog_since = now;
         ownership->deadline = 0;
     }
     view->backlog = backlog;
@@ -22,11 +25,25 @@ struct hr_unsettled hr_ownership_unsettled(struct hr_ownership *ownership, uint8
             unsettled.backlog = peer->backlog > unsettled.backlog ? peer->backlog : unsettled.backlog;
             unsettled.is_merging |= peer->is_recovering;
         }
+        unsettled.is_backlog_known |= peer->node != HR_NODE_NONE && hr_view_level(view, peer) >= HR_LEVEL_JOURNAL &&
+                                      ownership->grants.peers[peer->slot].acked > view->backlog_since;
         const bool is_silent = peer->node != HR_NODE_NONE && !peer->has_left && !hr_peer_is_in_contact(peer, now);
         unsettled.has_silent |= is_silent;
         unsettled.is_cut_off |= is_silent && !peer->is_leaving && !hr_ownership_has_majority(ownership, now);
     }
     return unsettled;
+}
+
+uint64_t hr_ownership_take_unstored(struct hr_ownership *ownership)
+{
+    struct hr_view *view = &ownership->view;
+    for (struct hr_peer *peer = view->peers; peer < view->peers + view->peer_count; peer++) {
+        if (peer->is_newly_unstored) {
+            peer->is_newly_unstored = false;
+            return peer->id;
+        }
+    }
+    return 0;
 }
 
 bool hr_ownership_may_hold(const struct hr_ownership *ownership, uint32_t partition)

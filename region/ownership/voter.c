@@ -32,13 +32,13 @@ void hr_voter_push_map(struct hr_voter *voter, struct hr_peer *peer, hr_ns now)
 }
 
 /* True if no ballot can have been won, or can still be won, with a vote that this node cast before its start: every
- * other node has been heard for longer than a ballot lasts, and still has the current map. A node that is a majority by
- * itself need not wait for that, because it is the only voter that counts. */
+ * other node has been heard for longer than a ballot lasts, has the current map and no open vote. A node that is a
+ * majority by itself need not wait for that, because it is the only voter that counts. */
 static bool are_old_votes_void(const struct hr_view *view)
 {
     hr_node_set open = hr_partition_map_all(&view->map) & ~view->gone & ~hr_node_bit(view->self);
     for (const struct hr_peer *peer = view->peers; peer < view->peers + view->peer_count; peer++) {
-        if (hr_view_is_shared(view, peer) && peer->heard_at - peer->met_at >= BALLOT_OVER_NS) {
+        if (hr_view_is_shared(view, peer) && !peer->is_stuck && peer->heard_at - peer->met_at >= BALLOT_OVER_NS) {
             open &= ~hr_node_bit(peer->node);
         }
     }

@@ -37,6 +37,7 @@ struct hr_peer {
     hr_node_set hears;
     bool is_leaving, is_stuck, is_mute, has_lease, has_held, is_recovering, is_discovering;
     uint8_t backlog;
+    bool is_newly_unstored; /* its backlog has become HR_BACKLOG_UNSTORED, and the node has not taken note yet */
     uint8_t held[HR_PARTITION_SET_BYTES];
 };
 
@@ -47,6 +48,7 @@ struct hr_view {
     uint8_t self; /* index in the map, or HR_NODE_NONE */
     bool is_leaving;
     uint8_t backlog;        /* for its heartbeats */
+    hr_ns backlog_since;    /* when that last rose */
     uint64_t first_version; /* of the first map that it has adopted in this run; 0: none */
     bool has_lost_store;    /* the map names it as a holder of counters that it does not have (adoption.c) */
     bool is_behind;         /* see hr_ownership_set_behind */
