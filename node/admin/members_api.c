@@ -1,3 +1,5 @@
+#include <stdio.h>
+
 #include "base/assert.h"
 #include "node/admin/admin.h"
 
@@ -66,9 +68,40 @@ void hr_members_api_list(struct hr_control *control, const struct hr_params *par
     hr_pack_members(out, control->cluster == NULL ? &alone : control->cluster, params->partitions);
 }
 
+/* A removal cannot be undone. A node that is starting or cut off cannot tell whether another region runs. */
+static bool refuse_removal(const struct hr_core *first, struct hr_span region, uint64_t msgid, hr_ns now,
+                           struct hr_packer *out)
+{
+    const struct hr_members *members = hr_core_members(first);
+    if (hr_core_caps(first) == NULL || hr_span_equal(hr_span_of(members->all[members->self].region), region)) {
+        return false; /* there is no such other region */
+    }
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct hr_member *member = &members->all[i];
+        if (hr_member_is_live(member) && hr_span_equal(hr_span_of(member->region), region)) {
+            char text[2 * HR_MEMBER_NAME_BYTES_MAX + 160];
+            (void)snprintf(text, sizeof(text),
+                           "the region %s is not lost: its node %s is %s. Stop its nodes, and wait until headroom "
+                           "members shows none alive or suspect",
+                           member->region, member->name, hr_member_state_name(member->state));
+            hr_pack_failure(out, msgid, HR_CODE_INVALID_ARGUMENT, text);
+            return true;
+        }
+    }
+    if (hr_core_wait_reason(first) != HR_WAIT_NONE || !hr_ownership_has_majority(hr_core_ownership(first), now)) {
+        hr_pack_failure(out, msgid, HR_CODE_UNAVAILABLE,
+                        "this node is not part of a majority of its region, so it cannot tell whether another is lost");
+        return true;
+    }
+    return false;
+}
+
 void hr_members_api_remove_region(struct hr_control *control, const struct hr_params *params, uint64_t msgid,
                                   struct hr_now now, struct hr_packer *out)
 {
+    if (refuse_removal(control->cores[0], params->name, msgid, now.steady, out)) {
+        return;
+    }
     enum hr_err err = hr_core_remove_region(control->cores[0], params->name, now);
     if (err == HR_E_NOT_FOUND) {
         hr_pack_failure(out, msgid, HR_CODE_NOT_FOUND, "there is no other region of that name");

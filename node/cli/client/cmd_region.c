@@ -10,7 +10,8 @@ static const struct hr_help help = {
               "Removes a permanently lost region: the others get its share of the global caps, and changes\n"
               "no longer wait for it. Stop all of its nodes first. What they have admitted from that share\n"
               "without reporting it, or still admit, comes on top of every strict cap.\n",
-    .after = "Exit status: 0 done, 2 wrong usage, or no such other region, 3 the node did not answer.\n",
+    .after = "Exit status: 0 done, 2 wrong usage, no such other region, or one of its nodes is alive,\n"
+             "3 the node did not answer, or has no majority.\n",
     .subcommands = "remove",
 };
 

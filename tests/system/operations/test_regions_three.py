@@ -3,6 +3,7 @@ import customers
 import deployment
 import region_steps
 import runbook
+from deployment import cluster
 
 
 def with_third(block):
@@ -47,8 +48,12 @@ class Three(deployment.Case):
         where, people = self.start()
         us, za, _ = where.nodes
         region_steps.assert_remainders(people)
+        with self.assertRaisesRegex(deployment.CommandFailed, "(?s)status 2 .*region us is not lost: its node us-1 is"):
+            za.follow(remove)
+        self.assertEqual([region["removed"] for region in za.ask("status")["caps"]["regions"]], [False, False])
         us.kill()
         with people.load():
+            cluster.until("us-1 is dead", lambda: where.states(za)["us-1"] == "dead")
             za.follow(remove)
             za.follow(wait)
         region_steps.assert_only_told_to_retry(people)
@@ -56,6 +61,12 @@ class Three(deployment.Case):
             if kind == "strict":  # what the lost region admitted from its own share is not known
                 people.spent[kind, customer, None] -= customers.QUOTA // 2 // 3
         people.count()
+
+    def test_a_node_without_a_majority_removes_no_region(self):
+        remove, _ = runbook.blocks("regions", "Remove a lost region")
+        last = self.deploy(customers.LIMITS, us=1, za=2).nodes[-1].start()
+        with self.assertRaisesRegex(deployment.CommandFailed, "(?s)status 3 .*cannot tell whether another is lost"):
+            last.follow(remove)
 
 
 if __name__ == "__main__":

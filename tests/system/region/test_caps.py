@@ -199,6 +199,8 @@ class Caps(case.Case):
                    f"{node.host}:{node.rpc_port}"]
         refused = subprocess.run(command, capture_output=True, text=True, check=False)
         self.assertEqual(refused.returncode, 2, refused.stderr)  # without --lost
+        regions.cluster.until("us is dead", lambda: all(
+            member["state"] == "dead" for member in node.ask("members")["members"] if member["region"] == "us"))
         done = subprocess.run(command + ["--lost"], capture_output=True, text=True, check=False)
         self.assertEqual(done.returncode, 0, done.stderr)
         self.settle_epoch(world, 102, left)  # the lower cap, then the weights without us, which count 100
