@@ -144,6 +144,8 @@ static void cluster_turn(struct hr_daemon *daemon, struct hr_now now)
         struct hr_core_search search = hr_seeds_search(&daemon->draft.seeds, hr_swim_members(swim));
         search.tls_failures = hr_worker_traffic(daemon->control.workers[0]).tls_failures;
         hr_core_note_search(daemon->control.cores[0], search);
+    } else if (!daemon->has_saved_region) {
+        daemon->has_saved_region = hr_region_mark_save(&daemon->control);
     }
     review_cleartext(daemon);
     if (daemon->draft.seeds.resolved_count < daemon->config->join_count && uptime < HR_SEEDS_LOOKUP_NS_MAX &&

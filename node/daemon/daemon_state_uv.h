@@ -64,6 +64,7 @@ struct hr_daemon {
     struct hr_readiness_log readiness_log;
     uint64_t cleartext_view; /* the membership view for which doors.refuses_clear_peers was set */
     struct hr_version_gate gate;
+    bool has_saved_region;
 };
 
 /* Loads the limits, opens the store and restores the cores: all that must exist before a request can be answered.

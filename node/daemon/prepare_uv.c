@@ -212,6 +212,7 @@ bool hr_daemon_prepare(struct hr_daemon *daemon, struct hr_problem *ret_problem)
     if (!has_secret || !hr_accepted_limits_open(&daemon->control, daemon->data.path, &copy, ret_problem) ||
         !preflight(daemon, ret_problem) || !load_doors(daemon, ret_problem) ||
         !hr_data_folder_open_store(&daemon->data, &daemon->control, store_done, daemon, ret_problem) ||
+        !hr_region_mark_check(&daemon->control, ret_problem) ||
         !hr_data_folder_check_secret(&daemon->data, &daemon->control, ret_problem) ||
         !hr_restore_limits(&restore, ret_problem) ||
         (copy == HR_ACCEPTED_DIFFERS &&

@@ -10,6 +10,7 @@ replicas: 3
 
 # --- regions ---
 
+# It cannot be changed later: the pods would refuse their volumes.
 region: local
 # The same in all regions: the cluster's name, and every region with its weight, as {eu: {weight: 2}, us: {weight: 1}}.
 clusterName: headroom

@@ -140,6 +140,20 @@ void hr_lease_order_sort(struct hr_lease_order *order);
 /* Frees the leases and leaves `order` empty. */
 void hr_lease_order_free(struct hr_lease_order *order);
 
+/* --- region_mark.c ---
+ * Region mark: the region in which a store's node has been ready.
+ *
+ * A node's id derives from its region. Under another one it is no member of its stored partition map, and would wait
+ * for a majority for ever. The mark is saved only when the node is ready, so a wrong name can be corrected until then.
+ * A standalone node neither saves it nor is bound by it.
+ * Thread: one at a time; while the node serves, the first worker's. */
+
+/* False: the store is marked with another region than node.region, or cannot be read. */
+bool hr_region_mark_check(const struct hr_control *control, struct hr_problem *ret_problem);
+
+/* Queues the mark, and does not wait for the disk. False: the queue is full. */
+bool hr_region_mark_save(struct hr_control *control);
+
 /* --- restore.c ---
  * Restore: loads the store's records into the catalog and the cores at start.
  *

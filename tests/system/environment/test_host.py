@@ -43,6 +43,26 @@ class Host(case.Case):
         os.remove(self.node.cluster.secret_file)
         self.assert_noted("cluster.secret_file cannot be read here")
 
+    def spend_and_stop(self):
+        self.node.cluster.start()
+        cluster.until("it is ready", lambda: self.node.ask("status")["ready"])
+        self.node.ask("check", attributes={"user": "ann"}, cost=40)
+        self.node.stop()
+
+    def test_another_region_is_refused_once_the_node_has_been_ready(self):
+        self.node.write(region="typo", join=[f"tcp://{self.node.host}:1"])
+        self.assertFalse(self.node.start().ask("status")["ready"])
+        self.node.stop()
+        self.node.write()
+        self.spend_and_stop()
+        self.node.write(region="us")
+        result = run("headroomd", "--config", self.node.file)
+        self.assertIn("node.region is us, but the store belongs to region eu", result.stderr)
+        self.assertEqual(result.returncode, 2)
+        self.node.write()
+        self.node.cluster.start()
+        self.assertEqual(case.remaining(self.node, {"user": "ann"}), 60)
+
     def test_a_name_for_http_is_refused(self):
         fixtures.edit(self.node, "listen: {", 'listen: {http: "localhost:7402", ')
         self.assert_refused("expected a numeric address for http")
