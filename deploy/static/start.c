@@ -39,6 +39,9 @@ __attribute__((constructor)) static void start(void)
 #ifdef __GLIBC__
     /* These two are built in. Others in nsswitch.conf would be loaded from the machine, with a second C library. */
     (void)__nss_configure_lookup("hosts", "files dns");
+    (void)__nss_configure_lookup("passwd", "files");
+    (void)__nss_configure_lookup("group", "files");
+    (void)__nss_configure_lookup("initgroups", "files");
 #endif
     find_time_zones();
     find_ca_certificates();

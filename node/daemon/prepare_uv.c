@@ -50,6 +50,20 @@ static void store_done(void *user, const struct hr_store_result *results, size_t
     }
 }
 
+static bool open_store(struct hr_daemon *daemon, struct hr_problem *problem)
+{
+    bool is_abandoned = false;
+    bool is_open = hr_data_folder_open_store(&daemon->data, &daemon->control, store_done, daemon, problem) &&
+                   hr_region_mark_check(&daemon->control, problem) &&
+                   hr_data_folder_check_secret(&daemon->data, &daemon->control, &is_abandoned, problem);
+    if (is_abandoned) {
+        hr_control_log(&daemon->control, HR_LOG_WARN, "secret_changed",
+                       HR_LOG_FIELDS(hr_log_text("what", hr_span_of("all counters start from zero")),
+                                     hr_log_text("where", hr_span_of(daemon->config->secret_file))));
+    }
+    return is_open;
+}
+
 /* --- the cores --- */
 
 /* A counter costs one cache miss, and should not cost a TLB miss too. The pools are mostly empty, and huge pages would
@@ -210,10 +224,7 @@ bool hr_daemon_prepare(struct hr_daemon *daemon, struct hr_problem *ret_problem)
     hr_restore_init(&restore, &daemon->control, daemon->data.path);
     enum hr_accepted_copy copy = HR_ACCEPTED_NONE;
     if (!has_secret || !hr_accepted_limits_open(&daemon->control, daemon->data.path, &copy, ret_problem) ||
-        !preflight(daemon, ret_problem) || !load_doors(daemon, ret_problem) ||
-        !hr_data_folder_open_store(&daemon->data, &daemon->control, store_done, daemon, ret_problem) ||
-        !hr_region_mark_check(&daemon->control, ret_problem) ||
-        !hr_data_folder_check_secret(&daemon->data, &daemon->control, ret_problem) ||
+        !preflight(daemon, ret_problem) || !load_doors(daemon, ret_problem) || !open_store(daemon, ret_problem) ||
         !hr_restore_limits(&restore, ret_problem) ||
         (copy == HR_ACCEPTED_DIFFERS &&
          !hr_accepted_limits_switch(&daemon->control, daemon->data.path, !daemon->is_dev, ret_problem)) ||

@@ -15,6 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "base/minmax.h"
 #include "base/units.h"
 #include "storage/format/identity.h"
@@ -53,6 +54,7 @@ struct lmdb_store {
     hr_store_done *done;
     void *user;
     int dir_fd, lock_fd;
+    unsigned env_flags; /* besides MDB_NOTLS */
 
     /* Held by whoever reads in the environment, or replaces it; only the thread that commits replaces it. */
     pthread_mutex_t env_lock;
@@ -117,7 +119,7 @@ static int open_env(struct lmdb_store *store, uint64_t map_bytes)
     }
     rc = mdb_env_set_mapsize(env, map_bytes);
     if (rc == 0) {
-        rc = mdb_env_open(env, store->dir, MDB_NOTLS, 0600);
+        rc = mdb_env_open(env, store->dir, MDB_NOTLS | store->env_flags, 0600);
     }
     if (rc == 0) {
         rc = open_dbi(env, &store->dbi);
@@ -363,6 +365,7 @@ static bool enqueue(struct queue *queue, uint64_t ticket, const struct hr_store_
 static enum hr_err commit(struct hr_store *base, uint64_t ticket, const struct hr_store_batch *batch)
 {
     struct lmdb_store *store = (struct lmdb_store *)base;
+    hr_assert((store->env_flags & MDB_RDONLY) == 0);
     (void)pthread_mutex_lock(&store->queue_lock);
     bool has_room = enqueue(store->filling, ticket, batch);
     (void)pthread_cond_broadcast(&store->queue_changed);
@@ -557,17 +560,17 @@ static enum hr_err open_identity(const struct lmdb_store *store, const struct hr
     return err;
 }
 
-static enum hr_err open_data(struct lmdb_store *store, uint64_t map_bytes_start, uint64_t data_bytes,
+static enum hr_err open_data(struct lmdb_store *store, uint64_t map_bytes, bool checks_pages,
                              struct hr_store_problem *problem)
 {
-    enum hr_err err = hr_store_check_lmdb(store->dir);
+    enum hr_err err = checks_pages ? hr_store_check_lmdb(store->dir) : HR_OK;
     if (err == HR_E_CORRUPT) {
         return refuse_rc(store, problem, MDB_CORRUPTED);
     }
     if (err != HR_OK) {
         return refuse(problem, err, "%s: the store could not be checked for damage", store->dir);
     }
-    int rc = open_env(store, hr_max(data_bytes, map_bytes_start));
+    int rc = open_env(store, map_bytes);
     return rc == 0 ? HR_OK : refuse_rc(store, problem, rc);
 }
 
@@ -613,11 +616,27 @@ static int start_thread(struct lmdb_store *store)
     return rc;
 }
 
-static enum hr_err start(struct lmdb_store *store, const struct hr_store_lmdb_options *options,
-                         struct hr_store_problem *problem)
+/* A process that has the store open holds a lock on the first byte of LMDB's table of readers. It has checked the
+ * pages, and changes them meanwhile. A missing table is not made, because it might get the wrong owner. */
+static enum hr_err open_to_read(struct lmdb_store *store, struct hr_store_problem *problem)
 {
-    struct hr_saved_identity identity = {HR_STORE_FORMAT, options->cluster, options->node};
-    uint64_t map_bytes_start = options->map_bytes_start != 0 ? options->map_bytes_start : HR_STORE_MAP_BYTES_START;
+    struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET, .l_len = 1};
+    store->dir_fd = open(store->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int fd = store->dir_fd < 0 ? -1 : openat(store->dir_fd, READERS_NAME, O_RDONLY | O_CLOEXEC);
+    if (fd < 0 && errno != ENOENT) {
+        return refuse_rc(store, problem, errno);
+    }
+    bool is_in_use = fd >= 0 && fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+    if (fd >= 0) {
+        (void)close(fd); /* it was only read */
+    }
+    store->env_flags = MDB_RDONLY | (fd < 0 ? MDB_NOLOCK : 0);
+    return open_data(store, 0, !is_in_use, problem); /* 0: the map is as large as the writer's */
+}
+
+static enum hr_err open_to_write(struct lmdb_store *store, const struct hr_saved_identity *identity,
+                                 uint64_t map_bytes_start, struct hr_store_problem *problem)
+{
     if (map_bytes_start > store->map_bytes_max) {
         map_bytes_start = store->map_bytes_max;
     }
@@ -628,19 +647,28 @@ static enum hr_err start(struct lmdb_store *store, const struct hr_store_lmdb_op
     uint64_t data_bytes;
     int rc = reserve_readers(store);
     if (rc == 0) {
-        rc = find_or_make_data(store, &identity, &data_bytes);
+        rc = find_or_make_data(store, identity, &data_bytes);
     }
     if (rc != 0) {
         return refuse_rc(store, problem, rc);
     }
-    err = open_data(store, map_bytes_start, data_bytes, problem);
+    return open_data(store, hr_max(data_bytes, map_bytes_start), true, problem);
+}
+
+static enum hr_err start(struct lmdb_store *store, const struct hr_store_lmdb_options *options,
+                         struct hr_store_problem *problem)
+{
+    struct hr_saved_identity identity = {HR_STORE_FORMAT, options->cluster, options->node};
+    uint64_t map_bytes_start = options->map_bytes_start != 0 ? options->map_bytes_start : HR_STORE_MAP_BYTES_START;
+    enum hr_err err = options->is_read_only ? open_to_read(store, problem)
+                                            : open_to_write(store, &identity, map_bytes_start, problem);
     if (err == HR_OK) {
         err = open_identity(store, &identity, problem);
     }
     if (err != HR_OK) {
         return err;
     }
-    rc = start_thread(store);
+    int rc = start_thread(store);
     return rc == 0 ? HR_OK : refuse_rc(store, problem, rc);
 }
 

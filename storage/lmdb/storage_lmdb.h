@@ -25,6 +25,7 @@ struct hr_store_lmdb_options {
     uint64_t map_bytes_max;       /* 0: HR_STORE_MAP_BYTES_MAX. Address space, and the bound of the file */
     hr_store_done *done;
     void *user;
+    bool is_read_only; /* the store must exist, and another process may have it open. Nothing may be committed */
 };
 
 /* One line for the operator. */

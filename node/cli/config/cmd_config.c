@@ -13,6 +13,7 @@
 #include "node/admin/limits/limits.h"
 #include "node/cli/commands.h"
 #include "node/cli/config/limit_paths.h"
+#include "node/cli/config/own_machine.h"
 #include "node/config/doc/env_doc.h"
 #include "node/config/limits/limits.h"
 #include "node/config/limits/limits_yaml.h"
@@ -34,6 +35,8 @@ static const struct hr_help help = {
               "shard_by would let one node decide a check, instead of several.\n"
               "With a node file, the limits are also held against those that the node last accepted, if its\n"
               "data folder is here. For a limits file alone, `headroom limits diff` asks a running node.\n"
+              "If the node's store is here, the secret and the region must be the store's, and every file\n"
+              "must be readable: root reads them as the user who owns the store.\n"
               "FILE may also be a folder with a node.yaml, or a folder or file of envoyproxy/ratelimit.\n",
     .after = "Exit status: 0 valid, 2 invalid or unreadable.\n",
     .subcommands = "check",
@@ -263,7 +266,32 @@ static void print_node(const struct hr_node_config *config, const char *path, co
     print_notes(notes);
 }
 
-/* The node file may be meant for another machine or user, so files that cannot be read are only noted. */
+static bool is_readable(const char *path, struct hr_problem *problem)
+{
+    return path[0] == '\0' || access(path, R_OK) == 0 || hr_problem_errno(problem, path, "cannot open the file");
+}
+
+static bool is_tls_readable(const struct hr_tls_config *files, struct hr_problem *problem)
+{
+    return is_readable(files->ca, problem) && is_readable(files->certificate, problem) &&
+           is_readable(files->key, problem);
+}
+
+/* For the node's own machine, where a file that cannot be read would fail the start. */
+static bool are_readable(const char *path, const struct hr_node_config *config, struct hr_problem *problem)
+{
+    bool are_all = is_readable(path, problem) && is_readable(config->secret_file, problem) &&
+                   is_readable(config->tokens_file, problem) && is_tls_readable(&config->tls, problem);
+    for (uint32_t i = 0; i < config->auth_key_count; i++) {
+        are_all = are_all && is_readable(config->auth_key_files[i], problem);
+    }
+    for (enum hr_door door = 0; door < HR_DOOR_COUNT; door++) {
+        are_all = are_all && is_tls_readable(&config->door_tls[door], problem);
+    }
+    return are_all;
+}
+
+/* Elsewhere the node file may be meant for another machine or user, so files that cannot be read are only noted. */
 static bool check_keys(const struct hr_node_config *config, struct hr_notes *notes, struct hr_problem *problem)
 {
     const struct hr_tls_config *tls = &config->tls;
@@ -321,8 +349,11 @@ static int check_node(const char *path, bool is_json)
     struct hr_problem problem;
     static struct hr_node_config config;
     struct hr_notes notes = {.count = 0};
+    struct hr_own_machine machine = {.has_store = false};
     if (!hr_node_config_load(path, &config, &problem) || !hr_preflight_addresses(&config, &problem) ||
-        !check_keys(&config, &notes, &problem)) {
+        !hr_own_machine_check(&config, &notes, &machine, &problem) ||
+        (machine.has_store && !are_readable(path, &config, &problem)) || !check_keys(&config, &notes, &problem)) {
+        hr_own_machine_explain(&machine, &problem);
         return hr_cmd_fail(&problem);
     }
     note_doubt(&notes, hr_node_config_doubt(&config));
@@ -336,6 +367,8 @@ static int check_node(const char *path, bool is_json)
         print_node_json(&config, limits, &notes);
     } else if (is_valid) {
         print_node(&config, path, limits, envoy, &notes);
+    } else {
+        hr_own_machine_explain(&machine, &problem);
     }
     hr_limits_file_free(limits);
     return is_valid ? HR_EXIT_DONE : hr_cmd_fail(&problem);

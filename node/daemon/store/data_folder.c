@@ -38,6 +38,7 @@ bool hr_data_folder_open_store(const struct hr_data_folder *folder, struct hr_co
         .map_bytes_max = control->config->map_bytes_max,
         .done = done,
         .user = user,
+        .is_read_only = folder->is_read_only,
     };
     if (hr_store_lmdb_open(&options, &control->store, &store_problem) == HR_OK) {
         return true;
@@ -67,7 +68,7 @@ bool hr_data_folder_load_secret(struct hr_data_folder *folder, const struct hr_c
 }
 
 bool hr_data_folder_check_secret(const struct hr_data_folder *folder, const struct hr_control *control,
-                                 struct hr_problem *problem)
+                                 bool *ret_is_abandoned, struct hr_problem *problem)
 {
     struct hr_stored_secret stored;
     enum hr_err err = hr_secret_mark_read(control->store, &folder->secret, &stored);
@@ -94,9 +95,7 @@ bool hr_data_folder_check_secret(const struct hr_data_folder *folder, const stru
         hr_problem_where(problem, "%s", control->config->secret_file);
         return false;
     }
-    hr_control_log(control, HR_LOG_WARN, "secret_changed",
-                   HR_LOG_FIELDS(hr_log_text("what", hr_span_of("all counters start from zero")),
-                                 hr_log_text("where", hr_span_of(control->config->secret_file))));
+    *ret_is_abandoned = true;
     return true;
 }
 

@@ -26,6 +26,7 @@
 struct hr_data_folder {
     char path[HR_CONFIG_PATH_BYTES_MAX + 1];
     bool is_temporary; /* to be removed at exit */
+    bool is_read_only; /* as in hr_store_lmdb_options */
     struct hr_hash_key secret;
 };
 
@@ -42,9 +43,9 @@ bool hr_data_folder_load_secret(struct hr_data_folder *folder, const struct hr_c
                                 struct hr_problem *problem);
 
 /* Compares the secret with the store's. A mismatch is an error, unless the node file names the secret and either the
- * store is unused or cluster.abandon_secret gives it up. */
+ * store is unused or cluster.abandon_secret gives it up. Only the latter sets *ret_is_abandoned. */
 bool hr_data_folder_check_secret(const struct hr_data_folder *folder, const struct hr_control *control,
-                                 struct hr_problem *problem);
+                                 bool *ret_is_abandoned, struct hr_problem *problem);
 
 void hr_data_folder_remove(const struct hr_data_folder *folder);
 

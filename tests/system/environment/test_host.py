@@ -1,7 +1,12 @@
 """A node and its host: files that `config check` must refuse, processors, and the service manager."""
 import os
+import pwd
+import re
+import shutil
 import socket
 import subprocess
+import tempfile
+import unittest
 import urllib.request
 
 import case
@@ -56,12 +61,51 @@ class Host(case.Case):
         self.node.write()
         self.spend_and_stop()
         self.node.write(region="us")
-        result = run("headroomd", "--config", self.node.file)
-        self.assertIn("node.region is us, but the store belongs to region eu", result.stderr)
-        self.assertEqual(result.returncode, 2)
+        self.assert_refused("node.region is us, but the store belongs to region eu")
         self.node.write()
         self.node.cluster.start()
         self.assertEqual(case.remaining(self.node, {"user": "ann"}), 60)
+
+    def test_a_secret_that_the_store_refuses_fails_the_check_of_a_running_node_too(self):
+        self.spend_and_stop()
+        self.node.start()
+        self.assertNotIn("note:", run("headroom", "config", "check", self.node.file).stdout)
+        cluster.write_secret(self.node.cluster.secret_file)
+        result = run("headroom", "config", "check", self.node.file)
+        self.assertEqual(result.returncode, 2)
+        abandon = re.search(r"written with another secret.*cluster\.(abandon_secret: \w+)", result.stderr)[1]
+        self.node.stop()
+        self.assert_refused("written with another secret")
+        fixtures.edit(self.node, "secret_file:", f"{abandon}, secret_file:")
+        os.remove(f"{self.node.data}/store/lock.mdb")
+        self.assert_noted("cluster.abandon_secret gives up the store's secret")
+        self.assertNotIn("lock.mdb", os.listdir(f"{self.node.data}/store"))
+
+        os.remove(self.node.cluster.secret_file)
+        self.assert_refused("cannot open the secret")
+        fixtures.edit(self.node, "name: n1", "name: n2")
+        self.assert_noted("the store in node.data was not compared with this file: the store belongs to node n1")
+        os.truncate(f"{self.node.data}/store/data.mdb", 3 * 4096)
+        self.assert_noted("the store in node.data was not compared with this file: the store is damaged")
+
+    @unittest.skipUnless(os.geteuid() == 0, "needs root")
+    def test_root_reads_the_files_as_the_owner_of_the_store(self):
+        self.folder = self.enterContext(tempfile.TemporaryDirectory(dir="/tmp"))  # which any user may enter
+        self.node = self.region(fixtures.QUOTA, size=1).nodes[0]
+        fixtures.use_tls(self.node)
+        self.spend_and_stop()
+        subprocess.run(["chown", "-R", "nobody", self.folder], check=True)
+        self.assertEqual(run("headroom", "config", "check", self.node.file).returncode, 0)
+        for name in ("n1.key", "secret", "n1.yaml", "limits.yaml"):
+            path = os.path.join(self.node.cluster.folder, name)
+            shutil.chown(path, "root")
+            os.chmod(path, 0o600)
+            result = run("headroom", "config", "check", self.node.file)
+            self.assertIn(f"Permission denied for the user nobody, who owns the node's store ({path})", result.stderr)
+            self.assertEqual(result.returncode, 2)
+            shutil.chown(path, group=pwd.getpwnam("nobody").pw_gid)
+            os.chmod(path, 0o640)
+        self.assertEqual(run("headroom", "config", "check", self.node.file).returncode, 0)
 
     def test_a_name_for_http_is_refused(self):
         fixtures.edit(self.node, "listen: {", 'listen: {http: "localhost:7402", ')
