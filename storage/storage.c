@@ -15,6 +15,11 @@ enum hr_err hr_store_load(struct hr_store *store, enum hr_record_kind kind, hr_s
     return store->ops->load(store, kind, visit, user, ret_loaded);
 }
 
+uint64_t hr_store_busy_ns(const struct hr_store *store)
+{
+    return store->ops->busy_ns == NULL ? 0 : store->ops->busy_ns(store);
+}
+
 void hr_store_drain(struct hr_store *store)
 {
     store->ops->settle(store);

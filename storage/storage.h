@@ -67,6 +67,9 @@ HR_MUST enum hr_err hr_store_load(struct hr_store *store, enum hr_record_kind ki
 /* Returns when every ticket given so far has its result. */
 void hr_store_drain(struct hr_store *store);
 
+/* For how long the running transaction has lasted; 0: there is none. Any thread, and it never waits for the disk. */
+uint64_t hr_store_busy_ns(const struct hr_store *store);
+
 /* Settles, then frees the store. NULL is fine. */
 void hr_store_close(struct hr_store *store);
 
@@ -77,6 +80,7 @@ struct hr_store_ops {
                         struct hr_store_loaded *loaded);
     void (*settle)(struct hr_store *store);
     void (*close)(struct hr_store *store);
+    uint64_t (*busy_ns)(const struct hr_store *store); /* NULL: it has no disk */
 };
 
 struct hr_store {

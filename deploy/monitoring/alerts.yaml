@@ -194,6 +194,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot write to its disk."
           runbook: docs/operate/troubleshooting.md#the-disk-is-full
+      - alert: HeadroomStoreStalled
+        expr: headroom_store_stall_seconds > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} waits for a write to its disk that does not finish."
+          runbook: docs/operate/troubleshooting.md#the-disk-hangs
       - alert: HeadroomAuditEntriesLost
         expr: increase(headroom_audit_entries_total{result="lost"}[10m]) > 0
         labels: {severity: warning}

@@ -465,6 +465,21 @@ tests:
               summary: "a cannot write to its disk."
               runbook: docs/operate/troubleshooting.md#the-disk-is-full
 
+  - name: the disk hangs for 40 s
+    interval: 15s
+    input_series:
+      - {series: 'headroom_store_stall_seconds{job="h", instance="a"}', values: '0x6 10 25 40 0x10'}
+    alert_rule_test:
+      - {alertname: HeadroomStoreStalled, eval_time: 1m, exp_alerts: []}
+      - alertname: HeadroomStoreStalled
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: h, instance: a}
+            exp_annotations:
+              summary: "a waits for a write to its disk that does not finish."
+              runbook: docs/operate/troubleshooting.md#the-disk-hangs
+      - {alertname: HeadroomStoreStalled, eval_time: 3m, exp_alerts: []}
+
   - name: the decision log loses entries
     interval: 1m
     input_series:

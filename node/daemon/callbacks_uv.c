@@ -19,6 +19,8 @@
 /* Size of a batch with only the boot generation's record. */
 #define GENERATION_BYTES 256
 
+#define STALL_LOOK_NS (250 * HR_NS_PER_MS)
+
 /* --- any worker --- */
 
 static void answer(void *user, const struct hr_call *call, struct hr_now now, struct hr_packer *out)
@@ -179,11 +181,24 @@ static bool notify_ready(const char *address)
     return is_done;
 }
 
+/* The store's thread cannot report a write that hangs. */
+static void look_for_stall(struct hr_daemon *daemon, hr_ns now)
+{
+    if (now < daemon->stall_look_at) {
+        return;
+    }
+    daemon->stall_look_at = now + STALL_LOOK_NS;
+    if (hr_store_stall_ns(&daemon->control) > 0) {
+        hr_daemon_log_store(daemon, HR_STORE_STALL_TEXT);
+    }
+}
+
 static void turn_of_first(void *user, struct hr_now now)
 {
     turn_of_each(user, now);
     struct hr_daemon *daemon = ((struct hr_worker_thread *)user)->daemon;
     check_displacement(daemon, now);
+    look_for_stall(daemon, now.steady);
     if (!daemon->draft.core.is_alone) {
         cluster_turn(daemon, now);
     }

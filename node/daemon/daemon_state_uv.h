@@ -47,8 +47,9 @@ struct hr_daemon {
     struct hr_log log;
     struct hr_log_fd log_fd;
     struct hr_store_watch watch;
-    bool is_store_failing; /* as logged; this and the next are used by the store's thread */
+    bool is_store_failing; /* as logged; watch.mutex guards this and the next */
     hr_ns store_failed;    /* time of the last failure */
+    hr_ns stall_look_at;   /* when the first worker next looks for a write that hangs */
     struct hr_core_draft draft;
     uint64_t boot;
     uint32_t thread_count;
@@ -71,6 +72,10 @@ struct hr_daemon {
  * hr_daemon_unprepare frees them, also after a failure, once the store is closed and the workers are freed. */
 HR_MUST bool hr_daemon_prepare(struct hr_daemon *daemon, struct hr_problem *ret_problem);
 void hr_daemon_unprepare(struct hr_daemon *daemon);
+
+/* Logs when the store begins to fail, and when it has recovered. `fault` is NULL after a write that succeeded. Any
+ * thread. */
+void hr_daemon_log_store(struct hr_daemon *daemon, const char *fault);
 
 /* Sets the callbacks of a worker's config, and their user. */
 void hr_daemon_set_callbacks(struct hr_worker_thread *thread, struct hr_worker_config *config);

@@ -18,21 +18,22 @@
 
 /* --- the store --- */
 
-/* Runs on the store's thread. */
-static void log_store_health(struct hr_daemon *daemon, enum hr_err err)
+void hr_daemon_log_store(struct hr_daemon *daemon, const char *fault)
 {
+    uv_mutex_lock(&daemon->watch.mutex);
     hr_ns now = hr_clock_steady();
-    if (err == HR_OK && daemon->is_store_failing && now - daemon->store_failed >= STORE_CALM_NS) {
-        daemon->is_store_failing = false;
+    bool was_failing = daemon->is_store_failing;
+    bool is_failing = fault != NULL || (was_failing && now - daemon->store_failed < STORE_CALM_NS);
+    daemon->is_store_failing = is_failing;
+    daemon->store_failed = fault != NULL ? now : daemon->store_failed;
+    uv_mutex_unlock(&daemon->watch.mutex);
+    if (was_failing && !is_failing) {
         hr_control_log(&daemon->control, HR_LOG_INFO, "store_recovered", 0, NULL);
-    }
-    if (err != HR_OK && !daemon->is_store_failing) {
-        daemon->is_store_failing = true;
+    } else if (!was_failing && fault != NULL) {
         hr_control_log(&daemon->control, HR_LOG_ERROR, "store_failing",
                        HR_LOG_FIELDS(hr_log_text("what", hr_span_of("spending is not being saved")),
-                                     hr_log_text("why", hr_span_of(hr_err_text(err)))));
+                                     hr_log_text("why", hr_span_of(fault))));
     }
-    daemon->store_failed = err != HR_OK ? now : daemon->store_failed;
 }
 
 /* Runs on the store's thread. */
@@ -41,7 +42,7 @@ static void store_done(void *user, const struct hr_store_result *results, size_t
     struct hr_daemon *daemon = user;
     for (size_t i = 0; i < count; i++) {
         hr_store_watch_result(&daemon->watch, &results[i]);
-        log_store_health(daemon, results[i].err);
+        hr_daemon_log_store(daemon, results[i].err == HR_OK ? NULL : hr_err_text(results[i].err));
         uint16_t number = hr_worker_number_of(results[i].ticket);
         struct hr_worker *worker = number < daemon->thread_count ? daemon->threads[number].worker : NULL;
         if (worker != NULL) {

@@ -118,6 +118,8 @@ static void put_store(struct hr_metrics_writer *writer, const struct hr_metrics_
 {
     put_seconds(writer, "headroom_store_lag_seconds", "Age of the oldest change that is not committed to disk.",
                 store->lag_ns);
+    put_seconds(writer, "headroom_store_stall_seconds", "Age of the running commit to disk if it is over 5 s, else 0.",
+                store->stall_ns);
     put_histogram(writer, "headroom_store_commit_duration_seconds", "How long commits to disk took.", store->commits);
     hr_metrics_single(writer, "headroom_store_failures_total", "Commits to disk that failed.", store->failures);
     hr_metrics_single(writer, "headroom_store_damaged_records", "Records that were found damaged at start.",

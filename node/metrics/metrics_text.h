@@ -97,7 +97,8 @@ struct hr_metrics_listener {
 };
 
 struct hr_metrics_store {
-    uint64_t lag_ns; /* age of the oldest change that is not committed */
+    uint64_t lag_ns;   /* age of the oldest change that is not committed */
+    uint64_t stall_ns; /* age of a commit that hangs; else 0 */
     const struct hr_histogram *commits;
     uint64_t failures, damaged_records, damaged_bytes, map_bytes, map_bytes_max;
 };

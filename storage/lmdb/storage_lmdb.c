@@ -70,6 +70,7 @@ struct lmdb_store {
     struct queue *filling, *committing;
     bool is_busy, is_closing;
     pthread_t thread;
+    _Atomic uint64_t busy_since_ns; /* when the running transaction began; 0: there is none */
     struct hr_store_result results[HR_STORE_TICKETS_MAX];
 };
 
@@ -280,7 +281,9 @@ static enum hr_err commit_together(struct lmdb_store *store, size_t first, size_
 {
     const struct waiting *waiting = &store->committing->waiting[first];
     uint64_t begin = monotonic_ns();
+    store->busy_since_ns = begin;
     enum hr_err err = err_of(attempt(store, waiting, count));
+    store->busy_since_ns = 0;
     const struct hr_store_result result = {0, err, monotonic_ns() - begin, disk_bytes(store)};
     for (size_t i = 0; i < count; i++) {
         store->results[first + i] = result;
@@ -433,6 +436,12 @@ static void settle(struct hr_store *base)
         (void)pthread_cond_wait(&store->queue_changed, &store->queue_lock);
     }
     (void)pthread_mutex_unlock(&store->queue_lock);
+}
+
+static uint64_t busy_ns(const struct hr_store *base)
+{
+    uint64_t since = ((const struct lmdb_store *)base)->busy_since_ns;
+    return since == 0 ? 0 : monotonic_ns() - since;
 }
 
 /* Frees a store of which the thread does not run (any more), however much of the rest there is. */
@@ -675,7 +684,7 @@ static enum hr_err start(struct lmdb_store *store, const struct hr_store_lmdb_op
 /* A store that holds nothing but memory; NULL where there is not enough. */
 static struct lmdb_store *new_store(const struct hr_store_lmdb_options *options)
 {
-    static const struct hr_store_ops ops = {commit, load, settle, close_store};
+    static const struct hr_store_ops ops = {commit, load, settle, close_store, busy_ns};
     struct lmdb_store *store = calloc(1, sizeof(*store));
     if (store == NULL) {
         return NULL;

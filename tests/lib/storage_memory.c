@@ -311,7 +311,7 @@ void hr_store_memory_crash(struct hr_store *store)
 
 struct hr_store *hr_store_memory_open(struct hr_memory_disk *disk, hr_store_done *done, void *user)
 {
-    static const struct hr_store_ops ops = {commit, load, settle, close_store};
+    static const struct hr_store_ops ops = {commit, load, settle, close_store, NULL};
     struct memory_store *store = malloc(sizeof(*store));
     if (store == NULL) {
         return NULL;

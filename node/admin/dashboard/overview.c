@@ -44,13 +44,6 @@ static uint32_t fullest_pool_percent(const struct hr_control *control, hr_ns now
     return percent;
 }
 
-static bool is_store_failing(const struct hr_control *control, hr_ns now)
-{
-    int64_t lag_ns = now - hr_total_oldest_change(control, now);
-    return control->store != NULL &&
-           hr_store_watch_fault(control->watch, lag_ns, control->config->flush_interval_ns) != HR_OK;
-}
-
 void hr_overview_pack_node(const struct hr_control *control, struct hr_now now, struct hr_packer *out)
 {
     const struct hr_ownership *ownership = hr_core_ownership(control->cores[0]);
@@ -63,7 +56,7 @@ void hr_overview_pack_node(const struct hr_control *control, struct hr_now now, 
     hr_map_add_flag(&map, "ready", hr_is_ready(control));
     hr_map_add_flag(&map, "draining", control->is_draining);
     hr_map_add_flag(&map, "has_lease", ownership == NULL || hr_ownership_counts(ownership, now.steady).has_lease);
-    hr_map_add_flag(&map, "store_failing", is_store_failing(control, now.steady));
+    hr_map_add_flag(&map, "store_failing", hr_store_fault_text(control, now.steady) != NULL);
     hr_map_add_flag(&map, "reload_failed", control->has_reload_fault || control->has_door_fault);
     pack_caps(control, now, hr_map_add(&map, "caps"));
 }

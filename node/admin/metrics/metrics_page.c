@@ -83,6 +83,7 @@ static void read_store(struct sample *sample, const struct hr_control *control)
 {
     struct hr_metrics_store *store = &sample->source.store;
     store->commits = &sample->commits;
+    store->stall_ns = hr_store_stall_ns(control);
     store->damaged_records = control->damaged_records;
     store->damaged_bytes = control->damaged_bytes;
     store->map_bytes_max = control->config->map_bytes_max;

@@ -82,15 +82,30 @@ static void check_readiness(const struct hr_control *control, hr_ns now, struct 
     }
 }
 
-static void check_store(const struct hr_control *control, hr_ns now, struct problems *problems)
+uint64_t hr_store_stall_ns(const struct hr_control *control)
 {
+    uint64_t busy_ns = control->store == NULL ? 0 : hr_store_busy_ns(control->store);
+    return busy_ns >= HR_STORE_STALL_NS ? busy_ns : 0;
+}
+
+const char *hr_store_fault_text(const struct hr_control *control, hr_ns now)
+{
+    if (hr_store_stall_ns(control) > 0) {
+        return HR_STORE_STALL_TEXT;
+    }
     int64_t lag_ns = now - hr_total_oldest_change(control, now);
     enum hr_err fault = control->store == NULL
                             ? HR_OK
                             : hr_store_watch_fault(control->watch, lag_ns, control->config->flush_interval_ns);
-    if (fault != HR_OK) {
+    return fault == HR_OK ? NULL : hr_err_text(fault);
+}
+
+static void check_store(const struct hr_control *control, hr_ns now, struct problems *problems)
+{
+    const char *fault = hr_store_fault_text(control, now);
+    if (fault != NULL) {
         add(problems, "store_failing", "Make room in node.data, or repair the disk, before you restart the node.",
-            "It cannot write to its store, and serves from memory: %s.", hr_err_text(fault));
+            "It cannot write to its store, and serves from memory: %s.", fault);
     }
 }
 

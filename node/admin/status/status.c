@@ -46,13 +46,13 @@ static void pack_store_status(struct hr_control *control, struct hr_now now, str
         return;
     }
     int64_t lag_ns = now.steady - hr_total_oldest_change(control, now.steady);
-    enum hr_err fault = hr_store_watch_fault(control->watch, lag_ns, control->config->flush_interval_ns);
+    const char *fault = hr_store_fault_text(control, now.steady);
     uv_mutex_lock(&control->watch->mutex);
     uint64_t commit_ns = hr_histogram_quantile(&control->watch->commits, 500), failures = control->watch->failures;
     uv_mutex_unlock(&control->watch->mutex);
     struct hr_map map = hr_map_begin(out);
-    hr_map_add_text(&map, "state", fault == HR_OK ? "ok" : "failing: serving from memory");
-    hr_map_add_text(&map, "error", fault == HR_OK ? NULL : hr_err_text(fault));
+    hr_map_add_text(&map, "state", fault == NULL ? "ok" : "failing: serving from memory");
+    hr_map_add_text(&map, "error", fault);
     hr_map_add_number(&map, "batches", counts.batches);
     hr_map_add_number(&map, "batches_failed", failures);
     hr_map_add_number(&map, "records", counts.records);

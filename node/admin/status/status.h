@@ -33,6 +33,16 @@ void hr_pack_caps_status(const struct hr_core *core, const struct hr_limit_set *
  * a state that holds now, and goes away with its cause.
  * Thread: any, while all workers are paused. */
 
+/* A disk that hangs reports no error, so a write that has lasted this long counts as failing. */
+#define HR_STORE_STALL_NS (5 * HR_NS_PER_S)
+#define HR_STORE_STALL_TEXT "a write to the disk has not finished for over 5 s"
+
+/* For how long the running write has lasted, if that is HR_STORE_STALL_NS or more; else 0. It needs no pause. */
+uint64_t hr_store_stall_ns(const struct hr_control *control);
+
+/* Why the store does not save; NULL: it does, or there is none. */
+const char *hr_store_fault_text(const struct hr_control *control, hr_ns now);
+
 /* An array of {kind, what, advice}, the gravest first; empty if the node is healthy. */
 void hr_pack_problems(const struct hr_control *control, struct hr_now now, struct hr_packer *out);
 

@@ -1,4 +1,7 @@
 # Real nodes against their surroundings: the host, connections, DNS and tzdata. Each script is one test.
+add_library(hang_syncs MODULE hang_syncs.c) # without headroom_options: a preload must not need a sanitizer
+target_compile_definitions(hang_syncs PRIVATE _GNU_SOURCE)
+
 foreach(subject IN ITEMS host connections names zones)
   add_test(NAME environment/${subject}
            COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/test_${subject}.py" "${PROJECT_BINARY_DIR}")

@@ -1,5 +1,6 @@
 """A node and its host: files that `config check` must refuse, processors, and the service manager."""
 import os
+import pathlib
 import pwd
 import re
 import shutil
@@ -160,6 +161,32 @@ class Host(case.Case):
             with opener.open(f"http://{self.node.host}:{self.node.http_port}/readyz") as page:
                 self.assertEqual(page.status, 200)
             self.node.stop()
+
+    def test_a_sync_that_hangs_shows_in_status_log_and_metrics_until_it_ends(self):
+        flag = pathlib.Path(self.folder, "hang")
+        self.node.cluster.set_limits(fixtures.QUOTA.replace("reserved", "periodic"))
+        self.node.write(http=True)
+        preload = os.path.abspath(f"{case.OPTIONS.build}/tests/system/environment/libhang_syncs.so")
+        fixtures.start_with(self.node, LD_PRELOAD=preload, HANG_SYNCS=str(flag),
+                            ASAN_OPTIONS="verify_asan_link_order=0")
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+        def stall_seconds():
+            with opener.open(f"http://{self.node.host}:{self.node.http_port}/metrics") as page:
+                return float(re.search(r"\nheadroom_store_stall_seconds (\S+)", page.read().decode())[1])
+
+        self.node.cluster.settle()
+        cluster.until("it is healthy", lambda: self.node.ask("status")["problems"] == [])
+        flag.touch()
+        self.assertTrue(self.node.ask("check", attributes={"user": "ann"})["allowed"])
+        cluster.until("it logs", lambda: re.search("event=store_failing .*has not finished", self.node.read_log()), 30)
+        cluster.until("the metric shows it", lambda: stall_seconds() >= 5)
+        status = self.node.ask("status")
+        self.assertIn("store_failing", [problem["kind"] for problem in status["problems"]])
+        self.assertEqual(status["store"]["state"], "failing: serving from memory")
+        self.assertIn("has not finished", status["store"]["error"])
+        flag.unlink()
+        cluster.until("it is healthy again", lambda: self.node.ask("status")["problems"] == [] and stall_seconds() == 0)
 
     def test_a_limit_that_is_put_keeps_every_character(self):
         self.node.start()
