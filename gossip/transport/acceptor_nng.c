@@ -14,14 +14,17 @@
 #define GREETING_MS_MAX 10000
 #define TLS_HANDSHAKE '\x16' /* the first byte of a TLS connection; that of a greeting is 0 */
 
-/* Has one operation pending at all times: it reads the greeting, answers it, and then reads packets. */
+#define REPLY_BYTES (2 * (size_t)HR_FRAME_HEAD_BYTES) /* the greeting, and an acknowledgement */
+
+/* Has one operation pending at all times: it reads the greeting, answers it, and then reads and acknowledges packets.
+ */
 struct connection {
     struct hr_acceptor *acceptor;
     nng_stream *stream; /* NULL: the slot is free */
     nng_aio *aio;       /* stays with the slot: an aio cannot be freed in its own callback */
-    nng_time accepted_at;
+    nng_time accepted_at, acknowledged_at;
     bool is_evicted;
-    size_t greeting_sent;
+    size_t reply_sent;
     struct hr_frame_reader reader;
     struct hr_tls_session *session; /* NULL: cleartext, or nng does the TLS */
 };
@@ -33,7 +36,7 @@ struct hr_acceptor {
     nng_stream_listener *listener;
     nng_aio *accept, *retry;
     int port;
-    char greeting[HR_FRAME_HEAD_BYTES];
+    char reply[REPLY_BYTES];
     atomic_uint_least64_t received, turned_away, tls_failures;
     pthread_mutex_t lock; /* guards the fields below */
     bool is_stopped;
@@ -50,18 +53,26 @@ static uint32_t id_of(const struct connection *connection)
 
 static bool is_answering(const struct connection *connection)
 {
-    return connection->reader.is_greeted && connection->greeting_sent < HR_FRAME_HEAD_BYTES;
+    return connection->reader.is_greeted && connection->reply_sent < REPLY_BYTES;
 }
 
-/* The part of the greeting to send, or else the room for what arrives next. */
+/* The part of the reply to send, or else the room for what arrives next. */
 static nng_iov next_plaintext(struct connection *connection)
 {
-    nng_iov iov = {connection->acceptor->greeting + connection->greeting_sent,
-                   HR_FRAME_HEAD_BYTES - connection->greeting_sent};
+    nng_iov iov = {connection->acceptor->reply + connection->reply_sent, REPLY_BYTES - connection->reply_sent};
     if (!is_answering(connection)) {
         iov.iov_buf = hr_frame_space(&connection->reader, &iov.iov_len);
     }
     return iov;
+}
+
+static void acknowledge(struct connection *connection)
+{
+    nng_time now = nng_clock();
+    if (now - connection->acknowledged_at >= HR_FRAME_ACK_MS) {
+        connection->acknowledged_at = now;
+        connection->reply_sent = HR_FRAME_HEAD_BYTES; /* the reply's second half is sent again */
+    }
 }
 
 /* Reports that so many bytes of next_plaintext were sent or filled. False: the stream is malformed. */
@@ -70,7 +81,7 @@ static bool advance_plaintext(struct connection *connection, size_t bytes)
     struct hr_acceptor *acceptor = connection->acceptor;
     struct hr_span packet;
     if (is_answering(connection)) {
-        connection->greeting_sent += bytes;
+        connection->reply_sent += bytes;
         return true;
     }
     bool is_valid = hr_frame_advance(&connection->reader, bytes, &packet);
@@ -78,6 +89,7 @@ static bool advance_plaintext(struct connection *connection, size_t bytes)
         atomic_fetch_add(&acceptor->received, 1);
         hr_inbound_hear(&acceptor->inbound, id_of(connection));
         acceptor->take(acceptor->user, packet);
+        acknowledge(connection);
     }
     return is_valid;
 }
@@ -198,7 +210,8 @@ static void admit(struct hr_acceptor *acceptor, nng_stream *stream)
         nng_stream_free(stream);
         return;
     }
-    *slot = (struct connection){.acceptor = acceptor, .stream = stream, .aio = slot->aio, .accepted_at = nng_clock()};
+    *slot = (struct connection){.acceptor = acceptor, .stream = stream, .aio = slot->aio};
+    slot->accepted_at = slot->acknowledged_at = nng_clock();
     uint32_t evicted = hr_inbound_enter(&acceptor->inbound, id_of(slot));
     if (evicted != 0) {
         evict(&acceptor->slots[evicted - 1]);
@@ -259,7 +272,7 @@ int hr_acceptor_open(const struct hr_gossip_config *config, nng_tls_config *tls,
     acceptor->take = config->take;
     acceptor->user = config->user;
     acceptor->optional = optional;
-    memcpy(acceptor->greeting, HR_FRAME_PULL_GREETING, HR_FRAME_HEAD_BYTES);
+    memcpy(acceptor->reply, HR_FRAME_PULL_GREETING, HR_FRAME_HEAD_BYTES);
     int rc = listen_at(acceptor, config->listen, tls);
     if (rc != 0) {
         hr_acceptor_close(acceptor);

@@ -1,6 +1,9 @@
 /* Frame: the byte stream of a gossip connection, which is that of nng's push and pull sockets (SP over TCP). Each side
  * sends a greeting. The dialling side then sends packets, each behind its length as 8 bytes, big-endian.
  *
+ * The accepting side sends acknowledgements, which are empty packets: one with its greeting, and one after a packet if
+ * HR_FRAME_ACK_MS have passed since the last. Nodes below protocol level 4 send none, and ignore them.
+ *
  * Thread: one at a time. Memory: the heap, for one packet of at most HR_PACKET_BYTES_MAX. */
 #ifndef HR_GOSSIP_TRANSPORT_FRAME_H
 #define HR_GOSSIP_TRANSPORT_FRAME_H
@@ -14,6 +17,7 @@
 #define HR_FRAME_HEAD_BYTES 8U /* of a greeting, and of a length */
 #define HR_FRAME_PUSH_GREETING "\0SP\0\0\x50\0\0"
 #define HR_FRAME_PULL_GREETING "\0SP\0\0\x51\0\0"
+#define HR_FRAME_ACK_MS 500
 
 /* Reads what the dialling side sends. All zero is the start of a stream. */
 struct hr_frame_reader {

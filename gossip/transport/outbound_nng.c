@@ -38,8 +38,11 @@ struct hr_outbound {
     size_t done; /* bytes sent of the current greeting or packet */
     nng_duration pause_ms;
     nng_time opened_at;
-    nng_time unheard_since; /* the first packet queued since the peer was heard; 0: none */
-    uint8_t unread[64];     /* received bytes are discarded */
+    nng_time unheard_since;        /* the first packet queued since the peer was heard; 0: none */
+    nng_time unacknowledged_since; /* the first packet that the peer has yet to acknowledge; 0: none */
+    nng_time received_at;
+    uint64_t received_bytes; /* on this connection */
+    uint8_t unread[64];      /* received bytes are only counted */
     uint32_t first, count;
     struct packet waiting[HR_GOSSIP_QUEUE_MAX];
 };
@@ -151,7 +154,7 @@ static void start_sending(struct hr_outbound *outbound)
     nng_stream_send(outbound->stream, outbound->sent);
 }
 
-/* Receives only to notice when the connection ends. */
+/* Receives the greeting and acknowledgements, and notices when the connection ends. */
 static void start_receiving(struct hr_outbound *outbound)
 {
     nng_iov iov = {outbound->unread, sizeof(outbound->unread)};
@@ -221,7 +224,8 @@ static void take_stream(struct hr_outbound *outbound)
     hr_assert(outbound->stream == NULL);
     outbound->stream = nng_aio_get_output(outbound->dial, 0);
     outbound->state = OPEN;
-    outbound->opened_at = nng_clock();
+    outbound->opened_at = outbound->unacknowledged_since = nng_clock(); /* every release answers the greeting */
+    outbound->received_bytes = 0;
     outbound->has_greeted = false;
     outbound->done = 0;
     start_receiving(outbound);
@@ -296,6 +300,9 @@ static void on_received(void *user)
     if (nng_aio_result(outbound->receive) != 0) {
         break_off(outbound);
     } else if (outbound->state == OPEN) {
+        outbound->received_bytes += nng_aio_count(outbound->receive);
+        outbound->received_at = nng_clock();
+        outbound->unacknowledged_since = 0;
         start_receiving(outbound);
     }
     start_next(outbound);
@@ -304,10 +311,24 @@ static void on_received(void *user)
 
 /* --- interface --- */
 
+/* Call for each new packet. One that follows an acknowledgement closely gets none of its own, and a peer that has sent
+ * nothing but its greeting is of an earlier release. */
+static void await_acknowledgement(struct hr_outbound *outbound, nng_time now)
+{
+    if (outbound->unacknowledged_since != 0) {
+        if (now - outbound->unacknowledged_since > HR_OUTBOUND_UNACKNOWLEDGED_MS) {
+            break_off(outbound);
+        }
+    } else if (outbound->received_bytes > HR_FRAME_HEAD_BYTES && now - outbound->received_at > HR_FRAME_ACK_MS) {
+        outbound->unacknowledged_since = now;
+    }
+}
+
 bool hr_outbound_put(struct hr_outbound *outbound, struct hr_span packet)
 {
-    nng_time now = nng_clock();
     (void)pthread_mutex_lock(&outbound->lock);
+    nng_time now = nng_clock(); /* under the lock, so that it is not before a time that a callback has noted */
+    await_acknowledgement(outbound, now);
     if (outbound->unheard_since != 0 && now - outbound->unheard_since > HR_OUTBOUND_SILENT_MS) {
         break_off(outbound);
         outbound->unheard_since = 0;

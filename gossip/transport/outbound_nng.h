@@ -1,8 +1,9 @@
 /* Outbound: sends gossip packets to one address, and reconnects whenever the connection fails.
  *
  * nng's sockets reconnect with TCP's backoff: after a cut that drops packets, attempts may be two minutes apart, even
- * once it has healed. Here a connection is abandoned if dialling takes longer than HR_OUTBOUND_DIAL_MS, or the peer is
- * not heard for HR_OUTBOUND_SILENT_MS; the next one starts without that backoff. A host name is resolved for each
+ * once it has healed. Here a connection is abandoned if dialling takes longer than HR_OUTBOUND_DIAL_MS, the peer is not
+ * heard for HR_OUTBOUND_SILENT_MS, or it acknowledges nothing (frame.h) for HR_OUTBOUND_UNACKNOWLEDGED_MS, as when this
+ * flow alone has died. The next one starts without that backoff. A host name is resolved for each
  * attempt (resolver.h), and its addresses are tried in turn. nng only gets numeric addresses, because its four resolver
  * threads serve all dials.
  *
@@ -24,6 +25,7 @@
 
 #define HR_OUTBOUND_DIAL_MS 2000
 #define HR_OUTBOUND_SILENT_MS 2000
+#define HR_OUTBOUND_UNACKNOWLEDGED_MS 5000 /* long enough for TCP to repeat a segment three times between regions */
 #define HR_OUTBOUND_WAIT_MS 5000
 #define HR_OUTBOUND_PAUSE_MS_MIN 10 /* after a failure; it doubles */
 #define HR_OUTBOUND_PAUSE_MS_MAX 250
@@ -42,7 +44,7 @@ struct hr_outbound *hr_outbound_open(const struct hr_outbound_config *config);
 /* Copies the packet. False: the queue is full, and it is dropped. */
 bool hr_outbound_put(struct hr_outbound *outbound, struct hr_span packet);
 
-/* Reports a packet from that address, which is taken as a sign that the connection works. */
+/* Reports a packet from that address. It came over another connection, so it only shows that the peer is in reach. */
 void hr_outbound_heard(struct hr_outbound *outbound);
 
 /* Reconnects, unless the connection is recent. Call it when the peer reportedly does not hear this node. */

@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -18,6 +19,7 @@
 #include <cmocka.h>
 
 #include "gossip/message/envelope.h"
+#include "gossip/transport/frame.h"
 #include "gossip/transport/gossip_nng.h"
 #include "gossip/transport/inbound.h"
 #include "tests/lib/temp_dir.h"
@@ -190,10 +192,12 @@ static int open_mute(char address[64])
     return mute;
 }
 
-/* Sends again and again, for so many seconds or until there were so many connections. Returns how many there were. */
-static unsigned connections_within(struct hr_gossip *gossip, int mute, const char *address, bool is_heard, time_t s,
-                                   unsigned enough)
+/* Sends again and again, for so many seconds or until there were so many connections. Returns how many there were. The
+ * peer greets and never acknowledges, as earlier releases do. */
+static unsigned connections_within(struct hr_gossip *gossip, bool is_heard, time_t s, unsigned enough)
 {
+    char address[64];
+    int mute = open_mute(address);
     const struct timespec pause = {.tv_nsec = 50000000};
     int taken[16];
     unsigned count = 0;
@@ -204,11 +208,15 @@ static unsigned connections_within(struct hr_gossip *gossip, int mute, const cha
         }
         (void)nanosleep(&pause, NULL); /* a clock of nng's goes by */
         taken[count] = accept(mute, NULL, NULL);
-        count += taken[count] >= 0;
+        if (taken[count] >= 0) {
+            assert_int_equal(send(taken[count++], HR_FRAME_PULL_GREETING, HR_FRAME_HEAD_BYTES, MSG_NOSIGNAL),
+                             HR_FRAME_HEAD_BYTES);
+        }
     }
     for (unsigned i = 0; i < count; i++) {
         (void)close(taken[i]);
     }
+    (void)close(mute);
     return count;
 }
 
@@ -216,14 +224,18 @@ static void who_is_written_to_and_not_heard_is_connected_to_anew(void **state)
 {
     (void)state;
     struct end a;
-    char first[64], second[64];
-    int silent = open_mute(first), other = open_mute(second);
     open_plain(&a);
-    assert_int_equal(connections_within(a.gossip, silent, first, false, ARRIVAL_S, 2), 2);
-    assert_int_equal(connections_within(a.gossip, other, second, true, 5, 2), 1);
+    assert_int_equal(connections_within(a.gossip, false, ARRIVAL_S, 2), 2);
     close_end(&a);
-    (void)close(silent);
-    (void)close(other);
+}
+
+static void a_peer_of_an_earlier_release_that_is_heard_needs_no_acknowledgement(void **state)
+{
+    (void)state;
+    struct end a;
+    open_plain(&a);
+    assert_int_equal(connections_within(a.gossip, true, 7, 2), 1);
+    close_end(&a);
 }
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
@@ -237,7 +249,7 @@ static int open_silent(const struct end *to, bool greets)
     const struct sockaddr_in at = {.sin_family = AF_INET,
                                    .sin_port = htons(hr_gossip_port(to->gossip)),
                                    .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    uint8_t answer[8];
+    uint8_t answer[16]; /* the greeting and an acknowledgement */
     int silent = socket(AF_INET, SOCK_STREAM, 0);
     assert_true(silent >= 0);
     assert_int_equal(connect(silent, (const struct sockaddr *)&at, sizeof(at)), 0);
@@ -304,7 +316,6 @@ static void who_says_something_stays_when_a_silent_crowd_comes(void **state)
     (void)state;
     static const uint8_t packet[9] = {0, 0, 0, 0, 0, 0, 0, 1, 'x'};
     struct end node;
-    uint8_t byte;
     let_open_files(2 * COUNT(crowd) + 200);
     open_plain(&node);
     int talker = open_silent(&node, true);
@@ -312,7 +323,7 @@ static void who_says_something_stays_when_a_silent_crowd_comes(void **state)
     assert_int_equal(send(talker, packet, sizeof(packet), 0), sizeof(packet));
     assert_true(await(&node, 1, ARRIVAL_S));
     open_crowd(&node, true, COUNT(crowd) / 2, COUNT(crowd));
-    assert_int_equal(recv(talker, &byte, 1, MSG_DONTWAIT), -1);
+    assert_int_equal(poll(&(struct pollfd){.fd = talker, .events = POLLRDHUP}, 1, 0), 0); /* still open */
     close_crowd();
     (void)close(talker);
     close_end(&node);
@@ -689,6 +700,7 @@ int main(void)
         cmocka_unit_test(a_packet_to_nobody_is_queued_then_dropped_and_never_waits),
         cmocka_unit_test(a_peer_that_comes_back_is_connected_again),
         cmocka_unit_test(who_is_written_to_and_not_heard_is_connected_to_anew),
+        cmocka_unit_test(a_peer_of_an_earlier_release_that_is_heard_needs_no_acknowledgement),
         cmocka_unit_test(connections_that_say_nothing_keep_nobody_out),
         cmocka_unit_test(who_says_something_stays_when_a_silent_crowd_comes),
         cmocka_unit_test(a_receiver_that_stands_still_stops_nobody_else),
