@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "gossip/transport/frame.h"
 #include "gossip/transport/inbound.h"
 
@@ -26,18 +27,19 @@ struct connection {
     bool is_evicted;
     size_t reply_sent;
     struct hr_frame_reader reader;
-    struct hr_tls_session *session; /* NULL: cleartext, or nng does the TLS */
+    struct hr_tls_session *session; /* NULL: cleartext */
 };
 
 struct hr_acceptor {
     hr_gossip_take *take;
     void *user;
-    const struct hr_tls_server *optional;
+    const struct hr_tls_server *tls;
+    bool requires_tls;
     nng_stream_listener *listener;
     nng_aio *accept, *retry;
     int port;
     char reply[REPLY_BYTES];
-    atomic_uint_least64_t received, turned_away, tls_failures;
+    atomic_uint_least64_t received, turned_away, tls_faults[HR_TLS_FAULT_OUTBOUND];
     pthread_mutex_t lock; /* guards the fields below */
     bool is_stopped;
     struct hr_inbound inbound; /* an id is the slot's index plus 1 */
@@ -86,6 +88,7 @@ static bool advance_plaintext(struct connection *connection, size_t bytes)
     }
     bool is_valid = hr_frame_advance(&connection->reader, bytes, &packet);
     if (packet.bytes > 0) {
+        hr_assert(connection->session != NULL || !acceptor->requires_tls);
         atomic_fetch_add(&acceptor->received, 1);
         hr_inbound_hear(&acceptor->inbound, id_of(connection));
         acceptor->take(acceptor->user, packet);
@@ -107,15 +110,39 @@ static void start_transfer(struct connection *connection)
     (sends ? nng_stream_send : nng_stream_recv)(connection->stream, connection->aio);
 }
 
+/* Returns false, for a function that then has the connection released. */
+static bool refuse(struct connection *connection, enum hr_tls_fault fault)
+{
+    hr_assert(fault < HR_TLS_FAULT_OUTBOUND);
+    atomic_fetch_add(&connection->acceptor->tls_faults[fault], 1);
+    return false;
+}
+
+/* As hr_tls_session_transfer. A handshake takes milliseconds, so it runs without the lock, while the packets of other
+ * connections pass. */
+static int transfer_plaintext(struct connection *connection)
+{
+    struct hr_acceptor *acceptor = connection->acceptor;
+    const nng_iov iov = next_plaintext(connection);
+    if (connection->reader.is_greeted) {
+        return hr_tls_session_transfer(connection->session, iov.iov_buf, iov.iov_len, is_answering(connection));
+    }
+    (void)pthread_mutex_unlock(&acceptor->lock);
+    int bytes = hr_tls_session_transfer(connection->session, iov.iov_buf, iov.iov_len, false);
+    (void)pthread_mutex_lock(&acceptor->lock);
+    return acceptor->is_stopped ? 0 : bytes;
+}
+
 /* Passes plaintext until the session needs the network. False: the connection is to be released. */
 static bool run_session(struct connection *connection)
 {
     int bytes;
     do {
-        const nng_iov iov = next_plaintext(connection);
-        bytes = hr_tls_session_transfer(connection->session, iov.iov_buf, iov.iov_len, is_answering(connection));
+        bytes = transfer_plaintext(connection);
     } while (bytes > 0 && advance_plaintext(connection, (size_t)bytes));
-    atomic_fetch_add(&connection->acceptor->tls_failures, bytes < 0 && !connection->reader.is_greeted);
+    if (bytes < 0 && !connection->reader.is_greeted) {
+        return refuse(connection, hr_tls_session_fault(connection->session));
+    }
     return bytes == 0;
 }
 
@@ -125,9 +152,7 @@ static bool finish_transfer(struct connection *connection)
     struct hr_acceptor *acceptor = connection->acceptor;
     const struct hr_frame_reader *reader = &connection->reader;
     size_t bytes = nng_aio_count(connection->aio);
-    int rc = nng_aio_result(connection->aio);
-    if (rc != 0 || bytes == 0) {
-        atomic_fetch_add(&acceptor->tls_failures, !reader->is_greeted && (rc == NNG_ECRYPTO || rc == NNG_EPEERAUTH));
+    if (nng_aio_result(connection->aio) != 0 || bytes == 0) {
         return false;
     }
     if (connection->session != NULL) {
@@ -135,13 +160,13 @@ static bool finish_transfer(struct connection *connection)
         return run_session(connection);
     }
     if (reader->is_greeted || reader->head[0] != TLS_HANDSHAKE) {
-        return advance_plaintext(connection, bytes);
+        bool is_valid = advance_plaintext(connection, bytes);
+        return reader->is_greeted && acceptor->requires_tls ? refuse(connection, HR_TLS_FAULT_CLEARTEXT) : is_valid;
     }
-    if (acceptor->optional == NULL) {
-        atomic_fetch_add(&acceptor->tls_failures, 1);
-        return false;
+    if (acceptor->tls == NULL) {
+        return refuse(connection, HR_TLS_FAULT_UNEXPECTED);
     }
-    connection->session = hr_tls_session_new(acceptor->optional, (struct hr_span){reader->head, bytes});
+    connection->session = hr_tls_session_new(acceptor->tls, (struct hr_span){reader->head, bytes});
     return connection->session != NULL && run_session(connection);
 }
 
@@ -160,8 +185,9 @@ static void on_transfer(void *user)
     struct connection *connection = user;
     struct hr_acceptor *acceptor = connection->acceptor;
     (void)pthread_mutex_lock(&acceptor->lock);
-    if (!acceptor->is_stopped) {
-        if (finish_transfer(connection) && !connection->is_evicted) {
+    bool goes_on = !acceptor->is_stopped && finish_transfer(connection);
+    if (!acceptor->is_stopped) { /* it may have stopped during a handshake */
+        if (goes_on && !connection->is_evicted) {
             start_transfer(connection);
         } else {
             release(connection);
@@ -246,13 +272,10 @@ static void on_accept(void *user)
     }
 }
 
-static int listen_at(struct hr_acceptor *acceptor, const char *address, nng_tls_config *tls)
+static int listen_at(struct hr_acceptor *acceptor, const char *address)
 {
     int rc = nng_stream_listener_alloc(&acceptor->listener, address);
     nng_stream_listener *listener = acceptor->listener;
-    if (rc == 0 && tls != NULL) {
-        rc = nng_stream_listener_set_ptr(listener, NNG_OPT_TLS_CONFIG, tls);
-    }
     rc = rc != 0 ? rc : nng_stream_listener_set_bool(listener, NNG_OPT_TCP_NODELAY, true);
     rc = rc != 0 ? rc : nng_stream_listener_set_bool(listener, NNG_OPT_TCP_KEEPALIVE, true);
     rc = rc != 0 ? rc : nng_stream_listener_listen(listener);
@@ -261,7 +284,7 @@ static int listen_at(struct hr_acceptor *acceptor, const char *address, nng_tls_
     return rc != 0 ? rc : nng_aio_alloc(&acceptor->retry, accept_next, acceptor);
 }
 
-int hr_acceptor_open(const struct hr_gossip_config *config, nng_tls_config *tls, const struct hr_tls_server *optional,
+int hr_acceptor_open(const struct hr_gossip_config *config, const struct hr_tls_server *tls,
                      struct hr_acceptor **ret_acceptor)
 {
     struct hr_acceptor *acceptor = calloc(1, sizeof(*acceptor));
@@ -271,9 +294,10 @@ int hr_acceptor_open(const struct hr_gossip_config *config, nng_tls_config *tls,
     }
     acceptor->take = config->take;
     acceptor->user = config->user;
-    acceptor->optional = optional;
+    acceptor->tls = tls;
+    acceptor->requires_tls = tls != NULL && !config->accepts_both;
     memcpy(acceptor->reply, HR_FRAME_PULL_GREETING, HR_FRAME_HEAD_BYTES);
-    int rc = listen_at(acceptor, config->listen, tls);
+    int rc = listen_at(acceptor, config->listen);
     if (rc != 0) {
         hr_acceptor_close(acceptor);
         return rc;
@@ -292,7 +316,11 @@ void hr_acceptor_count(struct hr_acceptor *acceptor, struct hr_gossip_counts *co
 {
     counts->received = atomic_load(&acceptor->received);
     counts->turned_away = atomic_load(&acceptor->turned_away);
-    counts->tls_failures = atomic_load(&acceptor->tls_failures);
+    counts->tls_failures = 0;
+    for (enum hr_tls_fault fault = 0; fault < HR_TLS_FAULT_OUTBOUND; fault++) {
+        counts->tls_faults[fault] = atomic_load(&acceptor->tls_faults[fault]);
+        counts->tls_failures += counts->tls_faults[fault];
+    }
 }
 
 void hr_acceptor_stop(struct hr_acceptor *acceptor)

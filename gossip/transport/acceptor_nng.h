@@ -8,21 +8,20 @@
 #define HR_GOSSIP_TRANSPORT_ACCEPTOR_NNG_H
 
 #include <nng/nng.h>
-#include <nng/supplemental/tls/tls.h>
 
 #include "gossip/transport/gossip_nng.h"
 #include "gossip/transport/tls_server_mbedtls.h"
 
 struct hr_acceptor;
 
-/* tls is NULL for plain TCP. `optional` then serves those connections that begin a TLS handshake, unless it is NULL
- * too. Both are borrowed. Returns 0 or an error of nng's. */
-int hr_acceptor_open(const struct hr_gossip_config *config, nng_tls_config *tls, const struct hr_tls_server *optional,
+/* Listens on plain TCP. `tls` serves the connections that begin a handshake; it is borrowed, and may be NULL. With it,
+ * cleartext is refused unless config->accepts_both. Returns 0 or an error of nng's. */
+int hr_acceptor_open(const struct hr_gossip_config *config, const struct hr_tls_server *tls,
                      struct hr_acceptor **ret_acceptor);
 
 uint16_t hr_acceptor_port(const struct hr_acceptor *acceptor);
 
-/* Sets counts->received, turned_away and tls_failures. */
+/* Sets counts->received, turned_away, tls_failures and the inbound tls_faults. */
 void hr_acceptor_count(struct hr_acceptor *acceptor, struct hr_gossip_counts *counts);
 
 /* After either, `take` is not running and will not be called. Only close releases anything. */

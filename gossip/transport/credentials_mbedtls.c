@@ -56,9 +56,31 @@ static bool read_file(const char *path, char **ret_text, struct hr_gossip_proble
     return *ret_text != NULL;
 }
 
-static bool parse_chain(mbedtls_x509_crt *chain, const char *text)
+/* Mbed TLS only counts the errors of a chain, so this parses each certificate alone. */
+static bool has_unsupported_extension(const char *text)
 {
-    return mbedtls_x509_crt_parse(chain, (const unsigned char *)text, strlen(text) + 1) == 0;
+    static const char begin[] = "-----BEGIN CERTIFICATE-----";
+    bool has_one = false;
+    for (const char *at = strstr(text, begin), *next; at != NULL && !has_one; at = next) {
+        next = strstr(at + 1, begin);
+        char *one = strndup(at, next != NULL ? (size_t)(next - at) : strlen(at));
+        mbedtls_x509_crt certificate;
+        mbedtls_x509_crt_init(&certificate);
+        has_one = one != NULL && mbedtls_x509_crt_parse(&certificate, (const unsigned char *)one, strlen(one) + 1) ==
+                                     MBEDTLS_ERR_X509_INVALID_EXTENSIONS + MBEDTLS_ERR_ASN1_UNEXPECTED_TAG;
+        mbedtls_x509_crt_free(&certificate);
+        free(one);
+    }
+    return has_one;
+}
+
+static bool parse_chain(mbedtls_x509_crt *chain, const char *text, const char *path, struct hr_gossip_problem *problem)
+{
+    return mbedtls_x509_crt_parse(chain, (const unsigned char *)text, strlen(text) + 1) == 0 ||
+           refuse(problem, path,
+                  has_unsupported_extension(text)
+                      ? "a certificate has a critical extension that is not supported, such as name constraints"
+                      : "expected PEM certificates with RSA or ECDSA keys (Ed25519 is not supported)");
 }
 
 static bool allows(const mbedtls_x509_crt *certificate, struct hr_span usage)
@@ -69,16 +91,15 @@ static bool allows(const mbedtls_x509_crt *certificate, struct hr_span usage)
 static bool check(const struct hr_gossip_config *config, const struct hr_credentials *texts, struct parsed *parsed,
                   struct hr_gossip_problem *problem)
 {
-    static const char no_certificate[] = "expected PEM certificates with RSA or ECDSA keys (Ed25519 is not supported)";
     const unsigned char *key = (const unsigned char *)texts->key;
-    if (!parse_chain(&parsed->ca, texts->ca)) {
-        return refuse(problem, config->ca, no_certificate);
+    if (!parse_chain(&parsed->ca, texts->ca, config->ca, problem)) {
+        return false;
     }
     if (mbedtls_pk_parse_key(HR_WITH_RANDOM(&parsed->key, key, strlen(texts->key) + 1, NULL, 0)) != 0) {
         return refuse(problem, config->key, "expected an unencrypted RSA or ECDSA key (Ed25519 is not supported)");
     }
-    if (!parse_chain(&parsed->certificate, texts->certificate)) {
-        return refuse(problem, config->certificate, no_certificate);
+    if (!parse_chain(&parsed->certificate, texts->certificate, config->certificate, problem)) {
+        return false;
     }
     if (mbedtls_pk_check_pair(HR_WITH_RANDOM(&parsed->certificate.pk, &parsed->key)) != 0) {
         return refuse(problem, config->key, "the key does not match the certificate");

@@ -26,8 +26,9 @@ struct hr_gossip {
     bool is_secure, accepts_both;
     char own_host[HR_MEMBER_ADDRESS_BYTES_MAX + 1];
     struct hr_acceptor *acceptor;
-    nng_tls_config *server, *client; /* NULL over plain TCP */
-    struct hr_tls_server *optional;  /* instead of `server`, with accepts_both */
+    nng_tls_config *client;             /* NULL: it dials in cleartext */
+    struct hr_tls_server *server;       /* NULL: it accepts only cleartext */
+    _Atomic uint64_t failed_handshakes; /* of outbound connections */
     uint64_t sends;
     struct hr_gossip_counts counts; /* of sending */
     struct hr_gossip *next_abandoned;
@@ -87,13 +88,12 @@ static bool split(struct hr_span address, char host[HR_MEMBER_ADDRESS_BYTES_MAX 
 
 /* Mbed TLS 3.6 fails a client that requires verification but has no server name, and nodes' certificates need no
  * particular name. So a client checks the result of the verification itself (outbound_nng.c). */
-static int make_tls(nng_tls_mode mode, const struct hr_credentials *credentials, nng_tls_config **config)
+static int make_client(const struct hr_credentials *credentials, nng_tls_config **config)
 {
-    nng_tls_auth_mode auth = mode == NNG_TLS_MODE_SERVER ? NNG_TLS_AUTH_MODE_REQUIRED : NNG_TLS_AUTH_MODE_OPTIONAL;
-    int rc = nng_tls_config_alloc(config, mode);
+    int rc = nng_tls_config_alloc(config, NNG_TLS_MODE_CLIENT);
     rc = rc != 0 ? rc : nng_tls_config_ca_chain(*config, credentials->ca, NULL);
     rc = rc != 0 ? rc : nng_tls_config_own_cert(*config, credentials->certificate, credentials->key, NULL);
-    return rc != 0 ? rc : nng_tls_config_auth_mode(*config, auth);
+    return rc != 0 ? rc : nng_tls_config_auth_mode(*config, NNG_TLS_AUTH_MODE_OPTIONAL);
 }
 
 static bool load_tls(struct hr_gossip *gossip, const struct hr_gossip_config *config, struct hr_gossip_problem *problem)
@@ -102,13 +102,8 @@ static bool load_tls(struct hr_gossip *gossip, const struct hr_gossip_config *co
     if (!hr_credentials_load(config, &credentials, problem)) {
         return false;
     }
-    int rc = gossip->is_secure ? make_tls(NNG_TLS_MODE_CLIENT, &credentials, &gossip->client) : 0;
-    if (rc == 0 && gossip->accepts_both) {
-        gossip->optional = hr_tls_server_new(&credentials);
-        rc = gossip->optional == NULL ? NNG_ECRYPTO : 0;
-    } else if (rc == 0) {
-        rc = make_tls(NNG_TLS_MODE_SERVER, &credentials, &gossip->server);
-    }
+    gossip->server = hr_tls_server_new(&credentials);
+    int rc = gossip->server == NULL ? NNG_ECRYPTO : gossip->is_secure ? make_client(&credentials, &gossip->client) : 0;
     hr_credentials_free(&credentials);
     return rc == 0 || fail(problem, "cannot use", config->certificate, nng_strerror(rc));
 }
@@ -142,7 +137,8 @@ static struct peer *peer_of(struct hr_gossip *gossip, struct hr_span address)
         return peer;
     }
     bool is_secure = scheme_of(address).bytes == sizeof(SECURE) - 1;
-    struct hr_outbound_config config = {.own_host = gossip->own_host, .tls = gossip->client};
+    struct hr_outbound_config config = {
+        .own_host = gossip->own_host, .tls = gossip->client, .failed_handshakes = &gossip->failed_handshakes};
     if (!split(address, config.host, config.port) || (is_secure != gossip->is_secure && !gossip->accepts_both)) {
         return NULL; /* a member may advertise any address; only this node's scheme is dialled */
     }
@@ -203,20 +199,17 @@ static bool start(struct hr_gossip *gossip, const struct hr_gossip_config *confi
         return false;
     }
     struct hr_gossip_config listener = *config;
-    listener.listen += gossip->is_secure && gossip->accepts_both ? sizeof(SECURE) - sizeof(PLAIN) : 0; /* "tls+" */
-    int rc = hr_acceptor_open(&listener, gossip->server, gossip->optional, &gossip->acceptor);
+    listener.listen += gossip->is_secure ? sizeof(SECURE) - sizeof(PLAIN) : 0; /* "tls+" */
+    int rc = hr_acceptor_open(&listener, gossip->server, &gossip->acceptor);
     return rc == 0 || fail(problem, "cannot listen on", config->listen, nng_strerror(rc));
 }
 
 static void release(struct hr_gossip *gossip)
 {
-    if (gossip->server != NULL) {
-        nng_tls_config_free(gossip->server);
-    }
     if (gossip->client != NULL) {
         nng_tls_config_free(gossip->client);
     }
-    hr_tls_server_free(gossip->optional);
+    hr_tls_server_free(gossip->server);
     free(gossip);
 }
 
@@ -243,6 +236,7 @@ struct hr_gossip_counts hr_gossip_counts(struct hr_gossip *gossip)
 {
     struct hr_gossip_counts counts = gossip->counts;
     hr_acceptor_count(gossip->acceptor, &counts);
+    counts.tls_faults[HR_TLS_FAULT_OUTBOUND] = gossip->failed_handshakes;
     return counts;
 }
 

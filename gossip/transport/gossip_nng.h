@@ -37,12 +37,24 @@ struct hr_gossip_config {
     void *user;
 };
 
+/* Why a connection failed before its greeting. All but the last are of inbound connections. */
+enum hr_tls_fault {
+    HR_TLS_FAULT_OTHER_CA,   /* the peer's certificate is not signed by this node's CA */
+    HR_TLS_FAULT_EXPIRED,    /* it or its CA has expired, or is not valid yet */
+    HR_TLS_FAULT_CLEARTEXT,  /* the peer sends cleartext, and this node requires TLS */
+    HR_TLS_FAULT_UNEXPECTED, /* the peer begins a handshake, and this node has no TLS */
+    HR_TLS_FAULT_INBOUND,    /* any other cause */
+    HR_TLS_FAULT_OUTBOUND,   /* any cause: nng does not tell it */
+    HR_TLS_FAULTS
+};
+
 struct hr_gossip_counts {
     uint64_t sent, received;
-    uint64_t dropped;      /* the peer's queue was full */
-    uint64_t unreachable;  /* the address is malformed, or has another scheme than this node's */
-    uint64_t turned_away;  /* connections closed to make room for newer ones (inbound.h) */
-    uint64_t tls_failures; /* inbound connections with the wrong TLS setting or certificate */
+    uint64_t dropped;                   /* the peer's queue was full */
+    uint64_t unreachable;               /* the address is malformed, or has another scheme than this node's */
+    uint64_t turned_away;               /* connections closed to make room for newer ones (inbound.h) */
+    uint64_t tls_failures;              /* inbound connections with the wrong TLS setting or certificate */
+    uint64_t tls_faults[HR_TLS_FAULTS]; /* those by cause, and outbound ones */
 };
 
 struct hr_gossip_problem {

@@ -192,6 +192,15 @@ static void break_off(struct hr_outbound *outbound)
     }
 }
 
+/* As break_off, for an error of the connection itself. */
+static void fail(struct hr_outbound *outbound)
+{
+    if (outbound->state == OPEN && outbound->config.tls != NULL && !outbound->has_greeted) {
+        (*outbound->config.failed_handshakes)++;
+    }
+    break_off(outbound);
+}
+
 static void end_broken(struct hr_outbound *outbound)
 {
     if (outbound->is_sending || outbound->is_receiving) {
@@ -272,7 +281,7 @@ static void note_sent(struct hr_outbound *outbound, size_t bytes)
         drop_first(outbound);
         outbound->pause_ms = 0;
     } else if (!is_trusted(outbound)) {
-        break_off(outbound);
+        fail(outbound);
     }
     outbound->has_greeted = true;
     outbound->done = 0;
@@ -284,7 +293,7 @@ static void on_sent(void *user)
     (void)pthread_mutex_lock(&outbound->lock);
     outbound->is_sending = false;
     if (nng_aio_result(outbound->sent) != 0) {
-        break_off(outbound);
+        fail(outbound);
     } else if (outbound->state == OPEN) {
         note_sent(outbound, nng_aio_count(outbound->sent));
     }
@@ -298,7 +307,7 @@ static void on_received(void *user)
     (void)pthread_mutex_lock(&outbound->lock);
     outbound->is_receiving = false;
     if (nng_aio_result(outbound->receive) != 0) {
-        break_off(outbound);
+        fail(outbound);
     } else if (outbound->state == OPEN) {
         outbound->received_bytes += nng_aio_count(outbound->receive);
         outbound->received_at = nng_clock();

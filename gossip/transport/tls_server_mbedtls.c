@@ -140,6 +140,17 @@ int hr_tls_session_transfer(struct hr_tls_session *session, void *plaintext, siz
     return rc > 0 ? rc : -1;
 }
 
+enum hr_tls_fault hr_tls_session_fault(const struct hr_tls_session *session)
+{
+    uint32_t flags = mbedtls_ssl_get_verify_result(&session->ssl);
+    flags = flags == UINT32_MAX ? 0 : flags; /* there is no result */
+    if ((flags & MBEDTLS_X509_BADCERT_NOT_TRUSTED) != 0) {
+        return HR_TLS_FAULT_OTHER_CA;
+    }
+    bool is_out_of_date = (flags & (MBEDTLS_X509_BADCERT_EXPIRED | MBEDTLS_X509_BADCERT_FUTURE)) != 0;
+    return is_out_of_date ? HR_TLS_FAULT_EXPIRED : HR_TLS_FAULT_INBOUND;
+}
+
 char *hr_tls_session_next(struct hr_tls_session *session, size_t *ret_bytes, bool *ret_sends)
 {
     struct buffer *input = &session->input, *output = &session->output;

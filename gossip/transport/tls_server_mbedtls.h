@@ -1,7 +1,8 @@
-/* TLS server: the accepting side of mutual TLS, over bytes in memory. nng's listeners speak either TLS or cleartext, so
- * a port that accepts both reads plain TCP, and passes a connection that begins a handshake through this.
+/* TLS server: the accepting side of mutual TLS, over bytes in memory. nng's listeners speak either TLS or cleartext,
+ * and do not tell why a handshake failed. So the port reads plain TCP, and passes a connection that begins a handshake
+ * through this.
  *
- * Thread: one at a time for a server and all its sessions. Memory: the heap. */
+ * Thread: one at a time for a session; sessions share their server as nng's own do. Memory: the heap. */
 #ifndef HR_GOSSIP_TRANSPORT_TLS_SERVER_MBEDTLS_H
 #define HR_GOSSIP_TRANSPORT_TLS_SERVER_MBEDTLS_H
 
@@ -21,6 +22,9 @@ void hr_tls_session_free(struct hr_tls_session *session); /* accepts NULL */
 /* Writes or reads plaintext, and runs the handshake first. Returns how many bytes. 0: the network is needed; then
  * repeat the call. Negative: the session has failed or ended. */
 int hr_tls_session_transfer(struct hr_tls_session *session, void *plaintext, size_t bytes, bool writes);
+
+/* Why the handshake has failed. */
+enum hr_tls_fault hr_tls_session_fault(const struct hr_tls_session *session);
 
 /* What the network must do: send these bytes, or receive up to so many there. Then report how many it did. */
 char *hr_tls_session_next(struct hr_tls_session *session, size_t *ret_bytes, bool *ret_sends);

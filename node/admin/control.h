@@ -25,6 +25,19 @@
 #include "node/worker/worker_uv.h"
 #include "storage/storage.h"
 
+/* Why other nodes are refused: the TLS faults, another secret, and another cluster. status/refusals.c has them. */
+#define HR_REFUSAL_CAUSES (HR_TLS_FAULTS + 2)
+
+struct hr_refusal_cause {
+    uint64_t count, logged;
+    hr_ns recent_until, quiet_until;
+};
+
+struct hr_refusal_watch {
+    hr_ns look_at;
+    struct hr_refusal_cause causes[HR_REFUSAL_CAUSES];
+};
+
 struct hr_control {
     const struct hr_node_config *config;
     const struct hr_log *log;
@@ -53,6 +66,7 @@ struct hr_control {
     struct hr_audit *audit; /* NULL, as is the next: there is no decision log */
     struct hr_writer *audit_writer;
     struct hr_live_watch live;
+    struct hr_refusal_watch refusals;
     struct hr_cap_aliases aliases; /* cap_aliases.c has these three */
     uint64_t aliases_view, aliases_generations;
     uint64_t ticket; /* of control's own commits */

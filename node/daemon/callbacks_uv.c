@@ -150,6 +150,7 @@ static void cluster_turn(struct hr_daemon *daemon, struct hr_now now)
         daemon->has_saved_region = hr_region_mark_save(&daemon->control);
     }
     review_cleartext(daemon);
+    hr_refusals_turn(&daemon->control, now.steady);
     if (daemon->draft.seeds.resolved_count < daemon->config->join_count && uptime < HR_SEEDS_LOOKUP_NS_MAX &&
         hr_swim_is_unanswered(swim)) {
         hr_core_extend_discovery(daemon->control.cores[0], now.steady);

@@ -307,6 +307,7 @@ struct hr_worker_traffic hr_worker_traffic(const struct hr_worker *worker)
         traffic.gossip_sent = gossip.sent;
         traffic.gossip_received = gossip.received;
         traffic.tls_failures = gossip.tls_failures;
+        memcpy(traffic.tls_faults, gossip.tls_faults, sizeof(traffic.tls_faults));
         traffic.dropped += gossip.dropped + gossip.unreachable;
     }
     if (worker->peers != NULL) {

@@ -142,9 +142,9 @@ const struct hr_connections_stats *hr_worker_stats(const struct hr_worker *worke
 /* Packets between this node and others. */
 struct hr_worker_traffic {
     uint64_t gossip_sent, gossip_received;
-    uint64_t peer_sent;    /* to nodes of its region */
-    uint64_t dropped;      /* for lack of buffer space in either direction, or of a reachable address */
-    uint64_t tls_failures; /* see hr_gossip_counts */
+    uint64_t peer_sent; /* to nodes of its region */
+    uint64_t dropped;   /* for lack of buffer space in either direction, or of a reachable address */
+    uint64_t tls_failures, tls_faults[HR_TLS_FAULTS]; /* see hr_gossip_counts */
 };
 struct hr_worker_traffic hr_worker_traffic(const struct hr_worker *worker);
 

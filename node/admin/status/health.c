@@ -16,10 +16,11 @@
 #define S_PER_DAY 86400
 #define EXPIRY_WARNING_DAYS 14 /* as in the alert HeadroomCertificateExpiring */
 
-#define START_OTHERS "Start the other nodes of the region, or repair the network."
+#define START_OTHERS "Start the other nodes of the region. If they run, read their logs, and check the network."
 #define RELOAD "then run: systemctl reload headroomd"
 
 struct problems {
+    const char *refusal; /* hr_refusals_advice */
     uint32_t count;
     struct {
         const char *kind, *advice;
@@ -40,6 +41,12 @@ __attribute__((format(printf, 4, 5))) static void add(struct problems *problems,
     va_start(args, format);
     (void)vsnprintf(problems->all[i].what, sizeof(problems->all[i].what), format, args);
     va_end(args);
+}
+
+/* For a problem with nodes that seem to be away. */
+static const char *refusal_or(const struct problems *problems, const char *advice)
+{
+    return problems->refusal != NULL ? problems->refusal : advice;
 }
 
 static const char *advice_for(enum hr_wait_reason reason)
@@ -74,10 +81,10 @@ static void check_readiness(const struct hr_control *control, hr_ns now, struct 
     if (control->is_draining) {
         add(problems, "stopping", "Send requests to another node.", "It is stopping.");
     } else if (!hr_is_ready(control) || reason != HR_WAIT_NONE) {
-        add(problems, "not_ready", advice_for(reason), "It is not ready: %s.",
+        add(problems, "not_ready", refusal_or(problems, advice_for(reason)), "It is not ready: %s.",
             reason != HR_WAIT_NONE ? hr_wait_reason_text(reason) : "it is starting");
     } else if (ownership != NULL && !hr_ownership_has_majority(ownership, now)) {
-        add(problems, "no_majority", START_OTHERS,
+        add(problems, "no_majority", refusal_or(problems, START_OTHERS),
             "It is not part of a majority of its region, so on_unavailable decides its requests.");
     }
 }
@@ -154,9 +161,12 @@ static void check_members(const struct hr_control *control, hr_ns now, struct pr
             names_add(&silent, member->name);
         }
     }
-    add_names(problems, "member_down",
-              "Start each, or repair the network. For one that is gone for good, run: headroom members forget NAME",
-              "down or cut off", &dead);
+    add_names(
+        problems, "member_down",
+        refusal_or(
+            problems,
+            "Start each, or repair the network. For one that is gone for good, run: headroom members forget NAME"),
+        "down or cut off", &dead);
     add_names(problems, "member_silent",
               "Open listen.rpc between the nodes of the region, and check the rpc addresses in: headroom members",
               "alive, but out of reach by RPC", &silent);
@@ -188,8 +198,9 @@ static void check_regions(const struct hr_control *control, hr_ns now, struct pr
         bool is_silent = loose.is_active && (loose.in_contact >> (i + (i >= loose.regions->self)) & 1) == 0;
         if (regions[i].is_expected && (regions[i].live_nodes == 0 || is_silent)) {
             add(problems, "region_unreachable",
-                "Start its nodes, or open listen.gossip between the regions. If it is lost for good, see "
-                "docs/operate/runbook/regions.md.",
+                refusal_or(problems,
+                           "Start its nodes, or open listen.gossip between the regions. If it is lost for good, see "
+                           "docs/operate/runbook/regions.md."),
                 "The region %.*s %s, so global limits are not shared with it.", (int)name.bytes, name.at,
                 regions[i].live_nodes == 0 ? "has no node in reach" : "does not answer for all of its counters");
         }
@@ -275,7 +286,7 @@ static void check_clock(const struct hr_ownership *ownership, struct problems *p
 
 void hr_pack_problems(const struct hr_control *control, struct hr_now now, struct hr_packer *out)
 {
-    struct problems problems = {.count = 0};
+    struct problems problems = {.refusal = hr_refusals_advice(control, now.steady)};
     check_readiness(control, now.steady, &problems);
     check_store(control, now.steady, &problems);
     check_members(control, now.steady, &problems);

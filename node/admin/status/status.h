@@ -121,6 +121,16 @@ struct hr_readiness_log {
 /* Logs why a node of a cluster waits, and when it has stopped waiting. In each turn of the first worker. */
 void hr_readiness_log_turn(struct hr_readiness_log *log, const struct hr_control *control, hr_ns now);
 
+/* --- refusals.c ---
+ * Refusals: why this node and another have lately refused each other. A node that is refused looks like one that is
+ * down or cut off, and the advice for that would mislead. */
+
+/* In each turn of the first worker of a node in a cluster. Logs each TLS fault once a minute at most. */
+void hr_refusals_turn(struct hr_control *control, hr_ns now);
+
+/* The cause and its remedy; NULL: there was no refusal lately. */
+const char *hr_refusals_advice(const struct hr_control *control, hr_ns now);
+
 /* --- region_status.c ---
  * Region status: what a node says of its part in the region, in its answer to `status`.
  * Thread: the loop's. Memory: the packer's. Time: supplied. */

@@ -14,13 +14,13 @@ def openssl(folder, arguments):
     subprocess.run(["openssl", *arguments.split()], cwd=folder, check=True, capture_output=True)
 
 
-def certify(folder, name, key=ECDSA, usage=None, ca="ca"):
+def certify(folder, name, key=ECDSA, usage=None, ca="ca", days=2):
     """Writes NAME.pem and NAME.key as docs/operate/security.md does, and the CA if it is new."""
     if not Path(folder, f"{ca}.pem").exists():
         openssl(folder, f"req -x509 -newkey rsa:2048 -nodes -days 2 -subj /CN={ca} -keyout {ca}.key -out {ca}.pem")
     extension = f"-addext extendedKeyUsage={usage}" if usage else ""
     openssl(folder, f"req -newkey {key} -nodes -subj /CN={name} {extension} -keyout {name}.key -out node.csr")
-    openssl(folder, f"x509 -req -days 2 -in node.csr -copy_extensions copy -CA {ca}.pem -CAkey {ca}.key "
+    openssl(folder, f"x509 -req -days {days} -in node.csr -copy_extensions copy -CA {ca}.pem -CAkey {ca}.key "
                     f"-CAcreateserial -out {name}.pem")
 
 

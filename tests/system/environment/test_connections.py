@@ -1,7 +1,8 @@
 """Gossip keeps accepting after connections that were aborted in its backlog, and replaces one that has died silently,
-over TCP and TLS."""
+over TCP and TLS. Nodes that refuse each other say why."""
 import contextlib
 import os
+import pathlib
 import socket
 import struct
 
@@ -115,6 +116,51 @@ class Connections(case.Case):
 
     def test_a_tls_flow_that_dies_without_a_reset_is_replaced(self):
         self.replace_a_dead_flow(has_tls=True)
+
+
+class Refusals(case.Case):
+    def assert_told(self, node, advice, logged):
+        def is_told():
+            problems = node.ask("status")["problems"]
+            return any(advice in problem["advice"] for problem in problems) and logged in node.read_log() and problems
+
+        problems = cluster.until(f"{node.name} says: {advice}", is_told, 30)
+        self.assertNotIn("network", " ".join(problem["advice"] for problem in problems))
+
+    def test_a_node_that_returns_with_wrong_files_and_its_peer_name_the_cause(self):
+        region = self.region(fixtures.QUOTA)
+        for node in region.nodes:
+            fixtures.use_tls(node)
+        good, bad, away = region.start().nodes
+        away.kill()  # so that neither of the others has a majority
+        right = pathlib.Path(bad.file).read_text()
+
+        def restart(old, new):
+            for node in (good, bad):
+                node.kill()
+                os.remove(node.log)
+            self.assertIn(old, right)
+            pathlib.Path(bad.file).write_text(right.replace(old, new))
+            cluster.start_all([good, bad])
+
+        cluster.write_secret(f"{region.folder}/key")
+        restart("secret_file:", "auth_key_files: [key], secret_file:")
+        for node in (good, bad):
+            self.assert_told(node, "cluster.auth_key_files", "a packet failed authentication")
+
+        fixtures.certify(region.folder, "stranger", ca="other")
+        restart("ca.pem, certificate: n2.pem, key: n2.key", "other.pem, certificate: stranger.pem, key: stranger.key")
+        for node in (good, bad):
+            self.assert_told(node, "is not signed by this node's cluster.tls.ca", "is not signed by this node's")
+
+        fixtures.certify(region.folder, "expired", days=-1)
+        restart("n2.pem, key: n2.key", "expired.pem, key: expired.key")
+        self.assert_told(good, "certificate or its CA has expired", 'tls_refused why="a node\'s certificate or its CA')
+        self.assert_told(bad, "TLS handshakes with another node fail", "a handshake that this node began has failed")
+
+        restart("tls: {ca: ca.pem, certificate: n2.pem, key: n2.key}, ", "")
+        self.assert_told(good, "Another node sends cleartext", "a node sends cleartext")
+        self.assert_told(bad, "Another node uses TLS", "a node uses TLS")
 
 
 if __name__ == "__main__":

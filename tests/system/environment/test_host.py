@@ -129,6 +129,16 @@ class Host(case.Case):
         fixtures.use_tls(self.node, usage="serverAuth")
         self.assert_refused("both serverAuth and clientAuth")
 
+    def test_a_ca_with_name_constraints_is_refused_also_among_others(self):
+        fixtures.use_tls(self.node)
+        folder = pathlib.Path(self.node.cluster.folder)
+        fixtures.openssl(folder, "req -x509 -key ca.key -subj /CN=narrow -out narrow.pem "
+                                 "-addext nameConstraints=critical,permitted;DNS:example.com")
+        narrow, plain = ((folder / name).read_text() for name in ("narrow.pem", "ca.pem"))
+        for text in (narrow, plain + narrow + plain):
+            (folder / "ca.pem").write_text(text)
+            self.assert_refused("a critical extension that is not supported, such as name constraints")
+
     def test_a_certificate_of_another_ca_is_noted(self):
         fixtures.use_tls(self.node)
         fixtures.certify(self.node.cluster.folder, "n1", ca="other")
