@@ -79,7 +79,7 @@ struct hr_refusal_log {
 };
 
 struct hr_connection {
-    struct hr_link link;      /* SERVING: in `due`, `later` or no list. ENDING: in `ending`. First: see of_link */
+    struct hr_link link;      /* in `due`, `later`, `handshakes`, `ending` or no list. First: see of_link */
     struct hr_link partial;   /* in `partial` while a message is incomplete or the peer does not read */
     struct hr_link evictable; /* in `unproven` or `operators` while it may be closed to make room */
     hr_ns partial_ends_at, evictable_at;
@@ -98,6 +98,7 @@ struct hr_connection {
     bool has_small;           /* it has a check in the batch `small` */
     bool is_choked;           /* its peer does not read */
     bool is_paused;           /* too many in flight */
+    bool has_queued;          /* it is or was in `handshakes` */
     bool is_reading;          /* uv_read_start is in effect */
     bool has_ended;           /* the peer will send no more */
     bool is_shut;             /* we will send no more, and all was sent */
@@ -131,6 +132,9 @@ struct hr_connections {
     bool is_stopped;  /* nothing is read any more */
     struct hr_link due, later, ending, partial; /* later: due in the next turn */
     struct hr_link unproven, operators;         /* evictable, oldest first */
+    struct hr_link handshakes;                  /* paused until a turn has time for them, oldest first */
+    hr_ns handshakes_ns;                        /* what handshakes have taken in this turn */
+    uint32_t handshakes_left;                   /* those out of the queue that this turn had no time for */
     _Atomic uint32_t drainable_count;           /* connections whose codec has `drain`, but the operator's */
     struct hr_refusal_log refusals[HR_DOOR_COUNT][HR_TOKEN_REFUSALS];
     struct hr_submitted submitted, running;
@@ -292,6 +296,9 @@ void hr_codec_connection_drain(struct hr_connection *connection, struct hr_now n
 void hr_codec_connection_refuse(struct hr_connection *connection, enum hr_door_refusal why, struct hr_now now);
 
 /* --- connection_tls_uv.c --- */
+
+/* Renews the time for handshakes, and reads from the next few of `handshakes` again. Call it once in each turn. */
+void hr_connections_resume_handshakes(struct hr_connections *all);
 
 void hr_connection_on_other_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buffer);
 void hr_connection_on_other_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer);

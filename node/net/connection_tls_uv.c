@@ -1,9 +1,13 @@
 #include <string.h>
 
+#include "base/assert.h"
 #include "node/net/connection_state.h"
 
 /* The content type of a TLS handshake record. No MessagePack-RPC message begins with it. */
 #define TLS_HANDSHAKE '\x16'
+
+/* Connections that have left the queue of handshakes and wait for their read. The loop polls these in each turn. */
+#define HANDSHAKES_POLLED 16
 
 /* As hr_connection_on_read, for either kind of protocol. */
 static void take_plaintext(struct hr_connection *connection, ssize_t count, const uv_buf_t *buffer)
@@ -51,7 +55,9 @@ static void take_ciphertext(struct hr_connection *connection, struct hr_span cip
     }
     uv_buf_t buffer = plaintext_buffer(connection);
     bool was_handshaking = hr_tls_state(connection->tls) == HR_TLS_HANDSHAKING;
+    hr_ns begin = was_handshaking ? hr_clock_steady() : 0;
     size_t bytes = hr_tls_decrypt(connection->tls, &ciphertext, buffer.base, buffer.len);
+    all->handshakes_ns += was_handshaking ? hr_clock_steady() - begin : 0;
     enum hr_tls_state state = hr_tls_state(connection->tls);
     hr_connection_send_tls_output(connection);
     if (state == HR_TLS_FAILED && connection->state == HR_CONNECTION_SERVING) {
@@ -94,11 +100,55 @@ static bool choose_transport(struct hr_connection *connection, struct hr_span *f
     return connection->tls != NULL;
 }
 
+/* --- taking turns with handshakes --- */
+
+/* True if a read may be a step of a handshake, and this turn has no time for it, or others are before it. */
+static bool must_wait(const struct hr_connection *connection)
+{
+    const struct hr_connections *all = connection->all;
+    bool is_late =
+        all->handshakes_ns >= HR_HANDSHAKES_NS_MAX || (!connection->has_queued && !hr_link_is_alone(&all->handshakes));
+    return is_late && connection->state == HR_CONNECTION_SERVING &&
+           (connection->tls != NULL ? hr_tls_state(connection->tls) == HR_TLS_HANDSHAKING
+                                    : connection->transport == HR_TRANSPORT_UNKNOWN);
+}
+
+/* Its bytes stay in the socket. A connection queues only once, so that under overload the handshakes that have begun
+ * also finish. After that it stays readable, and the next turn gets it again. */
+static void put_off(struct hr_connection *connection)
+{
+    if (connection->has_queued) {
+        connection->all->handshakes_left++;
+        return;
+    }
+    connection->has_queued = connection->is_paused = true;
+    hr_link_remove(&connection->link);
+    hr_link_append(&connection->all->handshakes, &connection->link);
+    hr_connection_settle_reading(connection);
+}
+
+void hr_connections_resume_handshakes(struct hr_connections *all)
+{
+    for (uint32_t i = all->handshakes_left; i < HANDSHAKES_POLLED && !hr_link_is_alone(&all->handshakes); i++) {
+        struct hr_connection *connection = (struct hr_connection *)all->handshakes.next;
+        hr_assert(connection->state == HR_CONNECTION_SERVING && connection->has_queued);
+        hr_link_remove(&connection->link);
+        connection->is_paused = false;
+        hr_connection_settle_reading(connection);
+    }
+    all->handshakes_ns = 0;
+    all->handshakes_left = 0;
+}
+
+/* --- libuv's callbacks --- */
+
 void hr_connection_on_other_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buffer)
 {
     struct hr_connection *connection = handle->data;
     if (connection->transport == HR_TRANSPORT_CLEAR) {
         hr_connection_on_alloc(handle, suggested, ret_buffer);
+    } else if (must_wait(connection)) {
+        *ret_buffer = (uv_buf_t){.base = NULL}; /* libuv then reads nothing, and reports UV_ENOBUFS */
     } else {
         *ret_buffer = (uv_buf_t){.base = connection->all->ciphertext, .len = sizeof(connection->all->ciphertext)};
     }
@@ -107,6 +157,10 @@ void hr_connection_on_other_alloc(uv_handle_t *handle, size_t suggested, uv_buf_
 void hr_connection_on_other_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
 {
     struct hr_connection *connection = stream->data;
+    if (count == UV_ENOBUFS && buffer->base == NULL) {
+        put_off(connection);
+        return;
+    }
     if (connection->transport == HR_TRANSPORT_CLEAR || count <= 0 || connection->state != HR_CONNECTION_SERVING) {
         take_plaintext(connection, count, buffer);
         return;

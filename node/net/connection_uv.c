@@ -284,7 +284,8 @@ bool hr_connections_resume(struct hr_connections *connections, struct hr_now now
 hr_ns hr_connections_deadline(const struct hr_connections *connections)
 {
     hr_ns since = connections->held_since;
-    if (!hr_link_is_alone(&connections->due) || connections->has_waiting_listener) {
+    if (!hr_link_is_alone(&connections->due) || !hr_link_is_alone(&connections->handshakes) ||
+        connections->has_waiting_listener) {
         return 0;
     }
     return since == 0 ? INT64_MAX : since + HR_ANSWERS_HELD_NS_MAX;
@@ -334,6 +335,9 @@ void hr_connections_turn(struct hr_connections *connections, struct hr_now now)
         accept_waiting(connections);
     }
     make_later_ones_due(connections);
+    if (connections->handshakes_ns > 0 || !hr_link_is_alone(&connections->handshakes)) {
+        hr_connections_resume_handshakes(connections);
+    }
 }
 
 static void for_each(struct hr_connections *all, hr_ns now, void (*act)(struct hr_connection *connection, hr_ns now))
@@ -464,6 +468,7 @@ struct hr_connections *hr_connections_new(const struct hr_connections_config *co
     }
     hr_link_init(&connections->due);
     hr_link_init(&connections->later);
+    hr_link_init(&connections->handshakes);
     hr_link_init(&connections->ending);
     hr_link_init(&connections->partial);
     hr_link_init(&connections->unproven);

@@ -17,6 +17,9 @@
  * flight as it may, nothing more is read until that is over (but for other nodes, see hr_connections_send). Answers to
  * what was accepted before may still come; a peer that lets them grow above HR_UNSENT_BYTES_MAX is closed.
  *
+ * TLS handshakes get about HR_HANDSHAKES_NS_MAX of each turn, and the others wait in order. A crowd of new clients thus
+ * delays neither answers nor heartbeats by more than that.
+ *
  * A peer is closed if it takes none of its unread answers for HR_PARTIAL_NS_MAX, or takes that long over a TLS
  * handshake or a request (on the RPC port: over the next part of one). One that is idle between requests stays.
  *
@@ -68,6 +71,7 @@
 
 #define HR_ENDING_NS_MAX (10 * HR_NS_PER_S)
 #define HR_PARTIAL_NS_MAX (10 * HR_NS_PER_S)
+#define HR_HANDSHAKES_NS_MAX (4 * HR_NS_PER_MS)
 
 /* Serves one request as hr_shard_serve does, but must not return HR_SERVED_ELSEWHERE. */
 typedef enum hr_served hr_connections_serve(void *user, const struct hr_call *call, struct hr_now now,

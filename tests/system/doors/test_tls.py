@@ -1,5 +1,8 @@
 """TLS on every listener, and between the nodes of a region."""
+import contextlib
+import os
 import pathlib
+import socket
 import ssl
 
 import door_clients as doors
@@ -11,6 +14,33 @@ SECRET_USER = "somebody-to-be-hidden"
 def subject(node, door):
     with doors.connect(node, door) as connection:
         return connection.getpeercert()["subject"][0][0][1]
+
+
+class Newcomer:
+    """An RPC client whose handshake the test takes step by step."""
+
+    def __init__(self, node):
+        self.socket = socket.create_connection((node.host, node.rpc_port), doors.TIMEOUT_S)
+        self.incoming, self.outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+        self.tls = node.context.wrap_bio(self.incoming, self.outgoing, server_hostname=node.host)
+        with contextlib.suppress(ssl.SSLWantReadError):
+            self.tls.do_handshake()
+        self.send()
+
+    def close(self):
+        self.socket.close()
+
+    def send(self):
+        self.socket.sendall(self.outgoing.read())
+
+    def complete(self, operation):
+        """Receives what the operation needs, and sends nothing."""
+        while True:
+            with contextlib.suppress(ssl.SSLWantReadError):
+                return operation()
+            data = self.socket.recv(1 << 16)
+            assert data, "the node has closed the connection"
+            self.incoming.write(data)
 
 
 class Listeners(doors.Case):
@@ -36,6 +66,24 @@ class Listeners(doors.Case):
         commands = [doors.command("CL.THROTTLE", f"k{i}", str(i % 9), "1", "3600") for i in range(1000)]
         redis.socket.sendall(b"".join(commands))
         self.assertEqual([redis.next()[1] for _ in range(1000)], [f":{i % 9 + 1}" for i in range(1000)])
+
+    def test_a_crowd_of_handshakes_does_not_hold_up_an_open_connection(self):
+        node = self.node(tls="client_ca: doors-ca.pem", workers=1)
+        regular = self.closing(doors.Rpc(node))
+        regular.ask("status")
+        crowd = [self.closing(Newcomer(node)) for _ in range(100)]
+        for one in crowd:
+            one.complete(one.tls.do_handshake)
+            one.tls.write(doors.rpc.pack([0, 1, "check", [CHECK]]))
+        node.pause()
+        os.waitid(os.P_PID, node.process.pid, os.WSTOPPED)
+        for one in crowd:
+            one.send()  # its certificate, which the node must verify, and the check
+        regular.socket.sendall(doors.rpc.pack([0, 99, "status", [{}]]))
+        node.resume()
+        self.assertLess(regular.next()[2]["decisions"], len(crowd) / 2)
+        answers = [doors.rpc.unpack(one.complete(one.tls.read), 0)[0][3] for one in crowd]
+        self.assertEqual(case.admitted(answers), len(crowd))
 
     def test_close_notify_is_answered(self):
         node = self.node(tls="")
