@@ -177,6 +177,7 @@ class Chart(Case):
         page = (chart.ROOT / "docs/operate/kubernetes.md").read_text(encoding="utf-8")
         creation, commands = re.findall(r"```sh\n(.*?)```", page, re.DOTALL)
         eu = self.install("eu", yaml.safe_load(re.search(r"```yaml\n(.*?)```", page, re.DOTALL)[1]))
+        self.assertIn(("Secret", "eu-headroom"), eu.objects)  # the generated secret stays in use
         server = certificate(self.folder)
         (self.folder / "ca.pem").write_bytes(server["ca.crt"])
         dry_run = f'kubectl() {{ {KUBECTL} "$@" --dry-run=client -o yaml; echo ---; }}\n'

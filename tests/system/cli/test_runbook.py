@@ -1,6 +1,8 @@
 """The procedures of docs/operate/runbook that use the folder of `headroom init`, with quotas partly spent."""
+import glob
 import json
 import os
+import shutil
 import subprocess
 import sys
 
@@ -104,23 +106,43 @@ class Runbook(made_cluster.Case):
         self.assertTrue(self.decide("eu-2", "check", "k=new")["allowed"])
 
     def test_the_ca_is_replaced(self):
-        *steps, keep = runbook.blocks("secrets", "Replace the CA")
+        trust, *steps, keep = runbook.blocks("secrets", "Replace the CA")
         names = ("eu-1", "eu-2", "eu-3")
         self.begin()
         self.prints("init", "next", f"eu={self.hosts(1, 2, 3)}")
+        shutil.copytree(self.path("prod/clients/eu/read"), self.path("old-profile"))
+        self.follow(trust)
         for step in steps:
             for name in names:
                 self.follow(step, name)
                 self.stop(name)
                 self.start(name)
                 self.until_settled(*names)
+            self.prints("status", "--profile", "prod/clients/eu/read")
         self.follow(keep)
+        self.prints("status", "--profile", "prod/clients/eu/read")
+        self.assertEqual({self.read(path) for path in glob.glob(self.path("prod/**/ca.pem"), recursive=True)},
+                         {self.read("next/ca/ca.pem")})
+        self.assertNotIn("note:", self.prints("config", "check", "prod/nodes/eu-2"))
         self.prints("init", "prod", "--add", f"eu={self.hosts(4)}")
         self.start("eu-4")
         self.until_settled(*names, "eu-4")
         self.assert_counts("eu-4")
-        self.assertIn("TLS connection failed", self.run_headroom("status", "--profile", "prod/clients/eu/read")
-                      .stderr.decode())
+        self.assertIn("TLS connection failed", self.run_headroom("status", "--profile", "old-profile").stderr.decode())
+
+    def test_a_certificate_is_renewed(self):
+        sign, install = runbook.blocks("secrets", "Renew a certificate")
+        self.prints("init", "prod", f"eu={self.hosts(1, 2)}", "--data", "data")
+        self.follow(sign.replace("-days 365", "-days 3"))
+        self.start("eu-1", "eu-2")
+        self.until(lambda: self.at("eu-1", "status"), lambda text: "or its CA, expires within" in text)
+        self.follow(sign)
+        self.follow(install, "eu-1")
+        self.stop("eu-1")
+        self.start("eu-1")
+        self.until_settled("eu-1", "eu-2")
+        token = self.read("prod/clients/eu/check/token").strip()
+        self.assertEqual(self.post(1, "check", token, {"attributes": {"api_key": "k"}}), 200)  # a strict client
 
 
 if __name__ == "__main__":

@@ -102,8 +102,10 @@ class Machine(cluster.Node):
             return self.shell("\n".join(commands).replace("$MAINPID", str(self.process.pid)))
         if verb in ("stop", "restart") and self.process is not None:
             self.stop()
+        if verb != "stop" and (self.process is None or self.process.poll() is not None):
+            self.start()
         if verb in ("start", "restart"):
-            cluster.until(f"{self.name} is ready", self.start().is_ready)
+            cluster.until(f"{self.name} is ready", self.is_ready)
         return ""
 
     def hang_up(self):
@@ -115,7 +117,7 @@ class CommandFailed(AssertionError):
 
 
 def systemctl_verb(line):
-    match = re.match(r"systemctl (start|stop|restart|reload) headroomd\b", line)
+    match = re.match(r"systemctl (start --no-block|start|stop|restart|reload) headroomd\b", line)
     return match and match[1]
 
 

@@ -28,8 +28,17 @@ class Founding(deployment.Case):
             with self.assertRaisesRegex(rpc.Refused, "UNAVAILABLE: this node is not ready"):
                 node.ask("check", attributes={kind: "c0"})
 
+    def test_nodes_that_expect_a_majority_are_started_one_machine_at_a_time(self):
+        where = self.deploy(customers.LIMITS, eu=3)
+        for node in where.nodes:
+            node.write(cluster={"bootstrap_expect": 2})  # as `headroom init` does
+        for step in runbook.blocks("nodes", "Start a cluster"):
+            for node in where.nodes:
+                node.follow(step)
+        self.assertTrue(all(node.is_ready() for node in where.nodes))
+
     def test_a_first_seed_without_its_store_and_with_a_wrong_secret_founds_nothing(self):
-        [start] = runbook.blocks("nodes", "Start a cluster")
+        _, start = runbook.blocks("nodes", "Start a cluster")
         where = self.deploy(customers.LIMITS, eu=3, us=1).start()
         first = where.nodes[0]
         people = customers.Customers(where)
@@ -47,7 +56,7 @@ class Founding(deployment.Case):
         people.count()
 
     def test_a_node_waits_for_late_seeds_and_others_follow_one_at_a_time(self):
-        [start] = runbook.blocks("nodes", "Start a cluster")
+        _, start = runbook.blocks("nodes", "Start a cluster")
         where = self.deploy(customers.LIMITS, eu=3, us=1)
         first, second, third, far = where.nodes
         for node in where.nodes:
@@ -88,7 +97,7 @@ class Founding(deployment.Case):
         people.count()
 
     def test_a_lone_first_seed_knows_itself_by_any_address_and_stays_in_service_without_a_majority(self):
-        [start] = runbook.blocks("nodes", "Start a cluster")
+        _, start = runbook.blocks("nodes", "Start a cluster")
         where = self.deploy(customers.LIMITS, eu=3)
         first, second, third = where.nodes
         alias = self.enterContext(contextlib.closing(relay.Relay(where.host, (first.host, first.gossip_port))))
