@@ -282,6 +282,8 @@ static void note_sent(struct hr_outbound *outbound, size_t bytes)
         outbound->pause_ms = 0;
     } else if (!is_trusted(outbound)) {
         fail(outbound);
+    } else if (outbound->received_bytes == 0) {
+        outbound->unacknowledged_since = nng_clock(); /* the handshake's time does not count */
     }
     outbound->has_greeted = true;
     outbound->done = 0;
@@ -325,7 +327,8 @@ static void on_received(void *user)
 static void await_acknowledgement(struct hr_outbound *outbound, nng_time now)
 {
     if (outbound->unacknowledged_since != 0) {
-        if (now - outbound->unacknowledged_since > HR_OUTBOUND_UNACKNOWLEDGED_MS) {
+        nng_time wait_ms = outbound->has_greeted ? HR_OUTBOUND_UNACKNOWLEDGED_MS : HR_OUTBOUND_HANDSHAKE_MS;
+        if (now - outbound->unacknowledged_since > wait_ms) {
             break_off(outbound);
         }
     } else if (outbound->received_bytes > HR_FRAME_HEAD_BYTES && now - outbound->received_at > HR_FRAME_ACK_MS) {

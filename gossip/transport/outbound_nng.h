@@ -26,6 +26,7 @@
 #define HR_OUTBOUND_DIAL_MS 2000
 #define HR_OUTBOUND_SILENT_MS 2000
 #define HR_OUTBOUND_UNACKNOWLEDGED_MS 5000 /* long enough for TCP to repeat a segment three times between regions */
+#define HR_OUTBOUND_HANDSHAKE_MS 30000     /* instead, in a TLS handshake: a new one adds to the load */
 #define HR_OUTBOUND_WAIT_MS 5000
 #define HR_OUTBOUND_PAUSE_MS_MIN 10 /* after a failure; it doubles */
 #define HR_OUTBOUND_PAUSE_MS_MAX 250
