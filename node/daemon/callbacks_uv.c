@@ -19,6 +19,8 @@
 /* Size of a batch with only the boot generation's record. */
 #define GENERATION_BYTES 256
 
+#define STALL_LOOK_NS (250 * HR_NS_PER_MS)
+
 /* --- any worker --- */
 
 static void answer(void *user, const struct hr_call *call, struct hr_now now, struct hr_packer *out)
@@ -144,8 +146,11 @@ static void cluster_turn(struct hr_daemon *daemon, struct hr_now now)
         struct hr_core_search search = hr_seeds_search(&daemon->draft.seeds, hr_swim_members(swim));
         search.tls_failures = hr_worker_traffic(daemon->control.workers[0]).tls_failures;
         hr_core_note_search(daemon->control.cores[0], search);
+    } else if (!daemon->has_saved_region) {
+        daemon->has_saved_region = hr_region_mark_save(&daemon->control);
     }
     review_cleartext(daemon);
+    hr_refusals_turn(&daemon->control, now.steady);
     if (daemon->draft.seeds.resolved_count < daemon->config->join_count && uptime < HR_SEEDS_LOOKUP_NS_MAX &&
         hr_swim_is_unanswered(swim)) {
         hr_core_extend_discovery(daemon->control.cores[0], now.steady);
@@ -177,11 +182,24 @@ static bool notify_ready(const char *address)
     return is_done;
 }
 
+/* The store's thread cannot report a write that hangs. */
+static void look_for_stall(struct hr_daemon *daemon, hr_ns now)
+{
+    if (now < daemon->stall_look_at) {
+        return;
+    }
+    daemon->stall_look_at = now + STALL_LOOK_NS;
+    if (hr_store_stall_ns(&daemon->control) > 0) {
+        hr_daemon_log_store(daemon, HR_STORE_STALL_TEXT);
+    }
+}
+
 static void turn_of_first(void *user, struct hr_now now)
 {
     turn_of_each(user, now);
     struct hr_daemon *daemon = ((struct hr_worker_thread *)user)->daemon;
     check_displacement(daemon, now);
+    look_for_stall(daemon, now.steady);
     if (!daemon->draft.core.is_alone) {
         cluster_turn(daemon, now);
     }

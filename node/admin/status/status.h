@@ -33,6 +33,16 @@ void hr_pack_caps_status(const struct hr_core *core, const struct hr_limit_set *
  * a state that holds now, and goes away with its cause.
  * Thread: any, while all workers are paused. */
 
+/* A disk that hangs reports no error, so a write that has lasted this long counts as failing. */
+#define HR_STORE_STALL_NS (5 * HR_NS_PER_S)
+#define HR_STORE_STALL_TEXT "a write to the disk has not finished for over 5 s"
+
+/* For how long the running write has lasted, if that is HR_STORE_STALL_NS or more; else 0. It needs no pause. */
+uint64_t hr_store_stall_ns(const struct hr_control *control);
+
+/* Why the store does not save; NULL: it does, or there is none. */
+const char *hr_store_fault_text(const struct hr_control *control, hr_ns now);
+
 /* An array of {kind, what, advice}, the gravest first; empty if the node is healthy. */
 void hr_pack_problems(const struct hr_control *control, struct hr_now now, struct hr_packer *out);
 
@@ -110,6 +120,16 @@ struct hr_readiness_log {
 
 /* Logs why a node of a cluster waits, and when it has stopped waiting. In each turn of the first worker. */
 void hr_readiness_log_turn(struct hr_readiness_log *log, const struct hr_control *control, hr_ns now);
+
+/* --- refusals.c ---
+ * Refusals: why this node and another have lately refused each other. A node that is refused looks like one that is
+ * down or cut off, and the advice for that would mislead. */
+
+/* In each turn of the first worker of a node in a cluster. Logs each TLS fault once a minute at most. */
+void hr_refusals_turn(struct hr_control *control, hr_ns now);
+
+/* The cause and its remedy; NULL: there was no refusal lately. */
+const char *hr_refusals_advice(const struct hr_control *control, hr_ns now);
 
 /* --- region_status.c ---
  * Region status: what a node says of its part in the region, in its answer to `status`.

@@ -26,6 +26,7 @@
 struct hr_data_folder {
     char path[HR_CONFIG_PATH_BYTES_MAX + 1];
     bool is_temporary; /* to be removed at exit */
+    bool is_read_only; /* as in hr_store_lmdb_options */
     struct hr_hash_key secret;
 };
 
@@ -42,9 +43,9 @@ bool hr_data_folder_load_secret(struct hr_data_folder *folder, const struct hr_c
                                 struct hr_problem *problem);
 
 /* Compares the secret with the store's. A mismatch is an error, unless the node file names the secret and either the
- * store is unused or cluster.abandon_secret gives it up. */
+ * store is unused or cluster.abandon_secret gives it up. Only the latter sets *ret_is_abandoned. */
 bool hr_data_folder_check_secret(const struct hr_data_folder *folder, const struct hr_control *control,
-                                 struct hr_problem *problem);
+                                 bool *ret_is_abandoned, struct hr_problem *problem);
 
 void hr_data_folder_remove(const struct hr_data_folder *folder);
 
@@ -139,6 +140,20 @@ void hr_lease_order_sort(struct hr_lease_order *order);
 
 /* Frees the leases and leaves `order` empty. */
 void hr_lease_order_free(struct hr_lease_order *order);
+
+/* --- region_mark.c ---
+ * Region mark: the region in which a store's node has been ready.
+ *
+ * A node's id derives from its region. Under another one it is no member of its stored partition map, and would wait
+ * for a majority for ever. The mark is saved only when the node is ready, so a wrong name can be corrected until then.
+ * A standalone node neither saves it nor is bound by it.
+ * Thread: one at a time; while the node serves, the first worker's. */
+
+/* False: the store is marked with another region than node.region, or cannot be read. */
+bool hr_region_mark_check(const struct hr_control *control, struct hr_problem *ret_problem);
+
+/* Queues the mark, and does not wait for the disk. False: the queue is full. */
+bool hr_region_mark_save(struct hr_control *control);
 
 /* --- restore.c ---
  * Restore: loads the store's records into the catalog and the cores at start.
