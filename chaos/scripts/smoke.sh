@@ -258,13 +258,42 @@ billed --nodes 2
 # The same for a node whose heartbeats arrive, while its marks do not.
 printf '%s\n' "11000 6000 dead-flow eu-3 eu-1" "11000 6000 dead-flow eu-3 eu-2" "10000 6000 disk-fail eu-3" \
     "11500 3000 pause eu-1" "12500 3000 crash eu-3" >"$folder/schedule"
-billed
+billed --clocks right
 # A node denies a check that the silent node has passed on to a third, which has admitted it.
 echo "8000 12000 clog eu-3 eu-2" >"$folder/schedule"
 billed --ids
 # A congested link drops an abort, and delivers its hold seconds later.
 echo "4000 16000 congest eu-3 eu-1 15000" >"$folder/schedule"
 billed
+# A worker decides a check whose other owner it has never asked, and admits it without a charge there.
+echo "limits: [{name: r, key: api_key, rate: 2/s, burst: 4},
+    {name: a, key: user, quota: 60/month, durability: reserved},
+    {name: b, key: tenant, quota: 1M/day, keep_previous: true}]" >"$folder/limits.yaml"
+printf '%s\n' "6711 64 pause eu-2" "8675 1882 delay eu eu-1 900" >"$folder/schedule"
+quotas() (
+    faults=
+    sim --regions 1 --lasts 30s --rps 400 --limits "$folder/limits.yaml" --schedule "$folder/schedule" "$@"
+)
+quotas --seed 2091 --nodes 3 --workers 2 --keys 100 --ids
+# A retry meets the first admission of its id while answers are lost, and the region then stops.
+echo "limits: [{name: a, key: user, quota: 1M/month, durability: reserved}]" >"$folder/limits.yaml"
+printf '%s\n' "6971 1088 loss eu-4 eu-3 300000" "7563 4035 clog eu-3 eu-1" "12680 805 stop eu" >"$folder/schedule"
+quotas --seed 2166 --nodes 4 --workers 2 --keys 1000 --ids
+# Two admissions of an id both lose their claims across a failover.
+echo "limits: [{name: a, key: user, quota: 1M/day, durability: reserved},
+    {name: b, key: tenant, quota: 1M/day, durability: reserved, keep_previous: true}]" >"$folder/limits.yaml"
+printf '%s\n' "12509 1513 cut-one-way eu eu-3" "14156 2287 clog eu-3 eu" "14337 300 loss eu-3 eu-2 300000" \
+    >"$folder/schedule"
+quotas --seed 3012 --nodes 3 --workers 1 --keys 100 --ids
+# The holds of a node that drains are taken for a fault, and a clean stop sets a mark.
+echo "limits: [{name: a, key: user, quota: 1M/day}, {name: b, key: tenant, quota: 60/day}]" >"$folder/limits.yaml"
+printf '%s\n' "7316 294 stop eu-2" "9082 269 stop eu" >"$folder/schedule"
+quotas --seed 3064 --nodes 3 --workers 2 --keys 10
+# An undo for a check just after midnight is delivered while slow links shift the region's time.
+printf '%s\n' "29925 4575 cut-one-way eu-3 all" "33218 14535 limits-lower eu-3" "33277 4629 cut-one-way eu all" \
+    "34305 298 stop eu" "35752 40728 delay eu all 860" >"$folder/schedule"
+found --seed 203671714110451 --regions 1 --nodes 3 --lasts 90s --keys 1 --flush 1000ms --workers 2 --clocks right \
+    --loose --schedule "$folder/schedule"
 # A partition leaves between the decision of a check and the storing of its answer, and the retry is charged again.
 sim --seed 7471 --regions 1 --nodes 4 --workers 3 --rps 1000 --lasts 20s --ids --limits chaos/defects/hot.yaml \
     --faults none

@@ -96,6 +96,19 @@ void hr_limiter_check_date(struct hr_limiter *limiter, struct hr_counter counter
     }
 }
 
+void hr_limiter_check_refund(struct hr_limiter *limiter, struct hr_counter counter, hr_ns age_ns, struct hr_now now)
+{
+    if (!hr_limiter_is_billed(limiter, counter.name)) {
+        return;
+    }
+    const struct hr_rule *rule = &hr_limiter_fallback_version(limiter, counter.name)->rule;
+    const int64_t at_s = hr_max((hr_limiter_wall(limiter, now).ns - age_ns) / HR_NS_PER_S, (int64_t)1);
+    if (hr_period_at(rule->zone, rule->unit, at_s - 1).number !=
+        hr_period_at(rule->zone, rule->unit, at_s + 1).number) {
+        hr_estimates_mark_counter(&limiter->estimates, counter.id);
+    }
+}
+
 void hr_limiter_age_charge(struct hr_limiter *limiter, struct hr_counter counter, struct hr_late_charge *charge,
                            struct hr_now now)
 {

@@ -34,6 +34,10 @@ void hr_limiter_check_key(struct hr_limiter *limiter, struct hr_counter counter,
 void hr_limiter_check_date(struct hr_limiter *limiter, struct hr_counter counter, struct hr_late_charge change,
                            struct hr_now now);
 
+/* A late refund finds its period by its age, and slow links shift the region's time by a fraction of a second. Marks a
+ * quota's counter if the units were spent within a second of the turn of a period. */
+void hr_limiter_check_refund(struct hr_limiter *limiter, struct hr_counter counter, hr_ns age_ns, struct hr_now now);
+
 /* Books the charge, beyond the limit if need be, unless there is a receipt for `ticket`. ticket.hi is not 0. Call again
  * after an error. HR_E_PENDING: it is booked, but a reserved counter's record is not stored yet. HR_E_FULL: no memory.
  * HR_E_NOT_FOUND: the limit is not in force here, or the period has not begun. */

@@ -68,6 +68,9 @@ static bool serve(struct hr_journal *journal, struct hr_journal_item *item, stru
         hr_executed_note(&journal->executed, item->ticket, HR_EXECUTED, now.steady);
         hr_estimates_note_late_change(hr_limiter_estimates(journal->config.limiter), item->counter.id, item->age_ns);
         hr_limiter_check_key(journal->config.limiter, item->counter, item->age_ns, now);
+        if (verb == HR_JOURNAL_REFUND) {
+            hr_limiter_check_refund(journal->config.limiter, item->counter, item->age_ns, now);
+        }
     }
     return err == HR_OK;
 }
