@@ -86,13 +86,15 @@ static bool advance_plaintext(struct connection *connection, size_t bytes)
         connection->reply_sent += bytes;
         return true;
     }
+    if (connection->reader.is_greeted) { /* also within a packet, which may take long on a narrow link */
+        acknowledge(connection);
+    }
     bool is_valid = hr_frame_advance(&connection->reader, bytes, &packet);
     if (packet.bytes > 0) {
         hr_assert(connection->session != NULL || !acceptor->requires_tls);
         atomic_fetch_add(&acceptor->received, 1);
         hr_inbound_hear(&acceptor->inbound, id_of(connection));
         acceptor->take(acceptor->user, packet);
-        acknowledge(connection);
     }
     return is_valid;
 }

@@ -1,8 +1,8 @@
 /* Frame: the byte stream of a gossip connection, which is that of nng's push and pull sockets (SP over TCP). Each side
  * sends a greeting. The dialling side then sends packets, each behind its length as 8 bytes, big-endian.
  *
- * The accepting side sends acknowledgements, which are empty packets: one with its greeting, and one after a packet if
- * HR_FRAME_ACK_MS have passed since the last. Nodes below protocol level 4 send none, and ignore them.
+ * The accepting side sends acknowledgements, which are empty packets: one with its greeting, and one when bytes arrive
+ * if HR_FRAME_ACK_MS have passed since the last. Nodes below protocol level 4 send none, and ignore them.
  *
  * Thread: one at a time. Memory: the heap, for one packet of at most HR_PACKET_BYTES_MAX. */
 #ifndef HR_GOSSIP_TRANSPORT_FRAME_H

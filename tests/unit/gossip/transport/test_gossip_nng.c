@@ -508,6 +508,22 @@ static void a_packet_that_is_too_long_closes_its_connection(void **state)
     close_end(&node);
 }
 
+static void a_part_of_a_packet_is_acknowledged(void **state)
+{
+    (void)state;
+    static const uint8_t start[9] = {0, 0, 0, 0, 0, 0, 1, 0, 'x'};
+    struct end node;
+    open_plain(&node);
+    struct pollfd peer = {.fd = open_silent(&node, true), .events = POLLIN};
+    assert_int_equal(poll(&peer, 1, HR_FRAME_ACK_MS + 50), 0);
+    assert_int_equal(send(peer.fd, start, sizeof(start), 0), sizeof(start));
+    uint8_t answer[HR_FRAME_HEAD_BYTES];
+    assert_int_equal(poll(&peer, 1, ARRIVAL_S * 1000), 1);
+    assert_int_equal(recv(peer.fd, answer, sizeof(answer), MSG_WAITALL), sizeof(answer));
+    (void)close(peer.fd);
+    close_end(&node);
+}
+
 /* TLS, with certificates made here. */
 
 struct identities {
@@ -711,6 +727,7 @@ int main(void)
         cmocka_unit_test(a_packet_to_a_name_waits_for_its_address),
         cmocka_unit_test(both_ends_have_keepalive_and_no_delay),
         cmocka_unit_test(a_packet_that_is_too_long_closes_its_connection),
+        cmocka_unit_test(a_part_of_a_packet_is_acknowledged),
         cmocka_unit_test(a_port_that_accepts_both_still_checks_certificates),
         cmocka_unit_test(over_tls_only_nodes_under_the_same_ca_meet),
         cmocka_unit_test(a_file_of_tls_that_cannot_be_read_is_a_problem_with_a_reason),
