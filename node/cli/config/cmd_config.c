@@ -278,10 +278,10 @@ static bool is_tls_readable(const struct hr_tls_config *files, struct hr_problem
 }
 
 /* For the node's own machine, where a file that cannot be read would fail the start. */
-static bool are_readable(const char *path, const struct hr_node_config *config, struct hr_problem *problem)
+static bool are_readable(const struct hr_node_config *config, struct hr_problem *problem)
 {
-    bool are_all = is_readable(path, problem) && is_readable(config->secret_file, problem) &&
-                   is_readable(config->tokens_file, problem) && is_tls_readable(&config->tls, problem);
+    bool are_all = is_readable(config->secret_file, problem) && is_readable(config->tokens_file, problem) &&
+                   is_tls_readable(&config->tls, problem);
     for (uint32_t i = 0; i < config->auth_key_count; i++) {
         are_all = are_all && is_readable(config->auth_key_files[i], problem);
     }
@@ -352,9 +352,12 @@ static int check_node(const char *path, bool is_json)
     struct hr_own_machine machine = {.has_store = false};
     if (!hr_node_config_load(path, &config, &problem) || !hr_preflight_addresses(&config, &problem) ||
         !hr_own_machine_check(&config, &notes, &machine, &problem) ||
-        (machine.has_store && !are_readable(path, &config, &problem)) || !check_keys(&config, &notes, &problem)) {
+        (machine.has_store && !are_readable(&config, &problem)) || !check_keys(&config, &notes, &problem)) {
         hr_own_machine_explain(&machine, &problem);
         return hr_cmd_fail(&problem);
+    }
+    if (machine.has_store && access(path, R_OK) != 0) { /* no error, because it may be a draft */
+        hr_notes_add(&notes, "the user who owns the node's store cannot read this file");
     }
     note_doubt(&notes, hr_node_config_doubt(&config));
     note_doubt(&notes, audit_file_doubt(&config));

@@ -97,7 +97,7 @@ class Host(case.Case):
         self.spend_and_stop()
         subprocess.run(["chown", "-R", "nobody", self.folder], check=True)
         self.assertEqual(run("headroom", "config", "check", self.node.file).returncode, 0)
-        for name in ("n1.key", "secret", "n1.yaml", "limits.yaml"):
+        for name in ("n1.key", "secret", "limits.yaml"):
             path = os.path.join(self.node.cluster.folder, name)
             shutil.chown(path, "root")
             os.chmod(path, 0o600)
@@ -106,7 +106,11 @@ class Host(case.Case):
             self.assertEqual(result.returncode, 2)
             shutil.chown(path, group=pwd.getpwnam("nobody").pw_gid)
             os.chmod(path, 0o640)
-        self.assertEqual(run("headroom", "config", "check", self.node.file).returncode, 0)
+        shutil.chown(self.node.file, "root")
+        os.chmod(self.node.file, 0o600)  # as a draft is
+        result = run("headroom", "config", "check", self.node.file)
+        self.assertIn("the user who owns the node's store cannot read this file", result.stdout + result.stderr)
+        self.assertEqual(result.returncode, 0)
 
     def test_a_name_for_http_is_refused(self):
         fixtures.edit(self.node, "listen: {", 'listen: {http: "localhost:7402", ')
