@@ -17,9 +17,9 @@
 
 /* One destination address. */
 struct peer {
-    uint64_t hash; /* of the address; 0: the slot is free */
-    uint64_t used; /* the value of `sends` at its last use */
-    struct hr_outbound *outbound;
+    uint64_t hash;                       /* of the address; 0: the slot is free */
+    uint64_t used;                       /* the value of `sends` at its last use */
+    struct hr_outbound *outbound, *bulk; /* each dials when it first has a packet */
 };
 
 struct hr_gossip {
@@ -143,16 +143,18 @@ static struct peer *peer_of(struct hr_gossip *gossip, struct hr_span address)
         return NULL; /* a member may advertise any address; only this node's scheme is dialled */
     }
     hr_outbound_close(peer->outbound);
+    hr_outbound_close(peer->bulk);
     *peer = (struct peer){.hash = 0};
     peer->outbound = hr_outbound_open(&config);
-    if (peer->outbound == NULL) {
+    peer->bulk = hr_outbound_open(&config);
+    if (peer->outbound == NULL || peer->bulk == NULL) {
         return NULL;
     }
     peer->hash = hash;
     return peer;
 }
 
-bool hr_gossip_send(struct hr_gossip *gossip, struct hr_span address, struct hr_span packet)
+static bool put(struct hr_gossip *gossip, struct hr_span address, struct hr_span packet, bool is_bulk)
 {
     struct peer *peer = peer_of(gossip, address);
     if (peer == NULL) {
@@ -160,9 +162,19 @@ bool hr_gossip_send(struct hr_gossip *gossip, struct hr_span address, struct hr_
         return false;
     }
     peer->used = ++gossip->sends;
-    bool is_sent = hr_outbound_put(peer->outbound, packet);
+    bool is_sent = hr_outbound_put(is_bulk ? peer->bulk : peer->outbound, packet);
     *(is_sent ? &gossip->counts.sent : &gossip->counts.dropped) += 1;
     return is_sent;
+}
+
+bool hr_gossip_send(struct hr_gossip *gossip, struct hr_span address, struct hr_span packet)
+{
+    return put(gossip, address, packet, false);
+}
+
+bool hr_gossip_send_bulk(struct hr_gossip *gossip, struct hr_span address, struct hr_span packet)
+{
+    return put(gossip, address, packet, true);
 }
 
 void hr_gossip_heard(struct hr_gossip *gossip, struct hr_span address)
@@ -171,6 +183,7 @@ void hr_gossip_heard(struct hr_gossip *gossip, struct hr_span address)
     struct peer *peer = find_peer(gossip, hash);
     if (peer->hash == hash) {
         hr_outbound_heard(peer->outbound);
+        hr_outbound_heard(peer->bulk);
     }
 }
 
@@ -179,6 +192,7 @@ void hr_gossip_renew(struct hr_gossip *gossip)
     for (uint32_t i = 0; i < HR_GOSSIP_PEERS_MAX; i++) {
         if (gossip->peers[i].hash != 0) {
             hr_outbound_renew(gossip->peers[i].outbound);
+            hr_outbound_renew(gossip->peers[i].bulk);
         }
     }
 }
@@ -248,6 +262,7 @@ void hr_gossip_close(struct hr_gossip *gossip)
     hr_acceptor_close(gossip->acceptor);
     for (uint32_t i = 0; i < HR_GOSSIP_PEERS_MAX; i++) {
         hr_outbound_close(gossip->peers[i].outbound);
+        hr_outbound_close(gossip->peers[i].bulk);
     }
     release(gossip);
 }

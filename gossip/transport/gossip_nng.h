@@ -1,6 +1,6 @@
 /* Gossip transport: sealed packets to and from other nodes, over TCP or TLS, with nng.
  *
- * One acceptor listens (acceptor_nng.h). Each destination has one outbound connection (outbound_nng.h), which
+ * One acceptor listens (acceptor_nng.h). Each destination has an outbound connection (outbound_nng.h), which
  * reconnects by itself and queues a bounded number of packets meanwhile. Sending never waits: a packet that does not
  * fit is dropped and counted. Connections carry packets in one direction only.
  *
@@ -66,6 +66,9 @@ struct hr_gossip *hr_gossip_open(const struct hr_gossip_config *config, struct h
 
 /* Queues a copy of the packet for an address of a member or a seed. False: it was dropped, and counted. */
 bool hr_gossip_send(struct hr_gossip *gossip, struct hr_span address, struct hr_span packet);
+
+/* The same on a second connection, so that it holds up no heartbeat. */
+bool hr_gossip_send_bulk(struct hr_gossip *gossip, struct hr_span address, struct hr_span packet);
 
 /* Reports a packet from the member with this address. A connection that sends for long without such a report is
  * reopened, because the network may have been cut. */

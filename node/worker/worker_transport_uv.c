@@ -173,6 +173,14 @@ static const struct hr_tls_context *tls_for(void *user, uint32_t member)
     return is_old ? NULL : worker->config.doors->node_client;
 }
 
+/* A node that starts sends marks for all its partitions at once, which takes seconds between regions. */
+static bool is_bulk(const struct hr_worker *worker, const struct hr_packet *packet)
+{
+    const struct hr_members *members = hr_core_members(worker->config.core);
+    return packet->kind == HR_PEER_MESSAGE_MARKS && packet->member < members->count &&
+           strcmp(members->all[packet->member].region, members->all[members->self].region) != 0;
+}
+
 /* A transport drops and counts what it cannot send. */
 static void send_packet(struct hr_worker *worker, const struct hr_packet *packet, struct hr_now now)
 {
@@ -181,6 +189,8 @@ static void send_packet(struct hr_worker *worker, const struct hr_packet *packet
                                  packet->bytes); /* the caller checked for room */
     } else if (packet->channel == HR_CHANNEL_PEER) {
         (void)hr_peers_put(worker->peers, packet->member, packet->address, packet->bytes, now);
+    } else if (worker->gossip != NULL && is_bulk(worker, packet)) {
+        (void)hr_gossip_send_bulk(worker->gossip, packet->address, packet->bytes);
     } else if (worker->gossip != NULL) {
         (void)hr_gossip_send(worker->gossip, packet->address, packet->bytes);
     }

@@ -60,7 +60,7 @@ static void receive(struct hr_span message)
         return;
     }
     const struct hr_usage_origin origin = hr_loose_peers_receive(&peers, 0, &head, now.steady);
-    hr_in_flight_acknowledge(&flight, 1, head.acked, &in);
+    hr_in_flight_acknowledge(&flight, 1, head.acked, &in, now.steady);
     while (hr_loose_read_report(&in, &rules, &report)) {
         if (report.rule.name == 1) { /* a keyed hash cannot be guessed */
             report.rule.name = version_of(report.rule.algorithm)->limit_id.lo;
@@ -100,7 +100,8 @@ static void spend(uint8_t algorithm, uint64_t cost, bool is_refund)
 static void export_all(void)
 {
     struct hr_usage_export export;
-    (void)hr_in_flight_begin(&flight, 1, now.steady + HR_NS_PER_S);
+    static struct hr_loose_peer peer = {.id = 1};
+    (void)hr_in_flight_begin(&flight, &peer, now.steady);
     while (hr_usage_export(limiter, now, &export)) {
         uint8_t bytes[HR_LOOSE_REPORT_BYTES_MAX];
         struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));

@@ -12,7 +12,9 @@
 /* A backlog is sent one batch a step, so that requests are decided in between. */
 #define STEP_NS (5 * HR_NS_PER_MS)
 #define HEARTBEAT_NS (250 * HR_NS_PER_MS)
-#define ACK_NS_MIN (200 * HR_NS_PER_MS)
+
+/* A peer with a full window holds up the reports for the others this long at most. */
+#define WINDOW_WAIT_NS (500 * HR_NS_PER_MS)
 
 /* After a start, reports wait this long for the first routes, which is quicker than a later scan. */
 #define FIRST_ROUTES_NS HR_NS_PER_S
@@ -55,6 +57,7 @@ struct hr_loose {
     bool is_healed, has_backlog, has_scans;
     hr_ns started_at, tick_at, step_at;
     hr_ns drained_at; /* all reports that were due at this time have been sent */
+    hr_ns scan_at;    /* scans pause until then */
     hr_ns healing_at; /* when a silent region last returned */
     enum phase phase;
     hr_ns reporting_until;
@@ -126,18 +129,28 @@ static void send_message(struct hr_loose *loose, const struct hr_loose_peer *pee
                    (struct hr_span){(const char *)out->at, out->used});
 }
 
+/* A map is large, so it is repeated only if the peer has echoed a later message and still lacks it. */
+static bool lacks_map(const struct hr_loose *loose, const struct hr_loose_peer *peer, hr_ns now)
+{
+    bool is_in_flight =
+        peer->sent_map == loose->map_version && peer->contact_at < peer->sent_map_at && peer->sent_map_at <= now;
+    return peer->known_map != loose->map_version && !is_in_flight;
+}
+
 static void send_heartbeats(struct hr_loose *loose, hr_ns now)
 {
     for (uint32_t member = 0; member < loose->config.members->count; member++) {
         struct hr_loose_peer *peer = &loose->peers.all[member];
         bool is_heard = peer->number != 0 && now - peer->heard_at < HR_LOOSE_SILENCE_NS;
-        bool needs_map = is_heard && peer->known_map != loose->map_version;
+        bool needs_map = is_heard && lacks_map(loose, peer, now);
         bool is_due = now - peer->sent_at >= HEARTBEAT_NS || loose->phase >= ANNOUNCING;
         bool is_gone = !is_heard && loose->config.members->all[member].state == HR_MEMBER_LEFT;
         if (peer->id != 0 && !is_gone && (needs_map || is_due || (is_heard && !peer->is_up))) {
             struct hr_le_writer out =
                 begin_message(loose, peer, (struct hr_loose_head){.map = needs_map ? loose->map : NULL}, now);
             send_message(loose, peer, &out);
+            peer->sent_map = needs_map ? loose->map_version : peer->sent_map;
+            peer->sent_map_at = needs_map ? now : peer->sent_map_at;
         }
     }
 }
@@ -152,9 +165,8 @@ static struct hr_usage_receipt receipt_of(const struct hr_loose *loose, const st
 static uint16_t send_reports(struct hr_loose *loose, struct hr_loose_peer *peer, uint16_t position, hr_ns now)
 {
     hr_assert(peer->is_up);
-    hr_ns timeout_ns = hr_min(ACK_NS_MIN + 2 * peer->round_trip_ns, HR_USAGE_ACK_NS_MAX);
     const struct hr_loose_head head = {
-        .ticket = hr_in_flight_begin(&loose->flight, peer->id, now + timeout_ns),
+        .ticket = hr_in_flight_begin(&loose->flight, peer, now),
         .span_ns = hr_min(hr_max(now - loose->drained_at, HR_LOOSE_TICK_NS), HR_USAGE_ACK_NS_MAX),
     };
     struct hr_le_writer out = begin_message(loose, peer, head, now);
@@ -180,6 +192,24 @@ static void postpone(struct hr_loose *loose, const struct hr_usage_export *expor
     loose->peers.resync[partition] |= (uint8_t)(receipt.is_resync ? 1U << region : 0);
 }
 
+/* A resync is kept with its counter, or the whole partition would be sent again. Scans wait until it is due again. */
+static void defer(struct hr_loose *loose, const struct hr_usage_export *export, uint32_t region, hr_ns now)
+{
+    struct hr_usage_receipt receipt = receipt_of(loose, export, region);
+    if (receipt.is_resync || receipt.is_release) {
+        hr_usage_note_outcome(pool_of(loose, receipt.worker), receipt, HR_USAGE_FAILED);
+        loose->scan_at = now + 2 * HR_LOOSE_TICK_NS;
+    } else {
+        postpone(loose, export, region);
+    }
+}
+
+/* The last reports of a stopping node cannot wait. */
+static uint32_t room_at(const struct hr_loose *loose, uint32_t member)
+{
+    return loose->phase >= REPORTING ? UINT32_MAX : hr_window_room(&loose->peers.all[member].window);
+}
+
 static void send_batch(struct hr_loose *loose, uint32_t region, hr_ns now)
 {
     uint16_t lists[HR_MEMBERS_MAX] = {0};
@@ -190,11 +220,13 @@ static void send_batch(struct hr_loose *loose, uint32_t region, hr_ns now)
         if ((export->regions >> region & 1) == 0) {
             continue;
         }
-        if (route.is_up && (loose->map[partition] != 0 || export->report.is_release)) {
+        if (!route.is_up || (loose->map[partition] == 0 && !export->report.is_release)) {
+            postpone(loose, export, region);
+        } else if (room_at(loose, route.member) == 0) {
+            defer(loose, export, region, now);
+        } else {
             loose->next_in_batch[position - 1] = lists[route.member];
             lists[route.member] = (uint16_t)position;
-        } else {
-            postpone(loose, export, region);
         }
     }
     for (uint32_t member = 0; member < loose->config.members->count; member++) {
@@ -204,19 +236,44 @@ static void send_batch(struct hr_loose *loose, uint32_t region, hr_ns now)
     }
 }
 
+static bool waits_for_window(const struct hr_loose *loose, hr_ns now)
+{
+    bool is_any_full = false;
+    for (uint32_t member = 0; member < loose->config.members->count; member++) {
+        is_any_full |= loose->peers.all[member].is_up && room_at(loose, member) == 0;
+    }
+    return is_any_full && now - loose->drained_at < WINDOW_WAIT_NS;
+}
+
+/* Counts a report for each of its receivers. True: it fills the window of one. */
+static bool fills_window(const struct hr_loose *loose, const struct hr_usage_export *export, uint16_t *counts)
+{
+    bool fills = false;
+    for (uint32_t region = 0; region < loose->config.regions.count; region++) {
+        struct hr_loose_route route = loose->peers.regions[region].routes[hr_partition_of(export->report.id)];
+        if ((export->regions >> region & 1) != 0 && route.is_up) {
+            fills |= ++counts[route.member] == room_at(loose, route.member);
+        }
+    }
+    return fills;
+}
+
 /* Sends one batch of the reports that are due, from the workers in turn. */
 static void drain(struct hr_loose *loose, struct hr_now now)
 {
     hr_assert(loose->is_active);
     uint32_t regions = loose->config.regions.count;
     loose->has_backlog = true;
-    if (!hr_in_flight_has_room(&loose->flight, BATCH_MESSAGES_MAX, HR_LOOSE_REPORTS_MAX * regions)) {
+    if (!hr_in_flight_has_room(&loose->flight, BATCH_MESSAGES_MAX, HR_LOOSE_REPORTS_MAX * regions) ||
+        waits_for_window(loose, now.steady)) {
         return;
     }
+    uint16_t counts[HR_MEMBERS_MAX] = {0};
+    bool is_full = false;
     loose->batch_count = 0;
-    while (loose->batch_count < HR_LOOSE_REPORTS_MAX && loose->next_worker < loose->config.worker_count) {
+    while (!is_full && loose->batch_count < HR_LOOSE_REPORTS_MAX && loose->next_worker < loose->config.worker_count) {
         if (hr_usage_export(loose->config.limiters[loose->next_worker], now, &loose->batch[loose->batch_count])) {
-            loose->batch_count++;
+            is_full = fills_window(loose, &loose->batch[loose->batch_count++], counts);
         } else {
             loose->next_worker++;
         }
@@ -252,11 +309,27 @@ static uint8_t regions_to_scan_for(const struct hr_loose *loose, uint32_t partit
     return (uint8_t)(wanted & reachable);
 }
 
-/* False: the partition needs no scan. What it comes to need during the scan causes another. */
+/* The regions whose owner of the partition has a full window. */
+static uint8_t busy_regions(const struct hr_loose *loose, uint32_t partition)
+{
+    uint32_t busy = 0;
+    for (uint32_t region = 0; region < loose->config.regions.count; region++) {
+        struct hr_loose_route route = loose->peers.regions[region].routes[partition];
+        busy |= route.is_up && hr_window_room(&loose->peers.all[route.member].window) == 0 ? 1U << region : 0;
+    }
+    return (uint8_t)busy;
+}
+
+/* False: the partition needs no scan, or must wait. What it comes to need during the scan causes another. */
 static bool begin_scan(struct hr_loose *loose, uint32_t partition, hr_ns now)
 {
     uint8_t regions = regions_to_scan_for(loose, partition);
     if (regions == 0 || !owns(loose, partition, now)) {
+        return false;
+    }
+    loose->has_scans = true;
+    regions &= (uint8_t)~busy_regions(loose, partition);
+    if (regions == 0) {
         return false;
     }
     loose->scan = (struct scan){.partition = partition,
@@ -272,6 +345,7 @@ static void scan_some(struct hr_loose *loose, struct hr_now now)
 {
     struct scan *scan = &loose->scan;
     uint32_t cost = 0;
+    loose->has_scans = false;
     if (scan->cursor.is_paused && !owns(loose, scan->partition, now.steady)) { /* it starts again if that returns */
         scan->cursor.is_paused = false;
         loose->partitions[scan->partition].unsent |= (uint8_t)(1U << loose->config.regions.self);
@@ -284,7 +358,7 @@ static void scan_some(struct hr_loose *loose, struct hr_now now)
                                               (struct hr_usage_scan){scan->resync, loose->is_healed}, now);
         }
     }
-    loose->has_scans = cost > 0;
+    loose->has_scans |= cost > 0;
 }
 
 /* --- time --- */
@@ -424,7 +498,8 @@ void hr_loose_tick(struct hr_loose *loose, const struct hr_cap_standing *standin
         return;
     }
     hr_in_flight_expire(&loose->flight, now.steady);
-    if (loose->has_scans && !loose->has_backlog && loose->flight.used < SCAN_IN_FLIGHT_MAX) {
+    if (loose->has_scans && !loose->has_backlog && loose->flight.used < SCAN_IN_FLIGHT_MAX &&
+        now.steady >= loose->scan_at) {
         scan_some(loose, now);
     }
     drain(loose, now);
@@ -553,7 +628,7 @@ bool hr_loose_receive(struct hr_loose *loose, uint32_t member, const struct hr_o
     start_if_wanted(loose, now.steady);
     const struct hr_usage_origin origin = hr_loose_peers_receive(&loose->peers, member, &head, now.steady);
     if (head.acked != 0) {
-        hr_in_flight_acknowledge(&loose->flight, peer->id, head.acked, &in);
+        hr_in_flight_acknowledge(&loose->flight, peer->id, head.acked, &in, now.steady);
     } else if (head.ticket != 0) {
         import_all(loose, member, head.ticket, &in, &origin, now);
     }

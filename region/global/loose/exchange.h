@@ -1,8 +1,8 @@
 /* Exchange: carries the usage of loose caps between this node and the owners of its partitions in the other regions
  * (docs/internals/adr/0011). No request waits for it, and it sends nothing until a loose cap is in use somewhere.
  *
- * Each tick sends the reports that are due, in batches. An unacknowledged report marks its counter again. A report for
- * an unreachable region marks its partition, which is scanned when the region is back.
+ * Each tick sends the reports that are due, in batches, as far as the peers' windows allow (window.h). A lost report
+ * marks its counter again. A report for an unreachable or slow peer marks its partition, which is scanned later.
  *
  * Thread: the first worker's, while all others are paused; hr_loose_deadline at any time. Pure. Memory: handed in,
  * zero-filled. Time: supplied. */

@@ -1,7 +1,11 @@
 #include "region/global/loose/in_flight.h"
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "base/varint.h"
+
+/* An acknowledgement may be overtaken while one connection replaces another. */
+#define REORDER_NS (200 * HR_NS_PER_MS)
 
 static struct hr_in_flight_message *message_of(struct hr_in_flight *flight, uint64_t ticket)
 {
@@ -14,12 +18,12 @@ bool hr_in_flight_has_room(const struct hr_in_flight *flight, uint32_t messages,
            flight->used + reports <= HR_IN_FLIGHT_REPORTS_MAX;
 }
 
-uint64_t hr_in_flight_begin(struct hr_in_flight *flight, uint64_t to, hr_ns deadline)
+uint64_t hr_in_flight_begin(struct hr_in_flight *flight, struct hr_loose_peer *peer, hr_ns now)
 {
     hr_assert(hr_in_flight_has_room(flight, 1, 0));
-    hr_assert(to != 0);
-    *message_of(flight, ++flight->begun) =
-        (struct hr_in_flight_message){.to = to, .deadline = deadline, .first = flight->next};
+    hr_assert(peer->id != 0);
+    *message_of(flight, ++flight->begun) = (struct hr_in_flight_message){
+        .peer = peer, .to = peer->id, .generation = peer->generation, .sent_at = now, .first = flight->next};
     return flight->begun;
 }
 
@@ -30,7 +34,29 @@ void hr_in_flight_add(struct hr_in_flight *flight, struct hr_usage_receipt recei
     flight->receipts[flight->next] = receipt;
     flight->next = (flight->next + 1) % HR_IN_FLIGHT_REPORTS_MAX;
     flight->used++;
-    message_of(flight, flight->begun)->count++;
+    struct hr_in_flight_message *message = message_of(flight, flight->begun);
+    message->count++;
+    message->window_used = ++message->peer->window.used;
+}
+
+static bool has_same_peer(const struct hr_in_flight_message *message)
+{
+    return message->peer->id == message->to && message->peer->generation == message->generation;
+}
+
+static void finish_message(struct hr_in_flight_message *message)
+{
+    struct hr_window *window = &message->peer->window;
+    window->used -= has_same_peer(message) ? hr_min(message->count, window->used) : 0;
+    message->peer = NULL;
+}
+
+static bool is_lost(const struct hr_in_flight_message *message, hr_ns now)
+{
+    hr_ns age_ns = now - message->sent_at;
+    bool is_skipped = message->peer->contact_at > message->sent_at;
+    return !has_same_peer(message) || age_ns >= HR_USAGE_ACK_NS_MAX ||
+           (is_skipped && age_ns >= REORDER_NS + message->peer->round_trip_ns);
 }
 
 static void finish_report(struct hr_in_flight *flight, uint32_t position, bool has_failed)
@@ -47,10 +73,10 @@ static uint64_t next_rejected(struct hr_le_reader *in)
 }
 
 void hr_in_flight_acknowledge(struct hr_in_flight *flight, uint64_t from, uint64_t ticket,
-                              struct hr_le_reader *rejected)
+                              struct hr_le_reader *rejected, hr_ns now)
 {
     struct hr_in_flight_message *message = message_of(flight, ticket);
-    if (ticket <= flight->ended || ticket > flight->begun || message->to != from) {
+    if (ticket <= flight->ended || ticket > flight->begun || message->peer == NULL || message->to != from) {
         return;
     }
     uint64_t next = next_rejected(rejected);
@@ -58,20 +84,26 @@ void hr_in_flight_acknowledge(struct hr_in_flight *flight, uint64_t from, uint64
         finish_report(flight, message->first + i, i >= next);
         next = i == next ? next_rejected(rejected) : next;
     }
-    message->to = 0;
+    if (has_same_peer(message)) {
+        hr_window_adapt(&message->peer->window, message->window_used, now - message->sent_at);
+    }
+    finish_message(message);
 }
 
 void hr_in_flight_expire(struct hr_in_flight *flight, hr_ns now)
 {
     for (uint64_t ticket = flight->ended + 1; ticket <= flight->begun; ticket++) {
         struct hr_in_flight_message *message = message_of(flight, ticket);
-        if (message->to != 0 && now >= message->deadline) {
+        if (message->peer != NULL && is_lost(message, now)) {
             for (uint32_t i = 0; i < message->count; i++) {
                 finish_report(flight, message->first + i, true);
             }
-            message->to = 0;
+            if (has_same_peer(message) && now - message->sent_at >= HR_USAGE_ACK_NS_MAX) {
+                hr_window_adapt(&message->peer->window, message->window_used, now - message->sent_at);
+            }
+            finish_message(message);
         }
-        if (message->to == 0 && ticket == flight->ended + 1) {
+        if (message->peer == NULL && ticket == flight->ended + 1) {
             hr_assert(flight->used >= message->count);
             flight->ended++;
             flight->used -= message->count;

@@ -117,7 +117,7 @@ static void update_routes(struct hr_loose_peers *peers, uint32_t number)
 static void update_contact(struct hr_loose_peers *peers, struct hr_loose_peer *peer, hr_ns now)
 {
     struct hr_loose_region *region = &peers->regions[peer->region];
-    hr_ns until = peer->contact_at + HR_LOOSE_SILENCE_NS;
+    hr_ns until = peer->contact_at + peer->queued_ns + HR_LOOSE_SILENCE_NS;
     bool is_up = peer->contact_at != 0 && now < until && !peer->has_stopped;
     region->is_stale |= is_up != peer->is_up;
     peer->is_up = is_up;
@@ -131,6 +131,15 @@ static void update_contact(struct hr_loose_peers *peers, struct hr_loose_peer *p
 static hr_ns clamp(hr_ns value, hr_ns max)
 {
     return value < 0 ? 0 : value > max ? max : value;
+}
+
+static void note_round_trip(struct hr_loose_peer *peer, hr_ns round_trip_ns, hr_ns now)
+{
+    if (peer->shortest_at == 0 || round_trip_ns <= peer->shortest_ns || now - peer->shortest_at > HR_LOOSE_PATH_NS) {
+        peer->shortest_ns = round_trip_ns;
+        peer->shortest_at = now;
+    }
+    peer->queued_ns = hr_min(round_trip_ns - peer->shortest_ns, HR_LOOSE_QUEUED_NS_MAX);
 }
 
 struct hr_usage_origin hr_loose_peers_receive(struct hr_loose_peers *peers, uint32_t member,
@@ -149,6 +158,9 @@ struct hr_usage_origin hr_loose_peers_receive(struct hr_loose_peers *peers, uint
         peer->known_map = head->known_map;
         peer->is_caught_up = head->is_caught_up;
         peer->heard_at = now;
+        if (has_echo && head->echo != peer->contact_at) {
+            note_round_trip(peer, round_trip_ns, now);
+        }
         peer->contact_at = has_echo ? head->echo : 0;
         peer->round_trip_ns = round_trip_ns;
         peer->skew_ns = skew_ns;
@@ -257,6 +269,7 @@ void hr_loose_peers_tick(struct hr_loose_peers *peers, const struct hr_cap_stand
         update_region(peers, region, now);
         weighted |= standing->weights[region] > 0 ? 1U << region : 0;
     }
+    peers->in_contact &= (uint8_t) ~(standing->lost & ~peers->running); /* the wait after a start is not for these */
     peers->side_hash = hash_side(peers, peers->in_contact & weighted);
     struct hr_usage_side side = {.regions =
                                      (uint8_t)(is_side_agreed(peers, standing) ? peers->in_contact & ~peers->stopped

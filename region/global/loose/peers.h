@@ -12,6 +12,7 @@
 #define HR_REGION_GLOBAL_LOOSE_PEERS_H
 
 #include "gossip/swim/member.h"
+#include "region/global/loose/window.h"
 #include "region/global/loose/wire.h"
 #include "region/global/strict/keeper/cap_rules.h"
 #include "region/partition.h"
@@ -21,6 +22,11 @@
  * HR_LOOSE_OWNERLESS_NS for the other regions. */
 #define HR_LOOSE_SILENCE_NS (2 * HR_NS_PER_S)
 #define HR_LOOSE_OWNERLESS_NS (5 * HR_NS_PER_S)
+
+/* Time that messages have lately spent in queues is not silence, up to HR_LOOSE_QUEUED_NS_MAX. A longer round trip that
+ * lasts for HR_LOOSE_PATH_NS is taken as that of the path. */
+#define HR_LOOSE_QUEUED_NS_MAX HR_NS_PER_S
+#define HR_LOOSE_PATH_NS (10 * HR_NS_PER_S)
 
 /* The longest healing phase after a network partition. */
 #define HR_LOOSE_HEALING_NS (10 * HR_NS_PER_S)
@@ -36,9 +42,14 @@ struct hr_loose_peer {
     hr_ns heard_at, sent_at;
     hr_ns contact_at; /* when this node sent the latest message that the peer has echoed */
     hr_ns round_trip_ns;
-    hr_ns skew_ns;        /* as in hr_usage_origin */
-    uint32_t map_version; /* 0: its map has not arrived */
+    hr_ns queued_ns;                /* what queues added to the round trip of the first echo of contact_at */
+    hr_ns shortest_ns, shortest_at; /* of the recent round trips; shortest_at 0: there was none */
+    hr_ns skew_ns;                  /* as in hr_usage_origin */
+    uint32_t map_version;           /* 0: its map has not arrived */
     hr_ns map_at;
+    uint32_t sent_map; /* the version of this node's map that was last sent to it */
+    hr_ns sent_map_at;
+    struct hr_window window;
 };
 
 struct hr_loose_route {

@@ -188,28 +188,32 @@ static void a_restarted_owner_gets_a_resync_and_an_old_node_nothing(void **state
     assert_int_equal(peers.all[EU_2].id, 0);
 }
 
-static void rejected_and_unanswered_reports_are_due_again(void **state)
+static void rejected_and_skipped_reports_are_due_again_and_late_ones_are_not(void **state)
 {
     (void)state;
     static struct hr_in_flight flight;
     static struct fixture fixture;
     fixture_open(&fixture, (struct hr_limiter_sizes){.counters_max = 8, .limits_max = 1, .regions = {.count = 2}});
     struct hr_usage_pool *pool = hr_usage_pool_of(fixture.limiter);
+    struct hr_loose_peer to[] = {{.id = 100}, {.id = 101}};
     flight.limiters = &fixture.limiter;
     for (uint64_t i = 0; i < 4; i++) {
         if (i < 2) {
-            assert_int_equal(hr_in_flight_begin(&flight, 100 + i, MS(500)), i + 1);
+            assert_int_equal(hr_in_flight_begin(&flight, &to[i], MS(1)), i + 1);
         }
         hr_in_flight_add(
             &flight, (struct hr_usage_receipt){.index = hr_usage_insert(pool, (struct hr_id128){i, i}), .region = 1});
     }
     struct hr_le_reader rejected = hr_le_reader_of(HR_SPAN("\x01"));
-    hr_in_flight_acknowledge(&flight, 101, 1, &rejected); /* not its message */
-    hr_in_flight_acknowledge(&flight, 101, 2, &rejected);
-    hr_in_flight_expire(&flight, MS(499));
+    hr_in_flight_acknowledge(&flight, 101, 1, &rejected, MS(100)); /* not its message */
+    hr_in_flight_acknowledge(&flight, 101, 2, &rejected, MS(100));
+    hr_in_flight_expire(&flight, MS(1900));
     assert_int_equal(hr_usage_next_urgent(pool), 3);
     assert_int_equal(hr_usage_next_urgent(pool), 0);
-    hr_in_flight_expire(&flight, MS(500));
+    assert_int_equal(to[0].window.used, 1);
+    to[0].contact_at = MS(2);
+    hr_in_flight_expire(&flight, MS(1900));
+    assert_int_equal(to[0].window.used + to[1].window.used, 0);
     assert_int_equal(hr_usage_next_urgent(pool), 1);
     assert_int_equal(flight.used, 0);
     fixture_close(&fixture);
@@ -242,7 +246,7 @@ int main(void)
         cmocka_unit_test(a_weight_that_some_nodes_have_switched_to_is_no_partition),
         cmocka_unit_test(a_failover_is_no_partition_but_a_missing_owner_becomes_one),
         cmocka_unit_test(a_restarted_owner_gets_a_resync_and_an_old_node_nothing),
-        cmocka_unit_test(rejected_and_unanswered_reports_are_due_again),
+        cmocka_unit_test(rejected_and_skipped_reports_are_due_again_and_late_ones_are_not),
         cmocka_unit_test(windows_are_aligned_if_every_owner_is_within_a_quarter_of_one),
     };
     choose_defect();
