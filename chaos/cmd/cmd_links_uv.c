@@ -1,9 +1,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 #include <uv.h>
 
 #include "chaos/cmd/cmd_chaos.h"
+#include "chaos/live/packets.h"
 #include "chaos/live/proxy_uv.h"
 #include "node/cli/local/local_links.h"
 
@@ -12,7 +14,7 @@
 
 static const struct hr_help help = {
     .before =
-        "usage: headroom-chaos links FILE\n"
+        "usage: headroom-chaos links FILE [--netns]\n"
         "\n"
         "Relays the traffic between the regions of a local cluster, with the delay, loss and cuts in FILE.\n"
         "Reloads FILE when it is replaced. `headroom local --wan-delay` writes the file and starts this command.\n"
@@ -24,8 +26,11 @@ static const struct hr_help help = {
         "  relay NAME FROM TO  listen on FROM and forward to the region's node at TO (HOST:PORT, IPv4)\n"
         "  cut NAME            nothing passes between the region and the others\n"
         "  mute NAME           nothing that the region sends reaches the others\n"
-        "  deaf NAME           nothing that the others send reaches the region\n",
-    .after = "Exit status: 2 wrong usage, an invalid file, or an address that cannot be bound.\n",
+        "  deaf NAME           nothing that the others send reaches the region\n"
+        "  bandwidth 2Mbit/s   between two regions, each way (with --netns)\n"
+        "  dead_flow NAME      one connection from the region loses all packets (with --netns)\n",
+    .after = "Exit status: 2 wrong usage, an invalid file, or an address that cannot be bound;\n"
+             "3 the network namespace cannot be set up.\n",
 };
 
 struct program {
@@ -33,20 +38,18 @@ struct program {
     uv_loop_t loop;
     uv_fs_poll_t look;
     struct hr_local_links links;
+    struct hr_packets *packets;                   /* with --netns, in the place of the proxies */
     struct hr_proxy *proxies[HR_LOCAL_NODES_MAX]; /* by the relays' order */
 };
 
 /* Of what goes from one region to another. */
 static struct hr_proxy_fault fault_between(const struct hr_local_links *links, uint32_t from, uint32_t to)
 {
-    enum hr_local_cut sender = links->regions[from].cut, receiver = links->regions[to].cut;
     if (from == to) {
         return (struct hr_proxy_fault){0};
     }
-    return (struct hr_proxy_fault){.delay_ns = links->delay_ns,
-                                   .loss_ppm = links->loss_ppm,
-                                   .is_cut = sender == HR_LOCAL_CUT || sender == HR_LOCAL_MUTE ||
-                                             receiver == HR_LOCAL_CUT || receiver == HR_LOCAL_DEAF};
+    return (struct hr_proxy_fault){
+        .delay_ns = links->delay_ns, .loss_ppm = links->loss_ppm, .is_cut = hr_local_links_are_cut(links, from, to)};
 }
 
 /* HR_E_FULL cannot be: there are fewer regions than sources that a proxy takes. */
@@ -82,6 +85,22 @@ static bool is_of_same_cluster(const struct hr_local_links *a, const struct hr_l
     return is_same;
 }
 
+static bool read_links(const char *path, bool is_netns, struct hr_local_links *ret_links, struct hr_problem *problem)
+{
+    if (!hr_local_links_read(path, ret_links, problem)) {
+        return false;
+    }
+    bool needs_netns = ret_links->bits_per_s > 0;
+    for (uint32_t i = 0; i < ret_links->region_count; i++) {
+        needs_netns |= ret_links->regions[i].has_dead_flow;
+    }
+    if (is_netns ? ret_links->relay_count > 0 : needs_netns) {
+        hr_problem_set(problem, path, is_netns ? "--netns takes no relay" : "bandwidth and dead_flow need --netns");
+        return false;
+    }
+    return true;
+}
+
 /* A file that is wrong, or not there, is told of, and what was before it goes on. */
 static void on_look(uv_fs_poll_t *look, int status, const uv_stat_t *before, const uv_stat_t *now)
 {
@@ -91,13 +110,13 @@ static void on_look(uv_fs_poll_t *look, int status, const uv_stat_t *before, con
     (void)status;
     (void)before;
     (void)now;
-    bool is_read = hr_local_links_read(program->path, &links, &problem);
+    bool is_read = read_links(program->path, program->packets != NULL, &links, &problem);
     if (is_read && !is_of_same_cluster(&links, &program->links)) {
         hr_problem_what(&problem, "the regions and relays cannot change while this runs");
         hr_problem_where(&problem, "%s", program->path);
         is_read = false;
     }
-    if (!is_read) {
+    if (!is_read || (program->packets != NULL && !hr_packets_set(program->packets, &links, &problem))) {
         (void)hr_cmd_fail(&problem);
         return;
     }
@@ -136,13 +155,18 @@ static int fail_uv(const char *path, int status)
 }
 
 /* Returns only where it cannot start: a signal ends it, and there is nothing to be saved. */
-static int serve(const char *path)
+static int serve(const char *path, bool is_netns)
 {
     static struct program program;
     struct hr_problem problem;
     program.path = path;
-    if (!hr_local_links_read(path, &program.links, &problem)) {
+    if (!read_links(path, is_netns, &program.links, &problem)) {
         return hr_cmd_fail(&problem);
+    }
+    program.packets = is_netns ? hr_packets_open(&program.links, &problem) : NULL;
+    if (is_netns && program.packets == NULL) {
+        (void)hr_cmd_fail(&problem);
+        return HR_EXIT_UNREACHABLE;
     }
     int status = uv_loop_init(&program.loop);
     if (status != 0) {
@@ -161,14 +185,24 @@ static int serve(const char *path)
     if (status != 0) {
         return fail_uv(path, status);
     }
+    if (is_netns) {
+        (void)printf("/proc/%d/ns/net\n", (int)getpid());
+        (void)fflush(stdout); /* the links work without a reader too */
+    }
     return uv_run(&program.loop, UV_RUN_DEFAULT);
 }
 
 int hr_chaos_links(int argc, char **argv)
 {
-    const struct hr_operands operands = hr_options_parse(argc, argv, &help, NULL, NULL);
+    bool is_netns = false;
+    const struct hr_option table[] = {
+        {"netns", NULL, "act on real packets, in a new network namespace whose path is printed (needs root)",
+         .flag = &is_netns},
+        {0},
+    };
+    const struct hr_operands operands = hr_options_parse(argc, argv, &help, table, NULL);
     if (operands.count != 1) {
         return hr_cmd_usage("links takes one FILE");
     }
-    return serve(operands.at[0]);
+    return serve(operands.at[0], is_netns);
 }

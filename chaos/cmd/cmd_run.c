@@ -169,7 +169,7 @@ int hr_chaos_run(int argc, char **argv)
         {"data", "DIR",
          "keep the nodes' files and logs in DIR (default: a temporary folder, removed if every check holds)",
          .text = &options.data},
-        {"netns", NULL, "drop real packets with nftables, in a new network namespace (needs root)",
+        {"netns", NULL, "apply delay, loss and cuts to real packets, in a new network namespace (needs root)",
          .flag = &options.is_netns},
         {"faketime", NULL, "shift wall clocks with libfaketime instead of the chaos.clock method",
          .flag = &options.is_faketime},

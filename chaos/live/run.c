@@ -135,13 +135,6 @@ static uint32_t find_node(const struct hr_run *run, const char *name)
     return i;
 }
 
-static enum hr_local_cut cut_of(const struct hr_fault_plan *fault, bool is_over)
-{
-    static const enum hr_local_cut cuts[] = {
-        [HR_DEED_CUT] = HR_LOCAL_CUT, [HR_DEED_MUTE] = HR_LOCAL_MUTE, [HR_DEED_DEAF] = HR_LOCAL_DEAF};
-    return is_over ? HR_LOCAL_HEALED : cuts[fault->deed];
-}
-
 /* By the relays between the nodes. */
 static int set_links(const struct hr_run *run, const struct hr_fault_plan *fault, bool is_over)
 {
@@ -154,22 +147,15 @@ static int set_links(const struct hr_run *run, const struct hr_fault_plan *fault
     } else if (fault->deed == HR_DEED_LOSS) {
         is_set = hr_local_links_tune(path, "loss", is_over ? "0%" : fault->subject, &problem);
     } else {
-        is_set = hr_local_links_set(path, fault->subject, cut_of(fault, is_over), &problem);
+        is_set = hr_local_links_set(path, fault->subject, hr_run_cut_of(fault, is_over), &problem);
     }
     return is_set ? HR_EXIT_DONE : hr_cmd_fail(&problem);
 }
 
-/* A packet filter drops, and holds nothing up. */
 static int set_net(struct hr_run *run, const struct hr_fault_plan *fault, bool is_over)
 {
-    if (!run->net.is_own || fault->deed == HR_DEED_DELAY) {
-        return set_links(run, fault, is_over);
-    }
-    if (fault->deed == HR_DEED_LOSS) {
-        return hr_run_net_lose(run, is_over ? 0 : fault->loss_ppm);
-    }
     uint32_t region = find_region(&run->local.plan, hr_span_of(fault->subject));
-    return hr_run_net_cut(run, region, cut_of(fault, is_over));
+    return run->net.is_own ? hr_run_net_strike(run, fault, region, is_over) : set_links(run, fault, is_over);
 }
 
 static int set_clock(const struct hr_run *run, uint32_t node, int64_t steady_ms, int64_t wall_ms)
@@ -283,8 +269,9 @@ static int write_limits(struct hr_run *run)
 
 static int prepare(struct hr_run *run)
 {
-    run->local.plan.has_links = run->local.plan.has_chaos = true;
     int status = hr_run_net_open(run); /* before ports are looked for, which are free in that network */
+    run->local.plan.has_links = !run->net.is_own;
+    run->local.plan.has_chaos = true;
     status = status == HR_EXIT_DONE ? hr_local_find_programs(&run->local) : status;
     status = status == HR_EXIT_DONE ? hr_local_make_folder(&run->local, run->folder) : status;
     status = status == HR_EXIT_DONE ? write_limits(run) : status;

@@ -17,6 +17,7 @@
 
 #include "base/err.h"
 #include "base/rng.h"
+#include "chaos/live/packets.h"
 #include "chaos/live/run_gossip.h"
 #include "chaos/live/run_load.h"
 #include "chaos/live/scenario.h"
@@ -65,9 +66,9 @@ struct hr_run {
     bool is_quiet;      /* prints no line for each strike */
     bool is_faketime;   /* nodes' wall clocks go wrong by libfaketime, instead of by the nodes' own word */
     struct hr_run_net {
-        bool is_own; /* a network of its own, where packets are dropped; else cuts and losses are the relays' */
-        enum hr_local_cut cuts[HR_LOCAL_REGIONS_MAX];
-        uint32_t loss_ppm;
+        bool is_own; /* a network of its own, where faults act on packets; else they are the relays' */
+        struct hr_local_links links;
+        struct hr_packets *packets;
     } net; /* the rest of it: none */
 
     struct hr_local local;
@@ -104,14 +105,12 @@ void hr_run_disks_close(struct hr_run *run);
 int hr_run_disk_fill(const struct hr_run *run, uint32_t node);
 int hr_run_disk_free(const struct hr_run *run, uint32_t node);
 
-/* (run_net.c) Where run->net.is_own, from open on this process and its children have a network namespace of their own,
- * with nothing in it but a loopback, which goes with them; and what the kernel's packet filter (nftables) drops in it
- * between the regions is lost for good. Only root can have that: else HR_EXIT_UNREACHABLE. To be called before there is
- * any other thread. */
-int hr_run_net_open(const struct hr_run *run);
-bool hr_run_net_raise_loopback(void);
-int hr_run_net_cut(struct hr_run *run, uint32_t region, enum hr_local_cut cut);
-int hr_run_net_lose(struct hr_run *run, uint32_t loss_ppm);
+/* (run_net.c) Where run->net.is_own, which open sets if the scenario needs it, this process and its children have the
+ * network of packets.h from open on. Only root can have that: else HR_EXIT_UNREACHABLE. To be called before there is
+ * any other thread. `region` is that of the fault, if it has one. */
+int hr_run_net_open(struct hr_run *run);
+int hr_run_net_strike(struct hr_run *run, const struct hr_fault_plan *fault, uint32_t region, bool is_over);
+enum hr_local_cut hr_run_cut_of(const struct hr_fault_plan *fault, bool is_over);
 
 /* (run_clock.c) Where run->is_faketime, nodes that are started from open on have a wall clock that is off by what set
  * says, right from the start. Without the library: HR_EXIT_UNREACHABLE. */

@@ -85,7 +85,7 @@ static int enter_namespaces(const struct hr_run *run)
     const struct sockaddr_in server = {
         .sin_family = AF_INET, .sin_port = htons(DNS_PORT), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     if (unshare(CLONE_NEWNET | CLONE_NEWNS) != 0 || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0 ||
-        !hr_run_net_raise_loopback() ||
+        !hr_packets_raise_loopback() ||
         bind(socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), (const struct sockaddr *)&server, sizeof(server)) != 0) {
         (void)hr_cmd_fail_errno("creating namespaces for DNS faults needs root", run->scenario.name);
         return HR_EXIT_UNREACHABLE;
@@ -98,6 +98,7 @@ static int enter_namespaces(const struct hr_run *run)
 int hr_run_gossip_open(struct hr_run *run)
 {
     bool needs_names = false, needs_relays = strcmp(run->scenario.delay, "0s") != 0;
+    needs_relays |= run->scenario.loss_ppm > 0 || run->scenario.bits_per_s > 0;
     for (uint32_t i = 0; i < run->scenario.fault_count; i++) {
         enum hr_deed deed = run->scenario.faults[i].deed;
         needs_names |= deed == HR_DEED_MOVE || deed == HR_DEED_STALE_DNS || deed == HR_DEED_SILENT_DNS;

@@ -1,107 +1,76 @@
-#include <errno.h>
-#include <net/if.h>
-#include <sched.h>
-#include <stdio.h>
+#include <arpa/inet.h>
 #include <string.h>
-#include <sys/ioctl.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include "chaos/live/run.h"
 #include "node/text/cmd.h"
 
-static int refuse(const char *what, const char *where)
+static int refuse(const struct hr_problem *problem)
 {
-    (void)hr_cmd_fail_errno(what, where);
+    (void)hr_cmd_fail(problem);
     return HR_EXIT_UNREACHABLE;
 }
 
-/* A new network has a loopback, which is down. */
-bool hr_run_net_raise_loopback(void)
+static hr_ns delay_of(const char *text)
 {
-    struct ifreq loopback = {.ifr_name = "lo"};
-    int any = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    bool is_up = any >= 0 && ioctl(any, SIOCGIFFLAGS, &loopback) == 0;
-    loopback.ifr_flags |= IFF_UP;
-    is_up = is_up && ioctl(any, SIOCSIFFLAGS, &loopback) == 0;
-    int saved = errno;
-    if (any >= 0) {
-        (void)close(any);
-    }
-    errno = saved;
-    return is_up;
+    hr_ns delay = 0;
+    return hr_notation_duration(hr_span_of(text), &delay) ? delay : 0; /* the scenario's reader has checked it */
 }
 
-static bool hears(enum hr_local_cut receiver, enum hr_local_cut sender)
+static bool needs_packets(const struct hr_scenario *scenario)
 {
-    return receiver != HR_LOCAL_CUT && receiver != HR_LOCAL_DEAF && sender != HR_LOCAL_CUT && sender != HR_LOCAL_MUTE;
+    bool needs = scenario->bits_per_s > 0 || scenario->loss_ppm > 0;
+    for (uint32_t i = 0; i < scenario->fault_count; i++) {
+        needs |= scenario->faults[i].deed == HR_DEED_DEAD_FLOW || scenario->faults[i].deed == HR_DEED_BANDWIDTH;
+    }
+    return needs;
 }
 
-/* What comes from one region, whoever opened the connection, is dropped where the other must not hear it, or by chance.
- * Regions are told apart by address (local_plan.h). */
-static void write_rule(const struct hr_run *run, uint32_t from, uint32_t to, FILE *out)
+int hr_run_net_open(struct hr_run *run)
 {
-    bool is_cut = !hears(run->net.cuts[to], run->net.cuts[from]);
-    if (from == to || (!is_cut && run->net.loss_ppm == 0)) {
-        return;
-    }
-    (void)fprintf(out, "ip saddr 127.0.%u.1 ip daddr 127.0.%u.1 ", from + 1, to + 1);
-    if (is_cut) {
-        (void)fputs("drop\n", out);
-    } else {
-        (void)fprintf(out, "numgen random mod 1000000 < %u drop\n", run->net.loss_ppm);
-    }
-}
-
-static void write_rules(const struct hr_run *run, FILE *out)
-{
-    uint32_t count = run->local.plan.region_count;
-    (void)fputs("table ip headroom\ndelete table ip headroom\ntable ip headroom {\nchain input {\n"
-                "type filter hook input priority 0; policy accept;\n",
-                out);
-    for (uint32_t i = 0; i < count * count; i++) {
-        write_rule(run, i / count, i % count, out);
-    }
-    (void)fputs("}\n}\n", out);
-}
-
-/* All rules at once, or none. What is wrong with them, nft says itself, on standard error. */
-static int apply(const struct hr_run *run)
-{
+    const struct hr_local_plan *plan = &run->local.plan;
+    struct hr_local_links *links = &run->net.links;
     struct hr_problem problem;
-    FILE *nft = popen("nft -f -", "we");
-    if (nft == NULL) {
-        return refuse("cannot start a program", "nft");
-    }
-    write_rules(run, nft);
-    if (pclose(nft) == 0) {
-        return HR_EXIT_DONE;
-    }
-    hr_problem_what(&problem, "cannot install the nftables rules");
-    hr_problem_where(&problem, "nft");
-    (void)hr_cmd_fail(&problem);
-    return HR_EXIT_UNREACHABLE;
-}
-
-int hr_run_net_open(const struct hr_run *run)
-{
+    run->net.is_own |= needs_packets(&run->scenario);
     if (!run->net.is_own) {
         return HR_EXIT_DONE;
     }
-    if (unshare(CLONE_NEWNET) != 0 || !hr_run_net_raise_loopback()) {
-        return refuse("creating a network namespace needs root", "--netns");
+    *links = (struct hr_local_links){.delay_ns = delay_of(run->scenario.delay),
+                                     .loss_ppm = run->scenario.loss_ppm,
+                                     .bits_per_s = run->scenario.bits_per_s,
+                                     .region_count = plan->region_count};
+    for (uint32_t i = 0; i < plan->node_count; i++) {
+        (void)inet_pton(AF_INET, plan->nodes[i].gossip.host, &links->regions[plan->nodes[i].region].at);
     }
-    return apply(run);
+    run->net.packets = hr_packets_open(links, &problem);
+    return run->net.packets != NULL ? HR_EXIT_DONE : refuse(&problem);
 }
 
-int hr_run_net_cut(struct hr_run *run, uint32_t region, enum hr_local_cut cut)
+int hr_run_net_strike(struct hr_run *run, const struct hr_fault_plan *fault, uint32_t region, bool is_over)
 {
-    run->net.cuts[region] = cut;
-    return apply(run);
+    struct hr_local_links *links = &run->net.links;
+    struct hr_problem problem;
+    switch ((int)fault->deed) {
+    case HR_DEED_DELAY:
+        links->delay_ns = delay_of(is_over ? run->scenario.delay : fault->subject);
+        break;
+    case HR_DEED_LOSS:
+        links->loss_ppm = is_over ? run->scenario.loss_ppm : fault->loss_ppm;
+        break;
+    case HR_DEED_BANDWIDTH:
+        links->bits_per_s = is_over ? run->scenario.bits_per_s : fault->bits_per_s;
+        break;
+    case HR_DEED_DEAD_FLOW:
+        links->regions[region].has_dead_flow = !is_over;
+        break;
+    default:
+        links->regions[region].cut = hr_run_cut_of(fault, is_over);
+    }
+    return hr_packets_set(run->net.packets, links, &problem) ? HR_EXIT_DONE : refuse(&problem);
 }
 
-int hr_run_net_lose(struct hr_run *run, uint32_t loss_ppm)
+enum hr_local_cut hr_run_cut_of(const struct hr_fault_plan *fault, bool is_over)
 {
-    run->net.loss_ppm = loss_ppm;
-    return apply(run);
+    static const enum hr_local_cut cuts[] = {
+        [HR_DEED_CUT] = HR_LOCAL_CUT, [HR_DEED_MUTE] = HR_LOCAL_MUTE, [HR_DEED_DEAF] = HR_LOCAL_DEAF};
+    return is_over ? HR_LOCAL_HEALED : cuts[fault->deed];
 }

@@ -7,6 +7,7 @@
 #include "chaos/check/customers.h"
 #include "chaos/sim/notation.h"
 #include "chaos/sim/schedule.h"
+#include "node/cli/local/local_links.h"
 #include "node/config/doc/doc_yaml.h"
 
 #define MILLION 1000000
@@ -23,9 +24,9 @@ struct reader {
 
 /* A fault's keys: the deeds, in their order, and then its times. */
 enum { AT = HR_DEED_COUNT, FOR, EVERY, UNTIL, FAULT_KEYS };
-static const char *const fault_keys[FAULT_KEYS] = {"cut",   "mute", "deaf", "delay", "loss", "kill",      "stop",
-                                                   "pause", "fill", "slow", "abort", "move", "stale_dns", "silent_dns",
-                                                   "clock", "at",   "for",  "every", "until"};
+static const char *const fault_keys[FAULT_KEYS] = {
+    "cut",  "mute",  "deaf", "dead_flow", "bandwidth",  "delay", "loss", "kill", "stop",  "pause", "fill",
+    "slow", "abort", "move", "stale_dns", "silent_dns", "clock", "at",   "for",  "every", "until"};
 static const char *const ledgers[] = {"none", "periodic", "reserved"};
 
 const char *hr_deed_name(enum hr_deed deed)
@@ -149,6 +150,17 @@ static bool read_rate(const struct reader *r, hr_doc_node node, const char *what
     return true;
 }
 
+static bool read_bandwidth(const struct reader *r, hr_doc_node node, uint64_t *ret_bits_per_s)
+{
+    struct hr_span text;
+    if (node == 0) {
+        return true;
+    }
+    return hr_doc_scalar(r->doc, node, "bandwidth", &text, r->problem) &&
+           (hr_local_bandwidth_parse(text, ret_bits_per_s) ||
+            hr_doc_fault(r->doc, node, r->problem, "bandwidth must be a value such as 500kbit/s or 2Mbit/s"));
+}
+
 /* --- the parts --- */
 
 static bool add_region(const struct reader *r, hr_doc_node node)
@@ -190,7 +202,7 @@ static bool read_regions(const struct reader *r, hr_doc_node list)
 /* That the regions and nodes are possible, the plan itself is asked. */
 static bool read_cluster(const struct reader *r, hr_doc_node map)
 {
-    static const char *const names[] = {"regions", "nodes", "delay"};
+    static const char *const names[] = {"regions", "nodes", "delay", "loss", "bandwidth"};
     static const struct hr_doc_keys keys = {"cluster", COUNT_OF(names), names};
     static struct hr_local_plan plan;
     hr_doc_node values[COUNT_OF(names)];
@@ -198,7 +210,8 @@ static bool read_cluster(const struct reader *r, hr_doc_node map)
     hr_ns delay = 0;
     if (!hr_doc_fields(r->doc, map, &keys, values, r->problem) || !read_regions(r, values[0]) ||
         (values[1] != 0 && !hr_doc_number(r->doc, values[1], "nodes", HR_LOCAL_NODES_MAX, &nodes, r->problem)) ||
-        !read_time(r, values[2], "delay", &delay) ||
+        !read_time(r, values[2], "delay", &delay) || !read_percent(r, values[3], "loss", &r->scenario->loss_ppm) ||
+        !read_bandwidth(r, values[4], &r->scenario->bits_per_s) ||
         !read_text(r, values[2], "delay", sizeof(r->scenario->delay), r->scenario->delay)) {
         return false;
     }
@@ -332,15 +345,19 @@ static bool check_subject(const struct reader *r, hr_doc_node node, struct hr_fa
     if (fault->deed == HR_DEED_DELAY) {
         return read_time(r, node, "delay", &delay);
     }
+    if (fault->deed == HR_DEED_BANDWIDTH) {
+        return read_bandwidth(r, node, &fault->bits_per_s);
+    }
     if (fault->deed == HR_DEED_LOSS) {
         return read_percent(r, node, "loss", &fault->loss_ppm);
     }
     if (is_region(r->scenario, fault->subject)) {
         return true;
     }
-    if (fault->deed <= HR_DEED_DEAF || !is_node(r->scenario, fault->subject)) {
+    if (fault->deed <= HR_DEED_DEAD_FLOW || !is_node(r->scenario, fault->subject)) {
         return hr_doc_fault(r->doc, node, r->problem, "%s needs %s of the cluster", hr_deed_name(fault->deed),
-                            fault->deed <= HR_DEED_DEAF ? "a region" : "a node (such as us-1 or us-owner) or a region");
+                            fault->deed <= HR_DEED_DEAD_FLOW ? "a region"
+                                                             : "a node (such as us-1 or us-owner) or a region");
     }
     if (r->scenario->customers.count > 0 && strcmp(strrchr(fault->subject, '-'), "-owner") == 0) {
         return hr_doc_fault(r->doc, node, r->problem, "with customers every node is an owner: name a node or a region");
@@ -393,8 +410,8 @@ static bool read_deed(const struct reader *r, hr_doc_node map, const hr_doc_node
     }
     if (count != 1) {
         return hr_doc_fault(r->doc, map, r->problem,
-                            "a fault needs one of cut, mute, deaf, delay, loss, kill, stop, pause, fill, slow, "
-                            "abort, move, stale_dns, silent_dns and clock");
+                            "a fault needs one of cut, mute, deaf, dead_flow, bandwidth, delay, loss, kill, stop, "
+                            "pause, fill, slow, abort, move, stale_dns, silent_dns and clock");
     }
     hr_doc_node node = values[fault->deed];
     if (fault->deed == HR_DEED_CLOCK) {

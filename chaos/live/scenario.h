@@ -32,16 +32,18 @@
 #define HR_SCENARIO_LASTS_NS_MAX (3600 * HR_NS_PER_S)
 
 enum hr_deed {
-    HR_DEED_CUT,   /* a region: nothing passes between it and the others */
-    HR_DEED_MUTE,  /* a region: nothing that it sends reaches the others */
-    HR_DEED_DEAF,  /* a region: nothing that the others send reaches it */
-    HR_DEED_DELAY, /* between all regions, each way */
-    HR_DEED_LOSS,  /* the same */
-    HR_DEED_KILL,  /* a node, with SIGKILL; it is started again when the fault is over */
-    HR_DEED_STOP,  /* a node, with SIGTERM; the same */
-    HR_DEED_PAUSE, /* a node, with SIGSTOP, until SIGCONT */
-    HR_DEED_FILL,  /* a node's disk, a small one of its own, is full */
-    HR_DEED_SLOW,  /* each sync of a node's disk takes longer */
+    HR_DEED_CUT,       /* a region: nothing passes between it and the others */
+    HR_DEED_MUTE,      /* a region: nothing that it sends reaches the others */
+    HR_DEED_DEAF,      /* a region: nothing that the others send reaches it */
+    HR_DEED_DEAD_FLOW, /* a region: one of its connections to another loses all packets */
+    HR_DEED_BANDWIDTH, /* between all regions, each way */
+    HR_DEED_DELAY,     /* the same */
+    HR_DEED_LOSS,      /* the same */
+    HR_DEED_KILL,      /* a node, with SIGKILL; it is started again when the fault is over */
+    HR_DEED_STOP,      /* a node, with SIGTERM; the same */
+    HR_DEED_PAUSE,     /* a node, with SIGSTOP, until SIGCONT */
+    HR_DEED_FILL,      /* a node's disk, a small one of its own, is full */
+    HR_DEED_SLOW,      /* each sync of a node's disk takes longer */
 
     HR_DEED_ABORT,      /* a node is paused, and connections to its gossip port are reset before it can accept them */
     HR_DEED_MOVE,       /* a node is killed, and starts at another gossip address when the fault is over */
@@ -62,6 +64,7 @@ struct hr_fault_plan {
      * much. What a file does to all nodes of a region is a fault for each of them here. */
     char subject[HR_CONFIG_NAME_BYTES_MAX + 1];
     uint32_t loss_ppm;          /* of a loss, as a number */
+    uint64_t bits_per_s;        /* of a bandwidth */
     hr_ns sync_delay;           /* of a slow disk */
     int64_t steady_ms, wall_ms; /* of a clock */
     int32_t drift_ppm;          /* of both clocks: of each second so many millionths more */
@@ -95,6 +98,8 @@ struct hr_scenario {
     char regions[HR_REGION_LIST_BYTES]; /* as --regions takes them */
     uint32_t nodes_each;
     char delay[32]; /* between regions, as written */
+    uint32_t loss_ppm;
+    uint64_t bits_per_s; /* 0: no bound */
     uint64_t cap_per_second, burst;
     uint32_t reserve_ppm;
     struct hr_scenario_customers customers;

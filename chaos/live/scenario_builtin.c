@@ -163,6 +163,34 @@ static const char failing_dns[] = "name: failing-dns\n"
                                   "  - {at: 5s, for: 1s, kill: us-2}\n"
                                   "expect: {answers: 90%, heals: 15s}\n";
 
+static const char staggered_reboot[] = "name: staggered-reboot\n"
+                                       "about: all nodes of one region stop at once, and return 2 s apart\n"
+                                       "" THREE "ledger: periodic\n"
+                                       "lasts: 60s\n"
+                                       "faults:\n"
+                                       "  - {at: 15s, for: 4s, stop: us-1}\n"
+                                       "  - {at: 15s, for: 6s, stop: us-2}\n"
+                                       "  - {at: 15s, for: 8s, stop: us-3}\n"
+                                       "expect: {answers: 75%, heals: 30s}\n";
+
+static const char hanging_disk[] = "name: hanging-disk\n"
+                                   "about: no sync of one node completes for 40 s\n"
+                                   "" THREE "ledger: periodic\n"
+                                   "lasts: 60s\n"
+                                   "faults:\n"
+                                   "  - {at: 10s, for: 40s, slow: {node: us-1, sync: 1h}}\n"
+                                   "expect: {answers: 90%, heals: 30s}\n";
+
+static const char bad_links[] =
+    "name: bad-links\n"
+    "about: 150 ms and 1 % packet loss; a connection dies silently, then 2 Mbit/s (as root)\n"
+    "cluster: {regions: [eu, us], nodes: 3, delay: 150ms, loss: 1%}\n"
+    "lasts: 60s\n"
+    "faults:\n"
+    "  - {at: 10s, for: 20s, dead_flow: us}\n"
+    "  - {at: 30s, for: 20s, bandwidth: 2Mbit/s}\n"
+    "expect: {reserve: 90%, answers: 99%, heals: 30s}\n";
+
 #define TEXT(name, text)             \
     {                                \
         (name),                      \
@@ -190,5 +218,8 @@ const struct hr_scenario_text hr_scenarios[] = {
     TEXT("aborted-connections", aborted_connections),
     TEXT("changed-addresses", changed_addresses),
     TEXT("failing-dns", failing_dns),
+    TEXT("staggered-reboot", staggered_reboot),
+    TEXT("hanging-disk", hanging_disk),
+    TEXT("bad-links", bad_links),
 };
 const uint32_t hr_scenario_count = sizeof(hr_scenarios) / sizeof(hr_scenarios[0]);

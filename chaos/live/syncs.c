@@ -13,11 +13,14 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "base/minmax.h"
 #include "node/net/clock.h"
 
 #define PATH_BYTES (HR_CONFIG_PATH_BYTES_MAX + HR_CONFIG_NAME_BYTES_MAX + 4)
 
-static hr_ns delay_of(const struct hr_syncs *syncs, const struct seccomp_notif *call)
+#define LOOK_NS (50 * HR_NS_PER_MS) /* for a changed delay */
+
+static uint32_t node_of(const struct hr_syncs *syncs, const struct seccomp_notif *call)
 {
     char link[64], file[PATH_BYTES], folder[PATH_BYTES];
     (void)snprintf(link, sizeof(link), "/proc/%u/fd/%d", call->pid, (int)call->data.args[0]);
@@ -25,10 +28,10 @@ static hr_ns delay_of(const struct hr_syncs *syncs, const struct seccomp_notif *
     for (uint32_t i = 0; i < syncs->local->plan.node_count; i++) {
         int bytes = snprintf(folder, sizeof(folder), "%s/%s/", syncs->local->folder, syncs->local->plan.nodes[i].name);
         if (bytes <= file_bytes && memcmp(file, folder, (size_t)bytes) == 0) {
-            return syncs->delays[i];
+            return i;
         }
     }
-    return 0;
+    return syncs->local->plan.node_count;
 }
 
 static void let_go(const struct hr_syncs *syncs, uint64_t id)
@@ -47,7 +50,7 @@ static void take_call(struct hr_syncs *syncs)
         let_go(syncs, call.id);
         return;
     }
-    syncs->held[syncs->held_count++] = (struct hr_held_sync){call.id, hr_clock_steady() + delay_of(syncs, &call)};
+    syncs->held[syncs->held_count++] = (struct hr_held_sync){call.id, node_of(syncs, &call), hr_clock_steady()};
 }
 
 /* Returns the milliseconds until the next is due; -1: none waits. */
@@ -55,14 +58,16 @@ static int let_due_go(struct hr_syncs *syncs, hr_ns now)
 {
     hr_ns next = INT64_MAX;
     for (uint32_t i = syncs->held_count; i-- > 0;) {
-        if (syncs->held[i].until <= now) {
+        uint32_t node = syncs->held[i].node;
+        hr_ns until = syncs->held[i].since + (node < syncs->local->plan.node_count ? syncs->delays[node] : 0);
+        if (until <= now) {
             let_go(syncs, syncs->held[i].id);
             syncs->held[i] = syncs->held[--syncs->held_count];
-        } else if (syncs->held[i].until < next) {
-            next = syncs->held[i].until;
+        } else if (until < next) {
+            next = until;
         }
     }
-    return next == INT64_MAX ? -1 : (int)hr_ms_ceil(next - now);
+    return next == INT64_MAX ? -1 : (int)hr_ms_ceil(hr_min(next - now, LOOK_NS));
 }
 
 static void *supervise(void *user)

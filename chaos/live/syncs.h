@@ -21,12 +21,13 @@
 
 struct hr_syncs {
     const struct hr_local *local;
-    _Atomic hr_ns delays[HR_LOCAL_NODES_MAX]; /* by node: to be set at any time */
+    _Atomic hr_ns delays[HR_LOCAL_NODES_MAX]; /* by node: to be set at any time, also for calls that wait */
     int listener;
     uint32_t held_count;
     struct hr_held_sync {
         uint64_t id;
-        hr_ns until;
+        uint32_t node; /* node_count: of none */
+        hr_ns since;
     } held[HR_SYNCS_HELD_MAX];
 };
 

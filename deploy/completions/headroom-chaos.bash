@@ -7,6 +7,7 @@ _headroom_chaos_options() {
     case $1 in
     list | report) echo "--json $common" ;;
     run) echo "--seconds --data --print --netns --faketime $shared $common" ;;
+    links) echo "--netns $common" ;;
     sim)
         echo "--seed --seeds --hours --caps --schedule --faults --no-shrink --rps --keys --flush --workers --route" \
             --ids --clocks \
@@ -58,7 +59,7 @@ _headroom_chaos() {
         mapfile -t COMPREPLY < <(
             compgen -W 'partition one-way clock-skew clock-jump kill-owner standstill rolling-restart lossy
                 clock-drift disk-full slow-disk region-loss customers customers-strict customers-crash
-                aborted-connections changed-addresses failing-dns' -- "$word"
+                aborted-connections changed-addresses failing-dns staggered-reboot hanging-disk bad-links' -- "$word"
             compgen -f -- "$word"
         )
         ;;

@@ -48,6 +48,26 @@ void hr_local_links_write(const struct hr_local_plan *plan, const char *delay, F
     }
 }
 
+bool hr_local_links_are_cut(const struct hr_local_links *links, uint32_t from, uint32_t to)
+{
+    enum hr_local_cut sender = links->regions[from].cut, receiver = links->regions[to].cut;
+    return sender == HR_LOCAL_CUT || sender == HR_LOCAL_MUTE || receiver == HR_LOCAL_CUT || receiver == HR_LOCAL_DEAF;
+}
+
+bool hr_local_bandwidth_parse(struct hr_span text, uint64_t *ret_bits_per_s)
+{
+    const struct hr_span unit = HR_SPAN("bit/s");
+    uint64_t bits = 0;
+    if (text.bytes <= unit.bytes ||
+        !hr_span_equal((struct hr_span){text.at + text.bytes - unit.bytes, unit.bytes}, unit) ||
+        hr_amount_parse((struct hr_span){text.at, text.bytes - unit.bytes}, &bits) != HR_OK || bits < 1000 ||
+        bits > UINT64_C(100000000000)) {
+        return false;
+    }
+    *ret_bits_per_s = bits;
+    return true;
+}
+
 /* --- lines and words --- */
 
 /* The line that text begins with, and what comes behind it. */
@@ -150,6 +170,15 @@ static bool read_cut(struct hr_local_links *links, const struct words *words)
     return region < links->region_count && find_cut(words->at[0], &links->regions[region].cut);
 }
 
+static bool read_dead_flow(struct hr_local_links *links, struct hr_span name)
+{
+    uint32_t region = find_region(links, name);
+    if (region < links->region_count) {
+        links->regions[region].has_dead_flow = true;
+    }
+    return region < links->region_count;
+}
+
 static bool read_delay(struct hr_local_links *links, struct hr_span text)
 {
     uint64_t delay_ns;
@@ -168,6 +197,12 @@ static bool read_line(struct hr_local_links *links, struct hr_span line)
     }
     if (is_word(&words, "loss", 2)) {
         return hr_percent_parse(words.at[1], &links->loss_ppm) == HR_OK;
+    }
+    if (is_word(&words, "bandwidth", 2)) {
+        return hr_local_bandwidth_parse(words.at[1], &links->bits_per_s);
+    }
+    if (is_word(&words, "dead_flow", 2)) {
+        return read_dead_flow(links, words.at[1]);
     }
     if (is_word(&words, "region", 3)) {
         return read_region(links, &words);

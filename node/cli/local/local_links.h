@@ -12,6 +12,8 @@
  *   cut us                                 nothing passes between the region and the others, either way
  *   mute us                                nothing that the region sends reaches the others
  *   deaf us                                nothing that the others send reaches the region
+ *   bandwidth 2Mbit/s                      between two regions, each way; only with --netns
+ *   dead_flow us                           one of the region's connections loses all packets; only with --netns
  *
  * Whoever connects to a relay is told from its region's address; within a region bytes pass at once. The file is
  * replaced as a whole, by a rename, when something is to change, and the program then goes by the new one.
@@ -50,17 +52,25 @@ HR_MUST bool hr_local_links_tune(const char *path, const char *what, const char 
 struct hr_local_links {
     hr_ns delay_ns;
     uint32_t loss_ppm;
+    uint64_t bits_per_s; /* 0: no bound */
     uint32_t region_count, relay_count;
     struct hr_local_region {
         char name[HR_CONFIG_NAME_BYTES_MAX + 1];
         struct in_addr at;
         enum hr_local_cut cut;
+        bool has_dead_flow;
     } regions[HR_LOCAL_REGIONS_MAX];
     struct hr_local_relay {
         uint32_t region;
         struct sockaddr_in from, to;
     } relays[HR_LOCAL_NODES_MAX];
 };
+
+/* True if nothing passes from the one region to the other. */
+bool hr_local_links_are_cut(const struct hr_local_links *links, uint32_t from, uint32_t to);
+
+/* "500kbit/s", "2Mbit/s": from 1kbit/s to 100Gbit/s. */
+HR_MUST bool hr_local_bandwidth_parse(struct hr_span text, uint64_t *ret_bits_per_s);
 
 /* False: it cannot be read, or a line is none of the above; *ret_problem says why. */
 HR_MUST bool hr_local_links_read(const char *path, struct hr_local_links *ret_links, struct hr_problem *ret_problem);

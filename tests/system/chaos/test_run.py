@@ -100,15 +100,20 @@ class Run(unittest.TestCase):
         self.assertEqual(central["strict"]["wrongly_admitted"], 0)
         self.assertGreater(central["strict"]["wrongly_denied"], central["loose"]["wrongly_denied"])
 
-    @unittest.skipUnless(os.geteuid() == 0 and shutil.which("nft"), "only root can, with nft")
+    @unittest.skipUnless(os.geteuid() == 0 and os.path.exists("/dev/net/tun"), "only root can, with /dev/net/tun")
     def test_packets_are_dropped_in_a_network_of_its_own(self):
         scenario = self.write(PAIR + "faults: [{at: 1s, for: 4s, cut: us}, {at: 6s, for: 1s, loss: 50%}]\n")
         result = self.run_chaos("run", scenario, "--netns", "--data", "d", "--json")
         self.assertEqual((result.returncode, result.stderr), (0, ""), result.stdout)
         self.assertIn(" --netns", json.loads(result.stdout)["command"])
         self.assertIn('what="answers again" name=us-1', self.log("eu-1"))
-        left = subprocess.run(["nft", "list", "tables"], capture_output=True, text=True, check=False)
-        self.assertNotIn("headroom", left.stdout)
+
+    @unittest.skipUnless(os.geteuid() != 0 or shutil.which("setpriv"), "root cannot drop its rights without setpriv")
+    def test_faults_of_packets_are_refused_without_the_privilege(self):
+        unprivileged = ["setpriv", "--bounding-set=-sys_admin", "--inh-caps=-all"] if os.geteuid() == 0 else []
+        result = subprocess.run([*unprivileged, CHAOS, "run", "bad-links"], capture_output=True, text=True, check=False)
+        self.assertEqual(result.returncode, 3)
+        self.assertIn("creating a network namespace needs root", result.stderr)
 
     @unittest.skipUnless(glob.glob("/usr/lib/*/faketime/libfaketime.so.1"), "libfaketime is not here")
     def test_wall_clocks_go_wrong_by_libfaketime(self):

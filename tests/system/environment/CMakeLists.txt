@@ -11,7 +11,7 @@ endforeach()
 set_tests_properties(environment/zones PROPERTIES FIXTURES_REQUIRED released)
 headroom_label(slow environment/zones)
 
-foreach(scenario IN ITEMS aborted-connections changed-addresses failing-dns)
+foreach(scenario IN ITEMS aborted-connections changed-addresses failing-dns staggered-reboot hanging-disk bad-links)
   add_test(NAME environment/${scenario} COMMAND headroom-chaos run ${scenario})
   set_tests_properties(environment/${scenario} PROPERTIES LABELS long TIMEOUT 300 SKIP_REGULAR_EXPRESSION "needs root")
 endforeach()

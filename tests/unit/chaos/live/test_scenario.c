@@ -105,6 +105,8 @@ static void a_mistake_is_refused_at_its_place(void **state)
         {"cluster: {regions: [EU]}\n", "a region's name must be", "s.yaml:1:10"},
         {"cluster: {nodes: 0}\n", "nodes in each of 3 regions", "s.yaml:1:10"},
         {"cluster: {regions: 9}\n", "regions must be a number from 1 to 8", "s.yaml:1:20"},
+        {"faults: [{bandwidth: 2MB/s}]\n", "bandwidth must be", "s.yaml:1:22"},
+        {"faults: [{dead_flow: us-1}]\n", "dead_flow needs a region", "s.yaml:1:22"},
         {"faults: [{at: 1s}]\n", "a fault needs one of cut,", "s.yaml:1:10"},
         {"faults: [{cut: us, kill: us-1}]\n", "a fault needs one of cut,", "s.yaml:1:10"},
         {"faults: [{at: 1s, reboot: us}]\n", "run cannot inject reboot: it is only simulated", "s.yaml:1:10"},
