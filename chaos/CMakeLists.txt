@@ -21,8 +21,9 @@ if(BUILD_TESTING)
   set_tests_properties(chaos/fallback PROPERTIES LABELS sim TIMEOUT 900)
   add_test(NAME chaos/hot COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/scripts/hot.sh" "$<TARGET_FILE:headroom-chaos>" 2)
   set_tests_properties(chaos/hot PROPERTIES LABELS sim TIMEOUT 900)
-  add_test(NAME chaos/known COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/scripts/known.sh" "$<TARGET_FILE:headroom-chaos>")
-  set_tests_properties(chaos/known PROPERTIES LABELS sim TIMEOUT 900)
+  add_test(NAME chaos/incidents
+    COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/scripts/incidents.sh" "$<TARGET_FILE:headroom-chaos>")
+  set_tests_properties(chaos/incidents PROPERTIES LABELS sim TIMEOUT 900)
   add_test(NAME chaos/operator
     COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/scripts/operator.sh" "$<TARGET_FILE:headroom-chaos>")
   set_tests_properties(chaos/operator PROPERTIES LABELS sim TIMEOUT 900)

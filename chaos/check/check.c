@@ -13,12 +13,6 @@ const struct hr_check_form hr_check_forms[HR_CHECK_COUNT] = {
 #undef X
 };
 
-const struct hr_check_form hr_known_forms[HR_KNOWN_COUNT] = {
-#define X(known, name, text) {name, text},
-    HR_KNOWN_LIST(X)
-#undef X
-};
-
 /* What a crash could make a node forget: a charge that its disk has not acknowledged. */
 struct charge {
     hr_ns at;
@@ -46,7 +40,7 @@ struct domain {
 struct hr_checker {
     struct hr_checker_config config;
     struct domain *domains;
-    struct hr_verdict verdicts[HR_CHECK_COUNT], known[HR_KNOWN_COUNT];
+    struct hr_verdict verdicts[HR_CHECK_COUNT];
     enum hr_check first;
 };
 
@@ -99,11 +93,6 @@ const struct hr_verdict *hr_checker_verdicts(const struct hr_checker *checker)
     return checker->verdicts;
 }
 
-const struct hr_verdict *hr_checker_known(const struct hr_checker *checker)
-{
-    return checker->known;
-}
-
 enum hr_check hr_checker_first(const struct hr_checker *checker)
 {
     return checker->first;
@@ -130,19 +119,6 @@ void hr_checker_tell(struct hr_checker *checker, enum hr_check check, hr_ns at, 
 void hr_checker_skip(struct hr_checker *checker, enum hr_check check)
 {
     checker->verdicts[check].skipped++;
-}
-
-void hr_checker_note_known(struct hr_checker *checker, enum hr_known_failure known, hr_ns at, const char *format, ...)
-{
-    struct hr_verdict *verdict = &checker->known[known];
-    verdict->checked++;
-    if (verdict->violated++ == 0) {
-        va_list args;
-        va_start(args, format);
-        (void)vsnprintf(verdict->first, sizeof(verdict->first), format, args);
-        va_end(args);
-        verdict->first_at = at;
-    }
 }
 
 /* To now, or as far as its node's clock may have taken it. */

@@ -19,7 +19,6 @@
 #include "base/hash.h"
 #include "base/units.h"
 #include "chaos/check/key_space.h"
-#include "chaos/check/known_failures.h"
 #include "limiter/adjust/adjust.h"
 #include "rpc/api/response.h"
 
@@ -64,7 +63,6 @@ struct hr_check_form {
     const char *name, *text;
 };
 extern const struct hr_check_form hr_check_forms[HR_CHECK_COUNT];
-extern const struct hr_check_form hr_known_forms[HR_KNOWN_COUNT];
 
 #define HR_VIOLATION_BYTES_MAX 256
 
@@ -146,12 +144,7 @@ __attribute__((format(printf, 4, 5))) void hr_checker_tell(struct hr_checker *ch
 
 void hr_checker_skip(struct hr_checker *checker, enum hr_check check);
 
-/* A wrong result that a known failure explains. */
-__attribute__((format(printf, 4, 5))) void
-hr_checker_note_known(struct hr_checker *checker, enum hr_known_failure known, hr_ns at, const char *format, ...);
-
 const struct hr_verdict *hr_checker_verdicts(const struct hr_checker *checker);
-const struct hr_verdict *hr_checker_known(const struct hr_checker *checker); /* of each enum hr_known_failure */
 
 /* The invariant that was violated first; HR_CHECK_COUNT: none was. */
 enum hr_check hr_checker_first(const struct hr_checker *checker);

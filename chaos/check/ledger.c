@@ -116,6 +116,16 @@ static bool may_lack_limit(const struct hr_ledger_entry *entry)
     return entry->query->has_other_limits && config->may_lack(config->user, entry->query, entry->limit->limit);
 }
 
+/* True if a journal may have to mark the call's counter, and with it those that share its mark. It may deliver a
+ * degraded call at any later time, to a node that has or had the limit with another key. */
+static bool may_miss_limit(const struct hr_ledger_entry *entry, bool is_degraded)
+{
+    const struct hr_ledger_config *config = &entry->ledger->config;
+    const struct hr_bounds_query ever = {.region = entry->query->region, .sent = 1};
+    return may_lack_limit(entry) ||
+           (is_degraded && config->may_lack != NULL && config->may_lack(config->user, &ever, entry->limit->limit));
+}
+
 static bool is_in_outage(const struct hr_ledger_entry *entry)
 {
     return entry->domain->outage.trouble != HR_LEDGER_CALM;
@@ -423,7 +433,7 @@ struct hr_ledger_finding hr_ledger_note(struct hr_ledger *ledger, enum hr_loose_
         const struct hr_ledger_entry entry = open_entry(ledger, query, &query->shape->touches[i]);
         struct hr_account *account = entry.account;
         if (account->bill != NULL && event != HR_LOOSE_PEEKED) {
-            account->bill->was_missing |= may_lack_limit(&entry);
+            ledger->had_fault |= may_miss_limit(&entry, event == HR_LOOSE_DECIDED && told->degraded);
         }
         if (event == HR_LOOSE_PEEKED) {
             hr_ledger_judge_peek(&entry, told);

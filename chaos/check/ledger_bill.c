@@ -128,8 +128,7 @@ void hr_ledger_judge_usage(struct hr_ledger *ledger, const struct hr_bounds_quer
     const struct periods now = periods_of(ledger, &(struct hr_account){.limit = touch->limit}, query->sent, query->at);
     bool is_in_period = now.oldest == HR_BILL_CURRENT &&
                         ledger->config.epoch + query->at + hr_ledger_wall_error(ledger) < limit->period_until;
-    if (usage->is_estimate && !ledger->had_fault && !bill->is_void && !bill->was_missing &&
-        limit->limit->durability != HR_MEMORY) {
+    if (usage->is_estimate && !ledger->had_fault && !bill->is_void && limit->limit->durability != HR_MEMORY) {
         hr_checker_note(ledger->config.checker, HR_CHECK_USAGE, false, query->at,
                         "%.*s, counter %u: region %s marks %" PRIu64 " as an estimate, after nothing but clean stops",
                         (int)limit->limit->name.bytes, limit->limit->name.at, touch->counter,

@@ -42,7 +42,7 @@ static bool has_least(const struct hr_ledger_entry *entry)
 
 /* A bucket's reserve is empty when the region has started, or its owners or shares have changed. The other algorithms
  * keep their usage through new shares, and may be short for the rest of the period. So is a region that has lost
- * stores. */
+ * stores, and one that goes on without an owner's store, until the outage ends. */
 static bool has_reserve(const struct hr_ledger_entry *entry)
 {
     const struct hr_ledger *ledger = entry->ledger;
@@ -56,7 +56,8 @@ static bool has_reserve(const struct hr_ledger_entry *entry)
         account->refilled_at = at;
     }
     return entry->rule->capacity > 0 && entry->query->sent > back_at &&
-           (hr_entry_is_bucket(entry) || (ledger->shares_changed_at == 0 && !entry->domain->was_emptied));
+           (hr_entry_is_bucket(entry) ||
+            (ledger->shares_changed_at == 0 && !entry->domain->was_emptied && !entry->domain->outage.was_uncopied));
 }
 
 static bool has_most(const struct hr_ledger_entry *entry)
@@ -123,26 +124,14 @@ static bool is_exact(const struct hr_ledger_entry *entry)
     (int)(entry)->limit->limit->name.bytes, (entry)->limit->limit->name.at, (entry)->touch->counter, \
         hr_sim_region_name((entry)->query->region)
 
-/* True if it has noted the known failure that explains why a region has less than its reserve. */
-static bool is_forfeited(const struct hr_ledger_entry *entry)
-{
-    if (!entry->limit->is_strict || hr_entry_is_bucket(entry) || !entry->domain->was_uncopied) {
-        return false;
-    }
-    hr_checker_note_known(entry->ledger->config.checker, HR_KNOWN_SHARE_FORFEITED, entry->query->at,
-                          ENTRY_FORMAT "it has less than its reserve of %" PRIu64, ENTRY_VALUES(entry),
-                          entry->rule->capacity);
-    return true;
-}
-
 void hr_ledger_judge_misconfigured(const struct hr_ledger_entry *entry)
 {
     uint64_t least = hr_spending_spent(&entry->account->least, entry->rule, entry->times.least_late);
     if (has_least(entry) && entry->account->debited_at < entry->query->sent && entry->touch->cost > 0 &&
         least + entry->touch->cost > entry->rule->capacity) {
-        hr_checker_note_known(entry->ledger->config.checker, HR_KNOWN_OTHER_FILE_SERVES, entry->query->at,
-                              ENTRY_FORMAT "a request was admitted with at least %" PRIu64 " of %" PRIu64 " spent",
-                              ENTRY_VALUES(entry), least, entry->rule->capacity);
+        hr_checker_note(entry->ledger->config.checker, HR_CHECK_ADMITS, false, entry->query->at,
+                        ENTRY_FORMAT "a request was admitted with at least %" PRIu64 " of %" PRIu64 " spent",
+                        ENTRY_VALUES(entry), least, entry->rule->capacity);
     }
 }
 
@@ -171,9 +160,6 @@ static bool judge_denial(const struct hr_ledger_entry *entry, const struct hr_re
     }
     if (least + cost <= room && most + cost > room && most > least + 1) {
         return false;
-    }
-    if (most + cost <= room && is_forfeited(entry)) {
-        return true;
     }
     hr_checker_note(entry->ledger->config.checker, entry->limit->is_strict ? HR_CHECK_RESERVE : HR_CHECK_DENIES,
                     most + cost > room, entry->query->at,
@@ -224,9 +210,6 @@ void hr_ledger_judge_peek(const struct hr_ledger_entry *entry, const struct hr_r
     }
     uint64_t left = row->is_shared ? row->region_remaining : row->remaining;
     bool holds = left >= hr_minus(capacity, most) && (!has_lower || left <= hr_minus(capacity, least));
-    if (!holds && is_forfeited(entry)) {
-        return;
-    }
     enum hr_check check = entry->rule->algorithm == HR_QUOTA && entry->query->check == HR_CHECK_DENIES
                               ? HR_CHECK_ONCE
                               : entry->query->check;

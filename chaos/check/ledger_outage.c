@@ -336,7 +336,6 @@ void hr_ledger_update(struct hr_ledger *ledger, uint32_t index, const struct hr_
     outage->may_have_overflowed |= condition->may_overflow && outage->trouble != HR_LEDGER_CALM;
     outage->has_held_messages |= condition->holds_messages;
     outage->was_restored |= marks->restores != domain->marks.restores;
-    domain->was_uncopied |= is_uncopied;
     ledger->had_fault |= condition->trouble > HR_LEDGER_STOPS || is_wiped || outage->was_restored || marks->crashes > 0;
     domain->was_emptied |= outage->was_uncopied && (outage->was_wiped || outage->was_restored);
     domain->marks = *marks;

@@ -27,7 +27,6 @@ enum hr_bill_period { HR_BILL_CURRENT, HR_BILL_PREVIOUS, HR_BILL_PERIODS };
 struct hr_bill {
     uint64_t least[HR_BILL_PERIODS], most[HR_BILL_PERIODS];
     uint64_t uncovered; /* of refunds of a loose cap, which may pay for later usage of a silent region */
-    bool was_missing;   /* a call came while some node lacked the limit, so a journal may have had to drop it */
     bool is_void;       /* the clients were promised no figure */
 };
 
@@ -83,7 +82,7 @@ struct hr_ledger_domain {
     struct hr_account *accounts, *first; /* of each counter; of those in use */
     struct hr_outage outage;
     struct hr_ledger_marks marks;
-    bool was_uncopied, was_emptied;  /* ever: a partition had no complete copy; a store was lost as well */
+    bool was_emptied;                /* ever: a partition had no complete copy, and a store was lost */
     hr_ns troubled_at, disturbed_at; /* when there last was any trouble or move; any loss or delay */
     hr_ns moved_at, moving_since;    /* the last move; the first one for which `most` is not delayed yet, or 0 */
     hr_ns apart_at;                  /* when a region last may have been silent */

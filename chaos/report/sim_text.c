@@ -140,18 +140,6 @@ void hr_sim_print_sum(const struct hr_comparisons *sum, uint64_t unanswered, con
     (void)fputc('\n', out);
 }
 
-static void print_known(const struct hr_sim_outcome *outcome, FILE *out)
-{
-    for (enum hr_known_failure known = 0; known < HR_KNOWN_COUNT; known++) {
-        const struct hr_verdict *verdict = &outcome->known[known];
-        if (verdict->violated > 0) {
-            (void)fprintf(out, "known failure %s: %s\n  %" PRIu64 " wrong results, first at %" PRId64 " ms: %s\n",
-                          hr_known_forms[known].name, hr_known_forms[known].text, verdict->violated,
-                          MS(verdict->first_at), verdict->first);
-        }
-    }
-}
-
 void hr_sim_print(const struct hr_sim_told *told, FILE *out)
 {
     const struct hr_sim_options *options = told->options;
@@ -162,7 +150,6 @@ void hr_sim_print(const struct hr_sim_told *told, FILE *out)
                   options->seed, has_failed ? "FAILED" : "passed", outcome->trace, options->shape.regions,
                   options->shape.nodes, options->lasts_ns / HR_NS_PER_S, told->schedule->count);
     (void)fprintf(out, "load: %s\n", hr_sim_load_name(options));
-    print_known(outcome, out);
     (void)fputc('\n', out);
     hr_sim_find(told, &findings);
     hr_findings_print(&findings, out);
@@ -200,19 +187,10 @@ static void json_verdict(const struct hr_check_form *form, const struct hr_verdi
 static void json_verdicts(const struct hr_sim_outcome *outcome, FILE *out)
 {
     const struct hr_sim_counts *counts = &outcome->counts;
-    const char *comma = "";
     (void)fputs("\"invariants\":[", out);
     for (enum hr_check check = 0; check < HR_CHECK_COUNT; check++) {
         (void)fputs(check > 0 ? "," : "", out);
         json_verdict(&hr_check_forms[check], &outcome->verdicts[check], out);
-    }
-    (void)fputs("],\"known_failures\":[", out);
-    for (enum hr_known_failure known = 0; known < HR_KNOWN_COUNT; known++) {
-        if (outcome->known[known].violated > 0) {
-            (void)fputs(comma, out);
-            json_verdict(&hr_known_forms[known], &outcome->known[known], out);
-            comma = ",";
-        }
     }
     (void)fprintf(out,
                   "],\"admissions\":{\"judged\":%" PRIu64 ",\"skipped\":%" PRIu64 "},\"denials\":{\"judged\":%" PRIu64

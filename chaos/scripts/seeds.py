@@ -4,7 +4,7 @@
                                    [--clean]
 
 A seed decides its mode and every other option. Each failure is printed with the command that repeats it. The summary
-gives each mode's share of answers that were judged, the known failures, and the algorithms that no run exhausted."""
+gives each mode's share of answers that were judged, and the algorithms that no run exhausted."""
 import argparse
 import collections
 import concurrent.futures
@@ -161,15 +161,13 @@ def report_of(run: Run) -> dict[str, typing.Any]:
     return report
 
 
-def print_summary(summaries: dict[str, Summary], known: dict[str, list[Run]]) -> None:
+def print_summary(summaries: dict[str, Summary]) -> None:
     print(f"{'mode':10} {'runs':>6} {'hours':>7} {'failed':>7} {'admissions judged':>18} {'denials judged':>15} "
           f"{'figures judged':>15}")
     for name, summary in summaries.items():
         print(f"{name:10} {summary.runs:6} {summary.seconds / 3600:7.1f} {summary.failed:7} "
               f"{summary.judged('admissions'):18.1%} {summary.judged('denials'):15.1%} "
               f"{summary.judged('figures'):15.1%}")
-    for name, runs in sorted(known.items()):
-        print(f"known failure {name}: {len(runs)} runs, such as {shlex.join(runs[0].command)}")
 
 
 def gaps_of(summaries: dict[str, Summary], total: Summary, clean: bool) -> list[str]:
@@ -202,16 +200,13 @@ def main() -> int:
     print(f"{len(runs)} seeds from {first}; commands run in {ROOT}", flush=True)
     summaries = {mode.name: Summary() for mode in modes if any(run.mode == mode.name for run in runs)}
     total = Summary()
-    known: dict[str, list[Run]] = {}
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
         for run, report in zip(runs, pool.map(report_of, runs), strict=True):
             summaries[run.mode].add(run, report)
             total.add(run, report)
-            for each in report.get("known_failures", ()):
-                known.setdefault(each["name"], []).append(run)
             if not report["passed"]:
                 print(f"failed: {shlex.join(run.command)}\n{report['failure']}", flush=True)
-    print_summary({**summaries, "all": total}, known)
+    print_summary({**summaries, "all": total})
     gaps = gaps_of(summaries, total, options.clean)
     for gap in gaps:
         print(gap)

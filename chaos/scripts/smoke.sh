@@ -316,6 +316,34 @@ echo "limits: [{name: m, key: [tenant], rate: 20/m, burst: 20, durability: memor
 echo "6000 20 stop eu-1" >"$folder/schedule"
 sim --seed 1 --regions 1 --nodes 3 --lasts 30s --keys 10 --clocks right --limits "$folder/limits.yaml" \
     --schedule "$folder/schedule"
+# A lease is released within the last flush interval before a reboot, and the standby returns before the owner.
+echo "50870 12695 reboot eu 2550" >"$folder/schedule"
+found --seed 14292684572170 --regions 1 --nodes 3 --lasts 70s --rps 10 --keys 10 --flush 1000ms --workers 1 \
+    --clocks right --limits docs/examples/route-cost/limits.yaml --schedule "$folder/schedule"
+# The last node of a region loses its store, and gets its own map back from one that had left.
+printf '%s\n' "8416 48359 stop eu-2" "53779 7680 lose-store eu-1" >"$folder/schedule"
+found --seed 14292684572235 --regions 1 --nodes 2 --lasts 90s --rps 30 --keys 30 --flush 10ms --workers 1 \
+    --clocks right --quotas --operator --schedule "$folder/schedule"
+# Nodes restart after a region was declared lost. They must not take it for one that they have yet to hear.
+printf '%s\n' "21293 30494 lose-region eu" "54688 5612 restart-drop ap-1" "68926 7429 restart all" >"$folder/schedule"
+found --seed 203671714110813 --regions 3 --nodes 2 --lasts 120s --rps 30 --keys 30 --flush 100ms --workers 2 \
+    --clocks right --quotas --operator --schedule "$folder/schedule"
+# A loose log relearns its units from another region, which does not know the newest one.
+cat >"$folder/schedule" <<EOF
+4742 353 disk-slow us-2 1665
+10000 31703 lose-region ap
+12402 51 loss eu-1 all 270633
+19937 11652 slow us-1 112959
+23912 199 disk-full eu-2
+36791 4481 loss us-2 us-1 476221
+37316 5277 loss eu-1 ap 287682
+37458 4827 disk-slow eu-2 415
+45210 1296 reload-rename us
+45523 4175 loss us-1 all 87050
+49853 19528 loss us us 385002
+EOF
+sim --seed 203671714110302 --regions 3 --nodes 2 --lasts 90s --keys 1000 --flush 1000ms --workers 2 --route 50 \
+    --clocks right --limits chaos/defects/loose-small.yaml --operator --schedule "$folder/schedule"
 
 # Each kind of incident, on its own.
 for kind in dead-flow dead-flow-rpc congest disk-hang reboot power-loss lose-majority wipe-majority limits-missing \

@@ -49,16 +49,16 @@
     HR_ACTION_LIST(X)
 
 /* Incidents are faults that are rarer and last longer. A seed draws them apart from the basic faults above. */
-#define HR_INCIDENT_LIST(X)                                                                                        \
-    X(DEAD_FLOW, "dead-flow", 2, "", "one node's gossip connection to another loses everything, without a reset")  \
-    X(DEAD_FLOW_RPC, "dead-flow-rpc", 2, "", "the same for one direction of the connection within a region")       \
-    X(CONGEST, "congest", 2, "B/s", "packets between two places wait in a bounded queue, in order")                \
-    X(DISK_HANG, "disk-hang", 1, "", "no sync of the disk completes until the fault ends")                         \
-    X(REBOOT, "reboot", 1, "ms", "a region's nodes stop cleanly together, and return this far apart")              \
-    X(POWER_LOSS, "power-loss", 1, "ms", "a region's nodes are killed together, and return this far apart")        \
-    X(LOSE_MAJORITY, "lose-majority", 1, "", "a majority of a region is killed, and returns with its stores")      \
-    X(WIPE_MAJORITY, "wipe-majority", 1, "", "the same, but it returns with empty stores, 15 s before the end")    \
-    X(LIMITS_MISSING, "limits-missing", 1, "", "a node is restarted with a file that lacks quotas and long rates") \
+#define HR_INCIDENT_LIST(X)                                                                                       \
+    X(DEAD_FLOW, "dead-flow", 2, "", "one node's gossip connection to another loses everything, without a reset") \
+    X(DEAD_FLOW_RPC, "dead-flow-rpc", 2, "", "the same for one direction of the connection within a region")      \
+    X(CONGEST, "congest", 2, "B/s", "packets between two places wait in a bounded queue, in order")               \
+    X(DISK_HANG, "disk-hang", 1, "", "no sync of the disk completes until the fault ends")                        \
+    X(REBOOT, "reboot", 1, "ms", "a region's nodes stop cleanly together, and return this far apart")             \
+    X(POWER_LOSS, "power-loss", 1, "ms", "a region's nodes are killed together, and return this far apart")       \
+    X(LOSE_MAJORITY, "lose-majority", 1, "", "a majority of a region is killed, and returns with its stores")     \
+    X(WIPE_MAJORITY, "wipe-majority", 1, "", "the same, but it returns with empty stores, 15 s before the end")   \
+    X(LIMITS_MISSING, "limits-missing", 1, "", "a new node gets a file that lacks quotas and long rates")         \
     X(LIMITS_LOWER, "limits-lower", 1, "", "a node is restarted with a tenth of its quotas and strict buckets")
 
 /* The same for what an operator does (sim_operator.c). From RESTART on, actions take rolling restarts; from

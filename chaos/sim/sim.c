@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/minmax.h"
 #include "chaos/sim/sim_state.h"
+#include "region/global/loose/exchange.h"
 
 #define AUDIT_NS (20 * HR_NS_PER_S) /* of each node */
 #define AUDIT_SHAPES 8
@@ -751,6 +752,10 @@ static void report(struct hr_sim *sim)
         outcome->counts.batches_lost += sim->members[i].disk.lost;
         outcome->counts.fast_path += sim->members[i].node.fast_path_count;
         hr_sim_node_add_hot(&sim->members[i].node, &outcome->counts.hot);
+        const struct hr_core *core = sim->members[i].node.core;
+        const struct hr_loose_status loose = hr_loose_status(core != NULL ? hr_core_loose(core) : NULL);
+        outcome->counts.reports += loose.sent;
+        outcome->counts.reports_failed += loose.failed;
     }
 }
 
@@ -781,7 +786,6 @@ static void finish(struct hr_sim *sim, bool stops_early)
     }
     outcome->first = hr_checker_first(sim->checker);
     memcpy(outcome->verdicts, hr_checker_verdicts(sim->checker), sizeof(outcome->verdicts));
-    memcpy(outcome->known, hr_checker_known(sim->checker), sizeof(outcome->known));
     sim->err = sim->err != HR_OK ? sim->err : hr_ledger_error(sim->ledger.book);
 }
 

@@ -84,7 +84,8 @@ struct hr_sim_counts {
     uint64_t fast_path; /* answered by hr_core_admit */
     uint64_t crashes, syncs, syncs_failed, batches_lost;
     uint64_t events;
-    uint64_t audited; /* counters of quotas, in the audit at the end of an operator's run */
+    uint64_t audited;                 /* counters of quotas, in the audit at the end of an operator's run */
+    uint64_t reports, reports_failed; /* of loose caps, by the nodes that run at the end, since their start */
     struct hr_sim_judged admissions, denials;
     struct hr_grantor_counts hot;
 };
@@ -98,7 +99,7 @@ struct hr_sim_outcome {
     uint64_t trace;      /* a hash over everything that happened */
     hr_ns ended_at;      /* the end, or where it was stopped at the first violation */
     enum hr_check first; /* violated; HR_CHECK_COUNT: none was */
-    struct hr_verdict verdicts[HR_CHECK_COUNT], known[HR_KNOWN_COUNT];
+    struct hr_verdict verdicts[HR_CHECK_COUNT];
     struct hr_sim_counts counts;
     struct hr_sim_net_counts net;
     struct hr_sim_traffic busiest;     /* the greatest of each number among the nodes */

@@ -12,9 +12,10 @@
 /* A lower number changes no count. */
 static bool may_lack(void *user, const struct hr_bounds_query *query, const struct hr_limit *limit)
 {
+    const struct hr_sim *sim = user;
     bool may = false;
-    for (enum hr_edit edit = HR_EDIT_DROP; edit < HR_EDIT_COUNT; edit++) {
-        may |= hr_edit_changes(edit, limit) && hr_sim_had_edit(user, query->region, edit, query->sent);
+    for (enum hr_edit edit = HR_EDIT_DROP; edit < HR_EDIT_COUNT && sim->ops != NULL; edit++) {
+        may |= hr_edit_changes(edit, limit) && hr_sim_had_edit(sim, query->region, edit, query->sent);
     }
     return may;
 }

@@ -154,7 +154,7 @@ enum hr_err hr_sim_limits_start(struct hr_sim *sim, struct hr_sim_member *member
         note_changes(sim, member);
     }
     if (err == HR_OK && !member->has_copy) {
-        hr_placement_check_open(member->node.core);
+        hr_placement_check_open(member->node.core, true);
     }
     return err;
 }

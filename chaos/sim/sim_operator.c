@@ -9,9 +9,10 @@
 #include "chaos/sim/sim_state.h"
 
 #define TURN_NS (100 * HR_NS_PER_MS)
-#define DRAINED_NS (12 * HR_NS_PER_S)  /* a region that is retired has had no traffic for this long when it stops */
-#define COUNTERS_MIN 256U              /* of a worker; fewer are spread too unevenly */
-#define PATIENCE_NS (40 * HR_NS_PER_S) /* for one step, where nothing else is wrong */
+#define ROLLED_BACK_NS (5 * HR_NS_PER_S) /* an answer about the limits may be this old */
+#define DRAINED_NS (12 * HR_NS_PER_S)    /* a region that is retired has had no traffic for this long when it stops */
+#define COUNTERS_MIN 256U                /* of a worker; fewer are spread too unevenly */
+#define PATIENCE_NS (40 * HR_NS_PER_S)   /* for one step, where nothing else is wrong */
 
 #define EVERYWHERE ((struct hr_sim_place){HR_SIM_PLACE_ALL, 0})
 
@@ -80,7 +81,9 @@ static struct hr_sim_file wanted_file(const struct hr_sim *sim, uint32_t node)
     };
     for (uint32_t i = sim->active_count; i-- > 0;) {
         const struct hr_striking *action = active_at(sim, i);
-        if (edits[action->strike] != HR_EDIT_NONE && hr_sim_place_holds(action->places[0], sim->options->shape, node)) {
+        bool is_corrected = action->strike == HR_STRIKE_LIMITS_MISSING && sim->members[node].is_refused;
+        if (edits[action->strike] != HR_EDIT_NONE && !is_corrected &&
+            hr_sim_place_holds(action->places[0], sim->options->shape, node)) {
             bool needs_restart = action->strike == HR_STRIKE_RESTART_DROP || hr_strike_is_wrong_limits(action->strike);
             return (struct hr_sim_file){edits[action->strike], needs_restart};
         }
@@ -290,7 +293,8 @@ static void start_nodes(struct hr_sim *sim, struct hr_sim_place place)
         if (!hr_sim_place_holds(place, sim->options->shape, i)) {
             continue;
         }
-        if (member->needs_wipe) {
+        bool is_new = wanted_file(sim, i).edit == HR_EDIT_DROP && find_action(sim, HR_STRIKE_LIMITS_MISSING, i) != NULL;
+        if (member->needs_wipe || is_new) {
             hr_sim_wipe(sim, i);
         }
         set_file(sim, i, wanted_file(sim, i));
@@ -321,6 +325,24 @@ static bool restart_one(struct hr_sim *sim)
     return false;
 }
 
+/* A new node waits if its region has other quotas. The operator corrects an old file. In a rollout, the file is copied
+ * into the node's data folder as the accepted one. */
+static void answer_waiting_node(struct hr_sim *sim, uint32_t node)
+{
+    struct hr_sim_member *member = &sim->members[node];
+    bool had_other = false;
+    for (enum hr_edit edit = HR_EDIT_LOWER; edit < HR_EDIT_COUNT; edit++) {
+        had_other |= hr_sim_had_edit(sim, member->region, edit, sim->at - ROLLED_BACK_NS);
+    }
+    hr_checker_note(sim->checker, HR_CHECK_HEALS, had_other, sim->at, "%s waits although its region has its limits",
+                    member->name);
+    member->is_refused = find_action(sim, HR_STRIKE_LIMITS_MISSING, node) != NULL;
+    member->has_copy = !member->is_refused;
+    hr_sim_crash(sim, node);
+    set_file(sim, node, wanted_file(sim, node));
+    hr_sim_apply_faults(sim);
+}
+
 /* A node whose file contradicts its region exits, and the operator starts it afresh with the right one. */
 static void watch_nodes(struct hr_sim *sim)
 {
@@ -340,6 +362,8 @@ static void watch_nodes(struct hr_sim *sim)
             hr_sim_crash(sim, i);
             hr_sim_wipe(sim, i);
             hr_sim_apply_faults(sim);
+        } else if (!member->is_unchecked && hr_core_wait_reason(member->node.core) == HR_WAIT_LIMITS) {
+            answer_waiting_node(sim, i);
         } else {
             member->has_copy |= !member->is_unchecked && takes_commands(sim, member);
         }
@@ -403,6 +427,7 @@ static bool retire_region(struct hr_sim *sim, uint32_t index)
         ops->weights[index] = HR_SIM_ABSENT;
     } else if (sim->at - region->drained_at >= DRAINED_NS) {
         region->runs = false;
+        hr_bounds_retire_region(sim->bounds, index);
         stop_nodes(sim, (struct hr_sim_place){HR_SIM_PLACE_REGION, index}, STOP);
     }
     return true;
@@ -712,7 +737,8 @@ void hr_sim_operator_begin(struct hr_sim *sim, const struct hr_striking *action)
         }
         member->needs_restart |= wipes || strike == HR_STRIKE_RESTART || strike == HR_STRIKE_RESHARD;
         member->needs_wipe |= wipes;
-        member->is_refused = false;
+        member->is_refused &=
+            strike != HR_STRIKE_LIMITS_MISSING && find_action(sim, HR_STRIKE_LIMITS_MISSING, i) != NULL;
         if (strike == HR_STRIKE_RESHARD && takes_commands(sim, member) && !has_wrong_files(sim)) {
             hr_sim_limits_reload(sim, member, HR_EDIT_RESHARD);
         }

@@ -24,7 +24,7 @@ _headroom_options() {
     local) echo "--regions --nodes --limits --envoy-config --data --wan-delay --json $common" ;;
     members) echo "--all --partitions $ask $common" ;;
     region) echo "--lost $ask $common" ;;
-    backup) echo "$ask $common" ;;
+    backup) echo "--stopped $ask $common" ;;
     restore) echo "--reclaim-shares $ask $common" ;;
     token) echo "--append --json $common" ;;
     top) echo "--once $ask $common" ;;
@@ -92,7 +92,7 @@ _headroom() {
         [ "$COMP_CWORD" -ne 2 ] || mapfile -t COMPREPLY < <(compgen -W 'cut mute deaf heal' -- "$word")
         ;;
     region:*)
-        [ "$COMP_CWORD" -ne 2 ] || mapfile -t COMPREPLY < <(compgen -W remove -- "$word")
+        [ "$COMP_CWORD" -ne 2 ] || mapfile -t COMPREPLY < <(compgen -W 'remove recover' -- "$word")
         ;;
     members:*)
         [ "$COMP_CWORD" -ne 2 ] || mapfile -t COMPREPLY < <(compgen -W forget -- "$word")

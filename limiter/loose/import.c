@@ -287,7 +287,8 @@ static void import_decaying(struct hr_usage_counter *counter, const struct hr_us
     if (report->snapshot != NULL) {
         bool has_relearned = report->is_resync && counter->level > before &&
                              hr_usage_totals(counter->record, hr_usage_orphans(counter->pool)).spent > 0;
-        hr_relearn_state(counter, report->snapshot, has_relearned && counter->record->presumed + theirs->presumed == 0);
+        hr_relearn_state(counter, report->snapshot, has_relearned && counter->record->presumed + theirs->presumed == 0,
+                         before);
     }
 }
 

@@ -1,5 +1,6 @@
 #include "limiter/loose/relearn.h"
 
+#include "base/assert.h"
 #include "base/defect.h"
 #include "base/minmax.h"
 #include "limiter/loose/merge.h"
@@ -42,21 +43,36 @@ void hr_relearn_units(struct hr_usage_counter *counter, const struct hr_usage_re
     hr_usage_bound_orphans(counter, orphans);
 }
 
-static void take_log(const struct hr_usage_counter *counter, struct hr_sliding_log *theirs)
+/* Their log is cut or filled up to our size. Of our units, the oldest `known` have their true times, so
+ *
+ *     time of the kth newest unit = max(that of theirs, that of our known ones) */
+static void take_log(const struct hr_usage_counter *counter, struct hr_sliding_log *theirs, uint64_t known)
 {
     struct hr_sliding_log *log = &counter->cell->state.sliding_log;
-    const struct hr_sliding_log ours = *log;
-    *log = *theirs;
-    *theirs = ours;
-    if (log->used > ours.used) {
-        hr_sliding_log_give_back(log, counter->context->logs, log->used - ours.used);
+    struct hr_log_pool *pool = counter->context->logs;
+    const hr_ns now = counter->context->now.steady;
+    const uint32_t size = log->used;
+    struct hr_entry_snapshot ours[HR_SNAPSHOT_ENTRIES_MAX + 1], others[HR_SNAPSHOT_ENTRIES_MAX + 1];
+    ours[0] = (struct hr_entry_snapshot){.age_ns = UINT64_MAX, .cost = (uint32_t)hr_usage_excess(size, known)};
+    hr_sliding_log_give_back(log, pool, ours[0].cost);
+    (void)hr_sliding_log_save(log, pool, now, ours + 1, HR_SNAPSHOT_ENTRIES_MAX);
+    others[hr_sliding_log_save(theirs, pool, now, others, HR_SNAPSHOT_ENTRIES_MAX)] =
+        (struct hr_entry_snapshot){.age_ns = 0, .cost = size};
+    hr_sliding_log_clear(log, pool);
+    hr_sliding_log_clear(theirs, pool);
+    for (struct hr_entry_snapshot *a = ours, *b = others; log->used < size; a += a->cost == 0, b += b->cost == 0) {
+        const uint32_t cost = hr_min(a->cost, b->cost);
+        if (cost > 0) {
+            hr_sliding_log_take(log, pool, cost, now - (hr_ns)hr_min(a->age_ns, b->age_ns));
+        }
+        a->cost -= cost;
+        b->cost -= cost;
     }
-    uint64_t newer = ours.used - log->used;
-    hr_sliding_log_clear(theirs, counter->context->logs);
-    (void)hr_state_book(&counter->cell->state, &counter->version->rule, newer, counter->context);
+    hr_assert(log->used == size);
 }
 
-void hr_relearn_state(struct hr_usage_counter *counter, const struct hr_counter_snapshot *snapshot, bool takes_ages)
+void hr_relearn_state(struct hr_usage_counter *counter, const struct hr_counter_snapshot *snapshot, bool takes_ages,
+                      uint64_t known)
 {
     const struct hr_rule *rule = &counter->version->rule;
     const struct hr_context *context = counter->context;
@@ -73,7 +89,7 @@ void hr_relearn_state(struct hr_usage_counter *counter, const struct hr_counter_
     }
     hr_algorithm(rule->algorithm)->restore(&theirs, rule, &saved, context);
     if (takes_ages && has_log) {
-        take_log(counter, &theirs.sliding_log);
+        take_log(counter, &theirs.sliding_log, known);
     } else if (takes_ages && hr_algorithm_weighs_previous(rule->algorithm)) {
         state->sliding_window.previous = hr_max(state->sliding_window.previous, theirs.sliding_window.previous);
         hr_state_give_back(state, rule, hr_usage_excess(hr_state_spent(state, rule, context), counter->level), context);

@@ -16,7 +16,8 @@ void hr_relearn_units(struct hr_usage_counter *counter, const struct hr_usage_re
                       const struct hr_usage *theirs, bool was_forgotten);
 
 /* Takes over a penalty's steps from the sender's state. With takes_ages, it also dates the counter's units as the
- * sender does, so that they expire on time. The level stays. */
-void hr_relearn_state(struct hr_usage_counter *counter, const struct hr_counter_snapshot *snapshot, bool takes_ages);
+ * sender does, so that they expire on time. The level stays. known: the level before this report. */
+void hr_relearn_state(struct hr_usage_counter *counter, const struct hr_counter_snapshot *snapshot, bool takes_ages,
+                      uint64_t known);
 
 #endif

@@ -139,6 +139,12 @@ void hr_estimates_note_late_change(struct hr_estimates *estimates, struct hr_id1
     }
 }
 
+void hr_estimates_note_merge(struct hr_estimates *estimates, struct hr_id128 counter)
+{
+    const int64_t failed_s = hr_estimates_failover(estimates, partition_of(counter)).at_s;
+    hr_estimates_note_late_change(estimates, counter, estimates->wall.ns - failed_s * HR_NS_PER_S);
+}
+
 void hr_estimates_mark_partition(struct hr_estimates *estimates, uint32_t partition, enum hr_loss loss)
 {
     hr_assert(partition <= HR_ALL_PARTITIONS);

@@ -84,6 +84,9 @@ void hr_estimates_mark_recent_resets(struct hr_estimates *estimates);
 void hr_estimates_note_reset(struct hr_estimates *estimates, struct hr_id128 counter);
 void hr_estimates_note_late_change(struct hr_estimates *estimates, struct hr_id128 counter, hr_ns age_ns);
 
+/* A returning owner has changed the counter. It knew of every reset before the failover. */
+void hr_estimates_note_merge(struct hr_estimates *estimates, struct hr_id128 counter);
+
 /* Writes a mark for all loose counters to the table. */
 void hr_estimates_mark_loose(struct hr_estimates *estimates);
 

@@ -1,11 +1,21 @@
 #include "limiter/persist/missing_cap.h"
 
 #include "base/minmax.h"
+#include "base/u128.h"
 
 #define ZONE_S_MAX (INT64_C(14) * 3600) /* the greatest distance from UTC */
 #define SOME_ZONE 1U /* in place of a zone's digest: the count is kept until its period is over in every zone */
+#define HOUR_S 3600
 
-bool hr_missing_cap_unit(int64_t label, struct hr_wall now, enum hr_calendar_unit *ret_unit)
+/* A level cannot be turned into tokens without the limit's numbers. So the stand-in bucket has the debt
+ * STAND_IN_RATE x (ns until it expires) + level. It drains in multiples of the rate, which leaves the level as the
+ * remainder. The rate is stored, so it must never change, and has few digits, so that it is never rounded (version.h).
+ */
+#define STAND_IN_RATE UINT64_C(9000000000000000)
+#define LEVEL_SHIFT 7 /* brings any level below that rate */
+
+/* The longest unit of a quota that is in the period with this label, in some time zone. False: none is. */
+static bool find_unit(int64_t label, struct hr_wall now, enum hr_calendar_unit *ret_unit)
 {
     int64_t now_s = now.ns / HR_NS_PER_S;
     for (int unit = HR_YEAR; unit >= HR_HOUR; unit--) {
@@ -18,21 +28,91 @@ bool hr_missing_cap_unit(int64_t label, struct hr_wall now, enum hr_calendar_uni
     return false;
 }
 
-bool hr_missing_cap_snapshot(const struct hr_lone_usage *usage, struct hr_now now,
-                             struct hr_counter_snapshot *ret_snapshot)
+/* The length of the fixed window, of whole hours or days, that has this label now. 0: none has. */
+static int64_t find_length_ns(int64_t label, struct hr_wall now)
+{
+    int64_t now_s = now.ns / HR_NS_PER_S;
+    int64_t length_s = label > 0 ? now_s / label : 0;
+    length_s -= length_s % (length_s < 2 * HR_S_PER_DAY ? HOUR_S : HR_S_PER_DAY);
+    bool is_current = length_s > 0 && length_s <= HR_PERIOD_NS_MAX / HR_NS_PER_S && now_s / length_s == label;
+    return is_current ? length_s * HR_NS_PER_S : 0;
+}
+
+/* An expired label may match by chance; its counter then stays a little longer. */
+bool hr_missing_cap_may_be_current(int64_t label, struct hr_wall now)
 {
     enum hr_calendar_unit unit;
-    if (usage->is_bucket || !hr_missing_cap_unit(usage->label, now.wall, &unit)) {
+    return find_unit(label, now, &unit) || find_length_ns(label, now) != 0;
+}
+
+static bool fill_quota(const struct hr_lone_usage *usage, struct hr_now now, struct hr_counter_snapshot *snapshot)
+{
+    enum hr_calendar_unit unit;
+    if (!find_unit(usage->label, now.wall, &unit)) {
         return false;
     }
+    snapshot->algorithm = HR_QUOTA;
+    snapshot->rate = (uint64_t)unit;
+    snapshot->period_ns = SOME_ZONE;
+    snapshot->words[0] = (uint64_t)usage->label;
+    return true;
+}
+
+static bool fill_window(const struct hr_lone_usage *usage, struct hr_now now, struct hr_counter_snapshot *snapshot)
+{
+    const int64_t length_ns = find_length_ns(usage->label, now.wall);
+    if (length_ns == 0) {
+        return false;
+    }
+    snapshot->algorithm = HR_FIXED_WINDOW;
+    snapshot->period_ns = (uint64_t)length_ns;
+    snapshot->words[0] = (uint64_t)(now.steady / length_ns);
+    return true;
+}
+
+static bool fill_bucket(const struct hr_lone_usage *usage, struct hr_counter_snapshot *snapshot)
+{
+    if (usage->age_ns >= HR_MISSING_CAP_BUCKET_NS) {
+        return false;
+    }
+    const uint64_t level = hr_min((uint64_t)hr_max(0, usage->level) >> LEVEL_SHIFT, STAND_IN_RATE - 1);
+    const struct hr_u128 debt =
+        hr_u128_add(hr_u128_mul(STAND_IN_RATE, (uint64_t)(HR_MISSING_CAP_BUCKET_NS - usage->age_ns)),
+                    (struct hr_u128){.lo = level});
+    snapshot->algorithm = HR_TOKEN_BUCKET;
+    snapshot->rate = STAND_IN_RATE;
+    snapshot->period_ns = HR_MISSING_CAP_BUCKET_NS;
+    snapshot->words[0] = debt.hi;
+    snapshot->words[1] = debt.lo;
+    return true;
+}
+
+bool hr_missing_cap_snapshot(const struct hr_lone_usage *usage, uint32_t form, struct hr_now now,
+                             struct hr_counter_snapshot *ret_snapshot)
+{
     *ret_snapshot = (struct hr_counter_snapshot){
         .id = usage->id,
         .limit = {.lo = usage->number},
-        .algorithm = HR_QUOTA,
-        .rate = (uint64_t)unit,
-        .period_ns = SOME_ZONE,
         .saved_at = now.steady,
-        .words = {(uint64_t)usage->label, hr_min((uint64_t)usage->spent, HR_COST_MAX)},
+        .words = {0, hr_min((uint64_t)usage->spent, HR_COST_MAX)},
     };
-    return true;
+    if (usage->is_bucket) {
+        return form == 0 && fill_bucket(usage, ret_snapshot);
+    }
+    return form == 0 ? fill_quota(usage, now, ret_snapshot) : fill_window(usage, now, ret_snapshot);
+}
+
+uint64_t hr_missing_cap_bucket_spent(const struct hr_counter_snapshot *snapshot, const struct hr_rule *rule,
+                                     int64_t elapsed_ns)
+{
+    const struct hr_u128 debt = {snapshot->words[0], snapshot->words[1]};
+    const uint64_t left_ns = hr_u128_saturate(hr_u128_div(debt, STAND_IN_RATE), HR_MISSING_CAP_BUCKET_NS);
+    const uint64_t level =
+        hr_u128_saturate(hr_u128_sub_floor(debt, hr_u128_mul(left_ns, STAND_IN_RATE)), STAND_IN_RATE - 1);
+    const struct hr_lone_usage usage = {
+        .is_bucket = true,
+        .level = (int64_t)(level << LEVEL_SHIFT),
+        .age_ns = hr_clamp_time(HR_MISSING_CAP_BUCKET_NS - (int64_t)left_ns + elapsed_ns),
+    };
+    return left_ns == 0 ? 0 : hr_lone_spent_of_bucket(&usage, rule);
 }

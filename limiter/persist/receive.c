@@ -331,7 +331,7 @@ static enum hr_err merge_state(struct intake *in, struct hr_cell *cell)
     if (is_changed && in->arrival->proof == HR_PROOF_NONE) {
         hr_estimates_mark_counter(&in->limiter->estimates, cell->id);
     } else if (is_changed) {
-        hr_estimates_note_late_change(&in->limiter->estimates, cell->id, HR_TIME_NS_MAX);
+        hr_estimates_note_merge(&in->limiter->estimates, cell->id);
     }
     if (is_quota && theirs.quota.used > 0) {
         note_merged_quota(in, cell, &theirs.quota, proof);

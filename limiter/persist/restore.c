@@ -5,6 +5,7 @@
 #include "limiter/loose/codec.h"
 #include "limiter/loose/usage.h"
 #include "limiter/memory/previous.h"
+#include "limiter/persist/missing_cap.h"
 #include "limiter/persist/save.h"
 
 static struct hr_version *inline_version_of(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot)
@@ -195,7 +196,14 @@ void hr_limiter_decode_snapshot(const struct hr_counter_snapshot *snapshot, stru
         .old_now = is_in_bounds ? saved_at + elapsed_ns : HR_TIME_NS_MAX,
     };
     hr_context_select(context, version);
-    hr_algorithm(version->rule.algorithm)->restore(state, &version->rule, &saved, context);
+    if (hr_algorithm_is_bucket(version->rule.algorithm) && !version->is_dormant &&
+        hr_limit_id_is_cap_number(snapshot->limit.lo)) {
+        state->gcra = (struct hr_gcra){{0, 0}};
+        (void)hr_state_book(state, &version->rule, hr_missing_cap_bucket_spent(snapshot, &version->rule, elapsed_ns),
+                            context);
+    } else {
+        hr_algorithm(version->rule.algorithm)->restore(state, &version->rule, &saved, context);
+    }
     if (snapshot->usage_bytes > 0 && context->usage->regions.count == 0) {
         union hr_usage_buffer usage = {.room = {0}};
         (void)hr_usage_read(snapshot, &context->usage->regions, &usage.record); /* the snapshot has been checked */

@@ -53,8 +53,8 @@ static inline bool hr_snapshot_is_long_lived(const struct hr_counter_snapshot *s
     return hr_algorithm_is_long_lived((enum hr_algorithm)snapshot->algorithm, snapshot->period_ns);
 }
 
-/* A quota's count that came from the ledger of strict caps while its limit was missing (strict/lone.h) has the cap's
- * number as limit.lo. Its unit and zone only say how long it is kept. Other limit ids are hashes of 64 bits. */
+/* A counter that came from the ledger of strict caps while its limit was missing (strict/lone.h) has the cap's
+ * number as limit.lo. Its rule is a stand-in (missing_cap.h). Other limit ids are hashes of 64 bits. */
 static inline bool hr_limit_id_is_cap_number(uint64_t lo)
 {
     return lo != 0 && lo <= UINT32_MAX;

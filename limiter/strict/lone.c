@@ -61,8 +61,7 @@ static struct hr_version *version_of(struct hr_limiter *limiter, const struct hr
     return NULL;
 }
 
-/* The tokens that the bucket lacks now, rounded up. */
-static uint64_t spent_of_bucket(const struct hr_lone_usage *usage, const struct hr_rule *rule)
+uint64_t hr_lone_spent_of_bucket(const struct hr_lone_usage *usage, const struct hr_rule *rule)
 {
     const struct hr_share_scale scale = {rule->period_ns, hr_share_shift(rule->rate, rule->capacity)};
     const struct hr_bucket_size size = {(int64_t)(rule->rate << scale.shift), (int64_t)(rule->capacity << scale.shift)};
@@ -90,7 +89,8 @@ bool hr_lone_set(struct hr_limiter *limiter, const struct hr_lone_usage *usage, 
         return true;
     }
     const struct hr_rule *rule = &version->rule;
-    uint64_t spent = usage->is_bucket ? spent_of_bucket(usage, rule) : hr_min((uint64_t)usage->spent, HR_COST_MAX);
+    uint64_t spent =
+        usage->is_bucket ? hr_lone_spent_of_bucket(usage, rule) : hr_min((uint64_t)usage->spent, HR_COST_MAX);
     hr_state_clear(&cell->state, rule, &context);
     hr_state_advance(&cell->state, rule, &context);
     (void)hr_state_book(&cell->state, rule, spent, &context);

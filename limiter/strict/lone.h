@@ -29,4 +29,7 @@ void hr_lone_visit_range(struct hr_limiter *limiter, struct hr_range range, hr_l
  * Nothing happens if the window is not the current one, or there is no room. False: the limit is unknown. */
 bool hr_lone_set(struct hr_limiter *limiter, const struct hr_lone_usage *usage, bool is_copy, struct hr_now now);
 
+/* The tokens that the bucket lacks now, rounded up. */
+uint64_t hr_lone_spent_of_bucket(const struct hr_lone_usage *usage, const struct hr_rule *rule);
+
 #endif

@@ -50,6 +50,7 @@ struct hr_cluster_log {
     uint64_t strangers; /* the same for refused strangers */
     hr_ns strangers_quiet_until, unanswered_quiet_until, clock_quiet_until, loose_quiet_until, look_at;
     hr_ns dissent_quiet_until[HR_CAP_TOPICS]; /* 0: no disagreement has been logged since the last agreement */
+    uint32_t forfeited;                       /* the most partitions since a forfeit was logged; 0: it has ended */
 };
 
 enum hr_cluster_verdict {
@@ -77,13 +78,15 @@ struct hr_map hr_pack_result_map(struct hr_packer *out, uint64_t msgid);
 void hr_pack_success(struct hr_packer *out, uint64_t msgid, const char *key);
 
 /* --- members_api.c ---
- * Members API: members, members.forget and regions.remove. */
+ * Members API: members, members.forget, regions.remove and regions.recover. */
 
 /* The view for control->cluster, of a node that is not alone. */
 struct hr_cluster_view hr_members_api_view(struct hr_control *control);
 
 void hr_members_api_list(struct hr_control *control, const struct hr_params *params, uint64_t msgid,
                          struct hr_packer *out);
+void hr_members_api_recover_region(struct hr_control *control, const struct hr_params *params, uint64_t msgid,
+                                   struct hr_now now, struct hr_packer *out);
 void hr_members_api_remove_region(struct hr_control *control, const struct hr_params *params, uint64_t msgid,
                                   struct hr_now now, struct hr_packer *out);
 void hr_members_api_forget(struct hr_control *control, const struct hr_params *params, uint64_t msgid,

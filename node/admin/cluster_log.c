@@ -178,6 +178,24 @@ static void say_dissent(struct hr_cluster_log *said, const struct hr_core *core,
     }
 }
 
+static void say_forfeits(struct hr_cluster_log *said, const struct hr_core *core, const struct hr_log *log,
+                         struct hr_now now)
+{
+    uint32_t count = hr_core_caps(core) == NULL ? 0 : hr_cap_keeper_forfeited(hr_core_caps(core));
+    if (count > 0 && said->forfeited == 0) {
+        const struct hr_span what =
+            HR_SPAN("the usage of strict caps in these partitions is missing: the region can only "
+                    "borrow there, until their last owner returns with its store or the period ends");
+        hr_log_write(
+            log, &(struct hr_log_event){now.wall, HR_LOG_ERROR, "share_forfeited",
+                                        HR_LOG_FIELDS(hr_log_uint("partitions", count), hr_log_text("what", what))});
+    } else if (count == 0 && said->forfeited > 0) {
+        hr_log_write(log, &(struct hr_log_event){now.wall, HR_LOG_INFO, "forfeit_ended",
+                                                 HR_LOG_FIELDS(hr_log_uint("partitions", said->forfeited))});
+    }
+    said->forfeited = count == 0 ? 0 : hr_max(count, said->forfeited);
+}
+
 enum hr_cluster_verdict hr_cluster_log_turn(struct hr_cluster_log *said, struct hr_core *core, const struct hr_log *log,
                                             struct hr_now now, uint64_t *ret_boot)
 {
@@ -204,6 +222,7 @@ enum hr_cluster_verdict hr_cluster_log_turn(struct hr_cluster_log *said, struct 
         say_clock(said, hr_core_ownership(core), log, now);
         say_loose_unsupported(said, core, log, now);
         say_dissent(said, core, log, now);
+        say_forfeits(said, core, log, now);
     }
     return verdict;
 }

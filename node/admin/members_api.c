@@ -116,6 +116,45 @@ void hr_members_api_remove_region(struct hr_control *control, const struct hr_pa
     hr_pack_success(out, msgid, "removed");
 }
 
+static void refuse_recovery(const struct hr_core *first, struct hr_core_recovery recovery, uint64_t msgid,
+                            struct hr_packer *out)
+{
+    static const char *const causes[] = {
+        [HR_FORCE_HAS_MAJORITY] = "the region is not lost: this node is in contact with a majority",
+        [HR_FORCE_NO_STORE] = "this node has no counters of its region: ask one that has kept its store",
+        [HR_FORCE_TOO_EARLY] = "this node is stopping, or still looking for the others: try again in 5 s",
+        [HR_FORCE_EXHAUSTED] = "the partition map has no room for another recovery: restore a backup of this store",
+    };
+    struct hr_problem problem;
+    if (recovery.verdict == HR_FORCE_MEMBER_LIVE) {
+        const struct hr_member *member = &hr_core_members(first)->all[recovery.member];
+        hr_problem_what(&problem,
+                        "the node %s is not lost: it is %s. Stop it, and wait until headroom members shows it dead",
+                        member->name, hr_member_state_name(member->state));
+    } else {
+        hr_problem_what(&problem, "%s", causes[recovery.verdict]);
+    }
+    hr_pack_failure(out, msgid, recovery.verdict == HR_FORCE_TOO_EARLY ? HR_CODE_UNAVAILABLE : HR_CODE_INVALID_ARGUMENT,
+                    problem.what);
+}
+
+void hr_members_api_recover_region(struct hr_control *control, const struct hr_params *params, uint64_t msgid,
+                                   struct hr_now now, struct hr_packer *out)
+{
+    if (!hr_span_equal(hr_span_of(control->config->region), params->name)) {
+        hr_pack_failure(out, msgid, HR_CODE_NOT_FOUND, "this node is of another region: ask the surviving node itself");
+        return;
+    }
+    const struct hr_core_recovery recovery = hr_core_recover(control->cores[0], now);
+    if (recovery.verdict != HR_FORCE_OK) {
+        refuse_recovery(control->cores[0], recovery, msgid, out);
+        return;
+    }
+    hr_control_log(control, HR_LOG_WARN, "region_recovered",
+                   HR_LOG_FIELDS(hr_log_text("shares", hr_span_of(recovery.has_forfeited ? "forfeited" : "kept"))));
+    hr_pack_success(out, msgid, "recovered");
+}
+
 void hr_members_api_forget(struct hr_control *control, const struct hr_params *params, uint64_t msgid,
                            struct hr_packer *out)
 {

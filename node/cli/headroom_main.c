@@ -17,7 +17,7 @@ static const struct hr_command commands[] = {
     {"override", "give one customer another amount of a limit", hr_cmd_override},
     {"peek", "ask a node what it would decide", hr_cmd_peek},
     {"refund", "give back what a request took", hr_cmd_refund},
-    {"region", "remove a permanently lost region", hr_cmd_region},
+    {"region", "remove a lost region, or recover one from a survivor", hr_cmd_region},
     {"release", "end a lease", hr_cmd_release},
     {"reload", "make a node reread its files, and print the result", hr_cmd_reload},
     {"renew", "restart the ttl of a lease", hr_cmd_renew},

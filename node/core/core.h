@@ -175,6 +175,12 @@ HR_MUST enum hr_err hr_core_restore_journal(struct hr_core *core, const struct h
 /* Call on the first core when all records are restored. is_damaged: some were lost. */
 void hr_core_end_restore(struct hr_core *core, bool is_damaged, struct hr_now now);
 
+/* The batch that records how the run has gone, or NULL. hr_core_next_batch gives it too; a driver needs these two only
+ * to store the first before it serves. is_last: all counters are stored, so a node that drains can record its stop. */
+const struct hr_store_batch *hr_core_next_run_batch(struct hr_core *core, bool is_last, hr_ns now,
+                                                    uint64_t *ret_ticket);
+void hr_core_run_saved(struct hr_core *core, bool is_stored, hr_ns now);
+
 /* Call at start, before the first tick, for each HR_RECORD_OWNERSHIP record. HR_E_CORRUPT: the record is malformed. */
 HR_MUST enum hr_err hr_core_restore_ownership(struct hr_core *core, const struct hr_record *record, struct hr_now now);
 
@@ -235,6 +241,14 @@ enum hr_wait_reason hr_core_wait_reason(const struct hr_core *core);
 
 /* Operator command: a dead member will not return. See hr_swim_forget. */
 HR_MUST enum hr_err hr_core_forget(struct hr_core *core, struct hr_span region, struct hr_span name, struct hr_now now);
+
+/* Operator command: a majority of this node's region has stopped for good. See hr_ownership_force. */
+struct hr_core_recovery {
+    enum hr_force_verdict verdict;
+    uint32_t member;    /* for HR_FORCE_MEMBER_LIVE */
+    bool has_forfeited; /* its copies may be outdated, so it has given up its shares of strict quotas */
+};
+struct hr_core_recovery hr_core_recover(struct hr_core *first, struct hr_now now);
 
 /* Operator command: a region is gone. See hr_cap_keeper_remove_region. Also returns HR_E_NOT_FOUND if there are no
  * other regions. */

@@ -132,7 +132,7 @@ static void dispatch(struct hr_core *core, const struct hr_opened *message, uint
         hr_reload_barrier_receive(&core->reload_barrier, core->members, &core->outbox, member, body);
         break;
     case HR_PEER_MESSAGE_PLACEMENT:
-        hr_placement_check_receive(core, member, body);
+        hr_placement_check_receive(core, member, body, now.steady);
         break;
     case HR_PEER_MESSAGE_CATCH_UP:
         hr_catch_up_receive(core, member, body);

@@ -160,6 +160,15 @@ static bool next_reply(void *user, uint32_t partition, uint64_t *cursor, struct 
     return ret_reply->bytes > 0;
 }
 
+static bool next_returned(void *user, uint32_t partition, uint64_t *cursor, struct hr_span *ret_item)
+{
+    struct hr_core *core = user;
+    size_t bytes =
+        core->caps == NULL ? 0 : hr_cap_keeper_next_return(core->caps, partition, cursor, core->reply, core->now);
+    *ret_item = (struct hr_span){(const char *)core->reply, bytes};
+    return bytes > 0;
+}
+
 /* The table of ids keeps its own entry in place of the owner's, so the hints must learn that there were two. */
 static void note_rival(struct hr_core *core, uint32_t partition, struct hr_span bytes, struct hr_now now)
 {
@@ -203,6 +212,7 @@ static bool is_busy(void *user, uint32_t partition)
 struct hr_ownership_replies hr_core_ownership_replies(struct hr_core *core)
 {
     return (struct hr_ownership_replies){.next = next_reply,
+                                         .next_returned = next_returned,
                                          .written_at = hr_cap_message_uptime_ns,
                                          .apply = apply_reply,
                                          .is_busy = is_busy,

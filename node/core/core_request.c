@@ -46,6 +46,21 @@ static enum hr_served serve_here(struct hr_core *core, const struct hr_call *cal
     return served;
 }
 
+static void refuse(const struct hr_call *call, enum hr_wait_reason reason, struct hr_packer *out)
+{
+    struct hr_fault fault;
+    hr_fault_set(&fault, HR_CODE_UNAVAILABLE, hr_wait_reason_error(reason));
+    hr_pack_error(out, call->msgid, &fault);
+}
+
+/* True while a new node has yet to learn whether its file lacks a limit. It must not admit what matches none. */
+static bool may_lack_limits(const struct hr_core *core)
+{
+    const struct hr_placement_check *check = &core->first->placement_check;
+    return check->is_open && !core->is_alone && check->compares_numbers && !check->is_confirmed &&
+           hr_ownership_wait_state(core->ownership).reason != HR_WAIT_NONE;
+}
+
 static enum hr_served serve_in_region(struct hr_core *core, const struct hr_call *call, struct hr_now now,
                                       struct hr_packer *out)
 {
@@ -55,6 +70,10 @@ static enum hr_served serve_in_region(struct hr_core *core, const struct hr_call
         return route(core, call, &read, now, out) ? HR_SERVED_WAITING : HR_SERVED_ANSWERED;
     }
     if (is_for_shard(core, call, hr_shard_prepared(core->shard, call), now)) {
+        if (may_lack_limits(core)) {
+            refuse(call, hr_ownership_wait_state(core->ownership).reason, out);
+            return HR_SERVED_ANSWERED;
+        }
         return serve_here(core, call, NULL, now, out);
     }
     const struct hr_known *known = hr_core_describe_call(core, call, &read);
@@ -82,6 +101,9 @@ uint32_t hr_core_admit(struct hr_core *core, const struct hr_call *calls, uint32
     if (core->router == NULL) {
         return hr_shard_admit(core->shard, calls, count, now, out);
     }
+    if (may_lack_limits(core)) {
+        return 0;
+    }
     uint32_t done = 0; /* stops at the first call that is not admitted; the caller calls again for the rest */
     while (done < count && may_admit(core, &calls[done], now) &&
            hr_shard_admit(core->shard, &calls[done], 1, now, out) == 1) {
@@ -107,9 +129,7 @@ static bool refuse_early(const struct hr_core *core, const struct hr_call *call,
     if (reason == HR_WAIT_NONE || hr_method_info(call->method)->routing == HR_ROUTING_NONE) {
         return false;
     }
-    struct hr_fault fault;
-    hr_fault_set(&fault, HR_CODE_UNAVAILABLE, hr_wait_reason_error(reason));
-    hr_pack_error(out, call->msgid, &fault);
+    refuse(call, reason, out);
     return true;
 }
 

@@ -70,6 +70,12 @@ struct hr_core_settling {
 /* Size of the cache of member indexes. */
 #define HR_CORE_FOUND_MAX 64U
 
+/* Whether a node without a majority has seen the others stop (core_recover.c). */
+struct hr_core_witness {
+    hr_ns looked_at, majority_at;
+    bool is_current; /* nothing suggests that they went on without it */
+};
+
 struct hr_core {
     struct hr_shard *shard;
     struct hr_limiter *limiter; /* the shard's */
@@ -109,6 +115,7 @@ struct hr_core {
     struct hr_marks marks; /* this and the next two lines: first core only */
     struct hr_table_exchange mark_exchange;
     struct hr_core_settling settling;
+    struct hr_core_witness witness;
     struct hr_estimates *estimates; /* the limiter's */
     struct hr_journal *journal;     /* that of `holds`; NULL on a standalone node */
     struct hr_core_run run;
@@ -200,11 +207,7 @@ bool hr_core_next_cross_request(struct hr_core *core, struct hr_now now, struct 
 /* True while the journal has changes of quotas that the store has neither taken nor been opened for. */
 bool hr_core_awaits_open_journal(const struct hr_core *core, hr_ns now);
 
-/* is_last: all counters are stored, so a node that drains can record its clean stop. */
 bool hr_core_has_run_batch(const struct hr_core *core, bool is_last, hr_ns now);
-const struct hr_store_batch *hr_core_next_run_batch(struct hr_core *core, bool is_last, hr_ns now,
-                                                    uint64_t *ret_ticket);
-void hr_core_run_saved(struct hr_core *core, bool is_stored, hr_ns now);
 
 /* --- core_estimates.c; first core only, while the others are paused --- */
 
@@ -228,10 +231,16 @@ bool hr_core_write_off(struct hr_core *core, uint64_t member);
  * acknowledged. First core only. */
 void hr_core_replicate_batches(struct hr_core *core, struct hr_now now);
 
+/* Call while the node is stopping. If the whole region is, a standby may return first and take over with its copy. */
+void hr_core_hurry_flushes(struct hr_core *first, hr_ns now);
+
 /* Collects the cap records to store. It reads the counters of all cores, so they must be paused. */
 void hr_core_fill_caps_batch(struct hr_core *core, struct hr_now now);
 
 /* Acknowledges a batch only when it is on disk and replicated, so that losing either copy loses no spending. */
 void hr_core_finish_batch(struct hr_core *core, struct hr_now now);
+
+/* core_recover.c: call in each tick of a node that shares strict caps with other regions. */
+void hr_core_witness(struct hr_core *first, hr_ns now);
 
 #endif

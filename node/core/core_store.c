@@ -4,6 +4,9 @@
 #define OWNERSHIP_TICKET (UINT64_C(1) << (HR_CORE_TICKET_BITS - 1))
 #define CAPS_TICKET (UINT64_C(1) << (HR_CORE_TICKET_BITS - 2))
 
+/* The flush interval of a node that is stopping. It stays for ten of these at least (hr_core_may_stop). */
+#define STOPPING_FLUSH_NS (5 * HR_NS_PER_MS)
+
 /* Wakes a core of this node. The first core then also runs its node-wide work. */
 static void nudge(struct hr_core *core, uint32_t worker)
 {
@@ -41,6 +44,16 @@ void hr_core_replicate_batches(struct hr_core *core, struct hr_now now)
             replicate_batch(core, worker, now);
         }
     } while (++worker < core->slice.count);
+}
+
+void hr_core_hurry_flushes(struct hr_core *first, hr_ns now)
+{
+    hr_assert(first->first == first);
+    for (uint32_t worker = 0; worker < first->slice.count; worker++) {
+        if (hr_shard_flush_by(first->all[worker]->shard, now + STOPPING_FLUSH_NS)) {
+            nudge(first, worker);
+        }
+    }
 }
 
 /* Votes wait for the ownership's records, so these go before all other batches. */

@@ -97,6 +97,7 @@ void hr_core_tick_region(struct hr_core *core, struct hr_now now)
     hr_table_exchange_tick(&core->mark_exchange, core->members, now);
     hr_core_replicate_batches(core, now);
     if (core->caps != NULL) {
+        hr_core_witness(core, now.steady);
         hr_cap_keeper_tick(core->caps, now);
         const struct hr_cap_standing standing = hr_cap_keeper_standing(core->caps);
         hr_loose_tick(core->loose, &standing, &core->replicated_map, now);
@@ -160,6 +161,7 @@ bool hr_core_leave(struct hr_core *core, struct hr_now now)
     }
     bool has_no_blocks = stop_hot_counters(core, now.steady);
     if (!hr_ownership_leave(core->ownership, now.steady)) {
+        hr_core_hurry_flushes(core, now.steady);
         return has_no_blocks && hr_ownership_is_last(core->ownership) && hr_core_may_stop(core, now.steady);
     }
     if (!has_no_blocks || !hr_core_may_leave(core, now.steady)) {

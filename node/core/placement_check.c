@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/defect.h"
+#include "base/feature_level.h"
 #include "base/le.h"
 #include "gossip/message/protocol_level.h"
 #include "limiter/persist/backup.h"
@@ -10,7 +11,11 @@
 #include "node/core/core_state.h"
 #include "node/core/limit_map.h"
 
-#define ROW_BYTES 16
+#define ROW_BYTES_MAX (21 + HR_LIMIT_NAME_BYTES_MAX)
+#define LASTING_NS (5 * HR_NS_PER_S)
+#define FORGOTTEN_NS (5 * HR_PLACEMENT_ANNOUNCE_NS)
+
+enum { FORM_PLACEMENTS = 0, FORM_NUMBERS = 1, FORM_DIGEST = 2 };
 
 static uint32_t hash_of_names(const struct hr_span *names, uint32_t count)
 {
@@ -27,12 +32,29 @@ static uint32_t hash_of_placement(const struct hr_limit *limit)
     return hash_of_names(names, hr_placement_is_by_key(limit) ? 0 : 2);
 }
 
+static uint32_t hash_of_numbers(const struct hr_limit *limit)
+{
+    const struct hr_rule *rule = &limit->rule;
+    const uint64_t numbers[] = {hr_algorithm_canonical(rule->algorithm),
+                                rule->unit,
+                                rule->capacity,
+                                rule->rate,
+                                rule->period_ns,
+                                limit->mode,
+                                limit->scope};
+    uint8_t bytes[sizeof(numbers)];
+    struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
+    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
+        hr_le_write_u64(&out, numbers[i]);
+    }
+    return (uint32_t)hr_plain_hash(bytes, sizeof(bytes), 0);
+}
+
 /* A limit that was put reaches every node, and says nothing about the files. */
-static bool is_of_file(const struct hr_core *first, const struct hr_limit *limit)
+static bool is_of_file(const struct hr_core *first, struct hr_span name)
 {
     struct hr_span json;
-    return !hr_replicated_map_find(&first->replicated_map, limit->name, &json) ||
-           hr_span_equal(json, HR_LIMIT_REVERTED);
+    return !hr_replicated_map_find(&first->replicated_map, name, &json) || hr_span_equal(json, HR_LIMIT_REVERTED);
 }
 
 static bool is_open(struct hr_core *first)
@@ -44,49 +66,122 @@ static void answer(struct hr_core *first, uint32_t member)
 {
     struct hr_le_writer out = hr_le_writer_of(first->packet, HR_PEER_MESSAGE_BYTES_MAX);
     struct hr_limit_keys keys;
-    hr_le_write_u8(&out, 0);
+    const bool has_numbers =
+        !is_open(first) && hr_member_level(&first->members->all[member]) >= HR_LEVEL_LIMITS_COMPARED;
+    hr_le_write_u8(&out, has_numbers ? FORM_NUMBERS : FORM_PLACEMENTS);
     for (uint32_t i = 0; !is_open(first) && hr_limiter_limit_keys(first->limiter, i, &keys); i++) {
         const struct hr_limit *limit = hr_limiter_limit_of_id(first->limiter, keys.id);
-        if (hr_placement_is_guarded(limit) && is_of_file(first, limit) &&
-            out.used + ROW_BYTES <= HR_PEER_MESSAGE_BYTES_MAX) {
-            hr_le_write_u64(&out, keys.id);
-            hr_le_write_u32(&out, hash_of_names(limit->key, limit->key_count));
-            hr_le_write_u32(&out, hash_of_placement(limit));
+        if (!hr_placement_is_guarded(limit) || !is_of_file(first, limit->name) ||
+            out.used + ROW_BYTES_MAX > HR_PEER_MESSAGE_BYTES_MAX) {
+            continue;
+        }
+        hr_le_write_u64(&out, keys.id);
+        hr_le_write_u32(&out, hash_of_names(limit->key, limit->key_count));
+        hr_le_write_u32(&out, hash_of_placement(limit));
+        if (has_numbers) {
+            hr_le_write_u32(&out, hash_of_numbers(limit));
+            hr_le_write_u8(&out, (uint8_t)limit->name.bytes);
+            hr_le_write_bytes(&out, limit->name.at, limit->name.bytes);
         }
     }
     hr_outbox_send(&first->outbox, HR_PEER_MESSAGE_PLACEMENT, first->members->all[member].id,
                    (struct hr_span){(const char *)first->packet, out.used});
 }
 
-static void compare(struct hr_core *first, uint32_t member, struct hr_span rows)
+static struct hr_placement_conflict conflict_of(uint32_t member, struct hr_span name)
+{
+    struct hr_placement_conflict conflict = {.member = member};
+    memcpy(conflict.limit, name.at, name.bytes);
+    return conflict;
+}
+
+static void compare(struct hr_core *first, uint32_t member, struct hr_le_reader in, bool has_numbers)
 {
     struct hr_placement_check *check = &first->placement_check;
-    for (struct hr_le_reader in = hr_le_reader_of(rows); !hr_le_is_at_end(&in);) {
+    struct hr_span other = {"", 0};
+    while (!hr_le_is_at_end(&in)) {
         const struct hr_limit *limit = hr_limiter_limit_of_id(first->limiter, hr_le_read_u64(&in));
         uint32_t key = hr_le_read_u32(&in), placement = hr_le_read_u32(&in);
-        if (limit != NULL && key == hash_of_names(limit->key, limit->key_count) &&
-            placement != hash_of_placement(limit) && is_of_file(first, limit) && !hr_defect(PEERS_UNHEARD)) {
-            check->conflict = (struct hr_placement_conflict){.member = member};
-            memcpy(check->conflict.limit, limit->name.at, limit->name.bytes);
+        uint32_t numbers = has_numbers ? hr_le_read_u32(&in) : 0;
+        struct hr_span name = hr_le_read_bytes(&in, has_numbers ? hr_le_read_u8(&in) : 0);
+        if (in.failed || name.bytes > HR_LIMIT_NAME_BYTES_MAX) {
             return;
+        }
+        bool has_key = limit != NULL && key == hash_of_names(limit->key, limit->key_count);
+        if (has_key && placement != hash_of_placement(limit) && is_of_file(first, limit->name) &&
+            !hr_defect(PEERS_UNHEARD)) {
+            check->conflict = conflict_of(member, limit->name);
+            return;
+        }
+        if (has_numbers && (!has_key || numbers != hash_of_numbers(limit)) && is_of_file(first, name)) {
+            other = name;
         }
     }
     check->agrees[member] = true;
+    check->is_confirmed |= has_numbers && other.bytes == 0;
+    if (other.bytes > 0 && check->compares_numbers) {
+        check->difference = conflict_of(member, other);
+    }
 }
 
-void hr_placement_check_receive(struct hr_core *first, uint32_t member, struct hr_span body)
+static void note_digest(struct hr_core *first, uint32_t member, uint64_t digest, hr_ns now)
 {
+    struct hr_placement_digest *known = &first->placement_check.digests[member];
+    const uint64_t id = first->members->all[member].id;
+    bool goes_on = known->member == id && now - known->heard_at < FORGOTTEN_NS && known->digest == digest &&
+                   digest != first->placement_check.digest;
+    *known = (struct hr_placement_digest){id, digest, now, goes_on ? known->differs_since : now};
+}
+
+void hr_placement_check_receive(struct hr_core *first, uint32_t member, struct hr_span body, hr_ns now)
+{
+    struct hr_le_reader in = hr_le_reader_of(body);
+    const uint8_t form = hr_le_read_u8(&in);
     if (body.bytes == 0) {
         answer(first, member);
-    } else if (body.bytes % ROW_BYTES == 1 && first->placement_check.is_open) {
-        compare(first, member, (struct hr_span){body.at + 1, body.bytes - 1});
+    } else if (form == FORM_DIGEST && body.bytes == 1 + sizeof(uint64_t)) {
+        note_digest(first, member, hr_le_read_u64(&in), now);
+    } else if (form <= FORM_NUMBERS && first->placement_check.is_open) {
+        compare(first, member, in, form == FORM_NUMBERS);
     }
+}
+
+/* Another release may write the same limits differently. */
+void hr_placement_check_announce(struct hr_core *first, uint64_t digest)
+{
+    const struct hr_members *members = first->members;
+    const struct hr_member *self = &members->all[members->self];
+    uint8_t body[1 + sizeof(digest)];
+    struct hr_le_writer out = hr_le_writer_of(body, sizeof(body));
+    hr_le_write_u8(&out, FORM_DIGEST);
+    hr_le_write_u64(&out, digest);
+    first->placement_check.digest = digest;
+    for (const struct hr_member *to = members->all; to < members->all + members->count; to++) {
+        if (to != self && hr_member_is_live(to) && strcmp(to->region, self->region) == 0 &&
+            hr_member_level(to) == hr_member_level(self)) {
+            hr_outbox_send(&first->outbox, HR_PEER_MESSAGE_PLACEMENT, to->id,
+                           (struct hr_span){(const char *)body, sizeof(body)});
+        }
+    }
+}
+
+bool hr_placement_check_differs(const struct hr_core *first, uint32_t member, hr_ns now)
+{
+    const struct hr_placement_digest *known = &first->placement_check.digests[member];
+    return known->member == first->members->all[member].id && known->digest != first->placement_check.digest &&
+           now - known->heard_at < FORGOTTEN_NS && known->heard_at - known->differs_since >= LASTING_NS;
+}
+
+const struct hr_placement_conflict *hr_placement_check_difference(const struct hr_core *first)
+{
+    const struct hr_placement_check *check = &first->placement_check;
+    return check->is_open && !check->is_confirmed && check->difference.limit[0] != '\0' ? &check->difference : NULL;
 }
 
 bool hr_placement_check_admits(struct hr_core *first, uint32_t member)
 {
     const struct hr_member *other = &first->members->all[member];
-    if (!is_open(first) || first->placement_check.agrees[member] ||
+    if (!is_open(first) || (first->placement_check.agrees[member] && hr_placement_check_difference(first) == NULL) ||
         !hr_member_understands(other, HR_PEER_MESSAGE_PLACEMENT)) {
         return true;
     }
@@ -94,9 +189,10 @@ bool hr_placement_check_admits(struct hr_core *first, uint32_t member)
     return false;
 }
 
-void hr_placement_check_open(struct hr_core *first)
+void hr_placement_check_open(struct hr_core *first, bool compares_numbers)
 {
     first->placement_check.is_open = true;
+    first->placement_check.compares_numbers = compares_numbers;
 }
 
 const struct hr_placement_conflict *hr_placement_check_conflict(const struct hr_core *first)

@@ -198,6 +198,7 @@ static void turn_of_first(void *user, struct hr_now now)
 {
     turn_of_each(user, now);
     struct hr_daemon *daemon = ((struct hr_worker_thread *)user)->daemon;
+    hr_limits_compare_turn(&daemon->limits_compare, &daemon->control, now.steady);
     check_displacement(daemon, now);
     look_for_stall(daemon, now.steady);
     if (!daemon->draft.core.is_alone) {

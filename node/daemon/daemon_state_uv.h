@@ -9,6 +9,7 @@
 
 #include "node/admin/admin.h"
 #include "node/admin/control.h"
+#include "node/admin/limits/limits.h"
 #include "node/admin/log_fd.h"
 #include "node/admin/status/status.h"
 #include "node/daemon/daemon.h"
@@ -57,6 +58,7 @@ struct hr_daemon {
     struct hr_worker_thread threads[HR_WORKERS_MAX];
     struct hr_cluster_view view;
     struct hr_cluster_log cluster_log;
+    struct hr_limits_compare limits_compare;
     bool is_displaced; /* it stops because another process has its name */
     bool is_usurped;   /* that process took the name from this one */
     struct hr_control control;
@@ -71,6 +73,9 @@ struct hr_daemon {
 /* Loads the limits, opens the store and restores the cores: all that must exist before a request can be answered.
  * hr_daemon_unprepare frees them, also after a failure, once the store is closed and the workers are freed. */
 HR_MUST bool hr_daemon_prepare(struct hr_daemon *daemon, struct hr_problem *ret_problem);
+
+/* The same for a stopped node's store, up to the filled cores. Nothing is written. */
+bool hr_daemon_prepare_to_read(struct hr_daemon *daemon, struct hr_problem *ret_problem);
 void hr_daemon_unprepare(struct hr_daemon *daemon);
 
 /* Logs when the store begins to fail, and when it has recovered. `fault` is NULL after a write that succeeded. Any

@@ -278,3 +278,25 @@ enum hr_daemon_end hr_daemon_run(const struct hr_daemon_options *options, struct
     free(daemon);
     return is_done ? HR_DAEMON_STOPPED : end;
 }
+
+bool hr_daemon_read(const struct hr_node_config *config, hr_daemon_reader *read, void *user,
+                    struct hr_problem *ret_problem)
+{
+    struct hr_daemon *daemon = new_daemon(&(struct hr_daemon_options){.config = config});
+    if (daemon == NULL) {
+        return hr_problem_set(ret_problem, "start", "not enough memory");
+    }
+    const int lock = hr_data_folder_lock_to_read(&daemon->data, config->data, ret_problem);
+    const bool is_read = lock >= 0 && hr_daemon_prepare_to_read(daemon, ret_problem);
+    if (is_read) {
+        read(user, daemon->control.cores[0], daemon->control.damaged_records > 0, hr_clock_now(&daemon->clock));
+    }
+    hr_store_close(daemon->control.store);
+    hr_daemon_unprepare(daemon);
+    if (lock >= 0) {
+        (void)close(lock); /* it was only locked */
+    }
+    (void)close_loops(daemon); /* they have no handles */
+    free(daemon);
+    return is_read;
+}

@@ -8,6 +8,7 @@
 #include <stdbool.h>
 
 #include "node/config/node/config_yaml.h"
+#include "node/core/core.h"
 #include "node/text/problem.h"
 
 struct hr_daemon_options {
@@ -23,5 +24,11 @@ enum hr_daemon_end {
 
 /* Runs the node until it stops. Unless it stopped on request, *ret_problem says why. */
 HR_MUST enum hr_daemon_end hr_daemon_run(const struct hr_daemon_options *options, struct hr_problem *ret_problem);
+
+/* Loads the store of a stopped node, and calls `read` with its first core. It changes no file and opens no port.
+ * `is_damaged`: records were skipped, and logged. False: `read` was not called, and *ret_problem says why. */
+typedef void hr_daemon_reader(void *user, struct hr_core *first, bool is_damaged, struct hr_now now);
+HR_MUST bool hr_daemon_read(const struct hr_node_config *config, hr_daemon_reader *read, void *user,
+                            struct hr_problem *ret_problem);
 
 #endif

@@ -216,6 +216,42 @@ static bool make_dashboard(struct hr_daemon *daemon, struct hr_problem *problem)
     return daemon->control.dashboard != NULL;
 }
 
+static bool fill_cores(struct hr_daemon *daemon, struct hr_restore *restore, struct hr_problem *problem)
+{
+    hr_cap_aliases_restore(&daemon->control);
+    struct hr_now now = hr_clock_now(&daemon->clock);
+    for (uint32_t i = 0; i < daemon->thread_count; i++) {
+        if (hr_core_load(daemon->control.cores[i], hr_catalog_set(daemon->control.catalog), now) != HR_OK) {
+            hr_problem_what(problem, "more limits than a node has room for");
+            hr_problem_where(problem, "%s", daemon->config->limits);
+            return false;
+        }
+    }
+    return hr_restore_load(restore, problem);
+}
+
+bool hr_daemon_prepare_to_read(struct hr_daemon *daemon, struct hr_problem *ret_problem)
+{
+    struct hr_control *control = &daemon->control;
+    struct hr_restore restore;
+    enum hr_accepted_copy copy = HR_ACCEPTED_NONE;
+    bool is_abandoned = false;
+    hr_restore_init(&restore, control, daemon->data.path);
+    if (!hr_data_folder_open_store(&daemon->data, control, NULL, NULL, ret_problem) ||
+        !hr_region_mark_check(control, ret_problem) ||
+        !hr_data_folder_load_secret(&daemon->data, control, ret_problem) ||
+        !hr_data_folder_check_secret(&daemon->data, control, &is_abandoned, ret_problem)) {
+        return false;
+    }
+    if (is_abandoned) {
+        return hr_problem_set(ret_problem, daemon->config->secret_file, "the store was written with another secret");
+    }
+    return hr_accepted_limits_open(control, daemon->data.path, &copy, ret_problem) &&
+           hr_restore_limits(&restore, ret_problem) &&
+           (copy != HR_ACCEPTED_DIFFERS || hr_accepted_limits_switch(control, daemon->data.path, true, ret_problem)) &&
+           make_cores(daemon, ret_problem) && fill_cores(daemon, &restore, ret_problem);
+}
+
 bool hr_daemon_prepare(struct hr_daemon *daemon, struct hr_problem *ret_problem)
 {
     const struct hr_node_config *config = daemon->config;
@@ -233,18 +269,10 @@ bool hr_daemon_prepare(struct hr_daemon *daemon, struct hr_problem *ret_problem)
         return false;
     }
     if (copy == HR_ACCEPTED_NONE) {
-        hr_placement_check_open(daemon->control.cores[0]);
+        hr_placement_check_open(daemon->control.cores[0], daemon->control.config->data[0] != '\0');
     }
-    hr_cap_aliases_restore(&daemon->control);
-    struct hr_now now = hr_clock_now(&daemon->clock);
-    for (uint32_t i = 0; i < daemon->thread_count; i++) {
-        if (hr_core_load(daemon->control.cores[i], hr_catalog_set(daemon->control.catalog), now) != HR_OK) {
-            hr_problem_what(ret_problem, "more limits than a node has room for");
-            hr_problem_where(ret_problem, "%s", config->limits);
-            return false;
-        }
-    }
-    if (!hr_restore_counters(&restore, daemon->boot, &daemon->data.secret, ret_problem)) {
+    if (!fill_cores(daemon, &restore, ret_problem) ||
+        !hr_restore_finish(&restore, daemon->boot, &daemon->data.secret, ret_problem)) {
         return false;
     }
     /* A limit that was put may fit the new file, though it did not fit the old one. */

@@ -145,6 +145,9 @@ void hr_shard_count_denial(struct hr_shard *shard);
 enum hr_served hr_shard_serve(struct hr_shard *shard, const struct hr_call *call, const struct hr_hot_plan *plan,
                               struct hr_now now, struct hr_packer *out);
 
+/* Makes the next flush due by then. False: it was already. */
+bool hr_shard_flush_by(struct hr_shard *shard, hr_ns at);
+
 /* Returns the batch to store, if one is due and none is in flight. It is borrowed until hr_shard_persisted is called
  * with its ticket. force: include all changes, due or not. */
 bool hr_shard_has_batch(const struct hr_shard *shard, hr_ns now); /* without force */

@@ -170,6 +170,13 @@ static void end_compaction(struct hr_shard *shard)
     shard->batch_ends_compaction = false;
 }
 
+bool hr_shard_flush_by(struct hr_shard *shard, hr_ns at)
+{
+    const bool is_earlier = at < shard->flush_at;
+    shard->flush_at = is_earlier ? at : shard->flush_at;
+    return is_earlier;
+}
+
 bool hr_shard_has_batch(const struct hr_shard *shard, hr_ns now)
 {
     bool may_raise = now >= shard->raises_at && hr_limiter_has_raises(shard->limiter);

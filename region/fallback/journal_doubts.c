@@ -228,6 +228,16 @@ static bool awaits_failover(struct hr_journal *journal, struct hr_journal_entry 
     return true;
 }
 
+/* True if what the silent worker has done reaches the owner in addition to this change. For a rate it does not after a
+ * failover. Doubts about the ids of a rate are too many to keep for as long as a node is away. */
+static bool is_undoable(const struct hr_journal *journal, const struct hr_journal_entry *entry, hr_ns now)
+{
+    const struct hr_estimates *estimates = hr_limiter_estimates(journal->config.limiter);
+    return entry->is_quota ? !hr_defect(DOUBT_DROPPED)
+                           : entry->doubt.member != 0 &&
+                                 !hr_estimates_has_failed_over(estimates, entry->counter.id, now - entry->doubt.since);
+}
+
 void hr_doubt_step(struct hr_journal *journal, struct hr_journal_entry *entry, struct hr_now now)
 {
     const struct hr_place owner = hr_journal_owner(journal, entry, now.steady);
@@ -259,7 +269,7 @@ void hr_doubt_step(struct hr_journal *journal, struct hr_journal_entry *entry, s
         ask(journal, entry, now.steady);
     } else if (has_owner && !hr_place_is_at_node_of(&owner, entry->sent_to) &&
                now.steady - entry->made_at >= PATIENCE_NS) {
-        (entry->is_quota && !hr_defect(DOUBT_DROPPED) ? release : end_unexecuted)(journal, entry, now);
+        (is_undoable(journal, entry, now.steady) ? release : end_unexecuted)(journal, entry, now);
     }
 }
 

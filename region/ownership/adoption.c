@@ -24,24 +24,33 @@ static bool has_same_members(const struct hr_partition_map *a, const struct hr_p
            memcmp(a->members, b->members, a->count * sizeof(a->members[0])) == 0;
 }
 
-/* True if the map says that this node has counters which the others only have copies of. */
+/* True if the map says that this node may have counters which the others only have copies of. That includes the new
+ * owner of a partition that still moves: the map changes some time after the hand-over. */
 static bool names_as_holder(const struct hr_view *view, const struct hr_partition_map *map)
 {
     uint8_t self = hr_partition_map_find(map, view->self_id);
     bool holds = false;
-    for (uint32_t p = 0; p < HR_PARTITIONS && map->count > 1; p++) {
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         const struct hr_assignment *assignment = &map->assignments[p];
-        holds |= hr_assignment_first_holder(assignment) == self &&
-                 (assignment->source == self || !hr_assignment_is_moving(assignment));
+        holds |= assignment->owner == self || hr_assignment_first_holder(assignment) == self;
     }
     return holds;
 }
 
-/* True if such a map is of an unknown cluster, or follows one that was. The node then lost its store, and came back
- * before it was evicted. */
+/* True if the map is of an unknown cluster, or if this node has missed a forced map, which removed it. In the second
+ * case, a role under its name is that of the node that replaced it. */
+static bool is_foreign(const struct hr_view *view, const struct hr_partition_map *map)
+{
+    return map->cluster_id != view->map.cluster_id ||
+           (map->version / HR_MAP_ERA_VERSIONS != view->map.version / HR_MAP_ERA_VERSIONS &&
+            map->version % HR_MAP_FORCED_STEP != 0);
+}
+
+/* True if a map that names it as a holder is foreign, or follows one that was. The node then lost its store, and came
+ * back before it was evicted. A map's only member has nobody to be evicted by (hr_ownership_offer). */
 static bool has_lost_store(const struct hr_view *view, const struct hr_partition_map *map)
 {
-    return (view->has_lost_store || map->cluster_id != view->map.cluster_id) && names_as_holder(view, map);
+    return (view->has_lost_store || is_foreign(view, map)) && map->count > 1 && names_as_holder(view, map);
 }
 
 static void adopt_parts(struct hr_ownership *ownership, const struct hr_partition_map *map, hr_ns now)
@@ -107,6 +116,15 @@ void hr_ownership_adopt(struct hr_ownership *ownership, const struct hr_partitio
     ownership->changes.map = hr_save_marks_note(&ownership->changes, true);
 }
 
+void hr_ownership_announce(struct hr_ownership *ownership, const struct hr_partition_map *map, hr_ns now)
+{
+    hr_ownership_adopt(ownership, map, now);
+    for (uint32_t i = 0; i < ownership->view.peer_count; i++) {
+        ownership->view.peers[i].push_at = 0;
+        hr_voter_push_map(&ownership->voter, &ownership->view.peers[i], now);
+    }
+}
+
 /* A node that lost its store waits for silent members, which have the copies. It continues with empty partitions if
  * they have all left, or if a majority has long been present and has found no heir, as when all have lost their stores.
  */
@@ -150,8 +168,12 @@ void hr_ownership_offer(struct hr_ownership *ownership, const struct hr_partitio
         return;
     }
     hr_node_set others = hr_partition_map_all(map) & ~hr_node_bit(hr_partition_map_find(map, view->self_id));
-    bool is_lost = map->cluster_id != view->map.cluster_id && names_as_holder(view, map) &&
-                   hr_partition_map_is_majority(map, others, 0);
+    bool has_lost = is_foreign(view, map) && names_as_holder(view, map);
+    bool is_lost = has_lost && hr_partition_map_is_majority(map, others, 0);
+    if (has_lost && others == 0) { /* there are no copies */
+        hr_estimates_mark_partition(hr_limiter_estimates(ownership->holdings.limiters[0]), HR_ALL_PARTITIONS,
+                                    HR_LOSS_ANY);
+    }
     if (is_lost && view->silent_until == 0) {
         view->silent_until = now + STORE_LOST_WAIT_NS;
         forget_map(ownership, now);
@@ -159,4 +181,44 @@ void hr_ownership_offer(struct hr_ownership *ownership, const struct hr_partitio
     if (!is_lost || now >= view->silent_until) {
         hr_ownership_adopt(ownership, map, now);
     }
+}
+
+static enum hr_force_verdict judge_force(const struct hr_view *view, hr_ns now, uint32_t *ret_member)
+{
+    if (view->map.cluster_id == 0 || view->has_lost_store) {
+        return HR_FORCE_NO_STORE;
+    }
+    if (hr_view_is_majority(view, hr_view_contacts(view, now))) {
+        return HR_FORCE_HAS_MAJORITY;
+    }
+    bool is_early = view->is_leaving || now - view->started_at < HR_OWNERSHIP_SEEKS_NS;
+    for (const struct hr_peer *peer = view->peers; peer < view->peers + view->peer_count; peer++) {
+        if (hr_peer_is_in_contact(peer, now)) {
+            is_early |= !hr_view_is_shared(view, peer);
+        } else if (hr_member_is_live(hr_view_member(view, peer))) {
+            *ret_member = peer->member;
+            return HR_FORCE_MEMBER_LIVE;
+        }
+    }
+    if (view->map.version / HR_MAP_ERA_VERSIONS >= HR_MAP_ERAS_MAX ||
+        (view->self == HR_NODE_NONE && view->map.count == HR_REGION_NODES_MAX)) {
+        return HR_FORCE_EXHAUSTED;
+    }
+    return is_early ? HR_FORCE_TOO_EARLY : HR_FORCE_OK;
+}
+
+/* Any counter may lack what the removed nodes had in their journals. The peers get the map as after a vote. */
+enum hr_force_verdict hr_ownership_force(struct hr_ownership *ownership, hr_ns now, uint32_t *ret_member)
+{
+    struct hr_view *view = &ownership->view;
+    const enum hr_force_verdict verdict = judge_force(view, now, ret_member);
+    if (verdict == HR_FORCE_OK) {
+        hr_leader_plan_forced(&ownership->leader, &ownership->scratch, now);
+        hr_ownership_announce(ownership, &ownership->scratch, now);
+        hr_assert(hr_view_contacts(view, now) == hr_partition_map_all(&view->map));
+        hr_estimates_mark_partition(hr_limiter_estimates(ownership->holdings.limiters[0]), HR_ALL_PARTITIONS,
+                                    HR_LOSS_ANY);
+        hr_ownership_set_deadline(ownership);
+    }
+    return verdict;
 }

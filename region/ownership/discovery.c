@@ -105,6 +105,9 @@ static enum hr_wait_reason judge_evidence(const struct hr_discovery *discovery, 
     if (now < discovery->view->silent_until) {
         return HR_WAIT_STORE_LOST;
     }
+    if (discovery->behind_reason == HR_WAIT_LIMITS) {
+        return HR_WAIT_LIMITS;
+    }
     if (hr_defect(FOUNDS_ALONE)) {
         return HR_WAIT_DISCOVERY;
     }
@@ -160,7 +163,7 @@ void hr_discovery_note_region(struct hr_discovery *discovery, bool has_majority,
     if (discovery->view->has_lost_store) {
         set_reason(discovery, HR_WAIT_STORE_LOST, now);
     } else if (discovery->view->is_behind || discovery->has_served) {
-        set_reason(discovery, discovery->view->is_behind ? HR_WAIT_CATCH_UP : HR_WAIT_NONE, now);
+        set_reason(discovery, discovery->behind_reason, now);
     } else if (!has_majority && !hr_defect(SERVES_ALONE)) {
         set_reason(discovery, HR_WAIT_MAJORITY, now);
     } else {

@@ -18,11 +18,12 @@
 struct hr_discovery {
     struct hr_view *view;
     enum hr_wait_reason reason;
-    hr_ns reason_at;               /* when it last changed */
-    hr_ns found_peer_at;           /* the last new peer, or the start */
-    hr_ns extended_at, held_until; /* see hr_ownership_extend_discovery */
-    hr_ns wait_from, wait_until;   /* requests wait for an owner during this time, instead of failing */
-    hr_ns refused_until;           /* a node that this one cannot talk to was heard recently */
+    enum hr_wait_reason behind_reason; /* see hr_ownership_set_behind */
+    hr_ns reason_at;                   /* when it last changed */
+    hr_ns found_peer_at;               /* the last new peer, or the start */
+    hr_ns extended_at, held_until;     /* see hr_ownership_extend_discovery */
+    hr_ns wait_from, wait_until;       /* requests wait for an owner during this time, instead of failing */
+    hr_ns refused_until;               /* a node that this one cannot talk to was heard recently */
     uint64_t refusals;
     struct hr_swim_seeds seeds;
     uint32_t bootstrap_expect;

@@ -1,5 +1,6 @@
 #include "region/ownership/leader.h"
 
+#include "base/assert.h"
 #include "base/defect.h"
 #include "region/ownership/ownership.h"
 #include "region/ownership/proposer.h"
@@ -128,13 +129,16 @@ static struct hr_plan_node plan_other(const struct hr_leader *leader, uint8_t no
     return plan;
 }
 
+/* A newcomer must have the current map. Otherwise the first map that it sees would name it, as if it had lost its store
+ * (adoption.c). */
 static void add_newcomers(struct hr_plan *plan, const struct hr_view *view, hr_ns now)
 {
     for (uint32_t i = 0; i < view->peer_count && plan->count < view->peers_max; i++) {
         const struct hr_peer *peer = &view->peers[i];
         const struct hr_member *member = hr_view_member(view, peer);
         if (peer->node == HR_NODE_NONE && !peer->is_leaving && member->state != HR_MEMBER_LEFT &&
-            hr_peer_is_in_contact(peer, now) && now - peer->contact_since >= HR_HEARD_NS) {
+            hr_view_is_shared(view, peer) && hr_peer_is_in_contact(peer, now) &&
+            now - peer->contact_since >= HR_HEARD_NS) {
             plan->nodes[plan->count++] = (struct hr_plan_node){
                 .candidate = hr_partition_candidate(member, peer->member), .is_eligible = !awaits_merge(view, peer)};
         }
@@ -161,6 +165,33 @@ static bool make_plan(struct hr_leader *leader, struct hr_partition_map *ret_nex
     bool is_changed = may_plan && hr_plan_next(plan, ret_next, &is_urgent);
     plan->nodes[view->self].held = NULL;
     return is_changed && (is_urgent || now - view->adopted_at >= MAP_INTERVAL_NS);
+}
+
+void hr_leader_plan_forced(struct hr_leader *leader, struct hr_partition_map *ret_next, hr_ns now)
+{
+    const struct hr_view *view = leader->view;
+    struct hr_plan *plan = &leader->plan;
+    struct hr_partition_map *current = &leader->voter->ballot.proposal; /* the forced map ends the ballot */
+    const uint8_t self = view->self != HR_NODE_NONE ? view->self : view->map.count;
+    uint8_t held[HR_PARTITION_SET_BYTES];
+    bool is_urgent;
+    hr_assert(self < HR_REGION_NODES_MAX);
+    *current = view->map;
+    current->version =
+        (current->version / HR_MAP_ERA_VERSIONS + 1) * HR_MAP_ERA_VERSIONS + self * HR_MAP_FORCED_STEP - 1;
+    plan->current = current;
+    plan->count = view->map.count + (view->self == HR_NODE_NONE ? 1U : 0U);
+    for (uint32_t i = 0; i < plan->count; i++) {
+        struct hr_plan_node *node = &plan->nodes[i];
+        *node = i == self ? plan_self(leader, hr_holdings_report(leader->holdings, held, now) ? held : NULL, now)
+                          : plan_other(leader, (uint8_t)i, now);
+        node->is_dead = node->is_gone = node->is_silent;
+        node->is_eligible = !node->is_silent;
+    }
+    const bool is_changed = hr_plan_next(plan, ret_next, &is_urgent);
+    hr_assert(is_changed);
+    (void)is_changed; /* a member is removed */
+    plan->nodes[self].held = NULL;
 }
 
 static bool is_any_stuck(const struct hr_leader *leader, hr_ns now)

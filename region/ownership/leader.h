@@ -25,4 +25,7 @@ void hr_leader_reset(struct hr_leader *leader, hr_ns now);
 
 void hr_leader_tick(struct hr_leader *leader, hr_ns now);
 
+/* Plans a map of a new era, of this node and those in contact with it. All other members are dead and removed. */
+void hr_leader_plan_forced(struct hr_leader *leader, struct hr_partition_map *ret_next, hr_ns now);
+
 #endif

@@ -92,20 +92,10 @@ struct hr_ownership *hr_ownership_init(const struct hr_ownership_config *config,
 
 /* --- votes --- */
 
-/* Adopts the map that this node's ballot has agreed on, and announces it. */
-static void adopt_proposal(struct hr_ownership *ownership, hr_ns now)
-{
-    hr_ownership_adopt(ownership, &ownership->voter.ballot.proposal, now);
-    for (uint32_t i = 0; i < ownership->view.peer_count; i++) {
-        ownership->view.peers[i].push_at = 0;
-        hr_voter_push_map(&ownership->voter, &ownership->view.peers[i], now);
-    }
-}
-
 void hr_ownership_poll_ballot(struct hr_ownership *ownership, hr_ns now)
 {
     if (hr_proposer_poll(&ownership->voter, now)) {
-        adopt_proposal(ownership, now);
+        hr_ownership_announce(ownership, &ownership->voter.ballot.proposal, now);
     }
 }
 
@@ -115,7 +105,7 @@ static void take_vote(struct hr_ownership *ownership, uint8_t from, const struct
     struct hr_voter *voter = &ownership->voter;
     bool is_request = vote->kind == HR_VOTE_PREPARE || vote->kind == HR_VOTE_ACCEPT;
     if (!is_request && hr_proposer_receive(voter, from, vote, &ownership->scratch, now)) {
-        adopt_proposal(ownership, now);
+        hr_ownership_announce(ownership, &ownership->voter.ballot.proposal, now);
     } else if (vote->kind == HR_VOTE_PREPARE && hr_voter_may_vote(voter, now)) {
         (void)hr_voter_promise(voter, from, vote->number);
     } else if (vote->kind == HR_VOTE_ACCEPT && hr_voter_may_vote(voter, now)) {
@@ -196,10 +186,11 @@ void hr_ownership_extend_discovery(struct hr_ownership *ownership, hr_ns now)
     hr_discovery_extend(&ownership->discovery, now);
 }
 
-void hr_ownership_set_behind(struct hr_ownership *ownership, bool is_behind)
+void hr_ownership_set_behind(struct hr_ownership *ownership, enum hr_wait_reason reason)
 {
-    if (is_behind != ownership->view.is_behind) {
-        ownership->view.is_behind = is_behind;
+    if (reason != ownership->discovery.behind_reason) {
+        ownership->discovery.behind_reason = reason;
+        ownership->view.is_behind = reason != HR_WAIT_NONE;
         ownership->tick_at = ownership->deadline = 0;
     }
 }
@@ -459,6 +450,21 @@ uint32_t hr_ownership_standby(const struct hr_ownership *ownership, uint32_t par
 uint32_t hr_ownership_source(const struct hr_ownership *ownership, uint32_t partition)
 {
     return member_of(&ownership->view, ownership->view.map.assignments[partition].source);
+}
+
+uint32_t hr_ownership_failed_epoch(const struct hr_ownership *ownership, uint32_t partition)
+{
+    const struct hr_recovery *recovery = &ownership->handover.recovery;
+    return recovery->follows_failover[partition] ? recovery->failed_epochs[partition] : 0;
+}
+
+bool hr_ownership_is_merging(const struct hr_ownership *ownership, uint32_t partition, uint32_t *ret_epoch)
+{
+    const struct hr_recovery *recovery = &ownership->handover.recovery;
+    if (hr_recovery_keeps(recovery, partition)) {
+        *ret_epoch = recovery->held_epochs[partition];
+    }
+    return hr_recovery_keeps(recovery, partition);
 }
 
 /* --- standby copies --- */

@@ -16,8 +16,8 @@
  *
  * There are two exceptions. Nodes without a store may found a region while they are cut off from one (discovery.h).
  * When the two meet, the one with the lower version (on a tie, the greater cluster id) gives up its map, and its
- * counters are merged (recovery.h). And an operator's statement that a dead member will not return (state LEFT) is
- * trusted.
+ * counters are merged (recovery.h). And an operator's statement that a dead member will not return (state LEFT), or
+ * that a majority has stopped (hr_ownership_force), is trusted.
  *
  * Thread: the owner's. Pure. Memory: handed in, hr_ownership_bytes(). Time: supplied, steady. */
 #ifndef HR_REGION_OWNERSHIP_OWNERSHIP_H
@@ -119,8 +119,9 @@ void hr_ownership_note_seeds(struct hr_ownership *ownership, struct hr_swim_seed
 /* More nodes are expected: no region is founded now, and the wait of HR_OWNERSHIP_ALONE_NS starts again. */
 void hr_ownership_extend_discovery(struct hr_ownership *ownership, hr_ns now);
 
-/* While the node lacks what was changed at run time, it founds no region, gets no partition and routes no request. */
-void hr_ownership_set_behind(struct hr_ownership *ownership, bool is_behind);
+/* While the node lacks its region's limits, or what was changed at run time, it founds no region, gets no partition and
+ * routes no request. HR_WAIT_NONE: it lacks nothing. */
+void hr_ownership_set_behind(struct hr_ownership *ownership, enum hr_wait_reason reason);
 
 /* Starts or continues a clean stop, which hands everything over. True when the region can go on without this node; only
  * then may the node announce that it left. If that takes too long, it must stop silently and be treated as dead. */
@@ -133,6 +134,21 @@ bool hr_ownership_is_last(const struct hr_ownership *ownership);
 /* True unless a move or a ballot is in progress that the nodes in contact can finish. The last nodes wait for this
  * before they stop, so that each partition has one known holder, whichever of them returns late. */
 bool hr_ownership_is_at_rest(const struct hr_ownership *ownership, hr_ns now);
+
+/* Whether a node can continue without its region's majority, or why not. */
+enum hr_force_verdict {
+    HR_FORCE_OK,
+    HR_FORCE_HAS_MAJORITY, /* it is in contact with one */
+    HR_FORCE_NO_STORE,     /* it has no partition map, or has lost its counters */
+    HR_FORCE_TOO_EARLY,    /* it has just started, is stopping, or lacks the map of a peer */
+    HR_FORCE_MEMBER_LIVE,  /* a member that would be removed is alive or suspect */
+    HR_FORCE_EXHAUSTED,    /* no era is left, or the map has no room for this node */
+};
+
+/* Adopts, without a vote, a map of just this node and those in contact with it. Each partition goes to a node that has
+ * it or its copy, if there is one. The caller vouches that all other members have stopped. Only HR_FORCE_OK changes
+ * anything; *ret_member is written for HR_FORCE_MEMBER_LIVE. */
+enum hr_force_verdict hr_ownership_force(struct hr_ownership *ownership, hr_ns now, uint32_t *ret_member);
 
 /* --- request path: O(1) --- */
 
@@ -171,6 +187,13 @@ bool hr_ownership_may_hold(const struct hr_ownership *ownership, uint32_t partit
 /* The map version that last changed who may hold the partition, and the map's cluster id (0: there is no map). */
 uint32_t hr_ownership_epoch(const struct hr_ownership *ownership, uint32_t partition);
 uint64_t hr_ownership_cluster_id(const struct hr_ownership *ownership);
+
+/* The partition's previous epoch, if this node saw it end with the eviction of an owner that held it; otherwise 0. */
+uint32_t hr_ownership_failed_epoch(const struct hr_ownership *ownership, uint32_t partition);
+
+/* True if this node has lost the partition, and its holder has yet to merge the counters. Only then is *ret_epoch
+ * written: the epoch in which this node held it, or 0 if that is unknown. */
+bool hr_ownership_is_merging(const struct hr_ownership *ownership, uint32_t partition, uint32_t *ret_epoch);
 
 /* --- standby copies --- */
 

@@ -37,6 +37,9 @@ struct hr_ownership {
 /* Makes `map` the current map. */
 void hr_ownership_adopt(struct hr_ownership *ownership, const struct hr_partition_map *map, hr_ns now);
 
+/* Adopts a map that this node has decided, and sends it to the peers. */
+void hr_ownership_announce(struct hr_ownership *ownership, const struct hr_partition_map *map, hr_ns now);
+
 /* Adopts a map that a peer has announced, if it supersedes the current one. */
 void hr_ownership_offer(struct hr_ownership *ownership, const struct hr_partition_map *map, hr_ns now);
 

@@ -72,6 +72,7 @@ static bool deliver(struct hr_handover *handover, const struct hr_peer *peer, st
         break;
     case HR_HAND_MERGE:
     case HR_HAND_MERGED:
+    case HR_HAND_RETURN:
         return hr_recovery_receive(&handover->recovery, peer, delivery.head, &delivery.body, now);
     case HR_HAND_RESEND:
         hr_migration_resend(&handover->migration, peer, delivery.head.partition);

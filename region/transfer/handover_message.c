@@ -39,7 +39,7 @@ bool hr_hand_read_head(struct hr_le_reader *reader, struct hr_hand_head *ret_hea
     ret_head->partition = hr_le_read_u16(reader);
     ret_head->epoch = hr_le_read_u32(reader);
     ret_head->flags = hr_le_read_u8(reader);
-    return !reader->failed && ret_head->kind >= HR_HAND_BEGIN && ret_head->kind <= HR_HAND_MERGED &&
+    return !reader->failed && ret_head->kind >= HR_HAND_BEGIN && ret_head->kind <= HR_HAND_RETURN &&
            ret_head->partition < HR_PARTITIONS && *ret_cluster_id != 0;
 }
 

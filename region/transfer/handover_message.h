@@ -24,6 +24,7 @@ enum hr_hand_kind {
     HR_HAND_MERGE = 8,   /* protocol level 1 */
     HR_HAND_RESEND = 9,  /* protocol level 3 */
     HR_HAND_MERGED = 10, /* protocol level 4 */
+    HR_HAND_RETURN = 11, /* protocol level 4 */
 };
 enum hr_hand_lease { HR_HAND_LEASE_PUT = 1, HR_HAND_LEASE_END = 2, HR_HAND_LEASE_NONE = 3, HR_HAND_LEASE_PUT_AGED = 4 };
 

@@ -97,6 +97,10 @@ void hr_recovery_review(struct hr_recovery *recovery, const struct hr_partition_
         set_state(recovery, partition, HR_RECOVERY_UNSENT);
     }
     recovery->may_have_held[partition] &= !will_hold && is_in_move(hand, next, partition);
+    if (map->cluster_id != next->cluster_id || old->epoch != assignment->epoch) {
+        recovery->follows_failover[partition] =
+            is_failover(map, next, partition) && !hr_assignment_is_moving(assignment);
+    }
     if (map->cluster_id != next->cluster_id) {
         recovery->held_epochs[partition] = recovery->failed_epochs[partition] = 0;
     } else if (is_failover(map, next, partition)) {
@@ -143,17 +147,10 @@ static void note_sent(struct hr_recovery *recovery, const struct hr_peer *peer, 
     recovery->peers[peer->slot].open_at = now;
 }
 
-/* Queues one message of the current partition, and MERGED after its last. */
-static void send_chunk(struct hr_recovery *recovery, const struct hr_peer *peer, struct hr_now now)
+static void send_counters(struct hr_recovery *recovery, const struct hr_peer *peer, struct hr_now now)
 {
     struct hr_hand *hand = recovery->hand;
-    uint32_t p = recovery->partition;
-    struct hr_limiter *limiter = hr_holdings_limiter(hand->holdings, p);
-    if (!recovery->is_begun) { /* reserved units may have been left uncharged at the start (limiter/limiter.h) */
-        hr_limiter_range_accept(limiter, hr_partition_range(p), now.steady);
-        hr_range_cursor_init(&recovery->cursor, hr_partition_range(p));
-        recovery->sent_count = 0;
-    }
+    struct hr_limiter *limiter = hr_holdings_limiter(hand->holdings, recovery->partition);
     const struct hr_hand_head head = head_of(recovery, HR_HAND_MERGE);
     enum hr_range_kind kind = HR_RANGE_COUNTER;
     hr_hand_clear_snapshots(hand);
@@ -163,7 +160,7 @@ static void send_chunk(struct hr_recovery *recovery, const struct hr_peer *peer,
         hr_segment_put(&hand->segment, &hand->counter);
         recovery->sent_count++;
     }
-    bool is_last = kind == HR_RANGE_END;
+    recovery->has_counters = kind == HR_RANGE_END;
     if (kind == HR_RANGE_PAUSE) { /* the next tick continues */
         recovery->is_begun = true;
         recovery->budget = 0;
@@ -171,6 +168,39 @@ static void send_chunk(struct hr_recovery *recovery, const struct hr_peer *peer,
     if (hand->segment.used > 0) {
         note_sent(recovery, peer, hr_hand_put_snapshots(hand, peer, head), now.steady);
     }
+}
+
+/* False: there are no more, or the peer cannot take them. */
+static bool send_item(struct hr_recovery *recovery, const struct hr_peer *peer, hr_ns now)
+{
+    struct hr_hand *hand = recovery->hand;
+    struct hr_span item;
+    if (hr_view_level(hand->view, peer) < HR_LEVEL_CAP_RETURN || hand->replies.next_returned == NULL ||
+        !hand->replies.next_returned(hand->replies.user, recovery->partition, &recovery->item_cursor, &item)) {
+        return false;
+    }
+    struct hr_le_writer writer = hr_hand_begin(hand, head_of(recovery, HR_HAND_RETURN));
+    hr_le_write_bytes(&writer, item.at, item.bytes);
+    note_sent(recovery, peer, hr_hand_put(hand, peer, &writer), now);
+    return true;
+}
+
+/* Queues the next messages of the current partition, and MERGED after its last. */
+static void send_chunk(struct hr_recovery *recovery, const struct hr_peer *peer, struct hr_now now)
+{
+    struct hr_hand *hand = recovery->hand;
+    uint32_t p = recovery->partition;
+    if (!recovery->is_begun) { /* reserved units may have been left uncharged at the start (limiter/limiter.h) */
+        hr_limiter_range_accept(hr_holdings_limiter(hand->holdings, p), hr_partition_range(p), now.steady);
+        hr_range_cursor_init(&recovery->cursor, hr_partition_range(p));
+        recovery->sent_count = 0;
+        recovery->item_cursor = 0;
+        recovery->has_counters = false;
+    }
+    if (!recovery->has_counters) {
+        send_counters(recovery, peer, now);
+    }
+    bool is_last = recovery->has_counters && !send_item(recovery, peer, now.steady);
     if (is_last && hr_view_level(hand->view, peer) >= HR_LEVEL_JOURNAL) {
         struct hr_le_writer writer = hr_hand_begin(hand, head_of(recovery, HR_HAND_MERGED));
         hr_le_write_u32(&writer, recovery->sent_count);
@@ -283,6 +313,14 @@ bool hr_recovery_receive(struct hr_recovery *recovery, const struct hr_peer *fro
     }
     if (!hr_peer_is_heard(from, HR_HEARD_NS, now.steady)) {
         return false;
+    }
+    if (head.kind == HR_HAND_RETURN) {
+        if (hand->replies.apply != NULL) {
+            const struct hr_span item = hr_le_read_bytes(body, body->bytes - body->used);
+            hand->replies.apply(hand->replies.user, head.partition, item,
+                                hr_hand_reply_age(hand, from, item, now.steady), now.steady);
+        }
+        return true;
     }
     struct hr_limiter *limiter = hr_holdings_limiter(hand->holdings, head.partition);
     struct hr_recovery_peer *peer = &recovery->peers[from->slot];

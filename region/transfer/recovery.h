@@ -6,6 +6,8 @@
  * holder changes or restarts first. Meanwhile its heartbeats ask that it be sent no partitions or copies, which would
  * overwrite those counters.
  *
+ * RETURN messages follow with its other items (hr_ownership_replies.next_returned).
+ *
  * MERGED ends a partition, with the number of its counters. If all have arrived, and come from the epoch that the
  * failover ended, the holder closes that failover (limiter/memory/estimates.h). Otherwise the partition is marked.
  *
@@ -25,11 +27,14 @@ struct hr_recovery {
     uint32_t held_epochs[HR_PARTITIONS];   /* as sender: the epoch in which it lost the partition; 0: unknown */
     bool is_complete[HR_PARTITIONS];       /* as sender: for HR_HAND_COMPLETE */
     uint32_t failed_epochs[HR_PARTITIONS]; /* as receiver: the last epoch known to have ended in a failover; 0: none */
+    bool follows_failover[HR_PARTITIONS];  /* that epoch was the last before the current one */
     bool may_have_held[HR_PARTITIONS]; /* incoming at start: it may have arrived, and been used, before the restart */
     uint32_t count;                    /* states other than NONE */
     uint32_t partition;                /* being sent, or the next to examine */
     bool is_begun;                     /* some of it is queued, and the cursor is in it */
     struct hr_range_cursor cursor;
+    bool has_counters; /* all of them are queued, and its items follow */
+    uint64_t item_cursor;
     uint32_t sent_count; /* of its counters */
     uint64_t budget;     /* partitions that may be sent before the next tick */
     hr_ns progress_at;
@@ -70,8 +75,8 @@ void hr_recovery_resend(struct hr_recovery *recovery, const struct hr_peer *peer
 void hr_recovery_tick(struct hr_recovery *recovery, uint64_t budget, hr_ns now);
 void hr_recovery_pump(struct hr_recovery *recovery, struct hr_now now);
 
-/* A MERGE or MERGED message. It may have been resent all through a network fault, and only a recent heartbeat of its
- * sender tells its age. False: there is none, and the message must be sent again. */
+/* A MERGE, RETURN or MERGED message. It may have been resent all through a network fault, and only a recent heartbeat
+ * of its sender tells its age. False: there is none, and the message must be sent again. */
 bool hr_recovery_receive(struct hr_recovery *recovery, const struct hr_peer *from, struct hr_hand_head head,
                          struct hr_le_reader *body, struct hr_now now);
 

@@ -15,6 +15,8 @@
 struct hr_ownership_replies {
     /* Yields the next item from *cursor (0 at first), of at most HR_OWNERSHIP_REPLY_BYTES_MAX; false at the end. */
     bool (*next)(void *user, uint32_t partition, uint64_t *cursor, struct hr_span *ret_reply);
+    /* The same for a partition that this node has lost, for its holder (recovery.h). */
+    bool (*next_returned)(void *user, uint32_t partition, uint64_t *cursor, struct hr_span *ret_item);
     /* When an item was written, on a clock of its sender that has the rate of the steady one; -1: it does not say. */
     hr_ns (*written_at)(struct hr_span reply);
     /* Installs an item on the receiving node. The age is a lower bound. */

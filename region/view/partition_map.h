@@ -86,6 +86,13 @@ static inline uint8_t hr_assignment_keeper(const struct hr_assignment *assignmen
     return assignment->standby == holder ? assignment->owner : assignment->standby;
 }
 
+/* A map that an operator forces (hr_ownership_force) begins a new era of versions, so that it outranks whatever the
+ * lost nodes have agreed on. Within the era each node starts at a multiple of the step that is its own, so two nodes
+ * never force the same version. Epochs are stored in 31 bits. */
+#define HR_MAP_ERA_VERSIONS (UINT64_C(1) << 20)
+#define HR_MAP_FORCED_STEP (HR_MAP_ERA_VERSIONS / (2 * HR_REGION_NODES_MAX))
+#define HR_MAP_ERAS_MAX 2047
+
 struct hr_partition_map {
     uint64_t cluster_id;    /* 0: there is no partition map */
     uint64_t version;       /* 1 and up */

@@ -29,8 +29,9 @@ enum hr_backup_kind {
     HR_BACKUP_STRICT = 8,
     HR_BACKUP_END = 9, /* the last record */
     HR_BACKUP_OVERRIDES = 10,
+    HR_BACKUP_GAPS = 11, /* only in one node's backup: a bit for each partition whose strict usage it may lack */
 };
-#define HR_BACKUP_KIND_MAX HR_BACKUP_OVERRIDES
+#define HR_BACKUP_KIND_MAX HR_BACKUP_GAPS
 
 struct hr_backup_record {
     enum hr_backup_kind kind;

@@ -198,7 +198,7 @@ static struct hr_span expect_placements(struct hr_span body, uint8_t *room)
             hr_le_write_u64(&writer, keys.id);
         }
     }
-    hr_placement_check_open(cores[TARGET]);
+    hr_placement_check_open(cores[TARGET], true);
     return (struct hr_span){(const char *)room, body.bytes};
 }
 

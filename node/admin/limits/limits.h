@@ -198,4 +198,17 @@ bool hr_upgrade_allows_set(const struct hr_members *members, const struct hr_lim
 bool hr_upgrade_allows_method(const struct hr_members *members, struct hr_span method, uint32_t level,
                               struct hr_problem *ret_problem);
 
+/* --- limits_compare.c --- */
+
+/* Zero-filled at first. */
+struct hr_limits_compare {
+    hr_ns due_at;
+    uint32_t generation; /* of the limits that `digest` is of */
+    uint64_t digest;
+    bool is_outdated, differs; /* as last logged */
+};
+
+/* To be called in each turn of the first worker. */
+void hr_limits_compare_turn(struct hr_limits_compare *compare, const struct hr_control *control, hr_ns now);
+
 #endif

@@ -7,6 +7,7 @@
 #include "node/admin/admin.h"
 #include "node/admin/metrics/metrics.h"
 #include "node/admin/status/status.h"
+#include "node/core/placement_check.h"
 #include "region/global/loose/exchange.h"
 
 #define PROBLEMS_MAX 32
@@ -63,6 +64,8 @@ static const char *advice_for(enum hr_wait_reason reason)
                "NAME";
     case HR_WAIT_MEMBERS:
         return "Start those nodes. For each that is gone for good, run: headroom members forget NAME";
+    case HR_WAIT_LIMITS:
+        return "Give it the limits file of the other nodes, " RELOAD;
     case HR_WAIT_MAJORITY:
         return START_OTHERS;
     case HR_WAIT_NONE:
@@ -150,12 +153,17 @@ static void check_members(const struct hr_control *control, hr_ns now, struct pr
 {
     const struct hr_members *members = control->cluster != NULL ? control->cluster->members : NULL;
     const struct hr_ownership *ownership = control->is_draining ? NULL : hr_core_ownership(control->cores[0]);
-    struct names dead = {0}, silent = {0};
+    struct names dead = {0}, silent = {0}, differing = {0};
     for (uint32_t i = 0; members != NULL && i < members->count; i++) {
         const struct hr_member *member = &members->all[i];
+        if (hr_placement_check_differs(control->cores[0], i, now)) {
+            names_add(&differing, member->name);
+        }
         if (member->state == HR_MEMBER_DEAD) {
             names_add(&dead, member->name);
         } else if (member->state == HR_MEMBER_ALIVE && i != members->self && ownership != NULL &&
+                   hr_core_wait_reason(control->cores[0]) != HR_WAIT_LIMITS &&
+                   !hr_placement_check_differs(control->cores[0], i, now) &&
                    strcmp(member->region, members->all[members->self].region) == 0 &&
                    !hr_ownership_is_in_contact(ownership, member->id, SILENT_NS, now)) {
             names_add(&silent, member->name);
@@ -170,6 +178,8 @@ static void check_members(const struct hr_control *control, hr_ns now, struct pr
     add_names(problems, "member_silent",
               "Open listen.rpc between the nodes of the region, and check the rpc addresses in: headroom members",
               "alive, but out of reach by RPC", &silent);
+    add_names(problems, "limits_differ", "Give all nodes the same limits file, " RELOAD,
+              "running with other limits than this one", &differing);
 }
 
 /* Entries also wait for a node that is down, which is a problem of its own. */
@@ -221,6 +231,18 @@ static void check_agreement(const struct hr_core *first, struct problems *proble
                 "%s%s other %s than this node.", hr_core_members(first)->all[dissent.member].name,
                 dissent.count == 1 ? " has" : " and more nodes have", subjects[topic]);
         }
+    }
+}
+
+static void check_forfeits(const struct hr_core *first, struct problems *problems)
+{
+    uint32_t count = hr_core_caps(first) == NULL ? 0 : hr_cap_keeper_forfeited(hr_core_caps(first));
+    if (count > 0) {
+        add(problems, "share_forfeited",
+            "Start any node that is down, with its store. If that is lost, see docs/operate/runbook/backup.md.",
+            "The usage of strict caps in %" PRIu32
+            " of its partitions is missing, so the region can only borrow there.",
+            count);
     }
 }
 
@@ -296,6 +318,7 @@ void hr_pack_problems(const struct hr_control *control, struct hr_now now, struc
     }
     check_files(control, &problems);
     check_agreement(control->cores[0], &problems);
+    check_forfeits(control->cores[0], &problems);
     check_memory(control, now.steady, &problems);
     check_certificates(control, now.wall, &problems);
     check_clock(hr_core_ownership(control->cores[0]), &problems);

@@ -10,13 +10,16 @@
 #include "base/minmax.h"
 #include "node/cli/backup/session.h"
 #include "node/cli/commands.h"
+#include "node/core/backup/backup.h"
+#include "node/daemon/daemon_uv.h"
 
 static const struct hr_help help = {
     .before = "usage: headroom backup FILE [OPTION...]\n"
               "\n"
               "Writes all counters of the node's region to FILE, with the limits, list edits and gauges that were\n"
               "set at run time. The region keeps serving. FILE is replaced only by a complete backup.\n",
-    .after = "Exit status: 0 done, 2 wrong usage, or FILE cannot be written, 3 the region did not answer.\n",
+    .after = "Exit status: 0 done, 1 the store has damaged records, and FILE has the others, 2 wrong usage, the store\n"
+             "cannot be read, or FILE cannot be written, 3 the region did not answer.\n",
 };
 
 /* How far the file has come. Going back to an earlier position discards what was written since. */
@@ -31,6 +34,8 @@ struct output {
     const char *path;
     int fd;
     struct position at;
+    int status;      /* of the reading of a store */
+    bool is_damaged; /* that store */
 };
 
 static char temporary[PATH_MAX];
@@ -115,12 +120,23 @@ static int read_some(struct hr_backup_session *session, struct output *output, s
     return status;
 }
 
+static int append_start(struct output *output, const struct hr_backup_record *origin)
+{
+    int status = append(output, HR_BACKUP_PREAMBLE.at, HR_BACKUP_PREAMBLE.bytes);
+    return status == HR_EXIT_DONE ? append_record(output, origin) : status;
+}
+
+static int append_end(struct output *output)
+{
+    const struct hr_backup_record end = {HR_BACKUP_END, HR_BACKUP_SETTINGS, 0, output->at.newest, HR_SPAN("")};
+    return append_record(output, &end);
+}
+
 /* The settings come last: a node that has just started has them only once it has met the owners. */
 static int read_region(struct hr_backup_session *session, struct output *output)
 {
     struct hr_backup_step wanted = {HR_BACKUP_READ, .data = HR_SPAN("")};
-    int status = append(output, HR_BACKUP_PREAMBLE.at, HR_BACKUP_PREAMBLE.bytes);
-    status = status == HR_EXIT_DONE ? append_record(output, &session->origin) : status;
+    int status = append_start(output, &session->origin);
     hr_backup_parts_fill(&wanted.parts);
     for (uint32_t left = HR_BACKUP_PARTS; left > 0 && status == HR_EXIT_DONE;) {
         hr_backup_parts_set(&wanted.parts, HR_BACKUP_SETTINGS, left == 1);
@@ -132,8 +148,30 @@ static int read_region(struct hr_backup_session *session, struct output *output)
         hr_backup_session_show(session, 100 * (HR_BACKUP_PARTS - left) / HR_BACKUP_PARTS,
                                output->at.counts[HR_BACKUP_COUNTERS] + output->at.counts[HR_BACKUP_STRICT]);
     }
-    const struct hr_backup_record end = {HR_BACKUP_END, HR_BACKUP_SETTINGS, 0, output->at.newest, HR_SPAN("")};
-    return status == HR_EXIT_DONE ? append_record(output, &end) : status;
+    return status == HR_EXIT_DONE ? append_end(output) : status;
+}
+
+static void append_stored(void *user, struct hr_span records)
+{
+    struct output *output = user;
+    struct hr_le_reader in = hr_le_reader_of(records);
+    struct hr_backup_record record;
+    while (output->status == HR_EXIT_DONE && hr_backup_record_read(&in, &record)) {
+        output->status = append_record(output, &record);
+    }
+}
+
+static void read_store(void *user, struct hr_core *first, bool is_damaged, struct hr_now now)
+{
+    struct output *output = user;
+    const struct hr_backup_record origin = hr_core_backup_origin(first, now);
+    output->is_damaged = is_damaged;
+    output->status = append_start(output, &origin);
+    const uint32_t partitions = hr_core_backup_stored(first, is_damaged, now, append_stored, output);
+    output->status = output->status == HR_EXIT_DONE ? append_end(output) : output->status;
+    if (partitions < HR_PARTITIONS) {
+        (void)fprintf(stderr, "note: this node has %u of its region's %u partitions\n", partitions, HR_PARTITIONS);
+    }
 }
 
 /* The folder is synced too, so that the new name survives a power cut. */
@@ -165,11 +203,27 @@ static int back_up(const struct hr_ask *ask, struct output *output)
     return status == HR_EXIT_DONE ? publish(output) : status;
 }
 
+static int back_up_store(const char *node_file, struct output *output)
+{
+    static struct hr_node_config config;
+    struct hr_problem problem;
+    if (!hr_node_config_load(node_file, &config, &problem) || !hr_daemon_read(&config, read_store, output, &problem)) {
+        return hr_cmd_fail(&problem);
+    }
+    return output->status == HR_EXIT_DONE ? publish(output) : output->status;
+}
+
 int hr_cmd_backup(int argc, char **argv)
 {
     struct hr_ask ask;
     struct stat old;
-    const struct hr_operands operands = hr_ask_parse(argc, argv, &help, NULL, &ask);
+    const char *stopped = NULL;
+    const struct hr_option options[] = {
+        {"stopped", "NODE-FILE", "ask no node, and save what the store of this stopped node has", .text = &stopped,
+         .min = 1},
+        {0},
+    };
+    const struct hr_operands operands = hr_ask_parse(argc, argv, &help, options, &ask);
     if (operands.count != 1 || hr_span_equal(hr_span_of(operands.at[0]), HR_SPAN("-"))) {
         return hr_cmd_usage("backup takes the name of one FILE");
     }
@@ -183,12 +237,12 @@ int hr_cmd_backup(int argc, char **argv)
         return hr_cmd_fail_errno("cannot create the backup", output.path);
     }
     remove_temporary_on_signals();
-    int status = back_up(&ask, &output);
+    int status = stopped != NULL ? back_up_store(stopped, &output) : back_up(&ask, &output);
     (void)close(output.fd); /* it has been synced, or is removed */
     if (status == HR_EXIT_DONE) {
         hr_backup_print(&ask, "backed up", output.at.counts, 0);
     } else {
         (void)unlink(temporary);
     }
-    return status;
+    return status == HR_EXIT_DONE && output.is_damaged ? HR_EXIT_FAILED : status;
 }

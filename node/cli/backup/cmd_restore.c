@@ -34,6 +34,7 @@ struct pass {
     uint64_t generations[HR_BACKUP_PARTS]; /* of each partition's owner when it first answered; 0: it has not */
     bool is_disturbed;                     /* an owner has changed, and may have lost what it had merged */
     uint64_t counts[HR_BACKUP_KIND_MAX + 1], left_out;
+    struct hr_backup_parts gaps; /* see HR_BACKUP_GAPS */
     bool lacks_strict, has_forfeited;
     struct tally tallies[TALLIES_MAX];
 };
@@ -93,6 +94,9 @@ static int reclaim_shares(struct pass *pass)
     struct hr_backup_parts left;
     int status = HR_EXIT_DONE;
     hr_backup_parts_fill(&left);
+    HR_BACKUP_EACH_PART (part, &pass->gaps) {
+        hr_backup_parts_set(&left, part, false);
+    }
     HR_BACKUP_EACH_PART (first, &left) {
         struct hr_backup_step request = {HR_BACKUP_RECLAIM, .generation = pass->generations[first],
                                          .data = HR_SPAN("")};
@@ -106,6 +110,14 @@ static int reclaim_shares(struct pass *pass)
     return status == HR_EXIT_DONE ? await_stores(pass) : status;
 }
 
+static void take_gaps(struct pass *pass, struct hr_span bits)
+{
+    for (uint32_t part = 0; part < HR_BACKUP_SETTINGS; part++) {
+        hr_backup_parts_set(&pass->gaps, part,
+                            part / 8 >= bits.bytes || ((uint8_t)bits.at[part / 8] >> part % 8 & 1) != 0);
+    }
+}
+
 /* Sends the records of the settings, or those of the partitions. */
 static int send_records(struct pass *pass, bool are_settings)
 {
@@ -115,7 +127,9 @@ static int send_records(struct pass *pass, bool are_settings)
     struct hr_backup_record record;
     int status = HR_EXIT_DONE;
     for (size_t offset = 0; status == HR_EXIT_DONE && hr_backup_file_next(pass->file, &offset, &record);) {
-        if ((record.part == HR_BACKUP_SETTINGS) == are_settings) {
+        if (record.kind == HR_BACKUP_GAPS) {
+            take_gaps(pass, record.payload);
+        } else if ((record.part == HR_BACKUP_SETTINGS) == are_settings) {
             hr_backup_record_write(&out, &record);
             hr_backup_parts_set(&request.parts, record.part, true);
             pass->counts[record.kind] += record.count;
@@ -193,8 +207,9 @@ static void report(const struct pass *pass, bool reclaims)
         (void)fprintf(stderr,
                       "note: the region has lost stores since the backup, so it forfeits its share of the running "
                       "strict quotas; %s\n",
-                      reclaims ? "it was not reclaimed, because strict counters were left out"
-                               : "see --reclaim-shares");
+                      !reclaims            ? "see --reclaim-shares"
+                      : pass->lacks_strict ? "it was not reclaimed, because strict counters were left out"
+                                           : "it was reclaimed only for the partitions that this node's backup has");
     }
 }
 

@@ -25,4 +25,10 @@ struct hr_backup_record hr_core_backup_origin(const struct hr_core *first, struc
 HR_MUST enum hr_err hr_core_backup_step(struct hr_core *first, struct hr_span request, struct hr_now now,
                                         struct hr_span *ret_answer);
 
+/* For a core that was filled from a stopped node's store: passes `put` the records of the partitions that it has as
+ * owner or standby, and of its settings, a few at a time. Returns the number of those partitions. */
+typedef void hr_backup_sink(void *user, struct hr_span records);
+uint32_t hr_core_backup_stored(struct hr_core *first, bool is_damaged, struct hr_now now, hr_backup_sink *put,
+                               void *user);
+
 #endif

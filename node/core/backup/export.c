@@ -128,6 +128,16 @@ static bool fill_counters(struct filling *f, struct hr_le_writer *out)
     return kind == HR_RANGE_END;
 }
 
+static struct hr_backup_cursor cursor_of(uint32_t part)
+{
+    struct hr_backup_cursor cursor = {part, .kind = HR_BACKUP_NAMES};
+    if (part != HR_BACKUP_SETTINGS) {
+        cursor.kind = HR_BACKUP_COUNTERS;
+        hr_range_cursor_init(&cursor.range, (struct hr_range){hr_partition_first(part), hr_partition_last(part)});
+    }
+    return cursor;
+}
+
 /* Writes the cursor's next record. False: the part must be read again. */
 static bool write_record(struct hr_core *first, struct hr_backup_cursor *cursor, struct hr_le_writer *out,
                          struct hr_now now)
@@ -195,13 +205,44 @@ void hr_backup_export(struct hr_core *first, const struct hr_backup_step *reques
         return;
     }
     HR_BACKUP_EACH_PART (part, &request->parts) {
-        cursor = (struct hr_backup_cursor){part, .kind = HR_BACKUP_NAMES};
-        if (part != HR_BACKUP_SETTINGS) {
-            cursor.kind = HR_BACKUP_COUNTERS;
-            hr_range_cursor_init(&cursor.range, (struct hr_range){hr_partition_first(part), hr_partition_last(part)});
-        }
+        cursor = cursor_of(part);
         if (!write_part(first, &cursor, answer, out, now)) {
             return;
         }
     }
+}
+
+/* --- a stopped node --- */
+
+static bool is_stored(const struct hr_core *first, uint32_t part)
+{
+    return first->is_alone || part == HR_BACKUP_SETTINGS || hr_ownership_may_hold(first->ownership, part) ||
+           hr_ownership_standby(first->ownership, part) == first->members->self;
+}
+
+uint32_t hr_core_backup_stored(struct hr_core *first, bool is_damaged, struct hr_now now, hr_backup_sink *put,
+                               void *user)
+{
+    uint8_t gaps[HR_PARTITIONS / 8] = {0};
+    uint32_t count = 0;
+    struct hr_le_writer out = hr_le_writer_of(first->backup->data, sizeof(first->backup->data));
+    for (uint32_t part = 0; part < HR_BACKUP_PARTS; part++) {
+        const bool has_part = is_stored(first, part);
+        for (struct hr_backup_cursor cursor = cursor_of(part); has_part && cursor.kind != HR_BACKUP_END; out.used = 0) {
+            const bool is_written = write_record(first, &cursor, &out, now);
+            hr_assert(is_written);
+            (void)is_written; /* nothing changes meanwhile */
+            put(user, (struct hr_span){(const char *)out.at, out.used});
+        }
+        if (part != HR_BACKUP_SETTINGS) {
+            const bool is_whole =
+                has_part && !is_damaged && (first->caps == NULL || hr_cap_backup_is_whole(first->caps, part));
+            gaps[part / 8] |= (uint8_t)(!is_whole << part % 8);
+            count += has_part;
+        }
+    }
+    const struct hr_span payload = {(const char *)gaps, sizeof(gaps)};
+    hr_backup_record_write(&out, &(struct hr_backup_record){HR_BACKUP_GAPS, HR_BACKUP_SETTINGS, 1, now.wall, payload});
+    put(user, (struct hr_span){(const char *)out.at, out.used});
+    return count;
 }

@@ -149,6 +149,7 @@ static bool import_payload(struct importing *i)
         return import_strict(i);
     case HR_BACKUP_ORIGIN:
     case HR_BACKUP_NAMES:
+    case HR_BACKUP_GAPS:
     case HR_BACKUP_END:
         break;
     }

@@ -1,6 +1,8 @@
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -22,6 +24,23 @@ bool hr_data_folder_make(struct hr_data_folder *folder, const struct hr_control 
         return true;
     }
     return hr_problem_errno(problem, folder->path, "cannot make the data folder");
+}
+
+int hr_data_folder_lock_to_read(struct hr_data_folder *folder, const char *path, struct hr_problem *problem)
+{
+    char lock[HR_CONFIG_PATH_BYTES_MAX + 32];
+    folder->is_read_only = true;
+    (void)snprintf(folder->path, sizeof(folder->path), "%s", path);
+    (void)snprintf(lock, sizeof(lock), "%s/store/headroom.lock", path);
+    int fd = open(lock, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        (void)hr_problem_errno(problem, lock, "cannot open the store");
+    } else if (flock(fd, LOCK_SH | LOCK_NB) != 0) {
+        (void)hr_problem_set(problem, path, "the store is open in another process: stop the node first");
+        (void)close(fd); /* it was only read */
+        return -1;
+    }
+    return fd;
 }
 
 bool hr_data_folder_open_store(const struct hr_data_folder *folder, struct hr_control *control,

@@ -267,8 +267,19 @@ static void commit_tidy(struct hr_restore *restore, uint64_t boot, const struct 
     }
 }
 
-bool hr_restore_counters(struct hr_restore *restore, uint64_t boot, const struct hr_hash_key *secret,
-                         struct hr_problem *ret_problem)
+/* Until this is stored, a crash would look like the clean stop before it. After a failure the worker tries again. */
+static void commit_run(const struct hr_restore *restore)
+{
+    const struct hr_control *control = restore->control;
+    uint64_t ticket;
+    const struct hr_store_batch *batch = hr_core_next_run_batch(control->cores[0], false, restore->now.steady, &ticket);
+    if (batch != NULL) {
+        enum hr_err err = hr_store_watch_commit(control->watch, control->store, HR_CONTROL_TICKETS, batch);
+        hr_core_run_saved(control->cores[0], err == HR_OK, restore->now.steady);
+    }
+}
+
+bool hr_restore_load(struct hr_restore *restore, struct hr_problem *ret_problem)
 {
     struct hr_control *control = restore->control;
     uint32_t laid_out_for;
@@ -284,19 +295,23 @@ bool hr_restore_counters(struct hr_restore *restore, uint64_t boot, const struct
                                              .cores = control->cores,
                                              .count = control->worker_count,
                                              .ticket = &control->ticket};
-    if (!load_kind(restore, HR_RECORD_LIMIT, visit_map_entry, "limit", ret_problem) ||
-        !load_kind(restore, HR_RECORD_LIST, visit_live, "list", ret_problem) ||
-        !load_kind(restore, HR_RECORD_OVERRIDE, visit_live, "override", ret_problem) ||
-        !load_kind(restore, HR_RECORD_SIGNAL, visit_live, "signal", ret_problem) ||
-        !load_kind(restore, HR_RECORD_MARK, visit_marks, "mark", ret_problem) ||
-        !load_kind(restore, HR_RECORD_JOURNAL, visit_journal, "journal", ret_problem) ||
-        !load_kind(restore, HR_RECORD_COUNTER, visit_counters, "counter", ret_problem) ||
-        !load_leases(restore, ret_problem) ||
-        !load_kind(restore, HR_RECORD_REPLY, visit_replies, "reply", ret_problem) ||
-        !load_kind(restore, HR_RECORD_OWNERSHIP, visit_ownership, "partition", ret_problem) ||
-        !load_kind(restore, HR_RECORD_CAP, visit_cap, "cap", ret_problem)) {
-        return false;
-    }
+    return load_kind(restore, HR_RECORD_LIMIT, visit_map_entry, "limit", ret_problem) &&
+           load_kind(restore, HR_RECORD_LIST, visit_live, "list", ret_problem) &&
+           load_kind(restore, HR_RECORD_OVERRIDE, visit_live, "override", ret_problem) &&
+           load_kind(restore, HR_RECORD_SIGNAL, visit_live, "signal", ret_problem) &&
+           load_kind(restore, HR_RECORD_MARK, visit_marks, "mark", ret_problem) &&
+           load_kind(restore, HR_RECORD_JOURNAL, visit_journal, "journal", ret_problem) &&
+           load_kind(restore, HR_RECORD_COUNTER, visit_counters, "counter", ret_problem) &&
+           load_leases(restore, ret_problem) &&
+           load_kind(restore, HR_RECORD_REPLY, visit_replies, "reply", ret_problem) &&
+           load_kind(restore, HR_RECORD_OWNERSHIP, visit_ownership, "partition", ret_problem) &&
+           load_kind(restore, HR_RECORD_CAP, visit_cap, "cap", ret_problem);
+}
+
+bool hr_restore_finish(struct hr_restore *restore, uint64_t boot, const struct hr_hash_key *secret,
+                       struct hr_problem *ret_problem)
+{
+    struct hr_control *control = restore->control;
     if ((restore->is_moved || restore->has_obsolete_caps) && !run_relayout(restore, ret_problem)) {
         return false;
     }
@@ -305,5 +320,6 @@ bool hr_restore_counters(struct hr_restore *restore, uint64_t boot, const struct
     }
     hr_core_end_restore(control->cores[0], control->damaged_records > 0, restore->now);
     commit_tidy(restore, boot, secret);
+    commit_run(restore);
     return true;
 }

@@ -32,6 +32,10 @@ struct hr_data_folder {
 
 bool hr_data_folder_make(struct hr_data_folder *folder, const struct hr_control *control, struct hr_problem *problem);
 
+/* In place of hr_data_folder_make, for a stopped node's folder. Returns a descriptor, which keeps the node from
+ * starting until it is closed. -1: there is no store, or the node runs. */
+int hr_data_folder_lock_to_read(struct hr_data_folder *folder, const char *path, struct hr_problem *problem);
+
 /* Sets control->store; done and user are those of hr_store_lmdb_options. */
 bool hr_data_folder_open_store(const struct hr_data_folder *folder, struct hr_control *control,
                                void (*done)(void *, const struct hr_store_result *, size_t), void *user,
@@ -182,10 +186,12 @@ void hr_restore_init(struct hr_restore *restore, struct hr_control *control, con
  * were changed at run time to the catalog. False: the store cannot be read, or the limits are not a valid set. */
 bool hr_restore_limits(struct hr_restore *restore, struct hr_problem *ret_problem);
 
-/* Fills the cores, which must have their limits, and stores this boot's records. False: the store cannot be read, or
- * cannot be laid out for this number of workers. */
-bool hr_restore_counters(struct hr_restore *restore, uint64_t boot, const struct hr_hash_key *secret,
-                         struct hr_problem *ret_problem);
+/* Fills the cores, which must have their limits, and writes nothing. False: the store cannot be read. */
+bool hr_restore_load(struct hr_restore *restore, struct hr_problem *ret_problem);
+
+/* Then stores this boot's records. False: the store cannot be laid out for this number of workers. */
+bool hr_restore_finish(struct hr_restore *restore, uint64_t boot, const struct hr_hash_key *secret,
+                       struct hr_problem *ret_problem);
 
 /* --- secret_mark.c ---
  * Secret mark: a fingerprint of the secret that a store's counter ids derive from.

@@ -523,10 +523,11 @@ bool hr_cover_next_record(struct hr_cover *cover, uint32_t place, uint32_t to, u
     bool is_new = row->message == 0 ? is_of_interest(cover, window) : has_changed(cover, &record, &row->sent);
     bool is_lost =
         row->message != 0 && !row->has_arrived && since > hr_cap_link_retry(context->links[to], context->times);
-    /* A peer without room for the counter drops its records, so one that an epoch waits for repeats them. */
+    /* A peer acknowledges and drops records if it has no room for the counter, or does not hold its partition yet. So a
+     * record is repeated while its units are unconfirmed, or an epoch waits for it. */
+    bool is_changing = window->epoch_done != cover->epoch || hr_cover_is_returning(cover);
     bool is_awaited = window->label == cover->when.label &&
-                      (window->epoch_done != cover->epoch || hr_cover_is_returning(cover)) &&
-                      (record.low != cover->epoch || record.asks || row->out != row->received);
+                      (row->out != row->received || (is_changing && (record.low != cover->epoch || record.asks)));
     bool is_old = (record.demand > 0 || is_awaited) && since > (is_awaited ? 1 : 30) * period_ns(cover, context->times);
     bool asks = cover->is_asking && window->label == cover->when.label;
     bool is_due = is_new && (since >= period_ns(cover, context->times) / 2 || record.out != row->sent.out ||

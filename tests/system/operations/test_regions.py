@@ -1,4 +1,7 @@
 """docs/operate/runbook/regions.md: a region is added to a lone one and retired again."""
+import itertools
+import tempfile
+
 import customers
 import deployment
 import region_steps
@@ -61,6 +64,33 @@ class Regions(deployment.Case):
         node.write(listen=alone, regions=None)
         node.systemctl("restart")
         people.count()
+
+    def test_a_strict_window_and_bucket_that_are_missing_while_the_last_region_restarts_keep_their_usage(self):
+        names = {"window": "fixed_window", "bucket": "token_bucket"}
+        both = customers.LIMITS + "".join(
+            f"  - {{name: {name}, key: [{name}], algorithm: {algorithm}, rate: 100/365d, scope: global}}\n"
+            for name, algorithm in names.items())
+        for size in (1, 2):  # from the node's own store, and by handover
+            with self.subTest(size=size), tempfile.TemporaryDirectory(dir=self.folder) as folder, \
+                    deployment.Deployment(folder, both, {"eu": size}) as where:
+                where.start()
+                people = customers.Customers(where)
+                region_steps.roll(where, runbook.blocks("regions", "Add a region")[0])
+                for name, cost in itertools.product(names, range(1, 9)):
+                    self.assertTrue(people.ask("eu", name, f"c{cost}", cost=10 * cost)["allowed"])
+                for node in where.nodes:
+                    node.put("limits.yaml", customers.LIMITS)
+                    node.systemctl("reload")
+                for _ in range(2):
+                    region_steps.roll(where, runbook.blocks("regions", "Retire a region")[2])
+                for node in where.nodes:
+                    node.put("limits.yaml", both)
+                    node.systemctl("reload")
+                for _ in range(2):
+                    for name, cost in itertools.product(names, range(9)):
+                        [row] = people.ask("eu", name, f"c{cost}", peek=True)["limits"]
+                        self.assertEqual(row["remaining"], 100 - 10 * cost, name)
+                    where.nodes[0].systemctl("restart")
 
     def test_config_check_says_what_a_second_region_will_refuse(self):
         many = "".join(f"  - {{name: n{i}, key: [k{i}], quota: 9/day, scope: global, durability: memory}}\n"

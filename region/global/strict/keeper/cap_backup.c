@@ -87,6 +87,12 @@ enum hr_cap_export hr_cap_backup_export(struct hr_cap_keeper *keeper, uint32_t p
     return at == 0 ? HR_CAP_EXPORT_DONE : HR_CAP_EXPORT_MORE;
 }
 
+bool hr_cap_backup_is_whole(const struct hr_cap_keeper *keeper, uint32_t partition)
+{
+    const struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
+    return (mark->trust == HR_CAP_TRUST_OWN || mark->trust == HR_CAP_TRUST_COPY) && mark->lost_at_ns == 0;
+}
+
 /* --- restore --- */
 
 bool hr_cap_backup_read(struct hr_le_reader *in, struct hr_cap_saved *ret_saved)
@@ -120,8 +126,7 @@ bool hr_cap_backup_is_ready(const struct hr_cap_keeper *keeper)
     return is_ready;
 }
 
-/* Moves a cached counter to the ledger, from which its next request loads it. A bucket must not be promoted. */
-static bool uncache(struct hr_cap_keeper *keeper, struct hr_allocation *allocation)
+bool hr_cap_uncache(struct hr_cap_keeper *keeper, struct hr_allocation *allocation)
 {
     if (allocation == NULL) {
         return true;
@@ -160,7 +165,7 @@ static enum hr_err restore_bucket(struct hr_cap_keeper *keeper, const struct hr_
         live->share.level = hr_min(live->share.level, theirs.level);
         return HR_OK;
     }
-    if (!uncache(keeper, live)) {
+    if (!hr_cap_uncache(keeper, live)) {
         return HR_E_FULL;
     }
     hr_allocation_reset(&ours, now);
@@ -226,7 +231,7 @@ static enum hr_err restore_window(struct hr_cap_keeper *keeper, const struct hr_
         (saved->units <= own.out_base && saved->used <= own.in_base)) {
         return HR_OK;
     }
-    if (!uncache(keeper, cached(keeper, saved->id, saved->limit))) {
+    if (!hr_cap_uncache(keeper, cached(keeper, saved->id, saved->limit))) {
         return HR_E_FULL;
     }
     struct hr_cover_snapshot window = read_window(keeper, saved);
@@ -306,7 +311,7 @@ bool hr_cap_backup_has_forfeited(const struct hr_cap_keeper *keeper, uint32_t pa
     return keeper->local.rules.count > 0 && keeper->partitions.marks[partition].lost_at_ns > since.ns;
 }
 
-static void reclaim_window(struct hr_cap_keeper *keeper, struct hr_cap_entry *entry)
+void hr_cap_reclaim_window(struct hr_cap_keeper *keeper, struct hr_cap_entry *entry)
 {
     struct hr_cover_snapshot window;
     hr_cap_ledger_read_window(&keeper->ledger, entry, &window);
@@ -333,13 +338,13 @@ void hr_cap_backup_reclaim(struct hr_cap_keeper *keeper, uint32_t partition, str
     keeper->caps->ownerships[partition].has_lost_log = false;
     while ((allocation = hr_limiter_next_in_group(hr_cap_limiter_of(keeper, partition), partition, allocation)) !=
            NULL) {
-        if (allocation->kind != HR_ALLOCATION_SHARE && !uncache(keeper, allocation)) {
+        if (allocation->kind != HR_ALLOCATION_SHARE && !hr_cap_uncache(keeper, allocation)) {
             hr_cap_partition_distrust(keeper, partition);
         }
     }
     while ((entry = hr_cap_ledger_next(&keeper->ledger, partition, entry)) != NULL) {
         if (entry->slot != HR_CAP_SLOT_BUCKET && !entry->is_over && !entry->is_local) {
-            reclaim_window(keeper, entry);
+            hr_cap_reclaim_window(keeper, entry);
         }
     }
 }

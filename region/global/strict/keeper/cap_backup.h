@@ -34,6 +34,9 @@ enum hr_cap_export { HR_CAP_EXPORT_MORE, HR_CAP_EXPORT_DONE, HR_CAP_EXPORT_STALE
 enum hr_cap_export hr_cap_backup_export(struct hr_cap_keeper *keeper, uint32_t partition, uint64_t *cursor,
                                         struct hr_le_writer *out, uint32_t *count, struct hr_now now);
 
+/* True if the partition's entries are all here, as owner or standby, and none were ever lost. */
+bool hr_cap_backup_is_whole(const struct hr_cap_keeper *keeper, uint32_t partition);
+
 /* Reads the next entry of a payload, after its log. False at the end, and if the reader has failed. */
 bool hr_cap_backup_read(struct hr_le_reader *in, struct hr_cap_saved *ret_saved);
 

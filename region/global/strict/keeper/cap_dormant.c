@@ -4,9 +4,6 @@
 #include "limiter/strict/allocations.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
-#define HOUR_S 3600
-#define BUCKET_KEPT_NS (31 * HR_S_PER_DAY * HR_NS_PER_S)
-
 static uint32_t *find_deleted(struct hr_cap_dormant *dormant, uint32_t number)
 {
     for (uint32_t i = 0; i < dormant->deleted_count && i < HR_CAP_RULES_MAX; i++) {
@@ -49,28 +46,13 @@ bool hr_cap_dormant_is_kept(struct hr_cap_keeper *keeper, uint32_t number)
            hr_cap_rules_find(&keeper->conversion.rules, number) == NULL;
 }
 
-/* True if the label is that of a current period of some quota, or of a current fixed window of whole hours or days.
- * An expired label may match by chance, as a week's does a window of seven days; its entry then stays a little longer.
- */
-static bool may_be_current(int64_t label, struct hr_wall now)
-{
-    enum hr_calendar_unit unit;
-    if (hr_missing_cap_unit(label, now, &unit)) {
-        return true;
-    }
-    int64_t now_s = now.ns / HR_NS_PER_S;
-    int64_t length_s = label > 0 ? now_s / label : 0;
-    length_s -= length_s % (length_s < 2 * HR_S_PER_DAY ? HOUR_S : HR_S_PER_DAY);
-    return length_s > 0 && length_s <= HR_PERIOD_NS_MAX / HR_NS_PER_S && now_s / length_s == label;
-}
-
 bool hr_cap_dormant_has_ended(struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry)
 {
     const struct hr_cap_ledger *ledger = &keeper->ledger;
     bool is_bucket = entry->slot == HR_CAP_SLOT_BUCKET;
-    if (is_bucket ? entry->is_local ||
-                        keeper->now.steady - hr_max(entry->bucket.exact.at, entry->bucket.floor.at) > BUCKET_KEPT_NS
-                  : !may_be_current(entry->window.label, keeper->now.wall)) {
+    if (is_bucket ? entry->is_local || keeper->now.steady - hr_max(entry->bucket.exact.at, entry->bucket.floor.at) >
+                                           HR_MISSING_CAP_BUCKET_NS
+                  : !hr_missing_cap_may_be_current(entry->window.label, keeper->now.wall)) {
         return true;
     }
     /* Admission does not count dormant entries (hr_cap_ledger_admits), but they take room in these two pools. */

@@ -109,6 +109,15 @@ size_t hr_cap_keeper_next_message(struct hr_cap_keeper *keeper, uint32_t partiti
 void hr_cap_keeper_apply(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message, struct hr_age age,
                          struct hr_now now);
 
+/* The same for the entries of a partition that this node lost in a failover. They end the new holder's forfeit. */
+#define HR_CAP_RETURN_TAG 'U'
+#define HR_CAP_RETURN_BYTES_MAX (HR_CAP_MESSAGE_BYTES_MAX + 32U)
+size_t hr_cap_keeper_next_return(struct hr_cap_keeper *keeper, uint32_t partition, uint64_t *cursor,
+                                 uint8_t out[HR_CAP_RETURN_BYTES_MAX], struct hr_now now);
+
+/* The number of this node's partitions in which the region has forfeited its share of a current window. */
+uint32_t hr_cap_keeper_forfeited(const struct hr_cap_keeper *keeper);
+
 /* True if the first byte of a transfer message is one of the keeper's tags. */
 bool hr_cap_keeper_is_message(struct hr_span bytes);
 
@@ -133,6 +142,9 @@ void hr_cap_lone_restore(const struct hr_cap_lone_source *source, const struct h
 /* Publishes an operator's declaration that all nodes of a region have stopped. HR_E_NOT_FOUND if the region is unknown
  * or this one. HR_E_FULL if the replicated map is full. */
 HR_MUST enum hr_err hr_cap_keeper_remove_region(struct hr_cap_keeper *keeper, struct hr_span region, struct hr_now now);
+
+/* The entries here may be outdated. Each partition is taken over as if they were lost, and so forfeits its windows. */
+void hr_cap_keeper_distrust_all(struct hr_cap_keeper *keeper, struct hr_now now);
 
 /* A bit for each removed region. */
 uint32_t hr_cap_keeper_removed(const struct hr_cap_keeper *keeper);

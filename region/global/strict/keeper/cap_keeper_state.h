@@ -7,6 +7,7 @@
  *   cap_convert.c    a limit that changes between strict and loose
  *   cap_lone.c       counters that come from, or go to, a node that knows no other region
  *   cap_partition.c  taking over and giving up a partition
+ *   cap_return.c     the entries of a failed owner that returns; forfeits
  *   cap_sweep.c      expiry of entries
  *   cap_dormant.c    entries whose limit is not in force
  *   cap_status.c     status and metrics
@@ -31,21 +32,25 @@
  * begun, and its buckets start empty. */
 enum hr_cap_trust {
     HR_CAP_TRUST_NONE,
-    HR_CAP_TRUST_COPY, /* complete: received from the owner */
-    HR_CAP_TRUST_OWN,  /* complete, unless another node has owned the partition since `epoch` */
+    HR_CAP_TRUST_COPY,   /* complete: received from the owner */
+    HR_CAP_TRUST_OWN,    /* complete, unless another node has owned the partition since `epoch` */
+    HR_CAP_TRUST_FORMER, /* complete up to the failover that ended `epoch`; kept only for the new holder */
 };
 
 struct hr_cap_mark {
-    uint8_t trust;          /* enum hr_cap_trust */
-    bool is_coming;         /* a complete copy is being received */
-    bool has_floors;        /* the sender of the copy logs buckets; at start: the store has them */
-    bool is_storing;        /* taken over, and not completely stored on this node yet */
-    bool is_origin_pending; /* it is not known yet whether the region is new or has lost its stores */
-    bool is_founded;        /* this node is its first owner under this cluster id */
-    bool has_cells;         /* the limiter still has its counters as a lone node kept them */
-    uint32_t epoch;         /* OWN: of the partition's assignment (region/view/partition_map.h) */
-    uint64_t log;           /* the boot of windows without rows */
-    int64_t lost_at_ns;     /* Unix time; usage before it may be lost; 0: none is */
+    uint8_t trust;             /* enum hr_cap_trust */
+    bool is_coming;            /* a complete copy is being received */
+    bool has_floors;           /* the sender of the copy logs buckets; at start: the store has them */
+    bool is_storing;           /* taken over, and not completely stored on this node yet */
+    bool is_origin_pending;    /* it is not known yet whether the region is new or has lost its stores */
+    bool is_founded;           /* this node is its first owner under this cluster id */
+    bool has_cells;            /* the limiter still has its counters as a lone node kept them */
+    uint32_t epoch;            /* OWN: of the partition's assignment (region/view/partition_map.h) */
+    uint64_t log;              /* the boot of windows without rows */
+    int64_t lost_at_ns;        /* Unix time; usage before it may be lost; 0: none is */
+    int64_t stored_lost_at_ns; /* the store keeps this value until it has the entries that ended the forfeit; or 0 */
+    uint32_t lost_epoch;       /* the owner in this epoch has all that was lost; 0: none is known to */
+    uint32_t return_count;     /* messages of that owner, sent or received without a gap */
 
     /* A logged bucket without an entry has not been spent or lent since then. HR_CAP_LONG_AGO: ever. INT64_MAX:
      * unknown. */
@@ -76,6 +81,8 @@ struct hr_cap_past {
 struct hr_cap_partitions {
     uint8_t holding[HR_PARTITIONS]; /* enum hr_holding, as last passed to the caps */
     struct hr_cap_mark marks[HR_PARTITIONS];
+    uint32_t forfeited;      /* see hr_cap_keeper_forfeited */
+    hr_ns count_at;          /* time of their next count */
     uint64_t map_version;    /* at the last tick */
     uint64_t ownership_hash; /* of the ownership counts at the last scan of all partitions */
     hr_ns walk_at;           /* time of the next scan, even if that hash is unchanged */
@@ -317,6 +324,9 @@ static inline uint64_t hr_cap_next_log(const struct hr_cap_keeper *keeper)
 /* Applies any change in the ownership of a partition, or of all. */
 void hr_cap_partition_sync(struct hr_cap_keeper *keeper, uint32_t partition);
 void hr_cap_partitions_sync(struct hr_cap_keeper *keeper);
+/* Stops spending in a held partition, and takes it over from its mark and the ledger. */
+void hr_cap_partition_disown(struct hr_cap_keeper *keeper, uint32_t partition);
+void hr_cap_partition_own(struct hr_cap_keeper *keeper, uint32_t partition);
 /* Demotes every counter, and takes each owned partition over again from the ledger. */
 void hr_cap_partitions_reload(struct hr_cap_keeper *keeper);
 /* Writes a cached counter that is not promoted back to the ledger, before it is freed or reset. False if there is no
@@ -330,6 +340,15 @@ void hr_cap_partition_distrust(struct hr_cap_keeper *keeper, uint32_t partition)
 
 /* Call it when the region's origin becomes known. */
 void hr_cap_partitions_resolve_origin(struct hr_cap_keeper *keeper);
+
+/* cap_backup.c. uncache moves a cached counter, or NULL, to the ledger, from which its next request loads it. A bucket
+ * must not be promoted. False if there is no room. reclaim_window ends the forfeit of a window that is not cached. */
+bool hr_cap_uncache(struct hr_cap_keeper *keeper, struct hr_allocation *allocation);
+void hr_cap_reclaim_window(struct hr_cap_keeper *keeper, struct hr_cap_entry *entry);
+
+/* cap_return.c */
+void hr_cap_return_receive(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message, struct hr_age age);
+void hr_cap_count_forfeits(struct hr_cap_keeper *keeper);
 
 /* cap_dormant.c. Call load while `local` still has the previous rules. The others are for a limit that is gone. */
 void hr_cap_dormant_load(struct hr_cap_keeper *keeper, const struct hr_limit_set *set);

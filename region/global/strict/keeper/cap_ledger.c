@@ -185,7 +185,8 @@ bool hr_cap_needs_rows(const struct hr_cover_snapshot *snapshot)
     bool needs = snapshot->lost != 0 || snapshot->spent_elsewhere != 0;
     for (uint32_t k = 0; k < snapshot->count; k++) {
         const struct hr_cover_snapshot_row *row = &snapshot->rows[k];
-        needs |= row->out != 0 || row->out_base != 0 || row->in != 0 || row->in_base != 0;
+        needs |= row->out != 0 || row->out_base != 0 || row->in != 0 || row->in_base != 0 ||
+                 row->boot >= HR_CAP_BOOT_RETURNED;
     }
     return needs;
 }

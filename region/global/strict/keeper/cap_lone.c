@@ -156,11 +156,18 @@ static void set_cell(const struct hr_cap_lone_source *source, const struct hr_lo
 {
     struct hr_limiter *limiter = source->limiters[hr_slice_of(hr_partition_of(usage->id), source->worker_count)];
     struct hr_counter_snapshot snapshot;
-    if (!hr_lone_set(limiter, usage, !source->is_stored, now) && hr_missing_cap_snapshot(usage, now, &snapshot)) {
-        const struct hr_arrival arrival = {source->is_stored ? HR_FROM_STORE : HR_FROM_HANDOVER, age,
-                                           .counter = &snapshot};
-        enum hr_err err = hr_limiter_receive(limiter, &arrival, now);
-        (void)err;
+    if (hr_lone_set(limiter, usage, !source->is_stored, now)) {
+        return;
+    }
+    struct hr_lone_usage written = *usage; /* the arrival adds the age of the record */
+    written.age_ns = hr_max(0, usage->age_ns - hr_age_ns(age));
+    for (uint32_t form = 0; form < HR_MISSING_CAP_FORMS; form++) {
+        if (hr_missing_cap_snapshot(&written, form, now, &snapshot)) {
+            const struct hr_arrival arrival = {source->is_stored ? HR_FROM_STORE : HR_FROM_HANDOVER, age,
+                                               .counter = &snapshot};
+            enum hr_err err = hr_limiter_receive(limiter, &arrival, now);
+            (void)err;
+        }
     }
 }
 

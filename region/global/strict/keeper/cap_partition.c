@@ -18,8 +18,9 @@ static bool is_trusted(const struct hr_cap_mark *mark, uint32_t epoch)
 
 /* The node that creates a region's first partition map owns all partitions, without history. A region of one node keeps
  * that map, so there a mark from an earlier start shows that history exists. */
-static struct hr_cap_mark fresh_mark(const struct hr_cap_keeper *keeper, const struct hr_cap_mark *old)
+static struct hr_cap_mark fresh_mark(const struct hr_cap_keeper *keeper, uint32_t partition)
 {
+    const struct hr_cap_mark *old = &keeper->partitions.marks[partition];
     bool has_past = old->log != 0 && keeper->past.origin != HR_CAP_ORIGIN_UNKNOWN;
     bool is_founded = !has_past && hr_ownership_counts(keeper->config.ownership, keeper->now.steady).version == 1;
     return (struct hr_cap_mark){
@@ -27,6 +28,7 @@ static struct hr_cap_mark fresh_mark(const struct hr_cap_keeper *keeper, const s
         .is_origin_pending = is_founded && keeper->past.origin != HR_CAP_ORIGIN_OLD,
         .is_founded = is_founded,
         .lost_at_ns = hr_max(1, keeper->now.wall.ns),
+        .lost_epoch = hr_ownership_failed_epoch(keeper->config.ownership, partition),
         .logged_since = keeper->now.steady,
     };
 }
@@ -35,7 +37,9 @@ static struct hr_cap_mark fresh_mark(const struct hr_cap_keeper *keeper, const s
  * outdated unless that owner handed it over. */
 static void take_over_bucket(struct hr_cap_keeper *keeper, struct hr_cap_entry *entry, bool is_handed_over)
 {
-    entry->is_local = !hr_cap_bucket_is_logged(keeper, entry->limit);
+    if (hr_cap_rules_find(&keeper->local.rules, entry->limit) != NULL) { /* a dormant one stays as it is */
+        entry->is_local = !hr_cap_bucket_is_logged(keeper, entry->limit);
+    }
     if (entry->is_local && !is_handed_over) {
         hr_cap_ledger_end(&keeper->ledger, entry);
     } else if (entry->bucket.floor.at > keeper->now.steady) {
@@ -117,7 +121,7 @@ static bool own_in_caps(struct hr_cap_keeper *keeper, uint32_t partition)
 }
 
 /* Takes over a partition: updates its mark and passes its history to the caps. */
-static void own(struct hr_cap_keeper *keeper, uint32_t partition)
+void hr_cap_partition_own(struct hr_cap_keeper *keeper, uint32_t partition)
 {
     struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
     uint32_t epoch = hr_ownership_epoch(keeper->config.ownership, partition);
@@ -126,7 +130,7 @@ static void own(struct hr_cap_keeper *keeper, uint32_t partition)
         hr_cap_lone_trust(keeper, partition, HR_CAP_TRUST_COPY); /* an older lone node does not say that it is one */
     } else if (!is_trusted(mark, epoch)) {
         hr_cap_ledger_end_partition(&keeper->ledger, partition);
-        *mark = fresh_mark(keeper, mark);
+        *mark = fresh_mark(keeper, partition);
     }
     bool was_own = mark->trust == HR_CAP_TRUST_OWN;
     mark->trust = HR_CAP_TRUST_OWN;
@@ -189,7 +193,7 @@ static bool trim(struct hr_cap_entry *entry)
 }
 
 /* Stops spending and lending in the partition. Afterwards the ledger has the exact usage of its counters. */
-static void disown(struct hr_cap_keeper *keeper, uint32_t partition)
+void hr_cap_partition_disown(struct hr_cap_keeper *keeper, uint32_t partition)
 {
     hr_assert(keeper->partitions.holding[partition] == HR_HOLDING);
     struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
@@ -210,8 +214,8 @@ void hr_cap_partitions_resolve_origin(struct hr_cap_keeper *keeper)
 {
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         if (keeper->partitions.marks[p].is_origin_pending && keeper->partitions.holding[p] == HR_HOLDING) {
-            disown(keeper, p);
-            own(keeper, p);
+            hr_cap_partition_disown(keeper, p);
+            hr_cap_partition_own(keeper, p);
         } else if (keeper->partitions.marks[p].is_origin_pending) {
             resolve_origin(keeper, p);
         }
@@ -219,7 +223,8 @@ void hr_cap_partitions_resolve_origin(struct hr_cap_keeper *keeper)
     keeper->store.marks.is_unsaved = true;
 }
 
-/* A copy is trusted only while this node is the standby, is becoming it, or has to pass the copy on. */
+/* A copy is trusted only while this node is the standby, is becoming it, or has to pass the copy on. A former
+ * owner's entries stay until the new holder has them. */
 static void review_copy(struct hr_cap_keeper *keeper, uint32_t partition)
 {
     struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
@@ -230,6 +235,10 @@ static void review_copy(struct hr_cap_keeper *keeper, uint32_t partition)
     const struct hr_cap_entry *first = hr_cap_ledger_next(&keeper->ledger, partition, NULL);
     bool has_any = mark->trust != HR_CAP_TRUST_NONE || mark->is_coming || (first != NULL && !first->is_over);
     is_close |= mark->trust != HR_CAP_TRUST_OWN && hr_ownership_source(ownership, partition) == self;
+    if (mark->trust == HR_CAP_TRUST_FORMER) {
+        is_close = hr_ownership_is_merging(ownership, partition, &(uint32_t){0});
+        keeper->store.marks.is_unsaved |= !is_close;
+    }
     if (has_any && !is_close && hr_ownership_cluster_id(ownership) != 0) {
         keeper->store.marks.is_unsaved |= mark->trust == HR_CAP_TRUST_OWN;
         mark->trust = HR_CAP_TRUST_NONE;
@@ -240,14 +249,20 @@ static void review_copy(struct hr_cap_keeper *keeper, uint32_t partition)
 
 static void lose(struct hr_cap_keeper *keeper, uint32_t partition, enum hr_holding holding)
 {
+    struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
     if (keeper->partitions.holding[partition] == HR_HOLDING) {
-        disown(keeper, partition);
+        hr_cap_partition_disown(keeper, partition);
     }
-    if (holding == HR_HOLDING_NOT) {
-        keeper->partitions.marks[partition].is_founded = false;
-        keeper->partitions.marks[partition].trust = HR_CAP_TRUST_NONE;
+    if (holding != HR_HOLDING_NOT) {
+        return;
+    }
+    bool is_former =
+        mark->trust == HR_CAP_TRUST_OWN && hr_ownership_is_merging(keeper->config.ownership, partition, &mark->epoch);
+    mark->is_founded = false;
+    mark->trust = is_former ? HR_CAP_TRUST_FORMER : HR_CAP_TRUST_NONE;
+    keeper->store.marks.is_unsaved = true;
+    if (!is_former) {
         hr_cap_ledger_end_partition(&keeper->ledger, partition);
-        keeper->store.marks.is_unsaved = true;
     }
 }
 
@@ -270,7 +285,7 @@ void hr_cap_partition_sync(struct hr_cap_keeper *keeper, uint32_t partition)
         if (keeper->partitions.holding[partition] == HR_HOLDING_GIVING) { /* the handover was cancelled */
             mark->epoch = mark->buckets_epoch = hr_ownership_epoch(ownership, partition);
         }
-        own(keeper, partition);
+        hr_cap_partition_own(keeper, partition);
     } else {
         lose(keeper, partition, holding);
     }
@@ -295,13 +310,23 @@ void hr_cap_partitions_sync(struct hr_cap_keeper *keeper)
     }
 }
 
+void hr_cap_keeper_distrust_all(struct hr_cap_keeper *keeper, struct hr_now now)
+{
+    keeper->now = now;
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        lose(keeper, p, HR_HOLDING_NOT);
+        keeper->partitions.holding[p] = HR_HOLDING_NOT;
+        hr_cap_partition_sync(keeper, p);
+    }
+}
+
 void hr_cap_partitions_reload(struct hr_cap_keeper *keeper)
 {
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         if (keeper->partitions.holding[p] == HR_HOLDING) {
             keeper->partitions.marks[p].is_founded = false;
-            disown(keeper, p);
-            own(keeper, p);
+            hr_cap_partition_disown(keeper, p);
+            hr_cap_partition_own(keeper, p);
         }
     }
 }

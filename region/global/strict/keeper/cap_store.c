@@ -10,6 +10,7 @@
 #define KEY_MARKS 'a'
 #define KEY_UPTIME 'c' /* hr_cap_uptime_ns of the last batch */
 #define KEY_SINCE 'd'  /* uptime 8, then each partition's logged_since as an offset 8 */
+#define KEY_LOST 'e'   /* each partition's lost_epoch 4; absent if all are 0 */
 #define KEY_ENTRY 'i'  /* id 16, limit 4, slot 1; receipts have one more byte */
 #define KEY_RULES 'r'
 #define KEY_REWEIGHED 'w' /* hr_cap_reweighed: the uptime at `at` 8, epoch 4, self 1, rules */
@@ -20,6 +21,7 @@
 #define MARK_OWN 1U
 #define MARK_ORIGIN_PENDING 2U
 #define MARK_FLOORS 4U /* slow buckets are logged */
+#define MARK_FORMER 8U
 
 /* Room for an entry's two records, and for the uptime at the end of the batch. */
 #define ENTRY_ROOM_BYTES (2 * HR_CAP_SNAPSHOT_BYTES_MAX + 512)
@@ -131,7 +133,8 @@ static bool put_partition(struct hr_cap_keeper *keeper, struct hr_store_batch *b
     }
     hr_cap_ledger_reap(&keeper->ledger, partition);
     hr_cap_ledger_set_backlog(&keeper->ledger, partition, false);
-    keeper->store.may_be_stored |= keeper->partitions.marks[partition].is_storing;
+    keeper->store.may_be_stored |=
+        keeper->partitions.marks[partition].is_storing || keeper->partitions.marks[partition].stored_lost_at_ns != 0;
     return true;
 }
 
@@ -141,7 +144,8 @@ static void put_backlog(struct hr_cap_keeper *keeper, struct hr_store_batch *bat
     for (uint32_t i = 0; i < HR_PARTITIONS && keeper->ledger.backlog_count > 0; i++, keeper->store.next_backlog++) {
         uint32_t p = keeper->store.next_backlog % HR_PARTITIONS;
         bool is_wanted =
-            keeper->ledger.partitions[p].has_backlog && (!is_late || keeper->partitions.marks[p].is_storing);
+            keeper->ledger.partitions[p].has_backlog &&
+            (!is_late || keeper->partitions.marks[p].is_storing || keeper->partitions.marks[p].stored_lost_at_ns != 0);
         if (is_wanted && !put_partition(keeper, batch, p)) {
             return;
         }
@@ -156,11 +160,13 @@ static size_t encode_marks(const struct hr_cap_keeper *keeper, uint32_t half, ui
     for (uint32_t p = half * MARKS_PER_RECORD; p < (half + 1) * MARKS_PER_RECORD; p++) {
         const struct hr_cap_mark *mark = &keeper->partitions.marks[p];
         bool is_own = mark->trust == HR_CAP_TRUST_OWN && !mark->is_storing;
-        hr_le_write_u8(&writer, (uint8_t)((is_own ? MARK_OWN | MARK_FLOORS : 0) |
-                                          (mark->is_origin_pending ? MARK_ORIGIN_PENDING : 0)));
+        bool is_former = mark->trust == HR_CAP_TRUST_FORMER && !mark->is_storing;
+        hr_le_write_u8(&writer,
+                       (uint8_t)((is_own ? MARK_OWN | MARK_FLOORS : 0) | (is_former ? MARK_FORMER | MARK_FLOORS : 0) |
+                                 (mark->is_origin_pending ? MARK_ORIGIN_PENDING : 0)));
         hr_le_write_u32(&writer, mark->epoch);
         hr_le_write_u64(&writer, mark->log);
-        hr_le_write_i64(&writer, mark->lost_at_ns);
+        hr_le_write_i64(&writer, hr_max(mark->lost_at_ns, mark->stored_lost_at_ns));
     }
     return writer.used;
 }
@@ -170,9 +176,25 @@ static size_t encode_since(const struct hr_cap_keeper *keeper, uint8_t *out)
     struct hr_le_writer writer = hr_le_writer_of(out, HR_RECORD_PAYLOAD_BYTES_MAX);
     hr_le_write_i64(&writer, hr_cap_uptime_ns(keeper));
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        hr_le_write_i64(&writer, hr_cap_offset_of(keeper->partitions.marks[p].logged_since, keeper->now.steady));
+        const struct hr_cap_mark *mark = &keeper->partitions.marks[p];
+        hr_ns since = mark->stored_lost_at_ns != 0 ? INT64_MAX : mark->logged_since;
+        hr_le_write_i64(&writer, hr_cap_offset_of(since, keeper->now.steady));
     }
     return writer.used;
+}
+
+static bool put_lost_epochs(struct hr_cap_keeper *keeper, struct hr_store_batch *batch)
+{
+    const struct hr_store_key key = key_of_part(KEY_LOST, 0);
+    struct hr_le_writer writer = hr_le_writer_of(keeper->store.bytes, HR_RECORD_PAYLOAD_BYTES_MAX);
+    uint32_t any = 0;
+    for (const struct hr_cap_mark *mark = keeper->partitions.marks; mark < keeper->partitions.marks + HR_PARTITIONS;
+         mark++) {
+        bool is_awaited = mark->trust != HR_CAP_TRUST_NONE && mark->lost_at_ns != 0 && mark->stored_lost_at_ns == 0;
+        hr_le_write_u32(&writer, is_awaited ? mark->lost_epoch : 0);
+        any |= is_awaited ? mark->lost_epoch : 0;
+    }
+    return any != 0 ? put(batch, &key, keeper->store.bytes, writer.used) : hr_batch_delete(batch, &key) == HR_OK;
 }
 
 static size_t encode_regions(const struct hr_cap_keeper *keeper, uint8_t *out)
@@ -194,7 +216,8 @@ static void put_marks(struct hr_cap_keeper *keeper, struct hr_store_batch *batch
     struct hr_store_key key = key_of_part(KEY_REGIONS, 0);
     bool is_put = put(batch, &key, store->bytes, encode_regions(keeper, store->bytes));
     key = key_of_part(KEY_SINCE, 0);
-    is_put = is_put && put(batch, &key, store->bytes, encode_since(keeper, store->bytes));
+    is_put =
+        is_put && put(batch, &key, store->bytes, encode_since(keeper, store->bytes)) && put_lost_epochs(keeper, batch);
     for (uint32_t half = 0; half < MARK_HALVES && is_put; half++) {
         key = key_of_part(KEY_MARKS, (uint8_t)half);
         is_put = put(batch, &key, store->bytes, encode_marks(keeper, half, store->bytes));
@@ -279,8 +302,10 @@ static void finish_entry_writes(struct hr_cap_keeper *keeper, bool is_durable)
     }
     store->writing_count = 0;
     for (uint32_t p = 0; store->may_be_stored && p < HR_PARTITIONS; p++) {
-        if (keeper->partitions.marks[p].is_storing && !keeper->ledger.partitions[p].has_backlog) {
-            keeper->partitions.marks[p].is_storing = false;
+        struct hr_cap_mark *mark = &keeper->partitions.marks[p];
+        if ((mark->is_storing || mark->stored_lost_at_ns != 0) && !keeper->ledger.partitions[p].has_backlog) {
+            mark->is_storing = false;
+            mark->stored_lost_at_ns = 0;
             store->marks.is_unsaved = true;
         }
     }
@@ -363,7 +388,9 @@ static enum hr_err restore_marks(struct hr_cap_keeper *keeper, uint32_t half, st
     for (uint32_t p = half * MARKS_PER_RECORD; p < (half + 1) * MARKS_PER_RECORD; p++) {
         struct hr_cap_mark *mark = &keeper->partitions.marks[p];
         uint8_t flags = hr_le_read_u8(reader);
-        mark->trust = flags & MARK_OWN ? HR_CAP_TRUST_OWN : HR_CAP_TRUST_NONE;
+        mark->trust = flags & MARK_OWN      ? HR_CAP_TRUST_OWN
+                      : flags & MARK_FORMER ? HR_CAP_TRUST_FORMER
+                                            : HR_CAP_TRUST_NONE;
         mark->is_origin_pending = (flags & MARK_ORIGIN_PENDING) != 0;
         mark->has_floors = (flags & MARK_FLOORS) != 0;
         mark->logged_since = INT64_MAX;
@@ -440,6 +467,17 @@ static enum hr_err restore_since(struct hr_cap_keeper *keeper, struct hr_le_read
     return HR_OK;
 }
 
+static enum hr_err restore_lost_epochs(struct hr_cap_keeper *keeper, struct hr_le_reader *reader)
+{
+    if (reader->bytes != sizeof(uint32_t) * HR_PARTITIONS) {
+        return HR_E_CORRUPT;
+    }
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        keeper->partitions.marks[p].lost_epoch = hr_le_read_u32(reader);
+    }
+    return HR_OK;
+}
+
 static enum hr_err restore_entry(struct hr_cap_keeper *keeper, const struct hr_record *record)
 {
     if (record->key.bytes < ENTRY_KEY_BYTES) {
@@ -454,7 +492,8 @@ static enum hr_err restore_entry(struct hr_cap_keeper *keeper, const struct hr_r
     if (err == HR_E_FULL || err == HR_E_CORRUPT) {
         hr_cap_partition_distrust(keeper, partition);
     }
-    if (err == HR_OK && (mark->trust != HR_CAP_TRUST_OWN || (entry->slot == HR_CAP_SLOT_BUCKET && !mark->has_floors))) {
+    if (err == HR_OK &&
+        (mark->trust == HR_CAP_TRUST_NONE || (entry->slot == HR_CAP_SLOT_BUCKET && !mark->has_floors))) {
         /* receipts that follow will not find the ended entry */
         entry->has_stored_receipts = entry->slot != HR_CAP_SLOT_BUCKET;
         hr_cap_ledger_end(&keeper->ledger, entry);
@@ -478,6 +517,8 @@ enum hr_err hr_cap_keeper_restore(struct hr_cap_keeper *keeper, const struct hr_
         return restore_uptime(keeper, &reader);
     case KEY_SINCE:
         return restore_since(keeper, &reader);
+    case KEY_LOST:
+        return restore_lost_epochs(keeper, &reader);
     case KEY_ENTRY:
         return restore_entry(keeper, record);
     case KEY_RULES:

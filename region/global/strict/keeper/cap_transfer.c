@@ -4,7 +4,7 @@
  *    floors   TAG_FLOORS 1, logged_since 8 and buckets_since 8 as offsets; buckets follow as floors. From protocol
  * level 3, after a change of weights, then hr_cap_reweighed: epoch 4, its time as an offset 8, self 1, the weights
  *    entries  see cap_snapshots.h; later also each entry that is saved
- *    end      TAG_END 1: the copy is complete
+ *    end      TAG_END 1: the copy is complete. Then lost_epoch 4, which older nodes neither send nor read
  *
  * A node without a keeper sends only HR_CAP_LONE_TAG 1: its counters have all usage (cap_lone.c).
  *
@@ -251,7 +251,8 @@ static size_t write_step(struct hr_cap_keeper *keeper, uint32_t partition, struc
             gives_buckets(keeper, partition) && hr_region_level(keeper->config.members) < HR_LEVEL_CAP_FLOORS;
         return write_begin(keeper, partition, out);
     }
-    if (keeper->partitions.marks[partition].trust == HR_CAP_TRUST_NONE) {
+    const struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
+    if (mark->trust == HR_CAP_TRUST_NONE || mark->trust == HR_CAP_TRUST_FORMER) {
         at->step = STEP_DONE; /* without TAG_END the receiver trusts nothing */
         return 0;
     }
@@ -263,8 +264,10 @@ static size_t write_step(struct hr_cap_keeper *keeper, uint32_t partition, struc
         return write_entry(keeper, partition, at, out);
     }
     at->step = STEP_DONE;
-    out[0] = TAG_END;
-    return 1;
+    struct hr_le_writer writer = hr_le_writer_of(out, HR_CAP_MESSAGE_BYTES_MAX);
+    hr_le_write_u8(&writer, TAG_END);
+    hr_le_write_u32(&writer, mark->lost_epoch);
+    return writer.used;
 }
 
 size_t hr_cap_keeper_next_message(struct hr_cap_keeper *keeper, uint32_t partition, uint64_t *cursor,
@@ -284,8 +287,9 @@ size_t hr_cap_keeper_next_message(struct hr_cap_keeper *keeper, uint32_t partiti
 
 bool hr_cap_keeper_is_message(struct hr_span bytes)
 {
-    static const char tags[] = {TAG_BEGIN,           TAG_FLOORS,       TAG_END,          HR_CAP_SNAPSHOT_TAG,
-                                HR_CAP_RECEIPTS_TAG, HR_CAP_FLOOR_TAG, HR_CAP_SHARE_TAG, HR_CAP_LONE_TAG};
+    static const char tags[] = {TAG_BEGIN,           TAG_FLOORS,          TAG_END,
+                                HR_CAP_SNAPSHOT_TAG, HR_CAP_RECEIPTS_TAG, HR_CAP_FLOOR_TAG,
+                                HR_CAP_SHARE_TAG,    HR_CAP_LONE_TAG,     HR_CAP_RETURN_TAG};
     return bytes.bytes > 0 && memchr(tags, bytes.at[0], sizeof(tags)) != NULL;
 }
 
@@ -380,6 +384,7 @@ static bool take(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_spa
     case TAG_END:
         mark->trust = mark->is_coming ? HR_CAP_TRUST_COPY : HR_CAP_TRUST_NONE;
         mark->is_coming = false;
+        mark->lost_epoch = hr_le_read_u32(&reader); /* 0 if it is missing */
         return true;
     default: {
         enum hr_err err = hr_cap_entry_apply(keeper, partition, message, age, false, &entry);
@@ -393,6 +398,14 @@ void hr_cap_keeper_apply(struct hr_cap_keeper *keeper, uint32_t partition, struc
 {
     keeper->now = now;
     hr_cap_partition_sync(keeper, partition);
+    if (message.bytes > 0 && message.at[0] == HR_CAP_RETURN_TAG) {
+        hr_cap_return_receive(keeper, partition, message, age);
+        return;
+    }
+    if (keeper->partitions.marks[partition].trust == HR_CAP_TRUST_FORMER) { /* the new holder's entries replace them */
+        hr_cap_partition_distrust(keeper, partition);
+        hr_cap_ledger_end_partition(&keeper->ledger, partition);
+    }
     /* Messages about a partition that this node holds are outdated. */
     if (keeper->partitions.holding[partition] == HR_HOLDING_NOT && !take(keeper, partition, message, age)) {
         hr_cap_partition_distrust(keeper, partition);

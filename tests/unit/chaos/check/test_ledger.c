@@ -117,7 +117,7 @@ static uint64_t violations(const struct fixture *fixture)
     return count;
 }
 
-enum judgement { RIGHT, WRONG, SKIPPED, KNOWN };
+enum judgement { RIGHT, WRONG, SKIPPED };
 
 /* told is NULL for a call without an answer. */
 static enum judgement call_as(struct fixture *fixture, struct hr_bounds_query query,
@@ -157,26 +157,13 @@ static void assert_left(struct fixture *fixture, uint64_t least, uint64_t most)
     }
 }
 
-static uint64_t known_results(const struct fixture *fixture)
-{
-    uint64_t count = 0;
-    for (enum hr_known_failure known = 0; known < HR_KNOWN_COUNT; known++) {
-        count += hr_checker_known(fixture->checker)[known].violated;
-    }
-    return count;
-}
-
 static enum judgement bill_as(struct fixture *fixture, struct hr_ledger_usage usage)
 {
     const struct hr_bounds_query query = query_of(fixture, 1);
     const struct hr_verdict *verdict = &hr_checker_verdicts(fixture->checker)[HR_CHECK_USAGE], before = *verdict;
-    uint64_t known = known_results(fixture);
     assert_true(hr_ledger_is_settled(fixture->ledger));
     hr_ledger_judge_usage(fixture->ledger, &query, &fixture->touch, &usage);
-    return verdict->violated > before.violated ? WRONG
-           : known_results(fixture) > known    ? KNOWN
-           : verdict->skipped > before.skipped ? SKIPPED
-                                               : RIGHT;
+    return verdict->violated > before.violated ? WRONG : verdict->skipped > before.skipped ? SKIPPED : RIGHT;
 }
 
 static enum judgement bill(struct fixture *fixture, uint64_t used, uint64_t previous)

@@ -105,10 +105,10 @@ static void no_batch_is_acknowledged_while_the_disks_hang(void **state)
     assert_int_equal(ended.counts.syncs_failed + ended.counts.batches_lost, 0);
 }
 
-static void nodes_decide_by_a_wrong_limits_file(void **state)
+static void only_a_restarted_node_decides_by_a_wrong_limits_file(void **state)
 {
     (void)state;
-    assert_true(run(SPENT, "15s 20s limits-missing eu-1").faults.wrongly_admitted > 100);
+    assert_int_equal(run(SPENT, "15s 20s limits-missing eu-1").faults.wrongly_admitted, 0);
     assert_true(
         run("limits: [{name: q, key: user, quota: 1000/month}]", "15s 20s limits-lower eu").faults.wrongly_denied >
         100);
@@ -133,7 +133,7 @@ int main(void)
         cmocka_unit_test(a_dead_flow_ends_when_its_sender_restarts),
         cmocka_unit_test(congestion_makes_owners_late_and_loses_nothing_that_fits_the_queue),
         cmocka_unit_test(no_batch_is_acknowledged_while_the_disks_hang),
-        cmocka_unit_test(nodes_decide_by_a_wrong_limits_file),
+        cmocka_unit_test(only_a_restarted_node_decides_by_a_wrong_limits_file),
         cmocka_unit_test(a_lost_majority_forgets_counts_only_without_its_disks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -145,6 +145,26 @@ static void a_node_that_is_cut_off_marks_its_last_resets(void **state)
     assert_int_equal(marked_until(&eu, counter_of(7, 2), false), 0);
 }
 
+static void a_merge_marks_only_a_counter_that_was_reset_since_the_failover(void **state)
+{
+    (void)state;
+    eu.is_unsettled = true;
+    hr_estimates_note_reset(&eu, counter_of(7, 1));
+    hr_estimates_commit(&eu);
+    pass_s(10);
+    hr_estimates_open_failover(&eu, 7, 1);
+    hr_estimates_note_reset(&eu, counter_of(7, 2));
+    hr_estimates_commit(&eu);
+    hr_estimates_set_unsettled(&eu, false, 30 * HR_NS_PER_S);
+    hr_estimates_set_unsettled(&eu, false, 60 * HR_NS_PER_S);
+    pass_s(60);
+    hr_estimates_note_merge(&eu, counter_of(7, 1));
+    hr_estimates_note_merge(&eu, counter_of(7, 2));
+    hr_estimates_close_failover(&eu, 7, HR_LOSS_NONE);
+    assert_int_equal(marked_until(&eu, counter_of(7, 1), false), 0);
+    assert_int_equal(marked_until(&eu, counter_of(7, 2), false), INT64_MAX);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -157,6 +177,7 @@ int main(void)
         TEST(a_reset_just_before_a_fault_is_noticed_counts_too),
         TEST(a_node_that_is_cut_off_marks_its_last_resets),
         TEST(only_a_change_from_before_a_reset_marks_the_counter),
+        TEST(a_merge_marks_only_a_counter_that_was_reset_since_the_failover),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

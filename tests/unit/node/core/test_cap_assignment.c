@@ -57,6 +57,19 @@ uint32_t hr_ownership_source(const struct hr_ownership *ownership, uint32_t part
     return hr_ownership_standby(ownership, partition);
 }
 
+uint32_t hr_ownership_failed_epoch(const struct hr_ownership *ownership, uint32_t partition)
+{
+    (void)ownership;
+    (void)partition;
+    return 0;
+}
+
+bool hr_ownership_is_merging(const struct hr_ownership *ownership, uint32_t partition, uint32_t *ret_epoch)
+{
+    *ret_epoch = hr_ownership_epoch(ownership, partition);
+    return false;
+}
+
 struct hr_ownership_counts hr_ownership_counts(const struct hr_ownership *ownership, hr_ns now)
 {
     (void)ownership;

@@ -11,6 +11,8 @@
 #include "region/fallback/journal_wire.h"
 #include "tests/lib/reading.h"
 
+#define SILENT 0x700 /* a member */
+
 static enum hr_place_kind owner;
 
 static struct hr_place place_of(const void *context, uint32_t partition, hr_ns now)
@@ -24,8 +26,7 @@ static struct hr_place place_of(const void *context, uint32_t partition, hr_ns n
 static struct hr_heard heard_of(const void *context, uint64_t member, hr_ns now)
 {
     (void)context;
-    (void)member;
-    return (struct hr_heard){now, now};
+    return member == SILENT ? (struct hr_heard){0, 0} : (struct hr_heard){now, now};
 }
 
 /* No counter has an owner at first. No other member is known, so nothing is sent. */
@@ -184,6 +185,33 @@ static void a_charge_that_waited_for_its_claim_keeps_its_age(void **state)
     fixture_close(&fixture);
 }
 
+/* The silent node was not the owner, so it delivers its own charge when it is back. */
+static void a_doubt_about_a_rate_waits_for_a_silent_node(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    static struct hr_touches touches;
+    struct fixture_limit limit = {.name = "all", .rule = any_rule(HR_SLIDING_LOG, 10)};
+    limit.rule.period_ns = SECONDS(60);
+    fixture_open_ample(&fixture);
+    fixture_load(&fixture, &limit, 1);
+    assert_int_equal(hr_limiter_touches(fixture.limiter, &(struct hr_request){.cost = 1}, &touches), HR_OK);
+    void *memory;
+    struct hr_journal *journal = new_charges(&fixture, &memory);
+    owner = HR_PLACE_HERE;
+    fixture_pass(&fixture, SECONDS(10));
+    const struct hr_journal_change change = {hr_touch_counter(&touches.at[0]), 7, 0, false};
+    const struct hr_doubt doubt = {
+        .ticket = {5, 5}, .member = SILENT, .since = fixture.now.steady, .remedy = HR_REMEDY_UNDO};
+    assert_true(hr_journal_add_doubt(journal, &change, &doubt, fixture.now));
+    for (int i = 0; i < 3; i++) {
+        run(journal, &fixture);
+    }
+    assert_int_equal(hr_journal_counts(journal).entries, 1);
+    free(memory);
+    fixture_close(&fixture);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -192,6 +220,7 @@ int main(void)
         cmocka_unit_test(a_slow_message_does_not_prolong_an_adopted_lease),
         cmocka_unit_test(a_slow_message_does_not_prolong_a_late_charge),
         cmocka_unit_test(a_charge_that_waited_for_its_claim_keeps_its_age),
+        cmocka_unit_test(a_doubt_about_a_rate_waits_for_a_silent_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -690,6 +690,53 @@ static void an_owner_that_comes_back_without_its_store_has_the_copies(void **sta
     assert_true(lost_users > seeds.count);
 }
 
+/* True if the node has stored and copied spending in a partition that the map still shows as moving to it. */
+static bool has_served_during_move(const struct sim *sim, uint32_t node)
+{
+    const struct hr_view *view = &sim->nodes[node].ownership->view;
+    bool has = false;
+    for (uint32_t user = SIM_SLOT_USERS; user < SIM_USERS; user++) {
+        const struct hr_assignment *assignment = &view->map.assignments[hr_partition_of(sim->counters[user])];
+        has |= sim->nodes[node].safe_spent[user] > 0 && assignment->owner == view->self &&
+               hr_assignment_is_moving(assignment) && assignment->standby != assignment->source;
+    }
+    return has;
+}
+
+/* The source still has the counters as they were before the move. It must not hand those over again. */
+static void a_new_owner_that_loses_its_store_before_the_move_ends_has_the_copies(void **state)
+{
+    (void)state;
+    struct seeds seeds = seeds_of(1, 8);
+    uint64_t cases = 0;
+    for (uint64_t seed = seeds.first; seed < seeds.first + seeds.count; seed++) {
+        const uint32_t joiner = 2 + (uint32_t)(seed % 2);
+        struct sim *sim = region_new(seed, joiner + 1);
+        for (uint32_t i = 0; i < joiner; i++) {
+            region_start(sim, i);
+        }
+        must_settle(sim, "at the start");
+        region_start(sim, joiner);
+        for (uint32_t step = 0; step < 1000 && !has_served_during_move(sim, joiner); step++) {
+            for (uint32_t user = SIM_SLOT_USERS; user < SIM_USERS; user++) {
+                (void)region_spend(sim, user);
+            }
+            region_run(sim, SIM_STEP_NS);
+        }
+        cases += has_served_during_move(sim, joiner);
+        uint64_t safe[SIM_USERS];
+        memcpy(safe, sim->nodes[joiner].safe_spent, sizeof(safe));
+        region_crash(sim, joiner);
+        region_wipe(sim, joiner);
+        region_start(sim, joiner);
+        region_run(sim, MS(100));
+        must_settle(sim, "after the loss");
+        (void)safe_must_be_there(sim, safe);
+        region_free(sim);
+    }
+    assert_true(cases > seeds.count / 2);
+}
+
 static void run_until_it_has_the_map(struct sim *sim, uint32_t node)
 {
     for (uint32_t step = 0; hr_ownership_cluster_id(sim->nodes[node].ownership) == 0; step++) {
@@ -1017,6 +1064,7 @@ int main(void)
         cmocka_unit_test(a_node_that_finds_nobody_says_so_before_long),
         cmocka_unit_test(an_acknowledged_copy_outlives_its_owner),
         cmocka_unit_test(an_owner_that_comes_back_without_its_store_has_the_copies),
+        cmocka_unit_test(a_new_owner_that_loses_its_store_before_the_move_ends_has_the_copies),
         cmocka_unit_test(a_node_that_is_needed_for_a_majority_evicts_itself_without_its_store),
         cmocka_unit_test(a_node_without_its_store_waits_for_the_copies_unless_they_are_lost_too),
         cmocka_unit_test(nodes_without_their_stores_vote_once_they_have_heard_all),

@@ -1,0 +1,167 @@
+"""docs/operate/runbook/disasters.md, on real nodes."""
+import pathlib
+import runpy
+import shutil
+import time
+
+import deployment
+import cluster
+import customers
+import runbook
+
+SIPHASH = runpy.run_path(runbook.SOURCE / "clients/python/src/headroom_client/_siphash.py")["siphash_first_half"]
+[RECOVER] = runbook.blocks("disasters", "Continue from a survivor")
+[SAVE] = runbook.blocks("disasters", "Save a stopped node's store")
+COUNT = 30
+QUOTA = customers.QUOTA
+
+
+class Disasters(deployment.Case):
+    def spend(self, **sizes):
+        self.where = self.deploy(customers.LIMITS, **sizes).start()
+        cluster.until("the standbys are in place", self.is_map_stable)
+        self.people = customers.Customers(self.where, COUNT)
+        self.people.spend_half()
+        nodes = self.where.of("eu")
+        nodes[0].shell("headroom override set regional 7 regional=special")
+        nodes[0].shell("headroom backup online && headroom restore online")  # waits for the stores and standbys
+        return nodes
+
+    def is_map_stable(self):
+        version = self.where.nodes[0].ask("status")["cluster"]["charter"]
+        time.sleep(1.5)  # long enough for the next map, and to drop what has moved
+        return version == self.where.nodes[0].ask("status")["cluster"]["charter"]
+
+    def recover(self, survivor):
+        def is_done():
+            try:
+                return "recovered" in survivor.follow(RECOVER)
+            except deployment.CommandFailed as error:
+                self.assertRegex(str(error), "is not lost|try again")
+                return False
+
+        cluster.until("the region is recovered", is_done)
+        self.where.settle()
+
+    def remaining(self, kind="regional"):
+        rows = [self.people.ask("eu", kind, f"c{i}", peek=True)["limits"][0] for i in range(COUNT)]
+        return [row.get("region_remaining", row["remaining"]) for row in rows]
+
+    def saved(self, node, name="eu-1.backup"):
+        """What `backup --stopped` prints."""
+        return node.follow(SAVE.replace("/var/backups/headroom/eu-1.backup", f"{self.folder}/{name}"))
+
+    def held_by(self, nodes, kind, roles=("owners", "standbys")):
+        """For each customer, whether one of these nodes has such a role for its counter."""
+        members = nodes[0].ask("members", partitions=True)
+        places = {i for i, member in enumerate(members["members"]) if member["name"] in {one.name for one in nodes}}
+        [key] = [route["hash_key"] for route in nodes[0].ask("placement")["routes"] if route["limit"] == kind]
+        names = [f"c{i}".encode() for i in range(COUNT)]
+        partitions = [SIPHASH(key, len(name).to_bytes(2, "little") + name) >> 52 for name in names]
+        return [any(members["partitions"][role][p] in places for role in roles) for p in partitions]
+
+    def assert_kept(self, held, kind, left, lost):
+        """A copy is also charged what its owner had preallocated."""
+        for is_held, remaining in zip(held, self.remaining(kind)):
+            self.assertTrue(left - QUOTA // 10 <= remaining <= left if is_held else remaining == lost,
+                            (kind, is_held, remaining))
+
+    def drain_strict(self):
+        for _ in range(3):
+            self.people.drain_strict(0)
+        self.assertLessEqual(max(units for key, units in self.people.spent.items() if key[0] == "strict"), QUOTA)
+
+    def test_a_survivor_continues_with_all_that_it_holds_and_the_lost_nodes_may_return(self):
+        survivor, *lost = self.spend(eu=3, us=1)
+        held = {kind: self.held_by([survivor], kind) for kind in ("regional", "strict")}
+        self.assertRaisesRegex(deployment.CommandFailed, "in contact with a majority", survivor.follow, RECOVER)
+        self.assertRaisesRegex(deployment.CommandFailed, "another region", self.where.of("us")[0].follow, RECOVER)
+        for node in lost:
+            node.kill()
+        cluster.until("it has no majority", lambda: not survivor.ask("status")["cluster"]["has_lease"])
+        survivor.ask("charge", attributes={"regional": "journal"}, cost=33)
+        self.recover(survivor)
+        self.assertRegex(survivor.read_log(), "region_recovered.*kept")
+        self.assert_kept(held["regional"], "regional", 500, QUOTA)
+        self.assert_kept(held["strict"], "strict", 250, 0)
+        cluster.until("the loose counts are back", lambda: max(self.remaining("loose")) <= 500, 20)
+        cluster.until("the journal is charged", lambda: self.people.ask(
+            "eu", "regional", "journal", peek=True)["limits"][0]["remaining"] == QUOTA - 33)
+        self.assertEqual(self.people.ask("eu", "regional", "special", peek=True)["limits"][0]["remaining"], 7)
+        for kind, customer in (one for one in self.people.counters if one[0] != "strict"):  # that has no `used`
+            self.assertTrue(survivor.ask("usage", attributes={kind: customer})["limits"][0]["estimate"])
+        self.drain_strict()
+
+        survivor.kill()  # the forced map is stored
+        survivor.systemctl("start")
+        cluster.start_all(lost)
+        self.drain_strict()
+        self.where.settle()
+        cluster.until("the lost counts are merged", lambda: max(self.remaining()) == 500)
+        self.drain_strict()
+
+    def test_a_survivor_that_the_others_went_on_without_exceeds_no_strict_quota(self):
+        survivor, *lost = self.spend(eu=3, us=1)
+        survivor.pause()
+        self.where.settle()
+        self.drain_strict()
+        for node in lost:
+            node.kill()
+        survivor.resume()
+        self.recover(survivor)
+        self.drain_strict()
+        self.assertRegex(survivor.read_log(), "region_recovered.*forfeited")
+
+    def test_two_survivors_of_five_continue_together_and_an_old_disk_does_not_replace_newer_counts(self):
+        first, second, *lost = self.spend(eu=5)
+        held = self.held_by([first, second], "regional")
+        for node in lost:
+            node.kill()
+        self.recover(first)
+        self.assert_kept(held, "regional", 500, QUOTA)
+
+        old = pathlib.Path(lost[0].data).rename(lost[0].data + ".old")
+        lost[0].start()
+        self.where.settle()
+        for i, remaining in enumerate(self.remaining()):
+            self.assertTrue(self.people.charge("eu", "regional", f"c{i}", remaining)["allowed"])
+        first.shell("headroom backup online && headroom restore online")
+        lost[0].kill()
+        shutil.rmtree(lost[0].data)
+        old.rename(lost[0].data)
+        time.sleep(1)  # two stores of one name that start in one second get the same boot generation
+        lost[0].start()
+        self.where.settle()
+        self.assertEqual(self.remaining(), [0] * COUNT)
+
+    def test_the_stores_of_stopped_nodes_are_restored_into_a_new_region(self):
+        nodes = self.spend(eu=3, us=1)
+        held = {"regional": self.held_by(nodes[:1], "regional"),
+                "strict": self.held_by(nodes[:1], "strict", ["owners"])}
+        self.assertRaisesRegex(deployment.CommandFailed, "stop the node first", self.saved, nodes[0])
+        for node in nodes:
+            node.kill()
+        store = pathlib.Path(nodes[0].data, "store", "data.mdb")
+        before = store.read_bytes()
+        self.assertRegex(self.saved(nodes[0]), r"(?s)has \d+ of its region's 4096 partitions.* 1 overrides")
+        self.assertEqual(store.read_bytes(), before)
+        for node in nodes[1:]:
+            self.saved(node, f"{node.name}.backup")
+        for node in nodes:
+            shutil.rmtree(node.data)
+        self.assertRaisesRegex(deployment.CommandFailed, "cannot open the store", self.saved, nodes[0], "none")
+        cluster.start_all(nodes)
+        self.where.settle()
+
+        self.assertIn("only for the partitions",
+                      nodes[0].shell(f"headroom restore --reclaim-shares {self.folder}/eu-1.backup"))
+        self.assert_kept(held["regional"], "regional", 500, QUOTA)
+        self.assert_kept(held["strict"], "strict", 250, 0)
+        self.assertTrue(nodes[0].ask("usage", attributes={"regional": "c0"})["limits"][0]["estimate"])
+        for node in nodes[1:]:
+            node.shell(f"headroom restore --reclaim-shares {self.folder}/{node.name}.backup")
+        self.people.count(lost=QUOTA // 10)
+
+
+if __name__ == "__main__":
+    deployment.main()

@@ -1,0 +1,48 @@
+"""All nodes of a region go down, and return one by one with their stores."""
+import customers
+import deployment
+import cluster
+
+LIMITS = customers.LIMITS + "  - {name: slow, key: [slow], algorithm: token_bucket, rate: 100/24h, scope: global}\n"
+SLOW = [f"s{i}" for i in range(20)]
+
+
+def forfeits(nodes):
+    return [problem for node in nodes for problem in node.ask("status")["problems"]
+            if problem["kind"] == "share_forfeited"]
+
+
+class Reboot(deployment.Case):
+    def test_the_share_of_a_strict_cap_returns_with_the_last_store(self):
+        where = self.deploy(LIMITS, eu=3, us=1).start()
+        *first, last = nodes = where.of("eu")
+        people = customers.Customers(where, count=40, kinds=("strict",))
+        people.spend_half()
+        self.assertTrue(all(people.ask("eu", "slow", key, cost=20)["allowed"] for key in SLOW))
+        for node in nodes:
+            node.process.kill()
+        for node in nodes:
+            node.kill()
+        for node in first:
+            node.start()
+        where.settle()
+        cluster.until("the forfeit is shown", lambda: forfeits(first))
+        cluster.until("it is logged", lambda: any("event=share_forfeited" in node.read_log() for node in first))
+        for _, customer in people.counters[::2]:  # where it has no share, the region borrows
+            cluster.until("eu admits", lambda customer=customer: people.charge("eu", "strict", customer, 1)["allowed"])
+        first[0].systemctl("restart")  # the claim to the missing counts moves with the partitions
+        where.settle()
+
+        last.start()
+        where.settle()
+        cluster.until("the forfeit has ended", lambda: not forfeits(nodes))
+        cluster.until("that is logged", lambda: any("event=forfeit_ended" in node.read_log() for node in first))
+        for key in SLOW:  # a crash may cost an eighth of the share of 50
+            left = people.ask("eu", "slow", key, peek=True)["limits"][0]["region_remaining"]
+            self.assertTrue(23 <= left <= 30, f"{key} has {left}")
+        people.counters += [("strict", f"new{i}") for i in range(20)]
+        people.count(lost=customers.QUOTA // 25 + customers.QUOTA // 500)  # a crash costs what was preallocated
+
+
+if __name__ == "__main__":
+    deployment.main()
