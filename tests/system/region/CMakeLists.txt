@@ -15,6 +15,17 @@ set_tests_properties(region/caps region/clocks region/fallback region/memory reg
 set_tests_properties(region/caps region/changes region/usage_faults PROPERTIES COST 100)
 headroom_label(slow region/journal region/memory region/strangers)
 
+# Over links that act on packets, as root.
+foreach(part IN ITEMS Links Reports Released Reboots)
+  string(TOLOWER "${part}" name)
+  add_test(NAME region/wan_${name}
+           COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/test_wan.py" "$<TARGET_FILE_DIR:headroomd>"
+                   ${part})
+  set_tests_properties(region/wan_${name} PROPERTIES LABELS region TIMEOUT 600 SKIP_RETURN_CODE 77)
+endforeach()
+set_tests_properties(region/wan_released PROPERTIES FIXTURES_REQUIRED released)
+headroom_label(slow region/wan_released)
+
 # Each of these needs the machine to itself: full-length loads (--long), or the stated failover times (--strict).
 function(add_serial_test name subject option)
   add_test(NAME region/${name}
