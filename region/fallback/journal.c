@@ -169,10 +169,7 @@ enum hr_backlog hr_journal_backlog(const struct hr_journal *journal)
 
 struct hr_journal_counts hr_journal_counts(const struct hr_journal *journal)
 {
-    uint64_t entries = 0;
-    for (enum hr_backlog backlog = 0; backlog <= HR_BACKLOG_CHARGES; backlog++) {
-        entries += journal->backlogs[backlog];
-    }
+    const uint64_t entries = journal->slots.count;
     return (struct hr_journal_counts){journal->charged, journal->dropped, entries, journal->config.entries_max,
                                       entries == 0 ? INT64_MAX : journal->oldest_at};
 }

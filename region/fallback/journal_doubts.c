@@ -131,18 +131,23 @@ static void take_verdict(struct hr_journal *journal, struct hr_journal_entry *en
     }
 }
 
-/* The owner knows the admissions of its own time and those in its copy, but not the last ones of a failed owner. */
+/* The owner knows the admissions of its own time and those in its copy, but not the last ones of a former owner. So
+ * the other workers are still asked about a quota. Its charge can be undone exactly and goes ahead; its refund waits.
+ */
 void hr_doubt_end_claim(struct hr_journal *journal, struct hr_journal_entry *entry, enum hr_execution verdict,
                         struct hr_now now)
 {
     hr_assert(entry->kind == HR_ENTRY_DOUBT && entry->doubt.member == 0);
     entry->doubt.claim = (struct hr_id128){0, 0};
     if (verdict == HR_EXECUTED) {
+        if (entry->doubt.remedy == HR_REMEDY_UNDO_AND_MARK && !entry->is_refund) {
+            entry->doubt.remedy = HR_REMEDY_UNDO; /* the owner remembers the id, so it had not expired */
+        }
         end_executed(journal, entry, now);
-    } else if (verdict == HR_NOT_EXECUTED && entry->is_quota) {
-        release(journal, entry, now);
-    } else if (verdict == HR_NOT_EXECUTED) {
+    } else if (verdict == HR_NOT_EXECUTED && !entry->is_quota) {
         end_unexecuted(journal, entry, now);
+    } else if (verdict == HR_NOT_EXECUTED && !entry->is_refund) {
+        release(journal, entry, now);
     }
 }
 

@@ -38,6 +38,7 @@ struct hr_journal_entry {
     enum hr_journal_kind kind;
     bool is_quota, is_refund;
     bool is_undo;        /* it takes back a change that was carried out twice; not stored */
+    bool has_record;     /* the store has confirmed one */
     struct hr_id128 key; /* in the index */
     struct hr_counter counter;
     struct hr_late_charge charge;

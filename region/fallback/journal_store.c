@@ -84,16 +84,20 @@ void hr_journal_save(struct hr_journal *journal, uint32_t worker, struct hr_stor
     }
 }
 
-/* After a failure, the entries of the batch are saved again. Each keeps only its last place in the ring. */
+/* After a failure, the entries of the batch are saved again. Each keeps only its last place in the ring. One that
+ * has ended without ever being stored is left out, or a failing store would fill the journal with those. */
 static void queue_again(struct hr_journal *journal)
 {
     struct hr_journal_progress *progress = &journal->progress;
     uint64_t kept = progress->stored;
     for (uint64_t at = progress->stored; at < progress->queued; at++) {
         uint32_t slot = *hr_journal_unsaved(journal, at);
-        if (journal->entries[slot].position == at + 1) {
+        struct hr_journal_entry *entry = &journal->entries[slot];
+        if (entry->kind == HR_ENTRY_ENDED && !entry->has_record) {
+            entry->position = 0;
+        } else if (entry->position == at + 1) {
             *hr_journal_unsaved(journal, kept++) = slot;
-            journal->entries[slot].position = kept;
+            entry->position = kept;
         }
     }
     progress->queued = kept;
@@ -107,7 +111,9 @@ void hr_journal_saved(struct hr_journal *journal, bool is_stored, hr_ns now)
         queue_again(journal);
         return;
     }
-    journal->progress.stored = journal->saving;
+    while (journal->progress.stored < journal->saving) {
+        journal->entries[*hr_journal_unsaved(journal, journal->progress.stored++)].has_record = true;
+    }
     journal->unsaved_from = now;
     journal->wake_at = journal->slots.count > 0 ? now : journal->wake_at;
 }
@@ -189,7 +195,7 @@ static enum hr_err restore_entry(struct hr_journal *journal, const struct hr_jou
                                  hr_ns now)
 {
     struct hr_le_reader in = hr_le_reader_of(head->body);
-    struct hr_journal_entry entry = {.record = head->number};
+    struct hr_journal_entry entry = {.record = head->number, .has_record = true};
     if (!read_entry(&in, saved_at, &entry) || entry.record == 0) {
         return HR_E_CORRUPT;
     }

@@ -6,6 +6,7 @@
 #include <cmocka.h>
 
 #include "limiter/adjust/adjust.h"
+#include "limiter/memory/estimates.h"
 #include "region/fallback/journal.h"
 #include "region/fallback/journal_state.h"
 #include "region/fallback/journal_wire.h"
@@ -212,6 +213,86 @@ static void a_doubt_about_a_rate_waits_for_a_silent_node(void **state)
     fixture_close(&fixture);
 }
 
+/* Opens the fixture with one quota, of which 50 are spent. */
+static struct hr_counter open_quota(struct fixture *fixture)
+{
+    static struct hr_touches touches;
+    const struct fixture_limit limit = {.name = "all", .rule = quota(100, HR_DAY, NULL), .keep_previous = true};
+    const struct hr_request request = {.cost = 50};
+    fixture_open_ample(fixture);
+    fixture_load(fixture, &limit, 1);
+    assert_int_equal(hr_limiter_touches(fixture->limiter, &request, &touches), HR_OK);
+    assert_int_equal(hr_limiter_check(fixture->limiter, &request, fixture->now, &fixture->decision), HR_OK);
+    return hr_touch_counter(&touches.at[0]);
+}
+
+/* A change of 7 units with an id gets the verdict of its claim, and another worker's admission counts. */
+static void assert_duplicate_is_exact(bool is_refund, enum hr_remedy remedy, enum hr_execution verdict, uint64_t used)
+{
+    static struct fixture fixture;
+    const struct hr_journal_change change = {open_quota(&fixture), 7, 0, is_refund};
+    void *memory;
+    struct hr_journal *journal = new_charges(&fixture, &memory);
+    const struct hr_doubt doubt = {.ticket = {5, 5}, .since = fixture.now.steady, .ttl_ms = 1000, .remedy = remedy};
+    assert_true(hr_journal_add_doubt(journal, &change, &doubt, fixture.now));
+    hr_doubt_end_claim(journal, &journal->entries[0], verdict, fixture.now);
+    hr_executed_note(hr_journal_executed(journal), doubt.ticket, HR_YIELDED, fixture.now.steady);
+    owner = HR_PLACE_HERE;
+    run(journal, &fixture);
+    assert_usage(&fixture, "user=ann", used, 0);
+    assert_false(hr_limiter_estimates(fixture.limiter)->has_new);
+    free(memory);
+    fixture_close(&fixture);
+}
+
+static void a_refund_that_a_former_owner_has_booked_leaves_no_mark(void **state)
+{
+    (void)state;
+    assert_duplicate_is_exact(true, HR_REMEDY_DROP, HR_NOT_EXECUTED, 50);
+}
+
+static void a_duplicate_that_the_owner_remembers_is_undone_without_a_mark(void **state)
+{
+    (void)state;
+    assert_duplicate_is_exact(false, HR_REMEDY_UNDO_AND_MARK, HR_EXECUTED, 43);
+}
+
+/* Returns the number of records that the batch puts or deletes. */
+static uint32_t save(struct hr_journal *journal, bool is_stored, hr_ns now)
+{
+    static uint8_t bytes[4096];
+    struct hr_store_batch batch;
+    hr_batch_init(&batch, bytes, sizeof(bytes));
+    hr_journal_save(journal, 0, &batch, now);
+    hr_journal_saved(journal, is_stored, now);
+    return batch.count;
+}
+
+static void a_failing_store_keeps_only_those_ended_entries_that_it_has(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    const struct hr_journal_change change = {open_quota(&fixture), 7, 0, false};
+    void *memory;
+    struct hr_journal *journal = new_charges(&fixture, &memory);
+    journal->config.saves = true;
+    owner = HR_PLACE_HERE;
+    for (uint64_t i = 0; i < 20; i++) {
+        const struct hr_doubt doubt = {
+            .ticket = {5, i}, .member = 1, .since = fixture.now.steady, .remedy = HR_REMEDY_UNDO};
+        assert_true(hr_journal_add_doubt(journal, &change, &doubt, fixture.now));
+        (void)save(journal, i == 0, fixture.now.steady);
+        run(journal, &fixture);
+    }
+    assert_false(hr_limiter_estimates(fixture.limiter)->has_new);
+    assert_int_equal(hr_journal_counts(journal).entries, 2);
+    assert_int_equal(save(journal, true, fixture.now.steady), 2);
+    run(journal, &fixture);
+    assert_int_equal(hr_journal_counts(journal).entries, 0);
+    free(memory);
+    fixture_close(&fixture);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -221,6 +302,9 @@ int main(void)
         cmocka_unit_test(a_slow_message_does_not_prolong_a_late_charge),
         cmocka_unit_test(a_charge_that_waited_for_its_claim_keeps_its_age),
         cmocka_unit_test(a_doubt_about_a_rate_waits_for_a_silent_node),
+        cmocka_unit_test(a_refund_that_a_former_owner_has_booked_leaves_no_mark),
+        cmocka_unit_test(a_duplicate_that_the_owner_remembers_is_undone_without_a_mark),
+        cmocka_unit_test(a_failing_store_keeps_only_those_ended_entries_that_it_has),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
