@@ -120,6 +120,7 @@ void hr_estimates_note_reset(struct hr_estimates *estimates, struct hr_id128 cou
 {
     set_bit(estimates->recent_resets[0].buckets, bucket_of(estimates->region, counter));
     set_bit(estimates->recent_resets[0].buckets, bucket_of(ANY_REGION, counter)); /* in case it becomes a mark */
+    set_bit(estimates->recent_resets[0].partitions, partition_of(counter));
     estimates->recent_resets[0].has_any = true;
     if (estimates->is_unsettled) {
         set_bit(estimates->new_resets, bucket_of(estimates->region, counter));
@@ -133,10 +134,31 @@ void hr_estimates_note_late_change(struct hr_estimates *estimates, struct hr_id1
     const int64_t reset_s =
         estimates->marks == NULL ? 0 : get_seconds(estimates, key_of(ANY_REGION, KIND_RESET, bucket));
     const struct hr_reset_buckets *recent = estimates->recent_resets;
-    const bool is_recent = has_bit(recent[0].buckets, bucket) || has_bit(recent[1].buckets, bucket);
+    const bool is_recent = has_bit(recent[0].buckets, bucket) || has_bit(recent[1].buckets, bucket) ||
+                           has_bit(recent[0].inherited, partition_of(counter)) ||
+                           has_bit(recent[1].inherited, partition_of(counter));
     if (is_recent || has_bit(estimates->new_resets, bucket) || is_within(estimates, reset_s, age_ns)) {
         hr_estimates_mark_counter(estimates, counter);
     }
+}
+
+bool hr_estimates_give_resets(struct hr_estimates *estimates, uint32_t partition)
+{
+    hr_assert(partition < HR_ESTIMATE_PARTITIONS);
+    const struct hr_reset_buckets *recent = estimates->recent_resets;
+    const bool has_any = has_bit(recent[0].partitions, partition) || has_bit(recent[1].partitions, partition);
+    if (has_any) {
+        add_recent_resets(estimates, estimates->new_resets);
+    }
+    return has_any;
+}
+
+void hr_estimates_inherit_resets(struct hr_estimates *estimates, uint32_t partition)
+{
+    hr_assert(partition < HR_ESTIMATE_PARTITIONS);
+    set_bit(estimates->recent_resets[0].partitions, partition);
+    set_bit(estimates->recent_resets[0].inherited, partition);
+    estimates->recent_resets[0].has_any = true;
 }
 
 void hr_estimates_note_merge(struct hr_estimates *estimates, struct hr_id128 counter)

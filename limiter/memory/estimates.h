@@ -63,6 +63,8 @@ struct hr_estimates {
     struct hr_reset_buckets {
         bool has_any;
         uint8_t buckets[HR_ESTIMATE_BUCKETS / 8];
+        uint8_t partitions[HR_ESTIMATE_PARTITIONS / 8];
+        uint8_t inherited[HR_ESTIMATE_PARTITIONS / 8]; /* the former owner had resets, of unknown counters */
     } recent_resets[2];
     hr_ns rotate_at;
 };
@@ -83,6 +85,11 @@ void hr_estimates_mark_recent_resets(struct hr_estimates *estimates);
  * the region is unsettled, and a late change that may be older marks the counter. */
 void hr_estimates_note_reset(struct hr_estimates *estimates, struct hr_id128 counter);
 void hr_estimates_note_late_change(struct hr_estimates *estimates, struct hr_id128 counter, hr_ns age_ns);
+
+/* For a hand-over. True if the partition has recent resets. These then go to the table, and until they arrive, the next
+ * owner has to mark every late change in that partition. */
+bool hr_estimates_give_resets(struct hr_estimates *estimates, uint32_t partition);
+void hr_estimates_inherit_resets(struct hr_estimates *estimates, uint32_t partition);
 
 /* A returning owner has changed the counter. It knew of every reset before the failover. */
 void hr_estimates_note_merge(struct hr_estimates *estimates, struct hr_id128 counter);

@@ -16,7 +16,8 @@
  *     SNAPSHOTS, COPY  segment length 4 (may be 0), a segment (storage/format/segment.h), leases
  *     a lease          kind 1, id 16, and for a put the payload of storage/format/snapshots.h
  *     MERGE            segment length 4, a segment
- *     END              from protocol level 1 on: the last epoch known to have ended in a failover 4
+ *     END              from protocol level 1 on: the last epoch known to have ended in a failover 4. From level 4 on,
+ *                      the byte 1 follows if the partition has recent resets
  *     REPLY            opaque bytes (hr_ownership_replies)
  *     CAP              the payload of an HR_RECORD_CAP
  *     REPLIES          the payload of an HR_RECORD_REPLY, cut down to the receiver's partitions

@@ -4,6 +4,7 @@
 #include "base/defect.h"
 #include "base/feature_level.h"
 #include "base/minmax.h"
+#include "limiter/memory/estimates.h"
 #include "region/transfer/shedding.h"
 
 /* Sent at full speed, a million counters leave neither node any time for requests. So each byte earns a pause of
@@ -268,6 +269,11 @@ static void send_end(struct hr_migration *migration, const struct hr_peer *peer,
     if (hr_view_level(hand->view, peer) >= HR_LEVEL_RECOVERY) {
         hr_le_write_u32(&writer, migration->recovery->failed_epochs[out->partition]);
     }
+    struct hr_estimates *estimates = hr_limiter_estimates(hr_holdings_limiter(hand->holdings, out->partition));
+    if (out->is_give && hr_view_level(hand->view, peer) >= HR_LEVEL_JOURNAL &&
+        hr_estimates_give_resets(estimates, out->partition)) {
+        hr_le_write_u8(&writer, 1);
+    }
     (void)hr_hand_put(hand, peer, &writer);
     out->is_active = false;
 }
@@ -356,6 +362,9 @@ static void end_arrival(struct hr_migration *migration, struct hr_delivery *deli
         return;
     }
     migration->recovery->failed_epochs[p] = hr_le_read_u32(&delivery->body); /* 0 if it is missing */
+    if (hr_le_read_u8(&delivery->body) != 0) {
+        hr_estimates_inherit_resets(hr_limiter_estimates(limiter), p);
+    }
     hr_holdings_take(hand->holdings, p, in->flags & HR_HAND_EMPTY, delivery->now.steady);
     hr_save_marks_note(hand->changes, false);
     hr_view_hurry_heartbeats(hand->view); /* for the leader and the routing nodes */

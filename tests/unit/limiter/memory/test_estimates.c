@@ -145,6 +145,29 @@ static void a_node_that_is_cut_off_marks_its_last_resets(void **state)
     assert_int_equal(marked_until(&eu, counter_of(7, 2), false), 0);
 }
 
+static void the_next_owner_marks_late_changes_where_there_was_a_reset(void **state)
+{
+    (void)state;
+    static struct hr_estimates next;
+    next = eu;
+    hr_estimates_note_reset(&eu, counter_of(7, 1));
+    assert_false(hr_estimates_give_resets(&eu, 8));
+    assert_true(hr_estimates_give_resets(&eu, 7));
+    hr_estimates_inherit_resets(&next, 7);
+    hr_estimates_note_late_change(&next, counter_of(8, 1), HR_NS_PER_S);
+    assert_false(next.has_new);
+    hr_estimates_note_late_change(&next, counter_of(7, 2), HR_NS_PER_S);
+    assert_int_equal(marked_until(&next, counter_of(7, 2), false), INT64_MAX);
+
+    hr_estimates_commit(&eu); /* from now on the table names the counter */
+    hr_estimates_set_unsettled(&next, false, 2 * HR_NS_PER_S);
+    hr_estimates_set_unsettled(&next, false, 4 * HR_NS_PER_S);
+    hr_estimates_note_late_change(&next, counter_of(7, 1), 5 * HR_NS_PER_S);
+    hr_estimates_note_late_change(&next, counter_of(7, 3), 5 * HR_NS_PER_S);
+    assert_int_equal(marked_until(&next, counter_of(7, 1), false), INT64_MAX);
+    assert_int_equal(marked_until(&next, counter_of(7, 3), false), 0);
+}
+
 static void a_merge_marks_only_a_counter_that_was_reset_since_the_failover(void **state)
 {
     (void)state;
@@ -176,6 +199,7 @@ int main(void)
         TEST(an_absent_node_marks_loose_caps_everywhere_and_its_region_if_it_is_lost),
         TEST(a_reset_just_before_a_fault_is_noticed_counts_too),
         TEST(a_node_that_is_cut_off_marks_its_last_resets),
+        TEST(the_next_owner_marks_late_changes_where_there_was_a_reset),
         TEST(only_a_change_from_before_a_reset_marks_the_counter),
         TEST(a_merge_marks_only_a_counter_that_was_reset_since_the_failover),
     };
