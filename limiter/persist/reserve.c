@@ -44,7 +44,7 @@ void hr_reserve_free(struct hr_reserve_pool *pool, uint32_t index)
 static void request_raise(struct hr_reserve_pool *pool, uint32_t index)
 {
     struct hr_reserve *reserve = &pool->reserves[index];
-    if (reserve->is_copy) {
+    if (reserve->is_copy || pool->has_ended) {
         return;
     }
     reserve->is_wanted = true;

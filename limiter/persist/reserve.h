@@ -60,6 +60,7 @@ struct hr_reserve_pool {
     uint32_t *held;      /* by account (memory/budget.h) */
     uint8_t batch;       /* counts the completed batches, and wraps */
     bool is_urgent;      /* a queued raise is urgent, usually because a request waits for it */
+    bool has_ended;      /* the node is stopping: units that were raised now would stay charged */
 };
 
 void hr_reserve_pool_init(struct hr_reserve_pool *pool, struct hr_reserve *reserves, uint32_t reserve_count);

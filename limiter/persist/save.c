@@ -177,6 +177,7 @@ bool hr_limiter_next_changed(struct hr_limiter *limiter, struct hr_now now, stru
 void hr_limiter_end_reserves(struct hr_limiter *limiter)
 {
     uint64_t count = hr_table_cell_count(&limiter->table);
+    limiter->reserves.has_ended = true;
     hr_reserve_finish_raises(&limiter->reserves, false, limiter->now.steady);
     while (hr_reserve_first_wanted(&limiter->reserves) != 0) {
         (void)hr_reserve_next_wanted(&limiter->reserves);
