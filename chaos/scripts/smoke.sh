@@ -344,6 +344,17 @@ cat >"$folder/schedule" <<EOF
 EOF
 sim --seed 203671714110302 --regions 3 --nodes 2 --lasts 90s --keys 1000 --flush 1000ms --workers 2 --route 50 \
     --clocks right --limits chaos/defects/loose-small.yaml --operator --schedule "$folder/schedule"
+# A node would start, serve and stop while its disk is full, and its store would still tell of the clean stop before.
+printf '%s\n' "9913 2180 stop eu-1" "11734 2761 disk-full eu-1" "13362 9664 stop eu-1" >"$folder/schedule"
+sim --seed 108151408110798 --regions 1 --nodes 1 --keys 10 --flush 100ms --workers 3 --route 50 \
+    --limits chaos/defects/fallback.yaml --schedule "$folder/schedule"
+# A region stops while a call waits for preallocated units.
+echo "5176 44824 stop us" >"$folder/schedule"
+found --seed 108151408110637 --regions 2 --nodes 2 --keys 1000 --flush 10ms --workers 3 --clocks right \
+    --limits chaos/defects/amounts.yaml --schedule "$folder/schedule"
+# A new owner stops cleanly during a move. The preallocated units of its copy must not be merged into the hand-over.
+"$chaos" sim --workload mixed --seed 108151408110424 --regions 1 --nodes 2 --workers 3 --rps 300 --lasts 60s \
+    --faults crash,stop,pause,disk-slow,disk-fail,disk-full
 
 # Each kind of incident, on its own.
 for kind in dead-flow dead-flow-rpc congest disk-hang reboot power-loss lose-majority wipe-majority limits-missing \

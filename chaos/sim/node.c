@@ -275,6 +275,19 @@ static enum hr_err drop_caps(struct hr_sim_node *node, struct hr_sim_disk *disk,
     return err;
 }
 
+/* As node/daemon/store/restore.c does before the node serves. */
+static enum hr_err save_run(struct hr_sim_node *node, struct hr_sim_disk *disk, hr_ns now)
+{
+    uint64_t ticket;
+    const struct hr_store_batch *batch = hr_core_next_run_batch(node->core, false, now, &ticket);
+    if (batch != NULL) {
+        hr_core_run_saved(
+            node->core, hr_sim_disk_is_writable(&disk->state) && hr_disk_contents_apply(&disk->platter, batch) == HR_OK,
+            now);
+    }
+    return hr_core_would_hide_crash(node->core) ? HR_E_IO : HR_OK;
+}
+
 /* As node/daemon/store/generation.c has it. */
 static uint64_t next_boot(uint64_t last, struct hr_wall now)
 {
@@ -321,6 +334,7 @@ enum hr_err hr_sim_node_start(struct hr_sim_node *node, struct hr_sim_disk *disk
     }
     err = err != HR_OK ? err : restore(node, disk, now);
     err = err != HR_OK ? err : drop_caps(node, disk, now);
+    err = err != HR_OK ? err : save_run(node, disk, now.steady);
     if (err != HR_OK) {
         hr_sim_node_stop(node);
     }

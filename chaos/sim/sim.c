@@ -176,7 +176,7 @@ void hr_sim_end_cleanly(struct hr_sim *sim, uint32_t node, bool is_cut_short)
     struct hr_sim_member *member = &sim->members[node];
     struct hr_now now = hr_sim_now(sim, member);
     send_packets(sim, node, now); /* it says that it leaves */
-    if (member->disk.state.is_failing || member->disk.state.is_full || member->disk.state.is_hung) {
+    if (!hr_sim_disk_is_writable(&member->disk.state)) {
         hr_sim_crash(sim, node);
         return;
     }
@@ -299,7 +299,7 @@ void hr_sim_start(struct hr_sim *sim, uint32_t node)
         return;
     }
     hr_sim_restore_overrides(sim, node);
-    member->is_committing = false;
+    member->is_committing = member->has_crashed_store = false;
     member->started_at = sim->at;
     member->whole_from = 0;
     member->turn_at = INT64_MAX;
@@ -317,6 +317,7 @@ void hr_sim_crash(struct hr_sim *sim, uint32_t node)
     hr_sim_disk_crash(&member->disk);
     sim->outcome->counts.crashes++;
     member->crashes++;
+    member->has_crashed_store = true;
     hr_net_drop_node(sim->net, node);
     if (sim->bounds == NULL) {
         hr_checker_crash(sim->checker, hr_sim_domain(sim, node), hr_sim_now(sim, member));
@@ -328,7 +329,7 @@ void hr_sim_wipe(struct hr_sim *sim, uint32_t node)
 {
     hr_sim_ledger_wipe(sim, node);
     sim->members[node].wipes++;
-    sim->members[node].has_copy = false;
+    sim->members[node].has_copy = sim->members[node].has_crashed_store = false;
     hr_disk_contents_deinit(&sim->members[node].disk.platter);
     hr_sim_forget_map_entries(sim, (struct hr_sim_place){HR_SIM_PLACE_NODE, node});
 }

@@ -166,7 +166,8 @@ static bool has_crashes(const struct hr_sim *sim)
 }
 
 /* A node that is still handing over when it is due to start gives that up, as after its timeout; in a schedule with
- * crashes it is killed. A start syncs the store, so it waits for a disk that hangs. */
+ * crashes it is killed. A start syncs the store, so it waits for a disk that hangs. Unless it follows a crash,
+ * it also fails until the disk takes writes. */
 static void set_boot(struct hr_sim *sim, uint32_t node, const struct condition *condition)
 {
     struct hr_sim_member *member = &sim->members[node];
@@ -186,7 +187,7 @@ static void set_boot(struct hr_sim *sim, uint32_t node, const struct condition *
     if (condition->is_stopped && is_up && !member->is_leaving && !member->is_paused) {
         hr_sim_leave(sim, node);
     } else if (!condition->is_stopped && !condition->is_down && !is_up && !member->is_paused &&
-               !condition->disk.is_hung) {
+               (member->has_crashed_store ? !condition->disk.is_hung : hr_sim_disk_is_writable(&condition->disk))) {
         member->started_at = sim->at;
         set_links_from(sim, node); /* its connections are new */
         hr_sim_start(sim, node);

@@ -23,6 +23,11 @@ struct hr_sim_disk_state {
     bool is_hung;                   /* no sync completes */
 };
 
+static inline bool hr_sim_disk_is_writable(const struct hr_sim_disk_state *state)
+{
+    return !state->is_full && !state->is_failing && !state->is_hung;
+}
+
 struct hr_sim_batch {
     uint64_t ticket;
     struct hr_store_batch batch; /* its memory is this struct's own */

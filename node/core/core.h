@@ -181,6 +181,10 @@ const struct hr_store_batch *hr_core_next_run_batch(struct hr_core *core, bool i
                                                     uint64_t *ret_ticket);
 void hr_core_run_saved(struct hr_core *core, bool is_stored, hr_ns now);
 
+/* True while the store still says that the node has stopped cleanly. It must not serve then: usage that it lost would
+ * not be marked. */
+bool hr_core_would_hide_crash(const struct hr_core *first);
+
 /* Call at start, before the first tick, for each HR_RECORD_OWNERSHIP record. HR_E_CORRUPT: the record is malformed. */
 HR_MUST enum hr_err hr_core_restore_ownership(struct hr_core *core, const struct hr_record *record, struct hr_now now);
 

@@ -19,9 +19,6 @@
  */
 #define LINGER_NS (50 * HR_NS_PER_MS)
 
-/* By then a working store has confirmed that the node is running. */
-#define STORE_NS HR_NS_PER_S
-
 /* A journal waits this long for its store. The other nodes then need two heartbeats, and a check waits 500 ms. */
 #define UNSTORED_NS (100 * HR_NS_PER_MS)
 
@@ -138,20 +135,6 @@ static void review_failovers(struct hr_core *core)
     }
 }
 
-/* If a crash now would look like the clean stop before it, only the other nodes can remember the mark. */
-static void review_store(struct hr_core *core, hr_ns now)
-{
-    struct hr_core_settling *settling = &core->settling;
-    bool is_unconfirmed = false;
-    for (uint32_t i = 0; core->saves && i < core->slice.count; i++) {
-        is_unconfirmed |= core->all[i]->run.saved == 0;
-    }
-    if (is_unconfirmed && now - settling->started_at > STORE_NS) {
-        hr_estimates_mark_partition(core->estimates, HR_ALL_PARTITIONS, HR_LOSS_ANY);
-        settling->started_at = now;
-    }
-}
-
 /* Opens the journals in the table of marks while the store fails to. Heartbeats make the other nodes do the same, and
  * answers may rely on that once one is acknowledged. A case that an earlier run has opened is closed, with a mark if
  * that run has crashed. */
@@ -219,7 +202,6 @@ static void review_region(struct hr_core *core, hr_ns now)
     if (unsettled.is_back) {
         note_majority(core, &unsettled);
         note_cluster(core, now);
-        review_store(core, now);
     }
     review_journals(core, &unsettled, now);
     const bool is_incomplete = review_absences(core, unsettled.is_back) || unsettled.has_silent || unsettled.is_merging;

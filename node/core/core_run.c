@@ -10,11 +10,12 @@
 #include "node/core/core_state.h"
 
 /* Stored: never renumbered. */
-#define FLAG_RUNNING 1U  /* it has not stopped cleanly */
-#define FLAG_OPEN 2U     /* its journal is open */
-#define FLAG_STOPPED 4U  /* all is stored */
-#define FLAG_EXECUTED 8U /* including the tickets that it has executed, because others may ask for them */
-#define FLAG_JOINED 16U  /* first_version is set */
+#define FLAG_RUNNING 1U   /* it has not stopped cleanly */
+#define FLAG_OPEN 2U      /* its journal is open */
+#define FLAG_STOPPED 4U   /* all is stored */
+#define FLAG_EXECUTED 8U  /* including the tickets that it has executed, because others may ask for them */
+#define FLAG_JOINED 16U   /* first_version is set */
+#define FLAG_HOLDINGS 32U /* the stored map says exactly which partitions it holds */
 
 #define RECORD_BYTES 27
 
@@ -63,6 +64,7 @@ static uint8_t flags_now(const struct hr_core *core, bool is_last, hr_ns now)
     unsigned flags = core->first->run.first_version != UINT64_MAX ? FLAG_JOINED : 0;
     if (is_last && !has_unsaved(core) && (core->run.has_saved_executed || !must_save_executed(core))) {
         flags |= core->run.has_saved_executed ? FLAG_EXECUTED : 0;
+        flags |= !core->is_alone && hr_ownership_knows_holdings(core->ownership) ? FLAG_HOLDINGS : 0;
         return (uint8_t)(flags | FLAG_STOPPED |
                          (core->estimates->has_crashed || hr_defect(STOP_MARKS) ? FLAG_RUNNING : 0));
     }
@@ -168,6 +170,12 @@ void hr_core_run_saved(struct hr_core *core, bool is_stored, hr_ns now)
     }
 }
 
+bool hr_core_would_hide_crash(const struct hr_core *first)
+{
+    hr_assert(first->first == first);
+    return first->saves && first->run.saved == 0 && !first->run.was_running;
+}
+
 /* --- restoring --- */
 
 enum hr_err hr_core_restore_marks(struct hr_core *core, const struct hr_record *record, struct hr_now now)
@@ -214,6 +222,7 @@ static enum hr_err restore_run(struct hr_core *core, const struct hr_journal_hea
     if (head->worker == 0) {
         run->worker_count = worker_count;
         run->first_version = first_version;
+        run->has_holdings = (flags & FLAG_HOLDINGS) != 0;
     }
     if (head->worker >= run->worker_count) {
         return HR_OK;
@@ -257,6 +266,9 @@ void hr_core_end_restore(struct hr_core *core, bool is_damaged, struct hr_now no
     }
     if (is_damaged) {
         note_crash(core, now.steady);
+    }
+    if (has_map && run->has_holdings && !run->was_running) {
+        hr_ownership_confirm_holdings(core->ownership);
     }
     if (is_damaged || run->has_unsaved_loss) {
         hr_estimates_mark_partition(core->estimates, HR_ALL_PARTITIONS, HR_LOSS_ANY);

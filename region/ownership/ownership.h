@@ -184,6 +184,11 @@ enum hr_holding hr_ownership_holding(const struct hr_ownership *ownership, uint3
 /* True if the map names this node as the partition's owner or source, or it has yet to merge its counters. */
 bool hr_ownership_may_hold(const struct hr_ownership *ownership, uint32_t partition);
 
+/* A start assumes that an incoming partition may have arrived, and been used, without the store saying so. If the last
+ * run knew its holdings and stopped cleanly, confirm them before the first tick. */
+bool hr_ownership_knows_holdings(const struct hr_ownership *ownership);
+void hr_ownership_confirm_holdings(struct hr_ownership *ownership);
+
 /* The map version that last changed who may hold the partition, and the map's cluster id (0: there is no map). */
 uint32_t hr_ownership_epoch(const struct hr_ownership *ownership, uint32_t partition);
 uint64_t hr_ownership_cluster_id(const struct hr_ownership *ownership);

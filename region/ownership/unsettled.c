@@ -1,3 +1,5 @@
+#include <string.h>
+
 #include "base/feature_level.h"
 #include "region/ownership/ownership_state.h"
 
@@ -53,6 +55,16 @@ bool hr_ownership_may_hold(const struct hr_ownership *ownership, uint32_t partit
     bool is_named =
         assignment->owner == view->self || (assignment->source == view->self && hr_assignment_is_moving(assignment));
     return (view->self != HR_NODE_NONE && is_named) || hr_recovery_keeps(&ownership->handover.recovery, partition);
+}
+
+bool hr_ownership_knows_holdings(const struct hr_ownership *ownership)
+{
+    return memchr(ownership->handover.recovery.may_have_held, true, HR_PARTITIONS) == NULL;
+}
+
+void hr_ownership_confirm_holdings(struct hr_ownership *ownership)
+{
+    memset(ownership->handover.recovery.may_have_held, false, HR_PARTITIONS);
 }
 
 bool hr_ownership_is_at_rest(const struct hr_ownership *ownership, hr_ns now)

@@ -243,7 +243,7 @@ static bool run_relayout(struct hr_restore *restore, struct hr_problem *problem)
     return false;
 }
 
-/* A store that fails here does not keep the node from serving; its status shows the failure. */
+/* The node can serve without these records; its status shows the failure. */
 static void commit_tidy(struct hr_restore *restore, uint64_t boot, const struct hr_hash_key *secret)
 {
     const struct hr_control *control = restore->control;
@@ -267,16 +267,23 @@ static void commit_tidy(struct hr_restore *restore, uint64_t boot, const struct 
     }
 }
 
-/* Until this is stored, a crash would look like the clean stop before it. After a failure the worker tries again. */
-static void commit_run(const struct hr_restore *restore)
+/* After a crash the store already says that the node runs, so it may start although this fails. */
+static bool commit_run(const struct hr_restore *restore, struct hr_problem *problem)
 {
     const struct hr_control *control = restore->control;
     uint64_t ticket;
     const struct hr_store_batch *batch = hr_core_next_run_batch(control->cores[0], false, restore->now.steady, &ticket);
-    if (batch != NULL) {
-        enum hr_err err = hr_store_watch_commit(control->watch, control->store, HR_CONTROL_TICKETS, batch);
-        hr_core_run_saved(control->cores[0], err == HR_OK, restore->now.steady);
+    if (batch == NULL) {
+        return true;
     }
+    enum hr_err err = hr_store_watch_commit(control->watch, control->store, HR_CONTROL_TICKETS, batch);
+    hr_core_run_saved(control->cores[0], err == HR_OK, restore->now.steady);
+    if (!hr_core_would_hide_crash(control->cores[0])) {
+        return true;
+    }
+    hr_problem_what(problem, "cannot write to the store: %s", hr_err_text(err));
+    hr_problem_where(problem, "%s", restore->data);
+    return false;
 }
 
 bool hr_restore_load(struct hr_restore *restore, struct hr_problem *ret_problem)
@@ -320,6 +327,5 @@ bool hr_restore_finish(struct hr_restore *restore, uint64_t boot, const struct h
     }
     hr_core_end_restore(control->cores[0], control->damaged_records > 0, restore->now);
     commit_tidy(restore, boot, secret);
-    commit_run(restore);
-    return true;
+    return commit_run(restore, ret_problem);
 }

@@ -5,10 +5,10 @@ foreach(durability IN ITEMS reserved periodic)
            COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/kill9.py" "$<TARGET_FILE_DIR:headroomd>"
                    --durability ${durability} --rounds 50)
 endforeach()
-foreach(name IN ITEMS disk_full idle_crash limits_kept storm)
+foreach(name IN ITEMS disk_full idle_crash limits_kept storm unwritable)
   add_test(NAME crash/${name}
            COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/${name}.py" "$<TARGET_FILE_DIR:headroomd>")
 endforeach()
 set_tests_properties(crash/kill9_reserved crash/kill9_periodic crash/disk_full crash/idle_crash crash/limits_kept
-                     crash/storm PROPERTIES LABELS crash TIMEOUT 300)
+                     crash/storm crash/unwritable PROPERTIES LABELS crash TIMEOUT 300)
 set_tests_properties(crash/disk_full PROPERTIES SKIP_REGULAR_EXPRESSION "^skipped: ")
