@@ -42,6 +42,19 @@ void hr_executed_note(struct hr_executed *executed, struct hr_id128 ticket, enum
     hr_executed_restore(executed, (struct hr_executed_entry){hash_of(ticket) | execution, now});
 }
 
+void hr_executed_note_once(struct hr_executed *executed, struct hr_id128 ticket, enum hr_execution execution, hr_ns now)
+{
+    hr_assert(execution != HR_YIELDED);
+    const uint64_t hash = hash_of(ticket);
+    struct hr_executed_entry *set = set_of(executed, hash);
+    uint32_t replaced = 0;
+    while (replaced < SET_ENTRIES - 1 && (set[replaced].tag & HASH_MASK) != hash) {
+        replaced++;
+    }
+    memmove(set + 1, set, replaced * sizeof(*set));
+    set[0] = (struct hr_executed_entry){hash | execution, now};
+}
+
 static enum hr_execution tell(struct hr_executed_entry *entry, uint64_t asker)
 {
     const uint64_t execution = entry->tag & EXECUTION_MASK, told = entry->tag & ASKER_MASK;

@@ -40,6 +40,10 @@ void hr_executed_init(struct hr_executed *executed, uint32_t count, struct hr_bu
 /* The newest note of a ticket counts. */
 void hr_executed_note(struct hr_executed *executed, struct hr_id128 ticket, enum hr_execution execution, hr_ns now);
 
+/* Replaces the earlier note of a ticket that has only one use. Its resent messages would otherwise fill the set. */
+void hr_executed_note_once(struct hr_executed *executed, struct hr_id128 ticket, enum hr_execution execution,
+                           hr_ns now);
+
 /* Adds an entry of an earlier run. The entries of a set must come oldest first. */
 void hr_executed_restore(struct hr_executed *executed, struct hr_executed_entry entry);
 

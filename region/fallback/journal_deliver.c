@@ -65,7 +65,7 @@ static bool serve(struct hr_journal *journal, struct hr_journal_item *item, stru
                           ? hr_limiter_book_charge(journal->config.limiter, item->counter, item->ticket, charge, now)
                           : book_refund(journal, item, now);
     if (err == HR_OK || err == HR_E_PENDING) {
-        hr_executed_note(&journal->executed, item->ticket, HR_EXECUTED, now.steady);
+        hr_executed_note_once(&journal->executed, item->ticket, HR_EXECUTED, now.steady);
         hr_estimates_note_late_change(hr_limiter_estimates(journal->config.limiter), item->counter.id, item->age_ns);
         hr_limiter_check_key(journal->config.limiter, item->counter, item->age_ns, now);
         if (verb == HR_JOURNAL_REFUND) {
