@@ -125,11 +125,22 @@ static bool was_reset(const struct hr_recent_resets *resets, const struct hr_tak
     return false;
 }
 
+/* A refund may have taken a hold's units from a quota. If the hold is then aborted, and its charge comes through a
+ * journal instead, that refund has overtaken its charge. */
+static void note_shortfall(struct hr_limiter *limiter, const struct hr_cell *cell, const struct hr_taken *taken)
+{
+    if (hr_algorithm_has_calendar(limiter->versions.versions[taken->version].rule.algorithm) &&
+        (cell == NULL || (cell->state.quota.period == taken->mark && cell->state.quota.used < taken->cost))) {
+        hr_estimates_note_reset(&limiter->estimates, taken->counter);
+    }
+}
+
 struct hr_cell *hr_regional_undo(struct hr_limiter *limiter, const struct hr_taken *taken, struct hr_context *context,
                                  struct hr_u128 *ret_moved)
 {
     struct hr_cell *cell = hr_cell_find(limiter, taken->counter, context); /* it may have refilled, and been swept */
     struct hr_version *version = cell == NULL ? NULL : hr_cell_version(limiter, cell);
+    note_shortfall(limiter, cell, taken);
     if (version == NULL || !can_undo(limiter, version, taken)) {
         return NULL;
     }

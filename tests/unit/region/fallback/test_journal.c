@@ -293,6 +293,42 @@ static void a_failing_store_keeps_only_those_ended_entries_that_it_has(void **st
     fixture_close(&fixture);
 }
 
+static void a_resent_ticket_displaces_no_other(void **state)
+{
+    (void)state;
+    struct hr_executed_entry set[8] = {{0}};
+    struct hr_executed executed = {set, 8, INT64_MIN, INT64_MIN};
+    for (uint64_t i = 0; i < 40; i++) {
+        hr_executed_note_once(&executed, (struct hr_id128){5, i == 0 ? 2 : i % 2}, HR_EXECUTED, (hr_ns)i);
+    }
+    for (uint64_t serial = 0; serial <= 3; serial++) {
+        const struct hr_executed_query query = {{5, serial}, 0, INT64_MAX, 0};
+        assert_int_equal(hr_executed_ask(&executed, &query), serial < 3 ? HR_EXECUTED : HR_NOT_EXECUTED);
+    }
+}
+
+static void an_abort_after_the_refund_marks_the_late_charge(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    const struct hr_counter counter = open_quota(&fixture);
+    const struct hr_counters part = {&counter, 1};
+    struct hr_taken taken;
+    uint32_t count;
+    assert_int_equal(hr_limiter_take_part(fixture.limiter, &(struct hr_request){.cost = 40}, part, fixture.now,
+                                          &fixture.decision, &taken, &count),
+                     HR_OK);
+    assert_int_equal(hr_limiter_adjust_part(fixture.limiter, &(struct hr_request){.cost = 80},
+                                            (struct hr_adjustment){.kind = HR_ADJUST_REFUND}, part, fixture.now),
+                     HR_OK);
+    (void)hr_limiter_give_back(fixture.limiter, &taken, fixture.now);
+    struct hr_estimates *estimates = hr_limiter_estimates(fixture.limiter);
+    assert_false(estimates->has_new);
+    hr_estimates_note_late_change(estimates, counter.id, 0);
+    assert_true(estimates->has_new);
+    fixture_close(&fixture);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -305,6 +341,8 @@ int main(void)
         cmocka_unit_test(a_refund_that_a_former_owner_has_booked_leaves_no_mark),
         cmocka_unit_test(a_duplicate_that_the_owner_remembers_is_undone_without_a_mark),
         cmocka_unit_test(a_failing_store_keeps_only_those_ended_entries_that_it_has),
+        cmocka_unit_test(a_resent_ticket_displaces_no_other),
+        cmocka_unit_test(an_abort_after_the_refund_marks_the_late_charge),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
