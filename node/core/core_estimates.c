@@ -84,10 +84,20 @@ static bool review_absences(struct hr_core *core, bool has_delivered)
     return has_absent;
 }
 
+static enum hr_backlog own_backlog(const struct hr_core *first)
+{
+    enum hr_backlog own = first->settling.has_opened ? HR_BACKLOG_UNSTORED : HR_BACKLOG_NONE;
+    for (uint32_t i = 0; i < first->slice.count; i++) {
+        own = hr_max(own, hr_journal_backlog(first->all[i]->journal));
+    }
+    return own;
+}
+
 bool hr_core_may_leave(struct hr_core *core, hr_ns now)
 {
     struct hr_core_settling *settling = &core->settling;
     settling->leave_at = settling->leave_at != 0 ? settling->leave_at : now + LEAVE_NS;
+    settling->has_backlog |= own_backlog(core) != HR_BACKLOG_NONE; /* since the last review */
     if (settling->has_backlog && now >= settling->leave_at) {
         hr_estimates_open_absence(core->estimates, core->node,
                                   (uint32_t)hr_ownership_counts(core->ownership, now).version);
@@ -194,11 +204,7 @@ static void note_cluster(struct hr_core *core, hr_ns now)
 static void review_region(struct hr_core *core, hr_ns now)
 {
     struct hr_core_settling *settling = &core->settling;
-    enum hr_backlog own = settling->has_opened ? HR_BACKLOG_UNSTORED : HR_BACKLOG_NONE;
-    for (uint32_t i = 0; i < core->slice.count; i++) {
-        own = hr_max(own, hr_journal_backlog(core->all[i]->journal));
-    }
-    const struct hr_unsettled unsettled = hr_ownership_unsettled(core->ownership, (uint8_t)own, now);
+    const struct hr_unsettled unsettled = hr_ownership_unsettled(core->ownership, (uint8_t)own_backlog(core), now);
     if (unsettled.is_back) {
         note_majority(core, &unsettled);
         note_cluster(core, now);

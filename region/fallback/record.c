@@ -149,12 +149,33 @@ static void record_counter(const struct hr_commit_context *context, const struct
     record_change(context, &change, is_owed, &doubts, now);
 }
 
+static bool is_recorded(const struct hr_commit_context *context, enum hr_hold_verb verb)
+{
+    return !context->config.is_one_process &&
+           (verb == HR_HOLD_TAKE || verb == HR_HOLD_CHARGE || verb == HR_HOLD_REFUND);
+}
+
+bool hr_record_is_too_late(const struct hr_commit_context *context, const struct hr_transaction *txn)
+{
+    const struct hr_coordinator_request *request = &txn->request;
+    const struct hr_members *members = context->config.members;
+    const bool may_need_entry = txn->is_degraded || request->verb != HR_HOLD_TAKE || request->id.ttl_ms != 0 ||
+                                request->unanswered.members[0] != 0;
+    if (!may_need_entry || !is_recorded(context, request->verb) ||
+        members->all[members->self].state != HR_MEMBER_LEFT) {
+        return false;
+    }
+    bool has_quota = false;
+    for (uint32_t i = 0; i < txn->counter_count; i++) {
+        has_quota |= hr_limiter_is_billed(context->config.limiter, txn->counters[i].touch.name);
+    }
+    return has_quota;
+}
+
 void hr_record_transaction(const struct hr_commit_context *context, const struct hr_transaction *txn, struct hr_now now)
 {
     const struct hr_coordinator_request *request = &txn->request;
-    const bool changes =
-        request->verb == HR_HOLD_TAKE || request->verb == HR_HOLD_CHARGE || request->verb == HR_HOLD_REFUND;
-    if (!changes || context->config.is_one_process || !(has_effect(txn) || txn->outcome == HR_TXN_DENIED)) {
+    if (!is_recorded(context, request->verb) || !(has_effect(txn) || txn->outcome == HR_TXN_DENIED)) {
         return;
     }
     struct doubts doubts;

@@ -117,6 +117,23 @@ static void two_nodes_that_decide_alone_charge_once(void **state)
     assert_both_spent(7);
 }
 
+static void a_node_that_has_left_keeps_no_charge_to_itself(void **state)
+{
+    (void)state;
+    choose_at("first", 0, 1);
+    for (uint32_t ms = 0; !hr_sim_node_leave(&region.nodes[2].sim, region.now); ms++) {
+        assert_true(ms < 10000);
+        run_ms(1);
+    }
+    assert_int_equal(ask(2, 1, 7), 7);
+    region.nodes[2].drops[0] = region.nodes[2].drops[1] = ALL_KINDS;
+    region.is_unavailable = true;
+    const uint64_t admitted = 7 + ask(2, 1, 7);
+    crash(2);
+    region.third = 1;
+    assert_remaining(QUOTA - admitted);
+}
+
 static void a_standby_that_learns_of_a_claim_while_it_decides_charges_nothing(void **state)
 {
     (void)state;
@@ -550,6 +567,7 @@ int main(void)
         TEST(the_standby_repeats_an_answer_of_the_paused_owner),
         TEST(a_second_admission_is_undone_at_every_owner),
         TEST(two_nodes_that_decide_alone_charge_once),
+        TEST(a_node_that_has_left_keeps_no_charge_to_itself),
         TEST(a_standby_that_learns_of_a_claim_while_it_decides_charges_nothing),
         TEST(a_claim_loses_at_the_node_that_made_it),
         TEST(a_claim_loses_to_an_answer_that_came_while_it_was_decided),
