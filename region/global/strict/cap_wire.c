@@ -9,7 +9,7 @@ enum { HEADER_ESTABLISHED = 1, HEADER_SOLE = 2, HEADER_WANTED = 4, HEADER_LACKS 
 /* Flags of a record: the common ones, then those of each kind. */
 enum { RECORD_COVER = 1, RECORD_INTRODUCES = 2, RECORD_FLAGS = 3 };
 enum { LEND_ASKS = 4, LEND_GRANT = 8, LEND_ANSWER = 16, LEND_FULL = 32, LEND_WANTS = 64, LEND_FLAGS = 124 };
-enum { COVER_DOWN = 4, COVER_ASKS = 8, COVER_USAGE = 16, COVER_FLAGS = 28 };
+enum { COVER_DOWN = 4, COVER_ASKS = 8, COVER_USAGE = 16, COVER_BASE = 32, COVER_FLAGS = 60 };
 
 /* The largest number on the wire. Sums of a few of them fit in 63 bits. */
 #define NUMBER_MAX (INT64_C(1) << 58)
@@ -200,6 +200,9 @@ static void write_cover(struct hr_le_writer *out, const struct hr_cover_record *
         write_amount(out, record->usage.kept);
         write_amount(out, record->usage.need);
     }
+    if (record->out_base != 0) {
+        write_amount(out, record->out_base);
+    }
 }
 
 static void read_cover(struct hr_le_reader *in, uint8_t flags, struct hr_cover_record *record)
@@ -223,6 +226,10 @@ static void read_cover(struct hr_le_reader *in, uint8_t flags, struct hr_cover_r
         record->usage.kept = read_amount(in);
         record->usage.need = read_amount(in);
     }
+    if ((flags & COVER_BASE) != 0) {
+        record->out_base = read_amount(in);
+        in->failed |= record->out_base == 0;
+    }
 }
 
 static uint8_t flags_of(const struct hr_cap_record *record)
@@ -230,7 +237,7 @@ static uint8_t flags_of(const struct hr_cap_record *record)
     uint32_t flags = (record->is_cover ? RECORD_COVER : 0U) | (record->introduces ? RECORD_INTRODUCES : 0U);
     if (record->is_cover) {
         flags |= (record->cover.is_down ? COVER_DOWN : 0U) | (record->cover.asks ? COVER_ASKS : 0U) |
-                 (record->cover.usage.is_known ? COVER_USAGE : 0U);
+                 (record->cover.usage.is_known ? COVER_USAGE : 0U) | (record->cover.out_base != 0 ? COVER_BASE : 0U);
     } else {
         flags |= (record->lend.asks ? LEND_ASKS : 0U) | (record->lend.has_grant ? LEND_GRANT : 0U) |
                  (record->lend.has_answer ? LEND_ANSWER : 0U) | (record->lend.is_full ? LEND_FULL : 0U) |

@@ -234,6 +234,13 @@ int64_t hr_caps_forfeits_until(const struct hr_caps_ownership *ownership, bool h
     return last_window_of_earlier_boot(has_log ? ownership->lost_at : ownership->since, when, now);
 }
 
+static bool has_all_rows(const struct hr_caps *caps, struct hr_id128 id, const struct hr_cover_when *when, hr_ns now)
+{
+    hr_ns since = caps->host.rows_since == NULL ? INT64_MAX : caps->host.rows_since(caps->host.context, id);
+    return hr_caps_forfeits_until(&caps->ownerships[hr_partition_of(id)], true, when, now) == HR_COVER_NO_LABEL &&
+           (since == HR_CAP_LONG_AGO || last_window_of_earlier_boot(since, when, now) == HR_COVER_NO_LABEL);
+}
+
 /* The boot number for rows that are not logged, which last only as long as the ownership. Nodes that start in the same
  * second have the same incarnation, so the time at which the ownership began is added to tell them apart. */
 static uint64_t boot_without_log(const struct hr_caps *caps, const struct hr_caps_ownership *ownership)
@@ -342,7 +349,9 @@ void hr_caps_advance(struct hr_caps *caps, struct hr_caps_counter *counter, hr_n
         return;
     }
     hr_bits_add(&caps->unsaved, hr_caps_place(caps, counter));
-    hr_cover_advance(&counter->cover, caps->host.when(caps->host.context, counter->id, counter->number, now), &context);
+    const struct hr_cover_when when = caps->host.when(caps->host.context, counter->id, counter->number, now);
+    counter->cover.has_all_rows = has_all_rows(caps, counter->id, &when, now);
+    hr_cover_advance(&counter->cover, when, &context);
 }
 
 void hr_caps_advance_links(struct hr_caps *caps, hr_ns now)

@@ -49,6 +49,9 @@ struct hr_caps_host {
      * in force for one lease time from now. */
     void (*keep_window)(void *context, struct hr_id128 id, uint32_t limit, const struct hr_cover_snapshot *snapshot);
     void (*keep_bucket)(void *context, struct hr_id128 id, uint32_t limit, bool may_be_lent);
+
+    /* The log has all rows of the counter's windows that began after this. INT64_MAX, or NULL: of none. */
+    hr_ns (*rows_since)(void *context, struct hr_id128 id);
 };
 
 struct hr_caps_config {
@@ -148,8 +151,8 @@ bool hr_caps_is_adopted(const struct hr_caps *caps);
 void hr_caps_set_checking(struct hr_caps *caps, bool is_checking);
 
 /* Nodes below protocol level 3 cannot read an hr_cover_usage. They also advance nothing, so their reports do not show
- * that a debt cannot be paid. */
-void hr_caps_set_older_peers(struct hr_caps *caps, bool has_older_peers);
+ * that a debt cannot be paid. Those below level 4 cannot read an out_base. */
+void hr_caps_set_older_peers(struct hr_caps *caps, bool has_older_peers, bool omits_bases);
 
 /* An operator has declared all nodes of the region stopped. Epochs are adopted without it. */
 void hr_caps_declare_stopped(struct hr_caps *caps, uint32_t region);

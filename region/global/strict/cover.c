@@ -224,6 +224,7 @@ void hr_cover_init(struct hr_cover *cover, const struct hr_cover_begin *begin, c
         .escrow = begin->escrow,
         .when = begin->when,
         .demand_at = context->now,
+        .busy_until = HR_CAP_LONG_AGO,
         .ask_again_at = HR_CAP_LONG_AGO,
     };
     for (uint32_t i = 0; i < HR_COVER_WINDOWS; i++) {
@@ -291,9 +292,10 @@ void hr_cover_advance(struct hr_cover *cover, struct hr_cover_when when, const s
     hr_cover_sync_escrow(cover);
 }
 
-/* Units received so far are kept; units that were sent are gone, whether they arrived or not. */
-static void restart_row(struct hr_cover_row *row)
+/* Units received so far are kept; units that were sent are the peer's, whether they arrived or not. */
+static void restart_row(struct hr_cover_window *window, struct hr_cover_row *row)
 {
+    window->is_dirty |= row->out > 0;
     row->in_base += row->in;
     row->out_base += row->out;
     row->in = row->out = row->out_durable = row->out_writing = row->received = 0;
@@ -309,20 +311,20 @@ static void overtake_boot(const struct hr_cover *cover, struct hr_cover_window *
     window->is_dirty = true;
     for (uint32_t k = 0; k < cover->rule->count; k++) {
         if (k != cover->self) {
-            restart_row(&window->rows[k]);
+            restart_row(window, &window->rows[k]);
             window->rows[k].is_owed = true;
         }
     }
 }
 
 /* Rows of a new boot start at 0. */
-static bool follow_boot(struct hr_cover_row *row, uint64_t boot)
+static bool follow_boot(struct hr_cover_window *window, struct hr_cover_row *row, uint64_t boot)
 {
     if (boot < row->boot && !hr_defect(ROWS_OLDER)) {
         return false;
     }
     if (boot > row->boot) {
-        restart_row(row);
+        restart_row(window, row);
         row->boot = boot;
         row->report = 0;
         row->demand = -1;
@@ -331,8 +333,17 @@ static bool follow_boot(struct hr_cover_row *row, uint64_t boot)
     return true;
 }
 
+/* True if in_base lacks only units that never arrived. The own row may hold those of a region that was added again. */
+static bool has_exact_bases(const struct hr_cover *cover, const struct hr_cover_window *window)
+{
+    const struct hr_cover_row *own = &window->rows[cover->self];
+    return cover->has_all_rows && cover->rule->has_log && window->label >= cover->when.label && window->lost == 0 &&
+           own->in + own->in_base + own->out + own->out_base == 0;
+}
+
 /* Merges the rows by maximum. True if units arrived. */
-static bool take_rows(struct hr_cover_window *window, struct hr_cover_row *row, const struct hr_cover_record *record)
+static bool take_rows(const struct hr_cover *cover, struct hr_cover_window *window, struct hr_cover_row *row,
+                      const struct hr_cover_record *record)
 {
     if (record->known_boot != window->boot && !hr_defect(ROWS_OLDER)) {
         return false; /* meant for an earlier boot of this node */
@@ -344,7 +355,9 @@ static bool take_rows(struct hr_cover_window *window, struct hr_cover_row *row, 
     }
     row->received = hr_max(row->received, hr_min(record->received, row->out));
     row->out_durable = hr_max(row->out_durable, row->received); /* they were logged before they were reported */
-    return row->in > before;
+    int64_t missed = has_exact_bases(cover, window) ? hr_max(0, record->out_base - row->in_base) : 0;
+    row->in_base += missed;
+    return row->in > before || missed > 0;
 }
 
 /* Adopts the new epoch in this window once all members of both epochs have lowered their shares in it. */
@@ -385,7 +398,7 @@ static bool is_in_range(const struct hr_cover *cover, const struct hr_cover_reco
 {
     int64_t most = (INT64_C(1) << 56);
     return record->boot != 0 && record->known_boot <= (uint64_t)most && record->out <= most &&
-           record->received <= most && record->spare <= most && record->spare >= -most &&
+           record->out_base <= most && record->received <= most && record->spare <= most && record->spare >= -most &&
            hr_abs(record->usage.spent) <= most && record->usage.kept <= most && record->label != HR_COVER_NO_LABEL &&
            cover->rule->total <= most;
 }
@@ -405,10 +418,10 @@ bool hr_cover_receive(struct hr_cover *cover, uint32_t from, const struct hr_cov
     if (record->known_boot > window->boot) { /* first, in case both regions ignore each other */
         overtake_boot(cover, window, record->known_boot);
     }
-    if (!follow_boot(row, record->boot)) {
+    if (!follow_boot(window, row, record->boot)) {
         return false;
     }
-    bool is_richer = take_rows(window, row, record);
+    bool is_richer = take_rows(cover, window, row, record);
     if (is_richer) {
         cover->back_off = 0;
         window->is_dirty |= cover->rule->weights[from] == 0; /* the sender may not be there to report them again */
@@ -541,6 +554,7 @@ bool hr_cover_next_write(struct hr_cover *cover, uint32_t place, struct hr_cover
     take_snapshot(cover, window, ret_snapshot);
     for (uint32_t k = 0; k < cover->rule->count; k++) {
         window->rows[k].out_writing = window->rows[k].out;
+        window->rows[k].base_writing = window->rows[k].out_base;
     }
     window->charged_writing = window->charged_wanted;
     window->is_dirty = false;
@@ -562,6 +576,7 @@ void hr_cover_written(struct hr_cover *cover, uint32_t place, int64_t label, boo
     for (uint32_t k = 0; k < cover->rule->count; k++) {
         hr_assert(window->rows[k].out_writing <= window->rows[k].out);
         window->rows[k].out_durable = hr_max(window->rows[k].out_durable, window->rows[k].out_writing);
+        window->rows[k].base_durable = hr_max(window->rows[k].base_durable, window->rows[k].base_writing);
     }
     window->charged = hr_max(window->charged, window->charged_writing);
     hr_cover_sync_escrow(cover);
@@ -590,6 +605,7 @@ void hr_cover_restore(struct hr_cover *cover, const struct hr_cover_snapshot *sn
         row->out = saved->out;
         row->out_durable = snapshot->is_unsaved ? 0 : saved->out;
         row->out_base = saved->out_base;
+        row->base_durable = snapshot->is_unsaved ? 0 : saved->out_base;
         row->in_base = saved->in_base;
         row->usage.spent = saved->spent;
     }

@@ -12,6 +12,8 @@
  *    boot     The generation of a region's rows for a window: the identity of its log or, without one, of the
  *             ownership. Rows of a new boot start at 0; the totals exchanged with the previous one move to out_base
  *             and in_base. A region that learns of a higher boot of its own takes a still higher one.
+ *             Units that were in transit arrive when the receiver raises its in_base to the sender's out_base. It may
+ *             do so only if its log has all that its earlier boots received.
  *    advance  While an epoch moves base shares, a region pays the debts of those that lose share out of its gain.
  *    charged  The usage in the log: never less than the real usage. After a crash all of it counts as spent.
  *
@@ -81,6 +83,7 @@ struct hr_cover_record {
     uint64_t boot, known_boot; /* of the sender's rows, and of the receiver's as the sender knows it */
     int64_t spare, demand;     /* demand: units x 1024 per horizon */
     int64_t out, received;     /* totals sent to the receiver, and received from it */
+    int64_t out_base;          /* the total sent to its region under earlier boots; 0 below protocol level 4 */
     struct hr_cover_usage usage;
     uint32_t epoch, low;
     bool is_down; /* the sender has also lowered its share in its current and prepared windows */
@@ -92,12 +95,13 @@ struct hr_cover_row {
     int64_t out, out_base, in, in_base;
     int64_t out_durable; /* the part of `out` that is logged and may be reported */
     int64_t out_writing;
-    int64_t received;            /* the part of out_durable that the peer has confirmed */
-    int64_t spare, demand;       /* as reported; demand -1: no report yet */
-    struct hr_cover_usage usage; /* as reported; until then `spent` is from the log */
-    uint32_t report;             /* message number of that report */
-    uint32_t low;                /* the epoch to which the peer has lowered its share in this window */
-    hr_ns short_since;           /* HR_CAP_LONG_AGO: the peer is not short */
+    int64_t base_durable, base_writing; /* the same for out_base */
+    int64_t received;                   /* the part of out_durable that the peer has confirmed */
+    int64_t spare, demand;              /* as reported; demand -1: no report yet */
+    struct hr_cover_usage usage;        /* as reported; until then `spent` is from the log */
+    uint32_t report;                    /* message number of that report */
+    uint32_t low;                       /* the epoch to which the peer has lowered its share in this window */
+    hr_ns short_since;                  /* HR_CAP_LONG_AGO: the peer is not short */
     struct hr_cover_record sent;
     uint32_t message; /* the number of the message that carried `sent`; 0: none */
     bool has_arrived; /* cached, since links forget acknowledgements */
@@ -124,15 +128,17 @@ struct hr_cover {
     uint32_t epoch, epoch_adopted; /* the newest known; the one in force in new windows */
     uint32_t self;
     bool is_adopted_by_all;
-    bool has_older_peers; /* as in caps.h; set by the caller */
-    uint32_t stopped;     /* a bit for each region that was declared lost; set by the caller */
+    bool has_older_peers, omits_bases; /* as in caps.h; set by the caller */
+    bool has_all_rows; /* no boot's rows of the current window, or of later ones, are lost; set by the caller */
+    uint32_t stopped;  /* a bit for each region that was declared lost; set by the caller */
     uint64_t hash, boot;
     int64_t forfeits_until; /* windows up to this label belong to an earlier boot, whose usage is unknown */
     struct hr_escrow *escrow;
     struct hr_cover_when when;
     int64_t demand; /* units x 1024 per horizon */
     hr_ns demand_at;
-    int64_t need; /* the cost of a denied request; 0 if none, or if it fits by now */
+    hr_ns busy_until; /* requests have arrived lately; HR_CAP_LONG_AGO: demand was not sampled yet */
+    int64_t need;     /* the cost of a denied request; 0 if none, or if it fits by now */
     hr_ns need_ends_at;
     int64_t request, used_before; /* the last denied cost until as much is spent, else 0; the usage at that denial */
     hr_ns ask_again_at, back_off;

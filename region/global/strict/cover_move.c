@@ -57,6 +57,11 @@ static void sample_demand(struct hr_cover *cover, hr_ns now)
     sum = hr_u128_add(sum, hr_u128_mul(asked, (uint64_t)horizon_ns(cover)));
     cover->demand = (int64_t)hr_u128_saturate(hr_u128_div(sum, (uint64_t)(average + dt)), (uint64_t)DEMAND_MAX);
     cover->demand_at = now;
+    if (cover->busy_until == HR_CAP_LONG_AGO) { /* the first sample has requests of any age */
+        cover->busy_until = now;
+    } else if (asked > 0) {
+        cover->busy_until = now + AVERAGE_NS;
+    }
     escrow->asked = 0;
 }
 
@@ -65,6 +70,14 @@ static void sample_demand(struct hr_cover *cover, hr_ns now)
 static int64_t demand_of(const struct hr_cover *cover)
 {
     return hr_max(cover->demand, hr_min(2 * cover->need - 1, DEMAND_MAX / DEMAND_UNIT) * DEMAND_UNIT);
+}
+
+/* A busy lender claims as much as a region that asks in bulk. Otherwise it would lend nearly all, and ask for it back.
+ */
+static int64_t own_claim(const struct hr_cover *cover, hr_ns now)
+{
+    int64_t bulk = now < cover->busy_until ? hr_min(4 * low_mark(cover), DEMAND_MAX / DEMAND_UNIT) : 0;
+    return hr_max(demand_of(cover), bulk * DEMAND_UNIT);
 }
 
 static struct hr_cover_usage own_usage(const struct hr_cover *cover, const struct hr_cover_window *window)
@@ -134,7 +147,7 @@ static void weigh(const struct hr_cover *cover, const struct hr_cover_window *wi
     for (uint32_t k = 0; k < cover->rule->count; k++) {
         if (is_in_reach(cover, window, k, context)) {
             spares[k] = spare_of(cover, window, k);
-            demands[k] = k == cover->self ? demand_of(cover) : window->rows[k].demand;
+            demands[k] = k == cover->self ? own_claim(cover, context->now) : window->rows[k].demand;
             needs[k] = k == cover->self ? own_usage(cover, window).need : window->rows[k].usage.need;
         }
         pool += hr_max(0, spares[k]);
@@ -405,6 +418,7 @@ static void fill(const struct hr_cover *cover, const struct hr_cover_window *win
     hr_assert(row->out_durable <= row->out);
     bool is_over = window->label < cover->when.label;
     bool is_low = hr_cover_is_down(cover, window);
+    bool is_written_off = (cover->stopped >> to & 1) != 0; /* out_base then has more than was sent */
     bool lacks_low = cover->is_adopted_by_all && window->epoch_done != cover->epoch && row->low < cover->epoch &&
                      hr_cover_is_member(cover, to); /* the peer may have demoted the counter */
     *record = (struct hr_cover_record){
@@ -415,6 +429,7 @@ static void fill(const struct hr_cover *cover, const struct hr_cover_window *win
         .demand = is_over ? 0 : demand_of(cover),
         .out = row->out_durable,
         .received = row->in,
+        .out_base = cover->omits_bases || is_written_off ? 0 : row->base_durable,
         .usage = own_usage(cover, window),
         .epoch = cover->epoch,
         .low = is_low ? cover->epoch : cover->epoch - (cover->epoch > 0),
@@ -428,7 +443,7 @@ static bool has_changed(const struct hr_cover *cover, const struct hr_cover_reco
                         const struct hr_cover_record *sent)
 {
     bool rows = now->out != sent->out || now->received != sent->received || now->low != sent->low ||
-                now->epoch != sent->epoch || now->known_boot != sent->known_boot;
+                now->epoch != sent->epoch || now->known_boot != sent->known_boot || now->out_base != sent->out_base;
     int64_t slack = hr_mul_div(cover->rule->total, DEMAND_UNIT, 8 * (int64_t)cover->rule->count * 100);
     bool demand = hr_abs(now->demand - sent->demand) * 4 > sent->demand + slack;
     bool spare =

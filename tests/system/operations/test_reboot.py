@@ -1,4 +1,6 @@
 """All nodes of a region go down, and return one by one with their stores."""
+import time
+
 import customers
 import deployment
 import cluster
@@ -42,6 +44,25 @@ class Reboot(deployment.Case):
             self.assertTrue(23 <= left <= 30, f"{key} has {left}")
         people.counters += [("strict", f"new{i}") for i in range(20)]
         people.count(lost=customers.QUOTA // 25 + customers.QUOTA // 500)  # a crash costs what was preallocated
+
+    def test_clean_stops_cost_nothing(self):
+        where = self.deploy(LIMITS, eu=3, us=1).start()
+        nodes = where.of("eu")
+        people = customers.Customers(where, count=40, kinds=("strict",))
+        people.spend_half()
+        for _, customer in people.counters[::2]:  # these are borrowing when the region stops
+            self.assertFalse(people.charge("eu", "strict", customer, customers.QUOTA // 3)["allowed"])
+        for node in nodes:
+            node.process.terminate()
+        for node in nodes:
+            self.assertEqual(node.process.wait(cluster.STOP_S_MAX), 0)
+        for node in nodes:
+            time.sleep(2)
+            node.start()
+        where.settle()
+        cluster.until("no share is forfeited", lambda: not forfeits(nodes))
+        people.counters += [("strict", f"new{i}") for i in range(20)]
+        people.count()
 
 
 if __name__ == "__main__":

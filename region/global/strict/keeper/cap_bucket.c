@@ -223,7 +223,8 @@ bool hr_cap_bucket_reserve(struct hr_cap_keeper *keeper, struct hr_allocation *a
     if (is_covered || (entry != NULL && entry->is_writing)) {
         return true; /* requests that still wait after that write reserve again */
     }
-    int64_t reserved = entry == NULL ? 0 : whole_tokens(rule, share->size.depth / RESERVED_PART);
+    int64_t reserved =
+        entry == NULL || hr_cap_is_stopping(keeper) ? 0 : whole_tokens(rule, share->size.depth / RESERVED_PART);
     struct hr_cap_level floor = {hr_max(0, level_after - reserved),
                                  keeper->now.steady +
                                      hr_min(FLOOR_NS_MAX, hr_max(HR_LEND_SLOW_NS, hr_lend_fill_ns(rule) / 2))};

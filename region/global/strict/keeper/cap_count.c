@@ -129,7 +129,8 @@ bool hr_cap_count_reserve(struct hr_cap_keeper *keeper, struct hr_allocation *al
         return entry != NULL; /* requests that still wait after that write reserve again */
     }
     uint64_t most = (uint64_t)rule->total / ASKED_PART, asked = hr_min(escrow->asked, most);
-    int64_t reserved = (int64_t)asked + (escrow->used > 0 ? rule->total / RESERVED_PART : 0);
+    int64_t reserved =
+        hr_cap_is_stopping(keeper) ? 0 : (int64_t)asked + (escrow->used > 0 ? rule->total / RESERVED_PART : 0);
     int64_t charged = hr_min((int64_t)escrow->permission, (int64_t)escrow->used + hr_max((int64_t)cost, reserved));
     entry->window.charged = entry->window.used = hr_max(entry->window.charged, charged);
     escrow->renew_used = 0;

@@ -47,11 +47,12 @@ void hr_cap_counter_saved(struct hr_cap_keeper *keeper, const struct hr_cap_entr
 
 /* --- callbacks of the lending protocol --- */
 
-/* NULL if there is no room, or the limit is in the epoch but not loaded here: its current window is then unknown. */
+/* NULL if there is no room, or the limit is in the epoch but not loaded here: its current window is then unknown. Also
+ * while the node stops, since a promoted counter is not stored exactly. */
 static struct hr_allocation *promote(struct hr_cap_keeper *keeper, struct hr_id128 id, uint32_t number)
 {
     struct hr_cap_limit limit;
-    if (hr_cap_rules_find(&keeper->local.rules, limit_of(number)) == NULL ||
+    if (hr_cap_is_stopping(keeper) || hr_cap_rules_find(&keeper->local.rules, limit_of(number)) == NULL ||
         !hr_cap_limit_in_force(keeper, limit_of(number), &limit) ||
         !hr_cap_ledger_admits(&keeper->ledger, &keeper->local.rules, id, limit_of(number))) {
         return NULL;
@@ -145,9 +146,23 @@ static void keep_bucket(void *context, struct hr_id128 id, uint32_t number, bool
     }
 }
 
+/* A share that is reclaimed from a backup has no rows, and leaves logged_since as it is. A lone node drops all rows; it
+ * was last lone before the change of weights that added a region. */
+static hr_ns rows_since(void *context, struct hr_id128 id)
+{
+    const struct hr_cap_keeper *keeper = context;
+    const struct hr_cap_mark *mark = &keeper->partitions.marks[hr_partition_of(id)];
+    const struct hr_cap_reweighed *reweighed = &keeper->epochs.reweighed;
+    if ((mark->log & HR_CAP_LOG_OF_LONE) == 0) {
+        return mark->logged_since;
+    }
+    return reweighed->epoch == 0 ? INT64_MAX : hr_max(mark->logged_since, reweighed->at);
+}
+
 struct hr_caps_host hr_cap_counter_host(struct hr_cap_keeper *keeper)
 {
-    return (struct hr_caps_host){keeper, host_share, host_escrow, host_when, load_window, keep_window, keep_bucket};
+    return (struct hr_caps_host){keeper,      host_share,  host_escrow, host_when,
+                                 load_window, keep_window, keep_bucket, rows_since};
 }
 
 /* --- callbacks of the limiter; they never wait --- */

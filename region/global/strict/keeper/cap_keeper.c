@@ -95,7 +95,8 @@ static void follow_members(struct hr_cap_keeper *keeper)
         return;
     }
     keeper->peers.members_view = keeper->config.members->view;
-    hr_caps_set_older_peers(keeper->caps, hr_cluster_level(keeper->config.members) < HR_LEVEL_CAP_AGREEMENT);
+    hr_caps_set_older_peers(keeper->caps, hr_cluster_level(keeper->config.members) < HR_LEVEL_CAP_AGREEMENT,
+                            hr_cluster_level(keeper->config.members) < HR_LEVEL_CAP_RETURN);
     for (uint32_t k = 0; k < keeper->config.regions.count; k++) {
         if (k != keeper->config.regions.self) {
             follow_region(keeper, k);
@@ -296,7 +297,7 @@ bool hr_cap_keeper_is_starting(const struct hr_cap_keeper *keeper)
 void hr_cap_keeper_drain(struct hr_cap_keeper *keeper, struct hr_now now)
 {
     keeper->now = now;
-    if (keeper->store.drained_at == INT64_MAX) {
+    if (!hr_cap_is_stopping(keeper)) {
         keeper->store.drained_at = now.steady;
         hr_cap_partitions_sync(keeper);
         hr_cap_partitions_reload(keeper);

@@ -199,6 +199,12 @@ static inline void hr_cap_unlock(const struct hr_cap_keeper *keeper)
     }
 }
 
+/* A stopping node has stored exact counts, and preallocates nothing more. */
+static inline bool hr_cap_is_stopping(const struct hr_cap_keeper *keeper)
+{
+    return keeper->store.drained_at != INT64_MAX;
+}
+
 /* The clock of stored buckets. It stops while the node is down, so a step of the wall clock cannot refill a bucket. */
 static inline int64_t hr_cap_uptime_ns(const struct hr_cap_keeper *keeper)
 {

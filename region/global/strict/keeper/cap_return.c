@@ -4,12 +4,13 @@
  *    HR_CAP_RETURN_TAG 1, the epoch in which the sender held the partition 4, the number of the message from 0 on 4
  *
  * and then either spent_elsewhere 8, kept_elsewhere 8 and an entry (cap_snapshots.h), or, in the last one, the sender's
- * mark: time since counts were lost 8 (-1: never), logged_since as an offset 8, lost_epoch 4. */
+ * mark: time since counts were lost 8 (-1: never), logged_since as an offset 8, lost_epoch 4, and HR_CAP_LOG_OF_LONE of
+ * its log 1. */
 #include "base/assert.h"
 #include "region/global/strict/caps_state.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
-#define MARK_BYTES 20U
+#define MARK_BYTES 21U
 #define UNITS_MAX (INT64_C(1) << 56)
 #define COUNT_NS (250 * HR_NS_PER_MS) /* between two counts of the forfeits */
 #define CURSOR_BEGUN (UINT64_C(1) << 48)
@@ -58,6 +59,7 @@ size_t hr_cap_keeper_next_return(struct hr_cap_keeper *keeper, uint32_t partitio
         hr_le_write_i64(&writer, mark->lost_at_ns == 0 ? -1 : hr_max(0, now.wall.ns - mark->lost_at_ns));
         hr_le_write_i64(&writer, hr_cap_offset_of(mark->logged_since, now.steady));
         hr_le_write_u32(&writer, mark->lost_epoch);
+        hr_le_write_u8(&writer, mark->log & HR_CAP_LOG_OF_LONE);
     }
     *cursor = at == 0 ? CURSOR_DONE : CURSOR_BEGUN | (uint64_t)list->removals << 32 | entries[at].sibling;
     return writer.used;
@@ -192,6 +194,7 @@ static void take_mark(struct hr_cap_keeper *keeper, uint32_t partition, struct h
         mark->lost_at_ns = ago_ns < 0 ? 0 : hr_max(1, keeper->now.wall.ns - hr_clamp_time(ago_ns));
         mark->logged_since = hr_min(mark->logged_since, hr_cap_instant_of(hr_le_read_i64(in), keeper->now.steady));
         mark->lost_epoch = hr_le_read_u32(in);
+        mark->log |= hr_le_read_u8(in) & HR_CAP_LOG_OF_LONE;
     }
     hr_cap_partition_own(keeper, partition);
     while ((entry = hr_cap_ledger_next(&keeper->ledger, partition, entry)) != NULL) {

@@ -7,8 +7,10 @@
 
 #define MS(n) ((n)*HR_NS_PER_MS)
 #define START_NS (INT64_C(1700000100) * HR_NS_PER_S) /* well within an hour of Unix time */
+#ifndef REGIONS
 #define REGIONS 3
 #define NODES_EACH 2
+#endif
 #define NODES (REGIONS * NODES_EACH)
 #define STORE_NS MS(3)
 
@@ -195,7 +197,7 @@ static inline void close_world(struct world *world)
     free(world);
 }
 
-static inline void ask(struct world *world, uint32_t index, int which)
+static inline void ask_as(struct world *world, uint32_t index, int which, uint64_t msgid)
 {
     static struct hr_params params;
     static char customer[16];
@@ -205,9 +207,14 @@ static inline void ask(struct world *world, uint32_t index, int which)
     params.present = HR_PARAM_BIT(HR_PARAM_ATTRIBUTES) | HR_PARAM_BIT(HR_PARAM_COST);
     params.attributes[0] = (struct hr_attribute){HR_SPAN("route"), hr_span_of(routes[which])};
     const struct hr_call call = {
-        .connection = 1, .msgid = (uint64_t)which, .method = HR_METHOD_CHECK, .params = cluster_encode(&params)};
-    cluster_serve(&world->cluster, index, &call, note_answer);
+        .connection = 1, .msgid = msgid, .method = HR_METHOD_CHECK, .params = cluster_encode(&params)};
+    cluster_serve(&world->cluster, index, &call, world->cluster.on_answer);
     (void)cluster_drain(&world->cluster, index);
+}
+
+static inline void ask(struct world *world, uint32_t index, int which)
+{
+    ask_as(world, index, which, (uint64_t)which);
 }
 
 /* Requests a second of each region; the milliseconds between two follow from that. */
@@ -243,7 +250,7 @@ static inline void kill(struct world *world, uint32_t index, bool keeps_disk)
         world->cluster.now.steady + MS(200) + (hr_ns)hr_rng_below(&world->cluster.rng, (uint64_t)MS(2000));
 }
 
-static const uint32_t nothing[REGIONS] = {0, 0, 0};
+static const uint32_t nothing[REGIONS] = {0};
 
 static inline bool is_settled(const struct world *world, uint32_t index)
 {
@@ -269,13 +276,16 @@ static inline struct world *open_with(uint64_t seed, const struct setting *setti
 /* So many a day, as a bucket and as a quota. No run is long enough for a token to come in. */
 static inline struct setting daily(uint64_t units)
 {
-    return (struct setting){
+    struct setting setting = {
         .rules = {{.algorithm = HR_TOKEN_BUCKET, .capacity = units, .rate = units, .period_ns = 86400 * HR_NS_PER_S},
                   {.algorithm = HR_QUOTA, .unit = HR_DAY, .capacity = units}},
-        .weights = {1, 1, 1},
         .counters_max = 1000,
         .hot_max = HOT_MAX,
     };
+    for (uint32_t k = 0; k < REGIONS; k++) {
+        setting.weights[k] = 1;
+    }
+    return setting;
 }
 
 static inline void idle(struct world *world, int64_t ms)

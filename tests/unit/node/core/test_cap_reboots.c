@@ -1,0 +1,247 @@
+/* A strict quota under load in two regions of three nodes: clean stops and cut links cost no unit. */
+#define REGIONS 2
+#define NODES_EACH 3
+#include "region/global/strict/keeper/cap_backup.h"
+#include "tests/unit/node/core/cap_cluster.h"
+
+#define CUSTOMERS 24
+#define ALL_NODES 7U /* of a region, as bits */
+
+/* The phases of headroomd's stop. */
+#define LEAVE_MS_MAX 10000
+#define FAREWELL_MS 300
+#define SAVE_MS 200
+
+struct trial {
+    struct world *world;
+    uint64_t quota, spent[CUSTOMERS];
+    bool is_closed[NODES]; /* to clients */
+};
+
+static struct trial trial;
+
+static uint32_t below(uint32_t bound)
+{
+    return (uint32_t)hr_rng_below(&trial.world->cluster.rng, bound);
+}
+
+static void note_load(struct cluster *cluster, const struct hr_call *call, struct hr_span frame)
+{
+    static struct hr_response_decision decision;
+    struct hr_message message;
+    (void)cluster;
+    assert_int_equal(hr_message_decode(frame, &message), HR_OK);
+    if (hr_unpack_decision(&(struct hr_unpacker){message.result}, &decision) == HR_OK) {
+        trial.spent[call->msgid] += decision.allowed;
+    }
+}
+
+/* An admission counts as one unit, so any other cost must be denied. */
+static void request(uint32_t index, uint32_t customer, uint64_t cost)
+{
+    trial.world->customer = customer;
+    trial.world->cost = cost;
+    ask_as(trial.world, index, QUOTA, customer);
+}
+
+/* Each customer asks each region about four times a second. */
+static void load(uint32_t ms)
+{
+    struct cluster *cluster = &trial.world->cluster;
+    for (; ms > 0; ms--) {
+        cluster_step(cluster);
+        const uint32_t index = below(NODES), customer = below(125);
+        if (customer < CUSTOMERS && !trial.is_closed[index]) {
+            request(index, customer, 1);
+        }
+    }
+}
+
+static void begin(uint64_t seed, uint64_t quota)
+{
+    struct setting setting = daily(quota);
+    setting.hot_max = 2 * CUSTOMERS;
+    trial = (struct trial){.world = open_with(seed, &setting), .quota = quota};
+    trial.world->cluster.on_answer = note_load;
+    load(1000);
+}
+
+/* True once the node is down. */
+static bool continue_stop(uint32_t index, uint32_t ms, uint32_t *left_ms)
+{
+    struct cluster *cluster = &trial.world->cluster;
+    if (*left_ms == 0) {
+        *left_ms = hr_core_leave(cluster->cores[index], cluster_now(cluster, index)) || ms > LEAVE_MS_MAX ? ms : 0;
+    } else if (ms == *left_ms + FAREWELL_MS) {
+        trial.is_closed[index] = true;
+        hr_core_drain(cluster->cores[index], cluster_now(cluster, index));
+    } else if (ms == *left_ms + FAREWELL_MS + SAVE_MS) {
+        cluster_crash(cluster, index);
+    }
+    return cluster->cores[index] == NULL;
+}
+
+/* The nodes stop within `spread_ms`, and return 2 to 6 s apart. */
+static void restart(uint32_t nodes, uint32_t spread_ms)
+{
+    uint32_t left_ms[NODES] = {0}, begin_ms[NODES];
+    for (uint32_t i = 0; i < NODES; i++) {
+        begin_ms[i] = below(spread_ms);
+    }
+    for (uint32_t ms = 1, running = nodes; running != 0; ms++) {
+        for (uint32_t i = 0; i < NODES; i++) {
+            if ((running >> i & 1) != 0 && ms > begin_ms[i] && continue_stop(i, ms, &left_ms[i])) {
+                running &= ~(1U << i);
+            }
+        }
+        load(1);
+    }
+    for (uint32_t i = 0; i < NODES; i++) {
+        if ((nodes >> i & 1) != 0) {
+            load(2000 + below(4000));
+            cluster_boot(&trial.world->cluster, i);
+            trial.is_closed[i] = false;
+        }
+    }
+    load(5000);
+}
+
+static uint64_t left_in(uint32_t region, uint32_t customer)
+{
+    assert_true(spend(trial.world, region, QUOTA, customer, 0));
+    return trial.world->row.region_remaining;
+}
+
+static void spend_the_rest(void)
+{
+    struct world *world = trial.world;
+    idle(world, 3000);
+    world->cluster.on_answer = note_answer;
+    for (uint32_t turn = 0; turn < 8 * REGIONS; turn++) {
+        for (uint32_t customer = 0; customer < CUSTOMERS; customer++) {
+            const uint64_t left = left_in(turn % REGIONS, customer), cost = left + (left == 0);
+            trial.spent[customer] += spend(world, turn % REGIONS, QUOTA, customer, cost) ? cost : 0;
+        }
+        idle(world, 200);
+    }
+    close_world(world);
+    for (uint32_t customer = 0; customer < CUSTOMERS; customer++) {
+        assert_int_equal(trial.spent[customer], trial.quota);
+    }
+}
+
+/* Both regions ask for loans, at such times that the cut catches some on their way. */
+static void loans_in_transit_arrive_after_a_reboot(void **state)
+{
+    (void)state;
+    begin(2, 4000);
+    for (uint32_t customer = 0; customer < CUSTOMERS; customer++) {
+        request(customer % REGIONS * NODES_EACH, customer, 3000);
+        load(5);
+    }
+    load(40);
+    cut(trial.world, 0, true);
+    restart(ALL_NODES, 1);
+    cut(trial.world, 0, false);
+    load(10000);
+    spend_the_rest();
+}
+
+static void a_stopping_node_preallocates_nothing(void **state)
+{
+    (void)state;
+    begin(5, 4000);
+    struct cluster *cluster = &trial.world->cluster;
+    for (uint32_t i = 0; i < NODES_EACH; i++) {
+        hr_core_drain(cluster->cores[i], cluster_now(cluster, i));
+    }
+    for (uint32_t customer = 0; customer < CUSTOMERS; customer += 2) {
+        request(NODES_EACH, customer, 3000); /* the other region asks for a loan */
+        request(0, customer + 1, 1);
+    }
+    idle(trial.world, 500);
+    for (uint32_t i = 0; i < NODES_EACH; i++) {
+        cluster_crash(cluster, i);
+        cluster_boot(cluster, i);
+    }
+    load(5000);
+    spend_the_rest();
+}
+
+/* The lender reports all that it ever sent, and the borrower no longer knows that it has spent it. */
+static void a_reclaimed_share_does_not_get_its_loans_again(void **state)
+{
+    (void)state;
+    const struct setting setting = daily(4000);
+    struct world *world = trial.world = open_with(3, &setting);
+    assert_false(spend(world, 1, QUOTA, 0, 3000));
+    idle(world, 2000);
+    assert_true(spend(world, 1, QUOTA, 0, 3000));
+    idle(world, 2000);
+    const uint64_t kept = left_in(0, 0);
+    for (uint32_t i = NODES_EACH; i < NODES; i++) {
+        kill(world, i, false);
+    }
+    idle(world, 15000);
+    for (uint32_t i = NODES_EACH; i < NODES; i++) {
+        for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+            hr_cap_backup_reclaim(hr_core_caps(world->cluster.cores[i]), p, cluster_now(&world->cluster, i));
+        }
+    }
+    assert_false(spend(world, 1, QUOTA, 0, 4000));
+    idle(world, 3000);
+    assert_int_equal(left_in(0, 0) + left_in(1, 0), kept + 2000);
+    close_world(world);
+}
+
+/* One region is low, and both spend at the same pace. */
+static void busy_regions_do_not_lend_back_and_forth(void **state)
+{
+    (void)state;
+    const struct setting setting = daily(40000);
+    struct world *world = trial.world = open_with(4, &setting);
+    assert_true(spend(world, 0, QUOTA, 0, 5000));
+    assert_true(spend(world, 1, QUOTA, 0, 19000));
+    idle(world, 40000); /* those costs no longer count as demand */
+    for (uint32_t turn = 0; turn < 300; turn++) {
+        assert_true(spend(world, turn % REGIONS, QUOTA, 0, 1));
+        assert_true(turn < 50 || world->row.region_remaining > 2000);
+        idle(world, 100);
+    }
+    close_world(world);
+}
+
+static void random_faults_cost_nothing(void **state)
+{
+    (void)state;
+    begin(1, 2000);
+    for (int fault = 0; fault < 10; fault++) {
+        const uint32_t kind = below(4);
+        if (kind == 0) {
+            cut(trial.world, 0, true);
+            load(2000 + below(6000));
+        } else if (kind == 1) {
+            restart(1U << below(NODES), 1);
+        } else {
+            restart(ALL_NODES << NODES_EACH * below(REGIONS), 40);
+        }
+        if (kind != 0 || below(2) == 0) {
+            cut(trial.world, 0, false);
+        }
+    }
+    cut(trial.world, 0, false);
+    load(10000);
+    spend_the_rest();
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(loans_in_transit_arrive_after_a_reboot),
+        cmocka_unit_test(a_stopping_node_preallocates_nothing),
+        cmocka_unit_test(a_reclaimed_share_does_not_get_its_loans_again),
+        cmocka_unit_test(busy_regions_do_not_lend_back_and_forth),
+        cmocka_unit_test(random_faults_cost_nothing),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
