@@ -1,6 +1,7 @@
 """Two regions of three nodes under load and random faults, on links with 150 ms and 1 % loss.
 
-Every quota must have counted what was admitted, and memory, descriptors and the stores must stay flat."""
+Every quota must have counted what was admitted, and memory, descriptors and the stores must stay flat. The
+decision log must stay within its rotation."""
 import argparse
 import collections
 import contextlib
@@ -30,6 +31,10 @@ FAULTS = (*LINK_FAULTS, "restart", "restart", "reboot")
 UNKNOWN_PART_MAX = 0.05  # each check without a clean answer makes the ledger less exact
 # What the second half may need beyond the first: a factor and a constant.
 GROWTH = {"memory": (1.1, 4 << 20), "descriptors": (1, 8), "store": (1.25, 1 << 20)}
+# The decision log grows until it rotates, and its buffer becomes resident as entries pass through it. Both are small
+# here, so that the log does rotate, and the buffer neither looks like a leak nor hides one.
+LOG_FILES, LOG_FILE_MIB = 2, 1
+SETTINGS = f"audit: {{buffer: 1MiB, file_max: {LOG_FILE_MIB}MiB, files: {LOG_FILES}}}\n"
 
 
 class Load(threading.Thread):
@@ -82,8 +87,14 @@ def strike(world, fault, dice):
 def measure(node):
     process = pathlib.Path(f"/proc/{node.process.pid}")
     status = dict(line.split(":", 1) for line in (process / "status").read_text().splitlines())
-    return {"memory": int(status["RssAnon"].split()[0]) << 10, "descriptors": len(os.listdir(process / "fd")),
-            "store": sum(file.stat().st_blocks * 512 for file in pathlib.Path(node.data).rglob("*"))}
+    disk = {"store": 0, "log": 0}
+    for file in pathlib.Path(node.data).rglob("*"):
+        with contextlib.suppress(FileNotFoundError):  # the log is being rotated
+            if file.name.startswith("audit."):
+                disk["log"] += file.stat().st_size
+            else:
+                disk["store"] += file.stat().st_blocks * 512
+    return {"memory": int(status["RssAnon"].split()[0]) << 10, "descriptors": len(os.listdir(process / "fd")), **disk}
 
 
 def growth(samples):
@@ -96,6 +107,10 @@ def growth(samples):
             print(f"{name} of {whose}: at most {first} in the first half, {second} in the second")
             if second > first * factor + constant:
                 yield f"{name} of {whose} grew from {first} to {second}"
+    log = max(node["log"] for sample in samples for node in sample)
+    print(f"decision log of any node: at most {log}")
+    if log > LOG_FILES * LOG_FILE_MIB << 20:
+        yield f"a decision log has {log} bytes"
 
 
 def bad_answers(loads):
@@ -169,7 +184,7 @@ def main():
     options = parser.parse_args()
     wan.require_root()
     print("seed", options.seed)
-    with wan.World(os.path.abspath(options.build), LIMITS, 3, FAR) as world:
+    with wan.World(os.path.abspath(options.build), LIMITS, 3, FAR, SETTINGS) as world:
         world.start().await_links()
         soak(world, options.seconds, random.Random(options.seed))
 

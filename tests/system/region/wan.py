@@ -1,4 +1,5 @@
 """Two regions of real nodes whose packets pass `headroom-chaos links --netns`."""
+import concurrent.futures
 import contextlib
 import ctypes
 import os
@@ -30,7 +31,8 @@ def enter(namespace):
 class World(regions.World):
     """The regions eu and us. While it is open, the calling thread and what it starts are in the links' namespace."""
 
-    def __init__(self, build, limits, size, faults, **options):
+    def __init__(self, build, limits, size, faults, settings="", **options):
+        self.settings = settings  # more lines of each node file
         self.stack = contextlib.ExitStack()
         folder = self.stack.enter_context(tempfile.TemporaryDirectory())
         super().__init__(build, folder, limits, ("eu", "us"), size, deadline="1s", **options)
@@ -40,7 +42,7 @@ class World(regions.World):
         self.set(*faults)
 
     def write(self, node, weights=None):
-        scrape.serve_metrics(node, "regions: {eu: {}, us: {}}\n")
+        scrape.serve_metrics(node, "regions: {eu: {}, us: {}}\n" + self.settings)
 
     def set(self, *faults):
         """Lines of the links file, in the place of the earlier ones."""
@@ -98,13 +100,13 @@ def partitions(nodes):
                     if loose and loose["share_percent"] < 100:
                         seen.add(f"{node.region} {node.name}")
 
-    thread = threading.Thread(target=watch)
-    thread.start()
-    try:
-        yield seen
-    finally:
-        is_over.set()
-        thread.join()
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        watching = pool.submit(watch)
+        try:
+            yield seen
+        finally:
+            is_over.set()
+        watching.result()  # raises the error that ended the watch early
 
 
 def check(node, attribute, customers, **params):
