@@ -23,7 +23,7 @@ _headroom_options() {
     init) echo "--name --add --as --data --listen --tls-name $common" ;;
     local) echo "--regions --nodes --limits --envoy-config --data --wan-delay --json $common" ;;
     members) echo "--all --partitions $ask $common" ;;
-    region) echo "--lost $ask $common" ;;
+    region) echo "--lost --keep-shares $ask $common" ;;
     backup) echo "--stopped $ask $common" ;;
     restore) echo "--reclaim-shares $ask $common" ;;
     token) echo "--append --json $common" ;;

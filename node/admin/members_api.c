@@ -145,7 +145,7 @@ void hr_members_api_recover_region(struct hr_control *control, const struct hr_p
         hr_pack_failure(out, msgid, HR_CODE_NOT_FOUND, "this node is of another region: ask the surviving node itself");
         return;
     }
-    const struct hr_core_recovery recovery = hr_core_recover(control->cores[0], now);
+    const struct hr_core_recovery recovery = hr_core_recover(control->cores[0], params->keep_shares, now);
     if (recovery.verdict != HR_FORCE_OK) {
         refuse_recovery(control->cores[0], recovery, msgid, out);
         return;

@@ -248,7 +248,7 @@ struct hr_core_recovery {
     uint32_t member;    /* for HR_FORCE_MEMBER_LIVE */
     bool has_forfeited; /* its copies may be outdated, so it has given up its shares of strict quotas */
 };
-struct hr_core_recovery hr_core_recover(struct hr_core *first, struct hr_now now);
+struct hr_core_recovery hr_core_recover(struct hr_core *first, bool keeps_shares, struct hr_now now);
 
 /* Operator command: a region is gone. See hr_cap_keeper_remove_region. Also returns HR_E_NOT_FOUND if there are no
  * other regions. */

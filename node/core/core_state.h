@@ -70,12 +70,6 @@ struct hr_core_settling {
 /* Size of the cache of member indexes. */
 #define HR_CORE_FOUND_MAX 64U
 
-/* Whether a node without a majority has seen the others stop (core_recover.c). */
-struct hr_core_witness {
-    hr_ns looked_at, majority_at;
-    bool is_current; /* nothing suggests that they went on without it */
-};
-
 struct hr_core {
     struct hr_shard *shard;
     struct hr_limiter *limiter; /* the shard's */
@@ -115,7 +109,6 @@ struct hr_core {
     struct hr_marks marks; /* this and the next two lines: first core only */
     struct hr_table_exchange mark_exchange;
     struct hr_core_settling settling;
-    struct hr_core_witness witness;
     struct hr_estimates *estimates; /* the limiter's */
     struct hr_journal *journal;     /* that of `holds`; NULL on a standalone node */
     struct hr_core_run run;
@@ -239,8 +232,5 @@ void hr_core_fill_caps_batch(struct hr_core *core, struct hr_now now);
 
 /* Acknowledges a batch only when it is on disk and replicated, so that losing either copy loses no spending. */
 void hr_core_finish_batch(struct hr_core *core, struct hr_now now);
-
-/* core_recover.c: call in each tick of a node that shares strict caps with other regions. */
-void hr_core_witness(struct hr_core *first, hr_ns now);
 
 #endif

@@ -86,6 +86,10 @@ void hr_core_tick_region(struct hr_core *core, struct hr_now now)
     hr_table_exchange_tick(&core->list_exchange, core->members, now);
     hr_table_exchange_tick(&core->override_exchange, core->members, now);
     hr_catch_up_tick(core, now.steady);
+    if (core->caps != NULL) {
+        hr_ownership_set_has_shares(core->ownership,
+                                    hr_cap_keeper_has_limits(core->caps) || hr_core_has_map_entry(core));
+    }
     hr_core_replicate_batches(core, now);
     if (now.steady >= hr_ownership_deadline(core->ownership)) {
         if (hr_ownership_cluster_id(core->ownership) == 0) {
@@ -97,7 +101,6 @@ void hr_core_tick_region(struct hr_core *core, struct hr_now now)
     hr_table_exchange_tick(&core->mark_exchange, core->members, now);
     hr_core_replicate_batches(core, now);
     if (core->caps != NULL) {
-        hr_core_witness(core, now.steady);
         hr_cap_keeper_tick(core->caps, now);
         const struct hr_cap_standing standing = hr_cap_keeper_standing(core->caps);
         hr_loose_tick(core->loose, &standing, &core->replicated_map, now);

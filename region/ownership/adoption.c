@@ -10,6 +10,8 @@
 #define STORE_LOST_WAIT_NS (5 * HR_NS_PER_S)
 /* How long it then tries to evict itself. It may have to abstain from votes for the first 5 s (voter.c). */
 #define EVICTION_WAIT_NS (10 * HR_NS_PER_S)
+/* How long it waits for silent members that could confirm the map. The region has no majority meanwhile. */
+#define CONFIRMATION_WAIT_NS (60 * HR_NS_PER_S)
 
 void hr_ownership_locate(struct hr_ownership *ownership)
 {
@@ -42,8 +44,7 @@ static bool names_as_holder(const struct hr_view *view, const struct hr_partitio
 static bool is_foreign(const struct hr_view *view, const struct hr_partition_map *map)
 {
     return map->cluster_id != view->map.cluster_id ||
-           (map->version / HR_MAP_ERA_VERSIONS != view->map.version / HR_MAP_ERA_VERSIONS &&
-            map->version % HR_MAP_FORCED_STEP != 0);
+           (hr_map_era(map->version) != hr_map_era(view->map.version) && map->version % HR_MAP_FORCED_STEP != 0);
 }
 
 /* True if a map that names it as a holder is foreign, or follows one that was. The node then lost its store, and came
@@ -51,6 +52,21 @@ static bool is_foreign(const struct hr_view *view, const struct hr_partition_map
 static bool has_lost_store(const struct hr_view *view, const struct hr_partition_map *map)
 {
     return (view->has_lost_store || is_foreign(view, map)) && map->count > 1 && names_as_holder(view, map);
+}
+
+/* A node that is behind may lack strict caps that were put at run time. */
+static bool may_have_shares(const struct hr_ownership *ownership)
+{
+    return ownership->has_shares || ownership->view.is_behind;
+}
+
+/* A new lineage or era ends the doubt, because it outranks any map that this node may have forgotten. */
+static bool is_unconfirmed(const struct hr_view *view, const struct hr_partition_map *map)
+{
+    const bool stays =
+        view->is_unconfirmed && map->version / HR_MAP_ERA_VERSIONS == view->map.version / HR_MAP_ERA_VERSIONS;
+    return (stays || is_foreign(view, map)) && map->count > 1 &&
+           hr_partition_map_find(map, view->self_id) != HR_NODE_NONE;
 }
 
 static void adopt_parts(struct hr_ownership *ownership, const struct hr_partition_map *map, hr_ns now)
@@ -94,7 +110,9 @@ void hr_ownership_adopt(struct hr_ownership *ownership, const struct hr_partitio
     hr_assert(map->cluster_id != 0);
     view->has_lost_store = has_lost_store(view, map);
     view->is_withdrawn |= view->has_lost_store;
-    view->first_version = view->first_version != 0 ? view->first_version : map->version;
+    view->is_unconfirmed = may_have_shares(ownership) && is_unconfirmed(view, map);
+    ownership->majority_since = now;
+    view->first_version = view->first_version != 0 ? view->first_version : (uint32_t)map->version;
     ownership->eviction_due_at = now + EVICTION_WAIT_NS;
     note_losses(ownership, map);
     adopt_parts(ownership, map, now);
@@ -125,6 +143,36 @@ void hr_ownership_announce(struct hr_ownership *ownership, const struct hr_parti
     }
 }
 
+/* The map is the region's last if a node has a lease under it, or if every majority has a voter that knows no later
+ * one. Otherwise a majority continues with the same map in the next lineage. That changes no role, and so needs no
+ * vote. */
+void hr_ownership_confirm_map(struct hr_ownership *ownership, hr_ns now)
+{
+    struct hr_view *view = &ownership->view;
+    hr_node_set present = hr_node_bit(view->self), voters = 0, left = 0;
+    bool has_lease = false;
+    for (const struct hr_peer *peer = view->peers; peer < view->peers + view->peer_count; peer++) {
+        if (hr_view_is_shared(view, peer) && hr_peer_is_heard(peer, HR_LEASE_NS, now)) {
+            present |= hr_node_bit(peer->node);
+            voters |= peer->is_mute ? 0 : hr_node_bit(peer->node);
+            has_lease |= peer->has_lease && !peer->is_mute;
+        }
+        left |= peer->has_left ? hr_node_bit(peer->node) : 0;
+    }
+    const bool is_in_vain = hr_view_is_majority(view, (present | left) & ~voters);
+    if (!may_have_shares(ownership) || has_lease || !hr_view_is_majority(view, ~voters)) {
+        view->is_unconfirmed = false;
+        hr_save_marks_note(&ownership->changes, true);
+    } else if (!hr_view_is_majority(view, present)) {
+        ownership->majority_since = now;
+    } else if (now - ownership->majority_since >= (is_in_vain ? HR_LAPSE_NS : CONFIRMATION_WAIT_NS)) {
+        ownership->scratch = view->map;
+        ownership->scratch.version += HR_MAP_LINEAGE_VERSIONS;
+        hr_ownership_announce(ownership, &ownership->scratch, now);
+        hr_assert(!view->is_unconfirmed);
+    }
+}
+
 /* A node that lost its store waits for silent members, which have the copies. It continues with empty partitions if
  * they have all left, or if a majority has long been present and has found no heir, as when all have lost their stores.
  */
@@ -137,7 +185,8 @@ void hr_ownership_await_eviction(struct hr_ownership *ownership, hr_ns now)
         remaining |= peer->has_left ? 0 : hr_node_bit(peer->node);
     }
     bool have_left = remaining == 0 && now - view->started_at >= HR_OWNERSHIP_SEEKS_NS;
-    if (!have_left && (heard == 0 || !hr_view_is_majority(view, heard | hr_node_bit(view->self)))) {
+    if (view->is_unconfirmed ||
+        (!have_left && (heard == 0 || !hr_view_is_majority(view, heard | hr_node_bit(view->self))))) {
         ownership->eviction_due_at = now + EVICTION_WAIT_NS;
     } else if (have_left || now >= ownership->eviction_due_at) {
         view->has_lost_store = false;
@@ -151,7 +200,7 @@ void hr_ownership_await_eviction(struct hr_ownership *ownership, hr_ns now)
 static void forget_map(struct hr_ownership *ownership, hr_ns now)
 {
     hr_voter_end_ballot(&ownership->voter, NULL, now);
-    ownership->view.has_lost_store = false;
+    ownership->view.has_lost_store = ownership->view.is_unconfirmed = false;
     hr_holdings_forget(&ownership->holdings);
     hr_recovery_forget(&ownership->handover.recovery);
     memset(&ownership->view.map, 0, sizeof(ownership->view.map));
@@ -183,9 +232,15 @@ void hr_ownership_offer(struct hr_ownership *ownership, const struct hr_partitio
     }
 }
 
-static enum hr_force_verdict judge_force(const struct hr_view *view, hr_ns now, uint32_t *ret_member)
+bool hr_ownership_has_store(const struct hr_ownership *ownership)
 {
-    if (view->map.cluster_id == 0 || view->has_lost_store) {
+    return ownership->view.map.cluster_id != 0 && !ownership->view.has_lost_store && !ownership->view.is_unconfirmed;
+}
+
+static enum hr_force_verdict judge_force(const struct hr_ownership *ownership, hr_ns now, uint32_t *ret_member)
+{
+    const struct hr_view *view = &ownership->view;
+    if (!hr_ownership_has_store(ownership)) {
         return HR_FORCE_NO_STORE;
     }
     if (hr_view_is_majority(view, hr_view_contacts(view, now))) {
@@ -200,7 +255,7 @@ static enum hr_force_verdict judge_force(const struct hr_view *view, hr_ns now, 
             return HR_FORCE_MEMBER_LIVE;
         }
     }
-    if (view->map.version / HR_MAP_ERA_VERSIONS >= HR_MAP_ERAS_MAX ||
+    if (hr_map_era(view->map.version) >= HR_MAP_ERAS_MAX ||
         (view->self == HR_NODE_NONE && view->map.count == HR_REGION_NODES_MAX)) {
         return HR_FORCE_EXHAUSTED;
     }
@@ -208,12 +263,14 @@ static enum hr_force_verdict judge_force(const struct hr_view *view, hr_ns now, 
 }
 
 /* Any counter may lack what the removed nodes had in their journals. The peers get the map as after a vote. */
-enum hr_force_verdict hr_ownership_force(struct hr_ownership *ownership, hr_ns now, uint32_t *ret_member)
+enum hr_force_verdict hr_ownership_force(struct hr_ownership *ownership, bool keeps_lineage, hr_ns now,
+                                         uint32_t *ret_member)
 {
     struct hr_view *view = &ownership->view;
-    const enum hr_force_verdict verdict = judge_force(view, now, ret_member);
+    const enum hr_force_verdict verdict = judge_force(ownership, now, ret_member);
     if (verdict == HR_FORCE_OK) {
         hr_leader_plan_forced(&ownership->leader, &ownership->scratch, now);
+        ownership->scratch.version += keeps_lineage ? 0 : HR_MAP_LINEAGE_VERSIONS;
         hr_ownership_announce(ownership, &ownership->scratch, now);
         hr_assert(hr_view_contacts(view, now) == hr_partition_map_all(&view->map));
         hr_estimates_mark_partition(hr_limiter_estimates(ownership->holdings.limiters[0]), HR_ALL_PARTITIONS,

@@ -126,7 +126,7 @@ static void send_to(const struct hr_heartbeats *heartbeats, const struct hr_peer
     heartbeat.is_discovering &= knows_start_flags;
     heartbeat.backlog = hr_view_level(heartbeats->view, peer) >= HR_LEVEL_JOURNAL ? heartbeat.backlog : 0;
     heartbeat.hears_receiver = !heartbeats->view->is_withdrawn && hr_peer_is_heard(peer, HR_HEARD_NS, heartbeat.stamp);
-    heartbeat.granted_boot = heartbeats->grants->peers[peer->slot].boot;
+    heartbeat.granted_boot = heartbeats->view->is_unconfirmed ? 0 : heartbeats->grants->peers[peer->slot].boot;
     heartbeat.granted = heartbeats->grants->peers[peer->slot].stamp;
     hr_view_send(heartbeats->view, peer, HR_PEER_MESSAGE_HEARTBEAT, body, hr_heartbeat_encode(&heartbeat, body));
 }

@@ -195,6 +195,11 @@ void hr_ownership_set_behind(struct hr_ownership *ownership, enum hr_wait_reason
     }
 }
 
+void hr_ownership_set_has_shares(struct hr_ownership *ownership, bool has_shares)
+{
+    ownership->has_shares = has_shares;
+}
+
 static void found_region(struct hr_ownership *ownership, hr_ns now)
 {
     struct hr_view *view = &ownership->view;
@@ -240,11 +245,16 @@ static bool reaches_holders(const struct hr_ownership *ownership, hr_ns now)
 static void note_withdrawal(struct hr_ownership *ownership, struct hr_now now)
 {
     struct hr_view *view = &ownership->view;
+    if (view->is_unconfirmed) {
+        hr_ownership_confirm_map(ownership, now.steady);
+    }
     if (view->has_lost_store) {
         hr_ownership_await_eviction(ownership, now.steady);
     }
     hr_clocks_weigh(&ownership->clocks, now);
-    bool is_withdrawn = view->has_lost_store || view->is_behind || ownership->clocks.wall.is_awaited;
+    /* After its silence it needs a moment to get the map again, and must not look like an heir meanwhile. */
+    const bool awaits_map = view->silent_until != 0 && now.steady < view->silent_until + HR_LEASE_NS;
+    bool is_withdrawn = awaits_map || view->has_lost_store || view->is_behind || ownership->clocks.wall.is_awaited;
     if (is_withdrawn != view->is_withdrawn) {
         view->is_withdrawn = is_withdrawn;
         hr_grants_renew(&ownership->grants);
@@ -256,7 +266,7 @@ void hr_ownership_tick(struct hr_ownership *ownership, struct hr_now now)
 {
     if (!ownership->has_begun) { /* restoring may take long, so the timers start when the node can receive messages */
         ownership->has_begun = true;
-        ownership->view.started_at = now.steady;
+        ownership->view.started_at = ownership->majority_since = now.steady;
         hr_discovery_begin(&ownership->discovery, now.steady);
     }
     if (hr_discovery_tick(&ownership->discovery, now.steady)) {
@@ -430,6 +440,11 @@ enum hr_holding hr_ownership_holding(const struct hr_ownership *ownership, uint3
 uint32_t hr_ownership_epoch(const struct hr_ownership *ownership, uint32_t partition)
 {
     return ownership->view.map.assignments[partition].epoch;
+}
+
+const struct hr_partition_map *hr_ownership_map(const struct hr_ownership *ownership)
+{
+    return &ownership->view.map;
 }
 
 uint64_t hr_ownership_cluster_id(const struct hr_ownership *ownership)

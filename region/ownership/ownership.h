@@ -38,6 +38,7 @@
 #include "region/place.h"
 #include "region/slice.h"
 #include "region/transfer/replies.h"
+#include "region/view/partition_map.h"
 #include "storage/batch.h"
 
 /* How long a node without a partition map waits for silent seeds or members before it founds a region (discovery.h). */
@@ -123,6 +124,15 @@ void hr_ownership_extend_discovery(struct hr_ownership *ownership, hr_ns now);
  * routes no request. HR_WAIT_NONE: it lacks nothing. */
 void hr_ownership_set_behind(struct hr_ownership *ownership, enum hr_wait_reason reason);
 
+/* Whether the region may have shares of strict caps. Only then must a member without its store confirm the map. */
+void hr_ownership_set_has_shares(struct hr_ownership *ownership, bool has_shares);
+
+/* False if the node has no map, or has lost the store that the map refers to. */
+bool hr_ownership_has_store(const struct hr_ownership *ownership);
+
+/* The current map, valid until the next event. */
+const struct hr_partition_map *hr_ownership_map(const struct hr_ownership *ownership);
+
 /* Starts or continues a clean stop, which hands everything over. True when the region can go on without this node; only
  * then may the node announce that it left. If that takes too long, it must stop silently and be treated as dead. */
 bool hr_ownership_leave(struct hr_ownership *ownership, hr_ns now);
@@ -146,9 +156,11 @@ enum hr_force_verdict {
 };
 
 /* Adopts, without a vote, a map of just this node and those in contact with it. Each partition goes to a node that has
- * it or its copy, if there is one. The caller vouches that all other members have stopped. Only HR_FORCE_OK changes
- * anything; *ret_member is written for HR_FORCE_MEMBER_LIVE. */
-enum hr_force_verdict hr_ownership_force(struct hr_ownership *ownership, hr_ns now, uint32_t *ret_member);
+ * it or its copy, if there is one. The caller vouches that all other members have stopped, and with keeps_lineage that
+ * they never went on without this node. Only HR_FORCE_OK changes anything; *ret_member is written for
+ * HR_FORCE_MEMBER_LIVE. */
+enum hr_force_verdict hr_ownership_force(struct hr_ownership *ownership, bool keeps_lineage, hr_ns now,
+                                         uint32_t *ret_member);
 
 /* --- request path: O(1) --- */
 

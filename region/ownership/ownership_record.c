@@ -4,7 +4,7 @@
  * that it holds it; for any other, that it has yet to be merged (recovery.h).
  *
  * Vote: version 1, cluster id 8, version 8 of the map being voted on, promised 8, accepted 8, and the accepted map
- * unless accepted is 0. */
+ * unless accepted is 0. The version is 0 while the map is unconfirmed (view.h). */
 #include <assert.h>
 
 #include "base/assert.h"
@@ -47,7 +47,7 @@ static void put_vote(struct hr_ownership *ownership, struct hr_store_batch *batc
     struct hr_le_writer writer = hr_le_writer_of(ownership->record, sizeof(ownership->record));
     hr_le_write_u8(&writer, RECORD_VERSION);
     hr_le_write_u64(&writer, ownership->view.map.cluster_id);
-    hr_le_write_u64(&writer, ownership->view.map.version + 1);
+    hr_le_write_u64(&writer, ownership->view.is_unconfirmed ? 0 : ownership->view.map.version + 1);
     hr_le_write_u64(&writer, ballot->promised);
     hr_le_write_u64(&writer, ballot->accepted);
     size_t bytes = writer.used;
@@ -113,6 +113,7 @@ static enum hr_err restore_vote(struct hr_ownership *ownership, struct hr_span p
     if (accepted != 0 && hr_partition_map_decode(bytes, &ownership->scratch) != HR_OK) {
         return HR_E_CORRUPT;
     }
+    ownership->view.is_unconfirmed = map_version == 0 && ownership->view.self != HR_NODE_NONE;
     if (cluster_id != ownership->view.map.cluster_id || map_version != ownership->view.map.version + 1) {
         return HR_OK;
     }

@@ -25,8 +25,10 @@ struct hr_ownership {
 
     uint64_t own_cluster_id, founded; /* the id for a region that this node founds, and how often it did */
     bool has_begun;                   /* it has been ticked */
+    bool has_shares;                  /* see hr_ownership_set_has_shares */
     hr_ns tick_at;
     hr_ns eviction_due_at;           /* see hr_ownership_await_eviction */
+    hr_ns majority_since;            /* see hr_ownership_confirm_map */
     hr_ns deadline;                  /* cached: every entry point that may change it recomputes it */
     struct hr_partition_map scratch; /* a map that is being read or made */
     uint8_t record[HR_OWNERSHIP_RECORD_BYTES_MAX];
@@ -42,6 +44,9 @@ void hr_ownership_announce(struct hr_ownership *ownership, const struct hr_parti
 
 /* Adopts a map that a peer has announced, if it supersedes the current one. */
 void hr_ownership_offer(struct hr_ownership *ownership, const struct hr_partition_map *map, hr_ns now);
+
+/* Call in each tick while the view is unconfirmed. */
+void hr_ownership_confirm_map(struct hr_ownership *ownership, hr_ns now);
 
 /* Call in each tick while the view says that the store is lost. */
 void hr_ownership_await_eviction(struct hr_ownership *ownership, hr_ns now);

@@ -93,6 +93,20 @@ static inline uint8_t hr_assignment_keeper(const struct hr_assignment *assignmen
 #define HR_MAP_FORCED_STEP (HR_MAP_ERA_VERSIONS / (2 * HR_REGION_NODES_MAX))
 #define HR_MAP_ERAS_MAX 2047
 
+static inline uint32_t hr_map_era(uint64_t version)
+{
+    return (uint32_t)((uint32_t)version / HR_MAP_ERA_VERSIONS);
+}
+
+/* The upper half of a version is its lineage. That rises when a region continues from a map that may not have been its
+ * last. Strict usage is trusted only within one lineage (docs/internals/adr/0057). */
+#define HR_MAP_LINEAGE_VERSIONS (UINT64_C(1) << 32)
+
+static inline uint32_t hr_map_lineage(uint64_t version)
+{
+    return (uint32_t)(version / HR_MAP_LINEAGE_VERSIONS);
+}
+
 struct hr_partition_map {
     uint64_t cluster_id;    /* 0: there is no partition map */
     uint64_t version;       /* 1 and up */

@@ -52,6 +52,8 @@ struct hr_view {
     uint64_t first_version; /* of the first map that it has adopted in this run; 0: none */
     bool has_lost_store;    /* the map names it as a holder of counters that it does not have (adoption.c) */
     bool is_behind;         /* see hr_ownership_set_behind */
+    /* It is a member without its store, and may have agreed to a later map. It neither votes nor grants leases. */
+    bool is_unconfirmed;
     /* It must not decide. It has no lease, and its heartbeats say that it hears nobody, so that its peers give it no
      * partition and may evict it. It still votes, grants leases and takes copies. */
     bool is_withdrawn;

@@ -146,7 +146,8 @@ enum hr_param_trait {
     X(OTHER_FULL_PATH, "other_full_path", other_full_path, path, (), HR_SPAN(""), 4, HR_HINT)                 \
     X(INVALID, "invalid_attributes", invalid_count, invalid, (0, HR_ATTRIBUTES_MAX), 0, 4, HR_HINT)           \
     X(ACTUAL, "actual", actual_count, actuals, (1, HR_ATTRIBUTES_MAX), 0, 4, 0)                               \
-    X(DELAY_LEFT_MS, "delay_left_ms", delay_left_ms, age, (0, UINT32_MAX), 0, 4, HR_HINT)
+    X(DELAY_LEFT_MS, "delay_left_ms", delay_left_ms, age, (0, UINT32_MAX), 0, 4, HR_HINT)                     \
+    X(KEEP_SHARES, "keep_shares", keep_shares, flag, (), false, 4, 0)
 
 #define HR_PARAM_ENUM(name, ...) HR_PARAM_##name,
 enum hr_param { HR_PARAM_LIST(HR_PARAM_ENUM) HR_PARAM_COUNT };

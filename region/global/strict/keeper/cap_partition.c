@@ -266,11 +266,27 @@ static void lose(struct hr_cap_keeper *keeper, uint32_t partition, enum hr_holdi
     }
 }
 
+void hr_cap_keeper_follow_lineage(struct hr_cap_keeper *keeper, struct hr_now now)
+{
+    const uint32_t lineage = hr_map_lineage(hr_ownership_counts(keeper->config.ownership, now.steady).version);
+    if (lineage == keeper->partitions.lineage) {
+        return;
+    }
+    keeper->now = now;
+    keeper->partitions.lineage = lineage;
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        hr_cap_partition_distrust(keeper, p);
+        lose(keeper, p, HR_HOLDING_NOT);
+        keeper->partitions.holding[p] = HR_HOLDING_NOT;
+    }
+}
+
 void hr_cap_partition_sync(struct hr_cap_keeper *keeper, uint32_t partition)
 {
     const struct hr_ownership *ownership = keeper->config.ownership;
     enum hr_holding holding = hr_ownership_holding(ownership, partition);
     struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
+    hr_cap_keeper_follow_lineage(keeper, keeper->now);
     if (!keeper->store.has_started) {
         hr_cap_lone_start(keeper);
     }
@@ -310,14 +326,9 @@ void hr_cap_partitions_sync(struct hr_cap_keeper *keeper)
     }
 }
 
-void hr_cap_keeper_distrust_all(struct hr_cap_keeper *keeper, struct hr_now now)
+bool hr_cap_keeper_has_limits(const struct hr_cap_keeper *keeper)
 {
-    keeper->now = now;
-    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        lose(keeper, p, HR_HOLDING_NOT);
-        keeper->partitions.holding[p] = HR_HOLDING_NOT;
-        hr_cap_partition_sync(keeper, p);
-    }
+    return keeper->local.rules.count > 0;
 }
 
 void hr_cap_partitions_reload(struct hr_cap_keeper *keeper)
