@@ -6,15 +6,16 @@
 #include "node/cli/backup/session.h"
 #include "node/cli/commands.h"
 #include "node/text/file_bytes.h"
+#include "region/view/partition_map.h"
 
 #define CHUNK_BYTES (32U << 10) /* a request ends with the record that passes this size */
 #define PASSES_MAX 5
 #define TALLIES_MAX 64
 
 static const struct hr_help help = {
-    .before = "usage: headroom restore FILE [OPTION...]\n"
+    .before = "usage: headroom restore FILE... [OPTION...]\n"
               "\n"
-              "Merges a backup into the node's region, which keeps serving. It lowers no count, and is safe to\n"
+              "Merges backups into the node's region, which keeps serving. It lowers no count, and is safe to\n"
               "repeat. The region needs the names and the secret that it had.\n",
     .after = "Exit status: 0 done, 1 some of the backup was left out, 2 wrong usage, or FILE was refused and nothing\n"
              "was changed, 3 the region did not answer.\n",
@@ -24,6 +25,16 @@ static const struct hr_help help = {
 struct tally {
     uint8_t cause;
     uint64_t limit, count;
+};
+
+/* A file is read once, so what is restored is what was checked. It is far smaller than the nodes' memory. */
+struct input {
+    const char *path;
+    struct hr_file_bytes file;
+    bool is_of_store;     /* of a stopped node */
+    bool may_be_outdated; /* its region may have gone on without that node */
+    uint64_t member;      /* that node; 0: the file has no map */
+    struct hr_partition_map map;
 };
 
 /* One pass over the file. */
@@ -194,7 +205,8 @@ static const char *cause_text(uint8_t cause)
     }
 }
 
-static void report(const struct pass *pass, bool reclaims)
+/* `input` is NULL if a later file may still end the forfeit. */
+static void report(const struct pass *pass, const struct input *input, bool reclaims)
 {
     struct hr_problem problem;
     for (const struct tally *tally = pass->tallies; tally < pass->tallies + TALLIES_MAX && tally->count > 0; tally++) {
@@ -203,13 +215,15 @@ static void report(const struct pass *pass, bool reclaims)
         hr_problem_where(&problem, "%s%.*s", name.bytes > 0 ? "limit " : "", (int)name.bytes, name.at);
         (void)hr_cmd_fail(&problem);
     }
-    if (pass->has_forfeited) {
+    if (pass->has_forfeited && input != NULL) {
         (void)fprintf(stderr,
                       "note: the region has lost stores since the backup, so it forfeits its share of the running "
                       "strict quotas; %s\n",
-                      !reclaims            ? "see --reclaim-shares"
-                      : pass->lacks_strict ? "it was not reclaimed, because strict counters were left out"
-                                           : "it was reclaimed only for the partitions that this node's backup has");
+                      !reclaims                ? "see --reclaim-shares"
+                      : pass->lacks_strict     ? "it was not reclaimed, because strict counters were left out"
+                      : input->may_be_outdated ? "it was not reclaimed, because the region may have gone on without "
+                                                 "this node: name the files of a majority of its nodes together"
+                                               : "it was reclaimed only for the partitions that these backups have");
     }
 }
 
@@ -235,38 +249,100 @@ static int check_origin(const struct hr_backup_session *session, struct hr_span 
     return hr_cmd_fail(&problem);
 }
 
-static int restore(const struct hr_ask *ask, struct hr_span file, const char *path, bool reclaims)
+static struct hr_span bytes_of(const struct input *input)
+{
+    return (struct hr_span){input->file.at, input->file.bytes};
+}
+
+static int read_input(struct input *input)
+{
+    struct hr_problem problem;
+    struct hr_backup_record record;
+    struct stat about;
+    if (!hr_file_read(input->path, stat(input->path, &about) == 0 ? (size_t)about.st_size : 0, &input->file,
+                      &problem)) {
+        return hr_cmd_fail(&problem);
+    }
+    const char *fault = hr_backup_file_fault(bytes_of(input));
+    if (fault != NULL) {
+        (void)hr_problem_set(&problem, input->path, fault);
+        return hr_cmd_fail(&problem);
+    }
+    for (size_t offset = 0; hr_backup_file_next(bytes_of(input), &offset, &record);) {
+        if (record.kind == HR_BACKUP_GAPS) {
+            struct hr_le_reader in = hr_le_reader_of(record.payload);
+            (void)hr_le_read_bytes(&in, HR_PARTITION_SET_BYTES);
+            const uint64_t member = hr_le_read_u64(&in);
+            const struct hr_span map = hr_le_read_bytes(&in, in.bytes - in.used);
+            input->is_of_store = true;
+            input->member = hr_partition_map_decode(map, &input->map) == HR_OK ? member : 0;
+        }
+    }
+    return HR_EXIT_DONE;
+}
+
+/* True if no store has a later map, and the members whose stores are missing could not have agreed on one. */
+static bool has_last_map(const struct input *input, const struct input *all, size_t count)
+{
+    const struct hr_partition_map *map = &input->map;
+    hr_node_set present = 0;
+    bool has = input->member != 0;
+    for (const struct input *other = all; has && other < all + count; other++) {
+        has = other->member == 0 || (other->map.cluster_id == map->cluster_id && other->map.version <= map->version);
+        present |= hr_node_bit(hr_partition_map_find(map, other->member));
+    }
+    return has && !hr_partition_map_is_majority(map, ~present, 0);
+}
+
+static int restore_file(struct hr_backup_session *session, const struct input *input, bool reclaims, struct pass *pass)
+{
+    for (int i = 0; i < PASSES_MAX; i++) {
+        *pass = (struct pass){.session = session, .file = bytes_of(input)};
+        const int status = run_pass(pass, reclaims);
+        if (status != HR_EXIT_DONE || !pass->is_disturbed) {
+            return status;
+        }
+    }
+    (void)hr_problem_set(&session->client.problem, session->client.where,
+                         "partitions keep moving: restore again when `headroom members` shows a stable region");
+    return hr_ask_fail(&session->client, HR_CLIENT_UNREACHABLE);
+}
+
+static int restore(const struct hr_ask *ask, struct input *all, size_t count, bool reclaims)
 {
     static struct hr_backup_session session;
-    static struct pass pass = {.is_disturbed = true};
+    static struct pass pass;
+    uint64_t counts[HR_BACKUP_KIND_MAX + 1] = {0}, left_out = 0;
     int status = hr_backup_session_open(&session, ask, HR_METHOD_RESTORE_BEGIN);
     if (status != HR_EXIT_DONE) {
         return status;
     }
-    status = check_origin(&session, file, path);
-    for (int i = 0; i < PASSES_MAX && status == HR_EXIT_DONE && pass.is_disturbed; i++) {
-        pass = (struct pass){.session = &session, .file = file};
-        status = run_pass(&pass, reclaims);
+    for (struct input *input = all; input < all + count && status == HR_EXIT_DONE; input++) {
+        input->may_be_outdated = input->is_of_store && !has_last_map(input, all, count);
+        status = check_origin(&session, bytes_of(input), input->path);
+    }
+    for (const struct input *input = all; input < all + count && status == HR_EXIT_DONE; input++) {
+        status = restore_file(&session, input, reclaims && !input->may_be_outdated, &pass);
+        if (status == HR_EXIT_DONE) {
+            report(&pass, input == &all[count - 1] ? input : NULL, reclaims);
+        }
+        for (size_t kind = 0; kind <= HR_BACKUP_KIND_MAX; kind++) {
+            counts[kind] += pass.counts[kind];
+        }
+        left_out += pass.left_out;
     }
     hr_client_close(&session.client);
-    if (status == HR_EXIT_DONE && pass.is_disturbed) {
-        (void)hr_problem_set(&session.client.problem, session.client.where,
-                             "partitions keep moving: restore again when `headroom members` shows a stable region");
-        return hr_ask_fail(&session.client, HR_CLIENT_UNREACHABLE);
-    }
     if (status != HR_EXIT_DONE) {
         return status;
     }
-    report(&pass, reclaims);
-    hr_backup_print(ask, "restored", pass.counts, pass.left_out);
-    return pass.left_out > 0 ? HR_EXIT_FAILED : HR_EXIT_DONE;
+    hr_backup_print(ask, "restored", counts, left_out);
+    return left_out > 0 ? HR_EXIT_FAILED : HR_EXIT_DONE;
 }
 
 int hr_cmd_restore(int argc, char **argv)
 {
+    static struct input inputs[HR_REGION_NODES_MAX];
     struct hr_ask ask;
-    struct hr_file_bytes file;
-    struct hr_problem problem;
     bool reclaims = false;
     const struct hr_option options[] = {
         {"reclaim-shares", NULL,
@@ -276,20 +352,18 @@ int hr_cmd_restore(int argc, char **argv)
         {0},
     };
     const struct hr_operands operands = hr_ask_parse(argc, argv, &help, options, &ask);
-    if (operands.count != 1) {
-        return hr_cmd_usage("restore takes the name of one FILE");
+    const size_t count = (size_t)operands.count;
+    if (count < 1 || count > HR_REGION_NODES_MAX) {
+        return hr_cmd_usage("restore takes the name of one FILE, or one for each stopped node");
     }
-    /* The file is read once, so what is restored is what was checked. It is far smaller than the nodes' memory. */
-    struct stat about;
-    if (!hr_file_read(operands.at[0], stat(operands.at[0], &about) == 0 ? (size_t)about.st_size : 0, &file, &problem)) {
-        return hr_cmd_fail(&problem);
+    int status = HR_EXIT_DONE;
+    for (size_t i = 0; i < count && status == HR_EXIT_DONE; i++) {
+        inputs[i].path = operands.at[i];
+        status = read_input(&inputs[i]);
     }
-    const struct hr_span bytes = {file.at, file.bytes};
-    const char *fault = hr_backup_file_fault(bytes);
-    if (fault != NULL) {
-        (void)hr_problem_set(&problem, operands.at[0], fault);
+    status = status == HR_EXIT_DONE ? restore(&ask, inputs, count, reclaims) : status;
+    for (size_t i = 0; i < count; i++) {
+        free(inputs[i].file.at);
     }
-    int status = fault != NULL ? hr_cmd_fail(&problem) : restore(&ask, bytes, operands.at[0], reclaims);
-    free(file.at);
     return status;
 }

@@ -220,6 +220,19 @@ static bool is_stored(const struct hr_core *first, uint32_t part)
            hr_ownership_standby(first->ownership, part) == first->members->self;
 }
 
+/* The map lets a restore tell whether the region may have gone on without this node. */
+static struct hr_span write_gaps(const struct hr_core *first, const uint8_t gaps[HR_PARTITION_SET_BYTES])
+{
+    static_assert(HR_PARTITION_SET_BYTES + 8 + HR_PARTITION_MAP_BYTES_MAX <= HR_BACKUP_PAYLOAD_BYTES_MAX, "a map fits");
+    struct hr_le_writer out = hr_le_writer_of(first->backup->payload, HR_BACKUP_PAYLOAD_BYTES_MAX);
+    hr_le_write_bytes(&out, gaps, HR_PARTITION_SET_BYTES);
+    if (!first->is_alone && hr_ownership_has_store(first->ownership)) {
+        hr_le_write_u64(&out, first->node);
+        out.used += hr_partition_map_encode(hr_ownership_map(first->ownership), out.at + out.used);
+    }
+    return (struct hr_span){(const char *)out.at, out.used};
+}
+
 uint32_t hr_core_backup_stored(struct hr_core *first, bool is_damaged, struct hr_now now, hr_backup_sink *put,
                                void *user)
 {
@@ -241,7 +254,7 @@ uint32_t hr_core_backup_stored(struct hr_core *first, bool is_damaged, struct hr
             count += has_part;
         }
     }
-    const struct hr_span payload = {(const char *)gaps, sizeof(gaps)};
+    const struct hr_span payload = write_gaps(first, gaps);
     hr_backup_record_write(&out, &(struct hr_backup_record){HR_BACKUP_GAPS, HR_BACKUP_SETTINGS, 1, now.wall, payload});
     put(user, (struct hr_span){(const char *)out.at, out.used});
     return count;

@@ -79,8 +79,6 @@ static bool import_gauges(struct importing *i)
 static bool import_counters(struct importing *i)
 {
     hr_assert(hr_slice_has(i->core->slice, i->record->part));
-    /* Nobody knows what was spent between the backup and the loss. */
-    hr_estimates_mark_partition(i->core->estimates, HR_ALL_PARTITIONS, HR_LOSS_ANY);
     const struct hr_store_key key = hr_segment_key(0);
     struct hr_segment_reader reader;
     struct hr_counter_snapshot counter;
@@ -172,6 +170,8 @@ void hr_backup_import(struct hr_core *first, const struct hr_backup_record *reco
         .now = now,
         .age = hr_age_measured(hr_clamp_time(now.wall.ns) - record->saved_at.ns),
     };
+    /* Any counter may have been spent after the backup, or be missing from it. */
+    hr_estimates_mark_partition(importing.core->estimates, HR_ALL_PARTITIONS, HR_LOSS_ANY);
     if (!import_payload(&importing)) {
         hr_backup_note(notes, HR_BACKUP_INVALID, 0);
     }

@@ -10,7 +10,7 @@ import customers
 import runbook
 
 SIPHASH = runpy.run_path(runbook.SOURCE / "clients/python/src/headroom_client/_siphash.py")["siphash_first_half"]
-[RECOVER] = runbook.blocks("disasters", "Continue from a survivor")
+RECOVER, KEEP_SHARES = runbook.blocks("disasters", "Continue from a survivor")
 [SAVE] = runbook.blocks("disasters", "Save a stopped node's store")
 COUNT = 30
 QUOTA = customers.QUOTA
@@ -24,7 +24,8 @@ class Disasters(deployment.Case):
         self.people.spend_half()
         nodes = self.where.of("eu")
         nodes[0].shell("headroom override set regional 7 regional=special")
-        nodes[0].shell("headroom backup online && headroom restore online")  # waits for the stores and standbys
+        # A restore waits until each node has flushed, and its standbys have that in memory. The next flush stores it.
+        nodes[0].shell("headroom backup online && headroom restore online && headroom restore online")
         return nodes
 
     def is_map_stable(self):
@@ -32,10 +33,10 @@ class Disasters(deployment.Case):
         time.sleep(1.5)  # long enough for the next map, and to drop what has moved
         return version == self.where.nodes[0].ask("status")["cluster"]["charter"]
 
-    def recover(self, survivor):
+    def recover(self, survivor, command=RECOVER):
         def is_done():
             try:
-                return "recovered" in survivor.follow(RECOVER)
+                return "recovered" in survivor.follow(command)
             except deployment.CommandFailed as error:
                 self.assertRegex(str(error), "is not lost|try again")
                 return False
@@ -80,7 +81,7 @@ class Disasters(deployment.Case):
             node.kill()
         cluster.until("it has no majority", lambda: not survivor.ask("status")["cluster"]["has_lease"])
         survivor.ask("charge", attributes={"regional": "journal"}, cost=33)
-        self.recover(survivor)
+        self.recover(survivor, KEEP_SHARES)
         self.assertRegex(survivor.read_log(), "region_recovered.*kept")
         self.assert_kept(held["regional"], "regional", 500, QUOTA)
         self.assert_kept(held["strict"], "strict", 250, 0)
@@ -112,6 +113,34 @@ class Disasters(deployment.Case):
         self.drain_strict()
         self.assertRegex(survivor.read_log(), "region_recovered.*forfeited")
 
+    def test_empty_nodes_keep_the_counts_of_the_survivor_and_show_the_forfeit(self):
+        survivor, *lost = self.spend(eu=3, us=1)
+        held = self.held_by([survivor], "regional")
+        for node in lost:
+            node.kill()
+        cluster.until("it has no majority", lambda: not survivor.ask("status")["cluster"]["has_lease"])
+        for node in lost:
+            shutil.rmtree(node.data)
+        cluster.start_all(lost)
+        self.where.settle()
+        self.assert_kept(held, "regional", 500, QUOTA)
+        self.assertEqual(self.remaining("strict"), [0] * COUNT)
+        self.assertIn("share_forfeited", str(survivor.ask("status")["problems"]))
+        self.assertIn("share_forfeited", survivor.read_log())
+
+    def test_a_restore_without_counters_marks_usage(self):
+        [node] = self.deploy(customers.LIMITS, eu=1).start().nodes
+
+        def is_marked():
+            return node.ask("usage", attributes={"regional": "c0"})["limits"][0].get("estimate")
+
+        node.stop()
+        self.saved(node)
+        node.systemctl("start")
+        self.assertFalse(is_marked())
+        node.shell(f"headroom restore {self.folder}/eu-1.backup")
+        self.assertTrue(is_marked())
+
     def test_two_survivors_of_five_continue_together_and_an_old_disk_does_not_replace_newer_counts(self):
         first, second, *lost = self.spend(eu=5)
         held = self.held_by([first, second], "regional")
@@ -137,7 +166,7 @@ class Disasters(deployment.Case):
     def test_the_stores_of_stopped_nodes_are_restored_into_a_new_region(self):
         nodes = self.spend(eu=3, us=1)
         held = {"regional": self.held_by(nodes[:1], "regional"),
-                "strict": self.held_by(nodes[:1], "strict", ["owners"])}
+                "strict": self.held_by(nodes[:2], "strict", ["owners"])}
         self.assertRaisesRegex(deployment.CommandFailed, "stop the node first", self.saved, nodes[0])
         for node in nodes:
             node.kill()
@@ -153,13 +182,16 @@ class Disasters(deployment.Case):
         cluster.start_all(nodes)
         self.where.settle()
 
-        self.assertIn("only for the partitions",
-                      nodes[0].shell(f"headroom restore --reclaim-shares {self.folder}/eu-1.backup"))
+        def reclaim(numbers):
+            return nodes[0].shell(f"headroom restore --reclaim-shares {self.folder}/eu-[{numbers}].backup")
+
+        self.assertIn("may have gone on without this node", reclaim("1"))
         self.assert_kept(held["regional"], "regional", 500, QUOTA)
-        self.assert_kept(held["strict"], "strict", 250, 0)
+        self.assertEqual(self.remaining("strict"), [0] * COUNT)
         self.assertTrue(nodes[0].ask("usage", attributes={"regional": "c0"})["limits"][0]["estimate"])
-        for node in nodes[1:]:
-            node.shell(f"headroom restore --reclaim-shares {self.folder}/{node.name}.backup")
+        self.assertIn("only for the partitions", reclaim("12"))
+        self.assert_kept(held["strict"], "strict", 250, 0)
+        self.assertNotIn("forfeits", reclaim("123"))
         self.people.count(lost=QUOTA // 10)
 
 
