@@ -620,6 +620,9 @@ static void carry_out(struct hr_sim *sim, const struct hr_sim_event *event)
     case HR_SIM_END:
         hr_sim_strike(sim, (uint32_t)event->what, event->kind == HR_SIM_BEGIN);
         break;
+    case HR_SIM_RECOVER:
+        hr_sim_operator_recover(sim, (uint32_t)event->what);
+        break;
     case HR_SIM_RETURN:
         hr_sim_return(sim, event->who);
         break;

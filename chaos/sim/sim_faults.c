@@ -66,6 +66,9 @@ enum hr_err hr_sim_faults_init(struct hr_sim *sim)
         hr_sim_put(sim, sim->schedule->all[i].from, HR_SIM_BEGIN, 0, i);
         hr_sim_put(sim, sim->schedule->all[i].until, HR_SIM_END, 0, i);
         plan_returns(sim, &sim->schedule->all[i]);
+        if (sim->schedule->all[i].strike == HR_STRIKE_WIPE_MAJORITY && sim->options->seed % 2 == 0) {
+            hr_sim_put(sim, sim->schedule->all[i].from + HR_NS_PER_S, HR_SIM_RECOVER, 0, i);
+        }
     }
     return sim->err;
 }

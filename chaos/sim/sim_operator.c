@@ -563,6 +563,60 @@ static bool change_regions(struct hr_sim *sim)
     return has_step;
 }
 
+/* --- a lost majority --- */
+
+/* True if nothing else has happened in the region, so that the lost nodes cannot have gone on without the others. */
+static bool is_first_fault(const struct hr_sim *sim, const struct hr_striking *fault, uint32_t region)
+{
+    bool is = true;
+    for (const struct hr_striking *other = sim->schedule->all; other < sim->schedule->all + sim->schedule->count;
+         other++) {
+        is &= other == fault || other->from > fault->from ||
+              !(hr_strike_is_procedure(other->strike) || hr_sim_strikes_region(sim, other, region));
+    }
+    return is;
+}
+
+/* The command states that all nodes out of the survivor's reach are stopped, so it waits until that is true. */
+static void recover_at(struct hr_sim *sim, struct hr_sim_member *survivor, bool keeps_shares)
+{
+    const struct hr_now now = hr_sim_now(sim, survivor);
+    for (const struct hr_sim_member *other = sim->members; other < sim->members + sim->node_count; other++) {
+        if (other == survivor || other->region != survivor->region || !hr_sim_node_is_up(&other->node)) {
+            continue;
+        }
+        const struct hr_members *members = hr_core_members(other->node.core);
+        if (!hr_ownership_is_in_contact(hr_core_ownership(survivor->node.core), members->all[members->self].id,
+                                        2 * TURN_NS, now.steady)) {
+            return;
+        }
+    }
+    if (hr_core_recover(survivor->node.core, keeps_shares, now).verdict == HR_FORCE_OK) {
+        hr_sim_turn(sim, (uint32_t)(survivor - sim->members), now);
+        hr_sim_note_regions(sim);
+    }
+}
+
+/* Tries `region recover` in each second until the new nodes start. */
+void hr_sim_operator_recover(struct hr_sim *sim, uint32_t fault)
+{
+    const struct hr_striking *striking = &sim->schedule->all[fault];
+    bool is_due = false;
+    for (uint32_t i = 0; i < sim->node_count; i++) {
+        is_due |= sim->at < hr_striking_returns_at(striking, sim->options->shape, sim->options->seed, i);
+    }
+    for (uint32_t i = 0; i < sim->node_count && is_due; i++) {
+        struct hr_sim_member *member = &sim->members[i];
+        if (hr_sim_place_holds(striking->places[0], sim->options->shape, i) && hr_sim_node_is_up(&member->node) &&
+            !member->is_paused) {
+            recover_at(sim, member, sim->options->seed % 4 == 0 && is_first_fault(sim, striking, member->region));
+        }
+    }
+    if (is_due) {
+        hr_sim_put(sim, sim->at + HR_NS_PER_S, HR_SIM_RECOVER, 0, fault);
+    }
+}
+
 /* --- turns --- */
 
 static bool has_adopted(const struct hr_sim *sim, struct hr_sim_place place)

@@ -40,6 +40,7 @@ enum hr_sim_kind {
     HR_SIM_OVERRIDES, /* an override is changed, or peeked at */
     HR_SIM_RETURN,    /* who: a node that returns before its fault ends */
     HR_SIM_LEDGER,    /* what: the next shape of the audit after the run */
+    HR_SIM_RECOVER,   /* what: the index of a fault that has taken a majority */
 };
 
 /* A request of a client, from when it is made until its answer has been judged. */
@@ -314,7 +315,8 @@ HR_MUST enum hr_err hr_sim_operator_init(struct hr_sim *sim);
 void hr_sim_operator_deinit(struct hr_sim *sim);
 void hr_sim_operator_begin(struct hr_sim *sim, const struct hr_striking *action);
 void hr_sim_operator_turn(struct hr_sim *sim);
-bool hr_sim_operator_is_done(const struct hr_sim *sim); /* no step is left, and no file is wrong */
+void hr_sim_operator_recover(struct hr_sim *sim, uint32_t fault); /* also in a run without other actions */
+bool hr_sim_operator_is_done(const struct hr_sim *sim);           /* no step is left, and no file is wrong */
 bool hr_sim_had_edit(const struct hr_sim *sim, uint32_t region, enum hr_edit edit, hr_ns since); /* at any node */
 void hr_sim_note_edits(struct hr_sim *sim, const struct hr_sim_member *member); /* before its limits change */
 bool hr_sim_starts_resharded(const struct hr_sim *sim, const struct hr_sim_member *member);

@@ -18,14 +18,14 @@ struct result {
 };
 
 /* One region of three nodes, for 50 s. */
-static struct result run(const char *limits_text, const char *schedule_text)
+static struct result run_seed(uint64_t seed, const char *limits_text, const char *schedule_text)
 {
     struct hr_problem problem;
     struct hr_schedule schedule = {0};
     struct hr_sim_outcome outcome;
     struct hr_limits_file *limits = hr_limits_file_parse(hr_span_of(limits_text), "limits", &problem);
     assert_non_null(limits);
-    const struct hr_sim_options options = {.seed = 1,
+    const struct hr_sim_options options = {.seed = seed,
                                            .shape = {1, 3},
                                            .lasts_ns = 50 * HR_NS_PER_S,
                                            .rps = 100,
@@ -43,6 +43,11 @@ static struct result run(const char *limits_text, const char *schedule_text)
     hr_schedule_deinit(&schedule);
     hr_limits_file_free(limits);
     return result;
+}
+
+static struct result run(const char *limits_text, const char *schedule_text)
+{
+    return run_seed(1, limits_text, schedule_text);
 }
 
 static uint64_t undecided(struct result result)
@@ -124,6 +129,14 @@ static void a_lost_majority_forgets_counts_only_without_its_disks(void **state)
     assert_true(wiped.counts.admitted > kept.counts.admitted);
 }
 
+/* Both majorities are away for 28 s. */
+static void a_recovered_survivor_decides_before_the_new_nodes_start(void **state)
+{
+    (void)state;
+    const struct result waits = run_seed(2, ROOMY, "5s 28s lose-majority eu");
+    assert_true(run_seed(2, ROOMY, "5s 43s wipe-majority eu").counts.degraded < waits.counts.degraded * 2 / 3);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -135,6 +148,7 @@ int main(void)
         cmocka_unit_test(no_batch_is_acknowledged_while_the_disks_hang),
         cmocka_unit_test(only_a_restarted_node_decides_by_a_wrong_limits_file),
         cmocka_unit_test(a_lost_majority_forgets_counts_only_without_its_disks),
+        cmocka_unit_test(a_recovered_survivor_decides_before_the_new_nodes_start),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
