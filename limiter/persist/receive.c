@@ -465,4 +465,7 @@ enum hr_err hr_limiter_receive(struct hr_limiter *limiter, const struct hr_arriv
 void hr_limiter_prepare_receive(const struct hr_limiter *limiter, struct hr_id128 counter)
 {
     hr_table_prefetch(&limiter->table, counter);
+    if (limiter->usage.used > 0) {
+        hr_usage_prefetch_head(&limiter->usage, counter);
+    }
 }

@@ -3,9 +3,11 @@
 #include "base/minmax.h"
 #include "region/transfer/shedding.h"
 
-/* Requests wait during background work, so these bound the cells walked and the partitions dropped in one tick. */
+/* Requests wait during background work, so these bound the cells walked, and the partitions and counters dropped, in
+ * one tick. */
 #define CELLS_PER_TICK (16U << 10)
 #define DROPS_MAX 64
+#define DROPPED_COUNTERS_MAX 2048U
 
 void hr_handover_init(struct hr_handover *handover)
 {
@@ -112,8 +114,9 @@ void hr_handover_pump(struct hr_handover *handover, struct hr_now now)
             continue;
         }
         for (uint32_t worker = 0; worker < handover->hand.holdings->worker_count; worker++) {
-            if (handover->replication.lent[worker].batch != NULL) {
-                hr_replication_pump(&handover->replication, peer, worker);
+            if (handover->replication.lent[worker].batch != NULL &&
+                hr_replication_pump(&handover->replication, peer, worker)) {
+                handover->migration.resume_at = now.steady;
             }
         }
         hr_migration_pump(&handover->migration, peer, now);
@@ -158,15 +161,18 @@ static void drop_some(struct hr_handover *handover, struct hr_now now)
     const struct hr_ownership_replies *replies = &handover->hand.replies;
     uint64_t tries = holdings->dropped > 0 ? partitions_per_tick(holdings) : 0;
     tries = hr_min(tries, DROPS_MAX);
-    for (uint32_t i = 0; i < HR_PARTITIONS && tries > 0; i++) {
+    for (uint32_t i = 0, dropped = 0; i < HR_PARTITIONS && tries > 0 && dropped < DROPPED_COUNTERS_MAX; i++) {
         uint32_t p = handover->drop_at++ % HR_PARTITIONS;
         if (!(holdings->parts[p] & HR_PART_DROPPED) || hr_recovery_keeps(&handover->recovery, p)) {
             continue;
         }
+        const struct hr_limiter *limiter = hr_holdings_limiter(holdings, p);
+        const uint32_t before = hr_limiter_usage(limiter).counters;
         tries--;
         if (hr_holdings_drop(holdings, p, now) && replies->drop != NULL) {
             replies->drop(replies->user, p);
         }
+        dropped += before - hr_limiter_usage(limiter).counters;
     }
 }
 

@@ -7,10 +7,13 @@
 #include "region/transfer/shedding.h"
 
 /* Sent at full speed, a million counters leave neither node any time for requests. So each byte earns a pause of
- * several times its cost, but a partition at most 1 ms, which is 4 s for all. Pauses are taken once they add up to the
+ * several times its cost. A loose counter earns more for its usage record, and as much again for the resync after a
+ * hand-over. A partition earns at most 8 ms, which is 16 s for half of them. Pauses are taken once they add up to the
  * timer's resolution. Hand-overs and full copies are paced separately, so that neither starves the other. */
 #define PAUSE_NS_PER_BYTE 150
-#define PAUSE_NS_MAX HR_NS_PER_MS
+#define PAUSE_NS_PER_LOOSE 10000
+#define PAUSE_NS_MAX (8 * HR_NS_PER_MS)
+#define TIMER_NS HR_NS_PER_MS
 
 /* Partitions are sent in steps of this odd number. In ascending order they would crowd one end of the receiver's table,
  * which would double to its full size at once. */
@@ -93,7 +96,7 @@ static bool may_give(const struct hr_hand *hand, const struct hr_peer *peer)
 
 static bool must_pause(struct hr_migration *migration, hr_ns until, hr_ns now)
 {
-    bool must = until - now > PAUSE_NS_MAX;
+    bool must = until - now > TIMER_NS;
     if (must && until < migration->resume_at) {
         migration->resume_at = until;
     }
@@ -216,6 +219,7 @@ static bool send_snapshots(struct hr_hand *hand, const struct hr_peer *peer, str
             if (!hr_defect(HANDOVER_LOSES)) {
                 hr_segment_put(&hand->segment, &hand->counter);
             }
+            out->loose += hand->counter.usage_bytes > 0;
             continue;
         }
         if (!hr_id128_equal(hand->lease.counter, out->lease_counter)) {
@@ -250,9 +254,12 @@ static void earn_pause(const struct hr_holdings *holdings, struct hr_migration_p
     /* Even an empty partition is walked, at both ends, so each of its slots in the table counts as a byte. */
     uint64_t slots =
         hr_limiter_cell_count_max(hr_holdings_limiter(holdings, 0)) * holdings->worker_count / HR_PARTITIONS;
-    hr_ns pause =
-        hr_holdings_has(holdings, to->out.partition) ? (hr_ns)hr_max(to->out.bytes, slots) * PAUSE_NS_PER_BYTE : 0;
-    *until = (*until > now ? *until : now) + (pause < PAUSE_NS_MAX ? pause : PAUSE_NS_MAX);
+    hr_ns walk_ns = hr_min((hr_ns)slots * PAUSE_NS_PER_BYTE, TIMER_NS);
+    hr_ns loose_ns = (hr_ns)to->out.loose * PAUSE_NS_PER_LOOSE * (to->out.is_give ? 2 : 1);
+    hr_ns counters_ns = hr_min((hr_ns)to->out.bytes * PAUSE_NS_PER_BYTE + loose_ns, PAUSE_NS_MAX);
+    /* A node may send to all others at once, or receive from all, so each pair has a share of the pace. */
+    hr_ns pause = hr_max(walk_ns, counters_ns * (holdings->view->map.count - 1));
+    *until = hr_max(*until, now) + (hr_holdings_has(holdings, to->out.partition) ? pause : 0);
 }
 
 /* END passes the partition on. This node stops holding it before the message can leave. */

@@ -14,7 +14,8 @@ struct hr_departure {
     struct hr_range_cursor cursor;
     struct hr_id128 lease_counter; /* the counter whose slot leases were sent last */
     uint64_t reply_cursor;
-    size_t bytes; /* of snapshots queued so far */
+    size_t bytes;   /* of snapshots queued so far */
+    uint32_t loose; /* loose counters among them */
 };
 
 /* An incoming transfer that the map called for when it began. */

@@ -5,6 +5,9 @@
 #include "storage/format/reply_segment.h"
 #include "storage/format/snapshots.h"
 
+/* One step reads this much of a batch, of which little may be for the peer. */
+#define STEP_BYTES (64U << 10)
+
 /* --- sending --- */
 
 /* One batch that is being sent to one peer. */
@@ -145,18 +148,22 @@ static bool has_copy_room(const struct hr_stream *stream)
            stream->next - stream->first <= HR_STREAM_MESSAGES_MAX - HR_COPY_MESSAGES - 1;
 }
 
-void hr_replication_pump(struct hr_replication *replication, const struct hr_peer *peer, uint32_t worker)
+bool hr_replication_pump(struct hr_replication *replication, const struct hr_peer *peer, uint32_t worker)
 {
     const struct copy copy = {replication->hand, replication->migration, peer,
                               &replication->copying[worker][peer->slot]};
     struct hr_batch_op op;
+    const size_t first = copy.progress->offset;
+    bool is_paused = false;
     hr_hand_clear_snapshots(copy.hand);
-    while (is_awaited(peer) && has_unsent(replication, peer, worker) &&
+    while (!is_paused && is_awaited(peer) && has_unsent(replication, peer, worker) &&
            has_copy_room(&copy.hand->streams[peer->slot]) &&
            hr_batch_next(replication->lent[worker].batch, &copy.progress->offset, &op)) {
         copy_op(&copy, &op);
+        is_paused = copy.progress->offset - first >= STEP_BYTES;
     }
     flush(&copy);
+    return is_paused;
 }
 
 /* True if every standby that is not lost has acknowledged the worker's batch. */

@@ -27,8 +27,8 @@ struct hr_replication {
 void hr_replication_begin(struct hr_replication *replication, uint32_t worker, const struct hr_store_batch *batch,
                           uint64_t ticket);
 
-/* Queues as much of the worker's batch as the peer's stream has room for. */
-void hr_replication_pump(struct hr_replication *replication, const struct hr_peer *peer, uint32_t worker);
+/* Queues as much of the worker's batch as the peer's stream has room for. True: it has paused before that. */
+bool hr_replication_pump(struct hr_replication *replication, const struct hr_peer *peer, uint32_t worker);
 
 /* Returns to their workers the batches that every live standby has acknowledged. */
 void hr_replication_release_batches(struct hr_replication *replication);
