@@ -432,6 +432,12 @@ uint32_t hr_ownership_epoch(const struct hr_ownership *ownership, uint32_t parti
     return ownership->view.map.assignments[partition].epoch;
 }
 
+uint32_t hr_ownership_held_epoch(const struct hr_ownership *ownership, uint32_t partition)
+{
+    const struct hr_view *view = &ownership->view;
+    return hr_holdings_epoch(&ownership->holdings, partition, view->map.assignments[partition].source == view->self);
+}
+
 uint64_t hr_ownership_cluster_id(const struct hr_ownership *ownership)
 {
     return ownership->view.map.cluster_id;

@@ -188,6 +188,9 @@ bool hr_ownership_may_hold(const struct hr_ownership *ownership, uint32_t partit
 uint32_t hr_ownership_epoch(const struct hr_ownership *ownership, uint32_t partition);
 uint64_t hr_ownership_cluster_id(const struct hr_ownership *ownership);
 
+/* The same, but the source of a partition that moves keeps the epoch from before the move. */
+uint32_t hr_ownership_held_epoch(const struct hr_ownership *ownership, uint32_t partition);
+
 /* The partition's previous epoch, if this node saw it end with the eviction of an owner that held it; otherwise 0. */
 uint32_t hr_ownership_failed_epoch(const struct hr_ownership *ownership, uint32_t partition);
 

@@ -27,7 +27,8 @@
 
 /* Scans pause while more reports are in flight, so they go at the receivers' pace and leave room for fresh usage. */
 #define SCAN_IN_FLIGHT_MAX (HR_IN_FLIGHT_REPORTS_MAX / 8)
-#define SCAN_COST_MIN 16 /* of a partition, in counters */
+#define SCAN_STEP_COST 512 /* in counters; a step begins no further partition after so many */
+#define SCAN_COST_MIN 8    /* of a partition */
 
 #define MESSAGE_BYTES_MAX (64U << 10)
 
@@ -39,6 +40,10 @@ struct partition {
     uint8_t claim;
     uint8_t unsent; /* a bit for each region with waiting reports; this region's bit forces a scan */
 };
+
+/* A resync can take minutes on a slow link. So a second pass over the partitions looks only for usage that could not be
+ * sent, and may mark as many reports as the first. */
+enum pass { PASS_ALL, PASS_UNSENT, SCAN_PASSES };
 
 /* The scan of one partition, which takes several steps if that is large. */
 struct scan {
@@ -62,7 +67,9 @@ struct hr_loose {
     enum phase phase;
     hr_ns reporting_until;
     uint64_t message_number;
-    uint32_t lazy_round, next_worker, next_scan;
+    uint32_t lazy_round, next_worker;
+    uint32_t next_scan[SCAN_PASSES];
+    uint32_t unsent_credit; /* reports that PASS_UNSENT may mark before the next step of PASS_ALL */
     struct scan scan;
     uint32_t map_version;
     uint8_t map[HR_PARTITIONS];
@@ -320,45 +327,60 @@ static uint8_t busy_regions(const struct hr_loose *loose, uint32_t partition)
     return (uint8_t)busy;
 }
 
-/* False: the partition needs no scan, or must wait. What it comes to need during the scan causes another. */
-static bool begin_scan(struct hr_loose *loose, uint32_t partition, hr_ns now)
+/* False: the next partition needs no scan, or must wait. What it comes to need during the scan causes another. */
+static bool begin_scan(struct hr_loose *loose, enum pass pass, hr_ns now)
 {
+    uint32_t partition = loose->next_scan[pass]++ % HR_PARTITIONS;
     uint8_t regions = regions_to_scan_for(loose, partition);
     if (regions == 0 || !owns(loose, partition, now)) {
         return false;
     }
     loose->has_scans = true;
     regions &= (uint8_t)~busy_regions(loose, partition);
+    if (pass == PASS_UNSENT) {
+        regions &= loose->partitions[partition].unsent & hr_usage_other_regions(pool_of(loose, 0));
+    }
     if (regions == 0) {
         return false;
     }
     loose->scan = (struct scan){.partition = partition,
-                                .resync = loose->peers.resync[partition] & regions,
+                                .resync = pass == PASS_ALL ? loose->peers.resync[partition] & regions : 0,
                                 .cursor.range = {hr_partition_first(partition), hr_partition_last(partition)}};
     loose->partitions[partition].unsent &= (uint8_t)~regions;
-    loose->peers.resync[partition] &= (uint8_t)~regions;
+    loose->peers.resync[partition] &= (uint8_t)~loose->scan.resync;
     return true;
 }
 
-/* Marks about half a batch of counters for reporting. */
+/* Takes one step. False: the pass has nothing to do. */
+static bool continue_pass(struct hr_loose *loose, enum pass pass, struct hr_now now)
+{
+    struct scan *scan = &loose->scan;
+    uint32_t cost = 0, marked = 0;
+    for (uint32_t i = 0; i < HR_PARTITIONS && cost < SCAN_STEP_COST; i++) {
+        if (scan->cursor.is_paused || begin_scan(loose, pass, now.steady)) {
+            uint32_t worker = worker_of(loose, scan->partition), before = pool_of(loose, worker)->urgent_count;
+            cost += SCAN_COST_MIN + hr_usage_scan(loose->config.limiters[worker], &scan->cursor,
+                                                  (struct hr_usage_scan){scan->resync, loose->is_healed}, now);
+            marked += hr_max(pool_of(loose, worker)->urgent_count, before) - before;
+        }
+    }
+    loose->unsent_credit = pass == PASS_ALL ? marked : loose->unsent_credit - hr_min(marked, loose->unsent_credit);
+    loose->has_scans |= cost > 0;
+    return cost > 0;
+}
+
 static void scan_some(struct hr_loose *loose, struct hr_now now)
 {
     struct scan *scan = &loose->scan;
-    uint32_t cost = 0;
     loose->has_scans = false;
     if (scan->cursor.is_paused && !owns(loose, scan->partition, now.steady)) { /* it starts again if that returns */
         scan->cursor.is_paused = false;
         loose->partitions[scan->partition].unsent |= (uint8_t)(1U << loose->config.regions.self);
         loose->peers.resync[scan->partition] |= scan->resync;
     }
-    for (uint32_t i = 0; i < HR_PARTITIONS && cost < HR_LOOSE_REPORTS_MAX / 2; i++) {
-        if (scan->cursor.is_paused || begin_scan(loose, loose->next_scan++ % HR_PARTITIONS, now.steady)) {
-            cost +=
-                SCAN_COST_MIN + hr_usage_scan(loose->config.limiters[worker_of(loose, scan->partition)], &scan->cursor,
-                                              (struct hr_usage_scan){scan->resync, loose->is_healed}, now);
-        }
+    if (loose->unsent_credit == 0 || !continue_pass(loose, PASS_UNSENT, now)) {
+        (void)continue_pass(loose, PASS_ALL, now);
     }
-    loose->has_scans |= cost > 0;
 }
 
 /* --- time --- */
@@ -371,7 +393,7 @@ static void update_map(struct hr_loose *loose, hr_ns now)
     bool has_changed = false;
     for (uint32_t number = 0; number < HR_PARTITIONS; number++) {
         struct partition *partition = &loose->partitions[number];
-        uint64_t assignment = owns(loose, number, now) ? cluster + hr_ownership_epoch(ownership, number) : 0;
+        uint64_t assignment = owns(loose, number, now) ? cluster + hr_ownership_held_epoch(ownership, number) : 0;
         if (assignment != 0 && assignment != partition->assignment) {
             partition->assignment = assignment;
             partition->claim = (uint8_t)(partition->claim % UINT8_MAX + 1);

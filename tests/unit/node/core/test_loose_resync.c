@@ -1,0 +1,110 @@
+/* How much work a change of owners causes with many loose counters, and what has to wait for it. */
+#include "region/global/loose/exchange.h"
+#include "tests/unit/node/core/cap_cluster.h"
+
+#define CUSTOMERS 30000U
+#define EU 1
+#define US 2
+#define EU_1 (EU * NODES_EACH)
+#define US_1 (US * NODES_EACH)
+
+static uint64_t received_in(const struct world *world, uint32_t region)
+{
+    uint64_t sum = 0;
+    for (uint32_t i = region * NODES_EACH; i < (region + 1) * NODES_EACH; i++) {
+        sum += world->cluster.cores[i] == NULL ? 0 : hr_loose_status(hr_core_loose(world->cluster.cores[i])).received;
+    }
+    return sum;
+}
+
+/* Each customer has spent 50 of 100 in eu, and us knows it. */
+static struct world *open_filled(void)
+{
+    struct setting setting = daily(100);
+    setting.weights[0] = ABSENT;
+    setting.counters_max = 2 * CUSTOMERS;
+    struct world *world = open_world(1, &setting);
+    world->cluster.reorders = false;
+    world->limits[QUOTA].cap = HR_CAP_LOOSE;
+    assert_int_equal(hr_limit_set_build(&world->cluster.set, world->limits, 2, world->cluster.set_memory,
+                                        hr_limit_set_bytes(world->limits, 2)),
+                     HR_OK);
+    for (uint32_t i = EU_1; i < NODES; i++) {
+        end_boot(world, i, false);
+        cluster_boot(&world->cluster, i);
+    }
+    idle(world, 9000);
+    world->cost = 50;
+    for (world->customer = 0; world->customer < CUSTOMERS; world->customer++) {
+        ask(world, EU_1, QUOTA);
+        idle(world, world->customer % 50 == 0);
+    }
+    idle(world, 3000);
+    assert_int_equal(world->admitted[QUOTA], CUSTOMERS);
+    assert_int_equal(received_in(world, US), CUSTOMERS);
+    return world;
+}
+
+static void a_counter_that_moves_is_reported_once_each_way(void **state)
+{
+    (void)state;
+    struct world *world = open_filled();
+    const uint64_t moving = hr_loose_status(hr_core_loose(world->cluster.cores[EU_1 + 1])).sent;
+    stop_cleanly(world, EU_1 + 1);
+    idle(world, 3000);
+    assert_int_equal(received_in(world, US), CUSTOMERS + moving);
+    assert_int_equal(received_in(world, EU), moving);
+    close_world(world);
+}
+
+static void at_most_50_loose_counters_move_in_a_millisecond(void **state)
+{
+    (void)state;
+    struct world *world = open_filled();
+    struct hr_core *core = world->cluster.cores[EU_1];
+    const uint64_t first = hr_ownership_counts(hr_core_ownership(core), steady_of(world, EU_1)).given;
+    uint64_t given = first;
+    for (int step = 0; !hr_core_leave(core, cluster_now(&world->cluster, EU_1)); step++) {
+        const uint64_t before = given;
+        idle(world, 20);
+        given = hr_ownership_counts(hr_core_ownership(core), steady_of(world, EU_1)).given;
+        assert_in_range((given - before) * CUSTOMERS / HR_PARTITIONS, 0, 20 * 50);
+        assert_true(step < 200);
+    }
+    assert_true(given - first > HR_PARTITIONS / 3);
+    close_world(world);
+}
+
+static void usage_that_could_not_be_sent_overtakes_a_resync(void **state)
+{
+    (void)state;
+    struct world *world = open_filled();
+    end_boot(world, US_1, true);
+    end_boot(world, US_1 + 1, true);
+    idle(world, 3000);
+    for (uint32_t customer = 0; customer < 20; customer++) {
+        assert_true(spend(world, EU, QUOTA, customer, 10));
+    }
+    cluster_boot(&world->cluster, US_1);
+    cluster_boot(&world->cluster, US_1 + 1);
+    for (int ms = 0; received_in(world, US) < CUSTOMERS / 3; ms++) {
+        assert_true(ms < 20000);
+        idle(world, 1);
+    }
+    cut(world, US, true);
+    for (uint32_t customer = 0; customer < 20; customer++) {
+        assert_true(spend(world, US, QUOTA, customer, 0));
+        assert_int_equal(world->row.remaining, 40);
+    }
+    close_world(world);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_counter_that_moves_is_reported_once_each_way),
+        cmocka_unit_test(at_most_50_loose_counters_move_in_a_millisecond),
+        cmocka_unit_test(usage_that_could_not_be_sent_overtakes_a_resync),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
