@@ -28,7 +28,7 @@ RATE = 2000  # checks a second
 PROBE_KEYS = 2000
 SETTLE_S = 4  # after the owners have their counters, for the standbys and the other region to get theirs
 REST_S = 3
-FIGURE = re.compile(r"(degraded|errors|p99|max)(?:,[a-z ]+:)? (\d+)")  # in the output of `headroom bench`
+FIGURE = re.compile(r"(degraded|denied|errors|p99|max)(?:,[a-z ]+:)? (\d+)")  # in the output of `headroom bench`
 
 MEMBER = """cluster: {{join: ["tcp://127.0.0.1:{join}"], secret_file: {secret}}}
 regions: {{{regions}}}
@@ -43,7 +43,7 @@ class Seen:
     """What the probe saw during one event. The 99th percentile is that of the worst second."""
     seconds: float = 0
     degraded: int = 0
-    errors: int = 0
+    errors: int = 0  # and denials, since no quota is used up
     p99_us: int = 0
     slowest_us: int = 0
 
@@ -104,7 +104,7 @@ class Deployment:
 
     def settle(self) -> None:
         self.until("the partitions are not shared evenly", lambda: all(map(self.has_its_part, self.nodes)))
-        time.sleep(SETTLE_S)
+        time.sleep(2 * SETTLE_S)  # full copies to new standbys follow
 
     def stop(self, name: str) -> None:
         self.nodes.pop(name).stop()
@@ -140,7 +140,7 @@ class Deployment:
                 text = subprocess.run(argv, stdout=subprocess.PIPE, text=True, check=True).stdout
                 second = {"degraded": 0} | {name: int(value) for name, value in FIGURE.findall(text)}
                 seen = Seen(time.monotonic() - begin, seen.degraded + second["degraded"],
-                            seen.errors + second["errors"], max(seen.p99_us, second["p99"]),
+                            seen.errors + second["errors"] + second["denied"], max(seen.p99_us, second["p99"]),
                             max(seen.slowest_us, second["max"]))
             done.result()
         return seen

@@ -37,3 +37,10 @@ add_serial_test(overload overload --long)
 add_serial_test(caps_long caps --long)
 add_serial_test(changes_strict changes --strict)
 add_serial_test(fallback_strict fallback --strict)
+add_serial_test(wan_full_size wan FullSize)
+set_tests_properties(region/wan_full_size PROPERTIES TIMEOUT 2400 SKIP_RETURN_CODE 77)
+
+# A clean stop and a join with a million loose counters degrade no answer. It needs the target `benchmarks`.
+add_test(NAME region/loose_join
+         COMMAND "${Python3_EXECUTABLE}" -B "${PROJECT_SOURCE_DIR}/bench/stalls.py" "${PROJECT_BINARY_DIR}" loose)
+set_tests_properties(region/loose_join PROPERTIES LABELS long TIMEOUT 600 RUN_SERIAL ON)

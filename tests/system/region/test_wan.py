@@ -23,8 +23,8 @@ def admitted(answers):
 
 
 class Case(unittest.TestCase):
-    def open(self, size, *faults):
-        return self.enterContext(wan.World(BUILD, LIMITS, size, faults, counters="200k"))
+    def open(self, size, *faults, counters="200k"):
+        return self.enterContext(wan.World(BUILD, LIMITS, size, faults, counters=counters))
 
     def await_remaining(self, node, customers, units):
         missing = list(customers)
@@ -107,6 +107,39 @@ class Reports(Case):
         self.assertEqual(admitted(wan.check(eu, "loose", customers, cost=10)), len(customers))
         self.await_remaining(us, customers, 90)
         self.assertGreater(world.metric("eu", "loose_reports_failed_total"), 0)
+
+
+class FullSize(Case):
+    def test_a_restart_with_800000_counters_makes_reports_late_and_nothing_else(self):
+        world, customers = self.open(1, counters="2M").start(), 800_000
+        eu, us = world.all
+        parts = [range(first, first + 20000) for first in range(0, customers, 20000)]
+
+        def reports(what):
+            return [world.metric(name, f"loose_reports_{what}_total") for name in world.names]
+
+        def is_resynced():
+            time.sleep(5)
+            print(f"{time.monotonic() - begin:.0f} s: sent {reports('sent')}, received {reports('received')}, "
+                  f"failed {reports('failed')}, partitioned {sorted(partitioned)}", flush=True)
+            return min(reports("received")) >= customers
+
+        world.await_links()
+        self.assertEqual(sum(admitted(wan.check(eu, "loose", part, cost=50)) for part in parts), customers)
+        cluster.until("us has all reports", lambda: reports("received")[1] >= customers)
+        world.set(*FAR)
+        us.stop()
+        us.start()
+        world.await_links()
+        failed, begin = reports("failed"), time.monotonic()
+        with wan.partitions(world.all) as partitioned:
+            self.assertEqual(admitted(wan.check(eu, "loose", range(-500, 0), cost=10)), 500)
+            self.await_remaining(us, range(-500, 0), 90)
+            self.assertLess(reports("received")[1], customers / 10, "new usage has waited for the resync")
+            cluster.until("the resync in both directions", is_resynced, 2000)
+        for node in world.all:
+            self.assertEqual({units for part in parts for units in wan.remaining(node, "loose", part)}, {50})
+        self.assertEqual((partitioned, reports("failed")), (set(), failed))
 
 
 class Released(Case):
