@@ -16,6 +16,7 @@ LIMITS = """limits:
   - {name: strict, key: [strict], algorithm: quota, quota: 100/month, scope: global, on_unavailable: deny}
 """
 FAR = ("delay 150ms", "loss 1%")
+FIRST_WINDOW = 256  # reports that a node may send before its peer accepts any from it
 
 
 def admitted(answers):
@@ -131,11 +132,13 @@ class FullSize(Case):
         us.stop()
         us.start()
         world.await_links()
-        failed, begin = reports("failed"), time.monotonic()
+        begin = time.monotonic()
         with wan.partitions(world.all) as partitioned:
             self.assertEqual(admitted(wan.check(eu, "loose", range(-500, 0), cost=10)), 500)
             self.await_remaining(us, range(-500, 0), 90)
             self.assertLess(reports("received")[1], customers / 10, "new usage has waited for the resync")
+            failed = reports("failed")
+            self.assertLessEqual(failed[1], FIRST_WINDOW)
             cluster.until("the resync in both directions", is_resynced, 2000)
         for node in world.all:
             self.assertEqual({units for part in parts for units in wan.remaining(node, "loose", part)}, {50})
