@@ -447,6 +447,12 @@ const struct hr_partition_map *hr_ownership_map(const struct hr_ownership *owner
     return &ownership->view.map;
 }
 
+uint32_t hr_ownership_held_epoch(const struct hr_ownership *ownership, uint32_t partition)
+{
+    const struct hr_view *view = &ownership->view;
+    return hr_holdings_epoch(&ownership->holdings, partition, view->map.assignments[partition].source == view->self);
+}
+
 uint64_t hr_ownership_cluster_id(const struct hr_ownership *ownership)
 {
     return ownership->view.map.cluster_id;
