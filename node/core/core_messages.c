@@ -25,7 +25,7 @@ static void receive_ownership(struct hr_core *core, const struct hr_opened *mess
         hr_ownership_receive(core->ownership, message->kind, member, message->body, now);
         hr_core_update_estimates(core, now);
         if (core->caps != NULL) {
-            hr_cap_keeper_follow_lineage(core->caps, now);
+            hr_cap_keeper_follow_timeline(core->caps, now);
         }
         hr_core_replicate_batches(core, now);
     }

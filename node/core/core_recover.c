@@ -29,7 +29,7 @@ struct hr_core_recovery hr_core_recover(struct hr_core *first, bool keeps_shares
     if (recovery.verdict == HR_FORCE_OK) {
         if (first->caps != NULL) {
             recovery.has_forfeited = !keeps_shares && hr_cap_keeper_has_limits(first->caps);
-            hr_cap_keeper_follow_lineage(first->caps, now);
+            hr_cap_keeper_follow_timeline(first->caps, now);
         }
         forget_lost(first, now);
         first->is_nudged = true;

@@ -60,7 +60,7 @@ static bool may_have_shares(const struct hr_ownership *ownership)
     return ownership->has_shares || ownership->view.is_behind;
 }
 
-/* A new lineage or era ends the doubt, because it outranks any map that this node may have forgotten. */
+/* A new timeline or era ends the doubt, because it outranks any map that this node may have forgotten. */
 static bool is_unconfirmed(const struct hr_view *view, const struct hr_partition_map *map)
 {
     const bool stays =
@@ -143,8 +143,15 @@ void hr_ownership_announce(struct hr_ownership *ownership, const struct hr_parti
     }
 }
 
+/* True if these nodes may have agreed on a later map. The loss of one store forfeits nothing, even in a region of two.
+ */
+static bool may_have_gone_on(const struct hr_view *view, hr_node_set nodes)
+{
+    return hr_view_is_majority(view, nodes) && (nodes & hr_partition_map_all(&view->map)) != hr_node_bit(view->self);
+}
+
 /* The map is the region's last if a node has a lease under it, or if every majority has a voter that knows no later
- * one. Otherwise a majority continues with the same map in the next lineage. That changes no role, and so needs no
+ * one. Otherwise a majority continues with the same map in the next timeline. That changes no role, and so needs no
  * vote. */
 void hr_ownership_confirm_map(struct hr_ownership *ownership, hr_ns now)
 {
@@ -159,15 +166,15 @@ void hr_ownership_confirm_map(struct hr_ownership *ownership, hr_ns now)
         }
         left |= peer->has_left ? hr_node_bit(peer->node) : 0;
     }
-    const bool is_in_vain = hr_view_is_majority(view, (present | left) & ~voters);
-    if (!may_have_shares(ownership) || has_lease || !hr_view_is_majority(view, ~voters)) {
+    const bool is_in_vain = may_have_gone_on(view, (present | left) & ~voters);
+    if (!may_have_shares(ownership) || has_lease || !may_have_gone_on(view, ~voters)) {
         view->is_unconfirmed = false;
         hr_save_marks_note(&ownership->changes, true);
     } else if (!hr_view_is_majority(view, present)) {
         ownership->majority_since = now;
     } else if (now - ownership->majority_since >= (is_in_vain ? HR_LAPSE_NS : CONFIRMATION_WAIT_NS)) {
         ownership->scratch = view->map;
-        ownership->scratch.version += HR_MAP_LINEAGE_VERSIONS;
+        ownership->scratch.version += HR_MAP_TIMELINE_VERSIONS;
         hr_ownership_announce(ownership, &ownership->scratch, now);
         hr_assert(!view->is_unconfirmed);
     }
@@ -263,14 +270,14 @@ static enum hr_force_verdict judge_force(const struct hr_ownership *ownership, h
 }
 
 /* Any counter may lack what the removed nodes had in their journals. The peers get the map as after a vote. */
-enum hr_force_verdict hr_ownership_force(struct hr_ownership *ownership, bool keeps_lineage, hr_ns now,
+enum hr_force_verdict hr_ownership_force(struct hr_ownership *ownership, bool keeps_timeline, hr_ns now,
                                          uint32_t *ret_member)
 {
     struct hr_view *view = &ownership->view;
     const enum hr_force_verdict verdict = judge_force(ownership, now, ret_member);
     if (verdict == HR_FORCE_OK) {
         hr_leader_plan_forced(&ownership->leader, &ownership->scratch, now);
-        ownership->scratch.version += keeps_lineage ? 0 : HR_MAP_LINEAGE_VERSIONS;
+        ownership->scratch.version += keeps_timeline ? 0 : HR_MAP_TIMELINE_VERSIONS;
         hr_ownership_announce(ownership, &ownership->scratch, now);
         hr_assert(hr_view_contacts(view, now) == hr_partition_map_all(&view->map));
         hr_estimates_mark_partition(hr_limiter_estimates(ownership->holdings.limiters[0]), HR_ALL_PARTITIONS,

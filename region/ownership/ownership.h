@@ -156,10 +156,10 @@ enum hr_force_verdict {
 };
 
 /* Adopts, without a vote, a map of just this node and those in contact with it. Each partition goes to a node that has
- * it or its copy, if there is one. The caller vouches that all other members have stopped, and with keeps_lineage that
+ * it or its copy, if there is one. The caller vouches that all other members have stopped, and with keeps_timeline that
  * they never went on without this node. Only HR_FORCE_OK changes anything; *ret_member is written for
  * HR_FORCE_MEMBER_LIVE. */
-enum hr_force_verdict hr_ownership_force(struct hr_ownership *ownership, bool keeps_lineage, hr_ns now,
+enum hr_force_verdict hr_ownership_force(struct hr_ownership *ownership, bool keeps_timeline, hr_ns now,
                                          uint32_t *ret_member);
 
 /* --- request path: O(1) --- */

@@ -63,7 +63,7 @@ static bool deliver(struct hr_handover *handover, const struct hr_peer *peer, st
     const uint8_t kind = delivery.head.kind;
     const bool may_be_strict = kind == HR_HAND_REPLY || kind == HR_HAND_CAP || kind == HR_HAND_RETURN;
     if (cluster_id != view->map.cluster_id ||
-        (may_be_strict && hr_map_lineage(version) != hr_map_lineage(view->map.version))) {
+        (may_be_strict && hr_map_timeline(version) != hr_map_timeline(view->map.version))) {
         return true;
     }
     switch ((enum hr_hand_kind)delivery.head.kind) {

@@ -79,8 +79,8 @@ uint8_t hr_holdings_part_under(const struct hr_holdings *holdings, const struct 
     }
     uint8_t part = map->cluster_id == next->cluster_id ? holdings->parts[p] : 0;
     bool held = (part & HR_PART_HOLDS) != 0, is_same_epoch = old->epoch == assignment->epoch;
-    bool is_same_lineage = hr_map_lineage(map->version) == hr_map_lineage(next->version);
-    uint8_t copies = held && is_same_lineage ? copies_under(holdings, next, self, p) : 0;
+    bool is_same_timeline = hr_map_timeline(map->version) == hr_map_timeline(next->version);
+    uint8_t copies = held && is_same_timeline ? copies_under(holdings, next, self, p) : 0;
     if (assignment->owner == self) {
         return !hr_assignment_is_moving(assignment) || (held && is_same_epoch) ? HR_PART_HOLDS | copies : 0;
     }

@@ -98,13 +98,13 @@ static inline uint32_t hr_map_era(uint64_t version)
     return (uint32_t)((uint32_t)version / HR_MAP_ERA_VERSIONS);
 }
 
-/* The upper half of a version is its lineage. That rises when a region continues from a map that may not have been its
- * last. Strict usage is trusted only within one lineage (docs/internals/adr/0057). */
-#define HR_MAP_LINEAGE_VERSIONS (UINT64_C(1) << 32)
+/* The upper half of a version is its timeline. That rises when a region continues from a map that may not have been its
+ * last. Strict usage is trusted only within one timeline (docs/internals/adr/0057). */
+#define HR_MAP_TIMELINE_VERSIONS (UINT64_C(1) << 32)
 
-static inline uint32_t hr_map_lineage(uint64_t version)
+static inline uint32_t hr_map_timeline(uint64_t version)
 {
-    return (uint32_t)(version / HR_MAP_LINEAGE_VERSIONS);
+    return (uint32_t)(version / HR_MAP_TIMELINE_VERSIONS);
 }
 
 struct hr_partition_map {

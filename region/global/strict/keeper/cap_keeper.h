@@ -143,9 +143,9 @@ void hr_cap_lone_restore(const struct hr_cap_lone_source *source, const struct h
  * or this one. HR_E_FULL if the replicated map is full. */
 HR_MUST enum hr_err hr_cap_keeper_remove_region(struct hr_cap_keeper *keeper, struct hr_span region, struct hr_now now);
 
-/* Call when the partition map may have changed. Entries of another lineage (region/view/partition_map.h) are dropped,
+/* Call when the partition map may have changed. Entries of another timeline (region/view/partition_map.h) are dropped,
  * so their partitions forfeit the windows that have begun. */
-void hr_cap_keeper_follow_lineage(struct hr_cap_keeper *keeper, struct hr_now now);
+void hr_cap_keeper_follow_timeline(struct hr_cap_keeper *keeper, struct hr_now now);
 
 /* True if a strict cap is loaded. */
 bool hr_cap_keeper_has_limits(const struct hr_cap_keeper *keeper);

@@ -81,7 +81,7 @@ struct hr_cap_past {
 struct hr_cap_partitions {
     uint8_t holding[HR_PARTITIONS]; /* enum hr_holding, as last passed to the caps */
     struct hr_cap_mark marks[HR_PARTITIONS];
-    uint32_t lineage;        /* of the partition maps under which the marks were made */
+    uint32_t timeline;       /* of the partition maps under which the marks were made */
     uint32_t forfeited;      /* see hr_cap_keeper_forfeited */
     hr_ns count_at;          /* time of their next count */
     uint64_t map_version;    /* at the last tick */

@@ -266,14 +266,14 @@ static void lose(struct hr_cap_keeper *keeper, uint32_t partition, enum hr_holdi
     }
 }
 
-void hr_cap_keeper_follow_lineage(struct hr_cap_keeper *keeper, struct hr_now now)
+void hr_cap_keeper_follow_timeline(struct hr_cap_keeper *keeper, struct hr_now now)
 {
-    const uint32_t lineage = hr_map_lineage(hr_ownership_counts(keeper->config.ownership, now.steady).version);
-    if (lineage == keeper->partitions.lineage) {
+    const uint32_t timeline = hr_map_timeline(hr_ownership_counts(keeper->config.ownership, now.steady).version);
+    if (timeline == keeper->partitions.timeline) {
         return;
     }
     keeper->now = now;
-    keeper->partitions.lineage = lineage;
+    keeper->partitions.timeline = timeline;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         hr_cap_partition_distrust(keeper, p);
         lose(keeper, p, HR_HOLDING_NOT);
@@ -286,7 +286,7 @@ void hr_cap_partition_sync(struct hr_cap_keeper *keeper, uint32_t partition)
     const struct hr_ownership *ownership = keeper->config.ownership;
     enum hr_holding holding = hr_ownership_holding(ownership, partition);
     struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
-    hr_cap_keeper_follow_lineage(keeper, keeper->now);
+    hr_cap_keeper_follow_timeline(keeper, keeper->now);
     if (!keeper->store.has_started) {
         hr_cap_lone_start(keeper);
     }

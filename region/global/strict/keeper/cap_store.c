@@ -8,11 +8,11 @@
 /* The key's byte after the kind. Records are read in this order, and each may depend on earlier ones. */
 #define KEY_REGIONS 'R' /* unnamed_tags, then the tags of the marks and rules: each count 1, then 4 for a region */
 #define KEY_MARKS 'a'
-#define KEY_UPTIME 'c'  /* hr_cap_uptime_ns of the last batch */
-#define KEY_SINCE 'd'   /* uptime 8, then each partition's logged_since as an offset 8 */
-#define KEY_LOST 'e'    /* each partition's lost_epoch 4; absent if all are 0 */
-#define KEY_LINEAGE 'f' /* of the marks 4; absent if it is 0 */
-#define KEY_ENTRY 'i'   /* id 16, limit 4, slot 1; receipts have one more byte */
+#define KEY_UPTIME 'c'   /* hr_cap_uptime_ns of the last batch */
+#define KEY_SINCE 'd'    /* uptime 8, then each partition's logged_since as an offset 8 */
+#define KEY_LOST 'e'     /* each partition's lost_epoch 4; absent if all are 0 */
+#define KEY_TIMELINE 'f' /* of the marks 4; absent if it is 0 */
+#define KEY_ENTRY 'i'    /* id 16, limit 4, slot 1; receipts have one more byte */
 #define KEY_RULES 'r'
 #define KEY_REWEIGHED 'w' /* hr_cap_reweighed: the uptime at `at` 8, epoch 4, self 1, rules */
 #define ENTRY_KEY_BYTES 23
@@ -198,13 +198,13 @@ static bool put_lost_epochs(struct hr_cap_keeper *keeper, struct hr_store_batch 
     return any != 0 ? put(batch, &key, keeper->store.bytes, writer.used) : hr_batch_delete(batch, &key) == HR_OK;
 }
 
-static bool put_lineage(struct hr_cap_keeper *keeper, struct hr_store_batch *batch)
+static bool put_timeline(struct hr_cap_keeper *keeper, struct hr_store_batch *batch)
 {
-    const struct hr_store_key key = key_of_part(KEY_LINEAGE, 0);
+    const struct hr_store_key key = key_of_part(KEY_TIMELINE, 0);
     struct hr_le_writer writer = hr_le_writer_of(keeper->store.bytes, 4);
-    hr_le_write_u32(&writer, keeper->partitions.lineage);
-    return keeper->partitions.lineage != 0 ? put(batch, &key, keeper->store.bytes, writer.used)
-                                           : hr_batch_delete(batch, &key) == HR_OK;
+    hr_le_write_u32(&writer, keeper->partitions.timeline);
+    return keeper->partitions.timeline != 0 ? put(batch, &key, keeper->store.bytes, writer.used)
+                                            : hr_batch_delete(batch, &key) == HR_OK;
 }
 
 static size_t encode_regions(const struct hr_cap_keeper *keeper, uint8_t *out)
@@ -232,7 +232,7 @@ static void put_marks(struct hr_cap_keeper *keeper, struct hr_store_batch *batch
         key = key_of_part(KEY_MARKS, (uint8_t)half);
         is_put = put(batch, &key, store->bytes, encode_marks(keeper, half, store->bytes));
     }
-    is_put = is_put && put_lineage(keeper, batch);
+    is_put = is_put && put_timeline(keeper, batch);
     store->marks.is_unsaved = !is_put;
     store->marks.is_writing = is_put;
 }
@@ -530,8 +530,8 @@ enum hr_err hr_cap_keeper_restore(struct hr_cap_keeper *keeper, const struct hr_
         return restore_since(keeper, &reader);
     case KEY_LOST:
         return restore_lost_epochs(keeper, &reader);
-    case KEY_LINEAGE:
-        keeper->partitions.lineage = hr_le_read_u32(&reader);
+    case KEY_TIMELINE:
+        keeper->partitions.timeline = hr_le_read_u32(&reader);
         return hr_le_is_at_end(&reader) ? HR_OK : HR_E_CORRUPT;
     case KEY_ENTRY:
         return restore_entry(keeper, record);
