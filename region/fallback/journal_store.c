@@ -75,17 +75,37 @@ static bool save_entry(struct hr_journal *journal, struct hr_journal_entry *entr
     return put(batch, &key, &out);
 }
 
+/* A failed batch may be on the disk, so its records must be deleted or overwritten. Returns one that the batch has just
+ * deleted, or 0. Without this reuse, a failing store would fill the journal with ended entries. */
+static uint64_t take_failed_record(struct hr_journal *journal, uint64_t *cursor)
+{
+    while (*cursor < journal->saving) {
+        struct hr_journal_entry *entry = &journal->entries[*hr_journal_unsaved(journal, (*cursor)++)];
+        const uint64_t record = entry->record;
+        if (entry->kind == HR_ENTRY_ENDED && !entry->has_record && record != 0) {
+            entry->record = 0;
+            return record;
+        }
+    }
+    return 0;
+}
+
 void hr_journal_save(struct hr_journal *journal, uint32_t worker, struct hr_store_batch *batch, hr_ns now)
 {
     hr_assert(journal->saving == journal->progress.stored);
-    while (journal->saving < journal->progress.queued &&
-           save_entry(journal, &journal->entries[*hr_journal_unsaved(journal, journal->saving)], worker, batch, now)) {
-        journal->saving++;
+    for (uint64_t cursor = journal->saving; journal->saving < journal->progress.queued; journal->saving++) {
+        struct hr_journal_entry *entry = &journal->entries[*hr_journal_unsaved(journal, journal->saving)];
+        if (entry->kind != HR_ENTRY_ENDED && entry->record == 0) {
+            entry->record = take_failed_record(journal, &cursor);
+        }
+        if (!save_entry(journal, entry, worker, batch, now)) {
+            return;
+        }
     }
 }
 
 /* After a failure, the entries of the batch are saved again. Each keeps only its last place in the ring. One that
- * has ended without ever being stored is left out, or a failing store would fill the journal with those. */
+ * has ended and has no record to delete is left out. */
 static void queue_again(struct hr_journal *journal)
 {
     struct hr_journal_progress *progress = &journal->progress;
@@ -93,7 +113,7 @@ static void queue_again(struct hr_journal *journal)
     for (uint64_t at = progress->stored; at < progress->queued; at++) {
         uint32_t slot = *hr_journal_unsaved(journal, at);
         struct hr_journal_entry *entry = &journal->entries[slot];
-        if (entry->kind == HR_ENTRY_ENDED && !entry->has_record) {
+        if (entry->kind == HR_ENTRY_ENDED && entry->record == 0) {
             entry->position = 0;
         } else if (entry->position == at + 1) {
             *hr_journal_unsaved(journal, kept++) = slot;

@@ -329,6 +329,31 @@ static void an_abort_after_the_refund_marks_the_late_charge(void **state)
     fixture_close(&fixture);
 }
 
+/* A batch that fails with HR_E_IO may be on the disk. The next start would book what is left there again. */
+static void a_record_of_a_failed_batch_is_deleted(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    const struct hr_journal_change change = {open_quota(&fixture), 7, 0, false};
+    void *memory;
+    struct hr_journal *journal = new_charges(&fixture, &memory);
+    journal->config.saves = journal->progress.is_open = true;
+    owner = HR_PLACE_HERE;
+    assert_true(hr_journal_add(journal, &change, fixture.now));
+    assert_int_equal(save(journal, false, fixture.now.steady), 1);
+    for (int s = 0; s < 5; s++) {
+        run(journal, &fixture);
+    }
+    assert_usage(&fixture, "user=ann", 57, 0);
+    assert_int_equal(save(journal, false, fixture.now.steady), 1);
+    run(journal, &fixture);
+    assert_int_equal(save(journal, true, fixture.now.steady), 1);
+    run(journal, &fixture);
+    assert_int_equal(hr_journal_counts(journal).entries, 0);
+    free(memory);
+    fixture_close(&fixture);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -341,6 +366,7 @@ int main(void)
         cmocka_unit_test(a_refund_that_a_former_owner_has_booked_leaves_no_mark),
         cmocka_unit_test(a_duplicate_that_the_owner_remembers_is_undone_without_a_mark),
         cmocka_unit_test(a_failing_store_keeps_only_those_ended_entries_that_it_has),
+        cmocka_unit_test(a_record_of_a_failed_batch_is_deleted),
         cmocka_unit_test(a_resent_ticket_displaces_no_other),
         cmocka_unit_test(an_abort_after_the_refund_marks_the_late_charge),
     };
