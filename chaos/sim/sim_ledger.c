@@ -113,6 +113,13 @@ void hr_sim_ledger_wipe(struct hr_sim *sim, uint32_t node)
         hr_ledger_lose_region(sim->ledger.book, sim->options->shape.regions); /* the loose caps */
     }
     sim->ledger.maps[node].is_wiped = true;
+    bool has_any_store = false; /* a region that runs may not have been founded again yet */
+    for (uint32_t i = 0; i < sim->node_count; i++) {
+        has_any_store |= !sim->ledger.maps[i].is_wiped || hr_sim_is_restoring(sim, sim->members[i].region);
+    }
+    for (uint32_t i = 0; !has_any_store && i <= sim->options->shape.regions; i++) {
+        hr_ledger_lose_region(sim->ledger.book, i);
+    }
 }
 
 /* A region that is founded again has lost its stores. */
