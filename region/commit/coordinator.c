@@ -260,9 +260,11 @@ static void complete(struct hr_coordinator *coordinator, struct hr_transaction *
     hr_assert(txn->state == HR_TXN_PAUSED || is_asking(txn));
     bool has_fallen_back = txn->state == HR_TXN_FALLING_BACK;
     const struct hr_journal_progress *progress = hr_journal_progress(coordinator->context->journal);
-    if (outcome != HR_TXN_FAULT && outcome != HR_TXN_MOVING && hr_record_is_too_late(coordinator->context, txn)) {
+    if (outcome != HR_TXN_FAULT && outcome != HR_TXN_MOVING &&
+        hr_record_is_too_late(coordinator->context, txn, now.steady)) {
+        const bool may_be_charged = txn->request.unanswered.members[0] != 0;
         outcome = HR_TXN_FAULT;
-        txn->code = HR_CODE_UNAVAILABLE;
+        txn->code = may_be_charged ? HR_CODE_DEADLINE_EXCEEDED : HR_CODE_UNAVAILABLE;
         txn->error_text = "a counter's owner is unreachable, and this node is stopping";
     }
     txn->state = HR_TXN_STORING;

@@ -155,7 +155,7 @@ static bool is_recorded(const struct hr_commit_context *context, enum hr_hold_ve
            (verb == HR_HOLD_TAKE || verb == HR_HOLD_CHARGE || verb == HR_HOLD_REFUND);
 }
 
-bool hr_record_is_too_late(const struct hr_commit_context *context, const struct hr_transaction *txn)
+bool hr_record_is_too_late(const struct hr_commit_context *context, const struct hr_transaction *txn, hr_ns now)
 {
     const struct hr_coordinator_request *request = &txn->request;
     const struct hr_members *members = context->config.members;
@@ -165,11 +165,12 @@ bool hr_record_is_too_late(const struct hr_commit_context *context, const struct
         members->all[members->self].state != HR_MEMBER_LEFT) {
         return false;
     }
-    bool has_quota = false;
+    bool has_quota = false, is_last = false; /* only the last node of a region leaves with counters */
     for (uint32_t i = 0; i < txn->counter_count; i++) {
         has_quota |= hr_limiter_is_billed(context->config.limiter, txn->counters[i].touch.name);
+        is_last |= hr_place_of(&context->config.places, txn->counters[i].touch.counter, now).kind == HR_PLACE_HERE;
     }
-    return has_quota;
+    return has_quota && !is_last;
 }
 
 void hr_record_transaction(const struct hr_commit_context *context, const struct hr_transaction *txn, struct hr_now now)

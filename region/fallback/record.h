@@ -17,7 +17,7 @@
 
 /* True if the transaction must fail, because it would leave an entry for a quota on a node that has left its region. No
  * other node would know to wait for that entry. */
-bool hr_record_is_too_late(const struct hr_commit_context *context, const struct hr_transaction *txn);
+bool hr_record_is_too_late(const struct hr_commit_context *context, const struct hr_transaction *txn, hr_ns now);
 
 /* Call once the transaction has its outcome, before its result leaves. */
 void hr_record_transaction(const struct hr_commit_context *context, const struct hr_transaction *txn,

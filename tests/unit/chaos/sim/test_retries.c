@@ -127,7 +127,7 @@ static void a_node_that_has_left_keeps_no_charge_to_itself(void **state)
     }
     assert_int_equal(ask(2, 1, 7), 7);
     region.nodes[2].drops[0] = region.nodes[2].drops[1] = ALL_KINDS;
-    region.is_unavailable = true;
+    region.may_time_out = true;
     const uint64_t admitted = 7 + ask(2, 1, 7);
     crash(2);
     region.third = 1;
