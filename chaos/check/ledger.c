@@ -289,6 +289,8 @@ static void end_charge(const struct hr_ledger_entry *entry, enum hr_loose_event 
         hr_bill_charge(entry->ledger, entry->account, query, entry->touch->cost, false);
         if (event == HR_LOOSE_DECIDED && told->allowed && may_have_given_up(entry, told)) {
             charge_again(entry, false); /* nothing is undone without the limit */
+        } else if (event == HR_LOOSE_LOST && may_have_given_up(entry, &(struct hr_response_decision){0})) {
+            charge_again(entry, query->has_id || !hr_entry_has_others(entry));
         }
     } else if (is_repeat) {
         if (may_be_decided_again(entry) && query->was_admitted) {

@@ -617,7 +617,7 @@ enum hr_err hr_loose_checker_note(struct hr_loose_checker *loose, enum hr_loose_
             break;
         case HR_LOOSE_LOST:
             counter->pending -= cost;
-            cost *= query->has_other_limits && is_slow(query) ? 2 : 1; /* it may have had an answer, after a retry */
+            cost *= is_slow(query) ? 2 : 1; /* as for a call with an answer */
             add_usage(loose, &(struct usage){.counter = index, .possible = cost});
             break;
         case HR_LOOSE_PEEKED:

@@ -352,6 +352,10 @@ sim --seed 108151408110798 --regions 1 --nodes 1 --keys 10 --flush 100ms --worke
 echo "5176 44824 stop us" >"$folder/schedule"
 found --seed 108151408110637 --regions 2 --nodes 2 --keys 1000 --flush 10ms --workers 3 --clocks right \
     --limits chaos/defects/amounts.yaml --schedule "$folder/schedule"
+# Every store of both regions is lost before the first region is founded again.
+printf '%s\n' "12787 5955 lose-store eu" "19089 7418 lose-store us" >"$folder/schedule"
+found --seed 43 --regions 2 --nodes 2 --lasts 80s --rps 30 --keys 100 --flush 1000ms --workers 1 --quotas --operator \
+    --schedule "$folder/schedule"
 # A new owner stops cleanly during a move. The preallocated units of its copy must not be merged into the hand-over.
 "$chaos" sim --workload mixed --seed 108151408110424 --regions 1 --nodes 2 --workers 3 --rps 300 --lasts 60s \
     --faults crash,stop,pause,disk-slow,disk-fail,disk-full

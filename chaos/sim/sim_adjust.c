@@ -141,7 +141,7 @@ static void plan_reports(struct hr_sim *sim, const struct hr_sim_query *reset, c
     hr_sim_send(sim, &(struct hr_sim_query){.shape = reset->shape}, region, REPORTED_NS);
 }
 
-static void follow_up(struct hr_sim *sim, const struct hr_sim_query *ask)
+static void follow_up(struct hr_sim *sim, const struct hr_sim_query *ask, bool is_booked)
 {
     uint32_t region = sim->members[ask->node].region;
     struct hr_sim_query next = {.shape = ask->shape, .part = ask->part, .is_look = true, .check = HR_CHECK_ADJUSTS};
@@ -153,6 +153,7 @@ static void follow_up(struct hr_sim *sim, const struct hr_sim_query *ask)
                                      .charged_at = ask->charged_at,
                                      .id = ask->id,
                                      .tries = 1,
+                                     .is_booked = is_booked,
                                      .sent_at = ask->sent_at};
     }
     hr_sim_send(sim, &next, region, HR_NS_PER_US);
@@ -227,7 +228,7 @@ void hr_sim_begin_adjustment(struct hr_sim *sim, const struct hr_sim_query *ask)
         return;
     }
     book(sim, HR_LOOSE_SENT, query);
-    if (sim->bounds != NULL && ask->tries == 0) {
+    if (sim->bounds != NULL && !ask->is_booked) {
         note(sim, HR_LOOSE_SENT, &query);
     }
     if (ask->adjusts == HR_ADJUST_RESET) {
@@ -258,7 +259,7 @@ static bool read_answer(struct hr_sim *sim, const struct hr_sim_query *ask, stru
 static void end_in_cluster(struct hr_sim *sim, const struct hr_sim_query *ask, const struct hr_bounds_query *query,
                            enum hr_loose_event event)
 {
-    if (ask->tries == 0) {
+    if (!ask->is_booked) {
         note(sim, event, query);
     } else if (event == HR_LOOSE_LOST || !hr_sim_was_calm(sim, query->region, ask->sent_at)) {
         note(sim, HR_LOOSE_SENT, query);
@@ -281,7 +282,7 @@ void hr_sim_end_adjustment(struct hr_sim *sim, const struct hr_sim_query *ask, c
     const struct hr_policy_query policy = {query.region, query.shape, query.sent, query.at};
     bool is_read = result != NULL && read_answer(sim, ask, *result), is_answered = is_read && !query.has_other_limits;
     enum hr_loose_event event = event_of(sim, ask, is_answered);
-    if (event_of(sim, ask, is_read) == HR_LOOSE_DECIDED && ask->tries == 0) {
+    if (event_of(sim, ask, is_read) == HR_LOOSE_DECIDED && !ask->is_booked) {
         hr_sim_compare_adjustment(sim, ask);
     }
     if (ask->adjusts == HR_ADJUST_REPORT) {
@@ -293,18 +294,19 @@ void hr_sim_end_adjustment(struct hr_sim *sim, const struct hr_sim_query *ask, c
     if (ask->adjusts == HR_ADJUST_RESET) {
         hr_policy_checker_end_reset(sim->policy, &policy, is_answered && !sim->told.degraded);
     }
-    book(sim, !is_read ? HR_LOOSE_LOST : ask->tries > 0 ? HR_LOOSE_REPEATED : HR_LOOSE_DECIDED, query);
+    book(sim, !is_read ? HR_LOOSE_LOST : ask->is_booked ? HR_LOOSE_REPEATED : HR_LOOSE_DECIDED, query);
+    const bool is_booked = sim->told.allowed;
     sim->told =
         (struct hr_response_decision){.allowed = true, .degraded = sim->told.degraded, .delay_ms = sim->told.delay_ms};
     if (sim->bounds != NULL) {
         end_in_cluster(sim, ask, &query, event);
-    } else if (event == HR_LOOSE_DECIDED && ask->tries == 0) {
+    } else if (event == HR_LOOSE_DECIDED && !ask->is_booked) {
         const struct hr_decided decided = {ask->node, query.shape, hr_sim_now(sim, &sim->members[ask->node]), sim->at,
                                            sim->told.delay_ms};
         enum hr_err err = hr_checker_adjust(sim->checker, &decided, ask->adjusts);
         sim->err = sim->err != HR_OK ? sim->err : err;
     }
     if (is_answered) {
-        follow_up(sim, ask);
+        follow_up(sim, ask, is_booked);
     }
 }

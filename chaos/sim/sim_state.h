@@ -48,6 +48,7 @@ struct hr_sim_query {
     uint32_t next; /* of the free ones, or of those held at a paused node; 0: none */
     uint32_t node, shape;
     uint32_t tries; /* before this one */
+    bool is_booked; /* an earlier try of this adjustment has changed a counter, so its id is remembered */
     bool is_release, is_waiting, was_slowed, is_surely_there;
     bool is_turned_away; /* its node did not answer requests yet, so it cost nothing */
     bool is_look;        /* an audit's, for this invariant: */
