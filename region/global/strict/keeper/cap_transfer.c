@@ -393,6 +393,20 @@ static bool take(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_spa
     }
 }
 
+/* True if the message repeats a handover that this node stored before it restarted. Its entries are newer than the
+ * sender's, who may have none left. A begin with another log is no repeat, and resets the mark. */
+static bool is_repeat(const struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message)
+{
+    const struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
+    const struct hr_ownership *ownership = keeper->config.ownership;
+    struct hr_le_reader reader = hr_le_reader_of(message);
+    const uint8_t tag = hr_le_read_u8(&reader);
+    (void)hr_le_read_u8(&reader);
+    return mark->trust == HR_CAP_TRUST_OWN && mark->epoch == hr_ownership_epoch(ownership, partition) &&
+           hr_ownership_owner(ownership, partition) == keeper->config.members->self && tag != HR_CAP_LONE_TAG &&
+           (tag != TAG_BEGIN || hr_le_read_u64(&reader) == mark->log);
+}
+
 void hr_cap_keeper_apply(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message, struct hr_age age,
                          struct hr_now now)
 {
@@ -407,7 +421,8 @@ void hr_cap_keeper_apply(struct hr_cap_keeper *keeper, uint32_t partition, struc
         hr_cap_ledger_end_partition(&keeper->ledger, partition);
     }
     /* Messages about a partition that this node holds are outdated. */
-    if (keeper->partitions.holding[partition] == HR_HOLDING_NOT && !take(keeper, partition, message, age)) {
+    if (keeper->partitions.holding[partition] == HR_HOLDING_NOT && !is_repeat(keeper, partition, message) &&
+        !take(keeper, partition, message, age)) {
         hr_cap_partition_distrust(keeper, partition);
     }
 }
