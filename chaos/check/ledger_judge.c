@@ -3,7 +3,9 @@
 
 #include "base/minmax.h"
 #include "chaos/check/ledger_state.h"
+#include "limiter/calendar/calendar.h"
 #include "limiter/persist/snapshot.h"
+#include "region/global/strict/waterfill.h"
 #include "region/hot/hot_wire.h"
 
 /* The hold of a request that another limit has denied is given back within this time. */
@@ -40,6 +42,19 @@ static bool has_least(const struct hr_ledger_entry *entry)
            account->credits == 0 && account->credited_until <= entry->query->sent;
 }
 
+/* The reserve of a strict quota shrinks with the time left in its period. Its rule lacks one unit for rounding. */
+static uint64_t capacity_of(const struct hr_ledger_entry *entry)
+{
+    const struct hr_rule *rule = entry->rule;
+    if (!entry->limit->is_strict || rule->algorithm != HR_QUOTA) {
+        return rule->capacity;
+    }
+    const struct hr_period period = hr_period_at(rule->zone, rule->unit, entry->times.most_early / HR_NS_PER_S);
+    hr_ns left_ns = hr_max(period.end_s * HR_NS_PER_S - entry->times.most_late, (hr_ns)0);
+    int64_t reserve = hr_mul_div((int64_t)rule->capacity + 1, left_ns, (period.end_s - period.begin_s) * HR_NS_PER_S);
+    return hr_min(rule->capacity, (uint64_t)reserve);
+}
+
 /* A bucket's reserve is empty when the region has started, or its owners or shares have changed. The other algorithms
  * keep their usage through new shares, and may be short for the rest of the period. So is a region that has lost
  * stores, and one that goes on without an owner's store, until the outage ends. */
@@ -55,7 +70,7 @@ static bool has_reserve(const struct hr_ledger_entry *entry)
                                  entry->rule->capacity + 1);
         account->refilled_at = at;
     }
-    return entry->rule->capacity > 0 && entry->query->sent > back_at &&
+    return capacity_of(entry) > 0 && entry->query->sent > back_at &&
            (hr_entry_is_bucket(entry) ||
             (ledger->shares_changed_at == 0 && !entry->domain->was_emptied && !entry->domain->outage.was_uncopied));
 }
@@ -105,7 +120,7 @@ static uint64_t most_spent(const struct hr_ledger_entry *entry, bool counts_hold
 
 bool hr_ledger_may_deny(const struct hr_ledger_entry *entry)
 {
-    return entry->account->was_hot || most_spent(entry, true) + entry->touch->cost > entry->rule->capacity;
+    return entry->account->was_hot || most_spent(entry, true) + entry->touch->cost > capacity_of(entry);
 }
 
 /* The central limiter follows only admissions, so it may have counted other denials. */
@@ -141,7 +156,7 @@ void hr_ledger_judge_misconfigured(const struct hr_ledger_entry *entry)
 static bool judge_denial(const struct hr_ledger_entry *entry, const struct hr_response_decision *told,
                          bool may_other_deny)
 {
-    uint64_t room = entry->rule->capacity + hr_rule_refill(entry->rule, (int64_t)entry->query->max_wait_ms - 1);
+    uint64_t room = capacity_of(entry) + hr_rule_refill(entry->rule, (int64_t)entry->query->max_wait_ms - 1);
     uint64_t least =
         hr_spending_spent(&entry->account->least, entry->rule, entry->times.least_early) + entry->account->pending;
     uint64_t most = told->degraded ? HR_LEDGER_UNKNOWN : most_spent(entry, may_other_deny), cost = entry->touch->cost;
@@ -203,7 +218,7 @@ void hr_ledger_judge_peek(const struct hr_ledger_entry *entry, const struct hr_r
     }
     bool has_lower = has_least(entry) && entry->account->booked_at < entry->query->sent;
     uint64_t least = has_lower ? hr_spending_spent(&entry->account->least, entry->rule, entry->times.least_late) : 0;
-    uint64_t most = most_spent(entry, true), capacity = entry->rule->capacity;
+    uint64_t most = most_spent(entry, true), capacity = capacity_of(entry);
     if (!has_lower && most >= capacity) {
         hr_checker_skip(checker, entry->query->check);
         return;

@@ -20,3 +20,4 @@ run() {
 run 'quota: 3000/day, scope: global' '10s 25s reboot eu 8s' --regions 2 --rps 30 --keys 300
 run 'quota: 3000/day, scope: global' '10s 25s power-loss eu 8s' --regions 2 --rps 30 --keys 300
 run 'quota: 20/day' '20s 15s limits-missing eu-1'
+run 'quota: 3000/day, scope: global' '5s 30s wipe-majority eu' --regions 2 --rps 30 --keys 300 # seed 2 recovers

@@ -297,14 +297,19 @@ static void a_hot_bucket_may_lack_its_unreported_units(void **state)
     assert_left(fixture, 20, 20);
 }
 
-/* Its reserve is 20 units, less one for rounding. */
+/* Its reserve is 20 units, less one for rounding. Half of it is left at noon, and none just before midnight. */
 static void a_region_must_get_its_reserve_of_a_strict_cap(void **state)
 {
     struct fixture *fixture = start_regions(state, "quota: 80/day, scope: global, reserve: 50%", 2);
+    assert_int_equal(call(fixture, 1, &denied), RIGHT);
+    pass(fixture, 20, HR_LEDGER_CALM);
     (void)call(fixture, 10, &allowed);
     assert_int_equal(call(fixture, 10, &denied), RIGHT);
     assert_int_equal(call(fixture, 9, &denied), WRONG);
     assert_int_equal(hr_checker_first(fixture->checker), HR_CHECK_RESERVE);
+    pass(fixture, 36 * 3600 - 60, HR_LEDGER_CALM);
+    assert_int_equal(call(fixture, 11, &denied), RIGHT);
+    assert_int_equal(call(fixture, 10, &denied), WRONG);
 }
 
 /* --- bills --- */
