@@ -149,15 +149,13 @@ static struct hr_cover_window *find_or_open(struct hr_cover *cover, int64_t labe
     return window;
 }
 
-/* Asks the log to cover the usage and one or two chunks, up to what the region owns. A region that only lends
- * preallocates nothing, since a crash would take that out of its reserve. */
+/* Asks the log to cover the usage and one or two chunks, up to what the region owns. */
 static void charge_reserved(const struct hr_cover *cover, struct hr_cover_window *window)
 {
     int64_t chunk = hr_max(1, hr_max(cover->rule->total / CHUNKS, cover->demand / DEMAND_CHUNKS));
     uint64_t asked = cover->escrow->asked, most = (uint64_t)cover->rule->total / ASKED_PART;
     chunk = hr_max(chunk, hr_max((int64_t)cover->escrow->waiting, (int64_t)(hr_min(asked, most))));
-    bool is_unused = window->used == 0 && cover->demand == 0 && asked == 0 && cover->escrow->waiting == 0;
-    if (is_unused || window->charged_wanted >= window->used + chunk) {
+    if (window->charged_wanted >= window->used + chunk) {
         return;
     }
     int64_t wanted = hr_min(window->used + 2 * chunk, owned(cover, window));

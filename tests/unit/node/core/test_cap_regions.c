@@ -714,7 +714,6 @@ static void a_quota_that_missed_new_weights_is_settled_when_it_returns(void **st
         await_adoption(world);
         idle(world, 2000);
         assert_exact(world);
-        idle(world, 2000); /* its checks start loans; one that a reload interrupts arrives only when a region asks */
         for (uint32_t customer = 0; round == 0 && customer < CUSTOMERS; customer++) {
             assert_true(charge(world, US, customer, held_in(world, US, QUOTA, customer) / 2));
         }
