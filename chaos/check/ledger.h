@@ -129,9 +129,6 @@ void hr_ledger_lose_region(struct hr_ledger *ledger, uint32_t region);
 /* The regions' shares of strict caps are not equal at this time, or are changing. */
 void hr_ledger_change_shares(struct hr_ledger *ledger, hr_ns at);
 
-/* The region has forfeited shares of strict quotas and windows, and no store brings them back. */
-void hr_ledger_forfeit(struct hr_ledger *ledger, uint32_t region);
-
 /* True if every outage is over, and all that it held up has arrived. */
 bool hr_ledger_is_settled(const struct hr_ledger *ledger);
 

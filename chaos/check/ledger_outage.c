@@ -188,11 +188,6 @@ void hr_ledger_lose_region(struct hr_ledger *ledger, uint32_t region)
     }
 }
 
-void hr_ledger_forfeit(struct hr_ledger *ledger, uint32_t region)
-{
-    ledger->domains[region].was_emptied = true;
-}
-
 void hr_ledger_change_shares(struct hr_ledger *ledger, hr_ns at)
 {
     ledger->shares_changed_at = at;

@@ -82,7 +82,7 @@ struct hr_ledger_domain {
     struct hr_account *accounts, *first; /* of each counter; of those in use */
     struct hr_outage outage;
     struct hr_ledger_marks marks;
-    bool was_emptied;                /* ever: a partition had no complete copy, and no store can make up for it */
+    bool was_emptied;                /* ever: a partition had no complete copy, and a store was lost */
     hr_ns troubled_at, disturbed_at; /* when there last was any trouble or move; any loss or delay */
     hr_ns moved_at, moving_since;    /* the last move; the first one for which `most` is not delayed yet, or 0 */
     hr_ns apart_at;                  /* when a region last may have been silent */

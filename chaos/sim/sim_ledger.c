@@ -4,7 +4,6 @@
 
 #include "base/minmax.h"
 #include "chaos/sim/sim_state.h"
-#include "region/view/partition_map.h"
 
 #define CLOCK_REMEMBERED_NS (5 * HR_NS_PER_S) /* region/ownership/clocks.c, and the time between two looks */
 
@@ -59,28 +58,6 @@ void hr_sim_ledger_deinit(struct hr_sim *sim)
 
 /* --- marks --- */
 
-/* A partition that is taken over without a copy during a move stays forfeited (docs/internals/adr/0060). Clean stops
- * alone must never lead to that. */
-static void watch_moves(struct hr_sim *sim, uint32_t node, const struct hr_ownership_counts *counts)
-{
-    struct hr_sim_ledger *ledger = &sim->ledger;
-    const struct hr_sim_member *member = &sim->members[node];
-    const struct hr_partition_map *map = hr_ownership_map(hr_core_ownership(member->node.core));
-    const uint64_t uncopied = member->uncopied + counts->uncopied;
-    if (uncopied > ledger->maps[node].uncopied && ledger->maps[node].has_moves &&
-        ledger->conditions[member->region].marks.crashes > 0) {
-        hr_ledger_forfeit(ledger->book, member->region);
-    }
-    ledger->maps[node].uncopied = uncopied;
-    if (counts->version != ledger->maps[node].version) {
-        ledger->maps[node].version = counts->version;
-        ledger->maps[node].has_moves = false;
-        for (uint32_t p = 0; p < HR_PARTITIONS && map->cluster_id != 0; p++) {
-            ledger->maps[node].has_moves |= hr_assignment_is_moving(&map->assignments[p]);
-        }
-    }
-}
-
 static void add_node_marks(struct hr_sim *sim, uint32_t node, struct hr_ledger_marks *marks)
 {
     const struct hr_sim_member *member = &sim->members[node];
@@ -92,7 +69,6 @@ static void add_node_marks(struct hr_sim *sim, uint32_t node, struct hr_ledger_m
         sim->ledger.foundings[member->region] += id != 0 && *last != 0 && id != *last;
         *last = id != 0 ? id : *last;
         sim->ledger.maps[node].is_wiped &= id == 0;
-        watch_moves(sim, node, &counts);
     }
     const uint64_t moves[] = {marks->moves,       counts.version,    counts.taken,
                               member->node.boots, member->file.edit, member->overruled};

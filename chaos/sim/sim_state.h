@@ -191,12 +191,10 @@ struct hr_sim_ledger {
     struct hr_sim_map {
         uint64_t cluster_id; /* the last one that the node had */
         bool is_wiped;
-        uint64_t version, uncopied; /* at the last look */
-        bool has_moves;             /* in that version */
-    } * maps;                       /* of each node */
-    bool *was_asked;                /* of each shape */
-    uint8_t *billed_in;             /* of each counter: a bit for each region whose `usage` was judged */
-    bool *is_audited;               /* of each counter */
+    } * maps;           /* of each node */
+    bool *was_asked;    /* of each shape */
+    uint8_t *billed_in; /* of each counter: a bit for each region whose `usage` was judged */
+    bool *is_audited;   /* of each counter */
 };
 
 struct hr_sim_backup {
