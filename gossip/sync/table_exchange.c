@@ -88,7 +88,7 @@ static void send_own_changes(struct hr_table_exchange *exchange, const struct hr
     struct hr_live_table *table = exchange->table;
     struct draft draft = begin(exchange, ENTRIES, 0);
     draft.members = members;
-    for (uint32_t i = 0; i < HR_LIVE_SEGMENTS; i++) {
+    for (uint32_t i = HR_LIVE_SEGMENTS; i-- > 0;) {
         if (table->segments[i].is_unsent) {
             table->segments[i].is_unsent = false;
             add_segment(&draft, i, true);
@@ -139,7 +139,7 @@ static void send_differences(struct hr_table_exchange *exchange, uint64_t to, st
     struct draft draft = begin(exchange, ENTRIES, to);
     uint32_t first = (uint32_t)hr_rng_below(&exchange->rng, HR_LIVE_SEGMENTS), sent = 0;
     for (uint32_t i = 0; i < HR_LIVE_SEGMENTS && sent < REPAIR_ENTRIES_MAX; i++) {
-        uint32_t number = (first + i) % HR_LIVE_SEGMENTS;
+        uint32_t number = i + 1 == HR_LIVE_SEGMENTS ? 0 : 1 + (first + i) % (HR_LIVE_SEGMENTS - 1);
         const struct hr_live_segment *segment = &exchange->table->segments[number];
         if (segment->checksum != hr_load64(digest.at + (size_t)number * 8)) {
             add_segment(&draft, number, false);

@@ -3,6 +3,7 @@
  * A node sends its own changes to all live members at once. What that misses is found by anti-entropy: each second it
  * compares one checksum with a random member; if they differ, the two compare the checksums of their segments, and each
  * sends the segments that differ, in bounded slices. A node with an empty table asks only if it is told to.
+ * Segment 0 is always sent last, so that its entries can rely on the others.
  *
  * Each table has its own kind of message, on the gossip channel; bodies as in table_exchange.c. Thread: the only one
  * that uses the table at the time. Pure. Memory: handed in. */

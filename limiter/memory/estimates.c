@@ -343,6 +343,9 @@ void hr_estimates_close_absence(struct hr_estimates *estimates, uint32_t cursor,
     hr_assert(cursor >= 1 && cursor <= count);
     write_loss(estimates->marks, key.hi, HR_ALL_PARTITIONS, is_lost ? HR_LOSS_ANY : HR_LOSS_NONE,
                seconds_of(estimates));
+    /* Marks that were made during the absence may have reached nobody. Their values are seconds; cases are above. */
+    const int64_t since_s = case_of(hr_marks_get(estimates->marks, key)).at_s - SKEW_S;
+    hr_marks_resend(estimates->marks, (uint64_t)hr_max(since_s, (int64_t)0), UINT32_MAX);
     close_case(estimates->marks, key);
 }
 

@@ -79,6 +79,19 @@ void hr_marks_raise(struct hr_marks *marks, struct hr_id128 key, uint64_t value)
     put(marks, &(struct hr_mark){key, value, true});
 }
 
+void hr_marks_resend(struct hr_marks *marks, uint64_t value_min, uint64_t value_max)
+{
+    for (uint32_t number = 0; number < HR_LIVE_SEGMENTS; number++) {
+        struct hr_live_segment *segment = &marks->table.segments[number];
+        struct hr_mark *all = entries_of(marks, number);
+        for (struct hr_mark *mark = all; mark < all + segment->count; mark++) {
+            if (mark->value >= value_min && mark->value <= value_max) {
+                mark->is_unsent = segment->is_unsent = marks->table.has_unsent = true;
+            }
+        }
+    }
+}
+
 static bool read_entries(struct hr_live_table *table, struct hr_span bytes, struct hr_wall now)
 {
     (void)now;

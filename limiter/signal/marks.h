@@ -36,6 +36,9 @@ uint64_t hr_marks_get(const struct hr_marks *marks, struct hr_id128 key);
 /* Raises the key's entry to at least `value`, as this node's change. Without room it counts in table.dropped. */
 void hr_marks_raise(struct hr_marks *marks, struct hr_id128 key, uint64_t value);
 
+/* Sends the entries with a value in this range again, as if they were new. */
+void hr_marks_resend(struct hr_marks *marks, uint64_t value_min, uint64_t value_max);
+
 /* The entries with HR_MARK_LISTED. Raising an entry does not move any. */
 static inline const struct hr_mark *hr_marks_listed(const struct hr_marks *marks, uint32_t *ret_count)
 {

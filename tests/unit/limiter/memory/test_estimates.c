@@ -102,6 +102,35 @@ static void an_absent_node_marks_loose_caps_everywhere_and_its_region_if_it_is_l
     assert_int_equal(marked_until(&us, counter_of(7, 1), false), 0);
 }
 
+/* Takes the unsent entries, as the exchange does, and returns their number. */
+static uint32_t send_changes(void)
+{
+    static uint8_t bytes[4096];
+    struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
+    for (uint32_t i = 0; i < HR_LIVE_SEGMENTS; i++) {
+        eu.marks->table.ops->write(&eu.marks->table, i, true, &out);
+    }
+    return (uint32_t)(out.used / 24);
+}
+
+static void the_marks_of_an_absence_are_sent_again_with_its_end(void **state)
+{
+    (void)state;
+    struct hr_absence absence;
+    uint32_t cursor = 0;
+    hr_estimates_mark_counter(&eu, counter_of(7, 1));
+    hr_estimates_commit(&eu);
+    const uint32_t of_counter = send_changes();
+    pass_s(60);
+    hr_estimates_open_absence(&eu, 42, 3);
+    hr_estimates_mark_counter(&eu, counter_of(7, 2));
+    hr_estimates_commit(&eu);
+    (void)send_changes();
+    assert_true(hr_estimates_next_absence(&eu, &cursor, &absence));
+    hr_estimates_close_absence(&eu, cursor, false);
+    assert_int_equal(send_changes(), of_counter + 1);
+}
+
 static void only_a_change_from_before_a_reset_marks_the_counter(void **state)
 {
     (void)state;
@@ -200,6 +229,7 @@ int main(void)
         TEST(a_reset_just_before_a_fault_is_noticed_counts_too),
         TEST(a_node_that_is_cut_off_marks_its_last_resets),
         TEST(the_next_owner_marks_late_changes_where_there_was_a_reset),
+        TEST(the_marks_of_an_absence_are_sent_again_with_its_end),
         TEST(only_a_change_from_before_a_reset_marks_the_counter),
         TEST(a_merge_marks_only_a_counter_that_was_reset_since_the_failover),
     };
