@@ -7,15 +7,17 @@
 #include "base/assert.h"
 #include "base/defect.h"
 #include "base/le.h"
+#include "limiter/loose/report.h"
 #include "node/core/core_state.h"
 
 /* Stored: never renumbered. */
-#define FLAG_RUNNING 1U   /* it has not stopped cleanly */
-#define FLAG_OPEN 2U      /* its journal is open */
-#define FLAG_STOPPED 4U   /* all is stored */
-#define FLAG_EXECUTED 8U  /* including the tickets that it has executed, because others may ask for them */
-#define FLAG_JOINED 16U   /* first_version is set */
-#define FLAG_HOLDINGS 32U /* the stored map says exactly which partitions it holds */
+#define FLAG_RUNNING 1U     /* it has not stopped cleanly */
+#define FLAG_OPEN 2U        /* its journal is open */
+#define FLAG_STOPPED 4U     /* all is stored */
+#define FLAG_EXECUTED 8U    /* including the tickets that it has executed, because others may ask for them */
+#define FLAG_JOINED 16U     /* first_version is set */
+#define FLAG_HOLDINGS 32U   /* the stored map says exactly which partitions it holds */
+#define FLAG_UNREPORTED 64U /* another region was silent, and may lack usage of loose caps */
 
 #define RECORD_BYTES 27
 
@@ -65,6 +67,7 @@ static uint8_t flags_now(const struct hr_core *core, bool is_last, hr_ns now)
     if (is_last && !has_unsaved(core) && (core->run.has_saved_executed || !must_save_executed(core))) {
         flags |= core->run.has_saved_executed ? FLAG_EXECUTED : 0;
         flags |= !core->is_alone && hr_ownership_knows_holdings(core->ownership) ? FLAG_HOLDINGS : 0;
+        flags |= hr_usage_pool_of(core->limiter)->side.silent != 0 ? FLAG_UNREPORTED : 0;
         return (uint8_t)(flags | FLAG_STOPPED |
                          (core->estimates->has_crashed || hr_defect(STOP_MARKS) ? FLAG_RUNNING : 0));
     }
@@ -228,6 +231,7 @@ static enum hr_err restore_run(struct hr_core *core, const struct hr_journal_hea
         return HR_OK;
     }
     run->has_unsaved_loss |= (flags & FLAG_OPEN) != 0;
+    run->has_unsaved_loss |= (flags & FLAG_UNREPORTED) != 0 && hr_usage_pool_of(core->limiter)->regions.ignores_store;
     run->has_executed |= (flags & FLAG_EXECUTED) != 0;
     if ((flags & FLAG_RUNNING) != 0) {
         note_crash(core, now);
