@@ -357,7 +357,8 @@ printf '%s\n' "12787 5955 lose-store eu" "19089 7418 lose-store us" >"$folder/sc
 found --seed 43 --regions 2 --nodes 2 --lasts 80s --rps 30 --keys 100 --flush 1000ms --workers 1 --quotas --operator \
     --schedule "$folder/schedule"
 # A node that could not report restarts with weight 0, and discards its stored loose counters.
-printf '%s\n' "5036 654 twice us-2 all 103416" "9444 29314 delay eu-1 all 1799" "12557 4237 retire eu" >"$folder/schedule"
+printf '%s\n' "5036 654 twice us-2 all 103416" "9444 29314 delay eu-1 all 1799" "12557 4237 retire eu" \
+    >"$folder/schedule"
 sim --seed 137672299514796 --regions 2 --nodes 2 --keys 1 --flush 1000ms --workers 1 --route 100 --loose --operator \
     --schedule "$folder/schedule"
 # A new owner stops cleanly during a move. The preallocated units of its copy must not be merged into the hand-over.
