@@ -28,7 +28,8 @@
 #include "limiter/algorithm/algorithm.h"
 
 /* Overflow cells after the last home slot: a fixed number, plus one for every HR_TABLE_TAIL_SHARE home slots. At a load
- * of 80 %, a run of this length does not occur by chance, wherever the partitions lie. If it did, insert would fail. */
+ * of 80 %, a run of this length does not occur by chance. The run of a large tenant's partition can be as long as a
+ * stripe has counters, so the tail extends on demand by up to that many. */
 #define HR_TABLE_TAIL_CELLS 512
 #define HR_TABLE_TAIL_SHARE 64
 
@@ -78,6 +79,7 @@ struct hr_table {
     void *settler_user;
     bool is_changing; /* it is doubling or has a settler: one branch for both in hr_table_find */
     uint64_t homes_max;
+    uint32_t extension, extension_max; /* of the tail, in cells */
     uint32_t doublings_left;
     uint32_t parts; /* of RANGE_PARTS, that the range of ids covers */
     uint64_t first_id;
@@ -177,7 +179,7 @@ static inline uint64_t hr_table_cells_for(uint64_t home_count)
 /* At the table's current size. */
 static inline uint64_t hr_table_cell_count(const struct hr_table *table)
 {
-    return hr_table_cells_for(table->homes.count);
+    return hr_table_cells_for(table->homes.count) + table->extension;
 }
 
 #endif

@@ -298,28 +298,46 @@ static void a_walk_goes_over_all_of_a_range(void **state)
     }
 }
 
+/* All counters of a table can be in its last partition, as those of one tenant are under shard_by. */
+static void the_last_partition_can_fill_the_table(void **state)
+{
+    (void)state;
+    const struct hr_table_range ids = {0, (UINT64_C(256) << 52) - 1};
+    for (uint32_t count_max = 1000; count_max <= 16000; count_max *= 4) {
+        struct tables tables;
+        open_tables(&tables, count_max, ids);
+        for (uint64_t i = 0; i < count_max; i++) {
+            const struct hr_id128 id = {ids.last - (hr_plain_hash(&i, sizeof(i), 1) >> 12), i};
+            assert_non_null(hr_table_insert(&tables.table, id, 1));
+        }
+        (void)expect_order(&tables.table, ids);
+        close_tables(&tables);
+    }
+}
+
 /* More identities of the last home than there are cells behind it: what no longer fits is refused, not lost or
  * misplaced. */
 static void a_run_that_reaches_the_end_says_full_and_breaks_nothing(void **state)
 {
     (void)state;
+    const struct hr_table_range ids = {UINT64_MAX << 58, UINT64_MAX}; /* it has several stripes */
     struct tables tables;
-    open_tables(&tables, 4 * HR_TABLE_TAIL_CELLS, whole);
+    open_tables(&tables, 4 * HR_TABLE_TAIL_CELLS, ids);
     uint64_t inserted = 0, room = hr_table_cells_for(tables.table.homes_max) - tables.table.homes_max;
     while (hr_table_insert(&tables.table, (struct hr_id128){UINT64_MAX, inserted}, 1) != NULL) {
         inserted++;
     }
-    assert_int_equal(inserted, room); /* the last home and the tail, less the cell that stays empty */
-    (void)expect_order(&tables.table, whole);
+    assert_int_equal(inserted, room + tables.table.extension_max); /* the last cell stays empty */
+    (void)expect_order(&tables.table, ids);
     assert_null(hr_table_find(&tables.table, (struct hr_id128){UINT64_MAX, inserted}));
-    assert_non_null(hr_table_insert(&tables.table, (struct hr_id128){7, 7}, 1));
+    assert_non_null(hr_table_insert(&tables.table, (struct hr_id128){ids.first, 7}, 1));
     for (uint64_t lo = 0; lo < inserted; lo++) {
         struct hr_cell *cell = hr_table_find(&tables.table, (struct hr_id128){UINT64_MAX, lo});
         assert_non_null(cell);
         hr_table_erase(&tables.table, cell);
     }
     assert_int_equal(tables.table.count, 1);
-    (void)expect_order(&tables.table, whole);
+    (void)expect_order(&tables.table, ids);
     close_tables(&tables);
 }
 
@@ -481,6 +499,7 @@ int main(void)
         cmocka_unit_test(a_full_table_takes_none_and_keeps_all),
         cmocka_unit_test(a_full_table_of_a_part_of_the_ids_has_none_far_from_its_home),
         cmocka_unit_test(a_table_of_partitions_here_and_there_takes_as_many_as_it_is_made_for),
+        cmocka_unit_test(the_last_partition_can_fill_the_table),
         cmocka_unit_test(a_run_that_reaches_the_end_says_full_and_breaks_nothing),
         cmocka_unit_test(a_sweep_that_erases_misses_no_cell),
         cmocka_unit_test(a_table_that_doubles_keeps_every_cell_and_touches_little),
