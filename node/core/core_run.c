@@ -3,12 +3,17 @@
  *
  * After the head of region/fallback/journal.h, little-endian:
  *
- *   flags u8, the node's workers u8 less one, first_version u64, the age of unknown_before i64 (negative: none) */
+ *   flags u8, the node's workers u8 less one, first_version u64, the age of unknown_before i64 (negative: none)
+ *
+ * After a clean stop, the first worker adds the proofs of region/transfer/recovery.h. */
+#include <assert.h>
+
 #include "base/assert.h"
 #include "base/defect.h"
 #include "base/le.h"
 #include "limiter/loose/report.h"
 #include "node/core/core_state.h"
+#include "region/transfer/recovery.h"
 
 /* Stored: never renumbered. */
 #define FLAG_RUNNING 1U     /* it has not stopped cleanly */
@@ -20,6 +25,7 @@
 #define FLAG_UNREPORTED 64U /* another region was silent, and may lack usage of loose caps */
 
 #define RECORD_BYTES 27
+static_assert(RECORD_BYTES + HR_RECOVERY_PROOFS_BYTES_MAX <= HR_CORE_ANSWER_BYTES, "the record is built there");
 
 /* Between two batches that no answer waits for, and after one has failed. */
 #define PAUSE_NS (10 * HR_NS_PER_MS)
@@ -89,8 +95,7 @@ bool hr_core_has_run_batch(const struct hr_core *core, bool is_last, hr_ns now)
 
 static void put_record(struct hr_core *core, hr_ns now)
 {
-    uint8_t bytes[RECORD_BYTES];
-    struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
+    struct hr_le_writer out = hr_le_writer_of((uint8_t *)core->answer, sizeof(core->answer));
     const struct hr_store_key key =
         hr_store_key_of_id(HR_RECORD_JOURNAL, (struct hr_id128){HR_JOURNAL_RUN, core->slice.number});
     const hr_ns unknown_before = core->journal != NULL ? hr_journal_executed(core->journal)->unknown_before : INT64_MIN;
@@ -100,7 +105,10 @@ static void put_record(struct hr_core *core, hr_ns now)
     hr_le_write_u8(&out, (uint8_t)(core->slice.count - 1));
     hr_le_write_u64(&out, core->first->run.first_version);
     hr_le_write_i64(&out, unknown_before == INT64_MIN ? -1 : now - unknown_before);
-    enum hr_err err = hr_batch_put(&core->run.batch, &key, (struct hr_span){(const char *)bytes, out.used});
+    if (core->first == core && !core->is_alone && (core->run.saving & FLAG_STOPPED) != 0) {
+        hr_recovery_write_proofs(hr_ownership_recovery(core->ownership), &out);
+    }
+    enum hr_err err = hr_batch_put(&core->run.batch, &key, (struct hr_span){core->answer, out.used});
     hr_assert(err == HR_OK && !out.failed);
     (void)err; /* the batch was empty */
 }
@@ -219,7 +227,10 @@ static enum hr_err restore_run(struct hr_core *core, const struct hr_journal_hea
     const uint32_t worker_count = hr_le_read_u8(&in) + 1U;
     const uint64_t first_version = hr_le_read_u64(&in);
     const hr_ns unknown_age_ns = hr_le_read_i64(&in);
-    if (!hr_le_is_at_end(&in)) {
+    if (!core->is_alone) {
+        hr_recovery_read_proofs(hr_ownership_recovery(core->ownership), &in);
+    }
+    if (in.failed) {
         return HR_E_CORRUPT;
     }
     if (head->worker == 0) {

@@ -201,6 +201,8 @@ bool hr_ownership_may_hold(const struct hr_ownership *ownership, uint32_t partit
 bool hr_ownership_knows_holdings(const struct hr_ownership *ownership);
 void hr_ownership_confirm_holdings(struct hr_ownership *ownership);
 
+struct hr_recovery *hr_ownership_recovery(struct hr_ownership *ownership);
+
 /* The map version that last changed who may hold the partition, and the map's cluster id (0: there is no map). */
 uint32_t hr_ownership_epoch(const struct hr_ownership *ownership, uint32_t partition);
 uint64_t hr_ownership_cluster_id(const struct hr_ownership *ownership);

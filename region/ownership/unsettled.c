@@ -67,6 +67,11 @@ void hr_ownership_confirm_holdings(struct hr_ownership *ownership)
     memset(ownership->handover.recovery.may_have_held, false, HR_PARTITIONS);
 }
 
+struct hr_recovery *hr_ownership_recovery(struct hr_ownership *ownership)
+{
+    return &ownership->handover.recovery;
+}
+
 bool hr_ownership_is_at_rest(const struct hr_ownership *ownership, hr_ns now)
 {
     const struct hr_view *view = &ownership->view;

@@ -19,6 +19,17 @@ static struct hr_estimates *estimates_of(const struct hr_recovery *recovery, uin
     return hr_limiter_estimates(hr_holdings_limiter(recovery->hand->holdings, partition));
 }
 
+bool hr_recovery_is_awaited_by(const struct hr_recovery *recovery, uint8_t node)
+{
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        if (recovery->hand->view->map.assignments[p].owner == node &&
+            hr_estimates_failover(estimates_of(recovery, p), p).is_open) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void set_state(struct hr_recovery *recovery, uint32_t partition, enum hr_recovery_state state)
 {
     recovery->count -= hr_recovery_keeps(recovery, partition);
@@ -34,6 +45,30 @@ void hr_recovery_restore(struct hr_recovery *recovery, uint32_t partition, bool 
     bool is_owner = view->map.assignments[partition].owner == view->self;
     set_state(recovery, partition, was_kept && !is_owner ? HR_RECOVERY_UNSENT : HR_RECOVERY_NONE);
     recovery->may_have_held[partition] = is_owner && !hr_holdings_has(recovery->hand->holdings, partition);
+}
+
+void hr_recovery_write_proofs(const struct hr_recovery *recovery, struct hr_le_writer *out)
+{
+    for (uint16_t p = 0; p < HR_PARTITIONS; p++) {
+        if (hr_recovery_keeps(recovery, p)) {
+            hr_le_write_u16(out, p);
+            hr_le_write_u32(out, recovery->held_epochs[p]);
+            hr_le_write_u8(out, recovery->is_complete[p]);
+        }
+    }
+}
+
+void hr_recovery_read_proofs(struct hr_recovery *recovery, struct hr_le_reader *in)
+{
+    while (!in->failed && !hr_le_is_at_end(in)) {
+        const uint32_t p = hr_le_read_u16(in), epoch = hr_le_read_u32(in);
+        const bool is_complete = hr_le_read_u8(in) != 0;
+        in->failed |= p >= HR_PARTITIONS;
+        if (!in->failed) {
+            recovery->held_epochs[p] = epoch;
+            recovery->is_complete[p] = is_complete;
+        }
+    }
 }
 
 void hr_recovery_forget(struct hr_recovery *recovery)
@@ -135,8 +170,8 @@ void hr_recovery_resend(struct hr_recovery *recovery, const struct hr_peer *peer
 static struct hr_hand_head head_of(const struct hr_recovery *recovery, enum hr_hand_kind kind)
 {
     const uint32_t p = recovery->partition;
-    unsigned flags =
-        (recovery->sent_count == 0 ? HR_HAND_FIRST : 0) | (recovery->is_complete[p] ? HR_HAND_COMPLETE : 0);
+    const bool is_complete = recovery->is_complete[p] && !estimates_of(recovery, p)->has_crashed;
+    unsigned flags = (recovery->sent_count == 0 ? HR_HAND_FIRST : 0) | (is_complete ? HR_HAND_COMPLETE : 0);
     return (struct hr_hand_head){(uint8_t)kind, (uint8_t)flags, p, recovery->held_epochs[p]};
 }
 

@@ -55,6 +55,15 @@ static inline bool hr_recovery_keeps(const struct hr_recovery *recovery, uint32_
  */
 bool hr_recovery_is_active(const struct hr_recovery *recovery, hr_ns now);
 
+/* What the counters that wait for a merge prove, to be kept through a clean stop. For each partition, little-endian:
+ * its number u16, the epoch u32, is_complete u8. Reading takes the rest of `in`, and fails it if that is malformed. */
+#define HR_RECOVERY_PROOFS_BYTES_MAX (7 * HR_PARTITIONS)
+void hr_recovery_write_proofs(const struct hr_recovery *recovery, struct hr_le_writer *out);
+void hr_recovery_read_proofs(struct hr_recovery *recovery, struct hr_le_reader *in);
+
+/* True if that node owns a partition whose former owner has not been merged yet. */
+bool hr_recovery_is_awaited_by(const struct hr_recovery *recovery, uint8_t node);
+
 /* At start, after hr_holdings_restore. was_kept: the store marks the partition. */
 void hr_recovery_restore(struct hr_recovery *recovery, uint32_t partition, bool was_kept);
 
