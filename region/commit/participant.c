@@ -591,9 +591,19 @@ void hr_participant_finish(struct hr_participant *participant, uint64_t coordina
     }
 }
 
-/* The coordinator notes each hold that it aborts. It may have sent the abort before the hold arrived. */
-static void presume_commit(struct hr_participant *participant, struct hr_hold *hold, struct hr_now now)
+/* True if a rate's charge outlives a restart, and a refund can undo it. */
+static bool is_stored_rate(const struct hr_limiter *limiter, const struct hr_taken *taken, uint64_t name)
 {
+    return taken->cost > 0 && hr_id128_equal(taken->lease, (struct hr_id128){0, 0}) &&
+           hr_limiter_is_replicated(limiter, name);
+}
+
+/* The coordinator notes each hold that it aborts. It may have sent the abort before the hold arrived. Rates are doubted
+ * only in a clean stop: after a silence, a failover may have dropped their charges. */
+static void presume_commit(struct hr_participant *participant, struct hr_hold *hold, bool is_stopping,
+                           struct hr_now now)
+{
+    const struct hr_limiter *limiter = participant->context->config.limiter;
     struct hr_doubt doubt = {.ticket = {participant->context->config.self, hold->key.serial},
                              .member = hold->key.coordinator,
                              .since = hold->opened_at - HR_HOLD_AGE_NS_MAX};
@@ -601,7 +611,8 @@ static void presume_commit(struct hr_participant *participant, struct hr_hold *h
         const struct hr_taken *taken = &participant->undo_log.all[number].taken;
         struct hr_journal_change change;
         doubt.remedy = taken->counts_denied ? HR_REMEDY_MARK : HR_REMEDY_UNDO;
-        if (change_of(participant, hold, taken, now.steady, &change)) {
+        if (change_of(participant, hold, taken, now.steady, &change) ||
+            (is_stopping && is_stored_rate(limiter, taken, change.counter.name))) {
             (void)hr_journal_add_doubt(participant->context->journal, &change, &doubt, now);
         }
     }
@@ -614,7 +625,7 @@ void hr_participant_drain(struct hr_participant *participant, struct hr_now now)
     for (uint32_t i = participant->holds.slots.count; i-- > 0;) {
         struct hr_hold *hold = &participant->holds.all[participant->holds.slots.order[i]];
         if (hold->state == HR_HOLD_OPEN && hold->ask_at != INT64_MAX) {
-            presume_commit(participant, hold, now);
+            presume_commit(participant, hold, true, now);
         }
     }
 }
@@ -626,7 +637,7 @@ static void tick_open(struct hr_participant *participant, struct hr_hold *hold, 
         return;
     }
     if (now.steady - hold->opened_at >= HR_HOLD_PRESUME_NS) {
-        presume_commit(participant, hold, now);
+        presume_commit(participant, hold, false, now);
         return;
     }
     participant->context->counts.asked += !hold->has_asked;
