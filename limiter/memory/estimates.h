@@ -48,6 +48,7 @@ struct hr_estimates {
     bool has_majority;    /* so the table reaches other nodes */
     bool is_journal_open; /* in the table, and a majority knows */
     bool may_have_failed; /* the table has changed within the longest ttl of an id */
+    bool may_doubt_ids;   /* that, or this worker has yielded an id to another within that time */
     bool is_unsettled;    /* a node of the region is away, or has something to deliver */
     bool awaits_charges;  /* and that may raise a counter */
     hr_refund_deferrer *defer_refund;

@@ -253,9 +253,11 @@ void hr_core_update_estimates(struct hr_core *core, struct hr_now now)
         settling->changes = core->marks.changes;
         settling->changed_at = now.steady;
     }
-    for (uint32_t i = 0; i < core->slice.count; i++) {
-        core->all[i]->estimates->may_have_failed =
-            !core->is_alone && settling->changes > 0 &&
-            now.steady - settling->changed_at < 2 * HR_ID_TTL_MS_MAX * HR_NS_PER_MS;
+    const hr_ns ids_since = now.steady - 2 * HR_ID_TTL_MS_MAX * HR_NS_PER_MS;
+    for (uint32_t i = 0; !core->is_alone && i < core->slice.count; i++) {
+        struct hr_estimates *estimates = core->all[i]->estimates;
+        estimates->may_have_failed = settling->changes > 0 && settling->changed_at > ids_since;
+        estimates->may_doubt_ids =
+            estimates->may_have_failed || hr_journal_executed(core->all[i]->journal)->yielded_at > ids_since;
     }
 }

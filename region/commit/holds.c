@@ -15,7 +15,7 @@ struct hr_holds {
     struct hr_wire_held held;
 };
 
-/* At 10,000 forwarded admissions a second, a worker can tell for some three seconds what it has executed. */
+/* On defaults, a node can tell what it has executed for its last 250,000 ids and forwarded calls, or more. */
 #define EXECUTED_PER_HOLD 64U
 #define EXECUTED_PER_ENTRY 4U
 

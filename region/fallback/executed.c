@@ -1,19 +1,19 @@
 #include "region/fallback/executed.h"
 
-#include <string.h>
-
 #include "base/assert.h"
+#include "base/minmax.h"
 
-#define SET_ENTRIES 8U
+#define SLOTS_PER_BUCKET 4U
 #define EXECUTION_MASK UINT64_C(7)
 #define ASKER_MASK (UINT64_C(0xffff) << 3)
 #define HASH_MASK (~(ASKER_MASK | EXECUTION_MASK))
 
 void hr_executed_init(struct hr_executed *executed, uint32_t count, struct hr_bump *bump)
 {
-    count = (count + SET_ENTRIES - 1) / SET_ENTRIES * SET_ENTRIES;
-    *executed = (struct hr_executed){hr_bump_take(bump, count, sizeof(struct hr_executed_entry), 64), count, INT64_MIN,
-                                     INT64_MIN};
+    *executed = (struct hr_executed){.count = count, .yielded_at = INT64_MIN, .unknown_before = INT64_MIN};
+    executed->entries = hr_bump_take(bump, count, sizeof(*executed->entries), 64);
+    executed->older = hr_bump_take(bump, count, sizeof(*executed->older), 64);
+    executed->newest = hr_bump_take(bump, count / SLOTS_PER_BUCKET + 1, sizeof(*executed->newest), 64);
 }
 
 static uint64_t hash_of(struct hr_id128 ticket)
@@ -22,16 +22,43 @@ static uint64_t hash_of(struct hr_id128 ticket)
     return (hash & HASH_MASK) | (ASKER_MASK + 8); /* never 0 */
 }
 
-static struct hr_executed_entry *set_of(const struct hr_executed *executed, uint64_t tag)
+static uint32_t *bucket_of(const struct hr_executed *executed, uint64_t tag)
 {
-    return &executed->entries[((tag >> 32) * executed->count >> 32) / SET_ENTRIES * SET_ENTRIES];
+    return &executed->newest[((tag >> 32) * executed->count >> 32) / SLOTS_PER_BUCKET];
+}
+
+/* The newest note that answers the query, or NULL. */
+static struct hr_executed_entry *find(const struct hr_executed *executed, const struct hr_executed_query *query)
+{
+    const uint64_t hash = hash_of(query->ticket);
+    int64_t last_age = -1;
+    for (uint32_t link = *bucket_of(executed, hash); link != 0; link = executed->older[link - 1]) {
+        struct hr_executed_entry *entry = &executed->entries[link - 1];
+        const uint32_t age = executed->next + (link > executed->next ? executed->count : 0) - link;
+        if (age <= last_age) {
+            break;
+        }
+        if ((entry->tag & HASH_MASK) == hash && entry->at >= query->since &&
+            (entry->at <= query->until || (entry->tag & EXECUTION_MASK) == HR_YIELDED)) {
+            return entry;
+        }
+        last_age = age;
+    }
+    return NULL;
 }
 
 void hr_executed_restore(struct hr_executed *executed, struct hr_executed_entry entry)
 {
-    struct hr_executed_entry *set = set_of(executed, entry.tag);
-    memmove(set + 1, set, (SET_ENTRIES - 1) * sizeof(*set));
-    set[0] = entry;
+    const uint32_t slot = executed->next;
+    uint32_t *bucket = bucket_of(executed, entry.tag);
+    hr_assert(slot < executed->count);
+    if (executed->entries[slot].tag != 0) {
+        executed->unknown_before = hr_max(executed->unknown_before, executed->entries[slot].at + 1);
+    }
+    executed->entries[slot] = entry;
+    executed->older[slot] = *bucket;
+    *bucket = slot + 1;
+    executed->next = slot + 1 < executed->count ? slot + 1 : 0;
     if ((entry.tag & EXECUTION_MASK) == HR_YIELDED && entry.at > executed->yielded_at) {
         executed->yielded_at = entry.at;
     }
@@ -45,14 +72,10 @@ void hr_executed_note(struct hr_executed *executed, struct hr_id128 ticket, enum
 void hr_executed_note_once(struct hr_executed *executed, struct hr_id128 ticket, enum hr_execution execution, hr_ns now)
 {
     hr_assert(execution != HR_YIELDED);
-    const uint64_t hash = hash_of(ticket);
-    struct hr_executed_entry *set = set_of(executed, hash);
-    uint32_t replaced = 0;
-    while (replaced < SET_ENTRIES - 1 && (set[replaced].tag & HASH_MASK) != hash) {
-        replaced++;
+    const struct hr_executed_entry *last = find(executed, &(struct hr_executed_query){ticket, INT64_MIN, INT64_MAX, 0});
+    if (last == NULL || (last->tag & EXECUTION_MASK) != execution) {
+        hr_executed_note(executed, ticket, execution, now);
     }
-    memmove(set + 1, set, replaced * sizeof(*set));
-    set[0] = (struct hr_executed_entry){hash | execution, now};
 }
 
 static enum hr_execution tell(struct hr_executed_entry *entry, uint64_t asker)
@@ -69,14 +92,9 @@ static enum hr_execution tell(struct hr_executed_entry *entry, uint64_t asker)
 enum hr_execution hr_executed_ask(struct hr_executed *executed, const struct hr_executed_query *query)
 {
     hr_assert(query->since <= query->until);
-    const uint64_t hash = hash_of(query->ticket);
-    struct hr_executed_entry *set = set_of(executed, hash), *oldest = &set[SET_ENTRIES - 1];
-    for (struct hr_executed_entry *entry = set; entry <= oldest; entry++) {
-        if ((entry->tag & HASH_MASK) == hash && entry->at >= query->since &&
-            (entry->at <= query->until || (entry->tag & EXECUTION_MASK) >= HR_CONTESTED)) {
-            return tell(entry, query->asker);
-        }
+    struct hr_executed_entry *entry = find(executed, query);
+    if (entry != NULL) {
+        return tell(entry, query->asker);
     }
-    bool has_forgotten = executed->unknown_before > query->since || (oldest->tag != 0 && oldest->at >= query->since);
-    return has_forgotten ? HR_MAYBE_EXECUTED : HR_NOT_EXECUTED;
+    return executed->unknown_before > query->since ? HR_MAYBE_EXECUTED : HR_NOT_EXECUTED;
 }

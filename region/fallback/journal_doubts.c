@@ -10,8 +10,8 @@
  * holds, and its remedy becomes an undo. A rate is merged only by maximum, so its doubt ends there.
  *
  * Several workers may doubt their admissions of one id, and exactly one must stay. A worker that is asked yields,
- * unless its admission is certain, or it is asking too and has the lower id. Yielding also holds for a later admission.
- */
+ * unless its admission is certain, or it is asking too and has the lower id. Yielding also holds for a later admission,
+ * until the id expires. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -29,6 +29,12 @@
 #define UNKNOWN_NS (30 * HR_NS_PER_S)
 
 /* --- verdicts --- */
+
+static void yield(struct hr_journal *journal, struct hr_id128 id, hr_ns admitted_at)
+{
+    hr_executed_note(&journal->executed, id, HR_YIELDED, admitted_at);
+    hr_limiter_estimates(journal->config.limiter)->may_doubt_ids = true;
+}
 
 static void release(struct hr_journal *journal, struct hr_journal_entry *entry, struct hr_now now)
 {
@@ -49,6 +55,9 @@ static void end_unexecuted(struct hr_journal *journal, struct hr_journal_entry *
 static void end_executed(struct hr_journal *journal, struct hr_journal_entry *entry, struct hr_now now)
 {
     const enum hr_remedy remedy = entry->doubt.remedy;
+    if (!entry->is_quota && !entry->is_refund) { /* units that have drained cannot be given back */
+        (void)hr_journal_age_entry(journal, entry, now);
+    }
     if ((remedy == HR_REMEDY_UNDO || remedy == HR_REMEDY_UNDO_AND_MARK) && !hr_defect(DUPLICATE_KEPT)) {
         (void)hr_journal_apply_entry(journal, entry, !entry->is_refund, now);
     }
@@ -56,7 +65,7 @@ static void end_executed(struct hr_journal *journal, struct hr_journal_entry *en
         hr_journal_mark_entry(journal, entry, now.steady);
     }
     if (entry->doubt.member == 0) { /* this worker's admission of the id no longer counts */
-        hr_executed_note(&journal->executed, entry->doubt.ticket, HR_YIELDED, now.steady);
+        yield(journal, entry->doubt.ticket, entry->made_at);
     }
     hr_journal_set_kind(journal, entry, HR_ENTRY_ENDED, now.steady);
 }
@@ -87,7 +96,7 @@ static bool contest(struct hr_journal *journal, const struct hr_journal_entry *e
         hr_journal_mark_entry(journal, entry, now);
     }
     if (entry->sent_to == 0 && own != HR_YIELDED && own != HR_CONTESTED) {
-        hr_executed_note(&journal->executed, query.ticket, HR_CONTESTED, now);
+        hr_executed_note(&journal->executed, query.ticket, HR_CONTESTED, entry->made_at);
     }
     return own != HR_YIELDED;
 }
@@ -140,9 +149,6 @@ void hr_doubt_end_claim(struct hr_journal *journal, struct hr_journal_entry *ent
     hr_assert(entry->kind == HR_ENTRY_DOUBT && entry->doubt.member == 0);
     entry->doubt.claim = (struct hr_id128){0, 0};
     if (verdict == HR_EXECUTED) {
-        if (entry->doubt.remedy == HR_REMEDY_UNDO_AND_MARK && !entry->is_refund) {
-            entry->doubt.remedy = HR_REMEDY_UNDO; /* the owner remembers the id, so it had not expired */
-        }
         end_executed(journal, entry, now);
     } else if (verdict == HR_NOT_EXECUTED && !entry->is_quota) {
         end_unexecuted(journal, entry, now);
@@ -281,14 +287,14 @@ void hr_doubt_step(struct hr_journal *journal, struct hr_journal_entry *entry, s
 /* --- messages --- */
 
 static enum hr_execution verdict_on_id(struct hr_journal *journal, const struct hr_executed_query *query, uint64_t from,
-                                       hr_ns now)
+                                       hr_ns admitted_at)
 {
     const enum hr_execution own = hr_executed_ask(&journal->executed, query);
     if (own == HR_EXECUTED || (own == HR_CONTESTED && journal->config.self < from)) {
         return HR_EXECUTED;
     }
     if (own != HR_YIELDED && own != HR_MAYBE_EXECUTED) {
-        hr_executed_note(&journal->executed, query->ticket, HR_YIELDED, now);
+        yield(journal, query->ticket, admitted_at);
     }
     return own == HR_MAYBE_EXECUTED ? own : HR_NOT_EXECUTED;
 }
@@ -309,8 +315,10 @@ static void answer(struct hr_journal *journal, uint64_t from, struct hr_journal_
     struct hr_executed_query query = {item->ticket, is_old ? INT64_MIN : now - item->age_ns, INT64_MAX, 0};
     query.until = is_id ? query.since + hr_min(item->period, HR_TIME_NS_MAX / 2) + PATIENCE_NS : INT64_MAX;
     query.asker = is_id ? 0 : node == HR_MEMBER_NONE ? from : config->members->all[node].id;
+    /* The period of an id reaches one ttl to either side of its admission. */
+    const hr_ns admitted_at = now - hr_max(item->age_ns - hr_max(item->period, (int64_t)0) / 2, (hr_ns)0);
     enum hr_execution execution =
-        is_id ? verdict_on_id(journal, &query, from, now) : hr_executed_ask(&journal->executed, &query);
+        is_id ? verdict_on_id(journal, &query, from, admitted_at) : hr_executed_ask(&journal->executed, &query);
     if (execution == HR_EXECUTED && !is_zero(item->id) && !config->ids.revoke(config->ids.user, item->id)) {
         execution = HR_MAYBE_EXECUTED; /* a retry has got that admission, so it must not be undone */
     }

@@ -145,10 +145,11 @@ bool hr_journal_save_executed(struct hr_journal *journal, uint32_t worker, uint3
     for (; *cursor < executed->count; *cursor += EXECUTED_PER_RECORD) {
         const struct hr_store_key key = key_of(HR_JOURNAL_TICKETS, (uint64_t)worker << 32 | *cursor);
         struct hr_le_writer out = begin_record(journal, worker, now);
-        for (uint32_t i = hr_min(*cursor + EXECUTED_PER_RECORD, executed->count); i-- > *cursor;) {
-            if (executed->entries[i].tag != 0) {
-                hr_le_write_u64(&out, executed->entries[i].tag);
-                hr_le_write_i64(&out, now - executed->entries[i].at);
+        for (uint32_t i = *cursor; i < hr_min(*cursor + EXECUTED_PER_RECORD, executed->count); i++) {
+            const struct hr_executed_entry *entry = &executed->entries[(executed->next + i) % executed->count];
+            if (entry->tag != 0) {
+                hr_le_write_u64(&out, entry->tag);
+                hr_le_write_i64(&out, now - entry->at);
             }
         }
         if (!put(batch, &key, &out)) {

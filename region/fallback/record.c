@@ -50,7 +50,7 @@ static void doubt_id(const struct hr_commit_context *context, const struct hr_tr
             .ticket = id->key,
             .since = since,
             .ttl_ms = id->ttl_ms,
-            .remedy = has_yielded ? HR_REMEDY_UNDO_AND_MARK : HR_REMEDY_UNDO, /* the id may have expired since */
+            .remedy = HR_REMEDY_UNDO,
             .claim =
                 needs_claim ? hr_journal_claim(context->journal, id, txn->counter_count, now) : (struct hr_id128){0, 0},
         };

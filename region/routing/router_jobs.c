@@ -215,8 +215,8 @@ void hr_job_give_up_on_target(struct hr_router *router, struct hr_job *job, hr_n
 void hr_job_note_execution(struct hr_router *router, const struct hr_job *job, enum hr_execution execution, hr_ns now)
 {
     hr_assert(job->hops > 0);
-    hr_executed_note_once(hr_journal_executed(hr_holds_journal(router->config.holds)),
-                          (struct hr_id128){job->origin, job->origin_id}, execution, now);
+    hr_executed_note(hr_journal_executed(hr_holds_journal(router->config.holds)),
+                     (struct hr_id128){job->origin, job->origin_id}, execution, now);
 }
 
 void hr_router_done(struct hr_router *router, uint64_t id, struct hr_span bytes, bool is_fault, hr_ns now)

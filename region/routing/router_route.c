@@ -22,17 +22,20 @@
 
 /* --- locating counters --- */
 
-static bool doubts_id(const struct hr_router *router, struct hr_id128 anchor, uint16_t ttl_ms)
+/* True if another worker may have admitted the id, although this one lacks its answer. */
+static bool doubts_id(const struct hr_router *router, struct hr_id128 anchor, uint16_t ttl_ms, hr_ns now)
 {
-    return !router->config.is_one_process &&
-           hr_estimates_has_failed(hr_limiter_estimates(router->config.limiter), anchor, ttl_ms);
+    const struct hr_estimates *estimates = hr_limiter_estimates(router->config.limiter);
+    return estimates->may_doubt_ids &&
+           (hr_estimates_has_failed(estimates, anchor, ttl_ms) ||
+            hr_journal_executed(hr_holds_journal(router->config.holds))->yielded_at >= now - ttl_ms * HR_NS_PER_MS);
 }
 
 bool hr_router_doubts_known(const struct hr_router *router, const struct hr_known *known, hr_ns now)
 {
-    return known->has_id && hr_limiter_estimates(router->config.limiter)->may_have_failed && !known->peek &&
+    return known->has_id && hr_limiter_estimates(router->config.limiter)->may_doubt_ids && !known->peek &&
            known->counters.count > 0 &&
-           doubts_id(router, known->counters.ids[hr_router_anchor(router, known, now).at], known->id_ttl_ms);
+           doubts_id(router, known->counters.ids[hr_router_anchor(router, known, now).at], known->id_ttl_ms, now);
 }
 
 enum touch { TOUCH_COUNTERS, TOUCH_ONE, TOUCH_NOTHING };
@@ -116,11 +119,11 @@ static bool awaits_adoption(struct hr_router *router, enum hr_method method, str
 
 /* True if another node may have carried out the request, whose counters are in router->touches. Only the coordinator
  * records that (region/fallback/record.h). */
-static bool is_doubted(const struct hr_router *router, const struct hr_params *params)
+static bool is_doubted(const struct hr_router *router, const struct hr_params *params, hr_ns now)
 {
     bool is = false;
     for (uint32_t i = 0; params->id.bytes > 0 && !params->peek && i < router->touches.count; i++) {
-        is |= doubts_id(router, router->touches.at[i].counter, params->id_ttl_ms);
+        is |= doubts_id(router, router->touches.at[i].counter, params->id_ttl_ms, now);
     }
     return is;
 }
@@ -132,7 +135,7 @@ static bool is_one_here(struct hr_router *router, enum hr_method method, const s
     switch (find_counters(router, method, params, now, &one)) {
     case TOUCH_COUNTERS:
         return are_here(router, now.steady) &&
-               (has_begun || !(may_be_hindered(router, method, params, now) || is_doubted(router, params)));
+               (has_begun || !(may_be_hindered(router, method, params, now) || is_doubted(router, params, now.steady)));
     case TOUCH_ONE:
         return hr_place_of(&router->config.places, one, now.steady).kind == HR_PLACE_HERE &&
                !awaits_adoption(router, method, one, now.steady);
@@ -579,8 +582,8 @@ static bool choose_by_params(struct hr_router *router, struct hr_job *job, struc
         return false;
     }
     if (hr_route_is_all_here(&route) && touch != TOUCH_NOTHING) { /* router->touches is stale otherwise */
-        bool has_doubt =
-            touch == TOUCH_COUNTERS && route.count > 0 && (job->tried.count > 0 || is_doubted(router, params));
+        bool has_doubt = touch == TOUCH_COUNTERS && route.count > 0 &&
+                         (job->tried.count > 0 || is_doubted(router, params, now.steady));
         route.blocker = has_doubt ? HR_BLOCKER_COMMIT : find_blocker(router, job, now);
     }
     *ret_step = hr_route_step(&route);

@@ -254,7 +254,7 @@ static void a_refund_that_a_former_owner_has_booked_leaves_no_mark(void **state)
 static void a_duplicate_that_the_owner_remembers_is_undone_without_a_mark(void **state)
 {
     (void)state;
-    assert_duplicate_is_exact(false, HR_REMEDY_UNDO_AND_MARK, HR_EXECUTED, 43);
+    assert_duplicate_is_exact(false, HR_REMEDY_UNDO, HR_EXECUTED, 43);
 }
 
 /* Returns the number of records that the batch puts or deletes. */
@@ -293,11 +293,69 @@ static void a_failing_store_keeps_only_those_ended_entries_that_it_has(void **st
     fixture_close(&fixture);
 }
 
+/* The duplicate's 9 units have drained when its claim loses. The 50 of a later check take 5 s. */
+static void an_undo_gives_back_no_drained_units(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    static struct hr_touches touches;
+    const struct fixture_limit limit = {.name = "all", .rule = bucket(HR_TOKEN_BUCKET, 10, SECONDS(1), 100)};
+    const struct hr_request request = {.cost = 50};
+    fixture_open_ample(&fixture);
+    fixture_load(&fixture, &limit, 1);
+    assert_int_equal(hr_limiter_touches(fixture.limiter, &request, &touches), HR_OK);
+    void *memory;
+    struct hr_journal *journal = new_charges(&fixture, &memory);
+    const struct hr_journal_change change = {hr_touch_counter(&touches.at[0]), 9, 0, false};
+    const struct hr_doubt doubt = {
+        .ticket = {5, 5}, .since = fixture.now.steady, .ttl_ms = 5000, .remedy = HR_REMEDY_UNDO};
+    assert_true(hr_journal_add_doubt(journal, &change, &doubt, fixture.now));
+    fixture_pass(&fixture, SECONDS(2));
+    assert_int_equal(hr_limiter_check(fixture.limiter, &request, fixture.now, &fixture.decision), HR_OK);
+    hr_doubt_end_claim(journal, &journal->entries[0], HR_EXECUTED, fixture.now);
+    owner = HR_PLACE_HERE;
+    run(journal, &fixture);
+    assert_int_equal(hr_limiter_check(fixture.limiter, &request, fixture.now, &fixture.decision), HR_OK);
+    assert_int_equal(fixture.decision.rows[0].remaining, 10);
+    free(memory);
+    fixture_close(&fixture);
+}
+
+#define RING_SLOTS 64
+
+struct ring {
+    struct hr_executed_entry entries[RING_SLOTS];
+    uint32_t newest[RING_SLOTS], older[RING_SLOTS];
+};
+
+static struct hr_executed open_ring(struct ring *ring, uint32_t count)
+{
+    *ring = (struct ring){0};
+    return (struct hr_executed){ring->entries, ring->newest, ring->older, count, 0, INT64_MIN, INT64_MIN};
+}
+
+static void exactly_the_newest_tickets_are_known(void **state)
+{
+    (void)state;
+    struct ring ring;
+    struct hr_executed executed = open_ring(&ring, RING_SLOTS);
+    for (hr_ns now = 0; now < 10 * RING_SLOTS; now++) {
+        hr_executed_note(&executed, (struct hr_id128){5, (uint64_t)now}, HR_EXECUTED, now);
+        for (hr_ns at = 0; at <= now; at++) {
+            const struct hr_executed_query noted = {{5, (uint64_t)at}, at, INT64_MAX, 0};
+            const struct hr_executed_query other = {{6, (uint64_t)at}, at, INT64_MAX, 0};
+            const bool is_known = now - at < RING_SLOTS;
+            assert_int_equal(hr_executed_ask(&executed, &noted), is_known ? HR_EXECUTED : HR_MAYBE_EXECUTED);
+            assert_int_equal(hr_executed_ask(&executed, &other), is_known ? HR_NOT_EXECUTED : HR_MAYBE_EXECUTED);
+        }
+    }
+}
+
 static void a_resent_ticket_displaces_no_other(void **state)
 {
     (void)state;
-    struct hr_executed_entry set[8] = {{0}};
-    struct hr_executed executed = {set, 8, INT64_MIN, INT64_MIN};
+    struct ring ring;
+    struct hr_executed executed = open_ring(&ring, 8);
     for (uint64_t i = 0; i < 40; i++) {
         hr_executed_note_once(&executed, (struct hr_id128){5, i == 0 ? 2 : i % 2}, HR_EXECUTED, (hr_ns)i);
     }
@@ -367,6 +425,8 @@ int main(void)
         cmocka_unit_test(a_duplicate_that_the_owner_remembers_is_undone_without_a_mark),
         cmocka_unit_test(a_failing_store_keeps_only_those_ended_entries_that_it_has),
         cmocka_unit_test(a_record_of_a_failed_batch_is_deleted),
+        cmocka_unit_test(an_undo_gives_back_no_drained_units),
+        cmocka_unit_test(exactly_the_newest_tickets_are_known),
         cmocka_unit_test(a_resent_ticket_displaces_no_other),
         cmocka_unit_test(an_abort_after_the_refund_marks_the_late_charge),
     };
