@@ -289,6 +289,19 @@ quotas --seed 3012 --nodes 3 --workers 1 --keys 100 --ids
 echo "limits: [{name: a, key: user, quota: 1M/day}, {name: b, key: tenant, quota: 60/day}]" >"$folder/limits.yaml"
 printf '%s\n' "7316 294 stop eu-2" "9082 269 stop eu" >"$folder/schedule"
 quotas --seed 3064 --nodes 3 --workers 2 --keys 10
+clean() {
+    "$chaos" sim --workload mixed --faults stop,reboot --clocks right "$@"
+}
+# A region reboots again before a late node is merged, and that node restarts before it has sent its counters.
+clean --seed 193021929614912 --regions 1 --nodes 4 --workers 1 --rps 100 --lasts 60s \
+    --limits chaos/defects/fallback.yaml
+# A retry reaches an owner that has yielded its id, and lacks the answer.
+clean --seed 23891106180947 --regions 2 --nodes 3 --workers 1 --rps 2000 --lasts 40s --keys 10 \
+    --limits chaos/defects/hot-loose.yaml
+# A node stops while it holds a rate's units for a check that is then denied.
+printf '%s\n' "7826 319 stop eu-2" "9250 40750 stop eu" >"$folder/schedule"
+clean --seed 193021929614907 --regions 1 --nodes 4 --lasts 60s --rps 1000 --keys 1000 --flush 100ms --workers 2 \
+    --route 0 --schedule "$folder/schedule"
 # An undo for a check just after midnight is delivered while slow links shift the region's time.
 printf '%s\n' "29925 4575 cut-one-way eu-3 all" "33218 14535 limits-lower eu-3" "33277 4629 cut-one-way eu all" \
     "34305 298 stop eu" "35752 40728 delay eu all 860" >"$folder/schedule"

@@ -123,6 +123,11 @@ static struct hr_auth_keys auth_keys(uint32_t step)
     return auth;
 }
 
+static uint32_t journal_entries(const struct hr_sim_node *node)
+{
+    return node->config.journal_max > 0 ? node->config.journal_max : node->config.counters_max;
+}
+
 static struct hr_core_config core_config(const struct hr_sim_node *node, address seeds[SEEDS_MAX])
 {
     struct hr_core_config config = {
@@ -133,7 +138,7 @@ static struct hr_core_config core_config(const struct hr_sim_node *node, address
         .is_alone = node->config.is_alone,
         .rng_seed = hr_plain_hash(node->config.name, strlen(node->config.name), node->config.seed + node->boots),
         .calls_max = HR_SIM_CALLS_MAX,
-        .journal_max = node->config.counters_max, /* as on a real node, there is room for all counters of a run */
+        .journal_max = journal_entries(node),
         .healthy_deadline_ns = HR_HEALTHY_DEADLINE_NS,
         .map_entries_max = MAP_ENTRIES_MAX,
         .map_entry_bytes = MAP_ENTRY_BYTES,
@@ -538,7 +543,7 @@ bool hr_sim_node_is_short_of_claims(const struct hr_sim_node *node)
     bool is_short = false;
     for (uint32_t i = 0; hr_sim_node_is_up(node) && !node->config.is_alone && i < node->config.workers; i++) {
         is_short |= hr_journal_counts(hr_holds_journal(hr_core_holds(node->cores[i]))).entries + CLAIM_ENTRIES_MAX >
-                    node->config.counters_max / 2;
+                    journal_entries(node) / 2;
     }
     return is_short;
 }

@@ -482,7 +482,9 @@ static void judge_in_cluster(struct hr_sim *sim, const struct hr_sim_query *ask,
     if (query.has_other_limits) { /* the models know only the right ones */
         hr_sim_loose_note(sim, HR_LOOSE_LOST, &query);
     } else if (is_repeated) {
-        hr_sim_loose_note(sim, HR_LOOSE_REPEATED, &query);
+        /* A crash forgets the last ids, and a retry that is decided again may get an equal answer. */
+        bool may_be_new = sim->told.allowed && sim->crashed_at[query.region] >= query.sent;
+        hr_sim_loose_note(sim, may_be_new ? HR_LOOSE_LOST : HR_LOOSE_REPEATED, &query);
     } else {
         check_bounds(sim, ask, &query, &finding);
     }

@@ -163,7 +163,7 @@ static void update(struct hr_sim *sim, uint32_t region)
 
 /* --- faults --- */
 
-static enum hr_ledger_trouble trouble_of(enum hr_strike strike)
+enum hr_ledger_trouble hr_sim_trouble_of(enum hr_strike strike)
 {
     if (hr_strike_is_procedure(strike) || strike == HR_STRIKE_SLOW || strike == HR_STRIKE_STEP_WALL ||
         strike == HR_STRIKE_DRIFT || strike == HR_STRIKE_TWICE) {
@@ -177,7 +177,7 @@ static enum hr_ledger_trouble trouble_of(enum hr_strike strike)
 
 static bool holds_messages(enum hr_strike strike)
 {
-    return trouble_of(strike) == HR_LEDGER_DELAYS && strike != HR_STRIKE_CUT && strike != HR_STRIKE_CUT_ONE_WAY;
+    return hr_sim_trouble_of(strike) == HR_LEDGER_DELAYS && strike != HR_STRIKE_CUT && strike != HR_STRIKE_CUT_ONE_WAY;
 }
 
 static void worsen(struct hr_ledger_condition *condition, enum hr_ledger_trouble trouble)
@@ -200,11 +200,11 @@ static void watch_region(struct hr_sim *sim, uint32_t region)
     for (uint32_t i = 0; i < sim->active_count; i++) {
         const struct hr_striking *fault = &sim->schedule->all[sim->active[i]];
         if (hr_sim_strikes_region(sim, fault, region)) {
-            worsen(own, trouble_of(fault->strike));
-            is_struck |= trouble_of(fault->strike) != HR_LEDGER_CALM;
+            worsen(own, hr_sim_trouble_of(fault->strike));
+            is_struck |= hr_sim_trouble_of(fault->strike) != HR_LEDGER_CALM;
             own->holds_messages |= holds_messages(fault->strike);
         }
-        worsen(all, trouble_of(fault->strike));
+        worsen(all, hr_sim_trouble_of(fault->strike));
     }
     for (uint32_t i = region * sim->options->shape.nodes; i < (region + 1) * sim->options->shape.nodes; i++) {
         worsen(own, sim->members[i].is_isolated ? HR_LEDGER_DELAYS : HR_LEDGER_CALM);

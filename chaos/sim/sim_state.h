@@ -215,6 +215,7 @@ struct hr_sim_signals {
 struct hr_sim {
     const struct hr_sim_options *options;
     const struct hr_schedule *schedule;
+    hr_ns crashed_at[HR_SIM_REGIONS_MAX]; /* the last crash of a node of each region */
     struct hr_sim_phases phases;
     hr_ns at, ends_at; /* the latter is after `lasts_ns` while the ledger is audited */
     uint64_t trace;
@@ -354,6 +355,7 @@ void hr_sim_balance_audit(struct hr_sim *sim, uint32_t done);
 /* sim_ledger.c */
 HR_MUST enum hr_err hr_sim_ledger_init(struct hr_sim *sim);
 void hr_sim_ledger_deinit(struct hr_sim *sim);
+enum hr_ledger_trouble hr_sim_trouble_of(enum hr_strike strike);
 void hr_sim_ledger_watch(struct hr_sim *sim);
 void hr_sim_ledger_wipe(struct hr_sim *sim, uint32_t node); /* just before its store is wiped */
 bool hr_sim_has_only_stops(const struct hr_sim *sim);       /* nothing worse has happened anywhere lately */
