@@ -1,5 +1,7 @@
 #include "gossip/sync/table_exchange.h"
 
+#include <string.h>
+
 #include "base/feature_level.h"
 #include "gossip/message/protocol_level.h"
 
@@ -9,8 +11,12 @@
  *   DIGEST         { checksum 8 }...       of each segment: send those that differ, and your own digest
  *   DIGEST_REPLY   { checksum 8 }...       send those that differ
  *   ENTRIES        { entry }...            in the table's encoding
- *   MORE           checksum 8              as SUM, after a repair that was cut short */
-enum message_type { SUM = 1, DIGEST = 2, DIGEST_REPLY = 3, ENTRIES = 4, MORE = 5 };
+ *   MORE           checksum 8              as SUM, after a repair that was cut short
+ *   CONFIRM        checksum 8              as SUM, and answer if it is equal
+ *   CONFIRMED      checksum 8 */
+enum message_type { SUM = 1, DIGEST = 2, DIGEST_REPLY = 3, ENTRIES = 4, MORE = 5, CONFIRM = 6, CONFIRMED = 7 };
+
+#define CONFIRM_AGAIN_NS (200 * HR_NS_PER_MS)
 
 #define MESSAGE_BYTES (1 + (62U << 10))
 #define DIGEST_BYTES ((size_t)HR_LIVE_SEGMENTS * 8)
@@ -171,7 +177,14 @@ void hr_table_exchange_receive(struct hr_table_exchange *exchange, uint64_t from
     struct hr_le_reader in = hr_le_reader_of(body);
     uint8_t type = hr_le_read_u8(&in);
     struct hr_span rest = hr_le_read_bytes(&in, in.bytes - in.used);
-    if ((type == SUM || type == MORE) && rest.bytes == 8) {
+    if (type == CONFIRM && rest.bytes == 8 && hr_load64(rest.at) == sum_of(table)) {
+        send_sum(exchange, CONFIRMED, from);
+    } else if (type == CONFIRMED && rest.bytes == 8) {
+        if (from == exchange->confirmation.asked && hr_load64(rest.at) == sum_of(table)) {
+            exchange->confirmation.last = from;
+            exchange->confirmation.ask_at = 0;
+        }
+    } else if ((type == SUM || type == MORE || type == CONFIRM) && rest.bytes == 8) {
         expire(table, now);
         answer_sum(exchange, from, hr_load64(rest.at), type == MORE);
     } else if ((type == DIGEST || type == DIGEST_REPLY) && rest.bytes == DIGEST_BYTES) {
@@ -209,10 +222,37 @@ static bool compare(struct hr_table_exchange *exchange, const struct hr_members 
     return seen > 0;
 }
 
+void hr_table_exchange_confirm(struct hr_table_exchange *exchange)
+{
+    exchange->confirmation.is_due = true;
+    exchange->confirmation.last = exchange->confirmation.asked = 0;
+}
+
+static void ask_confirmation(struct hr_table_exchange *exchange, const struct hr_members *members, hr_ns now)
+{
+    uint64_t next = 0;
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct hr_member *member = &members->all[i];
+        if (is_peer(exchange, members, i) && member->id > exchange->confirmation.last &&
+            (next == 0 || member->id < next) && strcmp(member->region, members->all[members->self].region) == 0) {
+            next = member->id;
+        }
+    }
+    exchange->confirmation.is_due = next != 0;
+    exchange->confirmation.asked = next;
+    if (next != 0) {
+        exchange->confirmation.ask_at = now + CONFIRM_AGAIN_NS;
+        send_sum(exchange, CONFIRM, next);
+    }
+}
+
 void hr_table_exchange_tick(struct hr_table_exchange *exchange, const struct hr_members *members, struct hr_now now)
 {
     if (exchange->table->has_unsent) {
         send_own_changes(exchange, members);
+    }
+    if (exchange->confirmation.is_due && now.steady >= exchange->confirmation.ask_at) {
+        ask_confirmation(exchange, members, now.steady);
     }
     bool is_new = exchange->first_asks > 0;
     if (now.steady < exchange->compare_at || !(is_new || exchange->is_expected || exchange->table->count > 0)) {

@@ -31,7 +31,13 @@ struct hr_table_exchange {
     uint32_t first_asks; /* likewise, but only so many times: a new node should not wait until it is asked */
     hr_ns compare_at;
     uint64_t digest_sum; /* the table's checksum when it last asked for a repair */
-    uint64_t malformed;  /* messages */
+    struct {
+        bool is_due;
+        uint64_t last;  /* members confirm in the order of their ids, and have up to this one */
+        uint64_t asked; /* the member that is being asked */
+        hr_ns ask_at;
+    } confirmation;
+    uint64_t malformed; /* messages */
 };
 
 void hr_table_exchange_init(struct hr_table_exchange *exchange, struct hr_live_table *table,
@@ -46,6 +52,10 @@ uint64_t hr_table_exchange_sum(const struct hr_table_exchange *exchange);
 
 /* Compares with the member now. */
 void hr_table_exchange_compare(struct hr_table_exchange *exchange, uint64_t member);
+
+/* Sets confirmation.is_due until each live node of this region has had the same entries as this one. Only for a table
+ * whose messages are of HR_LEVEL_JOURNAL or later. */
+void hr_table_exchange_confirm(struct hr_table_exchange *exchange);
 
 /* Sends this node's new changes. Once a second it also drops expired entries, and compares with a peer. */
 void hr_table_exchange_tick(struct hr_table_exchange *exchange, const struct hr_members *members, struct hr_now now);

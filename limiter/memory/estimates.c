@@ -80,7 +80,7 @@ void hr_estimates_mark_counter(struct hr_estimates *estimates, struct hr_id128 c
 {
     set_bit(estimates->new_buckets, bucket_of(estimates->region, counter));
     set_bit(estimates->new_buckets, bucket_of(ANY_REGION, counter));
-    estimates->has_new = true;
+    estimates->has_new = estimates->has_new_marks = true;
 }
 
 static void add_recent_resets(struct hr_estimates *estimates, uint8_t *bits)
@@ -208,7 +208,7 @@ void hr_estimates_commit(struct hr_estimates *estimates)
     memset(estimates->new_losses, 0, sizeof(estimates->new_losses));
     memset(estimates->new_buckets, 0, sizeof(estimates->new_buckets));
     memset(estimates->new_resets, 0, sizeof(estimates->new_resets));
-    estimates->has_new = false;
+    estimates->has_new = estimates->has_new_marks = false;
 }
 
 static int64_t lost_until(const struct hr_estimates *estimates, uint64_t region, uint32_t partition, enum hr_loss least)

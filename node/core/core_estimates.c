@@ -84,13 +84,17 @@ static bool review_absences(struct hr_core *core, bool has_delivered)
     return has_absent;
 }
 
+/* A backlog lasts until the region has the marks that it has left, because owners call their figures exact afterwards.
+ */
 static enum hr_backlog own_backlog(const struct hr_core *first)
 {
     enum hr_backlog own = first->settling.has_opened ? HR_BACKLOG_UNSTORED : HR_BACKLOG_NONE;
+    bool has_marks = first->mark_exchange.confirmation.is_due;
     for (uint32_t i = 0; i < first->slice.count; i++) {
         own = hr_max(own, hr_journal_backlog(first->all[i]->journal));
+        has_marks |= first->settling.had_own_backlog && first->all[i]->estimates->has_new_marks;
     }
-    return own;
+    return own == HR_BACKLOG_NONE && has_marks ? HR_BACKLOG_CHANGES : own;
 }
 
 bool hr_core_may_leave(struct hr_core *core, hr_ns now)
@@ -204,7 +208,9 @@ static void note_cluster(struct hr_core *core, hr_ns now)
 static void review_region(struct hr_core *core, hr_ns now)
 {
     struct hr_core_settling *settling = &core->settling;
-    const struct hr_unsettled unsettled = hr_ownership_unsettled(core->ownership, (uint8_t)own_backlog(core), now);
+    const enum hr_backlog backlog = own_backlog(core);
+    const struct hr_unsettled unsettled = hr_ownership_unsettled(core->ownership, (uint8_t)backlog, now);
+    settling->had_own_backlog = backlog != HR_BACKLOG_NONE;
     if (unsettled.is_back) {
         note_majority(core, &unsettled);
         note_cluster(core, now);
@@ -246,6 +252,9 @@ void hr_core_update_estimates(struct hr_core *core, struct hr_now now)
     }
     const bool may_commit = core->is_alone || core->store.is_draining || has_majority;
     for (uint32_t i = 0; may_commit && i < core->slice.count; i++) {
+        if (settling->had_own_backlog && core->all[i]->estimates->has_new_marks) {
+            hr_table_exchange_confirm(&core->mark_exchange);
+        }
         hr_estimates_commit(core->all[i]->estimates);
         hr_history_commit(core->all[i]->limiter, core->store.is_draining || core->settling.leave_at != 0, now);
     }

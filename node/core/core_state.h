@@ -59,7 +59,8 @@ struct hr_core_run {
 /* What the first core knows of usage that has not reached its owner yet. */
 struct hr_core_settling {
     bool is_settled;
-    bool has_backlog; /* a node that is in contact has something to deliver */
+    bool has_backlog;     /* a node that is in contact has something to deliver */
+    bool had_own_backlog; /* at the last review */
     hr_ns started_at, review_at, leave_at, last_since;
     hr_ns unstored_since; /* a journal has waited for its store; 0: none does */
     bool has_opened;      /* this run has opened it in the table of marks */

@@ -272,6 +272,24 @@ static void edits_that_were_lost_are_repaired(void **state)
     assert_all_hold(12010);
 }
 
+static void a_confirmation_ends_when_the_region_has_the_entries(void **unused)
+{
+    (void)unused;
+    for (uint64_t seed = 1; seed <= 10; seed++) {
+        start(100, seed);
+        add(0, 0, 10);
+        hr_table_exchange_confirm(&workers[0].lists);
+        run(S);
+        loss_percent = 30;
+        for (const hr_ns end = now + 30 * S; workers[0].lists.confirmation.is_due; run(STEP_NS)) {
+            assert_true(now < end);
+        }
+        for (uint32_t i = 0; i < IN_REGION; i += 2) {
+            assert_int_equal(workers[i].edits.table.count, 10);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -281,6 +299,7 @@ int main(void)
         cmocka_unit_test_teardown(nothing_is_sent_without_need_or_to_an_older_node, tear_down),
         cmocka_unit_test_teardown(edits_reach_all_regions_at_once, tear_down),
         cmocka_unit_test_teardown(edits_that_were_lost_are_repaired, tear_down),
+        cmocka_unit_test_teardown(a_confirmation_ends_when_the_region_has_the_entries, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
