@@ -4,7 +4,7 @@
 #include "region/global/loose/peers.h"
 
 /* Maximum size of one store batch from the cap keeper. */
-#define CAPS_BATCH_BYTES (512U << 10)
+#define CAPS_BATCH_BYTES (640U << 10)
 
 /* Likewise of the journal and the marks. */
 #define RUN_BATCH_BYTES (512U << 10)

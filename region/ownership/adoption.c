@@ -71,11 +71,17 @@ static bool is_unconfirmed(const struct hr_view *view, const struct hr_partition
 
 static void adopt_parts(struct hr_ownership *ownership, const struct hr_partition_map *map, hr_ns now)
 {
+    struct hr_recovery *recovery = &ownership->handover.recovery;
     uint8_t self = hr_partition_map_find(map, ownership->view.self_id);
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         uint8_t part = hr_holdings_part_under(&ownership->holdings, map, self, p);
         part &= ownership->view.has_lost_store ? HR_PART_DROPPED : UINT8_MAX;
-        hr_recovery_review(&ownership->handover.recovery, map, p, part & HR_PART_HOLDS);
+        struct hr_lineage_change change = {.will_hold = (part & HR_PART_HOLDS) != 0,
+                                           .was_merging = hr_recovery_keeps(recovery, p),
+                                           .pins = ownership->has_shares && ownership->changes.has_store};
+        hr_recovery_review(recovery, map, p, change.will_hold);
+        change.will_merge = hr_recovery_keeps(recovery, p);
+        hr_lineage_adopt(&ownership->lineages[p], &ownership->holdings, map, p, change);
         hr_holdings_adopt(&ownership->holdings, map, p, part, now);
     }
 }
@@ -143,13 +149,6 @@ void hr_ownership_announce(struct hr_ownership *ownership, const struct hr_parti
     }
 }
 
-/* True if these nodes may have agreed on a later map. The loss of one store forfeits nothing, even in a region of two.
- */
-static bool may_have_gone_on(const struct hr_view *view, hr_node_set nodes)
-{
-    return hr_view_is_majority(view, nodes) && (nodes & hr_partition_map_all(&view->map)) != hr_node_bit(view->self);
-}
-
 /* The map is the region's last if a node has a lease under it, or if every majority has a voter that knows no later
  * one. Otherwise a majority continues with the same map in the next timeline. That changes no role, and so needs no
  * vote. */
@@ -166,8 +165,8 @@ void hr_ownership_confirm_map(struct hr_ownership *ownership, hr_ns now)
         }
         left |= peer->has_left ? hr_node_bit(peer->node) : 0;
     }
-    const bool is_in_vain = may_have_gone_on(view, (present | left) & ~voters);
-    if (!may_have_shares(ownership) || has_lease || !may_have_gone_on(view, ~voters)) {
+    const bool is_in_vain = hr_view_is_majority(view, (present | left) & ~voters);
+    if (!may_have_shares(ownership) || has_lease || !hr_view_is_majority(view, ~voters)) {
         view->is_unconfirmed = false;
         hr_save_marks_note(&ownership->changes, true);
     } else if (!hr_view_is_majority(view, present)) {
@@ -210,6 +209,7 @@ static void forget_map(struct hr_ownership *ownership, hr_ns now)
     ownership->view.has_lost_store = ownership->view.is_unconfirmed = false;
     hr_holdings_forget(&ownership->holdings);
     hr_recovery_forget(&ownership->handover.recovery);
+    memset(ownership->lineages, 0, sizeof(ownership->lineages));
     memset(&ownership->view.map, 0, sizeof(ownership->view.map));
     hr_ownership_locate(ownership);
     hr_handover_review(&ownership->handover);

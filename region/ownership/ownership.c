@@ -55,6 +55,7 @@ static void connect_jobs(struct hr_ownership *all)
     all->clocks.grants = all->voter.grants = all->heartbeats.grants = &all->grants;
     all->leader.voter = all->heartbeats.voter = &all->voter;
     all->leader.recovery = &all->handover.recovery;
+    all->handover.migration.lineages = all->lineages;
     all->heartbeats.handover = &all->handover;
     all->clocks.discovery = all->heartbeats.discovery = &all->discovery;
     hr_handover_init(&all->handover);
@@ -473,19 +474,14 @@ uint32_t hr_ownership_source(const struct hr_ownership *ownership, uint32_t part
     return member_of(&ownership->view, ownership->view.map.assignments[partition].source);
 }
 
-uint32_t hr_ownership_failed_epoch(const struct hr_ownership *ownership, uint32_t partition)
+const struct hr_lineage *hr_ownership_lineage(const struct hr_ownership *ownership, uint32_t partition)
 {
-    const struct hr_recovery *recovery = &ownership->handover.recovery;
-    return recovery->follows_failover[partition] ? recovery->failed_epochs[partition] : 0;
+    return &ownership->lineages[partition];
 }
 
-bool hr_ownership_is_merging(const struct hr_ownership *ownership, uint32_t partition, uint32_t *ret_epoch)
+bool hr_ownership_is_merging(const struct hr_ownership *ownership, uint32_t partition)
 {
-    const struct hr_recovery *recovery = &ownership->handover.recovery;
-    if (hr_recovery_keeps(recovery, partition)) {
-        *ret_epoch = recovery->held_epochs[partition];
-    }
-    return hr_recovery_keeps(recovery, partition);
+    return hr_recovery_keeps(&ownership->handover.recovery, partition);
 }
 
 /* --- standby copies --- */

@@ -93,7 +93,7 @@ HR_MUST enum hr_err hr_ownership_restore(struct hr_ownership *ownership, const s
 /* Adds the changed records to a batch; *ret_mark is for hr_ownership_saved. False: nothing has changed, or the batch
  * has less than HR_OWNERSHIP_BATCH_BYTES of room. Votes wait for these records: while hr_ownership_is_unsaved is true,
  * the batch should not wait for the flush interval. */
-#define HR_OWNERSHIP_BATCH_BYTES (96U << 10)
+#define HR_OWNERSHIP_BATCH_BYTES (160U << 10)
 bool hr_ownership_next_record(struct hr_ownership *ownership, struct hr_store_batch *batch, uint64_t *ret_mark);
 bool hr_ownership_is_unsaved(const struct hr_ownership *ownership, hr_ns now);
 
@@ -210,12 +210,11 @@ uint64_t hr_ownership_cluster_id(const struct hr_ownership *ownership);
 /* The same, but the source of a partition that moves keeps the epoch from before the move. */
 uint32_t hr_ownership_held_epoch(const struct hr_ownership *ownership, uint32_t partition);
 
-/* The partition's previous epoch, if this node saw it end with the eviction of an owner that held it; otherwise 0. */
-uint32_t hr_ownership_failed_epoch(const struct hr_ownership *ownership, uint32_t partition);
+/* See region/view/lineage.h. */
+const struct hr_lineage *hr_ownership_lineage(const struct hr_ownership *ownership, uint32_t partition);
 
-/* True if this node has lost the partition, and its holder has yet to merge the counters. Only then is *ret_epoch
- * written: the epoch in which this node held it, or 0 if that is unknown. */
-bool hr_ownership_is_merging(const struct hr_ownership *ownership, uint32_t partition, uint32_t *ret_epoch);
+/* True if this node has lost the partition, and its holder has yet to merge the counters. */
+bool hr_ownership_is_merging(const struct hr_ownership *ownership, uint32_t partition);
 
 /* --- standby copies --- */
 

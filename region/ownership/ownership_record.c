@@ -1,7 +1,10 @@
-/* The two ownership records in a node's store, little-endian.
+/* The ownership records in a node's store, little-endian.
  *
  * Map: version 1, one bit for each partition 512, the partition map. For a partition that this node owns, the bit means
  * that it holds it; for any other, that it has yet to be merged (recovery.h).
+ *
+ * Lineage, for each half of the partitions, and only with shared strict caps: version 1, cluster id 8, version 8 of the
+ * map, then for each partition its predecessors 4 and 4, own_since 4, own_name 4 and is_pinned 1.
  *
  * Vote: version 1, cluster id 8, version 8 of the map being voted on, promised 8, accepted 8, and the accepted map
  * unless accepted is 0. The version is 0 while the map is unconfirmed (view.h). */
@@ -12,11 +15,17 @@
 #include "region/ownership/ownership_state.h"
 
 #define RECORD_VERSION 1
+#define HALF (HR_PARTITIONS / 2)
+#define LINEAGE_BYTES (17 + 17 * HALF)
+
+static_assert(LINEAGE_BYTES <= HR_OWNERSHIP_RECORD_BYTES_MAX, "a half fits into a record");
 
 /* The pause after a failed write. The cause, such as a full disk, may last long. */
 #define WRITE_AGAIN_NS (100 * HR_NS_PER_MS)
 
 static const struct hr_store_key map_key = {.bytes = 8, .at = {HR_RECORD_OWNERSHIP, 'c', 'h', 'a', 'r', 't', 'e', 'r'}};
+static const struct hr_store_key lineage_keys[2] = {{.bytes = 3, .at = {HR_RECORD_OWNERSHIP, 'l', '0'}},
+                                                    {.bytes = 3, .at = {HR_RECORD_OWNERSHIP, 'l', '1'}}};
 static const struct hr_store_key vote_key = {.bytes = 5, .at = {HR_RECORD_OWNERSHIP, 'v', 'o', 't', 'e'}};
 
 static void put(struct hr_store_batch *batch, const struct hr_store_key *key, const uint8_t *payload, size_t bytes)
@@ -39,6 +48,22 @@ static void put_map(struct hr_ownership *ownership, struct hr_store_batch *batch
     hr_le_write_bytes(&writer, kept, sizeof(kept));
     size_t bytes = writer.used + hr_partition_map_encode(&ownership->view.map, ownership->record + writer.used);
     put(batch, &map_key, ownership->record, bytes);
+}
+
+static void put_lineages(struct hr_ownership *ownership, uint32_t half, struct hr_store_batch *batch)
+{
+    struct hr_le_writer writer = hr_le_writer_of(ownership->record, sizeof(ownership->record));
+    hr_le_write_u8(&writer, RECORD_VERSION);
+    hr_le_write_u64(&writer, ownership->view.map.cluster_id);
+    hr_le_write_u64(&writer, ownership->view.map.version);
+    for (uint32_t p = half * HALF; p < (half + 1) * HALF; p++) {
+        const struct hr_lineage *lineage = &ownership->lineages[p];
+        hr_predecessors_write(&writer, lineage->predecessors);
+        hr_le_write_u32(&writer, lineage->own_since);
+        hr_le_write_u32(&writer, lineage->own_name);
+        hr_le_write_u8(&writer, lineage->is_pinned);
+    }
+    put(batch, &lineage_keys[half], ownership->record, writer.used);
 }
 
 static void put_vote(struct hr_ownership *ownership, struct hr_store_batch *batch)
@@ -65,6 +90,10 @@ bool hr_ownership_next_record(struct hr_ownership *ownership, struct hr_store_ba
     }
     put_map(ownership, batch);
     put_vote(ownership, batch);
+    ownership->stores_lineages |= ownership->has_shares;
+    for (uint32_t half = 0; half < 2 && ownership->stores_lineages; half++) {
+        put_lineages(ownership, half, batch);
+    }
     ownership->changes.written = ownership->changes.latest;
     *ret_mark = ownership->changes.latest;
     return true;
@@ -89,12 +118,41 @@ static enum hr_err restore_map(struct hr_ownership *ownership, struct hr_span pa
     hr_ownership_locate(ownership);
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) { /* the caller restores the counters */
         bool was_kept = hr_partition_set_has((const uint8_t *)kept.at, p);
-        hr_holdings_restore(&ownership->holdings, p, was_kept);
+        bool is_owner = ownership->view.map.assignments[p].owner == ownership->view.self;
+        ownership->lineages[p] = hr_lineage_of_map(&ownership->view, p);
+        hr_holdings_restore(&ownership->holdings, p, was_kept && is_owner);
         hr_recovery_restore(&ownership->handover.recovery, p, was_kept);
         ownership->view.has_lost_store |= hr_holdings_has(&ownership->holdings, p) && !was_kept;
     }
     if (ownership->view.has_lost_store) { /* it stopped before it was evicted */
         hr_holdings_forget(&ownership->holdings);
+    }
+    return HR_OK;
+}
+
+/* It is read after the map, and is obsolete under any other. */
+static enum hr_err restore_lineages(struct hr_ownership *ownership, uint32_t half, struct hr_span payload)
+{
+    const struct hr_view *view = &ownership->view;
+    struct hr_le_reader reader = hr_le_reader_of(payload);
+    if (payload.bytes != LINEAGE_BYTES || hr_le_read_u8(&reader) != RECORD_VERSION) {
+        return HR_E_CORRUPT;
+    }
+    ownership->stores_lineages = true;
+    if (hr_le_read_u64(&reader) != view->map.cluster_id || hr_le_read_u64(&reader) != view->map.version) {
+        return HR_OK;
+    }
+    for (uint32_t p = half * HALF; p < (half + 1) * HALF; p++) {
+        struct hr_lineage *lineage = &ownership->lineages[p];
+        lineage->predecessors = hr_predecessors_read(&reader);
+        lineage->own_since = hr_le_read_u32(&reader);
+        lineage->own_name = hr_le_read_u32(&reader);
+        lineage->is_pinned =
+            hr_le_read_u8(&reader) != 0 && hr_assignment_first_holder(&view->map.assignments[p]) == view->self;
+        if (lineage->is_pinned) {
+            hr_holdings_restore(&ownership->holdings, p, true);
+            ownership->holdings.prior_epochs[p] = lineage->predecessors.names[0];
+        }
     }
     return HR_OK;
 }
@@ -142,6 +200,11 @@ enum hr_err hr_ownership_restore(struct hr_ownership *ownership, const struct hr
     } else if (record->kind == HR_RECORD_OWNERSHIP && is_key(record->key, &vote_key)) {
         err = restore_vote(ownership, record->payload, now);
     }
+    for (uint32_t half = 0; half < 2; half++) {
+        if (record->kind == HR_RECORD_OWNERSHIP && is_key(record->key, &lineage_keys[half])) {
+            err = restore_lineages(ownership, half, record->payload);
+        }
+    }
     hr_grants_renew(&ownership->grants);
     hr_ownership_set_deadline(ownership);
     return err;
@@ -156,6 +219,7 @@ void hr_ownership_saved(struct hr_ownership *ownership, uint64_t mark, bool is_s
         return;
     }
     ownership->changes.saved = mark > ownership->changes.saved ? mark : ownership->changes.saved;
+    hr_migration_note_saved(&ownership->handover.migration, now);
     hr_ownership_poll_ballot(ownership, now);
     hr_ownership_set_deadline(ownership);
 }

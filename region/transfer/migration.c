@@ -20,6 +20,10 @@
  * which would double to its full size at once. */
 #define PARTITION_STRIDE 2531U
 
+/* Partitions are unpinned in groups, each with one write. A slow store would hold up the move, and gets one group. */
+#define UNPINNED_MAX 256U
+#define SLOW_STORE_NS (100 * HR_NS_PER_MS)
+
 /* --- choosing what to send --- */
 
 static bool is_to_be_given(const struct hr_hand *hand, const struct hr_peer *peer, uint32_t p)
@@ -70,20 +74,54 @@ static struct hr_departure depart(struct hr_hand *hand, const struct hr_peer *pe
 }
 
 /* Starts the next transfer to the peer, searching on from the previous partition. False: there is none. */
-static bool find(struct hr_hand *hand, const struct hr_peer *peer, struct hr_departure *out, bool is_give, hr_ns now)
+static bool find(struct hr_migration *migration, const struct hr_peer *peer, bool is_give, hr_ns now)
 {
+    struct hr_hand *hand = migration->hand;
+    struct hr_departure *out = &migration->peers[peer->slot].out;
     hr_assert(!out->is_active);
     for (uint32_t i = 0; i < HR_PARTITIONS; i++) {
         uint32_t p = (out->partition + i * PARTITION_STRIDE) % HR_PARTITIONS;
         if (peer->is_recovering && hr_holdings_has(hand->holdings, p)) {
             continue; /* it would overwrite what the peer has yet to merge */
         }
-        if (is_give ? is_to_be_given(hand, peer, p) : is_to_be_copied(hand, peer, p)) {
+        if (is_give ? is_to_be_given(hand, peer, p) && !migration->lineages[p].is_pinned
+                    : is_to_be_copied(hand, peer, p)) {
             *out = depart(hand, peer, p, is_give, now);
             return true;
         }
     }
     return false;
+}
+
+/* False: no partition for the peer is pinned. */
+static bool unpin(struct hr_migration *migration, const struct hr_peer *peer, hr_ns now)
+{
+    struct hr_migration_peer *to = &migration->peers[peer->slot];
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < HR_PARTITIONS && (count < UNPINNED_MAX || to->is_store_slow); i++) {
+        uint32_t p = i * PARTITION_STRIDE % HR_PARTITIONS;
+        if (migration->lineages[p].is_pinned && is_to_be_given(migration->hand, peer, p)) {
+            migration->lineages[p].is_pinned = false;
+            count++;
+        }
+    }
+    if (count > 0) {
+        to->unpinned = hr_save_marks_note(migration->hand->changes, true);
+        to->unpinned_at = now;
+    }
+    return count > 0;
+}
+
+void hr_migration_note_saved(struct hr_migration *migration, hr_ns now)
+{
+    for (uint32_t i = 0; i < migration->hand->view->peer_count; i++) {
+        struct hr_migration_peer *to = &migration->peers[i];
+        if (to->unpinned != 0 && to->unpinned <= migration->hand->changes->saved) {
+            to->unpinned = 0;
+            to->is_store_slow = now - to->unpinned_at > SLOW_STORE_NS;
+            migration->resume_at = now;
+        }
+    }
 }
 
 /* A hand-over waits until the map is stored, or a restart would make this node hold the partition again. It also waits
@@ -108,11 +146,12 @@ static bool must_pause(struct hr_migration *migration, hr_ns until, hr_ns now)
 static bool find_departure(struct hr_migration *migration, const struct hr_peer *peer, hr_ns now)
 {
     struct hr_migration_peer *to = &migration->peers[peer->slot];
-    if (!to->has_given && !must_pause(migration, to->give_at, now) && may_give(migration->hand, peer)) {
-        to->has_given = !find(migration->hand, peer, &to->out, true, now);
+    if (!to->has_given && to->unpinned == 0 && !must_pause(migration, to->give_at, now) &&
+        may_give(migration->hand, peer)) {
+        to->has_given = !find(migration, peer, true, now) && (peer->is_recovering || !unpin(migration, peer, now));
     }
     if (!to->out.is_active && !to->has_copied && !must_pause(migration, to->copy_at, now)) {
-        to->has_copied = !find(migration->hand, peer, &to->out, false, now);
+        to->has_copied = !find(migration, peer, false, now);
     }
     return to->out.is_active;
 }
@@ -270,6 +309,7 @@ static void send_end(struct hr_migration *migration, const struct hr_peer *peer,
     struct hr_hand *hand = migration->hand;
     hr_assert(out->has_snapshots);
     if (out->is_give) {
+        hr_assert(!migration->lineages[out->partition].is_pinned);
         hr_holdings_give(hand->holdings, out->partition);
         hr_save_marks_note(hand->changes, false);
     }

@@ -132,10 +132,6 @@ void hr_recovery_review(struct hr_recovery *recovery, const struct hr_partition_
         set_state(recovery, partition, HR_RECOVERY_UNSENT);
     }
     recovery->may_have_held[partition] &= !will_hold && is_in_move(hand, next, partition);
-    if (map->cluster_id != next->cluster_id || old->epoch != assignment->epoch) {
-        recovery->follows_failover[partition] =
-            is_failover(map, next, partition) && !hr_assignment_is_moving(assignment);
-    }
     if (map->cluster_id != next->cluster_id) {
         recovery->held_epochs[partition] = recovery->failed_epochs[partition] = 0;
     } else if (is_failover(map, next, partition)) {

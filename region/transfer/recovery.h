@@ -27,7 +27,6 @@ struct hr_recovery {
     uint32_t held_epochs[HR_PARTITIONS];   /* as sender: the epoch in which it lost the partition; 0: unknown */
     bool is_complete[HR_PARTITIONS];       /* as sender: for HR_HAND_COMPLETE */
     uint32_t failed_epochs[HR_PARTITIONS]; /* as receiver: the last epoch known to have ended in a failover; 0: none */
-    bool follows_failover[HR_PARTITIONS];  /* that epoch was the last before the current one */
     bool may_have_held[HR_PARTITIONS]; /* incoming at start: it may have arrived, and been used, before the restart */
     uint32_t count;                    /* states other than NONE */
     uint32_t partition;                /* being sent, or the next to examine */

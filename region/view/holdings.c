@@ -122,7 +122,7 @@ void hr_holdings_restore(struct hr_holdings *holdings, uint32_t p, bool was_held
 {
     const struct hr_view *view = holdings->view;
     const struct hr_assignment *assignment = &view->map.assignments[p];
-    bool holds = assignment->owner == view->self && (!hr_assignment_is_moving(assignment) || was_held);
+    bool holds = was_held || (assignment->owner == view->self && !hr_assignment_is_moving(assignment));
     set_part(holdings, p, holds ? HR_PART_HOLDS : has_role(assignment, view->self) ? 0 : HR_PART_DROPPED);
 }
 

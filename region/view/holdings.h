@@ -36,7 +36,7 @@ uint8_t hr_holdings_part_under(const struct hr_holdings *holdings, const struct 
 void hr_holdings_adopt(struct hr_holdings *holdings, const struct hr_partition_map *next, uint32_t p, uint8_t part,
                        hr_ns now);
 
-/* At start: the node holds what it owns outright, and an incoming partition if it had recorded it as held. */
+/* At start: the node holds what it owns outright, and a moving partition if it had recorded it as held. */
 void hr_holdings_restore(struct hr_holdings *holdings, uint32_t p, bool was_held);
 
 void hr_holdings_forget(struct hr_holdings *holdings);

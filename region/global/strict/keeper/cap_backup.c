@@ -90,7 +90,8 @@ enum hr_cap_export hr_cap_backup_export(struct hr_cap_keeper *keeper, uint32_t p
 bool hr_cap_backup_is_whole(const struct hr_cap_keeper *keeper, uint32_t partition)
 {
     const struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
-    return (mark->trust == HR_CAP_TRUST_OWN || mark->trust == HR_CAP_TRUST_COPY) && mark->lost_at_ns == 0;
+    return (mark->trust == HR_CAP_TRUST_OWN || mark->trust == HR_CAP_TRUST_COPY) && mark->lost_at_ns == 0 &&
+           !hr_cap_partition_may_be_outdated(keeper, partition);
 }
 
 /* --- restore --- */

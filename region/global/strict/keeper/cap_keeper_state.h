@@ -23,6 +23,7 @@
 #include "region/global/strict/keeper/cap_keeper.h"
 #include "region/global/strict/keeper/cap_ledger.h"
 #include "region/global/strict/keeper/cap_snapshots.h"
+#include "region/view/lineage.h"
 
 /* Limits of one batch: writes of promoted counters, and all entries. */
 #define HR_CAP_WRITES_MAX 256U
@@ -34,7 +35,7 @@ enum hr_cap_trust {
     HR_CAP_TRUST_NONE,
     HR_CAP_TRUST_COPY,   /* complete: received from the owner */
     HR_CAP_TRUST_OWN,    /* complete, unless another node has owned the partition since `epoch` */
-    HR_CAP_TRUST_FORMER, /* complete up to the failover that ended `epoch`; kept only for the new holder */
+    HR_CAP_TRUST_FORMER, /* complete up to the failover; kept only for the new holder */
 };
 
 struct hr_cap_mark {
@@ -45,12 +46,13 @@ struct hr_cap_mark {
     bool is_origin_pending;    /* it is not known yet whether the region is new or has lost its stores */
     bool is_founded;           /* this node is its first owner under this cluster id */
     bool has_cells;            /* the limiter still has its counters as a lone node kept them */
-    uint32_t epoch;            /* OWN: of the partition's assignment (region/view/partition_map.h) */
+    bool is_replicated;        /* OWN: handed over by the standby, which gets the new owner's changes */
+    uint32_t epoch;            /* the last one in which this node held the partition (region/view/partition_map.h) */
     uint64_t log;              /* the boot of windows without rows */
     int64_t lost_at_ns;        /* Unix time; usage before it may be lost; 0: none is */
     int64_t stored_lost_at_ns; /* the store keeps this value until it has the entries that ended the forfeit; or 0 */
-    uint32_t lost_epoch;       /* the owner in this epoch has all that was lost; 0: none is known to */
-    uint32_t return_count;     /* messages of that owner, sent or received without a gap */
+    struct hr_predecessors awaited; /* the holder that has all that was lost */
+    uint32_t return_count;          /* messages of that holder, sent or received without a gap */
 
     /* A logged bucket without an entry has not been spent or lent since then. HR_CAP_LONG_AGO: ever. INT64_MAX:
      * unknown. */
@@ -344,6 +346,12 @@ void hr_cap_partition_flush(struct hr_cap_keeper *keeper, uint32_t partition);
 
 /* Marks the partition as incomplete. */
 void hr_cap_partition_distrust(struct hr_cap_keeper *keeper, uint32_t partition);
+
+/* True for a source that may have handed its entries over, and has not followed the changes since. */
+bool hr_cap_partition_may_be_outdated(const struct hr_cap_keeper *keeper, uint32_t partition);
+
+/* True if this node may have spent in the partition since it last became its owner. */
+bool hr_cap_partition_has_held(const struct hr_cap_keeper *keeper, uint32_t partition);
 
 /* Call it when the region's origin becomes known. */
 void hr_cap_partitions_resolve_origin(struct hr_cap_keeper *keeper);

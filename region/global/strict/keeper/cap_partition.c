@@ -11,9 +11,26 @@ static_assert(HR_ALLOCATION_GROUP_BITS == HR_PARTITION_BITS, "a group of allocat
 /* While ownership is unchanged, all partitions are scanned only this often, to notice a cancelled handover. */
 #define WALK_NS (500 * HR_NS_PER_MS)
 
-static bool is_trusted(const struct hr_cap_mark *mark, uint32_t epoch)
+bool hr_cap_partition_has_held(const struct hr_cap_keeper *keeper, uint32_t partition)
 {
-    return mark->trust == HR_CAP_TRUST_COPY || (mark->trust == HR_CAP_TRUST_OWN && mark->epoch == epoch);
+    const uint32_t since = hr_ownership_lineage(keeper->config.ownership, partition)->own_since;
+    return since != 0 && keeper->partitions.marks[partition].epoch >= since;
+}
+
+bool hr_cap_partition_may_be_outdated(const struct hr_cap_keeper *keeper, uint32_t partition)
+{
+    const struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
+    return keeper->partitions.holding[partition] == HR_HOLDING_NOT && mark->trust == HR_CAP_TRUST_OWN &&
+           !mark->is_replicated &&
+           hr_ownership_owner(keeper->config.ownership, partition) != keeper->config.members->self;
+}
+
+static bool is_trusted(const struct hr_cap_keeper *keeper, uint32_t partition)
+{
+    const struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
+    return mark->trust == HR_CAP_TRUST_COPY ||
+           (mark->trust == HR_CAP_TRUST_OWN && hr_cap_partition_has_held(keeper, partition) &&
+            mark->epoch <= hr_ownership_epoch(keeper->config.ownership, partition));
 }
 
 /* The node that creates a region's first partition map owns all partitions, without history. A region of one node keeps
@@ -21,6 +38,7 @@ static bool is_trusted(const struct hr_cap_mark *mark, uint32_t epoch)
 static struct hr_cap_mark fresh_mark(const struct hr_cap_keeper *keeper, uint32_t partition)
 {
     const struct hr_cap_mark *old = &keeper->partitions.marks[partition];
+    const struct hr_lineage *lineage = hr_ownership_lineage(keeper->config.ownership, partition);
     bool has_past = old->log != 0 && keeper->past.origin != HR_CAP_ORIGIN_UNKNOWN;
     bool is_founded = !has_past && hr_ownership_counts(keeper->config.ownership, keeper->now.steady).version == 1;
     return (struct hr_cap_mark){
@@ -28,7 +46,7 @@ static struct hr_cap_mark fresh_mark(const struct hr_cap_keeper *keeper, uint32_
         .is_origin_pending = is_founded && keeper->past.origin != HR_CAP_ORIGIN_OLD,
         .is_founded = is_founded,
         .lost_at_ns = hr_max(1, keeper->now.wall.ns),
-        .lost_epoch = hr_ownership_failed_epoch(keeper->config.ownership, partition),
+        .awaited = hr_cap_partition_has_held(keeper, partition) ? (struct hr_predecessors){{0}} : lineage->predecessors,
         .logged_since = keeper->now.steady,
     };
 }
@@ -125,16 +143,17 @@ void hr_cap_partition_own(struct hr_cap_keeper *keeper, uint32_t partition)
 {
     struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
     uint32_t epoch = hr_ownership_epoch(keeper->config.ownership, partition);
-    if (!is_trusted(mark, epoch) && keeper->past.was_lone &&
+    if (!is_trusted(keeper, partition) && keeper->past.was_lone &&
         hr_region_level(keeper->config.members) < HR_LEVEL_CAP_AGREEMENT) {
         hr_cap_lone_trust(keeper, partition, HR_CAP_TRUST_COPY); /* an older lone node does not say that it is one */
-    } else if (!is_trusted(mark, epoch)) {
+    } else if (!is_trusted(keeper, partition)) {
         hr_cap_ledger_end_partition(&keeper->ledger, partition);
         *mark = fresh_mark(keeper, partition);
     }
     bool was_own = mark->trust == HR_CAP_TRUST_OWN;
     mark->trust = HR_CAP_TRUST_OWN;
     mark->epoch = epoch;
+    mark->is_replicated = false;
     if (mark->is_origin_pending && keeper->past.origin != HR_CAP_ORIGIN_UNKNOWN) {
         resolve_origin(keeper, partition);
     }
@@ -198,7 +217,7 @@ void hr_cap_partition_disown(struct hr_cap_keeper *keeper, uint32_t partition)
     hr_assert(keeper->partitions.holding[partition] == HR_HOLDING);
     struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
     struct hr_cap_entry *entry = NULL;
-    mark->epoch = mark->buckets_epoch = hr_ownership_epoch(keeper->config.ownership, partition);
+    mark->buckets_epoch = hr_ownership_epoch(keeper->config.ownership, partition);
     mark->buckets_since = hr_caps_known_since(keeper->caps, partition);
     hr_caps_disown(keeper->caps, partition);
     hr_cap_partition_flush(keeper, partition);
@@ -234,9 +253,9 @@ static void review_copy(struct hr_cap_keeper *keeper, uint32_t partition)
         hr_ownership_owner(ownership, partition) == self || hr_ownership_standby(ownership, partition) == self;
     const struct hr_cap_entry *first = hr_cap_ledger_next(&keeper->ledger, partition, NULL);
     bool has_any = mark->trust != HR_CAP_TRUST_NONE || mark->is_coming || (first != NULL && !first->is_over);
-    is_close |= mark->trust != HR_CAP_TRUST_OWN && hr_ownership_source(ownership, partition) == self;
+    is_close |= hr_ownership_source(ownership, partition) == self;
     if (mark->trust == HR_CAP_TRUST_FORMER) {
-        is_close = hr_ownership_is_merging(ownership, partition, &(uint32_t){0});
+        is_close = hr_ownership_is_merging(ownership, partition);
         keeper->store.marks.is_unsaved |= !is_close;
     }
     if (has_any && !is_close && hr_ownership_cluster_id(ownership) != 0) {
@@ -247,23 +266,49 @@ static void review_copy(struct hr_cap_keeper *keeper, uint32_t partition)
     }
 }
 
-static void lose(struct hr_cap_keeper *keeper, uint32_t partition, enum hr_holding holding)
+/* Own entries of a partition that is not held stay for as long as its move lasts, since either side may restart. */
+static void review_own(struct hr_cap_keeper *keeper, uint32_t partition, bool was_held)
 {
     struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
+    const bool is_merging = hr_ownership_is_merging(keeper->config.ownership, partition);
+    const bool is_current = is_trusted(keeper, partition);
+    if (mark->trust != HR_CAP_TRUST_OWN || (is_current && !is_merging)) {
+        return;
+    }
+    keeper->store.marks.is_unsaved = true;
+    if (is_merging && (is_current || was_held)) {
+        mark->trust = HR_CAP_TRUST_FORMER;
+        mark->epoch = hr_ownership_lineage(keeper->config.ownership, partition)->own_name & ~HR_LINEAGE_MAY_HAVE_GIVEN;
+    } else if (mark->is_replicated) {
+        mark->trust = HR_CAP_TRUST_COPY;
+    } else {
+        mark->trust = HR_CAP_TRUST_NONE;
+        hr_cap_ledger_end_partition(&keeper->ledger, partition);
+    }
+}
+
+/* The next holder may spend at any time what has no log. */
+static void lose(struct hr_cap_keeper *keeper, uint32_t partition, enum hr_holding holding)
+{
+    const struct hr_ownership *ownership = keeper->config.ownership;
+    struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
+    struct hr_cap_entry *entry = NULL;
     if (keeper->partitions.holding[partition] == HR_HOLDING) {
         hr_cap_partition_disown(keeper, partition);
     }
     if (holding != HR_HOLDING_NOT) {
         return;
     }
-    bool is_former =
-        mark->trust == HR_CAP_TRUST_OWN && hr_ownership_is_merging(keeper->config.ownership, partition, &mark->epoch);
-    mark->is_founded = false;
-    mark->trust = is_former ? HR_CAP_TRUST_FORMER : HR_CAP_TRUST_NONE;
-    keeper->store.marks.is_unsaved = true;
-    if (!is_former) {
-        hr_cap_ledger_end_partition(&keeper->ledger, partition);
+    while ((entry = hr_cap_ledger_next(&keeper->ledger, partition, entry)) != NULL) {
+        if (entry->is_local || mark->trust != HR_CAP_TRUST_OWN) {
+            hr_cap_ledger_end(&keeper->ledger, entry);
+        }
     }
+    mark->is_founded = false;
+    mark->buckets_epoch = 0;
+    mark->is_replicated = hr_ownership_standby(ownership, partition) == keeper->config.members->self &&
+                          hr_ownership_source(ownership, partition) == keeper->config.members->self;
+    review_own(keeper, partition, true);
 }
 
 void hr_cap_keeper_follow_timeline(struct hr_cap_keeper *keeper, struct hr_now now)
@@ -290,16 +335,18 @@ void hr_cap_partition_sync(struct hr_cap_keeper *keeper, uint32_t partition)
     if (!keeper->store.has_started) {
         hr_cap_lone_start(keeper);
     }
+    if (keeper->partitions.holding[partition] == HR_HOLDING_NOT) {
+        review_own(keeper, partition, false);
+    } else if (holding != HR_HOLDING_NOT && mark->epoch != hr_ownership_epoch(ownership, partition)) {
+        mark->epoch = hr_ownership_epoch(ownership, partition); /* held throughout */
+        keeper->store.marks.is_unsaved = true;
+    }
     if (holding == keeper->partitions.holding[partition]) {
-        if (holding == HR_HOLDING && mark->epoch != hr_ownership_epoch(ownership, partition)) {
-            mark->epoch = hr_ownership_epoch(ownership, partition); /* reassigned to this node */
-            keeper->store.marks.is_unsaved = true;
-        }
         return;
     }
     if (holding == HR_HOLDING) {
         if (keeper->partitions.holding[partition] == HR_HOLDING_GIVING) { /* the handover was cancelled */
-            mark->epoch = mark->buckets_epoch = hr_ownership_epoch(ownership, partition);
+            mark->buckets_epoch = mark->epoch;
         }
         hr_cap_partition_own(keeper, partition);
     } else {

@@ -1,16 +1,16 @@
 /* Ends a forfeit when the failed owner returns with its store (docs/internals/adr/0060). Its entries are complete up to
  * the failover, and the holder's begin there, so the two add up. A message has
  *
- *    HR_CAP_RETURN_TAG 1, the epoch in which the sender held the partition 4, the number of the message from 0 on 4
+ *    HR_CAP_RETURN_TAG 1, the sender's name 4 (region/view/lineage.h), the number of the message from 0 on 4
  *
  * and then either spent_elsewhere 8, kept_elsewhere 8 and an entry (cap_snapshots.h), or, in the last one, the sender's
- * mark: time since counts were lost 8 (-1: never), logged_since as an offset 8, lost_epoch 4, and HR_CAP_LOG_OF_LONE of
- * its log 1. */
+ * mark: time since counts were lost 8 (-1: never), logged_since as an offset 8, the awaited names 8, and
+ * HR_CAP_LOG_OF_LONE of its log 1. */
 #include "base/assert.h"
 #include "region/global/strict/caps_state.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
-#define MARK_BYTES 21U
+#define MARK_BYTES 25U
 #define UNITS_MAX (INT64_C(1) << 56)
 #define COUNT_NS (250 * HR_NS_PER_MS) /* between two counts of the forfeits */
 #define CURSOR_BEGUN (UINT64_C(1) << 48)
@@ -36,10 +36,12 @@ size_t hr_cap_keeper_next_return(struct hr_cap_keeper *keeper, uint32_t partitio
     struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
     const struct hr_cap_ledger_partition *list = &keeper->ledger.partitions[partition];
     const struct hr_cap_entry *entries = keeper->ledger.entries;
+    const uint32_t name = hr_ownership_lineage(keeper->config.ownership, partition)->own_name;
     uint32_t at = (uint32_t)*cursor;
     keeper->now = now;
     hr_cap_partition_sync(keeper, partition);
-    if (mark->trust != HR_CAP_TRUST_FORMER || *cursor == CURSOR_DONE) {
+    if (mark->trust != HR_CAP_TRUST_FORMER || mark->epoch < (name & ~HR_LINEAGE_MAY_HAVE_GIVEN) ||
+        *cursor == CURSOR_DONE) {
         return 0;
     }
     if (*cursor == 0 || (uint16_t)(*cursor >> 32) != list->removals) { /* its entry may be gone: start over */
@@ -51,14 +53,14 @@ size_t hr_cap_keeper_next_return(struct hr_cap_keeper *keeper, uint32_t partitio
     }
     struct hr_le_writer writer = hr_le_writer_of(out, HR_CAP_RETURN_BYTES_MAX);
     hr_le_write_u8(&writer, HR_CAP_RETURN_TAG);
-    hr_le_write_u32(&writer, mark->epoch);
+    hr_le_write_u32(&writer, name);
     hr_le_write_u32(&writer, mark->return_count++);
     if (at != 0) {
         write_entry(keeper, &entries[at], &writer);
     } else {
         hr_le_write_i64(&writer, mark->lost_at_ns == 0 ? -1 : hr_max(0, now.wall.ns - mark->lost_at_ns));
         hr_le_write_i64(&writer, hr_cap_offset_of(mark->logged_since, now.steady));
-        hr_le_write_u32(&writer, mark->lost_epoch);
+        hr_predecessors_write(&writer, mark->awaited);
         hr_le_write_u8(&writer, mark->log & HR_CAP_LOG_OF_LONE);
     }
     *cursor = at == 0 ? CURSOR_DONE : CURSOR_BEGUN | (uint64_t)list->removals << 32 | entries[at].sibling;
@@ -107,7 +109,7 @@ static bool take_window(struct hr_cap_keeper *keeper, const struct hr_caps_write
         window.charged = entry->window.used;
     }
     struct hr_cover_snapshot_row *own = &window.rows[self];
-    if (window.label > former->label || own->boot == (HR_CAP_BOOT_RETURNED | mark->lost_epoch)) {
+    if (window.label > former->label || own->boot == (HR_CAP_BOOT_RETURNED | mark->awaited.names[0])) {
         return true;
     }
     if (own->boot != 0 && own->boot < HR_CAP_BOOT_RETURNED) {
@@ -124,7 +126,7 @@ static bool take_window(struct hr_cap_keeper *keeper, const struct hr_caps_write
             window.boot = window.boot != 0 ? window.boot : mark->log;
         }
         window.count = keeper->config.regions.count;
-        own->boot = HR_CAP_BOOT_RETURNED | mark->lost_epoch;
+        own->boot = HR_CAP_BOOT_RETURNED | mark->awaited.names[0];
     }
     entry = hr_cap_ledger_put_window(&keeper->ledger, write->id, write->limit, &window);
     if (entry != NULL) {
@@ -193,7 +195,7 @@ static void take_mark(struct hr_cap_keeper *keeper, uint32_t partition, struct h
         mark->stored_lost_at_ns = hr_max(mark->stored_lost_at_ns, mark->lost_at_ns);
         mark->lost_at_ns = ago_ns < 0 ? 0 : hr_max(1, keeper->now.wall.ns - hr_clamp_time(ago_ns));
         mark->logged_since = hr_min(mark->logged_since, hr_cap_instant_of(hr_le_read_i64(in), keeper->now.steady));
-        mark->lost_epoch = hr_le_read_u32(in);
+        mark->awaited = hr_predecessors_read(in);
         mark->log |= hr_le_read_u8(in) & HR_CAP_LOG_OF_LONE;
     }
     hr_cap_partition_own(keeper, partition);
@@ -211,9 +213,9 @@ void hr_cap_return_receive(struct hr_cap_keeper *keeper, uint32_t partition, str
     struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
     struct hr_le_reader in = hr_le_reader_of(message);
     (void)hr_le_read_u8(&in);
-    const uint32_t epoch = hr_le_read_u32(&in), number = hr_le_read_u32(&in);
+    const uint32_t name = hr_le_read_u32(&in), number = hr_le_read_u32(&in);
     if (in.failed || keeper->partitions.holding[partition] != HR_HOLDING || mark->trust != HR_CAP_TRUST_OWN ||
-        mark->lost_at_ns == 0 || epoch == 0 || epoch != mark->lost_epoch ||
+        mark->lost_at_ns == 0 || name == 0 || (name != mark->awaited.names[0] && name != mark->awaited.names[1]) ||
         (number != 0 && number != mark->return_count)) {
         return;
     }

@@ -10,7 +10,7 @@
 #define KEY_MARKS 'a'
 #define KEY_UPTIME 'c'   /* hr_cap_uptime_ns of the last batch */
 #define KEY_SINCE 'd'    /* uptime 8, then each partition's logged_since as an offset 8 */
-#define KEY_LOST 'e'     /* each partition's lost_epoch 4; absent if all are 0 */
+#define KEY_LOST 'e'     /* each partition's awaited names 8; absent if all are 0 */
 #define KEY_TIMELINE 'f' /* of the marks 4; absent if it is 0 */
 #define KEY_ENTRY 'i'    /* id 16, limit 4, slot 1; receipts have one more byte */
 #define KEY_RULES 'r'
@@ -24,8 +24,8 @@
 #define MARK_FLOORS 4U /* slow buckets are logged */
 #define MARK_FORMER 8U
 
-/* Room for an entry's two records, and for the uptime at the end of the batch. */
-#define ENTRY_ROOM_BYTES (2 * HR_CAP_SNAPSHOT_BYTES_MAX + 512)
+/* Room for an entry's two records, and for the marks and the uptime at the end of the batch. */
+#define ENTRY_ROOM_BYTES (2 * HR_CAP_SNAPSHOT_BYTES_MAX + 37 * HR_PARTITIONS + 2048)
 
 /* A stopping node spends at most this long on replacing upper bounds with exact counts. */
 #define DRAIN_NS HR_NS_PER_S
@@ -153,21 +153,39 @@ static void put_backlog(struct hr_cap_keeper *keeper, struct hr_store_batch *bat
     }
 }
 
+/* The mark as it holds for the store once that has the batch. */
+static struct hr_cap_mark mark_to_store(const struct hr_cap_keeper *keeper, uint32_t partition)
+{
+    struct hr_cap_mark mark = keeper->partitions.marks[partition];
+    const bool has_backlog = keeper->ledger.partitions[partition].has_backlog;
+    const bool lacks_returned = has_backlog && mark.stored_lost_at_ns != 0;
+    if (mark.trust == HR_CAP_TRUST_COPY || (has_backlog && mark.is_storing)) {
+        mark.trust = HR_CAP_TRUST_NONE;
+    }
+    if (lacks_returned) {
+        mark.lost_at_ns = hr_max(mark.lost_at_ns, mark.stored_lost_at_ns);
+        mark.logged_since = INT64_MAX;
+    }
+    if (lacks_returned || mark.trust == HR_CAP_TRUST_NONE || mark.lost_at_ns == 0) {
+        mark.awaited = (struct hr_predecessors){{0}};
+    }
+    return mark;
+}
+
 static size_t encode_marks(const struct hr_cap_keeper *keeper, uint32_t half, uint8_t *out)
 {
     struct hr_le_writer writer = hr_le_writer_of(out, HR_RECORD_PAYLOAD_BYTES_MAX);
     hr_le_write_u8(&writer, (uint8_t)keeper->past.origin);
     hr_le_write_u32(&writer, keeper->peers.stopped);
     for (uint32_t p = half * MARKS_PER_RECORD; p < (half + 1) * MARKS_PER_RECORD; p++) {
-        const struct hr_cap_mark *mark = &keeper->partitions.marks[p];
-        bool is_own = mark->trust == HR_CAP_TRUST_OWN && !mark->is_storing;
-        bool is_former = mark->trust == HR_CAP_TRUST_FORMER && !mark->is_storing;
+        const struct hr_cap_mark mark = mark_to_store(keeper, p);
+        bool is_own = mark.trust == HR_CAP_TRUST_OWN, is_former = mark.trust == HR_CAP_TRUST_FORMER;
         hr_le_write_u8(&writer,
                        (uint8_t)((is_own ? MARK_OWN | MARK_FLOORS : 0) | (is_former ? MARK_FORMER | MARK_FLOORS : 0) |
-                                 (mark->is_origin_pending ? MARK_ORIGIN_PENDING : 0)));
-        hr_le_write_u32(&writer, mark->epoch);
-        hr_le_write_u64(&writer, mark->log);
-        hr_le_write_i64(&writer, hr_max(mark->lost_at_ns, mark->stored_lost_at_ns));
+                                 (mark.is_origin_pending ? MARK_ORIGIN_PENDING : 0)));
+        hr_le_write_u32(&writer, mark.epoch);
+        hr_le_write_u64(&writer, mark.log);
+        hr_le_write_i64(&writer, mark.lost_at_ns);
     }
     return writer.used;
 }
@@ -177,23 +195,20 @@ static size_t encode_since(const struct hr_cap_keeper *keeper, uint8_t *out)
     struct hr_le_writer writer = hr_le_writer_of(out, HR_RECORD_PAYLOAD_BYTES_MAX);
     hr_le_write_i64(&writer, hr_cap_uptime_ns(keeper));
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        const struct hr_cap_mark *mark = &keeper->partitions.marks[p];
-        hr_ns since = mark->stored_lost_at_ns != 0 ? INT64_MAX : mark->logged_since;
-        hr_le_write_i64(&writer, hr_cap_offset_of(since, keeper->now.steady));
+        hr_le_write_i64(&writer, hr_cap_offset_of(mark_to_store(keeper, p).logged_since, keeper->now.steady));
     }
     return writer.used;
 }
 
-static bool put_lost_epochs(struct hr_cap_keeper *keeper, struct hr_store_batch *batch)
+static bool put_awaited(struct hr_cap_keeper *keeper, struct hr_store_batch *batch)
 {
     const struct hr_store_key key = key_of_part(KEY_LOST, 0);
     struct hr_le_writer writer = hr_le_writer_of(keeper->store.bytes, HR_RECORD_PAYLOAD_BYTES_MAX);
     uint32_t any = 0;
-    for (const struct hr_cap_mark *mark = keeper->partitions.marks; mark < keeper->partitions.marks + HR_PARTITIONS;
-         mark++) {
-        bool is_awaited = mark->trust != HR_CAP_TRUST_NONE && mark->lost_at_ns != 0 && mark->stored_lost_at_ns == 0;
-        hr_le_write_u32(&writer, is_awaited ? mark->lost_epoch : 0);
-        any |= is_awaited ? mark->lost_epoch : 0;
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        const struct hr_cap_mark mark = mark_to_store(keeper, p);
+        hr_predecessors_write(&writer, mark.awaited);
+        any |= mark.awaited.names[0];
     }
     return any != 0 ? put(batch, &key, keeper->store.bytes, writer.used) : hr_batch_delete(batch, &key) == HR_OK;
 }
@@ -226,13 +241,13 @@ static void put_marks(struct hr_cap_keeper *keeper, struct hr_store_batch *batch
     struct hr_store_key key = key_of_part(KEY_REGIONS, 0);
     bool is_put = put(batch, &key, store->bytes, encode_regions(keeper, store->bytes));
     key = key_of_part(KEY_SINCE, 0);
-    is_put =
-        is_put && put(batch, &key, store->bytes, encode_since(keeper, store->bytes)) && put_lost_epochs(keeper, batch);
+    is_put = is_put && put(batch, &key, store->bytes, encode_since(keeper, store->bytes)) && put_awaited(keeper, batch);
     for (uint32_t half = 0; half < MARK_HALVES && is_put; half++) {
         key = key_of_part(KEY_MARKS, (uint8_t)half);
         is_put = put(batch, &key, store->bytes, encode_marks(keeper, half, store->bytes));
     }
     is_put = is_put && put_timeline(keeper, batch);
+    hr_assert(is_put); /* has_room has left enough */
     store->marks.is_unsaved = !is_put;
     store->marks.is_writing = is_put;
 }
@@ -285,13 +300,13 @@ bool hr_cap_keeper_next_batch(struct hr_cap_keeper *keeper, struct hr_store_batc
         store->adopted.is_unsaved = false;
         store->adopted.is_writing = true;
     }
-    /* Marks precede entries: no record may be deleted while a stored mark says that its partition is complete. */
-    if (store->marks.is_unsaved) {
-        put_marks(keeper, batch);
-    }
     put_promoted(keeper, batch);
     put_queued(keeper, batch);
     put_backlog(keeper, batch);
+    /* In the same batch: no record may be deleted while a stored mark says that its partition is complete. */
+    if (store->marks.is_unsaved || store->may_be_stored) {
+        put_marks(keeper, batch);
+    }
     if (batch->count > 0) {
         put_uptime(keeper, batch);
     }
@@ -317,7 +332,6 @@ static void finish_entry_writes(struct hr_cap_keeper *keeper, bool is_durable)
         if ((mark->is_storing || mark->stored_lost_at_ns != 0) && !keeper->ledger.partitions[p].has_backlog) {
             mark->is_storing = false;
             mark->stored_lost_at_ns = 0;
-            store->marks.is_unsaved = true;
         }
     }
     store->may_be_stored = false;
@@ -478,13 +492,13 @@ static enum hr_err restore_since(struct hr_cap_keeper *keeper, struct hr_le_read
     return HR_OK;
 }
 
-static enum hr_err restore_lost_epochs(struct hr_cap_keeper *keeper, struct hr_le_reader *reader)
+static enum hr_err restore_awaited(struct hr_cap_keeper *keeper, struct hr_le_reader *reader)
 {
-    if (reader->bytes != sizeof(uint32_t) * HR_PARTITIONS) {
+    if (reader->bytes != sizeof(struct hr_predecessors) * HR_PARTITIONS) {
         return HR_E_CORRUPT;
     }
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        keeper->partitions.marks[p].lost_epoch = hr_le_read_u32(reader);
+        keeper->partitions.marks[p].awaited = hr_predecessors_read(reader);
     }
     return HR_OK;
 }
@@ -529,7 +543,7 @@ enum hr_err hr_cap_keeper_restore(struct hr_cap_keeper *keeper, const struct hr_
     case KEY_SINCE:
         return restore_since(keeper, &reader);
     case KEY_LOST:
-        return restore_lost_epochs(keeper, &reader);
+        return restore_awaited(keeper, &reader);
     case KEY_TIMELINE:
         keeper->partitions.timeline = hr_le_read_u32(&reader);
         return hr_le_is_at_end(&reader) ? HR_OK : HR_E_CORRUPT;

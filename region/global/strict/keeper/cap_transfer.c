@@ -4,7 +4,7 @@
  *    floors   TAG_FLOORS 1, logged_since 8 and buckets_since 8 as offsets; buckets follow as floors. From protocol
  * level 3, after a change of weights, then hr_cap_reweighed: epoch 4, its time as an offset 8, self 1, the weights
  *    entries  see cap_snapshots.h; later also each entry that is saved
- *    end      TAG_END 1: the copy is complete. Then lost_epoch 4, which older nodes neither send nor read
+ *    end      TAG_END 1: the copy is complete. Then the awaited names 4 and 4, which older nodes neither send nor read
  *
  * A node without a keeper sends only HR_CAP_LONE_TAG 1: its counters have all usage (cap_lone.c).
  *
@@ -22,7 +22,8 @@
 #define TAG_END 'E'
 
 #define BEGIN_ORIGIN_PENDING 1U
-#define BEGIN_BUCKETS 2U /* all buckets follow, not only the logged ones */
+#define BEGIN_BUCKETS 2U  /* all buckets follow, not only the logged ones */
+#define BEGIN_OUTDATED 4U /* it lacks what the receiver has spent, if that has held the partition already */
 
 /* --- entries --- */
 
@@ -178,7 +179,8 @@ static size_t write_begin(const struct hr_cap_keeper *keeper, uint32_t partition
     struct hr_le_writer writer = hr_le_writer_of(out, HR_CAP_MESSAGE_BYTES_MAX);
     hr_le_write_u8(&writer, TAG_BEGIN);
     hr_le_write_u8(&writer,
-                   (uint8_t)((mark->is_origin_pending ? BEGIN_ORIGIN_PENDING : 0) | (has_buckets ? BEGIN_BUCKETS : 0)));
+                   (uint8_t)((mark->is_origin_pending ? BEGIN_ORIGIN_PENDING : 0) | (has_buckets ? BEGIN_BUCKETS : 0) |
+                             (hr_cap_partition_may_be_outdated(keeper, partition) ? BEGIN_OUTDATED : 0)));
     hr_le_write_u64(&writer, mark->log);
     hr_le_write_i64(&writer, mark->lost_at_ns == 0 ? -1 : hr_max(0, keeper->now.wall.ns - mark->lost_at_ns));
     hr_le_write_i64(&writer, since == HR_CAP_LONG_AGO ? -1 : hr_max(0, keeper->now.steady - since));
@@ -252,7 +254,9 @@ static size_t write_step(struct hr_cap_keeper *keeper, uint32_t partition, struc
         return write_begin(keeper, partition, out);
     }
     const struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
-    if (mark->trust == HR_CAP_TRUST_NONE || mark->trust == HR_CAP_TRUST_FORMER) {
+    if (mark->trust == HR_CAP_TRUST_NONE || mark->trust == HR_CAP_TRUST_FORMER ||
+        (hr_cap_partition_may_be_outdated(keeper, partition) &&
+         hr_region_level(keeper->config.members) < HR_LEVEL_CAP_RETURN)) {
         at->step = STEP_DONE; /* without TAG_END the receiver trusts nothing */
         return 0;
     }
@@ -266,7 +270,7 @@ static size_t write_step(struct hr_cap_keeper *keeper, uint32_t partition, struc
     at->step = STEP_DONE;
     struct hr_le_writer writer = hr_le_writer_of(out, HR_CAP_MESSAGE_BYTES_MAX);
     hr_le_write_u8(&writer, TAG_END);
-    hr_le_write_u32(&writer, mark->lost_epoch);
+    hr_predecessors_write(&writer, mark->awaited);
     return writer.used;
 }
 
@@ -306,11 +310,13 @@ static void take_begin(struct hr_cap_keeper *keeper, uint32_t partition, struct 
     uint64_t log = hr_le_read_u64(reader);
     int64_t ago_ns = hr_le_read_i64(reader), buckets_ago_ns = hr_le_read_i64(reader);
     bool is_origin_pending = (flags & BEGIN_ORIGIN_PENDING) != 0, has_buckets = (flags & BEGIN_BUCKETS) != 0;
+    bool is_outdated = (flags & BEGIN_OUTDATED) != 0 && hr_cap_partition_has_held(keeper, partition);
     hr_ns since = buckets_ago_ns < 0 ? HR_CAP_LONG_AGO : hr_cap_instant_of(-buckets_ago_ns, keeper->now.steady);
     hr_cap_ledger_end_partition(&keeper->ledger, partition);
     keeper->store.marks.is_unsaved |= mark->trust == HR_CAP_TRUST_OWN;
     *mark = (struct hr_cap_mark){
-        .is_coming = hr_le_is_at_end(reader) && log != 0,
+        .is_coming = hr_le_is_at_end(reader) && log != 0 && !is_outdated,
+        .epoch = mark->epoch,
         .is_origin_pending = is_origin_pending,
         .is_founded = is_origin_pending && has_buckets, /* as on the sending node */
         .log = log,
@@ -384,7 +390,7 @@ static bool take(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_spa
     case TAG_END:
         mark->trust = mark->is_coming ? HR_CAP_TRUST_COPY : HR_CAP_TRUST_NONE;
         mark->is_coming = false;
-        mark->lost_epoch = hr_le_read_u32(&reader); /* 0 if it is missing */
+        mark->awaited = hr_predecessors_read(&reader); /* 0 if it is missing */
         return true;
     default: {
         enum hr_err err = hr_cap_entry_apply(keeper, partition, message, age, false, &entry);
@@ -402,7 +408,7 @@ static bool is_repeat(const struct hr_cap_keeper *keeper, uint32_t partition, st
     struct hr_le_reader reader = hr_le_reader_of(message);
     const uint8_t tag = hr_le_read_u8(&reader);
     (void)hr_le_read_u8(&reader);
-    return mark->trust == HR_CAP_TRUST_OWN && mark->epoch == hr_ownership_epoch(ownership, partition) &&
+    return mark->trust == HR_CAP_TRUST_OWN &&
            hr_ownership_owner(ownership, partition) == keeper->config.members->self && tag != HR_CAP_LONE_TAG &&
            (tag != TAG_BEGIN || hr_le_read_u64(&reader) == mark->log);
 }

@@ -57,16 +57,17 @@ uint32_t hr_ownership_source(const struct hr_ownership *ownership, uint32_t part
     return hr_ownership_standby(ownership, partition);
 }
 
-uint32_t hr_ownership_failed_epoch(const struct hr_ownership *ownership, uint32_t partition)
+const struct hr_lineage *hr_ownership_lineage(const struct hr_ownership *ownership, uint32_t partition)
+{
+    static struct hr_lineage lineage;
+    lineage.own_since = hr_ownership_epoch(ownership, partition);
+    return &lineage;
+}
+
+bool hr_ownership_is_merging(const struct hr_ownership *ownership, uint32_t partition)
 {
     (void)ownership;
     (void)partition;
-    return 0;
-}
-
-bool hr_ownership_is_merging(const struct hr_ownership *ownership, uint32_t partition, uint32_t *ret_epoch)
-{
-    *ret_epoch = hr_ownership_epoch(ownership, partition);
     return false;
 }
 
