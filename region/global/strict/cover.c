@@ -149,13 +149,15 @@ static struct hr_cover_window *find_or_open(struct hr_cover *cover, int64_t labe
     return window;
 }
 
-/* Asks the log to cover the usage and one or two chunks, up to what the region owns. */
+/* Asks the log to cover the usage and one or two chunks, up to what the region owns. A region that only lends
+ * preallocates nothing, since a crash would take that out of its reserve. */
 static void charge_reserved(const struct hr_cover *cover, struct hr_cover_window *window)
 {
     int64_t chunk = hr_max(1, hr_max(cover->rule->total / CHUNKS, cover->demand / DEMAND_CHUNKS));
     uint64_t asked = cover->escrow->asked, most = (uint64_t)cover->rule->total / ASKED_PART;
     chunk = hr_max(chunk, hr_max((int64_t)cover->escrow->waiting, (int64_t)(hr_min(asked, most))));
-    if (window->charged_wanted >= window->used + chunk) {
+    bool is_unused = window->used == 0 && cover->demand == 0 && asked == 0 && cover->escrow->waiting == 0;
+    if (is_unused || window->charged_wanted >= window->used + chunk) {
         return;
     }
     int64_t wanted = hr_min(window->used + 2 * chunk, owned(cover, window));
@@ -525,6 +527,7 @@ static void take_snapshot(const struct hr_cover *cover, const struct hr_cover_wi
     for (uint32_t k = 0; k < cover->rule->count; k++) {
         const struct hr_cover_row *row = &window->rows[k];
         int64_t spent = cover->rule->has_windows ? hr_max(0, hr_min(row->usage.spent, cover->base_shares[k])) : 0;
+        ret_snapshot->is_sending |= hr_cover_is_member(cover, k) && row->out != row->received;
         ret_snapshot->rows[k] =
             (struct hr_cover_snapshot_row){row->boot, row->out, row->out_base, row->in_base, row->in, spent};
     }

@@ -188,6 +188,7 @@ struct hr_cover_snapshot {
     int64_t lost, charged;
     int64_t spent_elsewhere, kept_elsewhere; /* estimates, as in hr_elsewhere */
     bool is_unsaved;                         /* the log may not have it yet */
+    bool is_sending;                         /* a region has not confirmed all units that were sent to it */
     uint32_t count;
     struct hr_cover_snapshot_row {
         uint64_t boot;

@@ -228,6 +228,7 @@ struct hr_cap_entry *hr_cap_ledger_put_window(struct hr_cap_ledger *ledger, stru
     }
     drop_rows(ledger, entry);
     entry->is_writing = false;
+    entry->is_sending = snapshot->is_sending;
     entry->window.label = snapshot->label;
     entry->window.charged = entry->window.used = snapshot->charged;
     if (needs_rows) {
@@ -242,6 +243,7 @@ void hr_cap_ledger_read_window(const struct hr_cap_ledger *ledger, const struct 
     hr_assert(entry->slot != HR_CAP_SLOT_BUCKET);
     *ret_snapshot = (struct hr_cover_snapshot){.label = entry->window.label,
                                                .charged = entry->window.charged,
+                                               .is_sending = entry->is_sending,
                                                .is_unsaved = entry->is_unsaved || entry->is_writing};
     if (entry->window.rows != 0) {
         const struct rows *rows = rows_at(ledger, entry->window.rows);

@@ -43,6 +43,7 @@ struct hr_cap_entry {
     unsigned slot : 2;
     bool is_local : 1;   /* its limit has no log: never stored, never copied to a standby */
     bool is_checked : 1; /* promoted for the epoch being adopted (cap_sweep.c) */
+    bool is_sending : 1; /* see hr_cover_snapshot */
     bool is_unsaved : 1, is_queued : 1, is_writing : 1;
     bool is_stored : 1, has_stored_receipts : 1; /* which of its records the store may have */
     bool is_over : 1;                            /* ended; kept only until its records are deleted */

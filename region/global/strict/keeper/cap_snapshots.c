@@ -133,6 +133,9 @@ size_t hr_cap_receipts_encode(const struct hr_caps_write *write, uint8_t out[HR_
         hr_le_write_u64(&writer, snapshot->rows[k].boot);
         hr_le_write_i64(&writer, snapshot->rows[k].in);
     }
+    if (snapshot->is_sending) {
+        hr_le_write_u8(&writer, 1);
+    }
     return writer.used;
 }
 
@@ -156,6 +159,8 @@ enum hr_err hr_cap_receipts_decode(struct hr_span bytes, struct hr_caps_write *r
         snapshot->rows[k].in = hr_le_read_i64(&reader);
         is_valid = is_units(snapshot->rows[k].in);
     }
+    snapshot->is_sending = !hr_le_is_at_end(&reader);
+    is_valid = is_valid && (!snapshot->is_sending || hr_le_read_u8(&reader) == 1);
     return is_valid && hr_le_is_at_end(&reader) ? HR_OK : HR_E_CORRUPT;
 }
 

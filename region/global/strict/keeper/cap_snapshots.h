@@ -33,7 +33,7 @@ void hr_cap_snapshot_renumber(struct hr_cover_snapshot *snapshot, const struct h
 
 /* Receipts follow the snapshot of a window whose units have moved: HR_CAP_RECEIPTS_TAG 1, id 16, limit 4, label 8, boot
  * 8, spent elsewhere 8, kept elsewhere 8, count 1; then for each region boot 8, in 8. After named rows the count is 0.
- * Errors as above. */
+ * From protocol level 4 a byte of 1 follows if is_sending. Errors as above. */
 #define HR_CAP_RECEIPTS_TAG 'J'
 size_t hr_cap_receipts_encode(const struct hr_caps_write *write, uint8_t out[HR_CAP_SNAPSHOT_BYTES_MAX]);
 HR_MUST enum hr_err hr_cap_receipts_decode(struct hr_span bytes, struct hr_caps_write *ret_write);

@@ -1,4 +1,5 @@
-/* The sweep over the ledger: ends expired entries, and promotes counts that a new epoch overdraws. */
+/* The sweep over the ledger: ends expired entries, and promotes counts that a new epoch overdraws or that have
+ * units in transit. */
 #include <string.h>
 
 #include "base/defect.h"
@@ -110,6 +111,14 @@ static void return_guard(struct hr_cap_keeper *keeper, const struct hr_cap_entry
     }
 }
 
+/* A reload, a handover or a restart has interrupted a loan. Counters that have to borrow get the room first. */
+static void resume_loan(struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry)
+{
+    if (hr_caps_hot_count(keeper->caps) < keeper->config.hot_max / 2) {
+        (void)hr_caps_promote_overdrawn(keeper->caps, entry->id, entry->limit, keeper->now.steady);
+    }
+}
+
 /* Returns the number of entries. */
 static uint32_t sweep_partition(struct hr_cap_keeper *keeper, uint32_t partition, struct swept_limit *limit)
 {
@@ -130,6 +139,8 @@ static uint32_t sweep_partition(struct hr_cap_keeper *keeper, uint32_t partition
             keeper->sweep.unchecked = HR_PARTITIONS;
         } else if (is_owner && limit->is_guard && limit->rules.cover.weights[keeper->config.regions.self] == 0) {
             return_guard(keeper, entry);
+        } else if (is_owner && entry->is_sending && limit->is_in_force && entry->window.label == limit->label) {
+            resume_loan(keeper, entry);
         }
     }
     if (checks && !hr_defect(GUARD_UNCHECKED)) {

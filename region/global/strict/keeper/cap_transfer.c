@@ -76,6 +76,7 @@ size_t hr_cap_entry_encode_receipts(const struct hr_cap_keeper *keeper, const st
     }
     write_of(keeper, entry, &write);
     write.snapshot.count = tags_for(keeper, entry) != NULL ? 0 : write.snapshot.count;
+    write.snapshot.is_sending &= hr_region_level(keeper->config.members) >= HR_LEVEL_CAP_RETURN;
     return hr_cap_receipts_encode(&write, out);
 }
 
@@ -110,6 +111,7 @@ static void add_receipts(struct hr_cap_keeper *keeper, const struct hr_cap_entry
     }
     snapshot->count = keeper->config.regions.count;
     snapshot->spent_elsewhere = receipts->spent_elsewhere;
+    snapshot->is_sending = receipts->is_sending;
     snapshot->kept_elsewhere = receipts->kept_elsewhere;
     (void)hr_cap_ledger_put_window(&keeper->ledger, write.id, write.limit,
                                    snapshot); /* without room, the senders report them again */

@@ -147,6 +147,38 @@ static void loans_in_transit_arrive_after_a_reboot(void **state)
     spend_the_rest();
 }
 
+/* The borrower restarts too, and so does not ask again. */
+static void an_interrupted_loan_arrives_unasked(void **state)
+{
+    (void)state;
+    const struct setting setting = daily(4000);
+    struct world *world = open_with(2, &setting);
+    trial = (struct trial){.world = world};
+    world->cluster.on_answer = note_load;
+    for (uint32_t customer = 0; customer < CUSTOMERS; customer++) {
+        request(0, customer, 2100);
+        idle(world, 15);
+    }
+    cut(world, 0, true);
+    idle(world, 500);
+    for (uint32_t i = 0; i < NODES; i++) {
+        hr_core_drain(world->cluster.cores[i], cluster_now(&world->cluster, i));
+    }
+    idle(world, SAVE_MS);
+    for (uint32_t i = 0; i < NODES; i++) {
+        cluster_crash(&world->cluster, i);
+        cluster_boot(&world->cluster, i);
+    }
+    cut(world, 0, false);
+    idle(world, 10000);
+    world->cluster.on_answer = note_answer;
+    for (uint32_t customer = 0; customer < CUSTOMERS; customer++) {
+        const uint64_t borrower = left_in(0, customer);
+        assert_int_equal(borrower + left_in(1, customer), 4000);
+    }
+    close_world(world);
+}
+
 static void a_stopping_node_preallocates_nothing(void **state)
 {
     (void)state;
@@ -238,6 +270,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(loans_in_transit_arrive_after_a_reboot),
+        cmocka_unit_test(an_interrupted_loan_arrives_unasked),
         cmocka_unit_test(a_stopping_node_preallocates_nothing),
         cmocka_unit_test(a_reclaimed_share_does_not_get_its_loans_again),
         cmocka_unit_test(busy_regions_do_not_lend_back_and_forth),

@@ -469,6 +469,20 @@ static void a_quota_goes_where_it_is_asked_for_all_but_the_reserve(void **state)
     stop(&pair);
 }
 
+static void a_region_that_only_lends_preallocates_nothing(void **state)
+{
+    struct pair pair = {.limit = quota_limit(true)};
+    struct hr_caps_write write;
+    (void)state;
+    start_both(&pair);
+    (void)use_quota(&pair, 1, 0);
+    (void)use_quota(&pair, 100, 50);
+    assert_true(hr_caps_next_write(pair.regions[1].caps, &write));
+    assert_true(write.snapshot.rows[0].out > 0);
+    assert_int_equal(write.snapshot.charged, 0);
+    stop(&pair);
+}
+
 static void a_quota_that_is_used_up_holds_up_no_change_of_limits(void **state)
 {
     struct pair pair = {.limit = quota_limit(false)};
@@ -602,6 +616,7 @@ int main(void)
         cmocka_unit_test(a_cut_of_the_rate_holds_before_a_raise_elsewhere),
         cmocka_unit_test(borrowed_units_that_are_not_spent_go_back),
         cmocka_unit_test(a_quota_goes_where_it_is_asked_for_all_but_the_reserve),
+        cmocka_unit_test(a_region_that_only_lends_preallocates_nothing),
         cmocka_unit_test(a_quota_that_is_used_up_holds_up_no_change_of_limits),
         cmocka_unit_test(units_come_for_one_request_that_costs_more_than_is_left),
         cmocka_unit_test(a_lender_without_its_assignment_gives_no_units),
