@@ -107,7 +107,7 @@ static struct hr_ledger_entry open_entry(struct hr_ledger *ledger, const struct 
     hr_assert(account->limit == touch->limit);
     return (struct hr_ledger_entry){
         ledger,       query,  touch,   limit,
-        &limit->rule, domain, account, hr_ledger_times(ledger, &limit->rule, query->sent, query->at)};
+        &limit->rule, domain, account, hr_ledger_times(ledger, limit, query->sent, query->at)};
 }
 
 static bool may_lack_limit(const struct hr_ledger_entry *entry)

@@ -65,7 +65,7 @@ static bool has_reserve(const struct hr_ledger_entry *entry)
     hr_ns at = entry->query->at,
           back_at = hr_max(entry->domain->moved_at, ledger->shares_changed_at) + RESERVE_RETURNS_NS;
     if (hr_entry_is_bucket(entry) && account->refilled_at <= back_at) {
-        hr_ns now = hr_ledger_times(ledger, entry->rule, at, at).most_late;
+        hr_ns now = hr_ledger_times(ledger, entry->limit, at, at).most_late;
         hr_spending_owe_at_least(&account->most, entry->rule, now - hr_max(at - back_at, (hr_ns)0),
                                  entry->rule->capacity + 1);
         account->refilled_at = at;
@@ -110,7 +110,7 @@ static uint64_t most_spent(const struct hr_ledger_entry *entry, bool counts_hold
     }
     bool may_be_joined = outage->has_moved && entry->rule->algorithm == HR_SLIDING_LOG &&
                          account->outage_units > HR_SNAPSHOT_ENTRIES_MAX;
-    if (may_be_joined || hr_outage_may_renew(entry->ledger, outage, entry->rule)) {
+    if (may_be_joined || hr_outage_may_renew(entry->ledger, outage, entry->limit)) {
         units = hr_max(units, account->outage_units);
     }
     units += entry->limit->is_loose ? hr_query_in_blocks(entry->query, entry->touch->counter) : 0;

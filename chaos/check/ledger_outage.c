@@ -24,14 +24,16 @@
 
 /* --- clocks --- */
 
-struct hr_ledger_times hr_ledger_times(const struct hr_ledger *ledger, const struct hr_rule *rule, hr_ns from, hr_ns to)
+struct hr_ledger_times hr_ledger_times(const struct hr_ledger *ledger, const struct hr_ledger_limit *limit, hr_ns from,
+                                       hr_ns to)
 {
+    const struct hr_rule *rule = &limit->rule;
     const struct hr_ledger_clocks *clocks = &ledger->clocks;
     hr_ns drifted = ledger->drifted_ns + ((to - ledger->clocks_at) * clocks->drift_ppm + HR_PPM - 1) / HR_PPM;
     hr_ns in_call = drifted > 0 ? (to - from) / 1000 + 1 : 0;
     from += ledger->config.epoch;
     to += ledger->config.epoch;
-    if (rule->algorithm == HR_QUOTA) {
+    if (rule->algorithm == HR_QUOTA || (limit->is_strict && rule->algorithm == HR_FIXED_WINDOW)) {
         hr_ns error = clocks->wall_error + drifted + (clocks->step_min != clocks->step_max ? REGION_TIME_NS : 0);
         from += (clocks->has_stepped_majority ? clocks->step_min : 0) - error;
         to += (clocks->has_stepped_majority ? clocks->step_max : 0) + error;
@@ -75,8 +77,10 @@ void hr_ledger_set_clocks(struct hr_ledger *ledger, const struct hr_ledger_clock
 
 /* True if a rate's units can drain sooner or later than they should. A backup ages by the wall clock. A window
  * shifts only if it moves when one node is past its end and another is not. */
-static bool may_shift(const struct hr_ledger *ledger, const struct hr_outage *outage, const struct hr_rule *rule)
+static bool may_shift(const struct hr_ledger *ledger, const struct hr_outage *outage,
+                      const struct hr_ledger_limit *limit)
 {
+    const struct hr_rule *rule = &limit->rule;
     const struct hr_ledger_clocks *clocks = &ledger->clocks;
     bool have_other_clocks = clocks->steady_error > 0 || hr_ledger_wall_error(ledger) > 0;
     if (outage->was_restored && rule->algorithm != HR_QUOTA &&
@@ -87,7 +91,7 @@ static bool may_shift(const struct hr_ledger *ledger, const struct hr_outage *ou
         return false;
     }
     hr_ns from = outage->trouble == HR_LEDGER_DELAYS ? outage->began_at : outage->moved_from;
-    const struct hr_ledger_times times = hr_ledger_times(ledger, rule, from - COPIED_NS, outage->moved_until);
+    const struct hr_ledger_times times = hr_ledger_times(ledger, limit, from - COPIED_NS, outage->moved_until);
     return hr_spending_end(rule, times.most_early) != hr_spending_end(rule, times.most_late);
 }
 
@@ -99,22 +103,25 @@ static bool is_forgotten(const struct hr_outage *outage, const struct hr_ledger_
 bool hr_outage_may_lose(const struct hr_ledger *ledger, const struct hr_outage *outage,
                         const struct hr_ledger_limit *limit)
 {
-    return outage->has_failed_over || is_forgotten(outage, limit) || may_shift(ledger, outage, &limit->rule);
+    return outage->has_failed_over || is_forgotten(outage, limit) || may_shift(ledger, outage, limit);
 }
 
-bool hr_outage_may_renew(const struct hr_ledger *ledger, const struct hr_outage *outage, const struct hr_rule *rule)
+bool hr_outage_may_renew(const struct hr_ledger *ledger, const struct hr_outage *outage,
+                         const struct hr_ledger_limit *limit)
 {
+    const struct hr_rule *rule = &limit->rule;
     bool is_merged_as_new = rule->algorithm == HR_SLIDING_LOG || rule->algorithm == HR_SLIDING_WINDOW;
     return rule->algorithm != HR_QUOTA &&
            ((outage->has_moved && outage->trouble == HR_LEDGER_DELAYS) ||
-            (outage->has_failed_over && is_merged_as_new) || may_shift(ledger, outage, rule));
+            (outage->has_failed_over && is_merged_as_new) || may_shift(ledger, outage, limit));
 }
 
 void hr_ledger_raise(struct hr_ledger *ledger, struct hr_account *account, hr_ns at, uint64_t units,
                      struct hr_id128 lease)
 {
     const struct hr_rule *rule = &ledger->limits[account->limit].rule;
-    if (!hr_spending_add(&account->most, rule, hr_ledger_times(ledger, rule, at, at).most_late, units, lease)) {
+    if (!hr_spending_add(&account->most, rule,
+                         hr_ledger_times(ledger, &ledger->limits[account->limit], at, at).most_late, units, lease)) {
         ledger->err = HR_E_MEMORY;
     }
     account->outage_units += units;
@@ -197,7 +204,8 @@ static void delay_most(struct hr_ledger *ledger, struct hr_ledger_domain *domain
 {
     for (struct hr_account *account = domain->first; account != NULL; account = account->next) {
         const struct hr_rule *rule = &ledger->limits[account->limit].rule;
-        hr_ns since = hr_ledger_times(ledger, rule, at, at).most_early - HR_LEDGER_TRANSIT_NS;
+        hr_ns since =
+            hr_ledger_times(ledger, &ledger->limits[account->limit], at, at).most_early - HR_LEDGER_TRANSIT_NS;
         hr_spending_delay(&account->most, rule, since, HR_LEDGER_TRANSIT_NS);
     }
     domain->moving_since = 0;
@@ -231,7 +239,7 @@ static void begin_outage(struct hr_ledger *ledger, struct hr_ledger_domain *doma
     domain->outage.began_at = at;
     for (struct hr_account *account = domain->first; account != NULL; account = account->next) {
         const struct hr_rule *rule = &ledger->limits[account->limit].rule;
-        hr_ns since = hr_ledger_times(ledger, rule, at - MOVE_NS, at).most_early;
+        hr_ns since = hr_ledger_times(ledger, &ledger->limits[account->limit], at - MOVE_NS, at).most_early;
         hr_spending_trim(&account->most, rule, since - HR_LEDGER_SETTLES_NS);
         account->outage_units = hr_algorithm_is_bucket(rule->algorithm) ? hr_spending_spent(&account->most, rule, since)
                                                                         : account->most.units;
@@ -250,7 +258,9 @@ static void undo_unsafe_changes(struct hr_ledger *ledger, struct hr_ledger_domai
         if (rule->algorithm == HR_CONCURRENCY) {
             (void)hr_spending_release(&account->least, change->lease);
         } else {
-            hr_spending_take(&account->least, rule, hr_ledger_times(ledger, rule, at, at).least_late, change->units);
+            hr_spending_take(&account->least, rule,
+                             hr_ledger_times(ledger, &ledger->limits[account->limit], at, at).least_late,
+                             change->units);
         }
     }
     domain->unsafe_count = 0;
@@ -269,11 +279,10 @@ static void settle_least(struct hr_ledger *ledger, const struct hr_outage *outag
     bool is_returned = !outage->was_wiped && (outage->was_restored ? outage->trouble == HR_LEDGER_STOPS
                                                                    : outage->trouble != HR_LEDGER_DELAYS &&
                                                                          limit->rule.algorithm != HR_CONCURRENCY);
-    if (is_forgotten(outage, limit) || (outage->was_uncopied && !is_returned) ||
-        may_shift(ledger, outage, &limit->rule)) {
+    if (is_forgotten(outage, limit) || (outage->was_uncopied && !is_returned) || may_shift(ledger, outage, limit)) {
         hr_spending_clear(&account->least);
     } else if (outage->was_uncopied && is_fractional(&limit->rule)) {
-        hr_spending_take(&account->least, &limit->rule, hr_ledger_times(ledger, &limit->rule, at, at).least_late, 1);
+        hr_spending_take(&account->least, &limit->rule, hr_ledger_times(ledger, limit, at, at).least_late, 1);
     }
 }
 
@@ -282,7 +291,7 @@ static void settle_least(struct hr_ledger *ledger, const struct hr_outage *outag
 static void settle_most(struct hr_ledger *ledger, const struct hr_outage *outage, struct hr_account *account, hr_ns at)
 {
     const struct hr_rule *rule = &ledger->limits[account->limit].rule;
-    bool is_renewed = hr_outage_may_renew(ledger, outage, rule);
+    bool is_renewed = hr_outage_may_renew(ledger, outage, &ledger->limits[account->limit]);
     uint64_t duplicates = outage->has_moved || outage->may_have_overflowed ? account->duplicates : 0;
     uint64_t units = account->unsettled + duplicates + (is_renewed ? account->outage_units : 0);
     if (hr_algorithm_is_bucket(rule->algorithm)) {

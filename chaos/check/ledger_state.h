@@ -188,7 +188,7 @@ bool hr_ledger_may_deny(const struct hr_ledger_entry *entry);
 uint64_t hr_ledger_held(const struct hr_ledger_entry *entry);
 
 /* ledger_outage.c. The times of a call that lasted between those true times. */
-struct hr_ledger_times hr_ledger_times(const struct hr_ledger *ledger, const struct hr_rule *rule, hr_ns from,
+struct hr_ledger_times hr_ledger_times(const struct hr_ledger *ledger, const struct hr_ledger_limit *limit, hr_ns from,
                                        hr_ns to);
 
 /* Adds to `most`, as late as now can be. */
@@ -198,7 +198,8 @@ void hr_ledger_raise(struct hr_ledger *ledger, struct hr_account *account, hr_ns
 /* True if `least` is no bound until the outage ends; if `most` does not drain until then. */
 bool hr_outage_may_lose(const struct hr_ledger *ledger, const struct hr_outage *outage,
                         const struct hr_ledger_limit *limit);
-bool hr_outage_may_renew(const struct hr_ledger *ledger, const struct hr_outage *outage, const struct hr_rule *rule);
+bool hr_outage_may_renew(const struct hr_ledger *ledger, const struct hr_outage *outage,
+                         const struct hr_ledger_limit *limit);
 
 void hr_ledger_note_unsafe(struct hr_ledger *ledger, struct hr_ledger_domain *domain,
                            const struct hr_unsafe_change *change);
