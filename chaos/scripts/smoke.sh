@@ -382,6 +382,15 @@ printf '%s\n' "4887 324 crash us" "8951 197 slow us 62661" "12515 4439 stop eu-1
     "24573 265 stop eu" >"$folder/schedule"
 sim --seed 199039685719989 --regions 2 --nodes 2 --lasts 45s --keys 1000 --flush 1000ms --workers 2 --route 50 \
     --clocks right --caps --schedule "$folder/schedule"
+# A node restarts during a move to one that has crashed, and keeps its strict shares.
+printf '%s\n' "15054 18789 pause us-2" "31839 11575 crash us-1" "33621 2619 stop us-2" >"$folder/schedule"
+sim --seed 199039685719989 --regions 2 --nodes 2 --keys 1000 --flush 1000ms --workers 2 --route 50 --clocks right \
+    --caps --schedule "$folder/schedule"
+# A region that has only lent of a quota loses none of its reserve in a crash.
+printf '%s\n' "44656 55752 cut us-3 us-2" "45733 18726 crash us-1" "48500 86500 crash us-3" "78400 403 crash us-2" \
+    "86370 2539 crash eu-3" >"$folder/schedule"
+sim --seed 27 --regions 2 --nodes 3 --lasts 150s --rps 30 --keys 100 --flush 10ms --workers 1 --route 100 \
+    --clocks right --quotas --schedule "$folder/schedule"
 
 # Each kind of incident, on its own.
 for kind in dead-flow dead-flow-rpc congest disk-hang reboot power-loss lose-majority wipe-majority limits-missing \

@@ -1,11 +1,12 @@
-/* A strict quota through the loss of a region's majority (docs/internals/adr/0057). */
+/* A strict quota through the loss of a region's majority (docs/internals/adr/0057), also during a move (0061). */
 #include "tests/unit/node/core/cap_cluster.h"
 
 #define US 5 /* the other region's only node; those before it are of eu */
 #define CUSTOMERS 30
 #define CAP 100
 #define COST 10
-#define APART 2 /* a part of the network that reaches no other */
+#define LEFT_AFTER_CRASH (CUSTOMERS * (CAP / 2 - 2 * COST)) /* preallocated units may cost each a request */
+#define APART 2                                             /* a part of the network that reaches no other */
 
 static uint64_t spent[CUSTOMERS];
 
@@ -263,9 +264,98 @@ static void the_next_period_is_whole_and_outlasts_a_restart_and_a_failover(void 
     close_world(world);
 }
 
+/* Of two nodes, the one that is a majority alone. */
+static uint32_t decider_of(const struct world *world)
+{
+    const struct hr_members *members[] = {hr_core_members(world->cluster.cores[0]),
+                                          hr_core_members(world->cluster.cores[1])};
+    return members[1]->all[members[1]->self].id < members[0]->all[members[0]->self].id;
+}
+
+static void of_two_nodes_one_spends_alone_and_loses_its_store(void **state)
+{
+    (void)state;
+    for (int is_down = 0; is_down < 2; is_down++) {
+        struct world *world = open_region_of(2);
+        const uint32_t decider = decider_of(world), other = 1 - decider;
+        if (is_down) {
+            end_boot(world, other, true);
+        }
+        spend_apart_and_vanish(world, decider, decider + 1);
+        boot(world, is_down ? 0 : decider, is_down ? 2 : decider + 1);
+        end_with_all_forfeited(world);
+    }
+}
+
+static void of_two_nodes_the_other_loses_its_store_and_no_share(void **state)
+{
+    (void)state;
+    struct world *world = open_region_of(2);
+    const uint32_t other = 1 - decider_of(world);
+    end_boot(world, other, false);
+    boot(world, other, other + 1);
+    idle(world, 10000);
+    assert_true(press(world, 5) >= LEFT_AFTER_CRASH);
+    assert_int_equal(forfeited(world), 0);
+    close_world(world);
+}
+
+/* A node leaves, and all crash when it has handed over so many partitions. One returns after its eviction. */
+static uint32_t forfeited_in_move(uint32_t nodes, uint32_t source, uint32_t given, uint32_t late)
+{
+    struct world *world = open_region_of(nodes);
+    struct cluster *cluster = &world->cluster;
+    const struct hr_partition_map *map = hr_ownership_map(hr_core_ownership(cluster->cores[source]));
+    const uint32_t held = held_by(world, source);
+    for (int ms = 0; !hr_partition_map_has_source(map) || held - held_by(world, source) < given; ms++) {
+        assert_true(ms < 5000);
+        (void)hr_core_leave(cluster->cores[source], cluster_now(cluster, source));
+        cluster_step(cluster);
+    }
+    for (uint32_t i = 0; i < nodes; i++) {
+        end_boot(world, i, true);
+    }
+    boot(world, 0, late);
+    boot(world, late + 1, nodes);
+    idle(world, 8000);
+    boot(world, late, late + 1);
+    idle(world, 8000);
+    const uint64_t admitted = press(world, 5);
+    const uint32_t count = forfeited(world);
+    assert_true(count > 0 || admitted >= LEFT_AFTER_CRASH);
+    close_world(world);
+    return count;
+}
+
+static void a_move_that_has_not_begun_forfeits_nothing(void **state)
+{
+    (void)state;
+    assert_int_equal(forfeited_in_move(2, 0, 0, 1), 0);
+    assert_int_equal(forfeited_in_move(3, 0, 0, 0), 0);
+    assert_int_equal(forfeited_in_move(3, 0, 0, 1), 0);
+}
+
+static void a_source_that_returns_late_has_what_did_not_arrive(void **state)
+{
+    (void)state;
+    assert_int_equal(forfeited_in_move(2, 1, 600, 1), 0);
+    assert_int_equal(forfeited_in_move(3, 0, 600, 0), 0);
+}
+
+static void a_hand_over_that_was_not_stored_is_repeated(void **state)
+{
+    (void)state;
+    assert_int_equal(forfeited_in_move(2, 1, 600, 0), 0); /* the source is no majority, and waits */
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_move_that_has_not_begun_forfeits_nothing),
+        cmocka_unit_test(a_source_that_returns_late_has_what_did_not_arrive),
+        cmocka_unit_test(a_hand_over_that_was_not_stored_is_repeated),
+        cmocka_unit_test(of_two_nodes_one_spends_alone_and_loses_its_store),
+        cmocka_unit_test(of_two_nodes_the_other_loses_its_store_and_no_share),
         cmocka_unit_test(every_survivor_forfeits),
         cmocka_unit_test(a_forfeit_outlasts_a_crash_after_any_write),
         cmocka_unit_test(an_outdated_owner_that_returns_ends_no_forfeit),
