@@ -211,6 +211,13 @@ static void delay_most(struct hr_ledger *ledger, struct hr_ledger_domain *domain
     domain->moving_since = 0;
 }
 
+/* A strict quota or window that is in use may have preallocated two requests (docs/internals/caps.md). */
+static uint64_t strict_preallocated(const struct hr_ledger_limit *limit, const struct hr_account *account)
+{
+    bool preallocates = limit->is_strict && hr_algorithm_resets_each_period(limit->rule.algorithm);
+    return preallocates && account->most.units > 0 ? 2 * account->cost_max : 0;
+}
+
 static void note_failover(struct hr_ledger *ledger, struct hr_ledger_domain *domain)
 {
     for (uint32_t i = 0; !domain->outage.has_failed_over && i < domain->unsafe_count; i++) {
@@ -223,7 +230,7 @@ static void note_failover(struct hr_ledger *ledger, struct hr_ledger_domain *dom
         uint64_t units = limit->durability == HR_RESERVED ? limit->rule.capacity / RESERVED_PART + account->cost_max
                          : account->was_hot               ? limit->rule.capacity / HOT_PART + account->cost_max
                                                           : 0;
-        account->unsettled += units;
+        account->unsettled += hr_max(units, strict_preallocated(&ledger->limits[account->limit], account));
         if (account->misplaced > 0) {
             account->unsettled += account->misplaced;
             account->misplaced = 0;
