@@ -142,7 +142,7 @@ static bool must_pause(struct hr_migration *migration, hr_ns until, hr_ns now)
     return must;
 }
 
-/* Hand-overs go before copies. */
+/* Hand-overs go before copies. A new map may resume the peer's stalled merge, so a copy waits for its heartbeat. */
 static bool find_departure(struct hr_migration *migration, const struct hr_peer *peer, hr_ns now)
 {
     struct hr_migration_peer *to = &migration->peers[peer->slot];
@@ -150,7 +150,8 @@ static bool find_departure(struct hr_migration *migration, const struct hr_peer 
         may_give(migration->hand, peer)) {
         to->has_given = !find(migration, peer, true, now) && (peer->is_recovering || !unpin(migration, peer, now));
     }
-    if (!to->out.is_active && !to->has_copied && !must_pause(migration, to->copy_at, now)) {
+    if (!to->out.is_active && !to->has_copied && hr_view_is_shared(migration->hand->view, peer) &&
+        !must_pause(migration, to->copy_at, now)) {
         to->has_copied = !find(migration, peer, false, now);
     }
     return to->out.is_active;
