@@ -386,6 +386,11 @@ sim --seed 199039685719989 --regions 2 --nodes 2 --lasts 45s --keys 1000 --flush
 printf '%s\n' "15054 18789 pause us-2" "31839 11575 crash us-1" "33621 2619 stop us-2" >"$folder/schedule"
 sim --seed 199039685719989 --regions 2 --nodes 2 --keys 1000 --flush 1000ms --workers 2 --route 50 --clocks right \
     --caps --schedule "$folder/schedule"
+# Endless ballots on slow disks must not keep a new owner from storing its strict counters.
+printf '%s\n' "9350 5678 disk-slow us-1 2871" "12924 32380 limits-missing us-1" "14878 35122 disk-slow us 1647" \
+    "15717 5226 crash ap-1" "43788 6212 reboot us 4138" >"$folder/schedule"
+sim --seed 254248983565518 --regions 3 --nodes 2 --rps 30 --keys 100 --flush 1000ms --workers 1 --route 0 \
+    --clocks right --caps --schedule "$folder/schedule"
 # A region that has only lent of a quota loses none of its reserve in a crash.
 printf '%s\n' "44656 55752 cut us-3 us-2" "45733 18726 crash us-1" "48500 86500 crash us-3" "78400 403 crash us-2" \
     "86370 2539 crash eu-3" >"$folder/schedule"

@@ -56,7 +56,7 @@ void hr_core_hurry_flushes(struct hr_core *first, hr_ns now)
     }
 }
 
-/* Votes wait for the ownership's records, so these go before all other batches. */
+/* Votes wait for the ownership's records, so these go before other batches. */
 static const struct hr_store_batch *next_ownership_batch(struct hr_core *core, hr_ns now, uint64_t *ret_ticket)
 {
     struct hr_core_store *store = &core->store;
@@ -148,12 +148,17 @@ static const struct hr_store_batch *next_main_batch(struct hr_core *core, struct
     if (core->store.ticket != 0) {
         return NULL;
     }
-    const struct hr_store_batch *batch =
-        core->first == core ? next_ownership_batch(core, now.steady, ret_ticket) : NULL;
-    if (batch != NULL) {
-        return batch;
+    /* On a slow store ballots never end. They must not keep a partition's strict counters from being stored. */
+    const bool are_caps_first =
+        core->store.was_ownership && core->caps != NULL && hr_cap_keeper_has_unsaved_marks(core->caps);
+    const struct hr_store_batch *batch = are_caps_first ? next_caps_batch(core, now, force, ret_ticket) : NULL;
+    const struct hr_store_batch *votes =
+        batch == NULL && core->first == core ? next_ownership_batch(core, now.steady, ret_ticket) : NULL;
+    core->store.was_ownership = votes != NULL;
+    if (votes != NULL) {
+        return votes;
     }
-    batch = next_own_batch(core, now, force, ret_ticket);
+    batch = batch != NULL ? batch : next_own_batch(core, now, force, ret_ticket);
     core->store.is_stored = false;
     if (batch != NULL) {
         hr_assert(*ret_ticket != 0);

@@ -91,6 +91,9 @@ void hr_cap_keeper_tick(struct hr_cap_keeper *keeper, struct hr_now now);
 bool hr_cap_keeper_next_batch(struct hr_cap_keeper *keeper, struct hr_store_batch *batch, struct hr_now now);
 void hr_cap_keeper_persisted(struct hr_cap_keeper *keeper, bool is_durable, struct hr_now now);
 
+/* True if the store does not know yet which partitions it has complete. */
+bool hr_cap_keeper_has_unsaved_marks(const struct hr_cap_keeper *keeper);
+
 /* At shutdown: releases the reserved units, so that the last batches hold exact counts. */
 void hr_cap_keeper_drain(struct hr_cap_keeper *keeper, struct hr_now now);
 

@@ -313,6 +313,14 @@ bool hr_cap_keeper_next_batch(struct hr_cap_keeper *keeper, struct hr_store_batc
     return batch->count > 0;
 }
 
+bool hr_cap_keeper_has_unsaved_marks(const struct hr_cap_keeper *keeper)
+{
+    hr_cap_lock(keeper);
+    const bool has = keeper->store.marks.is_unsaved || keeper->store.marks.is_writing;
+    hr_cap_unlock(keeper);
+    return has;
+}
+
 static void finish_entry_writes(struct hr_cap_keeper *keeper, bool is_durable)
 {
     struct hr_cap_store *store = &keeper->store;
