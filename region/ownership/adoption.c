@@ -76,12 +76,12 @@ static void adopt_parts(struct hr_ownership *ownership, const struct hr_partitio
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         uint8_t part = hr_holdings_part_under(&ownership->holdings, map, self, p);
         part &= ownership->view.has_lost_store ? HR_PART_DROPPED : UINT8_MAX;
-        struct hr_lineage_change change = {.will_hold = (part & HR_PART_HOLDS) != 0,
-                                           .was_merging = hr_recovery_keeps(recovery, p),
-                                           .pins = ownership->has_shares && ownership->changes.has_store};
+        struct hr_succession_change change = {.will_hold = (part & HR_PART_HOLDS) != 0,
+                                              .was_merging = hr_recovery_keeps(recovery, p),
+                                              .pins = ownership->has_shares && ownership->changes.has_store};
         hr_recovery_review(recovery, map, p, change.will_hold);
         change.will_merge = hr_recovery_keeps(recovery, p);
-        hr_lineage_adopt(&ownership->lineages[p], &ownership->holdings, map, p, change);
+        hr_succession_adopt(&ownership->successions[p], &ownership->holdings, map, p, change);
         hr_holdings_adopt(&ownership->holdings, map, p, part, now);
     }
 }
@@ -209,7 +209,7 @@ static void forget_map(struct hr_ownership *ownership, hr_ns now)
     ownership->view.has_lost_store = ownership->view.is_unconfirmed = false;
     hr_holdings_forget(&ownership->holdings);
     hr_recovery_forget(&ownership->handover.recovery);
-    memset(ownership->lineages, 0, sizeof(ownership->lineages));
+    memset(ownership->successions, 0, sizeof(ownership->successions));
     memset(&ownership->view.map, 0, sizeof(ownership->view.map));
     hr_ownership_locate(ownership);
     hr_handover_review(&ownership->handover);

@@ -55,7 +55,7 @@ static void connect_jobs(struct hr_ownership *all)
     all->clocks.grants = all->voter.grants = all->heartbeats.grants = &all->grants;
     all->leader.voter = all->heartbeats.voter = &all->voter;
     all->leader.recovery = &all->handover.recovery;
-    all->handover.migration.lineages = all->lineages;
+    all->handover.migration.successions = all->successions;
     all->heartbeats.handover = &all->handover;
     all->clocks.discovery = all->heartbeats.discovery = &all->discovery;
     hr_handover_init(&all->handover);
@@ -474,9 +474,9 @@ uint32_t hr_ownership_source(const struct hr_ownership *ownership, uint32_t part
     return member_of(&ownership->view, ownership->view.map.assignments[partition].source);
 }
 
-const struct hr_lineage *hr_ownership_lineage(const struct hr_ownership *ownership, uint32_t partition)
+const struct hr_succession *hr_ownership_succession(const struct hr_ownership *ownership, uint32_t partition)
 {
-    return &ownership->lineages[partition];
+    return &ownership->successions[partition];
 }
 
 bool hr_ownership_is_merging(const struct hr_ownership *ownership, uint32_t partition)

@@ -210,8 +210,8 @@ uint64_t hr_ownership_cluster_id(const struct hr_ownership *ownership);
 /* The same, but the source of a partition that moves keeps the epoch from before the move. */
 uint32_t hr_ownership_held_epoch(const struct hr_ownership *ownership, uint32_t partition);
 
-/* See region/view/lineage.h. */
-const struct hr_lineage *hr_ownership_lineage(const struct hr_ownership *ownership, uint32_t partition);
+/* See region/view/succession.h. */
+const struct hr_succession *hr_ownership_succession(const struct hr_ownership *ownership, uint32_t partition);
 
 /* True if this node has lost the partition, and its holder has yet to merge the counters. */
 bool hr_ownership_is_merging(const struct hr_ownership *ownership, uint32_t partition);

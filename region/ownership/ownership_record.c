@@ -3,8 +3,8 @@
  * Map: version 1, one bit for each partition 512, the partition map. For a partition that this node owns, the bit means
  * that it holds it; for any other, that it has yet to be merged (recovery.h).
  *
- * Lineage, for each half of the partitions, and only with shared strict caps: version 1, cluster id 8, version 8 of the
- * map, then for each partition its predecessors 4 and 4, own_since 4, own_name 4 and is_pinned 1.
+ * Succession, for each half of the partitions, and only with shared strict caps: version 1, cluster id 8, version 8 of
+ * the map, then for each partition its predecessors 4 and 4, own_since 4, own_name 4 and is_pinned 1.
  *
  * Vote: version 1, cluster id 8, version 8 of the map being voted on, promised 8, accepted 8, and the accepted map
  * unless accepted is 0. The version is 0 while the map is unconfirmed (view.h). */
@@ -16,16 +16,16 @@
 
 #define RECORD_VERSION 1
 #define HALF (HR_PARTITIONS / 2)
-#define LINEAGE_BYTES (17 + 17 * HALF)
+#define SUCCESSION_BYTES (17 + 17 * HALF)
 
-static_assert(LINEAGE_BYTES <= HR_OWNERSHIP_RECORD_BYTES_MAX, "a half fits into a record");
+static_assert(SUCCESSION_BYTES <= HR_OWNERSHIP_RECORD_BYTES_MAX, "a half fits into a record");
 
 /* The pause after a failed write. The cause, such as a full disk, may last long. */
 #define WRITE_AGAIN_NS (100 * HR_NS_PER_MS)
 
 static const struct hr_store_key map_key = {.bytes = 8, .at = {HR_RECORD_OWNERSHIP, 'c', 'h', 'a', 'r', 't', 'e', 'r'}};
-static const struct hr_store_key lineage_keys[2] = {{.bytes = 3, .at = {HR_RECORD_OWNERSHIP, 'l', '0'}},
-                                                    {.bytes = 3, .at = {HR_RECORD_OWNERSHIP, 'l', '1'}}};
+static const struct hr_store_key succession_keys[2] = {{.bytes = 3, .at = {HR_RECORD_OWNERSHIP, 's', '0'}},
+                                                       {.bytes = 3, .at = {HR_RECORD_OWNERSHIP, 's', '1'}}};
 static const struct hr_store_key vote_key = {.bytes = 5, .at = {HR_RECORD_OWNERSHIP, 'v', 'o', 't', 'e'}};
 
 static void put(struct hr_store_batch *batch, const struct hr_store_key *key, const uint8_t *payload, size_t bytes)
@@ -50,20 +50,20 @@ static void put_map(struct hr_ownership *ownership, struct hr_store_batch *batch
     put(batch, &map_key, ownership->record, bytes);
 }
 
-static void put_lineages(struct hr_ownership *ownership, uint32_t half, struct hr_store_batch *batch)
+static void put_successions(struct hr_ownership *ownership, uint32_t half, struct hr_store_batch *batch)
 {
     struct hr_le_writer writer = hr_le_writer_of(ownership->record, sizeof(ownership->record));
     hr_le_write_u8(&writer, RECORD_VERSION);
     hr_le_write_u64(&writer, ownership->view.map.cluster_id);
     hr_le_write_u64(&writer, ownership->view.map.version);
     for (uint32_t p = half * HALF; p < (half + 1) * HALF; p++) {
-        const struct hr_lineage *lineage = &ownership->lineages[p];
-        hr_predecessors_write(&writer, lineage->predecessors);
-        hr_le_write_u32(&writer, lineage->own_since);
-        hr_le_write_u32(&writer, lineage->own_name);
-        hr_le_write_u8(&writer, lineage->is_pinned);
+        const struct hr_succession *succession = &ownership->successions[p];
+        hr_predecessors_write(&writer, succession->predecessors);
+        hr_le_write_u32(&writer, succession->own_since);
+        hr_le_write_u32(&writer, succession->own_name);
+        hr_le_write_u8(&writer, succession->is_pinned);
     }
-    put(batch, &lineage_keys[half], ownership->record, writer.used);
+    put(batch, &succession_keys[half], ownership->record, writer.used);
 }
 
 static void put_vote(struct hr_ownership *ownership, struct hr_store_batch *batch)
@@ -90,9 +90,9 @@ bool hr_ownership_next_record(struct hr_ownership *ownership, struct hr_store_ba
     }
     put_map(ownership, batch);
     put_vote(ownership, batch);
-    ownership->stores_lineages |= ownership->has_shares;
-    for (uint32_t half = 0; half < 2 && ownership->stores_lineages; half++) {
-        put_lineages(ownership, half, batch);
+    ownership->stores_successions |= ownership->has_shares;
+    for (uint32_t half = 0; half < 2 && ownership->stores_successions; half++) {
+        put_successions(ownership, half, batch);
     }
     ownership->changes.written = ownership->changes.latest;
     *ret_mark = ownership->changes.latest;
@@ -119,7 +119,7 @@ static enum hr_err restore_map(struct hr_ownership *ownership, struct hr_span pa
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) { /* the caller restores the counters */
         bool was_kept = hr_partition_set_has((const uint8_t *)kept.at, p);
         bool is_owner = ownership->view.map.assignments[p].owner == ownership->view.self;
-        ownership->lineages[p] = hr_lineage_of_map(&ownership->view, p);
+        ownership->successions[p] = hr_succession_of_map(&ownership->view, p);
         hr_holdings_restore(&ownership->holdings, p, was_kept && is_owner);
         hr_recovery_restore(&ownership->handover.recovery, p, was_kept);
         ownership->view.has_lost_store |= hr_holdings_has(&ownership->holdings, p) && !was_kept;
@@ -131,27 +131,27 @@ static enum hr_err restore_map(struct hr_ownership *ownership, struct hr_span pa
 }
 
 /* It is read after the map, and is obsolete under any other. */
-static enum hr_err restore_lineages(struct hr_ownership *ownership, uint32_t half, struct hr_span payload)
+static enum hr_err restore_successions(struct hr_ownership *ownership, uint32_t half, struct hr_span payload)
 {
     const struct hr_view *view = &ownership->view;
     struct hr_le_reader reader = hr_le_reader_of(payload);
-    if (payload.bytes != LINEAGE_BYTES || hr_le_read_u8(&reader) != RECORD_VERSION) {
+    if (payload.bytes != SUCCESSION_BYTES || hr_le_read_u8(&reader) != RECORD_VERSION) {
         return HR_E_CORRUPT;
     }
-    ownership->stores_lineages = true;
+    ownership->stores_successions = true;
     if (hr_le_read_u64(&reader) != view->map.cluster_id || hr_le_read_u64(&reader) != view->map.version) {
         return HR_OK;
     }
     for (uint32_t p = half * HALF; p < (half + 1) * HALF; p++) {
-        struct hr_lineage *lineage = &ownership->lineages[p];
-        lineage->predecessors = hr_predecessors_read(&reader);
-        lineage->own_since = hr_le_read_u32(&reader);
-        lineage->own_name = hr_le_read_u32(&reader);
-        lineage->is_pinned =
+        struct hr_succession *succession = &ownership->successions[p];
+        succession->predecessors = hr_predecessors_read(&reader);
+        succession->own_since = hr_le_read_u32(&reader);
+        succession->own_name = hr_le_read_u32(&reader);
+        succession->is_pinned =
             hr_le_read_u8(&reader) != 0 && hr_assignment_first_holder(&view->map.assignments[p]) == view->self;
-        if (lineage->is_pinned) {
+        if (succession->is_pinned) {
             hr_holdings_restore(&ownership->holdings, p, true);
-            ownership->holdings.prior_epochs[p] = lineage->predecessors.names[0];
+            ownership->holdings.prior_epochs[p] = succession->predecessors.names[0];
         }
     }
     return HR_OK;
@@ -201,8 +201,8 @@ enum hr_err hr_ownership_restore(struct hr_ownership *ownership, const struct hr
         err = restore_vote(ownership, record->payload, now);
     }
     for (uint32_t half = 0; half < 2; half++) {
-        if (record->kind == HR_RECORD_OWNERSHIP && is_key(record->key, &lineage_keys[half])) {
-            err = restore_lineages(ownership, half, record->payload);
+        if (record->kind == HR_RECORD_OWNERSHIP && is_key(record->key, &succession_keys[half])) {
+            err = restore_successions(ownership, half, record->payload);
         }
     }
     hr_grants_renew(&ownership->grants);

@@ -15,7 +15,7 @@ struct hr_ownership {
     struct hr_view view;
     struct hr_save_marks changes;
     struct hr_holdings holdings;
-    struct hr_lineage lineages[HR_PARTITIONS];
+    struct hr_succession successions[HR_PARTITIONS];
     struct hr_handover handover;
     struct hr_discovery discovery;
     struct hr_grants grants;
@@ -27,7 +27,7 @@ struct hr_ownership {
     uint64_t own_cluster_id, founded; /* the id for a region that this node founds, and how often it did */
     bool has_begun;                   /* it has been ticked */
     bool has_shares;                  /* see hr_ownership_set_has_shares */
-    bool stores_lineages; /* once the store has them they are kept current, or an outdated pin would count */
+    bool stores_successions; /* once the store has them they are kept current, or an outdated pin would count */
     hr_ns tick_at;
     hr_ns eviction_due_at;           /* see hr_ownership_await_eviction */
     hr_ns majority_since;            /* see hr_ownership_confirm_map */

@@ -84,7 +84,7 @@ static bool find(struct hr_migration *migration, const struct hr_peer *peer, boo
         if (peer->is_recovering && hr_holdings_has(hand->holdings, p)) {
             continue; /* it would overwrite what the peer has yet to merge */
         }
-        if (is_give ? is_to_be_given(hand, peer, p) && !migration->lineages[p].is_pinned
+        if (is_give ? is_to_be_given(hand, peer, p) && !migration->successions[p].is_pinned
                     : is_to_be_copied(hand, peer, p)) {
             *out = depart(hand, peer, p, is_give, now);
             return true;
@@ -100,8 +100,8 @@ static bool unpin(struct hr_migration *migration, const struct hr_peer *peer, hr
     uint32_t count = 0;
     for (uint32_t i = 0; i < HR_PARTITIONS && (count < UNPINNED_MAX || to->is_store_slow); i++) {
         uint32_t p = i * PARTITION_STRIDE % HR_PARTITIONS;
-        if (migration->lineages[p].is_pinned && is_to_be_given(migration->hand, peer, p)) {
-            migration->lineages[p].is_pinned = false;
+        if (migration->successions[p].is_pinned && is_to_be_given(migration->hand, peer, p)) {
+            migration->successions[p].is_pinned = false;
             count++;
         }
     }
@@ -310,7 +310,7 @@ static void send_end(struct hr_migration *migration, const struct hr_peer *peer,
     struct hr_hand *hand = migration->hand;
     hr_assert(out->has_snapshots);
     if (out->is_give) {
-        hr_assert(!migration->lineages[out->partition].is_pinned);
+        hr_assert(!migration->successions[out->partition].is_pinned);
         hr_holdings_give(hand->holdings, out->partition);
         hr_save_marks_note(hand->changes, false);
     }

@@ -23,7 +23,7 @@
 #include "region/global/strict/keeper/cap_keeper.h"
 #include "region/global/strict/keeper/cap_ledger.h"
 #include "region/global/strict/keeper/cap_snapshots.h"
-#include "region/view/lineage.h"
+#include "region/view/succession.h"
 
 /* Limits of one batch: writes of promoted counters, and all entries. */
 #define HR_CAP_WRITES_MAX 256U

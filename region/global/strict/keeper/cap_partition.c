@@ -13,7 +13,7 @@ static_assert(HR_ALLOCATION_GROUP_BITS == HR_PARTITION_BITS, "a group of allocat
 
 bool hr_cap_partition_has_held(const struct hr_cap_keeper *keeper, uint32_t partition)
 {
-    const uint32_t since = hr_ownership_lineage(keeper->config.ownership, partition)->own_since;
+    const uint32_t since = hr_ownership_succession(keeper->config.ownership, partition)->own_since;
     return since != 0 && keeper->partitions.marks[partition].epoch >= since;
 }
 
@@ -38,7 +38,7 @@ static bool is_trusted(const struct hr_cap_keeper *keeper, uint32_t partition)
 static struct hr_cap_mark fresh_mark(const struct hr_cap_keeper *keeper, uint32_t partition)
 {
     const struct hr_cap_mark *old = &keeper->partitions.marks[partition];
-    const struct hr_lineage *lineage = hr_ownership_lineage(keeper->config.ownership, partition);
+    const struct hr_succession *succession = hr_ownership_succession(keeper->config.ownership, partition);
     bool has_past = old->log != 0 && keeper->past.origin != HR_CAP_ORIGIN_UNKNOWN;
     bool is_founded = !has_past && hr_ownership_counts(keeper->config.ownership, keeper->now.steady).version == 1;
     return (struct hr_cap_mark){
@@ -46,7 +46,8 @@ static struct hr_cap_mark fresh_mark(const struct hr_cap_keeper *keeper, uint32_
         .is_origin_pending = is_founded && keeper->past.origin != HR_CAP_ORIGIN_OLD,
         .is_founded = is_founded,
         .lost_at_ns = hr_max(1, keeper->now.wall.ns),
-        .awaited = hr_cap_partition_has_held(keeper, partition) ? (struct hr_predecessors){{0}} : lineage->predecessors,
+        .awaited =
+            hr_cap_partition_has_held(keeper, partition) ? (struct hr_predecessors){{0}} : succession->predecessors,
         .logged_since = keeper->now.steady,
     };
 }
@@ -278,7 +279,8 @@ static void review_own(struct hr_cap_keeper *keeper, uint32_t partition, bool wa
     keeper->store.marks.is_unsaved = true;
     if (is_merging && (is_current || was_held)) {
         mark->trust = HR_CAP_TRUST_FORMER;
-        mark->epoch = hr_ownership_lineage(keeper->config.ownership, partition)->own_name & ~HR_LINEAGE_MAY_HAVE_GIVEN;
+        mark->epoch =
+            hr_ownership_succession(keeper->config.ownership, partition)->own_name & ~HR_SUCCESSION_MAY_HAVE_GIVEN;
     } else if (mark->is_replicated) {
         mark->trust = HR_CAP_TRUST_COPY;
     } else {

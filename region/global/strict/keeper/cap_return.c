@@ -1,7 +1,7 @@
 /* Ends a forfeit when the failed owner returns with its store (docs/internals/adr/0060). Its entries are complete up to
  * the failover, and the holder's begin there, so the two add up. A message has
  *
- *    HR_CAP_RETURN_TAG 1, the sender's name 4 (region/view/lineage.h), the number of the message from 0 on 4
+ *    HR_CAP_RETURN_TAG 1, the sender's name 4 (region/view/succession.h), the number of the message from 0 on 4
  *
  * and then either spent_elsewhere 8, kept_elsewhere 8 and an entry (cap_snapshots.h), or, in the last one, the sender's
  * mark: time since counts were lost 8 (-1: never), logged_since as an offset 8, the awaited names 8, and
@@ -36,11 +36,11 @@ size_t hr_cap_keeper_next_return(struct hr_cap_keeper *keeper, uint32_t partitio
     struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
     const struct hr_cap_ledger_partition *list = &keeper->ledger.partitions[partition];
     const struct hr_cap_entry *entries = keeper->ledger.entries;
-    const uint32_t name = hr_ownership_lineage(keeper->config.ownership, partition)->own_name;
+    const uint32_t name = hr_ownership_succession(keeper->config.ownership, partition)->own_name;
     uint32_t at = (uint32_t)*cursor;
     keeper->now = now;
     hr_cap_partition_sync(keeper, partition);
-    if (mark->trust != HR_CAP_TRUST_FORMER || mark->epoch < (name & ~HR_LINEAGE_MAY_HAVE_GIVEN) ||
+    if (mark->trust != HR_CAP_TRUST_FORMER || mark->epoch < (name & ~HR_SUCCESSION_MAY_HAVE_GIVEN) ||
         *cursor == CURSOR_DONE) {
         return 0;
     }

@@ -57,11 +57,11 @@ uint32_t hr_ownership_source(const struct hr_ownership *ownership, uint32_t part
     return hr_ownership_standby(ownership, partition);
 }
 
-const struct hr_lineage *hr_ownership_lineage(const struct hr_ownership *ownership, uint32_t partition)
+const struct hr_succession *hr_ownership_succession(const struct hr_ownership *ownership, uint32_t partition)
 {
-    static struct hr_lineage lineage;
-    lineage.own_since = hr_ownership_epoch(ownership, partition);
-    return &lineage;
+    static struct hr_succession succession;
+    succession.own_since = hr_ownership_epoch(ownership, partition);
+    return &succession;
 }
 
 bool hr_ownership_is_merging(const struct hr_ownership *ownership, uint32_t partition)

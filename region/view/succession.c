@@ -1,4 +1,4 @@
-#include "region/view/lineage.h"
+#include "region/view/succession.h"
 
 static bool is_handed_over(const struct hr_assignment *assignment)
 {
@@ -14,46 +14,46 @@ static struct hr_predecessors predecessors_after(struct hr_predecessors before, 
         return before;
     }
     if (!hr_assignment_is_moving(old)) {
-        return (struct hr_predecessors){{old->epoch, old->epoch | HR_LINEAGE_MAY_HAVE_GIVEN}};
+        return (struct hr_predecessors){{old->epoch, old->epoch | HR_SUCCESSION_MAY_HAVE_GIVEN}};
     }
     return (struct hr_predecessors){{old->epoch, is_handed_over(old) ? before.names[0] : 0}};
 }
 
-void hr_lineage_adopt(struct hr_lineage *lineage, const struct hr_holdings *holdings,
-                      const struct hr_partition_map *next, uint32_t p, struct hr_lineage_change change)
+void hr_succession_adopt(struct hr_succession *succession, const struct hr_holdings *holdings,
+                         const struct hr_partition_map *next, uint32_t p, struct hr_succession_change change)
 {
     const struct hr_view *view = holdings->view;
     const struct hr_assignment *old = &view->map.assignments[p], *new = &next->assignments[p];
     const bool was_owner = old->owner == view->self, is_owner = next->members[new->owner] == view->self_id;
     if (view->map.cluster_id != next->cluster_id ||
         hr_map_timeline(view->map.version) != hr_map_timeline(next->version)) {
-        *lineage = (struct hr_lineage){.own_since = is_owner || change.will_hold ? new->epoch : 0};
+        *succession = (struct hr_succession){.own_since = is_owner || change.will_hold ? new->epoch : 0};
         return;
     }
     const bool holds = hr_holdings_has(holdings, p), is_same_epoch = old->epoch == new->epoch;
     const bool follows = new->epoch == (uint32_t)view->map.version + 1;
     if (!is_same_epoch) {
         const bool is_same_owner = view->map.members[old->owner] == next->members[new->owner];
-        lineage->predecessors =
-            follows ? predecessors_after(lineage->predecessors, old, is_same_owner) : (struct hr_predecessors){{0}};
+        succession->predecessors =
+            follows ? predecessors_after(succession->predecessors, old, is_same_owner) : (struct hr_predecessors){{0}};
     }
     if (!change.was_merging && was_owner) {
-        lineage->own_name = old->epoch;
-    } else if (!change.was_merging && !holds && lineage->own_name != 0) {
-        lineage->own_name |= HR_LINEAGE_MAY_HAVE_GIVEN;
+        succession->own_name = old->epoch;
+    } else if (!change.was_merging && !holds && succession->own_name != 0) {
+        succession->own_name |= HR_SUCCESSION_MAY_HAVE_GIVEN;
     }
     const bool continues = (holds && change.will_hold) || (was_owner && is_owner && (is_same_epoch || follows)) ||
                            (is_same_epoch && is_handed_over(new));
     if (!continues && (is_owner || !change.will_merge)) {
-        lineage->own_since = is_owner ? new->epoch : 0;
+        succession->own_since = is_owner ? new->epoch : 0;
     }
-    lineage->is_pinned = change.will_hold && !is_owner && (is_same_epoch ? lineage->is_pinned : change.pins);
+    succession->is_pinned = change.will_hold && !is_owner && (is_same_epoch ? succession->is_pinned : change.pins);
 }
 
-struct hr_lineage hr_lineage_of_map(const struct hr_view *view, uint32_t p)
+struct hr_succession hr_succession_of_map(const struct hr_view *view, uint32_t p)
 {
     const struct hr_assignment *assignment = &view->map.assignments[p];
     const bool is_own =
         assignment->owner == view->self || (is_handed_over(assignment) && assignment->source == view->self);
-    return (struct hr_lineage){.own_since = is_own ? assignment->epoch : 0};
+    return (struct hr_succession){.own_since = is_own ? assignment->epoch : 0};
 }
