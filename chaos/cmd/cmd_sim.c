@@ -61,6 +61,7 @@ struct wishes {
     int builtin; /* an index into builtins */
     enum workload workload;
     enum clocks clocks;
+    enum hr_layout layout;
     bool no_shrink, has_operator;
     const char *faults; /* as given */
 };
@@ -206,6 +207,8 @@ static int parse(int argc, char **argv, struct wishes *wishes)
          .parse = parse_workload, .to = &wishes->workload, .must = "be fitted, mixed or customers"},
         {"workers", "N", "workers per node, 1 to 8 (default 1)", .number = &wishes->workers, .min = 1,
          .max = HR_SIM_WORKERS_MAX},
+        {"layout", "NAME", "cluster.layout: spread (default) or single-owner", .parse = hr_layout_parse,
+         .to = &wishes->layout, .must = HR_LAYOUT_MUST},
         {"schedule", "FILE", "inject the faults in FILE instead of random ones", .text = &wishes->schedule_path},
         {"faults", "LIST", "inject only these kinds of faults, such as cut,crash; or none", .parse = parse_faults,
          .to = wishes, .must = "be none, or faults from headroom-chaos list with commas between them"},
@@ -269,6 +272,7 @@ static struct hr_sim_options draw_options(const struct run *run, uint64_t seed)
         .keys = (uint32_t)wish_or(wishes->keys, key_count),
         .flush_interval_ns = (hr_ns)wish_or(wishes->flush_ns, flush_ns),
         .workers = (uint32_t)wish_or(wishes->workers, 1),
+        .layout = wishes->layout,
         .route_percent = (uint32_t)(wishes->route == ROUTE_DRAWN ? route : wishes->route),
         .limits = run->limits,
         .traffic = has_traffic ? &run->traffic : NULL,
@@ -327,6 +331,7 @@ static void write_command(const struct run *run, const struct hr_sim_options *op
                    options->lasts_ns / (is_whole ? HR_NS_PER_S : HR_NS_PER_MS), is_whole ? "s" : "ms", load,
                    options->flush_interval_ns / HR_NS_PER_MS, options->workers, options->route_percent);
     hr_chaos_append(text, "--clocks ", options->has_right_clocks ? "right" : "wrong");
+    hr_chaos_append(text, "--layout ", options->layout != HR_LAYOUT_SPREAD ? hr_layout_name(options->layout) : NULL);
     hr_chaos_append_files(text, &wishes->shared);
     hr_chaos_append(text, "", wishes->shared.limits_path == NULL ? builtins[wishes->builtin].option : NULL);
     hr_chaos_append(text, "--workload ", wishes->workload != MIXED ? workloads[wishes->workload] : NULL);

@@ -1,7 +1,7 @@
 """Runs the simulator under seeds that nobody chose, spread over all its modes, on all cores.
 
     python3 chaos/scripts/seeds.py HEADROOM-CHAOS [--seeds N] [--first SEED|commit|random] [--longer N] [--mode NAME]
-                                   [--clean]
+                                   [--clean] [--layout NAME]
 
 A seed decides its mode and every other option. Each failure is printed with the command that repeats it. The summary
 gives each mode's share of answers that were judged, and the algorithms that no run exhausted."""
@@ -50,6 +50,7 @@ def samples(*names: str) -> tuple[str, ...]:
 
 
 REGIONAL = ("", "", "", "--policy", *examples("classic", "plans", "route-cost", "window-edge"))
+LAYOUTS = ("spread", "spread", "single-owner")
 STORE_FAULTS = "crash,stop,pause,disk-slow,disk-fail,disk-full"
 MODES = (
     Mode("alone", REGIONAL, regions=(1, 2, 4), nodes=(1,), rps=(3, 30, 100), seconds=(120, 600, 1800)),
@@ -130,7 +131,8 @@ def first_seed(text: str) -> int:
     return int(text)
 
 
-def draw(chaos: str, seed: int, mode: Mode, kinds: list[str], longer: int, clean: bool = False) -> Run:
+def draw(chaos: str, seed: int, mode: Mode, kinds: list[str], longer: int, clean: bool = False,
+         layout: str | None = None) -> Run:
     """The simulator draws the rest from the seed: keys, the flush interval, routing and the faults' schedule."""
     rng = random.Random(seed)
     seconds = min(rng.choice(mode.seconds) * longer, SECONDS_MAX)
@@ -143,6 +145,7 @@ def draw(chaos: str, seed: int, mode: Mode, kinds: list[str], longer: int, clean
                f"--workers {rng.choice((1, 1, 2, 3))} --rps {rng.choice(mode.rps)} --lasts {seconds}s {mode.more} "
                f"{'--limits ' if limits.endswith('.yaml') else ''}{limits} "
                f"{'' if faults == 'all' else '--faults ' + faults}")
+    options += f" --layout {layout or rng.choice(LAYOUTS)}"
     return Run(mode.name, seconds, [chaos, "sim", "--workload", mode.workload, *options.split()])
 
 
@@ -190,12 +193,13 @@ def main() -> int:
     parser.add_argument("--longer", type=int, default=1, help="make each run so many times as long")
     parser.add_argument("--mode", action="append", choices=[mode.name for mode in MODES], help="only these modes")
     parser.add_argument("--clean", action="store_true", help="right clocks, and no fault but clean stops")
+    parser.add_argument("--layout", choices=sorted(set(LAYOUTS)), help="only this layout")
     parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="runs at a time (default: all cores)")
     options = parser.parse_args()
     chaos, first, began = os.path.abspath(options.chaos), first_seed(options.first), time.monotonic()
     modes = [mode for mode in MODES if options.mode is None or mode.name in options.mode]
     kinds = fault_kinds(chaos)
-    runs = [draw(chaos, seed, modes[seed % len(modes)], kinds, options.longer, options.clean)
+    runs = [draw(chaos, seed, modes[seed % len(modes)], kinds, options.longer, options.clean, options.layout)
             for seed in range(first, first + options.seeds)]
     print(f"{len(runs)} seeds from {first}; commands run in {ROOT}", flush=True)
     summaries = {mode.name: Summary() for mode in modes if any(run.mode == mode.name for run in runs)}

@@ -136,6 +136,7 @@ static struct hr_core_config core_config(const struct hr_sim_node *node, address
         .auth = auth_keys(node->config.key_step),
         .cluster = HR_SPAN("chaos"),
         .is_alone = node->config.is_alone,
+        .layout = node->config.layout,
         .rng_seed = hr_plain_hash(node->config.name, strlen(node->config.name), node->config.seed + node->boots),
         .calls_max = HR_SIM_CALLS_MAX,
         .journal_max = journal_entries(node),

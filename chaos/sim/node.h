@@ -39,6 +39,7 @@ struct hr_sim_node_config {
     uint32_t counters_max; /* more than a run has: a small table is swept fast, and 160 of them fit a machine */
     uint32_t journal_max;  /* of each worker; 0: counters_max */
     uint32_t workers;      /* 1 to HR_SIM_WORKERS_MAX; 1 where it is alone */
+    enum hr_layout layout;
 };
 
 #define HR_SIM_FOUND 64

@@ -448,6 +448,7 @@ static void name_members(struct hr_sim *sim)
             .counters_max = 2 * sim->universe->counter_count + 1024,
             .journal_max = journal_entries(sim),
             .workers = sim->bounds == NULL ? 1 : options->workers,
+            .layout = options->layout,
             .region_nodes = options->shape.nodes,
         };
         for (uint32_t region = 0; region < options->shape.regions; region++) {

@@ -23,6 +23,7 @@
 #include "node/config/limits/limits_yaml.h"
 #include "node/text/problem.h"
 #include "region/hot/grantor.h"
+#include "region/layout.h"
 
 struct hr_sim_options {
     uint64_t seed;
@@ -32,6 +33,7 @@ struct hr_sim_options {
     uint32_t keys;  /* different values of each attribute that tells counters apart, 1 to HR_SIM_KEYS_MAX */
     hr_ns flush_interval_ns;
     uint32_t workers;                    /* of each node that is not alone, 1 to HR_SIM_WORKERS_MAX */
+    enum hr_layout layout;               /* of all regions */
     bool has_all_ids;                    /* every check has an id */
     uint32_t route_percent;              /* requests whose clients ask who decided the last one like it; 0 to 100 */
     const struct hr_limits_file *limits; /* borrowed */

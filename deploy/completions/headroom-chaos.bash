@@ -11,7 +11,7 @@ _headroom_chaos_options() {
     sim)
         echo "--seed --seeds --hours --caps --schedule --faults --no-shrink --rps --keys --flush --workers --route" \
             --ids --clocks \
-            "--workload --loose --policy --quotas --operator $shared $common"
+            "--workload --layout --loose --policy --quotas --operator $shared $common"
         ;;
     *) echo "$common" ;;
     esac
@@ -27,6 +27,10 @@ _headroom_chaos() {
     case $previous in
     --limits | --requests | --schedule | --report)
         mapfile -t COMPREPLY < <(compgen -f -- "$word")
+        return
+        ;;
+    --layout)
+        mapfile -t COMPREPLY < <(compgen -W 'spread single-owner' -- "$word")
         return
         ;;
     --workload)

@@ -20,7 +20,7 @@ _headroom_options() {
     reload) echo "--config $ask $common" ;;
     explain) echo "--limits --cost --full-path --max-wait $ask $common" ;;
     reset) echo "--limits $ask $common" ;;
-    init) echo "--name --add --as --data --listen --tls-name $common" ;;
+    init) echo "--name --add --as --data --layout --listen --tls-name $common" ;;
     local) echo "--regions --nodes --limits --envoy-config --data --wan-delay --json $common" ;;
     members) echo "--all --partitions $ask $common" ;;
     region) echo "--lost --keep-shares $ask $common" ;;
@@ -51,6 +51,10 @@ _headroom() {
     charge:--limits | refund:--limits | reset:--limits | usage:--limits) return ;; # names, not a file
     esac
     case $previous in
+    --layout)
+        mapfile -t COMPREPLY < <(compgen -W 'spread single-owner' -- "$word")
+        return
+        ;;
     --format)
         mapfile -t COMPREPLY < <(compgen -W 'jsonl combined' -- "$word")
         return

@@ -55,6 +55,7 @@ struct hr_control {
     const struct hr_cluster_view *cluster;   /* NULL: the node is alone */
     struct hr_now started;
     _Atomic bool has_taken_part; /* since it started, or waited for that long enough: see /readyz */
+    _Atomic bool is_owner;       /* it answers for some partition: see /ownerz */
     _Atomic bool is_draining;
     bool has_door_fault; /* tokens, certificates or the files of a codec could not be reloaded */
     bool has_reload_fault;

@@ -51,9 +51,11 @@ bool hr_pages_find(struct hr_control *control, uint32_t worker, struct hr_span p
         *ret_page = text_page(200, "ok\n");
         return true;
     }
-    if (hr_span_equal(path, HR_SPAN("/readyz"))) {
-        *ret_page =
-            hr_is_ready(control) ? text_page(200, "ok\n") : not_ready_page(hr_core_wait_reason(control->cores[0]));
+    const bool needs_owner = hr_span_equal(path, HR_SPAN("/ownerz"));
+    if (needs_owner || hr_span_equal(path, HR_SPAN("/readyz"))) {
+        *ret_page = !hr_is_ready(control)               ? not_ready_page(hr_core_wait_reason(control->cores[0]))
+                    : needs_owner && !control->is_owner ? text_page(503, "not an owner\n")
+                                                        : text_page(200, "ok\n");
         return true;
     }
     if (hr_span_equal(path, HR_SPAN("/metrics"))) {

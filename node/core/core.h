@@ -56,6 +56,7 @@ struct hr_core_config {
     uint32_t seed_count;
     struct hr_span seeds[HR_SEEDS_MAX]; /* gossip addresses */
     uint32_t bootstrap_expect;          /* see hr_ownership_config */
+    enum hr_layout layout;              /* likewise */
     uint64_t rng_seed;                  /* jitter and choice of peers */
     hr_ns call_deadline_ns;             /* for a request forwarded to another node; 0: 20 ms */
     hr_ns healthy_deadline_ns;          /* replaces it, if longer, while all nodes' heartbeats arrive */

@@ -67,11 +67,13 @@ static void pack_key(struct hr_packer *out, struct hr_span name, struct hr_hash_
     hr_pack_bin(out, (struct hr_span){(const char *)key.bytes, sizeof(key.bytes)});
 }
 
-static void pack_route(struct hr_packer *out, const struct hr_limiter *limiter, uint32_t index)
+/* Any partition leads to a single owner, so its routes have no attributes or conditions, and apply to every request. */
+static void pack_route(struct hr_packer *out, const struct hr_limiter *limiter, uint32_t index, bool is_single)
 {
+    static const struct hr_limit unconditional;
     const struct hr_limit *limit = &hr_limiter_set(limiter)->limits[index];
     bool has_tenant = limit->shard_by.bytes > 0;
-    uint32_t count = has_tenant ? 1 : limit->key_count;
+    uint32_t count = is_single ? 0 : has_tenant ? 1 : limit->key_count;
     hr_pack_map(out, 4);
     hr_pack_text(out, HR_SPAN("limit"));
     hr_pack_text(out, limit->name);
@@ -81,24 +83,24 @@ static void pack_route(struct hr_packer *out, const struct hr_limiter *limiter, 
         hr_pack_text(out, has_tenant ? limit->shard_by : limit->key[i]);
     }
     hr_pack_text(out, HR_SPAN("when"));
-    pack_conditions(out, limit, hr_limiter_throttle_partition_key(limiter));
+    pack_conditions(out, is_single ? &unconditional : limit, hr_limiter_throttle_partition_key(limiter));
     pack_key(out, HR_SPAN("hash_key"), hr_limiter_partition_key(limiter, index));
 }
 
-static void pack_routes(struct hr_packer *out, const struct hr_limiter *limiter)
+static void pack_routes(struct hr_packer *out, const struct hr_limiter *limiter, bool is_single)
 {
     const struct hr_limit_set *set = hr_limiter_set(limiter);
     uint32_t limits[ROUTES_MAX], count = 0;
     for (enum fit fit = FIT_KNOWN; set != NULL && fit < FIT_NO_ROUTE; fit++) {
         for (uint32_t i = 0; i < set->limit_count && count < ROUTES_MAX; i++) {
-            if (fit_of(&set->limits[i]) == fit) {
+            if ((is_single ? FIT_KNOWN : fit_of(&set->limits[i])) == fit) {
                 limits[count++] = i;
             }
         }
     }
     hr_pack_array(out, count);
     for (uint32_t i = 0; i < count; i++) {
-        pack_route(out, limiter, limits[i]);
+        pack_route(out, limiter, limits[i], is_single);
     }
 }
 
@@ -131,6 +133,6 @@ void hr_core_pack_placement(struct hr_core *core, const struct hr_call *call, hr
     hr_pack_text(out, HR_SPAN("owned"));
     pack_owned(out, core, now);
     hr_pack_text(out, HR_SPAN("routes"));
-    pack_routes(out, core->limiter);
+    pack_routes(out, core->limiter, hr_ownership_counts(core->ownership, now).layout == HR_LAYOUT_SINGLE_OWNER);
     pack_key(out, HR_SPAN("throttle_hash_key"), hr_limiter_throttle_partition_key(core->limiter));
 }

@@ -14,7 +14,7 @@ static const struct hr_help help = {
         "       headroomd --dev [OPTION...]\n"
         "\n"
         "Runs a node: it decides requests over MessagePack-RPC, HTTP, gRPC and the Redis protocol, and serves /livez,\n"
-        "/readyz and /metrics.\n",
+        "/readyz, /ownerz and /metrics.\n",
     .after = "SIGHUP reloads limits, tokens and certificates. SIGTERM or SIGINT stops the node cleanly; a second one "
              "kills it.\n",
 };

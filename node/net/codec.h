@@ -196,7 +196,7 @@ static inline bool hr_channel_permits(struct hr_channel *channel, enum hr_role r
 
 /* --- the node --- */
 
-/* /livez, /readyz and, after the role check, /metrics. `path` has no query. False: there is no such page. */
+/* The probes and, after the role check, /metrics. `path` has no query. False: there is no such page. */
 static inline bool hr_channel_page(struct hr_channel *channel, struct hr_span path, struct hr_page *ret_page)
 {
     return channel->ops->page(channel, path, ret_page);

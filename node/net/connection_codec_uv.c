@@ -151,7 +151,8 @@ static bool find_page(struct hr_channel *channel, struct hr_span path, struct hr
     struct hr_connection *connection = connection_of(channel);
     const struct hr_connections_config *config = &connection->all->config;
     struct hr_fault fault;
-    if (hr_span_equal(path, HR_SPAN("/livez")) || hr_span_equal(path, HR_SPAN("/readyz"))) {
+    if (hr_span_equal(path, HR_SPAN("/livez")) || hr_span_equal(path, HR_SPAN("/readyz")) ||
+        hr_span_equal(path, HR_SPAN("/ownerz"))) {
         return config->page != NULL && config->page(config->user, path, ret_page);
     }
     if (!permits(channel, HR_ROLE_READ, &fault)) {

@@ -60,13 +60,17 @@ static bool may_have_shares(const struct hr_ownership *ownership)
     return ownership->has_shares || ownership->view.is_behind;
 }
 
+static bool is_among_members(const struct hr_view *view, const struct hr_partition_map *map)
+{
+    return map->count > 1 && hr_partition_map_find(map, view->self_id) != HR_NODE_NONE;
+}
+
 /* A new timeline or era ends the doubt, because it outranks any map that this node may have forgotten. */
 static bool is_unconfirmed(const struct hr_view *view, const struct hr_partition_map *map)
 {
     const bool stays =
         view->is_unconfirmed && map->version / HR_MAP_ERA_VERSIONS == view->map.version / HR_MAP_ERA_VERSIONS;
-    return (stays || is_foreign(view, map)) && map->count > 1 &&
-           hr_partition_map_find(map, view->self_id) != HR_NODE_NONE;
+    return (stays || is_foreign(view, map)) && is_among_members(view, map);
 }
 
 static void adopt_parts(struct hr_ownership *ownership, const struct hr_partition_map *map, hr_ns now)
@@ -93,7 +97,7 @@ static void note_losses(const struct hr_ownership *ownership, const struct hr_pa
     const struct hr_view *view = &ownership->view;
     struct hr_estimates *estimates = hr_limiter_estimates(ownership->holdings.limiters[0]);
     const bool is_same_cluster = map->cluster_id == view->map.cluster_id;
-    bool is_lost = view->has_lost_store;
+    bool is_lost = view->has_lost_store || (is_foreign(view, map) && is_among_members(view, map));
     for (uint32_t i = 0; i < ownership->holdings.worker_count && view->map.cluster_id != 0 && !is_same_cluster; i++) {
         is_lost |= hr_limiter_usage(ownership->holdings.limiters[i]).counters > 0;
     }
@@ -124,6 +128,7 @@ void hr_ownership_adopt(struct hr_ownership *ownership, const struct hr_partitio
     adopt_parts(ownership, map, now);
     hr_voter_end_ballot(&ownership->voter, map, now);
     ownership->grants.self_granted = INT64_MAX;
+    ownership->leader.evicted |= map->evicted;
     if (!has_same_members(&view->map, map)) {
         view->remade_at = now;
         hr_leader_reset(&ownership->leader, now);

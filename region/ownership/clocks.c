@@ -117,7 +117,7 @@ static struct hr_clock_doubt doubt_of(const struct hr_clock_readings *readings, 
 static bool may_go_alone(const struct hr_clocks *clocks, hr_ns now)
 {
     const struct hr_view *view = clocks->view;
-    return clocks->holdings->held == HR_PARTITIONS ||
+    return (clocks->holdings->held == HR_PARTITIONS && view->map.assignments[0].standby == HR_NODE_NONE) ||
            (hr_view_is_majority(view, hr_node_bit(view->self)) && now - view->started_at >= HR_OWNERSHIP_SEEKS_NS);
 }
 

@@ -60,6 +60,7 @@ static void note_status(struct hr_heartbeats *heartbeats, struct hr_peer *peer, 
     peer->is_stuck = heartbeat->is_stuck;
     peer->is_newly_unstored |= heartbeat->backlog == HR_BACKLOG_UNSTORED && peer->backlog != HR_BACKLOG_UNSTORED;
     peer->backlog = heartbeat->backlog;
+    peer->wanted_layout = heartbeat->wanted_layout;
     peer->is_mute = heartbeat->is_mute;
     peer->has_lease = heartbeat->has_lease;
     peer->has_held = heartbeat->held != NULL;
@@ -125,6 +126,9 @@ static void send_to(const struct hr_heartbeats *heartbeats, const struct hr_peer
     heartbeat.is_recovering &= knows_start_flags;
     heartbeat.is_discovering &= knows_start_flags;
     heartbeat.backlog = hr_view_level(heartbeats->view, peer) >= HR_LEVEL_JOURNAL ? heartbeat.backlog : 0;
+    if (hr_view_level(heartbeats->view, peer) >= HR_LEVEL_LAYOUT) {
+        heartbeat.wanted_layout = heartbeats->view->wanted_layout;
+    }
     heartbeat.hears_receiver = !heartbeats->view->is_withdrawn && hr_peer_is_heard(peer, HR_HEARD_NS, heartbeat.stamp);
     heartbeat.granted_boot = heartbeats->view->is_unconfirmed ? 0 : heartbeats->grants->peers[peer->slot].boot;
     heartbeat.granted = heartbeats->grants->peers[peer->slot].stamp;

@@ -20,6 +20,7 @@
 
 void hr_leader_reset(struct hr_leader *leader, hr_ns now)
 {
+    leader->evicted = 0;
     for (uint32_t i = 0; i < HR_REGION_NODES_MAX; i++) {
         leader->supported_at[i] = leader->supported_since[i] = now;
     }
@@ -55,6 +56,7 @@ static bool is_present(const struct hr_leader *leader, uint8_t node, hr_ns now)
 
 static void note_support(struct hr_leader *leader, hr_node_set supported, hr_ns now)
 {
+    leader->evicted &= ~supported;
     for (uint8_t i = 0; i < leader->view->map.count; i++) {
         if (supported & hr_node_bit(i)) {
             leader->supported_since[i] = is_present(leader, i, now) ? leader->supported_since[i] : now;
@@ -81,14 +83,14 @@ static bool is_leader(const struct hr_leader *leader, hr_node_set supported, hr_
 
 /* --- planning --- */
 
-static bool owns_any(const struct hr_partition_map *map, uint8_t node)
+/* A node with such a role stays eligible for as long as it lives. */
+static bool is_placed(const struct hr_view *view, uint8_t node)
 {
-    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        if (map->assignments[p].owner == node) {
-            return true;
-        }
+    bool is = (view->owners & hr_node_bit(node)) != 0;
+    for (uint32_t p = 0; p < HR_PARTITIONS && !is && view->layout == HR_LAYOUT_SINGLE_OWNER; p++) {
+        is = view->map.assignments[p].standby == node;
     }
-    return false;
+    return is;
 }
 
 /* A recovering peer gets no partition until the holders have merged its counters. A node that lost its store can merge
@@ -107,7 +109,7 @@ static struct hr_plan_node plan_self(const struct hr_leader *leader, const uint8
         .is_gone = view->is_leaving,
         .is_dead = view->has_lost_store,
         .is_eligible = !view->is_leaving && !view->has_lost_store &&
-                       (!hr_recovery_is_active(leader->recovery, now) || owns_any(&view->map, view->self)),
+                       (!hr_recovery_is_active(leader->recovery, now) || is_placed(view, view->self)),
         .held = held,
     };
 }
@@ -140,7 +142,8 @@ static struct hr_plan_node plan_other(const struct hr_leader *leader, uint8_t no
     }
     plan.is_dead =
         now - leader->supported_at[node] > (hr_defect(EVICTS_EARLY) ? 0 : DEAD_NS) && !is_sought(leader, node, now);
-    plan.is_eligible = !plan.is_dead && !plan.is_gone && (is_ready || owns_any(&view->map, node));
+    plan.is_evicted = (leader->evicted & hr_node_bit(node)) != 0;
+    plan.is_eligible = !plan.is_dead && !plan.is_gone && (is_ready || is_placed(view, node));
     return plan;
 }
 
@@ -168,6 +171,7 @@ static bool make_plan(struct hr_leader *leader, struct hr_partition_map *ret_nex
     uint8_t held[HR_PARTITION_SET_BYTES];
     bool is_urgent = false, has_held = hr_holdings_report(leader->holdings, held, now);
     plan->current = &view->map;
+    plan->layout = view->layout;
     plan->count = view->map.count;
     for (uint8_t i = 0; i < view->map.count; i++) {
         plan->nodes[i] = i == view->self ? plan_self(leader, has_held ? held : NULL, now) : plan_other(leader, i, now);
@@ -195,6 +199,7 @@ void hr_leader_plan_forced(struct hr_leader *leader, struct hr_partition_map *re
     current->version =
         (current->version / HR_MAP_ERA_VERSIONS + 1) * HR_MAP_ERA_VERSIONS + self * HR_MAP_FORCED_STEP - 1;
     plan->current = current;
+    plan->layout = view->layout;
     plan->count = view->map.count + (view->self == HR_NODE_NONE ? 1U : 0U);
     for (uint32_t i = 0; i < plan->count; i++) {
         struct hr_plan_node *node = &plan->nodes[i];

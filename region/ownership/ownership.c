@@ -75,6 +75,7 @@ struct hr_ownership *hr_ownership_init(const struct hr_ownership_config *config,
     view->outbox = config->outbox;
     view->self_id = config->members->all[config->members->self].id;
     view->peers_max = config->nodes_max;
+    view->wanted_layout = config->layout;
     view->is_withdrawn = true;
     view->started_at = view->remade_at = view->adopted_at = now;
     ownership->changes.has_store = config->saves;
@@ -281,6 +282,7 @@ void hr_ownership_tick(struct hr_ownership *ownership, struct hr_now now)
     }
     note_losses(ownership, now.steady);
     hr_ownership_poll_ballot(ownership, now.steady);
+    hr_view_choose_layout(&ownership->view);
     hr_leader_tick(&ownership->leader, now.steady);
     if (now.steady >= ownership->tick_at) {
         hr_handover_tick(&ownership->handover, now);
@@ -549,8 +551,16 @@ bool hr_ownership_has_joined(const struct hr_ownership *ownership, hr_ns now)
             return false;
         }
     }
-    return hr_grants_has_lease(&ownership->grants, now) && ownership->holdings.held > 0 &&
-           reaches_holders(ownership, now);
+    return hr_grants_has_lease(&ownership->grants, now) &&
+           (ownership->holdings.held > 0 || view->layout == HR_LAYOUT_SINGLE_OWNER) && reaches_holders(ownership, now);
+}
+
+bool hr_ownership_layout_differs(const struct hr_ownership *ownership, uint64_t member, hr_ns now)
+{
+    const struct hr_view *view = &ownership->view;
+    const uint8_t slot = hr_view_find(view, member);
+    return slot != HR_PEER_NONE && hr_peer_is_in_contact(&view->peers[slot], now) &&
+           view->peers[slot].wanted_layout != view->wanted_layout;
 }
 
 struct hr_clock_doubt hr_ownership_clock_doubt(const struct hr_ownership *ownership)
@@ -572,6 +582,7 @@ struct hr_ownership_counts hr_ownership_counts(const struct hr_ownership *owners
         .left_out = ownership->handover.hand.left_out,
         .held = ownership->holdings.held,
         .copies_missing = ownership->handover.hand.shed.missing,
+        .layout = ownership->view.layout,
         .has_lease = hr_grants_has_lease(&ownership->grants, now),
     };
 }

@@ -33,6 +33,7 @@
 #include "gossip/message/outbox.h"
 #include "gossip/swim/swim.h"
 #include "limiter/limiter.h"
+#include "region/layout.h"
 #include "region/ownership/wait_reason.h"
 #include "region/partition.h"
 #include "region/place.h"
@@ -67,6 +68,7 @@ struct hr_ownership_config {
     uint64_t cluster_id;       /* used if this node founds a region: random, not 0 */
     bool has_seeds;            /* there are other nodes to look for */
     uint32_t bootstrap_expect; /* nodes of the region that must meet to found it; 0: the seeds decide */
+    enum hr_layout layout;     /* that this node wants */
     /* its records are stored (hr_ownership_next_record). If not, it abstains from votes for a while after each start,
      * and assumes that restarts are not close together */
     bool saves;
@@ -250,9 +252,12 @@ struct hr_wait_state hr_ownership_wait_state(const struct hr_ownership *ownershi
 /* True if the node has an ownership lease, or is not in the map yet and in contact with a node that has one. */
 bool hr_ownership_has_majority(const struct hr_ownership *ownership, hr_ns now);
 
-/* True if the node has an ownership lease and partitions, is in contact with every holder, and sees no node that has
- * yet to be admitted. O(HR_PARTITIONS). */
+/* True if the node has an ownership lease and any share of the partitions that is due to it, is in contact with every
+ * holder, and sees no node that has yet to be admitted. O(HR_PARTITIONS). */
 bool hr_ownership_has_joined(const struct hr_ownership *ownership, hr_ns now);
+
+/* True if the member is a node of this region, is in contact, and wants another layout than this node. */
+bool hr_ownership_layout_differs(const struct hr_ownership *ownership, uint64_t member, hr_ns now);
 
 /* Usage that has yet to reach its owner in this region, as far as this node can tell. */
 struct hr_unsettled {
@@ -298,6 +303,7 @@ struct hr_ownership_counts {
     uint64_t left_out;       /* snapshots dropped for lack of room, or of their limit */
     uint32_t held;           /* partitions held now */
     uint32_t copies_missing; /* partitions whose standby copy has no room here */
+    enum hr_layout layout;   /* in force */
     bool has_lease;
 };
 struct hr_ownership_counts hr_ownership_counts(const struct hr_ownership *ownership, hr_ns now);

@@ -215,6 +215,40 @@ static uint32_t place_eligible(struct hr_plan *plan)
     return count;
 }
 
+/* The eligible node that is best as the standby of `owner`, or without one as the owner. What counts is, in this order:
+ * another host, the weight, the partitions that it owns, and those of which it is the standby. */
+static uint8_t best_beside(const struct hr_plan *plan, uint8_t owner)
+{
+    uint8_t best = HR_NODE_NONE;
+    uint64_t best_rank = 0;
+    for (uint8_t i = 0; i < plan->count; i++) {
+        const bool is_apart = !is_named(owner) || !share_host(plan, owner, i);
+        uint64_t rank = (uint64_t)is_apart << 63 | (uint64_t)plan->nodes[i].candidate.weight << 32;
+        for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+            const struct hr_assignment *assignment = &plan->current->assignments[p];
+            rank += assignment->owner == i ? HR_PARTITIONS + 1 : assignment->standby == i;
+        }
+        if (plan->nodes[i].is_eligible && i != owner && (!is_named(best) || rank > best_rank)) {
+            best = i;
+            best_rank = rank;
+        }
+    }
+    return best;
+}
+
+/* False if no node is eligible. */
+static bool place(struct hr_plan *plan)
+{
+    if (plan->layout == HR_LAYOUT_SPREAD) {
+        return place_eligible(plan) > 0;
+    }
+    const uint8_t owner = best_beside(plan, HR_NODE_NONE);
+    memset(plan->map.owner, owner, sizeof(plan->map.owner));
+    memset(plan->map.standby, best_beside(plan, owner), sizeof(plan->map.standby));
+    plan->placed_count = 0;
+    return is_named(owner);
+}
+
 static bool plan_assignments(struct hr_plan *plan, struct hr_partition_map *next, bool *ret_is_urgent)
 {
     bool is_changed = false;
@@ -282,7 +316,7 @@ static bool is_better(const struct standbys *standbys, uint8_t from, uint8_t to,
 {
     uint32_t have = standbys->have[from], fair = standbys->fair[from];
     uint32_t to_have = standbys->have[to], to_fair = standbys->fair[to];
-    bool has_too_much = have > fair + fair * HR_SHARE_STRAY_PERCENT / 100 + 1;
+    bool has_too_much = to_fair == HR_PARTITIONS || have > fair + fair * HR_SHARE_STRAY_PERCENT / 100 + 1;
     bool has_too_little = to_have + to_fair * HR_SHARE_STRAY_PERCENT / 100 + 1 < to_fair;
     return (has_too_much || has_too_little) && (allows_indirect || (have > fair && to_have < to_fair));
 }
@@ -323,6 +357,19 @@ static hr_node_set named_by(const struct hr_partition_map *map, bool with_standb
         named |= with_standbys ? hr_node_bit(assignment->standby) : 0;
     }
     return named;
+}
+
+/* An eviction also records that the node's journal is missing (adoption.c). Beside a single owner, nodes have journals
+ * without owning anything. */
+static hr_node_set list_evicted(const struct hr_plan *plan)
+{
+    hr_node_set holders = named_by(plan->current, false), evicted = 0;
+    for (uint8_t i = 0; i < plan->current->count; i++) {
+        const struct hr_plan_node *node = &plan->nodes[i];
+        const bool is_due = (holders & hr_node_bit(i)) || (plan->layout == HR_LAYOUT_SINGLE_OWNER && !node->is_evicted);
+        evicted |= node->is_dead && is_due ? hr_node_bit(i) : 0;
+    }
+    return evicted;
 }
 
 static uint8_t moved(const uint8_t *places, uint8_t node)
@@ -380,7 +427,8 @@ static bool is_same_node(const struct hr_plan_node *a, const struct hr_plan_node
 static bool is_stable(const struct hr_plan *plan)
 {
     bool is_same = plan->stable_cluster_id == plan->current->cluster_id &&
-                   plan->stable_version == plan->current->version && plan->stable_count == plan->count;
+                   plan->stable_version == plan->current->version && plan->stable_count == plan->count &&
+                   plan->stable_layout == plan->layout;
     for (uint32_t i = 0; i < plan->count && is_same; i++) {
         is_same = is_same_node(&plan->nodes[i], &plan->stable[i]);
     }
@@ -396,6 +444,7 @@ static void note_stable(struct hr_plan *plan)
     plan->stable_cluster_id = plan->current->cluster_id;
     plan->stable_version = plan->current->version;
     plan->stable_count = plan->count;
+    plan->stable_layout = plan->layout;
     memcpy(plan->stable, plan->nodes, plan->count * sizeof(plan->nodes[0]));
 }
 
@@ -408,7 +457,7 @@ bool hr_plan_next(struct hr_plan *plan, struct hr_partition_map *ret_next, bool 
     }
     *ret_next = *current;
     ret_next->version = current->version + 1;
-    if (place_eligible(plan) == 0) {
+    if (!place(plan)) {
         return end_finished_moves(plan, ret_next);
     }
     for (uint32_t i = current->count; i < plan->count; i++) {
@@ -417,15 +466,11 @@ bool hr_plan_next(struct hr_plan *plan, struct hr_partition_map *ret_next, bool 
     ret_next->count = (uint8_t)plan->count;
     bool is_changed = plan_assignments(plan, ret_next, ret_is_urgent);
     is_changed |= spread_standbys(plan, ret_next);
-    hr_node_set dead = 0;
-    for (uint8_t i = 0; i < current->count; i++) {
-        dead |= plan->nodes[i].is_dead ? hr_node_bit(i) : 0;
-    }
-    ret_next->evicted = dead & named_by(current, false);
+    ret_next->evicted = list_evicted(plan);
     bool is_smaller = remove_departed(plan, ret_next);
     ret_next->has_other_members = is_smaller || plan->count > current->count;
     *ret_is_urgent |= is_smaller;
-    is_changed |= ret_next->has_other_members;
+    is_changed |= ret_next->has_other_members || ret_next->evicted != 0;
     if (!is_changed) {
         note_stable(plan);
     }

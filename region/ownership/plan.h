@@ -4,6 +4,9 @@
  * by the placement (partition.h). A standby stays as long as possible, because a new one starts without a copy. If the
  * standby shares are too uneven, a few at a time are moved: the new node is the next standby until it has a copy.
  *
+ * In the single-owner layout the placement names the same two nodes for all partitions, and prefers those that have the
+ * roles already.
+ *
  * Thread: the owner's. Pure. */
 #ifndef HR_REGION_OWNERSHIP_PLAN_H
 #define HR_REGION_OWNERSHIP_PLAN_H
@@ -11,6 +14,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "region/layout.h"
 #include "region/partition.h"
 #include "region/view/partition_map.h"
 
@@ -21,6 +25,7 @@ struct hr_plan_node {
     struct hr_candidate candidate; /* its id, host and weight */
     bool is_eligible;              /* may be given partitions */
     bool is_dead;                  /* unheard by a majority for longer than an ownership lease: it loses its roles */
+    bool is_evicted;               /* since a majority last heard it */
     bool is_silent;                /* the leader has no contact with it, whether or not it counts as dead yet */
     bool is_gone;                  /* leaving or left: it is removed once it has no role */
     /* HR_PARTITION_SET_BYTES: what it reports holding under the current map (as next standby: having a full copy of);
@@ -30,6 +35,7 @@ struct hr_plan_node {
 
 struct hr_plan {
     const struct hr_partition_map *current;
+    enum hr_layout layout;
     uint32_t count; /* the map's members, in its order, then newcomers */
     struct hr_plan_node nodes[HR_REGION_NODES_MAX];
     struct hr_placement map; /* cached placement of the eligible nodes */
@@ -38,6 +44,7 @@ struct hr_plan {
     /* The last map and nodes for which there was nothing to do and nothing moving; cluster id 0: none yet. */
     uint64_t stable_cluster_id, stable_version;
     uint32_t stable_count;
+    enum hr_layout stable_layout;
     struct hr_plan_node stable[HR_REGION_NODES_MAX];
 };
 

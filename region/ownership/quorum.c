@@ -11,16 +11,19 @@
 #define FLAG_MUTE 16U
 #define FLAG_LEASE 32U
 #define FLAG_STARTING 64U /* discovering if the sender has no partition map, else recovering */
-#define FLAG_BACKLOG 128U
+#define FLAG_MORE 128U    /* there is a last byte, which is not 0: */
+#define MORE_BACKLOG 15U
+#define MORE_SINGLE_OWNER 16U
 
 size_t hr_heartbeat_encode(const struct hr_heartbeat *heartbeat, uint8_t out[HR_HEARTBEAT_BYTES_MAX])
 {
     struct hr_le_writer writer = hr_le_writer_of(out, HR_HEARTBEAT_BYTES_MAX);
     bool is_starting = heartbeat->cluster_id == 0 ? heartbeat->is_discovering : heartbeat->is_recovering;
+    uint32_t more = heartbeat->backlog | (heartbeat->wanted_layout == HR_LAYOUT_SINGLE_OWNER ? MORE_SINGLE_OWNER : 0);
     uint32_t flags = (heartbeat->hears_receiver ? FLAG_HEARS : 0) | (heartbeat->is_leaving ? FLAG_LEAVING : 0) |
                      (heartbeat->held != NULL ? FLAG_HELD : 0) | (heartbeat->is_stuck ? FLAG_STUCK : 0) |
                      (heartbeat->is_mute ? FLAG_MUTE : 0) | (heartbeat->has_lease ? FLAG_LEASE : 0) |
-                     (is_starting ? FLAG_STARTING : 0) | (heartbeat->backlog != 0 ? FLAG_BACKLOG : 0);
+                     (is_starting ? FLAG_STARTING : 0) | (more != 0 ? FLAG_MORE : 0);
     hr_le_write_u8(&writer, HEARTBEAT_VERSION);
     hr_le_write_u8(&writer, (uint8_t)flags);
     hr_le_write_u64(&writer, heartbeat->boot);
@@ -33,8 +36,8 @@ size_t hr_heartbeat_encode(const struct hr_heartbeat *heartbeat, uint8_t out[HR_
     if (heartbeat->held != NULL) {
         hr_le_write_bytes(&writer, heartbeat->held, HR_PARTITION_SET_BYTES);
     }
-    if (heartbeat->backlog != 0) {
-        hr_le_write_u8(&writer, heartbeat->backlog);
+    if (more != 0) {
+        hr_le_write_u8(&writer, (uint8_t)more);
     }
     return writer.used;
 }
@@ -67,9 +70,11 @@ enum hr_err hr_heartbeat_decode(struct hr_span body, struct hr_heartbeat *ret_he
     if (flags & FLAG_HELD) {
         heartbeat.held = (const uint8_t *)hr_le_read_bytes(&reader, HR_PARTITION_SET_BYTES).at;
     }
-    heartbeat.backlog = (flags & FLAG_BACKLOG) != 0 ? hr_le_read_u8(&reader) : 0;
-    bool is_known = version == HEARTBEAT_VERSION && ((flags & FLAG_BACKLOG) != 0) == (heartbeat.backlog != 0) &&
-                    heartbeat.boot != 0;
+    const uint8_t more = (flags & FLAG_MORE) != 0 ? hr_le_read_u8(&reader) : 0;
+    heartbeat.backlog = more & MORE_BACKLOG;
+    heartbeat.wanted_layout = (more & MORE_SINGLE_OWNER) != 0 ? HR_LAYOUT_SINGLE_OWNER : HR_LAYOUT_SPREAD;
+    bool is_known = version == HEARTBEAT_VERSION && ((flags & FLAG_MORE) != 0) == (more != 0) &&
+                    (more & ~(MORE_BACKLOG | MORE_SINGLE_OWNER)) == 0 && heartbeat.boot != 0;
     bool has_map = (heartbeat.cluster_id != 0) == (heartbeat.version != 0);
     if (!hr_le_is_at_end(&reader) || !is_known || !has_map || !is_time(heartbeat.stamp) ||
         !is_time(heartbeat.granted)) {

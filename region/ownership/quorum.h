@@ -47,6 +47,7 @@ struct hr_heartbeat {
     bool is_recovering;           /* protocol level 1: it wants no partitions or copies yet (recovery.h) */
     bool is_discovering;          /* protocol level 1: no region should be founded yet (discovery.h) */
     uint8_t backlog;              /* protocol level 4: enum hr_backlog */
+    enum hr_layout wanted_layout; /* protocol level 4 */
     uint64_t granted_boot;        /* of the receiver; 0: nothing was granted */
     hr_ns granted;                /* the receiver's stamp */
     uint64_t cluster_id, version; /* of the sender's partition map; 0: it has none */
@@ -57,7 +58,7 @@ struct hr_heartbeat {
 };
 
 /* version 1, flags 1, boot 8, stamp 8, granted boot 8, granted 8, cluster id 8, version 8, hears 8, held 0 or 512,
- * backlog 0 or 1 */
+ * backlog and more flags 0 or 1 */
 #define HR_HEARTBEAT_BYTES_MAX (59 + HR_PARTITION_SET_BYTES)
 
 size_t hr_heartbeat_encode(const struct hr_heartbeat *heartbeat, uint8_t out[HR_HEARTBEAT_BYTES_MAX]);

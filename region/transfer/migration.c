@@ -299,7 +299,9 @@ static void earn_pause(const struct hr_holdings *holdings, struct hr_migration_p
     hr_ns loose_ns = (hr_ns)to->out.loose * PAUSE_NS_PER_LOOSE * (to->out.is_give ? 2 : 1);
     hr_ns counters_ns = hr_min((hr_ns)to->out.bytes * PAUSE_NS_PER_BYTE + loose_ns, PAUSE_NS_MAX);
     /* A node may send to all its contacts at once, or receive from all, so each pair has a share of the pace. */
-    int peers = hr_max(1, __builtin_popcountll(hr_view_contacts(holdings->view, now)) - 1);
+    const struct hr_view *view = holdings->view;
+    const hr_node_set senders = view->layout == HR_LAYOUT_SPREAD ? UINT64_MAX : view->owners | view->sources;
+    int peers = hr_max(1, __builtin_popcountll(hr_view_contacts(view, now) & senders) - 1);
     hr_ns pause = hr_max(walk_ns, counters_ns * peers);
     *until = hr_max(*until, now) + (hr_holdings_has(holdings, to->out.partition) ? pause : 0);
 }

@@ -110,7 +110,7 @@ static inline uint32_t hr_map_timeline(uint64_t version)
 struct hr_partition_map {
     uint64_t cluster_id;    /* 0: there is no partition map */
     uint64_t version;       /* 1 and up */
-    hr_node_set evicted;    /* nodes that lost partitions involuntarily, by their indices in the previous map */
+    hr_node_set evicted;    /* nodes that lost their ownership lease and roles, by their indices in the previous map */
     bool has_other_members; /* the members differ from the previous map's */
     uint8_t count;
     uint64_t members[HR_REGION_NODES_MAX]; /* ids */

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/feature_level.h"
 
 /* The member's slot, or else that of a peer that is neither live nor in the map, or a new one. NULL: there are more
  * nodes than slots, and the others form the region. */
@@ -75,7 +76,28 @@ void hr_view_locate(struct hr_view *view)
             view->gone |= peer->is_gone ? hr_node_bit(peer->node) : 0;
         }
     }
+    view->owners = view->sources = 0;
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        view->owners |= hr_node_bit(view->map.assignments[p].owner);
+        view->sources |= hr_node_bit(view->map.assignments[p].source);
+    }
     view->is_any_moving = hr_partition_map_has_source(&view->map);
+}
+
+/* The map shows the layout so far. An older node would spread the partitions as the leader, or look for the owners of
+ * strict caps in the wrong place from another region. */
+void hr_view_choose_layout(struct hr_view *view)
+{
+    bool by_any = view->wanted_layout == HR_LAYOUT_SINGLE_OWNER, by_all = by_any;
+    for (const struct hr_peer *peer = view->peers; peer < view->peers + view->peer_count; peer++) {
+        if (hr_member_is_live(hr_view_member(view, peer))) {
+            by_any |= peer->wanted_layout == HR_LAYOUT_SINGLE_OWNER;
+            by_all &= peer->wanted_layout == HR_LAYOUT_SINGLE_OWNER;
+        }
+    }
+    const bool is_wanted = __builtin_popcountll(view->owners) == 1 ? by_any : by_all;
+    view->layout =
+        is_wanted && hr_cluster_level(view->members) >= HR_LEVEL_LAYOUT ? HR_LAYOUT_SINGLE_OWNER : HR_LAYOUT_SPREAD;
 }
 
 hr_node_set hr_view_contacts(const struct hr_view *view, hr_ns now)

@@ -8,6 +8,7 @@
 #include "base/units.h"
 #include "gossip/message/outbox.h"
 #include "gossip/message/protocol_level.h"
+#include "region/layout.h"
 #include "region/place.h"
 #include "region/view/partition_map.h"
 
@@ -36,6 +37,7 @@ struct hr_peer {
     struct hr_heard clock; /* the best recent sample of that boot's steady clock */
     hr_node_set hears;
     bool is_leaving, is_stuck, is_mute, has_lease, has_held, is_recovering, is_discovering;
+    enum hr_layout wanted_layout;
     uint8_t backlog;
     bool is_newly_unstored; /* its backlog has become HR_BACKLOG_UNSTORED, and the node has not taken note yet */
     uint8_t held[HR_PARTITION_SET_BYTES];
@@ -47,18 +49,20 @@ struct hr_view {
     uint64_t self_id;
     uint8_t self; /* index in the map, or HR_NODE_NONE */
     bool is_leaving;
-    uint8_t backlog;        /* for its heartbeats */
-    hr_ns backlog_since;    /* when that last rose */
-    uint64_t first_version; /* of the first map that it has adopted in this run; 0: none */
-    bool has_lost_store;    /* the map names it as a holder of counters that it does not have (adoption.c) */
-    bool is_behind;         /* see hr_ownership_set_behind */
+    enum hr_layout wanted_layout, layout; /* of its node file, and in force */
+    uint8_t backlog;                      /* for its heartbeats */
+    hr_ns backlog_since;                  /* when that last rose */
+    uint64_t first_version;               /* of the first map that it has adopted in this run; 0: none */
+    bool has_lost_store; /* the map names it as a holder of counters that it does not have (adoption.c) */
+    bool is_behind;      /* see hr_ownership_set_behind */
     /* It is a member without its store, and may have agreed to a later map. It neither votes nor grants leases. */
     bool is_unconfirmed;
     /* It must not decide. It has no lease, and its heartbeats say that it hears nobody, so that its peers give it no
      * partition and may evict it. It still votes, grants leases and takes copies. */
     bool is_withdrawn;
-    bool is_any_moving; /* a partition of the map has a source */
-    hr_node_set gone;   /* the nodes whose peers have is_gone */
+    bool is_any_moving;          /* a partition of the map has a source */
+    hr_node_set owners, sources; /* the nodes with that role in any partition */
+    hr_node_set gone;            /* the nodes whose peers have is_gone */
     hr_ns started_at, adopted_at;
     hr_ns remade_at;    /* when a map with different members was adopted */
     hr_ns silent_until; /* the node lost its store, and acts dead until then (adoption.c); 0: it did not */
@@ -77,6 +81,9 @@ void hr_view_note_left(struct hr_view *view, hr_ns now);
 
 /* Finds this node and the peers in the map. Call it after either has changed. */
 void hr_view_locate(struct hr_view *view);
+
+/* Updates the layout in force. It changes only when all live nodes want the other one. */
+void hr_view_choose_layout(struct hr_view *view);
 
 /* This node and the nodes that it is in contact with. */
 hr_node_set hr_view_contacts(const struct hr_view *view, hr_ns now);

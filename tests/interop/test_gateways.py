@@ -476,6 +476,31 @@ class HAProxy(Recipe, unittest.TestCase):
         (site.folder / "main.cfg").write_text(f"global\n maxconn {self.MAXCONN}\n{users}")
         return site.run(site.root / "usr/sbin/haproxy", "-db", "-f", "main.cfg", "-f", site.copy("haproxy.cfg"))
 
+    def test_a_single_owner_is_preferred_and_its_crash_lets_nothing_pass(self):
+        def forwards():
+            return sum(node.ask("status")["cluster"]["calls_sent"] for node in region.running())
+
+        def prefers_owner():
+            earlier = forwards()
+            for _ in range(100):
+                expect(proxy, 429, "/keyed", key)
+            return forwards() - earlier <= 5
+
+        region, key = self.enterContext(self.new_region()), new_key()
+        for file in (pathlib.Path(node.file) for node in region.nodes):
+            file.write_text(file.read_text().replace("cluster: {", "cluster: {layout: single-owner, "))
+        last = "    server node3 10.0.0.3:7403\n"
+        more = re.search(r"```haproxy\n(.*?)```", (gateway.DOCS / "guides/gateways.md").read_text(), re.DOTALL)[1]
+        text = re.sub(r"10\.0\.0\.(\d):7403", lambda found: region.nodes[int(found[1]) - 1].api, last + more)
+        proxy = self.limiting({last: text}, region.start())
+        gateway.spend(proxy, "/keyed", key)
+        cluster.until("the owner is preferred", prefers_owner)
+        gateway.spend(proxy, "/keyed", new_key())
+        cluster.until("the standby has a counter that is newer than the key's", lambda: sum(
+            node.ask("status")["counters"] == 3 for node in region.nodes) == 2)
+        next(node for node in region.nodes if node.name in region.owners(node)).kill()
+        cluster.until("the next is preferred", lambda: prefers_owner() and region.is_settled(region.running()))
+
     def test_abortonclose_lets_nothing_pass(self):
         """With this option, HAProxy ends a Lua action when the client closes, and goes on to the next rule."""
         proxy = self.limiting(before("    mode http\n", "    option abortonclose\n"))

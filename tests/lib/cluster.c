@@ -154,8 +154,9 @@ static bool is_reachable(const struct cluster *cluster, uint32_t from, uint32_t 
 static void post(struct cluster *cluster, uint32_t from, const struct hr_packet *packet)
 {
     uint32_t to = receiver_of(cluster, packet);
-    if (!is_reachable(cluster, from, to) || cluster->is_mute[from] || cluster->is_deaf[to] ||
-        (cluster->loses_answers && packet->kind == HR_PEER_MESSAGE_ANSWER)) {
+    cluster->sent[packet->kind]++;
+    if (!is_reachable(cluster, from, to) || cluster->is_link_cut[from][to] || cluster->is_mute[from] ||
+        cluster->is_deaf[to] || (cluster->loses_answers && packet->kind == HR_PEER_MESSAGE_ANSWER)) {
         return;
     }
     if (cluster->is_instant) {

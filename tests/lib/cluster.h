@@ -22,7 +22,7 @@
 #include "tests/lib/storage_memory.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
-#define CLUSTER_NODES_MAX 6
+#define CLUSTER_NODES_MAX 12
 #define CLUSTER_REQUESTS_MAX 16384
 
 struct cluster;
@@ -72,6 +72,7 @@ struct cluster {
     bool is_mute[CLUSTER_NODES_MAX], is_deaf[CLUSTER_NODES_MAX]; /* packets from, or to, a node are lost */
     bool is_cut[CLUSTER_NODES_MAX][CLUSTER_NODES_MAX];           /* by regions; packets in flight are lost too */
     bool loses_answers;                                          /* to forwarded calls */
+    bool is_link_cut[CLUSTER_NODES_MAX][CLUSTER_NODES_MAX];      /* from one node to another */
 
     /* Settings of the stores */
     hr_ns store_ns;   /* the time of a write */
@@ -90,7 +91,8 @@ struct cluster {
     void *set_memory;
     struct packet *packets; /* in flight */
     size_t packet_count;
-    struct request *requests; /* by msgid */
+    uint64_t sent[HR_PEER_MESSAGE_KIND_MAX + 1]; /* packets between nodes */
+    struct request *requests;                    /* by msgid */
     uint32_t request_count;
     uint32_t fast, waited;   /* calls that the fast path answered, and that were not answered at once */
     struct hr_packer answer; /* the last one, in `frame` */

@@ -104,6 +104,9 @@ uint64_t hr_metrics_read_partitions(const struct hr_control *control, struct hr_
     if (control->cluster == NULL) {
         return 1000;
     }
+    if (ownership != NULL && hr_ownership_counts(ownership, 0).layout == HR_LAYOUT_SINGLE_OWNER) {
+        return 1000 * held / HR_PARTITIONS;
+    }
     const struct hr_member *self = &control->cluster->members->all[control->cluster->members->self];
     return 1000 * held * live_nodes_of(control, hr_span_of(self->region)).weight /
            ((uint64_t)HR_PARTITIONS * self->weight);

@@ -3,7 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/feature_level.h"
 #include "base/minmax.h"
+#include "gossip/message/protocol_level.h"
 #include "node/admin/admin.h"
 #include "node/admin/metrics/metrics.h"
 #include "node/admin/status/status.h"
@@ -182,6 +184,27 @@ static void check_members(const struct hr_control *control, hr_ns now, struct pr
               "running with other limits than this one", &differing);
 }
 
+static void check_layout(const struct hr_control *control, hr_ns now, struct problems *problems)
+{
+    const struct hr_ownership *ownership = hr_core_ownership(control->cores[0]);
+    const struct hr_members *members = hr_core_members(control->cores[0]);
+    struct names old = {0}, differing = {0};
+    for (uint32_t i = 0; ownership != NULL && i < members->count; i++) {
+        const struct hr_member *member = &members->all[i];
+        if (control->config->layout != HR_LAYOUT_SPREAD && member->state != HR_MEMBER_LEFT &&
+            hr_member_level(member) < HR_LEVEL_LAYOUT) {
+            names_add(&old, member->name);
+        } else if (hr_ownership_layout_differs(ownership, member->id, now)) {
+            names_add(&differing, member->name);
+        }
+    }
+    add_names(problems, "layout_differs", "Upgrade each. Until then the layout is spread.",
+              "too old for cluster.layout", &old);
+    add_names(problems, "layout_differs",
+              "Give the region's nodes the same one, and restart them in turn. Until then the layout does not change.",
+              "running with another cluster.layout than this one", &differing);
+}
+
 /* Entries also wait for a node that is down, which is a problem of its own. */
 static void check_journal(const struct hr_core *first, hr_ns now, struct problems *problems)
 {
@@ -266,8 +289,11 @@ static void check_files(const struct hr_control *control, struct problems *probl
 static void check_memory(const struct hr_control *control, hr_ns now, struct problems *problems)
 {
     const struct hr_memory_shortage shortage = hr_memory_shortage(control, now);
-    const char *advice = "Start any node that is down. If none is, change the node file and restart, or add a node: "
-                         "docs/operate/runbook/memory.md.";
+    const char *advice =
+        control->config->layout == HR_LAYOUT_SINGLE_OWNER
+            ? "Raise it in all node files, and restart the nodes in turn: docs/operate/runbook/memory.md."
+            : "Start any node that is down. If none is, change the node file and restart, or add a node: "
+              "docs/operate/runbook/memory.md.";
     if (shortage.warning[0] != '\0') {
         add(problems, "memory_short", advice, "Memory is short: %s.", shortage.warning);
     }
@@ -312,6 +338,7 @@ void hr_pack_problems(const struct hr_control *control, struct hr_now now, struc
     check_readiness(control, now.steady, &problems);
     check_store(control, now.steady, &problems);
     check_members(control, now.steady, &problems);
+    check_layout(control, now.steady, &problems);
     check_journal(control->cores[0], now.steady, &problems);
     if (hr_core_wait_reason(control->cores[0]) != HR_WAIT_REFUSED) { /* else the other regions are not to blame */
         check_regions(control, now.steady, &problems);

@@ -15,8 +15,21 @@ bool hr_may_turn_ready(const struct hr_core *first, struct hr_now now)
             (hr_ownership_has_joined(ownership, now.steady) && (caps == NULL || !hr_cap_keeper_is_starting(caps))));
 }
 
+static bool owns_any(const struct hr_ownership *ownership, hr_ns now)
+{
+    if (ownership == NULL) {
+        return true;
+    }
+    const struct hr_ownership_counts counts = hr_ownership_counts(ownership, now);
+    return counts.has_lease && counts.held > 0;
+}
+
 void hr_readiness_turn(struct hr_control *control, struct hr_now now)
 {
+    const bool is_owner = owns_any(hr_core_ownership(control->cores[0]), now.steady);
+    if (is_owner != control->is_owner) { /* an atomic store is too slow for every turn */
+        control->is_owner = is_owner;
+    }
     if (hr_core_wait_reason(control->cores[0]) != HR_WAIT_NONE) {
         control->has_taken_part = false;
     } else if (!control->has_taken_part) {

@@ -69,6 +69,7 @@ void hr_pack_region_status(struct hr_core *const *cores, uint32_t core_count, st
     struct hr_map map = hr_map_begin(out);
     hr_map_add_flag(&map, "has_lease", ownership.has_lease);
     hr_map_add_number(&map, "charter", ownership.version);
+    hr_map_add_text(&map, "layout", hr_layout_name(ownership.layout));
     hr_map_add_number(&map, "partitions_held", ownership.held);
     hr_map_add_number(&map, "partitions_taken", ownership.taken);
     hr_map_add_number(&map, "partitions_given", ownership.given);

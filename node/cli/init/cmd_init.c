@@ -43,6 +43,13 @@ static bool parse_tls_name(const char *text, void *to)
            hr_init_host_parse(hr_span_of(text), &plan->tls_names[plan->tls_name_count++]);
 }
 
+static bool parse_layout(const char *text, void *to)
+{
+    struct hr_init_plan *plan = to;
+    plan->has_layout = true;
+    return hr_layout_parse(text, &plan->layout);
+}
+
 /* Instructions */
 
 static void print_copies(const struct hr_init_plan *plan)
@@ -141,13 +148,15 @@ int hr_cmd_init(int argc, char **argv)
     const struct hr_option options[] = {
         {"name", "NAME", "the name of a new cluster (default headroom)", .parse = parse_name, .to = &cluster,
          .must = NAME_MUST},
-        {"add", NULL, "add nodes, or a region, to the cluster in FOLDER; they get its --data and --tls-name",
+        {"add", NULL, "add nodes, or a region, to the cluster in FOLDER; they get its --data, --layout and --tls-name",
          .flag = &is_adding},
         {"as", "NAME",
          "the name of the one node to add (default: REGION-NUMBER). To replace a machine or a certificate, first "
          "move the old folder out of FOLDER/nodes",
          .parse = parse_name, .to = &name, .must = NAME_MUST},
         {"data", "PATH", "where the nodes keep their data (default " SERVICE_DATA ")", .text = &plan.data, .min = 1},
+        {"layout", "NAME", "spread (default), or single-owner: one node of a region owns all counters, which saves CPU",
+         .parse = parse_layout, .to = &plan, .must = HR_LAYOUT_MUST},
         {"listen", "IP", "the address to listen on (default: 0.0.0.0, :: for an IPv6 host, or a loopback host itself)",
          .parse = parse_listen, .to = &plan.listen, .must = "be an IP address without a port"},
         {"tls-name", "HOST", "one more name for the certificates, such as a load balancer's; may be repeated",

@@ -79,6 +79,7 @@ static void take_options(struct hr_init_plan *plan, const struct hr_node_config 
     (void)snprintf(plan->old_data, sizeof(plan->old_data), "%s",
                    first->data + (strncmp(first->data, path, folder_bytes) == 0 ? folder_bytes : 0));
     plan->data = plan->data != NULL ? plan->data : plan->old_data;
+    plan->layout = plan->has_layout ? plan->layout : first->layout;
     if (plan->listen.host[0] == '\0' && strcmp(first->listen.rpc.host, "::") == 0 &&
         strchr(first->advertise.rpc.host, ':') == NULL) {
         plan->listen = first->listen.rpc;
@@ -107,6 +108,7 @@ static int load_node(struct hr_init_plan *plan, const char *folder_name)
     }
     struct hr_init_node *node = &plan->nodes[plan->node_count];
     *node = (struct hr_init_node){.region = find_region(plan, hr_span_of(config.region)),
+                                  .layout = config.layout,
                                   .rpc = config.advertise.rpc,
                                   .gossip = config.advertise.gossip};
     memcpy(node->name, config.name, sizeof(node->name));
@@ -215,6 +217,14 @@ static int add_node(struct hr_init_plan *plan, uint32_t region, struct hr_span h
     }
     if (plan->node_count == HR_INIT_NODES_MAX) {
         return hr_cmd_usage("init writes clusters of at most %d nodes", HR_INIT_NODES_MAX);
+    }
+    node.layout = plan->layout;
+    for (uint32_t i = 0; i < plan->old_node_count; i++) {
+        node.layout = plan->nodes[i].region == region ? plan->nodes[i].layout : node.layout;
+    }
+    if (plan->has_layout && node.layout != plan->layout) {
+        return hr_cmd_usage("%s has the layout %s, and so must its new nodes", region_name,
+                            hr_layout_name(node.layout));
     }
     node.gossip = node.rpc;
     node.gossip.port += HR_INIT_GOSSIP;
@@ -345,8 +355,12 @@ void hr_init_plan_print_node(const struct hr_init_plan *plan, const struct hr_in
     (void)fprintf(out,
                   "\ncluster:\n  name: %s\n  secret_file: secret\n"
                   "  tls: {ca: ca.pem, certificate: node.pem, key: node.key}\n"
-                  "  bootstrap_expect: %u  # so many nodes must meet to found the region\n  join:\n",
+                  "  bootstrap_expect: %u  # so many nodes must meet to found the region\n",
                   plan->cluster, founder_count(plan, region));
+    if (node->layout != HR_LAYOUT_SPREAD) {
+        (void)fprintf(out, "  layout: %s  # the same on all nodes of the region\n", hr_layout_name(node->layout));
+    }
+    (void)fputs("  join:\n", out);
     for (uint32_t i = 0; i < plan->node_count; i++) {
         print_address(out, "    - \"tcp://", plan->nodes[i].gossip, "");
     }

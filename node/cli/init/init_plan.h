@@ -19,6 +19,7 @@ enum hr_init_port { HR_INIT_RPC, HR_INIT_GOSSIP, HR_INIT_HTTP, HR_INIT_API, HR_I
 struct hr_init_node {
     char name[HR_CONFIG_NAME_BYTES_MAX + 1];
     uint32_t region;
+    enum hr_layout layout;
     struct hr_address rpc, gossip; /* as others reach them */
 };
 
@@ -28,6 +29,8 @@ struct hr_init_plan {
     char old_data[HR_CONFIG_PATH_BYTES_MAX + 1];
     char cluster[HR_CONFIG_NAME_BYTES_MAX + 1];
     struct hr_address listen; /* without a host: it follows from each node's own */
+    enum hr_layout layout;    /* of new regions */
+    bool has_layout;          /* it was given */
     uint32_t tls_name_count, region_count, old_region_count, node_count, old_node_count;
     struct hr_address tls_names[HR_INIT_TLS_NAMES_MAX];
     struct hr_region_config regions[HR_REGIONS_MAX];

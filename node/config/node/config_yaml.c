@@ -213,6 +213,7 @@ static const struct hr_config_key cluster_tls_keys[] = {
     {0},
 };
 
+static const char *const layouts[] = {HR_LAYOUT_NAMES};
 static const struct hr_config_key cluster_keys[] = {
     {"name", AT(cluster), .read = read_name},
     {"join", .read = read_joins, .min = 1},
@@ -223,6 +224,7 @@ static const struct hr_config_key cluster_keys[] = {
     {"call_deadline", AT(call_deadline_ns), HR_KEY_DURATION(10 * HR_NS_PER_S, "from 1ms to 10s"),
      .preset = 20 * HR_NS_PER_MS},
     {"bootstrap_expect", AT(bootstrap_expect), HR_KEY_AMOUNT(1, HR_JOINS_MAX)},
+    {"layout", AT(layout), HR_KEY_CHOICE(layouts), .is_listed_last = true},
     {0},
 };
 

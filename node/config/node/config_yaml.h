@@ -22,6 +22,7 @@
 #include "node/text/log.h"
 #include "node/text/problem.h"
 #include "region/global/strict/waterfill.h" /* HR_REGIONS_MAX */
+#include "region/layout.h"
 
 #define HR_CONFIG_NAME_BYTES_MAX 64
 #define HR_JOINS_MAX 64
@@ -87,6 +88,7 @@ struct hr_node_config {
     uint64_t call_deadline_ns; /* how long a counter's owner, another node, may take to answer */
     bool has_call_deadline;    /* else it is longer while the region is healthy */
     uint64_t bootstrap_expect; /* nodes that must have met before they form a new region; 0: not given */
+    enum hr_layout layout;
 
     uint32_t region_count; /* 1 or more: this node's own is always among them */
     struct hr_region_config regions[HR_REGIONS_MAX];

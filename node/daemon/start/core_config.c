@@ -81,6 +81,7 @@ static bool fill_cluster(struct hr_core_draft *draft, const struct hr_node_confi
     draft->core.auth.count = config->auth_key_count;
     draft->core.self.incarnation = boot;
     draft->core.bootstrap_expect = (uint32_t)config->bootstrap_expect;
+    draft->core.layout = config->layout;
     draft->core.seed_count = draft->seeds.count;
     return true;
 }

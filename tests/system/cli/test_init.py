@@ -147,6 +147,14 @@ class Files(made_cluster.Case):
         self.prints("init", "prod", "--add", "eu=d", "--data", "/srv/d", "--listen", "10.0.1.4")
         self.assertRegex(self.read("prod/nodes/eu-4/node.yaml"), r'(?s)data: "/srv/d"\n.*rpc: "10.0.1.4:7400"')
 
+    def test_a_region_has_one_layout(self):
+        self.prints("init", "prod", "eu=a", "--layout", "single-owner")
+        self.prints("init", "prod", "--add", "eu=b")
+        self.fails(2, "eu has the layout single-owner", "init", "prod", "--add", "eu=c", "--layout", "spread")
+        self.prints("init", "prod", "--add", "us=d", "--layout", "spread")
+        self.assertEqual(["layout: single-owner" in self.read(f"prod/nodes/{name}/node.yaml")
+                          for name in ("eu-1", "eu-2", "us-1")], [True, True, False])
+
     def test_a_data_folder_that_the_service_cannot_write_is_noted(self):
         for i, (data, is_noted) in enumerate([("/srv/hr", True), ("/var/lib/headroom2", True),
                                               ("/var/lib/headroom", False), ("/var/lib/headroom/a", False)]):

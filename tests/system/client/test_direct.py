@@ -40,20 +40,28 @@ def checks_of(node):
 
 
 class Direct(app.Case):
-    def start(self, size):
+    def start(self, size, **settings):
         self.region = self.enterContext(cluster.Cluster(app.BUILD, self.folder, LIMITS, size=size, deadline="2s"))
         for node in self.region.nodes:
-            node.write(http=True)
+            node.write(http=True, **settings)
             node.start()
         self.region.settle()
         return self.region.nodes
 
     def goes_to_owners(self, call):
-        nodes, keys = self.region.nodes, CHOSEN + [new_key() for _ in range(32)]
+        nodes, keys = self.region.running(), CHOSEN + [new_key() for _ in range(32)]
         owners = [nodes[0].ask("check", attributes={"k": key}, cost=0, id=new_key())["node"] for key in keys]
         expected = [checks_of(node) + owners.count(node.name) for node in nodes]
         self.assertTrue(all(call("check", key).allowed for key in keys))
         return list(map(checks_of, nodes)) == expected
+
+    def test_checks_follow_a_single_owner_through_a_failover(self):
+        nodes = self.start(3, layout="single-owner")
+        calls = [self.client(*map(app.address, nodes), order=0) for _ in range(3)]
+        cluster.until("the clients know the owner", lambda: all(list(map(self.goes_to_owners, calls))))
+        next(node for node in nodes if node.name in self.region.owners(node)).kill()
+        self.region.settle()
+        cluster.until("they know the next", lambda: all(list(map(self.goes_to_owners, calls))))
 
     def test_checks_go_to_their_owners_while_those_answer(self):
         nodes = self.start(3)

@@ -191,12 +191,13 @@ class Node(Server):
         advertise = ", ".join(f'{key}: "{value}"' for key, value in settings["advertise"].items())
         http = f', http: "{self.host}:{self.http_port}"' if settings.get("http") else ""
         deadline = f", call_deadline: {settings['deadline']}" if settings["deadline"] else ""
+        layout = f", layout: {settings['layout']}" if "layout" in settings else ""
         lines = [f"node: {{name: {self.name}, region: {settings['region']}, data: {self.data}, "
                  f"workers: {settings['workers']}}}",
                  f'listen: {{rpc: "{self.host}:{self.rpc_port}", gossip: "{self.gossip}"{http}}}',
                  f"advertise: {{{advertise}}}" if advertise else "",
                  f"cluster: {{name: {settings['cluster']}, join: {settings['join']}, "
-                 f"secret_file: {settings['secret_file']}{deadline}}}",
+                 f"secret_file: {settings['secret_file']}{deadline}{layout}}}",
                  f"limits: {settings['limits']}",
                  f"memory: {{counters: {settings['counters']}, leases: 4k, log_blocks: 4k, reserved: 4k, global: 2k}}",
                  "storage: {map_max: 1GiB}"]
@@ -317,7 +318,8 @@ class Cluster:
         except (OSError, rpc.Refused):
             return False
         names = {node.name for node in nodes}
-        return (all(one == maps[0] for one in maps) and set(maps[0]) == names and
+        owners = 1 if parts[0].get("layout") == "single-owner" else len(names)
+        return (all(one == maps[0] for one in maps) and set(maps[0]) <= names and len(set(maps[0])) == owners and
                 [part["partitions_held"] for part in parts] == [maps[0].count(node.name) for node in nodes] and
                 all(part["has_lease"] for part in parts))
 

@@ -10,6 +10,7 @@
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
 #define MAP_ENTRY_BEGUN ".begun."
+#define MAP_ENTRY_OWNER ".owner."
 #define MAP_ENTRY_STOPPED ".stopped."
 
 /* Partitions are synchronized this often, and at a request for one that is not known to be owned. */
@@ -77,6 +78,10 @@ static void follow_region(struct hr_cap_keeper *keeper, uint32_t region)
     char text[HR_MEMBER_NAME_BYTES_MAX + 1] = "";
     memcpy(text, name->at, name->bytes < sizeof(text) ? name->bytes : sizeof(text) - 1);
     uint32_t count = hr_partition_candidates(keeper->config.members, text, candidates);
+    if (keeper->peers.single_owners[region] != 0 && count > 0) {
+        candidates[0] = (struct hr_candidate){.id = keeper->peers.single_owners[region]};
+        count = 1;
+    }
     uint64_t hash = hash_candidates(candidates, count);
     if (count == 0 || hash == keeper->peers.candidates_hash[region]) {
         return; /* keep the last partners: they may still use their loans */
@@ -143,6 +148,34 @@ static enum hr_err write_map_entry(struct hr_cap_keeper *keeper, const char *kin
     }
     hr_le_write_u64(&writer, value);
     return hr_cap_publish(keeper, name, &writer);
+}
+
+/* The members of a region do not show which of them is its single owner, so the owner of the first partition publishes
+ * that. The entry is named by the region's tag. It is void beside an older node, which could not withdraw it. */
+static void learn_single_owners(struct hr_cap_keeper *keeper)
+{
+    const struct hr_members *members = keeper->config.members;
+    const struct hr_ownership *ownership = keeper->config.ownership;
+    const struct hr_ownership_counts counts = hr_ownership_counts(ownership, keeper->now.steady);
+    const uint64_t own = counts.layout == HR_LAYOUT_SINGLE_OWNER ? members->all[members->self].id : 0;
+    for (uint32_t k = 0; k < keeper->config.regions.count; k++) {
+        uint8_t text[sizeof(MAP_ENTRY_OWNER) + sizeof(uint32_t)], bytes[sizeof(own)];
+        struct hr_le_writer key = hr_le_writer_of(text, sizeof(text)), out = hr_le_writer_of(bytes, sizeof(bytes));
+        hr_le_write_bytes(&key, MAP_ENTRY_OWNER, sizeof(MAP_ENTRY_OWNER) - 1);
+        hr_le_write_u32(&key, keeper->peers.tags.of[k]);
+        struct hr_span name = {(const char *)text, key.used}, value;
+        const bool is_valid = hr_replicated_map_find(keeper->config.replicated_map, name, &value) &&
+                              value.bytes == sizeof(own) && hr_cluster_level(members) >= HR_LEVEL_LAYOUT;
+        const uint64_t owner = is_valid ? hr_load64(value.at) : 0;
+        if (k != keeper->config.regions.self && owner != keeper->peers.single_owners[k]) {
+            keeper->peers.single_owners[k] = owner;
+            keeper->peers.members_view = 0;
+        } else if (k == keeper->config.regions.self && owner != own && counts.has_lease &&
+                   hr_ownership_holding(ownership, 0) == HR_HOLDING) {
+            hr_le_write_u64(&out, own);
+            (void)hr_cap_publish(keeper, name, &out); /* else the next tick tries again */
+        }
+    }
 }
 
 /* The entry holds the cluster id of the region's first partition map. A region that lost its stores has another id. */
@@ -349,6 +382,7 @@ void hr_cap_keeper_tick(struct hr_cap_keeper *keeper, struct hr_now now)
     if (is_due) {
         keeper->sync_at = now.steady + SYNC_NS;
         hr_cap_partitions_sync(keeper);
+        learn_single_owners(keeper);
         follow_members(keeper);
         hr_cap_convert_tick(keeper);
         learn_stopped(keeper);

@@ -70,6 +70,7 @@ struct hr_cap_peers {
     hr_ns contact_at;                         /* when a node of another region was first seen; -1: not yet */
     uint64_t members_view;                    /* when the partners were last chosen */
     uint64_t candidates_hash[HR_REGIONS_MAX]; /* of each region's nodes at that time; 0: none is known */
+    uint64_t single_owners[HR_REGIONS_MAX];   /* 0: the region has the spread layout */
     struct hr_placement placement;            /* scratch */
 };
 

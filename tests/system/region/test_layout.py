@@ -1,0 +1,88 @@
+"""The single-owner layout on real nodes: failover, memory, /ownerz, and a change of the layout."""
+import contextlib
+import http.client
+
+import case
+import cluster
+
+QUOTA = 1000
+FILE = case.limits_file(f"name: spend, key: [user], quota: {QUOTA}/year")
+
+
+def probe(node, path):
+    with contextlib.closing(http.client.HTTPConnection(node.host, node.http_port, timeout=30)) as connection:
+        connection.request("GET", path)
+        return connection.getresponse().status
+
+
+def problems(node):
+    return [problem["kind"] for problem in node.ask("status")["problems"]]
+
+
+def counters(node):
+    return node.ask("status")["counters"]
+
+
+class Layout(case.Case):
+    def start(self, layout, users):
+        self.nodes = self.region(FILE, deadline="5s", counters="2400")
+        for node in self.nodes.nodes:
+            node.write(layout=layout, http=True)
+        self.nodes.start()
+        self.wait_until_ready()
+        self.users = users
+        self.assertEqual(case.admitted(self.ask_all(cost=7)), users)
+        return self.nodes
+
+    def wait_until_ready(self):
+        cluster.until("all are ready", lambda: all(probe(node, "/readyz") == 200 for node in self.nodes.running()))
+
+    def ask_all(self, **more):
+        pool = self.pool(self.nodes.running())
+        calls = [(i % len(pool.clients), "check", case.check({"user": f"u{i}"}, **more)) for i in range(self.users)]
+        return [answer for i in range(0, len(calls), 100) for answer in pool.ask_all(calls[i:i + 100])]
+
+    def check_counts(self):
+        self.assertEqual({answer["limits"][0]["remaining"] for answer in self.ask_all(peek=True)}, {QUOTA - 7})
+
+    def roles(self):
+        """The owner and the standby, once those have all counters and the others none."""
+        self.nodes.settle()
+        nodes = self.nodes.running()
+        wanted = [0] * (len(nodes) - 2) + [self.users] * 2
+        cluster.until("two nodes have the counters", lambda: sorted(map(counters, nodes)) == wanted)
+        self.wait_until_ready()
+        [owner] = [node for node in nodes if probe(node, "/ownerz") == 200]
+        [standby] = [node for node in nodes if node is not owner and counters(node) > 0]
+        self.assertEqual(set(self.nodes.owners(standby)), {owner.name})
+        return owner, standby
+
+    def test_counters_that_fill_the_advised_memory_survive_two_failovers(self):
+        self.start("single-owner", 2000)
+        for _ in range(2):
+            owner, standby = self.roles()
+            owner.kill()
+            after = self.roles()
+            self.assertIs(after[0], standby)
+            self.check_counts()
+            owner.start()
+            self.assertEqual(self.roles(), after)
+        self.check_counts()
+
+    def test_the_layout_changes_when_the_last_node_agrees(self):
+        region = self.start("spread", 100)
+        self.assertEqual([probe(node, "/ownerz") for node in region.nodes], [200] * 3)
+        for node in region.nodes:
+            self.assertEqual({each.ask("status")["cluster"]["layout"] for each in region.nodes}, {"spread"})
+            node.stop()
+            node.write(layout="single-owner", http=True)
+            node.start()
+            region.settle()
+            wanted = [[] if node is region.nodes[-1] else ["layout_differs"]] * 3
+            cluster.until(f"status has {wanted}", lambda wanted=wanted: list(map(problems, region.nodes)) == wanted)
+        self.roles()
+        self.check_counts()
+
+
+if __name__ == "__main__":
+    case.main()
