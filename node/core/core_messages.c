@@ -91,6 +91,7 @@ static void dispatch(struct hr_core *core, const struct hr_opened *message, uint
     case HR_PEER_MESSAGE_STREAM:
     case HR_PEER_MESSAGE_OWNERSHIP:
     case HR_PEER_MESSAGE_CLOCK:
+    case HR_PEER_MESSAGE_RELAY:
         receive_ownership(core, message, member, now);
         break;
     case HR_PEER_MESSAGE_CALL:
@@ -270,6 +271,9 @@ bool hr_core_next_packet(struct hr_core *core, struct hr_now now, struct hr_pack
             ret_packet->bytes = (struct hr_span){(const char *)core->packet, bytes};
             if (message.channel == HR_CHANNEL_PEER) {
                 hr_holds_send_deferred(core->holds, message.to);
+                core->has_sent_work |=
+                    message.kind == HR_PEER_MESSAGE_STREAM ||
+                    (info->receiver == HR_RECEIVER_WORKER && message.kind != HR_PEER_MESSAGE_SIGNALS);
             }
             return true;
         }

@@ -89,6 +89,7 @@ struct hr_core {
     struct hr_core_search search;
     uint64_t first_seed_sequence; /* of the last packet to the first seed, which may be this node by another address */
     bool has_reached_self;
+    bool has_sent_work;     /* requests or counters, to another node, since the last tick of ownership */
     bool is_nudged;         /* node-wide work is due */
     struct hr_member alone; /* the only member of `workers`, the member list of a standalone node */
     struct hr_members workers;

@@ -68,6 +68,16 @@ static void note_seeds(struct hr_core *core, hr_ns now)
     hr_ownership_note_seeds(core->ownership, seeds, refusals + core->search.tls_failures, now);
 }
 
+static void note_work(struct hr_core *first, hr_ns now)
+{
+    for (uint32_t worker = 0; worker < first->slice.count; worker++) {
+        if (first->all[worker]->has_sent_work) {
+            first->all[worker]->has_sent_work = false;
+            hr_ownership_note_busy(first->ownership, now);
+        }
+    }
+}
+
 void hr_core_tick_region(struct hr_core *core, struct hr_now now)
 {
     if (core->is_alone || core->first != core) {
@@ -95,6 +105,7 @@ void hr_core_tick_region(struct hr_core *core, struct hr_now now)
         if (hr_ownership_cluster_id(core->ownership) == 0) {
             note_seeds(core, now.steady);
         }
+        note_work(core, now.steady);
         hr_ownership_tick(core->ownership, now);
     }
     hr_core_update_estimates(core, now);

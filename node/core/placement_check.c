@@ -146,7 +146,7 @@ void hr_placement_check_receive(struct hr_core *first, uint32_t member, struct h
     }
 }
 
-/* Another release may write the same limits differently. */
+/* Members that are known to agree are told one at a time. Another release may write the same limits differently. */
 void hr_placement_check_announce(struct hr_core *first, uint64_t digest)
 {
     const struct hr_members *members = first->members;
@@ -155,14 +155,23 @@ void hr_placement_check_announce(struct hr_core *first, uint64_t digest)
     struct hr_le_writer out = hr_le_writer_of(body, sizeof(body));
     hr_le_write_u8(&out, FORM_DIGEST);
     hr_le_write_u64(&out, digest);
-    first->placement_check.digest = digest;
-    for (const struct hr_member *to = members->all; to < members->all + members->count; to++) {
-        if (to != self && hr_member_is_live(to) && strcmp(to->region, self->region) == 0 &&
-            hr_member_level(to) == hr_member_level(self)) {
+    struct hr_placement_check *check = &first->placement_check;
+    bool is_turn = true;
+    for (uint32_t step = 1, last = check->turn; step <= members->count; step++) {
+        const uint32_t i = (last + step) % members->count;
+        const struct hr_member *to = &members->all[i];
+        if (to == self || !hr_member_is_live(to) || strcmp(to->region, self->region) != 0 ||
+            hr_member_level(to) != hr_member_level(self)) {
+            continue;
+        }
+        if (is_turn || digest != check->digest || digest != check->digests[i].digest) {
             hr_outbox_send(&first->outbox, HR_PEER_MESSAGE_PLACEMENT, to->id,
                            (struct hr_span){(const char *)body, sizeof(body)});
         }
+        check->turn = is_turn ? i : check->turn;
+        is_turn = false;
     }
+    check->digest = digest;
 }
 
 bool hr_placement_check_differs(const struct hr_core *first, uint32_t member, hr_ns now)

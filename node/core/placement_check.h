@@ -33,6 +33,7 @@ struct hr_placement_check {
     bool compares_numbers, is_confirmed; /* the latter: a member that serves has the same */
     struct hr_placement_conflict conflict, difference;
     uint64_t digest; /* as last announced */
+    uint32_t turn;   /* the member whose turn it was then */
     struct hr_placement_digest {
         uint64_t member, digest;
         hr_ns heard_at, differs_since;

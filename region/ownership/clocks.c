@@ -174,14 +174,16 @@ void hr_clocks_send(struct hr_clocks *clocks, struct hr_now now)
             clock->send_at = hr_next_beat(now.steady, HR_CLOCK_TOLD_NS);
             clock->told_ns = own_ahead_ns(now);
             message.has_common = clocks->discovery->has_served && hr_view_level(view, peer) >= HR_LEVEL_COMMON_WALL;
-            hr_view_send(view, peer, HR_PEER_MESSAGE_CLOCK, body, hr_clock_message_encode(&message, body));
+            hr_hub_send(clocks->hub, peer, HR_PEER_MESSAGE_CLOCK,
+                        (struct hr_span){(const char *)body, hr_clock_message_encode(&message, body)}, now.steady);
         }
     }
 }
 
 /* The message was sent after the peer had seen the last stamp that it granted. A message that was held up thus does not
  * make its clock seem to be behind. */
-void hr_clocks_receive(struct hr_clocks *clocks, const struct hr_peer *peer, struct hr_span body, struct hr_now now)
+void hr_clocks_receive(struct hr_clocks *clocks, const struct hr_peer *peer, struct hr_span body, hr_ns arrived_at,
+                       struct hr_now now)
 {
     struct hr_peer_clock *clock = &clocks->peers[peer->slot];
     struct hr_clock_message message;
@@ -191,9 +193,9 @@ void hr_clocks_receive(struct hr_clocks *clocks, const struct hr_peer *peer, str
     }
     hr_ns sent_after = clocks->grants->peers[peer->slot].acked;
     clock->valid_until = now.steady + VALID_NS;
-    clock->least_ns = message.own.ns - now.steady;
-    clock->most_ns = sent_after < 0 ? INT64_MAX : message.own.ns - hr_min(sent_after, now.steady);
+    clock->least_ns = message.own.ns - arrived_at;
+    clock->most_ns = sent_after < 0 ? INT64_MAX : message.own.ns - hr_min(sent_after, arrived_at);
     clock->has_common = message.has_common;
-    clock->common_ns = message.common.ns - now.steady;
+    clock->common_ns = message.common.ns - arrived_at;
     hr_clocks_weigh(clocks, now);
 }

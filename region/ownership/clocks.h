@@ -21,6 +21,7 @@
 #include "base/units.h"
 #include "region/ownership/discovery.h"
 #include "region/ownership/grants.h"
+#include "region/ownership/hub.h"
 #include "region/ownership/ownership.h"
 #include "region/view/holdings.h"
 
@@ -56,6 +57,7 @@ struct hr_clocks {
     const struct hr_holdings *holdings; /* its limiters are given the common wall time */
     const struct hr_discovery *discovery;
     const struct hr_grants *grants;
+    struct hr_hub *hub;
     struct hr_common_wall wall;
     struct hr_clock_doubt doubt;
     struct hr_peer_clock {
@@ -73,6 +75,7 @@ void hr_clocks_weigh(struct hr_clocks *clocks, struct hr_now now);
 /* Sends this node's clock to the peers whose heartbeat is due. Call it just before sending those. */
 void hr_clocks_send(struct hr_clocks *clocks, struct hr_now now);
 
-void hr_clocks_receive(struct hr_clocks *clocks, const struct hr_peer *peer, struct hr_span body, struct hr_now now);
+void hr_clocks_receive(struct hr_clocks *clocks, const struct hr_peer *peer, struct hr_span body, hr_ns arrived_at,
+                       struct hr_now now);
 
 #endif

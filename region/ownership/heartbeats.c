@@ -61,6 +61,7 @@ static void note_status(struct hr_heartbeats *heartbeats, struct hr_peer *peer, 
     peer->is_newly_unstored |= heartbeat->backlog == HR_BACKLOG_UNSTORED && peer->backlog != HR_BACKLOG_UNSTORED;
     peer->backlog = heartbeat->backlog;
     peer->wanted_layout = heartbeat->wanted_layout;
+    peer->offers_relay = heartbeat->offers_relay;
     peer->is_mute = heartbeat->is_mute;
     peer->has_lease = heartbeat->has_lease;
     peer->has_held = heartbeat->held != NULL;
@@ -98,6 +99,14 @@ void hr_heartbeats_receive(struct hr_heartbeats *heartbeats, struct hr_peer *pee
     }
 }
 
+bool hr_heartbeats_is_next(const struct hr_heartbeats *heartbeats, const struct hr_peer *peer, struct hr_span body)
+{
+    const struct hr_stamps *stamps = &heartbeats->peers[peer->slot];
+    struct hr_heartbeat heartbeat;
+    return hr_heartbeat_decode(body, &heartbeat) == HR_OK && heartbeat.boot == stamps->boot &&
+           heartbeat.stamp > stamps->newest;
+}
+
 /* The part of a heartbeat that is the same for all peers. `held` is memory for it. */
 static struct hr_heartbeat status_of(const struct hr_heartbeats *heartbeats, uint8_t *held, hr_ns now)
 {
@@ -132,7 +141,9 @@ static void send_to(const struct hr_heartbeats *heartbeats, const struct hr_peer
     heartbeat.hears_receiver = !heartbeats->view->is_withdrawn && hr_peer_is_heard(peer, HR_HEARD_NS, heartbeat.stamp);
     heartbeat.granted_boot = heartbeats->view->is_unconfirmed ? 0 : heartbeats->grants->peers[peer->slot].boot;
     heartbeat.granted = heartbeats->grants->peers[peer->slot].stamp;
-    hr_view_send(heartbeats->view, peer, HR_PEER_MESSAGE_HEARTBEAT, body, hr_heartbeat_encode(&heartbeat, body));
+    heartbeat.offers_relay = heartbeats->hub->peers[peer->slot].offers;
+    hr_hub_send(heartbeats->hub, peer, HR_PEER_MESSAGE_HEARTBEAT,
+                (struct hr_span){(const char *)body, hr_heartbeat_encode(&heartbeat, body)}, heartbeat.stamp);
 }
 
 void hr_heartbeats_send(struct hr_heartbeats *heartbeats, hr_ns now)
@@ -150,7 +161,7 @@ void hr_heartbeats_send(struct hr_heartbeats *heartbeats, hr_ns now)
             continue;
         }
         status = status.boot == 0 ? status_of(heartbeats, held, now) : status;
-        peer->heartbeat_at = hr_next_beat(now, HR_HEARTBEAT_NS);
+        peer->heartbeat_at = hr_hub_next_beat(heartbeats->hub, peer, now);
         send_to(heartbeats, peer, status);
     }
 }

@@ -6,6 +6,7 @@
 #define HR_REGION_OWNERSHIP_HEARTBEATS_H
 
 #include "region/ownership/discovery.h"
+#include "region/ownership/hub.h"
 #include "region/ownership/voter.h"
 #include "region/place.h"
 #include "region/transfer/handover.h"
@@ -15,6 +16,7 @@ struct hr_heartbeats {
     struct hr_holdings *holdings;
     struct hr_grants *grants;
     struct hr_voter *voter;
+    struct hr_hub *hub;
     struct hr_handover *handover;
     const struct hr_discovery *discovery;
     struct hr_stamps {
@@ -33,6 +35,9 @@ static inline struct hr_stamps hr_stamps_none(uint64_t boot)
 }
 
 void hr_heartbeats_receive(struct hr_heartbeats *heartbeats, struct hr_peer *peer, struct hr_span body, hr_ns now);
+
+/* True if the heartbeat is newer than the peer's last, and of the same boot. */
+bool hr_heartbeats_is_next(const struct hr_heartbeats *heartbeats, const struct hr_peer *peer, struct hr_span body);
 
 /* Sends those that are due. */
 void hr_heartbeats_send(struct hr_heartbeats *heartbeats, hr_ns now);

@@ -58,6 +58,8 @@ static void connect_jobs(struct hr_ownership *all)
     all->handover.migration.successions = all->successions;
     all->heartbeats.handover = &all->handover;
     all->clocks.discovery = all->heartbeats.discovery = &all->discovery;
+    all->hub.view = &all->view;
+    all->clocks.hub = all->heartbeats.hub = &all->hub;
     hr_handover_init(&all->handover);
 }
 
@@ -169,6 +171,7 @@ void hr_ownership_members_changed(struct hr_ownership *ownership, hr_ns now)
             ownership->clocks.peers[peer->slot] = (struct hr_peer_clock){0};
             ownership->grants.peers[peer->slot] = (struct hr_peer_grant){.at = now, .acked = -1};
             ownership->heartbeats.peers[peer->slot] = hr_stamps_none(0);
+            ownership->hub.peers[peer->slot] = (struct hr_hub_peer){0};
             hr_handover_add_peer(&ownership->handover, peer);
             hr_discovery_note_peer(&ownership->discovery, now);
         }
@@ -181,6 +184,11 @@ void hr_ownership_members_changed(struct hr_ownership *ownership, hr_ns now)
 void hr_ownership_note_seeds(struct hr_ownership *ownership, struct hr_swim_seeds seeds, uint64_t refusals, hr_ns now)
 {
     hr_discovery_note_seeds(&ownership->discovery, seeds, refusals, now);
+}
+
+void hr_ownership_note_busy(struct hr_ownership *ownership, hr_ns now)
+{
+    hr_hub_note_busy(&ownership->hub, now);
 }
 
 void hr_ownership_extend_discovery(struct hr_ownership *ownership, hr_ns now)
@@ -288,8 +296,10 @@ void hr_ownership_tick(struct hr_ownership *ownership, struct hr_now now)
         hr_handover_tick(&ownership->handover, now);
     }
     hr_handover_pump(&ownership->handover, now);
+    hr_hub_choose(&ownership->hub, now.steady);
     hr_clocks_send(&ownership->clocks, now);
     hr_heartbeats_send(&ownership->heartbeats, now.steady);
+    hr_hub_flush(&ownership->hub, now.steady);
     hr_handover_send(&ownership->handover, now.steady);
     ownership->tick_at = hr_next_beat(now.steady, TICK_NS);
     hr_ownership_set_deadline(ownership);
@@ -300,6 +310,29 @@ static void run_transfers(struct hr_ownership *ownership, struct hr_now now)
     hr_handover_pump(&ownership->handover, now);
     hr_handover_send(&ownership->handover, now.steady);
     hr_ownership_set_deadline(ownership);
+}
+
+/* The wait at the hub does not count as time in which the sender was alive. An entry is dropped if a direct heartbeat
+ * has overtaken it, or if its sender is silent: only the direct link ends a silence. */
+static void receive_relayed(struct hr_ownership *ownership, const struct hr_peer *sender, struct hr_span body,
+                            struct hr_now now)
+{
+    struct hr_le_reader in = hr_le_reader_of(body);
+    for (struct hr_relayed entry; hr_hub_read(&ownership->hub, sender, &in, now.steady, &entry);) {
+        const uint8_t slot = hr_view_find(&ownership->view, entry.from);
+        struct hr_peer *peer = slot == HR_PEER_NONE ? NULL : &ownership->view.peers[slot];
+        const struct hr_span clock = {entry.clock.at, entry.clock.bytes};
+        const struct hr_span heartbeat = {entry.heartbeat.at, entry.heartbeat.bytes};
+        if (peer == NULL || !hr_peer_is_heard(peer, HR_HEARD_NS, now.steady) ||
+            !hr_heartbeats_is_next(&ownership->heartbeats, peer, heartbeat)) {
+            continue;
+        }
+        const hr_ns at = hr_max(entry.at, peer->heard_at);
+        if (clock.bytes > 0) {
+            hr_clocks_receive(&ownership->clocks, peer, clock, at, now);
+        }
+        hr_heartbeats_receive(&ownership->heartbeats, peer, heartbeat, at);
+    }
 }
 
 void hr_ownership_receive(struct hr_ownership *ownership, enum hr_peer_message_kind kind, uint32_t from,
@@ -314,7 +347,9 @@ void hr_ownership_receive(struct hr_ownership *ownership, enum hr_peer_message_k
     if (kind == HR_PEER_MESSAGE_HEARTBEAT) {
         hr_heartbeats_receive(&ownership->heartbeats, peer, body, now.steady);
     } else if (kind == HR_PEER_MESSAGE_CLOCK) {
-        hr_clocks_receive(&ownership->clocks, peer, body, now);
+        hr_clocks_receive(&ownership->clocks, peer, body, now.steady, now);
+    } else if (kind == HR_PEER_MESSAGE_RELAY) {
+        receive_relayed(ownership, peer, body, now);
     } else if (kind == HR_PEER_MESSAGE_OWNERSHIP) {
         receive_vote(ownership, peer, body, now.steady);
     } else if (kind == HR_PEER_MESSAGE_STREAM) {

@@ -104,10 +104,13 @@ void hr_ownership_saved(struct hr_ownership *ownership, uint64_t mark, bool is_s
 
 /* --- events --- */
 
-/* A HEARTBEAT, CLOCK, STREAM or OWNERSHIP message. `from` is the sender's index in the member table. */
+/* A HEARTBEAT, CLOCK, RELAY, STREAM or OWNERSHIP message. `from` is the sender's index in the member table. */
 void hr_ownership_receive(struct hr_ownership *ownership, enum hr_peer_message_kind kind, uint32_t from,
                           struct hr_span body, struct hr_now now);
 void hr_ownership_tick(struct hr_ownership *ownership, struct hr_now now);
+
+/* Call when the node has sent requests or counters to a peer (hub.h). */
+void hr_ownership_note_busy(struct hr_ownership *ownership, hr_ns now);
 
 /* When the next tick is due. */
 hr_ns hr_ownership_deadline(const struct hr_ownership *ownership);

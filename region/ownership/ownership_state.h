@@ -19,6 +19,7 @@ struct hr_ownership {
     struct hr_handover handover;
     struct hr_discovery discovery;
     struct hr_grants grants;
+    struct hr_hub hub;
     struct hr_clocks clocks;
     struct hr_voter voter;
     struct hr_leader leader;

@@ -48,6 +48,7 @@ struct hr_heartbeat {
     bool is_discovering;          /* protocol level 1: no region should be founded yet (discovery.h) */
     uint8_t backlog;              /* protocol level 4: enum hr_backlog */
     enum hr_layout wanted_layout; /* protocol level 4 */
+    bool offers_relay;            /* protocol level 4: see hub.h */
     uint64_t granted_boot;        /* of the receiver; 0: nothing was granted */
     hr_ns granted;                /* the receiver's stamp */
     uint64_t cluster_id, version; /* of the sender's partition map; 0: it has none */

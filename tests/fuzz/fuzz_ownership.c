@@ -128,6 +128,7 @@ static void feed_part(struct world *world, uint8_t kind, const uint8_t *part, si
     switch (kind % 6) {
     case 0:
         feed(world, HR_PEER_MESSAGE_HEARTBEAT, part, bytes);
+        feed(world, HR_PEER_MESSAGE_RELAY, part, bytes);
         break;
     case 1:
         feed(world, HR_PEER_MESSAGE_OWNERSHIP, part, bytes);
