@@ -139,6 +139,10 @@ found --seed 2 --regions 2 --nodes 2 --caps
 echo "11586 27571 swizzle eu-1" >"$folder/schedule"
 found --seed 192332930482321 --regions 2 --nodes 2 --keys 10 --flush 1000ms --caps --rps 200 \
     --schedule "$folder/schedule"
+# Nodes beside a single owner take part in a change of weights.
+sim --workload mixed --seed 179302417274107 --regions 2 --nodes 2 --workers 1 --rps 30 --lasts 120s --operator \
+    --keys 30 --quotas --faults none --layout single-owner
+
 # Nodes of several workers.
 found --seed 1 --regions 1 --nodes 3 --workers 3
 found --seed 500 --regions 2 --nodes 2 --workers 2 --caps

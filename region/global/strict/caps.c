@@ -494,22 +494,27 @@ static void leave_partner(struct hr_caps *caps, uint32_t region, uint32_t partit
     }
 }
 
+void hr_caps_add_partner(struct hr_caps *caps, uint32_t region, uint64_t member)
+{
+    if (hr_caps_find_partner(caps, member) == NULL && caps->partner_count < caps->config.links_max) {
+        struct hr_caps_partner *partner = &caps->partners[caps->partner_count++];
+        *partner = (struct hr_caps_partner){
+            .member = member, .region = region, .hot_at = HR_CAP_LONG_AGO, .left_at = INT64_MAX};
+        hr_cap_link_init(&partner->link, caps->incarnation);
+    }
+}
+
 enum hr_err hr_caps_set_owner(struct hr_caps *caps, uint32_t region, uint32_t partition, uint64_t member)
 {
     hr_assert(region != caps->config.self);
     uint16_t *owner = &caps->owners[region * HR_PARTITIONS + partition];
-    struct hr_caps_partner *partner = hr_caps_find_partner(caps, member);
     if (member == 0) {
         return HR_OK; /* keep the last known partner: it may still use its loans */
     }
+    hr_caps_add_partner(caps, region, member);
+    struct hr_caps_partner *partner = hr_caps_find_partner(caps, member);
     if (partner == NULL) {
-        if (caps->partner_count == caps->config.links_max) {
-            return HR_E_FULL;
-        }
-        partner = &caps->partners[caps->partner_count++];
-        *partner = (struct hr_caps_partner){
-            .member = member, .region = region, .hot_at = HR_CAP_LONG_AGO, .left_at = INT64_MAX};
-        hr_cap_link_init(&partner->link, caps->incarnation);
+        return HR_E_FULL;
     }
     uint16_t place = (uint16_t)(partner - caps->partners + 1);
     if (*owner != place) {

@@ -119,6 +119,9 @@ void hr_caps_disown(struct hr_caps *caps, uint32_t partition);
  * loan lease, so a new owner has to wait for only one lease time. Call it before each tick, after hr_caps_disown. */
 void hr_caps_set_ownership_lease(struct hr_caps *caps, bool has_ownership_lease);
 
+/* Makes a node of another region a partner, if there is room. One that owns nothing takes part in epochs too. */
+void hr_caps_add_partner(struct hr_caps *caps, uint32_t region, uint64_t member);
+
 /* Sets the partition's owner in another region; member 0 if unknown. HR_E_FULL if there are too many partners. */
 HR_MUST enum hr_err hr_caps_set_owner(struct hr_caps *caps, uint32_t region, uint32_t partition, uint64_t member);
 

@@ -71,6 +71,20 @@ static void set_owners(struct hr_cap_keeper *keeper, uint32_t region, const stru
     }
 }
 
+/* Returns how many candidates are left: none while the owner is not live. */
+static uint32_t keep_single_owner(struct hr_cap_keeper *keeper, uint32_t region, struct hr_candidate *candidates,
+                                  uint32_t count)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        hr_caps_add_partner(keeper->caps, region, candidates[i].id);
+        if (candidates[i].id == keeper->peers.single_owners[region]) {
+            candidates[kept++] = candidates[i];
+        }
+    }
+    return kept;
+}
+
 static void follow_region(struct hr_cap_keeper *keeper, uint32_t region)
 {
     struct hr_candidate candidates[HR_REGION_NODES_MAX];
@@ -78,9 +92,8 @@ static void follow_region(struct hr_cap_keeper *keeper, uint32_t region)
     char text[HR_MEMBER_NAME_BYTES_MAX + 1] = "";
     memcpy(text, name->at, name->bytes < sizeof(text) ? name->bytes : sizeof(text) - 1);
     uint32_t count = hr_partition_candidates(keeper->config.members, text, candidates);
-    if (keeper->peers.single_owners[region] != 0 && count > 0) {
-        candidates[0] = (struct hr_candidate){.id = keeper->peers.single_owners[region]};
-        count = 1;
+    if (keeper->peers.single_owners[region] != 0) {
+        count = keep_single_owner(keeper, region, candidates, count);
     }
     uint64_t hash = hash_candidates(candidates, count);
     if (count == 0 || hash == keeper->peers.candidates_hash[region]) {
