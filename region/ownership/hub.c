@@ -48,6 +48,11 @@ void hr_hub_choose(struct hr_hub *hub, hr_ns now)
     const struct hr_view *view = hub->view;
     const bool is_idle = view->map.count >= HR_HUB_NODES_MIN && view->self != HR_NODE_NONE && !view->is_any_moving &&
                          !view->is_leaving && now >= hub->busy_until;
+    const hr_node_set contacts = is_idle ? hr_view_contacts(view, now) : 0;
+    if (is_idle && (hub->contacts & ~contacts) != 0) { /* the leader would hear of it only with the next round */
+        hr_view_hurry_heartbeats(hub->view);
+    }
+    hub->contacts = contacts;
     hub->slot = is_idle ? choose_hub(view, now) : HR_PEER_NONE;
     const bool is_hub = hub->slot == HR_PEER_NONE;
     const hr_node_set reached = is_hub ? UINT64_MAX : view->peers[hub->slot].hears;

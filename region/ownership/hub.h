@@ -30,7 +30,8 @@ struct hr_relayed {
 struct hr_hub {
     struct hr_view *view;
     hr_ns busy_until;
-    uint8_t slot; /* of the hub; HR_PEER_NONE: this node */
+    hr_node_set contacts; /* at the last tick, if it was idle */
+    uint8_t slot;         /* of the hub; HR_PEER_NONE: this node */
     struct hr_hub_peer {
         hr_ns direct_until;
         bool offers, is_in_step, is_relayed; /* for the heartbeat that is due */

@@ -108,7 +108,7 @@ static void a_crash_is_noticed_in_time_and_disturbs_no_other_node(void **state)
         uint32_t ms = 0;
         cluster_crash(&cluster, victim);
         for (uint32_t held = 0; held < HR_PARTITIONS; ms++) {
-            assert_true(ms < 1200);
+            assert_true(ms < 1150);
             run_ms(1);
             held = 0;
             for (uint32_t i = (victim + 1) % 6; i != victim; i = (i + 1) % 6) {
@@ -118,7 +118,6 @@ static void a_crash_is_noticed_in_time_and_disturbs_no_other_node(void **state)
                 assert_true(other != victim ? hears(i, other) : ms <= 500 || !hears(i, other));
             }
         }
-        print_message("failover in %u ms\n", ms);
         run_ms(15000);
         assert_in_range(packets_per_s(), 1, 6 * PACKETS_PER_NODE);
         cluster_deinit(&cluster);
