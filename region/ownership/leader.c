@@ -88,7 +88,7 @@ static bool is_placed(const struct hr_view *view, uint8_t node)
 {
     bool is = (view->owners & hr_node_bit(node)) != 0;
     for (uint32_t p = 0; p < HR_PARTITIONS && !is && view->layout == HR_LAYOUT_SINGLE_OWNER; p++) {
-        is = view->map.assignments[p].standby == node;
+        is = view->map.assignments[p].standby == node || hr_assignment_next_standby(&view->map.assignments[p]) == node;
     }
     return is;
 }

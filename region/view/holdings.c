@@ -59,7 +59,11 @@ static uint8_t copies_under(const struct hr_holdings *holdings, const struct hr_
 {
     const struct hr_assignment *assignment = &next->assignments[p];
     bool has_keeper = is_copied_to(holdings, p, id_of(next, hr_assignment_keeper(assignment, self)));
-    bool has_next_standby = is_copied_to(holdings, p, id_of(next, hr_assignment_next_standby(assignment)));
+    /* A next standby reports only a copy that it has received in that role. */
+    const struct hr_partition_map *map = &holdings->view->map;
+    const uint64_t coming = id_of(next, hr_assignment_next_standby(assignment));
+    bool has_next_standby =
+        coming == id_of(map, hr_assignment_next_standby(&map->assignments[p])) && is_copied_to(holdings, p, coming);
     return (uint8_t)((has_keeper ? HR_PART_COPIED : 0) | (has_next_standby ? HR_PART_COPIED_TOO : 0));
 }
 

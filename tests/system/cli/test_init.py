@@ -150,7 +150,8 @@ class Files(made_cluster.Case):
     def test_a_region_has_one_layout(self):
         self.prints("init", "prod", "eu=a", "--layout", "single-owner")
         self.prints("init", "prod", "--add", "eu=b")
-        self.fails(2, "eu has the layout single-owner", "init", "prod", "--add", "eu=c", "--layout", "spread")
+        self.fails(2, "eu has the layout single-owner, and so must its new nodes (see headroom init --help)",
+                   "init", "prod", "--add", "eu=c", "--layout", "spread")
         self.prints("init", "prod", "--add", "us=d", "--layout", "spread")
         self.assertEqual(["layout: single-owner" in self.read(f"prod/nodes/{name}/node.yaml")
                           for name in ("eu-1", "eu-2", "us-1")], [True, True, False])

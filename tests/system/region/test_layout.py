@@ -1,6 +1,7 @@
 """The single-owner layout on real nodes: failover, memory, /ownerz, and a change of the layout."""
 import contextlib
 import http.client
+import shutil
 
 import case
 import cluster
@@ -68,6 +69,21 @@ class Layout(case.Case):
             owner.start()
             self.assertEqual(self.roles(), after)
         self.check_counts()
+
+    def test_usage_is_marked_when_a_node_without_counters_loses_its_journal(self):
+        def is_estimate():
+            return roles[0].ask("usage", attributes={"user": "u0"})["limits"][0].get("estimate", False)
+
+        region = self.start("single-owner", 1)
+        roles = self.roles()
+        [other] = set(region.nodes) - set(roles)
+        cluster.until("usage is exact", lambda: not is_estimate())
+        other.kill()
+        shutil.rmtree(other.data)
+        other.start()
+        self.assertEqual(self.roles(), roles)
+        cluster.until("it is back", lambda: roles[0].ask("status")["cluster"]["nodes_away"] == 0)
+        cluster.until("usage is marked", is_estimate)
 
     def test_the_layout_changes_when_the_last_node_agrees(self):
         region = self.start("spread", 100)
