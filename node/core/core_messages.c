@@ -16,6 +16,12 @@ static uint32_t find_node(struct hr_core *core, uint64_t worker)
 
 /* --- receiving --- */
 
+static void receive_swim(struct hr_core *core, uint64_t from, struct hr_span body, hr_ns now)
+{
+    hr_swim_receive(core->swim, from, body, now);
+    hr_core_note_members(core, now);
+}
+
 /* Partitions will follow, and must not be served under outdated or unchecked limits. */
 static void receive_ownership(struct hr_core *core, const struct hr_opened *message, uint32_t member, struct hr_now now)
 {
@@ -84,8 +90,7 @@ static void dispatch(struct hr_core *core, const struct hr_opened *message, uint
     const struct hr_span body = message->body;
     switch (message->kind) {
     case HR_PEER_MESSAGE_SWIM:
-        hr_swim_receive(core->swim, from, body, now.steady);
-        hr_core_note_members(core, now.steady);
+        receive_swim(core, from, body, now.steady);
         break;
     case HR_PEER_MESSAGE_HEARTBEAT:
     case HR_PEER_MESSAGE_STREAM:

@@ -67,7 +67,7 @@ static void pack_key(struct hr_packer *out, struct hr_span name, struct hr_hash_
     hr_pack_bin(out, (struct hr_span){(const char *)key.bytes, sizeof(key.bytes)});
 }
 
-/* Any partition leads to a single owner, so its routes have no attributes or conditions, and apply to every request. */
+/* A single owner has every partition, so its routes have no attributes or conditions, and apply to every request. */
 static void pack_route(struct hr_packer *out, const struct hr_limiter *limiter, uint32_t index, bool is_single)
 {
     static const struct hr_limit unconditional;

@@ -83,7 +83,7 @@ static bool is_leader(const struct hr_leader *leader, hr_node_set supported, hr_
 
 /* --- planning --- */
 
-/* A node with such a role stays eligible for as long as it lives. */
+/* A node with such a role stays eligible until it dies or leaves. */
 static bool is_placed(const struct hr_view *view, uint8_t node)
 {
     bool is = (view->owners & hr_node_bit(node)) != 0;
