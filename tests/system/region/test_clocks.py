@@ -23,9 +23,10 @@ class Clocks(case.Case):
                                       ASAN_OPTIONS="verify_asan_link_order=0"):
             node.start()
 
-    def spent_region(self, size, cost=1000):
+    def spent_region(self, size, cost=1000, **settings):
         region = self.region(LIMITS, size=size, deadline="2s")
         for node in region.nodes:
+            node.write(**settings)
             with open(node.file, "a", encoding="utf-8") as file:
                 file.write("chaos: true\n")
             self.start(node)
@@ -67,6 +68,15 @@ class Clocks(case.Case):
             node.stop()
             region.settle()
         self.assertEqual(self.admitted(region.nodes[0], USERS), 0)
+
+    def test_a_single_owner_that_restarts_in_the_next_day_reopens_nothing(self):
+        region = self.spent_region(3, layout="single-owner")
+        cluster.until("it is copied", lambda: sum(n.ask("status")["counters"] >= len(USERS) for n in region.nodes) == 2)
+        owner = next(node for node in region.nodes if node.name in region.owners(node))
+        owner.kill()
+        self.start(owner, 20 * MINUTE_S)
+        region.settle()
+        self.assertEqual(self.admitted(owner, USERS), 0)
 
     def test_a_restart_with_a_clock_in_the_next_day_loses_nothing(self):
         region = self.spent_region(2, cost=1)
