@@ -49,6 +49,7 @@ enum {
     HR_LEVEL_LIMITS_COMPARED = 4, /* a new node compares only the shard_by of its quotas with the node's */
     HR_LEVEL_LAYOUT = 4,          /* all regions keep the spread layout */
     HR_LEVEL_CORRECTIONS = 4,     /* holds do not say that a charge corrects an estimate */
+    HR_LEVEL_BLOCK_TERMS = 4,     /* no hot block is for a tier, an anchor day or a shared quota */
 
     HR_LEVEL_COST_SUM = 4, /* a `cost` with `sum` is refused */
 };

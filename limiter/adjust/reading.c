@@ -100,6 +100,7 @@ static void read_counter(struct hr_limiter *limiter, struct hr_touched *touched,
                               : hr_counter_reset_ms(limiter, touched, hr_state_reset_ms(touched->state, rule, context));
     row->is_estimate = may_lack_usage(limiter, touched) || is_marked(limiter, touched, context) ||
                        has_overdue_block(limiter, touched->id) ||
+                       has_overdue_block(limiter, hr_previous_id(touched->id)) ||
                        (spent > 0 && touched->cell != NULL && (touched->cell->flags & HR_CELL_ASSUMED) != 0);
     if (touched->limit->keep_previous) {
         read_previous(limiter, touched->id, row);

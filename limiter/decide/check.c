@@ -183,7 +183,7 @@ HR_APART HR_FLAT enum hr_err hr_check_general(struct hr_limiter *limiter, struct
     if (decision->delay_ms > 0 && hr_wait_note_delay(resolved)) {
         all_fit = judge_queued(limiter, resolved, request, &context, decision);
     }
-    if (hr_limiter_has_outstanding(limiter) && hr_outstanding_delays_check(limiter, resolved, request)) {
+    if (hr_limiter_has_outstanding(limiter) && hr_outstanding_delays_check(limiter, resolved, request, &context)) {
         return HR_E_PENDING;
     }
     bool is_admitted = decision->allowed && !request->is_denied;

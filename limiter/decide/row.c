@@ -192,6 +192,9 @@ void hr_row_report(const struct hr_limiter *limiter, const struct hr_touched *to
 {
     context->clock = &touched->version->clock;
     hr_model_report(touched, context, row);
+    if (row->remaining > 0 || touched->fits) { /* else the count may be beyond the capacity */
+        row->remaining += hr_outstanding_in_quota(limiter, touched);
+    }
     row->reset_after_ms = hr_counter_reset_ms(limiter, touched, row->reset_after_ms);
     if (has_twin(touched)) {
         report_budget(touched, context, row);

@@ -52,7 +52,7 @@ void hr_hot_block_set_level(struct hr_hot_block *block, const struct hr_rule *ru
 enum hr_hot_verdict hr_hot_block_judge(const struct hr_hot_block *block, const struct hr_limit *limit, uint64_t cost,
                                        hr_ns now)
 {
-    const struct hr_rule *rule = &limit->rule;
+    const struct hr_rule *rule = hr_hot_rule(block->terms, limit);
     hr_assert(cost > 0);
     if (now >= block->valid_until || cost > rule->capacity) {
         return HR_HOT_ASK_OWNER;
@@ -119,8 +119,8 @@ static uint64_t remaining_of(const struct hr_hot_block *block, const struct hr_r
 
 bool hr_hot_block_warns(const struct hr_hot_block *block, const struct hr_limit *limit, uint64_t cost, hr_ns now)
 {
-    return limit->warn_ppm != 0 &&
-           hr_row_warns(limit, limit->rule.capacity, remaining_of(block, &limit->rule, now), cost);
+    const struct hr_rule *rule = hr_hot_rule(block->terms, limit);
+    return limit->warn_ppm != 0 && hr_row_warns(limit, rule->capacity, remaining_of(block, rule, now), cost);
 }
 
 void hr_hot_block_report(const struct hr_hot_block *block, const struct hr_rule *rule, hr_ns now, struct hr_row *row)

@@ -10,6 +10,7 @@
 
 #include "limiter/algorithm/gcra.h"
 #include "limiter/limiter.h"
+#include "limiter/policy/terms.h"
 
 /* A counter's level at one instant, as its owner reports it. */
 struct hr_hot_level {
@@ -17,6 +18,28 @@ struct hr_hot_level {
     struct hr_u128 debt; /* of a bucket, in the unit of gcra.h */
     int64_t reset_ms;    /* of a window or quota */
 };
+
+/* The terms (policy/terms.h) of all requests that a block decides. Their costs may differ. */
+struct hr_hot_terms {
+    uint8_t override, anchor_day;
+};
+
+static inline struct hr_hot_terms hr_hot_terms_of(const struct hr_terms *terms)
+{
+    return (struct hr_hot_terms){terms->override, terms->anchor_day};
+}
+
+/* True if a block with these terms may decide a counter with those. */
+static inline bool hr_hot_terms_cover(struct hr_hot_terms own, const struct hr_terms *terms)
+{
+    return terms->override == own.override && terms->anchor_day == own.anchor_day && terms->options == 0 &&
+           !terms->has_amount && !(terms->has_cost && terms->cost == 0);
+}
+
+static inline const struct hr_rule *hr_hot_rule(struct hr_hot_terms terms, const struct hr_limit *limit)
+{
+    return hr_terms_rule(&(struct hr_terms){.override = terms.override}, limit);
+}
 
 /* A zero-filled block decides nothing. */
 struct hr_hot_block {
@@ -27,6 +50,7 @@ struct hr_hot_block {
     uint64_t demanded;       /* units requested, admitted or not; the holder clears this and the next two */
     uint64_t largest_cost;
     bool has_denied;
+    struct hr_hot_terms terms;
     bool is_exhausted;
     struct hr_gcra bucket; /* the level of a bucket */
     uint64_t remaining;    /* the level of a window or quota, as of level_at */
@@ -38,9 +62,9 @@ struct hr_hot_block {
 enum hr_hot_verdict { HR_HOT_ASK_OWNER, HR_HOT_ADMIT, HR_HOT_DENY };
 
 /* True if counters of this limit (an index into the current set) may be hot (hr_limit_why_not_hot). Two nodes compare
- * the digest of its numbers to check that they mean the same limit. */
+ * the digest of its numbers, or of a tier's, to check that they mean the same limit. */
 bool hr_limiter_may_be_hot(const struct hr_limiter *limiter, uint32_t limit);
-uint64_t hr_limiter_hot_digest(const struct hr_limiter *limiter, uint32_t limit);
+uint64_t hr_hot_digest(const struct hr_rule *rule);
 
 /* Convert between a limit of the current set and its index. */
 const struct hr_limit *hr_limiter_limit(const struct hr_limiter *limiter, uint32_t limit);

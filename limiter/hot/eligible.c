@@ -8,9 +8,8 @@ bool hr_limiter_may_be_hot(const struct hr_limiter *limiter, uint32_t limit)
     return hr_limit_why_not_hot(&limiter->set->limits[limit], is_strict) == NULL;
 }
 
-uint64_t hr_limiter_hot_digest(const struct hr_limiter *limiter, uint32_t limit)
+uint64_t hr_hot_digest(const struct hr_rule *rule)
 {
-    const struct hr_rule *rule = &hr_limiter_version(limiter, limit)->rule;
     uint8_t bytes[32];
     struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
     hr_le_write_u64(&out, rule->capacity);

@@ -7,15 +7,19 @@
 #include "limiter/decide/resolve.h"
 #include "limiter/decide/wait.h"
 
-/* Opens the counter. NULL: it is dormant, or the record is void, or becomes void because its cell was evicted. */
+/* Opens the counter, without moving its anchor day. NULL: it is dormant or has just been closed, or the record is void,
+ * or becomes void because its cell was evicted. */
 static struct hr_touched *open_counter(struct hr_limiter *limiter, struct hr_resolved *resolved,
                                        struct hr_outstanding *record, struct hr_context *context)
 {
     const struct hr_request request = {.purpose = HR_FOR_CHARGE};
     struct hr_touched *touched = &resolved->at[0];
+    struct hr_counter counter = record->counter;
+    counter.terms.anchor_day = 0;
     if (record->version == 0 || limiter->versions.versions[record->version].is_dormant ||
-        hr_resolve_part(limiter, resolved, (struct hr_counters){&record->counter, 1}) != HR_OK ||
-        hr_counter_open_all(limiter, resolved, &request, context) != HR_OK) {
+        hr_resolve_part(limiter, resolved, (struct hr_counters){&counter, 1}) != HR_OK ||
+        hr_counter_open_all(limiter, resolved, &request, context) != HR_OK ||
+        !hr_id128_equal(record->counter.id, counter.id)) {
         return NULL;
     }
     if (record->units > 0 && (touched->cell == NULL || (touched->cell->flags & HR_CELL_OUTSTANDING) == 0)) {
@@ -62,7 +66,9 @@ bool hr_outstanding_view(struct hr_limiter *limiter, struct hr_outstanding *reco
     struct hr_resolved resolved;
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     const struct hr_touched *touched = record->is_outdated ? NULL : open_counter(limiter, &resolved, record, &context);
-    if (touched == NULL) {
+    const uint8_t day = record->counter.terms.anchor_day;
+    if (touched == NULL || record->is_outdated ||
+        (day != 0 && day != hr_quota_anchor_of(touched->state->quota.period))) {
         return false;
     }
     const struct hr_rule *rule = &touched->version->rule;
@@ -91,6 +97,9 @@ bool hr_outstanding_grant(struct hr_limiter *limiter, struct hr_outstanding *rec
     hr_assert(record->references > 0);
     touched->cell->flags |= HR_CELL_OUTSTANDING;
     record->units += units;
+    if (hr_algorithm_has_calendar(touched->version->rule.algorithm)) {
+        record->granted_in = record->counted_in = touched->cell->state.quota.period;
+    }
     return true;
 }
 
@@ -113,14 +122,16 @@ void hr_outstanding_release(struct hr_limiter *limiter, struct hr_outstanding *r
 void hr_outstanding_give_back(struct hr_limiter *limiter, const struct hr_outstanding *record,
                               const struct hr_unspent *unspent, struct hr_now now)
 {
-    const struct hr_cell *cell = hr_table_find(&limiter->table, record->counter.id);
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
+    const struct hr_cell *cell = hr_cell_find(limiter, record->counter.id, &context); /* may renumber its period */
     if (record->version == 0 || unspent->units == 0 || cell == NULL || (cell->flags & HR_CELL_OUTSTANDING) == 0) {
         return;
     }
     bool is_bucket = hr_algorithm_is_bucket(limiter->versions.versions[record->version].rule.algorithm);
+    int64_t window = unspent->window == record->granted_in ? record->counted_in : unspent->window;
     const struct hr_taken taken = {.counter = record->counter.id,
                                    .cost = unspent->units,
-                                   .mark = is_bucket ? unspent->released_at : unspent->window,
+                                   .mark = is_bucket ? unspent->released_at : window,
                                    .version = record->version,
                                    .is_trial = true,
                                    .took_gap = is_bucket};

@@ -21,22 +21,24 @@
 #include "limiter/hot/block.h"
 
 /* A flag of the cell. Code that decides without hr_cell_update must call hr_outstanding_hold_refill
- * before it reads such a bucket, and must leave denials of such a counter to the general path. */
+ * before it reads such a bucket, and must leave its denials, and such a quota, to the general path. */
 #define HR_CELL_OUTSTANDING 0x200U
 
 struct hr_cell;
 
 struct hr_outstanding {
-    struct hr_counter counter;
+    struct hr_counter counter; /* with the terms of all its blocks */
     uint64_t units;
-    uint64_t digest;     /* of its limit */
-    uint32_t references; /* hr_outstanding_open calls minus hr_outstanding_close calls */
-    uint32_t holders;    /* nodes that have a valid block; counted by the grantor */
-    uint32_t deniers;    /* holders that may deny, because the counter is exhausted */
-    uint32_t overdue;    /* blocks that have ended, and whose unspent units have not come back */
+    uint64_t capacity;              /* under those terms */
+    int64_t granted_in, counted_in; /* of a quota: the period of the last grant, and the number that it has now */
+    uint64_t digest;                /* of its limit */
+    uint32_t references;            /* hr_outstanding_open calls minus hr_outstanding_close calls */
+    uint32_t holders;               /* nodes that have a valid block; counted by the grantor */
+    uint32_t deniers;               /* holders that may deny, because the counter is exhausted */
+    uint32_t overdue;               /* blocks that have ended, and whose unspent units have not come back */
     uint32_t next_free;
     uint16_t version; /* of its limit. 0: void, because the counter was reset or evicted, or its limit is gone */
-    bool is_outdated; /* the limit has changed: units still come back, but none are granted */
+    bool is_outdated; /* the limit or the period has changed: units still come back, but none are granted */
     bool is_recalled;
 };
 
@@ -54,8 +56,8 @@ void hr_limiter_attach_outstanding(struct hr_limiter *limiter, struct hr_outstan
 /* NULL: the counter has no record. */
 struct hr_outstanding *hr_outstanding_find(const struct hr_outstanding_pool *pool, struct hr_id128 counter);
 
-/* Finds or creates the record of a counter whose limit has this digest (hr_limiter_hot_digest), and takes a reference.
- * NULL: the limit differs or cannot be hot, or there is no room. */
+/* Finds or creates the record of a counter whose limit has this digest (hr_hot_digest), and takes a reference.
+ * NULL: the limit differs or cannot be hot, the record has other terms, or there is no room. */
 struct hr_outstanding *hr_outstanding_open(struct hr_limiter *limiter, struct hr_counter counter, uint64_t digest);
 void hr_outstanding_close(struct hr_limiter *limiter, struct hr_outstanding *record);
 
@@ -104,13 +106,20 @@ void hr_outstanding_give_back(struct hr_limiter *limiter, const struct hr_outsta
 
 bool hr_limiter_has_outstanding(const struct hr_limiter *limiter);
 
+/* The count of a quota's cell has moved from the period `from` to another anchor day or calendar. */
+void hr_outstanding_renumber(struct hr_limiter *limiter, const struct hr_cell *cell, int64_t from);
+
+/* The outstanding units in an open quota, which `remaining` shows as free. 0 for other algorithms. */
+struct hr_touched;
+uint64_t hr_outstanding_in_quota(const struct hr_limiter *limiter, const struct hr_touched *touched);
+
 /* Raises a bucket's debt to its outstanding units. */
 void hr_outstanding_hold_refill(const struct hr_limiter *limiter, struct hr_cell *cell, hr_ns now);
 
 /* True if the request must wait for a recall, which is then started. The
  * touched counters are open, except for a reset, and those of a check are judged. */
 bool hr_outstanding_delays_check(struct hr_limiter *limiter, const struct hr_resolved *resolved,
-                                 const struct hr_request *request);
+                                 const struct hr_request *request, struct hr_context *context);
 bool hr_outstanding_delays_adjustment(struct hr_limiter *limiter, const struct hr_resolved *resolved,
                                       enum hr_adjust_kind kind, struct hr_context *context);
 

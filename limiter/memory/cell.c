@@ -39,6 +39,7 @@ HR_APART struct hr_version *hr_cell_convert(struct hr_limiter *limiter, struct h
                                             const struct hr_context *context)
 {
     hr_assert(hr_cell_version(limiter, cell)->is_retired);
+    const int64_t period = cell->state.quota.period;
     uint16_t number =
         hr_versions_restate(&limiter->versions, cell->version, &cell->state, context, limiter->sweep.pass);
     if (number == 0) {
@@ -47,6 +48,9 @@ HR_APART struct hr_version *hr_cell_convert(struct hr_limiter *limiter, struct h
     struct hr_version *version = &limiter->versions.versions[number];
     const struct hr_version *old = hr_cell_version(limiter, cell);
     cell->version = number;
+    if (hr_algorithm_has_calendar(version->rule.algorithm)) {
+        hr_outstanding_renumber(limiter, cell, period);
+    }
     hr_cell_note_converted(limiter, cell, version);
     hr_cell_note_lowered(cell, old, version, *context);
     hr_cell_check(limiter, cell);
@@ -97,7 +101,9 @@ HR_APART void hr_cell_move_anchor(struct hr_limiter *limiter, struct hr_cell *ce
         struct hr_usage *record = hr_usage_at(&limiter->usage, hr_usage_find(&limiter->usage, cell->id));
         record->period = record->period == cell->state.quota.period ? moved.period : record->period;
     }
+    const int64_t period = cell->state.quota.period;
     cell->state.quota = moved;
+    hr_outstanding_renumber(limiter, cell, period);
     hr_cell_note_imported(limiter, cell, version);
 }
 

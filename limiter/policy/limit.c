@@ -129,6 +129,13 @@ const char *hr_limit_why_not_hot(const struct hr_limit *limit, bool is_strict)
     if (is_strict || limit->durability == HR_RESERVED) {
         return is_strict ? "strict cap" : "durability: reserved";
     }
+    if (limit->override_count > 0 && hr_algorithm_is_bucket(limit->rule.algorithm)) {
+        return "overrides"; /* a bucket refills at the rate of its last admission, which the owner would not see */
+    }
+    if (hr_limit_is_loose(limit) &&
+        (limit->override_count + limit->cost_count > 0 || limit->rule.unit == HR_ANCHORED_MONTH)) {
+        return "cap: loose"; /* other regions would show the blocks of a customer's plan as usage */
+    }
     return limit->denies_all ? "an amount of 0" : hr_limit_field_not_hot(limit);
 }
 

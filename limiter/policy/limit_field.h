@@ -35,7 +35,8 @@
     X(HR_FIELD_TIME_ZONE, "time_zone", 0, limit->rule.zone != NULL, CUSTOM,                                            \
       .parameter_of = HR_HAS_CALENDAR, .is_fast = true)                                                                \
     X(HR_FIELD_ANCHOR_DAY, "anchor_day", 1, limit->anchor_day > 0 || limit->anchor_from.bytes > 0, CUSTOM,             \
-      .parameter_of = HR_HAS_CALENDAR, .not_strict = "the regions' shares and loans last for a calendar month")        \
+      .parameter_of = HR_HAS_CALENDAR, .is_hot = true,                                                                 \
+      .not_strict = "the regions' shares and loans last for a calendar month")                                         \
     X(HR_FIELD_SLOTS, "slots", 0, hr_algorithm_has_leases(limit->rule.algorithm), CUSTOM,                              \
       .parameter_of = HR_HAS_LEASES)                                                                                   \
     X(HR_FIELD_TTL, "ttl", 0, limit->rule.ttl_ns > 0, DURATION(rule.ttl_ns), .parameter_of = HR_HAS_LEASES)            \
@@ -46,8 +47,8 @@
     X(HR_FIELD_MIN_RETRIES, "min_retries", 1, limit->retry_when.count > 0, CUSTOM, .parameter_of = HR_HAS_TWIN)        \
     X(HR_FIELD_WINDOW, "window", 1, limit->retry_when.count > 0, DURATION(rule.period_ns),                             \
       .parameter_of = HR_HAS_TWIN)                                                                                     \
-    X(HR_FIELD_COST, "cost", 1, limit->cost_count > 0, CUSTOM)                                                         \
-    X(HR_FIELD_OVERRIDES, "overrides", 1, limit->override_count > 0, CUSTOM,                                           \
+    X(HR_FIELD_COST, "cost", 1, limit->cost_count > 0, CUSTOM, .is_hot = true)                                         \
+    X(HR_FIELD_OVERRIDES, "overrides", 1, limit->override_count > 0, CUSTOM, .is_hot = true,                           \
       .not_strict = "its amount is divided among the regions in advance, and cannot depend on the request")            \
     X(HR_FIELD_WARN_AT, "warn_at", 1, limit->warn_ppm > 0, PERCENT(warn_ppm), .is_hot = true)                          \
     X(HR_FIELD_JITTER, "jitter", 1, limit->jitter_ppm > 0, PERCENT(jitter_ppm), .is_hot = true)                        \

@@ -192,7 +192,7 @@ static inline bool is_ready(const struct hr_limiter *limiter, const struct hr_ce
                               : hr_reserve_has(&limiter->reserves, cell->reserve, cost);
 }
 
-/* While other nodes hold hot blocks, a denial is not final: the general path recalls them. */
+/* While other nodes hold hot blocks, only the general path can deny, or tell what a quota has left. */
 static inline unsigned judge_cell(struct hr_limiter *limiter, struct hr_touched *touched, uint64_t cost, hr_ns now)
 {
     struct hr_version *version = touched->version;
@@ -200,7 +200,7 @@ static inline unsigned judge_cell(struct hr_limiter *limiter, struct hr_touched 
     bool has_outstanding = (cell->flags & HR_CELL_OUTSTANDING) != 0;
     if (is_quota(touched)) {
         hr_quota_clock_set(&version->clock, &version->rule, limiter->now.wall);
-        if (!hr_quota_is_current(&cell->state.quota, &version->rule, &version->clock)) {
+        if (has_outstanding || !hr_quota_is_current(&cell->state.quota, &version->rule, &version->clock)) {
             return 0;
         }
         touched->fits = cost <= hr_quota_remaining(&cell->state.quota, &version->rule);

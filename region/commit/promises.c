@@ -1,11 +1,18 @@
 #include "region/commit/promises.h"
 
-/* NULL: the counter has no valid block, or the limits have changed since the request began. */
+/* NULL: the counter has no valid block for its terms, or the limits have changed since the request began. */
 static struct hr_hot_block *block_of(const struct hr_commit_context *context, const struct hr_transaction *txn,
                                      const struct hr_txn_counter *counter, hr_ns now)
 {
-    return hr_txn_is_current(context, txn) ? hr_holder_find(&context->config.hot->holder, counter->touch.counter, now)
-                                           : NULL;
+    struct hr_hot_block *block = hr_txn_is_current(context, txn)
+                                     ? hr_holder_find(&context->config.hot->holder, counter->touch.counter, now)
+                                     : NULL;
+    return block != NULL && hr_hot_terms_cover(block->terms, &counter->touch.terms) ? block : NULL;
+}
+
+static uint64_t cost_of(const struct hr_transaction *txn, const struct hr_txn_counter *counter)
+{
+    return hr_terms_cost(&counter->touch.terms, txn->request.cost);
 }
 
 static uint32_t limit_of(const struct hr_commit_context *context, const struct hr_txn_counter *counter)
@@ -17,7 +24,7 @@ static uint32_t limit_of(const struct hr_commit_context *context, const struct h
 static void note_level(struct hr_txn_counter *counter, const struct hr_hot_block *block, hr_ns now)
 {
     struct hr_row row = {.retry_after_ms = counter->row.retry_after_ms};
-    hr_hot_block_report(block, &counter->touch.limit->rule, now, &row);
+    hr_hot_block_report(block, hr_hot_rule(block->terms, counter->touch.limit), now, &row);
     counter->row.remaining_before = counter->row.remaining_after = row.remaining;
     counter->row.reset_before_ms = counter->row.reset_after_ms = row.reset_after_ms;
 }
@@ -25,8 +32,8 @@ static void note_level(struct hr_txn_counter *counter, const struct hr_hot_block
 static void use_block(const struct hr_commit_context *context, struct hr_transaction *txn,
                       struct hr_txn_counter *counter, struct hr_hot_block *block, hr_ns now)
 {
-    const struct hr_rule *rule = &counter->touch.limit->rule;
-    uint64_t cost = txn->request.cost;
+    const struct hr_rule *rule = hr_hot_rule(block->terms, counter->touch.limit);
+    uint64_t cost = cost_of(txn, counter);
     enum hr_hot_verdict verdict = hr_hot_block_judge(block, counter->touch.limit, cost, now);
     hr_hot_block_note_demand(block, cost);
     if (verdict == HR_HOT_ASK_OWNER) {
@@ -36,7 +43,8 @@ static void use_block(const struct hr_commit_context *context, struct hr_transac
         }
         return;
     }
-    counter->row = (struct hr_held_row){.allowed = verdict == HR_HOT_ADMIT};
+    counter->row = (struct hr_held_row){
+        .allowed = verdict == HR_HOT_ADMIT, .has_capacity = block->terms.override != 0, .capacity = rule->capacity};
     counter->is_done = counter->has_row = true;
     if (verdict == HR_HOT_ADMIT) {
         counter->row.warning = hr_hot_block_warns(block, counter->touch.limit, cost, now);
@@ -59,9 +67,7 @@ void hr_promises_make(const struct hr_commit_context *context, struct hr_transac
     }
     for (uint32_t i = 0; i < txn->counter_count; i++) {
         struct hr_txn_counter *counter = &txn->counters[i];
-        bool is_open = !counter->is_done && counter->block_use == HR_BLOCK_UNUSED &&
-                       counter->touch.terms.options == 0 && !counter->touch.terms.has_amount &&
-                       !counter->touch.terms.has_cost;
+        bool is_open = !counter->is_done && counter->block_use == HR_BLOCK_UNUSED;
         struct hr_hot_block *block = is_open ? block_of(context, txn, counter, now) : NULL;
         if (block != NULL) {
             use_block(context, txn, counter, block, now);
@@ -76,7 +82,7 @@ bool hr_promises_hold(const struct hr_commit_context *context, const struct hr_t
             continue;
         }
         const struct hr_hot_block *block = block_of(context, txn, &txn->counters[i], now);
-        if (block == NULL || block->spent + txn->request.cost > block->granted) {
+        if (block == NULL || block->spent + cost_of(txn, &txn->counters[i]) > block->granted) {
             return false;
         }
     }
@@ -92,7 +98,7 @@ void hr_promises_revoke(const struct hr_commit_context *context, struct hr_trans
         }
         struct hr_hot_block *block = block_of(context, txn, counter, now);
         if (block != NULL) {
-            (void)hr_subtract(&block->promised, txn->request.cost);
+            (void)hr_subtract(&block->promised, cost_of(txn, counter));
         }
         counter->block_use = HR_BLOCK_UNUSED;
         counter->is_done = counter->has_row = false;
@@ -101,7 +107,6 @@ void hr_promises_revoke(const struct hr_commit_context *context, struct hr_trans
 
 void hr_promises_finish(const struct hr_commit_context *context, struct hr_transaction *txn, bool commits, hr_ns now)
 {
-    uint64_t cost = txn->request.cost;
     for (uint32_t i = 0; i < txn->counter_count; i++) {
         struct hr_txn_counter *counter = &txn->counters[i];
         struct hr_hot_block *block =
@@ -109,9 +114,10 @@ void hr_promises_finish(const struct hr_commit_context *context, struct hr_trans
         if (block == NULL) {
             continue;
         }
+        uint64_t cost = cost_of(txn, counter);
         if (counter->block_use == HR_BLOCK_PRESUMED) {
             if (!commits && (!counter->has_row || counter->row.allowed)) { /* the owner did not charge them */
-                hr_hot_block_unpresume(block, &counter->touch.limit->rule, cost, now);
+                hr_hot_block_unpresume(block, hr_hot_rule(block->terms, counter->touch.limit), cost, now);
             }
             continue;
         }

@@ -14,6 +14,12 @@
 #define BUSY_SPAN_NS (100 * HR_NS_PER_MS)
 #define BUSY_REQUESTS 200U
 
+/* A worker is loaded for some time after it has routed this many requests within a second. */
+#define LOADED_REQUESTS 1000U
+#define LOADED_NS (5 * HR_NS_PER_S)
+
+#define SHARED_KEY_RUNS 3U
+
 void hr_demand_init(struct hr_demand *demand, uint32_t slots_min, struct hr_bump *bump)
 {
     uint32_t count = 64;
@@ -55,6 +61,27 @@ bool hr_demand_is_hot(const struct hr_demand *demand, const struct hr_demand_slo
     hr_ns age = now - slot->since;
     return slot->has_overlap && age >= SUSTAINED_NS && slot->count >= (demand->is_busy ? BUSY_COUNT_MIN : COUNT_MIN) &&
            age <= slot->count * (demand->is_busy ? BUSY_GAP_NS_MAX : GAP_NS_MAX);
+}
+
+void hr_demand_count_routed(struct hr_demand *demand, hr_ns now)
+{
+    if (++demand->routed == LOADED_REQUESTS) {
+        demand->loaded_until = now - demand->routed_from <= HR_NS_PER_S ? now + LOADED_NS : demand->loaded_until;
+        demand->routed_from = now;
+        demand->routed = 0;
+    }
+}
+
+/* It takes as long as to become hot, which gets larger blocks. */
+bool hr_demand_note_key(const struct hr_demand *demand, struct hr_demand_slot *slot, struct hr_id128 key, hr_ns now)
+{
+    if (slot->key_runs == 0 || (slot->key_runs < SHARED_KEY_RUNS && slot->last_key != (uint16_t)key.lo)) {
+        slot->key_runs++;
+        slot->last_key = (uint16_t)key.lo;
+    }
+    bool is = slot->key_runs == SHARED_KEY_RUNS && now - slot->since >= SUSTAINED_NS && now < demand->loaded_until;
+    slot->key_runs = is ? 0 : slot->key_runs;
+    return is;
 }
 
 void hr_demand_forget(struct hr_demand *demand, struct hr_id128 counter)

@@ -3,6 +3,9 @@
  * A counter is hot after 200 ms in which its requests came at 50 a second (5 a second if the worker is busy), and two
  * of them were in flight at once. A sequential caller therefore never makes one hot.
  *
+ * A counter is shared if the key of its requests has changed twice within 2 s, on a worker that routes 1,000 requests a
+ * second. A caller with one key therefore never makes one shared.
+ *
  * The table is direct-mapped. Counters that share a slot cancel each other's counts, as in the majority vote of Boyer
  * and Moore (1981), so the many cold ones do not displace a frequent one.
  *
@@ -22,6 +25,8 @@ struct hr_demand_slot {
     hr_ns since;
     uint64_t last_request; /* the caller's id for it */
     uint32_t count;
+    uint16_t last_key;
+    uint8_t key_runs; /* of consecutive requests with one key */
     bool has_overlap; /* the caller sets it: a request came while the last one was in flight */
 };
 
@@ -31,6 +36,8 @@ struct hr_demand {
     uint32_t recent; /* requests counted since counted_from */
     hr_ns counted_from;
     bool is_busy;
+    uint32_t routed; /* requests since routed_from */
+    hr_ns routed_from, loaded_until;
 };
 
 /* Takes zero-filled memory from the bump. */
@@ -40,6 +47,12 @@ void hr_demand_init(struct hr_demand *demand, uint32_t slots_min, struct hr_bump
 struct hr_demand_slot *hr_demand_count(struct hr_demand *demand, struct hr_id128 counter, hr_ns now);
 
 bool hr_demand_is_hot(const struct hr_demand *demand, const struct hr_demand_slot *slot, hr_ns now);
+
+/* Counts a request that has a remote counter, whether a block decides that or not. */
+void hr_demand_count_routed(struct hr_demand *demand, hr_ns now);
+
+/* Notes the key of the request that was just counted. True: the counter is shared, and its keys are counted anew. */
+bool hr_demand_note_key(const struct hr_demand *demand, struct hr_demand_slot *slot, struct hr_id128 key, hr_ns now);
 
 /* Call it when a block is requested. If the owner refuses, the counter has to become hot again. */
 void hr_demand_forget(struct hr_demand *demand, struct hr_id128 counter);

@@ -11,10 +11,6 @@
 #define OVERDUE_NS_MAX (10 * HR_NS_PER_S)
 #define RECALL_AGAIN_NS (5 * HR_NS_PER_MS)
 
-/* At most this fraction of what a counter has left is outstanding, divided among at least two holders. */
-#define OUTSTANDING_PARTS 4U
-#define SHARES_MIN 2U
-
 enum block_state { BLOCK_FREE, BLOCK_OPENED, BLOCK_HELD, BLOCK_OVERDUE };
 
 /* The owner's record of one hot block. */
@@ -28,7 +24,7 @@ struct hr_granted_block {
     hr_ns recalled_at; /* 0: not recalled */
     uint32_t slot;     /* the holder's */
     enum block_state state;
-    bool may_deny;
+    bool may_deny, is_shared;
 };
 
 void hr_grantor_init(struct hr_grantor *grantor, const struct hr_grantor_config *config, struct hr_bump *bump)
@@ -72,8 +68,11 @@ static uint64_t unspent_of(const struct hr_granted_block *block)
 
 static void post(struct hr_grantor *grantor, const struct hr_granted_block *block, enum hr_hot_verb verb)
 {
-    const struct hr_hot_entry entry = {
-        .verb = verb, .slot = block->slot, .block_id = block->number, .counter = block->record->counter.id};
+    const struct hr_hot_entry entry = {.verb = verb,
+                                       .slot = block->slot,
+                                       .block_id = block->number,
+                                       .counter = block->record->counter.id,
+                                       .terms = hr_hot_terms_of(&block->record->counter.terms)};
     hr_hot_post(grantor->config.batches, block->holder, &entry);
 }
 
@@ -144,9 +143,10 @@ static uint64_t share_of(const struct hr_granted_block *block, uint64_t remainin
 {
     const struct hr_outstanding *record = block->record;
     hr_assert(unspent_of(block) <= record->units);
-    uint64_t others = record->units - unspent_of(block), all = (remaining + others) / OUTSTANDING_PARTS;
+    uint64_t others = record->units - unspent_of(block);
+    uint64_t all = (remaining + others) / (block->is_shared ? HR_HOT_SHARED_PARTS : HR_HOT_PARTS);
     uint32_t holders = record->holders + (block->state == BLOCK_OPENED);
-    uint64_t share = all / hr_max(holders, SHARES_MIN);
+    uint64_t share = all / hr_max(holders, HR_HOT_SHARES_MIN);
     (void)hr_subtract(&all, others);
     return hr_min(share, all);
 }
@@ -214,12 +214,15 @@ static enum hr_hot_verb renew(struct hr_grantor *grantor, struct hr_granted_bloc
     }
     uint64_t share = share_of(block, view.level.remaining);
     grant->is_exhausted = share == 0 || share < report->least || unspent_of(block) > 2 * share;
-    if (grant->is_exhausted ? !declare_exhausted(grantor, block, now, &view)
+    if (grant->is_exhausted ? block->is_shared || !declare_exhausted(grantor, block, now, &view)
                             : !top_up(grantor, block, hr_min(report->wanted, share), now)) {
         return HR_HOT_REFUSE;
     }
     grant->granted = block->granted;
     grant->level = view.level;
+    if (hr_algorithm_has_calendar(view.rule->algorithm)) { /* as in the owner's own answers */
+        grant->level.remaining += record->units - unspent_of(block);
+    }
     grant->lifetime_ns = hr_min(view.window_left_ns, HR_HOT_LIFETIME_NS);
     hold(grantor, block, view.window, now.steady + grant->lifetime_ns + GRACE_NS);
     return HR_HOT_GRANT;
@@ -236,9 +239,12 @@ static void post_closed(struct hr_grantor *grantor, uint64_t holder, const struc
 /* A new block has no units, so a late or repeated OPEN costs nothing. */
 static void open_block(struct hr_grantor *grantor, uint64_t from, const struct hr_hot_entry *entry, hr_ns now)
 {
-    const struct hr_counter counter = {.id = entry->counter, .name = entry->name};
-    bool may_open = grantor->slots.count < grantor->config.blocks_max && now >= grantor->paused_until &&
-                    is_owner_at(grantor, counter.id, now);
+    const struct hr_counter counter = {
+        .id = entry->counter,
+        .name = entry->name,
+        .terms = {.override = entry->terms.override, .anchor_day = entry->terms.anchor_day}};
+    bool may_open = grantor->slots.count < hr_hot_room(grantor->config.blocks_max, entry->is_shared) &&
+                    now >= grantor->paused_until && is_owner_at(grantor, counter.id, now);
     struct hr_outstanding *record =
         may_open ? hr_outstanding_open(grantor->config.limiter, counter, entry->digest) : NULL;
     if (record == NULL) {
@@ -247,6 +253,7 @@ static void open_block(struct hr_grantor *grantor, uint64_t from, const struct h
     }
     struct hr_granted_block *block = new_block(grantor);
     block->holder = from;
+    block->is_shared = entry->is_shared;
     block->slot = entry->slot;
     block->record = record;
     block->expires_at = now + HR_HOT_LIFETIME_NS;

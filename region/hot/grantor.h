@@ -4,7 +4,8 @@
  *                                          `--(expires)--> OVERDUE --(RETURN, or 10 s)--> gone
  *
  * A grant ends before this node's ownership lease and before the counter's window. The units of an overdue block count
- * as spent until its holder returns them. At most a quarter of what a counter has left is outstanding.
+ * as spent until its holder returns them. At most a quarter of what a counter has left is outstanding, and a hundredth
+ * if it is only shared (demand.h).
  *
  * Thread: the worker's. Pure. Memory: handed in. Time: supplied. */
 #ifndef HR_REGION_HOT_GRANTOR_H

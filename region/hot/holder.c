@@ -5,6 +5,7 @@
 
 #define RENEW_NS (100 * HR_NS_PER_MS)
 #define IDLE_NS HR_NS_PER_S
+#define SHARED_IDLE_NS (5 * HR_NS_PER_S)
 #define SEQUENTIAL_NS (500 * HR_NS_PER_MS)
 
 /* Demand is measured over at least this time. */
@@ -22,10 +23,11 @@ enum block_state { BLOCK_FREE, BLOCK_OPENING, BLOCK_OPEN, BLOCK_RETURNING };
 struct hr_held_block {
     enum block_state state;
     uint32_t limit;
+    bool is_shared, is_asked;
     uint64_t renew_at; /* renew when this many units are spent or promised */
     hr_ns due_at;
     struct hr_hot_block block;
-    uint64_t owner, block_id;
+    uint64_t name, owner, block_id;
     uint64_t wanted, least;
     hr_ns since; /* when it entered this state */
     hr_ns reported_at, used_at;
@@ -90,7 +92,9 @@ static void give_back(struct hr_holder *holder, struct hr_held_block *held, hr_n
 /* Returns a block whose counter is still in demand. */
 static void interrupt(struct hr_holder *holder, struct hr_held_block *held, hr_ns now)
 {
-    hr_demand_resume(&holder->demand, held->block.counter, now);
+    if (!held->is_shared) {
+        hr_demand_resume(&holder->demand, held->block.counter, now);
+    }
     give_back(holder, held, now);
 }
 
@@ -105,32 +109,73 @@ void hr_holder_return_all(struct hr_holder *holder, hr_ns now)
 
 /* --- requesting --- */
 
-void hr_holder_open(struct hr_holder *holder, const struct hr_touch *touch, uint64_t cost, hr_ns now)
+/* NULL: there is no need or no room. A hot counter takes over the block that it has not yet asked for as a shared one.
+ */
+static struct hr_held_block *add_block(struct hr_holder *holder, const struct hr_touch *touch, uint64_t cost,
+                                       bool is_shared, hr_ns now)
 {
     const struct hr_place place = hr_place_of(&holder->config.places, touch->counter, now);
-    hr_demand_forget(&holder->demand, touch->counter);
-    if (place.kind != HR_PLACE_AT || holder->slots.count == holder->config.blocks_max ||
-        hr_id_index_find(&holder->index, touch->counter) != HR_SLOT_NONE) {
-        return;
+    uint32_t slot = hr_id_index_find(&holder->index, touch->counter);
+    if (slot != HR_SLOT_NONE) {
+        struct hr_held_block *held = &holder->blocks[slot];
+        held->is_shared &= is_shared || held->is_asked;
+        return held->is_asked ? NULL : held;
     }
-    uint32_t slot = hr_slots_take(&holder->slots);
-    struct hr_held_block *held = &holder->blocks[slot];
-
-    *held = (struct hr_held_block){.state = BLOCK_OPENING,
-                                   .limit = hr_limiter_limit_index(holder->config.limiter, touch->limit),
-                                   .due_at = now + RENEW_NS,
-                                   .block = {.counter = touch->counter, .largest_cost = cost},
-                                   .owner = place.member,
-                                   .since = now,
-                                   .used_at = now};
+    if (place.kind != HR_PLACE_AT || holder->slots.count >= hr_hot_room(holder->config.blocks_max, is_shared)) {
+        return NULL;
+    }
+    slot = hr_slots_take(&holder->slots);
+    holder->blocks[slot] = (struct hr_held_block){
+        .state = BLOCK_OPENING,
+        .limit = hr_limiter_limit_index(holder->config.limiter, touch->limit),
+        .is_shared = is_shared,
+        .due_at = now,
+        .block = {.counter = touch->counter, .largest_cost = cost, .terms = hr_hot_terms_of(&touch->terms)},
+        .name = touch->name,
+        .owner = place.member,
+        .since = now,
+        .used_at = now};
     hr_id_index_insert(&holder->index, touch->counter, slot);
     holder->open_count++;
-    holder->concurrent_at = now;
+    return &holder->blocks[slot];
+}
+
+static const struct hr_rule *rule_of(const struct hr_holder *holder, const struct hr_held_block *held)
+{
+    return hr_hot_rule(held->block.terms, hr_limiter_limit(holder->config.limiter, held->limit));
+}
+
+static void ask(struct hr_holder *holder, struct hr_held_block *held, hr_ns now)
+{
+    hr_assert(held->state == BLOCK_OPENING);
+    held->is_asked = true;
+    held->due_at = now + RENEW_NS;
     post(holder, held,
          (struct hr_hot_entry){.verb = HR_HOT_OPEN,
-                               .counter = touch->counter,
-                               .name = touch->name,
-                               .digest = hr_limiter_hot_digest(holder->config.limiter, held->limit)});
+                               .counter = held->block.counter,
+                               .name = held->name,
+                               .digest = hr_hot_digest(rule_of(holder, held)),
+                               .terms = held->block.terms,
+                               .is_shared = held->is_shared});
+}
+
+void hr_holder_open(struct hr_holder *holder, const struct hr_touch *touch, uint64_t cost, hr_ns now)
+{
+    struct hr_held_block *held = add_block(holder, touch, cost, false, now);
+    hr_demand_forget(&holder->demand, touch->counter);
+    if (held != NULL) {
+        holder->concurrent_at = now;
+        ask(holder, held, now);
+    }
+}
+
+void hr_holder_open_shared(struct hr_holder *holder, const struct hr_touch *touch, uint64_t cost, hr_ns now)
+{
+    uint64_t first_share =
+        hr_terms_rule(&touch->terms, touch->limit)->capacity / HR_HOT_SHARED_PARTS / HR_HOT_SHARES_MIN;
+    if (now - holder->concurrent_at < SEQUENTIAL_NS && cost <= first_share / REQUESTS_MIN) {
+        (void)add_block(holder, touch, cost, true, now);
+    }
 }
 
 /* A block grows at once, and shrinks by at most half at a time. */
@@ -193,7 +238,7 @@ static void receive_grant(struct hr_holder *holder, struct hr_held_block *held, 
         return;
     }
     const struct hr_hot_update update = {grant->level, grant->spent, grant->stamp};
-    hr_hot_block_set_level(block, &hr_limiter_limit(holder->config.limiter, held->limit)->rule, &update, now);
+    hr_hot_block_set_level(block, rule_of(holder, held), &update, now);
     block->granted = hr_max(block->granted, grant->granted);
     block->is_exhausted = grant->is_exhausted || (hr_defect(DENIAL_STAYS) && block->is_exhausted);
     block->valid_until = grant->stamp + grant->lifetime_ns - grant->lifetime_ns / HR_CLOCKS_APART;
@@ -211,7 +256,9 @@ static void receive_grant(struct hr_holder *holder, struct hr_held_block *held, 
 static void receive_when_opening(struct hr_holder *holder, struct hr_held_block *held, const struct hr_hot_entry *entry,
                                  hr_ns now)
 {
-    if (entry->verb == HR_HOT_OPENED && hr_id128_equal(entry->counter, held->block.counter)) {
+    if (entry->verb == HR_HOT_OPENED && hr_id128_equal(entry->counter, held->block.counter) &&
+        entry->terms.override == held->block.terms.override &&
+        entry->terms.anchor_day == held->block.terms.anchor_day) {
         held->state = BLOCK_OPEN;
         held->block_id = entry->block_id;
         held->since = now;
@@ -224,7 +271,7 @@ static void receive_when_opening(struct hr_holder *holder, struct hr_held_block 
 void hr_holder_receive(struct hr_holder *holder, uint64_t from, const struct hr_hot_entry *entry, hr_ns now)
 {
     struct hr_held_block *held = entry->slot < holder->slots.fresh ? &holder->blocks[entry->slot] : NULL;
-    if (held == NULL || held->state == BLOCK_FREE || held->owner != from) {
+    if (held == NULL || held->state == BLOCK_FREE || !held->is_asked || held->owner != from) {
         return;
     }
     if (held->state == BLOCK_OPENING) {
@@ -247,15 +294,20 @@ void hr_holder_receive(struct hr_holder *holder, uint64_t from, const struct hr_
 /* --- time --- */
 
 /* The block of an exhausted counter is useful only while it denies requests. */
-static bool is_useful(const struct hr_held_block *held, hr_ns now)
+static bool is_useful(const struct hr_holder *holder, const struct hr_held_block *held, hr_ns now)
 {
     const struct hr_hot_block *block = &held->block;
+    if (held->is_shared) {
+        return now < holder->demand.loaded_until && (block->demanded > 0 || now - held->used_at < SHARED_IDLE_NS);
+    }
     return block->is_exhausted ? block->has_denied : block->demanded > 0 || now - held->used_at < IDLE_NS;
 }
 
 static void tick_block(struct hr_holder *holder, struct hr_held_block *held, hr_ns now)
 {
-    if (held->state == BLOCK_OPEN && is_useful(held, now)) {
+    if (!held->is_asked) {
+        ask(holder, held, now);
+    } else if (held->state == BLOCK_OPEN && is_useful(holder, held, now)) {
         report(holder, held, now);
     } else if (held->state == BLOCK_RETURNING && now - held->since >= RETURNING_NS_MAX) {
         drop(holder, held);

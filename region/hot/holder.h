@@ -42,21 +42,24 @@ void hr_holder_init(struct hr_holder *holder, const struct hr_holder_config *con
 
 /* Blocks are returned when the worker has had only one request at a time for half a second, so that a sequential caller
  * gets exact answers again. Requests are concurrent if they are in flight together or arrive at one instant. */
-static inline void hr_holder_note_concurrency(struct hr_holder *holder, hr_ns now)
+static inline void hr_holder_note_job(struct hr_holder *holder, bool has_others_in_flight, hr_ns now)
 {
-    holder->concurrent_at = now;
+    holder->concurrent_at = has_others_in_flight ? now : holder->concurrent_at;
+    hr_demand_count_routed(&holder->demand, now);
 }
 
 static inline void hr_holder_note_request(struct hr_holder *holder, bool has_others_in_flight, hr_ns now)
 {
     if (has_others_in_flight || now == holder->request_at) {
-        hr_holder_note_concurrency(holder, now);
+        holder->concurrent_at = now;
     }
     holder->request_at = now;
 }
 
-/* Requests a block of a hot counter, unless there is one already or there is no room. */
+/* Requests a block of a hot counter, unless there is one already or there is no room. For a shared counter the request
+ * waits for the next tick, so that it takes no packet of its own. */
 void hr_holder_open(struct hr_holder *holder, const struct hr_touch *touch, uint64_t cost, hr_ns now);
+void hr_holder_open_shared(struct hr_holder *holder, const struct hr_touch *touch, uint64_t cost, hr_ns now);
 
 /* The counter's block if it has a valid grant, else NULL. Renews a block that runs low. The pointer is valid until the
  * next receive, tick or return_all. */

@@ -1,5 +1,8 @@
 #include "region/hot/hot_wire.h"
 
+/* A bit of the verb's byte: the entry ends with its terms and is_shared. */
+#define WITH_TERMS 0x80U
+
 /* --- entries --- */
 
 static void put_grant(struct hr_le_writer *out, const struct hr_hot_entry *entry)
@@ -37,9 +40,23 @@ static bool has_stamp(enum hr_hot_verb verb)
     return verb == HR_HOT_REPORT || verb == HR_HOT_GRANT;
 }
 
+static bool has_terms(const struct hr_hot_entry *entry)
+{
+    return has_counter(entry->verb) && (entry->terms.override != 0 || entry->terms.anchor_day != 0 || entry->is_shared);
+}
+
+static bool get_terms(struct hr_le_reader *in, struct hr_hot_entry *entry)
+{
+    entry->terms.override = hr_le_read_u8(in);
+    entry->terms.anchor_day = hr_le_read_u8(in);
+    uint8_t is_shared = hr_le_read_u8(in);
+    entry->is_shared = is_shared == 1;
+    return is_shared <= 1 && entry->terms.anchor_day <= 31 && has_terms(entry);
+}
+
 void hr_hot_put_entry(struct hr_le_writer *out, const struct hr_hot_entry *entry)
 {
-    hr_le_write_u8(out, (uint8_t)entry->verb);
+    hr_le_write_u8(out, (uint8_t)(entry->verb | (has_terms(entry) ? WITH_TERMS : 0)));
     hr_le_write_u32(out, entry->slot);
     hr_le_write_u64(out, entry->block_id);
     if (has_counter(entry->verb)) {
@@ -60,11 +77,16 @@ void hr_hot_put_entry(struct hr_le_writer *out, const struct hr_hot_entry *entry
     } else if (entry->verb == HR_HOT_GRANT) {
         put_grant(out, entry);
     }
+    if (has_terms(entry)) {
+        hr_le_write_u8(out, entry->terms.override);
+        hr_le_write_u8(out, entry->terms.anchor_day);
+        hr_le_write_u8(out, entry->is_shared);
+    }
 }
 
 bool hr_hot_get_entry(struct hr_le_reader *in, struct hr_hot_entry *ret_entry)
 {
-    uint8_t verb = hr_le_read_u8(in);
+    const unsigned head = hr_le_read_u8(in), verb = head & ~WITH_TERMS;
     if (verb < HR_HOT_OPEN || verb > HR_HOT_CLOSED) {
         return false;
     }
@@ -90,6 +112,7 @@ bool hr_hot_get_entry(struct hr_le_reader *in, struct hr_hot_entry *ret_entry)
     } else if (entry.verb == HR_HOT_GRANT) {
         is_valid = get_grant(in, &entry);
     }
+    is_valid &= head == verb || get_terms(in, &entry);
     if (!is_valid || in->failed || entry.stamp < 0 || entry.spent > HR_COST_MAX) {
         return false;
     }

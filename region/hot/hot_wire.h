@@ -22,6 +22,17 @@
 /* The longest validity of a grant, from when the holder sent its report. */
 #define HR_HOT_LIFETIME_NS (250 * HR_NS_PER_MS)
 
+/* At most this fraction of what a counter has left is outstanding, divided among at least two holders. */
+#define HR_HOT_PARTS 4U
+#define HR_HOT_SHARED_PARTS 100U
+#define HR_HOT_SHARES_MIN 2U
+
+/* On both sides, shared counters leave a quarter of the blocks to hot ones. */
+static inline uint32_t hr_hot_room(uint32_t blocks_max, bool is_shared)
+{
+    return is_shared ? blocks_max - blocks_max / 4 : blocks_max;
+}
+
 /* On the wire: never renumbered. */
 enum hr_hot_verb {
     HR_HOT_OPEN = 1,
@@ -40,13 +51,15 @@ struct hr_hot_entry {
     uint64_t block_id;         /* the owner's id for it; 0 in OPEN, and in a CLOSED that refuses an OPEN */
     struct hr_id128 counter;   /* OPEN, OPENED */
     uint64_t name, digest;     /* OPEN: of its limit */
+    struct hr_hot_terms terms; /* OPEN, OPENED; this and the next only for nodes of HR_LEVEL_BLOCK_TERMS */
+    bool is_shared;            /* OPEN: the counter is only shared (demand.h) */
     hr_ns stamp;               /* REPORT: the holder's clock. GRANT repeats it */
     uint64_t spent;            /* REPORT, RETURN. GRANT repeats it */
     uint64_t wanted, least;    /* REPORT: unspent units; fewer than `least` are of no use */
     uint64_t granted;          /* this and the rest: GRANT */
     hr_ns lifetime_ns;         /* at most HR_HOT_LIFETIME_NS */
     bool is_exhausted;         /* the holder may deny by the level */
-    struct hr_hot_level level; /* with the holder's unspent units counted as free */
+    struct hr_hot_level level; /* counts the holder's unspent units as free; for a quota, all holders' */
 };
 
 #define HR_HOT_ENTRY_BYTES_MAX 80U

@@ -1,5 +1,6 @@
 /* Hot counters (region/hot/hot.h) in the router: finds the counters of a check that a hot block can decide, and
  * requests blocks for counters in high demand. */
+#include "base/feature_level.h"
 #include "region/routing/router_state.h"
 
 /* --- blocks --- */
@@ -53,7 +54,11 @@ const struct hr_hot_plan *hr_router_plan(struct hr_router *router, const struct 
             return NULL;
         }
     }
-    return by_block != 0 ? &router->plan : NULL;
+    if (by_block == 0) {
+        return NULL;
+    }
+    hr_demand_count_routed(&router->config.hot->holder.demand, now);
+    return &router->plan;
 }
 
 /* --- demand --- */
@@ -64,21 +69,26 @@ static bool is_in_flight(struct hr_router *router, uint64_t id)
     return job != NULL && (job->state == HR_JOB_ASKING || job->state == HR_JOB_LOCAL || job->state == HR_JOB_PARKED);
 }
 
-/* Counts the job's demand for a remote counter. True: the counter is hot. */
-static bool count_demand(struct hr_router *router, const struct hr_job *job, struct hr_id128 counter, uint32_t limit,
-                         hr_ns now)
+/* Counts the job's demand for a remote counter. NULL: it cannot be hot, or has no slot. */
+static struct hr_demand_slot *count_demand(struct hr_router *router, const struct hr_job *job, struct hr_id128 counter,
+                                           uint32_t limit, hr_ns now)
 {
     struct hr_demand *demand = &router->config.hot->holder.demand;
     struct hr_demand_slot *slot =
         hr_limiter_may_be_hot(router->config.limiter, limit) ? hr_demand_count(demand, counter, now) : NULL;
     if (slot == NULL) {
-        return false;
+        return NULL;
     }
     slot->has_overlap |= slot->last_request != 0 && slot->last_request != job->id && !slot->has_overlap &&
                          is_in_flight(router, slot->last_request);
     slot->last_request = job->id;
-    /* has_overlap may be old, so another job must be in flight now. */
-    return router->slots.count > 1 && hr_demand_is_hot(demand, slot, now);
+    return slot;
+}
+
+/* has_overlap may be old, so another job must be in flight now. */
+static bool is_hot(const struct hr_router *router, const struct hr_demand_slot *slot, hr_ns now)
+{
+    return slot != NULL && router->slots.count > 1 && hr_demand_is_hot(&router->config.hot->holder.demand, slot, now);
 }
 
 static bool may_use_blocks(const struct hr_router *router, const struct hr_job *job, const struct hr_known *known)
@@ -96,7 +106,8 @@ void hr_router_note_forward(struct hr_router *router, const struct hr_job *job, 
     }
     bool are_hot = true;
     for (uint32_t i = 0; i < counters->count; i++) {
-        are_hot &= (hot >> i & 1) != 0 || count_demand(router, job, counters->ids[i], counters->limits[i], now);
+        are_hot &= (hot >> i & 1) != 0 ||
+                   is_hot(router, count_demand(router, job, counters->ids[i], counters->limits[i], now), now);
     }
     if (!are_hot || !hr_limiter_touches_prepared(router->config.limiter, counters, &router->touches)) {
         return;
@@ -106,18 +117,55 @@ void hr_router_note_forward(struct hr_router *router, const struct hr_job *job, 
     }
 }
 
+static bool knows_terms(const struct hr_router *router)
+{
+    return hr_holds_region_level(router->config.holds) >= HR_LEVEL_BLOCK_TERMS;
+}
+
+static bool lacks_block(struct hr_router *router, const struct hr_touch *touch, hr_ns now)
+{
+    const struct hr_hot_terms terms = knows_terms(router) ? hr_hot_terms_of(&touch->terms) : (struct hr_hot_terms){0};
+    return hr_hot_terms_cover(terms, &touch->terms) &&
+           hr_place_of(&router->config.places, touch->counter, now).kind == HR_PLACE_AT &&
+           hr_holder_find(&router->config.hot->holder, touch->counter, now) == NULL;
+}
+
+/* Not a rate, which is seldom far from its limit, nor a loose cap, whose blocks other regions would show as usage. */
+static bool may_be_shared(const struct hr_router *router, const struct hr_limit *limit)
+{
+    return hr_algorithm_has_calendar(limit->rule.algorithm) && !hr_limit_is_loose(limit) && knows_terms(router);
+}
+
 void hr_router_note_coordinator(struct hr_router *router, const struct hr_job *job, const struct hr_known *known,
-                                hr_ns now)
+                                struct hr_id128 anchor, hr_ns now)
 {
     for (uint32_t i = 0; may_use_blocks(router, job, known) && i < router->touches.count; i++) {
         struct hr_holder *holder = &router->config.hot->holder;
         const struct hr_touch *touch = &router->touches.at[i];
         uint32_t limit = hr_limiter_limit_index(router->config.limiter, touch->limit);
-        if (!touch->terms.has_amount && /* a block has the limit's own numbers */
-            touch->terms.options == 0 && hr_place_of(&router->config.places, touch->counter, now).kind == HR_PLACE_AT &&
-            hr_holder_find(holder, touch->counter, now) == NULL &&
-            count_demand(router, job, touch->counter, limit, now)) {
-            hr_holder_open(holder, touch, known->cost, now);
+        uint64_t cost = hr_terms_cost(&touch->terms, known->cost);
+        struct hr_demand_slot *slot =
+            lacks_block(router, touch, now) ? count_demand(router, job, touch->counter, limit, now) : NULL;
+        if (is_hot(router, slot, now)) {
+            hr_holder_open(holder, touch, cost, now);
+        } else if (slot != NULL && may_be_shared(router, touch->limit) &&
+                   hr_demand_note_key(&holder->demand, slot, anchor, now)) {
+            hr_holder_open_shared(holder, touch, cost, now);
         }
     }
+}
+
+/* --- checks with terms --- */
+
+bool hr_router_is_hot_touch(struct hr_router *router, const struct hr_job *job, const struct hr_known *known,
+                            const struct hr_touch *touch, hr_ns now)
+{
+    if (!may_use_blocks(router, job, known) || !knows_terms(router)) {
+        return false;
+    }
+    const struct hr_hot_block *block = hr_holder_find(&router->config.hot->holder, touch->counter, now);
+    const struct hr_outstanding *own = hr_outstanding_find(&router->config.hot->grantor.outstanding, touch->counter);
+    return block != NULL ? hr_hot_terms_cover(block->terms, &touch->terms)
+                         : own != NULL && own->holders > 0 &&
+                               hr_hot_terms_cover(hr_hot_terms_of(&own->counter.terms), &touch->terms);
 }

@@ -305,7 +305,6 @@ static bool coordinate(struct hr_router *router, struct hr_job *job, const struc
         return false;
     }
     router->counts.coordinated++;
-    hr_router_note_coordinator(router, job, known, now);
     bool is_check = job->method == HR_METHOD_CHECK; /* only other methods are sure to be in router->params */
     bool is_own = job->hops == 0;
     enum hr_hold_verb verb = hr_hold_verb_of(job->method, known->peek);
@@ -329,6 +328,7 @@ static bool coordinate(struct hr_router *router, struct hr_job *job, const struc
         .expires_at = job->expires_at,
         .retry_until = is_own ? job->defer_until : INT64_MAX,
     };
+    hr_router_note_coordinator(router, job, known, ret_local->coordinator.id.anchor, now);
     return true;
 }
 
@@ -545,6 +545,25 @@ static bool takes_journal(const struct hr_router *router, enum hr_method method)
     return takes;
 }
 
+/* As in choose_by_known, the node that the client asked routes a check without an id by its counters that are not hot.
+ */
+static void route_around_hot(struct hr_router *router, const struct hr_job *job, const struct hr_known *known,
+                             uint32_t anchor, hr_ns now, struct hr_route *route)
+{
+    route->may_be_hot = true;
+    if (known->has_id || job->hops > 0 || job->tried.count > 0 || route->is_moving) {
+        return;
+    }
+    *route = empty_route(router, job, false);
+    route->blocker = HR_BLOCKER_COMMIT;
+    for (uint32_t n = 0; n < router->touches.count; n++) {
+        const struct hr_touch *touch = &router->touches.at[anchor_first(n, anchor)];
+        if (!hr_router_is_hot_touch(router, job, known, touch, now)) {
+            add_to_route(router, job, touch->counter, now, route);
+        }
+    }
+}
+
 /* Decodes the request into router->params and *known, and chooses its step. An invalid request has no counters, so the
  * shard gets it. False: the job has been answered or sent while looking back. */
 static bool choose_by_params(struct hr_router *router, struct hr_job *job, struct hr_now now, struct hr_known *known,
@@ -585,6 +604,8 @@ static bool choose_by_params(struct hr_router *router, struct hr_job *job, struc
         bool has_doubt = touch == TOUCH_COUNTERS && route.count > 0 &&
                          (job->tried.count > 0 || is_doubted(router, params, now.steady));
         route.blocker = has_doubt ? HR_BLOCKER_COMMIT : find_blocker(router, job, now);
+    } else if (touch == TOUCH_COUNTERS && route.kind == HR_ROUTE_CHECK && router->config.hot != NULL) {
+        route_around_hot(router, job, known, anchor.at, now.steady, &route);
     }
     *ret_step = hr_route_step(&route);
     return true;
@@ -615,8 +636,8 @@ bool hr_router_route(struct hr_router *router, uint64_t id, const struct hr_know
         job->deadline = now.steady + hr_max(wait, again);
         job->defer_until = job->defer_until == 0 ? router->gathers[job->gather].defer_until : job->defer_until;
     }
-    if (router->config.hot != NULL && router->slots.count > 1) {
-        hr_holder_note_concurrency(&router->config.hot->holder, now.steady);
+    if (router->config.hot != NULL) {
+        hr_holder_note_job(&router->config.hot->holder, router->slots.count > 1, now.steady);
     }
     if (known != NULL && choose_by_known(router, job, known, now.steady, &step) &&
         (step.kind != HR_STEP_COORDINATE ||

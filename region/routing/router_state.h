@@ -183,7 +183,11 @@ struct hr_hot_counters hr_router_find_hot(struct hr_router *router, const struct
 void hr_router_note_forward(struct hr_router *router, const struct hr_job *job, const struct hr_known *known,
                             uint32_t hot, hr_ns now);
 void hr_router_note_coordinator(struct hr_router *router, const struct hr_job *job, const struct hr_known *known,
-                                hr_ns now);
+                                struct hr_id128 anchor, hr_ns now);
+
+/* As hr_hot_counters.hot, for one counter of a request that is not prepared. */
+bool hr_router_is_hot_touch(struct hr_router *router, const struct hr_job *job, const struct hr_known *known,
+                            const struct hr_touch *touch, hr_ns now);
 
 /* --- router_route.c --- */
 

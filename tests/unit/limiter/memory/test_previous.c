@@ -334,27 +334,40 @@ static void a_late_charge_waits_for_a_period_that_its_sender_has_entered(void **
     assert_usage(&node, ANN, 30, 0);
 }
 
-static void units_of_a_hot_block_are_recalled_first(void **state)
+static void end_period_with_a_block(bool is_renewed)
 {
-    (void)state;
     static uint64_t memory[1024] __attribute__((aligned(64)));
     static struct hr_outstanding_pool pool;
     struct hr_bump bump = {.at = (void *)memory};
     struct hr_outstanding_view view;
+    memset(memory, 0, sizeof(memory));
     hr_outstanding_pool_init(&pool, 4, &bump);
     hr_limiter_attach_outstanding(node.limiter, &pool);
     struct hr_outstanding *record =
-        hr_outstanding_open(node.limiter, counter_of_ann(), hr_limiter_hot_digest(node.limiter, 0));
+        hr_outstanding_open(node.limiter, counter_of_ann(), hr_hot_digest(&hr_limiter_limit(node.limiter, 0)->rule));
     assert_true(hr_outstanding_view(node.limiter, record, 0, node.now, &view));
     assert_true(hr_outstanding_grant(node.limiter, record, 200, node.now));
     assert_int_equal(try_reading(&node, ANN), HR_E_PENDING);
     pass(TO_MIDNIGHT);
+    assert_false(is_renewed && hr_outstanding_view(node.limiter, record, 0, node.now, &view));
     assert_true(fixture_take(&node, ANN, 5));
     assert_int_equal(try_reading(&node, ANN), HR_E_PENDING);
     hr_outstanding_release(node.limiter, record, 200, node.now);
     hr_outstanding_give_back(node.limiter, record, &(struct hr_unspent){150, view.window, node.now.steady}, node.now);
     hr_outstanding_close(node.limiter, record);
     assert_usage(&node, ANN, 5, 50);
+}
+
+static void units_of_a_hot_block_are_recalled_first(void **state)
+{
+    (void)state;
+    end_period_with_a_block(false);
+}
+
+static void a_renewal_that_closes_the_period_loses_no_units(void **state)
+{
+    (void)state;
+    end_period_with_a_block(true);
 }
 
 static void take_reserved(uint64_t cost)
@@ -487,6 +500,7 @@ int main(void)
         TEST(a_late_charge_is_booked_once_in_its_period),
         TEST(a_late_charge_waits_for_a_period_that_its_sender_has_entered),
         TEST(units_of_a_hot_block_are_recalled_first),
+        TEST(a_renewal_that_closes_the_period_loses_no_units),
         TEST(reserved_units_show_only_after_a_crash_and_as_an_estimate),
         TEST(the_mark_of_an_estimate_is_stored_and_ends_with_its_period),
         TEST(a_period_that_ends_under_a_wrong_file_is_kept),

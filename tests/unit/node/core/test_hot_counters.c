@@ -4,6 +4,7 @@
 
 #define MS UINT64_C(1000) /* advance() takes microseconds */
 #define KEYS 3000U
+#define ORGS 200U
 
 #define PER_KEY "  - {name: key, key: [key], rate: 1000/s}\n"
 #define QUOTA(amount) "limits:\n  - {name: all, quota: " amount "/month}\n" PER_KEY
@@ -13,6 +14,7 @@ static struct cluster cluster;
 
 static struct {
     uint64_t sent, admitted, denied, failed;
+    uint32_t turn, of_org[ORGS];
     struct hr_response_decision last;
 } seen;
 
@@ -533,6 +535,229 @@ static void the_block_of_a_shadow_limit_counts_and_denies_nothing(void **state)
     }
 }
 
+/* --- quotas that keys share --- */
+
+#define PLANS(fields) "limits:\n" PER_KEY "  - {name: org, key: [org], " fields "}\n"
+#define TIERS "overrides: [{when: {plan: pro}, quota: 2000000/month}, {when: {plan: big}, quota: 3000000/month}]"
+#define FULL_PLAN PLANS("quota: 10/month, cost: 3, anchor_day: {from: day}, keep_previous: true, " TIERS)
+
+static struct hr_params of_org(uint32_t org, const char *plan, const char *day)
+{
+    static char name[16];
+    struct hr_params params = costing(1);
+    (void)snprintf(name, sizeof(name), "o%u", org);
+    params.attributes[0] = (struct hr_attribute){HR_SPAN("org"), hr_span_of(name)};
+    params.attributes[1] = (struct hr_attribute){HR_SPAN("plan"), hr_span_of(plan)};
+    params.attributes[2] = (struct hr_attribute){HR_SPAN("day"), hr_span_of(day)};
+    params.attribute_count = 3;
+    return params;
+}
+
+/* Five concurrent checks each millisecond. The organizations take turns, so none has two in flight. The next day is the
+ * 15th. */
+static void load_orgs(uint32_t ms)
+{
+    for (uint32_t i = 0; i < 5 * ms; i++) {
+        uint32_t org = seen.turn++ % ORGS;
+        seen.of_org[org]++;
+        send((uint32_t)hr_rng_below(&cluster.rng, 3), HR_METHOD_CHECK, of_org(org, "pro", "15"));
+        if (i % 5 == 4) {
+            pass(MS);
+        }
+    }
+}
+
+static void open_shared(const char *limits)
+{
+    open_region(limits);
+    load_orgs(3000);
+    assert_in_range(totals().blocks, 2 * ORGS * 9 / 10, 2 * ORGS);
+}
+
+/* The usage at the node that counts the most. */
+static struct hr_row usage_of(uint32_t org)
+{
+    static struct hr_decision reading;
+    const struct hr_params params = of_org(org, "pro", "15");
+    const struct hr_request request = {
+        .attributes = params.attributes, .attribute_count = 2, .limit_count = 1, .limits = &HR_SPAN("org")};
+    struct hr_row most = {0};
+    for (uint32_t i = 0; i < CORES_MAX; i++) {
+        struct hr_limiter *limiter = hr_shard_limiter(hr_core_shard(cluster.cores[i]));
+        for (uint32_t ms = 0; hr_limiter_read(limiter, &request, cluster.now, &reading) != HR_OK; ms++) {
+            assert_in_range(ms, 0, 270);
+            pass(MS);
+        }
+        most = reading.rows[0].used + reading.rows[0].previous > most.used + most.previous ? reading.rows[0] : most;
+    }
+    return most;
+}
+
+static void assert_exact_usage(uint64_t cost)
+{
+    for (uint32_t org = 0; org < ORGS; org++) {
+        const struct hr_row row = usage_of(org);
+        assert_int_equal(row.used, cost * seen.of_org[org]);
+        assert_false(row.is_estimate);
+    }
+    assert_int_equal(seen.failed, 0);
+}
+
+static void the_usual_plans_are_decided_by_blocks(void **state)
+{
+    static const struct {
+        const char *file;
+        uint64_t cost;
+    } plans[] = {{PLANS("quota: 2000000/month"), 1},
+                 {PLANS("quota: 10/month, warn_at: 50%, " TIERS), 1},
+                 {PLANS("quota: 2000000/month, cost: {from: day}"), 15},
+                 {PLANS("quota: 2000000/month, anchor_day: 20"), 1},
+                 {PLANS("quota: 2000000/month, anchor_day: {from: day}"), 1},
+                 {FULL_PLAN, 3}};
+    for (size_t i = 0; i < COUNT(plans); i++) {
+        open_shared(plans[i].file);
+        uint64_t issued = totals().issued;
+        load_orgs(1000);
+        assert_in_range((totals().issued - issued) / plans[i].cost, 3000, 4000); /* a third is at the owner anyway */
+        pass(250 * MS);
+        for (uint32_t org = 0; org < ORGS; org++) {
+            const struct hr_response_decision *answer = ask(org % 3, of_org(org, "pro", "15"));
+            assert_int_equal(answer->rows[1].limit, 2000000);
+            assert_int_equal(answer->rows[1].remaining, 2000000 - ++seen.of_org[org] * plans[i].cost);
+            assert_false(answer->warning);
+        }
+        assert_int_equal(seen.denied, 0);
+        assert_exact_usage(plans[i].cost);
+        (void)close_region(state);
+    }
+}
+
+/* The first organizations have blocks out when their other keys fall silent. The last ones never have a second key. */
+static void a_lone_caller_in_a_busy_region_sees_every_unit(void **state)
+{
+    (void)state;
+    open_shared(FULL_PLAN);
+    pass(250 * MS);
+    for (uint32_t i = 1; i <= 100; i++) {
+        for (uint32_t k = 0; k < 12; k++) {
+            uint64_t sent = seen.sent, before = k < 6 ? seen.of_org[k] : 0;
+            seen.sent = k;
+            const struct hr_params params = of_org(k < 6 ? k : ORGS + k, "pro", "15");
+            assert_int_equal(ask(i % 3, params)->rows[1].remaining, 2000000 - 3 * (before + i));
+            seen.sent = sent;
+        }
+        seen.turn = 6;
+        load_orgs(30);
+    }
+}
+
+static void a_sequential_caller_with_many_keys_gets_no_block(void **state)
+{
+    (void)state;
+    open_region(FULL_PLAN);
+    for (uint32_t i = 1; i <= 15000; i++) {
+        assert_int_equal(ask(i % 3, of_org(0, "pro", "15"))->rows[1].remaining, 2000000 - 3 * i);
+        pass(200);
+    }
+    assert_int_equal(totals().issued, 0);
+}
+
+static void adjust(uint32_t org, enum hr_method method, const char *plan, uint64_t cost)
+{
+    struct hr_params params = of_org(org, plan, "15");
+    params.present = BIT(COST) | BIT(LIMITS);
+    params.cost = cost;
+    params.limits[params.limit_count++] = HR_SPAN("org");
+    send(org % 3, method, params);
+    pass(MS);
+}
+
+static void a_shared_quota_is_exact_near_its_limit(void **state)
+{
+    (void)state;
+    open_shared(PLANS("quota: 10/month, " TIERS));
+    for (uint32_t org = 0; org < ORGS; org++) {
+        adjust(org, HR_METHOD_REFUND, "pro", 10);
+        adjust(org, HR_METHOD_CHARGE, "pro", 2000000 - seen.of_org[org] - 30);
+    }
+    uint64_t admitted = seen.admitted;
+    load_orgs(40 * ORGS / 5);
+    assert_int_equal(seen.denied, 0);
+    load_orgs(200);
+    assert_int_equal(seen.admitted - admitted, 40 * ORGS);
+}
+
+static void a_block_is_only_for_its_tier(void **state)
+{
+    (void)state;
+    open_shared(PLANS("quota: 10/month, " TIERS));
+    for (uint32_t org = 0; org < 20; org++) {
+        assert_false(ask(0, of_org(org, "free", "15"))->allowed);
+        adjust(org + 20, HR_METHOD_CHARGE, "big", 2000000);
+        assert_false(ask(0, of_org(org + 20, "pro", "15"))->allowed);
+    }
+}
+
+static void unspent_units_follow_a_new_anchor_day(void **state)
+{
+    (void)state;
+    open_shared(FULL_PLAN);
+    for (uint32_t org = 0; org < ORGS; org++) {
+        assert_true(ask(0, of_org(org, "pro", "20"))->allowed);
+        seen.of_org[org]++;
+    }
+    pass(8000 * MS);
+    assert_exact_usage(3);
+}
+
+static void unspent_units_follow_a_new_calendar(void **state)
+{
+    (void)state;
+    open_shared(PLANS("quota: 2000000/month"));
+    struct hr_limit limits[] = {cluster.limits[0], cluster.limits[1]};
+    struct hr_limit_set set;
+    size_t bytes = hr_limit_set_bytes(limits, COUNT(limits));
+    void *memory = test_malloc(bytes);
+    limits[1].rule.unit = HR_DAY;
+    assert_int_equal(hr_limit_set_build(&set, limits, COUNT(limits), memory, bytes), HR_OK);
+    for (uint32_t i = 0; i < 2 * CORES_MAX; i++) {
+        assert_int_equal(hr_core_load(cluster.cores[i % CORES_MAX], i < CORES_MAX ? &set : &cluster.set, cluster.now),
+                         HR_OK);
+        pass(20 * MS);
+    }
+    assert_exact_usage(1);
+    test_free(memory);
+}
+
+static void the_previous_period_has_no_unspent_units(void **state)
+{
+    (void)state;
+    open_region(FULL_PLAN);
+    pass(7000 * MS);
+    load_orgs(2990);
+    assert_true(totals().blocks > ORGS);
+    load_orgs(10);
+    memset(seen.of_org, 0, sizeof(seen.of_org));
+    load_orgs(400);
+    assert_exact_usage(3);
+    for (uint32_t org = 0; org < ORGS; org++) {
+        assert_int_equal(usage_of(org).previous, 3 * 3000 * 5 / ORGS);
+    }
+}
+
+static void a_lost_node_costs_at_most_a_hundredth_and_is_marked(void **state)
+{
+    (void)state;
+    open_shared(PLANS("quota: 4000/month"));
+    cluster.is_mute[0] = cluster.is_deaf[0] = true;
+    pass(11000 * MS);
+    assert_true(totals().lost > 0);
+    for (uint32_t org = 0; org < ORGS; org++) {
+        const struct hr_row row = usage_of(org);
+        assert_in_range(row.used, seen.of_org[org], seen.of_org[org] + (row.is_estimate ? 40 : 0));
+    }
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, close_region)
 
 int main(void)
@@ -561,6 +786,15 @@ int main(void)
         cmocka_unit_test(a_block_warns_by_its_level),
         TEST(a_denial_by_a_block_has_jitter),
         cmocka_unit_test(the_block_of_a_shadow_limit_counts_and_denies_nothing),
+        cmocka_unit_test(the_usual_plans_are_decided_by_blocks),
+        TEST(a_lone_caller_in_a_busy_region_sees_every_unit),
+        TEST(a_sequential_caller_with_many_keys_gets_no_block),
+        TEST(a_shared_quota_is_exact_near_its_limit),
+        TEST(a_block_is_only_for_its_tier),
+        TEST(unspent_units_follow_a_new_anchor_day),
+        TEST(unspent_units_follow_a_new_calendar),
+        TEST(the_previous_period_has_no_unspent_units),
+        TEST(a_lost_node_costs_at_most_a_hundredth_and_is_marked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -55,6 +55,21 @@ static void every_entry_decodes_and_no_prefix_of_it(void **state)
     }
 }
 
+static void only_an_open_with_terms_has_the_newer_layout(void **state)
+{
+    static const uint8_t plain[45] = {1}, with_terms[48] = {0x81, [45] = 2, 31, 1};
+    const struct hr_hot_entry entry = {.verb = HR_HOT_OPEN, .terms = {2, 31}, .is_shared = true};
+    uint8_t bytes[HR_HOT_ENTRY_BYTES_MAX];
+    (void)state;
+    assert_int_equal(encode(&(struct hr_hot_entry){.verb = HR_HOT_OPEN}, bytes), sizeof(plain));
+    assert_memory_equal(bytes, plain, sizeof(plain));
+    assert_int_equal(encode(&entry, bytes), sizeof(with_terms));
+    assert_memory_equal(bytes, with_terms, sizeof(with_terms));
+    assert_true(decodes(bytes, sizeof(with_terms)));
+    bytes[46] = 32;
+    assert_false(decodes(bytes, sizeof(with_terms)));
+}
+
 static void a_grant_that_boots_too_long_is_refused(void **state)
 {
     struct hr_hot_entry entry = grant;
@@ -69,6 +84,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_grant_keeps_its_layout),
         cmocka_unit_test(every_entry_decodes_and_no_prefix_of_it),
+        cmocka_unit_test(only_an_open_with_terms_has_the_newer_layout),
         cmocka_unit_test(a_grant_that_boots_too_long_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
