@@ -116,8 +116,9 @@ void hr_promises_finish(const struct hr_commit_context *context, struct hr_trans
         }
         uint64_t cost = cost_of(txn, counter);
         if (counter->block_use == HR_BLOCK_PRESUMED) {
-            if (!commits && (!counter->has_row || counter->row.allowed)) { /* the owner did not charge them */
-                hr_hot_block_unpresume(block, hr_hot_rule(block->terms, counter->touch.limit), cost, now);
+            bool lacks_cost = counter->has_row && !counter->row.allowed; /* the owner may have all but one unit */
+            if (!commits || lacks_cost) {
+                hr_hot_block_unpresume(block, hr_hot_rule(block->terms, counter->touch.limit), cost - lacks_cost, now);
             }
             continue;
         }

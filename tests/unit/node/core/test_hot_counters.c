@@ -347,6 +347,17 @@ static void an_exhausted_counter_is_denied_without_its_owner(void **state)
     assert_true(ask(find_holder(), costing(2))->allowed);
 }
 
+/* The holder has not heard of the charge, so it sends the owner a cost that does not fit. */
+static void a_cost_that_the_owner_denies_leaves_room_for_a_smaller_one(void **state)
+{
+    (void)state;
+    open_hot("limits:\n  - {name: all, rate: 200/s, burst: 10}\n");
+    pass(26 * MS);
+    send(find_owner(), HR_METHOD_CHARGE, (struct hr_params){.present = BIT(COST), .cost = 2});
+    assert_false(ask(find_holder(), costing(5))->allowed);
+    assert_true(ask(find_holder(), costing(3))->allowed);
+}
+
 static void a_reset_or_a_refund_ends_local_denials(void **state)
 {
     (void)state;
@@ -562,6 +573,7 @@ static void load_orgs(uint32_t ms)
         seen.of_org[org]++;
         send((uint32_t)hr_rng_below(&cluster.rng, 3), HR_METHOD_CHECK, of_org(org, "pro", "15"));
         if (i % 5 == 4) {
+            pass(0);
             pass(MS);
         }
     }
@@ -774,6 +786,7 @@ int main(void)
         TEST(a_bucket_does_not_refill_outstanding_units),
         TEST(blocks_leave_room_for_a_delayed_call),
         TEST(an_exhausted_counter_is_denied_without_its_owner),
+        TEST(a_cost_that_the_owner_denies_leaves_room_for_a_smaller_one),
         TEST(a_reset_or_a_refund_ends_local_denials),
         TEST(a_reset_takes_blocks_back_first),
         TEST(a_lowered_limit_takes_blocks_back),
