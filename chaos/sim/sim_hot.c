@@ -64,7 +64,8 @@ static void add_units(struct block_units *sum, const struct hr_hot *hot, struct 
 {
     const struct hr_outstanding *record = hr_outstanding_find(&hot->grantor.outstanding, id);
     const struct hr_hot_block *block;
-    sum->is_hot |= record != NULL;
+    /* A block that was asked for may be granted and lost before the counter's next request. */
+    sum->is_hot |= record != NULL || hr_id_index_find(&hot->holder.index, id) != HR_SLOT_NONE;
     sum->outstanding += record != NULL ? record->units : 0;
     for (uint32_t cursor = 0; was_hot && (block = hr_holder_next_valid(&hot->holder, &cursor, now)) != NULL;) {
         sum->unspent += hr_id128_equal(block->counter, id) ? block->granted - block->spent : 0;
