@@ -76,6 +76,7 @@ MODES = (
          rps=(30, 100), more="--operator"),
     Mode("quotas", ("--quotas",), regions=(1, 2, 2, 3), nodes=(2, 3), rps=(30, 50), seconds=(90, 120),
          faults=("none",), more="--operator --keys 30"),
+    Mode("shared", samples("shared"), nodes=(2, 3, 3), rps=(5000,), seconds=(50,), more="--keys 100"),
 )
 
 
