@@ -3,7 +3,7 @@
 set_directory_properties(PROPERTIES EXCLUDE_FROM_ALL ON)
 add_custom_target(benchmarks DEPENDS
   bench_limiter bench_lists bench_overrides bench_gossip bench_shard bench_restore count_save count_uv echo_uv
-  load headroomd headroom)
+  load callers headroomd headroom)
 
 add_executable(bench_limiter bench_limiter.c)
 target_link_libraries(bench_limiter PRIVATE headroom_options hr_limiter)
@@ -27,6 +27,10 @@ target_link_libraries(bench_codec PUBLIC headroom_options hr_rpc)
 add_executable(load load.c)
 target_link_libraries(load PRIVATE bench_codec hr_command)
 set_target_properties(load PROPERTIES HEADROOM_LTO ON)
+
+# The same for callers that send one request at a time, to nodes through libheadroom.
+add_executable(callers callers.c)
+target_link_libraries(callers PRIVATE bench_codec hr_libheadroom)
 
 # Instructions of a check, and of a counter that is saved, kept as figures: bench/count.sh.
 add_executable(count_uv count_uv.c)

@@ -1,51 +1,36 @@
-"""What direct routing and remembered denials save three nodes: the applications of applications.py with and without
-them, under the everyday traffic and under a flood by one key.
+"""What direct routing and remembered denials save three nodes: the callers of everyday.py with and without them, at
+10,000 checks a second, under the everyday traffic and under a flood by one key.
 
     python3 bench/client_options.py BUILD [--rounds N] [--seconds S]"""
 import argparse
 import contextlib
 import importlib
-import json
 import pathlib
-import statistics
 import tempfile
 import time
 from typing import Any
 
-applications, everyday, lab = map(importlib.import_module, ("applications", "everyday", "lab"))
+everyday, lab = map(importlib.import_module, ("everyday", "lab"))
 
-FLOOD = {"attributes": {"api_key": "flood", "org": "org-1", "route": "/v1/search", "plan": "free"}}
-HEADS = ("", "traffic", "client", "server us/check", "% of a processor", "reads and writes/check", "checks/s", "p50 us",
-         "denied", "degraded")
-
-
-def row(turns: list[Any]) -> tuple[object, ...]:
-    def median(field: str) -> float:
-        return float(statistics.median(getattr(turn, field) for turn in turns))
-    return (lab.spread([turn.cost_us for turn in turns], ".1f"),
-            f"{median('cost_us') * median('per_second') / 1e4:.0f}",
-            f"{median('transfers'):.2f}", f"{median('per_second'):,.0f}", f"{median('p50_us'):,.0f}",
-            sum(turn.denied for turn in turns), sum(turn.degraded for turn in turns))
+FLOOD = {"api_key": "flood", "org": "org-1", "route": "/v1/search", "plan": "free"}
+WARM_UP_S = 3
 
 
 def measure(options: argparse.Namespace, folder: pathlib.Path, stack: contextlib.ExitStack) -> None:
-    python = applications.programs.pypi(options.build, "slowapi", applications.ROOT / "bench" / "middleware.txt")
-    everyday.write_requests(folder / "everyday")
-    (folder / "flood").write_text(f"{json.dumps(FLOOD)}\n" * applications.CLIENTS)
-    subjects = {}
-    for variant in applications.VARIANTS[1:]:
-        nodes = stack.enter_context(everyday.region_of(variant, options.build, folder / "everyday")).nodes
-        for traffic in ("everyday", "flood") if variant.tenant else ("everyday",):
-            for client, library in (("both off", "plain"), ("defaults", "headroom")):
-                subjects[variant.name, traffic, client] = applications.Subject(
-                    variant.name, library, [f"{node.host}:{node.rpc_port}" for node in nodes],
-                    [node.process.pid for node in nodes])
+    cases: dict[str, tuple[Any, Any]] = {}
+    for variant in everyday.VARIANTS[1:3]:
+        region = stack.enter_context(everyday.region_of(variant, options.build, folder))
+        for traffic, requests in (("everyday", everyday.all_attributes()), ("flood", [FLOOD])):
+            for client, protocol in (("both off", "plain"), ("defaults", "library")):
+                cases[f"{variant.name}, {traffic}, {client}"] = region, everyday.Callers(
+                    options.build, protocol, folder / traffic, map(everyday.library_request, requests))
     time.sleep(everyday.SETTLE_S)
-    results: dict[tuple[str, str, str], list[Any]] = {case: [] for case in subjects}
+    results: dict[str, list[Any]] = {name: [] for name in cases}
     for _ in range(options.rounds):
-        for case, subject in subjects.items():
-            results[case].append(applications.run(subject, python / "python", folder / case[1], options.seconds))
-    print(lab.machine(), lab.table(HEADS, [(*case, *row(turns)) for case, turns in results.items()]), sep="\n\n")
+        for name, (region, callers) in cases.items():
+            results[name].append(callers.run([*map(region.address, region.nodes)], region.pids(),
+                                             everyday.RATES[everyday.FAST], WARM_UP_S, options.seconds))
+    print(lab.machine(), everyday.load_table(everyday.FAST, results), sep="\n\n")
 
 
 def main() -> None:
