@@ -474,6 +474,12 @@ bool hr_replies_apply(struct hr_replies *replies, uint32_t partition, struct hr_
 
 /* --- saving --- */
 
+size_t hr_replies_next_unsaved_bytes(const struct hr_replies *replies)
+{
+    size_t bytes = replies->unsaved != HR_SLOT_NONE ? replies->slots[replies->unsaved].bytes : 0;
+    return HR_REPLY_HEAD_BYTES_MAX + hr_min(bytes, HR_DECISION_BYTES_MAX);
+}
+
 size_t hr_replies_next_unsaved(struct hr_replies *replies, uint32_t *ret_partition, uint8_t *out)
 {
     size_t used = 0;

@@ -131,7 +131,8 @@ void hr_replies_file(struct hr_replies *replies, struct hr_id128 id, uint32_t pa
  * HR_REPLY_TTL_TAG, ttl_ms u16, id, answer. Nodes skip unknown tags. */
 #define HR_REPLY_TAG 0
 #define HR_REPLY_TTL_TAG 'R'
-#define HR_REPLY_MOVED_BYTES_MAX (1 + 2 + 16 + HR_DECISION_BYTES_MAX)
+#define HR_REPLY_HEAD_BYTES_MAX (1 + 2 + 16)
+#define HR_REPLY_MOVED_BYTES_MAX (HR_REPLY_HEAD_BYTES_MAX + HR_DECISION_BYTES_MAX)
 
 /* The ttl of an encoded answer; 0: it is invalid. */
 hr_ns hr_reply_ttl_ns(struct hr_span bytes);
@@ -155,6 +156,9 @@ bool hr_replies_apply(struct hr_replies *replies, uint32_t partition, struct hr_
  * end_save with is_saved false, the answers returned since the previous end_save are returned again. */
 size_t hr_replies_next_unsaved(struct hr_replies *replies, uint32_t *ret_partition, uint8_t *out);
 void hr_replies_end_save(struct hr_replies *replies, bool is_saved);
+
+/* The most that hr_replies_next_unsaved would return. */
+size_t hr_replies_next_unsaved_bytes(const struct hr_replies *replies);
 
 /* Call at start: all known answers came from the store and need no saving. */
 static inline void hr_replies_note_restored(struct hr_replies *replies)

@@ -19,9 +19,9 @@ void hr_reply_log_init(struct hr_reply_log *log, struct hr_slice slice)
     log->oldest = log->count = 0;
 }
 
-static bool has_room(const struct hr_store_batch *batch)
+static bool has_room(const struct hr_store_batch *batch, size_t besides)
 {
-    return batch->bytes_max - batch->bytes >= ROOM_BYTES;
+    return batch->bytes_max - batch->bytes >= ROOM_BYTES + besides;
 }
 
 /* --- eras --- */
@@ -59,7 +59,7 @@ static void delete_old(struct hr_reply_log *log, const struct hr_replies *replie
         struct hr_reply_era *era = era_at(log, 0);
         while (era->first < era->beyond) {
             struct hr_store_key key = hr_store_key_of_number(HR_RECORD_REPLY, era->first);
-            if (!has_room(batch) || hr_batch_delete(batch, &key) != HR_OK) {
+            if (!has_room(batch, 0) || hr_batch_delete(batch, &key) != HR_OK) {
                 return;
             }
             era->first = hr_slice_segment_from(log->slice, era->first + 1);
@@ -71,18 +71,22 @@ static void delete_old(struct hr_reply_log *log, const struct hr_replies *replie
 
 /* --- saving --- */
 
-/* Puts one segment of unsaved answers into the batch. */
-static void put_segment(struct hr_reply_log *log, struct hr_replies *replies, struct hr_store_batch *batch, hr_ns now)
+/* Puts one segment of unsaved answers into the batch. Returns the bytes that compression has saved. They count as
+ * used, since a standby gets the answers uncompressed, in one message. */
+static size_t put_segment(struct hr_reply_log *log, struct hr_replies *replies, struct hr_store_batch *batch, hr_ns now)
 {
     uint32_t partition;
-    size_t used;
+    size_t used, saved = 0;
+    struct hr_reply_index index = {0};
     hr_ns ttl_ns = 0;
     struct hr_le_writer writer = hr_reply_segment_begin(log->memory, now);
-    while (hr_reply_segment_has_room(&writer, HR_REPLY_MOVED_BYTES_MAX) &&
+    while (hr_reply_segment_has_room(&writer, saved + hr_replies_next_unsaved_bytes(replies)) &&
            (used = hr_replies_next_unsaved(replies, &partition, log->one)) > 0) {
         uint16_t filed = partition < HR_PARTITIONS ? (uint16_t)partition : HR_REPLY_NO_PARTITION;
         const struct hr_span bytes = {(const char *)log->one, used};
-        hr_reply_segment_put(&writer, filed, bytes);
+        size_t uncompressed_end = writer.used + HR_REPLY_SEGMENT_EACH_BYTES + used;
+        hr_reply_segment_compress(&writer, &index, filed, bytes);
+        saved += uncompressed_end - writer.used;
         ttl_ns = hr_max(ttl_ns, hr_reply_ttl_ns(bytes));
     }
     struct hr_store_key key = hr_store_key_of_number(HR_RECORD_REPLY, log->next);
@@ -91,14 +95,15 @@ static void put_segment(struct hr_reply_log *log, struct hr_replies *replies, st
         era->ttl_ns = hr_max(era->ttl_ns, ttl_ns);
         log->next = hr_slice_segment_from(log->slice, log->next + 1);
     }
+    return saved;
 }
 
 bool hr_reply_log_put(struct hr_reply_log *log, struct hr_replies *replies, struct hr_store_batch *batch, hr_ns now)
 {
     delete_old(log, replies, batch, now);
     hr_replies_expire(replies, now);
-    while (hr_replies_has_unsaved(replies) && has_room(batch)) {
-        put_segment(log, replies, batch, now);
+    for (size_t saved = 0; hr_replies_has_unsaved(replies) && has_room(batch, saved);) {
+        saved += put_segment(log, replies, batch, now);
     }
     return !hr_replies_has_unsaved(replies);
 }
@@ -129,6 +134,12 @@ enum hr_err hr_reply_log_restore(struct hr_reply_log *log, struct hr_replies *re
     }
     enum hr_err err;
     while ((err = hr_reply_segment_next(&segment, &partition, &bytes)) == HR_OK) {
+        struct hr_le_writer one = hr_le_writer_of(log->one, sizeof(log->one));
+        if (!hr_reply_segment_expand(&segment, bytes, &one)) {
+            err = HR_E_CORRUPT;
+            break;
+        }
+        bytes = (struct hr_span){(const char *)log->one, one.used};
         if (elapsed_ns < hr_reply_ttl_ns(bytes) && is_own(log, partition)) {
             (void)hr_replies_apply(replies, partition, bytes, now - elapsed_ns);
         }

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/load.h"
+#include "base/prefix.h"
 
 static_assert(HR_DELTA_CODING_SHARED_MAX <= UINT8_MAX, "what is shared is told by a byte");
 
@@ -26,22 +27,6 @@ static uint32_t shared_max(const struct hr_delta_coding *texts, size_t bytes)
 {
     size_t least = texts->first.bytes < bytes ? texts->first.bytes : bytes;
     return bytes <= HR_DELTA_CODING_SHARED_MAX ? (uint32_t)least : 0;
-}
-
-/* The length of the common prefix, up to `most`. */
-static uint32_t same_front(const char *a, const char *b, uint32_t most)
-{
-    uint32_t same = 0;
-    for (; most - same >= 8; same += 8) {
-        uint64_t differs = hr_load64(a + same) ^ hr_load64(b + same);
-        if (differs != 0) {
-            return same + (uint32_t)__builtin_ctzll(differs) / 8;
-        }
-    }
-    while (same < most && a[same] == b[same]) {
-        same++;
-    }
-    return same;
 }
 
 /* The length of the common suffix, up to `most`. Both pointers are ends. */
@@ -69,7 +54,7 @@ void hr_delta_coding_put(struct hr_delta_coding *texts, struct hr_span text, str
 {
     hr_assert(text.bytes <= UINT16_MAX);
     uint32_t most = shared_max(texts, text.bytes);
-    uint32_t front = same_front(texts->first.at, text.at, most);
+    uint32_t front = hr_common_prefix(texts->first.at, text.at, most);
     uint32_t back = same_back(end_of(texts->first), end_of(text), most - front);
     uint32_t between = (uint32_t)text.bytes - front - back;
     hr_le_write_u8(out, (uint8_t)front);

@@ -20,7 +20,7 @@
  *                      the byte 1 follows if the partition has recent resets
  *     REPLY            opaque bytes (hr_ownership_replies)
  *     CAP              the payload of an HR_RECORD_CAP
- *     REPLIES          the payload of an HR_RECORD_REPLY, cut down to the receiver's partitions
+ *     REPLIES          the payload of an HR_RECORD_REPLY, cut down to the receiver's partitions, and uncompressed
  *
  * Times are durations from the moment of sending. Transit counts as no time, so no debt shrinks in transit.
  *

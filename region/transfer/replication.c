@@ -78,7 +78,8 @@ static void copy_replies(const struct copy *copy, const struct hr_record *record
     size_t empty = writer.used;
     while (hr_reply_segment_next(&segment, &partition, &bytes) == HR_OK) {
         if (partition < HR_PARTITIONS && goes_to(copy, partition)) {
-            hr_reply_segment_put(&writer, partition, bytes);
+            bool is_put = hr_reply_segment_copy(&segment, partition, bytes, &writer);
+            hr_assert(is_put); /* this node wrote the segment, whose answers fit into one when expanded */
         }
     }
     if (writer.used > empty) {

@@ -1,8 +1,9 @@
 /* Feeds arbitrary bytes to a start that finds them in the store as answers of requests with an id: what it takes, it
- * can write to the store again, and take from there once more. */
+ * can write to the store again, and take from there once more, byte for byte. */
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "node/shard/reply_log.h"
 
@@ -65,6 +66,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
         require(restore(&second, record.key, record.payload) == HR_OK);
     }
     require(second.replies.known_count == first.replies.known_count);
+    first.replies.unsaved = first.replies.by_age.first;
+    second.replies.unsaved = second.replies.by_age.first;
+    while (hr_replies_has_unsaved(&first.replies)) {
+        uint32_t partition;
+        size_t used = hr_replies_next_unsaved(&first.replies, &partition, first.log.one);
+        require(hr_replies_next_unsaved(&second.replies, &partition, second.log.one) == used);
+        require(memcmp(first.log.one, second.log.one, used) == 0);
+    }
     free(first.memory);
     free(second.memory);
     return 0;

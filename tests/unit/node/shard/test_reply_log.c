@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "node/shard/reply_log.h"
+#include "storage/format/reply_segment.h"
 
 #define ANSWERS 2000U
 #define BATCH_BYTES (300U << 10)
@@ -128,6 +129,37 @@ static void more_than_a_batch_holds_goes_with_the_next_and_is_shared_out_anew(vo
     free(first.memory);
 }
 
+static void segments_are_small_and_fit_into_one_message_when_expanded(void **state)
+{
+    (void)state;
+    static uint8_t memory[4 * BATCH_BYTES], message[HR_SEGMENT_BYTES_MAX];
+    static struct kept kept;
+    struct hr_store_batch batch;
+    struct hr_batch_op op;
+    uint32_t copied = 0;
+    open_kept(&kept, (struct hr_slice){0, 0});
+    for (uint32_t n = 0; n < ANSWERS; n++) {
+        keep(&kept, n, START);
+    }
+    hr_batch_init(&batch, memory, sizeof(memory));
+    assert_true(hr_reply_log_put(&kept.log, &kept.replies, &batch, START));
+    assert_in_range(batch.bytes, 1, ANSWERS * answer_of(0).bytes / 4);
+    for (size_t offset = 0; hr_batch_next(&batch, &offset, &op);) {
+        struct hr_le_writer writer = hr_reply_segment_begin(message, START);
+        struct hr_record record;
+        struct hr_reply_segment segment;
+        struct hr_span bytes;
+        uint16_t partition;
+        assert_int_equal(hr_record_decode(op.key, op.value, &record), HR_OK);
+        assert_int_equal(hr_reply_segment_open(&record, &segment), HR_OK);
+        while (hr_reply_segment_next(&segment, &partition, &bytes) == HR_OK) {
+            copied += hr_reply_segment_copy(&segment, partition, bytes, &writer);
+        }
+    }
+    assert_int_equal(copied, ANSWERS);
+    free(kept.memory);
+}
+
 /* The pool holds two seconds of these answers, so the store must not hold their whole minute. */
 static void the_segments_of_evicted_answers_are_deleted(void **state)
 {
@@ -210,6 +242,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(more_than_a_batch_holds_goes_with_the_next_and_is_shared_out_anew),
+        cmocka_unit_test(segments_are_small_and_fit_into_one_message_when_expanded),
         cmocka_unit_test(what_is_over_is_deleted),
         cmocka_unit_test(the_segments_of_evicted_answers_are_deleted),
         cmocka_unit_test(only_what_was_written_is_deleted),
