@@ -86,7 +86,6 @@
     X(START_UNGUARDED, "start-unguarded", "a start applies a limits file that a reload refuses")             \
     X(REVERT_DELETES, "revert-deletes", "a revert switches the file's limit off, as a delete does")          \
     X(REVERT_IGNORED, "revert-ignored", "a put or a delete stays in force after a revert")                   \
-    X(COMPACT_ADMITS, "compact-admits", "a compact answer drops a limit's denial")                           \
     X(COPY_STALE, "copy-stale", "a standby keeps the first copy of a bucket's debt")                         \
     X(TENANT_MERGES, "tenant-merges", "shard_by gives all keys of a tenant one counter")                     \
     X(CHARGE_SHORT, "charge-short", "a charge books one unit, whatever its cost")                            \

@@ -45,7 +45,6 @@ serves-alone    1 1 3 30 60s --schedule chaos/defects/alone.txt
 handover-loses  4 1 3 150 90s
 copy-dropped    4 1 3 150 90s
 copy-stale      1 1 3 150 70s --keys 30 --flush 100ms --limits $copy.yaml --schedule $copy.txt
-compact-admits  1 1 3 150 60s --keys 10 --limits chaos/defects/tenants.yaml
 standby-spared  1 1 3 4000 80s --keys 1 --route 100 --limits $spared.yaml --schedule $spared.txt
 hold-twice      7 1 3 150 90s
 commit-gives    1 1 3 150 90s

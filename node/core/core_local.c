@@ -236,7 +236,6 @@ static bool run_ready(struct hr_core *core, struct hr_now now)
             continue;
         }
         if (local.kind == HR_LOCAL_SERVE) {
-            calls[i].takes_compact = local.takes_compact;
             serve_local(core, &calls[i], local.plan, now);
         } else {
             coordinate(core, &local, now);

@@ -3,7 +3,6 @@
 #include "limiter/fallback/anchor.h"
 #include "limiter/memory/estimates.h"
 #include "node/shard/shard_state.h"
-#include "rpc/api/compact.h"
 #include "rpc/api/usage.h"
 
 /* --- decisions --- */
@@ -292,22 +291,6 @@ static inline enum hr_err check_one(struct hr_shard *shard, const struct hr_shar
 
 /* --- methods --- */
 
-/* The answer to a request with an id is never compact, because any client's retry may receive it. */
-static inline enum hr_err check(struct hr_shard *shard, const struct hr_call *call, const struct hr_hot_plan *plan,
-                                struct hr_now now, struct hr_progress *progress, struct hr_packer *out)
-{
-    const struct hr_shard_request *asked = hr_shard_request_of(shard, call);
-    if (!call->takes_compact || asked->params.id.bytes > 0) {
-        return check_one(shard, asked, plan, now, progress, out);
-    }
-    enum hr_err err = decide(shard, asked, plan, now);
-    if (err == HR_OK) {
-        const struct hr_decision_form form = {.origin = &shard->origin, .detail = asked->params.detail};
-        hr_pack_decision_compact(out, &shard->decision, &form);
-    }
-    return err;
-}
-
 /* Packs the error for one item of a check_many. The other items are still decided. */
 static void pack_refusal(const struct hr_shard *shard, enum hr_err err, struct hr_packer *out)
 {
@@ -386,7 +369,7 @@ enum hr_err hr_shard_execute(struct hr_shard *shard, const struct hr_call *call,
     switch ((int)call->method) {
     case HR_METHOD_CHECK:
         hr_pack_result_head(out, call->msgid);
-        return check(shard, call, plan, now, progress, out);
+        return check_one(shard, hr_shard_request_of(shard, call), plan, now, progress, out);
     case HR_METHOD_CHECK_MANY:
         if (is_fresh) {
             hr_pack_result_head(out, call->msgid);

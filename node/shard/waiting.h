@@ -28,7 +28,6 @@ struct hr_call {
     struct hr_span params; /* a whole map; borrowed for the call */
     hr_fit fit;            /* how the params match the shard's parse template, if known */
     uint32_t prepared;     /* set by hr_shard_prepare; otherwise 0 */
-    bool takes_compact;    /* a check without an id may be answered as in rpc/api/compact.h */
 };
 
 /* Where a retried request resumes. Zero-filled for the first try. */

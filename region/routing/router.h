@@ -122,7 +122,6 @@ struct hr_local {
     struct hr_span params;                     /* valid until the job is done */
     struct hr_coordinator_request coordinator; /* for HR_LOCAL_COORDINATOR */
     bool has_id;                               /* the coordinator's caller must claim it, and complete coordinator.id */
-    bool takes_compact;                        /* the origin can expand a compact decision */
     const struct hr_hot_plan *plan;            /* for HR_LOCAL_SERVE; see hr_router_plan */
 };
 

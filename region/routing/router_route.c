@@ -290,7 +290,6 @@ static bool hand_out(struct hr_router *router, struct hr_job *job, enum hr_local
         .job = job->id,
         .method = job->method,
         .params = hr_buffer_bytes(&router->buffers, job->params),
-        .takes_compact = job->takes_compact && hr_holds_region_level(router->config.holds) >= HR_LEVEL_COMPACT,
         .plan = kind == HR_LOCAL_SERVE && router->plan.count > 0 ? &router->plan : NULL,
     };
     return true;

@@ -1,10 +1,6 @@
 #include "rpc/api/compact.h"
 
-#include <assert.h>
-
-#include "base/defect.h"
 #include "rpc/api/remember.h"
-#include "rpc/msgpack/put.h"
 #include "rpc/msgpack/unpack.h"
 
 #define ROW_ALLOWED 1U
@@ -13,66 +9,6 @@
 #define ROW_REFILLS 8U
 #define ROW_HIDDEN 16U
 #define ROW_FLAGS (ROW_ALLOWED | ROW_SHADOW | ROW_WARNING | ROW_REFILLS | ROW_HIDDEN)
-
-#define ROW_BYTES_MAX (2 + HR_LIMIT_NAME_BYTES_MAX + 1 + 5 * HR_PUT_INTEGER_BYTES)
-#define BYTES_MAX (5 + sizeof(struct hr_origin) + (size_t)HR_COMPACT_ROWS_MAX * ROW_BYTES_MAX)
-
-static_assert(sizeof(struct hr_origin) <= UINT8_MAX, "its length is one byte");
-static_assert(HR_REMEMBER_MS_MAX <= UINT8_MAX, "it is sent as one byte");
-
-/* --- writing --- */
-
-static bool can_be_compact(const struct hr_decision *decision, const struct hr_decision_form *form)
-{
-    bool can = form->detail && !form->degraded && decision->reason == HR_REASON_NONE && decision->delay_ms == 0 &&
-               decision->row_count <= HR_COMPACT_ROWS_MAX;
-    for (uint32_t i = 0; can && i < decision->row_count; i++) {
-        const struct hr_row *row = &decision->rows[i];
-        can = !row->has_lease && !row->wants_share && !row->is_shared;
-    }
-    return can;
-}
-
-static char *put_limit(char *at, const struct hr_row *row)
-{
-    at = hr_put_text(at, row->limit->name);
-    at = hr_put_whole(at, hr_row_capacity(row));
-    return hr_put_whole(at, row->window_ms);
-}
-
-static char *put_level(char *at, const struct hr_row *row)
-{
-    at = hr_put_byte(at, (row->allowed ? ROW_ALLOWED : 0) | (hr_row_mode(row) == HR_SHADOW ? ROW_SHADOW : 0) |
-                             (row->warning ? ROW_WARNING : 0) | (hr_row_refills(row) ? ROW_REFILLS : 0) |
-                             (row->limit->hidden ? ROW_HIDDEN : 0));
-    at = hr_put_whole(at, row->remaining);
-    at = hr_put_signed(at, row->retry_after_ms);
-    return hr_put_signed(at, row->reset_after_ms);
-}
-
-void hr_pack_decision_compact(struct hr_packer *packer, const struct hr_decision *decision,
-                              const struct hr_decision_form *form)
-{
-    if (!can_be_compact(decision, form) || !hr_packer_has_room(packer, BYTES_MAX)) {
-        hr_pack_decision(packer, decision, form);
-        return;
-    }
-    char *at = hr_put_byte(packer->at + packer->wanted, HR_COMPACT_MARK);
-    at = hr_put_raw(hr_put_byte(at, form->origin->bytes), form->origin->packed, form->origin->bytes);
-    at = hr_put_byte(at, decision->row_count);
-    for (uint32_t i = 0; i < decision->row_count; i++) {
-        at = put_limit(at, &decision->rows[i]);
-    }
-    for (uint32_t i = 0; i < decision->row_count; i++) {
-        at = put_level(at, &decision->rows[i]);
-    }
-    if (!decision->allowed) {
-        at = hr_put_byte(at, hr_remember_ms(decision, form->origin->remember_ms_max));
-    }
-    packer->wanted = (size_t)(hr_put_byte(at, decision->allowed) - packer->at);
-}
-
-/* --- reading --- */
 
 static bool read_byte(struct hr_unpacker *in, uint32_t max, uint32_t *ret_byte)
 {
@@ -149,10 +85,6 @@ bool hr_compact_expand(struct hr_span compact, struct hr_packer *packer)
     if ((!decision.allowed && !read_byte(&in, HR_REMEMBER_MS_MAX, &remember_ms)) || !read_byte(&in, 1, &allowed) ||
         in.left.bytes > 0 || decision.allowed != (allowed == 1)) {
         return false;
-    }
-    if (hr_defect(COMPACT_ADMITS)) {
-        decision.row_count = 0;
-        hr_decision_reduce(&decision, 0);
     }
     hr_pack_decision_as(packer, &decision, &(struct hr_decision_form){.origin = &origin, .detail = true}, remember_ms);
     return true;

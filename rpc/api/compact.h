@@ -1,5 +1,5 @@
-/* Compact decision: a full answer without its keys, as the node that decided sends it to the node that the client
- * asked, which expands it (docs/internals/architecture.md#between-nodes). Clients never see it.
+/* Compact decision: a full answer without its keys, as a node of protocol level 3 sends it to the node that the client
+ * asked, which expands it. Later nodes answer in full (docs/internals/adr/0065). Clients never see it.
  *
  *   0xc1          which begins no MessagePack value
  *   origin        length u8, then `node` and `region` as packed
@@ -9,8 +9,7 @@
  *   remember_ms   u8, only in a denial
  *   allowed       u8
  *
- * Names and numbers are MessagePack. What stays the same from answer to answer comes first, so that the delta coding of
- * a message between nodes leaves it out.
+ * Names and numbers are MessagePack.
  *
  * Thread: any. Pure. Memory: the packer's. */
 #ifndef HR_RPC_API_COMPACT_H
@@ -21,11 +20,6 @@
 
 #define HR_COMPACT_MARK 0xc1U
 #define HR_COMPACT_ROWS_MAX 8U
-
-/* Packs a decision that follows from its rows alone and has no lease, delay, penalty or strict cap; any other as
- * hr_pack_decision does. So it does without detail, where the answer is short anyway. */
-void hr_pack_decision_compact(struct hr_packer *packer, const struct hr_decision *decision,
-                              const struct hr_decision_form *form);
 
 static inline bool hr_is_compact(struct hr_span result)
 {

@@ -8,10 +8,71 @@
 #include "base/rng.h"
 #include "rpc/api/compact.h"
 #include "rpc/api/remember.h"
+#include "rpc/msgpack/put.h"
 #include "tests/unit/rpc/golden.h"
 
 #define ROWS_MAX (HR_COMPACT_ROWS_MAX + 1)
 #define BYTES_MAX 4096
+
+/* --- the writer of protocol level 3 --- */
+
+#define ROW_ALLOWED 1U
+#define ROW_SHADOW 2U
+#define ROW_WARNING 4U
+#define ROW_REFILLS 8U
+#define ROW_HIDDEN 16U
+
+static bool can_be_compact(const struct hr_decision *decision, const struct hr_decision_form *form)
+{
+    bool can = form->detail && !form->degraded && decision->reason == HR_REASON_NONE && decision->delay_ms == 0 &&
+               decision->row_count <= HR_COMPACT_ROWS_MAX;
+    for (uint32_t i = 0; can && i < decision->row_count; i++) {
+        const struct hr_row *row = &decision->rows[i];
+        can = !row->has_lease && !row->wants_share && !row->is_shared;
+    }
+    return can;
+}
+
+static char *put_limit(char *at, const struct hr_row *row)
+{
+    at = hr_put_text(at, row->limit->name);
+    at = hr_put_whole(at, hr_row_capacity(row));
+    return hr_put_whole(at, row->window_ms);
+}
+
+static char *put_level(char *at, const struct hr_row *row)
+{
+    at = hr_put_byte(at, (row->allowed ? ROW_ALLOWED : 0) | (hr_row_mode(row) == HR_SHADOW ? ROW_SHADOW : 0) |
+                             (row->warning ? ROW_WARNING : 0) | (hr_row_refills(row) ? ROW_REFILLS : 0) |
+                             (row->limit->hidden ? ROW_HIDDEN : 0));
+    at = hr_put_whole(at, row->remaining);
+    at = hr_put_signed(at, row->retry_after_ms);
+    return hr_put_signed(at, row->reset_after_ms);
+}
+
+static void pack_compact(struct hr_packer *packer, const struct hr_decision *decision,
+                         const struct hr_decision_form *form)
+{
+    if (!can_be_compact(decision, form)) {
+        hr_pack_decision(packer, decision, form);
+        return;
+    }
+    char *at = hr_put_byte(packer->at + packer->wanted, HR_COMPACT_MARK);
+    at = hr_put_raw(hr_put_byte(at, form->origin->bytes), form->origin->packed, form->origin->bytes);
+    at = hr_put_byte(at, decision->row_count);
+    for (uint32_t i = 0; i < decision->row_count; i++) {
+        at = put_limit(at, &decision->rows[i]);
+    }
+    for (uint32_t i = 0; i < decision->row_count; i++) {
+        at = put_level(at, &decision->rows[i]);
+    }
+    if (!decision->allowed) {
+        at = hr_put_byte(at, hr_remember_ms(decision, form->origin->remember_ms_max));
+    }
+    packer->wanted = (size_t)(hr_put_byte(at, decision->allowed) - packer->at);
+}
+
+/* --- tests --- */
 
 static uint64_t draw_number(struct hr_rng *rng)
 {
@@ -62,7 +123,7 @@ static void a_compact_decision_expands_to_the_full_answer(void **state)
         }
         hr_decision_reduce(&decision, hr_rng_chance(&rng, 1, 20) ? 5 : 0);
         hr_pack_decision(&full, &decision, &form);
-        hr_pack_decision_compact(&sent, &decision, &form);
+        pack_compact(&sent, &decision, &form);
         if (hr_is_compact(hr_packer_bytes(&sent))) {
             assert_int_equal(hr_compact_is_allowed(hr_packer_bytes(&sent)), decision.allowed);
             assert_true(hr_compact_expand(hr_packer_bytes(&sent), &expanded));
@@ -90,7 +151,7 @@ static void a_compact_decision_has_these_bytes(void **state)
     origin.remember_ms_max = HR_REMEMBER_MS_MAX;
     decision.rows[0] = (struct hr_row){.limit = &limit, .remaining = 3, .retry_after_ms = 200, .reset_after_ms = 1000};
     hr_decision_reduce(&decision, 0);
-    hr_pack_decision_compact(&packer, &decision, &(struct hr_decision_form){.origin = &origin, .detail = true});
+    pack_compact(&packer, &decision, &(struct hr_decision_form){.origin = &origin, .detail = true});
     assert_int_equal(packer.wanted, sizeof(DENIAL) - 1);
     assert_memory_equal(bytes, DENIAL, packer.wanted);
 }
