@@ -344,10 +344,14 @@ def cost_us(turns: list[Turn]) -> float:
 
 def summary_table(results: Results) -> str:
     def cost(load: str, name: str) -> str:
-        return f"{cost_us(results[load][name]):.1f}" if name in results[load] else ""
+        if name not in results[load]:
+            return ""
+        rate = statistics.median(turn.per_second for turn in results[load][name])
+        is_behind = rate < 0.95 * RATES.get(load, 0)
+        return f"{cost_us(results[load][name]):.1f}" + (f" (at only {rate:,.0f})" if is_behind else "")
 
     def ratio(name: str, other: str) -> str:
-        return f"{float(cost(FAST, name)) / float(cost(FAST, other)):.2f}" if other in results[FAST] else ""
+        return f"{cost_us(results[FAST][name]) / cost_us(results[FAST][other]):.2f}" if other in results[FAST] else ""
 
     heads = ("", f"µs at {FAST}", "÷ plain Redis", "÷ replicated Redis", f"µs at {SLOW}", f"µs {PIPELINED}")
     return str(lab.table(heads, [(name, cost(FAST, name), ratio(name, PLAIN), ratio(name, REPLICATED), cost(SLOW, name),
