@@ -119,7 +119,7 @@ static const struct hr_store_batch *next_own_batch(struct hr_core *core, struct 
 static void queue_for_standbys(struct hr_core *core, const struct hr_store_batch *batch, bool are_others_paused,
                                struct hr_now now)
 {
-    hr_assert(core->store.replicating == NULL || core->store.is_draining);
+    hr_assert(core->store.replicating == NULL);
     core->store.replicating = batch;
     core->store.is_replica_new = true;
     if (are_others_paused) {
@@ -226,7 +226,8 @@ void hr_core_finish_batch(struct hr_core *core, struct hr_now now)
     uint64_t ticket = store->ticket;
     hr_assert((ticket & OWNERSHIP_TICKET) == 0);
     store->ticket = 0;
-    store->is_stored = false; /* only the store's answer may set it for the next batch */
+    store->replicating = NULL; /* a node that drains waits for no standby */
+    store->is_stored = false;  /* only the store's answer may set it for the next batch */
     if ((ticket & CAPS_TICKET) != 0) {
         hr_assert(core->first == core);
         hr_cap_keeper_persisted(core->caps, store->err == HR_OK, now);
