@@ -180,7 +180,7 @@ void hr_table_exchange_receive(struct hr_table_exchange *exchange, uint64_t from
     if (type == CONFIRM && rest.bytes == 8 && hr_load64(rest.at) == sum_of(table)) {
         send_sum(exchange, CONFIRMED, from);
     } else if (type == CONFIRMED && rest.bytes == 8) {
-        if (from == exchange->confirmation.asked && hr_load64(rest.at) == sum_of(table)) {
+        if (from == exchange->confirmation.asked && hr_load64(rest.at) == exchange->confirmation.sum) {
             exchange->confirmation.last = from;
             exchange->confirmation.ask_at = 0;
         }
@@ -242,6 +242,7 @@ static void ask_confirmation(struct hr_table_exchange *exchange, const struct hr
     exchange->confirmation.asked = next;
     if (next != 0) {
         exchange->confirmation.ask_at = now + CONFIRM_AGAIN_NS;
+        exchange->confirmation.sum = sum_of(exchange->table);
         send_sum(exchange, CONFIRM, next);
     }
 }

@@ -35,6 +35,7 @@ struct hr_table_exchange {
         bool is_due;
         uint64_t last;  /* members confirm in the order of their ids, and have up to this one */
         uint64_t asked; /* the member that is being asked */
+        uint64_t sum;   /* that it was sent */
         hr_ns ask_at;
     } confirmation;
     uint64_t malformed; /* messages */

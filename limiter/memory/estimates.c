@@ -95,6 +95,7 @@ void hr_estimates_mark_recent_resets(struct hr_estimates *estimates)
 {
     if (estimates->recent_resets[0].has_any || estimates->recent_resets[1].has_any) {
         add_recent_resets(estimates, estimates->new_buckets);
+        estimates->has_new_marks = true;
         memset(estimates->recent_resets, 0, sizeof(estimates->recent_resets));
     }
 }
@@ -173,6 +174,7 @@ void hr_estimates_mark_partition(struct hr_estimates *estimates, uint32_t partit
     if (loss > estimates->new_losses[partition]) {
         estimates->new_losses[partition] = (uint8_t)loss;
     }
+    estimates->has_new_marks |= loss == HR_LOSS_ANY;
     estimates->has_new = true;
 }
 

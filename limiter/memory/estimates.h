@@ -56,7 +56,7 @@ struct hr_estimates {
 
     /* Marks that are not committed yet. */
     bool has_new;
-    bool has_new_marks;                             /* of single counters */
+    bool has_new_marks;                             /* that other nodes cannot make themselves */
     uint8_t new_losses[HR_ESTIMATE_PARTITIONS + 1]; /* enum hr_loss */
     uint8_t new_buckets[HR_ESTIMATE_BUCKETS / 8];
     uint8_t new_resets[HR_ESTIMATE_BUCKETS / 8];

@@ -286,6 +286,7 @@ void hr_core_end_restore(struct hr_core *core, bool is_damaged, struct hr_now no
         hr_ownership_confirm_holdings(core->ownership);
     }
     if (is_damaged || run->has_unsaved_loss) {
+        core->settling.had_own_backlog = !core->is_alone;
         hr_estimates_mark_partition(core->estimates, HR_ALL_PARTITIONS, HR_LOSS_ANY);
     }
     if (run->worker_count > 0) {
