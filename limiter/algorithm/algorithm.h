@@ -68,14 +68,16 @@ struct hr_taken {
     struct hr_u128 before; /* buckets: the arrival time without this cost, as of the take or later */
     int64_t mark;          /* windows and quotas: the window's number; logs and buckets: the time of the take */
     uint64_t logged;       /* its entry in the shadow log; 0: none. With an entry, the cost may be 0 */
+    uint64_t name;         /* of its limit, as in hr_counter: its version may be freed meanwhile */
     uint16_t version;
     uint16_t slowed_from; /* buckets: the version whose rate this take replaced; else 0 */
-    bool counts_denied;   /* count_denied: not undone if another owner denies the request */
-    bool is_trial;        /* not counted as admitted until it is committed */
-    uint8_t options;      /* of its terms (policy/terms.h) */
-    bool took_gap;        /* buckets: in the queue (decide/queue.h) */
-    uint32_t number;      /* the cap number of a strict allocation (strict/allocation.h); else 0 */
-    uint32_t next_reset;  /* the number of the limiter's first reset after the take; 0: none is looked for */
+    bool is_quota;
+    bool counts_denied;  /* count_denied: not undone if another owner denies the request */
+    bool is_trial;       /* not counted as admitted until it is committed */
+    uint8_t options;     /* of its terms (policy/terms.h) */
+    bool took_gap;       /* buckets: in the queue (decide/queue.h) */
+    uint32_t number;     /* the cap number of a strict allocation (strict/allocation.h); else 0 */
+    uint32_t next_reset; /* the number of the limiter's first reset after the take; 0: none is looked for */
 };
 
 /* A snapshot that is being restored. */

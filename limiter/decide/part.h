@@ -93,7 +93,7 @@ void hr_limiter_count_row(struct hr_limiter *limiter, const struct hr_touch *tou
 /* Another owner has denied the request, and the cost stays taken (count_denied). A bucket gets its rate back. */
 void hr_limiter_keep_denied(struct hr_limiter *limiter, const struct hr_taken *taken, struct hr_now now);
 
-/* Undoes the part of a charge that still counts. A counter whose rule has changed since keeps the charge.
+/* Undoes the part of a charge that still counts. A rate whose rule has changed since keeps the charge.
  * Nothing counts after a reset, if that is among the limiter's last 64.
  *
  * Returns how much earlier a bucket's arrival time has become; otherwise 0. Later charges to that bucket drain sooner

@@ -96,15 +96,18 @@ void hr_limiter_check_date(struct hr_limiter *limiter, struct hr_counter counter
     }
 }
 
-void hr_limiter_check_refund(struct hr_limiter *limiter, struct hr_counter counter, hr_ns age_ns, struct hr_now now)
+void hr_limiter_check_refund(struct hr_limiter *limiter, struct hr_counter counter, hr_ns age_ns, int64_t period,
+                             struct hr_now now)
 {
     if (!hr_limiter_is_billed(limiter, counter.name)) {
         return;
     }
     const struct hr_rule *rule = &hr_limiter_fallback_version(limiter, counter.name)->rule;
-    const int64_t at_s = hr_max((hr_limiter_wall(limiter, now).ns - age_ns) / HR_NS_PER_S, (int64_t)1);
-    if (hr_period_at(rule->zone, rule->unit, at_s - 1).number !=
-        hr_period_at(rule->zone, rule->unit, at_s + 1).number) {
+    const int64_t at_s =
+        hr_max((hr_limiter_wall(limiter, now).ns - hr_ms_ceil(age_ns) * HR_NS_PER_MS) / HR_NS_PER_S, (int64_t)1);
+    if (hr_period_at(rule->zone, rule->unit, at_s).number != period &&
+        hr_period_at(rule->zone, rule->unit, at_s - 1).number !=
+            hr_period_at(rule->zone, rule->unit, at_s + 1).number) {
         hr_estimates_mark_counter(&limiter->estimates, counter.id);
     }
 }
@@ -236,11 +239,6 @@ enum hr_err hr_limiter_add_receipt(struct hr_limiter *limiter, struct hr_counter
         fill_receipt(limiter, receipt, version, 1, counter.terms, &context);
     }
     return receipt != NULL ? HR_OK : HR_E_FULL;
-}
-
-struct hr_counter hr_limiter_counter_of(const struct hr_limiter *limiter, const struct hr_taken *taken)
-{
-    return (struct hr_counter){.id = taken->counter, .name = limiter->versions.versions[taken->version].limit_id.lo};
 }
 
 enum hr_err hr_limiter_book_charge(struct hr_limiter *limiter, struct hr_counter counter, struct hr_id128 ticket,

@@ -35,8 +35,9 @@ void hr_limiter_check_date(struct hr_limiter *limiter, struct hr_counter counter
                            struct hr_now now);
 
 /* A late refund finds its period by its age, and slow links shift the region's time by a fraction of a second. Marks a
- * quota's counter if the units were spent within a second of the turn of a period. */
-void hr_limiter_check_refund(struct hr_limiter *limiter, struct hr_counter counter, hr_ns age_ns, struct hr_now now);
+ * quota's counter if the units were spent within a second of the turn of a period, unless `period` confirms it. */
+void hr_limiter_check_refund(struct hr_limiter *limiter, struct hr_counter counter, hr_ns age_ns, int64_t period,
+                             struct hr_now now);
 
 /* Books the charge, beyond the limit if need be, unless there is a receipt for `ticket`. ticket.hi is not 0. Call again
  * after an error. HR_E_PENDING: it is booked, but a reserved counter's record is not stored yet. HR_E_FULL: no memory.
@@ -55,9 +56,6 @@ bool hr_limiter_is_unadopted(struct hr_limiter *limiter, struct hr_id128 lease);
 /* Leaves the receipt of a refund, which the caller books if *ret_is_new. HR_E_FULL, HR_E_NOT_FOUND: as above. */
 HR_MUST enum hr_err hr_limiter_add_receipt(struct hr_limiter *limiter, struct hr_counter counter,
                                            struct hr_id128 ticket, struct hr_now now, bool *ret_is_new);
-
-/* The counter of a charge that was taken, without its terms. */
-struct hr_counter hr_limiter_counter_of(const struct hr_limiter *limiter, const struct hr_taken *taken);
 
 /* Call when the charge or refund will not be sent again. */
 void hr_limiter_drop_receipt(struct hr_limiter *limiter, struct hr_id128 counter, struct hr_id128 ticket,

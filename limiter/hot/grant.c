@@ -129,11 +129,13 @@ void hr_outstanding_give_back(struct hr_limiter *limiter, const struct hr_outsta
     }
     bool is_bucket = hr_algorithm_is_bucket(limiter->versions.versions[record->version].rule.algorithm);
     int64_t window = unspent->window == record->granted_in ? record->counted_in : unspent->window;
-    const struct hr_taken taken = {.counter = record->counter.id,
-                                   .cost = unspent->units,
-                                   .mark = is_bucket ? unspent->released_at : window,
-                                   .version = record->version,
-                                   .is_trial = true,
-                                   .took_gap = is_bucket};
+    const struct hr_taken taken = {
+        .counter = record->counter.id,
+        .cost = unspent->units,
+        .mark = is_bucket ? unspent->released_at : window,
+        .version = record->version,
+        .is_quota = hr_algorithm_has_calendar(limiter->versions.versions[record->version].rule.algorithm),
+        .is_trial = true,
+        .took_gap = is_bucket};
     (void)hr_limiter_give_back(limiter, &taken, now);
 }

@@ -100,18 +100,22 @@ void hr_regional_mark(const struct hr_limiter *limiter, const struct hr_touched 
     const struct hr_algorithm_ops *ops = hr_algorithm(touched->version->rule.algorithm);
     const struct hr_cell *cell = hr_table_find(&limiter->table, touched->id); /* a strike may have moved it */
     taken->mark = limiter->now.steady;
+    taken->name = touched->version->limit_id.lo;
+    taken->is_quota = hr_algorithm_has_calendar(touched->version->rule.algorithm);
     taken->next_reset = limiter->resets.count + 1;
     if (ops->mark != NULL && cell != NULL) {
         ops->mark(&cell->state, &touched->version->rule, taken);
     }
 }
 
-/* Only a bucket's state depends on which variant of its limit it is under. */
+/* A quota's count means the same under any numbers of its limit, also new ones. Among the others, only a bucket's state
+ * depends on which variant of its limit it is under. */
 static bool can_undo(const struct hr_limiter *limiter, const struct hr_version *version, const struct hr_taken *taken)
 {
     const struct hr_version *then = &limiter->versions.versions[taken->version];
-    return version == then || (then->in_use && !then->is_retired && hr_limiter_is_of_limit(limiter, version, then) &&
-                               !hr_algorithm_is_bucket(version->rule.algorithm));
+    return version == then || (hr_algorithm_has_calendar(version->rule.algorithm) && taken->is_quota) ||
+           (then->in_use && !then->is_retired && hr_limiter_is_of_limit(limiter, version, then) &&
+            !hr_algorithm_is_bucket(version->rule.algorithm));
 }
 
 static bool was_reset(const struct hr_recent_resets *resets, const struct hr_taken *taken)
@@ -126,11 +130,18 @@ static bool was_reset(const struct hr_recent_resets *resets, const struct hr_tak
 }
 
 /* A refund may have taken a hold's units from a quota. If the hold is then aborted, and its charge comes through a
- * journal instead, that refund has overtaken its charge. */
+ * journal instead, that refund has overtaken its charge. And a change of the limit may have moved the units to another
+ * calendar, or to a dormant counter, where they stay. */
 static void note_shortfall(struct hr_limiter *limiter, const struct hr_cell *cell, const struct hr_taken *taken)
 {
-    if (hr_algorithm_has_calendar(limiter->versions.versions[taken->version].rule.algorithm) &&
-        (cell == NULL || (cell->state.quota.period == taken->mark && cell->state.quota.used < taken->cost))) {
+    const struct hr_version *then = &limiter->versions.versions[taken->version];
+    if (!taken->is_quota) {
+        return;
+    }
+    const bool has_period = cell != NULL && cell->state.quota.period == taken->mark;
+    if (!has_period && (then->is_retired || !then->in_use)) {
+        hr_estimates_mark_counter(&limiter->estimates, taken->counter);
+    } else if (cell == NULL || (has_period && cell->state.quota.used < taken->cost)) {
         hr_estimates_note_reset(&limiter->estimates, taken->counter);
     }
 }

@@ -540,8 +540,8 @@ static bool change_of(const struct hr_participant *participant, const struct hr_
                       const struct hr_taken *taken, hr_ns now, struct hr_journal_change *ret_change)
 {
     const struct hr_limiter *limiter = participant->context->config.limiter;
-    *ret_change =
-        (struct hr_journal_change){hr_limiter_counter_of(limiter, taken), taken->cost, now - hold->opened_at, false};
+    *ret_change = (struct hr_journal_change){
+        {.id = taken->counter, .name = taken->name}, taken->cost, now - hold->opened_at, false};
     return taken->cost > 0 && hr_limiter_is_billed(limiter, ret_change->counter.name);
 }
 
@@ -610,6 +610,7 @@ static void presume_commit(struct hr_participant *participant, struct hr_hold *h
     for (uint32_t number = hold->taken; number != 0; number = participant->undo_log.all[number].next) {
         const struct hr_taken *taken = &participant->undo_log.all[number].taken;
         struct hr_journal_change change;
+        doubt.period = taken->mark;
         doubt.remedy = taken->counts_denied ? HR_REMEDY_MARK : HR_REMEDY_UNDO;
         if (change_of(participant, hold, taken, now.steady, &change) ||
             (is_stopping && is_stored_rate(limiter, taken, change.counter.name))) {

@@ -75,6 +75,7 @@ bool hr_journal_apply_entry(struct hr_journal *journal, const struct hr_journal_
     struct hr_journal_entry change = {.is_quota = entry->is_quota,
                                       .is_refund = is_refund,
                                       .is_undo = is_refund != entry->is_refund,
+                                      .is_dated = entry->is_dated,
                                       .counter = entry->counter,
                                       .charge = entry->charge,
                                       .made_at = entry->made_at};

@@ -69,7 +69,7 @@ static bool serve(struct hr_journal *journal, struct hr_journal_item *item, stru
         hr_estimates_note_late_change(hr_limiter_estimates(journal->config.limiter), item->counter.id, item->age_ns);
         hr_limiter_check_key(journal->config.limiter, item->counter, item->age_ns, now);
         if (verb == HR_JOURNAL_REFUND) {
-            hr_limiter_check_refund(journal->config.limiter, item->counter, item->age_ns, now);
+            hr_limiter_check_refund(journal->config.limiter, item->counter, item->age_ns, item->period, now);
         }
     }
     return err == HR_OK;
@@ -212,7 +212,8 @@ static void step_sent(struct hr_journal *journal, struct hr_journal_entry *entry
                                    .ticket = entry->key,
                                    .units = entry->charge.units,
                                    .age_ns = hr_clamp_time(now.steady - entry->charge.since),
-                                   .period = entry->charge.period};
+                                   .period =
+                                       entry->kind != HR_ENTRY_REFUND || entry->is_dated ? entry->charge.period : 0};
     if (!may_send(journal, entry, now.steady)) {
         return;
     }

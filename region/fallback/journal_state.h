@@ -38,6 +38,7 @@ struct hr_journal_entry {
     enum hr_journal_kind kind;
     bool is_quota, is_refund;
     bool is_undo;        /* it takes back a change that was carried out twice; not stored */
+    bool is_dated;       /* charge.period is the one that has the units, not only that of made_at */
     bool has_record;     /* the store has confirmed one */
     struct hr_id128 key; /* in the index */
     struct hr_counter counter;
@@ -85,6 +86,7 @@ struct hr_journal {
     hr_ns unsaved_from; /* the store has confirmed nothing since then, although there were changes */
 
     struct hr_executed executed;
+    uint32_t executed_from;    /* its oldest slot when saving began */
     struct hr_recent closed;   /* tickets, also of own claims that have lost */
     struct hr_recent released; /* leases */
     struct hr_recent awaited;  /* leases that were renewed before their adoption, with the tick of the first try */

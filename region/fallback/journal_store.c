@@ -13,6 +13,7 @@
 
 #define FLAG_QUOTA 1U
 #define FLAG_REFUND 2U
+#define FLAG_DATED 4U
 
 #define EXECUTED_PER_RECORD 1024U
 
@@ -41,7 +42,8 @@ static bool put(struct hr_store_batch *batch, const struct hr_store_key *key, co
 static void write_entry(struct hr_le_writer *out, const struct hr_journal_entry *entry, hr_ns now)
 {
     hr_le_write_u8(out, (uint8_t)entry->kind);
-    hr_le_write_u8(out, (entry->is_quota ? FLAG_QUOTA : 0) | (entry->is_refund ? FLAG_REFUND : 0));
+    hr_le_write_u8(out, (entry->is_quota ? FLAG_QUOTA : 0) | (entry->is_refund ? FLAG_REFUND : 0) |
+                            (entry->is_dated ? FLAG_DATED : 0));
     hr_le_write_id(out, entry->key);
     hr_le_write_id(out, entry->counter.id);
     hr_le_write_u64(out, entry->counter.name);
@@ -142,11 +144,12 @@ bool hr_journal_save_executed(struct hr_journal *journal, uint32_t worker, uint3
                               struct hr_store_batch *batch, hr_ns now)
 {
     const struct hr_executed *executed = &journal->executed;
+    journal->executed_from = *cursor == 0 ? executed->next : journal->executed_from;
     for (; *cursor < executed->count; *cursor += EXECUTED_PER_RECORD) {
         const struct hr_store_key key = key_of(HR_JOURNAL_TICKETS, (uint64_t)worker << 32 | *cursor);
         struct hr_le_writer out = begin_record(journal, worker, now);
         for (uint32_t i = *cursor; i < hr_min(*cursor + EXECUTED_PER_RECORD, executed->count); i++) {
-            const struct hr_executed_entry *entry = &executed->entries[(executed->next + i) % executed->count];
+            const struct hr_executed_entry *entry = &executed->entries[(journal->executed_from + i) % executed->count];
             if (entry->tag != 0) {
                 hr_le_write_u64(&out, entry->tag);
                 hr_le_write_i64(&out, now - entry->at);
@@ -191,6 +194,7 @@ static bool read_entry(struct hr_le_reader *in, hr_ns saved_at, struct hr_journa
     entry->kind = (enum hr_journal_kind)kind;
     entry->is_quota = (flags & FLAG_QUOTA) != 0;
     entry->is_refund = (flags & FLAG_REFUND) != 0;
+    entry->is_dated = (flags & FLAG_DATED) != 0;
     entry->key = hr_le_read_id(in);
     entry->counter.id = hr_le_read_id(in);
     entry->counter.name = hr_le_read_u64(in);

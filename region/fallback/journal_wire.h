@@ -54,7 +54,7 @@ struct hr_journal_item {
     struct hr_id128 ticket; /* a member id (not 0), and that member's serial for the charge or call */
     uint64_t units;
     hr_ns age_ns;
-    int64_t period;
+    int64_t period;        /* of a REFUND, 0 unless the sender knows which one has the units */
     struct hr_id128 id;    /* of a CLAIM; of the call that an ASK is about, or zero */
     uint16_t ttl_ms;       /* of a CLAIM, like the answer */
     struct hr_span answer; /* borrowed */

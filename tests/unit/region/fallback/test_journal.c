@@ -387,6 +387,58 @@ static void an_abort_after_the_refund_marks_the_late_charge(void **state)
     fixture_close(&fixture);
 }
 
+static void an_abort_across_a_change_of_the_quota_is_exact_or_marked(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    for (int has_other_calendar = 0; has_other_calendar < 2; has_other_calendar++) {
+        const struct hr_counter counter = open_quota(&fixture);
+        const struct fixture_limit changed = {
+            .name = "all", .rule = quota(200, has_other_calendar ? HR_MONTH : HR_DAY, NULL), .keep_previous = true};
+        struct hr_taken taken;
+        uint32_t count;
+        assert_int_equal(hr_limiter_take_part(fixture.limiter, &(struct hr_request){.cost = 40},
+                                              (struct hr_counters){&counter, 1}, fixture.now, &fixture.decision, &taken,
+                                              &count),
+                         HR_OK);
+        fixture_load(&fixture, &changed, 1);
+        (void)hr_limiter_give_back(fixture.limiter, &taken, fixture.now);
+        assert_int_equal(hr_limiter_estimates(fixture.limiter)->has_new_marks, has_other_calendar);
+        if (!has_other_calendar) {
+            assert_usage(&fixture, "user=ann", 50, 0);
+        }
+        fixture_close(&fixture);
+    }
+}
+
+/* The units are of the last half second of a day. */
+static void an_undo_at_midnight_is_marked_unless_its_period_is_known(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    for (int is_known = 0; is_known < 2; is_known++) {
+        const struct hr_journal_change change = {open_quota(&fixture), 7, 0, false};
+        void *memory;
+        struct hr_journal *journal = new_charges(&fixture, &memory);
+        fixture_pass(&fixture, SECONDS(6400) - SECONDS(1) / 2);
+        const int64_t period = hr_journal_entry_of(journal, &change, fixture.now).charge.period;
+        const struct hr_doubt doubt = {.ticket = {5, 5},
+                                       .member = 1,
+                                       .since = fixture.now.steady,
+                                       .remedy = HR_REMEDY_UNDO,
+                                       .period = is_known ? period : 0};
+        hr_executed_note(hr_journal_executed(journal), doubt.ticket, HR_EXECUTED, fixture.now.steady);
+        assert_true(hr_journal_add_doubt(journal, &change, &doubt, fixture.now));
+        fixture_pass(&fixture, SECONDS(2));
+        owner = HR_PLACE_HERE;
+        run(journal, &fixture);
+        assert_usage(&fixture, "user=ann", 0, 43);
+        assert_int_equal(hr_limiter_estimates(fixture.limiter)->has_new_marks, !is_known);
+        free(memory);
+        fixture_close(&fixture);
+    }
+}
+
 /* A batch that fails with HR_E_IO may be on the disk. The next start would book what is left there again. */
 static void a_record_of_a_failed_batch_is_deleted(void **state)
 {
@@ -426,6 +478,8 @@ int main(void)
         cmocka_unit_test(a_failing_store_keeps_only_those_ended_entries_that_it_has),
         cmocka_unit_test(a_record_of_a_failed_batch_is_deleted),
         cmocka_unit_test(an_undo_gives_back_no_drained_units),
+        cmocka_unit_test(an_abort_across_a_change_of_the_quota_is_exact_or_marked),
+        cmocka_unit_test(an_undo_at_midnight_is_marked_unless_its_period_is_known),
         cmocka_unit_test(exactly_the_newest_tickets_are_known),
         cmocka_unit_test(a_resent_ticket_displaces_no_other),
         cmocka_unit_test(an_abort_after_the_refund_marks_the_late_charge),
