@@ -22,16 +22,22 @@ bool hr_limiter_has_raises(const struct hr_limiter *limiter)
     return hr_reserve_first_wanted(&limiter->reserves) != 0;
 }
 
+/* A counter that is back, as with its partition, gets no tombstone. The standby or the store might get that without the
+ * snapshot that follows, and lose the whole count. */
 bool hr_limiter_next_forgotten(struct hr_limiter *limiter, struct hr_id128 *ret_counter)
 {
     struct hr_forgotten *forgotten = &limiter->changes.forgotten;
-    if (forgotten->count == 0) {
-        return false;
+    while (forgotten->count > 0) {
+        *ret_counter = forgotten->ids[forgotten->first];
+        forgotten->first = (forgotten->first + 1) % HR_FORGOTTEN_MAX;
+        forgotten->count--;
+        struct hr_cell *cell = hr_table_find(&limiter->table, *ret_counter);
+        if (cell == NULL || (cell->flags & HR_CELL_DIRTY) == 0) {
+            return true;
+        }
+        cell->flags |= HR_CELL_STORED;
     }
-    *ret_counter = forgotten->ids[forgotten->first];
-    forgotten->first = (forgotten->first + 1) % HR_FORGOTTEN_MAX;
-    forgotten->count--;
-    return true;
+    return false;
 }
 
 static void save_rule(const struct hr_version *version, struct hr_counter_snapshot *snapshot)

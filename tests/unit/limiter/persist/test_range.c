@@ -346,6 +346,26 @@ static void a_stored_counter_that_is_dropped_has_its_record_forgotten(void **sta
     fixture_close(&fixture);
 }
 
+static void a_counter_that_is_back_before_the_flush_gets_no_tombstone(void **state)
+{
+    (void)state;
+    struct fixture fixture;
+    struct hr_counter_snapshot counter;
+    struct hr_id128 id;
+    open_pair_member(&fixture, HR_TOKEN_BUCKET);
+    assert_true(fixture_take(&fixture, "user=a", 1));
+    assert_true(hr_limiter_next_changed(fixture.limiter, fixture.now, &counter));
+    assert_true(hr_limiter_range_drop(fixture.limiter, all, fixture.now));
+    assert_int_equal(
+        hr_limiter_receive(fixture.limiter, &(struct hr_arrival){HR_FROM_HANDOVER, .counter = &counter}, fixture.now),
+        HR_OK);
+    hr_limiter_range_accept(fixture.limiter, all, fixture.now.steady);
+    assert_false(hr_limiter_next_forgotten(fixture.limiter, &id));
+    assert_true(hr_limiter_range_drop(fixture.limiter, all, fixture.now)); /* its first record is still stored */
+    assert_true(hr_limiter_next_forgotten(fixture.limiter, &id));
+    fixture_close(&fixture);
+}
+
 static void leases_move_with_their_ids_and_what_is_left_of_their_time(void **state)
 {
     (void)state;
@@ -684,6 +704,7 @@ int main(void)
         cmocka_unit_test(who_takes_over_a_copy_has_no_more_left_than_who_spent_of_it),
         cmocka_unit_test(a_copy_ends_with_its_owners_word),
         cmocka_unit_test(a_stored_counter_that_is_dropped_has_its_record_forgotten),
+        cmocka_unit_test(a_counter_that_is_back_before_the_flush_gets_no_tombstone),
         cmocka_unit_test(leases_move_with_their_ids_and_what_is_left_of_their_time),
         cmocka_unit_test(leases_that_come_again_need_no_room_beside_what_they_were),
         cmocka_unit_test(logs_find_the_room_that_they_had_elsewhere),
