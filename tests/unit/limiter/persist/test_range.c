@@ -356,9 +356,7 @@ static void a_counter_that_is_back_before_the_flush_gets_no_tombstone(void **sta
     assert_true(fixture_take(&fixture, "user=a", 1));
     assert_true(hr_limiter_next_changed(fixture.limiter, fixture.now, &counter));
     assert_true(hr_limiter_range_drop(fixture.limiter, all, fixture.now));
-    assert_int_equal(
-        hr_limiter_receive(fixture.limiter, &(struct hr_arrival){HR_FROM_HANDOVER, .counter = &counter}, fixture.now),
-        HR_OK);
+    assert_int_equal(receive_counter(fixture.limiter, HR_FROM_HANDOVER, &counter, 0, fixture.now), HR_OK);
     hr_limiter_range_accept(fixture.limiter, all, fixture.now.steady);
     assert_false(hr_limiter_next_forgotten(fixture.limiter, &id));
     assert_true(hr_limiter_range_drop(fixture.limiter, all, fixture.now)); /* its first record is still stored */
