@@ -52,15 +52,15 @@ void hr_table_init(struct hr_table *table, uint32_t count_max, struct hr_table_r
                                .first_id = ids.first,
                                .count_max = count_max};
     lay_out_stripes(table, table->parts);
-    table->homes = homes_of_size(table);
-    table->extension = table->extension_max = count_max >> table->stripe_bits;
+    table->extension_max = count_max >> table->stripe_bits;
+    table->cell_count = hr_table_cells_for(table->homes_max) + table->extension_max;
     table->cells = hr_bump_take(bump, hr_table_cell_count(table), sizeof(struct hr_cell), 64);
     table->dirty = hr_bump_take(bump, (block_count(table) + 63) / 64, sizeof(uint64_t), 64);
     while (table->homes_max >> table->doublings_left >= 2 * FIRST_HOMES_MIN) {
         table->doublings_left++;
     }
-    table->extension = 0;
     table->homes = homes_of_size(table);
+    table->cell_count = hr_table_cells_for(table->homes.count);
 }
 
 void hr_table_set_settler(struct hr_table *table, hr_table_settler *settler, void *user)
@@ -411,6 +411,7 @@ static void begin_growth(struct hr_table *table)
     table->doublings_left--;
     table->is_changing = true;
     table->homes = homes_of_size(table);
+    table->cell_count += hr_table_cells_for(table->homes.count) - hr_table_cells_for(table->growth.old.count);
 }
 
 /* Makes `count` slots free from `place` on. The cells that are in the way move up, and close the gaps between them. */
@@ -522,10 +523,10 @@ struct hr_cell *hr_table_insert(struct hr_table *table, struct hr_id128 id, uint
     }
     struct hr_cell *place = lower_bound(table, id), *end = end_of_run(place);
     if (end == &table->cells[hr_table_cell_count(table) - 1]) { /* it stays empty: every search ends there */
-        if (table->extension == table->extension_max) {
+        if (table->cell_count == hr_table_cells_for(table->homes.count) + table->extension_max) {
             return NULL;
         }
-        table->extension++;
+        table->cell_count++;
     }
     memmove(place + 1, place, (size_t)(end - place) * sizeof(*place));
     *place = (struct hr_cell){.id = id, .version = version};

@@ -73,13 +73,14 @@ typedef void hr_table_settler(void *user, struct hr_cell *cell);
 
 struct hr_table {
     struct hr_cell *cells;
+    uint64_t cell_count; /* at the table's current size, with the tail and its extension */
     struct hr_table_homes homes;
     struct hr_table_growth growth;
     hr_table_settler *settler; /* NULL: nothing is due */
     void *settler_user;
     bool is_changing; /* it is doubling or has a settler: one branch for both in hr_table_find */
     uint64_t homes_max;
-    uint32_t extension, extension_max; /* of the tail, in cells */
+    uint32_t extension_max; /* of the tail, in cells */
     uint32_t doublings_left;
     uint32_t parts; /* of RANGE_PARTS, that the range of ids covers */
     uint64_t first_id;
@@ -176,10 +177,9 @@ static inline uint64_t hr_table_cells_for(uint64_t home_count)
     return home_count + home_count / HR_TABLE_TAIL_SHARE + HR_TABLE_TAIL_CELLS;
 }
 
-/* At the table's current size. */
 static inline uint64_t hr_table_cell_count(const struct hr_table *table)
 {
-    return hr_table_cells_for(table->homes.count) + table->extension;
+    return table->cell_count;
 }
 
 #endif
