@@ -12,12 +12,13 @@ static bool is_last_period(const struct hr_version *version, int64_t period)
            !hr_quota_is_over(&version->clock, hr_quota_next_period(&version->clock, &version->rule, period));
 }
 
+/* A count that has fallen to 0 is closed too if that is not saved yet. Its last record would be closed instead. */
 bool hr_previous_is_due(const struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context)
 {
     const struct hr_quota *quota = &cell->state.quota;
     hr_assert(!version->keeps_previous || context->clock == &version->clock);
     return version->keeps_previous && !hr_id_is_previous(cell->id) &&
-           (quota->used > 0 || quota->recent < 0 || (cell->flags & HR_CELL_USAGE) != 0) &&
+           (quota->used > 0 || quota->recent < 0 || (cell->flags & (HR_CELL_USAGE | HR_CELL_DIRTY)) != 0) &&
            is_last_period(version, quota->period);
 }
 

@@ -237,6 +237,21 @@ static void a_count_that_was_refunded_is_not_the_last_period_after_a_restart(voi
     assert_usage(&other, ANN, 0, 0);
 }
 
+static void a_refund_that_is_first_saved_after_midnight_holds_after_a_restart(void **state)
+{
+    (void)state;
+    assert_true(fixture_take(&node, ANN, 700));
+    flush();
+    assert_int_equal(adjust(HR_ADJUST_REFUND, 700, 0), HR_OK);
+    pass(TO_MIDNIGHT);
+    assert_true(fixture_take(&node, ANN, 5));
+    flush();
+    for (int is_standby = 0; is_standby < 2; is_standby++) {
+        replay(records.count, is_standby);
+        assert_usage(&other, ANN, 5, 0);
+    }
+}
+
 /* Each start reads the closing again. It must not write the deletion again, behind the new period's record. */
 static void restarts_of_an_idle_key_keep_both_periods(void **state)
 {
@@ -494,6 +509,7 @@ int main(void)
         TEST(a_crash_at_any_record_keeps_the_last_period),
         TEST(a_count_that_was_handed_over_is_not_the_last_period_after_a_restart),
         TEST(a_count_that_was_refunded_is_not_the_last_period_after_a_restart),
+        TEST(a_refund_that_is_first_saved_after_midnight_holds_after_a_restart),
         TEST(restarts_of_an_idle_key_keep_both_periods),
         TEST(an_unclosed_period_is_handed_over_merged_and_restored),
         TEST(a_refund_or_an_abort_after_midnight_corrects_the_last_period),
