@@ -31,6 +31,7 @@
 struct hr_recent_resets {
     uint32_t count; /* ever; reset n is at n % HR_RECENT_RESETS */
     struct hr_id128 ids[HR_RECENT_RESETS];
+    hr_ns times[HR_RECENT_RESETS];
 };
 
 struct hr_limiter {

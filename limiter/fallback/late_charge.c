@@ -96,6 +96,15 @@ void hr_limiter_check_date(struct hr_limiter *limiter, struct hr_counter counter
     }
 }
 
+bool hr_limiter_was_reset(const struct hr_limiter *limiter, struct hr_id128 counter, hr_ns since)
+{
+    bool was = false;
+    for (uint32_t i = 0; i < HR_RECENT_RESETS; i++) {
+        was |= hr_id128_equal(limiter->resets.ids[i], counter) && limiter->resets.times[i] > since;
+    }
+    return was;
+}
+
 void hr_limiter_check_refund(struct hr_limiter *limiter, struct hr_counter counter, hr_ns age_ns, int64_t period,
                              struct hr_now now)
 {

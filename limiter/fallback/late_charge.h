@@ -34,6 +34,9 @@ void hr_limiter_check_key(struct hr_limiter *limiter, struct hr_counter counter,
 void hr_limiter_check_date(struct hr_limiter *limiter, struct hr_counter counter, struct hr_late_charge change,
                            struct hr_now now);
 
+/* True if the counter was reset after that time, as one of the limiter's last 64 resets. */
+bool hr_limiter_was_reset(const struct hr_limiter *limiter, struct hr_id128 counter, hr_ns since);
+
 /* A late refund finds its period by its age, and slow links shift the region's time by a fraction of a second. Marks a
  * quota's counter if the units were spent within a second of the turn of a period, unless `period` confirms it. */
 void hr_limiter_check_refund(struct hr_limiter *limiter, struct hr_counter counter, hr_ns age_ns, int64_t period,

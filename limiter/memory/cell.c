@@ -112,6 +112,7 @@ void hr_cell_clear(struct hr_limiter *limiter, struct hr_cell *cell, const struc
                    const struct hr_context *context)
 {
     limiter->resets.ids[++limiter->resets.count % HR_RECENT_RESETS] = cell->id;
+    limiter->resets.times[limiter->resets.count % HR_RECENT_RESETS] = limiter->now.steady;
     const struct hr_rule *rule = &version->rule;
     if (hr_algorithm_has_leases(rule->algorithm)) { /* the leases are saved, not the cell */
         hr_concurrency_clear(&cell->state.concurrency, &limiter->leases);

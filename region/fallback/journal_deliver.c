@@ -33,6 +33,12 @@ static enum hr_err book_refund(struct hr_journal *journal, const struct hr_journ
 {
     struct hr_limiter *limiter = journal->config.limiter;
     bool is_new = false;
+    if (hr_limiter_is_billed(limiter, item->counter.name) &&
+        hr_limiter_was_reset(limiter, item->counter.id, now.steady - item->age_ns)) {
+        /* It would take from the new count. Its charge may have come after the reset too. */
+        hr_estimates_mark_counter(hr_limiter_estimates(limiter), item->counter.id);
+        return HR_OK;
+    }
     enum hr_err err = hr_limiter_add_receipt(limiter, item->counter, item->ticket, now, &is_new);
     if (is_new && refund(journal, item->counter, item->units, item->age_ns, now) == HR_E_PENDING) {
         hr_limiter_drop_receipt(limiter, item->counter.id, item->ticket, now);
@@ -160,7 +166,7 @@ static enum hr_journal_verb verb_of(const struct hr_journal_entry *entry)
                                             : HR_JOURNAL_CLOSE;
 }
 
-/* False: its units have expired, its limit is gone, or its owner is too old for it. A receipt expires too. */
+/* False: its units have expired, its limit is gone, or its owner is too old for it. */
 static bool is_needed(struct hr_journal *journal, struct hr_journal_entry *entry, uint64_t owner, struct hr_now now)
 {
     if (entry->kind != HR_ENTRY_REFUND) {
@@ -188,8 +194,9 @@ static bool awaits_charges(const struct hr_journal *journal, struct hr_journal_e
 static void step_sent(struct hr_journal *journal, struct hr_journal_entry *entry, struct hr_now now)
 {
     const uint64_t owner = worker_of(journal, hr_journal_owner(journal, entry, now.steady));
-    if (!is_needed(journal, entry, owner, now)) {
-        hr_journal_set_kind(journal, entry, HR_ENTRY_ENDED, now.steady);
+    if (!is_needed(journal, entry, owner, now)) { /* a charge's receipt would outlast its units by far */
+        hr_journal_set_kind(journal, entry, entry->kind == HR_ENTRY_CHARGE ? HR_ENTRY_CLOSE : HR_ENTRY_ENDED,
+                            now.steady);
         return;
     }
     if (owner == 0 || !hr_places_in_contact(&journal->config.places, owner, now.steady)) {

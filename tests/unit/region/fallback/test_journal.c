@@ -411,6 +411,58 @@ static void an_abort_across_a_change_of_the_quota_is_exact_or_marked(void **stat
     }
 }
 
+static void a_late_refund_takes_nothing_from_the_count_after_a_reset(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    const struct hr_journal_change change = {open_quota(&fixture), 7, 0, true};
+    void *memory;
+    struct hr_journal *journal = new_charges(&fixture, &memory);
+    assert_true(hr_journal_add(journal, &change, fixture.now));
+    fixture_pass(&fixture, SECONDS(1));
+    assert_int_equal(hr_limiter_adjust_part(fixture.limiter, &(struct hr_request){.cost = 1},
+                                            (struct hr_adjustment){.kind = HR_ADJUST_RESET},
+                                            (struct hr_counters){&change.counter, 1}, fixture.now),
+                     HR_OK);
+    assert_true(fixture_take(&fixture, "user=ann", 20));
+    owner = HR_PLACE_HERE;
+    run(journal, &fixture);
+    assert_usage(&fixture, "user=ann", 20, 0);
+    assert_int_equal(hr_journal_counts(journal).entries, 0);
+    free(memory);
+    fixture_close(&fixture);
+}
+
+/* The owner has booked the charge, and its acknowledgement was lost. */
+static void a_charge_that_expires_unacknowledged_leaves_no_receipt(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    static struct hr_touches touches;
+    const struct fixture_limit limit = {
+        .name = "all", .rule = {.algorithm = HR_TOKEN_BUCKET, .capacity = 100, .rate = 1, .period_ns = SECONDS(1)}};
+    fixture_open_ample(&fixture);
+    fixture_load(&fixture, &limit, 1);
+    assert_int_equal(hr_limiter_touches(fixture.limiter, &(struct hr_request){.cost = 1}, &touches), HR_OK);
+    void *memory;
+    struct hr_journal *journal = new_charges(&fixture, &memory);
+    const struct hr_journal_entry charge = {.kind = HR_ENTRY_CHARGE,
+                                            .key = hr_journal_new_ticket(journal),
+                                            .counter = hr_touch_counter(&touches.at[0]),
+                                            .charge = {.units = 1, .since = fixture.now.steady}};
+    (void)hr_journal_add_entry(journal, &charge, fixture.now.steady);
+    assert_int_equal(hr_limiter_book_charge(fixture.limiter, charge.counter, charge.key, charge.charge, fixture.now),
+                     HR_OK);
+    fixture_pass(&fixture, SECONDS(2));
+    owner = HR_PLACE_HERE;
+    run(journal, &fixture);
+    fixture_sweep(&fixture);
+    assert_int_equal(fixture_counters(&fixture), 0);
+    assert_int_equal(hr_journal_counts(journal).entries, 0);
+    free(memory);
+    fixture_close(&fixture);
+}
+
 /* The units are of the last half second of a day. */
 static void an_undo_at_midnight_is_marked_unless_its_period_is_known(void **state)
 {
@@ -480,6 +532,8 @@ int main(void)
         cmocka_unit_test(an_undo_gives_back_no_drained_units),
         cmocka_unit_test(an_abort_across_a_change_of_the_quota_is_exact_or_marked),
         cmocka_unit_test(an_undo_at_midnight_is_marked_unless_its_period_is_known),
+        cmocka_unit_test(a_late_refund_takes_nothing_from_the_count_after_a_reset),
+        cmocka_unit_test(a_charge_that_expires_unacknowledged_leaves_no_receipt),
         cmocka_unit_test(exactly_the_newest_tickets_are_known),
         cmocka_unit_test(a_resent_ticket_displaces_no_other),
         cmocka_unit_test(an_abort_after_the_refund_marks_the_late_charge),
