@@ -114,10 +114,10 @@ static void record_counter(const struct hr_commit_context *context, const struct
     const bool is_check = request->verb == HR_HOLD_TAKE,
                has_owner = counter->owner != HR_TXN_NO_OWNER || counter->is_done;
     const bool is_owed = has_effect(txn) && (counter->is_owed || (is_check && !has_owner && is_excess(txn, counter)));
-    const struct hr_journal_change change = {
-        hr_touch_counter(&counter->touch), hr_terms_cost(&counter->touch.terms, request->cost),
-        (hr_ns)hr_min(request->age_ms, HR_PERIOD_NS_MAX / HR_NS_PER_MS) * HR_NS_PER_MS,
-        request->verb == HR_HOLD_REFUND};
+    struct hr_journal_change change = {hr_touch_counter(&counter->touch),
+                                       hr_terms_cost(&counter->touch.terms, request->cost),
+                                       (hr_ns)hr_min(request->age_ms, HR_PERIOD_NS_MAX / HR_NS_PER_MS) * HR_NS_PER_MS,
+                                       request->verb == HR_HOLD_REFUND};
     const bool is_billed = hr_limiter_is_billed(context->config.limiter, change.counter.name);
     /* By the time the refund of a cancelled wait arrives, others may be booked behind its turn. */
     const bool is_turn =
@@ -145,6 +145,10 @@ static void record_counter(const struct hr_commit_context *context, const struct
     }
     if (is_billed && limit->count_denied && request->unanswered.members[0] != 0) { /* a denial leaves no ticket */
         hr_estimates_mark_counter(hr_limiter_estimates(context->config.limiter), change.counter.id);
+    }
+    if (!has_effect(txn) && doubts.count > 0 && hr_algorithm_is_bucket(limit->rule.algorithm)) {
+        /* The units to undo are those of the silent node, and may have drained in its journal since the call. */
+        change.age_ns = now.steady - request->unanswered.since;
     }
     record_change(context, &change, is_owed, &doubts, now);
 }
