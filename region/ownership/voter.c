@@ -6,6 +6,8 @@
 #define FORGETFUL_NS (10 * HR_NS_PER_S)
 /* A running proposer has finished or abandoned a ballot this long after it began. */
 #define BALLOT_OVER_NS (HR_BALLOT_NS_MAX + 4 * HR_BALLOT_RESEND_NS)
+/* By then the other nodes have ended an open vote, unless they need this one for it. */
+#define STUCK_NS (7 * HR_NS_PER_S)
 /* The shortest interval between sending the map to a peer that lacks it. */
 #define PUSH_NS (100 * HR_NS_PER_MS)
 
@@ -32,13 +34,14 @@ void hr_voter_push_map(struct hr_voter *voter, struct hr_peer *peer, hr_ns now)
 }
 
 /* True if no ballot can have been won, or can still be won, with a vote that this node cast before its start: every
- * other node has been heard for longer than a ballot lasts, has the current map and no open vote. A node that is a
- * majority by itself need not wait for that, because it is the only voter that counts. */
+ * other node has been heard for longer than a ballot lasts, has the current map and no open vote that the others can
+ * end. A node that is a majority by itself need not wait for that, because it is the only voter that counts. */
 static bool are_old_votes_void(const struct hr_view *view)
 {
     hr_node_set open = hr_partition_map_all(&view->map) & ~view->gone & ~hr_node_bit(view->self);
     for (const struct hr_peer *peer = view->peers; peer < view->peers + view->peer_count; peer++) {
-        if (hr_view_is_shared(view, peer) && !peer->is_stuck && peer->heard_at - peer->met_at >= BALLOT_OVER_NS) {
+        if (hr_view_is_shared(view, peer) &&
+            peer->heard_at - peer->met_at >= (peer->is_stuck ? STUCK_NS : BALLOT_OVER_NS)) {
             open &= ~hr_node_bit(peer->node);
         }
     }
