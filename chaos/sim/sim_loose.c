@@ -1,5 +1,6 @@
 /* Tells the checker of loose caps what the faults have done to the cluster. */
 #include "chaos/sim/sim_state.h"
+#include "region/ownership/quorum.h"
 
 #define NOTICES_CUT_NS (2400 * HR_NS_PER_MS)
 #define RECOVERS_NS (12 * HR_NS_PER_S) /* from a fault, a change of owners or the start */
@@ -73,14 +74,20 @@ static void watch_region(struct hr_sim *sim, uint32_t index)
     loose->condition.may_lose_all |= has_failed_over && region->is_wide;
 }
 
+/* When the clocks step forward, a region's time follows with their next messages. */
 static void watch_clocks(struct hr_sim *sim)
 {
     struct hr_loose_condition *condition = &sim->loose.condition;
-    condition->clock_min = INT64_MAX;
+    hr_ns least = INT64_MAX;
     for (uint32_t i = 0; i < sim->node_count; i++) {
         const struct hr_now now = hr_sim_now(sim, &sim->members[i]);
-        condition->clock_min = hr_min(condition->clock_min, hr_min(now.steady, now.wall.ns));
+        least = hr_min(least, hr_min(now.steady, now.wall.ns));
         condition->clock_max = hr_max(condition->clock_max, hr_max(now.steady, now.wall.ns));
+    }
+    if (condition->clock_min == 0 || least - condition->clock_min < HR_NS_PER_S ||
+        sim->at - sim->loose.clock_min_at >= 2 * HR_HEARTBEAT_NS) {
+        condition->clock_min = least;
+        sim->loose.clock_min_at = sim->at;
     }
 }
 

@@ -167,6 +167,7 @@ struct hr_sim_loose {
     uint32_t cuts;      /* between whole regions */
     hr_ns cut_at;       /* when the latest of them began */
     hr_ns disturbed_at; /* when anything else could last hold up a report */
+    hr_ns clock_min_at; /* when condition.clock_min was read */
     struct hr_sim_loose_region {
         struct hr_bounds_marks marks;
         uint32_t faults;
