@@ -82,6 +82,16 @@ enum hr_memory_level hr_limiter_memory_level(struct hr_limiter *limiter)
     return level;
 }
 
+bool hr_limiter_would_fit(const struct hr_limiter *limiter, uint32_t part, uint32_t whole)
+{
+    bool fits = true;
+    for (enum hr_pool pool = 0; pool < HR_POOL_RESERVES; pool++) {
+        const struct hr_pool_use use = hr_limiter_pool_use(limiter, pool);
+        fits &= (uint64_t)use.used * whole * 100 <= (uint64_t)use.max * part * HR_HIGH_PERCENT;
+    }
+    return fits;
+}
+
 struct hr_pool_use hr_limiter_throttle_rates(const struct hr_limiter *limiter)
 {
     return (struct hr_pool_use){hr_versions_inline_count(&limiter->versions),

@@ -15,6 +15,9 @@ struct hr_pool_use hr_limiter_throttle_rates(const struct hr_limiter *limiter);
 /* The level of the fullest pool. */
 enum hr_memory_level hr_limiter_memory_level(struct hr_limiter *limiter);
 
+/* True if no pool would be above the high level, were its use multiplied by whole / part. */
+bool hr_limiter_would_fit(const struct hr_limiter *limiter, uint32_t part, uint32_t whole);
+
 struct hr_account_report {
     struct hr_span name;
     uint64_t counters;

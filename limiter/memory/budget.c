@@ -12,8 +12,6 @@
 /* Known keys may grow a limit this many times further than new keys. */
 #define KNOWN_KEY_FACTOR 4
 
-#define HIGH_PERCENT 85
-
 #define ACCOUNTS_PER_CLAIM 16
 
 void hr_budget_init(struct hr_budget *budget, uint32_t limits_max, struct hr_bump *bump)
@@ -138,7 +136,7 @@ enum hr_memory_level hr_budget_level(struct hr_budget *budget, enum hr_pool pool
     if (!pressure->is_tight) {
         return HR_MEMORY_AMPLE;
     }
-    uint64_t high = (uint64_t)use.max * HIGH_PERCENT / 100 + pressure->spare;
+    uint64_t high = (uint64_t)use.max * HR_HIGH_PERCENT / 100 + pressure->spare;
     bool is_short = use.used > high + pressure->flooded;
     for (uint32_t i = 1; i < budget->account_count; i++) {
         is_short |= budget->accounts[i].retention == HR_RETAIN_ALWAYS &&

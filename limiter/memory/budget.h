@@ -92,6 +92,7 @@ enum hr_memory_level {
     HR_MEMORY_HIGH,  /* above 85 % */
     HR_MEMORY_SHORT, /* the budget is half way to refusing new keys; a flood that evicts its own keys is no cause */
 };
+#define HR_HIGH_PERCENT 85
 enum hr_memory_level hr_budget_level(struct hr_budget *budget, enum hr_pool pool, struct hr_pool_use use);
 
 enum hr_claim {

@@ -77,7 +77,7 @@ struct hr_ownership *hr_ownership_init(const struct hr_ownership_config *config,
     view->outbox = config->outbox;
     view->self_id = config->members->all[config->members->self].id;
     view->peers_max = config->nodes_max;
-    view->wanted_layout = config->layout;
+    view->wanted_layout = ownership->configured_layout = config->layout;
     view->is_withdrawn = true;
     view->started_at = view->remade_at = view->adopted_at = now;
     ownership->changes.has_store = config->saves;
@@ -272,6 +272,15 @@ static void note_withdrawal(struct hr_ownership *ownership, struct hr_now now)
     }
 }
 
+/* A node does not agree to a single owner while it could not be that owner: counters without room would be lost. */
+static void update_wanted_layout(struct hr_ownership *ownership)
+{
+    const enum hr_layout configured = ownership->configured_layout;
+    const bool is_safe = configured == HR_LAYOUT_SPREAD || configured == ownership->view.layout ||
+                         hr_holdings_would_fit_all(&ownership->holdings);
+    ownership->view.wanted_layout = is_safe ? configured : HR_LAYOUT_SPREAD;
+}
+
 void hr_ownership_tick(struct hr_ownership *ownership, struct hr_now now)
 {
     if (!ownership->has_begun) { /* restoring may take long, so the timers start when the node can receive messages */
@@ -294,6 +303,7 @@ void hr_ownership_tick(struct hr_ownership *ownership, struct hr_now now)
     hr_leader_tick(&ownership->leader, now.steady);
     if (now.steady >= ownership->tick_at) {
         hr_handover_tick(&ownership->handover, now);
+        update_wanted_layout(ownership);
     }
     hr_handover_pump(&ownership->handover, now);
     hr_hub_choose(&ownership->hub, now.steady);
@@ -618,6 +628,7 @@ struct hr_ownership_counts hr_ownership_counts(const struct hr_ownership *owners
         .held = ownership->holdings.held,
         .copies_missing = ownership->handover.hand.shed.missing,
         .layout = ownership->view.layout,
+        .is_too_small = ownership->view.wanted_layout != ownership->configured_layout,
         .has_lease = hr_grants_has_lease(&ownership->grants, now),
     };
 }

@@ -307,6 +307,7 @@ struct hr_ownership_counts {
     uint32_t held;           /* partitions held now */
     uint32_t copies_missing; /* partitions whose standby copy has no room here */
     enum hr_layout layout;   /* in force */
+    bool is_too_small;       /* for the single-owner layout, which its node file asks for */
     bool has_lease;
 };
 struct hr_ownership_counts hr_ownership_counts(const struct hr_ownership *ownership, hr_ns now);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "limiter/memory/accounts.h"
 #include "limiter/memory/estimates.h"
 
 static void set_part(struct hr_holdings *holdings, uint32_t p, uint8_t part)
@@ -229,4 +230,19 @@ bool hr_holdings_report(const struct hr_holdings *holdings, uint8_t ret_held[HR_
         }
     }
     return is_named;
+}
+
+bool hr_holdings_would_fit_all(const struct hr_holdings *holdings)
+{
+    uint32_t present[HR_WORKERS_MAX] = {0}, all[HR_WORKERS_MAX] = {0};
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        const uint32_t worker = hr_slice_of(p, holdings->worker_count);
+        present[worker] += hr_holdings_has(holdings, p) || holdings->has_copy[p];
+        all[worker]++;
+    }
+    bool fits = true;
+    for (uint32_t worker = 0; worker < holdings->worker_count; worker++) {
+        fits &= present[worker] == 0 || hr_limiter_would_fit(holdings->limiters[worker], present[worker], all[worker]);
+    }
+    return fits;
 }

@@ -189,6 +189,12 @@ static void check_layout(const struct hr_control *control, hr_ns now, struct pro
     const struct hr_ownership *ownership = hr_core_ownership(control->cores[0]);
     const struct hr_members *members = hr_core_members(control->cores[0]);
     struct names old = {0}, differing = {0};
+    if (ownership != NULL && hr_ownership_counts(ownership, now).is_too_small) {
+        add(problems, "layout_differs",
+            "Raise the pools under memory in all node files, and restart the nodes in turn.",
+            "The region's counters would not fit on this node, so the layout stays spread.");
+        return;
+    }
     for (uint32_t i = 0; ownership != NULL && i < members->count; i++) {
         const struct hr_member *member = &members->all[i];
         if (control->config->layout != HR_LAYOUT_SPREAD && member->state != HR_MEMBER_LEFT &&
@@ -201,8 +207,8 @@ static void check_layout(const struct hr_control *control, hr_ns now, struct pro
     add_names(problems, "layout_differs", "Upgrade each. Until then the layout is spread.",
               "too old for cluster.layout", &old);
     add_names(problems, "layout_differs",
-              "Give the region's nodes the same one, and restart them in turn. Until then the layout does not change.",
-              "running with another cluster.layout than this one", &differing);
+              "Give the region's nodes the same cluster.layout and enough memory for it, and restart them in turn.",
+              "asking for another layout than this one", &differing);
 }
 
 /* Entries also wait for a node that is down, which is a problem of its own. */

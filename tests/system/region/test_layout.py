@@ -25,8 +25,8 @@ def counters(node):
 
 
 class Layout(case.Case):
-    def start(self, layout, users):
-        self.nodes = self.region(FILE, deadline="5s", counters="2400")
+    def start(self, layout, users, **more):
+        self.nodes = self.region(FILE, deadline="5s", counters="2400", **more)
         for node in self.nodes.nodes:
             node.write(layout=layout, http=True)
         self.nodes.start()
@@ -96,6 +96,27 @@ class Layout(case.Case):
             region.settle()
             wanted = [[] if node is region.nodes[-1] else ["layout_differs"]] * 3
             cluster.until(f"status has {wanted}", lambda wanted=wanted: list(map(problems, region.nodes)) == wanted)
+        self.roles()
+        self.check_counts()
+
+    def test_the_layout_stays_spread_until_one_node_has_room_for_all_counters(self):
+        def restart_all(**settings):
+            for node in region.nodes:
+                node.stop()
+                node.write(layout="single-owner", http=True, **settings)
+                node.start()
+                region.settle()
+
+        def texts(node):
+            return [problem["what"] for problem in node.ask("status")["problems"]]
+
+        region = self.start("spread", 2600, size=4)
+        restart_all()
+        wanted = [["The region's counters would not fit on this node, so the layout stays spread."]] * 4
+        cluster.until("status says why", lambda: list(map(texts, region.nodes)) == wanted)
+        self.assertEqual({node.ask("status")["cluster"]["layout"] for node in region.nodes}, {"spread"})
+        self.check_counts()
+        restart_all(counters="4000")
         self.roles()
         self.check_counts()
 
