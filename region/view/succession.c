@@ -19,6 +19,17 @@ static struct hr_predecessors predecessors_after(struct hr_predecessors before, 
     return (struct hr_predecessors){{old->epoch, is_handed_over(old) ? before.names[0] : 0}};
 }
 
+/* True if no map lies between the current one and the one that began `epoch`. A forced map skips versions. It follows
+ * the map of its members, or else it is of another timeline. */
+static bool is_next_epoch(const struct hr_view *view, const struct hr_partition_map *next, uint32_t epoch)
+{
+    const bool is_forced =
+        hr_map_era(next->version) == hr_map_era(view->map.version) + 1 && next->version % HR_MAP_FORCED_STEP == 0;
+    return is_forced && hr_partition_map_find(next, view->self_id) != HR_NODE_NONE
+               ? epoch == (uint32_t)next->version
+               : epoch == (uint32_t)view->map.version + 1;
+}
+
 void hr_succession_adopt(struct hr_succession *succession, const struct hr_holdings *holdings,
                          const struct hr_partition_map *next, uint32_t p, struct hr_succession_change change)
 {
@@ -31,7 +42,7 @@ void hr_succession_adopt(struct hr_succession *succession, const struct hr_holdi
         return;
     }
     const bool holds = hr_holdings_has(holdings, p), is_same_epoch = old->epoch == new->epoch;
-    const bool follows = new->epoch == (uint32_t)view->map.version + 1;
+    const bool follows = is_next_epoch(view, next, new->epoch);
     if (!is_same_epoch) {
         const bool is_same_owner = view->map.members[old->owner] == next->members[new->owner];
         succession->predecessors =

@@ -104,6 +104,19 @@ class Disasters(deployment.Case):
         cluster.until("the lost counts are merged", lambda: max(self.remaining()) == 500)
         self.drain_strict()
 
+    def test_the_lost_nodes_bring_their_shares_back_to_a_survivor_that_kept_its_own(self):
+        survivor, *lost = self.spend(eu=3, us=1)
+        for node in lost:
+            node.kill()
+        self.recover(survivor, KEEP_SHARES)
+        cluster.until("the forfeit shows", lambda: survivor.ask("status")["caps"]["forfeited"] > 0)
+        cluster.start_all(lost)
+        self.where.settle()
+        cluster.until("no share is forfeited", lambda: not any(
+            node.ask("status")["caps"]["forfeited"] for node in self.where.of("eu")))
+        self.assert_kept([True] * COUNT, "strict", 250, 0)
+        self.drain_strict()
+
     def test_a_survivor_that_the_others_went_on_without_exceeds_no_strict_quota(self):
         survivor, *lost = self.spend(eu=3, us=1)
         survivor.pause()
