@@ -10,6 +10,11 @@ bool hr_limiter_set_common_wall(struct hr_limiter *limiter, struct hr_common_wal
     return must_charge;
 }
 
+bool hr_limiter_awaits_wall(const struct hr_limiter *limiter)
+{
+    return limiter->common_wall.is_awaited;
+}
+
 struct hr_wall hr_limiter_wall(const struct hr_limiter *limiter, struct hr_now now)
 {
     int64_t wall = hr_clamp_time(now.wall.ns), steady = hr_clamp_time(now.steady);

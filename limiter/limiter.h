@@ -143,6 +143,8 @@ struct hr_common_wall {
 /* True: the wait has ended, and there are such units. The owner must charge them with hr_limiter_range_accept. */
 bool hr_limiter_set_common_wall(struct hr_limiter *limiter, struct hr_common_wall wall);
 
+bool hr_limiter_awaits_wall(const struct hr_limiter *limiter);
+
 /* The wall time that calendar periods use. */
 struct hr_wall hr_limiter_wall(const struct hr_limiter *limiter, struct hr_now now);
 

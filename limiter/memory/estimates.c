@@ -15,7 +15,11 @@ enum kind {
     KIND_LOSS = 8,                     /* plus twice the loss, by partition */
     KIND_RESET = 16,                   /* by bucket; of no region */
     KIND_JOURNAL = 18,                 /* by member id */
+    KIND_JUMP = 20,                    /* by enum jump */
 };
+
+/* Of the jumps of a region's time: the later end of the last one, and a bound on their sum. Both in seconds. */
+enum jump { JUMP_LAST, JUMP_SUM };
 
 #define KIND_MASK UINT64_C(0xff)
 
@@ -24,6 +28,9 @@ enum kind {
 
 /* Wall clocks of a region differ by less than this, and marks are rounded to seconds. */
 #define SKEW_S 2
+
+/* Smaller changes of the region's time are covered by SKEW_S, until they add up to this. */
+#define JUMP_MS 500
 
 /* By then a node has noticed that another is silent or has a backlog, or that it has lost its majority. */
 #define NOTICE_NS (1500 * HR_NS_PER_MS)
@@ -71,9 +78,39 @@ static int64_t get_seconds(const struct hr_estimates *estimates, struct hr_id128
     return (int64_t)hr_min(hr_marks_get(estimates->marks, key), (uint64_t)UINT32_MAX);
 }
 
+static struct hr_id128 jump_key(const struct hr_estimates *estimates, enum jump jump)
+{
+    return key_of(estimates->region, KIND_JUMP, jump);
+}
+
+/* True if an entry of the table may be younger than the span. If the region's time has jumped meanwhile, the entry may
+ * look older than it is. */
 static bool is_within(const struct hr_estimates *estimates, int64_t at_s, hr_ns span_ns)
 {
-    return at_s > 0 && at_s >= (estimates->wall.ns - span_ns) / HR_NS_PER_S - SKEW_S;
+    const int64_t since_s = (estimates->wall.ns - span_ns) / HR_NS_PER_S - SKEW_S;
+    if (at_s <= 0 || at_s >= since_s) {
+        return at_s > 0;
+    }
+    return get_seconds(estimates, jump_key(estimates, JUMP_LAST)) >= since_s &&
+           at_s >= since_s - get_seconds(estimates, jump_key(estimates, JUMP_SUM));
+}
+
+void hr_estimates_watch_time(struct hr_estimates *estimates, hr_ns now)
+{
+    const int64_t ahead_ns = estimates->wall.ns - hr_clamp_time(now);
+    const int64_t expected_ns = estimates->has_watched ? estimates->ahead_ns : ahead_ns;
+    const int64_t jump_ms = ahead_ns / HR_NS_PER_MS - expected_ns / HR_NS_PER_MS;
+    const int64_t size_ms = hr_max(jump_ms, -jump_ms);
+    const bool has_jumped = size_ms > JUMP_MS;
+    estimates->ahead_ns = has_jumped ? ahead_ns : expected_ns;
+    estimates->has_watched = true;
+    if (has_jumped && estimates->marks != NULL) {
+        const int64_t size_s = (size_ms + 999) / 1000;
+        const struct hr_id128 sum = jump_key(estimates, JUMP_SUM);
+        hr_marks_raise(estimates->marks, sum, (uint64_t)(get_seconds(estimates, sum) + size_s));
+        hr_marks_raise(estimates->marks, jump_key(estimates, JUMP_LAST),
+                       (uint64_t)(seconds_of(estimates) + (jump_ms < 0 ? size_s : 0)));
+    }
 }
 
 void hr_estimates_mark_counter(struct hr_estimates *estimates, struct hr_id128 counter)

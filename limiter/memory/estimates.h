@@ -69,7 +69,15 @@ struct hr_estimates {
         uint8_t inherited[HR_ESTIMATE_PARTITIONS / 8]; /* the former owner had resets, of unknown counters */
     } recent_resets[2];
     hr_ns rotate_at;
+
+    /* How far `wall` was ahead of the steady clock after its last jump. */
+    bool has_watched;
+    int64_t ahead_ns;
 };
+
+/* Call on one worker after `wall` is set, if that is the region's time. Writes its jumps to the table, because the ages
+ * of changes are measured by steady clocks, and compared with the table's times. */
+void hr_estimates_watch_time(struct hr_estimates *estimates, hr_ns now);
 
 /* --- marks --- */
 

@@ -247,6 +247,9 @@ void hr_core_update_estimates(struct hr_core *core, struct hr_now now)
         core->all[i]->estimates->has_majority = has_majority;
         core->all[i]->estimates->has_crashed &= !core->is_alone;
     }
+    if (has_majority && !hr_limiter_awaits_wall(core->limiter)) {
+        hr_estimates_watch_time(core->estimates, now.steady);
+    }
     if (!core->is_alone) {
         review_region(core, now.steady);
     }

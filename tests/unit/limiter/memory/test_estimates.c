@@ -147,6 +147,65 @@ static void only_a_change_from_before_a_reset_marks_the_counter(void **state)
     assert_int_equal(marked_until(&eu, counter_of(7, 1), false), INT64_MAX);
 }
 
+static void pass_and_jump_s(hr_ns *now, int64_t seconds, int64_t jump_s)
+{
+    *now += seconds * HR_NS_PER_S;
+    pass_s(seconds + jump_s);
+    hr_estimates_watch_time(&eu, *now);
+}
+
+static bool marks_late_change(struct hr_id128 counter, int64_t age_s)
+{
+    static struct hr_estimates started; /* a node that knows only the table */
+    started = (struct hr_estimates){.marks = &marks, .region = eu.region, .wall = eu.wall};
+    hr_estimates_note_late_change(&started, counter, age_s * HR_NS_PER_S);
+    return started.has_new_marks;
+}
+
+static void jumps_of_the_time_hide_no_reset_and_no_failover(void **state)
+{
+    (void)state;
+    hr_ns now = 0;
+    pass_and_jump_s(&now, 1, 0);
+    eu.is_unsettled = eu.may_have_failed = true;
+    hr_estimates_note_reset(&eu, counter_of(7, 1));
+    hr_estimates_commit(&eu);
+    const uint64_t changes = marks.changes;
+    pass_and_jump_s(&now, 1000, 0);
+    assert_int_equal(marks.changes, changes);
+
+    hr_estimates_note_reset(&eu, counter_of(7, 2));
+    hr_estimates_commit(&eu);
+    hr_estimates_open_failover(&eu, 7, 1);
+    pass_and_jump_s(&now, 5, 30);
+    pass_and_jump_s(&now, 5, 30);
+    assert_true(marks_late_change(counter_of(7, 2), 11));
+    assert_true(hr_estimates_has_failed_over(&eu, counter_of(7, 2), 11 * HR_NS_PER_S));
+    assert_true(hr_estimates_has_failed(&eu, counter_of(7, 2), 11000));
+    assert_false(marks_late_change(counter_of(7, 1), 11));
+    assert_false(marks_late_change(counter_of(7, 3), 11));
+
+    pass_and_jump_s(&now, 10, 0);
+    assert_false(marks_late_change(counter_of(7, 2), 5));
+}
+
+static void a_jump_back_hides_no_reset_from_a_merge(void **state)
+{
+    (void)state;
+    hr_ns now = 0;
+    pass_and_jump_s(&now, 1, 0);
+    eu.is_unsettled = true;
+    hr_estimates_open_failover(&eu, 7, 1);
+    pass_and_jump_s(&now, 1, -30);
+    hr_estimates_note_reset(&eu, counter_of(7, 1));
+    hr_estimates_commit(&eu);
+    hr_estimates_set_unsettled(&eu, false, 30 * HR_NS_PER_S);
+    hr_estimates_set_unsettled(&eu, false, 60 * HR_NS_PER_S);
+    pass_and_jump_s(&now, 60, 0);
+    hr_estimates_note_merge(&eu, counter_of(7, 1));
+    assert_true(eu.has_new_marks);
+}
+
 static void a_reset_just_before_a_fault_is_noticed_counts_too(void **state)
 {
     (void)state;
@@ -231,6 +290,8 @@ int main(void)
         TEST(the_next_owner_marks_late_changes_where_there_was_a_reset),
         TEST(the_marks_of_an_absence_are_sent_again_with_its_end),
         TEST(only_a_change_from_before_a_reset_marks_the_counter),
+        TEST(jumps_of_the_time_hide_no_reset_and_no_failover),
+        TEST(a_jump_back_hides_no_reset_from_a_merge),
         TEST(a_merge_marks_only_a_counter_that_was_reset_since_the_failover),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
