@@ -400,7 +400,10 @@ bool hr_ownership_leave(struct hr_ownership *ownership, hr_ns now)
         hr_view_hurry_heartbeats(view);
     }
     hr_ownership_set_deadline(ownership);
-    return view->map.cluster_id == 0 || (view->self == HR_NODE_NONE ? is_map_known(view, now) : view->map.count == 1);
+    /* The only member also waits for a node that is joining, or it would exit in the middle of the hand-over. */
+    return view->map.cluster_id == 0 ||
+           (view->self == HR_NODE_NONE ? is_map_known(view, now)
+                                       : view->map.count == 1 && hr_ownership_is_last(ownership));
 }
 
 /* --- request path --- */

@@ -378,6 +378,21 @@ class Marks(Usage):
             node.start()
         self.assert_exact()
 
+    def test_a_clean_stop_while_the_only_other_node_joins_marks_nothing(self):
+        first, second, third = self.start_and_spend()
+        third.stop()
+        for delay in (0.3, 0.4):
+            first.stop()
+            time.sleep(2)
+            first.start()
+            time.sleep(delay)
+            second.stop()
+            time.sleep(3)  # long enough for a failover
+            second.start()
+            self.cluster.settle()
+        third.start()
+        self.assert_exact()
+
     def test_a_crash_marks_the_periodic_counters_of_that_node_alone(self):
         nodes, names = self.start(TOKENS), customers(60)
         self.spend(nodes, [call(name, 1000) for name in names])
