@@ -251,6 +251,11 @@ static void check_agreement(const struct hr_core *first, struct problems *proble
     static const char *const subjects[HR_CAP_TOPICS] = {[HR_CAP_TOPIC_STRICT] = "strict caps",
                                                         [HR_CAP_TOPIC_LOOSE] = "loose caps",
                                                         [HR_CAP_TOPIC_REGIONS] = "regions or weights"};
+    if (hr_core_caps(first) != NULL && hr_cap_keeper_is_removed(hr_core_caps(first))) {
+        add(problems, "nodes_disagree", "Stop its nodes, and add it under a new name: docs/operate/runbook/regions.md.",
+            "Its region was removed as lost, and has no share of any strict cap.");
+        return;
+    }
     for (enum hr_cap_topic topic = 0; topic < HR_CAP_TOPICS && hr_core_caps(first) != NULL; topic++) {
         const struct hr_cap_dissent dissent = hr_cap_keeper_dissent(hr_core_caps(first), topic);
         if (dissent.count > 0) {

@@ -61,6 +61,8 @@ class Three(deployment.Case):
             if kind == "strict":  # what the lost region admitted from its own share is not known
                 people.spent[kind, customer, None] -= customers.QUOTA // 2 // 3
         people.count()
+        us.start()
+        cluster.until("it knows that it was removed", lambda: "removed as lost" in str(us.ask("status")["problems"]))
 
     def test_a_node_without_a_majority_removes_no_region(self):
         remove, _ = runbook.blocks("regions", "Remove a lost region")

@@ -260,6 +260,12 @@ uint32_t hr_cap_keeper_removed(const struct hr_cap_keeper *keeper)
     return keeper->peers.stopped;
 }
 
+bool hr_cap_keeper_is_removed(const struct hr_cap_keeper *keeper)
+{
+    struct hr_span value;
+    return find_map_entry(keeper, MAP_ENTRY_STOPPED, keeper->config.regions.self, &value) && value.bytes > 0;
+}
+
 enum hr_err hr_cap_keeper_remove_region(struct hr_cap_keeper *keeper, struct hr_span region, struct hr_now now)
 {
     const struct hr_cap_regions *regions = &keeper->config.regions;

@@ -156,6 +156,9 @@ bool hr_cap_keeper_has_limits(const struct hr_cap_keeper *keeper);
 /* A bit for each removed region. */
 uint32_t hr_cap_keeper_removed(const struct hr_cap_keeper *keeper);
 
+/* True if another region has declared this one lost. */
+bool hr_cap_keeper_is_removed(const struct hr_cap_keeper *keeper);
+
 struct hr_cap_standing hr_cap_keeper_standing(const struct hr_cap_keeper *keeper);
 
 /* What nodes may disagree about, and those that differ from this node. */
