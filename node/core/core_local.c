@@ -86,6 +86,10 @@ static bool claim(struct hr_core *core, const struct hr_local *local, struct hr_
     }
     id->key = hr_shard_reply_key(core->shard, local->method, core->params.id);
     id->ttl_ms = core->params.id_ttl_ms;
+    if (hr_journal_withholds(hr_holds_journal(core->holds), id->key, hr_hold_verb_adjusts(request->verb), now.steady)) {
+        hr_router_defer(core->router, local->job, HR_HOLDS_UNSTORED_TEXT, now);
+        return false;
+    }
     switch (hr_shard_claim(core->shard, id->key, now.steady, &reply)) {
     case HR_ID_CLAIMED:
         return true;
@@ -152,7 +156,7 @@ static void count_coordinated(struct hr_core *core, const struct hr_coordinator_
 {
     struct hr_shard_counts *counts = core->parts.counts;
     counts->peeks += done->verb == HR_HOLD_PEEK;
-    bool is_decision = done->verb == HR_HOLD_TAKE && !done->is_fault;
+    bool is_decision = done->verb == HR_HOLD_TAKE && !done->is_fault && !done->is_withheld;
     counts->decisions += is_decision;
     counts->denied += is_decision && !done->decision->allowed;
 }
@@ -164,7 +168,8 @@ static void observe_coordinated(struct hr_core *core, const struct hr_coordinato
                                               done->degraded};
     /* The rows lack their values if a sampling rate has risen since the request began. */
     bool lacks_values = !done->has_values && hr_observers_need_values(core->parts.observers, decided.draw);
-    if (done->verb == HR_HOLD_TAKE && !lacks_values && hr_observers_may_want(core->parts.observers, decided.draw) &&
+    if (done->verb == HR_HOLD_TAKE && !done->is_withheld && !lacks_values &&
+        hr_observers_may_want(core->parts.observers, decided.draw) &&
         hr_params_decode(HR_METHOD_CHECK, done->params, &core->params, &fault)) {
         hr_observers_report(core->parts.observers, &decided, now);
     }
@@ -197,6 +202,11 @@ static void answer_coordinated(struct hr_core *core, const struct hr_coordinator
     bool adjusts = hr_hold_verb_adjusts(done->verb);
     const struct hr_span remembered = adjusts ? HR_SPAN("") : hr_packer_bytes(&out);
     finish(core, &done->id, !adjusts || done->refunded ? &remembered : NULL, now.steady);
+    if (done->is_withheld) {
+        hr_journal_withhold(hr_holds_journal(core->holds), &done->id, now.steady);
+        hr_router_fail(core->router, done->job, done->code, done->error_text);
+        return;
+    }
     hr_router_done(core->router, done->job, hr_packer_bytes(&out), false, core->now.steady);
 }
 

@@ -219,9 +219,10 @@ static void poll_store(struct hr_coordinator *coordinator, struct hr_transaction
         return;
     }
     if (!is) {
-        txn->outcome = HR_TXN_FAULT;
+        txn->is_withheld = txn->outcome == HR_TXN_ALLOWED || txn->outcome == HR_TXN_ADJUSTED;
+        txn->outcome = txn->is_withheld ? txn->outcome : HR_TXN_FAULT;
         txn->code = HR_CODE_UNAVAILABLE;
-        txn->error_text = "a counter's owner is unreachable, and this node's store is not responding";
+        txn->error_text = HR_HOLDS_UNSTORED_TEXT;
     }
     coordinator->storing_count--;
     queue_done(coordinator, txn);
@@ -979,9 +980,9 @@ void hr_coordinator_tick(struct hr_coordinator *coordinator, struct hr_now now)
 
 static void count_done(struct hr_coordinator *coordinator, const struct hr_transaction *txn)
 {
-    coordinator->context->counts.admitted += txn->outcome == HR_TXN_ALLOWED;
+    coordinator->context->counts.admitted += txn->outcome == HR_TXN_ALLOWED && !txn->is_withheld;
     coordinator->context->counts.denied += txn->outcome == HR_TXN_DENIED;
-    coordinator->context->counts.faults += txn->outcome == HR_TXN_FAULT;
+    coordinator->context->counts.faults += txn->outcome == HR_TXN_FAULT || txn->is_withheld;
     coordinator->context->counts.degraded += txn->is_degraded;
 }
 
@@ -998,6 +999,7 @@ bool hr_coordinator_next_done(struct hr_coordinator *coordinator, struct hr_now 
     bool is_moving = txn->outcome == HR_TXN_MOVING;
     bool is_decided = txn->outcome == HR_TXN_ALLOWED || txn->outcome == HR_TXN_DENIED;
     bool is_fault = txn->outcome == HR_TXN_FAULT || (is_decided && !look_up(coordinator, txn));
+    bool has_error = txn->outcome == HR_TXN_FAULT || txn->is_withheld;
     *ret_done = (struct hr_coordinator_done){
         .job = txn->request.job,
         .verb = txn->request.verb,
@@ -1005,9 +1007,9 @@ bool hr_coordinator_next_done(struct hr_coordinator *coordinator, struct hr_now 
         .params = txn->request.params,
         .is_moving = is_moving,
         .is_fault = is_fault,
-        .code = txn->outcome == HR_TXN_FAULT ? txn->code : HR_CODE_INTERNAL,
-        .error_text =
-            txn->outcome == HR_TXN_FAULT ? txn->error_text : "the limits changed while the request was decided",
+        .is_withheld = txn->is_withheld,
+        .code = has_error ? txn->code : HR_CODE_INTERNAL,
+        .error_text = has_error ? txn->error_text : "the limits changed while the request was decided",
         .degraded = txn->is_degraded,
         .refunded = txn->is_changed,
         .detail = txn->request.detail,

@@ -53,6 +53,8 @@
 /* How long a HOLD may have been held up on a congested link. Its abort may be that much older than the hold. */
 #define HR_HOLD_AGE_NS_MAX (60 * HR_NS_PER_S)
 
+#define HR_HOLDS_UNSTORED_TEXT "a counter's owner is unreachable, and this node's store is not responding"
+
 struct hr_holds_config {
     uint32_t holds_max;         /* waiting or open holds as a participant; 1 or more */
     uint32_t coordinators_max;  /* requests as a coordinator; 1 or more */
@@ -108,6 +110,9 @@ struct hr_coordinator_done {
     /* Nothing was done and the request may be retried: a counter is changing owners, its owner waits for the store, or
      * the limits have changed. */
     bool is_moving;
+    /* It has taken effect, but the journal is not stored in time. The caller gets `code` and `error_text`, and the
+     * answer is kept for a retry (hr_journal_withhold). */
+    bool is_withheld;
     bool is_fault; /* `code` and `error_text` give the cause; the fields after them are not valid */
     enum hr_code code;
     const char *error_text;

@@ -70,6 +70,7 @@ struct hr_transaction {
     bool counts_denial; /* a denial changes one of its counters */
     bool is_denied;     /* by a hot block, or by an earlier attempt that booked the denial */
     bool is_denied_by_rule;
+    bool is_withheld;           /* as in hr_coordinator_done */
     bool had_anchor;            /* it has an id, and began at the owner of its anchor */
     uint8_t options;            /* of all its counters' terms together */
     bool is_queued;             /* an earlier attempt has found that it is delayed (holds.h) */

@@ -109,6 +109,13 @@ void hr_journal_note_rival(struct hr_journal *journal, const struct hr_request_i
 /* Call when a request with an id has ended undecided. If a rival arrived meanwhile, the id gets its answer. */
 void hr_journal_note_undecided(struct hr_journal *journal, const struct hr_request_id *id, hr_ns now);
 
+/* Call when a request has taken effect, but is refused because its entries are not stored. Its id, if it has one, keeps
+ * the answer, so that a retry is not charged again. */
+void hr_journal_withhold(struct hr_journal *journal, const struct hr_request_id *id, hr_ns now);
+
+/* True while such an answer may not be repeated: until the entries are stored, or for a check the journal is open. */
+bool hr_journal_withholds(const struct hr_journal *journal, struct hr_id128 key, bool is_adjustment, hr_ns now);
+
 /* --- slot leases --- */
 
 void hr_journal_adopt(struct hr_journal *journal, struct hr_counter counter, struct hr_id128 lease, uint64_t slots,

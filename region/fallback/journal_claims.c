@@ -11,8 +11,8 @@
  * A claimant marks its own table too, because it may become the owner before the verdict. Its claim would then win
  * against the old owner's admission. So the copy of that admission, a rival, makes the claim lose at once.
  *
- * A claim that has no verdict when its id expires leaves the question to its doubts (journal_doubts.c). A charge or
- * refund with an id counts as an admission, and has an empty answer. */
+ * A claim that has no verdict when its id expires, or no answer to send, leaves the question to its doubts
+ * (journal_doubts.c). A charge or refund with an id counts as an admission, and has an empty answer. */
 #include "base/assert.h"
 #include "base/defect.h"
 #include "base/feature_level.h"
@@ -170,6 +170,39 @@ void hr_journal_note_rival(struct hr_journal *journal, const struct hr_request_i
     }
 }
 
+/* The key of the entry which says that an id's answer was withheld. */
+static struct hr_id128 withheld_of(struct hr_id128 key)
+{
+    return hr_journal_key((struct hr_id128){5, 6}, key);
+}
+
+void hr_journal_withhold(struct hr_journal *journal, const struct hr_request_id *id, hr_ns now)
+{
+    if (id->ttl_ms != 0) {
+        (void)store(journal, withheld_of(id->key), id, HR_SPAN(""), now);
+    }
+}
+
+bool hr_journal_withholds(const struct hr_journal *journal, struct hr_id128 key, bool is_adjustment, hr_ns now)
+{
+    struct hr_span unused;
+    return journal->progress.stored < journal->progress.billed_until &&
+           (is_adjustment || !hr_journal_is_open(journal)) && find(journal, withheld_of(key), now, &unused) == HR_OK;
+}
+
+/* The owner repeats a claim's answer. So a withheld one waits, like a charge, for the store or an open journal. False:
+ * the answer is gone. */
+static bool send_claim(struct hr_journal *journal, struct hr_journal_entry *entry, uint64_t to,
+                       const struct hr_journal_item *item, hr_ns now)
+{
+    struct hr_span unused;
+    const enum hr_err err = find(journal, item->id, now, &unused);
+    if (err == HR_OK && !hr_journal_withholds(journal, item->id, false, now)) {
+        hr_journal_send(journal, entry, to, item, now);
+    }
+    return err != HR_E_NOT_FOUND;
+}
+
 static enum hr_execution verdict_of(const struct hr_journal_item *item)
 {
     return item->verb == HR_JOURNAL_DUPLICATE ? HR_EXECUTED : HR_NOT_EXECUTED;
@@ -188,7 +221,9 @@ void hr_claim_step(struct hr_journal *journal, struct hr_journal_entry *entry, s
     if (ttl_ms <= 0 || (owner.kind == HR_PLACE_AT && hr_journal_level_of(journal, owner.member) < HR_LEVEL_HINTS)) {
         end_claim(journal, entry, HR_MAYBE_EXECUTED, now);
     } else if (owner.kind == HR_PLACE_AT) {
-        hr_journal_send(journal, entry, owner.member, &item, now.steady);
+        if (!send_claim(journal, entry, owner.member, &item, now.steady)) {
+            end_claim(journal, entry, HR_MAYBE_EXECUTED, now);
+        }
     } else if (serve(journal, &item, 0, now.steady)) {
         end_claim(journal, entry, verdict_of(&item), now);
     }

@@ -38,8 +38,8 @@ static struct {
     struct hr_now now;
     struct hr_rng rng;
     uint32_t workers, loss_percent;
-    bool is_overloaded, may_time_out; /* the errors to accept */
-    uint32_t owner, standby, third;   /* of the first counter in `params` */
+    bool is_overloaded, may_time_out, may_be_unavailable; /* the errors to accept */
+    uint32_t owner, standby, third;                       /* of the first counter in `params` */
     struct hr_params params;
     enum hr_method method;
     uint32_t asked, answered, admitted;
@@ -56,7 +56,8 @@ static void note_answer(const struct hr_packer *out)
     assert_int_equal(hr_message_decode(hr_packer_bytes(out), &message), HR_OK);
     if (hr_unpack_error(message.error, &fault)) {
         if (!(region.is_overloaded && fault.code == HR_CODE_RESOURCE_EXHAUSTED) &&
-            !(region.may_time_out && fault.code == HR_CODE_DEADLINE_EXCEEDED)) {
+            !(region.may_time_out && fault.code == HR_CODE_DEADLINE_EXCEEDED) &&
+            !(region.may_be_unavailable && fault.code == HR_CODE_UNAVAILABLE)) {
             fail_msg("%.*s", (int)fault.bytes, fault.text);
         }
         region.answered++;
@@ -151,7 +152,7 @@ static int set_up(void **state)
     region.keys = hr_key_space_new(region.limits, 1, 1, &problem);
     region.now.wall.ns = region.now.steady = INT64_C(1700000000) * HR_NS_PER_S;
     region.loss_percent = region.asked = region.answered = 0;
-    region.is_overloaded = region.may_time_out = false;
+    region.is_overloaded = region.may_time_out = region.may_be_unavailable = false;
     memset(region.nodes, 0, sizeof(region.nodes));
     for (uint32_t i = 0; i < NODES; i++) {
         struct node *node = &region.nodes[i];
