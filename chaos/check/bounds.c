@@ -612,6 +612,10 @@ static void judge_admitted(struct hr_bounds *bounds, const struct hr_bounds_quer
         return;
     }
     bool fits = fits_low(bounds, query, touch, cost);
+    if (!fits && marks_of(bounds, region).is_apart) {
+        hr_checker_skip(bounds->config.checker, check_of(region, limit));
+        return;
+    }
     fits = fits || (forgive_moved(bounds, query->region) && fits_low(bounds, query, touch, cost));
     int bytes;
     const char *name = short_name(limit, &bytes);
@@ -883,6 +887,10 @@ static void look_at(struct hr_bounds *bounds, const struct hr_bounds_query *quer
     }
     uint64_t sure = row->is_shared ? row->region_remaining : row->remaining; /* the rest is an estimate */
     bool fits = fits_low(bounds, query, touch, sure);
+    if (!fits && marks_of(bounds, &bounds->regions[query->region]).is_apart) {
+        hr_checker_skip(bounds->config.checker, query->check);
+        return;
+    }
     fits = fits || (forgive_moved(bounds, query->region) && fits_low(bounds, query, touch, sure));
     hr_checker_note(bounds->config.checker, query->check, fits, query->at,
                     "%.*s, counter %u of region %u: %" PRIu64 " of %" PRIu64 " are said to be left, which is too many",

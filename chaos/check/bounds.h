@@ -11,7 +11,8 @@
  * have forgotten what was spent since; those of `memory` all; those of `reserved` nothing. An outage lasts from a fault
  * until all has been well for a while. If it strikes several nodes, an owner may go on without its standby, so
  * `reserved` may forget what was spent during it. What was safe before it is forgiven only if both copies may be gone:
- * a partition was taken over without a complete copy.
+ * a partition was taken over without a complete copy. While a region is founded twice, its groups cannot know what the
+ * other has spent, so an answer that exceeds the low bound is skipped.
  *
  * An answer that says `degraded` was decided, in part at least, by a node that could not ask. What one node admits so
  * is held to twice the limit: once for what owners decided of it, once for the node's own part, which one request for
@@ -43,6 +44,7 @@ struct hr_bounds_marks {
     uint64_t moves, shifts;
     uint64_t losses; /* changes when a partition is taken over without a complete copy, or a cluster id changes */
     uint64_t lapses; /* changes when an ownership lease runs out */
+    bool is_apart;   /* running nodes have different cluster ids, so each group has counters of its own */
 };
 
 struct hr_bounds_config {

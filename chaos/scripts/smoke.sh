@@ -321,6 +321,10 @@ sim --seed 1 --regions 1 --nodes 4 --lasts 30s --rps 30 --workers 1 --schedule "
 printf '%s\n' "33118 46882 cut-one-way eu-1 eu" "43554 35111 wipe-majority eu" >"$folder/schedule"
 sim --seed 307 --regions 1 --nodes 3 --lasts 90s --rps 50 --keys 10 --flush 1000ms --workers 1 --route 50 \
     --schedule "$folder/schedule"
+# Wiped nodes found the region again while a cut-off survivor runs the old one, and then return to its cluster id.
+printf '%s\n' "214620 109662 clog eu-3 eu" "261956 25170 wipe-majority eu" >"$folder/schedule"
+found --seed 4958666999840 --regions 1 --nodes 3 --lasts 380s --rps 3 --keys 1000 --flush 100ms --workers 2 \
+    --clocks right --schedule "$folder/schedule"
 # A lowered strict cap is rolled back just as the other region is lost, so the raise waits until that is declared.
 printf '%s\n' "6000 6000 reload-lower all" "12050 22000 lose-region us" >"$folder/schedule"
 found --seed 1 --regions 2 --nodes 2 --lasts 60s --rps 50 --keys 30 --workers 1 --quotas --schedule "$folder/schedule"

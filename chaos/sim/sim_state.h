@@ -133,6 +133,7 @@ struct hr_sim_member {
     uint64_t inherited; /* partitions that came unasked, in former boots */
     uint64_t uncopied;  /* ... and without a complete copy */
     uint64_t wipes;
+    uint64_t merges;        /* changes from one cluster id to another */
     hr_ns stepped_until;    /* its peers may remember a stepped clock until then */
     uint64_t informed_boot; /* the last in which it served beside another node, and so had the region's time */
     uint64_t cluster_id;    /* of its partition map, when it was last seen */

@@ -29,23 +29,41 @@ static uint64_t mix(uint64_t hash, uint64_t value)
     return hash ^ hash >> 29;
 }
 
+static bool is_one_cluster_id(const struct hr_sim *sim, uint32_t region)
+{
+    uint32_t nodes = sim->options->shape.nodes;
+    uint64_t cluster_id = 0;
+    for (uint32_t i = region * nodes; i < (region + 1) * nodes; i++) {
+        uint64_t own =
+            hr_sim_node_is_up(&sim->members[i].node) ? hr_ownership_cluster_id(hr_core_ownership(core_of(sim, i))) : 0;
+        if (own != 0 && cluster_id != 0 && own != cluster_id) {
+            return false;
+        }
+        cluster_id = own != 0 ? own : cluster_id;
+    }
+    return true;
+}
+
 /* Counts carry over restarts, so that one that starts again at 0 does not look unchanged. */
 struct hr_bounds_marks hr_sim_marks(void *user, uint32_t region)
 {
     const struct hr_sim *sim = user;
-    struct hr_bounds_marks marks = {.moves = 1, .shifts = 1};
+    struct hr_bounds_marks marks = {.moves = 1, .shifts = 1, .is_apart = !is_one_cluster_id(sim, region)};
     uint32_t nodes = sim->options->shape.nodes;
     for (uint32_t i = region * nodes; i < (region + 1) * nodes; i++) {
         struct hr_sim_member *member = &sim->members[i];
         struct hr_ownership_counts counts = {0};
         if (hr_sim_node_is_up(&member->node)) {
             counts = hr_ownership_counts(hr_core_ownership(core_of(sim, i)), 0);
-            member->cluster_id = hr_ownership_cluster_id(hr_core_ownership(core_of(sim, i)));
+            const uint64_t cluster_id = hr_ownership_cluster_id(hr_core_ownership(core_of(sim, i)));
+            member->merges += member->cluster_id != 0 && cluster_id != 0 && cluster_id != member->cluster_id;
+            member->cluster_id = cluster_id;
         }
         marks.moves = mix(marks.moves, member->crashes);
         marks.moves = mix(mix(marks.moves, member->inherited + counts.inherited), member->cluster_id);
         marks.shifts = mix(mix(marks.shifts, counts.version), counts.taken);
         marks.losses = mix(mix(marks.losses, member->uncopied + counts.uncopied + member->wipes), member->cluster_id);
+        marks.losses = mix(marks.losses, member->merges); /* it may return to an id that it had before */
         marks.lapses = mix(marks.lapses, counts.lapses);
     }
     return marks;
@@ -113,21 +131,6 @@ static uint32_t find_owners(const struct hr_sim *sim, uint32_t region, bool want
         }
     }
     return HR_PARTITIONS;
-}
-
-static bool is_one_cluster_id(const struct hr_sim *sim, uint32_t region)
-{
-    uint32_t nodes = sim->options->shape.nodes;
-    uint64_t cluster_id = 0;
-    for (uint32_t i = region * nodes; i < (region + 1) * nodes; i++) {
-        uint64_t own =
-            hr_sim_node_is_up(&sim->members[i].node) ? hr_ownership_cluster_id(hr_core_ownership(core_of(sim, i))) : 0;
-        if (own != 0 && cluster_id != 0 && own != cluster_id) {
-            return false;
-        }
-        cluster_id = own != 0 ? own : cluster_id;
-    }
-    return true;
 }
 
 /* Two groups that know nothing of each other each have owners of their own: ownership.h's first exception. */

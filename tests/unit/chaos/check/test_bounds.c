@@ -256,12 +256,24 @@ static void several_faults_forgive_earlier_spending_only_if_both_copies_may_be_g
     assert_int_equal(violations_of_look(fixture, 73 * S, 200), 0);
 }
 
+static void a_region_that_is_founded_twice_has_no_common_count_meanwhile(void **state)
+{
+    struct fixture *fixture = *state;
+    spend_before_an_outage(fixture);
+    fixture->marks.is_apart = true;
+    assert_int_equal(violations_of_look(fixture, 72 * S, 200), 0);
+    fixture->marks.is_apart = false;
+    assert_int_equal(violations_of_look(fixture, 73 * S, 200), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(the_fallback_is_held_to_its_bound_and_charged, set_up_quota, tear_down),
         cmocka_unit_test_setup_teardown(several_faults_forgive_earlier_spending_only_if_both_copies_may_be_gone,
                                         set_up_quota, tear_down),
+        cmocka_unit_test_setup_teardown(a_region_that_is_founded_twice_has_no_common_count_meanwhile, set_up_quota,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(a_slot_must_be_held_for_its_ttl, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_look_that_was_sent_before_a_charge_was_told_of_need_not_show_it, set_up,
                                         tear_down),
