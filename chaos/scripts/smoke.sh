@@ -399,6 +399,11 @@ printf '%s\n' "9350 5678 disk-slow us-1 2871" "12924 32380 limits-missing us-1" 
     "15717 5226 crash ap-1" "43788 6212 reboot us 4138" >"$folder/schedule"
 sim --seed 254248983565518 --regions 3 --nodes 2 --rps 30 --keys 100 --flush 1000ms --workers 1 --route 0 \
     --clocks right --caps --schedule "$folder/schedule"
+# Nor its other counters, or it restarts with those of the last time that it had the partition.
+printf '%s\n' "23457 8476 stop eu-2" "25113 2375 stop eu-1" "25201 16540 crash eu" "31895 14903 disk-slow eu-2 380" \
+    "47044 32956 disk-full eu-2" "75131 603 stop eu-2" >"$folder/schedule"
+sim --seed 4958666999411 --regions 1 --nodes 3 --lasts 90s --rps 300 --keys 100 --flush 100ms --workers 2 --route 50 \
+    --clocks right --limits chaos/defects/fallback.yaml --schedule "$folder/schedule"
 # A region that has only lent of a quota loses none of its reserve in a crash.
 printf '%s\n' "44656 55752 cut us-3 us-2" "45733 18726 crash us-1" "48500 86500 crash us-3" "78400 403 crash us-2" \
     "86370 2539 crash eu-3" >"$folder/schedule"

@@ -27,9 +27,10 @@ struct hr_core_store {
     struct hr_store_batch batch; /* ownership records */
     struct hr_store_batch caps_batch;
     bool has_caps_batch;
-    bool was_ownership; /* its last batch */
-    bool is_caps_turn;  /* the caps and the shard alternate */
-    uint64_t ticket;    /* of the batch in flight; 0: none */
+    bool was_ownership;    /* its last batch */
+    bool is_shard_overdue; /* an ownership batch has gone before a batch of the shard that was due */
+    bool is_caps_turn;     /* the caps and the shard alternate */
+    uint64_t ticket;       /* of the batch in flight; 0: none */
     uint64_t ownership_mark, ownership_tickets;
     const struct hr_store_batch *replicating; /* the batch that the standbys have yet to acknowledge, or NULL */
     bool is_replica_new;                      /* that batch has not been passed to the ownership yet */

@@ -56,7 +56,7 @@ void hr_core_hurry_flushes(struct hr_core *first, hr_ns now)
     }
 }
 
-/* Votes wait for the ownership's records, so these go before other batches. */
+/* Votes wait for the ownership's records, so these go before other batches that are not overdue. */
 static const struct hr_store_batch *next_ownership_batch(struct hr_core *core, hr_ns now, uint64_t *ret_ticket)
 {
     struct hr_core_store *store = &core->store;
@@ -137,6 +137,22 @@ bool hr_core_has_batch(const struct hr_core *core, struct hr_now now)
            (runs_region && hr_ownership_is_unsaved(core->ownership, now.steady));
 }
 
+/* On a slow store ballots never end. They must not keep counters from the store and the standbys: the stored map
+ * would name partitions whose counters were never written. */
+static const struct hr_store_batch *next_overdue_batch(struct hr_core *core, struct hr_now now, bool force,
+                                                       uint64_t *ret_ticket)
+{
+    struct hr_core_store *store = &core->store;
+    const bool are_caps_first =
+        store->was_ownership && core->caps != NULL && hr_cap_keeper_has_unsaved_marks(core->caps);
+    const struct hr_store_batch *batch = are_caps_first ? next_caps_batch(core, now, force, ret_ticket) : NULL;
+    if (batch != NULL || !store->is_shard_overdue) {
+        return batch;
+    }
+    store->is_shard_overdue = false;
+    return hr_shard_next_batch(core->shard, now, force, ret_ticket);
+}
+
 static const struct hr_store_batch *next_main_batch(struct hr_core *core, struct hr_now now, bool force,
                                                     uint64_t *ret_ticket)
 {
@@ -148,14 +164,12 @@ static const struct hr_store_batch *next_main_batch(struct hr_core *core, struct
     if (core->store.ticket != 0) {
         return NULL;
     }
-    /* On a slow store ballots never end. They must not keep a partition's strict counters from being stored. */
-    const bool are_caps_first =
-        core->store.was_ownership && core->caps != NULL && hr_cap_keeper_has_unsaved_marks(core->caps);
-    const struct hr_store_batch *batch = are_caps_first ? next_caps_batch(core, now, force, ret_ticket) : NULL;
+    const struct hr_store_batch *batch = next_overdue_batch(core, now, force, ret_ticket);
     const struct hr_store_batch *votes =
         batch == NULL && core->first == core ? next_ownership_batch(core, now.steady, ret_ticket) : NULL;
     core->store.was_ownership = votes != NULL;
     if (votes != NULL) {
+        core->store.is_shard_overdue = hr_shard_has_batch(core->shard, now.steady);
         return votes;
     }
     batch = batch != NULL ? batch : next_own_batch(core, now, force, ret_ticket);
