@@ -103,7 +103,7 @@ static bool defer_excess(struct hr_limiter *limiter, struct hr_touched *touched,
     struct hr_estimates *estimates = &limiter->estimates;
     uint64_t excess = hr_refund_uncovered(limiter, touched, age_ns, context);
     if (excess > 0 && !estimates->awaits_charges) { /* this node may not know yet that another holds a charge */
-        hr_estimates_note_reset(estimates, touched->id);
+        hr_estimates_note_reset(estimates, touched->id, context->now.wall);
         return false;
     }
     bool is_deferred = excess > 0 && estimates->defer_refund != NULL &&
@@ -218,7 +218,7 @@ static enum hr_err reset(struct hr_limiter *limiter, const struct hr_resolved *r
     for (uint32_t i = 0; i < resolved->count; i++) {
         const struct hr_touched *touched = &resolved->at[i];
         if (hr_algorithm_has_calendar(touched->limit->rule.algorithm)) {
-            hr_estimates_note_reset(&limiter->estimates, touched->id);
+            hr_estimates_note_reset(&limiter->estimates, touched->id, context->now.wall);
         }
         any |= !hr_defect(RESET_BLOCKS) && hr_penalty_clear(limiter, touched, context);
         if (hr_algorithm_has_twin(touched->limit->rule.algorithm)) {

@@ -35,6 +35,9 @@ enum jump { JUMP_LAST, JUMP_SUM };
 /* By then a node has noticed that another is silent or has a backlog, or that it has lost its majority. */
 #define NOTICE_NS (1500 * HR_NS_PER_MS)
 
+/* A reset is among the recent ones for two generations, and its time is rounded. */
+#define RECENT_S (2 * NOTICE_NS / HR_NS_PER_S + 1)
+
 static struct hr_id128 key_of(uint64_t region, unsigned kind, uint64_t subject)
 {
     return (struct hr_id128){(region & ~KIND_MASK) | kind, subject};
@@ -154,10 +157,24 @@ void hr_estimates_set_unsettled(struct hr_estimates *estimates, bool is_unsettle
     }
 }
 
-void hr_estimates_note_reset(struct hr_estimates *estimates, struct hr_id128 counter)
+static void note_reset_of_bucket(struct hr_estimates *estimates, uint32_t bucket, struct hr_wall at)
 {
-    set_bit(estimates->recent_resets[0].buckets, bucket_of(estimates->region, counter));
-    set_bit(estimates->recent_resets[0].buckets, bucket_of(ANY_REGION, counter)); /* in case it becomes a mark */
+    set_bit(estimates->recent_resets[0].buckets, bucket);
+    estimates->reset_seconds[bucket % HR_ESTIMATE_RESET_TIMES] = (uint8_t)(at.ns / HR_NS_PER_S);
+}
+
+/* The second of a new reset. It is the present one if the clock has stepped since, or the commit had to wait. */
+static int64_t reset_second_of(const struct hr_estimates *estimates, uint32_t bucket)
+{
+    const int64_t now_s = seconds_of(estimates);
+    const uint8_t age_s = (uint8_t)(now_s - estimates->reset_seconds[bucket % HR_ESTIMATE_RESET_TIMES]);
+    return age_s <= RECENT_S && age_s < now_s ? now_s - age_s : now_s;
+}
+
+void hr_estimates_note_reset(struct hr_estimates *estimates, struct hr_id128 counter, struct hr_wall at)
+{
+    note_reset_of_bucket(estimates, bucket_of(estimates->region, counter), at);
+    note_reset_of_bucket(estimates, bucket_of(ANY_REGION, counter), at); /* in case it becomes a mark */
     set_bit(estimates->recent_resets[0].partitions, partition_of(counter));
     estimates->recent_resets[0].has_any = true;
     if (estimates->is_unsettled) {
@@ -241,7 +258,8 @@ void hr_estimates_commit(struct hr_estimates *estimates)
             hr_marks_raise(estimates->marks, key_of(ANY_REGION, KIND_BUCKET, bucket), (uint64_t)seconds_of(estimates));
         }
         if (has_bit(estimates->new_resets, bucket)) {
-            hr_marks_raise(estimates->marks, key_of(ANY_REGION, KIND_RESET, bucket), (uint64_t)seconds_of(estimates));
+            hr_marks_raise(estimates->marks, key_of(ANY_REGION, KIND_RESET, bucket),
+                           (uint64_t)reset_second_of(estimates, bucket));
         }
     }
     memset(estimates->new_losses, 0, sizeof(estimates->new_losses));

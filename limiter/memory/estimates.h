@@ -27,6 +27,9 @@
 /* Counters share this many marks, by hash. That bounds the table, and marks few others by mistake. */
 #define HR_ESTIMATE_BUCKETS 65536U
 
+/* Buckets share this many times of their last reset. A later time only marks more. */
+#define HR_ESTIMATE_RESET_TIMES 1024U
+
 /* What a fault may have lost. Each includes those before it. Stored: never renumbered. */
 enum hr_loss {
     HR_LOSS_NONE,
@@ -69,6 +72,7 @@ struct hr_estimates {
         uint8_t inherited[HR_ESTIMATE_PARTITIONS / 8]; /* the former owner had resets, of unknown counters */
     } recent_resets[2];
     hr_ns rotate_at;
+    uint8_t reset_seconds[HR_ESTIMATE_RESET_TIMES]; /* the low byte of the Unix second, by bucket */
 
     /* How far `wall` was ahead of the steady clock after its last jump. */
     bool has_watched;
@@ -93,7 +97,7 @@ void hr_estimates_mark_recent_resets(struct hr_estimates *estimates);
 
 /* A reset, or a refund that exceeds its counter, cannot tell which changes are still on their way. So it is noted while
  * the region is unsettled, and a late change that may be older marks the counter. */
-void hr_estimates_note_reset(struct hr_estimates *estimates, struct hr_id128 counter);
+void hr_estimates_note_reset(struct hr_estimates *estimates, struct hr_id128 counter, struct hr_wall at);
 void hr_estimates_note_late_change(struct hr_estimates *estimates, struct hr_id128 counter, hr_ns age_ns);
 
 /* For a hand-over. True if the partition has recent resets. These then go to the table, and until they arrive, the next

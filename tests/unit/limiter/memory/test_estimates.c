@@ -135,7 +135,7 @@ static void only_a_change_from_before_a_reset_marks_the_counter(void **state)
 {
     (void)state;
     eu.is_unsettled = true;
-    hr_estimates_note_reset(&eu, counter_of(7, 1));
+    hr_estimates_note_reset(&eu, counter_of(7, 1), eu.wall);
     hr_estimates_commit(&eu);
     hr_estimates_set_unsettled(&eu, false, 30 * HR_NS_PER_S);
     hr_estimates_set_unsettled(&eu, false, 60 * HR_NS_PER_S);
@@ -168,13 +168,13 @@ static void jumps_of_the_time_hide_no_reset_and_no_failover(void **state)
     hr_ns now = 0;
     pass_and_jump_s(&now, 1, 0);
     eu.is_unsettled = eu.may_have_failed = true;
-    hr_estimates_note_reset(&eu, counter_of(7, 1));
+    hr_estimates_note_reset(&eu, counter_of(7, 1), eu.wall);
     hr_estimates_commit(&eu);
     const uint64_t changes = marks.changes;
     pass_and_jump_s(&now, 1000, 0);
     assert_int_equal(marks.changes, changes);
 
-    hr_estimates_note_reset(&eu, counter_of(7, 2));
+    hr_estimates_note_reset(&eu, counter_of(7, 2), eu.wall);
     hr_estimates_commit(&eu);
     hr_estimates_open_failover(&eu, 7, 1);
     pass_and_jump_s(&now, 5, 30);
@@ -197,7 +197,7 @@ static void a_jump_back_hides_no_reset_from_a_merge(void **state)
     eu.is_unsettled = true;
     hr_estimates_open_failover(&eu, 7, 1);
     pass_and_jump_s(&now, 1, -30);
-    hr_estimates_note_reset(&eu, counter_of(7, 1));
+    hr_estimates_note_reset(&eu, counter_of(7, 1), eu.wall);
     hr_estimates_commit(&eu);
     hr_estimates_set_unsettled(&eu, false, 30 * HR_NS_PER_S);
     hr_estimates_set_unsettled(&eu, false, 60 * HR_NS_PER_S);
@@ -210,7 +210,7 @@ static void a_reset_just_before_a_fault_is_noticed_counts_too(void **state)
 {
     (void)state;
     for (uint32_t i = 1; i <= 2; i++) {
-        hr_estimates_note_reset(&eu, counter_of(7, i));
+        hr_estimates_note_reset(&eu, counter_of(7, i), eu.wall);
         hr_estimates_set_unsettled(&eu, false, 2 * HR_NS_PER_S * i);
     }
     assert_false(eu.has_new);
@@ -223,10 +223,29 @@ static void a_reset_just_before_a_fault_is_noticed_counts_too(void **state)
     assert_int_equal(marked_until(&eu, counter_of(7, 2), false), INT64_MAX);
 }
 
+static void a_reset_keeps_its_time_when_the_region_becomes_unsettled_later(void **state)
+{
+    (void)state;
+    hr_estimates_note_reset(&eu, counter_of(7, 1), eu.wall);
+    pass_s(2);
+    hr_estimates_note_reset(&eu, counter_of(7, 2), eu.wall);
+    hr_estimates_set_unsettled(&eu, true, 2 * HR_NS_PER_S);
+    hr_estimates_commit(&eu);
+    hr_estimates_set_unsettled(&eu, true, 4 * HR_NS_PER_S);
+    hr_estimates_set_unsettled(&eu, true, 6 * HR_NS_PER_S);
+    pass_s(11);
+    hr_estimates_note_late_change(&eu, counter_of(7, 1), 10 * HR_NS_PER_S);
+    assert_false(eu.has_new);
+    hr_estimates_note_late_change(&eu, counter_of(7, 2), 10 * HR_NS_PER_S);
+    assert_int_equal(marked_until(&eu, counter_of(7, 2), false), INT64_MAX);
+    hr_estimates_note_late_change(&eu, counter_of(7, 1), 11 * HR_NS_PER_S);
+    assert_int_equal(marked_until(&eu, counter_of(7, 1), false), INT64_MAX);
+}
+
 static void a_node_that_is_cut_off_marks_its_last_resets(void **state)
 {
     (void)state;
-    hr_estimates_note_reset(&eu, counter_of(7, 1));
+    hr_estimates_note_reset(&eu, counter_of(7, 1), eu.wall);
     hr_estimates_mark_recent_resets(&eu);
     hr_estimates_commit(&eu);
     assert_true(marked_until(&eu, counter_of(7, 1), false) > 0);
@@ -238,7 +257,7 @@ static void the_next_owner_marks_late_changes_where_there_was_a_reset(void **sta
     (void)state;
     static struct hr_estimates next;
     next = eu;
-    hr_estimates_note_reset(&eu, counter_of(7, 1));
+    hr_estimates_note_reset(&eu, counter_of(7, 1), eu.wall);
     assert_false(hr_estimates_give_resets(&eu, 8));
     assert_true(hr_estimates_give_resets(&eu, 7));
     hr_estimates_inherit_resets(&next, 7);
@@ -260,11 +279,11 @@ static void a_merge_marks_only_a_counter_that_was_reset_since_the_failover(void 
 {
     (void)state;
     eu.is_unsettled = true;
-    hr_estimates_note_reset(&eu, counter_of(7, 1));
+    hr_estimates_note_reset(&eu, counter_of(7, 1), eu.wall);
     hr_estimates_commit(&eu);
     pass_s(10);
     hr_estimates_open_failover(&eu, 7, 1);
-    hr_estimates_note_reset(&eu, counter_of(7, 2));
+    hr_estimates_note_reset(&eu, counter_of(7, 2), eu.wall);
     hr_estimates_commit(&eu);
     hr_estimates_set_unsettled(&eu, false, 30 * HR_NS_PER_S);
     hr_estimates_set_unsettled(&eu, false, 60 * HR_NS_PER_S);
@@ -286,6 +305,7 @@ int main(void)
         TEST(a_failover_marks_until_it_is_merged_and_for_good_if_another_follows),
         TEST(an_absent_node_marks_loose_caps_everywhere_and_its_region_if_it_is_lost),
         TEST(a_reset_just_before_a_fault_is_noticed_counts_too),
+        TEST(a_reset_keeps_its_time_when_the_region_becomes_unsettled_later),
         TEST(a_node_that_is_cut_off_marks_its_last_resets),
         TEST(the_next_owner_marks_late_changes_where_there_was_a_reset),
         TEST(the_marks_of_an_absence_are_sent_again_with_its_end),
