@@ -100,7 +100,8 @@ void hr_usage_replace_inherited(const struct hr_usage_counter *counter, const st
     const struct hr_usage_totals theirs = hr_usage_totals(former, self);
     struct hr_usage_totals own = hr_usage_totals(counter->record, self);
     const int64_t change = signed_net(theirs) - counter->record->inherited;
-    if (hr_usage_totals_are_empty(theirs) || theirs.generation != own.generation || (change < 0 && !is_complete)) {
+    const bool is_same = theirs.generation == own.generation || theirs.generation == 0;
+    if (hr_usage_totals_are_empty(theirs) || !is_same || (change < 0 && !is_complete)) {
         return;
     }
     hr_usage_add_totals(

@@ -103,7 +103,8 @@ struct hr_usage_estimate {
 
 struct hr_usage_regions {
     uint32_t count, self;
-    uint32_t tags[HR_USAGE_REGIONS_MAX]; /* hashes of the names: indices change when a region is added */
+    /* Hashes of the names: indices change when a region is added. With count 0, the first is still this region's. */
+    uint32_t tags[HR_USAGE_REGIONS_MAX];
     /* This region has weight 0 and one other. If it was retired, that one was alone, and now reports the usage of both
      * as its own. So this region's stored counters are outdated, and a resync replaces them. */
     bool ignores_store;

@@ -153,6 +153,10 @@ struct hr_usage_counter hr_usage_open(struct hr_cell *cell, const struct hr_vers
     if (found == 0 && counter.kind == HR_USAGE_DECAYING) {
         counter.record->epoch.since = (uint32_t)hr_usage_excess(wall_seconds(context), CLOCK_SKEW_S);
     }
+    if (found == 0 && hr_algorithm_has_calendar(version->rule.algorithm)) { /* a failover may be open (merge.h) */
+        const struct hr_quota *quota = &cell->state.quota;
+        counter.record->inherited = (int64_t)quota->used - quota->recent;
+    }
     if (found == 0 && counter.level > 0) {
         if (counter.kind != HR_USAGE_SLOTS) {
             add_spent(&counter, counter.level);

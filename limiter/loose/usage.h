@@ -46,7 +46,7 @@ static inline bool hr_usage_is_on(const struct hr_usage_pool *pool)
 }
 
 /* Finds or creates the record and advances it to now. If there was no record, the counter's level counts as spent in
- * this region. */
+ * this region, and a quota keeps what it knows of its change since the last failover. */
 struct hr_usage_counter hr_usage_open(struct hr_cell *cell, const struct hr_version *version,
                                       const struct hr_context *context);
 

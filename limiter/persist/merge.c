@@ -82,16 +82,34 @@ void hr_merge_save_recent(const struct hr_limiter *limiter, const struct hr_cell
     }
 }
 
+/* The change since the failover of a counter that comes from a node that knows other regions, to one that does not. */
+static int64_t recent_of_record(const struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
+                                int64_t inherited)
+{
+    const struct hr_usage_regions alone = {.count = 1, .tags = {limiter->usage.regions.tags[0]}};
+    union hr_usage_buffer saved = {.room = {0}};
+    (void)hr_usage_read(snapshot, &alone, &saved.record); /* the snapshot has been checked */
+    const struct hr_usage_totals own = hr_usage_totals(&saved.record, 0);
+    return (int64_t)own.spent - (int64_t)own.refunded - inherited;
+}
+
 void hr_merge_restore_recent(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_version *version,
                              const struct hr_counter_snapshot *snapshot)
 {
     const uint64_t in_entry = snapshot->entry_count > 0 ? snapshot->entries[0].age_ns : 0;
     const uint64_t word = snapshot->period_ns == 0 ? snapshot->words[2] : in_entry;
-    struct hr_usage *record = is_quota(version) ? record_of(limiter, cell) : NULL;
+    if (!is_quota(version)) {
+        return;
+    }
+    const int64_t inherited = word + HR_COST_MAX <= 2 * HR_COST_MAX ? (int64_t)word : 0;
+    struct hr_usage *record = record_of(limiter, cell);
     if (record != NULL) {
-        record->inherited = word + HR_COST_MAX <= 2 * HR_COST_MAX ? (int64_t)word : 0;
-    } else if (is_quota(version) && snapshot->usage_bytes == 0 && cell->state.quota.used - word <= HR_COST_MAX) {
-        cell->state.quota.recent = (int64_t)word;
+        record->inherited = inherited;
+        return;
+    }
+    const uint64_t recent = snapshot->usage_bytes > 0 ? (uint64_t)recent_of_record(limiter, snapshot, inherited) : word;
+    if (cell->state.quota.used - recent <= HR_COST_MAX) {
+        cell->state.quota.recent = (int64_t)recent;
     }
 }
 
@@ -112,9 +130,17 @@ void hr_merge_nothing(struct hr_limiter *limiter, struct hr_cell *cell, struct h
 {
     struct hr_version *version =
         is_quota(hr_cell_version(limiter, cell)) ? hr_cell_update(limiter, cell, context) : NULL;
-    if (version == NULL || (cell->flags & (HR_CELL_USAGE | HR_CELL_RESET)) != 0 ||
-        (version->is_loose && hr_usage_is_on(context->usage)) ||
+    if (version == NULL || (cell->flags & HR_CELL_RESET) != 0 ||
         !hr_merge_is_worthwhile(limiter, cell, version, context)) {
+        return;
+    }
+    const struct hr_usage *record = record_of(limiter, cell);
+    if (record != NULL) {
+        /* The copy had no record either, and other regions may have been told of its count. */
+        if (record->inherited > 0 && hr_usage_totals(record, limiter->usage.regions.self).generation == 0 &&
+            !hr_state_is_untouched(&cell->state, &version->rule, context)) {
+            hr_estimates_mark_counter(&limiter->estimates, cell->id);
+        }
         return;
     }
     if ((int64_t)cell->state.quota.used != cell->state.quota.recent || (cell->flags & HR_CELL_ASSUMED) != 0) {
@@ -224,12 +250,26 @@ static void merge_period(struct hr_usage_counter *counter, const struct hr_usage
                        counter->context);
 }
 
-static void merge_decaying(struct hr_usage_counter *counter, const struct hr_usage *saved, union hr_state *theirs)
+/* A node that knows no other region keeps no totals, and the next one gives the counter's level a new generation. So
+ * this region's units here may be the saved ones under another generation. Returns how many at most. */
+static uint64_t overlap(const struct hr_usage_counter *counter, const struct hr_usage *saved, bool has_record,
+                        enum hr_proof proof)
+{
+    const uint32_t self = counter->pool->regions.self;
+    const struct hr_usage_totals ours = hr_usage_totals(counter->record, self), theirs = hr_usage_totals(saved, self);
+    const bool is_renewed = !hr_usage_totals_are_empty(theirs) && theirs.generation != ours.generation;
+    const bool may_overlap = !has_record || (proof != HR_PROOF_NONE && is_renewed);
+    return may_overlap ? hr_min(hr_usage_totals_net(ours), hr_usage_known(counter)) : 0;
+}
+
+/* `shared` of the saved units are in the counter already. */
+static void merge_decaying(struct hr_usage_counter *counter, const struct hr_usage *saved, uint64_t shared,
+                           union hr_state *theirs)
 {
     const struct hr_rule *rule = &counter->version->rule;
     hr_limiter_remove_presumed(theirs, rule, saved->presumed, counter->context);
     const bool was_untouched = hr_state_is_untouched(&counter->cell->state, rule, counter->context);
-    hr_usage_merge_saved(counter, saved, hr_state_spent(theirs, rule, counter->context));
+    hr_usage_merge_saved(counter, saved, hr_usage_excess(hr_state_spent(theirs, rule, counter->context), shared));
     if (was_untouched) { /* what that has booked as new is in `theirs` with its true ages, and merge_rate takes those */
         hr_state_clear(&counter->cell->state, rule, counter->context);
     }
@@ -278,7 +318,8 @@ bool hr_merge_usage(struct hr_limiter *limiter, struct hr_cell *cell, const stru
     if (is_periodic) {
         merge_period(&counter, &saved.record, proof, theirs);
     } else if (!hr_defect(RESTORE_NO_TOTALS)) {
-        merge_decaying(&counter, &saved.record, theirs);
+        merge_decaying(&counter, &saved.record, overlap(&counter, &saved.record, snapshot->usage_bytes > 0, proof),
+                       theirs);
     }
     return true;
 }

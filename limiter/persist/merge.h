@@ -6,7 +6,8 @@
  * change, so the two are added. If the snapshot is known to be complete, it replaces what the copy had, also with less:
  * then the former owner's refunds hold, and reserved units that it did not spend are given back.
  *
- * A loose quota does the same with its region's totals (loose/merge.h).
+ * A loose quota does the same with its region's totals (loose/merge.h). While a second region is being added, a counter
+ * gains and loses those totals as it moves between nodes, so the change is converted both ways.
  *
  * Private to the limiter; merges arrive through receive.h. */
 #ifndef HR_LIMITER_PERSIST_MERGE_H

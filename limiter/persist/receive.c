@@ -334,7 +334,7 @@ static enum hr_err merge_state(struct intake *in, struct hr_cell *cell)
         hr_estimates_note_merge(&in->limiter->estimates, cell->id);
     }
     if (is_quota && theirs.quota.used > 0) {
-        note_merged_quota(in, cell, &theirs.quota, proof);
+        note_merged_quota(in, cell, &theirs.quota, known);
     }
     hr_cell_note_imported(in->limiter, cell, version);
     return HR_OK;

@@ -93,6 +93,8 @@ static struct hr_shard_config shard_config(const struct hr_core_config *config)
     if (has_regions(config)) {
         const struct hr_cap_regions regions = cap_regions(config);
         shard.sizes.regions = hr_loose_regions(&regions);
+    } else {
+        shard.sizes.regions.tags[0] = hr_cap_tag_of(hr_span_of(config->self.region));
     }
     return shard;
 }

@@ -327,6 +327,56 @@ static void a_loose_log_keeps_its_ages_in_an_empty_counter(void **state)
     fixture_close(heir);
 }
 
+static void open_loose(struct fixture *node, enum hr_algorithm algorithm, bool knows_regions)
+{
+    const struct fixture_limit limit = {.name = "l",
+                                        .key = "user",
+                                        .rule = any_rule(algorithm, 100),
+                                        .durability = HR_PERIODIC,
+                                        .scope = HR_SCOPE_GLOBAL,
+                                        .cap = HR_CAP_LOOSE};
+    fixture_open(node, (struct hr_limiter_sizes){.counters_max = 16,
+                                                 .log_blocks_max = 4,
+                                                 .limits_max = 2,
+                                                 .saves = true,
+                                                 .regions = {.count = knows_regions ? 2 : 0, .tags = {11, 22}}});
+    fixture_load(node, &limit, 1);
+}
+
+/* The nodes restart one by one with a second region, so each of the three may know it or not. The former owner has
+ * spent 50, of which a copy has 30, and the heir 5. A quota gets the sum, and a rate the greater count. */
+static void a_loose_cap_is_merged_once_while_a_region_is_added(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 16 * HR_CONCURRENCY; i++) {
+        const enum hr_algorithm algorithm = (enum hr_algorithm)(i / 16);
+        const bool has_copy = (i & 8) != 0;
+        struct fixture former, heir, next;
+        if (!has_copy && algorithm == HR_FIXED_WINDOW) { /* it may tell the two counts apart, and add them */
+            continue;
+        }
+        open_loose(&former, algorithm, (i & 1) != 0);
+        open_loose(&heir, algorithm, (i & 2) != 0);
+        open_loose(&next, algorithm, (i & 4) != 0);
+        assert_true(fixture_take(&former, ANN, 30));
+        if (has_copy) {
+            transfer(&former, &heir, HR_RANGE_UPPER_BOUND);
+        }
+        assert_true(fixture_take(&former, ANN, 20));
+        hr_limiter_range_take_over(heir.limiter, everything, heir.now.steady);
+        fixture_pass(&heir, MS(1));
+        assert_true(fixture_take(&heir, ANN, 5));
+        transfer(&heir, &next, HR_RANGE_EXACT);
+        hr_limiter_range_accept(next.limiter, everything, next.now.steady);
+        for (int round = 0; round < 2; round++) {
+            assert_int_equal(merge(&former, &next, true), algorithm == HR_QUOTA ? 45 : 50);
+        }
+        fixture_close(&former);
+        fixture_close(&heir);
+        fixture_close(&next);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -343,6 +393,7 @@ int main(void)
         cmocka_unit_test(a_quota_of_another_zone_is_kept_by_a_node_that_lacks_its_limit),
         cmocka_unit_test(a_cell_of_a_removed_limit_does_not_block_a_merge),
         cmocka_unit_test(a_loose_log_keeps_its_ages_in_an_empty_counter),
+        cmocka_unit_test(a_loose_cap_is_merged_once_while_a_region_is_added),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
