@@ -209,7 +209,7 @@ static inline bool hr_model_reset(struct hr_limiter *limiter, const struct hr_ve
     }
     const struct hr_version *loose = version != NULL && version->is_loose ? version : NULL;
     return loose != NULL || hr_usage_was_loose(limiter, id) ? hr_loose_reset(limiter, loose, id, context)
-                                                            : hr_regional_reset(limiter, id, context);
+                                                            : hr_regional_reset(limiter, version, id, context);
 }
 
 /* Why the model refuses an adjustment, as the text after the limit's name; or NULL. The counter need not be open. */

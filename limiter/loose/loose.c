@@ -66,6 +66,9 @@ bool hr_loose_reset(struct hr_limiter *limiter, const struct hr_version *loose, 
         hr_sweep_due(limiter, context->now);
         (void)hr_room_insert_cell(limiter, id, loose);
     }
+    if (!is_on && loose != NULL && hr_algorithm_has_calendar(loose->rule.algorithm)) {
+        return hr_regional_reset(limiter, loose, id, context);
+    }
     struct hr_cell *cell = hr_cell_find(limiter, id, context);
     if (cell == NULL) {
         return false;
@@ -77,7 +80,7 @@ bool hr_loose_reset(struct hr_limiter *limiter, const struct hr_version *loose, 
         hr_cell_clear(limiter, cell, version, context);
         return true;
     }
-    bool is_reset = hr_regional_reset(limiter, id, context);
+    bool is_reset = hr_regional_reset(limiter, NULL, id, context);
     if (is_reset) {
         hr_slots_note_change(limiter, cell, 0, context);
     }

@@ -125,6 +125,7 @@ void hr_cell_clear(struct hr_limiter *limiter, struct hr_cell *cell, const struc
         hr_state_advance(&cell->state, rule, context);
     }
     cell->flags |= hr_algorithm_has_calendar(rule->algorithm) ? HR_CELL_RESET : 0;
+    cell->flags &= (uint16_t)~HR_CELL_ASSUMED;
     hr_cell_note_change(limiter, cell, version);
     if (cell->reserve != 0) { /* otherwise its stored record would not be rewritten */
         hr_reserve_void(&limiter->reserves, cell->reserve);

@@ -99,10 +99,14 @@ void hr_cell_note_lowered(struct hr_cell *cell, const struct hr_version *old, st
 
 /* --- removing --- */
 
-/* True if an untouched counter must be kept, because a merge (persist/merge.h) would otherwise undo the refund that
- * emptied it. */
-static inline bool hr_cell_keeps_refund(const struct hr_cell *cell, const struct hr_version *version)
+/* True if an untouched counter must be kept, because a merge (persist/merge.h) would otherwise undo the refund or
+ * reset that emptied it. */
+static inline bool hr_cell_keeps_refund(const struct hr_limiter *limiter, const struct hr_cell *cell,
+                                        const struct hr_version *version)
 {
+    if ((cell->flags & HR_CELL_RESET) != 0 && hr_estimates_awaits_merge(&limiter->estimates, cell->id)) {
+        return true;
+    }
     return hr_algorithm_has_calendar(version->rule.algorithm) && cell->state.quota.recent < 0 &&
            (cell->state.quota.period == version->clock.current.number ||
             (version->rule.unit == HR_ANCHORED_MONTH && cell->state.quota.period > version->clock.current.number));

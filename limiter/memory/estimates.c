@@ -293,7 +293,7 @@ int64_t hr_estimates_marked_until(const struct hr_estimates *estimates, struct h
     struct hr_absence absence;
     uint32_t cursor = 0;
     if (estimates->is_unsettled || estimates->marks->table.dropped > 0 || has_bit(estimates->new_buckets, bucket) ||
-        hr_estimates_failover(estimates, partition_of(counter)).is_open ||
+        hr_estimates_awaits_merge(estimates, counter) ||
         (is_loose && hr_estimates_next_absence(estimates, &cursor, &absence))) {
         return INT64_MAX;
     }
@@ -327,6 +327,11 @@ struct hr_case hr_estimates_failover(const struct hr_estimates *estimates, uint3
     hr_assert(partition < HR_ESTIMATE_PARTITIONS);
     const struct hr_id128 key = key_of(estimates->region, KIND_FAILOVER, partition);
     return case_of(estimates->marks == NULL ? 0 : hr_marks_get(estimates->marks, key));
+}
+
+bool hr_estimates_awaits_merge(const struct hr_estimates *estimates, struct hr_id128 counter)
+{
+    return hr_estimates_failover(estimates, partition_of(counter)).is_open;
 }
 
 void hr_estimates_open_failover(struct hr_estimates *estimates, uint32_t partition, uint32_t epoch)

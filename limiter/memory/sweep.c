@@ -103,9 +103,10 @@ static bool sweep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct 
         hr_previous_close(limiter, cell->id);
     }
     if (hr_state_is_untouched(&cell->state, &version->rule, context) && !may_be_current(limiter, cell, version) &&
-        !(version->is_dormant && hr_previous_is_due(cell, version, context)) && !hr_cell_keeps_refund(cell, version) &&
-        !hr_usage_is_needed(cell, version, context) && !is_worth_keeping(limiter, cell, version, context->now.steady) &&
-        !has_outdated_record(cell, version) && forget(limiter, cell, context)) {
+        !(version->is_dormant && hr_previous_is_due(cell, version, context)) &&
+        !hr_cell_keeps_refund(limiter, cell, version) && !hr_usage_is_needed(cell, version, context) &&
+        !is_worth_keeping(limiter, cell, version, context->now.steady) && !has_outdated_record(cell, version) &&
+        forget(limiter, cell, context)) {
         return true;
     }
     if ((cell->flags & HR_CELL_LOWERED) != 0 && version->base == 0 &&

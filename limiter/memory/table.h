@@ -48,7 +48,7 @@ struct hr_cell {
 #define HR_CELL_FLIPPED 16U /* it is dormant, and the last snapshot received was live; or the reverse (dormant.h) */
 #define HR_CELL_LOWERED 32U /* above its capacity only because that was lowered, which is not debt */
 #define HR_CELL_ASSUMED 64U /* reserved quota: after a failure, its count is only an upper bound */
-#define HR_CELL_RESET 128U  /* quota: reset on this node since the last failover (merge.h) */
+#define HR_CELL_RESET 128U  /* quota: reset since the last failover (merge.h) */
 
 /* Dirty cells are found by block, with one bit for each block that may hold one. Blocks are small, so that few clean
  * cells are read when dirty ones are sparse. */

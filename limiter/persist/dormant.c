@@ -78,7 +78,7 @@ static bool take_snapshot(struct hr_limiter *limiter, struct hr_cell *cell, stru
     const struct hr_version *version = hr_cell_version(limiter, cell);
     return hr_snapshot_is_long_lived(ret_snapshot) &&
            (!hr_state_is_untouched(&cell->state, &version->rule, context) || cell->reserve != 0 ||
-            hr_cell_keeps_refund(cell, version) || hr_usage_is_needed(cell, version, context) ||
+            hr_cell_keeps_refund(limiter, cell, version) || hr_usage_is_needed(cell, version, context) ||
             hr_previous_is_due(cell, version, context));
 }
 

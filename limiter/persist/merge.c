@@ -155,6 +155,28 @@ void hr_merge_nothing(struct hr_limiter *limiter, struct hr_cell *cell, struct h
     }
 }
 
+/* The state as of now, to merge `theirs` into. It is a copy: a quota enters a new period only if it is changed. */
+static union hr_state advanced(const union hr_state *state, const struct hr_quota *theirs, const struct hr_rule *rule,
+                               const struct hr_context *context)
+{
+    union hr_state copy = *state;
+    if (rule->unit == HR_ANCHORED_MONTH && hr_state_is_untouched(state, rule, context)) {
+        hr_quota_set_anchor(&copy.quota, context->clock, hr_quota_anchor_of(theirs->period));
+    }
+    hr_state_advance(&copy, rule, context);
+    return copy;
+}
+
+void hr_merge_skip(union hr_state *state, const struct hr_quota *theirs, const struct hr_rule *rule,
+                   const struct hr_context *context)
+{
+    union hr_state merged = advanced(state, theirs, rule, context);
+    if (theirs->period == merged.quota.period) {
+        merged.quota.recent = hr_min(merged.quota.recent, (int64_t)merged.quota.used - (int64_t)theirs->used);
+        *state = merged;
+    }
+}
+
 /* Within one period, with `recent` as the net change here since the failover:
  *
  *     known = used - recent, if their count predates the failover or recent is negative; else used
@@ -163,11 +185,7 @@ static void merge_quota(union hr_state *state, const struct hr_quota *theirs, en
                         const struct hr_rule *rule, const struct hr_context *context)
 {
     hr_assert(theirs->used <= HR_COST_MAX);
-    union hr_state merged = *state; /* work on a copy: a quota enters a new period only if it is charged */
-    if (rule->unit == HR_ANCHORED_MONTH && hr_state_is_untouched(state, rule, context)) {
-        hr_quota_set_anchor(&merged.quota, context->clock, hr_quota_anchor_of(theirs->period));
-    }
-    hr_state_advance(&merged, rule, context);
+    union hr_state merged = advanced(state, theirs, rule, context);
     int64_t recent = merged.quota.recent;
     uint64_t known = merged.quota.used - (uint64_t)(proof != HR_PROOF_NONE || recent < 0 ? recent : 0);
     if (theirs->period != merged.quota.period) {

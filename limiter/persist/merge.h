@@ -47,6 +47,10 @@ void hr_merge_note_failover(struct hr_limiter *limiter, struct hr_cell *cell);
 /* True if a quota was reset after all that the former owner knows of it. A loose quota has epochs for this. */
 bool hr_merge_is_superseded(const struct hr_cell *cell, enum hr_proof proof);
 
+/* Instead of such a merge: notes their count as given back, so that it adds nothing if it comes again without proof. */
+void hr_merge_skip(union hr_state *state, const struct hr_quota *theirs, const struct hr_rule *rule,
+                   const struct hr_context *context);
+
 /* For a cell that a former owner with HR_PROOF_COMPLETE has not sent: it had nothing spent there. */
 void hr_merge_nothing(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context);
 

@@ -110,8 +110,8 @@ static bool export_counter(struct hr_limiter *limiter, struct hr_cell *cell, enu
     }
     hr_merge_save_recent(limiter, cell, version, ret_counter);
     return ret_counter->reserved_units > 0 || hr_previous_is_due(cell, version, context) ||
-           hr_cell_keeps_refund(cell, version) || !hr_state_is_untouched(&cell->state, &version->rule, context) ||
-           hr_usage_is_needed(cell, version, context);
+           hr_cell_keeps_refund(limiter, cell, version) ||
+           !hr_state_is_untouched(&cell->state, &version->rule, context) || hr_usage_is_needed(cell, version, context);
 }
 
 /* Exports the next lease of the cursor's counter. Updates the counter first, which drops expired leases. */

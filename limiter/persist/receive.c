@@ -262,6 +262,8 @@ static void replace_state(struct intake *in, struct hr_cell *cell)
     cell->flags = (uint16_t)(in->source->is_stored ? HR_CELL_STORED | limiter->changes.refresh.mark
                                                    : (cell->flags & ~of_old_state) | HR_CELL_APPLIED);
     cell->flags |= hr_quota_snapshot_has(snapshot, HR_QUOTA_SAVED_ASSUMED) ? HR_CELL_ASSUMED : 0;
+    const bool is_reset = in->source->join != MERGE && hr_quota_snapshot_has(snapshot, HR_QUOTA_SAVED_RESET);
+    cell->flags |= is_reset ? HR_CELL_RESET : 0;
     hr_usage_restore(&limiter->usage, cell, snapshot, now);
     hr_limiter_decode_snapshot(snapshot, in->version, in->age_ns, &in->context, &cell->state);
     hr_usage_follow_clock(&limiter->usage, cell, snapshot, hr_clamp_time(now - in->age_ns));
@@ -318,8 +320,12 @@ static enum hr_err merge_state(struct intake *in, struct hr_cell *cell)
     hr_limiter_decode_snapshot(in->snapshot, version, in->age_ns, &in->context, &theirs);
     bool has_refunds =
         is_quota && in->snapshot->usage_bytes > 0 && !hr_quota_is_over(in->context.clock, theirs.quota.period);
+    if (is_quota && hr_merge_is_superseded(cell, proof)) {
+        hr_merge_skip(&cell->state, &theirs.quota, &version->rule, &in->context);
+        hr_cell_note_imported(in->limiter, cell, version);
+        return HR_OK;
+    }
     if ((hr_state_is_untouched(&theirs, &version->rule, &in->context) && !has_refunds) ||
-        hr_merge_is_superseded(cell, proof) ||
         !hr_merge_usage(in->limiter, cell, version, &theirs, in->snapshot, known, &in->context)) {
         hr_state_clear(&theirs, &version->rule, &in->context);
         return HR_OK;

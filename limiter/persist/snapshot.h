@@ -39,7 +39,7 @@ struct hr_counter_snapshot {
     uint64_t words[3];
     uint32_t entry_count;
     struct hr_entry_snapshot
-        entries[HR_SNAPSHOT_ENTRIES_MAX]; /* log, oldest first; quota: a cost means HR_CELL_ASSUMED */
+        entries[HR_SNAPSHOT_ENTRIES_MAX]; /* log, oldest first; quota: a cost has HR_QUOTA_SAVED_ bits */
     uint8_t usage_bytes;
     uint8_t usage[HR_SNAPSHOT_USAGE_BYTES_MAX]; /* loose caps: limiter/loose/codec.h */
 };

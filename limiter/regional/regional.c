@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/inline.h"
+#include "limiter/memory/previous.h"
 #include "limiter/memory/room.h"
 
 /* These bits are set in the id of every lease that the fallback grants. */
@@ -169,11 +170,34 @@ struct hr_cell *hr_regional_undo(struct hr_limiter *limiter, const struct hr_tak
     return cell;
 }
 
-bool hr_regional_reset(struct hr_limiter *limiter, struct hr_id128 id, struct hr_context *context)
+/* A former owner may bring the count of a quota that is untouched or unknown here. It gets a cell, to carry the reset.
+ */
+static bool reset_unmerged(struct hr_limiter *limiter, const struct hr_version *version, struct hr_id128 id,
+                           struct hr_context *context)
+{
+    if (version == NULL || !hr_algorithm_has_calendar(version->rule.algorithm) ||
+        !hr_estimates_awaits_merge(&limiter->estimates, id)) {
+        return false;
+    }
+    if (version->keeps_previous) {
+        hr_previous_close(limiter, id);
+    }
+    struct hr_cell *cell = hr_room_cell(limiter, id, version);
+    if (cell == NULL || !hr_limiter_is_of_limit(limiter, hr_cell_update(limiter, cell, context), version)) {
+        return false;
+    }
+    hr_state_advance(&cell->state, &hr_cell_version(limiter, cell)->rule, context); /* it resets only this period */
+    cell->flags |= HR_CELL_RESET;
+    hr_cell_note_imported(limiter, cell, hr_cell_version(limiter, cell));
+    return true;
+}
+
+bool hr_regional_reset(struct hr_limiter *limiter, const struct hr_version *version, struct hr_id128 id,
+                       struct hr_context *context)
 {
     struct hr_cell *cell = hr_cell_find(limiter, id, context);
     if (cell == NULL || hr_state_is_untouched(&cell->state, &hr_cell_version(limiter, cell)->rule, context)) {
-        return false;
+        return reset_unmerged(limiter, version, id, context);
     }
     hr_cell_clear(limiter, cell, hr_cell_version(limiter, cell), context);
     return true;

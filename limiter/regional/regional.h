@@ -13,7 +13,8 @@ void hr_regional_charge(struct hr_limiter *limiter, const struct hr_touched *tou
 void hr_regional_book(struct hr_limiter *limiter, struct hr_cell *cell, uint64_t units, enum hr_mode mode,
                       const struct hr_context *context);
 void hr_regional_mark(const struct hr_limiter *limiter, const struct hr_touched *touched, struct hr_taken *taken);
-bool hr_regional_reset(struct hr_limiter *limiter, struct hr_id128 id, struct hr_context *context);
+bool hr_regional_reset(struct hr_limiter *limiter, const struct hr_version *version, struct hr_id128 id,
+                       struct hr_context *context);
 
 /* Returns the cell if its state has changed, otherwise NULL. */
 struct hr_cell *hr_regional_undo(struct hr_limiter *limiter, const struct hr_taken *taken, struct hr_context *context,

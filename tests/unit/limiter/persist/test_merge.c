@@ -2,10 +2,12 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdlib.h>
 
 #include <cmocka.h>
 
 #include "limiter/adjust/adjust.h"
+#include "limiter/memory/estimates.h"
 #include "limiter/persist/merge.h"
 #include "limiter/persist/range.h"
 #include "limiter/persist/save.h"
@@ -152,6 +154,52 @@ static void a_reset_after_the_failover_outlasts_the_merge(void **state)
         assert_int_equal(merge(&former, &heir, true), rows[i].remaining);
         fixture_close(&former);
         fixture_close(&heir);
+    }
+}
+
+/* The heir may lack a copy, or have nothing to reset. The former owner sends its count again if it restarts, and that
+ * has no proof once the failover is closed. */
+static void a_reset_after_the_failover_moves_with_its_counter(void **state)
+{
+    (void)state;
+    struct hr_marks marks;
+    struct hr_bump bump = {0};
+    hr_marks_init(&marks, &bump);
+    for (int i = 0; i < 8; i++) {
+        const uint64_t before = (i & 2) != 0 ? 7 : 0, after = (i & 4) != 0 ? 5 : 0;
+        struct fixture former, heir, next;
+        struct fixture_request request;
+        uint8_t *memory = calloc(1, bump.taken + 64);
+        hr_marks_init(&marks, &(struct hr_bump){.at = memory + (64 - (uintptr_t)memory % 64)});
+        open_node(&former, quota(100, HR_DAY, NULL));
+        open_node(&heir, quota(100, HR_DAY, NULL));
+        open_node(&next, quota(100, HR_DAY, NULL));
+        hr_limiter_estimates(heir.limiter)->marks = hr_limiter_estimates(next.limiter)->marks = &marks;
+        assert_true(fixture_take(&former, ANN, 30));
+        if ((i & 1) != 0) {
+            transfer(&former, &heir, HR_RANGE_UPPER_BOUND);
+        }
+        assert_true(fixture_take(&former, ANN, 20));
+        hr_limiter_range_take_over(heir.limiter, everything, heir.now.steady);
+        for (uint32_t p = 0; p < HR_ESTIMATE_PARTITIONS; p++) {
+            hr_estimates_open_failover(hr_limiter_estimates(heir.limiter), p, 1);
+        }
+        fixture_request(ANN, 1, &request);
+        assert_true(fixture_take(&heir, ANN, before));
+        assert_int_equal(hr_limiter_adjust(heir.limiter, &request.request,
+                                           (struct hr_adjustment){.kind = HR_ADJUST_RESET}, heir.now),
+                         HR_OK);
+        fixture_sweep(&heir);
+        assert_true(fixture_take(&heir, ANN, after));
+        transfer(&heir, &next, HR_RANGE_EXACT);
+        hr_limiter_range_accept(next.limiter, everything, next.now.steady);
+        assert_int_equal(merge(&former, &next, true), 100 - after);
+        assert_int_equal(merge(&former, &next, false), 100 - after);
+        assert_false(hr_limiter_estimates(next.limiter)->has_new_marks);
+        fixture_close(&former);
+        fixture_close(&heir);
+        fixture_close(&next);
+        free(memory);
     }
 }
 
@@ -384,6 +432,7 @@ int main(void)
         cmocka_unit_test(the_greater_count_holds_for_every_algorithm),
         cmocka_unit_test(a_quota_adds_both_sides_and_keeps_refunds),
         cmocka_unit_test(a_reset_after_the_failover_outlasts_the_merge),
+        cmocka_unit_test(a_reset_after_the_failover_moves_with_its_counter),
         cmocka_unit_test(another_period_is_not_charged),
         cmocka_unit_test(short_rates_and_slots_are_not_sent),
         cmocka_unit_test(an_invalid_snapshot_changes_nothing),
