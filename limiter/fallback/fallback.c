@@ -96,7 +96,9 @@ static enum hr_err look_up(struct hr_limiter *limiter, struct hr_counter counter
     hr_row_report(limiter, touched, &context, row);
     if (touched->cell != NULL && touched->cell->reserve != 0) {
         const struct hr_reserve *reserve = &limiter->reserves.reserves[touched->cell->reserve];
-        row->remaining = minus(row->remaining, reserve->is_copy ? reserve->left : 0);
+        const bool is_past =
+            reserve->period != HR_RESERVE_NO_PERIOD && hr_quota_is_over(&touched->version->clock, reserve->period);
+        row->remaining = minus(row->remaining, reserve->is_copy && !is_past ? reserve->left : 0);
         if (row->allowed && touched->cost > row->remaining) {
             touched->fits = row->allowed = row->warning = false;
             row->retry_after_ms = HR_FALLBACK_RETRY_MS;

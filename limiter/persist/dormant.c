@@ -27,16 +27,16 @@ static void relabel(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_
 }
 
 /* Frees a cell's reserve, unless a raise is pending. Returns the units that the owner of a copy may have spent. */
-static uint64_t release_reserve(struct hr_limiter *limiter, struct hr_cell *cell)
+static struct hr_reserved release_reserve(struct hr_limiter *limiter, struct hr_cell *cell)
 {
     const struct hr_reserve *reserve = &limiter->reserves.reserves[cell->reserve];
     if (cell->reserve == 0 || hr_reserve_is_raising(&limiter->reserves, cell->reserve)) {
-        return 0;
+        return (struct hr_reserved){0};
     }
-    uint64_t units = reserve->is_copy ? reserve->left : 0;
+    const struct hr_reserved reserved = {reserve->is_copy ? reserve->left : 0, reserve->period};
     hr_reserve_free(&limiter->reserves, cell->reserve);
     cell->reserve = 0;
-    return units;
+    return reserved;
 }
 
 /* Rewrites a cell in place from its flipped snapshot. A cell that has the new id already belongs to the limit that is
@@ -49,7 +49,7 @@ static void flip_cell(struct hr_limiter *limiter, struct hr_cell *cell, const st
     hr_assert(flipped->id.lo != cell->id.lo);
     struct hr_cell *other = hr_table_find(&limiter->table, flipped->id);
     const struct hr_cell before = *cell;
-    uint64_t reserved = release_reserve(limiter, cell);
+    struct hr_reserved reserved = release_reserve(limiter, cell);
     hr_usage_forget(&limiter->usage, cell);
     if (other != NULL) {
         relabel(limiter, other, cell->id, context);
@@ -60,6 +60,7 @@ static void flip_cell(struct hr_limiter *limiter, struct hr_cell *cell, const st
     hr_usage_restore(&limiter->usage, cell, flipped, context->now.steady);
     hr_limiter_decode_snapshot(flipped, version, 0, context, &cell->state);
     hr_merge_restore_recent(limiter, cell, version, flipped);
+    reserved.period = hr_limiter_keeps_calendar(flipped, cell) ? reserved.period : HR_RESERVE_NO_PERIOD;
     hr_limiter_charge_reserved(cell, version, reserved, context);
     if ((before.flags & HR_CELL_OUTSTANDING) != 0) {
         hr_outstanding_follow(limiter, before.id, cell);

@@ -87,9 +87,9 @@ static void charge_copy(struct hr_limiter *limiter, struct hr_cell *cell, struct
         return;
     }
     struct hr_version *version = hr_cell_update(limiter, cell, context);
-    uint64_t units = hr_reserve_own(&limiter->reserves, cell->reserve);
+    const struct hr_reserved reserved = hr_reserve_own(&limiter->reserves, cell->reserve);
     if (version != NULL) {
-        hr_limiter_charge_reserved(cell, version, units, context);
+        hr_limiter_charge_reserved(cell, version, reserved, context);
     }
 }
 
@@ -103,12 +103,13 @@ static bool export_counter(struct hr_limiter *limiter, struct hr_cell *cell, enu
         return false;
     }
     const struct hr_version *version = hr_cell_version(limiter, cell);
-    ret_counter->reserved_units =
-        purpose == HR_RANGE_UPPER_BOUND ? hr_reserve_bound(&limiter->reserves, cell->reserve) : 0;
     if (purpose == HR_RANGE_MERGE) {
         return hr_merge_is_worthwhile(limiter, cell, version, context);
     }
     hr_merge_save_recent(limiter, cell, version, ret_counter);
+    if (purpose == HR_RANGE_UPPER_BOUND) {
+        hr_limiter_save_reserve(limiter, cell, ret_counter);
+    }
     return ret_counter->reserved_units > 0 || hr_previous_is_due(cell, version, context) ||
            hr_cell_keeps_refund(limiter, cell, version) ||
            !hr_state_is_untouched(&cell->state, &version->rule, context) || hr_usage_is_needed(cell, version, context);

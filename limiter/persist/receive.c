@@ -227,16 +227,16 @@ static enum hr_err open_cell(struct intake *in, struct hr_cell **ret_cell)
 /* Keeps a copy's reserved units, to be charged on takeover. Charged now, they would drain long before the owner spends
  * them, which it does without replicating. They are charged now only if the pool is short of room. Units that this node
  * reserved as a former owner, or that an earlier record had, are discarded. */
-static void keep_reserved(struct intake *in, struct hr_cell *cell, uint64_t units)
+static void keep_reserved(struct intake *in, struct hr_cell *cell, struct hr_reserved reserved)
 {
-    if (cell->reserve == 0 && units > 0 && !in->version->is_dormant &&
+    if (cell->reserve == 0 && reserved.units > 0 && !in->version->is_dormant &&
         hr_reserve_pool_has_room(&in->limiter->reserves)) {
         hr_room_add_reserve(in->limiter, cell);
     }
     if (cell->reserve != 0) {
-        hr_reserve_copy(&in->limiter->reserves, cell->reserve, units);
+        hr_reserve_copy(&in->limiter->reserves, cell->reserve, reserved);
     } else {
-        hr_limiter_charge_reserved(cell, in->version, units, &in->context);
+        hr_limiter_charge_reserved(cell, in->version, reserved, &in->context);
     }
 }
 
@@ -270,8 +270,9 @@ static void replace_state(struct intake *in, struct hr_cell *cell)
     hr_merge_restore_recent(limiter, cell, in->version, snapshot);
     const bool is_charged = in->source->is_stored && !(snapshot->reserved_units > 0 && awaits_time(in, cell));
     limiter->has_uncharged |= in->source->is_stored && !is_charged;
-    keep_reserved(in, cell, is_charged ? 0 : snapshot->reserved_units);
-    hr_limiter_charge_reserved(cell, in->version, is_charged ? snapshot->reserved_units : 0, &in->context);
+    const struct hr_reserved reserved = hr_limiter_reserved_of(snapshot, cell), none = {0, HR_RESERVE_NO_PERIOD};
+    keep_reserved(in, cell, is_charged ? none : reserved);
+    hr_limiter_charge_reserved(cell, in->version, is_charged ? reserved : none, &in->context);
     if (in->source->is_stored && limiter->estimates.has_crashed) {
         hr_merge_note_failover(limiter, cell);
     }

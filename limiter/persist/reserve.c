@@ -25,7 +25,7 @@ uint32_t hr_reserve_new(struct hr_reserve_pool *pool, struct hr_id128 counter)
     } else {
         return 0;
     }
-    pool->reserves[index] = (struct hr_reserve){.counter = counter};
+    pool->reserves[index] = (struct hr_reserve){.counter = counter, .period = HR_RESERVE_NO_PERIOD};
     pool->used++;
     return index;
 }
@@ -61,6 +61,16 @@ static void request_raise(struct hr_reserve_pool *pool, uint32_t index)
     pool->wanted_tail = index;
 }
 
+void hr_reserve_set_period(struct hr_reserve_pool *pool, uint32_t index, int64_t period)
+{
+    struct hr_reserve *reserve = &pool->reserves[index];
+    if (!reserve->is_copy) {
+        reserve->is_void |= reserve->asked > 0;
+        reserve->left = 0;
+        reserve->period = period;
+    }
+}
+
 bool hr_reserve_covers(struct hr_reserve_pool *pool, uint32_t index, uint64_t cost)
 {
     struct hr_reserve *reserve = &pool->reserves[index];
@@ -86,7 +96,8 @@ static bool runs_low(const struct hr_reserve *reserve)
 void hr_reserve_void(struct hr_reserve_pool *pool, uint32_t index)
 {
     struct hr_reserve *reserve = &pool->reserves[index];
-    if (reserve->is_copy) { /* the owner spends these units, not this node */
+    if (reserve->is_copy) {                     /* the owner spends these units, not this node */
+        reserve->period = HR_RESERVE_NO_PERIOD; /* the counter may have another calendar now */
         return;
     }
     reserve->is_void |= reserve->asked > 0;
@@ -95,25 +106,26 @@ void hr_reserve_void(struct hr_reserve_pool *pool, uint32_t index)
     request_raise(pool, index);
 }
 
-void hr_reserve_copy(struct hr_reserve_pool *pool, uint32_t index, uint64_t units)
+void hr_reserve_copy(struct hr_reserve_pool *pool, uint32_t index, struct hr_reserved reserved)
 {
     struct hr_reserve *reserve = &pool->reserves[index];
     reserve->is_void |= reserve->asked > 0;
     reserve->is_wanted = false;
     reserve->is_copy = true;
-    reserve->left = units;
+    reserve->left = reserved.units;
+    reserve->period = reserved.period;
 }
 
-uint64_t hr_reserve_own(struct hr_reserve_pool *pool, uint32_t index)
+struct hr_reserved hr_reserve_own(struct hr_reserve_pool *pool, uint32_t index)
 {
     struct hr_reserve *reserve = &pool->reserves[index];
-    uint64_t units = reserve->left;
+    const struct hr_reserved reserved = {reserve->left, reserve->period};
     if (!reserve->is_copy) {
-        return 0;
+        return (struct hr_reserved){0};
     }
     reserve->is_copy = false;
     hr_reserve_void(pool, index);
-    return units;
+    return reserved;
 }
 
 void hr_reserve_take(struct hr_reserve_pool *pool, uint32_t index, uint64_t cost)

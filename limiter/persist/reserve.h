@@ -8,6 +8,8 @@
  * disk), and shrinks again when the counter is idle. It never exceeds an eighth of the capacity, unless a single
  * request costs more.
  *
+ * A quota's units may be spent only in one period, which the record names. So a crash charges them to no later period.
+ *
  * Index 0 means no reserve. Thread: the limiter's. Memory: the caller's, zero-filled. */
 #ifndef HR_LIMITER_PERSIST_RESERVE_H
 #define HR_LIMITER_PERSIST_RESERVE_H
@@ -32,6 +34,15 @@
 /* An untouched counter keeps its reserved units for this long after its last raise, if the pool has room. */
 #define HR_RESERVE_KEPT_NS (3600 * HR_NS_PER_S)
 
+/* No period is named. An owner then has to reserve anew; the units of a record or a copy hold for any period. */
+#define HR_RESERVE_NO_PERIOD INT64_MIN
+
+/* What an owner may have spent since a record. */
+struct hr_reserved {
+    uint64_t units;
+    int64_t period; /* of a quota, as in struct hr_reserve */
+};
+
 struct hr_reserve {
     struct hr_id128 counter;
     uint64_t left;    /* stored units that may be spent now */
@@ -39,6 +50,7 @@ struct hr_reserve {
     uint64_t chunk;   /* the units to have after the next raise */
     uint64_t cost;    /* of the last request, or of the largest that waits for a raise */
     uint64_t awaited; /* the sum of the costs that wait for the next raise */
+    int64_t period;   /* of a quota: the last in which the units may be spent */
     hr_ns raised_at;  /* when the last raise started; after its commit, the time of the commit */
     bool is_wanted;   /* a raise is needed */
     bool ran_dry;     /* since the last raise started, a request found no units although a raise was under way */
@@ -100,6 +112,9 @@ static inline bool hr_reserve_is_raising(const struct hr_reserve_pool *pool, uin
     return pool->reserves[index].is_queued || pool->reserves[index].asked > 0;
 }
 
+/* Makes an owner's reserve one for another period. Discards all units, including those in flight. */
+void hr_reserve_set_period(struct hr_reserve_pool *pool, uint32_t index, int64_t period);
+
 /* True if cost is reserved. Otherwise requests a raise that covers it. */
 bool hr_reserve_covers(struct hr_reserve_pool *pool, uint32_t index, uint64_t cost);
 
@@ -111,12 +126,12 @@ void hr_reserve_take(struct hr_reserve_pool *pool, uint32_t index, uint64_t cost
  * raise, which writes a new record. */
 void hr_reserve_void(struct hr_reserve_pool *pool, uint32_t index);
 
-/* Marks the counter as a copy whose owner may spend `units` before it replicates again. Discards this node's own
+/* Marks the counter as a copy whose owner may spend `reserved` before it replicates again. Discards this node's own
  * reserved units; a copy is never raised. */
-void hr_reserve_copy(struct hr_reserve_pool *pool, uint32_t index, uint64_t units);
+void hr_reserve_copy(struct hr_reserve_pool *pool, uint32_t index, struct hr_reserved reserved);
 
 /* Makes this node the counter's owner. If it was a copy, requests a raise and returns the units to charge; else 0. */
-uint64_t hr_reserve_own(struct hr_reserve_pool *pool, uint32_t index);
+struct hr_reserved hr_reserve_own(struct hr_reserve_pool *pool, uint32_t index);
 
 /* The head of the wanted queue, without removing it. Requesting another raise for it meanwhile has no effect. */
 static inline uint32_t hr_reserve_first_wanted(const struct hr_reserve_pool *pool)

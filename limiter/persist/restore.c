@@ -102,16 +102,43 @@ void hr_limiter_restore_forgotten(struct hr_limiter *limiter, struct hr_id128 co
     limiter->changes.is_loading = false;
 }
 
-void hr_limiter_charge_reserved(struct hr_cell *cell, struct hr_version *version, uint64_t units,
+struct hr_reserved hr_limiter_reserved_of(const struct hr_counter_snapshot *snapshot, const struct hr_cell *cell)
+{
+    const bool has_entry = hr_algorithm_has_calendar((enum hr_algorithm)snapshot->algorithm) &&
+                           snapshot->entry_count > HR_SNAPSHOT_RESERVED_PERIOD;
+    const uint64_t period = has_entry ? snapshot->entries[HR_SNAPSHOT_RESERVED_PERIOD].age_ns : UINT64_MAX;
+    const bool is_valid = period <= HR_TIME_NS_MAX / HR_NS_PER_S && hr_limiter_keeps_calendar(snapshot, cell);
+    return (struct hr_reserved){snapshot->reserved_units, is_valid ? (int64_t)period : HR_RESERVE_NO_PERIOD};
+}
+
+/* True if a quota's reserved units can only have been spent in a period that is over. The cell is then in that period.
+ * Closing ends a reserve, so a cell that is due tells that too, where the reserve's period does not. */
+static bool enter_past_period(struct hr_cell *cell, const struct hr_version *version, int64_t period,
+                              const struct hr_context *context)
+{
+    struct hr_quota *quota = &cell->state.quota;
+    const bool has_moved = version->rule.unit == HR_ANCHORED_MONTH && quota->used > 0 &&
+                           hr_quota_anchor_of(quota->period) != hr_quota_anchor_of(period);
+    if (period == HR_RESERVE_NO_PERIOD || !hr_quota_is_over(context->clock, hr_max(period, quota->period))) {
+        return (period == HR_RESERVE_NO_PERIOD || has_moved) && hr_previous_is_due(cell, version, context);
+    }
+    if (quota->period < period && !has_moved) {
+        *quota = (struct hr_quota){.period = period};
+    }
+    return true;
+}
+
+void hr_limiter_charge_reserved(struct hr_cell *cell, struct hr_version *version, struct hr_reserved reserved,
                                 struct hr_context *context)
 {
     const struct hr_rule *rule = &version->rule;
+    const uint64_t units = reserved.units;
     if (units == 0 || hr_id_is_previous(cell->id)) {
         return;
     }
     hr_context_select(context, version);
     cell->flags |= hr_algorithm_has_calendar(rule->algorithm) ? HR_CELL_ASSUMED : 0;
-    if (hr_previous_is_due(cell, version, context)) { /* closing ends a reserve, so they were not spent later */
+    if (hr_algorithm_has_calendar(rule->algorithm) && enter_past_period(cell, version, reserved.period, context)) {
         cell->state.quota.used = hr_min(cell->state.quota.used + units, HR_COST_MAX);
         return;
     }

@@ -28,9 +28,18 @@ void hr_limiter_decode_snapshot(const struct hr_counter_snapshot *snapshot, stru
 void hr_limiter_remove_presumed(union hr_state *state, const struct hr_rule *rule, uint64_t units,
                                 const struct hr_context *context);
 
-/* Charges reserved units that may have been spent, up to what remains, to a cell of the version in force. A log that
- * cannot get a block stays unchanged. */
-void hr_limiter_charge_reserved(struct hr_cell *cell, struct hr_version *version, uint64_t units,
+/* For a quota that was decoded from the snapshot: false if the snapshot's period numbers mean nothing to the cell. */
+static inline bool hr_limiter_keeps_calendar(const struct hr_counter_snapshot *snapshot, const struct hr_cell *cell)
+{
+    return cell->state.quota.period == (int64_t)snapshot->words[0];
+}
+
+/* The reserved units of a snapshot that was decoded into the cell. */
+struct hr_reserved hr_limiter_reserved_of(const struct hr_counter_snapshot *snapshot, const struct hr_cell *cell);
+
+/* Charges reserved units that may have been spent, up to what remains, to a cell of the version in force. Those of a
+ * period that is over go to that period. A log that cannot get a block stays unchanged. */
+void hr_limiter_charge_reserved(struct hr_cell *cell, struct hr_version *version, struct hr_reserved reserved,
                                 struct hr_context *context);
 
 /* After a crash or a failover: a `reserved` quota has all its charges, but may lack a refund. */

@@ -76,6 +76,37 @@ bool hr_limiter_snapshot_of(struct hr_limiter *limiter, struct hr_cell *cell, st
     return true;
 }
 
+/* A quota that has not been charged since its reserve got a new period is still in the old one. */
+static void save_reserved_period(const struct hr_cell *cell, int64_t period, struct hr_counter_snapshot *snapshot)
+{
+    const struct hr_quota *quota = &cell->state.quota;
+    if (quota->period < period && quota->used == 0 && quota->recent == 0 && snapshot->usage_bytes == 0) {
+        snapshot->words[0] = (uint64_t)period;
+    }
+    if (snapshot->entry_count == 0) {
+        snapshot->entries[0] = (struct hr_entry_snapshot){0};
+    }
+    snapshot->entries[HR_SNAPSHOT_RESERVED_PERIOD] = (struct hr_entry_snapshot){.age_ns = (uint64_t)period};
+    snapshot->entry_count = HR_SNAPSHOT_RESERVED_PERIOD + 1;
+}
+
+void hr_limiter_save_reserve(struct hr_limiter *limiter, const struct hr_cell *cell,
+                             struct hr_counter_snapshot *snapshot)
+{
+    snapshot->reserved_units = hr_reserve_bound(&limiter->reserves, cell->reserve);
+    if (snapshot->reserved_units == 0 || !hr_algorithm_has_calendar((enum hr_algorithm)snapshot->algorithm)) {
+        return;
+    }
+    const struct hr_reserve *reserve = &limiter->reserves.reserves[cell->reserve];
+    const bool is_over = hr_quota_is_over(&hr_cell_version(limiter, cell)->clock, reserve->period);
+    if (is_over && !reserve->is_copy) { /* the units stay unspent, also if the clock steps back */
+        hr_reserve_set_period(&limiter->reserves, cell->reserve, HR_RESERVE_NO_PERIOD);
+        snapshot->reserved_units = 0;
+    } else if (reserve->period != HR_RESERVE_NO_PERIOD) {
+        save_reserved_period(cell, reserve->period, snapshot);
+    }
+}
+
 HR_FLAT static bool save_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context,
                               struct hr_counter_snapshot *snapshot)
 {
@@ -101,7 +132,8 @@ bool hr_limiter_next_raise(struct hr_limiter *limiter, struct hr_now now, struct
         (void)hr_reserve_next_wanted(&limiter->reserves);
         if (is_saved) {
             uint64_t capacity = hr_cell_version(limiter, cell)->rule.capacity;
-            ret_snapshot->reserved_units = hr_reserve_raise(&limiter->reserves, index, capacity, now.steady);
+            (void)hr_reserve_raise(&limiter->reserves, index, capacity, now.steady);
+            hr_limiter_save_reserve(limiter, cell, ret_snapshot);
             return true;
         }
     }
@@ -172,7 +204,7 @@ bool hr_limiter_next_changed(struct hr_limiter *limiter, struct hr_now now, stru
         bool is_saved = save_cell(limiter, cell, &context, ret_snapshot);
         cell->flags &= (uint16_t)~HR_CELL_DIRTY; /* after saving, which may convert the counter and mark it dirty */
         if (is_saved) {
-            ret_snapshot->reserved_units = hr_reserve_bound(&limiter->reserves, cell->reserve);
+            hr_limiter_save_reserve(limiter, cell, ret_snapshot);
             return true;
         }
     }

@@ -44,6 +44,10 @@ struct hr_counter_snapshot {
     uint8_t usage[HR_SNAPSHOT_USAGE_BYTES_MAX]; /* loose caps: limiter/loose/codec.h */
 };
 
+/* The age of this entry of a quota is the last period in which reserved_units may have been spent. Releases below
+ * protocol level 4 neither write nor read it. */
+#define HR_SNAPSHOT_RESERVED_PERIOD 1
+
 /* Quotas, strikes, and rates with at least this period outlive their limit (dormant.h). */
 #define HR_LONG_LIVED_NS_MIN (3600 * (uint64_t)HR_NS_PER_S)
 bool hr_algorithm_is_long_lived(enum hr_algorithm algorithm, uint64_t period_ns);

@@ -8,7 +8,24 @@
 /* These bits are set in the id of every lease that the fallback grants. */
 #define FALLBACK_LEASE_BITS UINT64_C(0xffff)
 
+#define MONTH_DAYS_MAX INT64_C(31)
+
 /* --- charging --- */
+
+/* Call before units of a reserve are spent in `state`. A month that a new anchor day has shortened keeps its units, or
+ * requests with two anchor days could keep each other waiting for the store. */
+static void follow_period(struct hr_limiter *limiter, uint32_t index, const struct hr_rule *rule,
+                          const union hr_state *state)
+{
+    const int64_t reserved = limiter->reserves.reserves[index].period;
+    if (!hr_algorithm_has_calendar(rule->algorithm) || reserved == state->quota.period) {
+        return;
+    }
+    const int64_t period = state->quota.period;
+    if (rule->unit != HR_ANCHORED_MONTH || reserved < period || reserved - period > MONTH_DAYS_MAX * HR_ANCHORS) {
+        hr_reserve_set_period(&limiter->reserves, index, period);
+    }
+}
 
 /* Shadow limits are exempt, since they must never delay an answer. */
 HR_APART enum hr_err hr_regional_reserve_all(struct hr_limiter *limiter, const struct hr_resolved *resolved)
@@ -26,6 +43,7 @@ HR_APART enum hr_err hr_regional_reserve_all(struct hr_limiter *limiter, const s
         if (touched->cell->reserve == 0) {
             return HR_E_FULL;
         }
+        follow_period(limiter, touched->cell->reserve, &touched->version->rule, touched->state);
         if (!hr_reserve_covers(&limiter->reserves, touched->cell->reserve, touched->cost)) {
             err = HR_E_PENDING;
         }
@@ -59,6 +77,7 @@ static inline void note_charge(struct hr_limiter *limiter, struct hr_cell *cell,
                                uint64_t units)
 {
     if (cell->reserve != 0) {
+        follow_period(limiter, cell->reserve, &version->rule, &cell->state);
         hr_reserve_take(&limiter->reserves, cell->reserve, units);
     }
     hr_cell_note_change(limiter, cell, version);
@@ -235,7 +254,8 @@ static inline unsigned judge_cell(struct hr_limiter *limiter, struct hr_touched 
     bool has_outstanding = (cell->flags & HR_CELL_OUTSTANDING) != 0;
     if (is_quota(touched)) {
         hr_quota_clock_set(&version->clock, &version->rule, limiter->now.wall);
-        if (has_outstanding || !hr_quota_is_current(&cell->state.quota, &version->rule, &version->clock)) {
+        if (has_outstanding || !hr_quota_is_current(&cell->state.quota, &version->rule, &version->clock) ||
+            (cell->reserve != 0 && limiter->reserves.reserves[cell->reserve].period != cell->state.quota.period)) {
             return 0;
         }
         touched->fits = cost <= hr_quota_remaining(&cell->state.quota, &version->rule);

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "limiter/adjust/adjust.h"
+#include "limiter/fallback/fallback.h"
 #include "limiter/fallback/late_charge.h"
 #include "limiter/hot/outstanding.h"
 #include "limiter/persist/backup.h"
@@ -412,6 +413,74 @@ static void reserved_units_show_only_after_a_crash_and_as_an_estimate(void **sta
     }
 }
 
+static void load_reserved(bool keeps_previous)
+{
+    limit.durability = HR_RESERVED;
+    limit.keep_previous = keeps_previous;
+    fixture_load(&node, &limit, 1);
+}
+
+static void reserved_units_are_charged_to_no_later_period(void **state)
+{
+    (void)state;
+    for (int keeps = 0; keeps < 2; keeps++) {
+        load_reserved(keeps);
+        take_reserved(1000);
+        for (int day = 0; day < 2; day++) {
+            pass(DAYS(1));
+            for (int is_standby = 0; is_standby < 2; is_standby++) {
+                replay(records.count, is_standby);
+                assert_int_equal(try_reading(&other, ANN), HR_OK);
+                assert_int_equal(other.decision.rows[0].used, 0);
+                assert_in_range(other.decision.rows[0].previous, keeps && day == 0 ? 1000 : 0,
+                                keeps && day == 0 ? 1010 : 0);
+                assert_int_equal(other.decision.rows[0].is_estimate, keeps && day == 0);
+            }
+        }
+    }
+}
+
+static void the_fallback_ignores_units_that_were_reserved_yesterday(void **state)
+{
+    (void)state;
+    load_reserved(false);
+    take_reserved(1000);
+    assert_int_equal(receive_counter(other.limiter, HR_FROM_COPY, &records.at[0].snapshot, 0, other.now), HR_OK);
+    assert_true(hr_limiter_is_known_spent(other.limiter, counter_of_ann(), 1, other.now));
+    pass(TO_MIDNIGHT);
+    assert_false(hr_limiter_is_known_spent(other.limiter, counter_of_ann(), 1, other.now));
+}
+
+static void a_new_period_waits_for_its_own_reserve_and_forgets_nothing(void **state)
+{
+    (void)state;
+    load_reserved(false);
+    take_reserved(1);
+    pass(TO_MIDNIGHT);
+    assert_int_equal(fixture_try(&node, ANN, 1), HR_E_PENDING);
+    take_reserved(1);
+    assert_true(fixture_take(&node, ANN, 1));
+    for (int is_standby = 0; is_standby < 2; is_standby++) {
+        replay(records.count, is_standby);
+        assert_int_equal(try_reading(&other, ANN), HR_OK);
+        assert_in_range(other.decision.rows[0].used, 2, 2 + 1000 / 8);
+    }
+}
+
+/* An owner below protocol level 4 spends its units in any period. */
+static void reserved_units_without_a_period_are_charged_today(void **state)
+{
+    (void)state;
+    load_reserved(false);
+    take_reserved(1);
+    records.at[0].snapshot.entry_count = 0;
+    pass(TO_MIDNIGHT);
+    for (int is_standby = 0; is_standby < 2; is_standby++) {
+        replay(1, is_standby);
+        assert_usage(&other, ANN, records.at[0].snapshot.reserved_units, 0);
+    }
+}
+
 static void the_mark_of_an_estimate_is_stored_and_ends_with_its_period(void **state)
 {
     (void)state;
@@ -518,6 +587,10 @@ int main(void)
         TEST(units_of_a_hot_block_are_recalled_first),
         TEST(a_renewal_that_closes_the_period_loses_no_units),
         TEST(reserved_units_show_only_after_a_crash_and_as_an_estimate),
+        TEST(reserved_units_are_charged_to_no_later_period),
+        TEST(the_fallback_ignores_units_that_were_reserved_yesterday),
+        TEST(a_new_period_waits_for_its_own_reserve_and_forgets_nothing),
+        TEST(reserved_units_without_a_period_are_charged_today),
         TEST(the_mark_of_an_estimate_is_stored_and_ends_with_its_period),
         TEST(a_period_that_ends_under_a_wrong_file_is_kept),
         TEST(a_dormant_period_that_is_over_is_not_charged_to_another_calendar),
