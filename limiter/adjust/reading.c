@@ -5,6 +5,7 @@
 #include "limiter/decide/model.h"
 #include "limiter/decide/resolve.h"
 #include "limiter/decide/row.h"
+#include "limiter/memory/exposure.h"
 #include "limiter/memory/history.h"
 #include "limiter/memory/previous.h"
 
@@ -56,13 +57,10 @@ static bool is_marked(const struct hr_limiter *limiter, const struct hr_touched 
                       const struct hr_context *context)
 {
     const struct hr_version *version = touched->version;
-    bool has_own_flag = hr_limiter_is_reserved(limiter, version) && touched->mode != HR_SHADOW && !version->is_loose &&
-                        hr_algorithm_has_calendar(version->rule.algorithm);
-    enum hr_loss least = hr_limiter_durability(limiter, version) == HR_MEMORY ? HR_LOSS_MEMORY
-                         : has_own_flag                                       ? HR_LOSS_ANY
-                                                                              : HR_LOSS_UNFLUSHED;
+    const int64_t from_s = counts_from_s(touched, context);
+    enum hr_loss least = hr_exposure_least(limiter, hr_limiter_base(limiter, touched->version), touched->mode, from_s);
     int64_t until_s = hr_estimates_marked_until(&limiter->estimates, touched->id, version->is_loose, least);
-    return until_s > 0 && until_s >= counts_from_s(touched, context);
+    return until_s > 0 && until_s >= from_s;
 }
 
 /* True if a hot block of the counter has expired, and its holder has yet to say how much of it was spent. */

@@ -16,6 +16,7 @@ enum kind {
     KIND_RESET = 16,                   /* by bucket; of no region */
     KIND_JOURNAL = 18,                 /* by member id */
     KIND_JUMP = 20,                    /* by enum jump */
+    KIND_MEMORY_LOST = 22,             /* the latest HR_LOSS_MEMORY of any partition */
 };
 
 /* Of the jumps of a region's time: the later end of the last one, and a bound on their sum. Both in seconds. */
@@ -238,6 +239,10 @@ static void write_loss(struct hr_marks *marks, uint64_t region, uint32_t partiti
         hr_marks_raise(marks, loss_key(region, loss, partition), (uint64_t)at_s);
         hr_marks_raise(marks, loss_key(ANY_REGION, loss, partition), (uint64_t)at_s);
     }
+    if (loss == HR_LOSS_MEMORY) {
+        hr_marks_raise(marks, key_of(region, KIND_MEMORY_LOST, 0), (uint64_t)at_s);
+        hr_marks_raise(marks, key_of(ANY_REGION, KIND_MEMORY_LOST, 0), (uint64_t)at_s);
+    }
 }
 
 void hr_estimates_mark_loose(struct hr_estimates *estimates)
@@ -299,6 +304,16 @@ int64_t hr_estimates_marked_until(const struct hr_estimates *estimates, struct h
     }
     return hr_max(get_seconds(estimates, key_of(ANY_REGION, KIND_BUCKET, bucket)),
                   lost_until(estimates, region, partition_of(counter), least));
+}
+
+int64_t hr_estimates_memory_lost_at(const struct hr_estimates *estimates, bool is_loose)
+{
+    for (uint32_t p = 0; estimates->has_new && p <= HR_ALL_PARTITIONS; p++) {
+        if (estimates->new_losses[p] == HR_LOSS_MEMORY) {
+            return seconds_of(estimates);
+        }
+    }
+    return get_seconds(estimates, key_of(is_loose ? ANY_REGION : estimates->region, KIND_MEMORY_LOST, 0));
 }
 
 /* --- cases --- */

@@ -119,6 +119,9 @@ void hr_estimates_commit(struct hr_estimates *estimates);
 int64_t hr_estimates_marked_until(const struct hr_estimates *estimates, struct hr_id128 counter, bool is_loose,
                                   enum hr_loss least);
 
+/* The Unix second of the latest HR_LOSS_MEMORY in any partition; 0 if there was none. It needs a table. */
+int64_t hr_estimates_memory_lost_at(const struct hr_estimates *estimates, bool is_loose);
+
 /* --- cases --- */
 
 /* Its value in the table is at_s 32 bits, version 31, is_closed 1. So a later case replaces an earlier one. */

@@ -2,6 +2,7 @@
 
 #include "base/minmax.h"
 #include "limiter/limiter_state.h"
+#include "limiter/memory/exposure.h"
 
 /* The marks of one quota. Times are Unix seconds. Stored: never renumbered. */
 enum field {
@@ -124,6 +125,7 @@ static void commit_version(struct hr_limiter *limiter, struct hr_version *versio
     struct history history = {0};
     if (!version->is_retired) {
         history = history_of(limiter, version);
+        hr_exposure_commit(limiter, version);
         limiter->history.due_s = hr_min(limiter->history.due_s, (uint64_t)version->clock.current.end_s);
     } else if (version->is_deleted) {
         load(limiter, version, UNKEPT, 0, &history);

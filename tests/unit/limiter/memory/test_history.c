@@ -226,6 +226,80 @@ static void after_an_upgrade_a_closed_counter_proves_that_the_period_was_kept(vo
     assert_reading(&other, IDLE, 0, 0, false);
 }
 
+/* --- changes of durability --- */
+
+static void load_durability(enum hr_durability durability)
+{
+    const struct fixture_limit limit = {
+        .name = "l", .key = "user", .rule = quota(1000, HR_DAY, NULL), .durability = durability};
+    fixture_load(&node, &limit, 1);
+    tick(&node);
+}
+
+static void begin_with(enum hr_durability durability)
+{
+    fixture_close(&node);
+    fixture_open(&node, (struct hr_limiter_sizes){.counters_max = 16,
+                                                  .leases_max = 8,
+                                                  .log_blocks_max = 8,
+                                                  .limits_max = 4,
+                                                  .reserves_max = 8,
+                                                  .saves = true});
+    empty_marks();
+    hr_limiter_estimates(node.limiter)->marks = &marks;
+    load_durability(durability);
+    pass(SECONDS(60));
+}
+
+/* A clean restart is an HR_LOSS_MEMORY, and a crash an HR_LOSS_UNFLUSHED. */
+static void lose(enum hr_loss loss)
+{
+    struct hr_estimates *estimates = hr_limiter_estimates(node.limiter);
+    estimates->wall = node.now.wall;
+    hr_estimates_mark_partition(estimates, HR_ALL_PARTITIONS, loss);
+    hr_estimates_commit(estimates);
+    pass(SECONDS(1));
+}
+
+static bool is_marked(void)
+{
+    assert_int_equal(try_reading(&node, ANN), HR_OK);
+    return node.decision.rows[0].is_estimate;
+}
+
+static void a_stronger_durability_keeps_the_marks_of_the_period(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 6; i++) {
+        const bool is_restart_with_it = i % 2 == 1;
+        begin_with(i < 2 ? HR_PERIODIC : HR_MEMORY);
+        lose(is_restart_with_it ? HR_LOSS_NONE : i < 2 ? HR_LOSS_UNFLUSHED : HR_LOSS_MEMORY);
+        load_durability(i < 4 ? HR_RESERVED : HR_PERIODIC);
+        lose(!is_restart_with_it ? HR_LOSS_NONE : i < 2 ? HR_LOSS_UNFLUSHED : HR_LOSS_MEMORY);
+        assert_true(is_marked());
+        pass(SECONDS(60));
+        lose(HR_LOSS_MEMORY);
+        assert_true(is_marked());
+        pass(DAYS(1));
+        lose(i < 4 ? HR_LOSS_UNFLUSHED : HR_LOSS_MEMORY);
+        assert_false(is_marked());
+    }
+}
+
+static void a_change_of_durability_between_clean_restarts_sets_no_mark(void **state)
+{
+    (void)state;
+    begin_with(HR_PERIODIC);
+    lose(HR_LOSS_MEMORY);
+    const enum hr_durability steps[] = {HR_RESERVED, HR_MEMORY, HR_PERIODIC, HR_MEMORY, HR_RESERVED};
+    for (size_t i = 0; i < COUNT(steps); i++) {
+        load_durability(steps[i]);
+        pass(SECONDS(60));
+        lose(steps[i] == HR_MEMORY ? HR_LOSS_NONE : HR_LOSS_MEMORY);
+        assert_false(is_marked());
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -241,6 +315,8 @@ int main(void)
         TEST(nodes_with_different_calendars_say_estimate_until_they_agree),
         TEST(regions_may_give_a_regional_quota_different_calendars),
         TEST(after_an_upgrade_a_closed_counter_proves_that_the_period_was_kept),
+        TEST(a_stronger_durability_keeps_the_marks_of_the_period),
+        TEST(a_change_of_durability_between_clean_restarts_sets_no_mark),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,88 @@
+#include "limiter/memory/exposure.h"
+
+#include "base/minmax.h"
+
+/* The low byte of a mark's key.hi (estimates.c). Times are Unix seconds. Stored: never renumbered. */
+enum kind {
+    KIND_UNRESERVED = 0x80, /* the end of the latest period in which the quota had no flag of its own for a crash */
+    KIND_MEMORY = 0x82,     /* twice the time when `durability: memory` ended; or when it began, plus 1 */
+    KIND_FORGOTTEN = 0x84,  /* the latest HR_LOSS_MEMORY of any partition while it had that durability */
+};
+
+/* After a load, the sweep converts all counters within this time. Only then are they stored. */
+#define CONVERSION_S 10
+
+static struct hr_id128 key_of(const struct hr_limiter *limiter, const struct hr_version *version, enum kind kind)
+{
+    const uint64_t region = (version->shape & HR_SHAPE_REGIONAL) != 0 ? limiter->estimates.region : 0;
+    return (struct hr_id128){(region & ~UINT64_C(0xff)) | kind, version->limit_id.lo ^ version->key_shape.lo};
+}
+
+static uint64_t get(const struct hr_limiter *limiter, const struct hr_version *version, enum kind kind)
+{
+    return hr_marks_get(limiter->estimates.marks, key_of(limiter, version, kind));
+}
+
+static uint64_t now_s_of(const struct hr_limiter *limiter)
+{
+    return (uint64_t)(limiter->now.wall.ns / HR_NS_PER_S);
+}
+
+static uint64_t loaded_s_of(const struct hr_limiter *limiter)
+{
+    return hr_min(limiter->history.loaded_at_s, now_s_of(limiter));
+}
+
+/* True if HR_CELL_ASSUMED says what a crash has done to the counter. */
+static bool has_own_flag(const struct hr_limiter *limiter, const struct hr_version *version, enum hr_mode mode)
+{
+    return hr_limiter_is_reserved(limiter, version) && mode != HR_SHADOW && !version->is_loose &&
+           hr_algorithm_has_calendar(version->rule.algorithm);
+}
+
+/* KIND_FORGOTTEN, with what this node has to add. */
+static uint64_t forgotten_s(const struct hr_limiter *limiter, const struct hr_version *version)
+{
+    const uint64_t memory = get(limiter, version, KIND_MEMORY);
+    uint64_t since_s = memory % 2 == 1 ? memory / 2 : UINT64_MAX;
+    since_s = version->durability == HR_MEMORY ? hr_min(since_s, loaded_s_of(limiter)) : since_s;
+    const uint64_t lost_s = (uint64_t)hr_estimates_memory_lost_at(&limiter->estimates, version->is_loose);
+    return hr_max(get(limiter, version, KIND_FORGOTTEN), lost_s >= since_s ? lost_s : 0);
+}
+
+/* `memory` ends only in a settled region, because a failover gets its mark when the former owner is back. */
+static uint64_t next_memory(const struct hr_limiter *limiter, const struct hr_version *version)
+{
+    const uint64_t memory = get(limiter, version, KIND_MEMORY), now_s = now_s_of(limiter);
+    if (version->durability == HR_MEMORY) {
+        return memory % 2 == 1 ? memory : hr_max(2 * loaded_s_of(limiter), memory) + 1;
+    }
+    const bool is_over = !limiter->estimates.is_unsettled && now_s >= loaded_s_of(limiter) + CONVERSION_S;
+    return memory % 2 == 1 && is_over ? hr_max(2 * now_s, memory + 1) : memory;
+}
+
+void hr_exposure_commit(struct hr_limiter *limiter, const struct hr_version *version)
+{
+    struct hr_marks *marks = limiter->estimates.marks;
+    if (!has_own_flag(limiter, version, limiter->set->limits[version->limit].mode)) {
+        hr_marks_raise(marks, key_of(limiter, version, KIND_UNRESERVED), (uint64_t)version->clock.current.end_s);
+    }
+    hr_marks_raise(marks, key_of(limiter, version, KIND_FORGOTTEN), forgotten_s(limiter, version));
+    hr_marks_raise(marks, key_of(limiter, version, KIND_MEMORY), next_memory(limiter, version));
+}
+
+enum hr_loss hr_exposure_least(const struct hr_limiter *limiter, const struct hr_version *version, enum hr_mode mode,
+                               int64_t from_s)
+{
+    const uint64_t begin_s = (uint64_t)hr_max(from_s, (int64_t)1);
+    if (limiter->estimates.marks == NULL || !limiter->sizes.saves ||
+        !hr_algorithm_has_calendar(version->rule.algorithm)) {
+        return hr_limiter_durability(limiter, version) == HR_MEMORY ? HR_LOSS_MEMORY : HR_LOSS_UNFLUSHED;
+    }
+    if (forgotten_s(limiter, version) >= begin_s) {
+        return HR_LOSS_MEMORY;
+    }
+    return has_own_flag(limiter, version, mode) && get(limiter, version, KIND_UNRESERVED) <= begin_s
+               ? HR_LOSS_ANY
+               : HR_LOSS_UNFLUSHED;
+}
