@@ -15,6 +15,7 @@ enum {
     FLAG_TO_STRICT = 8,
     FLAG_EPOCH = 16,
     FLAG_OBSERVED = 32,
+    FLAG_APART = 64,
 };
 
 /* An estimate is stored as further totals, under tags that older releases skip as those of unknown regions. `spent` is
@@ -146,12 +147,12 @@ static bool write_record(const struct hr_usage_pool *pool, uint32_t index, bool 
     bool has_generations =
         (!is_short && !pool->is_mixed) || hr_usage_kind_of((enum hr_algorithm)snapshot->algorithm) != HR_USAGE_PERIODIC;
     struct hr_le_writer out = hr_le_writer_of(snapshot->usage, sizeof(snapshot->usage));
-    hr_le_write_u8(
-        &out,
-        (uint8_t)((record->on_partition == HR_PARTITION_WHOLE ? FLAG_WHOLE : 0) |
-                  (record->on_partition == HR_PARTITION_OBSERVED ? FLAG_OBSERVED : 0) |
-                  (record->confirmed != 0 ? FLAG_CONFIRMED : 0) | (record->has_strict_usage ? FLAG_FROM_STRICT : 0) |
-                  (record->is_in_strict_share ? FLAG_TO_STRICT : 0) | (record->epoch.since != 0 ? FLAG_EPOCH : 0)));
+    hr_le_write_u8(&out, (uint8_t)((record->on_partition == HR_PARTITION_WHOLE ? FLAG_WHOLE : 0) |
+                                   (record->on_partition == HR_PARTITION_OBSERVED ? FLAG_OBSERVED : 0) |
+                                   (record->confirmed != 0 ? FLAG_CONFIRMED : 0) |
+                                   (record->has_strict_usage ? FLAG_FROM_STRICT : 0) |
+                                   (record->is_in_strict_share ? FLAG_TO_STRICT : 0) |
+                                   (record->epoch.since != 0 ? FLAG_EPOCH : 0) | (record->is_apart ? FLAG_APART : 0)));
     hr_varint_write(&out,
                     hr_algorithm_is_bucket((enum hr_algorithm)snapshot->algorithm) ? 0 : (uint64_t)record->period);
     hr_varint_write(&out, hr_min(record->presumed, HR_COST_MAX));
@@ -200,6 +201,7 @@ bool hr_usage_read(const struct hr_counter_snapshot *snapshot, const struct hr_u
     record->confirmed = (flags & FLAG_CONFIRMED) != 0 ? UINT8_MAX : 0;
     record->has_strict_usage = (flags & FLAG_FROM_STRICT) != 0;
     record->is_in_strict_share = (flags & FLAG_TO_STRICT) != 0;
+    record->is_apart = (flags & FLAG_APART) != 0;
     record->period = (int64_t)hr_varint_read(&in);
     record->presumed = hr_varint_read_up_to(&in, HR_COST_MAX);
     if ((flags & FLAG_EPOCH) != 0) {

@@ -74,7 +74,8 @@ bool hr_loose_reset(struct hr_limiter *limiter, const struct hr_version *loose, 
         return false;
     }
     const struct hr_version *version = hr_cell_version(limiter, cell);
-    bool is_shared = is_on && (loose != NULL || (cell->flags & HR_CELL_USAGE) != 0);
+    bool is_shared =
+        is_on && (loose != NULL || (cell->flags & HR_CELL_USAGE) != 0) && !hr_usage_is_apart(&limiter->usage, cell);
     if (is_shared && !hr_algorithm_has_leases(version->rule.algorithm)) {
         hr_usage_note_reset(cell, version, context);
         hr_cell_clear(limiter, cell, version, context);

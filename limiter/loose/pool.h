@@ -66,6 +66,7 @@ struct hr_usage {
     bool has_estimate : 1;
     bool has_strict_usage : 1;   /* convert.h: the totals include what was spent under the strict cap */
     bool is_in_strict_share : 1; /* convert.h: the strict share has been charged with the totals */
+    bool is_apart : 1;           /* the limit is regional now: the counter holds only this region's usage */
     struct hr_usage_epoch epoch;
     uint64_t pending;         /* refunds.h: refunded units that this region has not heard of yet */
     int64_t inherited;        /* of a period: the part of this region's net totals that predates the last failover */

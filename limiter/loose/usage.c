@@ -367,6 +367,114 @@ bool hr_usage_has_refunds(const struct hr_usage_pool *pool, const struct hr_usag
     return refunded != 0;
 }
 
+/* --- changes of scope --- */
+
+static uint64_t own_net(const struct hr_usage_pool *pool, const struct hr_usage *record)
+{
+    const struct hr_usage_totals own = hr_usage_totals(record, pool->regions.self);
+    return hr_usage_excess(own.spent, own.refunded);
+}
+
+uint64_t hr_usage_foreign(const struct hr_usage_pool *pool, const struct hr_usage *record)
+{
+    uint64_t spent = 0, refunded = 0;
+    for (uint32_t region = 0; region <= hr_usage_orphans(pool); region++) {
+        spent += hr_usage_totals(record, region).spent;
+        refunded += hr_usage_totals(record, region).refunded;
+    }
+    return hr_min(hr_usage_excess(spent, refunded + own_net(pool, record)) + record->presumed, HR_COST_MAX);
+}
+
+/* False if some usage belongs to no region, or one region has refunded what another has spent. */
+static bool is_divisible(const struct hr_usage_pool *pool, const struct hr_usage *record)
+{
+    bool is = record->pending == 0 && hr_usage_totals_are_empty(hr_usage_totals(record, hr_usage_orphans(pool)));
+    for (uint32_t region = 0; region < pool->regions.count; region++) {
+        is &= hr_usage_totals(record, region).refunded <= hr_usage_totals(record, region).spent;
+    }
+    return is;
+}
+
+/* The count in the state's own period, which may be over and still wait to be closed (memory/previous.h). */
+static uint64_t *count_of(const struct hr_usage_counter *counter)
+{
+    union hr_state *state = &counter->cell->state;
+    return hr_algorithm_has_calendar(counter->version->rule.algorithm) ? &state->quota.used : &state->fixed_window.used;
+}
+
+static void set_count(const struct hr_usage_counter *counter, uint64_t units)
+{
+    units = hr_min(units, HR_COST_MAX);
+    if (hr_algorithm_has_calendar(counter->version->rule.algorithm)) {
+        counter->cell->state.quota.recent += (int64_t)units - (int64_t)*count_of(counter);
+    }
+    *count_of(counter) = units;
+}
+
+/* A node below protocol level 3 would save the record without is_apart. */
+static bool set_apart(const struct hr_usage_counter *counter)
+{
+    struct hr_usage *record = counter->record;
+    const uint64_t count = *count_of(counter);
+    const bool is_current = record->period == hr_usage_period_of(&counter->cell->state, &counter->version->rule);
+    if (is_current && count > 0 && hr_usage_totals_are_empty(hr_usage_sum(counter))) {
+        return true; /* a late charge's receipt, whose units are never reported */
+    }
+    enter_period(counter);
+    set_count(counter, hr_usage_excess(count, hr_usage_foreign(counter->pool, record)));
+    record->presumed = 0;
+    record->has_estimate = false;
+    record->is_apart = true;
+    return is_current ? is_divisible(counter->pool, record) && !counter->pool->is_mixed : count == 0;
+}
+
+static void rejoin(const struct hr_usage_counter *counter)
+{
+    struct hr_usage *record = counter->record;
+    enter_period(counter);
+    const uint64_t count = *count_of(counter), known = own_net(counter->pool, record);
+    struct hr_usage_totals totals = hr_usage_totals(record, counter->pool->regions.self);
+    totals.spent = hr_min(totals.spent + hr_usage_excess(count, known), HR_COST_MAX);
+    totals.refunded = hr_min(totals.refunded + hr_usage_excess(known, count), HR_COST_MAX);
+    hr_usage_set_totals(record, counter->pool->regions.self, totals);
+    set_count(counter, hr_usage_net(counter));
+    record->is_apart = false;
+    record->wants_resync = true;
+    record->unsent = hr_usage_other_regions(counter->pool);
+    record->failures = 0;
+    hr_usage_mark(counter->pool, counter->index, true);
+}
+
+bool hr_usage_follow_scope(struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context)
+{
+    hr_assert((cell->flags & HR_CELL_USAGE) != 0);
+    const bool is_regional = (version->shape & HR_SHAPE_REGIONAL) != 0;
+    if (version->is_dormant || hr_usage_kind_of(version->rule.algorithm) != HR_USAGE_PERIODIC ||
+        is_regional == hr_usage_is_apart(context->usage, cell)) {
+        return true;
+    }
+    const uint32_t index = hr_usage_find(context->usage, cell->id);
+    const struct hr_usage_counter counter = {.pool = context->usage,
+                                             .record = hr_usage_at(context->usage, index),
+                                             .index = index,
+                                             .kind = HR_USAGE_PERIODIC,
+                                             .cell = cell,
+                                             .version = version,
+                                             .context = context};
+    if (is_regional) {
+        return set_apart(&counter);
+    }
+    rejoin(&counter);
+    return true;
+}
+
+bool hr_usage_is_apart(const struct hr_usage_pool *pool, const struct hr_cell *cell)
+{
+    return (cell->flags & HR_CELL_USAGE) != 0 && hr_usage_at(pool, hr_usage_find(pool, cell->id))->is_apart;
+}
+
+/* --- keeping and dropping --- */
+
 bool hr_usage_is_needed(const struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context)
 {
     const struct hr_usage_pool *pool = context->usage;
@@ -388,7 +496,7 @@ bool hr_usage_is_needed(const struct hr_cell *cell, const struct hr_version *ver
         union hr_state state = cell->state;
         hr_state_advance(&state, rule, context);
         return record->period == hr_usage_period_of(&state, rule) &&
-               (record->epoch.is_reset || hr_usage_has_refunds(pool, record));
+               (record->epoch.is_reset || record->is_apart || hr_usage_has_refunds(pool, record));
     }
     if (has_recent_reset(record, context) || (record->epoch.is_reset && record->unsent != 0)) {
         return true;

@@ -114,6 +114,17 @@ void hr_usage_note_reset(struct hr_cell *cell, const struct hr_version *version,
 /* Drops the totals of all regions. The caller clears the counter's state. */
 void hr_usage_enter_epoch(struct hr_usage_counter *counter, struct hr_usage_epoch epoch);
 
+/* The units of a period that a loose counter with this record holds beyond its own region's. */
+uint64_t hr_usage_foreign(const struct hr_usage_pool *pool, const struct hr_usage *record);
+
+/* Call when a cell with a record may have got a version of another scope. Under a regional limit, a quota or fixed
+ * window holds only its region's usage, and its record rests. When the limit is loose again, the change since then is
+ * added to this region's totals, and the usage of the others is booked again. False: the result may be wrong. */
+bool hr_usage_follow_scope(struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context);
+
+/* True if the cell has a record that rests. */
+bool hr_usage_is_apart(const struct hr_usage_pool *pool, const struct hr_cell *cell);
+
 /* True if an untouched counter must be kept for its record. */
 bool hr_usage_is_needed(const struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context);
 

@@ -20,6 +20,18 @@ void hr_cell_note_converted(struct hr_limiter *limiter, struct hr_cell *cell, co
     }
 }
 
+void hr_cell_follow_scope(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context context)
+{
+    if ((cell->flags & HR_CELL_USAGE) == 0) {
+        return;
+    }
+    struct hr_version *version = hr_cell_version(limiter, cell);
+    hr_context_select(&context, version);
+    if (!hr_usage_follow_scope(cell, version, &context)) {
+        hr_estimates_mark_counter(&limiter->estimates, cell->id);
+    }
+}
+
 void hr_cell_note_lowered(struct hr_cell *cell, const struct hr_version *old, struct hr_version *version,
                           struct hr_context context)
 {
@@ -52,6 +64,7 @@ HR_APART struct hr_version *hr_cell_convert(struct hr_limiter *limiter, struct h
         hr_outstanding_renumber(limiter, cell, period);
     }
     hr_cell_note_converted(limiter, cell, version);
+    hr_cell_follow_scope(limiter, cell, *context);
     hr_cell_note_lowered(cell, old, version, *context);
     hr_cell_check(limiter, cell);
     return version;

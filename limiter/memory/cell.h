@@ -93,6 +93,9 @@ static inline bool hr_cell_drop_note(struct hr_limiter *limiter, const struct hr
  * ones, it would understate the usage. So a new record is saved, and no reserved units are spent until then. */
 void hr_cell_note_converted(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_version *version);
 
+/* Call after a cell has got a state or a version that may be of another scope than its usage record. */
+void hr_cell_follow_scope(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context context);
+
 /* Call after a conversion: sets HR_CELL_LOWERED if only the new numbers can have put the counter above its capacity. */
 void hr_cell_note_lowered(struct hr_cell *cell, const struct hr_version *old, struct hr_version *version,
                           struct hr_context context);

@@ -61,6 +61,7 @@ static void flip_cell(struct hr_limiter *limiter, struct hr_cell *cell, const st
     hr_limiter_decode_snapshot(flipped, version, 0, context, &cell->state);
     hr_merge_restore_recent(limiter, cell, version, flipped);
     reserved.period = hr_limiter_keeps_calendar(flipped, cell) ? reserved.period : HR_RESERVE_NO_PERIOD;
+    hr_cell_follow_scope(limiter, cell, *context);
     hr_limiter_charge_reserved(cell, version, reserved, context);
     if ((before.flags & HR_CELL_OUTSTANDING) != 0) {
         hr_outstanding_follow(limiter, before.id, cell);

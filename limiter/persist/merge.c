@@ -59,7 +59,8 @@ void hr_merge_note_failover(struct hr_limiter *limiter, struct hr_cell *cell)
         return;
     }
     hr_usage_inherit(&limiter->usage, record);
-    if ((cell->flags & HR_CELL_ASSUMED) != 0) { /* the other regions take assumed units for spent */
+    /* The other regions take assumed units for spent. A record that rests does not follow the changes from now on. */
+    if ((cell->flags & HR_CELL_ASSUMED) != 0 || record->is_apart) {
         hr_estimates_mark_counter(&limiter->estimates, cell->id);
     }
 }
@@ -293,6 +294,28 @@ static void merge_decaying(struct hr_usage_counter *counter, const struct hr_usa
     }
 }
 
+/* Around a change between loose and regional, the two counts may not be comparable, so the counter is marked. */
+static void note_other_scope(struct hr_limiter *limiter, const struct hr_cell *cell, const struct hr_version *version,
+                             union hr_state *theirs, const struct hr_counter_snapshot *snapshot,
+                             const struct hr_context *context)
+{
+    union hr_usage_buffer saved = {.room = {0}};
+    if (hr_usage_kind_of(version->rule.algorithm) != HR_USAGE_PERIODIC) {
+        return;
+    }
+    if (snapshot->usage_bytes > 0) {
+        (void)hr_usage_read(snapshot, &limiter->usage.regions, &saved.record); /* the snapshot has been checked */
+    }
+    const bool was_loose = snapshot->usage_bytes > 0 && !saved.record.is_apart && limiter->usage.regions.count > 0 &&
+                           (version->shape & HR_SHAPE_REGIONAL) != 0;
+    if (was_loose) {
+        hr_state_give_back(theirs, &version->rule, hr_usage_foreign(&limiter->usage, &saved.record), context);
+    }
+    if (was_loose || saved.record.is_apart || hr_usage_is_apart(&limiter->usage, cell)) {
+        hr_estimates_mark_counter(&limiter->estimates, cell->id);
+    }
+}
+
 bool hr_merge_usage(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_version *version,
                     union hr_state *theirs, const struct hr_counter_snapshot *snapshot, enum hr_proof proof,
                     const struct hr_context *context)
@@ -300,6 +323,7 @@ bool hr_merge_usage(struct hr_limiter *limiter, struct hr_cell *cell, const stru
     const struct hr_rule *rule = &version->rule;
     bool may_be_loose = hr_version_is_strict(version) || version->is_dormant || snapshot->limit.lo == HR_INLINE_MARK;
     bool is_loose = version->is_loose || (may_be_loose && snapshot->usage_bytes > 0);
+    note_other_scope(limiter, cell, version, theirs, snapshot, context);
     if (!is_loose || !hr_usage_is_on(context->usage)) {
         return true;
     }

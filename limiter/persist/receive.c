@@ -268,6 +268,7 @@ static void replace_state(struct intake *in, struct hr_cell *cell)
     hr_limiter_decode_snapshot(snapshot, in->version, in->age_ns, &in->context, &cell->state);
     hr_usage_follow_clock(&limiter->usage, cell, snapshot, hr_clamp_time(now - in->age_ns));
     hr_merge_restore_recent(limiter, cell, in->version, snapshot);
+    hr_cell_follow_scope(limiter, cell, in->context);
     const bool is_charged = in->source->is_stored && !(snapshot->reserved_units > 0 && awaits_time(in, cell));
     limiter->has_uncharged |= in->source->is_stored && !is_charged;
     const struct hr_reserved reserved = hr_limiter_reserved_of(snapshot, cell), none = {0, HR_RESERVE_NO_PERIOD};

@@ -95,6 +95,89 @@ static void observed_parts_hold_in_the_next_period(void **state)
     finish();
 }
 
+static void set_scope(enum hr_scope scope)
+{
+    world.limit.scope = scope;
+    world.limit.cap = scope == HR_SCOPE_GLOBAL ? HR_CAP_LOOSE : HR_CAP_STRICT;
+    reload();
+    run_ms(200);
+}
+
+static void spend_as_loose(void)
+{
+    start_before_midnight(HR_PARTITION_SHARE, SECONDS(60));
+    assert_int_equal(take(A, 100) + take(B, 20), 120);
+    run_ms(6000);
+}
+
+static void a_quota_that_is_regional_for_a_while_counts_each_unit_once(void **state)
+{
+    (void)state;
+    spend_as_loose();
+    for (uint64_t round = 1; round <= 2; round++) {
+        set_scope(HR_SCOPE_REGION);
+        assert_int_equal(take(B, 300), 300);
+        assert_true(refund(A, 7));
+        assert_usage(&world.regions[A], ANN, 100 - 7 * round, 0);
+        assert_usage(&world.regions[B], ANN, 20 + 300 * round, 0);
+        assert_usage(&world.regions[C], ANN, 0, 0);
+        set_scope(HR_SCOPE_GLOBAL);
+        assert_usage_everywhere(120 + 293 * round, 0);
+    }
+    finish();
+}
+
+static void a_period_may_end_while_the_quota_is_regional(void **state)
+{
+    (void)state;
+    spend_as_loose();
+    set_scope(HR_SCOPE_REGION);
+    assert_int_equal(take(A, 3), 3);
+    pass(SECONDS(60));
+    assert_int_equal(take(B, 5), 5);
+    assert_usage(&world.regions[A], ANN, 0, 103);
+    set_scope(HR_SCOPE_GLOBAL);
+    assert_usage_everywhere(5, 123);
+    finish();
+}
+
+static void a_reset_of_a_regional_quota_spares_the_other_regions(void **state)
+{
+    (void)state;
+    struct fixture_request asked;
+    spend_as_loose();
+    set_scope(HR_SCOPE_REGION);
+    fixture_request(ANN, 0, &asked);
+    assert_int_equal(hr_limiter_adjust(world.regions[A].limiter, &asked.request,
+                                       (struct hr_adjustment){.kind = HR_ADJUST_RESET}, world.regions[A].now),
+                     HR_OK);
+    set_scope(HR_SCOPE_GLOBAL);
+    assert_usage_everywhere(20, 0);
+    finish();
+}
+
+/* No other region changes its file, or sends anything again. */
+static void a_next_owner_may_have_another_scope(void **state)
+{
+    (void)state;
+    spend_as_loose();
+    for (int is_loose = 0; is_loose < 2; is_loose++) {
+        struct fixture next;
+        world.limit.scope = is_loose ? HR_SCOPE_GLOBAL : HR_SCOPE_REGION;
+        world.limit.cap = is_loose ? HR_CAP_LOOSE : HR_CAP_STRICT;
+        open_region(&next, three(A));
+        copy_through_segment(&world.regions[A], &next, 0);
+        next.now = world.regions[A].now;
+        fixture_close(&world.regions[A]);
+        world.regions[A] = next;
+        assert_int_equal(take(A, 3), 3);
+        assert_usage(&world.regions[A], ANN, is_loose ? 126 : 103, 0);
+    }
+    run_ms(200);
+    assert_usage_everywhere(126, 0);
+    finish();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -102,6 +185,10 @@ int main(void)
         cmocka_unit_test(a_partition_over_midnight_is_made_up_and_presumed_units_never_show),
         cmocka_unit_test(a_region_that_lost_its_store_gets_the_last_period_back),
         cmocka_unit_test(observed_parts_hold_in_the_next_period),
+        cmocka_unit_test(a_quota_that_is_regional_for_a_while_counts_each_unit_once),
+        cmocka_unit_test(a_period_may_end_while_the_quota_is_regional),
+        cmocka_unit_test(a_reset_of_a_regional_quota_spares_the_other_regions),
+        cmocka_unit_test(a_next_owner_may_have_another_scope),
     };
     choose_defect();
     return cmocka_run_group_tests(tests, NULL, NULL);
