@@ -39,6 +39,10 @@ struct hr_limiter {
     struct hr_hash_key counter_secret, lease_secret, inline_key;
     struct hr_now now; /* the latest result of hr_limiter_set_time */
     struct hr_common_wall common_wall;
+    struct hr_closing {
+        bool has_any;  /* some version is_closing (memory/previous.h) */
+        uint32_t pass; /* of the sweep, when the last of them began */
+    } closing;
     bool has_uncharged; /* see hr_limiter_set_common_wall */
 
     /* Policy. */

@@ -4,6 +4,7 @@
 #include "base/minmax.h"
 #include "limiter/decide/model.h"
 #include "limiter/fallback/fallback.h"
+#include "limiter/memory/history.h"
 #include "limiter/memory/previous.h"
 #include "limiter/memory/room.h"
 #include "limiter/persist/range.h"
@@ -24,6 +25,12 @@ static void drain(struct hr_late_charge *charge, const struct hr_rule *rule, uin
     charge->since += (hr_ns)hr_u128_saturate(hr_u128_div_ceil(hr_u128_mul(units, rule->period_ns), rule->rate), age_ns);
 }
 
+static bool is_last_period(const struct hr_version *version, int64_t period)
+{
+    return period > 0 && period < version->clock.current.number &&
+           hr_quota_next_period(&version->clock, &version->rule, period) >= version->clock.current.number;
+}
+
 static bool is_period_over(const struct hr_late_charge *charge, const struct hr_version *version, hr_ns now)
 {
     const int64_t current = version->clock.current.number;
@@ -33,8 +40,7 @@ static bool is_period_over(const struct hr_late_charge *charge, const struct hr_
     if (version->rule.unit == HR_ANCHORED_MONTH) {
         return charge->period < current - (int64_t)ANCHORED_DAYS * HR_ANCHORS;
     }
-    return !version->keeps_previous || charge->period <= 0 ||
-           hr_quota_next_period(&version->clock, &version->rule, charge->period) < current;
+    return !version->keeps_previous || !is_last_period(version, charge->period);
 }
 
 static bool is_over(const struct hr_late_charge *charge, const struct hr_version *version, hr_ns now)
@@ -111,13 +117,17 @@ void hr_limiter_check_refund(struct hr_limiter *limiter, struct hr_counter count
     if (!hr_limiter_is_billed(limiter, counter.name)) {
         return;
     }
-    const struct hr_rule *rule = &hr_limiter_fallback_version(limiter, counter.name)->rule;
+    struct hr_version *version = hr_limiter_fallback_version(limiter, counter.name);
+    const struct hr_rule *rule = &version->rule;
     const int64_t at_s =
         hr_max((hr_limiter_wall(limiter, now).ns - hr_ms_ceil(age_ns) * HR_NS_PER_MS) / HR_NS_PER_S, (int64_t)1);
     if (hr_period_at(rule->zone, rule->unit, at_s).number != period &&
         hr_period_at(rule->zone, rule->unit, at_s - 1).number !=
             hr_period_at(rule->zone, rule->unit, at_s + 1).number) {
         hr_estimates_mark_counter(&limiter->estimates, counter.id);
+    }
+    if (at_s < hr_period_at(rule->zone, rule->unit, hr_limiter_set_time(limiter, now).wall.ns / HR_NS_PER_S).begin_s) {
+        hr_history_note_dropped(limiter, version);
     }
 }
 
@@ -139,6 +149,10 @@ void hr_limiter_age_charge(struct hr_limiter *limiter, struct hr_counter counter
     const bool awaits_time = limiter->common_wall.is_awaited && hr_algorithm_has_calendar(version->rule.algorithm);
     if (charge->units == 0 || (!awaits_time && is_over(charge, version, steady))) {
         hr_limiter_check_date(limiter, counter, *charge, now);
+        if (charge->units > 0 && hr_algorithm_has_calendar(version->rule.algorithm) &&
+            is_last_period(version, charge->period)) {
+            hr_history_note_dropped(limiter, version);
+        }
         *charge = (struct hr_late_charge){.since = steady, .period = version->clock.current.number};
     }
 }
@@ -282,6 +296,7 @@ enum hr_err hr_limiter_book_charge(struct hr_limiter *limiter, struct hr_counter
     if (hr_state_is_untouched(&receipt->state, rule, &context) || hr_defect(CHARGE_TWICE)) {
         start_under_terms(limiter, cell, counter.terms, &context);
         if (precedes_month(cell, rule, charge.period)) {
+            hr_history_note_dropped(limiter, hr_limiter_fallback_version(limiter, counter.name));
             return HR_OK;
         }
         book_as_of_admission(limiter, cell, &charge, &context);

@@ -9,7 +9,7 @@ enum field {
     SETTINGS, /* when they were put in force, above the SETTINGS_BITS of settings_of */
     BORN,     /* when the quota was first seen, negated, so that the earliest time wins */
     ROLLED,   /* when a period last ended, by whichever calendar was in force */
-    UNKEPT,   /* when a period last ended that was not kept */
+    UNKEPT,   /* when a period last ended that was not kept, or a late change of the last period was dropped */
     END,      /* of a calendar: twice the end of its latest period, plus 1 if it was replaced during that period */
     MIXED,    /* of a calendar: when it last took over counts that are not those of its own period */
     LOST,     /* of a calendar: the end of the latest period in which counters were lost to full memory */
@@ -35,10 +35,15 @@ struct history {
     uint64_t at[FIELDS];
 };
 
+static bool keeps(const struct hr_version *version)
+{
+    return version->keeps_previous && !version->is_closing;
+}
+
 /* A hash of the calendar, and KEEPS. Never 0. */
 static uint64_t settings_of(const struct hr_version *version)
 {
-    return (hr_version_calendar(version) << 2 | 2 | (version->keeps_previous ? KEEPS : 0)) & SETTINGS_MASK;
+    return (hr_version_calendar(version) << 2 | 2 | (keeps(version) ? KEEPS : 0)) & SETTINGS_MASK;
 }
 
 static void load(const struct hr_limiter *limiter, const struct hr_version *version, enum field field,
@@ -95,8 +100,9 @@ static struct history history_of(const struct hr_limiter *limiter, struct hr_ver
     const uint64_t since_s = history.at[SETTINGS] >> SETTINGS_BITS, loaded_s = limiter->history.loaded_at_s;
     load(limiter, version, OLD_END, old, &history);
     raise_to(&history, BORN, ~(version->kept_since_s != 0 ? hr_min(now_s, version->kept_since_s - 1) : now_s));
+    raise_to(&history, UNKEPT, version->unkept_s);
     if (loaded_s < begin_s) {
-        note_period_end(&history, begin_s, version->keeps_previous);
+        note_period_end(&history, begin_s, keeps(version));
     }
     if (old != own && !limiter->history.is_load_new && since_s >= hr_max(loaded_s, begin_s)) {
         return history;
@@ -154,6 +160,15 @@ void hr_history_commit(struct hr_limiter *limiter, bool is_stopping, struct hr_n
     limiter->history.is_load_new = false;
 }
 
+void hr_history_note_dropped(struct hr_limiter *limiter, struct hr_version *version)
+{
+    const uint64_t now_s = (uint64_t)(limiter->now.wall.ns / HR_NS_PER_S);
+    if (!version->keeps_previous && version->unkept_s < now_s) {
+        version->unkept_s = now_s;
+        limiter->history.due_s = 0;
+    }
+}
+
 /* A count of the last period that exists is shown, as an estimate if it may be incomplete. Only a 0 needs proof. */
 void hr_history_qualify(struct hr_limiter *limiter, struct hr_version *version, int64_t period, struct hr_row *row)
 {
@@ -171,7 +186,7 @@ void hr_history_qualify(struct hr_limiter *limiter, struct hr_version *version, 
     row->lacks_previous =
         is_mixed || (row->previous == 0 && (is_last_doubtful || (int64_t)~history.at[BORN] >= begin_s));
     row->previous = row->lacks_previous ? 0 : row->previous;
-    const int64_t from_s = version->keeps_previous ? hr_period_numbered(rule->zone, rule->unit, last).begin_s : begin_s;
+    const int64_t from_s = keeps(version) ? hr_period_numbered(rule->zone, rule->unit, last).begin_s : begin_s;
     row->is_estimate |=
         (int64_t)history.at[LOST] > hr_max(from_s, (int64_t)0) || is_mixed || (row->previous > 0 && is_last_doubtful);
 }

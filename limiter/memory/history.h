@@ -24,4 +24,8 @@ void hr_history_commit(struct hr_limiter *limiter, bool is_stopping, struct hr_n
 struct hr_version;
 void hr_history_qualify(struct hr_limiter *limiter, struct hr_version *version, int64_t period, struct hr_row *row);
 
+/* Private to the limiter: call for a late change of a quota's last period. Without keep_previous it is dropped, so that
+ * period no longer counts as kept if the option returns. */
+void hr_history_note_dropped(struct hr_limiter *limiter, struct hr_version *version);
+
 #endif

@@ -124,6 +124,46 @@ void hr_previous_close_all(struct hr_limiter *limiter)
     }
 }
 
+static void set_closing(struct hr_versions *versions, struct hr_version *base, bool is_closing)
+{
+    base->keeps_previous = base->is_closing = is_closing;
+    for (uint32_t i = versions->inline_first; i < versions->inline_end; i++) {
+        struct hr_version *variant = &versions->versions[i];
+        if (variant->in_use && !variant->is_retired && &versions->versions[variant->base] == base) {
+            variant->keeps_previous = is_closing && hr_algorithm_has_calendar(variant->rule.algorithm);
+        }
+    }
+}
+
+void hr_previous_begin_closing(struct hr_limiter *limiter, struct hr_version *version,
+                               const struct hr_counter_snapshot *snapshot)
+{
+    if (version->keeps_previous || version->is_dormant || hr_version_is_strict(version) ||
+        hr_id_is_previous(snapshot->id) || !hr_quota_snapshot_has(snapshot, HR_QUOTA_SAVED_KEEPS_PREVIOUS)) {
+        return;
+    }
+    hr_quota_clock_set(&version->clock, &version->rule, limiter->now.wall);
+    if (hr_quota_is_over(&version->clock, (int64_t)snapshot->words[0])) {
+        set_closing(&limiter->versions, hr_limiter_base(limiter, version), true);
+        limiter->closing = (struct hr_closing){true, limiter->sweep.pass};
+    }
+}
+
+void hr_previous_end_closing(struct hr_limiter *limiter)
+{
+    struct hr_versions *versions = &limiter->versions;
+    if (!limiter->closing.has_any || limiter->closing.pass == limiter->sweep.pass || limiter->common_wall.is_awaited) {
+        return;
+    }
+    hr_previous_close_all(limiter);
+    for (uint32_t i = 1; i < versions->end; i++) {
+        if (versions->versions[i].is_closing) {
+            set_closing(versions, &versions->versions[i], false);
+        }
+    }
+    limiter->closing.has_any = false;
+}
+
 bool hr_previous_rescue(struct hr_limiter *limiter, struct hr_cell *cell)
 {
     return hr_cell_version(limiter, cell)->keeps_previous && !hr_defect(PREVIOUS_LOST) &&

@@ -40,6 +40,15 @@ void hr_previous_close(struct hr_limiter *limiter, struct hr_id128 id);
 /* Closes all counters that are due, before a load would drop their counts. It visits every cell. */
 void hr_previous_close_all(struct hr_limiter *limiter);
 
+/* Call before a snapshot is taken in. If it was saved with keep_previous, its period is over and the limit lacks that
+ * option here, the limit behaves as if it had it until hr_previous_end_closing. So the count is closed, as a load that
+ * ends keep_previous would have done. */
+void hr_previous_begin_closing(struct hr_limiter *limiter, struct hr_version *version,
+                               const struct hr_counter_snapshot *snapshot);
+
+/* Call after sweeping. It visits every cell, at most once in a pass of the sweep. */
+void hr_previous_end_closing(struct hr_limiter *limiter);
+
 /* Call before a record from the store or the owner replaces or deletes a cell. The record of the closed counter may not
  * have been written, so the cell is closed, unless that record has arrived. True: the cell now holds the previous
  * period, and must stay. */

@@ -166,5 +166,6 @@ void hr_limiter_sweep(struct hr_limiter *limiter, uint32_t cells, struct hr_now 
     uint64_t more = limiter->table.settler != NULL ? hr_min((uint64_t)cells * SETTLING_PACE, SETTLING_CELLS_MAX) : 0;
     hr_table_grow(&limiter->table, hr_min(cells, GROWTH_CELLS_MAX)); /* insertions may have stopped */
     hr_sweep_cells(limiter, cells + more, now);
+    hr_previous_end_closing(limiter);
     hr_limiter_sweep_allocations(limiter, cells / 16 + 1, now);
 }

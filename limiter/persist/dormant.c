@@ -171,6 +171,7 @@ static void wake_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct h
         relabel(limiter, cell, cell->id, context);
         return;
     }
+    hr_previous_begin_closing(limiter, version, &snapshot);
     flip_cell(limiter, cell, &snapshot, version, context);
     if (cell->flags & HR_CELL_USAGE) { /* its last report may not have been accepted; the owner's next scan sends it */
         hr_usage_at(&limiter->usage, hr_usage_find(&limiter->usage, cell->id))->unsent =

@@ -369,6 +369,7 @@ static enum hr_err receive_counter(struct intake *in)
         return err;
     }
     hr_assert(!in->version->is_retired && in->version->is_dormant == in->snapshot->is_dormant);
+    hr_previous_begin_closing(limiter, in->version, in->snapshot);
     in->has_totals = is_backup || in->version->is_loose || in->snapshot->usage_bytes > 0;
     in->merges = should_merge(in);
     if (in->merges) {

@@ -271,6 +271,7 @@ static uint16_t assign_version(struct hr_versions *versions, const struct hr_ver
     if (*slot != 0) {
         versions->versions[fresh].tally = old->tally;
         versions->versions[fresh].account = old->account;
+        versions->versions[fresh].unkept_s = old->unkept_s;
         versions->versions[fresh].queued_until = old->queued_until;
         versions->versions[fresh].reshaped_at = has_shape(old, version) ? old->reshaped_at : now.steady;
         inherit_calendar(&versions->versions[fresh], old);

@@ -26,6 +26,7 @@ struct hr_version {
     struct hr_quota_clock clock;   /* quota; frozen when the version retires */
     int64_t first_period;          /* quota: the current period when this version was created */
     uint64_t kept_since_s;         /* quota: the end of a period that the sweep has found kept; 0: none */
+    uint64_t unkept_s;             /* quota: when a late change of the last period was dropped; 0: never */
     struct hr_hash_key name_key;   /* derived from the limit's name: the hash key for counter ids */
     struct hr_id128 limit_id;      /* derived from the limit's name: identifies the limit in stored records */
     struct hr_hash_key tenant_key; /* shard_by: the hash key for tenants (placement.h) */
@@ -58,6 +59,7 @@ struct hr_version {
     bool has_variants;          /* its limit has, by the limits file; an amount (terms.h) can give one to any limit */
     bool is_shared;             /* a variant for all numbers that round alike (hr_versions_variant) */
     bool keeps_previous;        /* the limit has keep_previous, and these are not its strikes */
+    bool is_closing;            /* keeps_previous is set only until unclosed counters are closed (memory/previous.h) */
     bool same_calendar;         /* quota: the successor has the same unit and zone */
 };
 
@@ -110,6 +112,7 @@ static inline void hr_version_set_options(struct hr_version *version, const stru
     version->has_variants = hr_limit_has_variants(limit);
     version->is_loose = hr_limit_is_loose(limit);
     version->keeps_previous = limit->keep_previous;
+    version->is_closing = false;
     version->on_partition = (uint8_t)limit->on_partition;
 }
 

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "limiter/fallback/late_charge.h"
 #include "limiter/memory/estimates.h"
 #include "limiter/memory/history.h"
 #include "tests/lib/reading.h"
@@ -134,6 +135,47 @@ static void a_rollback_within_the_period_loses_nothing(void **state)
         assert_reading(&node, ANN, unit + 1, 700, false);
         assert_reading(&node, IDLE, 0, 0, false);
     }
+}
+
+/* `other` drops the change, and `node` owns the counter. */
+static void drop_a_late_change(bool is_refund)
+{
+    static struct hr_touches touches;
+    struct fixture_request asked;
+    struct hr_late_charge change = {0};
+    load(&other, HR_DAY, true);
+    fixture_request(ANN, 1, &asked);
+    assert_int_equal(hr_limiter_touches(other.limiter, &asked.request, &touches), HR_OK);
+    const struct hr_counter counter = hr_touch_counter(&touches.at[0]);
+    hr_limiter_age_charge(other.limiter, counter, &change, other.now);
+    change.units = 20;
+    begin_second_day(true);
+    load(&node, HR_DAY, false);
+    load(&other, HR_DAY, false);
+    if (is_refund) {
+        hr_limiter_check_refund(other.limiter, counter, other.now.steady - change.since, change.period, other.now);
+    } else {
+        hr_limiter_age_charge(other.limiter, counter, &change, other.now);
+    }
+    tick(&other);
+    assert_false(try_reading(&node, ANN) != HR_OK || node.decision.rows[0].is_estimate);
+    load(&node, HR_DAY, true);
+    assert_reading(&node, ANN, 0, 700, true);
+    assert_reading(&node, IDLE, 0, ABSENT, false);
+    pass(DAYS(1));
+    assert_reading(&node, ANN, 0, 0, false);
+}
+
+static void a_late_charge_without_keep_previous_makes_an_estimate(void **state)
+{
+    (void)state;
+    drop_a_late_change(false);
+}
+
+static void a_late_refund_without_keep_previous_makes_an_estimate(void **state)
+{
+    (void)state;
+    drop_a_late_change(true);
 }
 
 static void a_period_that_ends_under_the_wrong_calendar_makes_an_estimate(void **state)
@@ -308,6 +350,8 @@ int main(void)
         TEST(a_new_quota_has_no_previous_period_until_one_has_ended),
         TEST(keep_previous_that_comes_late_holds_from_the_next_period),
         TEST(a_rollback_within_the_period_loses_nothing),
+        TEST(a_late_charge_without_keep_previous_makes_an_estimate),
+        TEST(a_late_refund_without_keep_previous_makes_an_estimate),
         TEST(a_period_that_ends_under_the_wrong_calendar_makes_an_estimate),
         TEST(a_period_that_should_have_ended_makes_an_estimate),
         TEST(a_period_that_ends_while_no_node_runs_is_judged_at_the_start),

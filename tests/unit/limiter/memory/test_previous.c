@@ -294,6 +294,30 @@ static void an_unclosed_period_is_handed_over_merged_and_restored(void **state)
     assert_usage(&other, ANN, 0, 0);
 }
 
+static void a_node_without_keep_previous_closes_a_period_that_was_saved_with_it(void **state)
+{
+    (void)state;
+    assert_true(fixture_take(&node, ANN, 700));
+    flush();
+    pass(TO_MIDNIGHT);
+    for (int is_standby = 0; is_standby < 2; is_standby++) {
+        limit.keep_previous = false;
+        replay(records.count, is_standby);
+        assert_true(fixture_take(&other, ANN, 5));
+        fixture_sweep(&other);
+        limit.keep_previous = true;
+        fixture_load(&other, &limit, 1);
+        assert_usage(&other, ANN, 5, 700);
+    }
+    limit.keep_previous = false; /* the next period is not kept */
+    replay(records.count, false);
+    assert_true(fixture_take(&other, ANN, 5));
+    fixture_sweep(&other);
+    fixture_pass(&other, DAYS(1));
+    fixture_sweep(&other);
+    assert_int_equal(hr_limiter_usage(other.limiter).counters, 0);
+}
+
 static void a_refund_or_an_abort_after_midnight_corrects_the_last_period(void **state)
 {
     (void)state;
@@ -581,6 +605,7 @@ int main(void)
         TEST(a_refund_that_is_first_saved_after_midnight_holds_after_a_restart),
         TEST(restarts_of_an_idle_key_keep_both_periods),
         TEST(an_unclosed_period_is_handed_over_merged_and_restored),
+        TEST(a_node_without_keep_previous_closes_a_period_that_was_saved_with_it),
         TEST(a_refund_or_an_abort_after_midnight_corrects_the_last_period),
         TEST(a_late_charge_is_booked_once_in_its_period),
         TEST(a_late_charge_waits_for_a_period_that_its_sender_has_entered),
