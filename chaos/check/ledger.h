@@ -129,6 +129,10 @@ void hr_ledger_lose_region(struct hr_ledger *ledger, uint32_t region);
 /* The regions' shares of strict caps are not equal at this time, or are changing. */
 void hr_ledger_change_shares(struct hr_ledger *ledger, hr_ns at);
 
+/* The region cannot know what it has spent of its strict quotas and windows, so it has no reserve of them any more
+ * (docs/internals/adr/0057). Its other counters lose nothing. */
+void hr_ledger_forfeit_shares(struct hr_ledger *ledger, uint32_t region);
+
 /* True if every outage is over, and all that it held up has arrived. */
 bool hr_ledger_is_settled(const struct hr_ledger *ledger);
 

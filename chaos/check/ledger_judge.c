@@ -72,7 +72,7 @@ static bool has_reserve(const struct hr_ledger_entry *entry)
     }
     return capacity_of(entry) > 0 && entry->query->sent > back_at &&
            (hr_entry_is_bucket(entry) ||
-            (ledger->shares_changed_at == 0 && !entry->domain->was_emptied && !entry->domain->outage.was_uncopied));
+            (ledger->shares_changed_at == 0 && !entry->domain->has_forfeited && !entry->domain->outage.was_uncopied));
 }
 
 static bool has_most(const struct hr_ledger_entry *entry)

@@ -195,6 +195,11 @@ void hr_ledger_lose_region(struct hr_ledger *ledger, uint32_t region)
     }
 }
 
+void hr_ledger_forfeit_shares(struct hr_ledger *ledger, uint32_t region)
+{
+    ledger->domains[region].has_forfeited = true;
+}
+
 void hr_ledger_change_shares(struct hr_ledger *ledger, hr_ns at)
 {
     ledger->shares_changed_at = at;
@@ -356,7 +361,7 @@ void hr_ledger_update(struct hr_ledger *ledger, uint32_t index, const struct hr_
     outage->has_held_messages |= condition->holds_messages;
     outage->was_restored |= marks->restores != domain->marks.restores;
     ledger->had_fault |= condition->trouble > HR_LEDGER_STOPS || is_wiped || outage->was_restored || marks->crashes > 0;
-    domain->was_emptied |= outage->was_uncopied && (outage->was_wiped || outage->was_restored);
+    domain->has_forfeited |= outage->was_uncopied && (outage->was_wiped || outage->was_restored);
     domain->marks = *marks;
     domain->troubled_at = trouble != HR_LEDGER_CALM ? at : domain->troubled_at;
     domain->apart_at = condition->may_be_apart || hr_domain_is_disturbed(domain) ? at : domain->apart_at;

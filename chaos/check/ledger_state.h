@@ -85,7 +85,7 @@ struct hr_ledger_domain {
     struct hr_account *accounts, *first; /* of each counter; of those in use */
     struct hr_outage outage;
     struct hr_ledger_marks marks;
-    bool was_emptied;                /* ever: a partition had no complete copy, and a store was lost */
+    bool has_forfeited;              /* ever: a store was lost, and no copy was known to be complete */
     hr_ns troubled_at, disturbed_at; /* when there last was any trouble or move; any loss or delay */
     hr_ns moved_at, moving_since;    /* the last move; the first one for which `most` is not delayed yet, or 0 */
     hr_ns apart_at;                  /* when a region last may have been silent */

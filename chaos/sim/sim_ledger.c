@@ -69,6 +69,9 @@ static void add_node_marks(struct hr_sim *sim, uint32_t node, struct hr_ledger_m
         sim->ledger.foundings[member->region] += id != 0 && *last != 0 && id != *last;
         *last = id != 0 ? id : *last;
         sim->ledger.maps[node].is_wiped &= id == 0;
+        if (sim->ledger.has_lost_majority[member->region] && hr_map_timeline(counts.version) > 0) {
+            hr_ledger_forfeit_shares(sim->ledger.book, member->region);
+        }
     }
     const uint64_t moves[] = {marks->moves,       counts.version,    counts.taken,
                               member->node.boots, member->file.edit, member->overruled};
@@ -93,6 +96,23 @@ static void note_reboot(struct hr_sim *sim, uint32_t region)
     reboot->failovers += reboot->is_on && up > 0 && sim->at > reboot->down_at;
 }
 
+/* True if the node can go on without a running member of its region, as one node of two can. Only its store tells
+ * whether it has done so, and has spent the region's shares. */
+static bool is_majority_alone(const struct hr_sim *sim, uint32_t node)
+{
+    const struct hr_sim_node *own = &sim->members[node].node;
+    const uint64_t id = hr_member_id(hr_span_of(own->config.region), hr_span_of(own->config.name));
+    bool is_majority = false;
+    for (uint32_t i = 0; i < sim->node_count; i++) {
+        if (i != node && hr_sim_node_is_up(&sim->members[i].node)) {
+            const struct hr_partition_map *map = hr_ownership_map(hr_core_ownership(sim->members[i].node.core));
+            const uint8_t at = hr_partition_map_find(map, id);
+            is_majority |= at != HR_NODE_NONE && hr_partition_map_is_majority(map, hr_node_bit(at), 0);
+        }
+    }
+    return is_majority;
+}
+
 /* When the last store of the only running region is gone, nothing is left that could mark its figures. */
 void hr_sim_ledger_wipe(struct hr_sim *sim, uint32_t node)
 {
@@ -113,6 +133,7 @@ void hr_sim_ledger_wipe(struct hr_sim *sim, uint32_t node)
         hr_ledger_lose_region(sim->ledger.book, sim->options->shape.regions); /* the loose caps */
     }
     sim->ledger.maps[node].is_wiped = true;
+    sim->ledger.has_lost_majority[region] |= is_majority_alone(sim, node);
     bool has_any_store = false; /* a region that runs may not have been founded again yet */
     for (uint32_t i = 0; i < sim->node_count; i++) {
         has_any_store |= !sim->ledger.maps[i].is_wiped || hr_sim_is_restoring(sim, sim->members[i].region);

@@ -189,7 +189,8 @@ struct hr_sim_ledger {
     struct hr_ledger_clocks clocks; /* at the start */
     struct hr_ledger_condition conditions[HR_SIM_REGIONS_MAX + 1];
     uint64_t foundings[HR_SIM_REGIONS_MAX], wipes[HR_SIM_REGIONS_MAX];
-    hr_ns disturbed_at; /* when something worse than a clean stop last went on; 0: never */
+    bool has_lost_majority[HR_SIM_REGIONS_MAX]; /* ever: the store of a node that was a majority alone */
+    hr_ns disturbed_at;                         /* when something worse than a clean stop last went on; 0: never */
     struct hr_sim_map {
         uint64_t cluster_id; /* the last one that the node had */
         bool is_wiped;
