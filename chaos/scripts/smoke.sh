@@ -263,6 +263,10 @@ billed --nodes 2
 printf '%s\n' "11000 6000 dead-flow eu-3 eu-1" "11000 6000 dead-flow eu-3 eu-2" "10000 6000 disk-fail eu-3" \
     "11500 3000 pause eu-1" "12500 3000 crash eu-3" >"$folder/schedule"
 billed --clocks right
+# All disks fail, so open journals are known only in memory, and then all nodes crash.
+printf '%s\n' "10000 10000 disk-fail eu" "16000 4000 crash eu" >"$folder/schedule"
+sim --seed 1 --regions 1 --nodes 3 --workers 1 --lasts 30s --keys 1000 --rps 100 --limits chaos/defects/amounts.yaml \
+    --schedule "$folder/schedule"
 # A node denies a check that the silent node has passed on to a third, which has admitted it.
 echo "8000 12000 clog eu-3 eu-2" >"$folder/schedule"
 billed --ids

@@ -17,6 +17,7 @@ enum kind {
     KIND_JOURNAL = 18,                 /* by member id */
     KIND_JUMP = 20,                    /* by enum jump */
     KIND_MEMORY_LOST = 22,             /* the latest HR_LOSS_MEMORY of any partition */
+    KIND_LOST_WITNESS = 24,            /* by member id */
 };
 
 /* Of the jumps of a region's time: the later end of the last one, and a bound on their sum. Both in seconds. */
@@ -441,6 +442,24 @@ void hr_estimates_close_journal(struct hr_estimates *estimates, uint64_t member,
     write_loss(estimates->marks, estimates->region, HR_ALL_PARTITIONS, is_lost ? HR_LOSS_ANY : HR_LOSS_NONE,
                seconds_of(estimates));
     close_case(estimates->marks, key_of(estimates->region, KIND_JOURNAL, member));
+}
+
+void hr_estimates_open_lost_witness(struct hr_estimates *estimates, uint64_t member)
+{
+    open_case(estimates, key_of(estimates->region, KIND_LOST_WITNESS, member), 0);
+}
+
+void hr_estimates_close_lost_witness(struct hr_estimates *estimates, uint64_t member, struct hr_wall back_at)
+{
+    const struct hr_id128 key = key_of(estimates->region, KIND_LOST_WITNESS, member);
+    const struct hr_case lost = case_of(hr_marks_get(estimates->marks, key));
+    if (!lost.is_open) {
+        return;
+    }
+    if (back_at.ns != 0 && lost.at_s <= back_at.ns / HR_NS_PER_S + SKEW_S) {
+        write_loss(estimates->marks, estimates->region, HR_ALL_PARTITIONS, HR_LOSS_ANY, seconds_of(estimates));
+    }
+    close_case(estimates->marks, key);
 }
 
 void hr_estimates_note_cluster(struct hr_estimates *estimates, uint64_t cluster_id, bool may_lose)

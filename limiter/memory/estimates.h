@@ -6,11 +6,12 @@
  * marks (limiter/signal/marks.h), which reaches all nodes of all regions. Any worker may note a mark; the first worker
  * later commits them to the table.
  *
- * The table also has three kinds of cases, which are opened by a fault and closed when its effects are known:
+ * The table also has four kinds of cases, which are opened by a fault and closed when its effects are known:
  *
  *   a failover        of a partition. Its former owner may have spent what the copy lacks
  *   an absence        of a node. It may hold journal entries for any counter
  *   an open journal   of a node whose store does not respond. It has such entries only in memory
+ *   a lost witness    of a node. Another has crashed, and may have been the only one to know of its open journal
  *
  * Thread: the limiter's. Functions that write the table need the node's other workers to be paused. Pure. Memory: the
  * struct, zero-filled. */
@@ -165,6 +166,12 @@ bool hr_estimates_has_open_journal(const struct hr_estimates *estimates, uint64_
 void hr_estimates_open_journal(struct hr_estimates *estimates, uint64_t member);
 /* is_lost: the node has crashed since, so all of its region is marked. */
 void hr_estimates_close_journal(struct hr_estimates *estimates, uint64_t member, bool is_lost);
+
+/* A node that is back from a crash opens this case for every other node of its region. */
+void hr_estimates_open_lost_witness(struct hr_estimates *estimates, uint64_t member);
+/* The member closes its own case, if that is open. back_at: when it came back from a crash; 0 if its run did not begin
+ * so. Of two nodes that were down together, the later one finds a case from before then, and marks the region. */
+void hr_estimates_close_lost_witness(struct hr_estimates *estimates, uint64_t member, struct hr_wall back_at);
 
 /* If the other regions know another id of this region's partition map, it has lost its stores, and all of it is marked.
  * may_lose: tells them this id. */

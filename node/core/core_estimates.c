@@ -180,6 +180,24 @@ static void review_journals(struct hr_core *core, const struct hr_unsettled *uns
     }
 }
 
+/* This node may have acknowledged another's open journal, and then crashed before its own store had taken that. */
+static void note_lost_witness(struct hr_core *core)
+{
+    const struct hr_partition_map *map = hr_ownership_map(core->ownership);
+    struct hr_absence absence;
+    core->settling.back_at = core->estimates->wall;
+    for (uint32_t i = 0; i < map->count; i++) {
+        if (map->members[i] != core->node) {
+            hr_estimates_open_lost_witness(core->estimates, map->members[i]);
+        }
+    }
+    for (uint32_t cursor = 0; hr_estimates_next_absence(core->estimates, &cursor, &absence);) {
+        if (absence.is_of_region && absence.member != core->node) {
+            hr_estimates_open_lost_witness(core->estimates, absence.member);
+        }
+    }
+}
+
 /* A node that has crashed may have had partitions under a map that it had not stored. It gets the same ones back. */
 static void note_majority(struct hr_core *core, const struct hr_unsettled *unsettled)
 {
@@ -188,6 +206,7 @@ static void note_majority(struct hr_core *core, const struct hr_unsettled *unset
     }
     if (core->estimates->has_crashed && !hr_defect(CRASH_UNMARKED)) {
         hr_core_mark_own(core, HR_LOSS_UNFLUSHED);
+        note_lost_witness(core);
     }
     for (uint32_t i = 0; i < core->slice.count; i++) {
         core->all[i]->estimates->has_crashed = false;
@@ -216,6 +235,9 @@ static void review_region(struct hr_core *core, hr_ns now)
         note_cluster(core, now);
     }
     review_journals(core, &unsettled, now);
+    if (unsettled.is_back && !settling->has_opened) {
+        hr_estimates_close_lost_witness(core->estimates, core->node, settling->back_at);
+    }
     const bool is_incomplete = review_absences(core, unsettled.is_back) || unsettled.has_silent || unsettled.is_merging;
     settling->has_backlog = unsettled.backlog != HR_BACKLOG_NONE || unsettled.is_merging;
     settling->is_settled = !is_incomplete && !settling->has_backlog;

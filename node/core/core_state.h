@@ -68,6 +68,7 @@ struct hr_core_settling {
     bool has_opened;      /* this run has opened it in the table of marks */
     uint64_t changes;     /* of the marks, as of changed_at */
     hr_ns changed_at;
+    struct hr_wall back_at; /* when this run got a majority after a crash; 0: it has not */
 };
 
 /* Size of the cache of member indexes. */

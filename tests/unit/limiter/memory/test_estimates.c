@@ -295,6 +295,25 @@ static void a_merge_marks_only_a_counter_that_was_reset_since_the_failover(void 
     assert_int_equal(marked_until(&eu, counter_of(7, 2), false), INT64_MAX);
 }
 
+static void a_lost_witness_marks_the_region_only_if_both_nodes_were_down_together(void **state)
+{
+    (void)state;
+    const struct hr_wall earlier = eu.wall;
+    pass_s(10);
+    for (uint64_t member = 1; member <= 3; member++) {
+        hr_estimates_open_lost_witness(&eu, member);
+    }
+    hr_estimates_close_lost_witness(&eu, 1, (struct hr_wall){0});
+    hr_estimates_close_lost_witness(&eu, 2, earlier);
+    pass_s(10);
+    hr_estimates_close_lost_witness(&eu, 1, eu.wall); /* it has crashed since it closed its case */
+    assert_int_equal(marked_until(&eu, counter_of(7, 1), false), 0);
+
+    hr_estimates_close_lost_witness(&eu, 3, eu.wall);
+    assert_int_equal(hr_estimates_marked_until(&eu, counter_of(7, 1), false, HR_LOSS_ANY), NOW_S + 20);
+    assert_int_equal(marked_until(&us, counter_of(7, 1), false), 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -313,6 +332,7 @@ int main(void)
         TEST(jumps_of_the_time_hide_no_reset_and_no_failover),
         TEST(a_jump_back_hides_no_reset_from_a_merge),
         TEST(a_merge_marks_only_a_counter_that_was_reset_since_the_failover),
+        TEST(a_lost_witness_marks_the_region_only_if_both_nodes_were_down_together),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
