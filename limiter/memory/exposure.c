@@ -12,10 +12,18 @@ enum kind {
 /* After a load, the sweep converts all counters within this time. Only then are they stored. */
 #define CONVERSION_S 10
 
+/* Each region has entries of its own, whatever the limit's scope, so that they outlast a change of it. KIND_FORGOTTEN
+ * is also written for all regions, because a loose counter has the usage of each. */
+#define ALL_REGIONS UINT64_C(0)
+
+static struct hr_id128 key_in(uint64_t region, const struct hr_version *version, enum kind kind)
+{
+    return (struct hr_id128){(region & ~UINT64_C(0xff)) | kind, version->limit_id.lo ^ version->key_shape.lo};
+}
+
 static struct hr_id128 key_of(const struct hr_limiter *limiter, const struct hr_version *version, enum kind kind)
 {
-    const uint64_t region = (version->shape & HR_SHAPE_REGIONAL) != 0 ? limiter->estimates.region : 0;
-    return (struct hr_id128){(region & ~UINT64_C(0xff)) | kind, version->limit_id.lo ^ version->key_shape.lo};
+    return key_in(limiter->estimates.region, version, kind);
 }
 
 static uint64_t get(const struct hr_limiter *limiter, const struct hr_version *version, enum kind kind)
@@ -47,7 +55,9 @@ static uint64_t forgotten_s(const struct hr_limiter *limiter, const struct hr_ve
     uint64_t since_s = memory % 2 == 1 ? memory / 2 : UINT64_MAX;
     since_s = version->durability == HR_MEMORY ? hr_min(since_s, loaded_s_of(limiter)) : since_s;
     const uint64_t lost_s = (uint64_t)hr_estimates_memory_lost_at(&limiter->estimates, version->is_loose);
-    return hr_max(get(limiter, version, KIND_FORGOTTEN), lost_s >= since_s ? lost_s : 0);
+    const uint64_t region = version->is_loose ? ALL_REGIONS : limiter->estimates.region;
+    return hr_max(hr_marks_get(limiter->estimates.marks, key_in(region, version, KIND_FORGOTTEN)),
+                  lost_s >= since_s ? lost_s : 0);
 }
 
 /* `memory` ends only in a settled region, because a failover gets its mark when the former owner is back. */
@@ -67,7 +77,9 @@ void hr_exposure_commit(struct hr_limiter *limiter, const struct hr_version *ver
     if (!has_own_flag(limiter, version, limiter->set->limits[version->limit].mode)) {
         hr_marks_raise(marks, key_of(limiter, version, KIND_UNRESERVED), (uint64_t)version->clock.current.end_s);
     }
-    hr_marks_raise(marks, key_of(limiter, version, KIND_FORGOTTEN), forgotten_s(limiter, version));
+    const uint64_t forgotten = forgotten_s(limiter, version);
+    hr_marks_raise(marks, key_of(limiter, version, KIND_FORGOTTEN), forgotten);
+    hr_marks_raise(marks, key_in(ALL_REGIONS, version, KIND_FORGOTTEN), forgotten);
     hr_marks_raise(marks, key_of(limiter, version, KIND_MEMORY), next_memory(limiter, version));
 }
 

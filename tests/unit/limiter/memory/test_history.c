@@ -289,6 +289,7 @@ static void begin_with(enum hr_durability durability)
                                                   .saves = true});
     empty_marks();
     hr_limiter_estimates(node.limiter)->marks = &marks;
+    hr_limiter_estimates(node.limiter)->region = UINT64_C(0xe0000);
     load_durability(durability);
     pass(SECONDS(60));
 }
@@ -342,6 +343,23 @@ static void a_change_of_durability_between_clean_restarts_sets_no_mark(void **st
     }
 }
 
+static void a_change_of_scope_keeps_the_mark_of_a_restart(void **state)
+{
+    (void)state;
+    struct fixture_limit limit = {
+        .name = "l", .key = "user", .rule = quota(1000, HR_DAY, NULL), .durability = HR_MEMORY};
+    begin_with(HR_MEMORY);
+    lose(HR_LOSS_MEMORY);
+    for (int is_loose = 1; is_loose >= 0; is_loose--) {
+        pass(SECONDS(60));
+        limit.scope = is_loose ? HR_SCOPE_GLOBAL : HR_SCOPE_REGION;
+        limit.cap = is_loose ? HR_CAP_LOOSE : HR_CAP_STRICT;
+        fixture_load(&node, &limit, 1);
+        tick(&node);
+        assert_true(is_marked());
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -360,6 +378,7 @@ int main(void)
         TEST(regions_may_give_a_regional_quota_different_calendars),
         TEST(after_an_upgrade_a_closed_counter_proves_that_the_period_was_kept),
         TEST(a_stronger_durability_keeps_the_marks_of_the_period),
+        TEST(a_change_of_scope_keeps_the_mark_of_a_restart),
         TEST(a_change_of_durability_between_clean_restarts_sets_no_mark),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
