@@ -132,6 +132,7 @@ struct hr_usage_pool {
     struct hr_usage_regions regions; /* count 0: loose caps are decided as regional limits */
     struct hr_usage_side side;
     bool has_old_member;  /* some node of the cluster does not support loose caps */
+    bool may_lose_apart;  /* some node of the cluster is below protocol level 4, and saves records without is_apart */
     bool is_mixed;        /* some node of the cluster is below protocol level 3, so only what it can read is written */
     bool is_suspended;    /* a node of the region cannot read records, so none is created or saved */
     bool is_weightless;   /* this region has weight 0, and may be stopped for good at any time */

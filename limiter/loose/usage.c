@@ -411,7 +411,7 @@ static void set_count(const struct hr_usage_counter *counter, uint64_t units)
     *count_of(counter) = units;
 }
 
-/* A node below protocol level 3 would save the record without is_apart. */
+/* A count that differs from its record has been regional already, on a node that does not know is_apart. */
 static bool set_apart(const struct hr_usage_counter *counter)
 {
     struct hr_usage *record = counter->record;
@@ -421,11 +421,14 @@ static bool set_apart(const struct hr_usage_counter *counter)
         return true; /* a late charge's receipt, whose units are never reported */
     }
     enter_period(counter);
-    set_count(counter, hr_usage_excess(count, hr_usage_foreign(counter->pool, record)));
+    const uint64_t foreign = hr_usage_foreign(counter->pool, record);
+    const bool is_exact = is_divisible(counter->pool, record) && count == own_net(counter->pool, record) + foreign &&
+                          !counter->pool->may_lose_apart;
+    set_count(counter, hr_usage_excess(count, foreign));
     record->presumed = 0;
     record->has_estimate = false;
     record->is_apart = true;
-    return is_current ? is_divisible(counter->pool, record) && !counter->pool->is_mixed : count == 0;
+    return is_current ? is_exact : count == 0;
 }
 
 static void rejoin(const struct hr_usage_counter *counter)
@@ -471,6 +474,12 @@ bool hr_usage_follow_scope(struct hr_cell *cell, const struct hr_version *versio
 bool hr_usage_is_apart(const struct hr_usage_pool *pool, const struct hr_cell *cell)
 {
     return (cell->flags & HR_CELL_USAGE) != 0 && hr_usage_at(pool, hr_usage_find(pool, cell->id))->is_apart;
+}
+
+bool hr_usage_has_expired(const struct hr_usage_pool *pool, const struct hr_cell *cell, const struct hr_rule *rule)
+{
+    return hr_usage_is_apart(pool, cell) &&
+           hr_usage_at(pool, hr_usage_find(pool, cell->id))->period != hr_usage_period_of(&cell->state, rule);
 }
 
 /* --- keeping and dropping --- */

@@ -125,6 +125,9 @@ bool hr_usage_follow_scope(struct hr_cell *cell, const struct hr_version *versio
 /* True if the cell has a record that rests. */
 bool hr_usage_is_apart(const struct hr_usage_pool *pool, const struct hr_cell *cell);
 
+/* True if that record is of a period that the counter has left. */
+bool hr_usage_has_expired(const struct hr_usage_pool *pool, const struct hr_cell *cell, const struct hr_rule *rule);
+
 /* True if an untouched counter must be kept for its record. */
 bool hr_usage_is_needed(const struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context);
 

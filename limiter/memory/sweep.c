@@ -109,6 +109,9 @@ static bool sweep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct 
         forget(limiter, cell, context)) {
         return true;
     }
+    if (hr_usage_has_expired(&limiter->usage, cell, &version->rule)) {
+        hr_usage_forget(&limiter->usage, cell);
+    }
     if ((cell->flags & HR_CELL_LOWERED) != 0 && version->base == 0 &&
         hr_state_remaining(&cell->state, &version->rule, context) > 0) {
         cell->flags &= (uint16_t)~HR_CELL_LOWERED;

@@ -577,6 +577,7 @@ void hr_loose_members_changed(struct hr_loose *loose)
         pool_of(loose, worker)->is_suspended = loose->is_suspended;
         pool_of(loose, worker)->has_old_member = hr_cluster_level(loose->config.members) < HR_LEVEL_LOOSE_CAPS;
         pool_of(loose, worker)->is_mixed = hr_cluster_level(loose->config.members) < HR_LEVEL_LOOSE_ADDITIONS;
+        pool_of(loose, worker)->may_lose_apart = hr_cluster_level(loose->config.members) < HR_LEVEL_JOURNAL;
     }
     hr_loose_peers_sync(&loose->peers);
 }

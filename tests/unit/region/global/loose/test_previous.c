@@ -1,4 +1,5 @@
 /* The last period of a loose daily quota with keep_previous, in three regions. */
+#include "limiter/memory/estimates.h"
 #include "tests/lib/chosen_defect.h"
 #include "tests/lib/reading.h"
 #include "tests/unit/region/global/loose/world.h"
@@ -141,6 +142,36 @@ static void a_period_may_end_while_the_quota_is_regional(void **state)
     finish();
 }
 
+static void a_busy_regional_quota_drops_its_record_in_the_next_period(void **state)
+{
+    (void)state;
+    spend_as_loose();
+    world.limit.keep_previous = false;
+    set_scope(HR_SCOPE_REGION);
+    assert_int_equal(take(A, 3), 3);
+    world.regions[A].now.steady += SECONDS(60);
+    world.regions[A].now.wall.ns += SECONDS(60);
+    assert_int_equal(take(A, 5), 5);
+    assert_int_equal(pool(A)->used, 1);
+    fixture_sweep(&world.regions[A]);
+    assert_int_equal(pool(A)->used, 0);
+    assert_usage(&world.regions[A], ANN, 5, 0);
+    finish();
+}
+
+static void a_quota_that_becomes_regional_beside_an_old_node_is_marked(void **state)
+{
+    (void)state;
+    spend_as_loose();
+    pool(B)->may_lose_apart = true;
+    set_scope(HR_SCOPE_REGION);
+    for (uint32_t r = A; r <= B; r++) {
+        assert_usage(&world.regions[r], ANN, r == A ? 100 : 20, 0);
+        assert_int_equal(hr_limiter_estimates(world.regions[r].limiter)->has_new_marks, r == B);
+    }
+    finish();
+}
+
 static void a_reset_of_a_regional_quota_spares_the_other_regions(void **state)
 {
     (void)state;
@@ -187,6 +218,8 @@ int main(void)
         cmocka_unit_test(observed_parts_hold_in_the_next_period),
         cmocka_unit_test(a_quota_that_is_regional_for_a_while_counts_each_unit_once),
         cmocka_unit_test(a_period_may_end_while_the_quota_is_regional),
+        cmocka_unit_test(a_busy_regional_quota_drops_its_record_in_the_next_period),
+        cmocka_unit_test(a_quota_that_becomes_regional_beside_an_old_node_is_marked),
         cmocka_unit_test(a_reset_of_a_regional_quota_spares_the_other_regions),
         cmocka_unit_test(a_next_owner_may_have_another_scope),
     };
