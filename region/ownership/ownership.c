@@ -275,10 +275,15 @@ static void note_withdrawal(struct hr_ownership *ownership, struct hr_now now)
 /* A node does not agree to a single owner while it could not be that owner: counters without room would be lost. */
 static void update_wanted_layout(struct hr_ownership *ownership)
 {
-    const enum hr_layout configured = ownership->configured_layout;
-    const bool is_safe = configured == HR_LAYOUT_SPREAD || configured == ownership->view.layout ||
-                         hr_holdings_would_fit_all(&ownership->holdings);
-    ownership->view.wanted_layout = is_safe ? configured : HR_LAYOUT_SPREAD;
+    struct hr_view *view = &ownership->view;
+    if (ownership->configured_layout == HR_LAYOUT_SPREAD) {
+        return;
+    }
+    const bool has_map = view->map.cluster_id != 0;
+    const bool is_in_force =
+        view->layout == HR_LAYOUT_SINGLE_OWNER && (ownership->has_agreed || __builtin_popcountll(view->owners) == 1);
+    ownership->has_agreed = has_map && (is_in_force || hr_holdings_would_fit_all(&ownership->holdings));
+    view->wanted_layout = ownership->has_agreed || !has_map ? HR_LAYOUT_SINGLE_OWNER : HR_LAYOUT_SPREAD;
 }
 
 void hr_ownership_tick(struct hr_ownership *ownership, struct hr_now now)
@@ -631,7 +636,7 @@ struct hr_ownership_counts hr_ownership_counts(const struct hr_ownership *owners
         .held = ownership->holdings.held,
         .copies_missing = ownership->handover.hand.shed.missing,
         .layout = ownership->view.layout,
-        .is_too_small = ownership->view.wanted_layout != ownership->configured_layout,
+        .is_too_small = ownership->view.wanted_layout != ownership->configured_layout && ownership->holdings.held > 0,
         .has_lease = hr_grants_has_lease(&ownership->grants, now),
     };
 }

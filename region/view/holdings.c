@@ -242,7 +242,7 @@ bool hr_holdings_would_fit_all(const struct hr_holdings *holdings)
     }
     bool fits = true;
     for (uint32_t worker = 0; worker < holdings->worker_count; worker++) {
-        fits &= present[worker] == 0 || hr_limiter_would_fit(holdings->limiters[worker], present[worker], all[worker]);
+        fits &= present[worker] > 0 && hr_limiter_would_fit(holdings->limiters[worker], present[worker], all[worker]);
     }
     return fits;
 }

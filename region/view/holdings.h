@@ -56,7 +56,7 @@ static inline uint32_t hr_holdings_epoch(const struct hr_holdings *holdings, uin
 void hr_holdings_give(struct hr_holdings *holdings, uint32_t p);
 void hr_holdings_take(struct hr_holdings *holdings, uint32_t p, bool is_from_own_copy, hr_ns now);
 
-/* True if all partitions would fit on this node, judged by those that it has. */
+/* True if all partitions would fit on this node, judged by those that it has. False while it has too few. */
 bool hr_holdings_would_fit_all(const struct hr_holdings *holdings);
 
 /* Drops the counters of a partition with HR_PART_DROPPED. False: some cannot be dropped yet. */

@@ -25,8 +25,8 @@ def counters(node):
 
 
 class Layout(case.Case):
-    def start(self, layout, users, **more):
-        self.nodes = self.region(FILE, deadline="5s", counters="2400", **more)
+    def start(self, layout, users, size=3, pool="2400"):
+        self.nodes = self.region(FILE, size, deadline="5s", counters=pool)
         for node in self.nodes.nodes:
             node.write(layout=layout, http=True)
         self.nodes.start()
@@ -99,9 +99,9 @@ class Layout(case.Case):
         self.roles()
         self.check_counts()
 
-    def test_the_layout_stays_spread_until_one_node_has_room_for_all_counters(self):
-        def restart_all(**settings):
-            for node in region.nodes:
+    def test_the_layout_stays_spread_until_each_node_has_room_for_all_counters(self):
+        def restart(nodes, **settings):
+            for node in nodes:
                 node.stop()
                 node.write(layout="single-owner", http=True, **settings)
                 node.start()
@@ -110,13 +110,15 @@ class Layout(case.Case):
         def texts(node):
             return [problem["what"] for problem in node.ask("status")["problems"]]
 
-        region = self.start("spread", 2600, size=4)
-        restart_all()
-        wanted = [["The region's counters would not fit on this node, so the layout stays spread."]] * 4
-        cluster.until("status says why", lambda: list(map(texts, region.nodes)) == wanted)
+        region = self.start("spread", 2600, size=4, pool="4000")
+        small, *others = region.nodes
+        restart([small], counters="2400")
+        restart(others)
+        wanted = ["The region's counters would not fit on this node, so the layout stays spread."]
+        cluster.until("status says why", lambda: texts(small) == wanted)
         self.assertEqual({node.ask("status")["cluster"]["layout"] for node in region.nodes}, {"spread"})
         self.check_counts()
-        restart_all(counters="4000")
+        restart([small])
         self.roles()
         self.check_counts()
 
