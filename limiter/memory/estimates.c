@@ -163,6 +163,10 @@ static void note_reset_of_bucket(struct hr_estimates *estimates, uint32_t bucket
 {
     set_bit(estimates->recent_resets[0].buckets, bucket);
     estimates->reset_seconds[bucket % HR_ESTIMATE_RESET_TIMES] = (uint8_t)(at.ns / HR_NS_PER_S);
+    if (estimates->is_unsettled) {
+        set_bit(estimates->new_resets, bucket);
+        estimates->has_new = true;
+    }
 }
 
 /* The second of a new reset. It is the present one if the clock has stepped since, or the commit had to wait. */
@@ -176,25 +180,28 @@ static int64_t reset_second_of(const struct hr_estimates *estimates, uint32_t bu
 void hr_estimates_note_reset(struct hr_estimates *estimates, struct hr_id128 counter, struct hr_wall at)
 {
     note_reset_of_bucket(estimates, bucket_of(estimates->region, counter), at);
-    note_reset_of_bucket(estimates, bucket_of(ANY_REGION, counter), at); /* in case it becomes a mark */
+    note_reset_of_bucket(estimates, bucket_of(ANY_REGION, counter), at);
     set_bit(estimates->recent_resets[0].partitions, partition_of(counter));
     estimates->recent_resets[0].has_any = true;
-    if (estimates->is_unsettled) {
-        set_bit(estimates->new_resets, bucket_of(estimates->region, counter));
-        estimates->has_new = true;
-    }
 }
 
-void hr_estimates_note_late_change(struct hr_estimates *estimates, struct hr_id128 counter, hr_ns age_ns)
+static bool may_have_reset(const struct hr_estimates *estimates, uint32_t bucket, hr_ns age_ns)
 {
-    const uint32_t bucket = bucket_of(estimates->region, counter);
     const int64_t reset_s =
         estimates->marks == NULL ? 0 : get_seconds(estimates, key_of(ANY_REGION, KIND_RESET, bucket));
+    return has_bit(estimates->recent_resets[0].buckets, bucket) ||
+           has_bit(estimates->recent_resets[1].buckets, bucket) || has_bit(estimates->new_resets, bucket) ||
+           is_within(estimates, reset_s, age_ns);
+}
+
+/* A reset is noted in two buckets, as in a Bloom filter, so that of another counter is hardly ever taken for it. */
+void hr_estimates_note_late_change(struct hr_estimates *estimates, struct hr_id128 counter, hr_ns age_ns)
+{
     const struct hr_reset_buckets *recent = estimates->recent_resets;
-    const bool is_recent = has_bit(recent[0].buckets, bucket) || has_bit(recent[1].buckets, bucket) ||
-                           has_bit(recent[0].inherited, partition_of(counter)) ||
-                           has_bit(recent[1].inherited, partition_of(counter));
-    if (is_recent || has_bit(estimates->new_resets, bucket) || is_within(estimates, reset_s, age_ns)) {
+    const bool is_inherited =
+        has_bit(recent[0].inherited, partition_of(counter)) || has_bit(recent[1].inherited, partition_of(counter));
+    if (is_inherited || (may_have_reset(estimates, bucket_of(estimates->region, counter), age_ns) &&
+                         may_have_reset(estimates, bucket_of(ANY_REGION, counter), age_ns))) {
         hr_estimates_mark_counter(estimates, counter);
     }
 }

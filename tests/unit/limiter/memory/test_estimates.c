@@ -147,6 +147,26 @@ static void only_a_change_from_before_a_reset_marks_the_counter(void **state)
     assert_int_equal(marked_until(&eu, counter_of(7, 1), false), INT64_MAX);
 }
 
+/* With one bucket for a reset, about 300 of these counters would be marked. */
+static void resets_of_other_counters_mark_hardly_any(void **state)
+{
+    (void)state;
+    struct hr_id128 counter = {1, 1};
+    uint32_t marked = 0;
+    eu.is_unsettled = true;
+    for (uint32_t i = 0; i < 100100; i++) {
+        counter.hi = counter.hi * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
+        eu.has_new_marks = false;
+        if (i < 100) {
+            hr_estimates_note_reset(&eu, counter, eu.wall);
+        } else {
+            hr_estimates_note_late_change(&eu, counter, HR_NS_PER_S);
+        }
+        marked += eu.has_new_marks;
+    }
+    assert_in_range(marked, 0, 5);
+}
+
 static void pass_and_jump_s(hr_ns *now, int64_t seconds, int64_t jump_s)
 {
     *now += seconds * HR_NS_PER_S;
@@ -329,6 +349,7 @@ int main(void)
         TEST(the_next_owner_marks_late_changes_where_there_was_a_reset),
         TEST(the_marks_of_an_absence_are_sent_again_with_its_end),
         TEST(only_a_change_from_before_a_reset_marks_the_counter),
+        TEST(resets_of_other_counters_mark_hardly_any),
         TEST(jumps_of_the_time_hide_no_reset_and_no_failover),
         TEST(a_jump_back_hides_no_reset_from_a_merge),
         TEST(a_merge_marks_only_a_counter_that_was_reset_since_the_failover),
