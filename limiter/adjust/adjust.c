@@ -103,7 +103,7 @@ static bool defer_excess(struct hr_limiter *limiter, struct hr_touched *touched,
     struct hr_estimates *estimates = &limiter->estimates;
     uint64_t excess = hr_refund_uncovered(limiter, touched, age_ns, context);
     if (excess > 0 && !estimates->awaits_charges) { /* this node may not know yet that another holds a charge */
-        hr_estimates_note_reset(estimates, touched->id, context->now.wall);
+        hr_estimates_note_reset(estimates, touched->id, HR_ANY_PERIOD, context->now.wall);
         return false;
     }
     bool is_deferred = excess > 0 && estimates->defer_refund != NULL &&
@@ -212,16 +212,28 @@ static enum hr_err charge(struct hr_limiter *limiter, struct hr_resolved *resolv
 
 /* --- reset and report --- */
 
+/* The period that the current count will have once it is closed (memory/previous.h). An anchor day may renumber it. */
+static int64_t closed_period(const struct hr_rule *rule, struct hr_wall now)
+{
+    if (rule->unit == HR_ANCHORED_MONTH) {
+        return HR_ANY_PERIOD;
+    }
+    return hr_period_at(rule->zone, rule->unit, hr_period_at(rule->zone, rule->unit, now.ns / HR_NS_PER_S).end_s)
+        .number;
+}
+
 static enum hr_err reset(struct hr_limiter *limiter, const struct hr_resolved *resolved, struct hr_context *context)
 {
     bool any = false;
     for (uint32_t i = 0; i < resolved->count; i++) {
         const struct hr_touched *touched = &resolved->at[i];
-        if (hr_algorithm_has_calendar(touched->limit->rule.algorithm)) {
-            hr_estimates_note_reset(&limiter->estimates, touched->id, context->now.wall);
+        const struct hr_rule *rule = &touched->limit->rule;
+        if (hr_algorithm_has_calendar(rule->algorithm)) {
+            hr_estimates_note_reset(&limiter->estimates, touched->id, closed_period(rule, context->now.wall),
+                                    context->now.wall);
         }
         any |= !hr_defect(RESET_BLOCKS) && hr_penalty_clear(limiter, touched, context);
-        if (hr_algorithm_has_twin(touched->limit->rule.algorithm)) {
+        if (hr_algorithm_has_twin(rule->algorithm)) {
             any |= hr_model_reset(limiter, touched->version, hr_retry_budget_twin(touched->id), context);
         }
         any |= hr_wait_clear_queue(limiter, touched);

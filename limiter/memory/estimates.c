@@ -177,8 +177,14 @@ static int64_t reset_second_of(const struct hr_estimates *estimates, uint32_t bu
     return age_s <= RECENT_S && age_s < now_s ? now_s - age_s : now_s;
 }
 
-void hr_estimates_note_reset(struct hr_estimates *estimates, struct hr_id128 counter, struct hr_wall at)
+static uint32_t bucket_of_period(const struct hr_estimates *estimates, struct hr_id128 counter, int64_t period)
 {
+    return bucket_of(estimates->region ^ ((uint64_t)period + 1) * UINT64_C(0xc2b2ae3d27d4eb4f), counter);
+}
+
+void hr_estimates_note_reset(struct hr_estimates *estimates, struct hr_id128 counter, int64_t period, struct hr_wall at)
+{
+    note_reset_of_bucket(estimates, bucket_of_period(estimates, counter, period), at);
     note_reset_of_bucket(estimates, bucket_of(estimates->region, counter), at);
     note_reset_of_bucket(estimates, bucket_of(ANY_REGION, counter), at);
     set_bit(estimates->recent_resets[0].partitions, partition_of(counter));
@@ -194,16 +200,25 @@ static bool may_have_reset(const struct hr_estimates *estimates, uint32_t bucket
            is_within(estimates, reset_s, age_ns);
 }
 
-/* A reset is noted in two buckets, as in a Bloom filter, so that of another counter is hardly ever taken for it. */
-void hr_estimates_note_late_change(struct hr_estimates *estimates, struct hr_id128 counter, hr_ns age_ns)
+/* A reset is noted in several buckets, as in a Bloom filter, so that of another counter is hardly ever taken for it. */
+static void mark_if_reset(struct hr_estimates *estimates, struct hr_id128 counter, int64_t period, hr_ns age_ns)
 {
     const struct hr_reset_buckets *recent = estimates->recent_resets;
     const bool is_inherited =
         has_bit(recent[0].inherited, partition_of(counter)) || has_bit(recent[1].inherited, partition_of(counter));
-    if (is_inherited || (may_have_reset(estimates, bucket_of(estimates->region, counter), age_ns) &&
-                         may_have_reset(estimates, bucket_of(ANY_REGION, counter), age_ns))) {
+    const bool is_reset =
+        may_have_reset(estimates, bucket_of(estimates->region, counter), age_ns) &&
+        may_have_reset(estimates, bucket_of(ANY_REGION, counter), age_ns) &&
+        (period == HR_ANY_PERIOD || may_have_reset(estimates, bucket_of_period(estimates, counter, period), age_ns) ||
+         may_have_reset(estimates, bucket_of_period(estimates, counter, HR_ANY_PERIOD), age_ns));
+    if (is_inherited || is_reset) {
         hr_estimates_mark_counter(estimates, counter);
     }
+}
+
+void hr_estimates_note_late_change(struct hr_estimates *estimates, struct hr_id128 counter, hr_ns age_ns)
+{
+    mark_if_reset(estimates, counter, HR_ANY_PERIOD, age_ns);
 }
 
 bool hr_estimates_give_resets(struct hr_estimates *estimates, uint32_t partition)
@@ -225,10 +240,10 @@ void hr_estimates_inherit_resets(struct hr_estimates *estimates, uint32_t partit
     estimates->recent_resets[0].has_any = true;
 }
 
-void hr_estimates_note_merge(struct hr_estimates *estimates, struct hr_id128 counter)
+void hr_estimates_note_merge(struct hr_estimates *estimates, struct hr_id128 counter, int64_t closed_period)
 {
     const int64_t failed_s = hr_estimates_failover(estimates, partition_of(counter)).at_s;
-    hr_estimates_note_late_change(estimates, counter, estimates->wall.ns - failed_s * HR_NS_PER_S);
+    mark_if_reset(estimates, counter, closed_period, estimates->wall.ns - failed_s * HR_NS_PER_S);
 }
 
 void hr_estimates_mark_partition(struct hr_estimates *estimates, uint32_t partition, enum hr_loss loss)

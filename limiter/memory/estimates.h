@@ -97,8 +97,11 @@ void hr_estimates_set_unsettled(struct hr_estimates *estimates, bool is_unsettle
 void hr_estimates_mark_recent_resets(struct hr_estimates *estimates);
 
 /* A reset, or a refund that exceeds its counter, cannot tell which changes are still on their way. So it is noted while
- * the region is unsettled, and a late change that may be older marks the counter. */
-void hr_estimates_note_reset(struct hr_estimates *estimates, struct hr_id128 counter, struct hr_wall at);
+ * the region is unsettled, and a late change that may be older marks the counter. `period` is the one that the changed
+ * count will have once it is closed (previous.h), or HR_ANY_PERIOD. */
+#define HR_ANY_PERIOD INT64_MIN
+void hr_estimates_note_reset(struct hr_estimates *estimates, struct hr_id128 counter, int64_t period,
+                             struct hr_wall at);
 void hr_estimates_note_late_change(struct hr_estimates *estimates, struct hr_id128 counter, hr_ns age_ns);
 
 /* For a hand-over. True if the partition has recent resets. These then go to the table, and until they arrive, the next
@@ -106,8 +109,9 @@ void hr_estimates_note_late_change(struct hr_estimates *estimates, struct hr_id1
 bool hr_estimates_give_resets(struct hr_estimates *estimates, uint32_t partition);
 void hr_estimates_inherit_resets(struct hr_estimates *estimates, uint32_t partition);
 
-/* A returning owner has changed the counter. It knew of every reset before the failover. */
-void hr_estimates_note_merge(struct hr_estimates *estimates, struct hr_id128 counter);
+/* A returning owner has changed the counter. It knew of every reset before the failover. For a closed count, only
+ * resets of its own `closed_period` matter; any other counter has HR_ANY_PERIOD. */
+void hr_estimates_note_merge(struct hr_estimates *estimates, struct hr_id128 counter, int64_t closed_period);
 
 /* Writes a mark for all loose counters to the table. */
 void hr_estimates_mark_loose(struct hr_estimates *estimates);

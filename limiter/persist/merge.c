@@ -149,7 +149,7 @@ void hr_merge_nothing(struct hr_limiter *limiter, struct hr_cell *cell, struct h
             hr_estimates_mark_counter(&limiter->estimates, cell->id);
             return;
         }
-        hr_estimates_note_merge(&limiter->estimates, cell->id);
+        hr_estimates_note_merge(&limiter->estimates, cell->id, hr_merge_closed_period(cell));
         rebase(&cell->state.quota, 0);
         cell->flags &= (uint16_t)~HR_CELL_ASSUMED;
         hr_cell_note_imported(limiter, cell, version);

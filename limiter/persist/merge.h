@@ -14,6 +14,7 @@
 #define HR_LIMITER_PERSIST_MERGE_H
 
 #include "limiter/limiter.h"
+#include "limiter/memory/estimates.h"
 #include "limiter/memory/table.h"
 #include "limiter/persist/receive.h"
 #include "limiter/policy/version.h"
@@ -50,6 +51,12 @@ bool hr_merge_is_superseded(const struct hr_cell *cell, enum hr_proof proof);
 /* Instead of such a merge: notes their count as given back, so that it adds nothing if it comes again without proof. */
 void hr_merge_skip(union hr_state *state, const struct hr_quota *theirs, const struct hr_rule *rule,
                    const struct hr_context *context);
+
+/* For hr_estimates_note_merge. */
+static inline int64_t hr_merge_closed_period(const struct hr_cell *cell)
+{
+    return hr_id_is_previous(cell->id) ? cell->state.quota.period : HR_ANY_PERIOD;
+}
 
 /* For a cell that a former owner with HR_PROOF_COMPLETE has not sent: it had nothing spent there. */
 void hr_merge_nothing(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context);

@@ -339,7 +339,7 @@ static enum hr_err merge_state(struct intake *in, struct hr_cell *cell)
     if (is_changed && in->arrival->proof == HR_PROOF_NONE) {
         hr_estimates_mark_counter(&in->limiter->estimates, cell->id);
     } else if (is_changed) {
-        hr_estimates_note_merge(&in->limiter->estimates, cell->id);
+        hr_estimates_note_merge(&in->limiter->estimates, cell->id, hr_merge_closed_period(cell));
     }
     if (is_quota && theirs.quota.used > 0) {
         note_merged_quota(in, cell, &theirs.quota, known);

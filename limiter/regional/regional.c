@@ -162,7 +162,7 @@ static void note_shortfall(struct hr_limiter *limiter, const struct hr_cell *cel
     if (!has_period && (then->is_retired || !then->in_use)) {
         hr_estimates_mark_counter(&limiter->estimates, taken->counter);
     } else if (cell == NULL || (has_period && cell->state.quota.used < taken->cost)) {
-        hr_estimates_note_reset(&limiter->estimates, taken->counter, limiter->now.wall);
+        hr_estimates_note_reset(&limiter->estimates, taken->counter, HR_ANY_PERIOD, limiter->now.wall);
     }
 }
 

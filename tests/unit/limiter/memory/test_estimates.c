@@ -135,7 +135,7 @@ static void only_a_change_from_before_a_reset_marks_the_counter(void **state)
 {
     (void)state;
     eu.is_unsettled = true;
-    hr_estimates_note_reset(&eu, counter_of(7, 1), eu.wall);
+    hr_estimates_note_reset(&eu, counter_of(7, 1), HR_ANY_PERIOD, eu.wall);
     hr_estimates_commit(&eu);
     hr_estimates_set_unsettled(&eu, false, 30 * HR_NS_PER_S);
     hr_estimates_set_unsettled(&eu, false, 60 * HR_NS_PER_S);
@@ -158,13 +158,29 @@ static void resets_of_other_counters_mark_hardly_any(void **state)
         counter.hi = counter.hi * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
         eu.has_new_marks = false;
         if (i < 100) {
-            hr_estimates_note_reset(&eu, counter, eu.wall);
+            hr_estimates_note_reset(&eu, counter, HR_ANY_PERIOD, eu.wall);
         } else {
             hr_estimates_note_late_change(&eu, counter, HR_NS_PER_S);
         }
         marked += eu.has_new_marks;
     }
     assert_in_range(marked, 0, 5);
+}
+
+static void a_reset_leaves_the_merge_of_an_earlier_period_exact(void **state)
+{
+    (void)state;
+    eu.is_unsettled = true;
+    hr_estimates_open_failover(&eu, 7, 1);
+    hr_estimates_note_reset(&eu, counter_of(7, 1), 20454, eu.wall);
+    hr_estimates_note_reset(&eu, counter_of(7, 2), 20453, eu.wall);
+    hr_estimates_note_reset(&eu, counter_of(7, 2), 20454, eu.wall);
+    hr_estimates_note_reset(&eu, counter_of(7, 3), HR_ANY_PERIOD, eu.wall);
+    for (uint64_t i = 1; i <= 3; i++) {
+        eu.has_new_marks = false;
+        hr_estimates_note_merge(&eu, counter_of(7, i), 20453);
+        assert_int_equal(eu.has_new_marks, i > 1);
+    }
 }
 
 static void pass_and_jump_s(hr_ns *now, int64_t seconds, int64_t jump_s)
@@ -188,13 +204,13 @@ static void jumps_of_the_time_hide_no_reset_and_no_failover(void **state)
     hr_ns now = 0;
     pass_and_jump_s(&now, 1, 0);
     eu.is_unsettled = eu.may_have_failed = true;
-    hr_estimates_note_reset(&eu, counter_of(7, 1), eu.wall);
+    hr_estimates_note_reset(&eu, counter_of(7, 1), HR_ANY_PERIOD, eu.wall);
     hr_estimates_commit(&eu);
     const uint64_t changes = marks.changes;
     pass_and_jump_s(&now, 1000, 0);
     assert_int_equal(marks.changes, changes);
 
-    hr_estimates_note_reset(&eu, counter_of(7, 2), eu.wall);
+    hr_estimates_note_reset(&eu, counter_of(7, 2), HR_ANY_PERIOD, eu.wall);
     hr_estimates_commit(&eu);
     hr_estimates_open_failover(&eu, 7, 1);
     pass_and_jump_s(&now, 5, 30);
@@ -217,12 +233,12 @@ static void a_jump_back_hides_no_reset_from_a_merge(void **state)
     eu.is_unsettled = true;
     hr_estimates_open_failover(&eu, 7, 1);
     pass_and_jump_s(&now, 1, -30);
-    hr_estimates_note_reset(&eu, counter_of(7, 1), eu.wall);
+    hr_estimates_note_reset(&eu, counter_of(7, 1), HR_ANY_PERIOD, eu.wall);
     hr_estimates_commit(&eu);
     hr_estimates_set_unsettled(&eu, false, 30 * HR_NS_PER_S);
     hr_estimates_set_unsettled(&eu, false, 60 * HR_NS_PER_S);
     pass_and_jump_s(&now, 60, 0);
-    hr_estimates_note_merge(&eu, counter_of(7, 1));
+    hr_estimates_note_merge(&eu, counter_of(7, 1), HR_ANY_PERIOD);
     assert_true(eu.has_new_marks);
 }
 
@@ -230,7 +246,7 @@ static void a_reset_just_before_a_fault_is_noticed_counts_too(void **state)
 {
     (void)state;
     for (uint32_t i = 1; i <= 2; i++) {
-        hr_estimates_note_reset(&eu, counter_of(7, i), eu.wall);
+        hr_estimates_note_reset(&eu, counter_of(7, i), HR_ANY_PERIOD, eu.wall);
         hr_estimates_set_unsettled(&eu, false, 2 * HR_NS_PER_S * i);
     }
     assert_false(eu.has_new);
@@ -246,9 +262,9 @@ static void a_reset_just_before_a_fault_is_noticed_counts_too(void **state)
 static void a_reset_keeps_its_time_when_the_region_becomes_unsettled_later(void **state)
 {
     (void)state;
-    hr_estimates_note_reset(&eu, counter_of(7, 1), eu.wall);
+    hr_estimates_note_reset(&eu, counter_of(7, 1), HR_ANY_PERIOD, eu.wall);
     pass_s(2);
-    hr_estimates_note_reset(&eu, counter_of(7, 2), eu.wall);
+    hr_estimates_note_reset(&eu, counter_of(7, 2), HR_ANY_PERIOD, eu.wall);
     hr_estimates_set_unsettled(&eu, true, 2 * HR_NS_PER_S);
     hr_estimates_commit(&eu);
     hr_estimates_set_unsettled(&eu, true, 4 * HR_NS_PER_S);
@@ -265,7 +281,7 @@ static void a_reset_keeps_its_time_when_the_region_becomes_unsettled_later(void 
 static void a_node_that_is_cut_off_marks_its_last_resets(void **state)
 {
     (void)state;
-    hr_estimates_note_reset(&eu, counter_of(7, 1), eu.wall);
+    hr_estimates_note_reset(&eu, counter_of(7, 1), HR_ANY_PERIOD, eu.wall);
     hr_estimates_mark_recent_resets(&eu);
     hr_estimates_commit(&eu);
     assert_true(marked_until(&eu, counter_of(7, 1), false) > 0);
@@ -277,7 +293,7 @@ static void the_next_owner_marks_late_changes_where_there_was_a_reset(void **sta
     (void)state;
     static struct hr_estimates next;
     next = eu;
-    hr_estimates_note_reset(&eu, counter_of(7, 1), eu.wall);
+    hr_estimates_note_reset(&eu, counter_of(7, 1), HR_ANY_PERIOD, eu.wall);
     assert_false(hr_estimates_give_resets(&eu, 8));
     assert_true(hr_estimates_give_resets(&eu, 7));
     hr_estimates_inherit_resets(&next, 7);
@@ -299,17 +315,17 @@ static void a_merge_marks_only_a_counter_that_was_reset_since_the_failover(void 
 {
     (void)state;
     eu.is_unsettled = true;
-    hr_estimates_note_reset(&eu, counter_of(7, 1), eu.wall);
+    hr_estimates_note_reset(&eu, counter_of(7, 1), HR_ANY_PERIOD, eu.wall);
     hr_estimates_commit(&eu);
     pass_s(10);
     hr_estimates_open_failover(&eu, 7, 1);
-    hr_estimates_note_reset(&eu, counter_of(7, 2), eu.wall);
+    hr_estimates_note_reset(&eu, counter_of(7, 2), HR_ANY_PERIOD, eu.wall);
     hr_estimates_commit(&eu);
     hr_estimates_set_unsettled(&eu, false, 30 * HR_NS_PER_S);
     hr_estimates_set_unsettled(&eu, false, 60 * HR_NS_PER_S);
     pass_s(60);
-    hr_estimates_note_merge(&eu, counter_of(7, 1));
-    hr_estimates_note_merge(&eu, counter_of(7, 2));
+    hr_estimates_note_merge(&eu, counter_of(7, 1), HR_ANY_PERIOD);
+    hr_estimates_note_merge(&eu, counter_of(7, 2), HR_ANY_PERIOD);
     hr_estimates_close_failover(&eu, 7, HR_LOSS_NONE);
     assert_int_equal(marked_until(&eu, counter_of(7, 1), false), 0);
     assert_int_equal(marked_until(&eu, counter_of(7, 2), false), INT64_MAX);
@@ -350,6 +366,7 @@ int main(void)
         TEST(the_marks_of_an_absence_are_sent_again_with_its_end),
         TEST(only_a_change_from_before_a_reset_marks_the_counter),
         TEST(resets_of_other_counters_mark_hardly_any),
+        TEST(a_reset_leaves_the_merge_of_an_earlier_period_exact),
         TEST(jumps_of_the_time_hide_no_reset_and_no_failover),
         TEST(a_jump_back_hides_no_reset_from_a_merge),
         TEST(a_merge_marks_only_a_counter_that_was_reset_since_the_failover),
