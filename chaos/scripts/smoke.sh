@@ -393,6 +393,10 @@ sim --seed 137672299514796 --regions 2 --nodes 2 --keys 1 --flush 1000ms --worke
 # A new owner stops cleanly during a move. The preallocated units of its copy must not be merged into the hand-over.
 "$chaos" sim --workload mixed --seed 108151408110424 --regions 1 --nodes 2 --workers 3 --rps 300 --lasts 60s \
     --faults crash,stop,pause,disk-slow,disk-fail,disk-full
+# A source restarts before the move ends. The preallocated units of its copies must not be merged into the new owner.
+printf '%s\n' "17841 1609 stop eu-3" "23137 213 stop eu-1" >"$folder/schedule"
+sim --seed 203341552059266 --regions 1 --nodes 3 --lasts 30s --rps 1000 --workers 1 --ids --clocks right \
+    --layout single-owner --schedule "$folder/schedule"
 # Both nodes are killed just after a hand-over. Its repeat must not erase the strict counts that the new owner stored.
 printf '%s\n' "4887 324 crash us" "8951 197 slow us 62661" "12515 4439 stop eu-1" "14519 277 cut-one-way us eu" \
     "24573 265 stop eu" >"$folder/schedule"

@@ -77,6 +77,7 @@ void hr_recovery_forget(struct hr_recovery *recovery)
         set_state(recovery, p, HR_RECOVERY_NONE);
         recovery->held_epochs[p] = recovery->failed_epochs[p] = 0;
         recovery->may_have_held[p] = false;
+        recovery->givers[p] = 0;
     }
     recovery->partition = 0;
     recovery->budget = 0;
@@ -110,6 +111,14 @@ static bool is_failover(const struct hr_partition_map *map, const struct hr_part
            !hr_assignment_is_moving(old) && old->epoch != next->assignments[partition].epoch;
 }
 
+/* True if no other node can have held the partition under a map between the two. */
+static bool is_unbroken(const struct hr_partition_map *map, const struct hr_partition_map *next, uint32_t partition)
+{
+    return map->cluster_id == next->cluster_id && hr_map_timeline(map->version) == hr_map_timeline(next->version) &&
+           (next->version == map->version + 1 ||
+            map->assignments[partition].epoch == next->assignments[partition].epoch);
+}
+
 void hr_recovery_review(struct hr_recovery *recovery, const struct hr_partition_map *next, uint32_t partition,
                         bool will_hold)
 {
@@ -132,6 +141,9 @@ void hr_recovery_review(struct hr_recovery *recovery, const struct hr_partition_
         set_state(recovery, partition, HR_RECOVERY_UNSENT);
     }
     recovery->may_have_held[partition] &= !will_hold && is_in_move(hand, next, partition);
+    if (!holds || !will_hold || !is_unbroken(map, next, partition)) {
+        recovery->givers[partition] = 0;
+    }
     if (map->cluster_id != next->cluster_id) {
         recovery->held_epochs[partition] = recovery->failed_epochs[partition] = 0;
     } else if (is_failover(map, next, partition)) {
@@ -352,6 +364,9 @@ bool hr_recovery_receive(struct hr_recovery *recovery, const struct hr_peer *fro
                                 hr_hand_reply_age(hand, from, item, now.steady), now.steady);
         }
         return true;
+    }
+    if (head.epoch == 0 && recovery->givers[head.partition] == from->id) {
+        return true; /* it has nothing that the hand-over did not bring */
     }
     struct hr_limiter *limiter = hr_holdings_limiter(hand->holdings, head.partition);
     struct hr_recovery_peer *peer = &recovery->peers[from->slot];
