@@ -372,6 +372,15 @@ bool hr_estimates_awaits_merge(const struct hr_estimates *estimates, struct hr_i
     return hr_estimates_failover(estimates, partition_of(counter)).is_open;
 }
 
+bool hr_estimates_is_marked_since_failover(const struct hr_estimates *estimates, struct hr_id128 counter)
+{
+    const struct hr_case failover = hr_estimates_failover(estimates, partition_of(counter));
+    const uint32_t bucket = bucket_of(estimates->region, counter);
+    return failover.is_open && (has_bit(estimates->new_buckets, bucket) ||
+                                is_within(estimates, get_seconds(estimates, key_of(ANY_REGION, KIND_BUCKET, bucket)),
+                                          estimates->wall.ns - failover.at_s * HR_NS_PER_S));
+}
+
 void hr_estimates_open_failover(struct hr_estimates *estimates, uint32_t partition, uint32_t epoch)
 {
     if (hr_estimates_failover(estimates, partition).is_open) {

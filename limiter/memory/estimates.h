@@ -140,6 +140,8 @@ struct hr_case hr_estimates_failover(const struct hr_estimates *estimates, uint3
 
 /* True while the failover of the counter's partition is open. */
 bool hr_estimates_awaits_merge(const struct hr_estimates *estimates, struct hr_id128 counter);
+/* True if the counter awaits a merge, and may have got a mark of its own since the failover. */
+bool hr_estimates_is_marked_since_failover(const struct hr_estimates *estimates, struct hr_id128 counter);
 
 /* A failover that is still open can no longer be merged exactly, so its partition is marked. */
 void hr_estimates_open_failover(struct hr_estimates *estimates, uint32_t partition, uint32_t epoch);

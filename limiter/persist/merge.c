@@ -127,6 +127,16 @@ bool hr_merge_is_superseded(const struct hr_cell *cell, enum hr_proof proof)
     return proof != HR_PROOF_NONE && (cell->flags & (HR_CELL_USAGE | HR_CELL_RESET)) == HR_CELL_RESET;
 }
 
+bool hr_merge_keeps_greater(struct hr_limiter *limiter, const struct hr_cell *cell)
+{
+    const bool keeps = (cell->flags & (HR_CELL_USAGE | HR_CELL_RESET)) == 0 &&
+                       hr_estimates_is_marked_since_failover(&limiter->estimates, cell->id);
+    if (keeps) { /* the mark may be from an earlier period */
+        hr_estimates_mark_counter(&limiter->estimates, cell->id);
+    }
+    return keeps;
+}
+
 void hr_merge_nothing(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context)
 {
     struct hr_version *version =
@@ -147,6 +157,9 @@ void hr_merge_nothing(struct hr_limiter *limiter, struct hr_cell *cell, struct h
     if ((int64_t)cell->state.quota.used != cell->state.quota.recent || (cell->flags & HR_CELL_ASSUMED) != 0) {
         if (is_lone(version)) { /* a sender that has learned of a second region sends no strict caps */
             hr_estimates_mark_counter(&limiter->estimates, cell->id);
+            return;
+        }
+        if (hr_merge_keeps_greater(limiter, cell)) {
             return;
         }
         hr_estimates_note_merge(&limiter->estimates, cell->id, hr_merge_closed_period(cell));

@@ -58,6 +58,11 @@ static inline int64_t hr_merge_closed_period(const struct hr_cell *cell)
     return hr_id_is_previous(cell->id) ? cell->state.quota.period : HR_ANY_PERIOD;
 }
 
+/* True if a complete count must not lower this quota, which then stays marked. It may have the units of an owner from
+ * before an earlier failover, which the sender never had. That merge has left a mark, and unlike HR_CELL_APPLIED a mark
+ * outlasts moves and restarts. */
+bool hr_merge_keeps_greater(struct hr_limiter *limiter, const struct hr_cell *cell);
+
 /* For a cell that a former owner with HR_PROOF_COMPLETE has not sent: it had nothing spent there. */
 void hr_merge_nothing(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context);
 

@@ -315,7 +315,9 @@ static enum hr_err merge_state(struct intake *in, struct hr_cell *cell)
     }
     const bool is_quota = hr_algorithm_has_calendar(version->rule.algorithm);
     /* A period may arrive twice, open and closed. Then the greater count wins (memory/previous.c). */
-    const bool is_repeated = in->arrival->proof == HR_PROOF_COMPLETE && (cell->flags & HR_CELL_APPLIED) != 0;
+    const bool is_repeated =
+        in->arrival->proof == HR_PROOF_COMPLETE &&
+        ((cell->flags & HR_CELL_APPLIED) != 0 || (is_quota && hr_merge_keeps_greater(in->limiter, cell)));
     const enum hr_proof known = is_repeated ? HR_PROOF_PREDATES : in->arrival->proof;
     const enum hr_proof proof = in->has_totals && hr_usage_is_on(in->context.usage) ? HR_PROOF_NONE : known;
     union hr_state theirs = {.quota = {0}};

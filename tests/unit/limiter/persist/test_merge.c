@@ -203,6 +203,50 @@ static void a_reset_after_the_failover_moves_with_its_counter(void **state)
     }
 }
 
+/* After two failovers the first owner returns, the partition moves, and the second owner returns with a complete count
+ * that lacks the first one's units. */
+static void a_complete_count_keeps_the_units_of_an_earlier_owner(void **state)
+{
+    (void)state;
+    struct hr_marks marks;
+    struct hr_bump bump = {0};
+    hr_marks_init(&marks, &bump);
+    for (uint64_t spent = 0; spent <= 10; spent += 10) {
+        struct fixture first, second, heir, next;
+        struct hr_counter_snapshot snapshot;
+        uint8_t *memory = calloc(1, bump.taken + 64);
+        hr_marks_init(&marks, &(struct hr_bump){.at = memory + (64 - (uintptr_t)memory % 64)});
+        open_node(&first, quota(100, HR_DAY, NULL));
+        open_node(&second, quota(100, HR_DAY, NULL));
+        open_node(&heir, quota(100, HR_DAY, NULL));
+        open_node(&next, quota(100, HR_DAY, NULL));
+        struct hr_estimates *estimates = hr_limiter_estimates(heir.limiter);
+        estimates->marks = hr_limiter_estimates(next.limiter)->marks = &marks;
+        estimates->wall = hr_limiter_estimates(next.limiter)->wall = heir.now.wall;
+        assert_true(fixture_take(&first, ANN, 30) && fixture_take(&second, ANN, spent));
+        for (uint32_t p = 0; p < HR_ESTIMATE_PARTITIONS; p++) {
+            hr_estimates_open_failover(estimates, p, 2);
+        }
+        assert_int_equal(merge(&first, &heir, false), 70);
+        hr_estimates_commit(estimates);
+        transfer(&heir, &next, HR_RANGE_EXACT);
+        hr_limiter_range_accept(next.limiter, everything, next.now.steady);
+        if (spent > 0) {
+            assert_true(take_out(&second, HR_RANGE_MERGE, &snapshot));
+            const struct hr_arrival arrival = {HR_FROM_RETURNING_OWNER, hr_age_measured(0), .counter = &snapshot,
+                                               .proof = HR_PROOF_COMPLETE};
+            assert_int_equal(hr_limiter_receive(next.limiter, &arrival, next.now), HR_OK);
+        }
+        hr_limiter_range_end_merge(next.limiter, everything, next.now);
+        assert_int_equal(fixture_remaining(&next, ANN, "l"), 70);
+        fixture_close(&first);
+        fixture_close(&second);
+        fixture_close(&heir);
+        fixture_close(&next);
+        free(memory);
+    }
+}
+
 static void another_period_is_not_charged(void **state)
 {
     (void)state;
@@ -433,6 +477,7 @@ int main(void)
         cmocka_unit_test(a_quota_adds_both_sides_and_keeps_refunds),
         cmocka_unit_test(a_reset_after_the_failover_outlasts_the_merge),
         cmocka_unit_test(a_reset_after_the_failover_moves_with_its_counter),
+        cmocka_unit_test(a_complete_count_keeps_the_units_of_an_earlier_owner),
         cmocka_unit_test(another_period_is_not_charged),
         cmocka_unit_test(short_rates_and_slots_are_not_sent),
         cmocka_unit_test(an_invalid_snapshot_changes_nothing),
