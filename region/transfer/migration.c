@@ -417,7 +417,7 @@ static void end_arrival(struct hr_migration *migration, struct hr_delivery *deli
         hr_estimates_inherit_resets(hr_limiter_estimates(limiter), p);
     }
     const bool is_from_holder = !(in->flags & HR_HAND_EMPTY) && hand->view->map.assignments[p].mode == HR_SOURCE_HOLDS;
-    migration->recovery->givers[p] = is_from_holder ? delivery->from->id : 0;
+    migration->recovery->senders[p] = is_from_holder ? delivery->from->id : 0;
     hr_holdings_take(hand->holdings, p, in->flags & HR_HAND_EMPTY, delivery->now.steady);
     hr_save_marks_note(hand->changes, false);
     hr_view_hurry_heartbeats(hand->view); /* for the leader and the routing nodes */

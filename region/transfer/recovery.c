@@ -77,7 +77,7 @@ void hr_recovery_forget(struct hr_recovery *recovery)
         set_state(recovery, p, HR_RECOVERY_NONE);
         recovery->held_epochs[p] = recovery->failed_epochs[p] = 0;
         recovery->may_have_held[p] = false;
-        recovery->givers[p] = 0;
+        recovery->senders[p] = 0;
     }
     recovery->partition = 0;
     recovery->budget = 0;
@@ -142,7 +142,7 @@ void hr_recovery_review(struct hr_recovery *recovery, const struct hr_partition_
     }
     recovery->may_have_held[partition] &= !will_hold && is_in_move(hand, next, partition);
     if (!holds || !will_hold || !is_unbroken(map, next, partition)) {
-        recovery->givers[partition] = 0;
+        recovery->senders[partition] = 0;
     }
     if (map->cluster_id != next->cluster_id) {
         recovery->held_epochs[partition] = recovery->failed_epochs[partition] = 0;
@@ -365,7 +365,7 @@ bool hr_recovery_receive(struct hr_recovery *recovery, const struct hr_peer *fro
         }
         return true;
     }
-    if (head.epoch == 0 && recovery->givers[head.partition] == from->id) {
+    if (head.epoch == 0 && recovery->senders[head.partition] == from->id) {
         return true; /* it has nothing that the hand-over did not bring */
     }
     struct hr_limiter *limiter = hr_holdings_limiter(hand->holdings, head.partition);

@@ -32,10 +32,10 @@ struct hr_recovery {
     bool is_complete[HR_PARTITIONS];       /* as sender: for HR_HAND_COMPLETE */
     uint32_t failed_epochs[HR_PARTITIONS]; /* as receiver: the last epoch known to have ended in a failover; 0: none */
     bool may_have_held[HR_PARTITIONS]; /* incoming at start: it may have arrived, and been used, before the restart */
-    uint64_t givers[HR_PARTITIONS]; /* as receiver: the node that handed it over, if it has been held since; else 0 */
-    uint32_t count;                 /* states other than NONE */
-    uint32_t partition;             /* being sent, or the next to examine */
-    bool is_begun;                  /* some of it is queued, and the cursor is in it */
+    uint64_t senders[HR_PARTITIONS]; /* as receiver: the node that handed it over, if it has been held since; else 0 */
+    uint32_t count;                  /* states other than NONE */
+    uint32_t partition;              /* being sent, or the next to examine */
+    bool is_begun;                   /* some of it is queued, and the cursor is in it */
     struct hr_range_cursor cursor;
     bool has_counters; /* all of them are queued, and its items follow */
     uint64_t item_cursor;
