@@ -256,6 +256,28 @@ void hr_estimates_mark_partition(struct hr_estimates *estimates, uint32_t partit
     estimates->has_new = true;
 }
 
+void hr_estimates_write_new(const struct hr_estimates *estimates, uint32_t partition, struct hr_le_writer *out)
+{
+    const uint8_t loss = (uint8_t)hr_max(estimates->new_losses[partition], estimates->new_losses[HR_ALL_PARTITIONS]);
+    if (loss != HR_LOSS_NONE || estimates->has_new_marks) {
+        hr_le_write_u8(out, loss);
+        hr_le_write_bytes(out, estimates->new_buckets, estimates->has_new_marks ? sizeof(estimates->new_buckets) : 0);
+    }
+}
+
+void hr_estimates_read_new(struct hr_estimates *estimates, uint32_t partition, struct hr_le_reader *in)
+{
+    const uint8_t loss = hr_le_read_u8(in);
+    if (!in->failed) {
+        hr_estimates_mark_partition(estimates, partition, loss < HR_LOSS_ANY ? (enum hr_loss)loss : HR_LOSS_ANY);
+    }
+    const struct hr_span buckets = hr_le_read_bytes(in, sizeof(estimates->new_buckets));
+    for (size_t i = 0; !in->failed && i < buckets.bytes; i++) {
+        estimates->new_buckets[i] |= (uint8_t)buckets.at[i];
+    }
+    estimates->has_new_marks |= !in->failed;
+}
+
 static void write_loss(struct hr_marks *marks, uint64_t region, uint32_t partition, enum hr_loss loss, int64_t at_s)
 {
     if (loss != HR_LOSS_NONE) {

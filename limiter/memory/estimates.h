@@ -109,6 +109,11 @@ void hr_estimates_note_late_change(struct hr_estimates *estimates, struct hr_id1
 bool hr_estimates_give_resets(struct hr_estimates *estimates, uint32_t partition);
 void hr_estimates_inherit_resets(struct hr_estimates *estimates, uint32_t partition);
 
+/* For a hand-over or a merge: passes on the new marks that may cover the partition, since the table lacks them. Encoded
+ * as nothing if there are none; else as the loss 1, and new_buckets if a counter may be marked. */
+void hr_estimates_write_new(const struct hr_estimates *estimates, uint32_t partition, struct hr_le_writer *out);
+void hr_estimates_read_new(struct hr_estimates *estimates, uint32_t partition, struct hr_le_reader *in);
+
 /* A returning owner has changed the counter. It knew of every reset before the failover. For a closed count, only
  * resets of its own `closed_period` matter; any other counter has HR_ANY_PERIOD. */
 void hr_estimates_note_merge(struct hr_estimates *estimates, struct hr_id128 counter, int64_t closed_period);

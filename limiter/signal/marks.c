@@ -67,7 +67,7 @@ static void put(struct hr_marks *marks, const struct hr_mark *mark)
         return;
     }
     *place = *mark;
-    marks->changes++;
+    place->change = (uint32_t)marks->changes++;
     hr_live_table_account(&marks->table, segment, checksum_of(mark), 1);
     hr_assert(find(marks, mark->key) == place);
     segment->is_unsent |= mark->is_unsent;
@@ -76,7 +76,7 @@ static void put(struct hr_marks *marks, const struct hr_mark *mark)
 
 void hr_marks_raise(struct hr_marks *marks, struct hr_id128 key, uint64_t value)
 {
-    put(marks, &(struct hr_mark){key, value, true});
+    put(marks, &(struct hr_mark){.key = key, .value = value, .is_unsent = true});
 }
 
 void hr_marks_resend(struct hr_marks *marks, uint64_t value_min, uint64_t value_max)
@@ -88,6 +88,16 @@ void hr_marks_resend(struct hr_marks *marks, uint64_t value_min, uint64_t value_
             if (mark->value >= value_min && mark->value <= value_max) {
                 mark->is_unsent = segment->is_unsent = marks->table.has_unsent = true;
             }
+        }
+    }
+}
+
+void hr_marks_write_since(const struct hr_marks *marks, uint32_t segment, uint64_t changes, struct hr_le_writer *out)
+{
+    const struct hr_mark *all = entries_of(marks, segment);
+    for (const struct hr_mark *mark = all; mark < all + marks->table.segments[segment].count; mark++) {
+        if ((uint32_t)(marks->changes - mark->change) <= marks->changes - changes) {
+            write_entry(out, mark);
         }
     }
 }

@@ -18,7 +18,8 @@
 /* Encoded, little-endian: key 16, value 8. */
 struct hr_mark {
     struct hr_id128 key;
-    uint64_t value; /* not 0 */
+    uint64_t value;  /* not 0 */
+    uint32_t change; /* the low bits of `changes` before it was last raised */
     bool is_unsent;
 };
 
@@ -38,6 +39,9 @@ void hr_marks_raise(struct hr_marks *marks, struct hr_id128 key, uint64_t value)
 
 /* Sends the entries with a value in this range again, as if they were new. */
 void hr_marks_resend(struct hr_marks *marks, uint64_t value_min, uint64_t value_max);
+
+/* Encodes at least those entries of a segment that any node has raised since `changes` had that value. */
+void hr_marks_write_since(const struct hr_marks *marks, uint32_t segment, uint64_t changes, struct hr_le_writer *out);
 
 /* The entries with HR_MARK_LISTED. Raising an entry does not move any. */
 static inline const struct hr_mark *hr_marks_listed(const struct hr_marks *marks, uint32_t *ret_count)

@@ -64,7 +64,7 @@ static bool deliver(struct hr_handover *handover, const struct hr_peer *peer, st
     }
     const uint8_t kind = delivery.head.kind;
     const bool may_be_strict = kind == HR_HAND_REPLY || kind == HR_HAND_CAP || kind == HR_HAND_RETURN;
-    if (cluster_id != view->map.cluster_id ||
+    if ((cluster_id != view->map.cluster_id && kind != HR_HAND_MARKS) ||
         (may_be_strict && hr_map_timeline(version) != hr_map_timeline(view->map.version))) {
         return true;
     }
@@ -79,6 +79,9 @@ static bool deliver(struct hr_handover *handover, const struct hr_peer *peer, st
     case HR_HAND_MERGED:
     case HR_HAND_RETURN:
         return hr_recovery_receive(&handover->recovery, peer, delivery.head, &delivery.body, now);
+    case HR_HAND_MARKS:
+        hr_hand_receive_marks(&handover->hand, hr_delivery_rest(&delivery), now.wall);
+        break;
     case HR_HAND_RESEND:
         hr_migration_resend(&handover->migration, peer, delivery.head.partition);
         break;

@@ -7,9 +7,11 @@
  *   own next batch, so its crash loses only the last flush interval.
  * - recovery.h sends what a replaced owner still has to the current one: MERGE.
  * - shedding.h asks the owner for a full copy that had found no room: RESEND, which is only a header.
+ * - Gossip may bring a mark later than the counters that it covers. So MARKS precedes a merge and the END of a
+ *   hand-over, with what the sender's table of marks has gained since the last one.
  *
  * Each message names the partition map it was sent under, and waits until the receiver knows that map. Except for
- * MERGE it is accepted only from the node that the map names.
+ * MERGE and MARKS it is accepted only from the node that the map names.
  *
  * Format, little-endian: kind 1, cluster id 8, map version 8, partition 2, epoch 4, flags 1, then
  *
@@ -17,7 +19,9 @@
  *     a lease          kind 1, id 16, and for a put the payload of storage/format/snapshots.h
  *     MERGE            segment length 4, a segment
  *     END              from protocol level 1 on: the last epoch known to have ended in a failover 4. From level 4 on,
- *                      the byte 1 follows if the partition has recent resets
+ *                      a hand-over adds whether the partition has recent resets 1, and its new marks
+ *     MERGED           the number of counters 4, the partition's new marks (limiter/memory/estimates.h)
+ *     MARKS            entries of limiter/signal/marks.h
  *     REPLY            opaque bytes (hr_ownership_replies)
  *     CAP              the payload of an HR_RECORD_CAP
  *     REPLIES          the payload of an HR_RECORD_REPLY, cut down to the receiver's partitions, and uncompressed

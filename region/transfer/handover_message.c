@@ -1,7 +1,9 @@
 #include "region/transfer/handover_message.h"
 
 #include "base/assert.h"
+#include "base/feature_level.h"
 #include "base/minmax.h"
+#include "limiter/memory/estimates.h"
 #include "storage/format/snapshots.h"
 
 #define QUEUE_BYTES_MAX (64U << 10)
@@ -39,7 +41,7 @@ bool hr_hand_read_head(struct hr_le_reader *reader, struct hr_hand_head *ret_hea
     ret_head->partition = hr_le_read_u16(reader);
     ret_head->epoch = hr_le_read_u32(reader);
     ret_head->flags = hr_le_read_u8(reader);
-    return !reader->failed && ret_head->kind >= HR_HAND_BEGIN && ret_head->kind <= HR_HAND_RETURN &&
+    return !reader->failed && ret_head->kind >= HR_HAND_BEGIN && ret_head->kind <= HR_HAND_MARKS &&
            ret_head->partition < HR_PARTITIONS && *ret_cluster_id != 0;
 }
 
@@ -83,6 +85,42 @@ bool hr_hand_is_queue_short(const struct hr_hand *hand, const struct hr_peer *pe
 {
     const struct hr_stream *stream = &hand->streams[peer->slot];
     return hr_stream_used(stream) <= QUEUE_BYTES_MAX && stream->next - stream->first <= HR_STREAM_MESSAGES_MAX / 2;
+}
+
+static struct hr_marks *marks_of(const struct hr_hand *hand)
+{
+    return hr_limiter_estimates(hr_holdings_limiter(hand->holdings, 0))->marks;
+}
+
+/* Entries of segment 0 rely on the others, so it ends a pass during which the table has not changed. */
+bool hr_hand_send_marks(struct hr_hand *hand, const struct hr_peer *peer)
+{
+    const struct hr_marks *marks = marks_of(hand);
+    struct hr_stream_marks *to = &hand->streams[peer->slot].marks;
+    while (marks != NULL && to->sent < marks->changes && hr_view_level(hand->view, peer) >= HR_LEVEL_JOURNAL) {
+        if (!hr_hand_is_queue_short(hand, peer)) {
+            return false;
+        }
+        if (to->left == 0) {
+            *to = (struct hr_stream_marks){to->sent, marks->changes, HR_LIVE_SEGMENTS - 1};
+        }
+        struct hr_le_writer writer = hr_hand_begin(hand, (struct hr_hand_head){.kind = HR_HAND_MARKS});
+        while (to->left > 0 && writer.used < HR_HAND_CHUNK_BYTES) {
+            hr_marks_write_since(marks, to->left--, to->sent, &writer);
+        }
+        to->sent = to->left == 0 ? to->pass : to->sent;
+        if (to->sent == marks->changes) {
+            hr_marks_write_since(marks, 0, 0, &writer);
+        }
+        (void)hr_hand_put(hand, peer, &writer);
+    }
+    return true;
+}
+
+void hr_hand_receive_marks(struct hr_hand *hand, struct hr_span entries, struct hr_wall now)
+{
+    struct hr_marks *marks = marks_of(hand);
+    hand->view->malformed += marks != NULL && !marks->table.ops->read(&marks->table, entries, now);
 }
 
 void hr_hand_clear_snapshots(struct hr_hand *hand)

@@ -25,6 +25,7 @@ enum hr_hand_kind {
     HR_HAND_RESEND = 9,  /* protocol level 3 */
     HR_HAND_MERGED = 10, /* protocol level 4 */
     HR_HAND_RETURN = 11, /* protocol level 4 */
+    HR_HAND_MARKS = 12,  /* protocol level 4 */
 };
 enum hr_hand_lease { HR_HAND_LEASE_PUT = 1, HR_HAND_LEASE_END = 2, HR_HAND_LEASE_NONE = 3, HR_HAND_LEASE_PUT_AGED = 4 };
 
@@ -88,6 +89,11 @@ struct hr_age hr_hand_reply_age(struct hr_hand *hand, const struct hr_peer *peer
 
 /* True if so little is queued that another partition would not wait for room. */
 bool hr_hand_is_queue_short(const struct hr_hand *hand, const struct hr_peer *peer);
+
+/* Queues the entries of the table of marks that this boot of the peer has not been sent, so that counters cannot
+ * overtake a mark. False: the rest waits for room. */
+bool hr_hand_send_marks(struct hr_hand *hand, const struct hr_peer *peer);
+void hr_hand_receive_marks(struct hr_hand *hand, struct hr_span entries, struct hr_wall now);
 
 void hr_hand_clear_snapshots(struct hr_hand *hand);
 bool hr_hand_has_lease_room(const struct hr_hand *hand);

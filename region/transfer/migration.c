@@ -321,9 +321,9 @@ static void send_end(struct hr_migration *migration, const struct hr_peer *peer,
         hr_le_write_u32(&writer, migration->recovery->failed_epochs[out->partition]);
     }
     struct hr_estimates *estimates = hr_limiter_estimates(hr_holdings_limiter(hand->holdings, out->partition));
-    if (out->is_give && hr_view_level(hand->view, peer) >= HR_LEVEL_JOURNAL &&
-        hr_estimates_give_resets(estimates, out->partition)) {
-        hr_le_write_u8(&writer, 1);
+    if (out->is_give && hr_view_level(hand->view, peer) >= HR_LEVEL_JOURNAL) {
+        hr_le_write_u8(&writer, hr_estimates_give_resets(estimates, out->partition));
+        hr_estimates_write_new(estimates, out->partition, &writer);
     }
     (void)hr_hand_put(hand, peer, &writer);
     out->is_active = false;
@@ -347,6 +347,8 @@ static bool send_next(struct hr_migration *migration, const struct hr_peer *peer
             migration->resume_at = now.steady;
             return false;
         }
+    } else if (out->is_give && !hr_hand_send_marks(hand, peer)) {
+        return false;
     } else if (out->is_empty || !send_reply(hand, peer, out)) {
         earn_pause(hand->holdings, &migration->peers[peer->slot], now.steady);
         send_end(migration, peer, out);
@@ -416,6 +418,7 @@ static void end_arrival(struct hr_migration *migration, struct hr_delivery *deli
     if (hr_le_read_u8(&delivery->body) != 0) {
         hr_estimates_inherit_resets(hr_limiter_estimates(limiter), p);
     }
+    hr_estimates_read_new(hr_limiter_estimates(limiter), p, &delivery->body);
     const bool is_from_holder = !(in->flags & HR_HAND_EMPTY) && hand->view->map.assignments[p].mode == HR_SOURCE_HOLDS;
     migration->recovery->senders[p] = is_from_holder ? delivery->from->id : 0;
     hr_holdings_take(hand->holdings, p, in->flags & HR_HAND_EMPTY, delivery->now.steady);

@@ -247,6 +247,7 @@ static void send_chunk(struct hr_recovery *recovery, const struct hr_peer *peer,
     if (is_last && hr_view_level(hand->view, peer) >= HR_LEVEL_JOURNAL) {
         struct hr_le_writer writer = hr_hand_begin(hand, head_of(recovery, HR_HAND_MERGED));
         hr_le_write_u32(&writer, recovery->sent_count);
+        hr_estimates_write_new(estimates_of(recovery, p), p, &writer);
         note_sent(recovery, peer, hr_hand_put(hand, peer, &writer), now.steady);
     }
     recovery->progress_at = now.steady;
@@ -281,7 +282,7 @@ void hr_recovery_pump(struct hr_recovery *recovery, struct hr_now now)
             recovery->budget = 0;
         } else if (hr_view_level(recovery->hand->view, peer) < HR_LEVEL_RECOVERY) {
             hr_recovery_end(recovery, recovery->partition); /* it cannot merge */
-        } else if (hr_hand_is_queue_short(recovery->hand, peer)) {
+        } else if (hr_hand_send_marks(recovery->hand, peer) && hr_hand_is_queue_short(recovery->hand, peer)) {
             send_chunk(recovery, peer, now);
         } else {
             return;
@@ -375,7 +376,9 @@ bool hr_recovery_receive(struct hr_recovery *recovery, const struct hr_peer *fro
         peer->merged_count = 0;
     }
     if (head.kind == HR_HAND_MERGED) {
-        end_merge(recovery, head, hr_le_read_u32(body) == peer->merged_count && hr_le_is_at_end(body), now);
+        const bool has_all = hr_le_read_u32(body) == peer->merged_count && !body->failed;
+        hr_estimates_read_new(estimates_of(recovery, head.partition), head.partition, body);
+        end_merge(recovery, head, has_all, now);
         return true;
     }
     struct hr_store_key key;

@@ -25,6 +25,7 @@ bool hr_stream_open(struct hr_stream *stream, uint64_t peer_boot)
     stream->resend_at = INT64_MAX;
     stream->resend_after = HR_STREAM_RESEND_NS_MIN;
     stream->reply_at = 0;
+    stream->marks = (struct hr_stream_marks){0};
     stream->repeats = 0;
     stream->owes_ack = true;
     return true;

@@ -47,6 +47,10 @@ struct hr_stream {
     uint64_t awaited;                      /* the number of the peer's next message */
     hr_ns resend_at, resend_after;
     hr_ns reply_stamp, reply_at; /* hr_hand_reply_age: a time on the peer's clock, and when it arrived; 0: none yet */
+    struct hr_stream_marks {
+        uint64_t sent, pass; /* the table's changes when the last complete pass began, and the present one */
+        uint32_t left;       /* segments of that pass */
+    } marks;                 /* hr_hand_send_marks */
     uint32_t repeats;
     bool owes_ack;
 };
