@@ -8,7 +8,8 @@
 #define SYNC_MIN_NS HR_NS_PER_MS
 #define SYNC_MAX_NS (8 * HR_NS_PER_MS)
 
-#define CONGESTED_QUEUE_BYTES (128U << 10) /* a socket's send buffer */
+#define CONGESTED_QUEUE_BYTES (128U << 10)   /* a socket's send buffer */
+#define ENDED_DELAY_NS_MAX (3 * HR_NS_PER_S) /* more than one random fault adds */
 
 #define STANDALONE_SETTLES_NS (8 * HR_NS_PER_S) /* longer than a round of signals */
 
@@ -290,6 +291,7 @@ static void set_link(struct hr_sim *sim, uint32_t from, uint32_t to)
     struct hr_sim_link *link = hr_net_link(sim->net, from, to);
     bool was_clogged = link->clogs > 0;
     uint64_t was_narrow = link->bytes_per_s;
+    hr_ns old_delay_ns = link->delay_ns;
     *link = sim->links[from * sim->node_count + to];
     link->cuts += sim->members[from].is_isolated || sim->members[to].is_isolated;
     for (uint32_t i = 0; i < sim->active_count; i++) {
@@ -300,6 +302,10 @@ static void set_link(struct hr_sim *sim, uint32_t from, uint32_t to)
     }
     if (was_narrow != 0 && (link->bytes_per_s == 0 || link->bytes_per_s > was_narrow)) {
         hr_net_widen(sim->net, from, to, sim->at);
+    }
+    /* The delays of several faults add up, and would outlast the time that a cluster is given to heal. */
+    if (old_delay_ns > link->delay_ns && link->bytes_per_s == 0) {
+        hr_net_hasten(sim->net, from, to, sim->at + link->delay_ns + ENDED_DELAY_NS_MAX);
     }
     if (was_clogged && link->clogs == 0) {
         hr_net_unclog(sim->net, from, to, sim->at);

@@ -422,6 +422,21 @@ void hr_net_widen(struct hr_net *net, uint32_t from, uint32_t to, hr_ns now)
     free(late);
 }
 
+void hr_net_hasten(struct hr_net *net, uint32_t from, uint32_t to, hr_ns by)
+{
+    struct path *path = path_of(net, from, to);
+    struct flight **late = path->in_order > by ? calloc((size_t)net->slot_count + 1, sizeof(struct flight *)) : NULL;
+    if (late == NULL) {
+        return;
+    }
+    uint32_t count = take_late(net, from, to, by, late);
+    path->in_order = by;
+    for (uint32_t i = 0; i < count; i++) {
+        launch(net, late[i], by);
+    }
+    free(late);
+}
+
 static void drop_held(struct hr_net *net, uint32_t from, uint32_t to)
 {
     struct path *path = path_of(net, from, to);

@@ -73,6 +73,9 @@ void hr_net_unclog(struct hr_net *net, uint32_t from, uint32_t to, hr_ns now);
 /* The link is wider than it was: what queued up before it goes on at once. */
 void hr_net_widen(struct hr_net *net, uint32_t from, uint32_t to, hr_ns now);
 
+/* If this link's packets would hold up new ones beyond that time, they arrive at that time, in their order. */
+void hr_net_hasten(struct hr_net *net, uint32_t from, uint32_t to, hr_ns by);
+
 /* Packets that arrive at a paused node wait, as in its kernel, and are received in order when it resumes. */
 void hr_net_pause(struct hr_net *net, uint32_t node, bool is_paused);
 

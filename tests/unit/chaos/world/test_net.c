@@ -238,6 +238,21 @@ static void the_backlog_of_a_congested_link_stays_in_order_when_it_is_wide_again
     hr_net_free(net);
 }
 
+static void a_long_delay_that_has_ended_is_cut_short(void **state)
+{
+    (void)state;
+    struct hr_net *net = hr_net_new(2, SEED);
+    *hr_net_link(net, 0, 1) = (struct hr_sim_link){.delay_ns = 11 * HR_NS_PER_S};
+    send_all(net, HR_CHANNEL_PEER);
+    *hr_net_link(net, 0, 1) = (struct hr_sim_link){0};
+    hr_net_hasten(net, 0, 1, 3 * HR_NS_PER_S);
+    struct received received = receive_all(net);
+    assert_int_equal(received.count, COUNT);
+    assert_int_equal(received.out_of_order + received.twice, 0);
+    assert_int_equal(received.first_at, 3 * HR_NS_PER_S);
+    hr_net_free(net);
+}
+
 static void a_dead_flow_spares_the_other_channel_and_the_other_direction(void **state)
 {
     (void)state;
@@ -293,6 +308,7 @@ int main(void)
         cmocka_unit_test(what_queued_up_on_a_narrow_link_goes_on_at_once_when_it_is_wide_again),
         cmocka_unit_test(the_delay_of_a_congested_link_grows_until_its_queue_is_full),
         cmocka_unit_test(the_backlog_of_a_congested_link_stays_in_order_when_it_is_wide_again),
+        cmocka_unit_test(a_long_delay_that_has_ended_is_cut_short),
         cmocka_unit_test(a_dead_flow_spares_the_other_channel_and_the_other_direction),
         cmocka_unit_test(a_node_that_dies_takes_its_packets_along),
     };
