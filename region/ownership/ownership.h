@@ -274,7 +274,7 @@ struct hr_unsettled {
     uint64_t first_version; /* of the first map that it has adopted since its start; 0: none */
 };
 
-/* `backlog` is this node's own, for its heartbeats. O(nodes). */
+/* `backlog` is this node's own, for its heartbeats. May open absences in the table of marks. O(nodes). */
 struct hr_unsettled hr_ownership_unsettled(struct hr_ownership *ownership, uint8_t backlog, hr_ns now);
 
 /* Returns each member once that has begun to report HR_BACKLOG_UNSTORED; then 0. O(nodes). */

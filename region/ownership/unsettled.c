@@ -1,7 +1,23 @@
 #include <string.h>
 
 #include "base/feature_level.h"
+#include "limiter/memory/estimates.h"
 #include "region/ownership/ownership_state.h"
+
+/* A leaving node is removed from the map without an eviction, but serves until it has left. If it falls silent before
+ * that, it may have journal entries. A node in a minority cannot tell, because it may have missed the farewell. */
+static void note_departure(struct hr_ownership *ownership, struct hr_peer *peer, hr_ns now)
+{
+    const struct hr_view *view = &ownership->view;
+    peer->owes_farewell &= !peer->has_left;
+    if (peer->owes_farewell && peer->node == HR_NODE_NONE && !hr_peer_is_heard(peer, HR_HEARD_NS, now) &&
+        peer->cluster_id == view->map.cluster_id && hr_view_level(view, peer) >= HR_LEVEL_JOURNAL &&
+        hr_view_is_majority(view, hr_view_contacts(view, now))) {
+        peer->owes_farewell = false;
+        hr_estimates_open_absence(hr_limiter_estimates(ownership->holdings.limiters[0]), peer->id,
+                                  (uint32_t)view->map.version);
+    }
+}
 
 struct hr_unsettled hr_ownership_unsettled(struct hr_ownership *ownership, uint8_t backlog, hr_ns now)
 {
@@ -22,7 +38,8 @@ struct hr_unsettled hr_ownership_unsettled(struct hr_ownership *ownership, uint8
         ownership->deadline = 0;
     }
     view->backlog = backlog;
-    for (const struct hr_peer *peer = view->peers; peer < view->peers + view->peer_count; peer++) {
+    for (struct hr_peer *peer = view->peers; peer < view->peers + view->peer_count; peer++) {
+        note_departure(ownership, peer, now);
         if (hr_peer_is_heard(peer, HR_HEARD_NS, now) && !peer->has_left) {
             unsettled.backlog = peer->backlog > unsettled.backlog ? peer->backlog : unsettled.backlog;
             unsettled.is_merging |= peer->is_recovering;
