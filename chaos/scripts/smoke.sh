@@ -329,6 +329,10 @@ sim --seed 307 --regions 1 --nodes 3 --lasts 90s --rps 50 --keys 10 --flush 1000
 printf '%s\n' "10000 12000 stop eu-2" "10005 9000 cut eu-2 eu" "20000 2000 lose-store eu-2" >"$folder/schedule"
 sim --seed 1 --regions 1 --nodes 3 --lasts 30s --keys 100 --workers 1 --clocks right --quotas --layout single-owner \
     --schedule "$folder/schedule"
+# The same for a node that serves already, and is cut off just before the map would have it.
+printf '%s\n' "5000 5000 stop eu-2" "10175 9000 cut eu-2 eu" "18000 3000 lose-store eu-2" >"$folder/schedule"
+sim --seed 1 --regions 1 --nodes 3 --lasts 40s --keys 100 --workers 1 --clocks right --quotas \
+    --schedule "$folder/schedule"
 # Wiped nodes found the region again while a cut-off survivor runs the old one, and then return to its cluster id.
 printf '%s\n' "214620 109662 clog eu-3 eu" "261956 25170 wipe-majority eu" >"$folder/schedule"
 found --seed 4958666999840 --regions 1 --nodes 3 --lasts 380s --rps 3 --keys 1000 --flush 100ms --workers 2 \

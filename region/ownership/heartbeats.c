@@ -56,7 +56,8 @@ static void note_status(struct hr_heartbeats *heartbeats, struct hr_peer *peer, 
     peer->cluster_id = heartbeat->cluster_id;
     peer->version = heartbeat->version;
     peer->hears = heartbeat->hears;
-    peer->is_leaving = peer->owes_farewell = heartbeat->is_leaving;
+    peer->is_leaving = heartbeat->is_leaving;
+    peer->owes_farewell = true;
     peer->is_stuck = heartbeat->is_stuck;
     peer->is_newly_unstored |= heartbeat->backlog == HR_BACKLOG_UNSTORED && peer->backlog != HR_BACKLOG_UNSTORED;
     peer->backlog = heartbeat->backlog;

@@ -4,12 +4,12 @@
 #include "limiter/memory/estimates.h"
 #include "region/ownership/ownership_state.h"
 
-/* A leaving node is removed from the map without an eviction, but serves until it has left. If it falls silent before
- * that, it may have journal entries. A node in a minority cannot tell, because it may have missed the farewell. */
+/* A node that joins or leaves also serves while it is outside the map, where no eviction records that its journal is
+ * missing. A node in a minority opens no absence, because it may have missed the farewell. */
 static void note_departure(struct hr_ownership *ownership, struct hr_peer *peer, hr_ns now)
 {
     const struct hr_view *view = &ownership->view;
-    peer->owes_farewell &= !peer->has_left;
+    peer->owes_farewell &= !peer->has_left && (peer->node == HR_NODE_NONE || peer->is_leaving);
     if (peer->owes_farewell && peer->node == HR_NODE_NONE && !hr_peer_is_heard(peer, HR_HEARD_NS, now) &&
         peer->cluster_id == view->map.cluster_id && hr_view_level(view, peer) >= HR_LEVEL_JOURNAL &&
         hr_view_is_majority(view, hr_view_contacts(view, now))) {

@@ -40,7 +40,7 @@ struct hr_peer {
     enum hr_layout wanted_layout;
     uint8_t backlog;
     bool is_newly_unstored; /* its backlog has become HR_BACKLOG_UNSTORED, and the node has not taken note yet */
-    bool owes_farewell;     /* it is leaving, and has neither left nor been recorded as absent */
+    bool owes_farewell;     /* it may serve outside the map, and has neither left nor been recorded as absent */
     uint8_t held[HR_PARTITION_SET_BYTES];
 };
 
