@@ -47,11 +47,17 @@ static bool is_foreign(const struct hr_view *view, const struct hr_partition_map
            (hr_map_era(map->version) != hr_map_era(view->map.version) && map->version % HR_MAP_FORCED_STEP != 0);
 }
 
-/* True if a map that names it as a holder is foreign, or follows one that was. The node then lost its store, and came
- * back before it was evicted. A map's only member has nobody to be evicted by (hr_ownership_offer). */
-static bool has_lost_store(const struct hr_view *view, const struct hr_partition_map *map)
+/* True if a map that names it as a holder is foreign, or names partitions that its store has missed, or follows such a
+ * map. The node then came back without those counters before it was evicted, and must not overwrite their copies. A
+ * map's only member has nobody to be evicted by (hr_ownership_offer). */
+static bool has_lost_store(const struct hr_holdings *holdings, const struct hr_partition_map *map)
 {
-    return (view->has_lost_store || is_foreign(view, map)) && map->count > 1 && names_as_holder(view, map);
+    const struct hr_view *view = holdings->view;
+    bool has_lost = view->has_lost_store || is_foreign(view, map);
+    for (uint32_t p = 0; p < HR_PARTITIONS && !has_lost; p++) {
+        has_lost = hr_holdings_has_missed(holdings, map, p);
+    }
+    return has_lost && map->count > 1 && names_as_holder(view, map);
 }
 
 /* A node that is behind may lack strict caps that were put at run time. */
@@ -118,7 +124,7 @@ void hr_ownership_adopt(struct hr_ownership *ownership, const struct hr_partitio
     struct hr_view *view = &ownership->view;
     hr_assert(map != &view->map);
     hr_assert(map->cluster_id != 0);
-    view->has_lost_store = has_lost_store(view, map);
+    view->has_lost_store = has_lost_store(&ownership->holdings, map);
     view->is_withdrawn |= view->has_lost_store;
     view->is_unconfirmed = may_have_shares(ownership) && is_unconfirmed(view, map);
     ownership->majority_since = now;

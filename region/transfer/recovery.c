@@ -132,7 +132,8 @@ void hr_recovery_review(struct hr_recovery *recovery, const struct hr_partition_
         is_in_move(hand, map, partition) && (old->owner != hand->view->self || recovery->may_have_held[partition]);
     if (will_hold) {
         set_state(recovery, partition, HR_RECOVERY_NONE);
-    } else if (has_moved && (holds || (may_have_held && !is_in_move(hand, next, partition)))) {
+    } else if (holds || hr_holdings_has_missed(hand->holdings, next, partition) ||
+               (has_moved && may_have_held && !is_in_move(hand, next, partition))) {
         set_state(recovery, partition, HR_RECOVERY_UNSENT);
         recovery->held_epochs[partition] =
             holds ? hr_holdings_epoch(hand->holdings, partition, old->owner != hand->view->self) : 0;

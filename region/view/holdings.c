@@ -123,6 +123,17 @@ void hr_holdings_adopt(struct hr_holdings *holdings, const struct hr_partition_m
     set_part(holdings, p, part);
 }
 
+bool hr_holdings_has_missed(const struct hr_holdings *holdings, const struct hr_partition_map *next, uint32_t p)
+{
+    const struct hr_view *view = holdings->view;
+    const struct hr_assignment *old = &view->map.assignments[p], *assignment = &next->assignments[p];
+    const bool is_next_failover = next->version == view->map.version + 1 && next->evicted != 0;
+    const bool is_kept = (hr_assignment_first_holder(old) == view->self || hr_holdings_has(holdings, p)) &&
+                         (assignment->epoch == old->epoch || assignment->epoch == (uint32_t)view->map.version + 1);
+    return hr_limiter_estimates(holdings->limiters[0])->has_crashed && next->cluster_id == view->map.cluster_id &&
+           id_of(next, hr_assignment_first_holder(assignment)) == view->self_id && !is_kept && !is_next_failover;
+}
+
 void hr_holdings_restore(struct hr_holdings *holdings, uint32_t p, bool was_held)
 {
     const struct hr_view *view = holdings->view;

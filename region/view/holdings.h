@@ -36,6 +36,10 @@ uint8_t hr_holdings_part_under(const struct hr_holdings *holdings, const struct 
 void hr_holdings_adopt(struct hr_holdings *holdings, const struct hr_partition_map *next, uint32_t p, uint8_t part,
                        hr_ns now);
 
+/* True if this node has crashed, and `next` shows that it may have got the partition after its store's last map. An
+ * heir that has missed only the failover does not count: no copy is more complete than its own. */
+bool hr_holdings_has_missed(const struct hr_holdings *holdings, const struct hr_partition_map *next, uint32_t p);
+
 /* At start: the node holds what it owns outright, and a moving partition if it had recorded it as held. */
 void hr_holdings_restore(struct hr_holdings *holdings, uint32_t p, bool was_held);
 

@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "limiter/memory/estimates.h"
 #include "region/ownership/ownership_state.h"
 #include "tests/lib/region_sim.h"
 
@@ -781,6 +782,39 @@ static void a_node_that_is_needed_for_a_majority_evicts_itself_without_its_store
     assert_true(lost_users > seeds.count);
 }
 
+/* Its store is from before a node left and handed it partitions. In half of the cases those are moving on again. */
+static void an_owner_whose_store_missed_a_hand_over_has_the_copies(void **state)
+{
+    (void)state;
+    static struct sim_disk old;
+    for (uint32_t kind = 0; kind < 8; kind++) {
+        const uint32_t crashing = kind % 2, leaving = 2 + kind / 4;
+        struct sim *sim = region_new(1 + kind, leaving + 1);
+        start_all(sim);
+        must_settle(sim, "at the start");
+        run_spending(sim, SECONDS(1));
+        old = sim->nodes[crashing].disk;
+        region_leave(sim, leaving);
+        region_run(sim, SECONDS(5));
+        must_settle(sim, "after the stop");
+        run_spending(sim, SECONDS(2));
+        sim->is_busy = kind / 2 % 2 == 1;
+        if (sim->is_busy) {
+            region_start(sim, leaving);
+        }
+        region_run(sim, SECONDS(3));
+        region_crash(sim, crashing);
+        sim->nodes[crashing].disk = old;
+        region_start(sim, crashing);
+        hr_limiter_estimates(sim->nodes[crashing].ownership->holdings.limiters[0])->has_crashed = true;
+        sim->is_busy = false;
+        region_run(sim, SECONDS(1));
+        must_settle(sim, "after the crash");
+        assert_true(safe_must_be_there(sim, sim->spent) > 0);
+        region_free(sim);
+    }
+}
+
 /* Node 1 has the lower id. */
 static void a_node_without_its_store_waits_for_the_copies_unless_they_are_lost_too(void **state)
 {
@@ -1066,6 +1100,7 @@ int main(void)
         cmocka_unit_test(an_owner_that_comes_back_without_its_store_has_the_copies),
         cmocka_unit_test(a_new_owner_that_loses_its_store_before_the_move_ends_has_the_copies),
         cmocka_unit_test(a_node_that_is_needed_for_a_majority_evicts_itself_without_its_store),
+        cmocka_unit_test(an_owner_whose_store_missed_a_hand_over_has_the_copies),
         cmocka_unit_test(a_node_without_its_store_waits_for_the_copies_unless_they_are_lost_too),
         cmocka_unit_test(nodes_without_their_stores_vote_once_they_have_heard_all),
         cmocka_unit_test(an_acknowledged_copy_outlives_an_owner_that_dies_while_it_leaves),
