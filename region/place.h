@@ -62,7 +62,15 @@ struct hr_places {
     struct hr_place (*copy)(const void *context, uint32_t partition, hr_ns now);
     /* True if this node and the member's have heard each other lately. NULL: they always have. */
     bool (*is_in_contact)(const void *context, uint64_t member, hr_ns now);
+    /* The lowest id above `after` that a worker of a missing node may have, or 0. A missing node is expected back in
+     * the region, but is no member, because members are not stored. NULL: there is none. */
+    uint64_t (*next_missing)(const void *context, uint64_t after, hr_ns now);
 };
+
+static inline uint64_t hr_places_next_missing(const struct hr_places *places, uint64_t after, hr_ns now)
+{
+    return places->next_missing == NULL ? 0 : places->next_missing(places->context, after, now);
+}
 
 static inline bool hr_places_in_contact(const struct hr_places *places, uint64_t member, hr_ns now)
 {

@@ -287,6 +287,14 @@ quotas --seed 2091 --nodes 3 --workers 2 --keys 100 --ids
 echo "limits: [{name: a, key: user, quota: 1M/month, durability: reserved}]" >"$folder/limits.yaml"
 printf '%s\n' "6971 1088 loss eu-4 eu-3 300000" "7563 4035 clog eu-3 eu-1" "12680 805 stop eu" >"$folder/schedule"
 quotas --seed 2166 --nodes 4 --workers 2 --keys 1000 --ids
+# A node has admitted an id and stops. The others admit its retry and restart: after its eviction, and before.
+echo "limits: [{name: a, key: user, quota: 1M/month}]" >"$folder/limits.yaml"
+printf '%s\n' "3000 4000 cut eu-3 eu" "4000 12000 stop eu-3" "9000 1000 stop eu-1" "9000 1000 stop eu-2" \
+    >"$folder/schedule"
+quotas --seed 1 --nodes 3 --workers 2 --keys 1000 --ids
+printf '%s\n' "3000 5000 cut eu-3 eu" "3000 5000 cut eu-1 eu-2" "4000 12000 stop eu-3" "6000 3000 stop eu-1" \
+    "6000 3000 stop eu-2" >"$folder/schedule"
+quotas --seed 1 --nodes 3 --workers 2 --keys 1000 --ids
 # Two admissions of an id both lose their claims across a failover.
 echo "limits: [{name: a, key: user, quota: 1M/day, durability: reserved},
     {name: b, key: tenant, quota: 1M/day, durability: reserved, keep_previous: true}]" >"$folder/limits.yaml"

@@ -269,6 +269,7 @@ void hr_core_update_estimates(struct hr_core *core, struct hr_now now)
         core->all[i]->estimates->has_majority = has_majority;
         core->all[i]->estimates->has_crashed &= !core->is_alone;
     }
+    settling->minority_at = has_majority ? settling->minority_at : now.steady;
     if (has_majority && !hr_limiter_awaits_wall(core->limiter)) {
         hr_estimates_watch_time(core->estimates, now.steady);
     }

@@ -71,10 +71,10 @@ static void end_executed(struct hr_journal *journal, struct hr_journal_entry *en
 }
 
 /* The lowest id above `after` among the other workers of the region that can tell; 0: there is none. */
-static uint64_t next_worker(const struct hr_journal *journal, uint64_t after)
+static uint64_t next_worker(const struct hr_journal *journal, uint64_t after, hr_ns now)
 {
     const struct hr_members *members = journal->config.members;
-    uint64_t next = 0;
+    uint64_t next = hr_places_next_missing(&journal->config.places, after, now);
     for (const struct hr_member *member = members->all; member < members->all + members->count; member++) {
         uint64_t id = after < member->id ? member->id : after + 1;
         id += id == journal->config.self;
@@ -104,9 +104,9 @@ static bool contest(struct hr_journal *journal, const struct hr_journal_entry *e
 /* Moves on to the next worker to ask about an id, or to none. */
 static void advance(const struct hr_journal *journal, struct hr_journal_entry *entry, hr_ns now)
 {
-    uint64_t next = next_worker(journal, entry->sent_to);
+    uint64_t next = next_worker(journal, entry->sent_to, now);
     for (; !entry->skipped.are_due && next != 0 && !hr_places_in_contact(&journal->config.places, next, now);
-         next = next_worker(journal, next)) {
+         next = next_worker(journal, next, now)) {
         entry->skipped.first = entry->skipped.first != 0 ? entry->skipped.first : next;
         entry->skipped.last = next;
     }
@@ -185,10 +185,10 @@ bool hr_journal_add_doubt(struct hr_journal *journal, const struct hr_journal_ch
     return true;
 }
 
-static bool is_absent(const struct hr_journal *journal, uint64_t worker)
+static bool is_expected(const struct hr_journal *journal, uint64_t worker, hr_ns now)
 {
     struct hr_absence absence;
-    bool is = false;
+    bool is = hr_places_next_missing(&journal->config.places, worker - 1, now) == worker;
     for (uint32_t cursor = 0;
          hr_estimates_next_absence(hr_limiter_estimates(journal->config.limiter), &cursor, &absence);) {
         is |= worker - absence.member <= UINT8_MAX;
@@ -208,7 +208,7 @@ static bool is_gone(const struct hr_journal *journal, const struct hr_journal_en
     return now - entry->made_at >= (is_unknown                 ? UNKNOWN_NS
                                     : entry->doubt.member == 0 ? 0
                                                                : PATIENCE_NS) &&
-           (is_unknown || members->all[node].state == HR_MEMBER_LEFT) && !is_absent(journal, entry->sent_to);
+           (is_unknown || members->all[node].state == HR_MEMBER_LEFT) && !is_expected(journal, entry->sent_to, now);
 }
 
 static void ask(struct hr_journal *journal, struct hr_journal_entry *entry, hr_ns now)

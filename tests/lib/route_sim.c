@@ -108,7 +108,7 @@ static void lay_out(struct sim_node *node, struct hr_bump *bump)
 {
     struct sim *sim = node->sim;
     uint64_t boot = hr_plain_hash(&node->boot, sizeof(node->boot), node->index + 1);
-    const struct hr_places places = {place_of, heard_of, node, NULL, NULL};
+    const struct hr_places places = {.of = place_of, .heard = heard_of, .context = node};
     hr_outbox_init(&node->outbox, OUTBOX_BYTES, bump);
     const struct hr_holds_config holds = {
         .holds_max = 512,
