@@ -432,6 +432,12 @@ printf '%s\n' "23457 8476 stop eu-2" "25113 2375 stop eu-1" "25201 16540 crash e
     "47044 32956 disk-full eu-2" "75131 603 stop eu-2" >"$folder/schedule"
 sim --seed 4958666999411 --regions 1 --nodes 3 --lasts 90s --rps 300 --keys 100 --flush 100ms --workers 2 --route 50 \
     --clocks right --limits chaos/defects/fallback.yaml --schedule "$folder/schedule"
+# A node gets partitions while its disk is full, crashes, and is back before a failover. Its store lacks them.
+printf '%s\n' "limits:" "  - {name: periodic, key: [tenant], quota: 10M/year}" \
+    "  - {name: reserved, key: [user], quota: 10M/year, durability: reserved}" >"$folder/limits.yaml"
+printf '%s\n' "4000 11000 disk-full eu-1" "6000 3000 stop eu-2" "14700 300 crash eu-1" >"$folder/schedule"
+sim --seed 4 --regions 1 --nodes 3 --lasts 30s --keys 1000 --clocks right --limits "$folder/limits.yaml" \
+    --schedule "$folder/schedule"
 # A region that has only lent of a quota loses none of its reserve in a crash.
 printf '%s\n' "44656 55752 cut us-3 us-2" "45733 18726 crash us-1" "48500 86500 crash us-3" "78400 403 crash us-2" \
     "86370 2539 crash eu-3" >"$folder/schedule"
