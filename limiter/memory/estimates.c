@@ -18,6 +18,7 @@ enum kind {
     KIND_JUMP = 20,                    /* by enum jump */
     KIND_MEMORY_LOST = 22,             /* the latest HR_LOSS_MEMORY of any partition */
     KIND_LOST_WITNESS = 24,            /* by member id */
+    KIND_BOOT = 26,                    /* by member id */
 };
 
 /* Of the jumps of a region's time: the later end of the last one, and a bound on their sum. Both in seconds. */
@@ -513,6 +514,22 @@ void hr_estimates_close_lost_witness(struct hr_estimates *estimates, uint64_t me
         write_loss(estimates->marks, estimates->region, HR_ALL_PARTITIONS, HR_LOSS_ANY, seconds_of(estimates));
     }
     close_case(estimates->marks, key);
+}
+
+uint32_t hr_estimates_last_boot(const struct hr_estimates *estimates, uint64_t member)
+{
+    const uint64_t value = hr_marks_get(estimates->marks, key_of(estimates->region, KIND_BOOT, member));
+    return value == 0 ? 0 : ~(uint32_t)value;
+}
+
+/* The value is the previous boot generation, then the complement of the new one. So of two runs that follow the same
+ * one, the earlier keeps the entry. */
+void hr_estimates_note_boot(struct hr_estimates *estimates, uint64_t member, uint32_t boot)
+{
+    const uint32_t last = hr_estimates_last_boot(estimates, member);
+    if (boot > last) {
+        hr_marks_raise(estimates->marks, key_of(estimates->region, KIND_BOOT, member), (uint64_t)last << 32 | ~boot);
+    }
 }
 
 void hr_estimates_note_cluster(struct hr_estimates *estimates, uint64_t cluster_id, bool may_lose)

@@ -184,6 +184,11 @@ void hr_estimates_open_lost_witness(struct hr_estimates *estimates, uint64_t mem
  * so. Of two nodes that were down together, the later one finds a case from before then, and marks the region. */
 void hr_estimates_close_lost_witness(struct hr_estimates *estimates, uint64_t member, struct hr_wall back_at);
 
+/* The boot generation of the member's last run that had a majority; 0 if none is known. A run that begins from an
+ * outdated table does not hide those that it has missed: their entry replaces its own. */
+uint32_t hr_estimates_last_boot(const struct hr_estimates *estimates, uint64_t member);
+void hr_estimates_note_boot(struct hr_estimates *estimates, uint64_t member, uint32_t boot);
+
 /* If the other regions know another id of this region's partition map, it has lost its stores, and all of it is marked.
  * may_lose: tells them this id. */
 void hr_estimates_note_cluster(struct hr_estimates *estimates, uint64_t cluster_id, bool may_lose);

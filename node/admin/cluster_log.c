@@ -196,6 +196,18 @@ static void say_forfeits(struct hr_cluster_log *said, const struct hr_core *core
     said->forfeited = count == 0 ? 0 : hr_max(count, said->forfeited);
 }
 
+static void say_outdated_store(struct hr_cluster_log *said, const struct hr_core *core, const struct hr_log *log,
+                               struct hr_now now)
+{
+    if (!said->has_outdated_store && hr_core_has_outdated_store(core)) {
+        const struct hr_span what = HR_SPAN("this node has run since its store was last written: counts may have gone "
+                                            "back, so the region's usage is marked as an estimate");
+        hr_log_write(log, &(struct hr_log_event){now.wall, HR_LOG_ERROR, "store_outdated",
+                                                 HR_LOG_FIELDS(hr_log_text("what", what))});
+        said->has_outdated_store = true;
+    }
+}
+
 enum hr_cluster_verdict hr_cluster_log_turn(struct hr_cluster_log *said, struct hr_core *core, const struct hr_log *log,
                                             struct hr_now now, uint64_t *ret_boot)
 {
@@ -223,6 +235,7 @@ enum hr_cluster_verdict hr_cluster_log_turn(struct hr_cluster_log *said, struct 
         say_loose_unsupported(said, core, log, now);
         say_dissent(said, core, log, now);
         say_forfeits(said, core, log, now);
+        say_outdated_store(said, core, log, now);
     }
     return verdict;
 }

@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/defect.h"
 #include "base/feature_level.h"
+#include "gossip/message/generation.h"
 #include "gossip/message/protocol_level.h"
 #include "limiter/memory/history.h"
 #include "node/core/core_state.h"
@@ -224,6 +225,23 @@ static void note_cluster(struct hr_core *core, hr_ns now)
     hr_estimates_note_cluster(core->estimates, hr_ownership_cluster_id(core->ownership), may_lose);
 }
 
+/* A store that has missed a run, such as an older copy of itself, may lack any counter's usage or journal entries. An
+ * empty store proves nothing, because the node may have handed everything over. */
+static void review_boot(struct hr_core *core)
+{
+    struct hr_core_run *run = &core->run;
+    const uint32_t boot = (uint32_t)hr_generation_of(core->members->all[core->members->self].incarnation);
+    const uint32_t known = hr_estimates_last_boot(core->estimates, core->node);
+    if (run->last_boot != 0 && known > hr_max(run->last_boot, run->missed_boot) && known < boot) {
+        run->missed_boot = known;
+        run->has_unsaved_loss = core->settling.had_own_backlog = true;
+        hr_estimates_mark_partition(core->estimates, HR_ALL_PARTITIONS, HR_LOSS_ANY);
+    }
+    if (core->saves && core->estimates->has_majority && !core->store.is_draining) {
+        hr_estimates_note_boot(core->estimates, core->node, boot);
+    }
+}
+
 static void review_region(struct hr_core *core, hr_ns now)
 {
     struct hr_core_settling *settling = &core->settling;
@@ -274,6 +292,7 @@ void hr_core_update_estimates(struct hr_core *core, struct hr_now now)
         hr_estimates_watch_time(core->estimates, now.steady);
     }
     if (!core->is_alone) {
+        review_boot(core);
         review_region(core, now.steady);
     }
     const bool may_commit = core->is_alone || core->store.is_draining || has_majority;

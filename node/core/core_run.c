@@ -187,6 +187,11 @@ bool hr_core_would_hide_crash(const struct hr_core *first)
     return first->saves && first->run.saved == 0 && !first->run.was_running;
 }
 
+bool hr_core_has_outdated_store(const struct hr_core *first)
+{
+    return first->run.missed_boot != 0;
+}
+
 /* --- restoring --- */
 
 enum hr_err hr_core_restore_marks(struct hr_core *core, const struct hr_record *record, struct hr_now now)
@@ -279,6 +284,7 @@ void hr_core_end_restore(struct hr_core *core, bool is_damaged, struct hr_now no
     if (run->worker_count == 0) {
         run->first_version = has_map || core->is_alone ? 0 : UINT64_MAX;
     }
+    run->last_boot = hr_estimates_last_boot(core->estimates, core->node);
     if (is_damaged) {
         note_crash(core, now.steady);
     }

@@ -56,6 +56,8 @@ struct hr_core_run {
     bool was_running;       /* the node has crashed */
     bool has_unsaved_loss;  /* usage was lost with the last run, and its mark is not stored yet */
     uint64_t first_version; /* of the first partition map that the store has seen; UINT64_MAX: none yet */
+    uint32_t last_boot;     /* of the last run that the store knows; 0: none */
+    uint32_t missed_boot;   /* of a later run that other nodes know; 0: none */
 };
 
 /* What the first core knows of usage that has not reached its owner yet. */

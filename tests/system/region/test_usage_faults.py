@@ -6,6 +6,7 @@ import concurrent.futures
 import contextlib
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
 import threading
@@ -368,10 +369,40 @@ class Marks(Usage):
         self.spend(nodes, [call(name, 1000) for name in customers(60)], ("tokens", "budget"))
         return nodes
 
+    def stop_all(self):
+        with concurrent.futures.ThreadPoolExecutor() as threads:
+            list(threads.map(cluster.Node.stop, self.cluster.nodes))
+
+    def test_an_older_copy_of_a_cleanly_stopped_store_marks_the_region(self):
+        nodes = self.start_and_spend()
+        self.stop_all()
+        older = shutil.copytree(nodes[2].data, nodes[2].data + ".older")
+        self.cluster.start()
+        self.spend(nodes, [call(name, 1000) for name in customers(90)], ("tokens", "budget"))
+        self.assert_exact()
+        self.stop_all()
+        shutil.rmtree(nodes[2].data)
+        shutil.move(older, nodes[2].data)
+        self.cluster.start()
+        self.await_healing()
+        for node in nodes:
+            self.assert_marked(node, set(self.ledger))
+        cluster.until("the node says so", lambda: "store_outdated" in nodes[2].read_log())
+        self.assertEqual([node.read_log().count("store_outdated") for node in nodes], [0, 0, 1])
+
+    def test_an_empty_store_after_a_hand_over_marks_nothing(self):
+        node = self.start_and_spend()[2]
+        node.stop()
+        shutil.rmtree(node.data)
+        for _ in range(2):
+            node.start()
+            self.assert_exact()
+            node.stop()
+        self.assertNotIn("store_outdated", node.read_log())
+
     def test_a_clean_stop_of_all_nodes_marks_nothing(self):
         nodes = self.start_and_spend()
-        with concurrent.futures.ThreadPoolExecutor() as threads:
-            list(threads.map(cluster.Node.stop, nodes))
+        self.stop_all()
         nodes[0].start()
         for node in nodes[1:]:
             time.sleep(2)

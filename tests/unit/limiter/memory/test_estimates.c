@@ -350,6 +350,34 @@ static void a_lost_witness_marks_the_region_only_if_both_nodes_were_down_togethe
     assert_int_equal(marked_until(&us, counter_of(7, 1), false), 0);
 }
 
+static struct hr_mark *only_mark(void)
+{
+    size_t segment = 0;
+    assert_int_equal(marks.table.count, 1);
+    while (marks.table.segments[segment].count == 0) {
+        segment++;
+    }
+    return &marks.all[segment * HR_MARKS_SEGMENT_MAX];
+}
+
+static void a_run_from_an_outdated_table_learns_of_the_runs_that_it_missed(void **state)
+{
+    (void)state;
+    assert_int_equal(hr_estimates_last_boot(&eu, 1), 0);
+    hr_estimates_note_boot(&eu, 1, NOW_S);
+    const struct hr_mark first = *only_mark();
+    hr_estimates_note_boot(&eu, 1, NOW_S + 10);
+    const struct hr_mark missed = *only_mark();
+
+    only_mark()->value = first.value;
+    hr_estimates_note_boot(&eu, 1, NOW_S + 20);
+    assert_int_equal(hr_estimates_last_boot(&eu, 1), NOW_S + 20);
+    hr_marks_raise(&marks, missed.key, missed.value);
+    assert_int_equal(hr_estimates_last_boot(&eu, 1), NOW_S + 10);
+    hr_estimates_note_boot(&eu, 1, NOW_S + 20);
+    assert_int_equal(hr_estimates_last_boot(&eu, 1), NOW_S + 20);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -371,6 +399,7 @@ int main(void)
         TEST(a_jump_back_hides_no_reset_from_a_merge),
         TEST(a_merge_marks_only_a_counter_that_was_reset_since_the_failover),
         TEST(a_lost_witness_marks_the_region_only_if_both_nodes_were_down_together),
+        TEST(a_run_from_an_outdated_table_learns_of_the_runs_that_it_missed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
