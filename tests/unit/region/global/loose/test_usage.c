@@ -283,6 +283,31 @@ static void a_regional_limit_that_becomes_loose_adds_up_its_regions(void **state
     }
 }
 
+/* A rate does not report B's 40 units. Together the regions still admit no more than one of them had left. */
+static void a_limit_that_is_loose_again_is_shared_from_then_on(void **state)
+{
+    (void)state;
+    for (int algorithm = 0; algorithm < ALGORITHM_COUNT; algorithm++) {
+        start(slow(algorithm, 100));
+        const struct fixture_limit loose = world.limit;
+        assert_int_equal(take(A, 20), 20);
+        run_ms(200);
+        world.limit.scope = HR_SCOPE_REGION;
+        world.limit.cap = HR_CAP_STRICT;
+        reload();
+        assert_int_equal(take(B, 40), 40);
+        world.limit = loose;
+        reload();
+        uint64_t admitted = 0;
+        for (uint32_t turn = 0; turn < 30; turn++) {
+            run_ms(200);
+            admitted += take(turn % REGIONS, 20);
+        }
+        assert_in_range(admitted, 40, 80);
+        finish();
+    }
+}
+
 static void the_largest_costs_overflow_nothing(void **state)
 {
     (void)state;
@@ -439,6 +464,7 @@ int main(void)
         cmocka_unit_test(slots_are_freed_everywhere_by_release_and_by_expiry),
         cmocka_unit_test(a_report_from_the_next_period_waits_for_it),
         cmocka_unit_test(a_regional_limit_that_becomes_loose_adds_up_its_regions),
+        cmocka_unit_test(a_limit_that_is_loose_again_is_shared_from_then_on),
         cmocka_unit_test(the_largest_costs_overflow_nothing),
         cmocka_unit_test(a_reset_clears_usage_that_was_not_reported),
         cmocka_unit_test(resets_in_all_regions_free_once_despite_lost_and_replayed_reports),
