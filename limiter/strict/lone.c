@@ -9,20 +9,21 @@ static int64_t current_label(const struct hr_version *version, const struct hr_c
     return hr_allocation_window_of(&version->rule, context->clock, context->now.wall).label;
 }
 
-/* A share cannot be in debt, so usage above the capacity is dropped. */
+/* A count is kept in full, since a lowered limit may be raised again. A bucket's share cannot be in debt. */
 static struct hr_lone_usage usage_of(const struct hr_cell *cell, const struct hr_version *version,
                                      const struct hr_context *context)
 {
     union hr_state state = cell->state;
     hr_state_advance(&state, &version->rule, context);
-    uint64_t spent = hr_min(hr_state_spent(&state, &version->rule, context), version->rule.capacity);
+    uint64_t spent = hr_state_spent(&state, &version->rule, context);
+    uint64_t tokens = version->rule.capacity - hr_min(spent, version->rule.capacity);
     return (struct hr_lone_usage){
         .id = cell->id,
         .number = version->cap.number,
         .is_bucket = version->cap.kind == HR_ALLOCATION_SHARE,
         .label = current_label(version, context),
-        .spent = (int64_t)spent,
-        .level = (int64_t)((version->rule.capacity - spent) << version->cap.scale.shift),
+        .spent = (int64_t)hr_min(spent, HR_COST_MAX),
+        .level = (int64_t)(tokens << version->cap.scale.shift),
     };
 }
 

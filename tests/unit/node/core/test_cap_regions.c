@@ -433,6 +433,22 @@ static void usage_above_a_lowered_quota_does_not_hold_up_new_weights(void **stat
     close_world(world);
 }
 
+static void usage_above_a_lowered_quota_survives_a_second_region(void **state)
+{
+    static struct other_set lower;
+    (void)state;
+    struct world *world = open_regions(7, WEIGHTS(ABSENT, 1, ABSENT));
+    const struct hr_limit_set *original = world->cluster.nodes[EU * NODES_EACH].set;
+    spend_in_one(world, EU);
+    reload_all(world, with_limit(world, QUOTA, TOTAL / 10, &lower));
+    restart(world, EU * NODES_EACH, WEIGHTS(ABSENT, 1, 0));
+    restart(world, EU * NODES_EACH + 1, WEIGHTS(ABSENT, 1, 0));
+    reload_all(world, original);
+    await_adoption(world);
+    assert_exact(world);
+    close_world(world);
+}
+
 static void a_lower_cap_holds_while_an_earlier_change_waits(void **state)
 {
     static struct other_set higher, lower;
@@ -936,6 +952,7 @@ int main(void)
         cmocka_unit_test(the_others_inherit_the_share_of_a_lost_region),
         cmocka_unit_test(a_typo_in_one_region_is_reported_and_undone),
         cmocka_unit_test(usage_above_a_lowered_quota_does_not_hold_up_new_weights),
+        cmocka_unit_test(usage_above_a_lowered_quota_survives_a_second_region),
         cmocka_unit_test(a_lower_cap_holds_while_an_earlier_change_waits),
         cmocka_unit_test(a_lower_cap_is_undone_while_a_region_is_unreachable),
         cmocka_unit_test(a_node_that_was_stopped_does_not_use_a_raise_that_was_undone),
