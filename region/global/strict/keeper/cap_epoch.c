@@ -203,9 +203,21 @@ bool hr_cap_limit_in_force(const struct hr_cap_keeper *keeper, uint32_t number, 
     return true;
 }
 
+/* True if a quota or window grows. If it was lowered before, a region may have spent more than even its new share. */
+static bool raises_count(const struct hr_cap_rules *from, const struct hr_cap_rules *to)
+{
+    for (const struct hr_cap_rule *rule = to->at; rule < to->at + to->count; rule++) {
+        const struct hr_cap_rule *before = hr_cap_rules_find(from, rule->number);
+        if (before != NULL && rule->kind == HR_CAP_COVER_WINDOWS && rule->total > before->total) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void hr_cap_epoch_check_counts(struct hr_cap_keeper *keeper)
 {
-    if (is_moving_shares(keeper)) {
+    if (is_moving_shares(keeper) || raises_count(&keeper->epochs.adopted.rules, &keeper->epochs.current.rules)) {
         hr_cap_sweep_begin_check(keeper);
     }
 }

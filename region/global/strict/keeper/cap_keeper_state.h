@@ -241,7 +241,7 @@ void hr_cap_epoch_tick(struct hr_cap_keeper *keeper);
 void hr_cap_epoch_written(struct hr_cap_keeper *keeper);
 
 /* Starts a check of all partitions for overdrawn counts, if the epoch being adopted moves base shares between
- * regions. */
+ * regions, or raises a quota or window. */
 void hr_cap_epoch_check_counts(struct hr_cap_keeper *keeper);
 
 /* The rules that size a limit's counters. A bucket that is in no epoch yet gets its base share under this node's own

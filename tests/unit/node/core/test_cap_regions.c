@@ -449,6 +449,26 @@ static void usage_above_a_lowered_quota_survives_a_second_region(void **state)
     close_world(world);
 }
 
+static void a_debt_that_a_lowered_quota_left_unpaid_is_paid_from_a_raise(void **state)
+{
+    static struct other_set lower;
+    (void)state;
+    struct world *world = open_regions(7, WEIGHTS(ABSENT, 1, 0));
+    const struct hr_limit_set *original = world->cluster.nodes[EU * NODES_EACH].set;
+    spend_in_one(world, EU);
+    reload_all(world, with_limit(world, QUOTA, TOTAL / 10, &lower));
+    await_adoption(world);
+    for (uint32_t i = EU * NODES_EACH; i < NODES; i++) {
+        restart(world, i, WEIGHTS(ABSENT, 1, 1));
+    }
+    await_adoption(world);
+    idle(world, 60000); /* the counters are demoted */
+    reload_all(world, original);
+    await_adoption(world);
+    assert_exact(world);
+    close_world(world);
+}
+
 static void a_lower_cap_holds_while_an_earlier_change_waits(void **state)
 {
     static struct other_set higher, lower;
@@ -953,6 +973,7 @@ int main(void)
         cmocka_unit_test(a_typo_in_one_region_is_reported_and_undone),
         cmocka_unit_test(usage_above_a_lowered_quota_does_not_hold_up_new_weights),
         cmocka_unit_test(usage_above_a_lowered_quota_survives_a_second_region),
+        cmocka_unit_test(a_debt_that_a_lowered_quota_left_unpaid_is_paid_from_a_raise),
         cmocka_unit_test(a_lower_cap_holds_while_an_earlier_change_waits),
         cmocka_unit_test(a_lower_cap_is_undone_while_a_region_is_unreachable),
         cmocka_unit_test(a_node_that_was_stopped_does_not_use_a_raise_that_was_undone),
