@@ -311,6 +311,11 @@ clean() {
 # A region reboots again before a late node is merged, and that node restarts before it has sent its counters.
 clean --seed 193021929614912 --regions 1 --nodes 4 --workers 1 --rps 100 --lasts 60s \
     --limits chaos/defects/fallback.yaml
+# Partitions fail over twice, and their first owner returns before the second.
+printf '%s\n' "4566 10897 stop eu" "13935 42477 stop eu-2" "27525 12775 reboot eu 4961" "31653 48347 stop eu-3" \
+    >"$folder/schedule"
+clean --seed 203341552059444 --regions 1 --nodes 5 --workers 1 --rps 100 --lasts 90s --layout spread \
+    --limits chaos/defects/fallback.yaml --schedule "$folder/schedule"
 # A retry reaches an owner that has yielded its id, and lacks the answer.
 clean --seed 23891106180947 --regions 2 --nodes 3 --workers 1 --rps 2000 --lasts 40s --keys 10 \
     --limits chaos/defects/hot-loose.yaml

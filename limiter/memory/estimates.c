@@ -10,7 +10,7 @@
 enum kind {
     KIND_ABSENCE = 0 | HR_MARK_LISTED, /* by member id */
     KIND_CLUSTER = 2 | HR_MARK_LISTED, /* by cluster id */
-    KIND_FAILOVER = 4,                 /* by partition */
+    KIND_FAILOVER = 4,                 /* see failover_key */
     KIND_BUCKET = 6,                   /* of no region */
     KIND_LOSS = 8,                     /* plus twice the loss, by partition */
     KIND_RESET = 16,                   /* by bucket; of no region */
@@ -23,6 +23,9 @@ enum kind {
 
 /* Of the jumps of a region's time: the later end of the last one, and a bound on their sum. Both in seconds. */
 enum jump { JUMP_LAST, JUMP_SUM };
+
+/* So many failovers of one partition can be open at once. */
+#define FAILOVERS_MAX 8U
 
 #define KIND_MASK UINT64_C(0xff)
 
@@ -369,12 +372,15 @@ static struct hr_case case_of(uint64_t value)
     return (struct hr_case){(int64_t)(value >> 32), (uint32_t)value >> 1, value != 0 && (value & 1) == 0};
 }
 
+static void open_case_after(struct hr_estimates *estimates, struct hr_id128 key, uint32_t version, int64_t after_s)
+{
+    const int64_t at_s = hr_min(hr_max(seconds_of(estimates), after_s + 1), (int64_t)UINT32_MAX);
+    hr_marks_raise(estimates->marks, key, (uint64_t)at_s << 32 | (uint32_t)(version << 1));
+}
+
 static void open_case(struct hr_estimates *estimates, struct hr_id128 key, uint32_t version)
 {
-    struct hr_marks *marks = estimates->marks;
-    int64_t at_s =
-        hr_min(hr_max(seconds_of(estimates), case_of(hr_marks_get(marks, key)).at_s + 1), (int64_t)UINT32_MAX);
-    hr_marks_raise(marks, key, (uint64_t)at_s << 32 | (uint32_t)(version << 1));
+    open_case_after(estimates, key, version, case_of(hr_marks_get(estimates->marks, key)).at_s);
 }
 
 static void close_case(struct hr_marks *marks, struct hr_id128 key)
@@ -383,11 +389,73 @@ static void close_case(struct hr_marks *marks, struct hr_id128 key)
     hr_marks_raise(marks, key, hr_marks_get(marks, key) | 1);
 }
 
+/* A partition's failovers are a stack: a new one takes the level above the highest that is open. Once its count is
+ * merged, a second entry repeats the value of its case. */
+static struct hr_id128 failover_key(const struct hr_estimates *estimates, uint32_t partition, uint32_t level,
+                                    bool is_second)
+{
+    return key_of(estimates->region, KIND_FAILOVER, (2 * level + is_second) * HR_ESTIMATE_PARTITIONS + partition);
+}
+
+struct failovers {
+    struct hr_case levels[FAILOVERS_MAX];
+    uint32_t height; /* the levels up to the highest that is open */
+    struct hr_case last;
+};
+
+static struct failovers failovers_of(const struct hr_estimates *estimates, uint32_t partition)
+{
+    struct failovers all = {0};
+    hr_assert(partition < HR_ESTIMATE_PARTITIONS);
+    for (uint32_t i = 0; estimates->marks != NULL && i < FAILOVERS_MAX && (i == 0 || all.levels[i - 1].at_s != 0);
+         i++) {
+        all.levels[i] = case_of(hr_marks_get(estimates->marks, failover_key(estimates, partition, i, false)));
+        all.height = all.levels[i].is_open ? i + 1 : all.height;
+        all.last = all.levels[i].at_s >= all.last.at_s ? all.levels[i] : all.last;
+    }
+    return all;
+}
+
+static bool is_counted(const struct hr_estimates *estimates, uint32_t partition, uint32_t level)
+{
+    return hr_marks_get(estimates->marks, failover_key(estimates, partition, level, true)) ==
+           hr_marks_get(estimates->marks, failover_key(estimates, partition, level, false));
+}
+
+static void close_levels(struct hr_estimates *estimates, uint32_t partition, uint32_t first, uint32_t end,
+                         enum hr_loss loss)
+{
+    const struct failovers all = failovers_of(estimates, partition);
+    for (uint32_t i = first; i < end; i++) {
+        if (all.levels[i].is_open) {
+            write_loss(estimates->marks, estimates->region, partition, loss, all.levels[i].at_s);
+            close_case(estimates->marks, failover_key(estimates, partition, i, false));
+        }
+    }
+}
+
 struct hr_case hr_estimates_failover(const struct hr_estimates *estimates, uint32_t partition)
 {
-    hr_assert(partition < HR_ESTIMATE_PARTITIONS);
-    const struct hr_id128 key = key_of(estimates->region, KIND_FAILOVER, partition);
-    return case_of(estimates->marks == NULL ? 0 : hr_marks_get(estimates->marks, key));
+    const struct failovers all = failovers_of(estimates, partition);
+    return all.height > 0 ? all.levels[all.height - 1] : all.last;
+}
+
+struct hr_merge_turn hr_estimates_turn(const struct hr_estimates *estimates, uint32_t partition, uint32_t epoch)
+{
+    const struct failovers all = failovers_of(estimates, partition);
+    struct hr_merge_turn turn = {.last_epoch = all.last.version};
+    bool is_nested = false;
+    for (uint32_t i = 0; i < all.height; i++) {
+        if (all.levels[i].is_open && turn.step != HR_MERGE_NONE) {
+            turn.ahead += is_counted(estimates, partition, i) ? 1 : 2;
+        } else if (all.levels[i].is_open && all.levels[i].version == epoch) {
+            turn.step = is_counted(estimates, partition, i) ? HR_MERGE_CHANGE
+                        : is_nested                         ? HR_MERGE_COUNT
+                                                            : HR_MERGE_ONLY;
+        }
+        is_nested |= all.levels[i].is_open;
+    }
+    return turn;
 }
 
 bool hr_estimates_awaits_merge(const struct hr_estimates *estimates, struct hr_id128 counter)
@@ -406,23 +474,41 @@ bool hr_estimates_is_marked_since_failover(const struct hr_estimates *estimates,
 
 void hr_estimates_open_failover(struct hr_estimates *estimates, uint32_t partition, uint32_t epoch)
 {
-    if (hr_estimates_failover(estimates, partition).is_open) {
+    struct failovers all = failovers_of(estimates, partition);
+    if (all.height == FAILOVERS_MAX || (all.height > 0 && all.levels[all.height - 1].version >= epoch)) {
         hr_estimates_close_failover(estimates, partition, HR_LOSS_ANY);
+        all.height = 0;
     }
     if (estimates->marks != NULL) {
-        open_case(estimates, key_of(estimates->region, KIND_FAILOVER, partition), epoch);
+        open_case_after(estimates, failover_key(estimates, partition, all.height, false), epoch, all.last.at_s);
     }
 }
 
 void hr_estimates_close_failover(struct hr_estimates *estimates, uint32_t partition, enum hr_loss loss)
 {
-    write_loss(estimates->marks, estimates->region, partition, loss, hr_estimates_failover(estimates, partition).at_s);
-    close_case(estimates->marks, key_of(estimates->region, KIND_FAILOVER, partition));
+    const uint32_t height = failovers_of(estimates, partition).height;
+    hr_assert(height > 0);
+    close_levels(estimates, partition, loss == HR_LOSS_ANY ? 0 : height - 1, height, loss);
+}
+
+void hr_estimates_note_counted(struct hr_estimates *estimates, uint32_t partition)
+{
+    const uint32_t height = failovers_of(estimates, partition).height;
+    hr_assert(height > 1);
+    hr_marks_raise(estimates->marks, failover_key(estimates, partition, height - 1, true),
+                   hr_marks_get(estimates->marks, failover_key(estimates, partition, height - 1, false)));
+}
+
+void hr_estimates_give_up_earlier(struct hr_estimates *estimates, uint32_t partition)
+{
+    const uint32_t height = failovers_of(estimates, partition).height;
+    hr_assert(height > 0);
+    close_levels(estimates, partition, 0, height - !is_counted(estimates, partition, height - 1), HR_LOSS_ANY);
 }
 
 bool hr_estimates_has_failed_over(const struct hr_estimates *estimates, struct hr_id128 counter, hr_ns span_ns)
 {
-    return is_within(estimates, hr_estimates_failover(estimates, partition_of(counter)).at_s, span_ns);
+    return is_within(estimates, failovers_of(estimates, partition_of(counter)).last.at_s, span_ns);
 }
 
 bool hr_estimates_has_failed(const struct hr_estimates *estimates, struct hr_id128 counter, uint16_t span_ms)
@@ -430,7 +516,7 @@ bool hr_estimates_has_failed(const struct hr_estimates *estimates, struct hr_id1
     if (!estimates->may_have_failed) {
         return false;
     }
-    int64_t at_s = hr_max(hr_estimates_failover(estimates, partition_of(counter)).at_s,
+    int64_t at_s = hr_max(failovers_of(estimates, partition_of(counter)).last.at_s,
                           lost_until(estimates, estimates->region, partition_of(counter), HR_LOSS_UNFLUSHED));
     return is_within(estimates, at_s, span_ms * HR_NS_PER_MS);
 }

@@ -141,17 +141,37 @@ struct hr_case {
     bool is_open;
 };
 
+/* Failovers of one partition nest, and are merged from the latest to the first (region/transfer/recovery.h). Returns
+ * the latest that is open, or else the latest of all. */
 struct hr_case hr_estimates_failover(const struct hr_estimates *estimates, uint32_t partition);
 
-/* True while the failover of the counter's partition is open. */
+/* What the owner that was replaced in some epoch has to send next. */
+struct hr_merge_turn {
+    enum hr_merge_step {
+        HR_MERGE_NONE,   /* that failover is not open */
+        HR_MERGE_ONLY,   /* its counts, which close it */
+        HR_MERGE_COUNT,  /* its counts; an earlier failover is open too */
+        HR_MERGE_CHANGE, /* then its changes since that earlier one */
+    } step;
+    uint32_t ahead;      /* the steps of later owners that come first */
+    uint32_t last_epoch; /* of the latest failover, open or not */
+};
+
+struct hr_merge_turn hr_estimates_turn(const struct hr_estimates *estimates, uint32_t partition, uint32_t epoch);
+
+/* True while a failover of the counter's partition is open. */
 bool hr_estimates_awaits_merge(const struct hr_estimates *estimates, struct hr_id128 counter);
 /* True if the counter awaits a merge, and may have got a mark of its own since the failover. */
 bool hr_estimates_is_marked_since_failover(const struct hr_estimates *estimates, struct hr_id128 counter);
 
-/* A failover that is still open can no longer be merged exactly, so its partition is marked. */
+/* If it cannot nest in those that are open, they are closed with a mark. */
 void hr_estimates_open_failover(struct hr_estimates *estimates, uint32_t partition, uint32_t epoch);
-/* Marks the partition for `loss`, as of the failover. */
+/* Closes the latest that is open, or all for HR_LOSS_ANY. Marks the partition for `loss`, as of the failover. */
 void hr_estimates_close_failover(struct hr_estimates *estimates, uint32_t partition, enum hr_loss loss);
+/* HR_MERGE_COUNT of the latest open failover is done. */
+void hr_estimates_note_counted(struct hr_estimates *estimates, uint32_t partition);
+/* Closes the open failovers with a mark, except for the latest if its counts are still to come. */
+void hr_estimates_give_up_earlier(struct hr_estimates *estimates, uint32_t partition);
 
 /* True if the counter's partition has failed over within that time. */
 bool hr_estimates_has_failed_over(const struct hr_estimates *estimates, struct hr_id128 counter, hr_ns span_ns);

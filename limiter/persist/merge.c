@@ -94,11 +94,16 @@ static int64_t recent_of_record(const struct hr_limiter *limiter, const struct h
     return (int64_t)own.spent - (int64_t)own.refunded - inherited;
 }
 
+static uint64_t saved_word(const struct hr_counter_snapshot *snapshot)
+{
+    const uint64_t in_entry = snapshot->entry_count > 0 ? snapshot->entries[0].age_ns : 0;
+    return snapshot->period_ns == 0 ? snapshot->words[2] : in_entry;
+}
+
 void hr_merge_restore_recent(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_version *version,
                              const struct hr_counter_snapshot *snapshot)
 {
-    const uint64_t in_entry = snapshot->entry_count > 0 ? snapshot->entries[0].age_ns : 0;
-    const uint64_t word = snapshot->period_ns == 0 ? snapshot->words[2] : in_entry;
+    const uint64_t word = saved_word(snapshot);
     if (!is_quota(version)) {
         return;
     }
@@ -189,6 +194,42 @@ void hr_merge_skip(union hr_state *state, const struct hr_quota *theirs, const s
         merged.quota.recent = hr_min(merged.quota.recent, (int64_t)merged.quota.used - (int64_t)theirs->used);
         *state = merged;
     }
+}
+
+/* What predates the failover here goes from the sender's count to what predates the sender's own failover. If it is
+ * neither, the merge of that count was not exact. */
+void hr_merge_change(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_version *version,
+                     const struct hr_counter_snapshot *snapshot, hr_ns age_ns, struct hr_context *context)
+{
+    union hr_state theirs = {.quota = {0}};
+    if (!is_quota(version) || hr_merge_is_superseded(cell, HR_PROOF_COMPLETE)) {
+        return;
+    }
+    hr_limiter_decode_snapshot(snapshot, version, age_ns, context, &theirs);
+    union hr_state own = advanced(&cell->state, &theirs.quota, &version->rule, context);
+    if (theirs.quota.period != own.quota.period) {
+        return;
+    }
+    struct hr_usage *record = record_of(limiter, cell);
+    const bool has_totals = snapshot->usage_bytes > 0;
+    const uint64_t word = saved_word(snapshot);
+    const int64_t here = record != NULL ? record->inherited : (int64_t)own.quota.used - own.quota.recent;
+    const int64_t from = has_totals ? recent_of_record(limiter, snapshot, 0) : (int64_t)theirs.quota.used;
+    const uint64_t to = has_totals ? word : theirs.quota.used - word;
+    const bool is_valid = has_totals ? to + HR_COST_MAX <= 2 * HR_COST_MAX : to <= HR_COST_MAX;
+    if (!is_valid || has_totals != (record != NULL) || (here != from && here != (int64_t)to)) {
+        hr_estimates_mark_counter(&limiter->estimates, cell->id);
+        return;
+    }
+    (void)hr_cell_drop_note(limiter, cell);
+    if (record != NULL) {
+        record->inherited = (int64_t)to;
+    } else {
+        own.quota.recent = (int64_t)own.quota.used - (int64_t)to;
+        cell->state = own;
+        cell->flags |= hr_quota_snapshot_has(snapshot, HR_QUOTA_SAVED_RESET) ? HR_CELL_RESET : 0;
+    }
+    hr_cell_note_imported(limiter, cell, version);
 }
 
 /* Within one period, with `recent` as the net change here since the failover:

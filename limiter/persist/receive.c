@@ -314,6 +314,10 @@ static enum hr_err merge_state(struct intake *in, struct hr_cell *cell)
         return HR_E_NOT_FOUND;
     }
     const bool is_quota = hr_algorithm_has_calendar(version->rule.algorithm);
+    if (in->arrival->is_change) {
+        hr_merge_change(in->limiter, cell, version, in->snapshot, in->age_ns, &in->context);
+        return HR_OK;
+    }
     /* A period may arrive twice, open and closed. Then the greater count wins (memory/previous.c). */
     const bool is_repeated =
         in->arrival->proof == HR_PROOF_COMPLETE &&

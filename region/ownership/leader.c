@@ -12,9 +12,6 @@
 #define STEADY_NS HR_NS_PER_S
 /* A node is dead this long after a majority stopped hearing it. By then the grants to it have lapsed. */
 #define DEAD_NS (HR_LAPSE_NS - HR_HEARD_NS + 30 * HR_NS_PER_MS)
-/* A second failover before the first is merged marks a partition's usage for the whole period. So after a reboot of the
- * region, the owner of such a partition may return this late. The fallback answers for it meanwhile. */
-#define SEEKS_HEIR_NS (20 * HR_NS_PER_S)
 
 /* --- who is heard --- */
 
@@ -114,19 +111,6 @@ static struct hr_plan_node plan_self(const struct hr_leader *leader, const uint8
     };
 }
 
-/* True while a leader that has just started waits for a node that it has not heard yet. */
-static bool is_sought(const struct hr_leader *leader, uint8_t node, hr_ns now)
-{
-    const struct hr_view *view = leader->view;
-    const struct hr_peer *peer = hr_view_peer(view, node);
-    const hr_ns uptime_ns = now - view->started_at;
-    if (peer != NULL && peer->heard_at >= 0 && now - peer->heard_at > DEAD_NS) {
-        return false;
-    }
-    return (view->map.count == 2 && (peer == NULL || peer->heard_at < 0) && uptime_ns < HR_OWNERSHIP_SEEKS_NS) ||
-           (uptime_ns < SEEKS_HEIR_NS && hr_recovery_is_awaited_by(leader->recovery, node));
-}
-
 static struct hr_plan_node plan_other(const struct hr_leader *leader, uint8_t node, hr_ns now)
 {
     const struct hr_view *view = leader->view;
@@ -140,8 +124,9 @@ static struct hr_plan_node plan_other(const struct hr_leader *leader, uint8_t no
         plan.held = peer->has_held && hr_view_is_shared(view, peer) ? peer->held : NULL;
         is_ready &= !awaits_merge(view, peer);
     }
-    plan.is_dead =
-        now - leader->supported_at[node] > (hr_defect(EVICTS_EARLY) ? 0 : DEAD_NS) && !is_sought(leader, node, now);
+    bool is_sought =
+        view->map.count == 2 && (peer == NULL || peer->heard_at < 0) && now - view->started_at < HR_OWNERSHIP_SEEKS_NS;
+    plan.is_dead = !is_sought && now - leader->supported_at[node] > (hr_defect(EVICTS_EARLY) ? 0 : DEAD_NS);
     plan.is_evicted = (leader->evicted & hr_node_bit(node)) != 0;
     plan.is_eligible = !plan.is_dead && !plan.is_gone && (is_ready || is_placed(view, node));
     return plan;

@@ -7,6 +7,8 @@
 /* The holder must stay the holder for this long after it acknowledged a merge: five default flush intervals. */
 #define CONFIRM_NS (500 * HR_NS_PER_MS)
 #define STALLED_NS (5 * HR_NS_PER_S)
+/* How often a node that waits for later owners looks at its partitions. */
+#define LOOK_NS (200 * HR_NS_PER_MS)
 
 bool hr_recovery_is_active(const struct hr_recovery *recovery, hr_ns now)
 {
@@ -19,15 +21,14 @@ static struct hr_estimates *estimates_of(const struct hr_recovery *recovery, uin
     return hr_limiter_estimates(hr_holdings_limiter(recovery->hand->holdings, partition));
 }
 
-bool hr_recovery_is_awaited_by(const struct hr_recovery *recovery, uint8_t node)
+static struct hr_merge_turn own_turn(const struct hr_recovery *recovery, uint32_t partition)
 {
-    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        if (recovery->hand->view->map.assignments[p].owner == node &&
-            hr_estimates_failover(estimates_of(recovery, p), p).is_open) {
-            return true;
-        }
-    }
-    return false;
+    return hr_estimates_turn(estimates_of(recovery, partition), partition, recovery->held_epochs[partition]);
+}
+
+static bool is_complete(const struct hr_recovery *recovery, uint32_t partition)
+{
+    return recovery->is_complete[partition] && !estimates_of(recovery, partition)->has_crashed;
 }
 
 static void set_state(struct hr_recovery *recovery, uint32_t partition, enum hr_recovery_state state)
@@ -179,8 +180,8 @@ void hr_recovery_resend(struct hr_recovery *recovery, const struct hr_peer *peer
 static struct hr_hand_head head_of(const struct hr_recovery *recovery, enum hr_hand_kind kind)
 {
     const uint32_t p = recovery->partition;
-    const bool is_complete = recovery->is_complete[p] && !estimates_of(recovery, p)->has_crashed;
-    unsigned flags = (recovery->sent_count == 0 ? HR_HAND_FIRST : 0) | (is_complete ? HR_HAND_COMPLETE : 0);
+    unsigned flags = (recovery->sent_count == 0 ? HR_HAND_FIRST : 0) |
+                     (is_complete(recovery, p) ? HR_HAND_COMPLETE : 0) | (recovery->is_change ? HR_HAND_CHANGE : 0);
     return (struct hr_hand_head){(uint8_t)kind, (uint8_t)flags, p, recovery->held_epochs[p]};
 }
 
@@ -196,11 +197,12 @@ static void send_counters(struct hr_recovery *recovery, const struct hr_peer *pe
     struct hr_hand *hand = recovery->hand;
     struct hr_limiter *limiter = hr_holdings_limiter(hand->holdings, recovery->partition);
     const struct hr_hand_head head = head_of(recovery, HR_HAND_MERGE);
+    const enum hr_range_purpose purpose = recovery->is_change ? HR_RANGE_CHANGE : HR_RANGE_MERGE;
     enum hr_range_kind kind = HR_RANGE_COUNTER;
     hr_hand_clear_snapshots(hand);
     while (hand->segment.used < HR_HAND_CHUNK_BYTES &&
-           (kind = hr_limiter_range_next(limiter, &recovery->cursor, HR_RANGE_MERGE, now, &hand->counter,
-                                         &hand->lease)) == HR_RANGE_COUNTER) {
+           (kind = hr_limiter_range_next(limiter, &recovery->cursor, purpose, now, &hand->counter, &hand->lease)) ==
+               HR_RANGE_COUNTER) {
         hr_segment_put(&hand->segment, &hand->counter);
         recovery->sent_count++;
     }
@@ -240,6 +242,7 @@ static void send_chunk(struct hr_recovery *recovery, const struct hr_peer *peer,
         recovery->sent_count = 0;
         recovery->item_cursor = 0;
         recovery->has_counters = false;
+        recovery->is_change = is_complete(recovery, p) && own_turn(recovery, p).step == HR_MERGE_CHANGE;
     }
     if (!recovery->has_counters) {
         send_counters(recovery, peer, now);
@@ -297,6 +300,58 @@ static bool has_confirmed(const struct hr_recovery *recovery, const struct hr_pe
            hr_view_is_shared(recovery->hand->view, peer);
 }
 
+static bool is_any_away(const struct hr_recovery *recovery, hr_ns now)
+{
+    const struct hr_view *view = recovery->hand->view;
+    struct hr_absence absence;
+    bool is_any = false;
+    for (uint32_t cursor = 0; hr_estimates_next_absence(estimates_of(recovery, 0), &cursor, &absence);) {
+        const uint8_t slot = hr_view_find(view, absence.member);
+        is_any |= absence.is_of_region && absence.member != view->self_id &&
+                  (slot == HR_PEER_NONE || !hr_peer_is_in_contact(&view->peers[slot], now));
+    }
+    return is_any;
+}
+
+/* Of nested failovers, a merge is done only when the holder has closed its case. */
+static void review_sent(struct hr_recovery *recovery, uint32_t p)
+{
+    const struct hr_merge_turn turn = own_turn(recovery, p);
+    const bool is_nested =
+        turn.step > HR_MERGE_ONLY || (turn.step == HR_MERGE_ONLY && turn.last_epoch != recovery->held_epochs[p]);
+    if (!is_nested || !is_complete(recovery, p) ||
+        hr_view_level(recovery->hand->view, holder_of(recovery, p)) < HR_LEVEL_JOURNAL) {
+        hr_recovery_end(recovery, p);
+    } else if (turn.ahead == 0) {
+        set_state(recovery, p, HR_RECOVERY_UNSENT);
+    }
+}
+
+/* The node stops waiting for later owners if all are back and none proceeds, or if a majority finds no other heir for
+ * a silent owner. It then sends its counters as after a crash. */
+static void review_wait(struct hr_recovery *recovery, hr_ns now)
+{
+    const struct hr_view *view = recovery->hand->view;
+    const hr_node_set contacts = hr_view_contacts(view, now);
+    const bool is_served = (view->owners & ~contacts) == 0;
+    const bool may_wait = !hr_view_is_majority(view, contacts) || (is_served && is_any_away(recovery, now));
+    const bool gives_up = recovery->ahead > 0 && !may_wait && !hr_recovery_is_active(recovery, now);
+    uint32_t ahead = 0;
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        const uint32_t steps =
+            hr_recovery_keeps(recovery, p) && is_complete(recovery, p) ? own_turn(recovery, p).ahead : 0;
+        if (steps > 0 && gives_up) {
+            recovery->is_complete[p] = false;
+            set_state(recovery, p, HR_RECOVERY_UNSENT);
+        }
+        ahead += gives_up ? 0 : steps;
+    }
+    if (!gives_up && (ahead != recovery->ahead || (ahead > 0 && may_wait))) {
+        recovery->progress_at = now;
+    }
+    recovery->ahead = ahead;
+}
+
 void hr_recovery_tick(struct hr_recovery *recovery, uint64_t budget, hr_ns now)
 {
     recovery->budget = budget;
@@ -305,16 +360,21 @@ void hr_recovery_tick(struct hr_recovery *recovery, uint64_t budget, hr_ns now)
             recovery->peers[i].open_at = now;
         }
     }
-    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+    const bool looks = now >= recovery->look_at;
+    for (uint32_t p = 0; p < HR_PARTITIONS && (looks || recovery->ahead == 0); p++) {
         if (recovery->states[p] == HR_RECOVERY_SENT && has_confirmed(recovery, holder_of(recovery, p))) {
-            hr_recovery_end(recovery, p);
+            review_sent(recovery, p);
         }
+    }
+    if (looks) {
+        recovery->look_at = now + LOOK_NS;
+        review_wait(recovery, now);
     }
 }
 
 /* --- receiving --- */
 
-/* The counters know their change since the open failover only. A holder of an earlier release records none. */
+/* The counters know their change since the latest open failover only. A holder of an earlier release records none. */
 static enum hr_proof proof_of(const struct hr_recovery *recovery, struct hr_hand_head head)
 {
     const struct hr_estimates *estimates = estimates_of(recovery, head.partition);
@@ -329,23 +389,46 @@ static enum hr_proof proof_of(const struct hr_recovery *recovery, struct hr_hand
     return is_unrecorded ? HR_PROOF_PREDATES : HR_PROOF_NONE;
 }
 
+/* False if the sender's quotas must wait for those of a later owner, or are for another step. */
+static bool take_turn(struct hr_recovery *recovery, struct hr_hand_head head)
+{
+    struct hr_estimates *estimates = estimates_of(recovery, head.partition);
+    const struct hr_merge_turn turn = hr_estimates_turn(estimates, head.partition, head.epoch);
+    if ((head.flags & HR_HAND_COMPLETE) == 0 && (turn.step > HR_MERGE_ONLY || turn.ahead > 0)) {
+        hr_estimates_give_up_earlier(estimates, head.partition);
+        return true;
+    }
+    return turn.ahead == 0 && ((head.flags & HR_HAND_CHANGE) != 0) == (turn.step == HR_MERGE_CHANGE);
+}
+
 /* A sender that has crashed brings all but its last changes. One without any proof leaves its failover open, if there
  * is one, and marks just the counters that it raises. */
 static void end_merge(struct hr_recovery *recovery, struct hr_hand_head head, bool has_all, struct hr_now now)
 {
     struct hr_estimates *estimates = estimates_of(recovery, head.partition);
-    const struct hr_case failover = hr_estimates_failover(estimates, head.partition);
-    if (proof_of(recovery, head) == HR_PROOF_NONE) {
+    struct hr_limiter *limiter = hr_holdings_limiter(recovery->hand->holdings, head.partition);
+    const struct hr_merge_turn turn = hr_estimates_turn(estimates, head.partition, head.epoch);
+    const enum hr_proof proof = proof_of(recovery, head);
+    if (proof == HR_PROOF_NONE) {
         return;
     }
-    if (failover.version != head.epoch || !has_all) {
+    if (turn.step == HR_MERGE_NONE || !has_all || turn.last_epoch < recovery->failed_epochs[head.partition]) {
         hr_estimates_mark_partition(estimates, head.partition, HR_LOSS_ANY);
-    } else if (proof_of(recovery, head) == HR_PROOF_COMPLETE) {
-        hr_limiter_range_end_merge(hr_holdings_limiter(recovery->hand->holdings, head.partition),
-                                   hr_partition_range(head.partition), now);
-        hr_estimates_close_failover(estimates, head.partition, HR_LOSS_MEMORY);
+        if (turn.step != HR_MERGE_NONE) {
+            hr_estimates_close_failover(estimates, head.partition, HR_LOSS_ANY);
+        }
+        return;
+    }
+    if (turn.step == HR_MERGE_CHANGE) {
+        hr_limiter_range_begin(limiter, hr_partition_range(head.partition)); /* for the next owner's counts */
+    } else if (proof == HR_PROOF_COMPLETE) {
+        hr_limiter_range_end_merge(limiter, hr_partition_range(head.partition), now);
+    }
+    if (turn.step == HR_MERGE_COUNT) {
+        hr_estimates_note_counted(estimates, head.partition);
     } else {
-        hr_estimates_close_failover(estimates, head.partition, HR_LOSS_UNFLUSHED);
+        hr_estimates_close_failover(estimates, head.partition,
+                                    proof == HR_PROOF_COMPLETE ? HR_LOSS_MEMORY : HR_LOSS_UNFLUSHED);
     }
 }
 
@@ -375,11 +458,15 @@ bool hr_recovery_receive(struct hr_recovery *recovery, const struct hr_peer *fro
     if ((head.flags & HR_HAND_FIRST) != 0 || peer->partition != head.partition) {
         peer->partition = head.partition;
         peer->merged_count = 0;
+        peer->is_in_turn = true;
     }
+    peer->is_in_turn &= take_turn(recovery, head);
     if (head.kind == HR_HAND_MERGED) {
         const bool has_all = hr_le_read_u32(body) == peer->merged_count && !body->failed;
         hr_estimates_read_new(estimates_of(recovery, head.partition), head.partition, body);
-        end_merge(recovery, head, has_all, now);
+        if (peer->is_in_turn) {
+            end_merge(recovery, head, has_all, now);
+        }
         return true;
     }
     struct hr_store_key key;
@@ -390,10 +477,10 @@ bool hr_recovery_receive(struct hr_recovery *recovery, const struct hr_peer *fro
     while (err == HR_OK && (err = hr_segment_next(&hand->reader, &hand->counter, &is_forgotten)) == HR_OK) {
         if (is_forgotten || hr_partition_of(hand->counter.id) != head.partition) {
             err = HR_E_CORRUPT;
-        } else {
-            const struct hr_arrival arrival = {HR_FROM_RETURNING_OWNER,
-                                               hr_hand_age(hand, from, hand->counter.saved_at, now.steady),
-                                               .counter = &hand->counter, .proof = proof};
+        } else if (peer->is_in_turn || !hr_algorithm_has_calendar((enum hr_algorithm)hand->counter.algorithm)) {
+            const struct hr_arrival arrival = {
+                HR_FROM_RETURNING_OWNER, hr_hand_age(hand, from, hand->counter.saved_at, now.steady),
+                .counter = &hand->counter, .proof = proof, .is_change = (head.flags & HR_HAND_CHANGE) != 0};
             enum hr_err result = hr_limiter_receive(limiter, &arrival, now);
             hand->left_out += result == HR_E_FULL;
             peer->merged_count += result != HR_E_FULL; /* without its limit it is of no use */

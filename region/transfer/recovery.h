@@ -11,6 +11,11 @@
  * MERGED ends a partition, with the number of its counters. If all have arrived, and come from the epoch that the
  * failover ended, the holder closes that failover (limiter/memory/estimates.h). Otherwise the partition is marked.
  *
+ * A partition may fail over again before that. Its former owners are then merged from the latest to the first, and each
+ * but the first in two steps that can be repeated: its counts, and then its changes since the failover before. An owner
+ * that is not in turn has only its rates merged, and waits while a node is away. If one has crashed, or the wait makes
+ * no progress, the earlier failovers are closed with a mark.
+ *
  * A new owner that restarts may be handed a partition for the second time. It merges that into what it has stored.
  *
  * A source that restarts does not know what it had handed over, and sends all of it for a merge. A holder that got the
@@ -38,14 +43,18 @@ struct hr_recovery {
     bool is_begun;                   /* some of it is queued, and the cursor is in it */
     struct hr_range_cursor cursor;
     bool has_counters; /* all of them are queued, and its items follow */
+    bool is_change;    /* they are for HR_MERGE_CHANGE */
     uint64_t item_cursor;
     uint32_t sent_count; /* of its counters */
     uint64_t budget;     /* partitions that may be sent before the next tick */
     hr_ns progress_at;
+    uint32_t ahead; /* the steps of later owners that it waits for, in all partitions */
+    hr_ns look_at;  /* when it looks at those again */
     struct hr_recovery_peer {
         uint64_t number;                  /* the last MERGE message queued for it */
         hr_ns open_at;                    /* when that was last seen unacknowledged */
         uint32_t partition, merged_count; /* as receiver: what has arrived from it since HR_HAND_FIRST */
+        bool is_in_turn;                  /* all of that was */
     } peers[HR_REGION_NODES_MAX];
 };
 
@@ -56,7 +65,7 @@ static inline bool hr_recovery_keeps(const struct hr_recovery *recovery, uint32_
 }
 
 /* True if the node should be sent nothing yet. False after 5 s without progress, so that it cannot stay out for ever.
- */
+ * Waiting for a later owner that is away counts as progress, while other nodes serve. */
 bool hr_recovery_is_active(const struct hr_recovery *recovery, hr_ns now);
 
 /* What the counters that wait for a merge prove, to be kept through a clean stop. For each partition, little-endian:
@@ -64,9 +73,6 @@ bool hr_recovery_is_active(const struct hr_recovery *recovery, hr_ns now);
 #define HR_RECOVERY_PROOFS_BYTES_MAX (7 * HR_PARTITIONS)
 void hr_recovery_write_proofs(const struct hr_recovery *recovery, struct hr_le_writer *out);
 void hr_recovery_read_proofs(struct hr_recovery *recovery, struct hr_le_reader *in);
-
-/* True if that node owns a partition whose former owner has not been merged yet. */
-bool hr_recovery_is_awaited_by(const struct hr_recovery *recovery, uint8_t node);
 
 /* At start, after hr_holdings_restore. was_kept: the store marks the partition. */
 void hr_recovery_restore(struct hr_recovery *recovery, uint32_t partition, bool was_kept);

@@ -70,7 +70,7 @@ static void a_loss_spares_the_counters_that_are_more_durable(void **state)
     assert_int_equal(marked_until(&eu, counter_of(8, 1), false), 0);
 }
 
-static void a_failover_marks_until_it_is_merged_and_for_good_if_another_follows(void **state)
+static void failovers_mark_until_they_are_merged_from_the_latest_to_the_first(void **state)
 {
     (void)state;
     hr_estimates_open_failover(&eu, 7, 3);
@@ -81,8 +81,28 @@ static void a_failover_marks_until_it_is_merged_and_for_good_if_another_follows(
     hr_estimates_open_failover(&eu, 7, 4);
     pass_s(10);
     hr_estimates_open_failover(&eu, 7, 5);
+    assert_int_equal(hr_estimates_turn(&eu, 7, 3).step, HR_MERGE_NONE);
+    assert_int_equal(hr_estimates_turn(&eu, 7, 4).ahead, 2);
+    assert_int_equal(hr_estimates_turn(&eu, 7, 5).step, HR_MERGE_COUNT);
+    hr_estimates_note_counted(&eu, 7);
+    assert_int_equal(hr_estimates_turn(&eu, 7, 4).ahead, 1);
+    assert_int_equal(hr_estimates_turn(&eu, 7, 5).step, HR_MERGE_CHANGE);
     hr_estimates_close_failover(&eu, 7, HR_LOSS_MEMORY);
-    assert_int_equal(marked_until(&eu, counter_of(7, 1), false), NOW_S + 10);
+    assert_int_equal(marked_until(&eu, counter_of(7, 1), false), INT64_MAX);
+    assert_int_equal(hr_estimates_turn(&eu, 7, 4).ahead, 0);
+    assert_int_equal(hr_estimates_turn(&eu, 7, 4).step, HR_MERGE_ONLY);
+    assert_true(hr_estimates_has_failed_over(&eu, counter_of(7, 1), 0));
+    hr_estimates_close_failover(&eu, 7, HR_LOSS_MEMORY);
+    assert_int_equal(marked_until(&eu, counter_of(7, 1), false), 0);
+    pass_s(10);
+    hr_estimates_open_failover(&eu, 7, 6);
+    pass_s(10);
+    hr_estimates_open_failover(&eu, 7, 7);
+    assert_int_equal(hr_estimates_turn(&eu, 7, 7).step, HR_MERGE_COUNT);
+    hr_estimates_give_up_earlier(&eu, 7);
+    assert_int_equal(hr_estimates_turn(&eu, 7, 7).step, HR_MERGE_ONLY);
+    hr_estimates_close_failover(&eu, 7, HR_LOSS_MEMORY);
+    assert_int_equal(marked_until(&eu, counter_of(7, 1), false), NOW_S + 30);
     assert_true(hr_estimates_has_failed_over(&eu, counter_of(7, 1), 0));
     assert_false(hr_estimates_has_failed_over(&us, counter_of(7, 1), 0));
 }
@@ -385,7 +405,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_mark_covers_its_counter_and_that_of_a_loose_cap_in_all_regions),
         TEST(a_loss_spares_the_counters_that_are_more_durable),
-        TEST(a_failover_marks_until_it_is_merged_and_for_good_if_another_follows),
+        TEST(failovers_mark_until_they_are_merged_from_the_latest_to_the_first),
         TEST(an_absent_node_marks_loose_caps_everywhere_and_its_region_if_it_is_lost),
         TEST(a_reset_just_before_a_fault_is_noticed_counts_too),
         TEST(a_reset_keeps_its_time_when_the_region_becomes_unsettled_later),

@@ -203,6 +203,74 @@ static void a_reset_after_the_failover_moves_with_its_counter(void **state)
     }
 }
 
+/* Sends the counter twice, if the purpose has it. */
+static void send_complete(struct fixture *from, struct fixture *to, enum hr_range_purpose purpose)
+{
+    struct hr_counter_snapshot snapshot;
+    const struct hr_arrival arrival = {HR_FROM_RETURNING_OWNER, hr_age_measured(0), .counter = &snapshot,
+                                       .proof = HR_PROOF_COMPLETE, .is_change = purpose == HR_RANGE_CHANGE};
+    for (int i = 0; i < 2 && take_out(from, purpose, &snapshot); i++) {
+        assert_int_equal(hr_limiter_receive(to->limiter, &arrival, to->now), HR_OK);
+    }
+    if (purpose == HR_RANGE_CHANGE) {
+        hr_limiter_range_begin(to->limiter, everything);
+    } else {
+        hr_limiter_range_end_merge(to->limiter, everything, to->now);
+    }
+}
+
+/* Each of three owners spends 10 that a copy may have, and 1 that it lacks. One of the heirs may reset the counter. */
+static void nested_failovers_add_up_from_the_latest_to_the_first(void **state)
+{
+    (void)state;
+    struct hr_marks marks;
+    struct hr_bump bump = {0};
+    hr_marks_init(&marks, &bump);
+    for (unsigned i = 0; i < 32; i++) {
+        const unsigned copies = i % 8, resetter = i / 8;
+        struct fixture nodes[4], *last = &nodes[3];
+        struct fixture_request request;
+        uint8_t *memory = calloc(1, bump.taken + 64);
+        hr_marks_init(&marks, &(struct hr_bump){.at = memory + (64 - (uintptr_t)memory % 64)});
+        fixture_request(ANN, 1, &request);
+        for (unsigned n = 0; n < 4; n++) {
+            open_node(&nodes[n], quota(100, HR_DAY, NULL));
+            hr_limiter_estimates(nodes[n].limiter)->marks = &marks;
+        }
+        for (unsigned n = 0; n < 3; n++) {
+            struct fixture *heir = &nodes[n + 1];
+            if (resetter == 0 || n < resetter) {
+                assert_true(fixture_take(&nodes[n], ANN, 10));
+                if ((copies >> n & 1) != 0) {
+                    transfer(&nodes[n], heir, HR_RANGE_UPPER_BOUND);
+                }
+                assert_true(fixture_take(&nodes[n], ANN, 1));
+            }
+            hr_limiter_range_take_over(heir->limiter, everything, heir->now.steady);
+            for (uint32_t p = 0; p < HR_ESTIMATE_PARTITIONS; p++) {
+                hr_estimates_open_failover(hr_limiter_estimates(heir->limiter), p, n + 1);
+            }
+            if (n + 1 == resetter) {
+                assert_int_equal(hr_limiter_adjust(heir->limiter, &request.request,
+                                                   (struct hr_adjustment){.kind = HR_ADJUST_RESET}, heir->now),
+                                 HR_OK);
+            }
+        }
+        assert_true(fixture_take(last, ANN, 5));
+        for (unsigned n = 2; n > 0; n--) {
+            send_complete(&nodes[n], last, HR_RANGE_MERGE);
+            send_complete(&nodes[n], last, HR_RANGE_CHANGE);
+        }
+        send_complete(&nodes[0], last, HR_RANGE_MERGE);
+        assert_int_equal(fixture_remaining(last, ANN, "l"), 100 - 5 - (resetter == 0 ? 33 : 0));
+        assert_false(hr_limiter_estimates(last->limiter)->has_new_marks);
+        for (unsigned n = 0; n < 4; n++) {
+            fixture_close(&nodes[n]);
+        }
+        free(memory);
+    }
+}
+
 /* After two failovers the first owner returns, the partition moves, and the second owner returns with a complete count
  * that lacks the first one's units. */
 static void a_complete_count_keeps_the_units_of_an_earlier_owner(void **state)
@@ -477,6 +545,7 @@ int main(void)
         cmocka_unit_test(a_quota_adds_both_sides_and_keeps_refunds),
         cmocka_unit_test(a_reset_after_the_failover_outlasts_the_merge),
         cmocka_unit_test(a_reset_after_the_failover_moves_with_its_counter),
+        cmocka_unit_test(nested_failovers_add_up_from_the_latest_to_the_first),
         cmocka_unit_test(a_complete_count_keeps_the_units_of_an_earlier_owner),
         cmocka_unit_test(another_period_is_not_charged),
         cmocka_unit_test(short_rates_and_slots_are_not_sent),
