@@ -57,6 +57,7 @@ static bool add_charge(struct hr_journal *journal, struct hr_journal_entry *entr
         entry->charge.units = hr_min(entry->charge.units + account->charge.units, HR_COST_MAX);
     }
     account->charge = entry->charge;
+    account->is_restored |= entry->is_restored;
     hr_journal_note_change(journal, account, now.steady);
     return true;
 }
@@ -76,6 +77,7 @@ bool hr_journal_apply_entry(struct hr_journal *journal, const struct hr_journal_
                                       .is_refund = is_refund,
                                       .is_undo = is_refund != entry->is_refund,
                                       .is_dated = entry->is_dated,
+                                      .is_restored = entry->is_restored,
                                       .counter = entry->counter,
                                       .charge = entry->charge,
                                       .made_at = entry->made_at};

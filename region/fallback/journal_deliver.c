@@ -103,6 +103,7 @@ static void step_account(struct hr_journal *journal, struct hr_journal_entry *ac
                hr_journal_has_room(journal, HR_ROOM_ALL, 1)) {
         const struct hr_journal_entry charge = {.kind = HR_ENTRY_CHARGE,
                                                 .is_quota = account->is_quota,
+                                                .is_restored = account->is_restored,
                                                 .key = hr_journal_new_ticket(journal),
                                                 .counter = account->counter,
                                                 .charge = account->charge,
@@ -110,6 +111,7 @@ static void step_account(struct hr_journal *journal, struct hr_journal_entry *ac
                                                 .sent_to = owner};
         account->last_ticket = hr_journal_add_entry(journal, &charge, now.steady)->key;
         account->charge.units = 0;
+        account->is_restored = false;
         account->made_at = now.steady;
         hr_journal_note_change(journal, account, now.steady);
     }
@@ -142,11 +144,12 @@ static void change_owner(struct hr_journal *journal, struct hr_journal_entry *en
     hr_journal_note_change(journal, entry, now.steady);
 }
 
-/* If an entry is sent before it is stored, a crash may have it booked twice. An open journal then marks the region. */
+/* If an entry is sent before it is stored, a crash may have it booked twice. An open journal then marks the region.
+ * Restored units always wait, or each further crash would have them booked once more. */
 static bool may_send(const struct hr_journal *journal, const struct hr_journal_entry *entry, hr_ns now)
 {
-    return hr_journal_is_stored(journal, entry) ||
-           (now - journal->unsaved_from > STORE_NS_MAX && (!entry->is_quota || hr_journal_is_open(journal)));
+    return hr_journal_is_stored(journal, entry) || (!entry->is_restored && now - journal->unsaved_from > STORE_NS_MAX &&
+                                                    (!entry->is_quota || hr_journal_is_open(journal)));
 }
 
 static void acknowledge(struct hr_journal *journal, struct hr_journal_entry *entry, struct hr_now now)

@@ -220,7 +220,7 @@ static enum hr_err restore_entry(struct hr_journal *journal, const struct hr_jou
                                  hr_ns now)
 {
     struct hr_le_reader in = hr_le_reader_of(head->body);
-    struct hr_journal_entry entry = {.record = head->number, .has_record = true};
+    struct hr_journal_entry entry = {.record = head->number, .has_record = true, .is_restored = true};
     if (!read_entry(&in, saved_at, &entry) || entry.record == 0) {
         return HR_E_CORRUPT;
     }

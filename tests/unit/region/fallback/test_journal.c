@@ -293,6 +293,59 @@ static void a_failing_store_keeps_only_those_ended_entries_that_it_has(void **st
     fixture_close(&fixture);
 }
 
+/* A run whose journal is open, and whose store has confirmed nothing yet. It starts with the batch's records. */
+static struct hr_journal *start_run(struct fixture *fixture, const struct hr_store_batch *batch, uint64_t first_serial,
+                                    void **ret_memory)
+{
+    struct hr_journal *journal = new_charges(fixture, ret_memory);
+    journal->config.saves = journal->progress.is_open = true;
+    journal->serial = first_serial;
+    owner = HR_PLACE_HERE;
+    struct hr_batch_op op;
+    for (size_t offset = 0; hr_batch_next(batch, &offset, &op);) {
+        const struct hr_span payload = {op.value.at + HR_RECORD_HEAD_BYTES, op.value.bytes - HR_RECORD_HEAD_BYTES};
+        struct hr_journal_head head;
+        assert_int_equal(hr_journal_read_head(&(struct hr_record){HR_RECORD_JOURNAL, op.key, payload}, &head), HR_OK);
+        assert_int_equal(hr_journal_restore(journal, &head, 0, fixture->now), HR_OK);
+    }
+    return journal;
+}
+
+/* The store takes a charge of 7 units and a doubt of 3, and then hangs through three crashes. */
+static void restored_units_wait_for_the_store(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    static uint8_t bytes[4096];
+    const struct hr_counter counter = open_quota(&fixture);
+    const struct hr_doubt doubt = {.ticket = {5, 5}, .member = 1, .since = fixture.now.steady};
+    struct hr_store_batch batch;
+    hr_batch_init(&batch, bytes, sizeof(bytes));
+    void *memory;
+    struct hr_journal *journal = start_run(&fixture, &batch, 0, &memory);
+    assert_true(hr_journal_add(journal, &(struct hr_journal_change){counter, 7, 0, false}, fixture.now));
+    assert_true(hr_journal_add_doubt(journal, &(struct hr_journal_change){counter, 3, 0, false}, &doubt, fixture.now));
+    hr_journal_save(journal, 0, &batch, fixture.now.steady);
+    for (uint64_t crashes = 1; crashes <= 3; crashes++) {
+        free(memory);
+        journal = start_run(&fixture, &batch, 100 * crashes, &memory);
+        run(journal, &fixture);
+        assert_usage(&fixture, "user=ann", 50, 0);
+    }
+    for (int i = 0; i < 6; i++) {
+        (void)save(journal, true, fixture.now.steady);
+        run(journal, &fixture);
+    }
+    assert_usage(&fixture, "user=ann", 60, 0);
+    assert_int_equal(hr_journal_counts(journal).entries, 0);
+
+    assert_true(hr_journal_add(journal, &(struct hr_journal_change){counter, 1, 0, false}, fixture.now));
+    run(journal, &fixture);
+    assert_usage(&fixture, "user=ann", 61, 0); /* new units do not wait */
+    free(memory);
+    fixture_close(&fixture);
+}
+
 /* The duplicate's 9 units have drained when its claim loses. The 50 of a later check take 5 s. */
 static void an_undo_gives_back_no_drained_units(void **state)
 {
@@ -529,6 +582,7 @@ int main(void)
         cmocka_unit_test(a_duplicate_that_the_owner_remembers_is_undone_without_a_mark),
         cmocka_unit_test(a_failing_store_keeps_only_those_ended_entries_that_it_has),
         cmocka_unit_test(a_record_of_a_failed_batch_is_deleted),
+        cmocka_unit_test(restored_units_wait_for_the_store),
         cmocka_unit_test(an_undo_gives_back_no_drained_units),
         cmocka_unit_test(an_abort_across_a_change_of_the_quota_is_exact_or_marked),
         cmocka_unit_test(an_undo_at_midnight_is_marked_unless_its_period_is_known),
