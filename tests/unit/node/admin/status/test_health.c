@@ -1,0 +1,113 @@
+/* The problems that `status` names for a journal. */
+#include "node/admin/status/status.h"
+#include "node/core/core_state.h"
+#include "tests/unit/node/core/route_cluster.h"
+
+#define SECONDS(n) ((n)*HR_NS_PER_S)
+
+static struct cluster cluster;
+
+static int set_up(void **state)
+{
+    (void)state;
+    open_cluster(&cluster, NODES, "limits: [{name: units, key: [user], quota: 1000/year}]", 1);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    close_cluster(&cluster);
+    return 0;
+}
+
+/* The text of the node's problem of this kind, or "". It is valid until the next call. */
+static const char *problem(uint32_t index, const char *kind)
+{
+    static const struct hr_node_config config;
+    static char packed[4096], what[256];
+    const struct hr_control control = {
+        .config = &config, .worker_count = 1, .cores = {cluster.cores[index]}, .has_taken_part = true};
+    struct hr_packer out = {.at = packed, .room = sizeof(packed)};
+    hr_pack_problems(&control, cluster.now, &out);
+    struct hr_unpacker in = {{packed, out.wanted}};
+    uint32_t count, pairs;
+    assert_int_equal(hr_unpack_array(&in, &count), HR_OK);
+    while (count-- > 0) {
+        struct hr_span texts[6]; /* the keys and values of kind, what and advice */
+        assert_int_equal(hr_unpack_map(&in, &pairs), HR_OK);
+        for (size_t i = 0; i < COUNT(texts); i++) {
+            assert_int_equal(hr_unpack_text(&in, &texts[i]), HR_OK);
+        }
+        if (hr_span_equal(texts[1], hr_span_of(kind))) {
+            (void)snprintf(what, sizeof(what), "%.*s", (int)texts[3].bytes, texts[3].at);
+            return what;
+        }
+    }
+    return "";
+}
+
+/* Node 2 admits requests until it has decided one without its owner. */
+static void fill_journal(void)
+{
+    static struct hr_params params = {.present = BIT(ATTRIBUTES), .cost = 1, .attribute_count = 1};
+    for (char user = 'a'; hr_core_journals(cluster.cores[2], 0).entries == 0; user++) {
+        assert_true(user <= 'z');
+        params.attributes[0] = (struct hr_attribute){HR_SPAN("user"), {&user, 1}};
+        send_call(&cluster, 2, HR_METHOD_CHECK, &params);
+        while (cluster.answer.wanted == 0) {
+            cluster_step(&cluster);
+        }
+    }
+}
+
+static void a_journal_is_stuck_after_30_s_until_the_owner_has_taken_it(void **state)
+{
+    (void)state;
+    cluster.is_link_cut[2][1] = true;
+    fill_journal();
+    cluster_run(&cluster, SECONDS(29));
+    assert_string_equal(problem(2, "journal_stuck"), "");
+    cluster_run(&cluster, SECONDS(2));
+    assert_string_equal(problem(2, "journal_stuck"), "Its journal has an entry that no owner has taken for 31 s.");
+    assert_string_equal(problem(0, "journal_stuck"), "");
+    cluster.is_link_cut[2][1] = false;
+    cluster_run(&cluster, SECONDS(3));
+    assert_string_equal(problem(2, "journal_stuck"), "");
+}
+
+static void usage_is_incomplete_until_a_node_that_left_with_entries_returns(void **state)
+{
+    (void)state;
+    cluster_boot(&cluster, cluster.count++); /* a node leaves only in contact with a majority of the others */
+    cluster_run(&cluster, SECONDS(10));
+    (void)hr_ownership_leave(cluster.cores[2]->ownership, cluster.now.steady); /* the cut would stop the hand-over */
+    cluster_run(&cluster, SECONDS(3));
+    cluster.is_link_cut[2][1] = true;
+    fill_journal();
+    assert_string_equal(problem(0, "usage_incomplete"), "");
+    for (int ms = 0; !hr_core_leave(cluster.cores[2], cluster.now); ms++) {
+        assert_true(ms < 20000);
+        cluster_step(&cluster);
+    }
+    cluster_step(&cluster);
+    cluster_crash(&cluster, 2);
+    cluster_run(&cluster, SECONDS(1));
+    assert_string_equal(problem(0, "usage_incomplete"),
+                        "1 node has left with undelivered usage, so all usage is marked as an estimate.");
+    cluster.is_link_cut[2][1] = false;
+    cluster.config.self.incarnation = hr_first_incarnation(2, HR_PROTOCOL_LEVEL);
+    cluster_boot(&cluster, 2);
+    cluster_run(&cluster, SECONDS(5));
+    assert_string_equal(problem(0, "usage_incomplete"), "");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_journal_is_stuck_after_30_s_until_the_owner_has_taken_it, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(usage_is_incomplete_until_a_node_that_left_with_entries_returns, set_up,
+                                        tear_down),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
