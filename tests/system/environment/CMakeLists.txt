@@ -11,6 +11,13 @@ endforeach()
 set_tests_properties(environment/zones PROPERTIES FIXTURES_REQUIRED released)
 headroom_label(slow environment/zones)
 
+# A dead flow is replaced within 10 s, which needs the machine to itself.
+add_test(NAME environment/connections_strict
+         COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/test_connections.py" "${PROJECT_BINARY_DIR}"
+                 --strict -k dies_without_a_reset)
+set_tests_properties(environment/connections_strict PROPERTIES LABELS long TIMEOUT 300 RUN_SERIAL ON
+                     ENVIRONMENT "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}/../region")
+
 foreach(scenario IN ITEMS aborted-connections changed-addresses failing-dns staggered-reboot hanging-disk bad-links)
   add_test(NAME environment/${scenario} COMMAND headroom-chaos run ${scenario})
   set_tests_properties(environment/${scenario} PROPERTIES LABELS long TIMEOUT 300 SKIP_REGULAR_EXPRESSION "needs root")

@@ -5,6 +5,7 @@ import os
 import pathlib
 import socket
 import struct
+import time
 
 import case
 import cluster
@@ -108,7 +109,10 @@ class Connections(case.Case):
         spend_and_await(90)
         before = flows.opened_by(eu)
         flows.dead = {end for ends in before for end in ends}
+        died = time.monotonic()
         spend_and_await(80)
+        if case.OPTIONS.strict:
+            self.assertLess(time.monotonic() - died, 10)
         self.assertGreater(len(flows.opened_by(eu)), len(before))
 
     def test_a_flow_that_dies_without_a_reset_is_replaced(self):
