@@ -2,6 +2,7 @@
 import contextlib
 import os
 import pathlib
+import resource
 import socket
 import ssl
 
@@ -71,7 +72,9 @@ class Listeners(doors.Case):
         node = self.node(tls="client_ca: doors-ca.pem", workers=1)
         regular = self.closing(doors.Rpc(node))
         regular.ask("status")
-        crowd = [self.closing(Newcomer(node)) for _ in range(100)]
+        files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+        resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+        crowd = [self.closing(Newcomer(node)) for _ in range(self.times(100, 1000))]
         for one in crowd:
             one.complete(one.tls.do_handshake)
             one.tls.write(doors.rpc.pack([0, 1, "check", [CHECK]]))
@@ -81,7 +84,7 @@ class Listeners(doors.Case):
             one.send()  # its certificate, which the node must verify, and the check
         regular.socket.sendall(doors.rpc.pack([0, 99, "status", [{}]]))
         node.resume()
-        self.assertLess(regular.next()[2]["decisions"], len(crowd) / 2)
+        self.assertLess(regular.next()[2]["decisions"], 50)
         answers = [doors.rpc.unpack(one.complete(one.tls.read), 0)[0][3] for one in crowd]
         self.assertEqual(case.admitted(answers), len(crowd))
 
