@@ -39,6 +39,8 @@ add_serial_test(changes_strict changes --strict)
 add_serial_test(fallback_strict fallback --strict)
 add_serial_test(wan_full_size wan FullSize)
 set_tests_properties(region/wan_full_size PROPERTIES TIMEOUT 2400 SKIP_RETURN_CODE 77)
+add_serial_test(wan_sustained wan Sustained)
+set_tests_properties(region/wan_sustained PROPERTIES SKIP_RETURN_CODE 77)
 
 # A clean stop and a join with a million loose counters degrade no answer. It needs the target `benchmarks`.
 add_test(NAME region/loose_join

@@ -145,6 +145,23 @@ class FullSize(Case):
         self.assertEqual((partitioned, reports("failed")), (set(), failed))
 
 
+class Sustained(Case):
+    def test_10000_reports_a_second_on_2_mbit_are_late_and_nothing_else(self):
+        world, customers = self.open(1, "delay 150ms", "bandwidth 2Mbit/s", counters="400k").start(), range(150_000)
+        eu, us = world.all
+        world.await_links()
+        with wan.partitions(world.all) as partitioned:
+            begin = time.monotonic()
+            for first in customers[::1000]:  # each check is of a new counter, and is reported at once
+                time.sleep(max(0, begin + first / 10_000 - time.monotonic()))
+                self.assertEqual(admitted(wan.check(eu, "loose", customers[first:first + 1000], cost=50)), 1000)
+            late = len(customers) - world.metric("us", "loose_reports_received_total")
+            print(f"{len(customers)} checks in {time.monotonic() - begin:.1f} s; {late:.0f} reports are late")
+            self.await_remaining(us, customers, 50)
+        self.assertEqual((partitioned, world.metric("eu", "loose_reports_failed_total")), (set(), 0))
+        self.assertGreater(late, 10_000, "the load has not filled the link")
+
+
 class Released(Case):
     def test_reports_pass_both_ways_between_this_version_and_the_released_one(self):
         world = self.open(1, *FAR)
