@@ -1,2 +1,12 @@
 # The procedures of docs/operate/runbook, as printed, on real nodes under load.
 headroom_scripts(operations region)
+
+# In the single-owner layout too. The role is that of the node that returns last, or that survives.
+foreach(subject IN ITEMS reboot disasters)
+  foreach(role IN ITEMS owner standby voter)
+    add_test(NAME operations/${subject}_single_${role}
+             COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/test_${subject}.py" "${PROJECT_BINARY_DIR}"
+                     --single-owner ${role})
+    set_tests_properties(operations/${subject}_single_${role} PROPERTIES LABELS "region;slow")
+  endforeach()
+endforeach()

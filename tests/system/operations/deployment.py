@@ -41,6 +41,8 @@ class Machine(cluster.Node):
             "limits": "limits.yaml",
             "memory": {"counters": "20k"},
         }
+        if case.OPTIONS.single_owner:
+            self.settings["cluster"]["layout"] = "single-owner"
         self.put("secret", deployment.secret)
         self.put("limits.yaml", deployment.limits)
 
@@ -145,6 +147,21 @@ class Deployment(cluster.Cluster):
     def of(self, region):
         """The region's running nodes."""
         return [node for node in self.running() if node.region == region]
+
+    def lined_up(self, region):
+        """The same. With --single-owner, one that has that role is first."""
+        nodes = self.of(region)
+        if not case.OPTIONS.single_owner:
+            return nodes
+
+        def roles():
+            answer = nodes[0].ask("members", partitions=True)
+            places = {role: set(answer["partitions"][role + "s"]) for role in ("owner", "standby")}
+            return all(len(one) == 1 and -1 not in one for one in places.values()) and {
+                answer["members"][one.pop()]["name"]: role for role, one in places.items()}
+
+        by_name = cluster.until(f"{region} has one owner and one standby", roles)
+        return sorted(nodes, key=lambda node: by_name.get(node.name, "voter") != case.OPTIONS.single_owner)
 
     def regions(self):
         return sorted({node.region for node in self.running()})

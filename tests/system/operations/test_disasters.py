@@ -5,6 +5,7 @@ import shutil
 import time
 
 import deployment
+import case
 import cluster
 import customers
 import runbook
@@ -16,6 +17,11 @@ COUNT = 30
 QUOTA = customers.QUOTA
 
 
+def has_all_partitions():
+    """Whether the first node has them, as owner or standby."""
+    return case.OPTIONS.single_owner in ("owner", "standby")
+
+
 class Disasters(deployment.Case):
     def spend(self, **sizes):
         self.where = self.deploy(customers.LIMITS, **sizes)
@@ -25,7 +31,7 @@ class Disasters(deployment.Case):
         cluster.until("the standbys are in place", self.is_map_stable)
         self.people = customers.Customers(self.where, COUNT)
         self.people.spend_half()
-        nodes = self.where.of("eu")
+        nodes = self.where.lined_up("eu")
         nodes[0].shell("headroom override set regional 7 regional=special")
         # A restore waits until each node has flushed, and its standbys have that in memory. The next flush stores it.
         nodes[0].shell("headroom backup online && headroom restore online && headroom restore online")
@@ -109,7 +115,10 @@ class Disasters(deployment.Case):
         for node in lost:
             node.kill()
         self.recover(survivor, KEEP_SHARES)
-        cluster.until("the forfeit shows", lambda: survivor.ask("status")["caps"]["forfeited"] > 0)
+        if has_all_partitions():
+            self.assert_kept([True] * COUNT, "strict", 250, 0)
+        else:
+            cluster.until("the forfeit shows", lambda: survivor.ask("status")["caps"]["forfeited"] > 0)
         cluster.start_all(lost)
         self.where.settle()
         cluster.until("no share is forfeited", lambda: not any(
@@ -141,8 +150,9 @@ class Disasters(deployment.Case):
         self.where.settle()
         self.assert_kept(held, "regional", 500, QUOTA)
         self.assertEqual(self.remaining("strict"), [0] * COUNT)
-        self.assertIn("share_forfeited", str(survivor.ask("status")["problems"]))
-        self.assertIn("share_forfeited", survivor.read_log())
+        owner = next(node for node in (survivor, *lost) if node.ask("status")["cluster"]["partitions_held"])
+        self.assertIn("share_forfeited", str(owner.ask("status")["problems"]))
+        self.assertIn("share_forfeited", owner.read_log())
 
     def test_a_restore_without_counters_marks_usage(self):
         [node] = self.deploy(customers.LIMITS, eu=1).start().nodes
@@ -188,10 +198,11 @@ class Disasters(deployment.Case):
             node.kill()
         store = pathlib.Path(nodes[0].data, "store", "data.mdb")
         before = store.read_bytes()
-        self.assertRegex(self.saved(nodes[0]), r"(?s)has \d+ of its region's 4096 partitions.* 1 overrides")
+        note = r"\Abacked up" if has_all_partitions() else r"has \d+ of its region's 4096 partitions"
+        self.assertRegex(self.saved(nodes[0]), f"(?s){note}.* 1 overrides")
         self.assertEqual(store.read_bytes(), before)
-        for node in nodes[1:]:
-            self.saved(node, f"{node.name}.backup")
+        for number, node in enumerate(nodes[1:], 2):
+            self.saved(node, f"eu-{number}.backup")
         for node in nodes:
             shutil.rmtree(node.data)
         self.assertRaisesRegex(deployment.CommandFailed, "cannot open the store", self.saved, nodes[0], "none")
@@ -205,7 +216,7 @@ class Disasters(deployment.Case):
         self.assert_kept(held["regional"], "regional", 500, QUOTA)
         self.assertEqual(self.remaining("strict"), [0] * COUNT)
         self.assertTrue(nodes[0].ask("usage", attributes={"regional": "c0"})["limits"][0]["estimate"])
-        self.assertIn("only for the partitions", reclaim("12"))
+        self.assertEqual("only for the partitions" in reclaim("12"), not all(held["strict"]))
         self.assert_kept(held["strict"], "strict", 250, 0)
         self.assertNotIn("forfeits", reclaim("123"))
         self.people.count(lost=QUOTA // 10)

@@ -1,9 +1,11 @@
 """What the tests of the region share. Each script is run as:
 
-    python3 test_SUBJECT.py BUILD [--long] [--seed N] [--strict] [--workers N] [UNITTEST-ARGUMENT...]
+    python3 test_SUBJECT.py BUILD [--long] [--seed N] [--strict] [--workers N] [--single-owner ROLE]
+                                  [UNITTEST-ARGUMENT...]
 
 --long: more of everything. --strict: also hold the stated times, which only an idle machine can. --workers: of each
-node, where a test does not say."""
+node, where a test does not say. --single-owner: the tests of ../operations use that layout, and the node that a test
+singles out has this role."""
 import argparse
 import random
 import tempfile
@@ -22,6 +24,7 @@ def main(seed=None):
     parser.add_argument("--long", action="store_true")
     parser.add_argument("--strict", action="store_true")
     parser.add_argument("--workers", type=int, default=1)
+    parser.add_argument("--single-owner", choices=("owner", "standby", "voter"))
     parser.add_argument("--seed", type=int, default=time.time_ns() % 1_000_000 if seed is None else seed)
     _, rest = parser.parse_known_args(namespace=OPTIONS)
     print(f"seed {OPTIONS.seed}", flush=True)
