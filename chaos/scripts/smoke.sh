@@ -418,6 +418,10 @@ sim --seed 137672299514796 --regions 2 --nodes 2 --keys 1 --flush 1000ms --worke
 printf '%s\n' "17841 1609 stop eu-3" "23137 213 stop eu-1" >"$folder/schedule"
 sim --seed 203341552059266 --regions 1 --nodes 3 --lasts 30s --rps 1000 --workers 1 --ids --clocks right \
     --layout single-owner --schedule "$folder/schedule"
+# A new owner crashes after the move has ended, but before its periodic flush. Its store must have the counters.
+printf '%s\n' "10502 7055 pause eu-1" "19439 292 crash eu-1" >"$folder/schedule"
+sim --seed 31305305027526 --regions 1 --nodes 4 --workers 2 --lasts 45s --rps 300 --keys 1000 --flush 1000ms \
+    --clocks right --layout spread --limits chaos/defects/fallback.yaml --schedule "$folder/schedule"
 # Both nodes are killed just after a hand-over. Its repeat must not erase the strict counts that the new owner stored.
 printf '%s\n' "4887 324 crash us" "8951 197 slow us 62661" "12515 4439 stop eu-1" "14519 277 cut-one-way us eu" \
     "24573 265 stop eu" >"$folder/schedule"

@@ -29,6 +29,7 @@ static void receive_ownership(struct hr_core *core, const struct hr_opened *mess
     if (hr_placement_check_admits(core, member)) {
         hr_core_replicate_batches(core, now);
         hr_ownership_receive(core->ownership, message->kind, member, message->body, now);
+        hr_core_store_arrivals(core, now.steady);
         hr_core_update_estimates(core, now);
         if (core->caps != NULL) {
             hr_cap_keeper_follow_timeline(core->caps, now);

@@ -1,11 +1,13 @@
+#include "base/minmax.h"
 #include "node/core/core_state.h"
 
 /* Flags in the tickets of ownership and caps batches. The shard's tickets are small numbers. */
 #define OWNERSHIP_TICKET (UINT64_C(1) << (HR_CORE_TICKET_BITS - 1))
 #define CAPS_TICKET (UINT64_C(1) << (HR_CORE_TICKET_BITS - 2))
 
-/* The flush interval of a node that is stopping. It stays for ten of these at least (hr_core_may_stop). */
-#define STOPPING_FLUSH_NS (5 * HR_NS_PER_MS)
+/* The flush interval of a node that receives partitions or is stopping. The latter stays for ten of these at least
+ * (hr_core_may_stop). */
+#define HURRIED_FLUSH_NS (5 * HR_NS_PER_MS)
 
 /* Wakes a core of this node. The first core then also runs its node-wide work. */
 static void nudge(struct hr_core *core, uint32_t worker)
@@ -50,10 +52,24 @@ void hr_core_hurry_flushes(struct hr_core *first, hr_ns now)
 {
     hr_assert(first->first == first);
     for (uint32_t worker = 0; worker < first->slice.count; worker++) {
-        if (hr_shard_flush_by(first->all[worker]->shard, now + STOPPING_FLUSH_NS)) {
+        if (hr_shard_flush_by(first->all[worker]->shard, now + HURRIED_FLUSH_NS)) {
             nudge(first, worker);
         }
     }
+}
+
+void hr_core_store_arrivals(struct hr_core *first, hr_ns now)
+{
+    if (!hr_ownership_awaits_counters(first->ownership)) {
+        return;
+    }
+    hr_ns until = now;
+    for (uint32_t worker = 0; worker < first->slice.count; worker++) {
+        hr_shard_note_change(first->all[worker]->shard, now);
+        until = hr_min(until, hr_shard_oldest_change(first->all[worker]->shard, now));
+    }
+    hr_ownership_counters_saved(first->ownership, until);
+    hr_core_hurry_flushes(first, now);
 }
 
 /* Votes wait for the ownership's records, so these go before other batches that are not overdue. */

@@ -117,6 +117,7 @@ void hr_core_tick_region(struct hr_core *core, struct hr_now now)
         hr_loose_tick(core->loose, &standing, &core->replicated_map, now);
     }
     hr_core_finish_batch(core, now); /* a caps batch affects all cores, so they must be paused */
+    hr_core_store_arrivals(core, now.steady);
     if (core->slice.count > 1) {
         hr_core_fill_caps_batch(core, now);
     }
@@ -196,6 +197,9 @@ void hr_core_drain(struct hr_core *core, struct hr_now now)
         hr_holds_drain(core->holds, now);
         hr_grantor_drain(&core->hot->grantor);
         hr_core_finish_batch(core, now);
+    }
+    if (!core->is_alone && core->first == core && hr_ownership_awaits_counters(core->ownership)) {
+        hr_ownership_counters_saved(core->ownership, INT64_MAX); /* the last batches have all of them */
     }
     if (core->caps != NULL && core->first == core) {
         hr_cap_keeper_drain(core->caps, now);

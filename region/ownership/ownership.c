@@ -81,6 +81,7 @@ struct hr_ownership *hr_ownership_init(const struct hr_ownership_config *config,
     view->is_withdrawn = true;
     view->started_at = view->remade_at = view->adopted_at = now;
     ownership->changes.has_store = config->saves;
+    ownership->changes.counters_saved = config->saves ? 0 : INT64_MAX;
     ownership->holdings.limiters = config->limiters;
     ownership->holdings.worker_count = config->worker_count == 0 ? 1 : config->worker_count;
     ownership->handover.hand.replies = config->replies;

@@ -1,7 +1,8 @@
 /* The ownership records in a node's store, little-endian.
  *
  * Map: version 1, one bit for each partition 512, the partition map. For a partition that this node owns, the bit means
- * that it holds it; for any other, that it has yet to be merged (recovery.h).
+ * that it holds it; for any other, that it has yet to be merged (recovery.h). After a restart a holder's counters
+ * overwrite the copies, so the record never makes this node the holder of counters that the store does not have yet.
  *
  * Succession, for each half of the partitions, and only with shared strict caps: version 1, cluster id 8, version 8 of
  * the map, then for each partition its predecessors 4 and 4, own_since 4, own_name 4 and is_pinned 1.
@@ -34,6 +35,24 @@ static void put(struct hr_store_batch *batch, const struct hr_store_key *key, co
     hr_assert(err == HR_OK);
 }
 
+static bool has_stored_counters(const struct hr_ownership *ownership, uint32_t p)
+{
+    return ownership->holdings.arrived_by[p] <= ownership->changes.counters_saved;
+}
+
+/* Only the new owner of a moving partition can record that it does not hold it. Its source then sends it again. */
+static bool must_await_counters(const struct hr_ownership *ownership)
+{
+    for (uint32_t p = 0; p < HR_PARTITIONS && hr_ownership_awaits_counters(ownership); p++) {
+        const struct hr_assignment *assignment = &ownership->view.map.assignments[p];
+        if (!has_stored_counters(ownership, p) &&
+            !(assignment->owner == ownership->view.self && hr_assignment_is_moving(assignment))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void put_map(struct hr_ownership *ownership, struct hr_store_batch *batch)
 {
     struct hr_le_writer writer = hr_le_writer_of(ownership->record, sizeof(ownership->record));
@@ -41,7 +60,7 @@ static void put_map(struct hr_ownership *ownership, struct hr_store_batch *batch
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         bool is_owner = ownership->view.map.assignments[p].owner == ownership->view.self;
         hr_partition_set_add(kept, p,
-                             is_owner ? hr_holdings_has(&ownership->holdings, p)
+                             is_owner ? hr_holdings_has(&ownership->holdings, p) && has_stored_counters(ownership, p)
                                       : hr_recovery_keeps(&ownership->handover.recovery, p));
     }
     hr_le_write_u8(&writer, RECORD_VERSION);
@@ -85,7 +104,7 @@ static void put_vote(struct hr_ownership *ownership, struct hr_store_batch *batc
 bool hr_ownership_next_record(struct hr_ownership *ownership, struct hr_store_batch *batch, uint64_t *ret_mark)
 {
     bool has_news = ownership->changes.written < ownership->changes.latest && ownership->view.map.cluster_id != 0;
-    if (!has_news || batch->bytes_max - batch->bytes < HR_OWNERSHIP_BATCH_BYTES) {
+    if (!has_news || batch->bytes_max - batch->bytes < HR_OWNERSHIP_BATCH_BYTES || must_await_counters(ownership)) {
         return false;
     }
     put_map(ownership, batch);
@@ -101,7 +120,21 @@ bool hr_ownership_next_record(struct hr_ownership *ownership, struct hr_store_ba
 
 bool hr_ownership_is_unsaved(const struct hr_ownership *ownership, hr_ns now)
 {
-    return ownership->changes.written < ownership->changes.urgent && now >= ownership->changes.write_at;
+    return ownership->changes.written < ownership->changes.urgent && now >= ownership->changes.write_at &&
+           !must_await_counters(ownership);
+}
+
+bool hr_ownership_awaits_counters(const struct hr_ownership *ownership)
+{
+    return ownership->changes.counters_saved < ownership->changes.counters_due;
+}
+
+void hr_ownership_counters_saved(struct hr_ownership *ownership, hr_ns until)
+{
+    if (until > ownership->changes.counters_saved) {
+        ownership->changes.counters_saved = until;
+        hr_save_marks_note(&ownership->changes, false);
+    }
 }
 
 static enum hr_err restore_map(struct hr_ownership *ownership, struct hr_span payload, hr_ns now)

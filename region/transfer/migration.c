@@ -422,6 +422,7 @@ static void end_arrival(struct hr_migration *migration, struct hr_delivery *deli
     const bool is_from_holder = !(in->flags & HR_HAND_EMPTY) && hand->view->map.assignments[p].mode == HR_SOURCE_HOLDS;
     migration->recovery->senders[p] = is_from_holder ? delivery->from->id : 0;
     hr_holdings_take(hand->holdings, p, in->flags & HR_HAND_EMPTY, delivery->now.steady);
+    hand->changes->counters_due = hand->holdings->arrived_by[p];
     hr_save_marks_note(hand->changes, false);
     hr_view_hurry_heartbeats(hand->view); /* for the leader and the routing nodes */
     for (uint32_t i = 0; i < hand->view->peer_count; i++) {

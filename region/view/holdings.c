@@ -176,6 +176,7 @@ void hr_holdings_take(struct hr_holdings *holdings, uint32_t p, bool is_from_own
         open_failover(holdings, p);
     }
     holdings->has_copy[p] = false;
+    holdings->arrived_by[p] = now + 1;
     holdings->taken++;
 }
 

@@ -26,6 +26,7 @@ struct hr_holdings {
     uint8_t parts[HR_PARTITIONS];               /* HR_PART_... */
     uint8_t holders[HR_PARTITIONS];             /* of those not held, by the map and heartbeats */
     uint32_t prior_epochs[HR_PARTITIONS];       /* of a partition that moves: its epoch before that; 0: unknown */
+    hr_ns arrived_by[HR_PARTITIONS];            /* its last hand-over to this node ended before this time */
     bool has_copy[HR_PARTITIONS];               /* of those not held: see hr_ownership_has_copy */
 };
 

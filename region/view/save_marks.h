@@ -13,6 +13,7 @@ struct hr_save_marks {
     uint64_t latest, urgent, map; /* the last change, the last one that is awaited, and the last adoption of a map */
     uint64_t written, saved;      /* the last one in a batch, and the last one acknowledged */
     hr_ns write_at;               /* no write before this time: the last one failed */
+    hr_ns counters_due, counters_saved; /* changes to counters before these times must be stored, and are */
 };
 
 /* Notes a change that must be stored, and returns its number. */

@@ -214,6 +214,7 @@ void region_start(struct sim *sim, uint32_t index)
     memset(node->memory, 0, bytes);
     node->ownership = hr_ownership_init(&config, clock_of(sim, node), node->memory, bytes);
     assert_non_null(node->ownership);
+    hr_ownership_counters_saved(node->ownership, INT64_MAX); /* the core orders those writes, and is not simulated */
     hr_ownership_note_seeds(node->ownership,
                             (struct hr_swim_seeds){.count = sim->node_count, .is_first_self = index == 0}, 0, 0);
     load_disk(sim, node, 0);
