@@ -180,14 +180,16 @@ static bool is_needed(struct hr_journal *journal, struct hr_journal_entry *entry
     if (!is) {
         hr_journal_mark_entry(journal, entry, now.steady);
     }
-    return is;
+    const bool drains = entry->is_undo && !entry->is_quota && entry->sent_to == 0; /* as the charge that it undoes */
+    return is && (!drains || hr_journal_age_entry(journal, entry, now));
 }
 
 /* A refund that overtakes its charge finds nothing to give back. The owner of a quota notices that, and defers it. The
- * owner of a rate cannot tell it from one whose units have drained, so the sender lets charges go first. */
+ * owner of a rate cannot tell it from one whose units have drained, so the sender lets charges go first. That
+ * includes an undo: a worker says that it has carried a call out while the charge may still be in its journal. */
 static bool awaits_charges(const struct hr_journal *journal, struct hr_journal_entry *entry, hr_ns now)
 {
-    if (entry->kind != HR_ENTRY_REFUND || entry->is_quota || entry->is_undo || entry->sent_to != 0) {
+    if (entry->kind != HR_ENTRY_REFUND || entry->is_quota || entry->sent_to != 0) {
         return false;
     }
     entry->resend_at = entry->resend_at != 0 ? entry->resend_at : now + CHARGES_NS;

@@ -374,6 +374,69 @@ static void an_undo_gives_back_no_drained_units(void **state)
     fixture_close(&fixture);
 }
 
+/* Opens a journal with the undo of 9 units that another node has admitted, and has yet to charge. */
+static struct hr_journal *open_early_undo(struct fixture *fixture, struct hr_rule rule, struct hr_counter *ret_counter,
+                                          void **ret_memory)
+{
+    static struct hr_touches touches;
+    const struct fixture_limit limit = {.name = "all", .rule = rule};
+    fixture_open_ample(fixture);
+    fixture_load(fixture, &limit, 1);
+    assert_int_equal(hr_limiter_touches(fixture->limiter, &(struct hr_request){.cost = 1}, &touches), HR_OK);
+    *ret_counter = hr_touch_counter(&touches.at[0]);
+    struct hr_journal *journal = new_charges(fixture, ret_memory);
+    const struct hr_journal_change change = {*ret_counter, 9, 0, false};
+    const struct hr_doubt doubt = {
+        .ticket = {5, 5}, .member = SILENT, .since = fixture->now.steady, .remedy = HR_REMEDY_UNDO};
+    assert_true(hr_journal_add_doubt(journal, &change, &doubt, fixture->now));
+    struct hr_journal_item verdict = {.verb = HR_JOURNAL_EXECUTED, .counter.id = journal->entries[0].key};
+    hr_limiter_estimates(fixture->limiter)->awaits_charges = true;
+    owner = HR_PLACE_HERE;
+    hr_doubt_receive(journal, SILENT, &verdict, fixture->now);
+    return journal;
+}
+
+static void the_undo_of_a_rate_does_not_overtake_its_charge(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    struct hr_counter counter;
+    void *memory;
+    struct hr_rule rule = any_rule(HR_SLIDING_LOG, 100);
+    rule.period_ns = SECONDS(60);
+    struct hr_journal *journal = open_early_undo(&fixture, rule, &counter, &memory);
+    run(journal, &fixture);
+    assert_true(hr_journal_add(journal, &(struct hr_journal_change){counter, 9, SECONDS(1), false}, fixture.now));
+    run(journal, &fixture);
+    run(journal, &fixture);
+    assert_int_equal(hr_journal_counts(journal).entries, 0);
+    assert_int_equal(hr_limiter_check(fixture.limiter, &(struct hr_request){.cost = 1}, fixture.now, &fixture.decision),
+                     HR_OK);
+    assert_int_equal(fixture.decision.rows[0].remaining, 99);
+    free(memory);
+    fixture_close(&fixture);
+}
+
+/* The 9 units drain in the first second. Of the 50 of a later check, 30 are left after two more. */
+static void an_undo_drains_while_it_waits(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    struct hr_counter counter;
+    void *memory;
+    const struct hr_request request = {.cost = 50};
+    struct hr_journal *journal =
+        open_early_undo(&fixture, bucket(HR_TOKEN_BUCKET, 10, SECONDS(1), 100), &counter, &memory);
+    run(journal, &fixture);
+    assert_int_equal(hr_limiter_check(fixture.limiter, &request, fixture.now, &fixture.decision), HR_OK);
+    run(journal, &fixture);
+    run(journal, &fixture);
+    assert_int_equal(hr_limiter_check(fixture.limiter, &request, fixture.now, &fixture.decision), HR_OK);
+    assert_int_equal(fixture.decision.rows[0].remaining, 20);
+    free(memory);
+    fixture_close(&fixture);
+}
+
 #define RING_SLOTS 64
 
 struct ring {
@@ -584,6 +647,8 @@ int main(void)
         cmocka_unit_test(a_record_of_a_failed_batch_is_deleted),
         cmocka_unit_test(restored_units_wait_for_the_store),
         cmocka_unit_test(an_undo_gives_back_no_drained_units),
+        cmocka_unit_test(the_undo_of_a_rate_does_not_overtake_its_charge),
+        cmocka_unit_test(an_undo_drains_while_it_waits),
         cmocka_unit_test(an_abort_across_a_change_of_the_quota_is_exact_or_marked),
         cmocka_unit_test(an_undo_at_midnight_is_marked_unless_its_period_is_known),
         cmocka_unit_test(a_late_refund_takes_nothing_from_the_count_after_a_reset),
