@@ -154,6 +154,7 @@ static void end_boot(struct hr_sim *sim, uint32_t node)
     if (sim->bounds != NULL) {
         member->inherited += hr_ownership_counts(hr_core_ownership(member->node.core), 0).inherited;
         member->uncopied += hr_ownership_counts(hr_core_ownership(member->node.core), 0).uncopied;
+        hr_sim_ledger_end_boot(sim, node);
     }
     const bool ignores_store =
         hr_usage_pool_of(hr_shard_limiter(hr_core_shard(member->node.core)))->regions.ignores_store;

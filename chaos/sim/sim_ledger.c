@@ -4,6 +4,7 @@
 
 #include "base/minmax.h"
 #include "chaos/sim/sim_state.h"
+#include "region/view/succession.h"
 
 #define CLOCK_REMEMBERED_NS (5 * HR_NS_PER_S) /* region/ownership/clocks.c, and the time between two looks */
 
@@ -28,11 +29,12 @@ enum hr_err hr_sim_ledger_init(struct hr_sim *sim)
         hr_ledger_new(&(struct hr_ledger_config){sim->universe, sim->checker, sim->options->shape.regions,
                                                  sim->bounds == NULL, epoch, sim->options->lasts_ns, may_lack, sim});
     ledger->maps = calloc(sim->node_count, sizeof(*ledger->maps));
+    ledger->transits = calloc(sim->options->shape.regions, sizeof(*ledger->transits));
     ledger->was_asked = calloc(sim->universe->shape_count + 1, sizeof(bool));
     ledger->is_audited = calloc(sim->universe->counter_count + 1, sizeof(bool));
     ledger->billed_in = calloc(sim->universe->counter_count + 1, sizeof(*ledger->billed_in));
     if (ledger->book == NULL || ledger->billed_in == NULL || ledger->maps == NULL || ledger->was_asked == NULL ||
-        ledger->is_audited == NULL) {
+        ledger->is_audited == NULL || ledger->transits == NULL) {
         return HR_E_MEMORY;
     }
     for (uint32_t i = 0; i < sim->node_count; i++) {
@@ -51,6 +53,7 @@ void hr_sim_ledger_deinit(struct hr_sim *sim)
 {
     hr_ledger_free(sim->ledger.book);
     free(sim->ledger.maps);
+    free(sim->ledger.transits);
     free(sim->ledger.was_asked);
     free(sim->ledger.is_audited);
     free(sim->ledger.billed_in);
@@ -141,6 +144,52 @@ void hr_sim_ledger_wipe(struct hr_sim *sim, uint32_t node)
     for (uint32_t i = 0; !has_any_store && i <= sim->options->shape.regions; i++) {
         hr_ledger_lose_region(sim->ledger.book, i);
     }
+}
+
+void hr_sim_ledger_end_boot(struct hr_sim *sim, uint32_t node)
+{
+    if (sim->ledger.book == NULL) {
+        return;
+    }
+    const struct hr_ownership *ownership = hr_core_ownership(sim->members[node].node.core);
+    const struct hr_partition_map *map = hr_ownership_map(ownership);
+    const struct hr_sim_node *own = &sim->members[node].node;
+    const uint8_t self =
+        hr_partition_map_find(map, hr_member_id(hr_span_of(own->config.region), hr_span_of(own->config.name)));
+    struct hr_sim_transit *transit = &sim->ledger.transits[sim->members[node].region];
+    for (uint32_t p = 0; p < HR_PARTITIONS && self != HR_NODE_NONE; p++) {
+        const struct hr_assignment *assignment = &map->assignments[p];
+        if (assignment->source == self && hr_assignment_is_moving(assignment) && assignment->mode == HR_SOURCE_HOLDS &&
+            !hr_ownership_succession(ownership, p)->is_pinned) {
+            transit->count += transit->epochs[p] == 0;
+            transit->epochs[p] = assignment->epoch;
+        }
+    }
+}
+
+/* If such a partition never reaches its owner, and is taken over without a copy, no store can tell who held it last.
+ * Its share stays forfeited (docs/internals/adr/0061). */
+static void watch_transit(struct hr_sim *sim, uint32_t region)
+{
+    struct hr_sim_transit *transit = &sim->ledger.transits[region];
+    const uint64_t uncopied = sim->ledger.conditions[region].marks.uncopied;
+    const uint32_t nodes = sim->options->shape.nodes;
+    bool is_taken_over = false;
+    for (uint32_t i = region * nodes; i < (region + 1) * nodes; i++) {
+        const struct hr_sim_node *node = &sim->members[i].node;
+        for (uint32_t p = 0; p < HR_PARTITIONS && transit->count > 0 && hr_sim_node_is_up(node); p++) {
+            const struct hr_ownership *ownership = hr_core_ownership(node->core);
+            if (transit->epochs[p] != 0 && hr_ownership_holding(ownership, p) != HR_HOLDING_NOT) {
+                is_taken_over |= hr_ownership_succession(ownership, p)->own_since > transit->epochs[p];
+                transit->epochs[p] = 0;
+                transit->count--;
+            }
+        }
+    }
+    if (is_taken_over && uncopied != transit->uncopied) {
+        hr_ledger_forfeit_shares(sim->ledger.book, region);
+    }
+    transit->uncopied = uncopied;
 }
 
 /* A region that is founded again has lost its stores. */
@@ -288,6 +337,7 @@ void hr_sim_ledger_watch(struct hr_sim *sim)
     }
     for (uint32_t i = 0; i < regions; i++) {
         update(sim, i);
+        watch_transit(sim, i);
     }
     sim->ledger.disturbed_at =
         sim->ledger.conditions[regions].trouble > HR_LEDGER_STOPS ? sim->at : sim->ledger.disturbed_at;

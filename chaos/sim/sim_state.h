@@ -191,6 +191,11 @@ struct hr_sim_ledger {
     uint64_t foundings[HR_SIM_REGIONS_MAX], wipes[HR_SIM_REGIONS_MAX];
     bool has_lost_majority[HR_SIM_REGIONS_MAX]; /* ever: the store of a node that was a majority alone */
     hr_ns disturbed_at;                         /* when something worse than a clean stop last went on; 0: never */
+    struct hr_sim_transit {                     /* partitions that their source had unpinned when it ended */
+        uint32_t epochs[HR_PARTITIONS];         /* of each one's move, until a node holds it again; else 0 */
+        uint32_t count;
+        uint64_t uncopied; /* the region's mark at the last look */
+    } * transits;          /* of each region */
     struct hr_sim_map {
         uint64_t cluster_id; /* the last one that the node had */
         bool is_wiped;
@@ -360,8 +365,9 @@ HR_MUST enum hr_err hr_sim_ledger_init(struct hr_sim *sim);
 void hr_sim_ledger_deinit(struct hr_sim *sim);
 enum hr_ledger_trouble hr_sim_trouble_of(enum hr_strike strike);
 void hr_sim_ledger_watch(struct hr_sim *sim);
-void hr_sim_ledger_wipe(struct hr_sim *sim, uint32_t node); /* just before its store is wiped */
-bool hr_sim_has_only_stops(const struct hr_sim *sim);       /* nothing worse has happened anywhere lately */
+void hr_sim_ledger_end_boot(struct hr_sim *sim, uint32_t node); /* just before it stops or crashes */
+void hr_sim_ledger_wipe(struct hr_sim *sim, uint32_t node);     /* just before its store is wiped */
+bool hr_sim_has_only_stops(const struct hr_sim *sim);           /* nothing worse has happened anywhere lately */
 struct hr_ledger_finding hr_sim_ledger_note(struct hr_sim *sim, enum hr_loose_event event,
                                             const struct hr_bounds_query *query);
 void hr_sim_ledger_release(struct hr_sim *sim, enum hr_loose_event event, const struct hr_sim_query *ask);
