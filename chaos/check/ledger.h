@@ -81,6 +81,7 @@ struct hr_ledger_marks {
     uint64_t wipes;     /* a store is emptied, and no backup is going to replace it */
     uint64_t restores;  /* one is going to */
     uint64_t crashes;
+    uint64_t unstored; /* a node goes down with partitions that it was handed while its disk took no writes */
 };
 
 /* The worst of what goes on. */

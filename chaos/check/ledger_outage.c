@@ -360,8 +360,10 @@ void hr_ledger_update(struct hr_ledger *ledger, uint32_t index, const struct hr_
     outage->may_have_overflowed |= condition->may_overflow && outage->trouble != HR_LEDGER_CALM;
     outage->has_held_messages |= condition->holds_messages;
     outage->was_restored |= marks->restores != domain->marks.restores;
+    outage->was_unstored |= marks->unstored != domain->marks.unstored;
     ledger->had_fault |= condition->trouble > HR_LEDGER_STOPS || is_wiped || outage->was_restored || marks->crashes > 0;
-    domain->has_forfeited |= outage->was_uncopied && (outage->was_wiped || outage->was_restored);
+    domain->has_forfeited |=
+        outage->was_uncopied && (outage->was_wiped || outage->was_restored || outage->was_unstored);
     domain->marks = *marks;
     domain->troubled_at = trouble != HR_LEDGER_CALM ? at : domain->troubled_at;
     domain->apart_at = condition->may_be_apart || hr_domain_is_disturbed(domain) ? at : domain->apart_at;

@@ -77,7 +77,7 @@ struct hr_outage {
     enum hr_ledger_trouble trouble;          /* the worst so far; CALM: there is no outage */
     hr_ns began_at, moved_from, moved_until; /* the latter two: its first and its last move */
     bool has_moved, has_failed_over, was_uncopied, was_wiped, was_restored, is_wide, may_have_overflowed,
-        has_held_messages, has_lost_memory;
+        has_held_messages, has_lost_memory, was_unstored;
 };
 
 /* A region, or all of them for loose caps. */
@@ -85,7 +85,7 @@ struct hr_ledger_domain {
     struct hr_account *accounts, *first; /* of each counter; of those in use */
     struct hr_outage outage;
     struct hr_ledger_marks marks;
-    bool has_forfeited;              /* ever: a store was lost, and no copy was known to be complete */
+    bool has_forfeited; /* ever: a store was lost or missed a hand-over, and no copy was known to be complete */
     hr_ns troubled_at, disturbed_at; /* when there last was any trouble or move; any loss or delay */
     hr_ns moved_at, moving_since;    /* the last move; the first one for which `most` is not delayed yet, or 0 */
     hr_ns apart_at;                  /* when a region last may have been silent */

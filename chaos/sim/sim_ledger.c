@@ -61,6 +61,15 @@ void hr_sim_ledger_deinit(struct hr_sim *sim)
 
 /* --- marks --- */
 
+static void note_unstored(struct hr_sim_map *map, const struct hr_sim_member *member, uint64_t taken)
+{
+    const bool is_up = hr_sim_node_is_up(&member->node);
+    map->unstored += map->has_unstored && !is_up;
+    map->has_unstored =
+        is_up && !hr_sim_disk_is_writable(&member->disk.state) && (map->has_unstored || taken > map->taken);
+    map->taken = taken;
+}
+
 static void add_node_marks(struct hr_sim *sim, uint32_t node, struct hr_ledger_marks *marks)
 {
     const struct hr_sim_member *member = &sim->members[node];
@@ -83,6 +92,8 @@ static void add_node_marks(struct hr_sim *sim, uint32_t node, struct hr_ledger_m
     marks->failovers += member->crashes + member->inherited + counts.inherited;
     marks->uncopied += member->uncopied + counts.uncopied;
     marks->wipes += member->wipes;
+    note_unstored(&sim->ledger.maps[node], member, counts.taken);
+    marks->unstored += sim->ledger.maps[node].unstored;
 }
 
 /* After all of a region's nodes were down or leaving, those that return first go on without the others' stores: that is
@@ -223,7 +234,8 @@ static void update(struct hr_sim *sim, uint32_t region)
         const struct hr_ledger_marks *one = &conditions[i].marks;
         all = (struct hr_ledger_marks){all.moves + one->moves,       all.failovers + one->failovers,
                                        all.uncopied + one->uncopied, all.wipes + one->wipes,
-                                       all.restores + one->restores, all.crashes + one->crashes};
+                                       all.restores + one->restores, all.crashes + one->crashes,
+                                       all.unstored + one->unstored};
     }
     if (sim->loose.checker != NULL) {
         conditions[regions].marks = all;
