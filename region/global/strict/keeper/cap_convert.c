@@ -1,6 +1,6 @@
 /* A limit that changes between `cap: strict` and `cap: loose` keeps the usage of its counters
  * (limiter/loose/convert.h). To loose, every counter is converted soon after the load, or when its partition arrives.
- * To strict, each is converted when it is sized. */
+ * To strict, each is converted when it is sized, and a promoted count also when counts are checked. */
 #include "limiter/loose/convert.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
 

@@ -119,6 +119,21 @@ static void resume_loan(struct hr_cap_keeper *keeper, const struct hr_cap_entry 
     }
 }
 
+/* A count that was loose is charged only up to the region's share, and its cell keeps the rest. A raise must therefore
+ * convert it again, and a promoted counter is not sized. */
+static void convert_promoted(struct hr_cap_keeper *keeper, uint32_t partition)
+{
+    struct hr_limiter *limiter = hr_cap_limiter_of(keeper, partition);
+    struct hr_allocation *allocation = NULL;
+    struct hr_cap_limit limit;
+    while ((allocation = hr_limiter_next_in_group(limiter, partition, allocation)) != NULL) {
+        if (allocation->kind == HR_ALLOCATION_ESCROW && hr_allocation_is_promoted(allocation) &&
+            hr_cap_limit_in_force(keeper, allocation->number, &limit)) {
+            hr_cap_convert_from_loose(keeper, allocation, &limit);
+        }
+    }
+}
+
 /* Returns the number of entries. */
 static uint32_t sweep_partition(struct hr_cap_keeper *keeper, uint32_t partition, struct swept_limit *limit)
 {
@@ -128,6 +143,7 @@ static uint32_t sweep_partition(struct hr_cap_keeper *keeper, uint32_t partition
          checks = is_owner && keeper->sweep.unchecked > 0;
     if (checks) {
         hr_cap_partition_flush(keeper, partition);
+        convert_promoted(keeper, partition);
     }
     keeper->sweep.unchecked -= keeper->sweep.unchecked > 0;
     for (; (entry = hr_cap_ledger_next(&keeper->ledger, partition, entry)) != NULL; count++) {

@@ -469,6 +469,34 @@ static void a_debt_that_a_lowered_quota_left_unpaid_is_paid_from_a_raise(void **
     close_world(world);
 }
 
+/* The denials promote the counters, so they are not sized again when the quota is raised. */
+static void loose_usage_above_a_lowered_strict_quota_survives_a_raise(void **state)
+{
+    static struct other_set loose, lower;
+    (void)state;
+    struct world *world = open_regions(7, WEIGHTS(1, 1, 1));
+    world->limits[QUOTA].cap = HR_CAP_LOOSE;
+    reload_all(world, with_limit(world, QUOTA, TOTAL, &loose));
+    world->limits[QUOTA].cap = HR_CAP_STRICT;
+    await_adoption(world);
+    for (uint32_t customer = 0; customer < 8; customer++) {
+        assert_true(charge(world, EU, customer, 150 + 20 * customer));
+    }
+    idle(world, 8000);
+    reload_all(world, with_limit(world, QUOTA, TOTAL / 10, &lower));
+    await_adoption(world);
+    for (uint32_t customer = 0; customer < 8; customer++) {
+        assert_false(spend(world, customer % REGIONS, QUOTA, customer, 1));
+    }
+    idle(world, 500);
+    reload_all(world, &world->cluster.set);
+    await_adoption(world);
+    for (uint32_t customer = 0; customer < 8; customer++) { /* the parts of two regions are rounded up */
+        assert_in_range(held(world, QUOTA, customer) + spent[customer], TOTAL - 1, TOTAL);
+    }
+    close_world(world);
+}
+
 static void a_lower_cap_holds_while_an_earlier_change_waits(void **state)
 {
     static struct other_set higher, lower;
@@ -974,6 +1002,7 @@ int main(void)
         cmocka_unit_test(usage_above_a_lowered_quota_does_not_hold_up_new_weights),
         cmocka_unit_test(usage_above_a_lowered_quota_survives_a_second_region),
         cmocka_unit_test(a_debt_that_a_lowered_quota_left_unpaid_is_paid_from_a_raise),
+        cmocka_unit_test(loose_usage_above_a_lowered_strict_quota_survives_a_raise),
         cmocka_unit_test(a_lower_cap_holds_while_an_earlier_change_waits),
         cmocka_unit_test(a_lower_cap_is_undone_while_a_region_is_unreachable),
         cmocka_unit_test(a_node_that_was_stopped_does_not_use_a_raise_that_was_undone),
