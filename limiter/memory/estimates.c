@@ -260,12 +260,19 @@ void hr_estimates_mark_partition(struct hr_estimates *estimates, uint32_t partit
     estimates->has_new = true;
 }
 
+static bool has_new_buckets(const struct hr_estimates *estimates)
+{
+    static const uint8_t none[sizeof(estimates->new_buckets)];
+    return estimates->has_new_marks && memcmp(estimates->new_buckets, none, sizeof(none)) != 0;
+}
+
 void hr_estimates_write_new(const struct hr_estimates *estimates, uint32_t partition, struct hr_le_writer *out)
 {
     const uint8_t loss = (uint8_t)hr_max(estimates->new_losses[partition], estimates->new_losses[HR_ALL_PARTITIONS]);
-    if (loss != HR_LOSS_NONE || estimates->has_new_marks) {
+    const bool has_buckets = has_new_buckets(estimates);
+    if (loss != HR_LOSS_NONE || has_buckets) {
         hr_le_write_u8(out, loss);
-        hr_le_write_bytes(out, estimates->new_buckets, estimates->has_new_marks ? sizeof(estimates->new_buckets) : 0);
+        hr_le_write_bytes(out, estimates->new_buckets, has_buckets ? sizeof(estimates->new_buckets) : 0);
     }
 }
 
