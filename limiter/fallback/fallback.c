@@ -43,6 +43,12 @@ struct hr_version *hr_limiter_fallback_version(const struct hr_limiter *limiter,
     return number == 0 || hr_version_is_strict(version) ? NULL : version;
 }
 
+hr_ns hr_limiter_lease_ttl_ns(const struct hr_limiter *limiter, uint64_t name)
+{
+    uint16_t number = hr_versions_named(&limiter->versions, name);
+    return number == 0 ? 0 : (hr_ns)limiter->versions.versions[number].rule.ttl_ns;
+}
+
 struct hr_id128 hr_limiter_sibling_id(const struct hr_limiter *limiter, struct hr_id128 counter, struct hr_id128 salt)
 {
     const struct hr_hash_key key = hr_hash_subkey(&limiter->inline_key, "fallback", 8);

@@ -55,6 +55,9 @@ HR_MUST enum hr_err hr_limiter_take_fallback(struct hr_limiter *limiter, const s
                                              struct hr_counter counter, struct hr_fallback_view view, struct hr_now now,
                                              struct hr_fallback_result *ret_result);
 
+/* The ttl of a limit's slot leases. 0: it has none, or is not in force. */
+hr_ns hr_limiter_lease_ttl_ns(const struct hr_limiter *limiter, uint64_t name);
+
 /* --- for late_charge.c --- */
 
 /* The version in force of a limit that the fallback may decide, or NULL. */

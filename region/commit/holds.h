@@ -8,7 +8,7 @@
  *  - A participant keeps the charge unless it is aborted. So one round trip decides, and OUTCOME is not acknowledged.
  *  - A commit far from any limit waits briefly for another message to its participant (deferred.h).
  *  - A participant queries a silent coordinator, and finally keeps the charge, so too little is never counted. For a
- *    quota it goes on asking through its journal, and undoes the charge if the hold was aborted.
+ *    quota or slots it goes on asking through its journal, and undoes the charge if the hold was aborted.
  *  - If the coordinator's own counters deny, the participants only report their numbers and hold nothing.
  *  - A request that is denied only because of other holds waits for their outcome. It ignores holds that are opened
  *    later, because a shared counter at its limit always has some open.

@@ -591,15 +591,8 @@ void hr_participant_finish(struct hr_participant *participant, uint64_t coordina
     }
 }
 
-/* True if a rate's charge outlives a restart, and a refund can undo it. */
-static bool is_stored_rate(const struct hr_limiter *limiter, const struct hr_taken *taken, uint64_t name)
-{
-    return taken->cost > 0 && hr_id128_equal(taken->lease, (struct hr_id128){0, 0}) &&
-           hr_limiter_is_replicated(limiter, name);
-}
-
 /* The coordinator notes each hold that it aborts. It may have sent the abort before the hold arrived. Rates are doubted
- * only in a clean stop: after a silence, a failover may have dropped their charges. */
+ * only in a clean stop, if they are stored: after a silence, a failover may have dropped their charges. */
 static void presume_commit(struct hr_participant *participant, struct hr_hold *hold, bool is_stopping,
                            struct hr_now now)
 {
@@ -610,10 +603,13 @@ static void presume_commit(struct hr_participant *participant, struct hr_hold *h
     for (uint32_t number = hold->taken; number != 0; number = participant->undo_log.all[number].next) {
         const struct hr_taken *taken = &participant->undo_log.all[number].taken;
         struct hr_journal_change change;
+        const bool is_quota = change_of(participant, hold, taken, now.steady, &change),
+                   is_lease = !hr_id128_equal(taken->lease, (struct hr_id128){0, 0});
+        change.counter.id = is_lease ? taken->lease : taken->counter;
         doubt.period = taken->mark;
-        doubt.remedy = taken->counts_denied ? HR_REMEDY_MARK : HR_REMEDY_UNDO;
-        if (change_of(participant, hold, taken, now.steady, &change) ||
-            (is_stopping && is_stored_rate(limiter, taken, change.counter.name))) {
+        doubt.remedy = is_lease ? HR_REMEDY_RELEASE : taken->counts_denied ? HR_REMEDY_MARK : HR_REMEDY_UNDO;
+        if (is_quota || is_lease ||
+            (is_stopping && taken->cost > 0 && hr_limiter_is_replicated(limiter, taken->name))) {
             (void)hr_journal_add_doubt(participant->context->journal, &change, &doubt, now);
         }
     }

@@ -77,6 +77,7 @@ enum hr_remedy {
     HR_REMEDY_UNDO_AND_MARK,
     HR_REMEDY_MARK,
     HR_REMEDY_MARK_AFTER_FAILOVER, /* a hand-over has brought its receipt along */
+    HR_REMEDY_RELEASE,             /* the counter's id is that of a slot lease, which no client has been given */
 };
 
 struct hr_doubt {

@@ -19,6 +19,7 @@
 #include "base/feature_level.h"
 #include "base/minmax.h"
 #include "gossip/message/protocol_level.h"
+#include "limiter/fallback/fallback.h"
 #include "limiter/memory/estimates.h"
 #include "region/fallback/journal_state.h"
 
@@ -61,7 +62,9 @@ static void end_executed(struct hr_journal *journal, struct hr_journal_entry *en
     if ((remedy == HR_REMEDY_UNDO || remedy == HR_REMEDY_UNDO_AND_MARK) && !hr_defect(DUPLICATE_KEPT)) {
         (void)hr_journal_apply_entry(journal, entry, !entry->is_refund, now);
     }
-    if (remedy >= HR_REMEDY_UNDO_AND_MARK) {
+    if (remedy == HR_REMEDY_RELEASE) {
+        (void)hr_journal_release(journal, entry->counter.id, now);
+    } else if (remedy >= HR_REMEDY_UNDO_AND_MARK) {
         hr_journal_mark_entry(journal, entry, now.steady);
     }
     if (entry->doubt.member == 0) { /* this worker's admission of the id no longer counts */
@@ -241,13 +244,26 @@ static bool awaits_failover(struct hr_journal *journal, struct hr_journal_entry 
 }
 
 /* True if what the silent worker has done reaches the owner in addition to this change. For a rate it does not after a
- * failover. Doubts about the ids of a rate are too many to keep for as long as a node is away. */
+ * failover. Doubts about the ids of a rate are too many to keep for as long as a node is away. A lease can be
+ * released at any owner. */
 static bool is_undoable(const struct hr_journal *journal, const struct hr_journal_entry *entry, hr_ns now)
 {
     const struct hr_estimates *estimates = hr_limiter_estimates(journal->config.limiter);
+    if (entry->doubt.remedy == HR_REMEDY_RELEASE) {
+        return true;
+    }
     return entry->is_quota ? !hr_defect(DOUBT_DROPPED)
                            : entry->doubt.member != 0 &&
                                  !hr_estimates_has_failed_over(estimates, entry->counter.id, now - entry->doubt.since);
+}
+
+/* True if the units no longer count. Nobody renews a lease whose hold was aborted. */
+static bool has_expired(struct hr_journal *journal, struct hr_journal_entry *entry, struct hr_now now)
+{
+    if (entry->doubt.remedy == HR_REMEDY_RELEASE) {
+        return now.steady - entry->made_at >= hr_limiter_lease_ttl_ns(journal->config.limiter, entry->counter.name);
+    }
+    return !entry->is_refund && !hr_journal_age_entry(journal, entry, now);
 }
 
 void hr_doubt_step(struct hr_journal *journal, struct hr_journal_entry *entry, struct hr_now now)
@@ -261,7 +277,7 @@ void hr_doubt_step(struct hr_journal *journal, struct hr_journal_entry *entry, s
     if (awaits_failover(journal, entry, now.steady)) {
         return;
     }
-    if (!entry->is_refund && !hr_journal_age_entry(journal, entry, now)) {
+    if (has_expired(journal, entry, now)) {
         hr_journal_set_kind(journal, entry, HR_ENTRY_ENDED, now.steady);
     } else if (entry->doubt.member == 0 && !contest(journal, entry, now.steady)) {
         end_executed(journal, entry, now);

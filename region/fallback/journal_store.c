@@ -211,8 +211,8 @@ static bool read_entry(struct hr_le_reader *in, hr_ns saved_at, struct hr_journa
         remedy = hr_le_read_u8(in);
         entry->doubt.remedy = (enum hr_remedy)remedy;
     }
-    return hr_le_is_at_end(in) && kind > HR_ENTRY_ENDED && kind < HR_ENTRY_CLAIM &&
-           remedy <= HR_REMEDY_MARK_AFTER_FAILOVER && entry->key.hi != 0 && entry->charge.units <= HR_COST_MAX &&
+    return hr_le_is_at_end(in) && kind > HR_ENTRY_ENDED && kind < HR_ENTRY_CLAIM && remedy <= HR_REMEDY_RELEASE &&
+           entry->key.hi != 0 && entry->charge.units <= HR_COST_MAX &&
            (kind != HR_ENTRY_DOUBT || entry->doubt.ticket.hi != 0);
 }
 

@@ -12,6 +12,7 @@
 
 #include "base/bump.h"
 #include "chaos/world/message.h"
+#include "gossip/message/protocol_level.h"
 #include "limiter/adjust/adjust.h"
 #include "rpc/api/message.h"
 #include "rpc/api/params.h"
@@ -245,6 +246,16 @@ void sim_set_workers(struct sim *sim, uint32_t count)
         for (uint32_t j = 0; j < sim->node_count; j++) {
             sim->nodes[i].members[j].last_worker = (uint8_t)(count - 1);
         }
+    }
+}
+
+void sim_set_level(struct sim *sim, uint32_t level)
+{
+    for (uint32_t i = 0; i < sim->node_count; i++) {
+        for (uint32_t j = 0; j < sim->node_count; j++) {
+            sim->nodes[i].members[j].incarnation = hr_first_incarnation(1, level);
+        }
+        sim->nodes[i].table.view++;
     }
 }
 

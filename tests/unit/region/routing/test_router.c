@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "gossip/message/protocol_level.h"
 #include "tests/lib/limiter_fixture.h"
 #include "tests/lib/route_sim.h"
 
@@ -882,6 +883,65 @@ static void an_owner_that_missed_the_outcome_is_told_when_it_asks(void **state)
     sim_close(sim);
 }
 
+static uint64_t journal_entries(const struct sim *sim, uint32_t node)
+{
+    return hr_journal_counts(hr_holds_journal(sim_holds(sim, node))).entries;
+}
+
+/* Unlike the core, sim_run does not tick journals. */
+static void run_with_journal(struct sim *sim, uint32_t node, hr_ns ns)
+{
+    for (hr_ns passed = 0; passed < ns; passed += MS(20)) {
+        (void)hr_journal_tick(hr_holds_journal(sim_holds(sim, node)), sim_now(sim));
+        sim_run(sim, MS(20));
+    }
+}
+
+/* Node 2 holds a slot, and hears nothing from the coordinator until it has presumed a commit. */
+static struct sim *presume_slot(bool is_denied)
+{
+    struct hr_limit limits[LIMITS];
+    make_limits(10, limits);
+    limits[2].rule = (struct hr_rule){.algorithm = HR_CONCURRENCY, .capacity = 10, .ttl_ns = (uint64_t)MS(60000)};
+    struct sim *sim = sim_open(23, 4, limits, LIMITS, quiet);
+    const char *const each[] = {"k0=v0", "k1=v0", "k2=v0"};
+    sim_set_level(sim, HR_PROTOCOL_LEVEL);
+    for (uint32_t i = 0; i < COUNT(each); i++) {
+        sim_own(sim, sim_partition(sim, i, each[i]), i);
+    }
+    (void)sim_check(sim, 1, "k1=v0", is_denied ? 10 : 1, false);
+    uint32_t number = sim_check(sim, 0, "k0=v0 k1=v0 k2=v0", 3, false);
+    sim_cut(sim, 0, 2, true);
+    run_with_journal(sim, 2, MS(5000));
+    assert_true(sim_request(sim, number)->is_answered && sim_request(sim, number)->decision.allowed != is_denied);
+    assert_int_equal(hr_holds_counts(sim_holds(sim, 2)).kept, 1);
+    assert_int_equal(used(sim, 2, 0, 10), 3);
+    return sim;
+}
+
+static void presumed_slots_are_released_only_if_the_hold_was_aborted(void **state)
+{
+    (void)state;
+    for (int is_denied = 0; is_denied <= 1; is_denied++) {
+        struct sim *sim = presume_slot(is_denied);
+        sim_cut(sim, 0, 2, false);
+        run_with_journal(sim, 2, MS(1000));
+        assert_int_equal(used(sim, 2, 0, 10), is_denied ? 0 : 3);
+        assert_int_equal(journal_entries(sim, 2), 0);
+        sim_close(sim);
+    }
+}
+
+static void the_doubt_about_presumed_slots_ends_with_their_ttl(void **state)
+{
+    (void)state;
+    struct sim *sim = presume_slot(true);
+    assert_int_equal(journal_entries(sim, 2), 1);
+    run_with_journal(sim, 2, MS(60000));
+    assert_int_equal(journal_entries(sim, 2), 0);
+    sim_close(sim);
+}
+
 /* Its own counter denies: the others only say what they have, for the answer tells the longest wait of all. */
 static void where_the_coordinator_denies_nobody_holds(void **state)
 {
@@ -1098,6 +1158,8 @@ int main(void)
         cmocka_unit_test(the_death_of_a_coordinator_leaves_no_hold),
         cmocka_unit_test(an_owner_that_never_hears_of_the_outcome_keeps_the_charge),
         cmocka_unit_test(an_owner_that_missed_the_outcome_is_told_when_it_asks),
+        cmocka_unit_test(presumed_slots_are_released_only_if_the_hold_was_aborted),
+        cmocka_unit_test(the_doubt_about_presumed_slots_ends_with_their_ttl),
         cmocka_unit_test(where_the_coordinator_denies_nobody_holds),
         cmocka_unit_test(an_owner_that_denied_is_not_charged_when_it_is_asked_twice),
         cmocka_unit_test(a_request_may_touch_as_many_counters_as_limits_allow),
