@@ -193,7 +193,10 @@ static void charge_least(const struct hr_ledger_entry *entry, struct hr_id128 le
     if (hr_rule_is_window(entry->rule)) {
         bool is_at_edge = hr_spending_end(entry->rule, entry->times.most_early) !=
                           hr_spending_end(entry->rule, entry->times.most_late);
-        account->misplaced = is_at_edge && entry->ledger->clocks.steady_error > 0 ? account->most.units : 0;
+        bool keeps_number = hr_entry_is_regional(entry) &&
+                            entry->times.most_late - entry->times.most_early < (hr_ns)entry->rule->period_ns;
+        account->misplaced =
+            is_at_edge && !keeps_number && entry->ledger->clocks.steady_error > 0 ? account->most.units : 0;
     }
     note_unsafe(entry, entry->touch->cost, lease, false);
 }

@@ -1,5 +1,5 @@
 /* Fixed window: N in each window [kP, (k+1)P) of Unix time, on the steady clock. */
-#include "limiter/algorithm/algorithm.h"
+#include "limiter/algorithm/window.h"
 
 static int64_t index_at(const struct hr_rule *rule, hr_ns now)
 {
@@ -8,9 +8,8 @@ static int64_t index_at(const struct hr_rule *rule, hr_ns now)
 
 static void advance(union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)
 {
-    int64_t index = index_at(rule, context->now.steady);
-    if (state->fixed_window.index != index) {
-        state->fixed_window = (struct hr_fixed_window){.index = index};
+    if (!hr_window_is_current(state->fixed_window.index, rule, context->now.steady)) {
+        state->fixed_window = (struct hr_fixed_window){.index = index_at(rule, context->now.steady)};
     }
 }
 
@@ -42,7 +41,9 @@ static void adopt(union hr_state *state, const struct hr_rule *from, const struc
                   const struct hr_context *context)
 {
     advance(state, from, context);
-    state->fixed_window.index = index_at(to, context->now.steady);
+    if (from->period_ns != to->period_ns) {
+        state->fixed_window.index = index_at(to, context->now.steady);
+    }
 }
 
 static void mark(const union hr_state *state, const struct hr_rule *rule, struct hr_taken *taken)
@@ -72,9 +73,12 @@ static bool is_valid(const struct hr_counter_snapshot *snapshot)
 static void restore(union hr_state *state, const struct hr_rule *rule, const struct hr_restoring *saved,
                     const struct hr_context *context)
 {
-    bool is_current = (int64_t)saved->snapshot->words[0] == index_at(&saved->rule, saved->old_now);
-    state->fixed_window.index = index_at(rule, context->now.steady);
-    state->fixed_window.used = is_current ? saved->snapshot->words[1] : 0;
+    const uint64_t *words = saved->snapshot->words;
+    state->fixed_window = (struct hr_fixed_window){.index = index_at(rule, context->now.steady)};
+    if (words[1] > 0 && hr_window_is_current((int64_t)words[0], &saved->rule, saved->old_now)) {
+        state->fixed_window.index = hr_window_restored((int64_t)words[0], rule, saved, context->now.steady);
+        state->fixed_window.used = words[1];
+    }
 }
 
 const struct hr_algorithm_ops hr_fixed_window_ops = {.allocation = HR_ALLOCATION_ESCROW,

@@ -3,17 +3,19 @@
  * takes the left side never grows, so a cost that fits keeps fitting. */
 #include "base/defect.h"
 #include "base/minmax.h"
-#include "limiter/algorithm/algorithm.h"
+#include "limiter/algorithm/window.h"
 
-static uint64_t elapsed_ns(const struct hr_rule *rule, hr_ns now)
+/* Negative for an early window. */
+static int64_t elapsed_ns(const struct hr_sliding_window *window, const struct hr_rule *rule, hr_ns now)
 {
-    return (uint64_t)now % rule->period_ns;
+    const int64_t period_ns = (int64_t)rule->period_ns;
+    return now % period_ns - (window->index > now / period_ns ? period_ns : 0);
 }
 
 static void slide(struct hr_sliding_window *window, const struct hr_rule *rule, hr_ns now)
 {
     int64_t index = now / (int64_t)rule->period_ns;
-    if (index == window->index) {
+    if (hr_window_is_current(window->index, rule, now)) {
         return;
     }
     uint64_t previous = index == window->index + 1 ? window->current : 0;
@@ -23,7 +25,8 @@ static void slide(struct hr_sliding_window *window, const struct hr_rule *rule, 
 /* The weighted count of both windows, in units of 1/P. */
 static struct hr_u128 weight(const struct hr_sliding_window *window, const struct hr_rule *rule, hr_ns now)
 {
-    struct hr_u128 previous = hr_u128_mul(window->previous, rule->period_ns - elapsed_ns(rule, now));
+    uint64_t faded_ns = (uint64_t)hr_max(elapsed_ns(window, rule, now), (int64_t)0);
+    struct hr_u128 previous = hr_u128_mul(window->previous, rule->period_ns - faded_ns);
     return hr_u128_add(previous, hr_u128_mul(window->current, rule->period_ns));
 }
 
@@ -92,7 +95,7 @@ static int64_t retry_ms(const union hr_state *state, const struct hr_rule *rule,
 {
     const struct hr_sliding_window *window = &state->sliding_window;
     uint64_t room = rule->capacity - cost;
-    int64_t elapsed = (int64_t)elapsed_ns(rule, context->now.steady);
+    int64_t elapsed = elapsed_ns(window, rule, context->now.steady);
     if (window->current <= room) { /* the cost fits by the end of this window */
         return hr_ms_ceil(least_elapsed_ns(window->previous, room - window->current, rule->period_ns) - elapsed);
     }
@@ -102,7 +105,7 @@ static int64_t retry_ms(const union hr_state *state, const struct hr_rule *rule,
 
 static int64_t reset_ms(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)
 {
-    int64_t this_window = (int64_t)(rule->period_ns - elapsed_ns(rule, context->now.steady));
+    int64_t this_window = (int64_t)rule->period_ns - elapsed_ns(&state->sliding_window, rule, context->now.steady);
     return hr_ms_ceil(state->sliding_window.current == 0 ? this_window : this_window + (int64_t)rule->period_ns);
 }
 
@@ -147,7 +150,7 @@ static void restore(union hr_state *state, const struct hr_rule *rule, const str
     const uint64_t *words = saved->snapshot->words;
     state->sliding_window = (struct hr_sliding_window){(int64_t)words[0], words[1], words[2]};
     restate(&state->sliding_window, &saved->rule, rule, saved->old_now);
-    state->sliding_window.index = context->now.steady / (int64_t)rule->period_ns;
+    state->sliding_window.index = hr_window_restored(state->sliding_window.index, rule, saved, context->now.steady);
 }
 
 const struct hr_algorithm_ops hr_sliding_window_ops = {.allocation = HR_ALLOCATION_GUARD,

@@ -140,6 +140,60 @@ static void a_window_that_is_overspent_waits_as_long_as_it_must(void **state)
     }
 }
 
+/* A counter of 10 a minute with 4 spent at `saved_at`, which arrives at once where the clock shows `now`. */
+static union hr_state moved(const struct hr_rule *rule, hr_ns saved_at, hr_ns now)
+{
+    const struct hr_algorithm_ops *ops = hr_algorithm(rule->algorithm);
+    union hr_state counter = {.sliding_window = {0}};
+    struct hr_counter_snapshot snapshot = {0};
+    hr_state_advance(&counter, rule, AT(saved_at));
+    ops->take(&counter, rule, 4, (struct hr_grant){0}, AT(saved_at));
+    ops->save(&counter, rule, AT(saved_at), &snapshot);
+    ops->restore(&counter, rule, &(struct hr_restoring){&snapshot, *rule, now, saved_at}, AT(now));
+    return counter;
+}
+
+static uint64_t spent_at(union hr_state counter, const struct hr_rule *rule, hr_ns now)
+{
+    hr_state_advance(&counter, rule, AT(now));
+    return hr_state_spent(&counter, rule, AT(now));
+}
+
+static void a_window_keeps_its_number_under_a_clock_that_is_ahead(void **state)
+{
+    (void)state;
+    const struct hr_rule fixed = window(HR_FIXED_WINDOW, 10, SECONDS(60));
+    const struct hr_rule sliding = window(HR_SLIDING_WINDOW, 10, SECONDS(60));
+    assert_int_equal(spent_at(moved(&fixed, SECONDS(599), SECONDS(601)), &fixed, SECONDS(601)), 0);
+    assert_int_equal(spent_at(moved(&sliding, SECONDS(599), SECONDS(601)), &sliding, SECONDS(630)), 2);
+}
+
+static void a_window_keeps_its_number_under_a_clock_that_is_behind(void **state)
+{
+    (void)state;
+    const struct hr_rule fixed = window(HR_FIXED_WINDOW, 10, SECONDS(60));
+    const struct hr_rule sliding = window(HR_SLIDING_WINDOW, 10, SECONDS(60));
+    union hr_state counter = moved(&fixed, SECONDS(601), SECONDS(599));
+    assert_int_equal(spent_at(counter, &fixed, SECONDS(599)), 4);
+    assert_int_equal(spent_at(counter, &fixed, SECONDS(659)), 4);
+    assert_int_equal(spent_at(counter, &fixed, SECONDS(660)), 0);
+    assert_int_equal(hr_state_retry_ms(&counter, &fixed, 8, AT(SECONDS(599))), 61000);
+    counter = moved(&sliding, SECONDS(601), SECONDS(599));
+    assert_int_equal(spent_at(counter, &sliding, SECONDS(599)), 4);
+    assert_int_equal(spent_at(counter, &sliding, SECONDS(659)), 4);
+    assert_int_equal(spent_at(counter, &sliding, SECONDS(690)), 2);
+    assert_int_equal(hr_state_retry_ms(&counter, &sliding, 8, AT(SECONDS(599))), 91000);
+    assert_int_equal(hr_state_reset_ms(&counter, &sliding, AT(SECONDS(599))), 121000);
+}
+
+static void a_window_from_a_distant_clock_becomes_the_current_one(void **state)
+{
+    (void)state;
+    const struct hr_rule fixed = window(HR_FIXED_WINDOW, 10, SECONDS(60));
+    assert_int_equal(spent_at(moved(&fixed, SECONDS(599), SECONDS(659)), &fixed, SECONDS(659)), 4);
+    assert_int_equal(spent_at(moved(&fixed, SECONDS(659), SECONDS(599)), &fixed, SECONDS(600)), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -149,6 +203,9 @@ int main(void)
         cmocka_unit_test(the_window_before_weighs_less_as_this_one_goes_on),
         cmocka_unit_test(no_window_overflows_at_the_bounds_of_every_number),
         cmocka_unit_test(a_window_that_is_overspent_waits_as_long_as_it_must),
+        cmocka_unit_test(a_window_keeps_its_number_under_a_clock_that_is_ahead),
+        cmocka_unit_test(a_window_keeps_its_number_under_a_clock_that_is_behind),
+        cmocka_unit_test(a_window_from_a_distant_clock_becomes_the_current_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
