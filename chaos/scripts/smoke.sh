@@ -331,6 +331,9 @@ found --seed 203671714110451 --regions 1 --nodes 3 --lasts 90s --keys 1 --flush 
 # A partition leaves between the decision of a check and the storing of its answer, and the retry is charged again.
 sim --seed 7471 --regions 1 --nodes 4 --workers 3 --rps 1000 --lasts 20s --ids --limits chaos/defects/hot.yaml \
     --faults none
+# The owner of an exhausted bucket lacks a fraction of a token, and the holder must not then deny for a whole one.
+sim --seed 31305305028385 --regions 1 --nodes 3 --workers 1 --rps 1000 --lasts 120s --keys 1 --flush 10ms --route 0 \
+    --clocks right --limits docs/examples/plans/limits.yaml --faults none
 # Most nodes start without their stores when the last fault ends, and must vote as soon as they have heard all others.
 printf '%s\n' "3000 17000 wipe-majority eu" "4000 16000 pause eu" >"$folder/schedule"
 sim --seed 1 --regions 1 --nodes 4 --lasts 30s --rps 30 --workers 1 --schedule "$folder/schedule"

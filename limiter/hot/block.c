@@ -82,6 +82,24 @@ void hr_hot_block_unpresume(struct hr_hot_block *block, const struct hr_rule *ru
     }
 }
 
+void hr_hot_block_note_denial(struct hr_hot_block *block, const struct hr_limit *limit,
+                              const struct hr_hot_denial *denial, hr_ns now)
+{
+    const struct hr_rule *rule = hr_hot_rule(block->terms, limit);
+    /* The wait was rounded up, and jitter may have added to it. */
+    int64_t told_ms = hr_min(denial->retry_after_ms, (int64_t)INT32_MAX);
+    int64_t wait_ms = hr_max(told_ms * HR_PPM / (HR_PPM + limit->jitter_ppm) - 1, (int64_t)0);
+    const struct hr_u128 proven =
+        hr_u128_add(hr_u128_mul((uint64_t)denial->asked_at + (uint64_t)wait_ms * HR_NS_PER_MS, rule->rate),
+                    hr_u128_mul(rule->capacity - hr_min(denial->cost, rule->capacity), rule->period_ns));
+    hr_hot_block_unpresume(block, rule, denial->cost - 1, now);
+    const struct hr_u128 most = block->bucket.arrival;
+    hr_hot_block_unpresume(block, rule, 1, now);
+    if (hr_u128_le(block->bucket.arrival, proven)) {
+        block->bucket.arrival = hr_u128_le(most, proven) ? most : proven;
+    }
+}
+
 void hr_limiter_spend_block(struct hr_limiter *limiter, struct hr_hot_block *block, uint32_t limit, uint64_t cost,
                             hr_ns now)
 {

@@ -93,6 +93,17 @@ static inline void hr_hot_block_note_demand(struct hr_hot_block *block, uint64_t
 void hr_hot_block_presume(struct hr_hot_block *block, const struct hr_rule *rule, uint64_t cost, hr_ns now);
 void hr_hot_block_unpresume(struct hr_hot_block *block, const struct hr_rule *rule, uint64_t cost, hr_ns now);
 
+struct hr_hot_denial {
+    uint64_t cost;
+    int64_t retry_after_ms; /* the owner's, with jitter */
+    hr_ns asked_at;         /* the owner decided no sooner */
+};
+
+/* In place of unpresume, if the owner lacked the cost. The level stays as low as the owner's wait proves it to be, but
+ * lower by at most one unit than it was before. */
+void hr_hot_block_note_denial(struct hr_hot_block *block, const struct hr_limit *limit,
+                              const struct hr_hot_denial *denial, hr_ns now);
+
 /* Spend a cost that was judged HR_HOT_ADMIT, or deny one that was judged HR_HOT_DENY and return retry_after_ms. Both
  * count in the limit's statistics. */
 void hr_limiter_spend_block(struct hr_limiter *limiter, struct hr_hot_block *block, uint32_t limit, uint64_t cost,

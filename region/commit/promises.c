@@ -116,9 +116,11 @@ void hr_promises_finish(const struct hr_commit_context *context, struct hr_trans
         }
         uint64_t cost = cost_of(txn, counter);
         if (counter->block_use == HR_BLOCK_PRESUMED) {
-            bool lacks_cost = counter->has_row && !counter->row.allowed; /* the owner may have all but one unit */
-            if (!commits || lacks_cost) {
-                hr_hot_block_unpresume(block, hr_hot_rule(block->terms, counter->touch.limit), cost - lacks_cost, now);
+            if (counter->has_row && !counter->row.allowed) {
+                const struct hr_hot_denial denial = {cost, counter->row.retry_after_ms, txn->began_at};
+                hr_hot_block_note_denial(block, counter->touch.limit, &denial, now);
+            } else if (!commits) {
+                hr_hot_block_unpresume(block, hr_hot_rule(block->terms, counter->touch.limit), cost, now);
             }
             continue;
         }
