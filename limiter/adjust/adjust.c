@@ -212,25 +212,37 @@ static enum hr_err charge(struct hr_limiter *limiter, struct hr_resolved *resolv
 
 /* --- reset and report --- */
 
-/* The period that the current count will have once it is closed (memory/previous.h). An anchor day may renumber it. */
-static int64_t closed_period(const struct hr_rule *rule, struct hr_wall now)
+static bool awaits_late_changes(const struct hr_limiter *limiter, const struct hr_resolved *resolved)
 {
-    if (rule->unit == HR_ANCHORED_MONTH) {
-        return HR_ANY_PERIOD;
+    bool awaits = false;
+    for (const struct hr_touched *touched = resolved->at; touched < resolved->at + resolved->count; touched++) {
+        awaits |= hr_algorithm_has_calendar(touched->limit->rule.algorithm) &&
+                  hr_estimates_delays_reset(&limiter->estimates, touched->id);
     }
-    return hr_period_at(rule->zone, rule->unit, hr_period_at(rule->zone, rule->unit, now.ns / HR_NS_PER_S).end_s)
-        .number;
+    return awaits;
+}
+
+static void note_reset(struct hr_limiter *limiter, const struct hr_touched *touched, struct hr_context *context)
+{
+    const struct hr_wall now = context->now.wall;
+    hr_context_select(context, touched->version);
+    const int64_t period = hr_previous_closed_period(&touched->limit->rule, context->clock->current.number);
+    hr_estimates_note_reset(&limiter->estimates, touched->id, period, now);
+    hr_estimates_add_version(&limiter->estimates, touched->id, period,
+                             limiter->common_wall.is_awaited ? (struct hr_wall){0} : now);
 }
 
 static enum hr_err reset(struct hr_limiter *limiter, const struct hr_resolved *resolved, struct hr_context *context)
 {
+    if (awaits_late_changes(limiter, resolved) || awaits_recall(limiter, resolved, HR_ADJUST_RESET, context)) {
+        return HR_E_PENDING;
+    }
     bool any = false;
     for (uint32_t i = 0; i < resolved->count; i++) {
         const struct hr_touched *touched = &resolved->at[i];
         const struct hr_rule *rule = &touched->limit->rule;
         if (hr_algorithm_has_calendar(rule->algorithm)) {
-            hr_estimates_note_reset(&limiter->estimates, touched->id, closed_period(rule, context->now.wall),
-                                    context->now.wall);
+            note_reset(limiter, touched, context);
         }
         any |= !hr_defect(RESET_BLOCKS) && hr_penalty_clear(limiter, touched, context);
         if (hr_algorithm_has_twin(rule->algorithm)) {
@@ -269,8 +281,7 @@ static enum hr_err adjust(struct hr_limiter *limiter, struct hr_resolved *resolv
     case HR_ADJUST_CHARGE:
         return charge(limiter, resolved, request, &context);
     case HR_ADJUST_RESET:
-        return awaits_recall(limiter, resolved, HR_ADJUST_RESET, &context) ? HR_E_PENDING
-                                                                           : reset(limiter, resolved, &context);
+        return reset(limiter, resolved, &context);
     case HR_ADJUST_REPORT:
         return report(limiter, resolved, adjustment.status, &context);
     case HR_ADJUST_NONE:

@@ -102,6 +102,59 @@ void hr_limiter_check_date(struct hr_limiter *limiter, struct hr_counter counter
     }
 }
 
+uint64_t hr_limiter_reset_version(struct hr_limiter *limiter, struct hr_counter counter, int64_t period)
+{
+    if (!hr_limiter_is_billed(limiter, counter.name)) {
+        return 0;
+    }
+    const struct hr_rule *rule = &hr_limiter_fallback_version(limiter, counter.name)->rule;
+    return hr_estimates_version(&limiter->estimates, counter.id, hr_previous_closed_period(rule, period));
+}
+
+/* With an anchor day, a version does not tell the month of its reset. */
+static bool is_same_month(struct hr_limiter *limiter, struct hr_version *version, struct hr_counter counter,
+                          int64_t day, int64_t reset_s)
+{
+    const int64_t day_s = hr_period_numbered(version->rule.zone, version->rule.unit, day).begin_s;
+    if (version->keeps_previous) {
+        hr_previous_close(limiter, counter.id);
+    }
+    return hr_id128_equal(hr_previous_id_at(limiter, version, counter.id, counter.terms, day_s),
+                          hr_previous_id_at(limiter, version, counter.id, counter.terms, reset_s));
+}
+
+enum hr_reset_order hr_limiter_order_change(struct hr_limiter *limiter, struct hr_counter counter,
+                                            struct hr_late_charge change, struct hr_reset_stamp stamp,
+                                            struct hr_now now)
+{
+    if (!hr_limiter_is_billed(limiter, counter.name)) {
+        return HR_ORDER_COUNTS;
+    }
+    struct hr_estimates *estimates = &limiter->estimates;
+    struct hr_version *version = hr_limiter_fallback_version(limiter, counter.name);
+    const struct hr_rule *rule = &version->rule;
+    const hr_ns age_ns = hr_clamp_time(now.steady - change.since);
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
+    hr_context_select(&context, version);
+    if (change.period < 0 || change.period > version->clock.current.number) { /* it cannot be booked now */
+        return HR_ORDER_COUNTS;
+    }
+    const int64_t at_s = hr_max((context.now.wall.ns - age_ns) / HR_NS_PER_S, (int64_t)0);
+    const int64_t spent_in = change.period != 0 ? change.period : hr_period_at(rule->zone, rule->unit, at_s).number;
+    const int64_t period = hr_previous_closed_period(rule, spent_in);
+    if (limiter->common_wall.is_awaited || hr_estimates_awaits_version(estimates, counter.id, period)) {
+        return HR_ORDER_LATER;
+    }
+    const uint64_t last = hr_estimates_version(estimates, counter.id, period);
+    const bool is_after = last != 0 && stamp.version == last;
+    const int64_t reset_s = is_after ? 0 : hr_estimates_reset_within(estimates, last, stamp.age_ns);
+    if (reset_s != 0 && (period != HR_OWN_MONTH || is_same_month(limiter, version, counter, spent_in, reset_s))) {
+        return HR_ORDER_ERASED;
+    }
+    hr_estimates_note_late_change(estimates, counter.id, is_after ? HR_AFTER_RESETS : period, age_ns);
+    return HR_ORDER_COUNTS;
+}
+
 bool hr_limiter_was_reset(const struct hr_limiter *limiter, struct hr_id128 counter, hr_ns since)
 {
     bool was = false;

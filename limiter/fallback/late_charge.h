@@ -34,6 +34,26 @@ void hr_limiter_check_key(struct hr_limiter *limiter, struct hr_counter counter,
 void hr_limiter_check_date(struct hr_limiter *limiter, struct hr_counter counter, struct hr_late_charge change,
                            struct hr_now now);
 
+/* What orders a late change of a quota against the resets of its counter. Zero-filled: nothing is known. */
+struct hr_reset_stamp {
+    uint64_t version; /* of the last reset that its node knew of when it accepted the change (memory/estimates.h) */
+    hr_ns age_ns;     /* since it accepted the last part of the change */
+};
+
+/* The version for a change of this period that is accepted now; 0: there is none. */
+uint64_t hr_limiter_reset_version(struct hr_limiter *limiter, struct hr_counter counter, int64_t period);
+
+enum hr_reset_order {
+    HR_ORDER_COUNTS,
+    HR_ORDER_ERASED, /* a later reset has cleared the count that it belongs to */
+    HR_ORDER_LATER,  /* the table of marks may lack a reset: ask again */
+};
+
+/* At the owner. Marks the counter if the order cannot be told; the change then counts. A refund's `period` is 0. */
+enum hr_reset_order hr_limiter_order_change(struct hr_limiter *limiter, struct hr_counter counter,
+                                            struct hr_late_charge change, struct hr_reset_stamp stamp,
+                                            struct hr_now now);
+
 /* True if the counter was reset after that time, as one of the limiter's last 64 resets. */
 bool hr_limiter_was_reset(const struct hr_limiter *limiter, struct hr_id128 counter, hr_ns since);
 

@@ -19,7 +19,15 @@ enum kind {
     KIND_MEMORY_LOST = 22,             /* the latest HR_LOSS_MEMORY of any partition */
     KIND_LOST_WITNESS = 24,            /* by member id */
     KIND_BOOT = 26,                    /* by member id */
+    KIND_VERSION = 28,                 /* by slot; of no region */
 };
+
+/* A version is a Unix millisecond, then a fingerprint of its counter and period, then the bit IS_TIMED. That is set if
+ * the millisecond is the reset's own, and was not raised to exceed an earlier version. Stored: never changed. */
+#define VERSION_MS_SHIFT 22
+#define VERSION_MS_MAX (UINT64_MAX >> VERSION_MS_SHIFT)
+#define IS_TIMED UINT64_C(1)
+#define FINGERPRINT_MASK ((UINT64_C(1) << VERSION_MS_SHIFT) - 2)
 
 /* Of the jumps of a region's time: the later end of the last one, and a bound on their sum. Both in seconds. */
 enum jump { JUMP_LAST, JUMP_SUM };
@@ -204,32 +212,43 @@ static bool may_have_reset(const struct hr_estimates *estimates, uint32_t bucket
            is_within(estimates, reset_s, age_ns);
 }
 
+static bool is_inherited(const struct hr_estimates *estimates, struct hr_id128 counter)
+{
+    return has_bit(estimates->recent_resets[0].inherited, partition_of(counter)) ||
+           has_bit(estimates->recent_resets[1].inherited, partition_of(counter));
+}
+
 /* A reset is noted in several buckets, as in a Bloom filter, so that of another counter is hardly ever taken for it. */
 static void mark_if_reset(struct hr_estimates *estimates, struct hr_id128 counter, int64_t period, hr_ns age_ns)
 {
-    const struct hr_reset_buckets *recent = estimates->recent_resets;
-    const bool is_inherited =
-        has_bit(recent[0].inherited, partition_of(counter)) || has_bit(recent[1].inherited, partition_of(counter));
     const bool is_reset =
         may_have_reset(estimates, bucket_of(estimates->region, counter), age_ns) &&
         may_have_reset(estimates, bucket_of(ANY_REGION, counter), age_ns) &&
         (period == HR_ANY_PERIOD || may_have_reset(estimates, bucket_of_period(estimates, counter, period), age_ns) ||
-         may_have_reset(estimates, bucket_of_period(estimates, counter, HR_ANY_PERIOD), age_ns));
-    if (is_inherited || is_reset) {
+         may_have_reset(estimates, bucket_of_period(estimates, counter, HR_ANY_PERIOD), age_ns) ||
+         (period != HR_AFTER_RESETS &&
+          may_have_reset(estimates, bucket_of_period(estimates, counter, HR_OWN_MONTH), age_ns)));
+    if (is_inherited(estimates, counter) || is_reset) {
         hr_estimates_mark_counter(estimates, counter);
     }
 }
 
-void hr_estimates_note_late_change(struct hr_estimates *estimates, struct hr_id128 counter, hr_ns age_ns)
+void hr_estimates_note_late_change(struct hr_estimates *estimates, struct hr_id128 counter, int64_t period,
+                                   hr_ns age_ns)
 {
-    mark_if_reset(estimates, counter, HR_ANY_PERIOD, age_ns);
+    mark_if_reset(estimates, counter, period, age_ns);
+}
+
+bool hr_estimates_has_recent_resets(const struct hr_estimates *estimates, uint32_t partition)
+{
+    hr_assert(partition < HR_ESTIMATE_PARTITIONS);
+    const struct hr_reset_buckets *recent = estimates->recent_resets;
+    return has_bit(recent[0].partitions, partition) || has_bit(recent[1].partitions, partition);
 }
 
 bool hr_estimates_give_resets(struct hr_estimates *estimates, uint32_t partition)
 {
-    hr_assert(partition < HR_ESTIMATE_PARTITIONS);
-    const struct hr_reset_buckets *recent = estimates->recent_resets;
-    const bool has_any = has_bit(recent[0].partitions, partition) || has_bit(recent[1].partitions, partition);
+    const bool has_any = hr_estimates_has_recent_resets(estimates, partition);
     if (has_any) {
         add_recent_resets(estimates, estimates->new_resets);
     }
@@ -306,8 +325,101 @@ void hr_estimates_mark_loose(struct hr_estimates *estimates)
     write_loss(estimates->marks, ANY_REGION, HR_ALL_PARTITIONS, HR_LOSS_ANY, seconds_of(estimates));
 }
 
+/* The slot of the counter's versions, and their fingerprint, which is not 0. */
+static struct hr_reset_version version_of(const struct hr_estimates *estimates, struct hr_id128 counter, int64_t period)
+{
+    const uint64_t hash = hr_plain_hash(&counter, sizeof(counter), estimates->region ^ (uint64_t)period);
+    return (struct hr_reset_version){(uint32_t)(hash >> 48), hr_max(hash & FINGERPRINT_MASK, UINT64_C(2))};
+}
+
+static uint64_t version_at(int64_t wall_ns)
+{
+    return hr_min((uint64_t)hr_max(wall_ns / HR_NS_PER_MS, (int64_t)0), VERSION_MS_MAX) << VERSION_MS_SHIFT;
+}
+
+void hr_estimates_add_version(struct hr_estimates *estimates, struct hr_id128 counter, int64_t period,
+                              struct hr_wall at)
+{
+    if (!estimates->is_in_cluster) {
+        return;
+    }
+    struct hr_reset_version version = version_of(estimates, counter, period);
+    /* The former owner's last version may be on its way, and its clock ahead. */
+    const bool is_timed = at.ns != 0 && !is_inherited(estimates, counter);
+    version.value |= is_timed ? version_at(at.ns) | IS_TIMED : 0;
+    if (estimates->new_version_count < HR_ESTIMATE_NEW_VERSIONS) {
+        estimates->new_versions[estimates->new_version_count++] = version;
+    } else {
+        set_bit(estimates->lost_versions, version.slot);
+    }
+}
+
+static void commit_version(struct hr_estimates *estimates, struct hr_reset_version version)
+{
+    const struct hr_id128 key = key_of(ANY_REGION, KIND_VERSION, version.slot);
+    const uint64_t last_ms = hr_marks_get(estimates->marks, key) >> VERSION_MS_SHIFT;
+    const uint64_t least = hr_min(last_ms + 1, VERSION_MS_MAX) << VERSION_MS_SHIFT;
+    if ((version.value & IS_TIMED) == 0 || version.value < least) {
+        const uint64_t raised = version_at(estimates->wall.ns + SKEW_S * HR_NS_PER_S);
+        version.value = hr_max(least, raised) | (version.value & FINGERPRINT_MASK);
+    }
+    hr_marks_raise(estimates->marks, key, version.value);
+}
+
+static void commit_versions(struct hr_estimates *estimates)
+{
+    for (uint32_t i = 0; i < estimates->new_version_count; i++) {
+        commit_version(estimates, estimates->new_versions[i]);
+    }
+    if (estimates->new_version_count == HR_ESTIMATE_NEW_VERSIONS) {
+        for (uint32_t slot = 0; slot < HR_ESTIMATE_BUCKETS; slot++) {
+            if (has_bit(estimates->lost_versions, slot)) {
+                commit_version(estimates, (struct hr_reset_version){slot, 0});
+            }
+        }
+        memset(estimates->lost_versions, 0, sizeof(estimates->lost_versions));
+    }
+    estimates->new_version_count = 0;
+}
+
+uint64_t hr_estimates_version(const struct hr_estimates *estimates, struct hr_id128 counter, int64_t period)
+{
+    const struct hr_reset_version own = version_of(estimates, counter, period);
+    const uint64_t value =
+        estimates->marks == NULL ? 0 : hr_marks_get(estimates->marks, key_of(ANY_REGION, KIND_VERSION, own.slot));
+    return (value & FINGERPRINT_MASK) == own.value ? value : 0;
+}
+
+bool hr_estimates_awaits_version(const struct hr_estimates *estimates, struct hr_id128 counter, int64_t period)
+{
+    const uint32_t slot = version_of(estimates, counter, period).slot;
+    bool awaits = is_inherited(estimates, counter) || has_bit(estimates->lost_versions, slot);
+    for (uint32_t i = 0; i < estimates->new_version_count; i++) {
+        awaits |= estimates->new_versions[i].slot == slot;
+    }
+    return awaits;
+}
+
+bool hr_estimates_delays_reset(const struct hr_estimates *estimates, struct hr_id128 counter)
+{
+    return estimates->delays_resets || (estimates->awaits_charges && is_inherited(estimates, counter));
+}
+
+int64_t hr_estimates_reset_within(const struct hr_estimates *estimates, uint64_t version, hr_ns age_ns)
+{
+    if ((version & IS_TIMED) == 0) {
+        return 0;
+    }
+    const int64_t reset_ms = (int64_t)(version >> VERSION_MS_SHIFT), reset_s = reset_ms / 1000;
+    const int64_t since_ms = (estimates->wall.ns - age_ns + HR_ESTIMATE_PRECEDES_NS) / HR_NS_PER_MS;
+    const bool has_jumped = get_seconds(estimates, jump_key(estimates, JUMP_LAST)) >= reset_s - SKEW_S;
+    const int64_t jumps_ms = has_jumped ? 1000 * get_seconds(estimates, jump_key(estimates, JUMP_SUM)) : 0;
+    return reset_ms >= since_ms + jumps_ms ? reset_s : 0;
+}
+
 void hr_estimates_commit(struct hr_estimates *estimates)
 {
+    commit_versions(estimates);
     if (!estimates->has_new) {
         return;
     }

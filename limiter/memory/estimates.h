@@ -31,6 +31,13 @@
 /* Buckets share this many times of their last reset. A later time only marks more. */
 #define HR_ESTIMATE_RESET_TIMES 1024U
 
+/* A worker has room for this many versions of resets between two commits. Further ones order nothing. */
+#define HR_ESTIMATE_NEW_VERSIONS 64U
+
+/* A change is known to precede a reset if it is this much older: wall clocks may differ by 2 s, and jump by less than
+ * half a second unnoticed. */
+#define HR_ESTIMATE_PRECEDES_NS (2500 * HR_NS_PER_MS)
+
 /* What a fault may have lost. Each includes those before it. Stored: never renumbered. */
 enum hr_loss {
     HR_LOSS_NONE,
@@ -49,12 +56,14 @@ struct hr_estimates {
     /* The first worker sets these. */
     bool has_crashed;     /* the last run did not stop cleanly, and the node has not been part of a majority since */
     struct hr_wall wall;  /* the time of what is written to the table */
+    bool is_in_cluster;   /* so changes may be late */
     bool has_majority;    /* so the table reaches other nodes */
     bool is_journal_open; /* in the table, and a majority knows */
     bool may_have_failed; /* the table has changed within the longest ttl of an id */
     bool may_doubt_ids;   /* that, or this worker has yielded an id to another within that time */
     bool is_unsettled;    /* a node of the region is away, or has something to deliver */
     bool awaits_charges;  /* and that may raise a counter */
+    bool delays_resets;   /* a late change may be too young to be ordered against a reset */
     hr_refund_deferrer *defer_refund;
     void *user;
 
@@ -64,6 +73,14 @@ struct hr_estimates {
     uint8_t new_losses[HR_ESTIMATE_PARTITIONS + 1]; /* enum hr_loss */
     uint8_t new_buckets[HR_ESTIMATE_BUCKETS / 8];
     uint8_t new_resets[HR_ESTIMATE_BUCKETS / 8];
+
+    /* Versions of resets that are not committed yet. */
+    uint32_t new_version_count;
+    struct hr_reset_version {
+        uint32_t slot;
+        uint64_t value;
+    } new_versions[HR_ESTIMATE_NEW_VERSIONS];
+    uint8_t lost_versions[HR_ESTIMATE_BUCKETS / 8]; /* slots of those that found no room */
 
     /* Resets of the last seconds, in two generations. */
     struct hr_reset_buckets {
@@ -95,17 +112,38 @@ void hr_estimates_set_unsettled(struct hr_estimates *estimates, bool is_unsettle
 
 /* Call while the node is cut off: the next owner books late changes before it can learn of the last resets. */
 void hr_estimates_mark_recent_resets(struct hr_estimates *estimates);
+bool hr_estimates_has_recent_resets(const struct hr_estimates *estimates, uint32_t partition);
 
 /* A reset, or a refund that exceeds its counter, cannot tell which changes are still on their way. So it is noted while
  * the region is unsettled, and a late change that may be older marks the counter. `period` is the one that the changed
- * count will have once it is closed (previous.h), or HR_ANY_PERIOD. */
+ * count will have once it is closed (previous.h); for a refund, HR_ANY_PERIOD. */
 #define HR_ANY_PERIOD INT64_MIN
+#define HR_OWN_MONTH (INT64_MIN + 1) /* the period under an anchor day, which may renumber it */
 void hr_estimates_note_reset(struct hr_estimates *estimates, struct hr_id128 counter, int64_t period,
                              struct hr_wall at);
-void hr_estimates_note_late_change(struct hr_estimates *estimates, struct hr_id128 counter, hr_ns age_ns);
+
+/* Each reset of a quota also puts a *version* into the table, which has its time. A change whose node had that version
+ * when it accepted the change is later than the reset, whatever the clocks say. `period` is as above. `at` is 0 while
+ * the node lacks the region's time. */
+void hr_estimates_add_version(struct hr_estimates *estimates, struct hr_id128 counter, int64_t period,
+                              struct hr_wall at);
+/* That of the last reset; 0: there is none, or a reset of another counter has taken its slot. */
+uint64_t hr_estimates_version(const struct hr_estimates *estimates, struct hr_id128 counter, int64_t period);
+/* True while the table may lack the version of the last reset. Late changes have to wait. */
+bool hr_estimates_awaits_version(const struct hr_estimates *estimates, struct hr_id128 counter, int64_t period);
+/* True while a reset of this quota has to wait. */
+bool hr_estimates_delays_reset(const struct hr_estimates *estimates, struct hr_id128 counter);
+
+/* The Unix second of the version's reset, if that is certainly younger than `age_ns`; else 0. */
+int64_t hr_estimates_reset_within(const struct hr_estimates *estimates, uint64_t version, hr_ns age_ns);
+
+/* `period` is that of the change as above, or HR_AFTER_RESETS if it has the version of the last reset. */
+#define HR_AFTER_RESETS (INT64_MIN + 2)
+void hr_estimates_note_late_change(struct hr_estimates *estimates, struct hr_id128 counter, int64_t period,
+                                   hr_ns age_ns);
 
 /* For a hand-over. True if the partition has recent resets. These then go to the table, and until they arrive, the next
- * owner has to mark every late change in that partition. */
+ * owner books no late change of a quota in that partition. */
 bool hr_estimates_give_resets(struct hr_estimates *estimates, uint32_t partition);
 void hr_estimates_inherit_resets(struct hr_estimates *estimates, uint32_t partition);
 

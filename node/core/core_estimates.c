@@ -23,6 +23,10 @@
 /* A journal waits this long for its store. The other nodes then need two heartbeats, and a check waits 500 ms. */
 #define UNSTORED_NS (100 * HR_NS_PER_MS)
 
+/* After an owner has appeared, the changes that were accepted without it are old enough by then for a reset to erase.
+ */
+#define ERASABLE_NS (HR_ESTIMATE_PRECEDES_NS + 500 * HR_NS_PER_MS)
+
 /* By then nodes that have started together agree on one region. */
 #define FOUNDED_NS (15 * HR_NS_PER_S)
 
@@ -242,6 +246,17 @@ static void review_boot(struct hr_core *core)
     }
 }
 
+/* A node that still has counters to merge may own other partitions already, and reset counters there. */
+static bool has_lost_resets(const struct hr_core *core, const struct hr_estimates *estimates)
+{
+    bool has = false;
+    for (uint32_t p = 0; p < HR_PARTITIONS && !has; p++) {
+        has =
+            hr_estimates_has_recent_resets(estimates, p) && hr_ownership_holding(core->ownership, p) == HR_HOLDING_NOT;
+    }
+    return has;
+}
+
 static void review_region(struct hr_core *core, hr_ns now)
 {
     struct hr_core_settling *settling = &core->settling;
@@ -264,9 +279,13 @@ static void review_region(struct hr_core *core, hr_ns now)
         settling->review_at = now + REVIEW_NS;
         review_failovers(core);
     }
+    settling->unleased_at = unsettled.has_lease ? settling->unleased_at : now;
+    const bool is_new_owner = now - hr_max(settling->unleased_at, unsettled.remade_at) < ERASABLE_NS;
+    const bool is_stopping = settling->last_since != 0; /* the version of a reset might reach no other node */
     for (uint32_t i = 0; i < core->slice.count; i++) {
         core->all[i]->estimates->awaits_charges = is_incomplete || unsettled.backlog >= HR_BACKLOG_CHARGES;
-        if (unsettled.is_cut_off) {
+        core->all[i]->estimates->delays_resets = is_stopping || (is_new_owner && !settling->is_settled);
+        if (unsettled.is_cut_off || (unsettled.is_replaced && has_lost_resets(core, core->all[i]->estimates))) {
             hr_estimates_mark_recent_resets(core->all[i]->estimates);
         }
         if (!core->store.is_draining) { /* the holds that it keeps then are no sign of an earlier fault */
@@ -284,6 +303,7 @@ void hr_core_update_estimates(struct hr_core *core, struct hr_now now)
     const bool has_majority = !core->is_alone && hr_ownership_has_majority(core->ownership, now.steady);
     for (uint32_t i = 0; i < core->slice.count; i++) {
         core->all[i]->estimates->wall = wall;
+        core->all[i]->estimates->is_in_cluster = !core->is_alone;
         core->all[i]->estimates->has_majority = has_majority;
         core->all[i]->estimates->has_crashed &= !core->is_alone;
     }

@@ -66,6 +66,9 @@ void hr_shard_refuse_for(const struct hr_shard *shard, const struct hr_call *cal
 {
     struct hr_fault fault;
     fault_of(shard, &hr_shard_request_of(shard, call)->params, err, &fault);
+    if (err == HR_E_PENDING && call->method == HR_METHOD_RESET) {
+        hr_fault_set(&fault, HR_CODE_UNAVAILABLE, "other nodes may have charges to deliver first; send it again");
+    }
     hr_shard_refuse(call->msgid, &fault, out);
 }
 

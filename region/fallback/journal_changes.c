@@ -13,12 +13,16 @@ struct hr_journal_entry hr_journal_entry_of(struct hr_journal *journal, const st
     struct hr_journal_entry entry = {.is_quota = hr_limiter_is_billed(journal->config.limiter, change->counter.name),
                                      .is_refund = change->is_refund,
                                      .counter = change->counter,
-                                     .made_at = now.steady};
+                                     .made_at = now.steady,
+                                     .last_at = now.steady};
     entry.counter.terms.has_max_wait = false; /* it may reach an older node, and does not wait or borrow */
     entry.counter.terms.options = 0;
     hr_limiter_age_charge(journal->config.limiter, entry.counter, &entry.charge, now); /* notes the calendar period */
     entry.charge.units = change->units;
     entry.charge.since = now.steady - change->age_ns;
+    if (change->age_ns == 0) { /* older units may precede the last reset */
+        entry.reset_version = hr_limiter_reset_version(journal->config.limiter, entry.counter, entry.charge.period);
+    }
     return entry;
 }
 
@@ -44,7 +48,8 @@ static bool add_charge(struct hr_journal *journal, struct hr_journal_entry *entr
         return true;
     }
     entry->kind = HR_ENTRY_ACCOUNT;
-    entry->key = hr_journal_key(entry->counter.id, (struct hr_id128){(uint64_t)entry->charge.period, 0});
+    entry->key =
+        hr_journal_key(entry->counter.id, (struct hr_id128){(uint64_t)entry->charge.period, entry->reset_version});
     struct hr_journal_entry *account = hr_journal_find_entry(journal, entry->key);
     if (account == NULL) {
         return hr_journal_has_room(journal, HR_ROOM_CHANGES, 1)
@@ -55,9 +60,11 @@ static bool add_charge(struct hr_journal *journal, struct hr_journal_entry *entr
     if (hr_journal_age_entry(journal, account, now)) {
         entry->charge.since = hr_min(entry->charge.since, account->charge.since);
         entry->charge.units = hr_min(entry->charge.units + account->charge.units, HR_COST_MAX);
+        entry->last_at = hr_max(entry->last_at, account->last_at);
     }
     account->charge = entry->charge;
     account->is_restored |= entry->is_restored;
+    account->last_at = entry->last_at;
     hr_journal_note_change(journal, account, now.steady);
     return true;
 }
@@ -80,7 +87,9 @@ bool hr_journal_apply_entry(struct hr_journal *journal, const struct hr_journal_
                                       .is_restored = entry->is_restored,
                                       .counter = entry->counter,
                                       .charge = entry->charge,
-                                      .made_at = entry->made_at};
+                                      .made_at = entry->made_at,
+                                      .last_at = entry->last_at,
+                                      .reset_version = entry->reset_version};
     return entry->charge.units == 0 ||
            (is_refund ? add_refund(journal, &change, now.steady) : add_charge(journal, &change, now));
 }

@@ -67,12 +67,18 @@ static bool serve(struct hr_journal *journal, struct hr_journal_item *item, stru
         return true;
     }
     const struct hr_late_charge charge = {item->units, hr_clamp_time(now.steady - item->age_ns), item->period};
-    enum hr_err err = verb == HR_JOURNAL_CHARGE
+    const struct hr_late_charge dated = {charge.units, charge.since, verb == HR_JOURNAL_CHARGE ? charge.period : 0};
+    const enum hr_reset_order order =
+        hr_limiter_order_change(journal->config.limiter, item->counter, dated, item->stamp, now);
+    if (order == HR_ORDER_LATER) {
+        return false;
+    }
+    enum hr_err err = order == HR_ORDER_ERASED ? HR_OK
+                      : verb == HR_JOURNAL_CHARGE
                           ? hr_limiter_book_charge(journal->config.limiter, item->counter, item->ticket, charge, now)
                           : book_refund(journal, item, now);
     if (err == HR_OK || err == HR_E_PENDING) {
         hr_executed_note_once(&journal->executed, item->ticket, HR_EXECUTED, now.steady);
-        hr_estimates_note_late_change(hr_limiter_estimates(journal->config.limiter), item->counter.id, item->age_ns);
         hr_limiter_check_key(journal->config.limiter, item->counter, item->age_ns, now);
         if (verb == HR_JOURNAL_REFUND) {
             hr_limiter_check_refund(journal->config.limiter, item->counter, item->age_ns, item->period, now);
@@ -108,6 +114,8 @@ static void step_account(struct hr_journal *journal, struct hr_journal_entry *ac
                                                 .counter = account->counter,
                                                 .charge = account->charge,
                                                 .made_at = account->made_at,
+                                                .last_at = account->last_at,
+                                                .reset_version = account->reset_version,
                                                 .sent_to = owner};
         account->last_ticket = hr_journal_add_entry(journal, &charge, now.steady)->key;
         account->charge.units = 0;
@@ -117,11 +125,24 @@ static void step_account(struct hr_journal *journal, struct hr_journal_entry *ac
     }
 }
 
+static struct hr_reset_stamp stamp_of(const struct hr_journal_entry *entry, hr_ns now)
+{
+    return (struct hr_reset_stamp){entry->reset_version, hr_clamp_time(now - entry->last_at)};
+}
+
 /* hr_journal_defer_refund clears `deferring` if part of the refund goes on waiting. */
 static void step_deferred(struct hr_journal *journal, struct hr_journal_entry *entry, struct hr_now now)
 {
+    const struct hr_late_charge change = {entry->charge.units, entry->charge.since, 0};
+    const enum hr_reset_order order =
+        hr_limiter_order_change(journal->config.limiter, entry->counter, change, stamp_of(entry, now.steady), now);
+    if (order == HR_ORDER_LATER) {
+        return;
+    }
     journal->deferring = entry;
-    enum hr_err err = refund(journal, entry->counter, entry->charge.units, now.steady - entry->charge.since, now);
+    enum hr_err err = order == HR_ORDER_ERASED
+                          ? HR_OK
+                          : refund(journal, entry->counter, change.units, now.steady - change.since, now);
     if (journal->deferring != NULL && err != HR_E_PENDING) {
         hr_journal_set_kind(journal, entry, HR_ENTRY_ENDED, now.steady);
     }
@@ -219,13 +240,15 @@ static void step_sent(struct hr_journal *journal, struct hr_journal_entry *entry
     if (entry->sent_to != owner && entry->kind != HR_ENTRY_CLOSE) {
         change_owner(journal, entry, owner, now);
     }
-    struct hr_journal_item item = {.verb = verb_of(entry),
-                                   .counter = entry->counter,
-                                   .ticket = entry->key,
-                                   .units = entry->charge.units,
-                                   .age_ns = hr_clamp_time(now.steady - entry->charge.since),
-                                   .period =
-                                       entry->kind != HR_ENTRY_REFUND || entry->is_dated ? entry->charge.period : 0};
+    struct hr_journal_item item = {
+        .verb = verb_of(entry),
+        .counter = entry->counter,
+        .ticket = entry->key,
+        .units = entry->charge.units,
+        .age_ns = hr_clamp_time(now.steady - entry->charge.since),
+        .period = entry->kind != HR_ENTRY_REFUND || entry->is_dated ? entry->charge.period : 0,
+        .has_stamp = entry->is_quota && hr_journal_level_of(journal, owner) >= HR_LEVEL_JOURNAL,
+        .stamp = stamp_of(entry, now.steady)};
     if (!may_send(journal, entry, now.steady)) {
         return;
     }

@@ -162,6 +162,19 @@ void hr_doubt_end_claim(struct hr_journal *journal, struct hr_journal_entry *ent
 
 /* --- asking --- */
 
+/* A change that is not held back has been booked already, perhaps before the last reset. Only its owner can tell. */
+static uint64_t reset_version_of(const struct hr_journal *journal, const struct hr_journal_entry *entry,
+                                 const struct hr_doubt *doubt)
+{
+    struct hr_limiter *limiter = journal->config.limiter;
+    if (doubt->remedy == HR_REMEDY_DROP) {
+        return entry->reset_version;
+    }
+    return doubt->period != 0 && !hr_limiter_was_reset(limiter, entry->counter.id, entry->charge.since - 1)
+               ? hr_limiter_reset_version(limiter, entry->counter, entry->charge.period)
+               : 0;
+}
+
 static bool is_zero(struct hr_id128 id)
 {
     return id.hi == 0 && id.lo == 0;
@@ -182,6 +195,7 @@ bool hr_journal_add_doubt(struct hr_journal *journal, const struct hr_journal_ch
     entry.kind = HR_ENTRY_DOUBT;
     entry.key = claim != NULL ? hr_doubt_key(claim->key, claim->claim.doubt_count++) : hr_journal_new_ticket(journal);
     entry.doubt = *doubt;
+    entry.reset_version = reset_version_of(journal, &entry, doubt);
     entry.is_dated = entry.is_quota && doubt->period == entry.charge.period;
     entry.sent_to = doubt->member;
     (void)hr_journal_add_entry(journal, &entry, now.steady);

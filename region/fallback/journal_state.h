@@ -45,7 +45,9 @@ struct hr_journal_entry {
     struct hr_counter counter;
     struct hr_late_charge charge;
     hr_ns made_at;
-    uint64_t sent_to; /* the worker that may have it; 0: none */
+    hr_ns last_at;          /* when its last units were accepted */
+    uint64_t reset_version; /* as in hr_reset_stamp */
+    uint64_t sent_to;       /* the worker that may have it; 0: none */
     hr_ns sent_at, resend_at;
     uint64_t record;   /* the number of its record; 0: it has none */
     uint64_t position; /* progress.queued just after it was last queued */

@@ -2,6 +2,7 @@
  *
  *   ENTRY     kind u8, flags u8, key 16, counter 16, limit name u64, terms, units u64, their age i64, period i64,
  *             the entry's age i64, the worker that has it or is asked u64
+ *             with FLAG_STAMPED also: the age of its last units i64, the version of a reset u64
  *             of a doubt also: ticket 16, age i64, ttl_ms u16, remedy u8
  *   TICKETS   { tag u64, age i64 }...; its number is the worker's times 2^32, plus the first one's index */
 #include "base/assert.h"
@@ -14,6 +15,7 @@
 #define FLAG_QUOTA 1U
 #define FLAG_REFUND 2U
 #define FLAG_DATED 4U
+#define FLAG_STAMPED 8U
 
 #define EXECUTED_PER_RECORD 1024U
 
@@ -43,7 +45,7 @@ static void write_entry(struct hr_le_writer *out, const struct hr_journal_entry 
 {
     hr_le_write_u8(out, (uint8_t)entry->kind);
     hr_le_write_u8(out, (entry->is_quota ? FLAG_QUOTA : 0) | (entry->is_refund ? FLAG_REFUND : 0) |
-                            (entry->is_dated ? FLAG_DATED : 0));
+                            (entry->is_dated ? FLAG_DATED : 0) | FLAG_STAMPED);
     hr_le_write_id(out, entry->key);
     hr_le_write_id(out, entry->counter.id);
     hr_le_write_u64(out, entry->counter.name);
@@ -53,6 +55,8 @@ static void write_entry(struct hr_le_writer *out, const struct hr_journal_entry 
     hr_le_write_i64(out, entry->charge.period);
     hr_le_write_i64(out, now - entry->made_at);
     hr_le_write_u64(out, entry->kind == HR_ENTRY_DOUBT ? entry->doubt.member : entry->sent_to);
+    hr_le_write_i64(out, now - entry->last_at);
+    hr_le_write_u64(out, entry->reset_version);
     if (entry->kind == HR_ENTRY_DOUBT) {
         hr_le_write_id(out, entry->doubt.ticket);
         hr_le_write_i64(out, now - entry->doubt.since);
@@ -204,6 +208,8 @@ static bool read_entry(struct hr_le_reader *in, hr_ns saved_at, struct hr_journa
     entry->charge.period = hr_le_read_i64(in);
     entry->made_at = read_time(in, saved_at);
     entry->sent_to = hr_le_read_u64(in);
+    entry->last_at = (flags & FLAG_STAMPED) != 0 ? read_time(in, saved_at) : saved_at;
+    entry->reset_version = (flags & FLAG_STAMPED) != 0 ? hr_le_read_u64(in) : 0;
     if (kind == HR_ENTRY_DOUBT) {
         entry->doubt = (struct hr_doubt){.ticket = hr_le_read_id(in), .member = entry->sent_to};
         entry->doubt.since = hr_min(read_time(in, saved_at), entry->made_at);

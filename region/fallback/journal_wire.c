@@ -2,6 +2,8 @@
 
 #include "rpc/api/params.h"
 
+#define HAS_STAMP 0x80U
+
 static bool has_units(enum hr_journal_verb verb)
 {
     return verb == HR_JOURNAL_CHARGE || verb == HR_JOURNAL_REFUND || verb == HR_JOURNAL_ADOPT || verb == HR_JOURNAL_ASK;
@@ -14,7 +16,8 @@ static bool has_id(enum hr_journal_verb verb)
 
 void hr_wire_put_journal_item(struct hr_le_writer *out, const struct hr_journal_item *item)
 {
-    hr_le_write_u8(out, (uint8_t)item->verb);
+    const bool has_stamp = item->has_stamp && has_units(item->verb);
+    hr_le_write_u8(out, (uint8_t)(item->verb | (has_stamp ? HAS_STAMP : 0)));
     hr_le_write_id(out, item->counter.id);
     hr_le_write_id(out, item->ticket);
     if (has_units(item->verb)) {
@@ -23,6 +26,10 @@ void hr_wire_put_journal_item(struct hr_le_writer *out, const struct hr_journal_
         hr_le_write_i64(out, item->age_ns);
         hr_le_write_i64(out, item->period);
         hr_terms_write(out, &item->counter.terms);
+    }
+    if (has_stamp) {
+        hr_le_write_u64(out, item->stamp.version);
+        hr_le_write_i64(out, item->stamp.age_ns);
     }
     if (has_id(item->verb)) {
         hr_le_write_id(out, item->id);
@@ -36,8 +43,8 @@ void hr_wire_put_journal_item(struct hr_le_writer *out, const struct hr_journal_
 
 enum hr_err hr_wire_get_journal_item(struct hr_le_reader *in, struct hr_journal_item *ret_item)
 {
-    uint8_t verb = hr_le_read_u8(in);
-    struct hr_journal_item item = {.verb = (enum hr_journal_verb)verb};
+    const unsigned first = hr_le_read_u8(in), verb = first & ~HAS_STAMP;
+    struct hr_journal_item item = {.verb = (enum hr_journal_verb)verb, .has_stamp = first != verb};
     item.counter.id = hr_le_read_id(in);
     item.ticket = hr_le_read_id(in);
     if (has_units(item.verb)) {
@@ -46,6 +53,10 @@ enum hr_err hr_wire_get_journal_item(struct hr_le_reader *in, struct hr_journal_
         item.age_ns = hr_le_read_i64(in);
         item.period = hr_le_read_i64(in);
         item.counter.terms = hr_terms_read(in);
+    }
+    if (item.has_stamp) {
+        item.stamp.version = hr_le_read_u64(in);
+        item.stamp.age_ns = hr_le_read_i64(in);
     }
     if (has_id(item.verb)) {
         item.id = hr_le_read_id(in);
@@ -59,7 +70,8 @@ enum hr_err hr_wire_get_journal_item(struct hr_le_reader *in, struct hr_journal_
     }
     if (verb > HR_JOURNAL_MAYBE_EXECUTED || item.ticket.hi == 0 || item.units > HR_COST_MAX || item.age_ns < 0 ||
         item.age_ns > HR_TIME_NS_MAX || item.ttl_ms > HR_ID_TTL_MS_MAX || item.answer.bytes > HR_DECISION_BYTES_MAX ||
-        (verb == HR_JOURNAL_CLAIM && item.ttl_ms == 0)) {
+        (verb == HR_JOURNAL_CLAIM && item.ttl_ms == 0) || (item.has_stamp && !has_units(item.verb)) ||
+        item.stamp.age_ns < 0 || item.stamp.age_ns > HR_TIME_NS_MAX) {
         return HR_E_CORRUPT;
     }
     *ret_item = item;

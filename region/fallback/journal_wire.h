@@ -3,6 +3,7 @@
  *
  *   verb u8, counter 16 bytes, ticket 16 bytes
  *   for CHARGE, REFUND, ADOPT and ASK also: limit name u64, units u64, age_ns i64, period i64, terms (terms.h)
+ *   with bit 7 in the verb (HR_LEVEL_JOURNAL) also: the stamp's version u64 and age_ns i64
  *   for CLAIM and ASK also: id 16 bytes
  *   for CLAIM also: ttl_ms u16, length u16, answer
  *
@@ -10,13 +11,14 @@
 #ifndef HR_REGION_FALLBACK_JOURNAL_WIRE_H
 #define HR_REGION_FALLBACK_JOURNAL_WIRE_H
 
+#include "limiter/fallback/late_charge.h"
 #include "region/routing/call_wire.h"
 #include "rpc/api/reply.h"
 
 #define HR_JOURNAL_ITEMS_MAX 256U
 
 /* No item is added to a message that is longer than a batch. */
-#define HR_JOURNAL_BATCH_BYTES (17U + (65U + HR_TERMS_BYTES_MAX) * HR_JOURNAL_ITEMS_MAX)
+#define HR_JOURNAL_BATCH_BYTES (17U + (81U + HR_TERMS_BYTES_MAX) * HR_JOURNAL_ITEMS_MAX)
 #define HR_JOURNAL_MESSAGE_BYTES_MAX (HR_JOURNAL_BATCH_BYTES + 53U + HR_DECISION_BYTES_MAX)
 
 /* On the wire: never renumbered. */
@@ -54,7 +56,9 @@ struct hr_journal_item {
     struct hr_id128 ticket; /* a member id (not 0), and that member's serial for the charge or call */
     uint64_t units;
     hr_ns age_ns;
-    int64_t period;        /* of a REFUND, 0 unless the sender knows which one has the units */
+    int64_t period; /* of a REFUND, 0 unless the sender knows which one has the units */
+    bool has_stamp; /* a CHARGE or REFUND of a quota */
+    struct hr_reset_stamp stamp;
     struct hr_id128 id;    /* of a CLAIM; of the call that an ASK is about, or zero */
     uint16_t ttl_ms;       /* of a CLAIM, like the answer */
     struct hr_span answer; /* borrowed */

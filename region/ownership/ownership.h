@@ -271,12 +271,14 @@ bool hr_ownership_layout_differs(const struct hr_ownership *ownership, uint64_t 
 struct hr_unsettled {
     uint8_t backlog;        /* the greatest that a node in contact reports (enum hr_backlog) */
     bool has_silent;        /* a node of the map is not in contact */
-    bool is_cut_off;        /* this node was replaced, or lacks a majority although the others have not stopped */
-    bool is_merging;        /* a node has counters of partitions that it has lost */
+    bool is_cut_off;        /* this node lacks a majority although the others have not stopped */
+    bool is_replaced;       /* this node has counters of partitions that it has lost */
+    bool is_merging;        /* any node has such counters */
     bool is_back;           /* this node is in the map, has an ownership lease, and has no such counters */
     bool has_lease;         /* an ownership lease */
     bool is_backlog_known;  /* a node that keeps marks has heard of this node's backlog, or there is no other node */
     uint64_t first_version; /* of the first map that it has adopted since its start; 0: none */
+    hr_ns remade_at;        /* when it adopted a map with other members */
 };
 
 /* `backlog` is this node's own, for its heartbeats. May open absences in the table of marks. O(nodes). */

@@ -25,12 +25,13 @@ struct hr_unsettled hr_ownership_unsettled(struct hr_ownership *ownership, uint8
     const bool is_merging = ownership->handover.recovery.count > 0;
     struct hr_unsettled unsettled = {
         .backlog = backlog,
-        .is_cut_off = is_merging,
+        .is_replaced = is_merging,
         .is_merging = is_merging,
         .is_back = view->self != HR_NODE_NONE && hr_grants_has_lease(&ownership->grants, now) && !is_merging,
         .has_lease = hr_grants_has_lease(&ownership->grants, now),
         .is_backlog_known = (hr_partition_map_all(&view->map) & ~view->gone) == hr_node_bit(view->self),
         .first_version = view->first_version,
+        .remade_at = view->remade_at,
     };
     if (backlog > view->backlog) {
         hr_view_hurry_heartbeats(view);

@@ -160,10 +160,10 @@ static void only_a_change_from_before_a_reset_marks_the_counter(void **state)
     hr_estimates_set_unsettled(&eu, false, 30 * HR_NS_PER_S);
     hr_estimates_set_unsettled(&eu, false, 60 * HR_NS_PER_S);
     pass_s(60);
-    hr_estimates_note_late_change(&eu, counter_of(7, 1), 50 * HR_NS_PER_S);
-    hr_estimates_note_late_change(&eu, counter_of(7, 2), 70 * HR_NS_PER_S);
+    hr_estimates_note_late_change(&eu, counter_of(7, 1), HR_ANY_PERIOD, 50 * HR_NS_PER_S);
+    hr_estimates_note_late_change(&eu, counter_of(7, 2), HR_ANY_PERIOD, 70 * HR_NS_PER_S);
     assert_false(eu.has_new);
-    hr_estimates_note_late_change(&eu, counter_of(7, 1), 70 * HR_NS_PER_S);
+    hr_estimates_note_late_change(&eu, counter_of(7, 1), HR_ANY_PERIOD, 70 * HR_NS_PER_S);
     assert_int_equal(marked_until(&eu, counter_of(7, 1), false), INT64_MAX);
 }
 
@@ -180,7 +180,7 @@ static void resets_of_other_counters_mark_hardly_any(void **state)
         if (i < 100) {
             hr_estimates_note_reset(&eu, counter, HR_ANY_PERIOD, eu.wall);
         } else {
-            hr_estimates_note_late_change(&eu, counter, HR_NS_PER_S);
+            hr_estimates_note_late_change(&eu, counter, HR_ANY_PERIOD, HR_NS_PER_S);
         }
         marked += eu.has_new_marks;
     }
@@ -214,7 +214,7 @@ static bool marks_late_change(struct hr_id128 counter, int64_t age_s)
 {
     static struct hr_estimates started; /* a node that knows only the table */
     started = (struct hr_estimates){.marks = &marks, .region = eu.region, .wall = eu.wall};
-    hr_estimates_note_late_change(&started, counter, age_s * HR_NS_PER_S);
+    hr_estimates_note_late_change(&started, counter, HR_ANY_PERIOD, age_s * HR_NS_PER_S);
     return started.has_new_marks;
 }
 
@@ -273,9 +273,9 @@ static void a_reset_just_before_a_fault_is_noticed_counts_too(void **state)
     hr_estimates_set_unsettled(&eu, true, 5 * HR_NS_PER_S);
     hr_estimates_commit(&eu);
     hr_estimates_set_unsettled(&eu, false, 6 * HR_NS_PER_S);
-    hr_estimates_note_late_change(&eu, counter_of(7, 1), 5 * HR_NS_PER_S);
+    hr_estimates_note_late_change(&eu, counter_of(7, 1), HR_ANY_PERIOD, 5 * HR_NS_PER_S);
     assert_false(eu.has_new);
-    hr_estimates_note_late_change(&eu, counter_of(7, 2), 5 * HR_NS_PER_S);
+    hr_estimates_note_late_change(&eu, counter_of(7, 2), HR_ANY_PERIOD, 5 * HR_NS_PER_S);
     assert_int_equal(marked_until(&eu, counter_of(7, 2), false), INT64_MAX);
 }
 
@@ -290,12 +290,50 @@ static void a_reset_keeps_its_time_when_the_region_becomes_unsettled_later(void 
     hr_estimates_set_unsettled(&eu, true, 4 * HR_NS_PER_S);
     hr_estimates_set_unsettled(&eu, true, 6 * HR_NS_PER_S);
     pass_s(11);
-    hr_estimates_note_late_change(&eu, counter_of(7, 1), 10 * HR_NS_PER_S);
+    hr_estimates_note_late_change(&eu, counter_of(7, 1), HR_ANY_PERIOD, 10 * HR_NS_PER_S);
     assert_false(eu.has_new);
-    hr_estimates_note_late_change(&eu, counter_of(7, 2), 10 * HR_NS_PER_S);
+    hr_estimates_note_late_change(&eu, counter_of(7, 2), HR_ANY_PERIOD, 10 * HR_NS_PER_S);
     assert_int_equal(marked_until(&eu, counter_of(7, 2), false), INT64_MAX);
-    hr_estimates_note_late_change(&eu, counter_of(7, 1), 11 * HR_NS_PER_S);
+    hr_estimates_note_late_change(&eu, counter_of(7, 1), HR_ANY_PERIOD, 11 * HR_NS_PER_S);
     assert_int_equal(marked_until(&eu, counter_of(7, 1), false), INT64_MAX);
+}
+
+static uint64_t reset_version(struct hr_id128 counter)
+{
+    eu.is_in_cluster = true;
+    hr_estimates_add_version(&eu, counter, 5, eu.wall);
+    assert_true(hr_estimates_awaits_version(&eu, counter, 5));
+    hr_estimates_commit(&eu);
+    assert_false(hr_estimates_awaits_version(&eu, counter, 5));
+    return hr_estimates_version(&eu, counter, 5);
+}
+
+static void a_version_dates_its_reset_only_if_the_clocks_allow(void **state)
+{
+    (void)state;
+    const uint64_t first = reset_version(counter_of(7, 1));
+    assert_int_equal(hr_estimates_version(&eu, counter_of(7, 1), 6), 0);
+    assert_int_equal(hr_estimates_version(&us, counter_of(7, 1), 5), 0);
+    assert_int_equal(hr_estimates_reset_within(&eu, first, HR_ESTIMATE_PRECEDES_NS), NOW_S);
+    assert_int_equal(hr_estimates_reset_within(&eu, first, HR_ESTIMATE_PRECEDES_NS - HR_NS_PER_MS), 0);
+    hr_estimates_watch_time(&eu, 0);
+    pass_s(-10);
+    hr_estimates_watch_time(&eu, 0);
+    assert_int_equal(hr_estimates_reset_within(&eu, first, 0), 0);
+    const uint64_t second = reset_version(counter_of(7, 1));
+    assert_true(second > first);
+    assert_int_equal(hr_estimates_reset_within(&eu, second, 100 * HR_NS_PER_S), 0);
+}
+
+static void a_reset_without_room_for_its_version_voids_the_last_one(void **state)
+{
+    (void)state;
+    assert_int_not_equal(reset_version(counter_of(7, 1)), 0);
+    pass_s(1);
+    for (uint32_t i = 0; i < HR_ESTIMATE_NEW_VERSIONS; i++) {
+        hr_estimates_add_version(&eu, counter_of(8, i), 5, eu.wall);
+    }
+    assert_int_equal(reset_version(counter_of(7, 1)), 0);
 }
 
 static void a_node_that_is_cut_off_marks_its_last_resets(void **state)
@@ -317,16 +355,16 @@ static void the_next_owner_marks_late_changes_where_there_was_a_reset(void **sta
     assert_false(hr_estimates_give_resets(&eu, 8));
     assert_true(hr_estimates_give_resets(&eu, 7));
     hr_estimates_inherit_resets(&next, 7);
-    hr_estimates_note_late_change(&next, counter_of(8, 1), HR_NS_PER_S);
+    hr_estimates_note_late_change(&next, counter_of(8, 1), HR_ANY_PERIOD, HR_NS_PER_S);
     assert_false(next.has_new);
-    hr_estimates_note_late_change(&next, counter_of(7, 2), HR_NS_PER_S);
+    hr_estimates_note_late_change(&next, counter_of(7, 2), HR_ANY_PERIOD, HR_NS_PER_S);
     assert_int_equal(marked_until(&next, counter_of(7, 2), false), INT64_MAX);
 
     hr_estimates_commit(&eu); /* from now on the table names the counter */
     hr_estimates_set_unsettled(&next, false, 2 * HR_NS_PER_S);
     hr_estimates_set_unsettled(&next, false, 4 * HR_NS_PER_S);
-    hr_estimates_note_late_change(&next, counter_of(7, 1), 5 * HR_NS_PER_S);
-    hr_estimates_note_late_change(&next, counter_of(7, 3), 5 * HR_NS_PER_S);
+    hr_estimates_note_late_change(&next, counter_of(7, 1), HR_ANY_PERIOD, 5 * HR_NS_PER_S);
+    hr_estimates_note_late_change(&next, counter_of(7, 3), HR_ANY_PERIOD, 5 * HR_NS_PER_S);
     assert_int_equal(marked_until(&next, counter_of(7, 1), false), INT64_MAX);
     assert_int_equal(marked_until(&next, counter_of(7, 3), false), 0);
 }
@@ -409,6 +447,8 @@ int main(void)
         TEST(an_absent_node_marks_loose_caps_everywhere_and_its_region_if_it_is_lost),
         TEST(a_reset_just_before_a_fault_is_noticed_counts_too),
         TEST(a_reset_keeps_its_time_when_the_region_becomes_unsettled_later),
+        TEST(a_version_dates_its_reset_only_if_the_clocks_allow),
+        TEST(a_reset_without_room_for_its_version_voids_the_last_one),
         TEST(a_node_that_is_cut_off_marks_its_last_resets),
         TEST(the_next_owner_marks_late_changes_where_there_was_a_reset),
         TEST(the_marks_of_an_absence_are_sent_again_with_its_end),

@@ -498,7 +498,7 @@ static void an_abort_after_the_refund_marks_the_late_charge(void **state)
     (void)hr_limiter_give_back(fixture.limiter, &taken, fixture.now);
     struct hr_estimates *estimates = hr_limiter_estimates(fixture.limiter);
     assert_false(estimates->has_new);
-    hr_estimates_note_late_change(estimates, counter.id, 0);
+    hr_estimates_note_late_change(estimates, counter.id, HR_ANY_PERIOD, 0);
     assert_true(estimates->has_new);
     fixture_close(&fixture);
 }
@@ -547,6 +547,127 @@ static void a_late_refund_takes_nothing_from_the_count_after_a_reset(void **stat
     assert_int_equal(hr_journal_counts(journal).entries, 0);
     free(memory);
     fixture_close(&fixture);
+}
+
+/* A quota of which 50 are spent, in a region where a node is away. */
+struct race {
+    struct fixture fixture;
+    struct hr_counter counter;
+    struct hr_journal *journal;
+    struct hr_estimates *estimates;
+    struct hr_marks marks;
+    void *memory, *marks_memory;
+};
+
+static int open_race(void **state)
+{
+    static struct race race;
+    struct hr_bump bump = {0};
+    race.counter = open_quota(&race.fixture);
+    race.journal = new_charges(&race.fixture, &race.memory);
+    hr_marks_init(&race.marks, &bump);
+    uint8_t *memory = race.marks_memory = calloc(1, bump.taken + 64);
+    hr_marks_init(&race.marks, &(struct hr_bump){.at = memory + (64 - (uintptr_t)memory % 64)});
+    race.estimates = hr_limiter_estimates(race.fixture.limiter);
+    race.estimates->marks = &race.marks;
+    race.estimates->is_in_cluster = race.estimates->is_unsettled = true;
+    *state = &race;
+    return 0;
+}
+
+static int close_race(void **state)
+{
+    struct race *race = *state;
+    free(race->memory);
+    free(race->marks_memory);
+    fixture_close(&race->fixture);
+    return 0;
+}
+
+static void commit_after(struct race *race, hr_ns span_ns)
+{
+    fixture_pass(&race->fixture, span_ns);
+    race->estimates->wall = race->fixture.now.wall;
+    hr_estimates_commit(race->estimates);
+}
+
+static void accept_charge(struct race *race, uint64_t units)
+{
+    const struct hr_journal_change change = {race->counter, units, 0, false};
+    assert_true(hr_journal_add(race->journal, &change, race->fixture.now));
+}
+
+static enum hr_err reset_quota(struct race *race)
+{
+    return hr_limiter_adjust_part(race->fixture.limiter, &(struct hr_request){.cost = 1},
+                                  (struct hr_adjustment){.kind = HR_ADJUST_RESET},
+                                  (struct hr_counters){&race->counter, 1}, race->fixture.now);
+}
+
+/* Returns whether the counter is marked. */
+static bool deliver(struct race *race, uint64_t used)
+{
+    owner = HR_PLACE_HERE;
+    for (int i = 0; i < 20; i++) {
+        commit_after(race, SECONDS(1) / 40);
+        (void)hr_journal_tick(race->journal, race->fixture.now);
+    }
+    assert_int_equal(hr_journal_counts(race->journal).entries, 0);
+    assert_int_equal(fixture_remaining(&race->fixture, "user=ann", "all"), 100 - used);
+    race->estimates->is_unsettled = false;
+    return hr_estimates_marked_until(race->estimates, race->counter.id, false, HR_LOSS_ANY) != 0;
+}
+
+static void a_reset_erases_earlier_late_charges_and_keeps_later_ones(void **state)
+{
+    struct race *race = *state;
+    accept_charge(race, 7);
+    commit_after(race, SECONDS(3));
+    assert_int_equal(reset_quota(race), HR_OK);
+    commit_after(race, HR_NS_PER_MS);
+    accept_charge(race, 4);
+    assert_false(deliver(race, 4));
+}
+
+static void a_charge_between_two_resets_is_erased_by_the_second(void **state)
+{
+    struct race *race = *state;
+    assert_int_equal(reset_quota(race), HR_OK);
+    commit_after(race, HR_NS_PER_MS);
+    accept_charge(race, 7);
+    commit_after(race, SECONDS(3));
+    assert_int_equal(reset_quota(race), HR_E_NOT_FOUND);
+    assert_false(deliver(race, 0));
+}
+
+static void a_node_that_goes_on_charging_unaware_of_a_reset_marks_the_counter(void **state)
+{
+    struct race *race = *state;
+    accept_charge(race, 7);
+    commit_after(race, SECONDS(10));
+    assert_int_equal(reset_quota(race), HR_OK);
+    accept_charge(race, 4);
+    assert_true(deliver(race, 11));
+}
+
+static void a_reset_leaves_the_late_charge_of_the_day_before(void **state)
+{
+    struct race *race = *state;
+    commit_after(race, SECONDS(6395));
+    accept_charge(race, 7);
+    commit_after(race, SECONDS(10));
+    assert_int_equal(reset_quota(race), HR_E_NOT_FOUND);
+    assert_false(deliver(race, 0));
+    assert_usage(&race->fixture, "user=ann", 0, 57);
+}
+
+static void a_reset_that_has_to_wait_changes_nothing(void **state)
+{
+    struct race *race = *state;
+    race->estimates->delays_resets = true;
+    accept_charge(race, 7);
+    assert_int_equal(reset_quota(race), HR_E_PENDING);
+    assert_false(deliver(race, 57));
 }
 
 /* The owner has booked the charge, and its acknowledgement was lost. */
@@ -652,6 +773,13 @@ int main(void)
         cmocka_unit_test(an_abort_across_a_change_of_the_quota_is_exact_or_marked),
         cmocka_unit_test(an_undo_at_midnight_is_marked_unless_its_period_is_known),
         cmocka_unit_test(a_late_refund_takes_nothing_from_the_count_after_a_reset),
+        cmocka_unit_test_setup_teardown(a_reset_erases_earlier_late_charges_and_keeps_later_ones, open_race,
+                                        close_race),
+        cmocka_unit_test_setup_teardown(a_charge_between_two_resets_is_erased_by_the_second, open_race, close_race),
+        cmocka_unit_test_setup_teardown(a_node_that_goes_on_charging_unaware_of_a_reset_marks_the_counter, open_race,
+                                        close_race),
+        cmocka_unit_test_setup_teardown(a_reset_leaves_the_late_charge_of_the_day_before, open_race, close_race),
+        cmocka_unit_test_setup_teardown(a_reset_that_has_to_wait_changes_nothing, open_race, close_race),
         cmocka_unit_test(a_charge_that_expires_unacknowledged_leaves_no_receipt),
         cmocka_unit_test(exactly_the_newest_tickets_are_known),
         cmocka_unit_test(a_resent_ticket_displaces_no_other),
