@@ -283,10 +283,6 @@ static void end_charge(const struct hr_ledger_entry *entry, enum hr_loose_event 
     if (!is_repeat) {
         note_holds(entry);
     }
-    if (!is_repeat && event == HR_LOOSE_DECIDED && told->degraded &&
-        (told->allowed || entry->limit->limit->count_denied)) {
-        hr_bill_note_late(entry->account, query);
-    }
     if (query->has_other_limits && hr_entry_is_bucket(entry) && hr_limit_is_strict(entry->limit->limit)) {
         /* It may have been lowered. Then it refills more slowly, and may be empty when its numbers are back. */
         entry->account->unsettled = hr_max(entry->account->unsettled, entry->rule->capacity);

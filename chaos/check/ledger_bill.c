@@ -1,13 +1,9 @@
 /* Bills: the rule is that a quota's `used` and `previous` equal what clients were told, or are marked `estimate`.
- * Clean stops mark nothing but what they lose: counters that are only in memory, and the order of a reset
- * and a charge that was accepted without the owner. */
+ * Clean stops mark nothing but what they lose: counters that are only in memory. */
 #include <inttypes.h>
 
 #include "base/minmax.h"
 #include "chaos/check/ledger_state.h"
-
-/* Only wall clocks order a reset and a late charge. They may differ by 2 s, and are compared in whole seconds. */
-#define UNORDERED_NS (3 * HR_NS_PER_S)
 
 /* The periods in which something between two true times can have been decided. HR_BILL_PERIODS stands for all older
  * ones. */
@@ -56,15 +52,6 @@ void hr_bill_charge(const struct hr_ledger *ledger, struct hr_account *account, 
     }
 }
 
-void hr_bill_note_late(struct hr_account *account, const struct hr_bounds_query *query)
-{
-    struct hr_bill *bill = account->bill;
-    if (bill != NULL) {
-        bill->has_late_charge = true;
-        bill->is_unordered |= query->sent < bill->reset_until;
-    }
-}
-
 void hr_bill_repeat(const struct hr_ledger *ledger, struct hr_account *account, const struct hr_bounds_query *query,
                     uint64_t units)
 {
@@ -89,11 +76,7 @@ void hr_bill_credit(const struct hr_ledger *ledger, struct hr_account *account, 
         return;
     }
     const struct periods periods = periods_of_call(ledger, account, query, is_certain);
-    if (query->adjusts == HR_ADJUST_RESET) {
-        bill->is_void |= ledger->limits[account->limit].is_loose;
-        bill->is_unordered |= bill->has_late_charge;
-        bill->reset_until = query->at + UNORDERED_NS;
-    }
+    bill->is_void |= query->adjusts == HR_ADJUST_RESET && ledger->limits[account->limit].is_loose;
     is_certain &= periods.newest == periods.oldest;
     for (enum hr_bill_period period = periods.newest; period <= periods.oldest && period < HR_BILL_PERIODS; period++) {
         if (bill->least[period] < units) {
@@ -145,8 +128,7 @@ void hr_ledger_judge_usage(struct hr_ledger *ledger, const struct hr_bounds_quer
     const struct periods now = periods_of(ledger, &(struct hr_account){.limit = touch->limit}, query->sent, query->at);
     bool is_in_period = now.oldest == HR_BILL_CURRENT &&
                         ledger->config.epoch + query->at + hr_ledger_wall_error(ledger) < limit->period_until;
-    if (usage->is_estimate && !ledger->had_fault && !bill->is_void && !bill->is_unordered &&
-        limit->limit->durability != HR_MEMORY) {
+    if (usage->is_estimate && !ledger->had_fault && !bill->is_void && limit->limit->durability != HR_MEMORY) {
         hr_checker_note(ledger->config.checker, HR_CHECK_USAGE, false, query->at,
                         "%.*s, counter %u: region %s marks %" PRIu64 " as an estimate, after nothing but clean stops",
                         (int)limit->limit->name.bytes, limit->limit->name.at, touch->counter,

@@ -329,9 +329,6 @@ static void end_outage(struct hr_ledger *ledger, struct hr_ledger_domain *domain
         }
         account->credited_until = account->credited_until == HR_LEDGER_OUTAGE_END ? at : account->credited_until;
         account->emptied_until = account->emptied_until == HR_LEDGER_OUTAGE_END ? at : account->emptied_until;
-        if (account->bill != NULL) {
-            account->bill->has_late_charge = false;
-        }
         settle_least(ledger, &domain->outage, account, at);
         settle_most(ledger, &domain->outage, account, at);
     }

@@ -26,11 +26,8 @@ enum hr_bill_period { HR_BILL_CURRENT, HR_BILL_PREVIOUS, HR_BILL_PERIODS };
  * the clients cannot tell. */
 struct hr_bill {
     uint64_t least[HR_BILL_PERIODS], most[HR_BILL_PERIODS];
-    uint64_t uncovered;   /* of refunds of a loose cap, which may pay for later usage of a silent region */
-    bool is_void;         /* the clients were promised no figure */
-    hr_ns reset_until;    /* a charge that is sent before then may count as older than the last reset */
-    bool has_late_charge; /* of this outage: a journal may still have it */
-    bool is_unordered;    /* the owner could not tell whether a late charge came before a reset */
+    uint64_t uncovered; /* of refunds of a loose cap, which may pay for later usage of a silent region */
+    bool is_void;       /* the clients were promised no figure */
 };
 
 /* One counter in one domain. */
@@ -212,9 +209,6 @@ void hr_bill_charge(const struct hr_ledger *ledger, struct hr_account *account, 
                     uint64_t units, bool is_certain);
 void hr_bill_credit(const struct hr_ledger *ledger, struct hr_account *account, const struct hr_bounds_query *query,
                     uint64_t units, bool is_certain);
-
-/* Call for a charge that was accepted without the owner. */
-void hr_bill_note_late(struct hr_account *account, const struct hr_bounds_query *query);
 
 /* A retry may have been admitted anew. If a period has ended since its first admission, it counts in either of the two.
  */

@@ -316,6 +316,20 @@ printf '%s\n' "4566 10897 stop eu" "13935 42477 stop eu-2" "27525 12775 reboot e
     >"$folder/schedule"
 clean --seed 203341552059444 --regions 1 --nodes 5 --workers 1 --rps 100 --lasts 90s --layout spread \
     --limits chaos/defects/fallback.yaml --schedule "$folder/schedule"
+echo "limits: [{name: a, key: tenant, quota: 1M/week}, {name: b, key: user, quota: 1M/day, keep_previous: true}]" \
+    >"$folder/limits.yaml"
+reboots() {
+    clean --regions 1 --nodes 3 --workers 1 --rps 300 --keys 10 --lasts 62s --layout spread \
+        --limits "$folder/limits.yaml" --schedule "$folder/schedule" "$@"
+}
+# A counter is reset while a node that has stopped with charges for it is still down.
+printf '%s\n' "5000 2000 stop eu" "5000 15323 stop eu-3" "19323 2547 stop eu" "19323 13528 stop eu-1" \
+    >"$folder/schedule"
+reboots --seed 128
+# A node resets a counter of its own while it has others to merge, and must not count as cut off.
+printf '%s\n' "5000 2000 stop eu" "5000 12803 stop eu-3" "16803 2015 stop eu" "16803 13105 stop eu-1" \
+    >"$folder/schedule"
+reboots --seed 149
 # A retry reaches an owner that has yielded its id, and lacks the answer.
 clean --seed 23891106180947 --regions 2 --nodes 3 --workers 1 --rps 2000 --lasts 40s --keys 10 \
     --limits chaos/defects/hot-loose.yaml

@@ -336,40 +336,6 @@ static void usage_must_equal_what_clients_were_told_or_be_marked(void **state)
     assert_int_equal(bill_as(fixture, (struct hr_ledger_usage){.used = 9, .is_estimate = true}), SKIPPED);
 }
 
-static enum judgement mark_after_outage(struct fixture *fixture)
-{
-    pass(fixture, 12, HR_LEDGER_CALM);
-    return bill_as(fixture, (struct hr_ledger_usage){.used = 1, .is_estimate = true});
-}
-
-static void a_late_charge_just_after_a_reset_may_mark_the_counter(void **state)
-{
-    struct fixture *fixture = start_after_midnight(state, QUOTA);
-    adjust(fixture, HR_ADJUST_RESET, 1, &allowed);
-    pass(fixture, 1, HR_LEDGER_STOPS);
-    (void)call(fixture, 1, &allowed);
-    pass(fixture, 2, HR_LEDGER_STOPS);
-    (void)call(fixture, 1, &degraded);
-    assert_int_equal(mark_after_outage(fixture), WRONG);
-    adjust(fixture, HR_ADJUST_RESET, 1, &allowed);
-    assert_int_equal(mark_after_outage(fixture), WRONG);
-    adjust(fixture, HR_ADJUST_RESET, 1, &allowed);
-    pass(fixture, 2, HR_LEDGER_STOPS);
-    (void)call(fixture, 1, &degraded);
-    assert_int_equal(mark_after_outage(fixture), SKIPPED);
-    assert_int_equal(bill(fixture, 2, 0), WRONG);
-}
-
-static void a_reset_that_may_overtake_a_late_charge_may_mark_the_counter(void **state)
-{
-    struct fixture *fixture = start_after_midnight(state, QUOTA);
-    pass(fixture, 1, HR_LEDGER_STOPS);
-    (void)call(fixture, 1, &degraded);
-    pass(fixture, 10, HR_LEDGER_STOPS);
-    adjust(fixture, HR_ADJUST_RESET, 1, &allowed);
-    assert_int_equal(mark_after_outage(fixture), SKIPPED);
-}
-
 static void a_call_without_an_answer_may_be_billed_or_not(void **state)
 {
     struct fixture *fixture = start_after_midnight(state, QUOTA);
@@ -412,8 +378,6 @@ int main(void)
         TEST(a_hot_bucket_may_lack_its_unreported_units),
         TEST(a_region_must_get_its_reserve_of_a_strict_cap),
         TEST(usage_must_equal_what_clients_were_told_or_be_marked),
-        TEST(a_late_charge_just_after_a_reset_may_mark_the_counter),
-        TEST(a_reset_that_may_overtake_a_late_charge_may_mark_the_counter),
         TEST(a_call_without_an_answer_may_be_billed_or_not),
         TEST(a_crash_excuses_no_figure_without_a_mark),
     };
