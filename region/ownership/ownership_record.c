@@ -40,13 +40,21 @@ static bool has_stored_counters(const struct hr_ownership *ownership, uint32_t p
     return ownership->holdings.arrived_by[p] <= ownership->changes.counters_saved;
 }
 
-/* Only the new owner of a moving partition can record that it does not hold it. Its source then sends it again. */
+static bool is_incoming(const struct hr_view *view, const struct hr_partition_map *map, uint32_t p)
+{
+    const struct hr_assignment *assignment = &map->assignments[p];
+    return map->members[assignment->owner] == view->self_id && hr_assignment_is_moving(assignment);
+}
+
+/* Only the new owner of a moving partition can record that it does not hold it. Its source then sends it again. A vote
+ * that ends the move waits too, because it may be carried after a restart. */
 static bool must_await_counters(const struct hr_ownership *ownership)
 {
+    const struct hr_view *view = &ownership->view;
+    const struct hr_ballot *ballot = &ownership->voter.ballot;
     for (uint32_t p = 0; p < HR_PARTITIONS && hr_ownership_awaits_counters(ownership); p++) {
-        const struct hr_assignment *assignment = &ownership->view.map.assignments[p];
         if (!has_stored_counters(ownership, p) &&
-            !(assignment->owner == ownership->view.self && hr_assignment_is_moving(assignment))) {
+            (!is_incoming(view, &view->map, p) || (ballot->accepted != 0 && !is_incoming(view, &ballot->vote, p)))) {
             return true;
         }
     }

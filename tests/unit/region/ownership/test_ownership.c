@@ -815,6 +815,25 @@ static void an_owner_whose_store_missed_a_hand_over_has_the_copies(void **state)
     }
 }
 
+/* Node 1 has the lower id, so no map is agreed without its vote. */
+static void a_vote_that_ends_a_move_waits_for_the_counters(void **state)
+{
+    (void)state;
+    struct sim *sim = region_new(1, 2);
+    start_all(sim);
+    must_settle(sim, "at the start");
+    struct hr_ownership *ownership = sim->nodes[1].ownership;
+    ownership->changes.counters_saved = ownership->changes.counters_due;
+    region_leave(sim, 0);
+    region_run(sim, SECONDS(2));
+    assert_int_equal(ownership->holdings.held, HR_PARTITIONS);
+    assert_true(ownership->view.is_any_moving);
+    hr_ownership_counters_saved(ownership, INT64_MAX);
+    must_settle(sim, "after the flush");
+    assert_false(ownership->view.is_any_moving);
+    region_free(sim);
+}
+
 /* Node 1 has the lower id. */
 static void a_node_without_its_store_waits_for_the_copies_unless_they_are_lost_too(void **state)
 {
@@ -1101,6 +1120,7 @@ int main(void)
         cmocka_unit_test(a_new_owner_that_loses_its_store_before_the_move_ends_has_the_copies),
         cmocka_unit_test(a_node_that_is_needed_for_a_majority_evicts_itself_without_its_store),
         cmocka_unit_test(an_owner_whose_store_missed_a_hand_over_has_the_copies),
+        cmocka_unit_test(a_vote_that_ends_a_move_waits_for_the_counters),
         cmocka_unit_test(a_node_without_its_store_waits_for_the_copies_unless_they_are_lost_too),
         cmocka_unit_test(nodes_without_their_stores_vote_once_they_have_heard_all),
         cmocka_unit_test(an_acknowledged_copy_outlives_an_owner_that_dies_while_it_leaves),
