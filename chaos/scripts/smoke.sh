@@ -439,6 +439,12 @@ sim --seed 203341552059266 --regions 1 --nodes 3 --lasts 30s --rps 1000 --worker
 printf '%s\n' "10502 7055 pause eu-1" "19439 292 crash eu-1" >"$folder/schedule"
 sim --seed 31305305027526 --regions 1 --nodes 4 --workers 2 --lasts 45s --rps 300 --keys 1000 --flush 1000ms \
     --clocks right --layout spread --limits chaos/defects/fallback.yaml --schedule "$folder/schedule"
+# A region is killed while the new owners store a hand-over. The source's store must still have the strict counts.
+echo "limits: [{name: strict, key: customer, quota: 3000/day, scope: global},
+    {name: reg, key: user, quota: 3000/day, durability: reserved}]" >"$folder/limits.yaml"
+printf '%s\n' "9000 3000 disk-slow eu 40" "10000 3000 stop eu-2" "10580 3000 crash eu" >"$folder/schedule"
+sim --seed 1 --regions 2 --nodes 3 --workers 1 --lasts 30s --rps 60 --keys 100 --flush 100ms --route 0 \
+    --clocks right --layout spread --limits "$folder/limits.yaml" --schedule "$folder/schedule"
 # Both nodes are killed just after a hand-over. Its repeat must not erase the strict counts that the new owner stored.
 printf '%s\n' "4887 324 crash us" "8951 197 slow us 62661" "12515 4439 stop eu-1" "14519 277 cut-one-way us eu" \
     "24573 265 stop eu" >"$folder/schedule"

@@ -41,9 +41,13 @@ static bool may_be_copied(const struct hr_hand *hand, const struct hr_peer *peer
            (assignment->standby == peer->node || hr_assignment_next_standby(assignment) == peer->node);
 }
 
+/* The node that handed a partition over gets only changes until the move ends. A full copy would remove the strict
+ * counters from its store, before the new owner's store has them. */
 static bool is_to_be_copied(const struct hr_hand *hand, const struct hr_peer *peer, uint32_t p)
 {
-    return may_be_copied(hand, peer, p) && !(hand->holdings->parts[p] & hr_holdings_copy_flag(hand->holdings, peer, p));
+    const struct hr_assignment *assignment = &hand->view->map.assignments[p];
+    return may_be_copied(hand, peer, p) && !(assignment->source == peer->node && assignment->mode == HR_SOURCE_HOLDS) &&
+           !(hand->holdings->parts[p] & hr_holdings_copy_flag(hand->holdings, peer, p));
 }
 
 /* True if the map still calls for the outgoing transfer. */
