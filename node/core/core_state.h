@@ -236,7 +236,7 @@ void hr_core_replicate_batches(struct hr_core *core, struct hr_now now);
 /* Call while the node is stopping. If the whole region is, a standby may return first and take over with its copy. */
 void hr_core_hurry_flushes(struct hr_core *first, hr_ns now);
 
-/* Gets counters that were handed over into the store. Call as soon as they arrive, and then with each tick. */
+/* Stores counters that were handed over or merged. Call as soon as they arrive, and then with each tick. */
 void hr_core_store_arrivals(struct hr_core *first, hr_ns now);
 
 /* Collects the cap records to store. It reads the counters of all cores, so they must be paused. */

@@ -99,8 +99,8 @@ HR_MUST enum hr_err hr_ownership_restore(struct hr_ownership *ownership, const s
 bool hr_ownership_next_record(struct hr_ownership *ownership, struct hr_store_batch *batch, uint64_t *ret_mark);
 bool hr_ownership_is_unsaved(const struct hr_ownership *ownership, hr_ns now);
 
-/* True while counters that were handed over are not known to be stored. The records may have to wait for them, so they
- * should not wait for the flush interval either. `until`: the store has all changes to counters before this time. */
+/* True while counters that were handed over or merged are not known to be stored. They should not wait for the flush
+ * interval, since records and senders rely on them. `until`: the store has all changes to counters before this time. */
 bool hr_ownership_awaits_counters(const struct hr_ownership *ownership);
 void hr_ownership_counters_saved(struct hr_ownership *ownership, hr_ns until);
 

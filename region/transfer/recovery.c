@@ -4,7 +4,7 @@
 #include "base/feature_level.h"
 #include "limiter/memory/estimates.h"
 
-/* The holder must stay the holder for this long after it acknowledged a merge: five default flush intervals. */
+/* The holder must stay the holder for this long after it acknowledged a merge, which it flushes at once. */
 #define CONFIRM_NS (500 * HR_NS_PER_MS)
 #define STALLED_NS (5 * HR_NS_PER_S)
 /* How often a node that waits for later owners looks at its partitions. */
@@ -469,6 +469,7 @@ bool hr_recovery_receive(struct hr_recovery *recovery, const struct hr_peer *fro
         }
         return true;
     }
+    hand->changes->counters_due = now.steady + 1; /* the sender drops them after CONFIRM_NS */
     struct hr_store_key key;
     const struct hr_record record = hr_hand_read_segment(body, &key);
     const enum hr_proof proof = proof_of(recovery, head);

@@ -84,6 +84,20 @@ static void a_paused_owner_is_merged_over_a_lossy_network(void **state)
     region_free(scene.sim);
 }
 
+/* The sender drops its counters soon afterwards, however long the holder's flush interval is. */
+static void a_merge_does_not_wait_for_the_flush_interval(void **state)
+{
+    (void)state;
+    struct scene scene = lose_standby_then_owner();
+    struct hr_ownership *heir =
+        scene.sim->nodes[region_owner(scene.sim, hr_partition_of(scene.sim->counters[USER]))].ownership;
+    heir->changes.counters_saved = heir->changes.counters_due;
+    region_heal(scene.sim);
+    region_run(scene.sim, MS(500));
+    assert_true(hr_ownership_awaits_counters(heir));
+    region_free(scene.sim);
+}
+
 static void a_repeated_merge_charges_once(void **state)
 {
     (void)state;
@@ -232,6 +246,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(spending_on_the_old_owners_disk_is_merged),
         cmocka_unit_test(a_paused_owner_is_merged_over_a_lossy_network),
+        cmocka_unit_test(a_merge_does_not_wait_for_the_flush_interval),
         cmocka_unit_test(a_repeated_merge_charges_once),
         cmocka_unit_test(a_crash_before_the_merge_does_not_cancel_it),
         cmocka_unit_test(owner_and_standby_that_die_together_are_merged),
