@@ -161,7 +161,9 @@ void hr_merge_nothing(struct hr_limiter *limiter, struct hr_cell *cell, struct h
     }
     if ((int64_t)cell->state.quota.used != cell->state.quota.recent || (cell->flags & HR_CELL_ASSUMED) != 0) {
         if (is_lone(version)) { /* a sender that has learned of a second region sends no strict caps */
-            hr_estimates_mark_counter(&limiter->estimates, cell->id);
+            if (version->keeps_previous || !hr_state_is_untouched(&cell->state, &version->rule, context)) {
+                hr_estimates_mark_counter(&limiter->estimates, cell->id);
+            }
             return;
         }
         if (hr_merge_keeps_greater(limiter, cell)) {
