@@ -330,6 +330,11 @@ reboots --seed 128
 printf '%s\n' "5000 2000 stop eu" "5000 12803 stop eu-3" "16803 2015 stop eu" "16803 13105 stop eu-1" \
     >"$folder/schedule"
 reboots --seed 149
+# Only the first two owners of some partitions are back, and a month ends before they are merged.
+printf '%s\n' "5000 3000 stop eu" "7000 16000 stop eu-2" "20000 3000 stop eu" "22000 28000 stop eu-3" \
+    "47000 3000 stop eu" "49000 27000 stop eu-1" >"$folder/schedule"
+clean --seed 231 --regions 1 --nodes 3 --workers 1 --rps 100 --lasts 90s --layout spread --quotas \
+    --schedule "$folder/schedule"
 # A retry reaches an owner that has yielded its id, and lacks the answer.
 clean --seed 23891106180947 --regions 2 --nodes 3 --workers 1 --rps 2000 --lasts 40s --keys 10 \
     --limits chaos/defects/hot-loose.yaml

@@ -519,6 +519,7 @@ static struct hr_id128 failover_key(const struct hr_estimates *estimates, uint32
 struct failovers {
     struct hr_case levels[FAILOVERS_MAX];
     uint32_t height; /* the levels up to the highest that is open */
+    uint32_t first;  /* the lowest that is open */
     struct hr_case last;
 };
 
@@ -529,6 +530,7 @@ static struct failovers failovers_of(const struct hr_estimates *estimates, uint3
     for (uint32_t i = 0; estimates->marks != NULL && i < FAILOVERS_MAX && (i == 0 || all.levels[i - 1].at_s != 0);
          i++) {
         all.levels[i] = case_of(hr_marks_get(estimates->marks, failover_key(estimates, partition, i, false)));
+        all.first = all.height == 0 ? i : all.first;
         all.height = all.levels[i].is_open ? i + 1 : all.height;
         all.last = all.levels[i].at_s >= all.last.at_s ? all.levels[i] : all.last;
     }
@@ -563,16 +565,14 @@ struct hr_merge_turn hr_estimates_turn(const struct hr_estimates *estimates, uin
 {
     const struct failovers all = failovers_of(estimates, partition);
     struct hr_merge_turn turn = {.last_epoch = all.last.version};
-    bool is_nested = false;
-    for (uint32_t i = 0; i < all.height; i++) {
+    for (uint32_t i = all.first; i < all.height; i++) {
+        const bool has_count = i > all.first && is_counted(estimates, partition, i);
         if (all.levels[i].is_open && turn.step != HR_MERGE_NONE) {
-            turn.ahead += is_counted(estimates, partition, i) ? 1 : 2;
+            turn.ahead += has_count ? 1 : 2;
+            turn.is_midway |= has_count;
         } else if (all.levels[i].is_open && all.levels[i].version == epoch) {
-            turn.step = is_counted(estimates, partition, i) ? HR_MERGE_CHANGE
-                        : is_nested                         ? HR_MERGE_COUNT
-                                                            : HR_MERGE_ONLY;
+            turn.step = i == all.first ? HR_MERGE_ONLY : has_count ? HR_MERGE_CHANGE : HR_MERGE_COUNT;
         }
-        is_nested |= all.levels[i].is_open;
     }
     return turn;
 }
@@ -580,6 +580,14 @@ struct hr_merge_turn hr_estimates_turn(const struct hr_estimates *estimates, uin
 bool hr_estimates_awaits_merge(const struct hr_estimates *estimates, struct hr_id128 counter)
 {
     return hr_estimates_failover(estimates, partition_of(counter)).is_open;
+}
+
+bool hr_estimates_is_reset_since_failover(const struct hr_estimates *estimates, struct hr_id128 counter)
+{
+    const struct failovers all = failovers_of(estimates, partition_of(counter));
+    const hr_ns age_ns = estimates->wall.ns - all.levels[all.first].at_s * HR_NS_PER_S;
+    return may_have_reset(estimates, bucket_of(estimates->region, counter), age_ns) &&
+           may_have_reset(estimates, bucket_of(ANY_REGION, counter), age_ns);
 }
 
 bool hr_estimates_is_marked_since_failover(const struct hr_estimates *estimates, struct hr_id128 counter)
@@ -616,6 +624,13 @@ void hr_estimates_note_counted(struct hr_estimates *estimates, uint32_t partitio
     hr_assert(height > 1);
     hr_marks_raise(estimates->marks, failover_key(estimates, partition, height - 1, true),
                    hr_marks_get(estimates->marks, failover_key(estimates, partition, height - 1, false)));
+}
+
+void hr_estimates_close_first(struct hr_estimates *estimates, uint32_t partition)
+{
+    const struct failovers all = failovers_of(estimates, partition);
+    hr_assert(all.first + 1 < all.height);
+    close_levels(estimates, partition, all.first, all.first + 1, HR_LOSS_MEMORY);
 }
 
 void hr_estimates_give_up_earlier(struct hr_estimates *estimates, uint32_t partition)

@@ -193,12 +193,15 @@ struct hr_merge_turn {
     } step;
     uint32_t ahead;      /* the steps of later owners that come first */
     uint32_t last_epoch; /* of the latest failover, open or not */
+    bool is_midway;      /* a later owner is between its two steps */
 };
 
 struct hr_merge_turn hr_estimates_turn(const struct hr_estimates *estimates, uint32_t partition, uint32_t epoch);
 
 /* True while a failover of the counter's partition is open. */
 bool hr_estimates_awaits_merge(const struct hr_estimates *estimates, struct hr_id128 counter);
+/* True if the counter may have been reset since the first failover that is open. */
+bool hr_estimates_is_reset_since_failover(const struct hr_estimates *estimates, struct hr_id128 counter);
 /* True if the counter awaits a merge, and may have got a mark of its own since the failover. */
 bool hr_estimates_is_marked_since_failover(const struct hr_estimates *estimates, struct hr_id128 counter);
 
@@ -208,6 +211,8 @@ void hr_estimates_open_failover(struct hr_estimates *estimates, uint32_t partiti
 void hr_estimates_close_failover(struct hr_estimates *estimates, uint32_t partition, enum hr_loss loss);
 /* HR_MERGE_COUNT of the latest open failover is done. */
 void hr_estimates_note_counted(struct hr_estimates *estimates, uint32_t partition);
+/* The first of several is merged into the counters of the second. */
+void hr_estimates_close_first(struct hr_estimates *estimates, uint32_t partition);
 /* Closes the open failovers with a mark, except for the latest if its counts are still to come. */
 void hr_estimates_give_up_earlier(struct hr_estimates *estimates, uint32_t partition);
 

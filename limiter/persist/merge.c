@@ -258,6 +258,21 @@ static void merge_quota(union hr_state *state, const struct hr_quota *theirs, en
     }
 }
 
+/* HR_CELL_APPLIED: the later owner's count has just arrived. */
+void hr_merge_early(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_version *version,
+                    const struct hr_counter_snapshot *snapshot, hr_ns age_ns, struct hr_context *context)
+{
+    union hr_state theirs = {.quota = {0}};
+    if ((cell->flags & (HR_CELL_APPLIED | HR_CELL_RESET | HR_CELL_USAGE)) != 0 ||
+        hr_estimates_is_reset_since_failover(&limiter->estimates, cell->id)) {
+        return;
+    }
+    hr_limiter_decode_snapshot(snapshot, version, age_ns, context, &theirs);
+    (void)hr_cell_drop_note(limiter, cell);
+    merge_quota(&cell->state, &theirs.quota, HR_PROOF_PREDATES, &version->rule, context);
+    hr_cell_note_imported(limiter, cell, version);
+}
+
 /* Charges max(0, their spent units - those spent here) now. Replacing the state with theirs could lose newer entries of
  * a log or window. */
 static void merge_rate(union hr_state *state, union hr_state *theirs, const struct hr_rule *rule,

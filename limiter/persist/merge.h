@@ -74,6 +74,11 @@ void hr_merge_nothing(struct hr_limiter *limiter, struct hr_cell *cell, struct h
 void hr_merge_change(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_version *version,
                      const struct hr_counter_snapshot *snapshot, hr_ns age_ns, struct hr_context *context);
 
+/* For a regional quota whose sender has to wait for a later owner: raises what predates the failover to the sender's
+ * count, so that those units are not admitted again meanwhile. The later owner's count replaces the result. */
+void hr_merge_early(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_version *version,
+                    const struct hr_counter_snapshot *snapshot, hr_ns age_ns, struct hr_context *context);
+
 void hr_merge_save_recent(const struct hr_limiter *limiter, const struct hr_cell *cell,
                           const struct hr_version *version, struct hr_counter_snapshot *snapshot);
 void hr_merge_restore_recent(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_version *version,

@@ -318,6 +318,10 @@ static enum hr_err merge_state(struct intake *in, struct hr_cell *cell)
         hr_merge_change(in->limiter, cell, version, in->snapshot, in->age_ns, &in->context);
         return HR_OK;
     }
+    if (is_quota && in->arrival->is_early) {
+        hr_merge_early(in->limiter, cell, version, in->snapshot, in->age_ns, &in->context);
+        return HR_OK;
+    }
     /* A period may arrive twice, open and closed. Then the greater count wins (memory/previous.c). */
     const bool is_repeated =
         in->arrival->proof == HR_PROOF_COMPLETE &&
@@ -381,7 +385,9 @@ static enum hr_err receive_counter(struct intake *in)
     if (in->merges) {
         in->snapshot = hr_previous_close_snapshot(limiter, in->version, in->snapshot, &buffer);
     }
-    if (!in->source->may_evict && has_expired(in)) {
+    const bool must_wait = in->arrival->is_early && hr_algorithm_has_calendar(in->version->rule.algorithm) &&
+                           (in->has_totals || in->snapshot->is_dormant || hr_id_is_previous(in->snapshot->id));
+    if (must_wait || (!in->source->may_evict && has_expired(in))) {
         return HR_OK;
     }
     err = open_cell(in, &cell);

@@ -48,10 +48,13 @@ static void note_status(struct hr_heartbeats *heartbeats, struct hr_peer *peer, 
     if (peer->cluster_id != heartbeat->cluster_id || peer->version != heartbeat->version) {
         hr_stream_hurry(&heartbeats->handover->hand.streams[peer->slot]);
     }
-    if (peer->is_recovering && !heartbeat->is_recovering) {
+    if (peer->is_waiting && !heartbeat->is_waiting) { /* it has refused some */
+        hr_migration_lose_copies(&heartbeats->handover->migration, peer);
+    } else if ((peer->is_recovering && !heartbeat->is_recovering) || peer->is_waiting != heartbeat->is_waiting) {
         hr_migration_wake(&heartbeats->handover->migration, peer);
     }
     peer->is_recovering = heartbeat->is_recovering;
+    peer->is_waiting = heartbeat->is_waiting;
     peer->is_discovering = heartbeat->is_discovering;
     peer->cluster_id = heartbeat->cluster_id;
     peer->version = heartbeat->version;
@@ -121,6 +124,7 @@ static struct hr_heartbeat status_of(const struct hr_heartbeats *heartbeats, uin
         .is_mute = !hr_voter_may_vote(heartbeats->voter, now),
         .has_lease = hr_grants_has_lease(heartbeats->grants, now),
         .is_recovering = hr_recovery_is_active(&heartbeats->handover->recovery, now),
+        .is_waiting = hr_recovery_is_waiting(&heartbeats->handover->recovery, now),
         .is_discovering = heartbeats->discovery->is_incomplete,
         .cluster_id = view->map.cluster_id,
         .version = view->map.version,
@@ -135,6 +139,7 @@ static void send_to(const struct hr_heartbeats *heartbeats, const struct hr_peer
     bool knows_start_flags = hr_view_level(heartbeats->view, peer) >= HR_LEVEL_START_FLAGS;
     heartbeat.is_recovering &= knows_start_flags;
     heartbeat.is_discovering &= knows_start_flags;
+    heartbeat.is_waiting &= hr_view_level(heartbeats->view, peer) >= HR_LEVEL_JOURNAL;
     heartbeat.backlog = hr_view_level(heartbeats->view, peer) >= HR_LEVEL_JOURNAL ? heartbeat.backlog : 0;
     if (hr_view_level(heartbeats->view, peer) >= HR_LEVEL_LAYOUT) {
         heartbeat.wanted_layout = heartbeats->view->wanted_layout;

@@ -636,6 +636,7 @@ struct hr_ownership_counts hr_ownership_counts(const struct hr_ownership *owners
         .left_out = ownership->handover.hand.left_out,
         .held = ownership->holdings.held,
         .copies_missing = ownership->handover.hand.shed.missing,
+        .unmerged = hr_recovery_is_waiting(&ownership->handover.recovery, now) ? ownership->handover.recovery.count : 0,
         .layout = ownership->view.layout,
         .is_too_small = ownership->view.wanted_layout != ownership->configured_layout && ownership->holdings.held > 0,
         .has_lease = hr_grants_has_lease(&ownership->grants, now),

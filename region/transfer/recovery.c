@@ -37,6 +37,8 @@ static void set_state(struct hr_recovery *recovery, uint32_t partition, enum hr_
     recovery->states[partition] = (uint8_t)state;
     recovery->count += hr_recovery_keeps(recovery, partition);
     recovery->is_begun &= recovery->partition != partition;
+    recovery->ahead = recovery->count > 0 ? recovery->ahead : 0;
+    recovery->is_for_second[partition] &= state != HR_RECOVERY_NONE;
     hr_assert(recovery->count <= HR_PARTITIONS);
 }
 
@@ -167,11 +169,16 @@ static const struct hr_peer *holder_of(const struct hr_recovery *recovery, uint3
     return assignment->owner == view->self ? hr_view_peer(view, assignment->source) : NULL;
 }
 
+static const struct hr_peer *receiver_of(const struct hr_recovery *recovery, uint32_t partition)
+{
+    return recovery->is_for_second[partition] ? recovery->second : holder_of(recovery, partition);
+}
+
 void hr_recovery_resend(struct hr_recovery *recovery, const struct hr_peer *peer)
 {
     recovery->peers[peer->slot].number = 0;
     for (uint32_t p = 0; p < HR_PARTITIONS && recovery->count > 0; p++) {
-        if (hr_recovery_keeps(recovery, p) && holder_of(recovery, p) == peer) {
+        if (hr_recovery_keeps(recovery, p) && receiver_of(recovery, p) == peer) {
             set_state(recovery, p, HR_RECOVERY_UNSENT);
         }
     }
@@ -239,6 +246,9 @@ static void send_chunk(struct hr_recovery *recovery, const struct hr_peer *peer,
     if (!recovery->is_begun) { /* reserved units may have been left uncharged at the start (limiter/limiter.h) */
         hr_limiter_range_accept(hr_holdings_limiter(hand->holdings, p), hr_partition_range(p), now.steady);
         hr_range_cursor_init(&recovery->cursor, hr_partition_range(p));
+        for (uint32_t i = 0; i < hand->view->peer_count; i++) { /* the first owner comes too late to be included */
+            recovery->peers[i].is_in_turn &= recovery->peers[i].partition != p;
+        }
         recovery->sent_count = 0;
         recovery->item_cursor = 0;
         recovery->has_counters = false;
@@ -268,7 +278,7 @@ static const struct hr_peer *find_unsent(struct hr_recovery *recovery)
 {
     for (uint32_t i = 0; i < HR_PARTITIONS; i++) {
         bool is_unsent = recovery->states[recovery->partition] == HR_RECOVERY_UNSENT;
-        const struct hr_peer *peer = is_unsent ? holder_of(recovery, recovery->partition) : NULL;
+        const struct hr_peer *peer = is_unsent ? receiver_of(recovery, recovery->partition) : NULL;
         if (peer != NULL && !peer->is_lost && recovery->hand->streams[peer->slot].peer_boot != 0) {
             return peer;
         }
@@ -313,6 +323,58 @@ static bool is_any_away(const struct hr_recovery *recovery, hr_ns now)
     return is_any;
 }
 
+/* The version of the map that evicted the member; 0 if it has delivered all since. */
+static uint32_t evicted_in(const struct hr_recovery *recovery, uint64_t member)
+{
+    struct hr_absence absence;
+    for (uint32_t cursor = 0; hr_estimates_next_absence(estimates_of(recovery, 0), &cursor, &absence);) {
+        if (absence.member == member) {
+            return absence.state.version;
+        }
+    }
+    return 0;
+}
+
+/* The peer in contact that was evicted next after this node. NULL also if one has no counters to merge. */
+static const struct hr_peer *find_second(const struct hr_recovery *recovery, hr_ns now)
+{
+    const struct hr_view *view = recovery->hand->view;
+    const struct hr_peer *second = NULL;
+    const uint32_t own = evicted_in(recovery, view->self_id);
+    for (const struct hr_peer *peer = view->peers; peer < view->peers + view->peer_count; peer++) {
+        if (!hr_peer_is_in_contact(peer, now)) {
+            continue;
+        }
+        if (!peer->is_recovering) {
+            return NULL;
+        }
+        const uint32_t version = evicted_in(recovery, peer->id);
+        second = version > own && (second == NULL || version < evicted_in(recovery, second->id)) ? peer : second;
+    }
+    return second;
+}
+
+/* Sends the partitions of which it is the first owner to `second`, or with NULL to their holders again. */
+static void redirect(struct hr_recovery *recovery, const struct hr_peer *second, hr_ns now)
+{
+    for (uint32_t p = 0; p < HR_PARTITIONS && (second != NULL || recovery->second != NULL); p++) {
+        if (!hr_recovery_keeps(recovery, p) || (recovery->is_for_second[p] && second == recovery->second)) {
+            continue;
+        }
+        const struct hr_peer *holder = holder_of(recovery, p);
+        const struct hr_merge_turn turn = own_turn(recovery, p);
+        const bool is_for_second = second != NULL && is_complete(recovery, p) && turn.step == HR_MERGE_ONLY &&
+                                   turn.ahead > 0 && (holder == NULL || !hr_peer_is_in_contact(holder, now));
+        if (recovery->is_for_second[p] && turn.step == HR_MERGE_NONE) {
+            hr_recovery_end(recovery, p); /* that node has merged it */
+        } else if (is_for_second || recovery->is_for_second[p]) {
+            set_state(recovery, p, HR_RECOVERY_UNSENT);
+            recovery->is_for_second[p] = is_for_second;
+        }
+    }
+    recovery->second = second;
+}
+
 /* Of nested failovers, a merge is done only when the holder has closed its case. */
 static void review_sent(struct hr_recovery *recovery, uint32_t p)
 {
@@ -320,7 +382,7 @@ static void review_sent(struct hr_recovery *recovery, uint32_t p)
     const bool is_nested =
         turn.step > HR_MERGE_ONLY || (turn.step == HR_MERGE_ONLY && turn.last_epoch != recovery->held_epochs[p]);
     if (!is_nested || !is_complete(recovery, p) ||
-        hr_view_level(recovery->hand->view, holder_of(recovery, p)) < HR_LEVEL_JOURNAL) {
+        hr_view_level(recovery->hand->view, receiver_of(recovery, p)) < HR_LEVEL_JOURNAL) {
         hr_recovery_end(recovery, p);
     } else if (turn.ahead == 0) {
         set_state(recovery, p, HR_RECOVERY_UNSENT);
@@ -337,6 +399,7 @@ static void review_wait(struct hr_recovery *recovery, hr_ns now)
     const bool may_wait = !hr_view_is_majority(view, contacts) || (is_served && is_any_away(recovery, now));
     const bool gives_up = recovery->ahead > 0 && !may_wait && !hr_recovery_is_active(recovery, now);
     uint32_t ahead = 0;
+    redirect(recovery, is_served || may_wait || gives_up ? NULL : find_second(recovery, now), now);
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         const uint32_t steps =
             hr_recovery_keeps(recovery, p) && is_complete(recovery, p) ? own_turn(recovery, p).ahead : 0;
@@ -362,7 +425,7 @@ void hr_recovery_tick(struct hr_recovery *recovery, uint64_t budget, hr_ns now)
     }
     const bool looks = now >= recovery->look_at;
     for (uint32_t p = 0; p < HR_PARTITIONS && (looks || recovery->ahead == 0); p++) {
-        if (recovery->states[p] == HR_RECOVERY_SENT && has_confirmed(recovery, holder_of(recovery, p))) {
+        if (recovery->states[p] == HR_RECOVERY_SENT && has_confirmed(recovery, receiver_of(recovery, p))) {
             review_sent(recovery, p);
         }
     }
@@ -401,6 +464,20 @@ static bool take_turn(struct hr_recovery *recovery, struct hr_hand_head head)
     return turn.ahead == 0 && ((head.flags & HR_HAND_CHANGE) != 0) == (turn.step == HR_MERGE_CHANGE);
 }
 
+/* True if this node has lost the partition too, right after the sender, and has not begun to send it. Its counters then
+ * take the sender's as they would have while it was the holder. */
+static bool is_second_owner(const struct hr_recovery *recovery, struct hr_hand_head head)
+{
+    const uint32_t p = head.partition;
+    if (recovery->states[p] != HR_RECOVERY_UNSENT || (recovery->is_begun && recovery->partition == p) ||
+        !is_complete(recovery, p) || (head.flags & (HR_HAND_COMPLETE | HR_HAND_CHANGE)) != HR_HAND_COMPLETE) {
+        return false;
+    }
+    const struct hr_merge_turn own = own_turn(recovery, p);
+    const struct hr_merge_turn theirs = hr_estimates_turn(estimates_of(recovery, p), p, head.epoch);
+    return theirs.step == HR_MERGE_ONLY && own.step == HR_MERGE_COUNT && theirs.ahead == own.ahead + 2;
+}
+
 /* A sender that has crashed brings all but its last changes. One without any proof leaves its failover open, if there
  * is one, and marks just the counters that it raises. */
 static void end_merge(struct hr_recovery *recovery, struct hr_hand_head head, bool has_all, struct hr_now now)
@@ -436,7 +513,10 @@ bool hr_recovery_receive(struct hr_recovery *recovery, const struct hr_peer *fro
                          struct hr_le_reader *body, struct hr_now now)
 {
     struct hr_hand *hand = recovery->hand;
-    if (!hr_holdings_is_open(hand->holdings, head.partition)) {
+    struct hr_recovery_peer *peer = &recovery->peers[from->slot];
+    struct hr_estimates *estimates = estimates_of(recovery, head.partition);
+    const bool holds = hr_holdings_is_open(hand->holdings, head.partition);
+    if (!holds && (head.kind == HR_HAND_RETURN || !is_second_owner(recovery, head))) {
         return true; /* the sender will learn of the newer map, and send it to the next holder */
     }
     if (!hr_peer_is_heard(from, HR_HEARD_NS, now.steady)) {
@@ -454,34 +534,46 @@ bool hr_recovery_receive(struct hr_recovery *recovery, const struct hr_peer *fro
         return true; /* it has nothing that the hand-over did not bring */
     }
     struct hr_limiter *limiter = hr_holdings_limiter(hand->holdings, head.partition);
-    struct hr_recovery_peer *peer = &recovery->peers[from->slot];
     if ((head.flags & HR_HAND_FIRST) != 0 || peer->partition != head.partition) {
         peer->partition = head.partition;
         peer->merged_count = 0;
         peer->is_in_turn = true;
     }
-    peer->is_in_turn &= take_turn(recovery, head);
+    peer->is_in_turn &= !holds || take_turn(recovery, head);
+    recovery->progress_at = holds ? recovery->progress_at : now.steady;
     if (head.kind == HR_HAND_MERGED) {
+        if (!peer->is_in_turn && !hr_hand_send_marks(hand, from)) {
+            return false; /* without them the sender may take the acknowledgement for a merge */
+        }
         const bool has_all = hr_le_read_u32(body) == peer->merged_count && !body->failed;
-        hr_estimates_read_new(estimates_of(recovery, head.partition), head.partition, body);
-        if (peer->is_in_turn) {
+        hr_estimates_read_new(estimates, head.partition, body);
+        if (peer->is_in_turn && holds) {
             end_merge(recovery, head, has_all, now);
+        } else if (peer->is_in_turn && has_all) {
+            hr_limiter_range_end_merge(limiter, hr_partition_range(head.partition), now);
+            hr_estimates_close_first(estimates, head.partition);
         }
         return true;
     }
     hand->changes->counters_due = now.steady + 1; /* the sender drops them after CONFIRM_NS */
     struct hr_store_key key;
     const struct hr_record record = hr_hand_read_segment(body, &key);
-    const enum hr_proof proof = proof_of(recovery, head);
+    const enum hr_proof proof = holds ? proof_of(recovery, head) : HR_PROOF_COMPLETE;
+    const struct hr_merge_turn turn = hr_estimates_turn(estimates, head.partition, head.epoch);
+    const bool is_early = holds && turn.ahead > 0 && !turn.is_midway && (head.flags & HR_HAND_CHANGE) == 0;
     bool is_forgotten;
     enum hr_err err = body->failed ? HR_E_CORRUPT : hr_segment_open(&record, &hand->reader);
     while (err == HR_OK && (err = hr_segment_next(&hand->reader, &hand->counter, &is_forgotten)) == HR_OK) {
         if (is_forgotten || hr_partition_of(hand->counter.id) != head.partition) {
             err = HR_E_CORRUPT;
-        } else if (peer->is_in_turn || !hr_algorithm_has_calendar((enum hr_algorithm)hand->counter.algorithm)) {
-            const struct hr_arrival arrival = {
-                HR_FROM_RETURNING_OWNER, hr_hand_age(hand, from, hand->counter.saved_at, now.steady),
-                .counter = &hand->counter, .proof = proof, .is_change = (head.flags & HR_HAND_CHANGE) != 0};
+        } else if (peer->is_in_turn || is_early ||
+                   !hr_algorithm_has_calendar((enum hr_algorithm)hand->counter.algorithm)) {
+            const struct hr_arrival arrival = {HR_FROM_RETURNING_OWNER,
+                                               hr_hand_age(hand, from, hand->counter.saved_at, now.steady),
+                                               .counter = &hand->counter,
+                                               .proof = proof,
+                                               .is_change = (head.flags & HR_HAND_CHANGE) != 0,
+                                               .is_early = is_early};
             enum hr_err result = hr_limiter_receive(limiter, &arrival, now);
             hand->left_out += result == HR_E_FULL;
             peer->merged_count += result != HR_E_FULL; /* without its limit it is of no use */

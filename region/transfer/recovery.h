@@ -13,8 +13,9 @@
  *
  * A partition may fail over again before that. Its former owners are then merged from the latest to the first, and each
  * but the first in two steps that can be repeated: its counts, and then its changes since the failover before. An owner
- * that is not in turn has only its rates merged, and waits while a node is away. If one has crashed, or the wait makes
- * no progress, the earlier failovers are closed with a mark.
+ * that is not in turn has its rates merged and its quotas raised, and waits while a node is away. If the holder is away
+ * and all others have counters to merge, the first owner is merged into the second instead, and is then free to take
+ * over. If one has crashed, or the wait makes no progress, the earlier failovers are closed with a mark.
  *
  * A new owner that restarts may be handed a partition for the second time. It merges that into what it has stored.
  *
@@ -48,8 +49,10 @@ struct hr_recovery {
     uint32_t sent_count; /* of its counters */
     uint64_t budget;     /* partitions that may be sent before the next tick */
     hr_ns progress_at;
-    uint32_t ahead; /* the steps of later owners that it waits for, in all partitions */
-    hr_ns look_at;  /* when it looks at those again */
+    uint32_t ahead;                    /* the steps of later owners that it waits for, in all partitions */
+    hr_ns look_at;                     /* when it looks at those again */
+    const struct hr_peer *second;      /* the next former owner, while no node can replace a silent holder; else NULL */
+    bool is_for_second[HR_PARTITIONS]; /* as sender: it goes there instead of to its holder */
     struct hr_recovery_peer {
         uint64_t number;                  /* the last MERGE message queued for it */
         hr_ns open_at;                    /* when that was last seen unacknowledged */
@@ -67,6 +70,12 @@ static inline bool hr_recovery_keeps(const struct hr_recovery *recovery, uint32_
 /* True if the node should be sent nothing yet. False after 5 s without progress, so that it cannot stay out for ever.
  * Waiting for a later owner that is away counts as progress, while other nodes serve. */
 bool hr_recovery_is_active(const struct hr_recovery *recovery, hr_ns now);
+
+/* True if it is active, and waits for later owners. It then takes copies of the partitions that it does not keep. */
+static inline bool hr_recovery_is_waiting(const struct hr_recovery *recovery, hr_ns now)
+{
+    return recovery->ahead > 0 && hr_recovery_is_active(recovery, now);
+}
 
 /* What the counters that wait for a merge prove, to be kept through a clean stop. For each partition, little-endian:
  * its number u16, the epoch u32, is_complete u8. Reading takes the rest of `in`, and fails it if that is malformed. */

@@ -36,7 +36,7 @@ struct hr_peer {
     uint64_t boot;
     struct hr_heard clock; /* the best recent sample of that boot's steady clock */
     hr_node_set hears;
-    bool is_leaving, is_stuck, is_mute, has_lease, has_held, is_recovering, is_discovering, offers_relay;
+    bool is_leaving, is_stuck, is_mute, has_lease, has_held, is_recovering, is_waiting, is_discovering, offers_relay;
     enum hr_layout wanted_layout;
     uint8_t backlog;
     bool is_newly_unstored; /* its backlog has become HR_BACKLOG_UNSTORED, and the node has not taken note yet */

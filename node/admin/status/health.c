@@ -215,6 +215,15 @@ static void check_layout(const struct hr_control *control, hr_ns now, struct pro
 static void check_journal(const struct hr_core *first, hr_ns now, struct problems *problems)
 {
     const struct hr_core_journals journals = hr_core_journals(first, now);
+    const struct hr_ownership *ownership = hr_core_ownership(first);
+    const uint32_t unmerged = ownership == NULL ? 0 : hr_ownership_counts(ownership, now).unmerged;
+    if (unmerged > 0) {
+        add(problems, "merge_waiting",
+            "Start any node that is down. For one that is gone for good, run: headroom members forget NAME",
+            "Its quotas of %" PRIu32
+            " partitions wait for a later owner's, so it owns nothing, and has no copy of those.",
+            unmerged);
+    }
     if (journals.left > 0) {
         add(problems, "usage_incomplete",
             "Start each. For one that is gone for good, run: headroom members forget NAME",

@@ -271,6 +271,36 @@ static void nested_failovers_add_up_from_the_latest_to_the_first(void **state)
     }
 }
 
+/* The first owner has spent 40, and the second 3 without a copy of those. The third spends 5. */
+static void an_owner_that_is_not_in_turn_raises_the_count_meanwhile(void **state)
+{
+    (void)state;
+    struct fixture nodes[3], *last = &nodes[2];
+    struct hr_counter_snapshot snapshot;
+    const struct hr_arrival early = {HR_FROM_RETURNING_OWNER, hr_age_measured(0), .counter = &snapshot,
+                                     .is_early = true};
+    const uint64_t spent[] = {40, 3, 5};
+    for (unsigned n = 0; n < 3; n++) {
+        open_node(&nodes[n], quota(100, HR_DAY, NULL));
+        assert_true(fixture_take(&nodes[n], ANN, spent[n]));
+    }
+    for (int i = 0; i < 2; i++) {
+        assert_true(take_out(&nodes[0], HR_RANGE_MERGE, &snapshot));
+        assert_int_equal(hr_limiter_receive(last->limiter, &early, last->now), HR_OK);
+        assert_int_equal(fixture_remaining(last, ANN, "l"), 100 - 45);
+    }
+    send_complete(&nodes[1], last, HR_RANGE_MERGE);
+    assert_true(take_out(&nodes[0], HR_RANGE_MERGE, &snapshot));
+    assert_int_equal(hr_limiter_receive(last->limiter, &early, last->now), HR_OK);
+    send_complete(&nodes[1], last, HR_RANGE_CHANGE);
+    send_complete(&nodes[0], last, HR_RANGE_MERGE);
+    assert_int_equal(fixture_remaining(last, ANN, "l"), 100 - 48);
+    assert_false(hr_limiter_estimates(last->limiter)->has_new_marks);
+    for (unsigned n = 0; n < 3; n++) {
+        fixture_close(&nodes[n]);
+    }
+}
+
 /* After two failovers the first owner returns, the partition moves, and the second owner returns with a complete count
  * that lacks the first one's units. */
 static void a_complete_count_keeps_the_units_of_an_earlier_owner(void **state)
@@ -546,6 +576,7 @@ int main(void)
         cmocka_unit_test(a_reset_after_the_failover_outlasts_the_merge),
         cmocka_unit_test(a_reset_after_the_failover_moves_with_its_counter),
         cmocka_unit_test(nested_failovers_add_up_from_the_latest_to_the_first),
+        cmocka_unit_test(an_owner_that_is_not_in_turn_raises_the_count_meanwhile),
         cmocka_unit_test(a_complete_count_keeps_the_units_of_an_earlier_owner),
         cmocka_unit_test(another_period_is_not_charged),
         cmocka_unit_test(short_rates_and_slots_are_not_sent),

@@ -1,4 +1,4 @@
-/* The problems that `status` names for a journal. */
+/* The problems that `status` names for a journal or a merge. */
 #include "node/admin/status/status.h"
 #include "node/core/core_state.h"
 #include "tests/unit/node/core/route_cluster.h"
@@ -102,11 +102,54 @@ static void usage_is_incomplete_until_a_node_that_left_with_entries_returns(void
     assert_string_equal(problem(0, "usage_incomplete"), "");
 }
 
+static void isolate(uint32_t node)
+{
+    for (uint32_t i = 0; i < 9; i++) {
+        cluster.is_link_cut[i / 3][i % 3] = (i / 3 == node) != (i % 3 == node);
+    }
+}
+
+static uint32_t copies_at(uint32_t node)
+{
+    uint32_t count = 0;
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        count += hr_ownership_has_copy(cluster.cores[node]->ownership, p);
+    }
+    return count;
+}
+
+static void an_owner_that_waits_for_a_later_one_says_so_and_takes_the_other_copies(void **state)
+{
+    (void)state;
+    cluster_run(&cluster, SECONDS(5));
+    isolate(0);
+    cluster_run(&cluster, SECONDS(5));
+    isolate(1);
+    cluster_run(&cluster, SECONDS(20));
+    const uint32_t unmerged = hr_ownership_counts(cluster.cores[0]->ownership, cluster.now.steady).unmerged;
+    assert_in_range(unmerged, 1, HR_PARTITIONS / 3);
+    assert_string_not_equal(problem(0, "merge_waiting"), "");
+    assert_string_equal(problem(0, "not_ready"), "");
+    assert_int_equal(copies_at(0), HR_PARTITIONS - unmerged);
+    isolate(3);
+    cluster_run(&cluster, SECONDS(20));
+    assert_string_equal(problem(0, "merge_waiting"), "");
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        const uint8_t standby = hr_ownership_map(cluster.cores[0]->ownership)->assignments[p].standby;
+        const uint64_t id = hr_ownership_map(cluster.cores[0]->ownership)->members[standby];
+        for (uint32_t i = 0; i < 3; i++) {
+            assert_true(cluster.cores[i]->node != id || hr_ownership_has_copy(cluster.cores[i]->ownership, p));
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_journal_is_stuck_after_30_s_until_the_owner_has_taken_it, set_up, tear_down),
         cmocka_unit_test_setup_teardown(usage_is_incomplete_until_a_node_that_left_with_entries_returns, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(an_owner_that_waits_for_a_later_one_says_so_and_takes_the_other_copies, set_up,
                                         tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
