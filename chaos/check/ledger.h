@@ -110,6 +110,7 @@ void hr_ledger_update(struct hr_ledger *ledger, uint32_t index, const struct hr_
 struct hr_ledger_clocks {
     hr_ns steady_error, wall_error; /* without steps */
     hr_ns step_min, step_max;
+    hr_ns lag_ns; /* a region's time may also be behind by this transit, for now */
     uint32_t drift_ppm;
     bool has_stepped_majority; /* in some region, so that it cannot know the time */
 };

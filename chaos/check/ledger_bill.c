@@ -23,6 +23,7 @@ static enum hr_bill_period period_of(const struct hr_ledger_limit *limit, hr_ns 
 static struct periods periods_of(const struct hr_ledger *ledger, const struct hr_account *account, hr_ns from, hr_ns to)
 {
     const struct hr_ledger_limit *limit = &ledger->limits[account->limit];
+    from -= ledger->clocks.lag_ns;
     return (struct periods){period_of(limit, ledger->config.epoch + to + hr_ledger_wall_error(ledger)),
                             period_of(limit, ledger->config.epoch + from - hr_ledger_wall_error(ledger))};
 }

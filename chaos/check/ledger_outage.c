@@ -35,7 +35,7 @@ struct hr_ledger_times hr_ledger_times(const struct hr_ledger *ledger, const str
     to += ledger->config.epoch;
     if (rule->algorithm == HR_QUOTA || (limit->is_strict && rule->algorithm == HR_FIXED_WINDOW)) {
         hr_ns error = clocks->wall_error + drifted + (clocks->step_min != clocks->step_max ? REGION_TIME_NS : 0);
-        from += (clocks->has_stepped_majority ? clocks->step_min : 0) - error;
+        from += (clocks->has_stepped_majority ? clocks->step_min : 0) - error - clocks->lag_ns;
         to += (clocks->has_stepped_majority ? clocks->step_max : 0) + error;
     } else if (hr_rule_is_window(rule)) {
         from -= clocks->steady_error + drifted;
@@ -61,6 +61,7 @@ void hr_ledger_set_clocks(struct hr_ledger *ledger, const struct hr_ledger_clock
     ledger->drifted_ns += ((at - ledger->clocks_at) * worst->drift_ppm + HR_PPM - 1) / HR_PPM;
     ledger->clocks_at = at;
     worst->drift_ppm = clocks->drift_ppm;
+    worst->lag_ns = clocks->lag_ns;
     worst->steady_error = hr_max(worst->steady_error, clocks->steady_error);
     worst->wall_error = hr_max(worst->wall_error, clocks->wall_error);
     worst->step_min = hr_min(worst->step_min, clocks->step_min);

@@ -325,6 +325,39 @@ static bool may_lose_time(struct hr_sim *sim, uint32_t region)
     return (stepped > 1 && 2 * stepped > up) || (stepped > 0 && uninformed > 0 && 2 * uninformed >= up);
 }
 
+static bool is_behind(const struct hr_sim *sim, const struct hr_sim_member *member)
+{
+    const struct hr_limiter *limiter = hr_shard_limiter(hr_core_shard(member->node.core));
+    return hr_limiter_wall(limiter, hr_sim_now(sim, member)).ns <
+           hr_sim_epoch(sim) + sim->at - sim->ledger.clocks.wall_error;
+}
+
+/* A starting node takes the time from messages, so it is behind by the delay of their link. That lasts until quicker
+ * ones come (docs/internals/adr/0010). */
+static hr_ns watch_lag(struct hr_sim *sim, uint32_t region)
+{
+    struct hr_sim_lag *lag = &sim->ledger.lags[region];
+    const uint32_t first = region * sim->options->shape.nodes, end = first + sim->options->shape.nodes;
+    const bool is_troubled = sim->ledger.conditions[region].trouble != HR_LEDGER_CALM;
+    lag->ns = sim->at < lag->until ? lag->ns : 0;
+    for (uint32_t to = first; to < end && sim->bounds != NULL; to++) {
+        const struct hr_sim_member *member = &sim->members[to];
+        if (!hr_sim_node_is_up(&member->node)) {
+            continue;
+        }
+        bool may_lag = lag->ns > 0 && is_troubled && is_behind(sim, member);
+        for (uint32_t from = first; from < end && !is_serving(member); from++) {
+            const hr_ns delay_ns = from == to ? 0 : hr_net_link(sim->net, from, to)->delay_ns;
+            if (delay_ns >= HR_WALLS_APART_NS) {
+                lag->ns = hr_max(lag->ns, delay_ns + HR_WALLS_APART_NS);
+                may_lag = true;
+            }
+        }
+        lag->until = may_lag ? sim->at + CLOCK_REMEMBERED_NS : lag->until;
+    }
+    return lag->ns;
+}
+
 static void watch_clocks(struct hr_sim *sim)
 {
     struct hr_ledger_clocks clocks = sim->ledger.clocks;
@@ -334,6 +367,8 @@ static void watch_clocks(struct hr_sim *sim)
         clocks.drift_ppm = hr_max(clocks.drift_ppm, (uint32_t)abs(member->clock.drift_ppm));
     }
     for (uint32_t region = 0; region < sim->options->shape.regions; region++) {
+        const hr_ns lag_ns = watch_lag(sim, region);
+        clocks.lag_ns = hr_max(clocks.lag_ns, lag_ns);
         clocks.has_stepped_majority |= may_lose_time(sim, region);
     }
     hr_ledger_set_clocks(sim->ledger.book, &clocks, sim->at);

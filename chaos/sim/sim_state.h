@@ -191,8 +191,11 @@ struct hr_sim_ledger {
     uint64_t foundings[HR_SIM_REGIONS_MAX], wipes[HR_SIM_REGIONS_MAX];
     bool has_lost_majority[HR_SIM_REGIONS_MAX]; /* ever: the store of a node that was a majority alone */
     hr_ns disturbed_at;                         /* when something worse than a clean stop last went on; 0: never */
-    struct hr_sim_transit {                     /* partitions that their source had unpinned when it ended */
-        uint32_t epochs[HR_PARTITIONS];         /* of each one's move, until a node holds it again; else 0 */
+    struct hr_sim_lag {                         /* how far a region's time may be behind, and until when */
+        hr_ns ns, until;
+    } lags[HR_SIM_REGIONS_MAX];
+    struct hr_sim_transit {             /* partitions that their source had unpinned when it ended */
+        uint32_t epochs[HR_PARTITIONS]; /* of each one's move, until a node holds it again; else 0 */
         uint32_t count;
         uint64_t uncopied; /* the region's mark at the last look */
     } * transits;          /* of each region */
