@@ -147,7 +147,10 @@ enum hr_reset_order hr_limiter_order_change(struct hr_limiter *limiter, struct h
     }
     const uint64_t last = hr_estimates_version(estimates, counter.id, period);
     const bool is_after = last != 0 && stamp.version == last;
-    const int64_t reset_s = is_after ? 0 : hr_estimates_reset_within(estimates, last, stamp.age_ns);
+    /* The table's time is that of the first worker's last turn. */
+    const hr_ns stale_ns = hr_clamp_time(context.now.wall.ns - estimates->wall.ns);
+    const int64_t reset_s =
+        is_after ? 0 : hr_estimates_reset_within(estimates, last, stamp.age_ns - hr_min(stale_ns, stamp.age_ns));
     if (reset_s != 0 && (period != HR_OWN_MONTH || is_same_month(limiter, version, counter, spent_in, reset_s))) {
         return HR_ORDER_ERASED;
     }

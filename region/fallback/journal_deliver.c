@@ -2,6 +2,7 @@
  * stored as booked before CLOSE drops the receipt. */
 #include "base/assert.h"
 #include "base/feature_level.h"
+#include "base/minmax.h"
 #include "limiter/adjust/adjust.h"
 #include "limiter/fallback/fallback.h"
 #include "limiter/memory/estimates.h"
@@ -116,10 +117,11 @@ static void step_account(struct hr_journal *journal, struct hr_journal_entry *ac
                                                 .made_at = account->made_at,
                                                 .last_at = account->last_at,
                                                 .reset_version = account->reset_version,
+                                                .rebooted = account->rebooted,
                                                 .sent_to = owner};
         account->last_ticket = hr_journal_add_entry(journal, &charge, now.steady)->key;
         account->charge.units = 0;
-        account->is_restored = false;
+        account->is_restored = account->rebooted.is = false;
         account->made_at = now.steady;
         hr_journal_note_change(journal, account, now.steady);
     }
@@ -217,6 +219,21 @@ static bool awaits_charges(const struct hr_journal *journal, struct hr_journal_e
     return now < entry->resend_at && hr_limiter_estimates(journal->config.limiter)->awaits_charges;
 }
 
+/* If the region's time disagrees with ages that have passed through a reboot, either may be wrong. The item then spans
+ * both, so that a reset in between marks the counter. */
+static void allow_for_reboot(const struct hr_journal *journal, const struct hr_journal_entry *entry,
+                             struct hr_journal_item *item, struct hr_now now)
+{
+    if (!entry->is_quota || !entry->rebooted.is) {
+        return;
+    }
+    const int64_t most_ms = HR_TIME_NS_MAX / 4 / HR_NS_PER_MS;
+    const int64_t ahead_ms = (hr_limiter_wall(journal->config.limiter, now).ns - now.steady) / HR_NS_PER_MS;
+    const hr_ns older_ns = hr_max(hr_min(ahead_ms - entry->rebooted.ahead_ms, most_ms), -most_ms) * HR_NS_PER_MS;
+    item->age_ns = hr_clamp_time(item->age_ns + hr_max(older_ns, (hr_ns)0));
+    item->stamp.age_ns = hr_clamp_time(item->stamp.age_ns + hr_min(older_ns, (hr_ns)0));
+}
+
 static void step_sent(struct hr_journal *journal, struct hr_journal_entry *entry, struct hr_now now)
 {
     const uint64_t owner = worker_of(journal, hr_journal_owner(journal, entry, now.steady));
@@ -252,6 +269,7 @@ static void step_sent(struct hr_journal *journal, struct hr_journal_entry *entry
     if (!may_send(journal, entry, now.steady)) {
         return;
     }
+    allow_for_reboot(journal, entry, &item, now);
     if (owner != journal->config.self) {
         hr_journal_send(journal, entry, owner, &item, now.steady);
     } else if (serve(journal, &item, now)) {

@@ -3,12 +3,14 @@
  *   ENTRY     kind u8, flags u8, key 16, counter 16, limit name u64, terms, units u64, their age i64, period i64,
  *             the entry's age i64, the worker that has it or is asked u64
  *             with FLAG_STAMPED also: the age of its last units i64, the version of a reset u64
+ *             with FLAG_TIMED also: the region's time at saving, in Unix milliseconds i64
  *             of a doubt also: ticket 16, age i64, ttl_ms u16, remedy u8
  *   TICKETS   { tag u64, age i64 }...; its number is the worker's times 2^32, plus the first one's index */
 #include "base/assert.h"
 #include "base/defect.h"
 #include "base/le.h"
 #include "base/minmax.h"
+#include "limiter/memory/estimates.h"
 #include "region/fallback/journal_state.h"
 #include "storage/format/snapshots.h"
 
@@ -16,6 +18,8 @@
 #define FLAG_REFUND 2U
 #define FLAG_DATED 4U
 #define FLAG_STAMPED 8U
+#define FLAG_TIMED 16U
+#define FLAG_REBOOTED 32U
 
 #define EXECUTED_PER_RECORD 1024U
 
@@ -41,11 +45,23 @@ static bool put(struct hr_store_batch *batch, const struct hr_store_key *key, co
 
 /* --- saving --- */
 
-static void write_entry(struct hr_le_writer *out, const struct hr_journal_entry *entry, hr_ns now)
+/* The region's time in Unix milliseconds, as the entry's ages have it. 0: it is unknown, or does not matter. */
+static int64_t wall_ms_of(const struct hr_journal *journal, const struct hr_journal_entry *entry, hr_ns now)
+{
+    struct hr_limiter *limiter = journal->config.limiter;
+    if (entry->rebooted.is) {
+        return now / HR_NS_PER_MS + entry->rebooted.ahead_ms;
+    }
+    return entry->is_quota && !hr_limiter_awaits_wall(limiter) ? hr_limiter_estimates(limiter)->wall.ns / HR_NS_PER_MS
+                                                               : 0;
+}
+
+static void write_entry(struct hr_le_writer *out, const struct hr_journal_entry *entry, int64_t wall_ms, hr_ns now)
 {
     hr_le_write_u8(out, (uint8_t)entry->kind);
     hr_le_write_u8(out, (entry->is_quota ? FLAG_QUOTA : 0) | (entry->is_refund ? FLAG_REFUND : 0) |
-                            (entry->is_dated ? FLAG_DATED : 0) | FLAG_STAMPED);
+                            (entry->is_dated ? FLAG_DATED : 0) | FLAG_STAMPED | (wall_ms != 0 ? FLAG_TIMED : 0) |
+                            (entry->rebooted.is ? FLAG_REBOOTED : 0));
     hr_le_write_id(out, entry->key);
     hr_le_write_id(out, entry->counter.id);
     hr_le_write_u64(out, entry->counter.name);
@@ -57,6 +73,9 @@ static void write_entry(struct hr_le_writer *out, const struct hr_journal_entry 
     hr_le_write_u64(out, entry->kind == HR_ENTRY_DOUBT ? entry->doubt.member : entry->sent_to);
     hr_le_write_i64(out, now - entry->last_at);
     hr_le_write_u64(out, entry->reset_version);
+    if (wall_ms != 0) {
+        hr_le_write_i64(out, wall_ms);
+    }
     if (entry->kind == HR_ENTRY_DOUBT) {
         hr_le_write_id(out, entry->doubt.ticket);
         hr_le_write_i64(out, now - entry->doubt.since);
@@ -77,7 +96,7 @@ static bool save_entry(struct hr_journal *journal, struct hr_journal_entry *entr
     entry->record = entry->record != 0 ? entry->record : ++journal->serial;
     const struct hr_store_key key = key_of(HR_JOURNAL_ENTRY, entry->record);
     struct hr_le_writer out = begin_record(journal, worker, now);
-    write_entry(&out, entry, now);
+    write_entry(&out, entry, wall_ms_of(journal, entry, now), now);
     return put(batch, &key, &out);
 }
 
@@ -191,7 +210,7 @@ static hr_ns read_time(struct hr_le_reader *in, hr_ns saved_at)
     return saved_at - hr_min(hr_clamp_time(hr_le_read_i64(in)), HR_TIME_NS_MAX / 4);
 }
 
-static bool read_entry(struct hr_le_reader *in, hr_ns saved_at, struct hr_journal_entry *entry)
+static bool read_entry(struct hr_le_reader *in, hr_ns saved_at, bool has_rebooted, struct hr_journal_entry *entry)
 {
     const uint8_t kind = hr_le_read_u8(in), flags = hr_le_read_u8(in);
     uint8_t remedy = 0;
@@ -210,6 +229,10 @@ static bool read_entry(struct hr_le_reader *in, hr_ns saved_at, struct hr_journa
     entry->sent_to = hr_le_read_u64(in);
     entry->last_at = (flags & FLAG_STAMPED) != 0 ? read_time(in, saved_at) : saved_at;
     entry->reset_version = (flags & FLAG_STAMPED) != 0 ? hr_le_read_u64(in) : 0;
+    if ((flags & FLAG_TIMED) != 0) {
+        entry->rebooted = (struct hr_rebooted){has_rebooted || (flags & FLAG_REBOOTED) != 0,
+                                               hr_clamp_time(hr_le_read_i64(in)) - saved_at / HR_NS_PER_MS};
+    }
     if (kind == HR_ENTRY_DOUBT) {
         entry->doubt = (struct hr_doubt){.ticket = hr_le_read_id(in), .member = entry->sent_to};
         entry->doubt.since = hr_min(read_time(in, saved_at), entry->made_at);
@@ -227,7 +250,7 @@ static enum hr_err restore_entry(struct hr_journal *journal, const struct hr_jou
 {
     struct hr_le_reader in = hr_le_reader_of(head->body);
     struct hr_journal_entry entry = {.record = head->number, .has_record = true, .is_restored = true};
-    if (!read_entry(&in, saved_at, &entry) || entry.record == 0) {
+    if (!read_entry(&in, saved_at, head->has_rebooted, &entry) || entry.record == 0) {
         return HR_E_CORRUPT;
     }
     if (hr_journal_find_entry(journal, entry.key) != NULL) { /* two former workers had an account of this counter */

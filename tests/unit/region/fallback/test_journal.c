@@ -650,6 +650,76 @@ static void a_node_that_goes_on_charging_unaware_of_a_reset_marks_the_counter(vo
     assert_true(deliver(race, 11));
 }
 
+/* The journal is stored now. Its machine takes 10 s to reboot, and its clock says that it took `down_ns`. */
+static void reboot(struct race *race, hr_ns down_ns, bool has_reset_meanwhile)
+{
+    static uint8_t bytes[4096];
+    struct hr_store_batch batch;
+    struct hr_batch_op op;
+    hr_batch_init(&batch, bytes, sizeof(bytes));
+    hr_journal_save(race->journal, 0, &batch, race->fixture.now.steady);
+    commit_after(race, SECONDS(4));
+    assert_true(!has_reset_meanwhile || reset_quota(race) == HR_OK);
+    for (int i = 0; i < 3; i++) { /* the reset is then known only from the table */
+        commit_after(race, SECONDS(2));
+        hr_estimates_set_unsettled(race->estimates, true, race->fixture.now.steady);
+    }
+    free(race->memory);
+    race->journal = new_charges(&race->fixture, &race->memory);
+    race->journal->serial = 100;
+    for (size_t offset = 0; hr_batch_next(&batch, &offset, &op);) {
+        const struct hr_span payload = {op.value.at + HR_RECORD_HEAD_BYTES, op.value.bytes - HR_RECORD_HEAD_BYTES};
+        struct hr_journal_head head;
+        assert_int_equal(hr_journal_read_head(&(struct hr_record){HR_RECORD_JOURNAL, op.key, payload}, &head), HR_OK);
+        head.has_rebooted = true;
+        assert_int_equal(hr_journal_restore(race->journal, &head, down_ns, race->fixture.now), HR_OK);
+    }
+}
+
+static void accept_stored_charge(struct race *race, uint64_t units)
+{
+    race->journal->config.saves = true;
+    commit_after(race, 0);
+    accept_charge(race, units);
+}
+
+static void a_reset_during_a_reboot_erases_the_stored_charge(void **state)
+{
+    accept_stored_charge(*state, 7);
+    reboot(*state, SECONDS(10), true);
+    assert_false(deliver(*state, 0));
+}
+
+static void a_slow_clock_after_a_reboot_does_not_hide_a_reset(void **state)
+{
+    accept_stored_charge(*state, 7);
+    reboot(*state, 0, true);
+    assert_true(deliver(*state, 7));
+}
+
+static void a_fast_clock_after_a_reboot_erases_no_later_charge(void **state)
+{
+    struct race *race = *state;
+    race->journal->config.saves = true;
+    race->estimates->wall = race->fixture.now.wall;
+    assert_int_equal(reset_quota(race), HR_OK);
+    accept_charge(race, 7); /* without the version */
+    reboot(race, SECONDS(60), false);
+    assert_true(deliver(race, 7));
+}
+
+static void a_stalled_first_worker_erases_no_later_charge(void **state)
+{
+    struct race *race = *state;
+    assert_int_equal(reset_quota(race), HR_OK);
+    accept_charge(race, 7); /* without the version */
+    commit_after(race, HR_NS_PER_MS);
+    fixture_pass(&race->fixture, SECONDS(5));
+    owner = HR_PLACE_HERE;
+    run(race->journal, &race->fixture);
+    assert_true(deliver(race, 7));
+}
+
 static void a_reset_leaves_the_late_charge_of_the_day_before(void **state)
 {
     struct race *race = *state;
@@ -778,6 +848,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_charge_between_two_resets_is_erased_by_the_second, open_race, close_race),
         cmocka_unit_test_setup_teardown(a_node_that_goes_on_charging_unaware_of_a_reset_marks_the_counter, open_race,
                                         close_race),
+        cmocka_unit_test_setup_teardown(a_reset_during_a_reboot_erases_the_stored_charge, open_race, close_race),
+        cmocka_unit_test_setup_teardown(a_slow_clock_after_a_reboot_does_not_hide_a_reset, open_race, close_race),
+        cmocka_unit_test_setup_teardown(a_fast_clock_after_a_reboot_erases_no_later_charge, open_race, close_race),
+        cmocka_unit_test_setup_teardown(a_stalled_first_worker_erases_no_later_charge, open_race, close_race),
         cmocka_unit_test_setup_teardown(a_reset_leaves_the_late_charge_of_the_day_before, open_race, close_race),
         cmocka_unit_test_setup_teardown(a_reset_that_has_to_wait_changes_nothing, open_race, close_race),
         cmocka_unit_test(a_charge_that_expires_unacknowledged_leaves_no_receipt),
