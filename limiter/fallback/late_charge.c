@@ -187,6 +187,19 @@ void hr_limiter_check_refund(struct hr_limiter *limiter, struct hr_counter count
     }
 }
 
+bool hr_limiter_is_own_period(struct hr_limiter *limiter, struct hr_counter counter, int64_t reset_ms,
+                              struct hr_now now)
+{
+    if (reset_ms <= 0 || !hr_limiter_is_billed(limiter, counter.name)) {
+        return false;
+    }
+    const struct hr_rule *rule = &hr_limiter_fallback_version(limiter, counter.name)->rule;
+    const int64_t now_s = hr_limiter_wall(limiter, now).ns / HR_NS_PER_S;
+    const int64_t later_s = now_s + reset_ms / 1000 - hr_period_at(rule->zone, rule->unit, now_s).end_s;
+    /* With an anchor day, the period here is a day. A month that ends within 27 days after it includes it. */
+    return later_s >= -SKEW_S && later_s <= SKEW_S + (rule->unit == HR_ANCHORED_MONTH ? 27 * HR_S_PER_DAY : 0);
+}
+
 void hr_limiter_age_charge(struct hr_limiter *limiter, struct hr_counter counter, struct hr_late_charge *charge,
                            struct hr_now now)
 {

@@ -62,6 +62,16 @@ bool hr_limiter_was_reset(const struct hr_limiter *limiter, struct hr_id128 coun
 void hr_limiter_check_refund(struct hr_limiter *limiter, struct hr_counter counter, hr_ns age_ns, int64_t period,
                              struct hr_now now);
 
+/* True within 2 s of a time at which a period may turn in some time zone. */
+static inline bool hr_is_near_turn(struct hr_wall wall)
+{
+    return (wall.ns / HR_NS_PER_S + 2) % (15 * 60) < 4;
+}
+
+/* True if the owner of a quota, whose row says that it resets in `reset_ms`, has counted in this node's period. */
+bool hr_limiter_is_own_period(struct hr_limiter *limiter, struct hr_counter counter, int64_t reset_ms,
+                              struct hr_now now);
+
 /* Books the charge, beyond the limit if need be, unless there is a receipt for `ticket`. ticket.hi is not 0. Call again
  * after an error. HR_E_PENDING: it is booked, but a reserved counter's record is not stored yet. HR_E_FULL: no memory.
  * HR_E_NOT_FOUND: the limit is not in force here, or the period has not begun. */

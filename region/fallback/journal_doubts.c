@@ -196,7 +196,7 @@ bool hr_journal_add_doubt(struct hr_journal *journal, const struct hr_journal_ch
     entry.key = claim != NULL ? hr_doubt_key(claim->key, claim->claim.doubt_count++) : hr_journal_new_ticket(journal);
     entry.doubt = *doubt;
     entry.reset_version = reset_version_of(journal, &entry, doubt);
-    entry.is_dated = entry.is_quota && doubt->period == entry.charge.period;
+    entry.is_dated = entry.is_quota && (doubt->is_dated || doubt->period == entry.charge.period);
     entry.sent_to = doubt->member;
     (void)hr_journal_add_entry(journal, &entry, now.steady);
     return true;

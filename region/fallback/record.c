@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "limiter/fallback/fallback.h"
+#include "limiter/fallback/late_charge.h"
 #include "limiter/memory/estimates.h"
 
 /* An unanswered hold, two calls, and an id. */
@@ -139,9 +140,14 @@ static void record_counter(const struct hr_commit_context *context, const struct
     if (!is_check && is_owed) {
         doubt_hold(context, txn, counter, &doubts);
     }
+    const bool is_dated = has_effect(txn) && !change.is_refund &&
+                          (is_owed || (is_check && has_owner &&
+                                       hr_limiter_is_own_period(context->config.limiter, change.counter,
+                                                                counter->row.reset_after_ms, now)));
     for (uint32_t i = 0; i < of_request->count && is_charged && may_be_doubled; i++) {
         hr_assert(doubts.count < DOUBTS_MAX);
-        doubts.at[doubts.count++] = of_request->at[i];
+        doubts.at[doubts.count] = of_request->at[i];
+        doubts.at[doubts.count++].is_dated = is_dated;
     }
     if (is_billed && limit->count_denied && request->unanswered.members[0] != 0) { /* a denial leaves no ticket */
         hr_estimates_mark_counter(hr_limiter_estimates(context->config.limiter), change.counter.id);

@@ -775,7 +775,7 @@ static void an_undo_at_midnight_is_marked_unless_its_period_is_known(void **stat
 {
     (void)state;
     static struct fixture fixture;
-    for (int is_known = 0; is_known < 2; is_known++) {
+    for (int is_known = 0; is_known < 3; is_known++) {
         const struct hr_journal_change change = {open_quota(&fixture), 7, 0, false};
         void *memory;
         struct hr_journal *journal = new_charges(&fixture, &memory);
@@ -785,7 +785,8 @@ static void an_undo_at_midnight_is_marked_unless_its_period_is_known(void **stat
                                        .member = 1,
                                        .since = fixture.now.steady,
                                        .remedy = HR_REMEDY_UNDO,
-                                       .period = is_known ? period : 0};
+                                       .period = is_known == 1 ? period : 0,
+                                       .is_dated = is_known == 2};
         hr_executed_note(hr_journal_executed(journal), doubt.ticket, HR_EXECUTED, fixture.now.steady);
         assert_true(hr_journal_add_doubt(journal, &change, &doubt, fixture.now));
         fixture_pass(&fixture, SECONDS(2));
@@ -796,6 +797,22 @@ static void an_undo_at_midnight_is_marked_unless_its_period_is_known(void **stat
         free(memory);
         fixture_close(&fixture);
     }
+}
+
+static void a_row_tells_on_which_side_of_midnight_its_owner_was(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    const struct hr_counter counter = open_quota(&fixture);
+    fixture_pass(&fixture, SECONDS(6400) - SECONDS(1) / 5);
+    for (int is_after = 0; is_after < 2; is_after++) {
+        assert_true(hr_is_near_turn(fixture.now.wall));
+        assert_int_equal(hr_limiter_is_own_period(fixture.limiter, counter, 185, fixture.now), !is_after);
+        assert_int_equal(hr_limiter_is_own_period(fixture.limiter, counter, 86399900, fixture.now), is_after);
+        assert_false(hr_limiter_is_own_period(fixture.limiter, counter, 0, fixture.now));
+        fixture_pass(&fixture, SECONDS(1) / 2);
+    }
+    fixture_close(&fixture);
 }
 
 /* A batch that fails with HR_E_IO may be on the disk. The next start would book what is left there again. */
@@ -842,6 +859,7 @@ int main(void)
         cmocka_unit_test(an_undo_drains_while_it_waits),
         cmocka_unit_test(an_abort_across_a_change_of_the_quota_is_exact_or_marked),
         cmocka_unit_test(an_undo_at_midnight_is_marked_unless_its_period_is_known),
+        cmocka_unit_test(a_row_tells_on_which_side_of_midnight_its_owner_was),
         cmocka_unit_test(a_late_refund_takes_nothing_from_the_count_after_a_reset),
         cmocka_unit_test_setup_teardown(a_reset_erases_earlier_late_charges_and_keeps_later_ones, open_race,
                                         close_race),
