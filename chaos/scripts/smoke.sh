@@ -339,6 +339,11 @@ clean --seed 231 --regions 1 --nodes 3 --workers 1 --rps 100 --lasts 90s --layou
 printf '%s\n' "4079 7344 reboot eu 2183" "8818 18227 delay eu-2 all 1735" >"$folder/schedule"
 found --seed 55 --regions 1 --nodes 2 --keys 10 --flush 1000ms --workers 1 --clocks right --layout single-owner \
     --limits "$folder/limits.yaml" --schedule "$folder/schedule"
+# The first owner's strict counters reach the holder through the second owner.
+printf '%s\n' "5000 3000 stop eu" "7000 16000 stop eu-1" "20000 3000 stop eu" "22000 28000 stop eu-3" \
+    "47000 3000 stop eu" "49000 27000 stop eu-2" >"$folder/schedule"
+clean --seed 32 --regions 2 --nodes 3 --workers 1 --rps 100 --lasts 90s --layout spread --quotas \
+    --schedule "$folder/schedule"
 # A retry reaches an owner that has yielded its id, and lacks the answer.
 clean --seed 23891106180947 --regions 2 --nodes 3 --workers 1 --rps 2000 --lasts 40s --keys 10 \
     --limits chaos/defects/hot-loose.yaml

@@ -516,7 +516,7 @@ bool hr_recovery_receive(struct hr_recovery *recovery, const struct hr_peer *fro
     struct hr_recovery_peer *peer = &recovery->peers[from->slot];
     struct hr_estimates *estimates = estimates_of(recovery, head.partition);
     const bool holds = hr_holdings_is_open(hand->holdings, head.partition);
-    if (!holds && (head.kind == HR_HAND_RETURN || !is_second_owner(recovery, head))) {
+    if (!holds && !is_second_owner(recovery, head)) {
         return true; /* the sender will learn of the newer map, and send it to the next holder */
     }
     if (!hr_peer_is_heard(from, HR_HEARD_NS, now.steady)) {

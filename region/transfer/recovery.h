@@ -14,8 +14,8 @@
  * A partition may fail over again before that. Its former owners are then merged from the latest to the first, and each
  * but the first in two steps that can be repeated: its counts, and then its changes since the failover before. An owner
  * that is not in turn has its rates merged and its quotas raised, and waits while a node is away. If the holder is away
- * and all others have counters to merge, the first owner is merged into the second instead, and is then free to take
- * over. If one has crashed, or the wait makes no progress, the earlier failovers are closed with a mark.
+ * and all others have counters to merge, the first owner is merged into the second instead, with its items, and is then
+ * free to take over. If one has crashed, or the wait makes no progress, the earlier failovers are closed with a mark.
  *
  * A new owner that restarts may be handed a partition for the second time. It merges that into what it has stored.
  *

@@ -52,7 +52,8 @@ struct hr_cap_mark {
     int64_t lost_at_ns;        /* Unix time; usage before it may be lost; 0: none is */
     int64_t stored_lost_at_ns; /* the store keeps this value until it has the entries that ended the forfeit; or 0 */
     struct hr_predecessors awaited; /* the holder that has all that was lost */
-    uint32_t return_count;          /* messages of that holder, sent or received without a gap */
+    uint32_t return_count;          /* messages of that holder, received without a gap */
+    uint32_t sent_count;            /* FORMER: messages sent since the first */
 
     /* A logged bucket without an entry has not been spent or lent since then. HR_CAP_LONG_AGO: ever. INT64_MAX:
      * unknown. */

@@ -22,8 +22,8 @@
 /* A count uses the slots of its windows; a bucket uses this one. */
 #define HR_CAP_SLOT_BUCKET HR_COVER_WINDOWS
 
-/* With an epoch, the boot of a window's own row once that epoch's usage has been added (cap_return.c). No real boot is
- * as high. */
+/* With an epoch, the boot of a window's own row once that epoch's usage has been added (cap_return.c). From bit 32 on
+ * follows the epoch whose usage that included. No real boot is as high. */
 #define HR_CAP_BOOT_RETURNED (UINT64_C(1) << 63)
 
 /* Size of the queue of entries that are saved before the backlog. */

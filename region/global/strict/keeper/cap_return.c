@@ -1,5 +1,6 @@
 /* Ends a forfeit when the failed owner returns with its store (docs/internals/adr/0060). Its entries are complete up to
- * the failover, and the holder's begin there, so the two add up. A message has
+ * the failover, and the holder's begin there, so the two add up. The next owner adds them by the same rule if it has
+ * lost the partition too (region/transfer/recovery.h), and later returns the sum. A message has
  *
  *    HR_CAP_RETURN_TAG 1, the sender's name 4 (region/view/succession.h), the number of the message from 0 on 4
  *
@@ -46,7 +47,7 @@ size_t hr_cap_keeper_next_return(struct hr_cap_keeper *keeper, uint32_t partitio
     }
     if (*cursor == 0 || (uint16_t)(*cursor >> 32) != list->removals) { /* its entry may be gone: start over */
         at = list->first;
-        mark->return_count = 0;
+        mark->sent_count = 0;
     }
     while (at != 0 && (entries[at].is_over || entries[at].is_local)) {
         at = entries[at].sibling;
@@ -54,7 +55,7 @@ size_t hr_cap_keeper_next_return(struct hr_cap_keeper *keeper, uint32_t partitio
     struct hr_le_writer writer = hr_le_writer_of(out, HR_CAP_RETURN_BYTES_MAX);
     hr_le_write_u8(&writer, HR_CAP_RETURN_TAG);
     hr_le_write_u32(&writer, name);
-    hr_le_write_u32(&writer, mark->return_count++);
+    hr_le_write_u32(&writer, mark->sent_count++);
     if (at != 0) {
         write_entry(keeper, &entries[at], &writer);
     } else {
@@ -92,7 +93,19 @@ static void undo_restore(struct hr_cover_snapshot *window, struct hr_cover_snaps
     }
 }
 
-/* A repeat changes nothing. False if there is no room, or the own row is needed for a removed region. */
+/* The last former owner whose usage was added to a window, and the last one that this owner had added. 0: none. */
+struct added {
+    uint32_t last, within;
+};
+
+static struct added added_to(const struct hr_cover_snapshot_row *own)
+{
+    const uint64_t names = own->boot < HR_CAP_BOOT_RETURNED ? 0 : own->boot - HR_CAP_BOOT_RETURNED;
+    return (struct added){(uint32_t)names, (uint32_t)(names >> 32)};
+}
+
+/* A repeat changes nothing. False if there is no room, if the own row is needed for a removed region, or if the sender
+ * may have added to its window since that was taken. */
 static bool take_window(struct hr_cap_keeper *keeper, const struct hr_caps_write *write, const struct hr_cap_mark *mark)
 {
     const struct hr_cover_snapshot *former = &write->snapshot;
@@ -104,18 +117,25 @@ static bool take_window(struct hr_cap_keeper *keeper, const struct hr_caps_write
     }
     struct hr_cap_entry *entry =
         hr_cap_ledger_find(&keeper->ledger, write->id, write->limit, hr_cover_place(former->label));
-    if (entry != NULL && entry->window.label >= former->label) {
+    const bool has_window = entry != NULL && entry->window.label >= former->label;
+    if (has_window) {
         hr_cap_ledger_read_window(&keeper->ledger, entry, &window);
         window.charged = entry->window.used;
     }
     struct hr_cover_snapshot_row *own = &window.rows[self];
-    if (window.label > former->label || own->boot == (HR_CAP_BOOT_RETURNED | mark->awaited.names[0])) {
+    const struct added had = added_to(own), next = {mark->awaited.names[0], added_to(&former->rows[self]).last};
+    if (window.label > former->label) {
         return true;
+    }
+    if (had.last == next.last || had.within == next.last) {
+        return next.within == (had.last == next.last ? had.within : 0);
     }
     if (own->boot != 0 && own->boot < HR_CAP_BOOT_RETURNED) {
         return false;
     }
-    if (window.boot == 0 && !hr_cap_needs_rows(former)) { /* a forfeited window without rows has spent nothing */
+    /* A former owner may have sent its window already, so any change must show in the own row. */
+    const bool must_show = mark->trust == HR_CAP_TRUST_FORMER && has_window && former->charged > window.charged;
+    if (window.boot == 0 && !hr_cap_needs_rows(former) && !must_show) { /* forfeited without rows, it spent nothing */
         window.charged = hr_max(window.charged, former->charged);
     } else {
         if (window.boot == 0 && window.charged == 0 && former->rows[self].boot == 0) {
@@ -126,7 +146,7 @@ static bool take_window(struct hr_cap_keeper *keeper, const struct hr_caps_write
             window.boot = window.boot != 0 ? window.boot : mark->log;
         }
         window.count = keeper->config.regions.count;
-        own->boot = HR_CAP_BOOT_RETURNED | mark->awaited.names[0];
+        own->boot = HR_CAP_BOOT_RETURNED | (uint64_t)next.within << 32 | next.last;
     }
     entry = hr_cap_ledger_put_window(&keeper->ledger, write->id, write->limit, &window);
     if (entry != NULL) {
@@ -187,16 +207,23 @@ static bool is_forfeited(struct hr_cap_keeper *keeper, struct hr_id128 id, uint3
 static void take_mark(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_le_reader *in)
 {
     struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
-    struct hr_cap_entry *entry = NULL;
     const int64_t ago_ns = hr_le_read_i64(in);
     hr_assert(mark->lost_at_ns != 0);
+    mark->stored_lost_at_ns = hr_max(mark->stored_lost_at_ns, mark->lost_at_ns);
+    mark->lost_at_ns = ago_ns < 0 ? 0 : hr_max(1, keeper->now.wall.ns - hr_clamp_time(ago_ns));
+    mark->logged_since = hr_min(mark->logged_since, hr_cap_instant_of(hr_le_read_i64(in), keeper->now.steady));
+    mark->awaited = hr_predecessors_read(in);
+    mark->log |= hr_le_read_u8(in) & HR_CAP_LOG_OF_LONE;
+    keeper->store.marks.is_unsaved = true;
+    hr_cap_ledger_set_backlog(&keeper->ledger, partition, true);
+}
+
+static void end_forfeit(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_le_reader *in)
+{
+    struct hr_cap_entry *entry = NULL;
     hr_cap_partition_disown(keeper, partition);
-    if (mark->trust == HR_CAP_TRUST_OWN) { /* else it had no room for its cached counters */
-        mark->stored_lost_at_ns = hr_max(mark->stored_lost_at_ns, mark->lost_at_ns);
-        mark->lost_at_ns = ago_ns < 0 ? 0 : hr_max(1, keeper->now.wall.ns - hr_clamp_time(ago_ns));
-        mark->logged_since = hr_min(mark->logged_since, hr_cap_instant_of(hr_le_read_i64(in), keeper->now.steady));
-        mark->awaited = hr_predecessors_read(in);
-        mark->log |= hr_le_read_u8(in) & HR_CAP_LOG_OF_LONE;
+    if (keeper->partitions.marks[partition].trust == HR_CAP_TRUST_OWN) { /* else its cached counters had no room */
+        take_mark(keeper, partition, in);
     }
     hr_cap_partition_own(keeper, partition);
     while ((entry = hr_cap_ledger_next(&keeper->ledger, partition, entry)) != NULL) {
@@ -214,16 +241,19 @@ void hr_cap_return_receive(struct hr_cap_keeper *keeper, uint32_t partition, str
     struct hr_le_reader in = hr_le_reader_of(message);
     (void)hr_le_read_u8(&in);
     const uint32_t name = hr_le_read_u32(&in), number = hr_le_read_u32(&in);
-    if (in.failed || keeper->partitions.holding[partition] != HR_HOLDING || mark->trust != HR_CAP_TRUST_OWN ||
-        mark->lost_at_ns == 0 || name == 0 || (name != mark->awaited.names[0] && name != mark->awaited.names[1]) ||
+    const bool holds = keeper->partitions.holding[partition] == HR_HOLDING;
+    if (in.failed || mark->trust != (holds ? HR_CAP_TRUST_OWN : HR_CAP_TRUST_FORMER) || mark->lost_at_ns == 0 ||
+        name == 0 || (name != mark->awaited.names[0] && name != mark->awaited.names[1]) ||
         (number != 0 && number != mark->return_count)) {
         return;
     }
     mark->return_count = 0; /* after a gap or a failure, only a new start is accepted */
-    if (in.bytes - in.used == MARK_BYTES) {
+    if (in.bytes - in.used != MARK_BYTES) {
+        mark->return_count = take_entry(keeper, partition, &in, age) ? number + 1 : 0;
+    } else if (holds) {
+        end_forfeit(keeper, partition, &in);
+    } else {
         take_mark(keeper, partition, &in);
-    } else if (take_entry(keeper, partition, &in, age)) {
-        mark->return_count = number + 1;
     }
 }
 

@@ -17,12 +17,13 @@
 static struct {
     uint32_t epoch;
     uint64_t version;
+    uint32_t lost_as; /* the name under which the node has lost the partition; 0: it holds it */
 } said;
 
 enum hr_holding hr_ownership_holding(const struct hr_ownership *ownership, uint32_t partition)
 {
     (void)ownership;
-    return partition == PARTITION ? HR_HOLDING : HR_HOLDING_NOT;
+    return partition == PARTITION && said.lost_as == 0 ? HR_HOLDING : HR_HOLDING_NOT;
 }
 
 uint32_t hr_ownership_epoch(const struct hr_ownership *ownership, uint32_t partition)
@@ -61,6 +62,7 @@ const struct hr_succession *hr_ownership_succession(const struct hr_ownership *o
 {
     static struct hr_succession succession;
     succession.own_since = hr_ownership_epoch(ownership, partition);
+    succession.own_name = said.lost_as;
     return &succession;
 }
 
@@ -68,7 +70,7 @@ bool hr_ownership_is_merging(const struct hr_ownership *ownership, uint32_t part
 {
     (void)ownership;
     (void)partition;
-    return false;
+    return said.lost_as != 0;
 }
 
 struct hr_ownership_counts hr_ownership_counts(const struct hr_ownership *ownership, hr_ns now)
@@ -216,12 +218,93 @@ static void a_lone_node_that_misses_an_entry_does_not_begin_anew(void **state)
     tear_down(&fixture);
 }
 
+/* Owners of the partition in turn, each without a copy. The last one holds it. */
+enum { FIRST = 1, SECOND, THIRD, HOLDER, ALL = 2 /* messages: the window and the mark */ };
+
+static struct fixture owners[HOLDER + 1];
+
+static struct hr_cap_keeper *turn_to(uint32_t name)
+{
+    said.epoch = HOLDER;
+    said.lost_as = name == HOLDER ? 0 : name;
+    return owners[name].keeper;
+}
+
+static void set_up_owner(uint32_t name, int64_t charged, int64_t borrowed)
+{
+    const struct hr_cover_snapshot window = {
+        .label = 3, .boot = LOG + name, .charged = charged, .count = 2, .rows[1].in_base = borrowed};
+    set_up(&owners[name]);
+    struct hr_cap_keeper *keeper = turn_to(name);
+    assert_non_null(
+        hr_cap_ledger_put_window(&keeper->ledger, (struct hr_id128){(uint64_t)PARTITION << 52, 1}, 8, &window));
+    keeper->partitions.marks[PARTITION] =
+        (struct hr_cap_mark){.trust = name == HOLDER ? HR_CAP_TRUST_OWN : HR_CAP_TRUST_FORMER,
+                             .epoch = name,
+                             .log = LOG + name,
+                             .lost_at_ns = name == FIRST ? 0 : NOW.wall.ns,
+                             .awaited = {{name - 1}}};
+}
+
+static void send_back(uint32_t from, uint32_t to, uint32_t messages)
+{
+    uint8_t bytes[HR_CAP_RETURN_BYTES_MAX];
+    for (uint64_t cursor = 0; messages > 0; messages--) {
+        const size_t used = hr_cap_keeper_next_return(turn_to(from), PARTITION, &cursor, bytes, NOW);
+        assert_true(used > 0);
+        hr_cap_keeper_apply(turn_to(to), PARTITION, (struct hr_span){(const char *)bytes, used}, hr_age_measured(0),
+                            NOW);
+    }
+}
+
+/* The second owner may have sent its window before it got the first one's. The forfeit must then stay. */
+static void a_forfeit_ends_only_with_each_owner_counted_once(void **state)
+{
+    static const struct {
+        uint32_t early_to, folded; /* who got the second's window before; how many messages the second then got */
+        int64_t borrowed;          /* by each of the first two */
+        bool ends;
+    } rows[] = {
+        {0, ALL, 5, true},       {0, ALL, 0, true},      {0, 1, 5, true},
+        {HOLDER, 0, 5, true},    {THIRD, 0, 5, true},    {HOLDER, ALL, 5, false},
+        {HOLDER, ALL, 0, false}, {THIRD, ALL, 5, false}, {THIRD, ALL, 0, false},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        const int64_t second_spent = rows[i].borrowed / 2;
+        struct hr_cover_snapshot sum;
+        set_up_owner(FIRST, 10, rows[i].borrowed);
+        set_up_owner(SECOND, second_spent, rows[i].borrowed);
+        set_up_owner(THIRD, 1, 1);
+        set_up_owner(HOLDER, 1, 1);
+        send_back(SECOND, THIRD, rows[i].early_to == THIRD);
+        send_back(THIRD, HOLDER, ALL);
+        send_back(SECOND, HOLDER, rows[i].early_to == HOLDER);
+        send_back(FIRST, SECOND, rows[i].folded);
+        send_back(FIRST, SECOND, rows[i].folded);
+        send_back(SECOND, HOLDER, ALL);
+        send_back(FIRST, HOLDER, rows[i].folded == ALL ? 0 : ALL);
+        const struct hr_cap_keeper *keeper = turn_to(HOLDER);
+        hr_cap_ledger_read_window(&keeper->ledger, hr_cap_ledger_next(&keeper->ledger, PARTITION, NULL), &sum);
+        const bool has_ended = keeper->partitions.marks[PARTITION].lost_at_ns == 0;
+        const bool is_exact = sum.charged == 12 + second_spent && sum.rows[1].in_base == 2 + 2 * rows[i].borrowed;
+        if (has_ended != rows[i].ends || (has_ended && !is_exact)) {
+            fail_msg("row %zu: ended %d, charged %lld, borrowed %lld", i, has_ended, (long long)sum.charged,
+                     (long long)sum.rows[1].in_base);
+        }
+        for (uint32_t name = FIRST; name <= HOLDER; name++) {
+            tear_down(&owners[name]);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_a_node_wrote_is_believed_only_under_the_same_assignment),
         cmocka_unit_test(a_lone_node_that_misses_an_entry_does_not_begin_anew),
         cmocka_unit_test(only_a_new_region_begins_without_a_past),
+        cmocka_unit_test(a_forfeit_ends_only_with_each_owner_counted_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
