@@ -509,6 +509,41 @@ static void end_merge(struct hr_recovery *recovery, struct hr_hand_head head, bo
     }
 }
 
+static void receive_counters(struct hr_recovery *recovery, const struct hr_peer *from, struct hr_hand_head head,
+                             struct hr_le_reader *body, struct hr_now now)
+{
+    struct hr_hand *hand = recovery->hand;
+    struct hr_recovery_peer *peer = &recovery->peers[from->slot];
+    struct hr_limiter *limiter = hr_holdings_limiter(hand->holdings, head.partition);
+    const bool holds = hr_holdings_is_open(hand->holdings, head.partition);
+    hand->changes->counters_due = now.steady + 1; /* the sender drops them after CONFIRM_NS */
+    struct hr_store_key key;
+    const struct hr_record record = hr_hand_read_segment(body, &key);
+    const enum hr_proof proof = holds ? proof_of(recovery, head) : HR_PROOF_COMPLETE;
+    const struct hr_merge_turn turn =
+        hr_estimates_turn(estimates_of(recovery, head.partition), head.partition, head.epoch);
+    const bool is_early = holds && turn.ahead > 0 && !turn.is_midway && (head.flags & HR_HAND_CHANGE) == 0;
+    bool is_forgotten;
+    enum hr_err err = body->failed ? HR_E_CORRUPT : hr_segment_open(&record, &hand->reader);
+    while (err == HR_OK && (err = hr_segment_next(&hand->reader, &hand->counter, &is_forgotten)) == HR_OK) {
+        if (is_forgotten || hr_partition_of(hand->counter.id) != head.partition) {
+            err = HR_E_CORRUPT;
+        } else if (peer->is_in_turn || is_early ||
+                   !hr_algorithm_has_calendar((enum hr_algorithm)hand->counter.algorithm)) {
+            const struct hr_arrival arrival = {HR_FROM_RETURNING_OWNER,
+                                               hr_hand_age(hand, from, hand->counter.saved_at, now.steady),
+                                               .counter = &hand->counter,
+                                               .proof = proof,
+                                               .is_change = (head.flags & HR_HAND_CHANGE) != 0,
+                                               .is_early = is_early};
+            enum hr_err result = hr_limiter_receive(limiter, &arrival, now);
+            hand->left_out += result == HR_E_FULL;
+            peer->merged_count += result != HR_E_FULL; /* without its limit it is of no use */
+        }
+    }
+    hand->view->malformed += err == HR_E_CORRUPT;
+}
+
 bool hr_recovery_receive(struct hr_recovery *recovery, const struct hr_peer *from, struct hr_hand_head head,
                          struct hr_le_reader *body, struct hr_now now)
 {
@@ -555,30 +590,6 @@ bool hr_recovery_receive(struct hr_recovery *recovery, const struct hr_peer *fro
         }
         return true;
     }
-    hand->changes->counters_due = now.steady + 1; /* the sender drops them after CONFIRM_NS */
-    struct hr_store_key key;
-    const struct hr_record record = hr_hand_read_segment(body, &key);
-    const enum hr_proof proof = holds ? proof_of(recovery, head) : HR_PROOF_COMPLETE;
-    const struct hr_merge_turn turn = hr_estimates_turn(estimates, head.partition, head.epoch);
-    const bool is_early = holds && turn.ahead > 0 && !turn.is_midway && (head.flags & HR_HAND_CHANGE) == 0;
-    bool is_forgotten;
-    enum hr_err err = body->failed ? HR_E_CORRUPT : hr_segment_open(&record, &hand->reader);
-    while (err == HR_OK && (err = hr_segment_next(&hand->reader, &hand->counter, &is_forgotten)) == HR_OK) {
-        if (is_forgotten || hr_partition_of(hand->counter.id) != head.partition) {
-            err = HR_E_CORRUPT;
-        } else if (peer->is_in_turn || is_early ||
-                   !hr_algorithm_has_calendar((enum hr_algorithm)hand->counter.algorithm)) {
-            const struct hr_arrival arrival = {HR_FROM_RETURNING_OWNER,
-                                               hr_hand_age(hand, from, hand->counter.saved_at, now.steady),
-                                               .counter = &hand->counter,
-                                               .proof = proof,
-                                               .is_change = (head.flags & HR_HAND_CHANGE) != 0,
-                                               .is_early = is_early};
-            enum hr_err result = hr_limiter_receive(limiter, &arrival, now);
-            hand->left_out += result == HR_E_FULL;
-            peer->merged_count += result != HR_E_FULL; /* without its limit it is of no use */
-        }
-    }
-    hand->view->malformed += err == HR_E_CORRUPT;
+    receive_counters(recovery, from, head, body, now);
     return true;
 }
