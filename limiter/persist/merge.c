@@ -83,11 +83,12 @@ void hr_merge_save_recent(const struct hr_limiter *limiter, const struct hr_cell
     }
 }
 
-/* The change since the failover of a counter that comes from a node that knows other regions, to one that does not. */
+/* The change since the failover of a counter that has totals, also on a node that knows no other region. */
 static int64_t recent_of_record(const struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
                                 int64_t inherited)
 {
-    const struct hr_usage_regions alone = {.count = 1, .tags = {limiter->usage.regions.tags[0]}};
+    const struct hr_usage_regions *regions = &limiter->usage.regions;
+    const struct hr_usage_regions alone = {.count = 1, .tags = {regions->tags[regions->self]}};
     union hr_usage_buffer saved = {.room = {0}};
     (void)hr_usage_read(snapshot, &alone, &saved.record); /* the snapshot has been checked */
     const struct hr_usage_totals own = hr_usage_totals(&saved.record, 0);
@@ -110,7 +111,8 @@ void hr_merge_restore_recent(struct hr_limiter *limiter, struct hr_cell *cell, c
     const int64_t inherited = word + HR_COST_MAX <= 2 * HR_COST_MAX ? (int64_t)word : 0;
     struct hr_usage *record = record_of(limiter, cell);
     if (record != NULL) {
-        record->inherited = inherited;
+        const bool is_in_orphans = word - HR_USAGE_IN_ORPHANS + HR_COST_MAX <= HR_USAGE_IN_ORPHANS + 3 * HR_COST_MAX;
+        record->inherited = is_in_orphans ? (int64_t)word : inherited;
         return;
     }
     const uint64_t recent = snapshot->usage_bytes > 0 ? (uint64_t)recent_of_record(limiter, snapshot, inherited) : word;
@@ -215,8 +217,17 @@ void hr_merge_change(struct hr_limiter *limiter, struct hr_cell *cell, struct hr
     struct hr_usage *record = record_of(limiter, cell);
     const bool has_totals = snapshot->usage_bytes > 0;
     const uint64_t word = saved_word(snapshot);
-    const int64_t here = record != NULL ? record->inherited : (int64_t)own.quota.used - own.quota.recent;
     const int64_t from = has_totals ? recent_of_record(limiter, snapshot, 0) : (int64_t)theirs.quota.used;
+    int64_t earlier = record != NULL ? record->inherited : (int64_t)own.quota.used - own.quota.recent;
+    if (record != NULL && has_totals) {
+        union hr_usage_buffer saved = {.room = {0}};
+        (void)hr_usage_read(snapshot, &limiter->usage.regions, &saved.record); /* the snapshot has been checked */
+        if (hr_usage_epoch_replaces(record->epoch, saved.record.epoch)) {
+            return;
+        }
+        earlier = hr_usage_inherited_from(&limiter->usage, record, &saved.record);
+    }
+    const int64_t offset = hr_usage_inherited_offset(earlier), here = earlier - offset;
     const uint64_t to = has_totals ? word : theirs.quota.used - word;
     const bool is_valid = has_totals ? to + HR_COST_MAX <= 2 * HR_COST_MAX : to <= HR_COST_MAX;
     if (!is_valid || has_totals != (record != NULL) || (here != from && here != (int64_t)to)) {
@@ -225,7 +236,7 @@ void hr_merge_change(struct hr_limiter *limiter, struct hr_cell *cell, struct hr
     }
     (void)hr_cell_drop_note(limiter, cell);
     if (record != NULL) {
-        record->inherited = (int64_t)to;
+        record->inherited = offset + (int64_t)to;
     } else {
         own.quota.recent = (int64_t)own.quota.used - (int64_t)to;
         cell->state = own;
@@ -308,20 +319,17 @@ void hr_merge_states(union hr_state *state, union hr_state *theirs, enum hr_proo
 
 /* Books the change of a period's totals. The rest of the saved count is presumed, refunded since, or of regions that
  * are gone; only the last stays in `theirs`. */
-static void merge_period(struct hr_usage_counter *counter, const struct hr_usage *saved, enum hr_proof proof,
-                         union hr_state *theirs)
+static void merge_period(struct hr_limiter *limiter, struct hr_usage_counter *counter, const struct hr_usage *saved,
+                         enum hr_proof proof, union hr_state *theirs)
 {
     hr_usage_find_orphans(counter);
     uint64_t before = hr_usage_net(counter), refunded = 0, saved_refunds = 0;
-    if (!hr_defect(RESTORE_NO_TOTALS)) {
-        (void)hr_usage_merge_period(counter, saved, true);
-    }
-    const uint64_t merged = hr_usage_net(counter);
-    if (proof != HR_PROOF_NONE && is_quota(counter->version)) {
-        hr_usage_replace_inherited(counter, saved, proof == HR_PROOF_COMPLETE && !hr_defect(MERGE_KEEPS_MORE));
-    }
-    if (hr_usage_net(counter) != merged) {
-        hr_usage_want_resync(counter, hr_usage_other_regions(counter->pool));
+    if (proof == HR_PROOF_NONE || !is_quota(counter->version)) {
+        if (!hr_defect(RESTORE_NO_TOTALS)) {
+            (void)hr_usage_merge_period(counter, saved, true);
+        }
+    } else if (!hr_usage_merge_former(counter, saved, proof == HR_PROOF_COMPLETE && !hr_defect(MERGE_KEEPS_MORE))) {
+        hr_estimates_mark_counter(&limiter->estimates, counter->cell->id);
     }
     if (hr_usage_net(counter) > before) {
         (void)hr_usage_book(counter, hr_usage_net(counter) - before);
@@ -414,8 +422,9 @@ bool hr_merge_usage(struct hr_limiter *limiter, struct hr_cell *cell, const stru
         const struct hr_usage_totals own = {.spent = hr_state_spent(theirs, rule, context)};
         hr_usage_set_totals(&saved.record, counter.pool->regions.self, own);
     }
-    if (hr_usage_epoch_replaces(counter.record->epoch, saved.record.epoch) ||
-        hr_usage_epoch_replaces(saved.record.epoch, counter.record->epoch)) { /* one side has missed a reset */
+    /* One side has missed a reset. But it erases all that the region had spent before it heard of it. */
+    if ((proof == HR_PROOF_NONE && hr_usage_epoch_replaces(counter.record->epoch, saved.record.epoch)) ||
+        hr_usage_epoch_replaces(saved.record.epoch, counter.record->epoch)) {
         hr_estimates_mark_counter(&limiter->estimates, cell->id);
     }
     if (hr_usage_epoch_replaces(counter.record->epoch, saved.record.epoch) ||
@@ -429,7 +438,7 @@ bool hr_merge_usage(struct hr_limiter *limiter, struct hr_cell *cell, const stru
         counter.record->epoch = saved.record.epoch;
     }
     if (is_periodic) {
-        merge_period(&counter, &saved.record, proof, theirs);
+        merge_period(limiter, &counter, &saved.record, proof, theirs);
     } else if (!hr_defect(RESTORE_NO_TOTALS)) {
         merge_decaying(&counter, &saved.record, overlap(&counter, &saved.record, snapshot->usage_bytes > 0, proof),
                        theirs);

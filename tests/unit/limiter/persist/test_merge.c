@@ -517,7 +517,7 @@ static void a_loose_log_keeps_its_ages_in_an_empty_counter(void **state)
     fixture_close(heir);
 }
 
-static void open_loose(struct fixture *node, enum hr_algorithm algorithm, bool knows_regions)
+static void open_in_region(struct fixture *node, enum hr_algorithm algorithm, uint32_t count, uint32_t self)
 {
     const struct fixture_limit limit = {.name = "l",
                                         .key = "user",
@@ -529,8 +529,56 @@ static void open_loose(struct fixture *node, enum hr_algorithm algorithm, bool k
                                                  .log_blocks_max = 4,
                                                  .limits_max = 2,
                                                  .saves = true,
-                                                 .regions = {.count = knows_regions ? 2 : 0, .tags = {11, 22}}});
+                                                 .regions = {.count = count, .self = self, .tags = {11, 22}}});
     fixture_load(node, &limit, 1);
+}
+
+static void open_loose(struct fixture *node, enum hr_algorithm algorithm, bool knows_regions)
+{
+    open_in_region(node, algorithm, knows_regions ? 2 : 0, 0);
+}
+
+/* In either region, each of three owners spends 10 that a copy may have, and 1 that it lacks. The holder may reset the
+ * counter, and moves it before the last merge. */
+static void nested_failovers_of_a_loose_quota_add_up(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 32; i++) {
+        const bool resets = (i & 16) != 0;
+        struct fixture nodes[5], *holder = &nodes[3], *next = &nodes[4];
+        struct fixture_request request;
+        fixture_request(ANN, 1, &request);
+        for (unsigned n = 0; n < 5; n++) {
+            open_in_region(&nodes[n], HR_QUOTA, 2, i >> 3 & 1);
+            fixture_pass(&nodes[n], MS(2000) * n);
+        }
+        for (unsigned n = 0; n < 3; n++) {
+            assert_true(fixture_take(&nodes[n], ANN, 10));
+            if ((i >> n & 1) != 0) {
+                transfer(&nodes[n], &nodes[n + 1], HR_RANGE_UPPER_BOUND);
+            }
+            assert_true(fixture_take(&nodes[n], ANN, 1));
+            hr_limiter_range_take_over(nodes[n + 1].limiter, everything, nodes[n + 1].now.steady);
+        }
+        if (resets) {
+            assert_int_equal(hr_limiter_adjust(holder->limiter, &request.request,
+                                               (struct hr_adjustment){.kind = HR_ADJUST_RESET}, holder->now),
+                             HR_OK);
+        }
+        assert_true(fixture_take(holder, ANN, 5));
+        for (unsigned n = 2; n > 0; n--) {
+            send_complete(&nodes[n], holder, HR_RANGE_MERGE);
+            send_complete(&nodes[n], holder, HR_RANGE_CHANGE);
+        }
+        transfer(holder, next, HR_RANGE_EXACT);
+        hr_limiter_range_accept(next->limiter, everything, next->now.steady);
+        send_complete(&nodes[0], next, HR_RANGE_MERGE);
+        assert_int_equal(fixture_remaining(next, ANN, "l"), 100 - 5 - (resets ? 0 : 33));
+        for (unsigned n = 0; n < 5; n++) {
+            assert_false(hr_limiter_estimates(nodes[n].limiter)->has_new_marks);
+            fixture_close(&nodes[n]);
+        }
+    }
 }
 
 /* The nodes restart one by one with a second region, so each of the three may know it or not. The former owner has
@@ -587,6 +635,7 @@ int main(void)
         cmocka_unit_test(a_quota_of_another_zone_is_kept_by_a_node_that_lacks_its_limit),
         cmocka_unit_test(a_cell_of_a_removed_limit_does_not_block_a_merge),
         cmocka_unit_test(a_loose_log_keeps_its_ages_in_an_empty_counter),
+        cmocka_unit_test(nested_failovers_of_a_loose_quota_add_up),
         cmocka_unit_test(a_loose_cap_is_merged_once_while_a_region_is_added),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
