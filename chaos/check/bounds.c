@@ -357,6 +357,11 @@ void hr_bounds_restart_counter(struct hr_bounds *bounds, uint32_t counter)
     }
 }
 
+void hr_bounds_drop_late_charges(struct hr_bounds *bounds, uint32_t region, uint32_t counter)
+{
+    bounds->regions[region].bounds[counter].outage.degraded = 0;
+}
+
 static struct hr_bounds_marks marks_of(const struct hr_bounds *bounds, const struct region *region)
 {
     return bounds->config.marks(bounds->config.user, (uint32_t)(region - bounds->regions));

@@ -72,6 +72,9 @@ void hr_bounds_retire_region(struct hr_bounds *bounds, uint32_t region);
 /* The counter's limit is deleted, so no region need remember what it has admitted, even during the present outage. */
 void hr_bounds_restart_counter(struct hr_bounds *bounds, uint32_t counter);
 
+/* The region need not charge the counter for what the fallback has admitted so far in the present outage. */
+void hr_bounds_drop_late_charges(struct hr_bounds *bounds, uint32_t region, uint32_t counter);
+
 /* One request of a client, in flight or answered. */
 struct hr_bounds_query {
     uint32_t region, node; /* node: among all */

@@ -206,6 +206,10 @@ sim --seed 144701276741710 --regions 3 --nodes 2 --workers 2 --lasts 90s --opera
 echo "limits: [{name: q, key: [tenant], algorithm: quota, quota: 300/day}]" >"$folder/limits.yaml"
 printf '%s\n' "30000 25000 disk-slow eu-2 996" "32000 4000 delete eu-1" "40000 8000 pause eu-2" >"$folder/schedule"
 sim --seed 1 --regions 1 --nodes 2 --lasts 90s --keys 3 --limits "$folder/limits.yaml" --schedule "$folder/schedule"
+# A quota leaves the limits while a charge waits for its owner, so the journal drops the charge and marks the counter.
+printf '%s\n' "54571 25429 clog us all" "60232 4459 reload-rename us" >"$folder/schedule"
+sim --seed 275662818108141 --regions 3 --nodes 2 --lasts 90s --rps 30 --keys 1000 --flush 1000ms --workers 1 \
+    --route 0 --layout single-owner --limits chaos/defects/loose-small.yaml --operator --schedule "$folder/schedule"
 # A strict quota is missing from the limits while the last region restarts as a lone one.
 printf '%s\n' "10000 22708 lose-region eu" "40240 7516 reload-rename us" >"$folder/schedule"
 sim --seed 98575958605319 --regions 2 --nodes 3 --lasts 120s --rps 50 --keys 30 --flush 100ms --workers 3 --route 100 \

@@ -220,6 +220,18 @@ static void set_file(struct hr_sim *sim, uint32_t node, struct hr_sim_file file)
     member->file = (struct hr_sim_file){file.edit, file.needs_restart && file.edit != HR_EDIT_NONE};
 }
 
+/* A journal cannot deliver a charge whose limit has left its node's file, and marks the counter instead. */
+static void drop_late_charges(struct hr_sim *sim, const struct hr_sim_member *member, enum hr_edit edit)
+{
+    bool drops = (edit == HR_EDIT_DROP || edit == HR_EDIT_RENAME) &&
+                 hr_core_journals(member->node.core, hr_sim_now(sim, member).steady).entries > 0;
+    for (uint32_t i = 0; i < sim->universe->counter_count && drops; i++) {
+        if (hr_edit_changes(edit, &sim->universe->limits->limits[sim->universe->counter_limits[i]])) {
+            hr_bounds_drop_late_charges(sim->bounds, member->region, i);
+        }
+    }
+}
+
 /* A node that is down reads the file when it starts. */
 static bool reload_one(struct hr_sim *sim)
 {
@@ -231,6 +243,7 @@ static bool reload_one(struct hr_sim *sim)
         }
         set_file(sim, i, file);
         if (hr_sim_node_is_up(&member->node)) {
+            drop_late_charges(sim, member, file.edit);
             hr_sim_limits_reload(sim, member, file.edit);
             hr_sim_turn(sim, i, hr_sim_now(sim, member));
         }
