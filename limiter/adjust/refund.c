@@ -14,6 +14,18 @@ static int64_t window_at(const struct hr_rule *rule, hr_ns at)
     return at < 0 ? -1 : at / (hr_ns)rule->period_ns;
 }
 
+/* Whether the age says which of a sliding window's two counts has the charge. While the window is early (window.h), a
+ * charge of this clock's present window may be in either, so it is given back like one without an age. */
+static bool names_window(const struct hr_touched *touched, hr_ns age_ns, hr_ns now)
+{
+    const struct hr_rule *rule = &touched->version->rule;
+    if (age_ns == 0 || !hr_algorithm_weighs_previous(rule->algorithm)) {
+        return false;
+    }
+    const int64_t present = window_at(rule, now);
+    return touched->state->sliding_window.index <= present || window_at(rule, now - age_ns) < present;
+}
+
 static uint64_t bucket_units(const struct hr_rule *rule, uint64_t cost, hr_ns age_ns)
 {
     uint64_t most = hr_max(cost, rule->capacity);
@@ -96,7 +108,7 @@ static bool refund_cell(const struct hr_touched *touched, uint64_t units, hr_ns 
                         const struct hr_context *context)
 {
     const struct hr_rule *rule = &touched->version->rule;
-    if (age_ns > 0 && hr_algorithm_weighs_previous(rule->algorithm)) {
+    if (names_window(touched, age_ns, context->now.steady)) {
         return refund_sliding_window(touched, units, context->now.steady - age_ns, context);
     }
     if (age_ns > 0 && hr_algorithm_has_log(rule->algorithm)) {
@@ -133,7 +145,7 @@ static uint64_t excess_of(struct hr_limiter *limiter, const struct hr_touched *t
 {
     const struct hr_rule *rule = &touched->version->rule;
     uint64_t units = units_left(touched, age_ns, context), known = hr_state_spent(touched->state, rule, context);
-    if (age_ns > 0 && hr_algorithm_weighs_previous(rule->algorithm)) {
+    if (names_window(touched, age_ns, context->now.steady)) {
         units = window_at(rule, context->now.steady - age_ns) == touched->state->sliding_window.index ? units : 0;
         known = touched->state->sliding_window.current;
     }

@@ -85,7 +85,8 @@ static void backdate(union hr_state *state, const struct hr_rule *rule, uint64_t
                      const struct hr_context *context)
 {
     struct hr_sliding_window *window = &state->sliding_window;
-    if (at / (int64_t)rule->period_ns < window->index) {
+    const int64_t period_ns = (int64_t)rule->period_ns;
+    if (at / period_ns < context->now.steady / period_ns) { /* an early window includes the present one */
         window->previous = hr_min(window->previous + hr_subtract(&window->current, cost), HR_COST_MAX);
     }
 }

@@ -6,6 +6,7 @@
 #include <cmocka.h>
 
 #include "limiter/adjust/adjust.h"
+#include "limiter/limiter_state.h"
 #include "tests/lib/limiter_fixture.h"
 
 #define ANN "user=ann"
@@ -122,6 +123,41 @@ static void a_sliding_window_credits_the_window_of_the_charge(void **state)
     fixture_close(&fixture);
 }
 
+/* Leaves the only counter as a hand-over does from a clock that is past the next edge. */
+static void make_early(enum hr_algorithm algorithm)
+{
+    struct hr_table_walk walk;
+    const struct hr_table *table = &fixture.limiter->table;
+    union hr_state *counter = &hr_table_walk(table, (struct hr_table_range){0, UINT64_MAX}, &walk)->state;
+    if (algorithm == HR_FIXED_WINDOW) {
+        counter->fixed_window = (struct hr_fixed_window){.index = counter->fixed_window.index + 1};
+    } else {
+        counter->sliding_window = (struct hr_sliding_window){.index = counter->sliding_window.index + 1,
+                                                             .previous = counter->sliding_window.current};
+    }
+}
+
+static void an_early_window_credits_charges_from_both_sides_of_the_hand_over(void **state)
+{
+    (void)state;
+    const enum hr_algorithm algorithms[] = {HR_FIXED_WINDOW, HR_SLIDING_WINDOW};
+    for (size_t i = 0; i < COUNT(algorithms); i++) {
+        open_with(algorithms[i]);
+        fixture_pass(&fixture, SECONDS(50));
+        assert_int_equal(adjust_own(HR_ADJUST_CHARGE, 2, 0), HR_OK);
+        fixture_pass(&fixture, SECONDS(48));
+        make_early(algorithms[i]);
+        assert_int_equal(adjust_own(HR_ADJUST_CHARGE, 5, 0), HR_OK);
+        const uint64_t before = own_remaining();
+        fixture_pass(&fixture, SECONDS(1));
+        assert_int_equal(adjust_own(HR_ADJUST_REFUND, 5, SECONDS(1)), HR_OK);
+        assert_int_equal(own_remaining(), before + 5);
+        (void)adjust_own(HR_ADJUST_REFUND, 2, SECONDS(49));
+        assert_int_equal(own_remaining(), 10);
+        fixture_close(&fixture);
+    }
+}
+
 static void a_log_credits_the_entry_of_the_charge(void **state)
 {
     (void)state;
@@ -200,6 +236,7 @@ int main(void)
         cmocka_unit_test(a_refund_for_an_earlier_period_frees_nothing),
         cmocka_unit_test(a_refund_within_the_period_is_whole),
         cmocka_unit_test(a_sliding_window_credits_the_window_of_the_charge),
+        cmocka_unit_test(an_early_window_credits_charges_from_both_sides_of_the_hand_over),
         cmocka_unit_test(a_log_credits_the_entry_of_the_charge),
         cmocka_unit_test(a_throttle_key_is_refunded_under_one_rate_and_reset_under_all),
         cmocka_unit_test(a_key_of_any_period_keeps_what_it_has_spent),

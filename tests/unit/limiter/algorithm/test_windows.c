@@ -186,6 +186,17 @@ static void a_window_keeps_its_number_under_a_clock_that_is_behind(void **state)
     assert_int_equal(hr_state_reset_ms(&counter, &sliding, AT(SECONDS(599))), 121000);
 }
 
+static void an_early_window_keeps_a_late_charge_of_the_present_one(void **state)
+{
+    (void)state;
+    const struct hr_rule sliding = window(HR_SLIDING_WINDOW, 10, SECONDS(60));
+    union hr_state counter = moved(&sliding, SECONDS(601), SECONDS(599));
+    hr_state_backdate(&counter, &sliding, 2, SECONDS(598), AT(SECONDS(599)));
+    assert_int_equal(spent_at(counter, &sliding, SECONDS(630)), 4);
+    hr_state_backdate(&counter, &sliding, 2, SECONDS(539), AT(SECONDS(599)));
+    assert_int_equal(spent_at(counter, &sliding, SECONDS(630)), 3);
+}
+
 static void a_window_from_a_distant_clock_becomes_the_current_one(void **state)
 {
     (void)state;
@@ -205,6 +216,7 @@ int main(void)
         cmocka_unit_test(a_window_that_is_overspent_waits_as_long_as_it_must),
         cmocka_unit_test(a_window_keeps_its_number_under_a_clock_that_is_ahead),
         cmocka_unit_test(a_window_keeps_its_number_under_a_clock_that_is_behind),
+        cmocka_unit_test(an_early_window_keeps_a_late_charge_of_the_present_one),
         cmocka_unit_test(a_window_from_a_distant_clock_becomes_the_current_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
