@@ -230,13 +230,15 @@ static void note_cluster(struct hr_core *core, hr_ns now)
 }
 
 /* A store that has missed a run, such as an older copy of itself, may lack any counter's usage or journal entries. An
- * empty store proves nothing, because the node may have handed everything over. */
+ * empty store proves nothing, because the node may have handed everything over. A store of a release that
+ * recorded no runs is older than any run that is known. */
 static void review_boot(struct hr_core *core)
 {
     struct hr_core_run *run = &core->run;
     const uint32_t boot = (uint32_t)hr_generation_of(core->members->all[core->members->self].incarnation);
     const uint32_t known = hr_estimates_last_boot(core->estimates, core->node);
-    if (run->last_boot != 0 && known > hr_max(run->last_boot, run->missed_boot) && known < boot) {
+    const bool has_past = run->last_boot != 0 || run->is_of_old_release;
+    if (has_past && known > hr_max(run->last_boot, run->missed_boot) && known < boot) {
         run->missed_boot = known;
         run->has_unsaved_loss = core->settling.had_own_backlog = true;
         hr_estimates_mark_partition(core->estimates, HR_ALL_PARTITIONS, HR_LOSS_ANY);

@@ -283,6 +283,7 @@ void hr_core_end_restore(struct hr_core *core, bool is_damaged, struct hr_now no
     bool has_map = !core->is_alone && hr_ownership_cluster_id(core->ownership) != 0;
     if (run->worker_count == 0) {
         run->first_version = has_map || core->is_alone ? 0 : UINT64_MAX;
+        run->is_of_old_release = has_map;
     }
     run->last_boot = hr_estimates_last_boot(core->estimates, core->node);
     if (is_damaged) {

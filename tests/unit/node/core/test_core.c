@@ -1,6 +1,7 @@
 /* Cores of one region on a virtual network, with all their protocols: sealed packets are all that passes between them.
  * Nothing here sleeps; schedules follow from a seed. */
 #include "limiter/override/override_table.h"
+#include "region/fallback/journal.h"
 #include "storage/format/segment.h"
 #include "tests/lib/cluster.h"
 
@@ -842,6 +843,48 @@ static void a_stop_while_partitions_come_forgets_none_that_has_come(void **state
     close_cluster(cluster);
 }
 
+/* Restarts the first node. The cluster restores no marks and no record of a run, as if an old release had the store. */
+static bool restarts_outdated(struct cluster *cluster, const struct hr_journal_head *run)
+{
+    cluster_crash(cluster, 0);
+    cluster_boot(cluster, 0);
+    if (run != NULL) {
+        assert_int_equal(hr_core_restore_journal(cluster->cores[0], run, 0, cluster->now), HR_OK);
+    }
+    hr_core_end_restore(cluster->cores[0], false, cluster->now);
+    cluster_run(cluster, MS(5000));
+    return hr_core_has_outdated_store(cluster->cores[0]);
+}
+
+static void a_store_of_an_old_release_is_outdated_once_a_later_run_is_known(void **state)
+{
+    (void)state;
+    static const char stopped[18] = {4}; /* a clean stop of one worker */
+    const struct hr_journal_head run = {.type = HR_JOURNAL_RUN, .body = {stopped, sizeof(stopped)}};
+    const struct hr_limit limit = limit_of("user", &user_key, quota_of(1000));
+    struct cluster *cluster = open_cluster_with(1, 3, &limit, 1, true);
+    cluster->store_fails = false;
+    for (uint32_t i = 0; i < 3; i++) {
+        cluster_crash(cluster, i);
+        cluster->nodes[i].disk = hr_memory_disk_new();
+        cluster_boot(cluster, i);
+    }
+    settle(cluster);
+    cluster_crash(cluster, 0);
+    for (uint32_t i = 1; i < 3; i++) { /* so that no node knows of a run */
+        cluster_crash(cluster, i);
+        cluster_boot(cluster, i);
+    }
+    assert_false(restarts_outdated(cluster, NULL)); /* the upgrade */
+    assert_true(restarts_outdated(cluster, NULL));
+    assert_false(restarts_outdated(cluster, &run)); /* it began empty, and stopped before it had the marks */
+    cluster_crash(cluster, 0);
+    hr_memory_disk_free(cluster->nodes[0].disk);
+    cluster->nodes[0].disk = hr_memory_disk_new();
+    assert_false(restarts_outdated(cluster, NULL));
+    close_cluster(cluster);
+}
+
 /* --- wall clocks --- */
 
 #define DAYS(n) ((n)*HR_S_PER_DAY * HR_NS_PER_S)
@@ -1112,6 +1155,7 @@ int main(void)
         cmocka_unit_test(a_stop_while_partitions_come_forgets_none_that_has_come),
         cmocka_unit_test(a_node_that_starts_with_a_wrong_clock_moves_no_quota_to_another_period),
         cmocka_unit_test(a_clock_that_steps_far_moves_no_quota_to_another_period),
+        cmocka_unit_test(a_store_of_an_old_release_is_outdated_once_a_later_run_is_known),
         cmocka_unit_test(a_year_begins_on_time_whatever_one_clock_says),
         cmocka_unit_test(a_starting_node_has_the_overrides_before_it_serves),
         cmocka_unit_test(a_node_that_was_cut_off_stays_in_service_and_catches_up_at_once),
