@@ -228,7 +228,8 @@ void hr_balance_note(struct hr_balance *balance, enum hr_loose_event event, cons
             own->possible += touch->cost;
             break;
         case HR_LOOSE_PEEKED:
-            if (account->is_audited) {
+            /* Units of a strict quota that move between two peeks would count twice, or not at all. */
+            if (account->is_audited && (query->is_joint || !hr_limit_is_strict(account->limit))) {
                 note_peek(account, query->region, decision);
             }
             break;

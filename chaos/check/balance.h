@@ -33,7 +33,7 @@ struct hr_balance;
 struct hr_balance *hr_balance_new(const struct hr_balance_config *config);
 void hr_balance_free(struct hr_balance *balance);
 
-/* As hr_loose_checker_note. Peeks count only after hr_balance_expect_peek. */
+/* As hr_loose_checker_note. Peeks count only after hr_balance_expect_peek, and for a strict quota only joint ones. */
 void hr_balance_note(struct hr_balance *balance, enum hr_loose_event event, const struct hr_bounds_query *query,
                      const struct hr_response_decision *decision, struct hr_balance_doubts doubts);
 

@@ -85,6 +85,7 @@ struct hr_bounds_query {
     bool was_degraded;           /* an earlier answer to its id was */
     bool has_other_limits;       /* a node of its region had another limits file, which changes one of its limits */
     bool is_misconfigured;       /* ... and that was a fault, not an operator's rollout */
+    bool is_joint;               /* of a peek: all running regions get it at the same time */
     enum hr_check check;         /* of a peek: the invariant that it is for */
     uint32_t max_wait_ms;        /* of a check that may wait; else 0 */
     hr_ns age_ns;                /* of a refund: the time since its charge, if it names one; else 0 */

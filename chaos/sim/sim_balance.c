@@ -134,7 +134,7 @@ static void begin_audit(struct hr_sim *sim, uint32_t running, uint32_t done)
             uint32_t node = region * shape.nodes + peeks % shape.nodes;
             hr_ns in = peeks / PEEKS_AT_ONCE * PEEKS_APART_NS;
             if ((running >> region & 1) != 0) {
-                hr_sim_peek(sim, node, i, HR_CHECK_HEALS, in);
+                hr_sim_peek(sim, node, i, HR_CHECK_HEALS, in, true);
             }
             if ((running >> region & 1) != 0 && lacking != NULL && done == 1) {
                 hr_sim_ask_for_all(sim, node, i, lacking);

@@ -72,6 +72,7 @@ struct hr_bounds_query hr_sim_query_of(const struct hr_sim *sim, const struct hr
         .has_id = ask->id != 0,
         .at = sim->at,
         .in_blocks = sim->in_blocks,
+        .is_joint = ask->is_joint,
         .check = ask->check,
         .max_wait_ms = ask->max_wait_ms,
         .age_ns = ask->charged_at != 0 ? (ask->sent_at - ask->charged_at) / HR_NS_PER_MS * HR_NS_PER_MS : 0,
@@ -862,7 +863,7 @@ void hr_sim_resume_asks(struct hr_sim *sim, uint32_t node)
 /* --- looking on --- */
 
 /* A look that the cluster has to answer: it goes the way of any request. */
-void hr_sim_peek(struct hr_sim *sim, uint32_t node, uint32_t shape, enum hr_check check, hr_ns in)
+void hr_sim_peek(struct hr_sim *sim, uint32_t node, uint32_t shape, enum hr_check check, hr_ns in, bool is_joint)
 {
     uint32_t slot = new_ask(sim);
     if (slot != 0) {
@@ -870,6 +871,7 @@ void hr_sim_peek(struct hr_sim *sim, uint32_t node, uint32_t shape, enum hr_chec
         ask->node = node;
         ask->shape = shape;
         ask->is_look = true;
+        ask->is_joint = is_joint;
         ask->check = check;
         if (in > 0) {
             hr_sim_put(sim, sim->at + in, HR_SIM_ASK, 0, slot);
@@ -896,7 +898,7 @@ void hr_sim_audit(struct hr_sim *sim, uint32_t node, enum hr_check check, uint32
     const struct hr_sim_member *member = &sim->members[node];
     bool can_answer = sim->bounds != NULL || (hr_sim_node_is_up(&member->node) && !member->is_paused);
     for (uint32_t i = 0; i < shapes && can_answer; i++) {
-        hr_sim_peek(sim, node, (uint32_t)hr_rng_below(&sim->rng, sim->universe->shape_count), check, 0);
+        hr_sim_peek(sim, node, (uint32_t)hr_rng_below(&sim->rng, sim->universe->shape_count), check, 0, false);
     }
 }
 

@@ -51,6 +51,7 @@ struct hr_sim_query {
     bool is_booked; /* an earlier try of this adjustment has changed a counter, so its id is remembered */
     bool is_release, is_waiting, was_slowed, is_surely_there;
     bool is_turned_away; /* its node did not answer requests yet, so it cost nothing */
+    bool is_joint;       /* see hr_bounds_query */
     bool is_look;        /* an audit's, for this invariant: */
     enum hr_check check;
     bool is_usage;                   /* an audit's that asks `usage` instead of peeking */
@@ -409,7 +410,7 @@ void hr_sim_take_answers(struct hr_sim *sim, uint32_t node, struct hr_now now);
 void hr_sim_lose_asks(struct hr_sim *sim, uint32_t node);   /* the node died */
 void hr_sim_resume_asks(struct hr_sim *sim, uint32_t node); /* it goes on after a pause */
 void hr_sim_audit(struct hr_sim *sim, uint32_t node, enum hr_check check, uint32_t shapes);
-void hr_sim_peek(struct hr_sim *sim, uint32_t node, uint32_t shape, enum hr_check check, hr_ns in);
+void hr_sim_peek(struct hr_sim *sim, uint32_t node, uint32_t shape, enum hr_check check, hr_ns in, bool is_joint);
 void hr_sim_ask_for_all(struct hr_sim *sim, uint32_t node, uint32_t shape, const struct hr_limit *limit);
 void hr_sim_watch_asks(struct hr_sim *sim);
 

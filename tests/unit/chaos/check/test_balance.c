@@ -65,16 +65,20 @@ static bool accepts(uint32_t region, bool allowed, uint32_t count)
     return violations() == before;
 }
 
+static void peek(uint32_t region, uint64_t left, bool is_joint)
+{
+    const struct hr_bounds_query query = {
+        .region = region, .shape = space->shapes, .sent = now, .at = now, .is_joint = is_joint};
+    const struct hr_response_decision decision = {.row_count = 1, .rows = {{.name = HR_SPAN("q"), .remaining = left}}};
+    hr_balance_note(balance, HR_LOOSE_PEEKED, &query, &decision, doubts);
+}
+
 static bool accepts_left(uint64_t first, uint64_t second)
 {
     uint64_t before = violations();
     assert_true(hr_balance_expect_peek(balance, space->shapes));
-    for (uint32_t region = 0; region < 2; region++) {
-        const struct hr_bounds_query query = {.region = region, .shape = space->shapes, .sent = now, .at = now};
-        const struct hr_response_decision decision = {
-            .row_count = 1, .rows = {{.name = HR_SPAN("q"), .remaining = region == 0 ? first : second}}};
-        hr_balance_note(balance, HR_LOOSE_PEEKED, &query, &decision, doubts);
-    }
+    peek(0, first, true);
+    peek(1, second, true);
     assert_int_equal(hr_balance_end_audit(balance, 3, true, now), 1);
     return violations() == before;
 }
@@ -132,6 +136,19 @@ static void the_shares_of_a_strict_quota_add_up(void **state)
     assert_false(accepts(1, true, 1));
 }
 
+static void a_loan_during_an_audit_counts_once(void **state)
+{
+    (void)state;
+    assert_true(accepts(0, true, 50));
+    assert_true(hr_balance_expect_peek(balance, space->shapes));
+    peek(0, 0, true);
+    peek(1, 50, true);
+    now += HR_NS_PER_S / 2;
+    peek(0, 10, false);
+    assert_int_equal(hr_balance_end_audit(balance, 3, true, now), 1);
+    assert_int_equal(violations(), 0);
+}
+
 int main(void)
 {
     static char regional[] = REGIONAL, loose[] = LOOSE, strict[] = STRICT;
@@ -142,6 +159,7 @@ int main(void)
         cmocka_unit_test_prestate_setup_teardown(every_region_counts_all_usage_of_a_loose_quota, set_up, tear_down,
                                                  loose),
         cmocka_unit_test_prestate_setup_teardown(the_shares_of_a_strict_quota_add_up, set_up, tear_down, strict),
+        cmocka_unit_test_prestate_setup_teardown(a_loan_during_an_audit_counts_once, set_up, tear_down, strict),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
