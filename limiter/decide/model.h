@@ -44,10 +44,10 @@ HR_MUST static inline enum hr_err hr_model_open_all(struct hr_limiter *limiter, 
 /* After the cell, if any, has been judged: clears touched->fits if the model denies the cost. With is_demand, the cost
  * counts as demand for a loan. */
 static inline void hr_model_judge(struct hr_limiter *limiter, struct hr_touched *touched, bool is_demand,
-                                  const struct hr_context *context)
+                                  bool has_waited, const struct hr_context *context)
 {
     if (hr_version_is_strict(touched->version)) {
-        hr_strict_judge(limiter, touched, touched->cost, is_demand, context);
+        hr_strict_judge(limiter, touched, touched->cost, is_demand, has_waited, context);
     }
 }
 

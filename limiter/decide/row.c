@@ -238,7 +238,8 @@ static inline int64_t judge(struct hr_limiter *limiter, struct hr_touched *touch
     }
     touched->fits = !is_barred && (!hr_version_has_cell(touched->version) || has_room(touched, rule, context) ||
                                    can_wait(touched, context));
-    hr_model_judge(limiter, touched, !request->peek && !request->only_reserves && !is_barred, context);
+    hr_model_judge(limiter, touched, !request->peek && !request->only_reserves && !is_barred, request->has_waited,
+                   context);
     const struct hr_turn turn = turn_of(limiter, touched);
     touched->needs_gap = turn.needs_gap;
     touched->is_crowded = turn.needs_gap && hr_limiter_has_outstanding(limiter) && hr_wait_is_crowded(limiter, touched);

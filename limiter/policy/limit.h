@@ -220,6 +220,7 @@ struct hr_request {
     bool peek;
     bool only_reserves;           /* charge nothing; only reserve the units in the store (durability reserved) */
     bool is_trial;                /* provisional: only the final decision counts as admitted or denied */
+    bool has_waited;              /* an earlier try got HR_E_PENDING, and was counted as demand */
     bool brief;                   /* omit the rows' remaining and reset_after_ms */
     uint64_t cost;                /* 0 to HR_COST_MAX */
     uint64_t serial;              /* unique among this limiter's requests; slot leases are named after it */

@@ -165,7 +165,7 @@ static void note(struct hr_allocation_pool *pool, struct hr_allocation *allocati
     pool->noted_count++;
 }
 
-void hr_capped_ask(struct hr_allocation_pool *pool, const struct hr_capped *capped, uint64_t cost)
+void hr_capped_ask(struct hr_allocation_pool *pool, const struct hr_capped *capped, uint64_t cost, bool has_waited)
 {
     struct hr_allocation *allocation = capped->allocation;
     if (cost > capped->rule->capacity) { /* no share would help */
@@ -173,6 +173,8 @@ void hr_capped_ask(struct hr_allocation_pool *pool, const struct hr_capped *capp
     }
     if (capped->cap->kind == HR_ALLOCATION_SHARE) {
         hr_share_ask(&allocation->share, &capped->cap->scale, cost);
+    } else if (has_waited) {
+        hr_escrow_ask_again(&allocation->escrow, cost);
     } else {
         hr_escrow_ask(&allocation->escrow, cost);
     }

@@ -126,8 +126,8 @@ void hr_capped_advance(const struct hr_capped *capped);
 /* True if the backend must size the allocation first. */
 bool hr_capped_needs_size(const struct hr_allocation_pool *pool, const struct hr_capped *capped);
 
-/* Records the demand of a request. */
-void hr_capped_ask(struct hr_allocation_pool *pool, const struct hr_capped *capped, uint64_t cost);
+/* Records the demand of a request. A count preallocates by it, so there a request that has waited adds none. */
+void hr_capped_ask(struct hr_allocation_pool *pool, const struct hr_capped *capped, uint64_t cost, bool has_waited);
 
 /* Cost 0 always fits. The caller checks a guard's own counter. */
 bool hr_capped_fits(const struct hr_capped *capped, uint64_t cost);

@@ -187,6 +187,11 @@ void hr_escrow_ask(struct hr_escrow *escrow, uint64_t cost)
 {
     uint64_t room = UINT64_MAX - escrow->asked;
     escrow->asked += hr_min(cost, room);
+    hr_escrow_ask_again(escrow, cost);
+}
+
+void hr_escrow_ask_again(struct hr_escrow *escrow, uint64_t cost)
+{
     bool fits = hr_escrow_fits(escrow, cost), waits = hr_escrow_waits(escrow, cost);
     escrow->denied = !fits && !waits && cost > escrow->denied ? cost : escrow->denied;
     escrow->waiting = waits && cost > escrow->waiting ? cost : escrow->waiting;

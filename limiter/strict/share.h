@@ -124,6 +124,7 @@ struct hr_escrow {
 /* Enters a later window, with no permission until it is sized. An earlier label changes nothing. */
 void hr_escrow_enter(struct hr_escrow *escrow, int64_t label);
 void hr_escrow_ask(struct hr_escrow *escrow, uint64_t cost);
+void hr_escrow_ask_again(struct hr_escrow *escrow, uint64_t cost); /* leaves `asked` as it is */
 bool hr_escrow_fits(const struct hr_escrow *escrow, uint64_t cost);
 
 /* True if the cost fits but the log does not cover it. The request then waits (HR_E_PENDING) and is not denied. */

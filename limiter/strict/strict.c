@@ -41,7 +41,7 @@ enum hr_err hr_strict_open_all(struct hr_limiter *limiter, struct hr_resolved *r
 }
 
 HR_APART void hr_strict_judge(struct hr_limiter *limiter, struct hr_touched *touched, uint64_t cost, bool asks,
-                              const struct hr_context *context)
+                              bool has_waited, const struct hr_context *context)
 {
     const struct hr_capped capped = capped_of(touched, context);
     struct hr_allocation_pool *allocations = &limiter->allocations;
@@ -51,7 +51,7 @@ HR_APART void hr_strict_judge(struct hr_limiter *limiter, struct hr_touched *tou
                                   context->now);
     }
     if (asks && cost > 0) {
-        hr_capped_ask(allocations, &capped, cost);
+        hr_capped_ask(allocations, &capped, cost, has_waited);
     }
     touched->fits &= hr_capped_fits(&capped, cost) || (asks && touched->allocation->is_awaited);
 }
@@ -191,7 +191,7 @@ bool hr_strict_refund(struct hr_limiter *limiter, struct hr_touched *touched, ui
         wall.ns - age_ns < hr_allocation_window_of(capped.rule, context->clock, wall).begin_ns) {
         return false;
     }
-    hr_strict_judge(limiter, touched, units, false, context);
+    hr_strict_judge(limiter, touched, units, false, false, context);
     bool is_given = !hr_version_has_cell(touched->version) && hr_capped_reset_ms(&capped) > 0;
     if (is_given) {
         hr_capped_give_back(&capped, units);

@@ -9,7 +9,7 @@
 #include "limiter/resolved.h"
 
 HR_MUST enum hr_err hr_strict_open_all(struct hr_limiter *limiter, struct hr_resolved *resolved, struct hr_now now);
-void hr_strict_judge(struct hr_limiter *limiter, struct hr_touched *touched, uint64_t cost, bool asks,
+void hr_strict_judge(struct hr_limiter *limiter, struct hr_touched *touched, uint64_t cost, bool asks, bool has_waited,
                      const struct hr_context *context);
 bool hr_strict_wants_share(const struct hr_touched *touched, uint64_t cost, const struct hr_context *context);
 int64_t hr_strict_retry_ms(const struct hr_touched *touched, const struct hr_context *context);

@@ -117,12 +117,14 @@ static inline void observe(struct hr_shard *shard, const struct hr_params *param
 }
 
 static inline enum hr_err decide(struct hr_shard *shard, const struct hr_shard_request *asked,
-                                 const struct hr_hot_plan *plan, struct hr_now now)
+                                 const struct hr_hot_plan *plan, struct hr_now now, struct hr_progress *progress)
 {
     struct hr_request request = hr_params_request(&asked->params, shard->serial);
     bool needs_values = hr_observers_need_values(&shard->observers, hr_observers_draw(&shard->observers));
     request.brief = !asked->params.detail && !needs_values;
+    request.has_waited = progress->has_waited;
     enum hr_err err = decide_request(shard, &request, &asked->prepared, plan, now);
+    progress->has_waited = err == HR_E_PENDING;
     if (err == HR_OK) {
         observe(shard, &asked->params, now);
     }
@@ -248,7 +250,8 @@ static enum hr_err check_with_id(struct hr_shard *shard, const struct hr_shard_r
     if (state != HR_ID_CLAIMED) {
         return hr_id_error(state);
     }
-    enum hr_err err = is_throttle(params) ? decide_throttle(shard, params, now) : decide(shard, asked, plan, now);
+    enum hr_err err =
+        is_throttle(params) ? decide_throttle(shard, params, now) : decide(shard, asked, plan, now, progress);
     progress->has_claim = err == HR_E_PENDING;
     if (progress->has_claim) {
         return err;
@@ -285,7 +288,7 @@ static inline enum hr_err check_one(struct hr_shard *shard, const struct hr_shar
     if (params->id.bytes > 0 && !params->peek) {
         return check_with_id(shard, asked, plan, now, progress, out);
     }
-    enum hr_err err = decide(shard, asked, plan, now);
+    enum hr_err err = decide(shard, asked, plan, now, progress);
     if (err == HR_OK) {
         pack_decision(shard, params, out);
     }
@@ -330,6 +333,7 @@ static enum hr_err check_many(struct hr_shard *shard, struct hr_now now, struct 
         if (err != HR_OK) {
             hr_shard_abandon_claim(shard, &shard->one.params, progress);
             pack_refusal(shard, err, out);
+            progress->has_waited = false;
         }
         progress->done++;
     }

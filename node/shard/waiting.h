@@ -32,8 +32,9 @@ struct hr_call {
 
 /* Where a retried request resumes. Zero-filled for the first try. */
 struct hr_progress {
-    uint32_t done;  /* check_many: items already decided */
-    bool has_claim; /* the current item has claimed its id (replies.h) */
+    uint32_t done;   /* check_many: items already decided */
+    bool has_claim;  /* the current item has claimed its id (replies.h) */
+    bool has_waited; /* of the current item, as in hr_request */
 };
 
 struct hr_block {

@@ -40,6 +40,7 @@ struct hr_hold {
     hr_ns opened_at, ask_at;    /* OPEN; ask_at: when to query the coordinator, or INT64_MAX */
     bool has_asked;
     bool may_be_deferred; /* OPEN: the coordinator may defer the commit, and has not been queried (deferred.h) */
+    bool has_waited;      /* WAITING: as in hr_request */
     bool is_counted;      /* a resent HOLD whose denial is already booked */
 
     uint32_t chain; /* link of the hash bucket */

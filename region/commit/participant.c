@@ -339,11 +339,13 @@ static bool take(struct hr_participant *participant, struct hr_hold *hold, struc
         return fail(participant, hold, HR_E_FULL, now);
     }
     request->peek = request->is_trial = false;
+    request->has_waited = hold->has_waited;
     request->serial = (*participant->context->config.request_serial)++;
     const struct hr_counters part = {participant->wire->counters, participant->wire->counter_count};
     enum hr_err err = hr_limiter_take_part(participant->context->config.limiter, request, part, now,
                                            &participant->after, participant->took, &taken_count);
     if (err != HR_OK) {
+        hold->has_waited = err == HR_E_PENDING;
         return fail(participant, hold, err, now);
     }
     open_hold(participant, hold, taken_count, now.steady);

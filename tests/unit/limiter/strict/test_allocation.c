@@ -213,6 +213,31 @@ static void a_quota_waits_for_its_log(void **state)
     close_world(&world);
 }
 
+static void a_request_that_waits_for_the_log_is_demand_once(void **state)
+{
+    (void)state;
+    struct world world;
+    struct hr_attribute attribute;
+    struct hr_id128 id;
+    uint32_t number;
+    open_world(&world, 8);
+    world.charged = 0;
+    struct hr_request request = request_of(&world, "quota", 3, &attribute);
+    for (int i = 0; i < 100; i++) {
+        assert_int_equal(hr_limiter_check(world.limiter, &request, world.now, &world.decision), HR_E_PENDING);
+        request.has_waited = true;
+    }
+    assert_true(hr_limiter_next_notice(world.limiter, &id, &number));
+    const struct hr_escrow *escrow = &hr_limiter_find_allocation(world.limiter, id, number)->escrow;
+    assert_int_equal(escrow->asked, 3);
+    assert_int_equal(escrow->waiting, 3);
+    world.permission = 2; /* lent meanwhile: the denial still asks for a loan */
+    hr_limiter_invalidate_allocations(world.limiter);
+    assert_int_equal(hr_limiter_check(world.limiter, &request, world.now, &world.decision), HR_OK);
+    assert_int_equal(escrow->denied, 3);
+    close_world(&world);
+}
+
 static void a_quota_begins_anew_with_its_period_and_not_when_the_clock_steps_back(void **state)
 {
     (void)state;
@@ -487,6 +512,7 @@ int main(void)
         cmocka_unit_test(a_cost_above_the_cap_never_fits_and_is_not_for_want_of_share),
         cmocka_unit_test(a_peek_takes_nothing_and_asks_for_nothing),
         cmocka_unit_test(a_quota_waits_for_its_log),
+        cmocka_unit_test(a_request_that_waits_for_the_log_is_demand_once),
         cmocka_unit_test(a_quota_begins_anew_with_its_period_and_not_when_the_clock_steps_back),
         cmocka_unit_test(slots_are_bounded_by_permission_and_by_their_own_count),
         cmocka_unit_test(the_backend_is_asked_once_for_each_generation),
