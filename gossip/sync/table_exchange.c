@@ -13,13 +13,17 @@
  *   ENTRIES        { entry }...            in the table's encoding
  *   MORE           checksum 8              as SUM, after a repair that was cut short
  *   CONFIRM        checksum 8              as SUM, and answer if it is equal
- *   CONFIRMED      checksum 8 */
+ *   CONFIRMED      checksum 8
+ *
+ * For a table of HR_LEVEL_JOURNAL or later, a digest is sparse if that is shorter: { segment 2, checksum 8 }... of
+ * segment 0 and of those whose checksum is not 0. */
 enum message_type { SUM = 1, DIGEST = 2, DIGEST_REPLY = 3, ENTRIES = 4, MORE = 5, CONFIRM = 6, CONFIRMED = 7 };
 
 #define CONFIRM_AGAIN_NS (200 * HR_NS_PER_MS)
 
 #define MESSAGE_BYTES (1 + (62U << 10))
 #define DIGEST_BYTES ((size_t)HR_LIVE_SEGMENTS * 8)
+#define SPARSE_ROW_BYTES 10
 
 /* The most entries sent for one digest, to leave room for other protocols. */
 #define REPAIR_ENTRIES_MAX 8192
@@ -129,25 +133,61 @@ static void send_sum(struct hr_table_exchange *exchange, enum message_type type,
     flush(&draft);
 }
 
+static bool may_be_sparse(const struct hr_table_exchange *exchange)
+{
+    return hr_peer_message_info(exchange->kind)->level >= HR_LEVEL_JOURNAL;
+}
+
+/* A change that is still on its way makes two sums differ, so a small table must not cost a full digest. */
 static void send_digest(struct hr_table_exchange *exchange, enum message_type type, uint64_t to)
 {
     struct draft draft = begin(exchange, type, to);
+    const struct hr_live_segment *segments = exchange->table->segments;
+    size_t rows = 1;
+    for (uint32_t i = 1; i < HR_LIVE_SEGMENTS; i++) {
+        rows += segments[i].checksum != 0;
+    }
+    const bool is_sparse = may_be_sparse(exchange) && rows * SPARSE_ROW_BYTES < DIGEST_BYTES;
     for (uint32_t i = 0; i < HR_LIVE_SEGMENTS; i++) {
-        hr_le_write_u64(&draft.out, exchange->table->segments[i].checksum);
+        if (!is_sparse) {
+            hr_le_write_u64(&draft.out, segments[i].checksum);
+        } else if (i == 0 || segments[i].checksum != 0) {
+            hr_le_write_u16(&draft.out, (uint16_t)i);
+            hr_le_write_u64(&draft.out, segments[i].checksum);
+        }
     }
     flush(&draft);
     exchange->digest_sum = sum_of(exchange->table);
 }
 
+/* False: it is malformed. */
+static bool read_digest(const struct hr_table_exchange *exchange, struct hr_span body,
+                        uint64_t ret_checksums[HR_LIVE_SEGMENTS])
+{
+    struct hr_le_reader in = hr_le_reader_of(body);
+    const bool is_sparse = may_be_sparse(exchange) && body.bytes > 0 && body.bytes < DIGEST_BYTES;
+    for (uint32_t i = 0; i < HR_LIVE_SEGMENTS; i++) {
+        ret_checksums[i] = is_sparse ? 0 : hr_le_read_u64(&in);
+    }
+    while (is_sparse && !in.failed && in.used < in.bytes) {
+        const uint16_t segment = hr_le_read_u16(&in);
+        if (segment >= HR_LIVE_SEGMENTS) {
+            return false;
+        }
+        ret_checksums[segment] = hr_le_read_u64(&in);
+    }
+    return !in.failed && in.used == in.bytes;
+}
+
 /* Starts at a random segment, so that none is starved. */
-static void send_differences(struct hr_table_exchange *exchange, uint64_t to, struct hr_span digest)
+static void send_differences(struct hr_table_exchange *exchange, uint64_t to, const uint64_t *checksums)
 {
     struct draft draft = begin(exchange, ENTRIES, to);
     uint32_t first = (uint32_t)hr_rng_below(&exchange->rng, HR_LIVE_SEGMENTS), sent = 0;
     for (uint32_t i = 0; i < HR_LIVE_SEGMENTS && sent < REPAIR_ENTRIES_MAX; i++) {
         uint32_t number = i + 1 == HR_LIVE_SEGMENTS ? 0 : 1 + (first + i) % (HR_LIVE_SEGMENTS - 1);
         const struct hr_live_segment *segment = &exchange->table->segments[number];
-        if (segment->checksum != hr_load64(digest.at + (size_t)number * 8)) {
+        if (segment->checksum != checksums[number]) {
             add_segment(&draft, number, false);
             sent += segment->count;
         }
@@ -177,6 +217,7 @@ void hr_table_exchange_receive(struct hr_table_exchange *exchange, uint64_t from
     struct hr_le_reader in = hr_le_reader_of(body);
     uint8_t type = hr_le_read_u8(&in);
     struct hr_span rest = hr_le_read_bytes(&in, in.bytes - in.used);
+    uint64_t checksums[HR_LIVE_SEGMENTS];
     if (type == CONFIRM && rest.bytes == 8 && hr_load64(rest.at) == sum_of(table)) {
         send_sum(exchange, CONFIRMED, from);
     } else if (type == CONFIRMED && rest.bytes == 8) {
@@ -187,8 +228,8 @@ void hr_table_exchange_receive(struct hr_table_exchange *exchange, uint64_t from
     } else if ((type == SUM || type == MORE || type == CONFIRM) && rest.bytes == 8) {
         expire(table, now);
         answer_sum(exchange, from, hr_load64(rest.at), type == MORE);
-    } else if ((type == DIGEST || type == DIGEST_REPLY) && rest.bytes == DIGEST_BYTES) {
-        send_differences(exchange, from, rest);
+    } else if ((type == DIGEST || type == DIGEST_REPLY) && read_digest(exchange, rest, checksums)) {
+        send_differences(exchange, from, checksums);
         if (type == DIGEST) {
             send_digest(exchange, DIGEST_REPLY, from);
         }
