@@ -186,6 +186,7 @@ static int serve(const char *path, bool is_netns)
         return fail_uv(path, status);
     }
     if (is_netns) {
+        (void)uv_run(&program.loop, UV_RUN_ONCE); /* a change before the poll's first stat would go unnoticed */
         (void)printf("/proc/%d/ns/net\n", (int)getpid());
         (void)fflush(stdout); /* the links work without a reader too */
     }
