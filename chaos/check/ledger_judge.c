@@ -42,6 +42,14 @@ static bool has_least(const struct hr_ledger_entry *entry)
            account->credits == 0 && account->credited_until <= entry->query->sent;
 }
 
+/* An undo gives back whole units, so also the part of one that had drained before the bucket's next charge. */
+static uint64_t least_spent(const struct hr_ledger_entry *entry)
+{
+    const struct hr_account *account = entry->account;
+    bool may_be_undone = hr_entry_is_bucket(entry) && account->unsettled + account->duplicates > 0;
+    return hr_minus(hr_spending_spent(&account->least, entry->rule, entry->times.least_late), may_be_undone);
+}
+
 /* The reserve of a strict quota shrinks with the time left in its period. Its rule lacks one unit for rounding. */
 static uint64_t capacity_of(const struct hr_ledger_entry *entry)
 {
@@ -141,7 +149,7 @@ static bool is_exact(const struct hr_ledger_entry *entry)
 
 void hr_ledger_judge_misconfigured(const struct hr_ledger_entry *entry)
 {
-    uint64_t least = hr_spending_spent(&entry->account->least, entry->rule, entry->times.least_late);
+    uint64_t least = least_spent(entry);
     if (has_least(entry) && entry->account->debited_at < entry->query->sent && entry->touch->cost > 0 &&
         least + entry->touch->cost > entry->rule->capacity) {
         hr_checker_note(entry->ledger->config.checker, HR_CHECK_ADMITS, false, entry->query->at,
@@ -193,7 +201,7 @@ static bool judge_admission(const struct hr_ledger_entry *entry, const struct hr
         hr_checker_skip(checker, check);
         return false;
     }
-    uint64_t least = hr_spending_spent(&entry->account->least, entry->rule, entry->times.least_late);
+    uint64_t least = least_spent(entry);
     uint64_t room = capacity + (waits ? hr_rule_refill(entry->rule, told->delay_ms) + 1 : 0);
     hr_checker_note(checker, check, cost == 0 || least + cost <= room, entry->query->at,
                     ENTRY_FORMAT "a cost of %" PRIu64 " was admitted with at least %" PRIu64 " of %" PRIu64 " spent",
@@ -217,7 +225,7 @@ void hr_ledger_judge_peek(const struct hr_ledger_entry *entry, const struct hr_r
         return;
     }
     bool has_lower = has_least(entry) && entry->account->booked_at < entry->query->sent;
-    uint64_t least = has_lower ? hr_spending_spent(&entry->account->least, entry->rule, entry->times.least_late) : 0;
+    uint64_t least = has_lower ? least_spent(entry) : 0;
     uint64_t most = most_spent(entry, true), capacity = capacity_of(entry);
     if (!has_lower && most >= capacity) {
         hr_checker_skip(checker, entry->query->check);

@@ -292,9 +292,11 @@ static void settle_least(struct hr_ledger *ledger, const struct hr_outage *outag
     bool is_returned = !outage->was_wiped && (outage->was_restored ? outage->trouble == HR_LEDGER_STOPS
                                                                    : outage->trouble != HR_LEDGER_DELAYS &&
                                                                          limit->rule.algorithm != HR_CONCURRENCY);
+    /* An undo may give back a part of a unit too much (least_spent in ledger_judge.c). */
+    bool may_be_undone = hr_algorithm_is_bucket(limit->rule.algorithm) && account->unsettled + account->duplicates > 0;
     if (is_forgotten(outage, limit) || (outage->was_uncopied && !is_returned) || may_shift(ledger, outage, limit)) {
         hr_spending_clear(&account->least);
-    } else if (outage->was_uncopied && is_fractional(&limit->rule)) {
+    } else if (may_be_undone || (outage->was_uncopied && is_fractional(&limit->rule))) {
         hr_spending_take(&account->least, &limit->rule, hr_ledger_times(ledger, limit, at, at).least_late, 1);
     }
 }
