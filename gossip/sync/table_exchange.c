@@ -138,7 +138,7 @@ static bool may_be_sparse(const struct hr_table_exchange *exchange)
     return hr_peer_message_info(exchange->kind)->level >= HR_LEVEL_JOURNAL;
 }
 
-/* A change that is still on its way makes two sums differ, so a small table must not cost a full digest. */
+/* A change in transit makes two sums differ, so a small table must not cost a full digest. */
 static void send_digest(struct hr_table_exchange *exchange, enum message_type type, uint64_t to)
 {
     struct draft draft = begin(exchange, type, to);
