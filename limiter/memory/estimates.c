@@ -1,26 +1,11 @@
+/* Notes marks, resets and versions, commits them to the table, and tells what applies to a counter. */
 #include "limiter/memory/estimates.h"
 
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/minmax.h"
-
-/* A key is the region in all but the low byte of key.hi, the kind in that byte, and what it is about in key.lo. Stored:
- * never renumbered. A kind is odd if its entries are listed. */
-enum kind {
-    KIND_ABSENCE = 0 | HR_MARK_LISTED, /* by member id */
-    KIND_CLUSTER = 2 | HR_MARK_LISTED, /* by cluster id */
-    KIND_FAILOVER = 4,                 /* see failover_key */
-    KIND_BUCKET = 6,                   /* of no region */
-    KIND_LOSS = 8,                     /* plus twice the loss, by partition */
-    KIND_RESET = 16,                   /* by bucket; of no region */
-    KIND_JOURNAL = 18,                 /* by member id */
-    KIND_JUMP = 20,                    /* by enum jump */
-    KIND_MEMORY_LOST = 22,             /* the latest HR_LOSS_MEMORY of any partition */
-    KIND_LOST_WITNESS = 24,            /* by member id */
-    KIND_BOOT = 26,                    /* by member id */
-    KIND_VERSION = 28,                 /* by slot; of no region */
-};
+#include "limiter/memory/estimates_table.h"
 
 /* A version is a Unix millisecond, then a fingerprint of its counter and period, then the bit IS_TIMED. That is set if
  * the millisecond is the reset's own, and was not raised to exceed an earlier version. Stored: never changed. */
@@ -32,18 +17,7 @@ enum kind {
 /* Of the jumps of a region's time: the later end of the last one, and a bound on their sum. Both in seconds. */
 enum jump { JUMP_LAST, JUMP_SUM };
 
-/* So many failovers of one partition can be open at once. */
-#define FAILOVERS_MAX 8U
-
-#define KIND_MASK UINT64_C(0xff)
-
-/* Loose counters have the usage of all regions, so every mark is also written for this one. */
-#define ANY_REGION 0
-
-/* Wall clocks of a region differ by less than this, and marks are rounded to seconds. */
-#define SKEW_S 2
-
-/* Smaller changes of the region's time are covered by SKEW_S, until they add up to this. */
+/* Smaller changes of the region's time are covered by HR_MARK_SKEW_S, until they add up to this. */
 #define JUMP_MS 500
 
 /* By then a node has noticed that another is silent or has a backlog, or that it has lost its majority. */
@@ -51,16 +25,6 @@ enum jump { JUMP_LAST, JUMP_SUM };
 
 /* A reset is among the recent ones for two generations, and its time is rounded. */
 #define RECENT_S (2 * NOTICE_NS / HR_NS_PER_S + 1)
-
-static struct hr_id128 key_of(uint64_t region, unsigned kind, uint64_t subject)
-{
-    return (struct hr_id128){(region & ~KIND_MASK) | kind, subject};
-}
-
-static struct hr_id128 loss_key(uint64_t region, enum hr_loss loss, uint32_t partition)
-{
-    return key_of(region, KIND_LOSS + 2U * loss, partition);
-}
 
 static uint32_t partition_of(struct hr_id128 counter)
 {
@@ -71,11 +35,6 @@ static uint32_t partition_of(struct hr_id128 counter)
 static uint32_t bucket_of(uint64_t region, struct hr_id128 counter)
 {
     return (uint32_t)((counter.hi ^ region) * UINT64_C(0x9e3779b97f4a7c15) >> 48) % HR_ESTIMATE_BUCKETS;
-}
-
-static int64_t seconds_of(const struct hr_estimates *estimates)
-{
-    return hr_max(hr_min(estimates->wall.ns / HR_NS_PER_S, (int64_t)UINT32_MAX), (int64_t)1);
 }
 
 /* --- marks --- */
@@ -97,14 +56,14 @@ static int64_t get_seconds(const struct hr_estimates *estimates, struct hr_id128
 
 static struct hr_id128 jump_key(const struct hr_estimates *estimates, enum jump jump)
 {
-    return key_of(estimates->region, KIND_JUMP, jump);
+    return hr_mark_key(estimates->region, HR_MARK_JUMP, jump);
 }
 
 /* True if an entry of the table may be younger than the span. If the region's time has jumped meanwhile, the entry may
  * look older than it is. */
 static bool is_within(const struct hr_estimates *estimates, int64_t at_s, hr_ns span_ns)
 {
-    const int64_t since_s = (estimates->wall.ns - span_ns) / HR_NS_PER_S - SKEW_S;
+    const int64_t since_s = (estimates->wall.ns - span_ns) / HR_NS_PER_S - HR_MARK_SKEW_S;
     if (at_s <= 0 || at_s >= since_s) {
         return at_s > 0;
     }
@@ -126,14 +85,14 @@ void hr_estimates_watch_time(struct hr_estimates *estimates, hr_ns now)
         const struct hr_id128 sum = jump_key(estimates, JUMP_SUM);
         hr_marks_raise(estimates->marks, sum, (uint64_t)(get_seconds(estimates, sum) + size_s));
         hr_marks_raise(estimates->marks, jump_key(estimates, JUMP_LAST),
-                       (uint64_t)(seconds_of(estimates) + (jump_ms < 0 ? size_s : 0)));
+                       (uint64_t)(hr_mark_now_s(estimates) + (jump_ms < 0 ? size_s : 0)));
     }
 }
 
 void hr_estimates_mark_counter(struct hr_estimates *estimates, struct hr_id128 counter)
 {
     set_bit(estimates->new_buckets, bucket_of(estimates->region, counter));
-    set_bit(estimates->new_buckets, bucket_of(ANY_REGION, counter));
+    set_bit(estimates->new_buckets, bucket_of(HR_ANY_REGION, counter));
     estimates->has_new = estimates->has_new_marks = true;
 }
 
@@ -184,7 +143,7 @@ static void note_reset_of_bucket(struct hr_estimates *estimates, uint32_t bucket
 /* The second of a new reset. It is the present one if the clock has stepped since, or the commit had to wait. */
 static int64_t reset_second_of(const struct hr_estimates *estimates, uint32_t bucket)
 {
-    const int64_t now_s = seconds_of(estimates);
+    const int64_t now_s = hr_mark_now_s(estimates);
     const uint8_t age_s = (uint8_t)(now_s - estimates->reset_seconds[bucket % HR_ESTIMATE_RESET_TIMES]);
     return age_s <= RECENT_S && age_s < now_s ? now_s - age_s : now_s;
 }
@@ -198,7 +157,7 @@ void hr_estimates_note_reset(struct hr_estimates *estimates, struct hr_id128 cou
 {
     note_reset_of_bucket(estimates, bucket_of_period(estimates, counter, period), at);
     note_reset_of_bucket(estimates, bucket_of(estimates->region, counter), at);
-    note_reset_of_bucket(estimates, bucket_of(ANY_REGION, counter), at);
+    note_reset_of_bucket(estimates, bucket_of(HR_ANY_REGION, counter), at);
     set_bit(estimates->recent_resets[0].partitions, partition_of(counter));
     estimates->recent_resets[0].has_any = true;
 }
@@ -206,7 +165,7 @@ void hr_estimates_note_reset(struct hr_estimates *estimates, struct hr_id128 cou
 static bool may_have_reset(const struct hr_estimates *estimates, uint32_t bucket, hr_ns age_ns)
 {
     const int64_t reset_s =
-        estimates->marks == NULL ? 0 : get_seconds(estimates, key_of(ANY_REGION, KIND_RESET, bucket));
+        estimates->marks == NULL ? 0 : get_seconds(estimates, hr_mark_key(HR_ANY_REGION, HR_MARK_RESET, bucket));
     return has_bit(estimates->recent_resets[0].buckets, bucket) ||
            has_bit(estimates->recent_resets[1].buckets, bucket) || has_bit(estimates->new_resets, bucket) ||
            is_within(estimates, reset_s, age_ns);
@@ -219,11 +178,12 @@ static bool is_inherited(const struct hr_estimates *estimates, struct hr_id128 c
 }
 
 /* A reset is noted in several buckets, as in a Bloom filter, so that of another counter is hardly ever taken for it. */
-static void mark_if_reset(struct hr_estimates *estimates, struct hr_id128 counter, int64_t period, hr_ns age_ns)
+void hr_estimates_note_late_change(struct hr_estimates *estimates, struct hr_id128 counter, int64_t period,
+                                   hr_ns age_ns)
 {
     const bool is_reset =
         may_have_reset(estimates, bucket_of(estimates->region, counter), age_ns) &&
-        may_have_reset(estimates, bucket_of(ANY_REGION, counter), age_ns) &&
+        may_have_reset(estimates, bucket_of(HR_ANY_REGION, counter), age_ns) &&
         (period == HR_ANY_PERIOD || may_have_reset(estimates, bucket_of_period(estimates, counter, period), age_ns) ||
          may_have_reset(estimates, bucket_of_period(estimates, counter, HR_ANY_PERIOD), age_ns) ||
          (period != HR_AFTER_RESETS &&
@@ -231,12 +191,6 @@ static void mark_if_reset(struct hr_estimates *estimates, struct hr_id128 counte
     if (is_inherited(estimates, counter) || is_reset) {
         hr_estimates_mark_counter(estimates, counter);
     }
-}
-
-void hr_estimates_note_late_change(struct hr_estimates *estimates, struct hr_id128 counter, int64_t period,
-                                   hr_ns age_ns)
-{
-    mark_if_reset(estimates, counter, period, age_ns);
 }
 
 bool hr_estimates_has_recent_resets(const struct hr_estimates *estimates, uint32_t partition)
@@ -266,7 +220,7 @@ void hr_estimates_inherit_resets(struct hr_estimates *estimates, uint32_t partit
 void hr_estimates_note_merge(struct hr_estimates *estimates, struct hr_id128 counter, int64_t closed_period)
 {
     const int64_t failed_s = hr_estimates_failover(estimates, partition_of(counter)).at_s;
-    mark_if_reset(estimates, counter, closed_period, estimates->wall.ns - failed_s * HR_NS_PER_S);
+    hr_estimates_note_late_change(estimates, counter, closed_period, estimates->wall.ns - failed_s * HR_NS_PER_S);
 }
 
 void hr_estimates_mark_partition(struct hr_estimates *estimates, uint32_t partition, enum hr_loss loss)
@@ -308,21 +262,9 @@ void hr_estimates_read_new(struct hr_estimates *estimates, uint32_t partition, s
     estimates->has_new_marks |= !in->failed;
 }
 
-static void write_loss(struct hr_marks *marks, uint64_t region, uint32_t partition, enum hr_loss loss, int64_t at_s)
-{
-    if (loss != HR_LOSS_NONE) {
-        hr_marks_raise(marks, loss_key(region, loss, partition), (uint64_t)at_s);
-        hr_marks_raise(marks, loss_key(ANY_REGION, loss, partition), (uint64_t)at_s);
-    }
-    if (loss == HR_LOSS_MEMORY) {
-        hr_marks_raise(marks, key_of(region, KIND_MEMORY_LOST, 0), (uint64_t)at_s);
-        hr_marks_raise(marks, key_of(ANY_REGION, KIND_MEMORY_LOST, 0), (uint64_t)at_s);
-    }
-}
-
 void hr_estimates_mark_loose(struct hr_estimates *estimates)
 {
-    write_loss(estimates->marks, ANY_REGION, HR_ALL_PARTITIONS, HR_LOSS_ANY, seconds_of(estimates));
+    hr_mark_loss(estimates->marks, HR_ANY_REGION, HR_ALL_PARTITIONS, HR_LOSS_ANY, hr_mark_now_s(estimates));
 }
 
 /* The slot of the counter's versions, and their fingerprint, which is not 0. */
@@ -356,11 +298,11 @@ void hr_estimates_add_version(struct hr_estimates *estimates, struct hr_id128 co
 
 static void commit_version(struct hr_estimates *estimates, struct hr_reset_version version)
 {
-    const struct hr_id128 key = key_of(ANY_REGION, KIND_VERSION, version.slot);
+    const struct hr_id128 key = hr_mark_key(HR_ANY_REGION, HR_MARK_VERSION, version.slot);
     const uint64_t last_ms = hr_marks_get(estimates->marks, key) >> VERSION_MS_SHIFT;
     const uint64_t least = hr_min(last_ms + 1, VERSION_MS_MAX) << VERSION_MS_SHIFT;
     if ((version.value & IS_TIMED) == 0 || version.value < least) {
-        const uint64_t raised = version_at(estimates->wall.ns + SKEW_S * HR_NS_PER_S);
+        const uint64_t raised = version_at(estimates->wall.ns + HR_MARK_SKEW_S * HR_NS_PER_S);
         version.value = hr_max(least, raised) | (version.value & FINGERPRINT_MASK);
     }
     hr_marks_raise(estimates->marks, key, version.value);
@@ -385,8 +327,9 @@ static void commit_versions(struct hr_estimates *estimates)
 uint64_t hr_estimates_version(const struct hr_estimates *estimates, struct hr_id128 counter, int64_t period)
 {
     const struct hr_reset_version own = version_of(estimates, counter, period);
-    const uint64_t value =
-        estimates->marks == NULL ? 0 : hr_marks_get(estimates->marks, key_of(ANY_REGION, KIND_VERSION, own.slot));
+    const uint64_t value = estimates->marks == NULL
+                               ? 0
+                               : hr_marks_get(estimates->marks, hr_mark_key(HR_ANY_REGION, HR_MARK_VERSION, own.slot));
     return (value & FINGERPRINT_MASK) == own.value ? value : 0;
 }
 
@@ -412,7 +355,7 @@ int64_t hr_estimates_reset_within(const struct hr_estimates *estimates, uint64_t
     }
     const int64_t reset_ms = (int64_t)(version >> VERSION_MS_SHIFT), reset_s = reset_ms / 1000;
     const int64_t since_ms = (estimates->wall.ns - age_ns + HR_ESTIMATE_PRECEDES_NS) / HR_NS_PER_MS;
-    const bool has_jumped = get_seconds(estimates, jump_key(estimates, JUMP_LAST)) >= reset_s - SKEW_S;
+    const bool has_jumped = get_seconds(estimates, jump_key(estimates, JUMP_LAST)) >= reset_s - HR_MARK_SKEW_S;
     const int64_t jumps_ms = has_jumped ? 1000 * get_seconds(estimates, jump_key(estimates, JUMP_SUM)) : 0;
     return reset_ms >= since_ms + jumps_ms ? reset_s : 0;
 }
@@ -424,14 +367,15 @@ void hr_estimates_commit(struct hr_estimates *estimates)
         return;
     }
     for (uint32_t p = 0; p <= HR_ALL_PARTITIONS; p++) {
-        write_loss(estimates->marks, estimates->region, p, estimates->new_losses[p], seconds_of(estimates));
+        hr_mark_loss(estimates->marks, estimates->region, p, estimates->new_losses[p], hr_mark_now_s(estimates));
     }
     for (uint32_t bucket = 0; bucket < HR_ESTIMATE_BUCKETS; bucket++) {
         if (has_bit(estimates->new_buckets, bucket)) {
-            hr_marks_raise(estimates->marks, key_of(ANY_REGION, KIND_BUCKET, bucket), (uint64_t)seconds_of(estimates));
+            hr_marks_raise(estimates->marks, hr_mark_key(HR_ANY_REGION, HR_MARK_BUCKET, bucket),
+                           (uint64_t)hr_mark_now_s(estimates));
         }
         if (has_bit(estimates->new_resets, bucket)) {
-            hr_marks_raise(estimates->marks, key_of(ANY_REGION, KIND_RESET, bucket),
+            hr_marks_raise(estimates->marks, hr_mark_key(HR_ANY_REGION, HR_MARK_RESET, bucket),
                            (uint64_t)reset_second_of(estimates, bucket));
         }
     }
@@ -448,8 +392,8 @@ static int64_t lost_until(const struct hr_estimates *estimates, uint64_t region,
         return INT64_MAX;
     }
     for (enum hr_loss loss = least; loss <= HR_LOSS_ANY; loss++) {
-        until_s = hr_max(until_s, get_seconds(estimates, loss_key(region, loss, partition)));
-        until_s = hr_max(until_s, get_seconds(estimates, loss_key(region, loss, HR_ALL_PARTITIONS)));
+        until_s = hr_max(until_s, get_seconds(estimates, hr_mark_loss_key(region, loss, partition)));
+        until_s = hr_max(until_s, get_seconds(estimates, hr_mark_loss_key(region, loss, HR_ALL_PARTITIONS)));
     }
     return until_s;
 }
@@ -461,7 +405,7 @@ int64_t hr_estimates_marked_until(const struct hr_estimates *estimates, struct h
     if (estimates->marks == NULL) {
         return 0;
     }
-    const uint64_t region = is_loose ? ANY_REGION : estimates->region;
+    const uint64_t region = is_loose ? HR_ANY_REGION : estimates->region;
     const uint32_t bucket = bucket_of(region, counter);
     struct hr_absence absence;
     uint32_t cursor = 0;
@@ -470,7 +414,7 @@ int64_t hr_estimates_marked_until(const struct hr_estimates *estimates, struct h
         (is_loose && hr_estimates_next_absence(estimates, &cursor, &absence))) {
         return INT64_MAX;
     }
-    return hr_max(get_seconds(estimates, key_of(ANY_REGION, KIND_BUCKET, bucket)),
+    return hr_max(get_seconds(estimates, hr_mark_key(HR_ANY_REGION, HR_MARK_BUCKET, bucket)),
                   lost_until(estimates, region, partition_of(counter), least));
 }
 
@@ -478,104 +422,13 @@ int64_t hr_estimates_memory_lost_at(const struct hr_estimates *estimates, bool i
 {
     for (uint32_t p = 0; estimates->has_new && p <= HR_ALL_PARTITIONS; p++) {
         if (estimates->new_losses[p] == HR_LOSS_MEMORY) {
-            return seconds_of(estimates);
+            return hr_mark_now_s(estimates);
         }
     }
-    return get_seconds(estimates, key_of(is_loose ? ANY_REGION : estimates->region, KIND_MEMORY_LOST, 0));
+    return get_seconds(estimates, hr_mark_key(is_loose ? HR_ANY_REGION : estimates->region, HR_MARK_MEMORY_LOST, 0));
 }
 
-/* --- cases --- */
-
-static struct hr_case case_of(uint64_t value)
-{
-    return (struct hr_case){(int64_t)(value >> 32), (uint32_t)value >> 1, value != 0 && (value & 1) == 0};
-}
-
-static void open_case_after(struct hr_estimates *estimates, struct hr_id128 key, uint32_t version, int64_t after_s)
-{
-    const int64_t at_s = hr_min(hr_max(seconds_of(estimates), after_s + 1), (int64_t)UINT32_MAX);
-    hr_marks_raise(estimates->marks, key, (uint64_t)at_s << 32 | (uint32_t)(version << 1));
-}
-
-static void open_case(struct hr_estimates *estimates, struct hr_id128 key, uint32_t version)
-{
-    open_case_after(estimates, key, version, case_of(hr_marks_get(estimates->marks, key)).at_s);
-}
-
-static void close_case(struct hr_marks *marks, struct hr_id128 key)
-{
-    hr_assert(case_of(hr_marks_get(marks, key)).is_open);
-    hr_marks_raise(marks, key, hr_marks_get(marks, key) | 1);
-}
-
-/* A partition's failovers are a stack: a new one takes the level above the highest that is open. Once its count is
- * merged, a second entry repeats the value of its case. */
-static struct hr_id128 failover_key(const struct hr_estimates *estimates, uint32_t partition, uint32_t level,
-                                    bool is_second)
-{
-    return key_of(estimates->region, KIND_FAILOVER, (2 * level + is_second) * HR_ESTIMATE_PARTITIONS + partition);
-}
-
-struct failovers {
-    struct hr_case levels[FAILOVERS_MAX];
-    uint32_t height; /* the levels up to the highest that is open */
-    uint32_t first;  /* the lowest that is open */
-    struct hr_case last;
-};
-
-static struct failovers failovers_of(const struct hr_estimates *estimates, uint32_t partition)
-{
-    struct failovers all = {0};
-    hr_assert(partition < HR_ESTIMATE_PARTITIONS);
-    for (uint32_t i = 0; estimates->marks != NULL && i < FAILOVERS_MAX && (i == 0 || all.levels[i - 1].at_s != 0);
-         i++) {
-        all.levels[i] = case_of(hr_marks_get(estimates->marks, failover_key(estimates, partition, i, false)));
-        all.first = all.height == 0 ? i : all.first;
-        all.height = all.levels[i].is_open ? i + 1 : all.height;
-        all.last = all.levels[i].at_s >= all.last.at_s ? all.levels[i] : all.last;
-    }
-    return all;
-}
-
-static bool is_counted(const struct hr_estimates *estimates, uint32_t partition, uint32_t level)
-{
-    return hr_marks_get(estimates->marks, failover_key(estimates, partition, level, true)) ==
-           hr_marks_get(estimates->marks, failover_key(estimates, partition, level, false));
-}
-
-static void close_levels(struct hr_estimates *estimates, uint32_t partition, uint32_t first, uint32_t end,
-                         enum hr_loss loss)
-{
-    const struct failovers all = failovers_of(estimates, partition);
-    for (uint32_t i = first; i < end; i++) {
-        if (all.levels[i].is_open) {
-            write_loss(estimates->marks, estimates->region, partition, loss, all.levels[i].at_s);
-            close_case(estimates->marks, failover_key(estimates, partition, i, false));
-        }
-    }
-}
-
-struct hr_case hr_estimates_failover(const struct hr_estimates *estimates, uint32_t partition)
-{
-    const struct failovers all = failovers_of(estimates, partition);
-    return all.height > 0 ? all.levels[all.height - 1] : all.last;
-}
-
-struct hr_merge_turn hr_estimates_turn(const struct hr_estimates *estimates, uint32_t partition, uint32_t epoch)
-{
-    const struct failovers all = failovers_of(estimates, partition);
-    struct hr_merge_turn turn = {.last_epoch = all.last.version};
-    for (uint32_t i = all.first; i < all.height; i++) {
-        const bool has_count = i > all.first && is_counted(estimates, partition, i);
-        if (all.levels[i].is_open && turn.step != HR_MERGE_NONE) {
-            turn.ahead += has_count ? 1 : 2;
-            turn.is_midway |= has_count;
-        } else if (all.levels[i].is_open && all.levels[i].version == epoch) {
-            turn.step = i == all.first ? HR_MERGE_ONLY : has_count ? HR_MERGE_CHANGE : HR_MERGE_COUNT;
-        }
-    }
-    return turn;
-}
+/* --- the failovers of a counter --- */
 
 bool hr_estimates_awaits_merge(const struct hr_estimates *estimates, struct hr_id128 counter)
 {
@@ -584,65 +437,25 @@ bool hr_estimates_awaits_merge(const struct hr_estimates *estimates, struct hr_i
 
 bool hr_estimates_is_reset_since_failover(const struct hr_estimates *estimates, struct hr_id128 counter)
 {
-    const struct failovers all = failovers_of(estimates, partition_of(counter));
+    const struct hr_failovers all = hr_failovers_of(estimates, partition_of(counter));
     const hr_ns age_ns = estimates->wall.ns - all.levels[all.first].at_s * HR_NS_PER_S;
     return may_have_reset(estimates, bucket_of(estimates->region, counter), age_ns) &&
-           may_have_reset(estimates, bucket_of(ANY_REGION, counter), age_ns);
+           may_have_reset(estimates, bucket_of(HR_ANY_REGION, counter), age_ns);
 }
 
 bool hr_estimates_is_marked_since_failover(const struct hr_estimates *estimates, struct hr_id128 counter)
 {
     const struct hr_case failover = hr_estimates_failover(estimates, partition_of(counter));
     const uint32_t bucket = bucket_of(estimates->region, counter);
-    return failover.is_open && (has_bit(estimates->new_buckets, bucket) ||
-                                is_within(estimates, get_seconds(estimates, key_of(ANY_REGION, KIND_BUCKET, bucket)),
-                                          estimates->wall.ns - failover.at_s * HR_NS_PER_S));
-}
-
-void hr_estimates_open_failover(struct hr_estimates *estimates, uint32_t partition, uint32_t epoch)
-{
-    struct failovers all = failovers_of(estimates, partition);
-    if (all.height == FAILOVERS_MAX || (all.height > 0 && all.levels[all.height - 1].version >= epoch)) {
-        hr_estimates_close_failover(estimates, partition, HR_LOSS_ANY);
-        all.height = 0;
-    }
-    if (estimates->marks != NULL) {
-        open_case_after(estimates, failover_key(estimates, partition, all.height, false), epoch, all.last.at_s);
-    }
-}
-
-void hr_estimates_close_failover(struct hr_estimates *estimates, uint32_t partition, enum hr_loss loss)
-{
-    const uint32_t height = failovers_of(estimates, partition).height;
-    hr_assert(height > 0);
-    close_levels(estimates, partition, loss == HR_LOSS_ANY ? 0 : height - 1, height, loss);
-}
-
-void hr_estimates_note_counted(struct hr_estimates *estimates, uint32_t partition)
-{
-    const uint32_t height = failovers_of(estimates, partition).height;
-    hr_assert(height > 1);
-    hr_marks_raise(estimates->marks, failover_key(estimates, partition, height - 1, true),
-                   hr_marks_get(estimates->marks, failover_key(estimates, partition, height - 1, false)));
-}
-
-void hr_estimates_close_first(struct hr_estimates *estimates, uint32_t partition)
-{
-    const struct failovers all = failovers_of(estimates, partition);
-    hr_assert(all.first + 1 < all.height);
-    close_levels(estimates, partition, all.first, all.first + 1, HR_LOSS_MEMORY);
-}
-
-void hr_estimates_give_up_earlier(struct hr_estimates *estimates, uint32_t partition)
-{
-    const uint32_t height = failovers_of(estimates, partition).height;
-    hr_assert(height > 0);
-    close_levels(estimates, partition, 0, height - !is_counted(estimates, partition, height - 1), HR_LOSS_ANY);
+    return failover.is_open &&
+           (has_bit(estimates->new_buckets, bucket) ||
+            is_within(estimates, get_seconds(estimates, hr_mark_key(HR_ANY_REGION, HR_MARK_BUCKET, bucket)),
+                      estimates->wall.ns - failover.at_s * HR_NS_PER_S));
 }
 
 bool hr_estimates_has_failed_over(const struct hr_estimates *estimates, struct hr_id128 counter, hr_ns span_ns)
 {
-    return is_within(estimates, failovers_of(estimates, partition_of(counter)).last.at_s, span_ns);
+    return is_within(estimates, hr_failovers_of(estimates, partition_of(counter)).last.at_s, span_ns);
 }
 
 bool hr_estimates_has_failed(const struct hr_estimates *estimates, struct hr_id128 counter, uint16_t span_ms)
@@ -650,119 +463,7 @@ bool hr_estimates_has_failed(const struct hr_estimates *estimates, struct hr_id1
     if (!estimates->may_have_failed) {
         return false;
     }
-    int64_t at_s = hr_max(failovers_of(estimates, partition_of(counter)).last.at_s,
+    int64_t at_s = hr_max(hr_failovers_of(estimates, partition_of(counter)).last.at_s,
                           lost_until(estimates, estimates->region, partition_of(counter), HR_LOSS_UNFLUSHED));
     return is_within(estimates, at_s, span_ms * HR_NS_PER_MS);
-}
-
-/* Every node opens the absence, at slightly different times. */
-void hr_estimates_open_absence(struct hr_estimates *estimates, uint64_t member, uint32_t version)
-{
-    const struct hr_id128 key = key_of(estimates->region, KIND_ABSENCE, member);
-    if (estimates->marks != NULL && case_of(hr_marks_get(estimates->marks, key)).version != version) {
-        open_case(estimates, key, version);
-    }
-}
-
-/* The next open entry of a listed kind, or NULL. */
-static const struct hr_mark *next_open(const struct hr_estimates *estimates, enum kind kind, uint32_t *cursor)
-{
-    uint32_t count = 0;
-    const struct hr_mark *all = estimates->marks == NULL ? NULL : hr_marks_listed(estimates->marks, &count);
-    while (*cursor < count) {
-        const struct hr_mark *mark = &all[(*cursor)++];
-        if ((mark->key.hi & KIND_MASK) == kind && case_of(mark->value).is_open) {
-            return mark;
-        }
-    }
-    return NULL;
-}
-
-bool hr_estimates_next_absence(const struct hr_estimates *estimates, uint32_t *cursor, struct hr_absence *ret_absence)
-{
-    const struct hr_mark *mark = next_open(estimates, KIND_ABSENCE, cursor);
-    if (mark != NULL) {
-        bool is_of_region = mark->key.hi == key_of(estimates->region, KIND_ABSENCE, 0).hi;
-        *ret_absence = (struct hr_absence){mark->key.lo, is_of_region, case_of(mark->value)};
-    }
-    return mark != NULL;
-}
-
-void hr_estimates_close_absence(struct hr_estimates *estimates, uint32_t cursor, bool is_lost)
-{
-    uint32_t count;
-    const struct hr_id128 key = hr_marks_listed(estimates->marks, &count)[cursor - 1].key;
-    hr_assert(cursor >= 1 && cursor <= count);
-    write_loss(estimates->marks, key.hi, HR_ALL_PARTITIONS, is_lost ? HR_LOSS_ANY : HR_LOSS_NONE,
-               seconds_of(estimates));
-    /* Marks that were made during the absence may have reached nobody. Their values are seconds; cases are above. */
-    const int64_t since_s = case_of(hr_marks_get(estimates->marks, key)).at_s - SKEW_S;
-    hr_marks_resend(estimates->marks, (uint64_t)hr_max(since_s, (int64_t)0), UINT32_MAX);
-    close_case(estimates->marks, key);
-}
-
-bool hr_estimates_has_open_journal(const struct hr_estimates *estimates, uint64_t member)
-{
-    return case_of(hr_marks_get(estimates->marks, key_of(estimates->region, KIND_JOURNAL, member))).is_open;
-}
-
-void hr_estimates_open_journal(struct hr_estimates *estimates, uint64_t member)
-{
-    open_case(estimates, key_of(estimates->region, KIND_JOURNAL, member), 0);
-}
-
-void hr_estimates_close_journal(struct hr_estimates *estimates, uint64_t member, bool is_lost)
-{
-    write_loss(estimates->marks, estimates->region, HR_ALL_PARTITIONS, is_lost ? HR_LOSS_ANY : HR_LOSS_NONE,
-               seconds_of(estimates));
-    close_case(estimates->marks, key_of(estimates->region, KIND_JOURNAL, member));
-}
-
-void hr_estimates_open_lost_witness(struct hr_estimates *estimates, uint64_t member)
-{
-    open_case(estimates, key_of(estimates->region, KIND_LOST_WITNESS, member), 0);
-}
-
-void hr_estimates_close_lost_witness(struct hr_estimates *estimates, uint64_t member, struct hr_wall back_at)
-{
-    const struct hr_id128 key = key_of(estimates->region, KIND_LOST_WITNESS, member);
-    const struct hr_case lost = case_of(hr_marks_get(estimates->marks, key));
-    if (!lost.is_open) {
-        return;
-    }
-    if (back_at.ns != 0 && lost.at_s <= back_at.ns / HR_NS_PER_S + SKEW_S) {
-        write_loss(estimates->marks, estimates->region, HR_ALL_PARTITIONS, HR_LOSS_ANY, seconds_of(estimates));
-    }
-    close_case(estimates->marks, key);
-}
-
-uint32_t hr_estimates_last_boot(const struct hr_estimates *estimates, uint64_t member)
-{
-    const uint64_t value = hr_marks_get(estimates->marks, key_of(estimates->region, KIND_BOOT, member));
-    return value == 0 ? 0 : ~(uint32_t)value;
-}
-
-/* The value is the previous boot generation, then the complement of the new one. So of two runs that follow the same
- * one, the earlier keeps the entry. */
-void hr_estimates_note_boot(struct hr_estimates *estimates, uint64_t member, uint32_t boot)
-{
-    const uint32_t last = hr_estimates_last_boot(estimates, member);
-    if (boot > last) {
-        hr_marks_raise(estimates->marks, key_of(estimates->region, KIND_BOOT, member), (uint64_t)last << 32 | ~boot);
-    }
-}
-
-void hr_estimates_note_cluster(struct hr_estimates *estimates, uint64_t cluster_id, bool may_lose)
-{
-    const struct hr_id128 own = key_of(estimates->region, KIND_CLUSTER, cluster_id);
-    const struct hr_mark *mark;
-    for (uint32_t cursor = 0; (mark = next_open(estimates, KIND_CLUSTER, &cursor)) != NULL;) {
-        if (mark->key.hi == own.hi && mark->key.lo != own.lo) {
-            write_loss(estimates->marks, estimates->region, HR_ALL_PARTITIONS, HR_LOSS_ANY, seconds_of(estimates));
-            close_case(estimates->marks, mark->key);
-        }
-    }
-    if (may_lose && !case_of(hr_marks_get(estimates->marks, own)).is_open) {
-        open_case(estimates, own, 0);
-    }
 }

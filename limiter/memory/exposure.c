@@ -2,7 +2,7 @@
 
 #include "base/minmax.h"
 
-/* The low byte of a mark's key.hi (estimates.c). Times are Unix seconds. Stored: never renumbered. */
+/* The low byte of a mark's key.hi (estimates_table.h). Times are Unix seconds. Stored: never renumbered. */
 enum kind {
     KIND_UNRESERVED = 0x80, /* the end of the latest period in which the quota had no flag of its own for a crash */
     KIND_MEMORY = 0x82,     /* twice the time when `durability: memory` ended; or when it began, plus 1 */

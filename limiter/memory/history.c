@@ -21,7 +21,7 @@ enum field {
 #define SETTINGS_MASK ((UINT64_C(1) << SETTINGS_BITS) - 1)
 #define KEEPS 1U
 
-/* The low byte of key.hi is a mark's kind (estimates.c). */
+/* The low byte of key.hi is a mark's kind (estimates_table.h). */
 #define FIRST_KIND 0x40U
 
 /* Any day may end a period with an anchor day, and such a period has at most this length. */

@@ -1,8 +1,9 @@
+/* Keeps the partitions that this node has lost, and sends each until its merge is confirmed. */
 #include "region/transfer/recovery.h"
 
 #include "base/assert.h"
 #include "base/feature_level.h"
-#include "limiter/memory/estimates.h"
+#include "region/transfer/recovery_state.h"
 
 /* The holder must stay the holder for this long after it acknowledged a merge, which it flushes at once. */
 #define CONFIRM_NS (500 * HR_NS_PER_MS)
@@ -14,21 +15,6 @@ bool hr_recovery_is_active(const struct hr_recovery *recovery, hr_ns now)
 {
     return recovery->count > 0 &&
            (now - recovery->progress_at < STALLED_NS || now - recovery->hand->view->adopted_at < STALLED_NS);
-}
-
-static struct hr_estimates *estimates_of(const struct hr_recovery *recovery, uint32_t partition)
-{
-    return hr_limiter_estimates(hr_holdings_limiter(recovery->hand->holdings, partition));
-}
-
-static struct hr_merge_turn own_turn(const struct hr_recovery *recovery, uint32_t partition)
-{
-    return hr_estimates_turn(estimates_of(recovery, partition), partition, recovery->held_epochs[partition]);
-}
-
-static bool is_complete(const struct hr_recovery *recovery, uint32_t partition)
-{
-    return recovery->is_complete[partition] && !estimates_of(recovery, partition)->has_crashed;
 }
 
 static void set_state(struct hr_recovery *recovery, uint32_t partition, enum hr_recovery_state state)
@@ -140,7 +126,7 @@ void hr_recovery_review(struct hr_recovery *recovery, const struct hr_partition_
         set_state(recovery, partition, HR_RECOVERY_UNSENT);
         recovery->held_epochs[partition] =
             holds ? hr_holdings_epoch(hand->holdings, partition, old->owner != hand->view->self) : 0;
-        recovery->is_complete[partition] = holds && !estimates_of(recovery, partition)->has_crashed;
+        recovery->is_complete[partition] = holds && !hr_recovery_estimates(recovery, partition)->has_crashed;
     } else if (has_moved && hr_recovery_keeps(recovery, partition)) {
         set_state(recovery, partition, HR_RECOVERY_UNSENT);
     }
@@ -188,7 +174,8 @@ static struct hr_hand_head head_of(const struct hr_recovery *recovery, enum hr_h
 {
     const uint32_t p = recovery->partition;
     unsigned flags = (recovery->sent_count == 0 ? HR_HAND_FIRST : 0) |
-                     (is_complete(recovery, p) ? HR_HAND_COMPLETE : 0) | (recovery->is_change ? HR_HAND_CHANGE : 0);
+                     (hr_recovery_is_complete(recovery, p) ? HR_HAND_COMPLETE : 0) |
+                     (recovery->is_change ? HR_HAND_CHANGE : 0);
     return (struct hr_hand_head){(uint8_t)kind, (uint8_t)flags, p, recovery->held_epochs[p]};
 }
 
@@ -252,7 +239,8 @@ static void send_chunk(struct hr_recovery *recovery, const struct hr_peer *peer,
         recovery->sent_count = 0;
         recovery->item_cursor = 0;
         recovery->has_counters = false;
-        recovery->is_change = is_complete(recovery, p) && own_turn(recovery, p).step == HR_MERGE_CHANGE;
+        recovery->is_change =
+            hr_recovery_is_complete(recovery, p) && hr_recovery_turn(recovery, p).step == HR_MERGE_CHANGE;
     }
     if (!recovery->has_counters) {
         send_counters(recovery, peer, now);
@@ -261,7 +249,7 @@ static void send_chunk(struct hr_recovery *recovery, const struct hr_peer *peer,
     if (is_last && hr_view_level(hand->view, peer) >= HR_LEVEL_JOURNAL) {
         struct hr_le_writer writer = hr_hand_begin(hand, head_of(recovery, HR_HAND_MERGED));
         hr_le_write_u32(&writer, recovery->sent_count);
-        hr_estimates_write_new(estimates_of(recovery, p), p, &writer);
+        hr_estimates_write_new(hr_recovery_estimates(recovery, p), p, &writer);
         note_sent(recovery, peer, hr_hand_put(hand, peer, &writer), now.steady);
     }
     recovery->progress_at = now.steady;
@@ -315,7 +303,7 @@ static bool is_any_away(const struct hr_recovery *recovery, hr_ns now)
     const struct hr_view *view = recovery->hand->view;
     struct hr_absence absence;
     bool is_any = false;
-    for (uint32_t cursor = 0; hr_estimates_next_absence(estimates_of(recovery, 0), &cursor, &absence);) {
+    for (uint32_t cursor = 0; hr_estimates_next_absence(hr_recovery_estimates(recovery, 0), &cursor, &absence);) {
         const uint8_t slot = hr_view_find(view, absence.member);
         is_any |= absence.is_of_region && absence.member != view->self_id &&
                   (slot == HR_PEER_NONE || !hr_peer_is_in_contact(&view->peers[slot], now));
@@ -327,7 +315,7 @@ static bool is_any_away(const struct hr_recovery *recovery, hr_ns now)
 static uint32_t evicted_in(const struct hr_recovery *recovery, uint64_t member)
 {
     struct hr_absence absence;
-    for (uint32_t cursor = 0; hr_estimates_next_absence(estimates_of(recovery, 0), &cursor, &absence);) {
+    for (uint32_t cursor = 0; hr_estimates_next_absence(hr_recovery_estimates(recovery, 0), &cursor, &absence);) {
         if (absence.member == member) {
             return absence.state.version;
         }
@@ -362,9 +350,10 @@ static void redirect(struct hr_recovery *recovery, const struct hr_peer *second,
             continue;
         }
         const struct hr_peer *holder = holder_of(recovery, p);
-        const struct hr_merge_turn turn = own_turn(recovery, p);
-        const bool is_for_second = second != NULL && is_complete(recovery, p) && turn.step == HR_MERGE_ONLY &&
-                                   turn.ahead > 0 && (holder == NULL || !hr_peer_is_in_contact(holder, now));
+        const struct hr_merge_turn turn = hr_recovery_turn(recovery, p);
+        const bool is_for_second = second != NULL && hr_recovery_is_complete(recovery, p) &&
+                                   turn.step == HR_MERGE_ONLY && turn.ahead > 0 &&
+                                   (holder == NULL || !hr_peer_is_in_contact(holder, now));
         if (recovery->is_for_second[p] && turn.step == HR_MERGE_NONE) {
             hr_recovery_end(recovery, p); /* that node has merged it */
         } else if (is_for_second || recovery->is_for_second[p]) {
@@ -378,10 +367,10 @@ static void redirect(struct hr_recovery *recovery, const struct hr_peer *second,
 /* Of nested failovers, a merge is done only when the holder has closed its case. */
 static void review_sent(struct hr_recovery *recovery, uint32_t p)
 {
-    const struct hr_merge_turn turn = own_turn(recovery, p);
+    const struct hr_merge_turn turn = hr_recovery_turn(recovery, p);
     const bool is_nested =
         turn.step > HR_MERGE_ONLY || (turn.step == HR_MERGE_ONLY && turn.last_epoch != recovery->held_epochs[p]);
-    if (!is_nested || !is_complete(recovery, p) ||
+    if (!is_nested || !hr_recovery_is_complete(recovery, p) ||
         hr_view_level(recovery->hand->view, receiver_of(recovery, p)) < HR_LEVEL_JOURNAL) {
         hr_recovery_end(recovery, p);
     } else if (turn.ahead == 0) {
@@ -401,8 +390,9 @@ static void review_wait(struct hr_recovery *recovery, hr_ns now)
     uint32_t ahead = 0;
     redirect(recovery, is_served || may_wait || gives_up ? NULL : find_second(recovery, now), now);
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        const uint32_t steps =
-            hr_recovery_keeps(recovery, p) && is_complete(recovery, p) ? own_turn(recovery, p).ahead : 0;
+        const uint32_t steps = hr_recovery_keeps(recovery, p) && hr_recovery_is_complete(recovery, p)
+                                   ? hr_recovery_turn(recovery, p).ahead
+                                   : 0;
         if (steps > 0 && gives_up) {
             recovery->is_complete[p] = false;
             set_state(recovery, p, HR_RECOVERY_UNSENT);
@@ -433,163 +423,4 @@ void hr_recovery_tick(struct hr_recovery *recovery, uint64_t budget, hr_ns now)
         recovery->look_at = now + LOOK_NS;
         review_wait(recovery, now);
     }
-}
-
-/* --- receiving --- */
-
-/* The counters know their change since the latest open failover only. A holder of an earlier release records none. */
-static enum hr_proof proof_of(const struct hr_recovery *recovery, struct hr_hand_head head)
-{
-    const struct hr_estimates *estimates = estimates_of(recovery, head.partition);
-    const struct hr_case failover = hr_estimates_failover(estimates, head.partition);
-    if (head.epoch == 0 || estimates->has_crashed) {
-        return HR_PROOF_NONE;
-    }
-    if (failover.is_open && failover.version == head.epoch) {
-        return (head.flags & HR_HAND_COMPLETE) != 0 ? HR_PROOF_COMPLETE : HR_PROOF_PREDATES;
-    }
-    bool is_unrecorded = failover.version < head.epoch && head.epoch <= recovery->failed_epochs[head.partition];
-    return is_unrecorded ? HR_PROOF_PREDATES : HR_PROOF_NONE;
-}
-
-/* False if the sender's quotas must wait for those of a later owner, or are for another step. */
-static bool take_turn(struct hr_recovery *recovery, struct hr_hand_head head)
-{
-    struct hr_estimates *estimates = estimates_of(recovery, head.partition);
-    const struct hr_merge_turn turn = hr_estimates_turn(estimates, head.partition, head.epoch);
-    if ((head.flags & HR_HAND_COMPLETE) == 0 && (turn.step > HR_MERGE_ONLY || turn.ahead > 0)) {
-        hr_estimates_give_up_earlier(estimates, head.partition);
-        return true;
-    }
-    return turn.ahead == 0 && ((head.flags & HR_HAND_CHANGE) != 0) == (turn.step == HR_MERGE_CHANGE);
-}
-
-/* True if this node has lost the partition too, right after the sender, and has not begun to send it. Its counters then
- * take the sender's as they would have while it was the holder. */
-static bool is_second_owner(const struct hr_recovery *recovery, struct hr_hand_head head)
-{
-    const uint32_t p = head.partition;
-    if (recovery->states[p] != HR_RECOVERY_UNSENT || (recovery->is_begun && recovery->partition == p) ||
-        !is_complete(recovery, p) || (head.flags & (HR_HAND_COMPLETE | HR_HAND_CHANGE)) != HR_HAND_COMPLETE) {
-        return false;
-    }
-    const struct hr_merge_turn own = own_turn(recovery, p);
-    const struct hr_merge_turn theirs = hr_estimates_turn(estimates_of(recovery, p), p, head.epoch);
-    return theirs.step == HR_MERGE_ONLY && own.step == HR_MERGE_COUNT && theirs.ahead == own.ahead + 2;
-}
-
-/* A sender that has crashed brings all but its last changes. One without any proof leaves its failover open, if there
- * is one, and marks just the counters that it raises. */
-static void end_merge(struct hr_recovery *recovery, struct hr_hand_head head, bool has_all, struct hr_now now)
-{
-    struct hr_estimates *estimates = estimates_of(recovery, head.partition);
-    struct hr_limiter *limiter = hr_holdings_limiter(recovery->hand->holdings, head.partition);
-    const struct hr_merge_turn turn = hr_estimates_turn(estimates, head.partition, head.epoch);
-    const enum hr_proof proof = proof_of(recovery, head);
-    if (proof == HR_PROOF_NONE) {
-        return;
-    }
-    if (turn.step == HR_MERGE_NONE || !has_all || turn.last_epoch < recovery->failed_epochs[head.partition]) {
-        hr_estimates_mark_partition(estimates, head.partition, HR_LOSS_ANY);
-        if (turn.step != HR_MERGE_NONE) {
-            hr_estimates_close_failover(estimates, head.partition, HR_LOSS_ANY);
-        }
-        return;
-    }
-    if (turn.step == HR_MERGE_CHANGE) {
-        hr_limiter_range_begin(limiter, hr_partition_range(head.partition)); /* for the next owner's counts */
-    } else if (proof == HR_PROOF_COMPLETE) {
-        hr_limiter_range_end_merge(limiter, hr_partition_range(head.partition), now);
-    }
-    if (turn.step == HR_MERGE_COUNT) {
-        hr_estimates_note_counted(estimates, head.partition);
-    } else {
-        hr_estimates_close_failover(estimates, head.partition,
-                                    proof == HR_PROOF_COMPLETE ? HR_LOSS_MEMORY : HR_LOSS_UNFLUSHED);
-    }
-}
-
-static void receive_counters(struct hr_recovery *recovery, const struct hr_peer *from, struct hr_hand_head head,
-                             struct hr_le_reader *body, struct hr_now now)
-{
-    struct hr_hand *hand = recovery->hand;
-    struct hr_recovery_peer *peer = &recovery->peers[from->slot];
-    struct hr_limiter *limiter = hr_holdings_limiter(hand->holdings, head.partition);
-    const bool holds = hr_holdings_is_open(hand->holdings, head.partition);
-    hand->changes->counters_due = now.steady + 1; /* the sender drops them after CONFIRM_NS */
-    struct hr_store_key key;
-    const struct hr_record record = hr_hand_read_segment(body, &key);
-    const enum hr_proof proof = holds ? proof_of(recovery, head) : HR_PROOF_COMPLETE;
-    const struct hr_merge_turn turn =
-        hr_estimates_turn(estimates_of(recovery, head.partition), head.partition, head.epoch);
-    const bool is_early = holds && turn.ahead > 0 && !turn.is_midway && (head.flags & HR_HAND_CHANGE) == 0;
-    bool is_forgotten;
-    enum hr_err err = body->failed ? HR_E_CORRUPT : hr_segment_open(&record, &hand->reader);
-    while (err == HR_OK && (err = hr_segment_next(&hand->reader, &hand->counter, &is_forgotten)) == HR_OK) {
-        if (is_forgotten || hr_partition_of(hand->counter.id) != head.partition) {
-            err = HR_E_CORRUPT;
-        } else if (peer->is_in_turn || is_early ||
-                   !hr_algorithm_has_calendar((enum hr_algorithm)hand->counter.algorithm)) {
-            const struct hr_arrival arrival = {HR_FROM_RETURNING_OWNER,
-                                               hr_hand_age(hand, from, hand->counter.saved_at, now.steady),
-                                               .counter = &hand->counter,
-                                               .proof = proof,
-                                               .is_change = (head.flags & HR_HAND_CHANGE) != 0,
-                                               .is_early = is_early};
-            enum hr_err result = hr_limiter_receive(limiter, &arrival, now);
-            hand->left_out += result == HR_E_FULL;
-            peer->merged_count += result != HR_E_FULL; /* without its limit it is of no use */
-        }
-    }
-    hand->view->malformed += err == HR_E_CORRUPT;
-}
-
-bool hr_recovery_receive(struct hr_recovery *recovery, const struct hr_peer *from, struct hr_hand_head head,
-                         struct hr_le_reader *body, struct hr_now now)
-{
-    struct hr_hand *hand = recovery->hand;
-    struct hr_recovery_peer *peer = &recovery->peers[from->slot];
-    struct hr_estimates *estimates = estimates_of(recovery, head.partition);
-    const bool holds = hr_holdings_is_open(hand->holdings, head.partition);
-    if (!holds && !is_second_owner(recovery, head)) {
-        return true; /* the sender will learn of the newer map, and send it to the next holder */
-    }
-    if (!hr_peer_is_heard(from, HR_HEARD_NS, now.steady)) {
-        return false;
-    }
-    if (head.kind == HR_HAND_RETURN) {
-        if (hand->replies.apply != NULL) {
-            const struct hr_span item = hr_le_read_bytes(body, body->bytes - body->used);
-            hand->replies.apply(hand->replies.user, head.partition, item,
-                                hr_hand_reply_age(hand, from, item, now.steady), now.steady);
-        }
-        return true;
-    }
-    if (head.epoch == 0 && recovery->senders[head.partition] == from->id) {
-        return true; /* it has nothing that the hand-over did not bring */
-    }
-    struct hr_limiter *limiter = hr_holdings_limiter(hand->holdings, head.partition);
-    if ((head.flags & HR_HAND_FIRST) != 0 || peer->partition != head.partition) {
-        peer->partition = head.partition;
-        peer->merged_count = 0;
-        peer->is_in_turn = true;
-    }
-    peer->is_in_turn &= !holds || take_turn(recovery, head);
-    recovery->progress_at = holds ? recovery->progress_at : now.steady;
-    if (head.kind == HR_HAND_MERGED) {
-        if (!peer->is_in_turn && !hr_hand_send_marks(hand, from)) {
-            return false; /* without them the sender may take the acknowledgement for a merge */
-        }
-        const bool has_all = hr_le_read_u32(body) == peer->merged_count && !body->failed;
-        hr_estimates_read_new(estimates, head.partition, body);
-        if (peer->is_in_turn && holds) {
-            end_merge(recovery, head, has_all, now);
-        } else if (peer->is_in_turn && has_all) {
-            hr_limiter_range_end_merge(limiter, hr_partition_range(head.partition), now);
-            hr_estimates_close_first(estimates, head.partition);
-        }
-        return true;
-    }
-    receive_counters(recovery, from, head, body, now);
-    return true;
 }
