@@ -388,32 +388,29 @@ static int by_arrival(const void *left, const void *right)
     return a->order < b->order ? -1 : 1;
 }
 
-/* Takes those of the path that a healthy link would have delivered by then out of their slots, in their order. */
-static uint32_t take_late(struct hr_net *net, uint32_t from, uint32_t to, hr_ns by, struct flight **ret_late)
-{
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < net->slot_count; i++) {
-        struct flight *flight = net->slots[i];
-        if (flight != NULL && flight->from == from && flight->to == to && flight->arrives > by) {
-            ret_late[count++] = flight;
-            net->slots[i] = NULL; /* its event finds nothing, and frees the slot */
-        }
-    }
-    qsort(ret_late, count, sizeof(struct flight *), by_arrival);
-    return count;
-}
-
-void hr_net_widen(struct hr_net *net, uint32_t from, uint32_t to, hr_ns now)
+/* Launches the path's late packets again, in their order. With `leaves` they leave at that time, and are late if the
+ * link is now faster; without, they arrive at that time, and are late if they would come after it. */
+static void relaunch_late(struct hr_net *net, uint32_t from, uint32_t to, hr_ns when, bool leaves)
 {
     struct path *path = path_of(net, from, to);
     struct flight **late = calloc((size_t)net->slot_count + 1, sizeof(struct flight *));
     if (late == NULL) {
         return; /* they come when they would have come */
     }
-    uint32_t count = take_late(net, from, to, now + path->link.delay_ns + path->link.jitter_ns, late);
-    path->free_at = path->in_order = now;
+    const hr_ns by = leaves ? when + path->link.delay_ns + path->link.jitter_ns : when;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < net->slot_count; i++) {
+        struct flight *flight = net->slots[i];
+        if (flight != NULL && flight->from == from && flight->to == to && flight->arrives > by) {
+            late[count++] = flight;
+            net->slots[i] = NULL; /* its event finds nothing, and frees the slot */
+        }
+    }
+    qsort(late, count, sizeof(struct flight *), by_arrival);
+    path->free_at = leaves ? when : path->free_at;
+    path->in_order = when;
     for (uint32_t i = 0; i < count; i++) {
-        hr_ns at = departure(path, late[i]->bytes, now) + draw_delay(net, &path->link);
+        hr_ns at = leaves ? departure(path, late[i]->bytes, when) + draw_delay(net, &path->link) : when;
         if (late[i]->channel != HR_CHANNEL_GOSSIP || late[i]->keeps_order) {
             path->in_order = at = hr_max(at, path->in_order);
         }
@@ -422,19 +419,16 @@ void hr_net_widen(struct hr_net *net, uint32_t from, uint32_t to, hr_ns now)
     free(late);
 }
 
+void hr_net_widen(struct hr_net *net, uint32_t from, uint32_t to, hr_ns now)
+{
+    relaunch_late(net, from, to, now, true);
+}
+
 void hr_net_hasten(struct hr_net *net, uint32_t from, uint32_t to, hr_ns by)
 {
-    struct path *path = path_of(net, from, to);
-    struct flight **late = path->in_order > by ? calloc((size_t)net->slot_count + 1, sizeof(struct flight *)) : NULL;
-    if (late == NULL) {
-        return;
+    if (path_of(net, from, to)->in_order > by) {
+        relaunch_late(net, from, to, by, false);
     }
-    uint32_t count = take_late(net, from, to, by, late);
-    path->in_order = by;
-    for (uint32_t i = 0; i < count; i++) {
-        launch(net, late[i], by);
-    }
-    free(late);
 }
 
 static void drop_held(struct hr_net *net, uint32_t from, uint32_t to)
