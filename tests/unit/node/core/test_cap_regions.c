@@ -839,6 +839,34 @@ static void a_region_that_missed_new_weights_does_not_seem_to_have_them(void **s
     close_world(world);
 }
 
+/* AP has spent its old share, twice its new one. It skips the epoch in which the others wait, for a later one with its
+ * own limits. That does not mean that it has lowered to the skipped one, so US must not use its gain yet. */
+static void a_region_that_skips_new_weights_does_not_seem_to_have_lowered(void **state)
+{
+    static struct other_set lower[2];
+    (void)state;
+    struct world *world = open_regions(27, WEIGHTS(2, 1, 1));
+    for (uint32_t customer = 0; customer < CUSTOMERS; customer++) {
+        assert_true(charge(world, AP, customer, TOTAL / 2));
+    }
+    interrupt_a_change(world, WEIGHTS(1, 1, 2), with_limit(world, BUCKET, TOTAL - 1, &lower[0]));
+    const uint32_t skipped = status_of(world, US * NODES_EACH).epoch;
+    cut(world, AP, false);
+    idle(world, 10000); /* AP learns the new weights, but cannot join an epoch with other limits */
+    assert_true(status_of(world, 0).epoch < skipped);
+    reload(world, AP, with_limit(world, BUCKET, TOTAL - 2, &lower[1]));
+    for (uint32_t turn = 0; turn < 1000; turn++) {
+        assert_in_range(held(world, QUOTA, turn % CUSTOMERS) + spent[turn % CUSTOMERS], 0, TOTAL);
+        idle(world, 10);
+    }
+    assert_true(status_of(world, 0).epoch > skipped);
+    assert_int_equal(status_of(world, US * NODES_EACH).epoch, skipped);
+    reload_all(world, &lower[1].set);
+    await_adoption(world);
+    assert_exact(world);
+    close_world(world);
+}
+
 static void replace(struct world *world, uint32_t index)
 {
     stop_cleanly(world, index);
@@ -958,7 +986,7 @@ static void the_bound_holds_when_limits_change_amid_new_weights(void **state)
 {
     static struct other_set slower[2];
     (void)state;
-    for (uint64_t seed = 73; seed < 76; seed++) { /* one seed in five finds the defect skipped-is-low */
+    for (uint64_t seed = 73; seed < 76; seed++) {
         struct world *world = open_regions(seed, WEIGHTS(2, 2, 1));
         uint32_t cut_off = (uint32_t)seed % REGIONS, cut_at = 80 + (uint32_t)hr_rng_below(&world->cluster.rng, 250);
         uint32_t loads_at[2 * REGIONS];
@@ -1018,6 +1046,7 @@ int main(void)
         cmocka_unit_test(a_quota_that_missed_new_weights_is_settled_when_it_returns),
         cmocka_unit_test(a_quota_that_missed_the_loss_of_a_region_is_settled_when_it_returns),
         cmocka_unit_test(a_region_that_missed_new_weights_does_not_seem_to_have_them),
+        cmocka_unit_test(a_region_that_skips_new_weights_does_not_seem_to_have_lowered),
         cmocka_unit_test(a_node_that_joins_during_a_change_waits_for_it),
         cmocka_unit_test(a_gained_burst_stays_empty_on_new_nodes_and_over_another_change),
         cmocka_unit_test(a_sliding_window_is_not_spent_twice_when_its_region_is_retired),
