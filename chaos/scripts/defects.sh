@@ -251,11 +251,16 @@ for defect in $("$chaos" list | sed '1,/^defects/d' | awk '{print $1}'); do
     { table; strict_table; unit_table; } | grep -q "^$defect " || { echo "$defect is in no table of $0"; exit 1; }
 done
 
-unit_table | while read -r defect program name; do
-    found=$(HEADROOM_DEFECT=$defect "$units/$program" "$name" 2>&1 | awk '/^\[  FAILED  \] [a-z]/ {print $4; exit}')
-    [ -n "$found" ] || { echo "$defect MISSED by $name"; exit 1; }
-    printf '%-17s caught by %s\n' "$defect" "$found"
-done
+unit_table | {
+    missed=0
+    while read -r defect program name; do
+        found=$(HEADROOM_DEFECT=$defect "$units/$program" "$name" 2>&1 |
+            awk '/^\[  FAILED  \] [a-z]/ {print $4; exit}')
+        [ -n "$found" ] || { found="nothing: MISSED by $name"; missed=$((missed + 1)); }
+        printf '%-17s caught by %s\n' "$defect" "$found"
+    done
+    [ "$missed" -eq 0 ]
+}
 
 strict_table | {
     missed=0
