@@ -18,7 +18,7 @@ enum hr_execution {
     HR_MAYBE_EXECUTED,
     /* An admission of an id that another worker may have admitted too: */
     HR_CLAIMED,   /* this worker has not asked the others yet */
-    HR_CONTESTED, /* it is asking them, or has */
+    HR_CONTESTED, /* it is asking them */
     HR_YIELDED,   /* another worker's admission counts */
 };
 
@@ -57,6 +57,9 @@ struct hr_executed_query {
 };
 
 enum hr_execution hr_executed_ask(struct hr_executed *executed, const struct hr_executed_query *query);
+
+/* Makes a contested admission certain. It takes no room in the ring. */
+void hr_executed_make_certain(struct hr_executed *executed, struct hr_id128 id, hr_ns since);
 
 /* True if this worker has agreed, since then, that another worker's admission of the id counts. */
 static inline bool hr_executed_has_yielded(struct hr_executed *executed, struct hr_id128 id, hr_ns since)

@@ -11,7 +11,7 @@
  *
  * Several workers may doubt their admissions of one id, and exactly one must stay. A worker that is asked yields,
  * unless its admission is certain, or it is asking too and has the lower id. Yielding also holds for a later admission,
- * until the id expires. */
+ * until the id expires. An admission is certain once all other workers have been asked. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -138,6 +138,9 @@ static void take_verdict(struct hr_journal *journal, struct hr_journal_entry *en
         entry->sent_to = 0;
     }
     entry->resend_at = entry->sent_at = 0;
+    if (entry->sent_to == 0 && entry->doubt.member == 0) { /* without its doubt, it could not undo what it yields */
+        hr_executed_make_certain(&journal->executed, entry->doubt.ticket, entry->doubt.since);
+    }
     if (entry->sent_to == 0) {
         end_unexecuted(journal, entry, now);
     }

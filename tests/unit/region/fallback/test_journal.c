@@ -257,6 +257,36 @@ static void a_duplicate_that_the_owner_remembers_is_undone_without_a_mark(void *
     assert_duplicate_is_exact(false, HR_REMEDY_UNDO, HR_EXECUTED, 43);
 }
 
+/* Two workers admit one id for 7 units. The one with the lower id was no member when the other asked. */
+static void an_admission_whose_doubt_has_ended_does_not_yield(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    const struct hr_journal_change change = {open_quota(&fixture), 7, 0, false};
+    void *memory[2];
+    struct hr_journal *first = new_charges(&fixture, &memory[0]), *second = new_charges(&fixture, &memory[1]);
+    const struct hr_doubt doubt = {.ticket = {5, 5}, .since = fixture.now.steady, .ttl_ms = 5000};
+    first->config.self = second->config.self + 1;
+    owner = HR_PLACE_HERE;
+    assert_true(hr_journal_add_doubt(first, &change, &doubt, fixture.now));
+    run(first, &fixture);
+    assert_true(hr_journal_add_doubt(second, &change, &doubt, fixture.now));
+    second->entries[0].sent_to = first->config.self;
+    struct hr_journal_item item = {.verb = HR_JOURNAL_ASK,
+                                   .counter.id = second->entries[0].key,
+                                   .ticket = doubt.ticket,
+                                   .age_ns = SECONDS(5),
+                                   .period = SECONDS(10)};
+    hr_doubt_receive(first, second->config.self, &item, fixture.now);
+    hr_doubt_receive(second, first->config.self, &item, fixture.now);
+    run(second, &fixture);
+    assert_false(hr_limiter_estimates(fixture.limiter)->has_new_marks);
+    assert_usage(&fixture, "user=ann", 57, 0);
+    free(memory[0]);
+    free(memory[1]);
+    fixture_close(&fixture);
+}
+
 /* Returns the number of records that the batch puts or deletes. */
 static uint32_t save(struct hr_journal *journal, bool is_stored, hr_ns now)
 {
@@ -851,6 +881,7 @@ int main(void)
         cmocka_unit_test(a_doubt_about_a_rate_waits_for_a_silent_node),
         cmocka_unit_test(a_refund_that_a_former_owner_has_booked_leaves_no_mark),
         cmocka_unit_test(a_duplicate_that_the_owner_remembers_is_undone_without_a_mark),
+        cmocka_unit_test(an_admission_whose_doubt_has_ended_does_not_yield),
         cmocka_unit_test(a_failing_store_keeps_only_those_ended_entries_that_it_has),
         cmocka_unit_test(a_record_of_a_failed_batch_is_deleted),
         cmocka_unit_test(restored_units_wait_for_the_store),
