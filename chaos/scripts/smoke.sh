@@ -291,6 +291,11 @@ quotas --seed 2091 --nodes 3 --workers 2 --keys 100 --ids
 echo "limits: [{name: a, key: user, quota: 1M/month, durability: reserved}]" >"$folder/limits.yaml"
 printf '%s\n' "6971 1088 loss eu-4 eu-3 300000" "7563 4035 clog eu-3 eu-1" "12680 805 stop eu" >"$folder/schedule"
 quotas --seed 2166 --nodes 4 --workers 2 --keys 1000 --ids
+# A holder crashes while its slow disk lacks a merge, which the sender has dropped by then.
+echo "limits: [{name: a, key: user, quota: 1M/month, durability: reserved}]" >"$folder/limits.yaml"
+printf '%s\n' "14000 6000 pause eu-1" "14000 6000 pause eu-2" "19900 10000 disk-slow eu-3 1500" "24257 100 crash eu-3" \
+    >"$folder/schedule"
+quotas --seed 5 --nodes 5 --workers 1 --lasts 45s --keys 1000 --rps 10 --layout spread --clocks right
 # A node has admitted an id and stops. The others admit its retry and restart: after its eviction, and before.
 echo "limits: [{name: a, key: user, quota: 1M/month}]" >"$folder/limits.yaml"
 printf '%s\n' "3000 4000 cut eu-3 eu" "4000 12000 stop eu-3" "9000 1000 stop eu-1" "9000 1000 stop eu-2" \

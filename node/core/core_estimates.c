@@ -156,11 +156,11 @@ static void review_failovers(struct hr_core *core)
 
 /* Opens the journals in the table of marks while the store fails to. Heartbeats make the other nodes do the same, and
  * answers may rely on that once one is acknowledged. A case that an earlier run has opened is closed, with a mark if
- * that run has crashed. */
+ * that run has crashed. Merged counters that wait for the store need the same case. */
 static void review_journals(struct hr_core *core, const struct hr_unsettled *unsettled, hr_ns now)
 {
     struct hr_core_settling *settling = &core->settling;
-    bool is_unstored = false;
+    bool is_unstored = unsettled->has_late_merge;
     for (uint32_t i = 0; i < core->slice.count; i++) {
         is_unstored |= hr_core_awaits_open_journal(core->all[i], now);
     }

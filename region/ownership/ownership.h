@@ -274,6 +274,7 @@ struct hr_unsettled {
     bool is_cut_off;        /* this node lacks a majority although the others have not stopped */
     bool is_replaced;       /* this node has counters of partitions that it has lost */
     bool is_merging;        /* any node has such counters */
+    bool has_late_merge;    /* the store is slow to take counters that were merged here, and their sender drops them */
     bool is_back;           /* this node is in the map, has an ownership lease, and has no such counters */
     bool has_lease;         /* an ownership lease */
     bool is_backlog_known;  /* a node that keeps marks has heard of this node's backlog, or there is no other node */

@@ -4,6 +4,9 @@
 #include "limiter/memory/estimates.h"
 #include "region/ownership/ownership_state.h"
 
+/* The sender of a merge keeps its counters for 500 ms. It must hear before then that they are not stored. */
+#define LATE_NS (100 * HR_NS_PER_MS)
+
 /* A node that joins or leaves also serves while it is outside the map, where no eviction records that its journal is
  * missing. A node in a minority opens no absence, because it may have missed the farewell. */
 static void note_departure(struct hr_ownership *ownership, struct hr_peer *peer, hr_ns now)
@@ -22,11 +25,13 @@ static void note_departure(struct hr_ownership *ownership, struct hr_peer *peer,
 struct hr_unsettled hr_ownership_unsettled(struct hr_ownership *ownership, uint8_t backlog, hr_ns now)
 {
     struct hr_view *view = &ownership->view;
+    const struct hr_save_marks *changes = &ownership->changes;
     const bool is_merging = ownership->handover.recovery.count > 0;
     struct hr_unsettled unsettled = {
         .backlog = backlog,
         .is_replaced = is_merging,
         .is_merging = is_merging,
+        .has_late_merge = changes->counters_saved < changes->merged_due && now - changes->counters_saved > LATE_NS,
         .is_back = view->self != HR_NODE_NONE && hr_grants_has_lease(&ownership->grants, now) && !is_merging,
         .has_lease = hr_grants_has_lease(&ownership->grants, now),
         .is_backlog_known = (hr_partition_map_all(&view->map) & ~view->gone) == hr_node_bit(view->self),

@@ -82,6 +82,7 @@ static void receive_counters(struct hr_recovery *recovery, const struct hr_peer 
     struct hr_limiter *limiter = hr_holdings_limiter(hand->holdings, head.partition);
     const bool holds = hr_holdings_is_open(hand->holdings, head.partition);
     hand->changes->counters_due = now.steady + 1; /* the sender drops them after CONFIRM_NS */
+    hand->changes->merged_due = hand->changes->counters_due;
     struct hr_store_key key;
     const struct hr_record record = hr_hand_read_segment(body, &key);
     const enum hr_proof proof = holds ? proof_of(recovery, head) : HR_PROOF_COMPLETE;

@@ -14,6 +14,7 @@ struct hr_save_marks {
     uint64_t written, saved;      /* the last one in a batch, and the last one acknowledged */
     hr_ns write_at;               /* no write before this time: the last one failed */
     hr_ns counters_due, counters_saved; /* changes to counters before these times must be stored, and are */
+    hr_ns merged_due;                   /* counters_due as of the last merge */
 };
 
 /* Notes a change that must be stored, and returns its number. */
