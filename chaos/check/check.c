@@ -202,7 +202,7 @@ void hr_checker_restart(struct hr_checker *checker, uint32_t index, struct hr_no
     note_wall(domain, now);
     for (uint32_t i = 0; i < checker->config.universe->counter_count; i++) {
         advance(domain, &domain->models[i], &limit_of(checker, i)->rule, now);
-        hr_model_doubt(&domain->models[i], &limit_of(checker, i)->rule);
+        hr_model_doubt(&domain->models[i], &limit_of(checker, i)->rule, now);
     }
 }
 
@@ -233,10 +233,13 @@ static bool is_fresh_period(const struct domain *domain, const struct hr_model *
 static bool is_exact(const struct domain *domain, const struct hr_model *model, const struct hr_rule *rule,
                      struct hr_now now)
 {
+    if (!hr_model_is_settled(model, rule, now)) {
+        return false;
+    }
     if (rule->algorithm == HR_QUOTA) {
         return is_fresh_period(domain, model, rule);
     }
-    return hr_model_is_settled(model, rule) && !is_since(domain->crashed_at, hr_model_drain_ns(rule), now.steady);
+    return !is_since(domain->crashed_at, hr_model_drain_ns(rule), now.steady);
 }
 
 /* Which promise a counter that admits too much has broken. */
@@ -374,7 +377,7 @@ void hr_checker_doubt(struct hr_checker *checker, const struct hr_decided *decid
         uint32_t counter = decided->shape->touches[i].counter;
         struct hr_model *model = &checker->domains[decided->domain].models[counter];
         hr_model_advance(model, &limit_of(checker, counter)->rule, decided->now);
-        hr_model_doubt(model, &limit_of(checker, counter)->rule);
+        hr_model_doubt(model, &limit_of(checker, counter)->rule, decided->now);
     }
 }
 

@@ -148,17 +148,46 @@ static void drain(struct hr_model *model, const struct hr_rule *rule, hr_ns now)
     model->bucket.at = now;
 }
 
-void hr_model_doubt(struct hr_model *model, const struct hr_rule *rule)
+void hr_model_doubt(struct hr_model *model, const struct hr_rule *rule, struct hr_now now)
 {
     const struct hr_u128 full = hr_u128_mul(rule->capacity + 1, rule->period_ns); /* a part of a unit is rounded up */
-    if (form_of(rule) == BUCKET && hr_u128_le(model->bucket.worst, full)) {
-        model->bucket.worst = full;
+    switch (form_of(rule)) {
+    case BUCKET:
+        model->bucket.worst = hr_u128_le(model->bucket.worst, full) ? full : model->bucket.worst;
+        break;
+    case FIXED:
+        model->settled_from = model->window.index + 1;
+        break;
+    case SLIDING:
+        model->settled_from = model->window.index + 2;
+        break;
+    case LOG:
+        model->settled_from = now.steady + (int64_t)rule->period_ns;
+        break;
+    case QUOTA:
+        model->settled_from = model->quota.last + 1;
+        break;
+    case LEASES: /* a new lease has a new id, so its answer differs */
+        break;
     }
 }
 
-bool hr_model_is_settled(const struct hr_model *model, const struct hr_rule *rule)
+bool hr_model_is_settled(const struct hr_model *model, const struct hr_rule *rule, struct hr_now now)
 {
-    return form_of(rule) != BUCKET || hr_u128_le(model->bucket.worst, model->bucket.debt);
+    switch (form_of(rule)) {
+    case BUCKET:
+        return hr_u128_le(model->bucket.worst, model->bucket.debt);
+    case FIXED:
+    case SLIDING:
+        return model->window.index >= model->settled_from;
+    case LOG:
+        return now.steady >= model->settled_from;
+    case QUOTA:
+        return model->quota.first >= model->settled_from;
+    case LEASES:
+        break;
+    }
+    return true;
 }
 
 void hr_model_advance(struct hr_model *model, const struct hr_rule *rule, struct hr_now now)

@@ -46,6 +46,7 @@ struct hr_model {
             uint32_t first, count, room; /* list[first, first + count) */
         } list;
     };
+    int64_t settled_from; /* the first window, period or, for a log, instant in which no doubted charge counts */
 };
 
 /* Zero-filled it is untouched. */
@@ -58,12 +59,12 @@ void hr_model_advance(struct hr_model *model, const struct hr_rule *rule, struct
  * that one, and in each it may be spent once. No-op for other rules. */
 void hr_model_loosen(struct hr_model *model, const struct hr_rule *rule, struct hr_wall latest);
 
-/* A bucket's node has started after a crash: its debt may be anything up to a full one. No-op for other rules, which
- * forget by themselves. */
-void hr_model_doubt(struct hr_model *model, const struct hr_rule *rule);
+/* The node may have charged more than the model by now. A bucket's debt may then be anything up to a full one. A
+ * window, log or quota is in doubt for as long as a charge of this instant counts. No-op for leases. */
+void hr_model_doubt(struct hr_model *model, const struct hr_rule *rule, struct hr_now now);
 
-/* True if it is known exactly what was spent. Always true for other rules than buckets. */
-bool hr_model_is_settled(const struct hr_model *model, const struct hr_rule *rule);
+/* True if no doubt is left. */
+bool hr_model_is_settled(const struct hr_model *model, const struct hr_rule *rule, struct hr_now now);
 
 /* A cost of 0 has room unless the counter is in debt. It always fits. */
 bool hr_model_has_room(const struct hr_model *model, const struct hr_rule *rule, uint64_t cost, struct hr_now now);

@@ -132,6 +132,11 @@ sim --seed 1100679 --regions 2 --nodes 2 --lasts 96s --rps 300 --keys 1 --flush 
 found --seed 1100105 --regions 8 --nodes 5 --lasts 130s --rps 300 --faults none --limits docs/examples/plans/limits.yaml
 # A request whose answer a crash has taken is charged anew, and gets the same answer.
 sim --seed 1201327 --regions 3 --nodes 1 --rps 1000 --lasts 1165s --limits docs/examples/classic/limits.yaml
+# The same in a later window than the restart, so that the charge counts for over two periods after it.
+printf '%s\n' "30122 27054 crash eu" "34421 74235 disk-slow eu 807" "56270 7334 crash eu-1" \
+    "59832 57626 slow eu 141757" "102537 1580 crash eu-1" >"$folder/schedule"
+found --seed 235726743796226 --regions 1 --nodes 1 --lasts 150s --rps 1000 --keys 100 --flush 100ms --workers 2 \
+    --clocks right --layout single-owner --limits chaos/defects/hot.yaml --ids --schedule "$folder/schedule"
 # Caps over all regions.
 found --seed 1 --regions 3 --nodes 2 --caps
 found --seed 2 --regions 2 --nodes 2 --caps
