@@ -203,7 +203,7 @@ static bool is_needed(struct hr_journal *journal, struct hr_journal_entry *entry
     if (!is) {
         hr_journal_mark_entry(journal, entry, now.steady);
     }
-    const bool drains = entry->is_undo && !entry->is_quota && entry->sent_to == 0; /* as the charge that it undoes */
+    const bool drains = entry->is_undo && !entry->is_quota; /* as the charge that it undoes */
     return is && (!drains || hr_journal_age_entry(journal, entry, now));
 }
 
@@ -237,9 +237,8 @@ static void allow_for_reboot(const struct hr_journal *journal, const struct hr_j
 static void step_sent(struct hr_journal *journal, struct hr_journal_entry *entry, struct hr_now now)
 {
     const uint64_t owner = worker_of(journal, hr_journal_owner(journal, entry, now.steady));
-    if (!is_needed(journal, entry, owner, now)) { /* a charge's receipt would outlast its units by far */
-        hr_journal_set_kind(journal, entry, entry->kind == HR_ENTRY_CHARGE ? HR_ENTRY_CLOSE : HR_ENTRY_ENDED,
-                            now.steady);
+    if (!is_needed(journal, entry, owner, now)) { /* a receipt would outlast its units by far */
+        hr_journal_set_kind(journal, entry, entry->sent_to != 0 ? HR_ENTRY_CLOSE : HR_ENTRY_ENDED, now.steady);
         return;
     }
     if (owner == 0 || !hr_places_in_contact(&journal->config.places, owner, now.steady)) {

@@ -43,7 +43,7 @@ struct hr_rebooted {
 struct hr_journal_entry {
     enum hr_journal_kind kind;
     bool is_quota, is_refund;
-    bool is_undo;        /* it takes back a change that was carried out twice; not stored */
+    bool is_undo;        /* it takes back a change that was carried out twice */
     bool is_dated;       /* charge.period is the one that has the units, not only that of made_at */
     bool is_restored;    /* some of its units come from the store, so an earlier run may have sent them */
     bool has_record;     /* the store has confirmed one */

@@ -20,6 +20,7 @@
 #define FLAG_STAMPED 8U
 #define FLAG_TIMED 16U
 #define FLAG_REBOOTED 32U
+#define FLAG_UNDO 64U
 
 #define EXECUTED_PER_RECORD 1024U
 
@@ -61,7 +62,7 @@ static void write_entry(struct hr_le_writer *out, const struct hr_journal_entry 
     hr_le_write_u8(out, (uint8_t)entry->kind);
     hr_le_write_u8(out, (entry->is_quota ? FLAG_QUOTA : 0) | (entry->is_refund ? FLAG_REFUND : 0) |
                             (entry->is_dated ? FLAG_DATED : 0) | FLAG_STAMPED | (wall_ms != 0 ? FLAG_TIMED : 0) |
-                            (entry->rebooted.is ? FLAG_REBOOTED : 0));
+                            (entry->rebooted.is ? FLAG_REBOOTED : 0) | (entry->is_undo ? FLAG_UNDO : 0));
     hr_le_write_id(out, entry->key);
     hr_le_write_id(out, entry->counter.id);
     hr_le_write_u64(out, entry->counter.name);
@@ -217,6 +218,7 @@ static bool read_entry(struct hr_le_reader *in, hr_ns saved_at, bool has_reboote
     entry->kind = (enum hr_journal_kind)kind;
     entry->is_quota = (flags & FLAG_QUOTA) != 0;
     entry->is_refund = (flags & FLAG_REFUND) != 0;
+    entry->is_undo = (flags & FLAG_UNDO) != 0;
     entry->is_dated = (flags & FLAG_DATED) != 0;
     entry->key = hr_le_read_id(in);
     entry->counter.id = hr_le_read_id(in);

@@ -467,6 +467,37 @@ static void an_undo_drains_while_it_waits(void **state)
     fixture_close(&fixture);
 }
 
+/* After a restart the undo gets an owner at once, but waits for the store. Its 9 units drain in the first second. Of
+ * the 50 of a later check, 40 are left after one more. */
+static void an_undo_drains_until_it_is_booked(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    static uint8_t bytes[4096];
+    struct hr_counter counter;
+    struct hr_store_batch batch;
+    void *memory;
+    const struct hr_request request = {.cost = 50};
+    struct hr_journal *journal =
+        open_early_undo(&fixture, bucket(HR_TOKEN_BUCKET, 10, SECONDS(1), 100), &counter, &memory);
+    hr_limiter_estimates(fixture.limiter)->awaits_charges = false;
+    journal->config.saves = true;
+    assert_true(journal->entries[1].is_undo);
+    hr_journal_note_change(journal, &journal->entries[1], fixture.now.steady);
+    hr_batch_init(&batch, bytes, sizeof(bytes));
+    hr_journal_save(journal, 0, &batch, fixture.now.steady);
+    free(memory);
+    journal = start_run(&fixture, &batch, 100, &memory);
+    assert_int_equal(hr_journal_counts(journal).entries, 1);
+    run(journal, &fixture);
+    assert_int_equal(hr_limiter_check(fixture.limiter, &request, fixture.now, &fixture.decision), HR_OK);
+    (void)save(journal, true, fixture.now.steady);
+    run(journal, &fixture);
+    assert_int_equal(fixture_remaining(&fixture, "user=ann", "all"), 60);
+    free(memory);
+    fixture_close(&fixture);
+}
+
 #define RING_SLOTS 64
 
 struct ring {
@@ -786,7 +817,8 @@ static void a_charge_that_expires_unacknowledged_leaves_no_receipt(void **state)
     const struct hr_journal_entry charge = {.kind = HR_ENTRY_CHARGE,
                                             .key = hr_journal_new_ticket(journal),
                                             .counter = hr_touch_counter(&touches.at[0]),
-                                            .charge = {.units = 1, .since = fixture.now.steady}};
+                                            .charge = {.units = 1, .since = fixture.now.steady},
+                                            .sent_to = 1};
     (void)hr_journal_add_entry(journal, &charge, fixture.now.steady);
     assert_int_equal(hr_limiter_book_charge(fixture.limiter, charge.counter, charge.key, charge.charge, fixture.now),
                      HR_OK);
@@ -888,6 +920,7 @@ int main(void)
         cmocka_unit_test(an_undo_gives_back_no_drained_units),
         cmocka_unit_test(the_undo_of_a_rate_does_not_overtake_its_charge),
         cmocka_unit_test(an_undo_drains_while_it_waits),
+        cmocka_unit_test(an_undo_drains_until_it_is_booked),
         cmocka_unit_test(an_abort_across_a_change_of_the_quota_is_exact_or_marked),
         cmocka_unit_test(an_undo_at_midnight_is_marked_unless_its_period_is_known),
         cmocka_unit_test(a_row_tells_on_which_side_of_midnight_its_owner_was),
