@@ -350,7 +350,8 @@ bool hr_estimates_delays_reset(const struct hr_estimates *estimates, struct hr_i
 
 int64_t hr_estimates_reset_within(const struct hr_estimates *estimates, uint64_t version, hr_ns age_ns)
 {
-    if ((version & IS_TIMED) == 0) {
+    /* A younger change can look early enough only if the time has gone back since the reset. */
+    if ((version & IS_TIMED) == 0 || age_ns < HR_ESTIMATE_PRECEDES_NS) {
         return 0;
     }
     const int64_t reset_ms = (int64_t)(version >> VERSION_MS_SHIFT), reset_s = reset_ms / 1000;

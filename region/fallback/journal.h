@@ -172,7 +172,6 @@ struct hr_journal_head {
     hr_ns saved_at;
     uint32_t worker;
     struct hr_span body;
-    bool has_rebooted; /* set by the caller: the record's age comes from the machine's wall clock */
 };
 
 HR_MUST enum hr_err hr_journal_read_head(const struct hr_record *record, struct hr_journal_head *ret_head);

@@ -65,7 +65,7 @@ static bool add_charge(struct hr_journal *journal, struct hr_journal_entry *entr
     account->charge = entry->charge;
     account->is_restored |= entry->is_restored;
     account->last_at = entry->last_at;
-    account->rebooted = entry->rebooted.is ? entry->rebooted : account->rebooted;
+    account->stored_time = entry->stored_time.is_known ? entry->stored_time : account->stored_time;
     hr_journal_note_change(journal, account, now.steady);
     return true;
 }
@@ -91,7 +91,7 @@ bool hr_journal_apply_entry(struct hr_journal *journal, const struct hr_journal_
                                       .made_at = entry->made_at,
                                       .last_at = entry->last_at,
                                       .reset_version = entry->reset_version,
-                                      .rebooted = entry->rebooted};
+                                      .stored_time = entry->stored_time};
     return entry->charge.units == 0 ||
            (is_refund ? add_refund(journal, &change, now.steady) : add_charge(journal, &change, now));
 }

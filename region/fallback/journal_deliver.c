@@ -68,7 +68,9 @@ static bool serve(struct hr_journal *journal, struct hr_journal_item *item, stru
         return true;
     }
     const struct hr_late_charge charge = {item->units, hr_clamp_time(now.steady - item->age_ns), item->period};
-    const struct hr_late_charge dated = {charge.units, charge.since, verb == HR_JOURNAL_CHARGE ? charge.period : 0};
+    /* The order needs the whole age, which may reach back before the steady clock's zero. */
+    const struct hr_late_charge dated = {charge.units, now.steady - item->age_ns,
+                                         verb == HR_JOURNAL_CHARGE ? charge.period : 0};
     const enum hr_reset_order order =
         hr_limiter_order_change(journal->config.limiter, item->counter, dated, item->stamp, now);
     if (order == HR_ORDER_LATER) {
@@ -117,11 +119,11 @@ static void step_account(struct hr_journal *journal, struct hr_journal_entry *ac
                                                 .made_at = account->made_at,
                                                 .last_at = account->last_at,
                                                 .reset_version = account->reset_version,
-                                                .rebooted = account->rebooted,
+                                                .stored_time = account->stored_time,
                                                 .sent_to = owner};
         account->last_ticket = hr_journal_add_entry(journal, &charge, now.steady)->key;
         account->charge.units = 0;
-        account->is_restored = account->rebooted.is = false;
+        account->is_restored = account->stored_time.is_known = false;
         account->made_at = now.steady;
         hr_journal_note_change(journal, account, now.steady);
     }
@@ -219,17 +221,17 @@ static bool awaits_charges(const struct hr_journal *journal, struct hr_journal_e
     return now < entry->resend_at && hr_limiter_estimates(journal->config.limiter)->awaits_charges;
 }
 
-/* If the region's time disagrees with ages that have passed through a reboot, either may be wrong. The item then spans
+/* If the region's time disagrees with ages that have passed through a restart, either may be wrong. The item then spans
  * both, so that a reset in between marks the counter. */
-static void allow_for_reboot(const struct hr_journal *journal, const struct hr_journal_entry *entry,
-                             struct hr_journal_item *item, struct hr_now now)
+static void allow_for_restart(const struct hr_journal *journal, const struct hr_journal_entry *entry,
+                              struct hr_journal_item *item, struct hr_now now)
 {
-    if (!entry->is_quota || !entry->rebooted.is) {
+    if (!entry->is_quota || !entry->stored_time.is_known) {
         return;
     }
     const int64_t most_ms = HR_TIME_NS_MAX / 4 / HR_NS_PER_MS;
     const int64_t ahead_ms = (hr_limiter_wall(journal->config.limiter, now).ns - now.steady) / HR_NS_PER_MS;
-    const hr_ns older_ns = hr_max(hr_min(ahead_ms - entry->rebooted.ahead_ms, most_ms), -most_ms) * HR_NS_PER_MS;
+    const hr_ns older_ns = hr_max(hr_min(ahead_ms - entry->stored_time.ahead_ms, most_ms), -most_ms) * HR_NS_PER_MS;
     item->age_ns = hr_clamp_time(item->age_ns + hr_max(older_ns, (hr_ns)0));
     item->stamp.age_ns = hr_clamp_time(item->stamp.age_ns + hr_min(older_ns, (hr_ns)0));
 }
@@ -268,7 +270,7 @@ static void step_sent(struct hr_journal *journal, struct hr_journal_entry *entry
     if (!may_send(journal, entry, now.steady)) {
         return;
     }
-    allow_for_reboot(journal, entry, &item, now);
+    allow_for_restart(journal, entry, &item, now);
     if (owner != journal->config.self) {
         hr_journal_send(journal, entry, owner, &item, now.steady);
     } else if (serve(journal, &item, now)) {

@@ -34,9 +34,10 @@ enum hr_journal_kind {
     HR_ENTRY_CLAIM, /* not stored: after a restart its doubts are asked without it */
 };
 
-/* After a reboot, the ages of an entry come from the machine's wall clock. The region's time checks them. */
-struct hr_rebooted {
-    bool is;
+/* The region's time as it was stored with a restored entry. It may have changed while no node ran to note the jump, and
+ * after a reboot the entry's ages come from the machine's wall clock. */
+struct hr_stored_time {
+    bool is_known;
     int64_t ahead_ms; /* of the region's time over the steady clock, if the ages are right */
 };
 
@@ -54,7 +55,7 @@ struct hr_journal_entry {
     hr_ns last_at;          /* when its last units were accepted */
     uint64_t reset_version; /* as in hr_reset_stamp */
     uint64_t sent_to;       /* the worker that may have it; 0: none */
-    struct hr_rebooted rebooted;
+    struct hr_stored_time stored_time;
     hr_ns sent_at, resend_at;
     uint64_t record;   /* the number of its record; 0: it has none */
     uint64_t position; /* progress.queued just after it was last queued */

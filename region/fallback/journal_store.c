@@ -19,7 +19,6 @@
 #define FLAG_DATED 4U
 #define FLAG_STAMPED 8U
 #define FLAG_TIMED 16U
-#define FLAG_REBOOTED 32U
 #define FLAG_UNDO 64U
 
 #define EXECUTED_PER_RECORD 1024U
@@ -50,8 +49,8 @@ static bool put(struct hr_store_batch *batch, const struct hr_store_key *key, co
 static int64_t wall_ms_of(const struct hr_journal *journal, const struct hr_journal_entry *entry, hr_ns now)
 {
     struct hr_limiter *limiter = journal->config.limiter;
-    if (entry->rebooted.is) {
-        return now / HR_NS_PER_MS + entry->rebooted.ahead_ms;
+    if (entry->stored_time.is_known) {
+        return now / HR_NS_PER_MS + entry->stored_time.ahead_ms;
     }
     return entry->is_quota && !hr_limiter_awaits_wall(limiter) ? hr_limiter_estimates(limiter)->wall.ns / HR_NS_PER_MS
                                                                : 0;
@@ -62,7 +61,7 @@ static void write_entry(struct hr_le_writer *out, const struct hr_journal_entry 
     hr_le_write_u8(out, (uint8_t)entry->kind);
     hr_le_write_u8(out, (entry->is_quota ? FLAG_QUOTA : 0) | (entry->is_refund ? FLAG_REFUND : 0) |
                             (entry->is_dated ? FLAG_DATED : 0) | FLAG_STAMPED | (wall_ms != 0 ? FLAG_TIMED : 0) |
-                            (entry->rebooted.is ? FLAG_REBOOTED : 0) | (entry->is_undo ? FLAG_UNDO : 0));
+                            (entry->is_undo ? FLAG_UNDO : 0));
     hr_le_write_id(out, entry->key);
     hr_le_write_id(out, entry->counter.id);
     hr_le_write_u64(out, entry->counter.name);
@@ -211,7 +210,7 @@ static hr_ns read_time(struct hr_le_reader *in, hr_ns saved_at)
     return saved_at - hr_min(hr_clamp_time(hr_le_read_i64(in)), HR_TIME_NS_MAX / 4);
 }
 
-static bool read_entry(struct hr_le_reader *in, hr_ns saved_at, bool has_rebooted, struct hr_journal_entry *entry)
+static bool read_entry(struct hr_le_reader *in, hr_ns saved_at, struct hr_journal_entry *entry)
 {
     const uint8_t kind = hr_le_read_u8(in), flags = hr_le_read_u8(in);
     uint8_t remedy = 0;
@@ -232,8 +231,7 @@ static bool read_entry(struct hr_le_reader *in, hr_ns saved_at, bool has_reboote
     entry->last_at = (flags & FLAG_STAMPED) != 0 ? read_time(in, saved_at) : saved_at;
     entry->reset_version = (flags & FLAG_STAMPED) != 0 ? hr_le_read_u64(in) : 0;
     if ((flags & FLAG_TIMED) != 0) {
-        entry->rebooted = (struct hr_rebooted){has_rebooted || (flags & FLAG_REBOOTED) != 0,
-                                               hr_clamp_time(hr_le_read_i64(in)) - saved_at / HR_NS_PER_MS};
+        entry->stored_time = (struct hr_stored_time){true, hr_clamp_time(hr_le_read_i64(in)) - saved_at / HR_NS_PER_MS};
     }
     if (kind == HR_ENTRY_DOUBT) {
         entry->doubt = (struct hr_doubt){.ticket = hr_le_read_id(in), .member = entry->sent_to};
@@ -252,7 +250,7 @@ static enum hr_err restore_entry(struct hr_journal *journal, const struct hr_jou
 {
     struct hr_le_reader in = hr_le_reader_of(head->body);
     struct hr_journal_entry entry = {.record = head->number, .has_record = true, .is_restored = true};
-    if (!read_entry(&in, saved_at, head->has_rebooted, &entry) || entry.record == 0) {
+    if (!read_entry(&in, saved_at, &entry) || entry.record == 0) {
         return HR_E_CORRUPT;
     }
     if (hr_journal_find_entry(journal, entry.key) != NULL) { /* two former workers had an account of this counter */

@@ -160,7 +160,6 @@ static enum hr_err visit_journal(void *user, const struct hr_record *record)
     struct hr_restore *restore = user;
     struct hr_journal_head head;
     enum hr_err err = hr_journal_read_head(record, &head);
-    head.has_rebooted = !restore->down.is_same_boot;
     return err != HR_OK ? err
                         : hr_core_restore_journal(restore->control->cores[0], &head,
                                                   hr_down_time_since(&restore->down, head.saved_at), restore->now);

@@ -6,6 +6,7 @@
 #include <cmocka.h>
 
 #include "limiter/adjust/adjust.h"
+#include "limiter/limiter_state.h"
 #include "limiter/memory/estimates.h"
 #include "region/fallback/journal.h"
 #include "region/fallback/journal_state.h"
@@ -732,7 +733,6 @@ static void reboot(struct race *race, hr_ns down_ns, bool has_reset_meanwhile)
         const struct hr_span payload = {op.value.at + HR_RECORD_HEAD_BYTES, op.value.bytes - HR_RECORD_HEAD_BYTES};
         struct hr_journal_head head;
         assert_int_equal(hr_journal_read_head(&(struct hr_record){HR_RECORD_JOURNAL, op.key, payload}, &head), HR_OK);
-        head.has_rebooted = true;
         assert_int_equal(hr_journal_restore(race->journal, &head, down_ns, race->fixture.now), HR_OK);
     }
 }
@@ -766,6 +766,29 @@ static void a_fast_clock_after_a_reboot_erases_no_later_charge(void **state)
     assert_int_equal(reset_quota(race), HR_OK);
     accept_charge(race, 7); /* without the version */
     reboot(race, SECONDS(60), false);
+    assert_true(deliver(race, 7));
+}
+
+/* No node runs while the time changes, so the table has no jump. This one is longer than the steady clock has run. */
+static void a_later_time_after_a_restart_does_not_hide_a_reset(void **state)
+{
+    struct race *race = *state;
+    race->fixture.now.steady = race->fixture.limiter->now.steady = SECONDS(5);
+    accept_stored_charge(race, 7);
+    reboot(race, SECONDS(10), true);
+    race->fixture.now.wall.ns += SECONDS(60);
+    assert_true(deliver(race, 7));
+}
+
+static void an_earlier_time_after_a_restart_erases_no_later_charge(void **state)
+{
+    struct race *race = *state;
+    race->journal->config.saves = true;
+    race->estimates->wall = race->fixture.now.wall;
+    assert_int_equal(reset_quota(race), HR_OK);
+    accept_charge(race, 7); /* without the version */
+    reboot(race, SECONDS(10), false);
+    race->fixture.now.wall.ns -= SECONDS(60);
     assert_true(deliver(race, 7));
 }
 
@@ -933,6 +956,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_reset_during_a_reboot_erases_the_stored_charge, open_race, close_race),
         cmocka_unit_test_setup_teardown(a_slow_clock_after_a_reboot_does_not_hide_a_reset, open_race, close_race),
         cmocka_unit_test_setup_teardown(a_fast_clock_after_a_reboot_erases_no_later_charge, open_race, close_race),
+        cmocka_unit_test_setup_teardown(a_later_time_after_a_restart_does_not_hide_a_reset, open_race, close_race),
+        cmocka_unit_test_setup_teardown(an_earlier_time_after_a_restart_erases_no_later_charge, open_race, close_race),
         cmocka_unit_test_setup_teardown(a_stalled_first_worker_erases_no_later_charge, open_race, close_race),
         cmocka_unit_test_setup_teardown(a_reset_leaves_the_late_charge_of_the_day_before, open_race, close_race),
         cmocka_unit_test_setup_teardown(a_reset_that_has_to_wait_changes_nothing, open_race, close_race),
