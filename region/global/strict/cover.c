@@ -93,9 +93,15 @@ bool hr_cover_others_spare_at_most(const struct hr_cover *cover, const struct hr
     return true;
 }
 
+bool hr_cover_recalls_reserve(const struct hr_cover *cover)
+{
+    int64_t now = cover->base_shares[cover->self], before = cover->base_shares_before[cover->self];
+    return now < before || (now == before && cover->rule->reserve_permille > cover->before->reserve_permille);
+}
+
 /* True if this region has lowered its share of the window as far as the epoch requires. A region that has spent more
  * than its new share waits for the others to pay that debt, unless they have nothing left, as after the total was
- * lowered below the usage. One that lacks only its reserve waits unless the others have no more than their own
+ * lowered below the usage. One that recalls its reserve waits unless the others have no more than their own
  * reserves. */
 bool hr_cover_is_down(const struct hr_cover *cover, const struct hr_cover_window *window)
 {
@@ -105,7 +111,7 @@ bool hr_cover_is_down(const struct hr_cover *cover, const struct hr_cover_window
     if (rights + gain < 0) {
         return (window->has_asked_again && hr_cover_others_spare_at_most(cover, window, 0)) || hr_defect(DEBT_FORGIVEN);
     }
-    return gain > 0 || rights >= hr_min(unspent, hr_cover_keep(cover, window)) ||
+    return !hr_cover_recalls_reserve(cover) || rights >= hr_min(unspent, hr_cover_keep(cover, window)) ||
            hr_cover_others_spare_at_most(cover, window, HR_COVER_HAS_RESERVE);
 }
 

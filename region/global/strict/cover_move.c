@@ -402,7 +402,7 @@ static int64_t spare_to_report(const struct hr_cover *cover, const struct hr_cov
         return spare;
     }
     if (!hr_cover_is_down(cover, window)) {
-        return gain > 0 ? left : spare;
+        return hr_cover_recalls_reserve(cover) ? spare : left;
     }
     for (uint32_t k = 0; k < cover->rule->count && left == 0; k++) {
         left = hr_cover_is_member(cover, k) && window->rows[k].out != window->rows[k].received;

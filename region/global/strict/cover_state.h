@@ -29,6 +29,10 @@ int64_t hr_cover_keep(const struct hr_cover *cover, const struct hr_cover_window
 /* As in hr_cover_usage. Over all regions, these and their rights, gains and units in transit add up to the total. */
 int64_t hr_cover_spent(const struct hr_cover *cover, const struct hr_cover_window *window);
 
+/* True if the epoch cuts this region's base share, or raises the reserve of an unchanged one. Only then does the region
+ * ask for the reserve that it lacks: the others cannot tell that from a debt, and may pay it out of their own. */
+bool hr_cover_recalls_reserve(const struct hr_cover *cover);
+
 /* True if the region has lowered to the base share in force. Spending from its own reserve does not count against
  * it. */
 bool hr_cover_is_down(const struct hr_cover *cover, const struct hr_cover_window *window);

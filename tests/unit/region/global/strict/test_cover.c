@@ -99,6 +99,52 @@ static void two_owners_that_raise_their_boots_do_not_share_a_loan(void **state)
     assert_int_equal(permission_after(&cover, first, 7), 500);
 }
 
+static const struct hr_cover_rule RESERVED = {
+    .total = 1000, .reserve_permille = 200, .has_windows = true, .count = 2, .weights = {1, 1}};
+
+/* Region 0 has forfeited its share, so it lacks its reserve. Returns its first record of an epoch with that rule. */
+static struct hr_cover_record report_after_forfeit(const struct hr_cover_rule *rule, uint64_t used)
+{
+    struct hr_escrow escrow = {.label = 1, .used = used};
+    const struct hr_cap_times times = hr_cap_times_of(100 * HR_NS_PER_MS, 5 * HR_NS_PER_S);
+    const struct hr_cap_context context = {.times = &times};
+    const struct hr_cover_begin begin = {.before = &RESERVED,
+                                         .rule = rule,
+                                         .epoch = 2,
+                                         .boot = 1,
+                                         .forfeits_until = 1,
+                                         .escrow = &escrow,
+                                         .when = {.label = 1, .length_ns = 3600 * HR_NS_PER_S}};
+    struct hr_cover cover;
+    struct hr_cover_record record;
+    hr_cover_init(&cover, &begin, &context);
+    assert_true(hr_cover_next_record(&cover, hr_cover_place(1), 1, 1, &context, &record));
+    return record;
+}
+
+/* The others take a negative `spare` for a debt, and pay it out of their reserves if they have nothing else. */
+static void an_epoch_that_leaves_a_share_alone_asks_only_for_debts(void **state)
+{
+    (void)state;
+    const struct hr_cover_record record = report_after_forfeit(&RESERVED, 0);
+    assert_int_equal(record.spare, 0);
+    assert_int_equal(record.low, 2);
+
+    const struct hr_cover_record in_debt = report_after_forfeit(&RESERVED, 7);
+    assert_int_equal(in_debt.spare, -7);
+    assert_int_equal(in_debt.low, 1);
+}
+
+static void a_larger_reserve_is_recalled(void **state)
+{
+    (void)state;
+    struct hr_cover_rule rule = RESERVED;
+    rule.reserve_permille = 400;
+    const struct hr_cover_record record = report_after_forfeit(&rule, 0);
+    assert_int_equal(record.spare, -200);
+    assert_int_equal(record.low, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -106,6 +152,8 @@ int main(void)
         cmocka_unit_test(a_share_that_is_changing_regions_is_not_spent),
         cmocka_unit_test(a_boot_below_the_one_that_a_peer_knows_is_raised),
         cmocka_unit_test(two_owners_that_raise_their_boots_do_not_share_a_loan),
+        cmocka_unit_test(an_epoch_that_leaves_a_share_alone_asks_only_for_debts),
+        cmocka_unit_test(a_larger_reserve_is_recalled),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
