@@ -8,6 +8,9 @@
 #include "limiter/loose/usage.h"
 #include "limiter/memory/cell_check.h"
 
+/* A tombstone is written within this time, even at the longest flush interval. */
+#define TOMBSTONE_DELAY_S 70
+
 void hr_cell_note_converted(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_version *version)
 {
     static const char cleared[sizeof(cell->state)];
@@ -199,6 +202,34 @@ struct dropping {
     bool has_rest;
 };
 
+/* True if a start would close the cell's last record (previous.h), even with a tombstone behind it. */
+static bool would_be_closed(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context context)
+{
+    const bool is_kept = hr_cell_version(limiter, cell)->keeps_previous && (cell->flags & HR_CELL_STORED) != 0;
+    const struct hr_version *version = is_kept ? hr_cell_update(limiter, cell, &context) : NULL;
+    if (version == NULL || !version->keeps_previous) {
+        return false;
+    }
+    if (hr_id_is_previous(cell->id)) { /* the store may still have it as an open counter */
+        return (cell->flags & HR_CELL_DIRTY) != 0;
+    }
+    return hr_period_numbered(version->rule.zone, version->rule.unit, cell->state.quota.period).end_s <=
+           context.now.wall.ns / HR_NS_PER_S + TOMBSTONE_DELAY_S;
+}
+
+/* The sweep drops the cell once its count of 0 is saved. */
+static void empty_quota(struct hr_limiter *limiter, struct hr_cell *cell)
+{
+    if (cell->reserve != 0) {
+        hr_reserve_free(&limiter->reserves, cell->reserve);
+        cell->reserve = 0;
+    }
+    hr_usage_forget(&limiter->usage, cell);
+    cell->state.quota = (struct hr_quota){.period = cell->state.quota.period};
+    cell->flags &= HR_CELL_DIRTY | HR_CELL_STORED | HR_CELL_MARK | HR_CELL_FLIPPED;
+    hr_table_mark_dirty(&limiter->table, cell);
+}
+
 static bool release(void *user, struct hr_cell *cell)
 {
     struct dropping *dropping = user;
@@ -208,6 +239,10 @@ static bool release(void *user, struct hr_cell *cell)
     }
     if (dropping->drops.count_max == 0 || !hr_cell_can_drop(limiter, cell)) {
         dropping->has_rest = true;
+        return false;
+    }
+    if (would_be_closed(limiter, cell, *dropping->context)) {
+        empty_quota(limiter, cell);
         return false;
     }
     dropping->drops.count_max--;

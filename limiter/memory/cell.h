@@ -132,7 +132,8 @@ bool hr_cell_can_drop(const struct hr_limiter *limiter, const struct hr_cell *ce
 void hr_cell_drop(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_context *context);
 
 /* Drops up to count_max cells of a range, except those with spared_flag and this node's shares (fallback/fallback.h).
- * False: some remain. */
+ * False: some remain. A quota whose record a start would revive as its previous period is emptied instead, and left to
+ * the sweep. */
 struct hr_cell_drops {
     struct hr_table_range ids;
     uint16_t spared_flag;

@@ -222,6 +222,38 @@ static void a_count_that_was_handed_over_is_not_the_last_period_after_a_restart(
     assert_usage(&other, ANN, 0, 0);
 }
 
+/* The copy is outdated: its owner has reset the counter. The node drops it before or after midnight, or gets a full
+ * copy without it. The flush comes after midnight, and the counter may be back by then. */
+static void an_outdated_copy_is_not_the_last_period_after_a_restart(void **state)
+{
+    for (int way = 0; way < 6; way++) {
+        const bool is_early = way / 2 == 0, is_copied = way / 2 == 1, is_back = way % 2 == 1;
+        assert_int_equal(tear_down(state) + set_up(state), 0);
+        assert_true(fixture_take(&node, ANN, 700));
+        flush();
+        pass(TO_MIDNIGHT - SECONDS(is_early ? 1 : 0));
+        hr_limiter_range_begin(node.limiter, everything);
+        assert_true(is_copied || hr_limiter_range_drop(node.limiter, everything, node.now));
+        pass(SECONDS(2));
+        if (is_back) {
+            assert_true(fixture_take(&other, ANN, 5));
+            struct hr_counter_snapshot snapshot;
+            assert_true(hr_limiter_next_changed(other.limiter, other.now, &snapshot));
+            assert_int_equal(receive_counter(node.limiter, HR_FROM_FULL_COPY, &snapshot, 0, node.now), HR_OK);
+        }
+        assert_true(!is_copied || hr_limiter_range_end(node.limiter, everything, node.now));
+        hr_limiter_range_own(node.limiter, everything);
+        for (int i = 0; i < 2; i++) {
+            assert_usage(&node, ANN, is_back ? 5 : 0, 0);
+            flush();
+            replay(records.count, false);
+            assert_usage(&other, ANN, is_back ? 5 : 0, 0);
+            fixture_sweep(&node);
+        }
+        assert_int_equal(fixture_counters(&node), is_back ? 1 : 0);
+    }
+}
+
 static void a_count_that_was_refunded_is_not_the_last_period_after_a_restart(void **state)
 {
     (void)state;
@@ -601,6 +633,7 @@ int main(void)
         TEST(full_memory_loses_no_period),
         TEST(a_crash_at_any_record_keeps_the_last_period),
         TEST(a_count_that_was_handed_over_is_not_the_last_period_after_a_restart),
+        TEST(an_outdated_copy_is_not_the_last_period_after_a_restart),
         TEST(a_count_that_was_refunded_is_not_the_last_period_after_a_restart),
         TEST(a_refund_that_is_first_saved_after_midnight_holds_after_a_restart),
         TEST(restarts_of_an_idle_key_keep_both_periods),
