@@ -7,6 +7,8 @@
  *   only that limit, since a tighter one would keep it from being exhausted within the run.
  *
  * Keys that share a counter divide its pace. If it is the group's own counter, they send twice as much, to exhaust it.
+ * If that is too little, the group's first key takes the whole pace: the others may be held back by other limits, or
+ * be few among the keys of other groups.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,6 +23,8 @@
 
 #define GROUP_KEYS 50
 #define KEYS_MAX 20000 /* groups shrink in a large file */
+#define HONEST_PERCENT_MIN 20
+#define HONEST_PERCENT_MAX 70
 #define ABUSER_ONE_IN 10
 #define TRAVELLER 5                   /* in each ten */
 #define MILLI_NS (1000 * HR_NS_PER_S) /* divided by an interval: thousandths of requests a second */
@@ -139,20 +143,55 @@ static hr_ns interval_for(const struct fitter *fitter, const struct hr_sim_touch
     return scale(alone, sharers, is_target && sharers > 1 ? 2 : 1);
 }
 
-static hr_ns draw_interval(struct fitter *fitter, const struct key *key, uint32_t number)
+static uint32_t count_copies(const struct fitter *fitter, const struct hr_sim_touch *touch)
+{
+    return fitter->space->limits->limits[touch->limit].scope == HR_SCOPE_REGION ? fitter->plan->regions : 1;
+}
+
+/* An honest key sends only a part of what this interval allows. */
+static hr_ns full_interval(const struct fitter *fitter, const struct key *key, uint32_t number)
 {
     static const uint64_t abuse_percents[] = {200, 600, 150, 400, 300};
     const struct hr_shape *shape = &fitter->space->shapes[key->check];
     const struct hr_sim_touch *target = find_target(fitter, key);
     hr_ns interval = interval_for(fitter, target, true);
     if (number % ABUSER_ONE_IN == 0) {
-        bool is_regional = fitter->space->limits->limits[target->limit].scope == HR_SCOPE_REGION;
-        return scale(interval, 100, abuse_percents[number / ABUSER_ONE_IN] * (is_regional ? fitter->plan->regions : 1));
+        return scale(interval, 100, abuse_percents[number / ABUSER_ONE_IN] * count_copies(fitter, target));
     }
     for (uint32_t i = 0; i < count_touches(shape); i++) {
         interval = hr_max(interval_for(fitter, &shape->touches[i], &shape->touches[i] == target), interval);
     }
-    return scale(interval, 100, (uint64_t)hr_random_between(&fitter->rng, 20, 70));
+    return interval;
+}
+
+/* True if the group is expected to send less than a quarter more than its first key's counter admits. Beyond its pace,
+ * that admits the smaller of its initial capacity and of what refills during the run. */
+static bool falls_short(const struct fitter *fitter, const struct key *first)
+{
+    const struct hr_sim_touch *shared = find_target(fitter, first);
+    hr_ns refill_ns = refill_time(&fitter->space->limits->limits[shared->limit].rule), lasts = fitter->plan->lasts;
+    hr_ns pace = scale(interval_for(fitter, shared, false), 1, fitter->sharers[shared->counter]);
+    hr_ns wanted_ppm = 1250000 + scale(hr_min(refill_ns, lasts), 1000000, (uint64_t)hr_max(refill_ns, lasts));
+    wanted_ppm *= count_copies(fitter, shared);
+    for (uint32_t i = 0; i < fitter->group_keys && first + i < fitter->keys + fitter->key_count && wanted_ppm > 0;
+         i++) {
+        const struct hr_sim_touch *target = find_target(fitter, first + i);
+        if (target != NULL && target->counter == shared->counter) {
+            uint64_t percent = i % ABUSER_ONE_IN == 0 ? 100 : (HONEST_PERCENT_MIN + HONEST_PERCENT_MAX) / 2;
+            wanted_ppm -= scale(pace, 10000 * percent, (uint64_t)full_interval(fitter, first + i, i));
+        }
+    }
+    return wanted_ppm > 0;
+}
+
+static hr_ns draw_interval(struct fitter *fitter, const struct key *key, uint32_t number)
+{
+    hr_ns interval = full_interval(fitter, key, number);
+    if (number % ABUSER_ONE_IN != 0) {
+        return scale(interval, 100, (uint64_t)hr_random_between(&fitter->rng, HONEST_PERCENT_MIN, HONEST_PERCENT_MAX));
+    }
+    uint32_t sharers = fitter->sharers[find_target(fitter, key)->counter];
+    return number == 0 && sharers > 2 && falls_short(fitter, key) ? scale(interval, 2, sharers) : interval;
 }
 
 static enum hr_err add_streams(struct fitter *fitter, const struct key *key, uint32_t number, hr_ns interval)
