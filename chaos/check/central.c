@@ -70,8 +70,9 @@ bool hr_comparisons_add(struct hr_comparisons *sum, const struct hr_limit_compar
     if (sum->limits == NULL || i == HR_LIMITS_MAX) {
         return false;
     }
-    sum->limit_count += i == sum->limit_count;
     sum->limits[i].algorithm = part->algorithm;
+    sum->limits[i].is_shadow = part->is_shadow && (i == sum->limit_count || sum->limits[i].is_shadow);
+    sum->limit_count += i == sum->limit_count;
     sum->limits[i].was_exhausted |= part->was_exhausted;
     memcpy(sum->limits[i].name, part->name, sizeof(part->name));
     for (enum hr_phase phase = 0; phase < HR_PHASE_COUNT; phase++) {
@@ -112,6 +113,7 @@ static void copy_limit(struct hr_central *central, uint32_t index)
         limit->key = central->keys[index];
     }
     central->results->limits[index].algorithm = limit->rule.algorithm;
+    central->results->limits[index].is_shadow = limit->mode == HR_SHADOW;
     memcpy(central->results->limits[index].name, limit->name.at, limit->name.bytes);
 }
 
@@ -431,9 +433,11 @@ struct hr_central_verdict hr_central_compare(struct hr_central *central, struct 
     for (const struct hr_row *row = decision->rows; row < decision->rows + decision->row_count; row++) {
         struct hr_limit_comparison *limit = &central->results->limits[row->limit - central->limits];
         limit->was_shadow |= hr_row_mode(row) == HR_SHADOW;
-        if (hr_row_mode(row) == HR_ENFORCE) {
+        if (hr_row_mode(row) == row->limit->mode) {
             limit->was_exhausted |= !row->allowed;
             count_request(&limit->phases[phase], told->allowed, decision->allowed);
+        }
+        if (hr_row_mode(row) == HR_ENFORCE) {
             add_to_chart(central, limit, event, request.cost, told->allowed);
             cause = hr_span_equal(row->limit->name, denier) ? count : cause;
             touches[count++] = (struct touch){&central->config.limits->limits[row->limit - central->limits],

@@ -59,13 +59,15 @@ struct hr_chart_slot {
 };
 
 /* The requests for which a limit is enforced. A wrong decision counts only for the limit that denied the request, in
- * the cluster or in the central limiter. */
+ * the cluster or in the central limiter. A limit with `mode: shadow` has all requests that it applies to, but no wrong
+ * decisions, since the cluster's answers do not depend on its counters. */
 struct hr_limit_comparison {
     char name[HR_LIMIT_NAME_BYTES_MAX + 1];
     struct hr_comparison phases[HR_PHASE_COUNT];
     enum hr_algorithm algorithm;
+    bool is_shadow;     /* by its mode */
     bool was_shadow;    /* for some request */
-    bool was_exhausted; /* it denied a request in the central limiter */
+    bool was_exhausted; /* it had no room for a request in the central limiter */
     bool has_no_model;  /* set by the simulator: the invariants leave out some of its counters */
     struct hr_chart_slot *slots;
 };

@@ -9,6 +9,8 @@
  * Keys that share a counter divide its pace. If it is the group's own counter, they send twice as much, to exhaust it.
  * If that is too little, the group's first key takes the whole pace: the others may be held back by other limits, or
  * be few among the keys of other groups.
+ *
+ * A limit in shadow gets a group like any other, but does not slow down the keys of other groups.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -39,6 +41,8 @@ struct key {
 struct fitter {
     struct hr_traffic *traffic;
     const struct hr_traffic_plan *plan;
+    struct hr_limit *limits; /* the plan's, with none in shadow, since a key space has only enforced counters */
+    struct hr_limits_file file;
     struct hr_key_space *space;
     struct hr_rng rng;
     uint32_t group_keys, key_count;
@@ -143,6 +147,15 @@ static hr_ns interval_for(const struct fitter *fitter, const struct hr_sim_touch
     return scale(alone, sharers, is_target && sharers > 1 ? 2 : 1);
 }
 
+static bool is_in_shadow(const struct fitter *fitter, const struct hr_sim_touch *touch)
+{
+    const struct hr_limit *limit = fitter->plan->limits->limits;
+    while (!hr_span_equal(limit->name, fitter->space->limits->limits[touch->limit].name)) {
+        limit++;
+    }
+    return limit->mode == HR_SHADOW;
+}
+
 static uint32_t count_copies(const struct fitter *fitter, const struct hr_sim_touch *touch)
 {
     return fitter->space->limits->limits[touch->limit].scope == HR_SCOPE_REGION ? fitter->plan->regions : 1;
@@ -159,7 +172,8 @@ static hr_ns full_interval(const struct fitter *fitter, const struct key *key, u
         return scale(interval, 100, abuse_percents[number / ABUSER_ONE_IN] * count_copies(fitter, target));
     }
     for (uint32_t i = 0; i < count_touches(shape); i++) {
-        interval = hr_max(interval_for(fitter, &shape->touches[i], &shape->touches[i] == target), interval);
+        hr_ns needed = interval_for(fitter, &shape->touches[i], &shape->touches[i] == target);
+        interval = needed > interval && !is_in_shadow(fitter, &shape->touches[i]) ? needed : interval;
     }
     return interval;
 }
@@ -234,6 +248,18 @@ static enum hr_err pace_keys(struct fitter *fitter)
     return err;
 }
 
+static bool copy_limits(struct fitter *fitter)
+{
+    const struct hr_limits_file *file = fitter->plan->limits;
+    fitter->limits = calloc(file->limit_count, sizeof(*fitter->limits));
+    for (uint32_t i = 0; fitter->limits != NULL && i < file->limit_count; i++) {
+        fitter->limits[i] = file->limits[i];
+        fitter->limits[i].mode = HR_ENFORCE;
+    }
+    fitter->file = (struct hr_limits_file){.limit_count = file->limit_count, fitter->limits, file->policy};
+    return fitter->limits != NULL;
+}
+
 static bool fit(struct fitter *fitter, struct hr_problem *problem)
 {
     struct hr_traffic *traffic = fitter->traffic;
@@ -241,12 +267,14 @@ static bool fit(struct fitter *fitter, struct hr_problem *problem)
     if (fitter->plan->limits->limit_count == 0) {
         return hr_problem_set(problem, "", "the limits file has no limit to test");
     }
+    if (!copy_limits(fitter)) {
+        return hr_problem_set(problem, "", "no memory");
+    }
     enum hr_err err = add_groups(fitter);
     if (err != HR_OK) {
         return hr_problem_set(problem, "", "cannot generate requests for these limits: give some with --requests");
     }
-    fitter->space =
-        hr_key_space_of_checks(fitter->plan->limits, traffic->checks, traffic->check_count, &invalid, problem);
+    fitter->space = hr_key_space_of_checks(&fitter->file, traffic->checks, traffic->check_count, &invalid, problem);
     if (fitter->space == NULL) {
         hr_problem_where(problem, "in a generated request; give your own with --requests");
         return false;
@@ -277,6 +305,7 @@ bool hr_traffic_fit(struct hr_traffic *traffic, const struct hr_traffic_plan *pl
     bool is_done = fit(fitter, ret_problem);
     hr_key_space_free(fitter->space);
     free(fitter->sharers);
+    free(fitter->limits);
     free(fitter);
     return is_done;
 }

@@ -50,8 +50,8 @@ static bool is_shadow(const struct hr_limit_comparison *comparison, const struct
 
 static bool is_never_exhausted(const struct hr_limit_comparison *comparison, const struct hr_limit *limit)
 {
-    (void)limit;
-    return hr_comparison_total(comparison->phases).decided > 0 && !comparison->was_exhausted;
+    return hr_comparison_total(comparison->phases).decided > 0 && !comparison->was_exhausted &&
+           limit->mode != HR_SHADOW;
 }
 
 /* The central limiter adds the region to such a limit's key, on which the canary depends. */
@@ -108,7 +108,10 @@ static uint64_t write_cell(const struct hr_limit_comparison *limit, uint32_t col
     const struct hr_comparison *phase = &limit->phases[column % HR_PHASE_COUNT];
     uint64_t wrong = column < HR_PHASE_COUNT ? phase->wrongly_admitted : phase->wrongly_denied;
     if (wrong == 0 || phase->central_admitted == 0) {
-        (void)snprintf(text, CELL_BYTES, "%s", wrong > 0 ? ">100 %" : phase->decided > 0 ? "0 %" : "-");
+        (void)snprintf(text, CELL_BYTES, "%s",
+                       wrong > 0                                 ? ">100 %"
+                       : phase->decided > 0 && !limit->is_shadow ? "0 %"
+                                                                 : "-");
     } else {
         uint64_t hundredths =
             hr_u128_saturate(hr_u128_div_ceil(hr_u128_mul(wrong, 10000), phase->central_admitted), UINT64_MAX);
@@ -121,11 +124,12 @@ static uint64_t write_cell(const struct hr_limit_comparison *limit, uint32_t col
 static const char *write_verdict(const struct hr_limit_comparison *limit, char text[VERDICT_BYTES])
 {
     const struct hr_comparison total = hr_comparison_total(limit->phases);
+    if (total.decided == 0 || limit->is_shadow) {
+        (void)snprintf(text, VERDICT_BYTES, "not compared");
+        return "soft";
+    }
     if (total.wrongly_admitted + total.wrongly_denied + total.denied_under_85 == 0) {
-        (void)snprintf(text, VERDICT_BYTES, "%s",
-                       limit->was_exhausted ? "exact"
-                       : total.decided > 0  ? "no wrong denial; never exhausted"
-                                            : "not compared");
+        (void)snprintf(text, VERDICT_BYTES, "%s", limit->was_exhausted ? "exact" : "no wrong denial; never exhausted");
         return limit->was_exhausted ? "good" : "soft";
     }
     int used = snprintf(text, VERDICT_BYTES, "%" PRIu64 " wrongly admitted, %" PRIu64 " wrongly denied",
@@ -340,6 +344,7 @@ void hr_findings_print_limits_json(const struct hr_findings *findings, FILE *out
         (void)fprintf(out, "%s{\"limit\":\"%s\",\"algorithm\":\"%s\",\"exhausted\":%s,", i > 0 ? "," : "",
                       findings->central->limits[i].name, hr_algorithm_name(findings->central->limits[i].algorithm),
                       findings->central->limits[i].was_exhausted ? "true" : "false");
+        (void)fputs(findings->central->limits[i].is_shadow ? "\"shadow\":true," : "", out);
         print_json_phases(findings, findings->central->limits[i].phases, out);
         (void)fputc('}', out);
     }

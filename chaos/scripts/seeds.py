@@ -106,7 +106,7 @@ class Summary:
             if each["name"] == "usage-exact":
                 self.counts.update({"figures judged": each["checked"], "figures skipped": each["skipped"]})
         for limit in report.get("central", {}).get("limits", ()):
-            if limit["decided"] > 0:
+            if limit["decided"] > 0 and not limit.get("shadow"):
                 algorithm = limit["algorithm"]
                 self.exhausted[algorithm] = limit["exhausted"] or self.exhausted.get(algorithm, False)
 

@@ -113,6 +113,15 @@ class Simulated(Case):
             self.assertRegex(gaps, expected)
         self.assertRegex(verdicts, r"busy .* not compared\n.*trial .* not compared\n.*huge .* never exhausted")
 
+    def test_a_shadow_limit_is_exhausted_denies_nobody_and_is_never_called_exact(self):
+        self.write("l.yaml", "limits: [{name: trial, key: k, rate: 10/m, mode: shadow}]\n")
+        self.write("runs", self.prints(f"sim --limits l.yaml {SMALL} --faults none --json"))
+        run = json.loads((self.folder / "runs").read_text(encoding="utf-8"))
+        trial = by_name(run)["trial"]
+        self.assertEqual((trial["shadow"], trial["exhausted"]), (True, True))
+        self.assertEqual((trial["admitted"], run["denied"]), (run["admitted"], 0))
+        self.assertRegex(self.prints("report runs"), r"(?m)^  trial( +-){6} +not compared$")
+
     def test_recorded_requests_keep_their_costs_keys_regions_and_times(self):
         self.write("l.yaml", "limits: [{name: l, key: k, rate: 10/h}, {name: other, key: k, rate: 1/h, when: {k: c}}]")
         self.write("r.jsonl", line(0, attributes={"k": "a", "region": "eu"}, cost=6) +
