@@ -181,7 +181,7 @@ static void say_dissent(struct hr_cluster_log *said, const struct hr_core *core,
 static void say_forfeits(struct hr_cluster_log *said, const struct hr_core *core, const struct hr_log *log,
                          struct hr_now now)
 {
-    uint32_t count = hr_core_caps(core) == NULL ? 0 : hr_cap_keeper_forfeited(hr_core_caps(core));
+    uint32_t count = hr_core_caps(core) == NULL ? 0 : hr_cap_keeper_forfeited(hr_core_caps(core), now);
     if (count > 0 && said->forfeited == 0) {
         const struct hr_span what =
             HR_SPAN("the usage of strict caps in these partitions is missing: the region can only "

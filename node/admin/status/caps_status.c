@@ -77,7 +77,7 @@ void hr_pack_caps_status(const struct hr_core *core, const struct hr_limit_set *
     hr_map_add_flag(&map, "adopted", status.is_adopted);
     hr_map_add_flag(&map, "agreed", status.is_agreed);
     hr_map_add_text(&map, "origin", origins[status.origin]);
-    hr_map_add_number(&map, "forfeited", hr_cap_keeper_forfeited(keeper));
+    hr_map_add_number(&map, "forfeited", hr_cap_keeper_forfeited(keeper, now));
     hr_map_add_number(&map, "hot", status.hot);
     hr_map_add_number(&map, "hot_max", status.hot_max);
     hr_map_add_number(&map, "counters", status.counters);

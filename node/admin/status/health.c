@@ -277,9 +277,9 @@ static void check_agreement(const struct hr_core *first, struct problems *proble
     }
 }
 
-static void check_forfeits(const struct hr_core *first, struct problems *problems)
+static void check_forfeits(const struct hr_core *first, struct hr_now now, struct problems *problems)
 {
-    uint32_t count = hr_core_caps(first) == NULL ? 0 : hr_cap_keeper_forfeited(hr_core_caps(first));
+    uint32_t count = hr_core_caps(first) == NULL ? 0 : hr_cap_keeper_forfeited(hr_core_caps(first), now);
     if (count > 0) {
         add(problems, "share_forfeited",
             "Start any node that is down, with its store. If that is lost, see docs/operate/runbook/backup.md.",
@@ -365,7 +365,7 @@ void hr_pack_problems(const struct hr_control *control, struct hr_now now, struc
     }
     check_files(control, &problems);
     check_agreement(control->cores[0], &problems);
-    check_forfeits(control->cores[0], &problems);
+    check_forfeits(control->cores[0], now, &problems);
     check_memory(control, now.steady, &problems);
     check_certificates(control, now.wall, &problems);
     check_clock(hr_core_ownership(control->cores[0]), &problems);

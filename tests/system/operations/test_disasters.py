@@ -152,7 +152,7 @@ class Disasters(deployment.Case):
         self.assertEqual(self.remaining("strict"), [0] * COUNT)
         owner = next(node for node in (survivor, *lost) if node.ask("status")["cluster"]["partitions_held"])
         self.assertIn("share_forfeited", str(owner.ask("status")["problems"]))
-        self.assertIn("share_forfeited", owner.read_log())
+        cluster.until("it is logged", lambda: "share_forfeited" in owner.read_log(), 2)  # a node looks every 100 ms
 
     def test_a_restore_without_counters_marks_usage(self):
         [node] = self.deploy(customers.LIMITS, eu=1).start().nodes

@@ -410,7 +410,6 @@ void hr_cap_keeper_tick(struct hr_cap_keeper *keeper, struct hr_now now)
         learn_origin(keeper);
         make_room(keeper);
         hr_cap_sweep(keeper);
-        hr_cap_count_forfeits(keeper);
     }
     for (uint32_t worker = 0; worker < keeper->config.worker_count; worker++) {
         hr_cap_keeper_serve(keeper, keeper->config.limiters[worker], now);

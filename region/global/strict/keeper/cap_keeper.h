@@ -118,8 +118,9 @@ void hr_cap_keeper_apply(struct hr_cap_keeper *keeper, uint32_t partition, struc
 size_t hr_cap_keeper_next_return(struct hr_cap_keeper *keeper, uint32_t partition, uint64_t *cursor,
                                  uint8_t out[HR_CAP_RETURN_BYTES_MAX], struct hr_now now);
 
-/* The number of this node's partitions in which the region has forfeited its share of a current window. */
-uint32_t hr_cap_keeper_forfeited(const struct hr_cap_keeper *keeper);
+/* The number of this node's partitions in which the region has forfeited its share of a current window.
+ * Thread: the first worker's, or any while that is paused. The others may run. */
+uint32_t hr_cap_keeper_forfeited(struct hr_cap_keeper *keeper, struct hr_now now);
 
 /* True if the first byte of a transfer message is one of the keeper's tags. */
 bool hr_cap_keeper_is_message(struct hr_span bytes);

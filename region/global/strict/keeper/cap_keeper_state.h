@@ -86,8 +86,6 @@ struct hr_cap_partitions {
     uint8_t holding[HR_PARTITIONS]; /* enum hr_holding, as last passed to the caps */
     struct hr_cap_mark marks[HR_PARTITIONS];
     uint32_t timeline;       /* of the partition maps under which the marks were made */
-    uint32_t forfeited;      /* see hr_cap_keeper_forfeited */
-    hr_ns count_at;          /* time of their next count */
     uint64_t map_version;    /* at the last tick */
     uint64_t ownership_hash; /* of the ownership counts at the last scan of all partitions */
     hr_ns walk_at;           /* time of the next scan, even if that hash is unchanged */
@@ -365,7 +363,6 @@ void hr_cap_reclaim_window(struct hr_cap_keeper *keeper, struct hr_cap_entry *en
 
 /* cap_return.c */
 void hr_cap_return_receive(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message, struct hr_age age);
-void hr_cap_count_forfeits(struct hr_cap_keeper *keeper);
 
 /* cap_dormant.c. Call load while `local` still has the previous rules. The others are for a limit that is gone. */
 void hr_cap_dormant_load(struct hr_cap_keeper *keeper, const struct hr_limit_set *set);

@@ -13,7 +13,6 @@
 
 #define MARK_BYTES 25U
 #define UNITS_MAX (INT64_C(1) << 56)
-#define COUNT_NS (250 * HR_NS_PER_MS) /* between two counts of the forfeits */
 #define CURSOR_BEGUN (UINT64_C(1) << 48)
 #define CURSOR_DONE UINT64_MAX
 
@@ -259,36 +258,30 @@ void hr_cap_return_receive(struct hr_cap_keeper *keeper, uint32_t partition, str
 
 /* --- status --- */
 
-void hr_cap_count_forfeits(struct hr_cap_keeper *keeper)
+uint32_t hr_cap_keeper_forfeited(struct hr_cap_keeper *keeper, struct hr_now now)
 {
     const struct hr_caps_host *host = &keeper->caps->host;
     struct hr_cover_when longest = {0};
     struct hr_cap_limit limit;
     bool has_counts = false;
-    if (keeper->now.steady < keeper->partitions.count_at) {
-        return;
-    }
-    keeper->partitions.count_at = keeper->now.steady + COUNT_NS;
+    uint32_t count = 0;
+    hr_cap_lock(keeper);
+    keeper->now = now;
     for (uint32_t i = 0; i < keeper->local.rules.count; i++) {
         const uint32_t number = keeper->local.rules.at[i].number;
         if (!keeper->local.rules.at[i].is_shadow && hr_cap_limit_in_force(keeper, number, &limit) && limit.is_cover &&
             limit.cover.has_log && limit.cover.weights[keeper->config.regions.self] > 0) {
-            struct hr_cover_when when = host->when(host->context, (struct hr_id128){0}, number, keeper->now.steady);
+            struct hr_cover_when when = host->when(host->context, (struct hr_id128){0}, number, now.steady);
             when.age_ns = when.length_ns == 0 ? INT64_MAX : when.age_ns; /* without windows it never ends */
             longest = !has_counts || when.age_ns > longest.age_ns ? when : longest;
             has_counts = true;
         }
     }
     longest.age_ns = longest.length_ns == 0 ? 0 : longest.age_ns;
-    keeper->partitions.forfeited = 0;
     for (uint32_t p = 0; has_counts && p < HR_PARTITIONS; p++) {
-        keeper->partitions.forfeited +=
-            keeper->partitions.holding[p] == HR_HOLDING && !keeper->partitions.marks[p].is_origin_pending &&
-            hr_caps_forfeits_until(&keeper->caps->ownerships[p], true, &longest, keeper->now.steady) >= longest.label;
+        count += keeper->partitions.holding[p] == HR_HOLDING && !keeper->partitions.marks[p].is_origin_pending &&
+                 hr_caps_forfeits_until(&keeper->caps->ownerships[p], true, &longest, now.steady) >= longest.label;
     }
-}
-
-uint32_t hr_cap_keeper_forfeited(const struct hr_cap_keeper *keeper)
-{
-    return keeper->partitions.forfeited;
+    hr_cap_unlock(keeper);
+    return count;
 }

@@ -112,7 +112,8 @@ static uint32_t forfeited(const struct world *world)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < US; i++) {
-        count += world->cluster.cores[i] == NULL ? 0 : hr_cap_keeper_forfeited(hr_core_caps(world->cluster.cores[i]));
+        const struct hr_core *core = world->cluster.cores[i];
+        count += core == NULL ? 0 : hr_cap_keeper_forfeited(hr_core_caps(core), cluster_now(&world->cluster, i));
     }
     return count;
 }
@@ -205,6 +206,23 @@ static void one_empty_node_does_not_wait_for_ever(void **state)
 static uint32_t held_by(const struct world *world, uint32_t index)
 {
     return hr_ownership_counts(hr_core_ownership(world->cluster.cores[index]), 0).held;
+}
+
+static void a_forfeit_shows_as_soon_as_it_denies(void **state)
+{
+    (void)state;
+    struct world *world = open_region_of(3);
+    spend_apart_and_vanish(world, 1, 3);
+    recover(world, false);
+    for (int ms = 0; held_by(world, 0) < HR_PARTITIONS; ms++) {
+        assert_true(ms < 20000);
+        idle(world, 1);
+    }
+    assert_int_equal(spend_at(world, 0, 1), 0);
+    assert_true(forfeited(world) >= CUSTOMERS);
+    idle(world, 10); /* partitions without a request are taken over at the keeper's next tick */
+    assert_int_equal(forfeited(world), HR_PARTITIONS);
+    close_world(world);
 }
 
 static void a_reboot_with_a_wiped_and_a_late_node_forfeits_only_what_was_wiped(void **state)
@@ -357,6 +375,7 @@ int main(void)
         cmocka_unit_test(of_two_nodes_one_spends_alone_and_loses_its_store),
         cmocka_unit_test(of_two_nodes_the_other_loses_its_store_and_no_share),
         cmocka_unit_test(every_survivor_forfeits),
+        cmocka_unit_test(a_forfeit_shows_as_soon_as_it_denies),
         cmocka_unit_test(a_forfeit_outlasts_a_crash_after_any_write),
         cmocka_unit_test(an_outdated_owner_that_returns_ends_no_forfeit),
         cmocka_unit_test(a_majority_that_returns_empty_revives_no_outdated_share),
