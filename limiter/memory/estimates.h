@@ -6,12 +6,13 @@
  * marks (limiter/signal/marks.h), which reaches all nodes of all regions. Any worker may note a mark; the first worker
  * later commits them to the table.
  *
- * The table also has four kinds of cases, which are opened by a fault and closed when its effects are known:
+ * The table also has five kinds of cases, which are opened by a fault and closed when its effects are known:
  *
  *   a failover        of a partition. Its former owner may have spent what the copy lacks
  *   an absence        of a node. It may hold journal entries for any counter
  *   an open journal   of a node whose store does not respond. It has such entries only in memory
  *   a lost witness    of a node. Another has crashed, and may have been the only one to know of its open journal
+ *   a forgotten node  An operator has said that it will not return, so no absence waits for it
  *
  * Thread: the limiter's. Functions that write the table need the node's other workers to be paused. Pure. Memory: the
  * struct, zero-filled. */
@@ -235,6 +236,11 @@ bool hr_estimates_next_absence(const struct hr_estimates *estimates, uint32_t *c
 
 /* Closes the absence that was found last. is_lost: the node's journal is gone, so all of its region is marked. */
 void hr_estimates_close_absence(struct hr_estimates *estimates, uint32_t cursor, bool is_lost);
+
+/* Marks all of the member's region. The case stays open unless the member runs again, and closes it. */
+void hr_estimates_open_forgotten(struct hr_estimates *estimates, uint64_t region, uint64_t member);
+bool hr_estimates_is_forgotten(const struct hr_estimates *estimates, uint64_t member);
+void hr_estimates_close_forgotten(struct hr_estimates *estimates, uint64_t member);
 
 bool hr_estimates_has_open_journal(const struct hr_estimates *estimates, uint64_t member);
 void hr_estimates_open_journal(struct hr_estimates *estimates, uint64_t member);

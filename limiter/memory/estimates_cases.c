@@ -181,6 +181,27 @@ void hr_estimates_close_absence(struct hr_estimates *estimates, uint32_t cursor,
     close_case(estimates->marks, key);
 }
 
+void hr_estimates_open_forgotten(struct hr_estimates *estimates, uint64_t region, uint64_t member)
+{
+    if (region == estimates->region && !estimates->has_majority) { /* its time may be wrong until it has one */
+        hr_estimates_mark_partition(estimates, HR_ALL_PARTITIONS, HR_LOSS_ANY);
+    } else {
+        mark_region(estimates, region);
+    }
+    open_case(estimates, hr_mark_key(HR_ANY_REGION, HR_MARK_FORGOTTEN, member), 0);
+}
+
+bool hr_estimates_is_forgotten(const struct hr_estimates *estimates, uint64_t member)
+{
+    return estimates->marks != NULL &&
+           case_of(hr_marks_get(estimates->marks, hr_mark_key(HR_ANY_REGION, HR_MARK_FORGOTTEN, member))).is_open;
+}
+
+void hr_estimates_close_forgotten(struct hr_estimates *estimates, uint64_t member)
+{
+    close_case(estimates->marks, hr_mark_key(HR_ANY_REGION, HR_MARK_FORGOTTEN, member));
+}
+
 bool hr_estimates_has_open_journal(const struct hr_estimates *estimates, uint64_t member)
 {
     return case_of(hr_marks_get(estimates->marks, hr_mark_key(estimates->region, HR_MARK_JOURNAL, member))).is_open;

@@ -15,15 +15,16 @@ static uint32_t standby_of(void *context, uint32_t partition)
     return hr_ownership_standby(hr_core_ownership(control->cores[0]), partition);
 }
 
-static enum hr_err forget(void *context, uint64_t id)
+/* After a restart of all nodes, the member table lacks a node of this region that the stores still wait for. */
+static enum hr_err forget(void *context, struct hr_span name)
 {
     struct hr_control *control = context;
     const struct hr_members *members = hr_core_members(control->cores[0]);
-    uint32_t i = hr_members_find(members, id);
-    if (i == HR_MEMBER_NONE) {
-        return HR_E_NOT_FOUND;
+    uint64_t id = members->all[members->self].id;
+    if (hr_members_find_gone(members, name, &id) == HR_E_INVALID) {
+        return HR_E_INVALID;
     }
-    struct hr_span region = hr_span_of(members->all[i].region), name = hr_span_of(members->all[i].name);
+    const struct hr_span region = hr_span_of(members->all[hr_members_find(members, id)].region);
     return hr_core_forget(control->cores[0], region, name, hr_clock_now(control->clock));
 }
 
@@ -159,11 +160,9 @@ void hr_members_api_forget(struct hr_control *control, const struct hr_params *p
                            struct hr_packer *out)
 {
     const struct hr_cluster_view *cluster = control->cluster;
-    uint64_t id = 0;
     enum hr_err err = HR_E_NOT_FOUND;
     if (cluster != NULL && cluster->forget != NULL) {
-        err = hr_members_find_gone(cluster->members, params->name, &id);
-        err = err == HR_OK ? cluster->forget(cluster->context, id) : err;
+        err = cluster->forget(cluster->context, params->name);
     }
     if (err == HR_E_INVALID) {
         hr_pack_failure(out, msgid, HR_CODE_INVALID_ARGUMENT, "that member is still alive: stop it first");

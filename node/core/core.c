@@ -144,10 +144,13 @@ enum hr_err hr_core_forget(struct hr_core *core, struct hr_span region, struct h
     if (core->is_alone) {
         return HR_E_NOT_FOUND;
     }
+    const uint64_t id = hr_member_id(region, name);
+    const uint32_t member = hr_members_find(core->members, id);
+    const bool was_dead = member != HR_MEMBER_NONE && core->members->all[member].state == HR_MEMBER_DEAD;
     enum hr_err err = hr_swim_forget(core->swim, region, name, now.steady);
     hr_core_note_members(core, now.steady);
-    bool was_absent = (err == HR_OK || err == HR_E_NOT_FOUND) && hr_core_write_off(core, hr_member_id(region, name));
-    return was_absent ? HR_OK : err;
+    const bool is_lost = (err == HR_OK || err == HR_E_NOT_FOUND) && hr_core_write_off(core, region, id, was_dead);
+    return is_lost ? HR_OK : err;
 }
 
 enum hr_err hr_core_remove_region(struct hr_core *core, struct hr_span region, struct hr_now now)

@@ -50,16 +50,20 @@ void hr_core_mark_own(struct hr_core *core, enum hr_loss loss)
 
 /* --- absences --- */
 
-bool hr_core_write_off(struct hr_core *core, uint64_t member)
+bool hr_core_write_off(struct hr_core *core, struct hr_span region, uint64_t member, bool was_dead)
 {
     struct hr_absence absence;
+    bool is_lost = was_dead || hr_partition_map_find(hr_ownership_map(core->ownership), member) != HR_NODE_NONE;
     for (uint32_t cursor = 0; hr_estimates_next_absence(core->estimates, &cursor, &absence);) {
         if (absence.member == member) {
             hr_estimates_close_absence(core->estimates, cursor, true);
-            return true;
+            is_lost = true;
         }
     }
-    return false;
+    if (is_lost) {
+        hr_estimates_open_forgotten(core->estimates, hr_plain_hash(region.at, region.bytes, 0), member);
+    }
+    return is_lost;
 }
 
 /* A node that was rolled back to a release without a journal delivers nothing either. */
@@ -71,16 +75,23 @@ static bool has_left(const struct hr_core *core, uint64_t id)
 }
 
 /* Returns whether a node of this region is still absent. This node's own absence ends when it has delivered all that it
- * brought. If the absence is older than its store, that was lost. */
+ * brought. If the absence is older than its store, that was lost. Each node opens an absence when it learns of the
+ * eviction, which may be after the member was forgotten. */
 static bool review_absences(struct hr_core *core, bool has_delivered)
 {
     struct hr_absence absence;
     bool has_absent = false;
+    if (hr_estimates_is_forgotten(core->estimates, core->node)) {
+        hr_estimates_close_forgotten(core->estimates, core->node);
+    }
     for (uint32_t cursor = 0; hr_estimates_next_absence(core->estimates, &cursor, &absence);) {
-        const bool is_gone = has_left(core, absence.member);
+        const bool is_overdue = has_left(core, absence.member) && has_delivered &&
+                                core->estimates->wall.ns / HR_NS_PER_S - absence.state.at_s > ABSENT_S;
+        const bool is_forgotten = absence.is_of_region && core->estimates->has_majority &&
+                                  hr_estimates_is_forgotten(core->estimates, absence.member);
         if (absence.member == core->node && has_delivered && !core->has_left) {
             hr_estimates_close_absence(core->estimates, cursor, absence.state.version <= core->run.first_version);
-        } else if (is_gone && has_delivered && core->estimates->wall.ns / HR_NS_PER_S - absence.state.at_s > ABSENT_S) {
+        } else if (is_overdue || is_forgotten) {
             hr_estimates_close_absence(core->estimates, cursor, true);
         } else {
             has_absent |= absence.is_of_region;

@@ -225,8 +225,8 @@ bool hr_core_may_leave(struct hr_core *core, hr_ns now);
 /* Call instead while all other nodes are leaving too. False: it should wait for moves, merges or journals. */
 bool hr_core_may_stop(struct hr_core *core, hr_ns now);
 
-/* The member will not return with its journal. False: it was not absent. */
-bool hr_core_write_off(struct hr_core *core, uint64_t member);
+/* The member will not return with its journal. False: nothing is lost, because it has left cleanly or never existed. */
+bool hr_core_write_off(struct hr_core *core, struct hr_span region, uint64_t member, bool was_dead);
 
 /* --- core_store.c --- */
 

@@ -17,7 +17,7 @@ struct hr_cluster_view {
     uint32_t partition_count;         /* of this node's region */
     uint32_t (*owner)(void *context, uint32_t partition);
     uint32_t (*standby)(void *context, uint32_t partition);
-    enum hr_err (*forget)(void *context, uint64_t id); /* NULL: not supported. Errors: HR_E_NOT_FOUND */
+    enum hr_err (*forget)(void *context, struct hr_span name); /* NULL: not supported. HR_E_NOT_FOUND, HR_E_INVALID */
     void *context;
 };
 

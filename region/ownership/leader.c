@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/defect.h"
+#include "limiter/memory/estimates.h"
 #include "region/ownership/ownership.h"
 #include "region/ownership/proposer.h"
 
@@ -129,6 +130,10 @@ static struct hr_plan_node plan_other(const struct hr_leader *leader, uint8_t no
     bool is_sought =
         view->map.count == 2 && (peer == NULL || peer->heard_at < 0) && now - view->started_at < HR_OWNERSHIP_SEEKS_NS;
     plan.is_dead = !is_sought && now - leader->supported_at[node] > (hr_defect(EVICTS_EARLY) ? 0 : DEAD_NS);
+    if (peer == NULL && plan.is_dead) { /* the member table does not outlast a restart of all nodes */
+        plan.is_gone =
+            hr_estimates_is_forgotten(hr_limiter_estimates(leader->holdings->limiters[0]), plan.candidate.id);
+    }
     plan.is_evicted = (leader->evicted & hr_node_bit(node)) != 0;
     plan.is_eligible = !plan.is_dead && !plan.is_gone && (is_ready || is_placed(view, node));
     return plan;

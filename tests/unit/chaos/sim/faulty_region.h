@@ -258,7 +258,7 @@ static inline void spend(uint64_t units)
 }
 
 /* Lets the region recover, then asks the owner. */
-static void assert_remaining(uint64_t units)
+static inline void assert_remaining(uint64_t units)
 {
     run_ms(4000);
     (void)ask(region.third, 1, 0);
