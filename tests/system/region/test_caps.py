@@ -235,7 +235,7 @@ class Caps(case.Case):
         world.regions["us"].settle()
         loads.append(regions.Load(world, "us", {"route": "rate"}, OFFERED))
         loads[1].start()
-        for epoch, weight in ((2, 1), (3, 0)):
+        for epoch, weight in ((101, 1), (201, 0)):  # new weights count 100
             self.restart_all(world, world.names, {"ap": 1, "eu": 1, "us": weight})
             self.settle_epoch(world, epoch)
             home = [one["home"] for one in regions.caps_of(world.nodes("us")[0])["limits"] if one["name"] == "rate"]
@@ -247,7 +247,7 @@ class Caps(case.Case):
             for node in world.nodes(name):
                 node.process.send_signal(signal.SIGHUP)
                 time.sleep(0.3)
-        self.settle_epoch(world, 4)
+        self.settle_epoch(world, 202)
         time.sleep(2)
         for load in loads:
             load.end()
