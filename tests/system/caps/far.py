@@ -1,5 +1,6 @@
 """Regions of real nodes on loopback that are far from one another: `headroom local --wan-delay` plans them and writes
 their files; what runs then are processes of this script, which may be killed, cut off and given wrong clocks."""
+import contextlib
 import json
 import os
 import signal
@@ -43,13 +44,14 @@ class Node(cluster.Server):
 
 
 class World:
-    """A context: all processes end with it."""
+    """A context: all loads and processes end with it."""
 
     def __init__(self, build, folder, limits, names=("ap", "eu", "us"), size=2, delay="80ms"):
         self.build = os.path.abspath(build)
         self.folder = os.path.join(folder, "cluster")
         self.names = names
         self.links = None
+        self.loads = contextlib.ExitStack()
         self.limits_file = os.path.join(folder, "limits.yaml")
         self.set_limits(limits)
         self.plan = self.make_plan(size, delay)
@@ -89,11 +91,14 @@ class World:
         return self
 
     def __exit__(self, kind, value, trace):
-        for node in self.all:
-            if node.process is not None:
-                node.kill()
-        self.links.kill()
-        self.links.wait(END_S_MAX)
+        try:
+            self.loads.close()
+        finally:
+            for node in self.all:
+                if node.process is not None:
+                    node.kill()
+            self.links.kill()
+            self.links.wait(END_S_MAX)
 
     @staticmethod
     def alive(node):

@@ -1,5 +1,6 @@
 """Several regions of real nodes on loopback, which share global caps; and a load on them that keeps account of what was
 admitted when."""
+import contextlib
 import tempfile
 import threading
 import time
@@ -11,10 +12,11 @@ STEP_S = 0.05
 
 
 class World:
-    """Regions of a few nodes each. A context: all nodes are killed at the end."""
+    """Regions of a few nodes each. A context: at the end its loads are ended and all nodes are killed."""
 
     def __init__(self, build, folder, limits, names=("ap", "eu", "us"), size=2, **options):
         self.names = names
+        self.loads = contextlib.ExitStack()
         self.regions = {name: cluster.Cluster(build, tempfile.mkdtemp(dir=folder), limits, size, region=name, **options)
                         for name in names}
         first = self.regions[names[0]]
@@ -39,8 +41,11 @@ class World:
         return self
 
     def __exit__(self, kind, value, trace):
-        for region in self.regions.values():
-            region.__exit__(kind, value, trace)
+        try:
+            self.loads.close()
+        finally:
+            for region in self.regions.values():
+                region.__exit__(kind, value, trace)
 
     def start(self):
         """All at once: then wait until each region is one, and knows whether it is new."""
@@ -67,7 +72,7 @@ def knows_its_past(node):
 
 class Load(threading.Thread):
     """So many requests a second at the running nodes of one region, whatever comes of them. A node that is gone is left
-    out until it is back."""
+    out until it is back. The load ends with its world at the latest."""
 
     def __init__(self, world, region, attributes, per_second):
         super().__init__(daemon=True)
@@ -78,8 +83,19 @@ class Load(threading.Thread):
         self.is_over = False
         self.admitted = []  # (sent, answered)
         self.denied = self.failed = self.degraded = 0
+        self.failure = None
+
+    def start(self):
+        super().start()
+        self.world.loads.callback(self.end)
 
     def run(self):
+        try:
+            self.drive()
+        except Exception as failure:  # pylint: disable=broad-exception-caught
+            self.failure = failure
+
+    def drive(self):
         pool, due, count = None, time.monotonic(), 0.0
         while not self.is_over:
             count += self.per_second * STEP_S
@@ -96,6 +112,8 @@ class Load(threading.Thread):
             pool.close()
 
     def ask(self, pool, batch):
+        if not pool.clients:
+            raise ConnectionError(f"no node of {self.region} runs")
         sent = time.monotonic()
         places = [i % len(pool.clients) for i in range(batch)]
         answers = pool.ask_all([(place, "check", self.params) for place in places])
@@ -110,8 +128,12 @@ class Load(threading.Thread):
                 self.denied += 1
 
     def end(self):
+        """Raises, once, what the thread died of."""
         self.is_over = True
         self.join()
+        failure, self.failure = self.failure, None
+        if failure is not None:
+            raise failure
 
 
 def peak(admissions, rate):

@@ -287,5 +287,25 @@ class Caps(case.Case):
         self.assertLessEqual(len(admissions), RATE + 6.5 * RATE / 3)
 
 
+class Loads(case.Case):
+    """The harness itself, on a world whose nodes do not run."""
+
+    def world(self):
+        return regions.World(case.OPTIONS.build, self.folder, LIMITS)
+
+    def test_a_load_survives_a_region_without_nodes_and_ends_with_its_world(self):
+        with self.world() as world:
+            load = regions.Load(world, "eu", {}, OFFERED)
+            load.start()
+            regions.cluster.until("two batches have failed", lambda: load.failed > OFFERED * regions.STEP_S, 10)
+        self.assertFalse(load.is_alive())
+
+    def test_a_load_that_has_died_fails_its_test(self):
+        with self.assertRaises(KeyError), self.world() as world:
+            load = regions.Load(world, "no such region", {}, OFFERED)
+            load.start()
+            load.join()
+
+
 if __name__ == "__main__":
     case.main()

@@ -23,6 +23,7 @@ class Changes(case.Case):
         self.region_ = self.region(load.limits(self.durability), size).start()
         self.load = load.Load(self.region_.nodes, self.dice.random())
         self.load.start()
+        self.addCleanup(self.load.finish)
         time.sleep(STEADY_S * self.times(1, 5))
 
     def after(self, phase):

@@ -122,7 +122,6 @@ class LevelThree(case.Case):
         loads = {limit: regions.Load(self.world, "eu", {limit: "u0"}, 100) for limit in BUSY}
         for load in loads.values():
             load.start()
-            self.addCleanup(load.end)
         for node in stores.all_nodes(self.world):
             upgrade(node)
             self.verify()

@@ -39,7 +39,6 @@ class LevelTwo(case.Case):
         loads = {limit: regions.Load(world, "eu", {limit: "u0"}, 100) for limit in BUSY}
         for load in loads.values():
             load.start()
-            self.addCleanup(load.end)
         override = {"limit": "busy-loose", "attributes": {"busy-loose": "own"}, "amount": 7}
         first = stores.all_nodes(world)[0]
         for node in stores.all_nodes(world):

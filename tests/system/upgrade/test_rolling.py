@@ -127,7 +127,6 @@ class Rolling(case.Case):
                  regions.Load(world, "us", {"rate": "all"}, RATE // 4)]
         for traffic in loads:
             traffic.start()
-            self.addCleanup(traffic.end)
         nodes = stores.all_nodes(world)
         for node in nodes:
             upgrade(node)
