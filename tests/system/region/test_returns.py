@@ -117,7 +117,7 @@ class RunTimeChanges(case.Case):
             was_ready = watch.done()
             answers = client.ask_all([("check", check) for check in checks])
             decided = [answer for answer in answers if not isinstance(answer, rpc.Refused)]
-            self.assertEqual([answer for answer in decided if not answer["allowed"] and "degraded" not in answer], [])
+            self.assertEqual([answer for answer in decided if not answer["allowed"]], [])
             return was_ready and sum(answer["allowed"] for answer in decided) == len(checks)
 
         with concurrent.futures.ThreadPoolExecutor() as threads:  # the first checks wait for seconds
