@@ -213,8 +213,11 @@ static bool would_be_closed(struct hr_limiter *limiter, struct hr_cell *cell, st
     if (hr_id_is_previous(cell->id)) { /* the store may still have it as an open counter */
         return (cell->flags & HR_CELL_DIRTY) != 0;
     }
-    return hr_period_numbered(version->rule.zone, version->rule.unit, cell->state.quota.period).end_s <=
-           context.now.wall.ns / HR_NS_PER_S + TOMBSTONE_DELAY_S;
+    const struct hr_quota *quota = &cell->state.quota;
+    const bool is_saved_empty = quota->used == 0 && quota->recent == 0 && cell->reserve == 0 &&
+                                (cell->flags & (HR_CELL_DIRTY | HR_CELL_USAGE | HR_CELL_RESET)) == 0;
+    return !is_saved_empty && hr_period_numbered(version->rule.zone, version->rule.unit, quota->period).end_s <=
+                                  context.now.wall.ns / HR_NS_PER_S + TOMBSTONE_DELAY_S;
 }
 
 /* The sweep drops the cell once its count of 0 is saved. */

@@ -254,6 +254,25 @@ static void an_outdated_copy_is_not_the_last_period_after_a_restart(void **state
     }
 }
 
+/* A standby that is short of memory drops the same range in every round, until it has room. */
+static void a_repeated_drop_frees_an_emptied_copy(void **state)
+{
+    (void)state;
+    assert_true(fixture_take(&node, ANN, 700));
+    flush();
+    pass(TO_MIDNIGHT - SECONDS(60));
+    for (int round = 0; round < 2; round++) {
+        flush();
+        assert_true(hr_limiter_range_drop(node.limiter, everything, node.now));
+        fixture_sweep(&node);
+    }
+    assert_int_equal(fixture_counters(&node), 0);
+    pass(SECONDS(61));
+    flush();
+    replay(records.count, false);
+    assert_usage(&other, ANN, 0, 0);
+}
+
 static void a_count_that_was_refunded_is_not_the_last_period_after_a_restart(void **state)
 {
     (void)state;
@@ -634,6 +653,7 @@ int main(void)
         TEST(a_crash_at_any_record_keeps_the_last_period),
         TEST(a_count_that_was_handed_over_is_not_the_last_period_after_a_restart),
         TEST(an_outdated_copy_is_not_the_last_period_after_a_restart),
+        TEST(a_repeated_drop_frees_an_emptied_copy),
         TEST(a_count_that_was_refunded_is_not_the_last_period_after_a_restart),
         TEST(a_refund_that_is_first_saved_after_midnight_holds_after_a_restart),
         TEST(restarts_of_an_idle_key_keep_both_periods),
