@@ -263,9 +263,24 @@ void hr_limiter_range_begin(struct hr_limiter *limiter, struct hr_range range)
     }
 }
 
+/* An emptied previous period (cell.h) takes the count that has arrived as an open counter. Otherwise its 0 would pass
+ * for that counter's closed record (hr_previous_rescue). */
+static void refill_emptied(struct hr_limiter *limiter, struct hr_range range)
+{
+    struct hr_table_walk walk;
+    struct hr_cell *cell = first_of(limiter, range, &walk);
+    for (; cell != NULL; cell = hr_table_walk_on(&limiter->table, &walk, cell + 1)) {
+        if (hr_id_is_previous(cell->id) && (cell->flags & HR_CELL_APPLIED) == 0 && cell->state.quota.used == 0) {
+            hr_previous_close(limiter, cell->id);
+        }
+    }
+}
+
 bool hr_limiter_range_end(struct hr_limiter *limiter, struct hr_range range, struct hr_now now)
 {
     const struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
-    return hr_cell_drop_many(limiter, (struct hr_cell_drops){{range.first, range.last}, HR_CELL_APPLIED, UINT32_MAX},
-                             &context);
+    const struct hr_cell_drops drops = {{range.first, range.last}, HR_CELL_APPLIED, UINT32_MAX};
+    const bool is_done = hr_cell_drop_many(limiter, drops, &context);
+    refill_emptied(limiter, range);
+    return is_done;
 }

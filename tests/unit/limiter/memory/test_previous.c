@@ -254,6 +254,27 @@ static void an_outdated_copy_is_not_the_last_period_after_a_restart(void **state
     }
 }
 
+/* The standby closes the period before its owner does, and then gets a full copy. Of the owner's closing, only the
+ * deletion arrives. */
+static void an_emptied_copy_does_not_hide_the_owners_count(void **state)
+{
+    (void)state;
+    assert_true(fixture_take(&node, ANN, 700));
+    flush();
+    const struct hr_counter_snapshot *open = &records.at[0].snapshot;
+    assert_int_equal(receive_counter(other.limiter, HR_FROM_COPY, open, 0, other.now), HR_OK);
+    flush_of(&other);
+    pass(TO_MIDNIGHT + SECONDS(1));
+    fixture_sweep(&other);
+    hr_limiter_range_begin(other.limiter, everything);
+    assert_int_equal(receive_counter(other.limiter, HR_FROM_FULL_COPY, open, 0, other.now), HR_OK);
+    assert_true(hr_limiter_range_end(other.limiter, everything, other.now));
+    hr_limiter_range_own(other.limiter, everything);
+    hr_limiter_apply_forgotten(other.limiter, open->id, other.now);
+    hr_limiter_range_take_over(other.limiter, everything, other.now.steady);
+    assert_usage(&other, ANN, 0, 700);
+}
+
 /* A standby that is short of memory drops the same range in every round, until it has room. */
 static void a_repeated_drop_frees_an_emptied_copy(void **state)
 {
@@ -653,6 +674,7 @@ int main(void)
         TEST(a_crash_at_any_record_keeps_the_last_period),
         TEST(a_count_that_was_handed_over_is_not_the_last_period_after_a_restart),
         TEST(an_outdated_copy_is_not_the_last_period_after_a_restart),
+        TEST(an_emptied_copy_does_not_hide_the_owners_count),
         TEST(a_repeated_drop_frees_an_emptied_copy),
         TEST(a_count_that_was_refunded_is_not_the_last_period_after_a_restart),
         TEST(a_refund_that_is_first_saved_after_midnight_holds_after_a_restart),
