@@ -1,4 +1,4 @@
-/* The problems that `status` names for a journal or a merge. */
+/* The problems that `status` names for a journal, a merge or a store. */
 #include "node/admin/status/status.h"
 #include "node/core/core_state.h"
 #include "tests/unit/node/core/route_cluster.h"
@@ -7,17 +7,29 @@
 
 static struct cluster cluster;
 
+/* The age of node 0's write in flight. */
+static uint64_t busy_ns(const struct hr_store *store)
+{
+    (void)store;
+    const struct node *node = &cluster.nodes[0];
+    return node->ticket == 0 ? 0 : (uint64_t)(cluster.now.steady - (node->stored_at - cluster.store_ns));
+}
+
+static struct hr_store first_store = {&(const struct hr_store_ops){.busy_ns = busy_ns}};
+static struct hr_store_watch watch;
+
 static int set_up(void **state)
 {
     (void)state;
     open_cluster(&cluster, NODES, "limits: [{name: units, key: [user], quota: 1000/year}]", 1);
-    return 0;
+    return uv_mutex_init(&watch.mutex);
 }
 
 static int tear_down(void **state)
 {
     (void)state;
     close_cluster(&cluster);
+    uv_mutex_destroy(&watch.mutex);
     return 0;
 }
 
@@ -26,8 +38,12 @@ static const char *problem(uint32_t index, const char *kind)
 {
     static const struct hr_node_config config;
     static char packed[4096], what[256];
-    const struct hr_control control = {
-        .config = &config, .worker_count = 1, .cores = {cluster.cores[index]}, .has_taken_part = true};
+    const struct hr_control control = {.config = &config,
+                                       .worker_count = 1,
+                                       .cores = {cluster.cores[index]},
+                                       .store = index == 0 ? &first_store : NULL,
+                                       .watch = &watch,
+                                       .has_taken_part = true};
     struct hr_packer out = {.at = packed, .room = sizeof(packed)};
     hr_pack_problems(&control, cluster.now, &out);
     struct hr_unpacker in = {{packed, out.wanted}};
@@ -143,6 +159,35 @@ static void an_owner_that_waits_for_a_later_one_says_so_and_takes_the_other_copi
     }
 }
 
+static void a_write_that_hangs_for_40_s_shows_from_5_s_until_it_ends(void **state)
+{
+    (void)state;
+    struct node *node = &cluster.nodes[0];
+    cluster_crash(&cluster, 0); /* it returns as a node that saves its counters */
+    cluster.config.shard.sizes.saves = true;
+    cluster.config.self.incarnation = hr_first_incarnation(2, HR_PROTOCOL_LEVEL);
+    cluster_boot(&cluster, 0);
+    cluster_run(&cluster, SECONDS(10));
+    cluster.store_ns = SECONDS(40);
+    static struct hr_params params = {.present = BIT(ATTRIBUTES), .cost = 1, .attribute_count = 1};
+    for (char user = 'a'; node->ticket == 0; user++) {
+        assert_true(user <= 'z');
+        params.attributes[0] = (struct hr_attribute){HR_SPAN("user"), {&user, 1}};
+        send_call(&cluster, 0, HR_METHOD_CHECK, &params);
+        cluster_run(&cluster, SECONDS(1) / 10);
+    }
+    cluster_run(&cluster, SECONDS(4));
+    assert_string_equal(problem(0, "store_failing"), "");
+    for (int second = 5; second < 40; second++) {
+        cluster_run(&cluster, SECONDS(1));
+        assert_string_equal(problem(0, "store_failing"), "It cannot write to its store, and serves from memory: "
+                                                         "a write to the disk has not finished for over 5 s.");
+    }
+    cluster.store_ns = 0; /* for later writes */
+    cluster_run(&cluster, SECONDS(1));
+    assert_string_equal(problem(0, "store_failing"), "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -151,6 +196,7 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(an_owner_that_waits_for_a_later_one_says_so_and_takes_the_other_copies, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(a_write_that_hangs_for_40_s_shows_from_5_s_until_it_ends, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
