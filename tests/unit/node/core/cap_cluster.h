@@ -243,7 +243,7 @@ static inline void cut(struct world *world, uint32_t region, bool is_cut)
     }
 }
 
-static inline void kill(struct world *world, uint32_t index, bool keeps_disk)
+static inline void crash_briefly(struct world *world, uint32_t index, bool keeps_disk)
 {
     end_boot(world, index, keeps_disk);
     world->cluster.nodes[index].back_at =

@@ -98,7 +98,7 @@ static void a_crash_costs_only_what_was_reserved_ahead(void **state)
     each_spends(world, 1);
     each_spends(world, 4);
     for (uint32_t index = 2; index < 4; index++) {
-        kill(world, index, true);
+        crash_briefly(world, index, true);
         idle(world, 6000);
         for (uint32_t customer = CUSTOMERS; customer < CUSTOMERS + 40; customer++) {
             assert_int_equal(left_in(world, EU, (int)(customer % 2), customer), 100);
@@ -237,7 +237,7 @@ static void disturb(struct world *world)
     if (hr_rng_chance(&world->cluster.rng, 1, 2)) {
         stop_cleanly(world, victim);
     }
-    kill(world, victim, hr_rng_chance(&world->cluster.rng, 3, 4));
+    crash_briefly(world, victim, hr_rng_chance(&world->cluster.rng, 3, 4));
     cut(world, (uint32_t)hr_rng_below(&world->cluster.rng, REGIONS), hr_rng_chance(&world->cluster.rng, 1, 3));
 }
 

@@ -212,7 +212,7 @@ static void a_reclaimed_share_does_not_get_its_loans_again(void **state)
     idle(world, 2000);
     const uint64_t kept = left_in(0, 0);
     for (uint32_t i = NODES_EACH; i < NODES; i++) {
-        kill(world, i, false);
+        crash_briefly(world, i, false);
     }
     idle(world, 15000);
     for (uint32_t i = NODES_EACH; i < NODES; i++) {

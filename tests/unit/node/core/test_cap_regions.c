@@ -1,4 +1,5 @@
 /* Regions are added, reweighted, retired and lost, and disagree, while strict quotas are partly spent. */
+#include "node/admin/admin.h"
 #include "tests/lib/chosen_defect.h"
 #include "tests/unit/node/core/cap_cluster.h"
 
@@ -316,6 +317,46 @@ static void the_others_inherit_the_share_of_a_lost_region(void **state)
     world->setting.weights[AP] = ABSENT;
     roll(world, WEIGHTS(1, 1, 1));
     roll(world, WEIGHTS(ABSENT, 1, 1));
+    await_adoption(world);
+    assert_exact(world);
+    close_world(world);
+}
+
+/* Asks a node as `region remove ap --lost` does. Returns its refusal, or "". */
+static const char *ask_to_remove_ap(struct world *world, uint32_t index)
+{
+    static const struct hr_log log = {.level_min = HR_LOG_ERROR};
+    static const struct hr_params params = {.name = {"ap", 2}};
+    static char frame[512], text[HR_FAULT_BYTES_MAX + 1];
+    struct hr_control control = {.log = &log, .worker_count = 1, .cores = {world->cluster.cores[index]}};
+    struct hr_packer out = {.at = frame, .room = sizeof(frame)};
+    struct hr_message message;
+    struct hr_fault fault;
+    hr_members_api_remove_region(&control, &params, 1, cluster_now(&world->cluster, index), &out);
+    assert_int_equal(hr_message_decode(hr_packer_bytes(&out), &message), HR_OK);
+    if (!hr_unpack_error(message.error, &fault)) {
+        return "";
+    }
+    (void)snprintf(text, sizeof(text), "%.*s", (int)fault.bytes, fault.text);
+    return text;
+}
+
+static void a_region_is_not_removed_while_one_of_its_nodes_runs(void **state)
+{
+    (void)state;
+    struct world *world = open_regions(5, WEIGHTS(1, 1, 1));
+    for (uint32_t i = EU * NODES_EACH; i < NODES; i++) {
+        assert_non_null(strstr(ask_to_remove_ap(world, i), "the region ap is not lost"));
+    }
+    idle(world, 10000);
+    assert_true(held_in(world, AP, QUOTA, 1) >= TOTAL / REGIONS);
+    assert_exact(world);
+    end_boot(world, 0, false);
+    idle(world, 30000);
+    assert_non_null(strstr(ask_to_remove_ap(world, 2), "the region ap is not lost: its node n1 is alive"));
+    end_boot(world, 1, false);
+    idle(world, 30000);
+    assert_string_equal(ask_to_remove_ap(world, 2), "");
     await_adoption(world);
     assert_exact(world);
     close_world(world);
@@ -1026,6 +1067,7 @@ int main(void)
         cmocka_unit_test(the_weight_of_a_new_region_is_not_steady_before_it_has_an_epoch),
         cmocka_unit_test(one_region_of_three_is_retired_and_returns),
         cmocka_unit_test(the_others_inherit_the_share_of_a_lost_region),
+        cmocka_unit_test(a_region_is_not_removed_while_one_of_its_nodes_runs),
         cmocka_unit_test(a_typo_in_one_region_is_reported_and_undone),
         cmocka_unit_test(usage_above_a_lowered_quota_does_not_hold_up_new_weights),
         cmocka_unit_test(usage_above_a_lowered_quota_survives_a_second_region),

@@ -83,7 +83,7 @@ static void whatever_happens_a_rate_is_held(void **state)
             }
             cut(world, victim / NODES_EACH, hr_rng_chance(&world->cluster.rng, 1, 3));
             if (hr_rng_chance(&world->cluster.rng, 1, 3)) {
-                kill(world, victim, hr_rng_chance(&world->cluster.rng, 2, 3));
+                crash_briefly(world, victim, hr_rng_chance(&world->cluster.rng, 2, 3));
             }
             run(world, MS(1500), offered, BUCKET);
             cut(world, victim / NODES_EACH, false);
@@ -105,7 +105,7 @@ static void whatever_happens_a_quota_is_not_exceeded_by_one_unit(void **state)
             run(world, MS(700), all, QUOTA);
             cut(world, victim / NODES_EACH, hr_rng_chance(&world->cluster.rng, 1, 3));
             if (hr_rng_chance(&world->cluster.rng, 1, 2)) {
-                kill(world, victim, hr_rng_chance(&world->cluster.rng, 2, 3));
+                crash_briefly(world, victim, hr_rng_chance(&world->cluster.rng, 2, 3));
             }
             run(world, MS(800), all, QUOTA);
             cut(world, victim / NODES_EACH, false);
@@ -137,8 +137,8 @@ static void a_region_that_forgot_everything_forfeits_the_window(void **state)
     struct world *world = open_settled(4);
     static const uint32_t one[REGIONS] = {0, 900, 0}, all[REGIONS] = {300, 300, 300};
     run(world, MS(3000), one, QUOTA);
-    kill(world, 2, false);
-    kill(world, 3, false);
+    crash_briefly(world, 2, false);
+    crash_briefly(world, 3, false);
     run(world, MS(12000), all, QUOTA);
     assert_in_range(world->admitted[QUOTA], UNITS / 4, UNITS);
     close_world(world);
@@ -211,7 +211,7 @@ static void a_change_that_not_all_have_read_stays_so_over_restarts(void **state)
     }
     run(world, MS(3000), all, BUCKET);
     for (uint32_t i = 0; i < NODES - 2; i++) { /* two of each region: all that it knew is from the store */
-        kill(world, i, true);
+        crash_briefly(world, i, true);
         if (i % NODES_EACH == NODES_EACH - 1) {
             run(world, MS(9000), all, BUCKET);
         }
