@@ -3,6 +3,7 @@ import glob
 import json
 import os
 import shutil
+import signal
 import subprocess
 import sys
 
@@ -43,10 +44,10 @@ class Runbook(made_cluster.Case):
 
         self.until(ask, lambda answer: answer == (True, 2 * len(KEYS)))
 
-    def begin(self):
+    def begin(self, limits=LIMITS):
         self.prints("init", "prod", f"eu={self.hosts(1, 2, 3)}", "--data", "data")
         for name in ("eu-1", "eu-2", "eu-3"):
-            self.write(f"prod/nodes/{name}/limits.yaml", LIMITS)
+            self.write(f"prod/nodes/{name}/limits.yaml", limits)
         self.start("eu-1", "eu-2", "eu-3")
         self.until_settled("eu-1", "eu-2", "eu-3")
         for key in KEYS:
@@ -88,6 +89,29 @@ class Runbook(made_cluster.Case):
         self.follow(forget, "eu-1")
         self.until_settled("eu-1", "eu-2", "eu-3")
         self.assert_counts("eu-1")
+
+    def test_a_node_that_is_added_with_an_old_limits_file_takes_no_partitions(self):
+        [add] = runbook.blocks("nodes", "Add a node")
+        names = ("eu-1", "eu-2", "eu-3")
+        current = "limits: [{name: spent, key: [k], quota: 100/year}]"
+        self.begin(current)
+        self.write("prod/nodes/eu-1/limits.yaml", current.replace("spent", "earlier"))  # not on the machine
+        self.follow(add.replace("10.0.1.4", self.hosts(4)))
+        self.start("eu-4")
+        self.until(lambda: self.at("eu-4", "status"), lambda text: "lacks a quota of its region" in text)
+        self.until(lambda: self.read("eu-4/log"), lambda log: "event=limits_outdated limit=spent" in log)
+        self.until(lambda: self.status("eu-1").get("problems", []),
+                   lambda problems: any(one["kind"] == "limits_differ" and "eu-4" in one["what"] for one in problems))
+        for name in names:
+            self.assert_counts(name)
+        status = self.status("eu-4")
+        self.assertFalse(status["ready"])
+        self.assertEqual([status["cluster"][f"partitions_{how}"] for how in ("held", "taken", "inherited")], [0, 0, 0])
+
+        self.write("eu-4/limits.yaml", current)
+        self.processes["eu-4"].send_signal(signal.SIGHUP)
+        self.until_settled(*names, "eu-4")
+        self.assert_counts("eu-4")
 
     def test_a_damaged_store_is_moved_away_and_then_most_of_a_region_is_lost(self):
         self.begin()
