@@ -17,15 +17,32 @@ def subject(node, door):
         return connection.getpeercert()["subject"][0][0][1]
 
 
+def owner_of_check(nodes):
+    """Starts the region. The owner forwards nothing, so its count of decisions shows how far it has got."""
+    nodes[0].cluster.start()
+    name = nodes[0].ask("check", **CHECK, peek=True, detail=True)["node"]
+    return next(node for node in nodes if node.name == name)
+
+
+def failovers(node):
+    """How often it has declared a member dead, and how many partitions it has received since its start."""
+    counts = node.ask("status")["cluster"]
+    return node.read_log().count('what="is dead"'), counts["partitions_taken"], counts["partitions_inherited"]
+
+
 class Newcomer:
-    """An RPC client whose handshake the test takes step by step."""
+    """An RPC client whose handshake the test takes step by step. Its first message is ready before it connects."""
 
     def __init__(self, node):
-        self.socket = socket.create_connection((node.host, node.rpc_port), doors.TIMEOUT_S)
+        self.address, self.socket = (node.host, node.rpc_port), socket.socket()
+        self.socket.settimeout(doors.TIMEOUT_S)
         self.incoming, self.outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
         self.tls = node.context.wrap_bio(self.incoming, self.outgoing, server_hostname=node.host)
         with contextlib.suppress(ssl.SSLWantReadError):
             self.tls.do_handshake()
+
+    def connect(self):
+        self.socket.connect(self.address)
         self.send()
 
     def close(self):
@@ -69,12 +86,19 @@ class Listeners(doors.Case):
         self.assertEqual([redis.next()[1] for _ in range(1000)], [f":{i % 9 + 1}" for i in range(1000)])
 
     def test_a_crowd_of_handshakes_does_not_hold_up_an_open_connection(self):
-        node = self.node(tls="client_ca: doors-ca.pem", workers=1)
+        nodes = self.nodes(self.times(1, 3), tls="client_ca: doors-ca.pem", workers=1)
+        node = owner_of_check(nodes) if len(nodes) > 1 else nodes[0].start()
+        peers = [peer for peer in nodes if peer is not node]
+        before = [failovers(peer) for peer in peers]
         regular = self.closing(doors.Rpc(node))
         regular.ask("status")
         files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
         resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+        node.context.check_hostname = False
+        node.context.verify_mode = ssl.CERT_NONE  # saves the test's time, of which the node allows a handshake 10 s
         crowd = [self.closing(Newcomer(node)) for _ in range(self.times(100, 1000))]
+        for one in crowd:
+            one.connect()
         for one in crowd:
             one.complete(one.tls.do_handshake)
             one.tls.write(doors.rpc.pack([0, 1, "check", [CHECK]]))
@@ -87,6 +111,7 @@ class Listeners(doors.Case):
         self.assertLess(regular.next()[2]["decisions"], 50)
         answers = [doors.rpc.unpack(one.complete(one.tls.read), 0)[0][3] for one in crowd]
         self.assertEqual(case.admitted(answers), len(crowd))
+        self.assertEqual([failovers(peer) for peer in peers], before)
 
     def test_close_notify_is_answered(self):
         node = self.node(tls="")
