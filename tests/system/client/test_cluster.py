@@ -9,6 +9,7 @@ import cluster
 LIMITS = (f"limits: [{app.bucket('checked', 'checked')}, {app.bucket('charged', 'charged')}, "
           f"{app.bucket('refunded', 'job')}, {{name: jobs, key: job, slots: 1000}}]")
 ROUNDS = 200
+LEASE_TTL_S = 60  # the default
 
 
 class Load:
@@ -39,8 +40,10 @@ class Faults(app.Case):
         """Once every owner has been charged what was admitted in its absence."""
         nodes = self.region.running()
         self.region.settle()
+        # A slot that was held for a crashed coordinator stays in the journal until its lease ends.
         cluster.until("no charge is pending",
-                      lambda: not any(node.ask("status")["cluster"]["fallback_pending"] for node in nodes))
+                      lambda: not any(node.ask("status")["cluster"]["fallback_pending"] for node in nodes),
+                      LEASE_TTL_S + 10)
 
         def peek(key):
             decision = nodes[0].ask("check", attributes={attribute: key}, cost=0, peek=True)
