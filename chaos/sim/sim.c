@@ -10,8 +10,7 @@
 #include "limiter/loose/report.h"
 #include "region/global/loose/exchange.h"
 
-#define LEAVE_NS_MAX (10 * HR_NS_PER_S) /* as HR_LEAVE_NS_MAX in worker_uv.h */
-#define DEFAULT_JOURNAL_ENTRIES 62500   /* one for every 16 of memory.counters */
+#define DEFAULT_JOURNAL_ENTRIES 62500 /* one for every 16 of memory.counters */
 
 #define AUDIT_NS (20 * HR_NS_PER_S) /* of each node */
 #define AUDIT_SHAPES 8
@@ -212,18 +211,7 @@ void hr_sim_end_cleanly(struct hr_sim *sim, uint32_t node, bool is_cut_short)
 void hr_sim_leave(struct hr_sim *sim, uint32_t node)
 {
     sim->members[node].is_leaving = true;
-    sim->members[node].gives_up_at = sim->at + LEAVE_NS_MAX;
     wake(sim, node);
-}
-
-static bool has_given_up_leaving(const struct hr_sim *sim, struct hr_sim_member *member, hr_ns now)
-{
-    const uint64_t given = hr_ownership_counts(hr_core_ownership(member->node.core), now).given;
-    if (member->given != given) {
-        member->given = given;
-        member->gives_up_at = sim->at + LEAVE_NS_MAX;
-    }
-    return sim->at >= member->gives_up_at;
 }
 
 /* Time has come to a node that runs, or something else that no packet or request brings. */
@@ -243,7 +231,7 @@ static void wake(struct hr_sim *sim, uint32_t node)
         hr_sim_end_cleanly(sim, node, false);
         return;
     }
-    if (member->is_leaving && has_given_up_leaving(sim, member, now.steady)) {
+    if (member->is_leaving && hr_core_is_leave_stalled(member->node.core, now.steady)) {
         hr_sim_end_cleanly(sim, node, true);
         return;
     }

@@ -117,8 +117,6 @@ struct hr_sim_member {
     char name[HR_SIM_PLACE_BYTES_MAX];
     uint32_t region;
     bool is_paused, is_committing, is_leaving;
-    uint64_t given;    /* partitions that it had handed over at its last turn of leaving */
-    hr_ns gives_up_at; /* leaving, unless it hands over another */
     struct hr_sim_file file;
     struct hr_catalog *catalog; /* NULL: the run has no operator */
     uint32_t overruled;         /* a bit for each edit that puts or deletes have made to its limits */

@@ -132,6 +132,10 @@ struct hr_core {
     struct hr_catch_up catch_up;
     struct hr_backup *backup; /* first core only; NULL until hr_core_attach_backup */
     struct hr_core_store store;
+    struct {
+        uint64_t given;  /* partitions handed over, when last checked */
+        hr_ns stalls_at; /* 0: not leaving */
+    } leave;
     bool has_left;
     struct hr_now now;       /* of the current event, for callbacks */
     struct hr_params params; /* scratch */

@@ -1,6 +1,8 @@
 #include "base/minmax.h"
 #include "node/core/core_state.h"
 
+#define LEAVE_STALL_NS (10 * HR_NS_PER_S)
+
 static hr_ns region_deadline(const struct hr_core *core)
 {
     hr_ns first = hr_min(hr_swim_deadline(core->swim), hr_ownership_deadline(core->ownership));
@@ -186,6 +188,17 @@ bool hr_core_leave(struct hr_core *core, struct hr_now now)
     hr_table_exchange_tick(&core->mark_exchange, core->members, now);
     hr_swim_leave(core->swim, now.steady);
     return true;
+}
+
+/* The timeout restarts with each partition handed over, because tens of millions of counters take longer than it. */
+bool hr_core_is_leave_stalled(struct hr_core *core, hr_ns now)
+{
+    const uint64_t given = hr_ownership_counts(core->ownership, now).given;
+    if (core->leave.stalls_at == 0 || core->leave.given != given) {
+        core->leave.given = given;
+        core->leave.stalls_at = now + LEAVE_STALL_NS;
+    }
+    return now >= core->leave.stalls_at;
 }
 
 /* First finishes a batch that waits only for its standbys. Otherwise it would block all later batches. */

@@ -29,17 +29,6 @@ static bool has_left(struct hr_worker *worker, struct hr_now now)
     return has;
 }
 
-/* The timeout restarts with each partition handed over, because tens of millions of counters take longer than it. */
-static bool has_given_up_leaving(struct hr_worker *worker, hr_ns now)
-{
-    uint64_t given = hr_ownership_counts(hr_core_ownership(worker->config.core), now).given;
-    if (worker->given != given) {
-        worker->given = given;
-        worker->phase_ends_at = now + HR_LEAVE_NS_MAX;
-    }
-    return now >= worker->phase_ends_at;
-}
-
 static void drain_core(struct hr_worker *worker, struct hr_now now)
 {
     now = hr_worker_pause_others(worker, now);
@@ -52,9 +41,7 @@ static void enter_phase(struct hr_worker *worker, enum hr_worker_phase phase, st
     hr_assert(phase > worker->phase);
     worker->phase = phase;
     worker->phase_ends_at = phase == HR_WORKER_SAVING ? worker->phase_ends_at : now.steady + HR_DRAIN_NS_MAX;
-    if (phase == HR_WORKER_LEAVING) {
-        worker->phase_ends_at = now.steady + HR_LEAVE_NS_MAX;
-    } else if (phase == HR_WORKER_FAREWELL) {
+    if (phase == HR_WORKER_FAREWELL) {
         worker->phase_ends_at = now.steady + (worker->gossip == NULL ? 0 : HR_FAREWELL_NS);
     } else if (phase == HR_WORKER_ANSWERING) {
         if (worker->config.pool != NULL) { /* the other workers were serving until now */
@@ -80,7 +67,7 @@ static bool phase_is_over(struct hr_worker *worker, struct hr_now now)
     bool is_overdue = now.steady >= worker->phase_ends_at;
     switch (worker->phase) {
     case HR_WORKER_LEAVING:
-        return has_left(worker, now) || has_given_up_leaving(worker, now.steady);
+        return has_left(worker, now) || hr_core_is_leave_stalled(worker->config.core, now.steady);
     case HR_WORKER_FAREWELL:
         return is_overdue;
     case HR_WORKER_ANSWERING:

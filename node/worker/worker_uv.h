@@ -32,9 +32,8 @@
 /* A drain takes at most this long to answer and save, and as long again to flush. */
 #define HR_DRAIN_NS_MAX (2 * HR_NS_PER_S)
 
-/* Before that, a clustered node hands over its partitions while it still serves. It gives up if none is taken for
- * HR_LEAVE_NS_MAX. It then stays for HR_FAREWELL_NS, so that the other nodes learn that it left. */
-#define HR_LEAVE_NS_MAX (10 * HR_NS_PER_S)
+/* Before that, a clustered node hands over its partitions while it still serves. It then stays this long, so that
+ * the other nodes learn that it left. */
 #define HR_FAREWELL_NS (300 * HR_NS_PER_MS)
 
 /* Buffer for gossip packets that have not been handled yet. */
