@@ -112,7 +112,7 @@ static void take_vote(struct hr_ownership *ownership, uint8_t from, const struct
     if (!is_request && hr_proposer_receive(voter, from, vote, &ownership->scratch, now)) {
         hr_ownership_announce(ownership, &ownership->voter.ballot.proposal, now);
     } else if (vote->kind == HR_VOTE_PREPARE && hr_voter_may_vote(voter, now)) {
-        (void)hr_voter_promise(voter, from, vote->number);
+        (void)hr_voter_promise(voter, from, vote->number, now);
     } else if (vote->kind == HR_VOTE_ACCEPT && hr_voter_may_vote(voter, now)) {
         (void)hr_voter_accept(voter, from, vote->number, &ownership->scratch, vote->is_adopted, now);
     }

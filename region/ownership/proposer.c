@@ -59,7 +59,7 @@ void hr_proposer_begin(struct hr_voter *voter, hr_ns now)
     hr_assert(ballot->proposal.cluster_id == view->map.cluster_id);
     hr_assert(ballot->proposal.version == view->map.version + 1);
     hr_ballot_begin(ballot, view->self, now);
-    if (!hr_voter_promise(voter, view->self, ballot->number)) {
+    if (!hr_voter_promise(voter, view->self, ballot->number, now)) {
         take_refusal(voter, view->self, ballot->promised);
     }
     bool is_agreed = hr_proposer_poll(voter, now);

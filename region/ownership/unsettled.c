@@ -99,7 +99,7 @@ bool hr_ownership_is_at_rest(const struct hr_ownership *ownership, hr_ns now)
 {
     const struct hr_view *view = &ownership->view;
     const hr_node_set contacts = hr_view_contacts(view, now);
-    bool is = ownership->voter.ballot.promised == 0;
+    bool is = hr_voter_is_idle(&ownership->voter, now);
     for (const struct hr_peer *peer = view->peers; peer < view->peers + view->peer_count; peer++) {
         is &= !hr_peer_is_in_contact(peer, now) || hr_view_is_shared(view, peer);
     }

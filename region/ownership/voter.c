@@ -62,6 +62,11 @@ bool hr_voter_is_stuck(const struct hr_voter *voter, hr_ns now)
     return voter->ballot.accepted != 0 && now - voter->ballot.accepted_at > HR_BALLOT_NS_MAX / 4;
 }
 
+bool hr_voter_is_idle(const struct hr_voter *voter, hr_ns now)
+{
+    return voter->ballot.accepted == 0 && (voter->ballot.promised == 0 || now >= voter->promised_until);
+}
+
 /* Defers a reply until the store has the vote. A repeated request does not delay it further. */
 static void owe(struct hr_voter *voter, uint8_t to, enum hr_vote_kind kind, uint64_t number)
 {
@@ -85,8 +90,9 @@ static bool answer(struct hr_voter *voter, bool agrees, uint8_t to, enum hr_vote
     return agrees;
 }
 
-bool hr_voter_promise(struct hr_voter *voter, uint8_t to, uint64_t number)
+bool hr_voter_promise(struct hr_voter *voter, uint8_t to, uint64_t number, hr_ns now)
 {
+    voter->promised_until = now + HR_BALLOT_NS_MAX;
     return answer(voter, hr_ballot_promise(&voter->ballot, number), to, HR_VOTE_PROMISE, number);
 }
 

@@ -20,6 +20,7 @@ struct hr_voter {
     } owed;
     uint64_t forgetful_version; /* the node abstains while this version is current, */
     hr_ns forgetful_until;      /* at most until this time: it may have cast a vote that it has forgotten */
+    hr_ns promised_until;       /* when the proposer of the last promise gives up, at the latest */
     struct hr_ballot ballot;
     uint8_t message[HR_VOTE_BYTES_MAX];
 };
@@ -29,8 +30,11 @@ bool hr_voter_may_vote(const struct hr_voter *voter, hr_ns now);
 /* True if the voter has accepted a map, and the ballot has not finished in time. */
 bool hr_voter_is_stuck(const struct hr_voter *voter, hr_ns now);
 
+/* True unless a ballot may still be decided. A promise outlasts its ballot if the proposer dropped its plan. */
+bool hr_voter_is_idle(const struct hr_voter *voter, hr_ns now);
+
 /* Handle a request of the node `to`, which may be this one. False: it is refused, and a peer has been sent that. */
-bool hr_voter_promise(struct hr_voter *voter, uint8_t to, uint64_t number);
+bool hr_voter_promise(struct hr_voter *voter, uint8_t to, uint64_t number, hr_ns now);
 bool hr_voter_accept(struct hr_voter *voter, uint8_t to, uint64_t number, const struct hr_partition_map *map,
                      bool is_adopted, hr_ns now);
 

@@ -774,6 +774,24 @@ static void a_promise_is_not_put_off_by_who_asks_again(void **state)
     one_close(&one);
 }
 
+static void an_abandoned_ballot_delays_a_stop_only_until_it_times_out(void **state)
+{
+    (void)state;
+    struct one one;
+    one_open(&one);
+    make_three(2);
+    one_hear(&one, 0, HR_VOTE_PARTITION_MAP, 0, &map);
+    struct hr_voter *voter = &one.ownership->voter;
+    assert_true(hr_voter_is_idle(voter, one.now));
+    assert_true(hr_voter_promise(voter, 0, 256, one.now));
+    assert_false(hr_voter_is_idle(voter, one.now + HR_BALLOT_NS_MAX - 1));
+    assert_true(hr_voter_is_idle(voter, one.now + HR_BALLOT_NS_MAX));
+    make_three(3);
+    assert_true(hr_voter_accept(voter, 0, 256, &map, false, one.now));
+    assert_false(hr_voter_is_idle(voter, one.now + 10 * HR_BALLOT_NS_MAX));
+    one_close(&one);
+}
+
 /* Member 0 is to be given partition 1, which this node has been the owner of. */
 static void begin_giving(struct one *one)
 {
@@ -1003,6 +1021,7 @@ int main(void)
         cmocka_unit_test(a_store_that_refuses_is_left_alone_for_a_while),
         cmocka_unit_test(an_old_right_is_no_right_under_a_later_map),
         cmocka_unit_test(a_promise_is_not_put_off_by_who_asks_again),
+        cmocka_unit_test(an_abandoned_ballot_delays_a_stop_only_until_it_times_out),
         cmocka_unit_test(nothing_is_given_before_the_store_knows_the_map),
         cmocka_unit_test(nothing_is_given_to_one_that_cannot_answer_for_it_yet),
         cmocka_unit_test(a_next_standby_answers_for_nothing_that_it_once_held),
