@@ -250,7 +250,11 @@ static enum hr_err reset(struct hr_limiter *limiter, const struct hr_resolved *r
         }
         any |= hr_wait_clear_queue(limiter, touched);
         hr_loan_refund(limiter, touched->id, HR_COST_MAX);
-        any |= !hr_defect(RESET_KEEPS) && hr_model_reset(limiter, touched->version, touched->id, context);
+        if (!hr_defect(RESET_KEEPS) && hr_model_reset(limiter, touched->version, touched->id, context)) {
+            any = true;
+        } else if (!hr_algorithm_has_calendar(rule->algorithm)) { /* its charges may all be in journals */
+            hr_limiter_note_reset(limiter, touched->id);
+        }
     }
     return any ? HR_OK : HR_E_NOT_FOUND;
 }

@@ -128,7 +128,7 @@ enum hr_reset_order hr_limiter_order_change(struct hr_limiter *limiter, struct h
                                             struct hr_now now)
 {
     if (!hr_limiter_is_billed(limiter, counter.name)) {
-        return HR_ORDER_COUNTS;
+        return hr_limiter_was_reset(limiter, counter.id, now.steady - stamp.age_ns) ? HR_ORDER_ERASED : HR_ORDER_COUNTS;
     }
     struct hr_estimates *estimates = &limiter->estimates;
     struct hr_version *version = hr_limiter_fallback_version(limiter, counter.name);

@@ -34,10 +34,13 @@ void hr_limiter_check_key(struct hr_limiter *limiter, struct hr_counter counter,
 void hr_limiter_check_date(struct hr_limiter *limiter, struct hr_counter counter, struct hr_late_charge change,
                            struct hr_now now);
 
-/* What orders a late change of a quota against the resets of its counter. Zero-filled: nothing is known. */
+/* What orders a late change against the resets of its counter. Zero-filled: nothing is known.
+ *
+ * A rate has no versions and no marks, so a doubtful order must not deny. Its charge has the greatest age that it may
+ * have, and its refund the least. So a reset that erases a refund also erases its charge. */
 struct hr_reset_stamp {
     uint64_t version; /* of the last reset that its node knew of when it accepted the change (memory/estimates.h) */
-    hr_ns age_ns;     /* since it accepted the last part of the change */
+    hr_ns age_ns;     /* since it accepted the last part of the change; for a rate, the first */
 };
 
 /* The version for a change of this period that is accepted now; 0: there is none. */
@@ -49,7 +52,7 @@ enum hr_reset_order {
     HR_ORDER_LATER,  /* the table of marks may lack a reset: ask again */
 };
 
-/* At the owner. Marks the counter if the order cannot be told; the change then counts. A refund's `period` is 0. */
+/* At the owner. Marks a quota if the order cannot be told; the change then counts. A refund's `period` is 0. */
 enum hr_reset_order hr_limiter_order_change(struct hr_limiter *limiter, struct hr_counter counter,
                                             struct hr_late_charge change, struct hr_reset_stamp stamp,
                                             struct hr_now now);

@@ -123,12 +123,17 @@ HR_APART void hr_cell_move_anchor(struct hr_limiter *limiter, struct hr_cell *ce
     hr_cell_note_imported(limiter, cell, version);
 }
 
+void hr_limiter_note_reset(struct hr_limiter *limiter, struct hr_id128 counter)
+{
+    limiter->resets.ids[++limiter->resets.count % HR_RECENT_RESETS] = counter;
+    limiter->resets.times[limiter->resets.count % HR_RECENT_RESETS] = limiter->now.steady;
+}
+
 /* A quota is refunded rather than zeroed: it keeps its period, and a later merge (merge.h) does not undo the reset. */
 void hr_cell_clear(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_version *version,
                    const struct hr_context *context)
 {
-    limiter->resets.ids[++limiter->resets.count % HR_RECENT_RESETS] = cell->id;
-    limiter->resets.times[limiter->resets.count % HR_RECENT_RESETS] = limiter->now.steady;
+    hr_limiter_note_reset(limiter, cell->id);
     const struct hr_rule *rule = &version->rule;
     if (hr_algorithm_has_leases(rule->algorithm)) { /* the leases are saved, not the cell */
         hr_concurrency_clear(&cell->state.concurrency, &limiter->leases);

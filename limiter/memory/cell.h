@@ -115,6 +115,9 @@ static inline bool hr_cell_keeps_refund(const struct hr_limiter *limiter, const 
             (version->rule.unit == HR_ANCHORED_MONTH && cell->state.quota.period > version->clock.current.number));
 }
 
+/* Adds the counter to the limiter's recent resets. hr_cell_clear does that itself. */
+void hr_limiter_note_reset(struct hr_limiter *limiter, struct hr_id128 counter);
+
 /* Resets an up-to-date counter to nothing spent, and ends its leases. Its version is selected in the context. */
 void hr_cell_clear(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_version *version,
                    const struct hr_context *context);

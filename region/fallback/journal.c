@@ -1,5 +1,6 @@
 #include "base/assert.h"
 #include "base/minmax.h"
+#include "limiter/fallback/fallback.h"
 #include "limiter/memory/estimates.h"
 #include "region/fallback/journal_state.h"
 #include "region/routing/call_wire.h"
@@ -84,6 +85,10 @@ void hr_journal_receive(struct hr_journal *journal, uint64_t from, struct hr_spa
     for (uint32_t i = 0; i < HR_JOURNAL_ITEMS_MAX && hr_wire_get_journal_item(&in, &item) == HR_OK; i++) {
         /* Units age in transit too, or a slow message would make them count beyond their period or ttl. */
         item.age_ns = hr_clamp_time(item.age_ns + age_ns);
+        if (item.verb == HR_JOURNAL_CHARGE && item.has_stamp &&
+            !hr_limiter_is_billed(journal->config.limiter, item.counter.name)) {
+            item.stamp.age_ns = hr_clamp_time(item.stamp.age_ns + age_ns); /* see hr_reset_stamp */
+        }
         receive_item(journal, from, &item, now);
     }
     hr_journal_flush(journal, now.steady);

@@ -60,10 +60,12 @@ static bool add_charge(struct hr_journal *journal, struct hr_journal_entry *entr
     if (hr_journal_age_entry(journal, account, now)) {
         entry->charge.since = hr_min(entry->charge.since, account->charge.since);
         entry->charge.units = hr_min(entry->charge.units + account->charge.units, HR_COST_MAX);
+        entry->made_at = hr_min(entry->made_at, account->made_at);
         entry->last_at = hr_max(entry->last_at, account->last_at);
     }
     account->charge = entry->charge;
     account->is_restored |= entry->is_restored;
+    account->made_at = entry->made_at;
     account->last_at = entry->last_at;
     account->stored_time = entry->stored_time.is_known ? entry->stored_time : account->stored_time;
     hr_journal_note_change(journal, account, now.steady);

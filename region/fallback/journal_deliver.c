@@ -131,7 +131,8 @@ static void step_account(struct hr_journal *journal, struct hr_journal_entry *ac
 
 static struct hr_reset_stamp stamp_of(const struct hr_journal_entry *entry, hr_ns now)
 {
-    return (struct hr_reset_stamp){entry->reset_version, hr_clamp_time(now - entry->last_at)};
+    const hr_ns accepted_at = entry->is_quota ? entry->last_at : entry->made_at;
+    return (struct hr_reset_stamp){entry->reset_version, hr_clamp_time(now - accepted_at)};
 }
 
 /* hr_journal_defer_refund clears `deferring` if part of the refund goes on waiting. */
@@ -258,15 +259,15 @@ static void step_sent(struct hr_journal *journal, struct hr_journal_entry *entry
     if (entry->sent_to != owner && entry->kind != HR_ENTRY_CLOSE) {
         change_owner(journal, entry, owner, now);
     }
-    struct hr_journal_item item = {
-        .verb = verb_of(entry),
-        .counter = entry->counter,
-        .ticket = entry->key,
-        .units = entry->charge.units,
-        .age_ns = hr_clamp_time(now.steady - entry->charge.since),
-        .period = entry->kind != HR_ENTRY_REFUND || entry->is_dated ? entry->charge.period : 0,
-        .has_stamp = entry->is_quota && hr_journal_level_of(journal, owner) >= HR_LEVEL_JOURNAL,
-        .stamp = stamp_of(entry, now.steady)};
+    struct hr_journal_item item = {.verb = verb_of(entry),
+                                   .counter = entry->counter,
+                                   .ticket = entry->key,
+                                   .units = entry->charge.units,
+                                   .age_ns = hr_clamp_time(now.steady - entry->charge.since),
+                                   .period =
+                                       entry->kind != HR_ENTRY_REFUND || entry->is_dated ? entry->charge.period : 0,
+                                   .has_stamp = hr_journal_level_of(journal, owner) >= HR_LEVEL_JOURNAL,
+                                   .stamp = stamp_of(entry, now.steady)};
     if (!may_send(journal, entry, now.steady)) {
         return;
     }

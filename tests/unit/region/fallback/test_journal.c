@@ -611,6 +611,160 @@ static void a_late_refund_takes_nothing_from_the_count_after_a_reset(void **stat
     fixture_close(&fixture);
 }
 
+/* A rate of 10 a minute at its owner, and the journal of a node that reaches it late. */
+struct rate {
+    struct fixture fixture;
+    struct hr_counter counter;
+    struct hr_journal *journal;
+    void *memory;
+};
+
+static const enum hr_algorithm rate_algorithms[] = {HR_TOKEN_BUCKET, HR_GCRA, HR_FIXED_WINDOW, HR_SLIDING_WINDOW,
+                                                    HR_SLIDING_LOG};
+
+static struct rate *open_rate(enum hr_algorithm algorithm)
+{
+    static struct rate rate;
+    static struct hr_touches touches;
+    struct fixture_limit limit = {.name = "all", .rule = any_rule(algorithm, 10)};
+    limit.rule.rate = 10;
+    limit.rule.period_ns = SECONDS(60);
+    fixture_open_ample(&rate.fixture);
+    fixture_load(&rate.fixture, &limit, 1);
+    fixture_pass(&rate.fixture, SECONDS(60) - rate.fixture.now.steady % SECONDS(60));
+    assert_int_equal(hr_limiter_touches(rate.fixture.limiter, &(struct hr_request){.cost = 1}, &touches), HR_OK);
+    rate.counter = hr_touch_counter(&touches.at[0]);
+    rate.journal = new_charges(&rate.fixture, &rate.memory);
+    return &rate;
+}
+
+static void accept_change(struct rate *rate, uint64_t units, bool is_refund)
+{
+    const struct hr_journal_change change = {rate->counter, units, 0, is_refund};
+    assert_true(hr_journal_add(rate->journal, &change, rate->fixture.now));
+}
+
+static void reset_rate(struct rate *rate)
+{
+    fixture_pass(&rate->fixture, HR_NS_PER_MS);
+    const enum hr_err err = hr_limiter_adjust_part(rate->fixture.limiter, &(struct hr_request){.cost = 1},
+                                                   (struct hr_adjustment){.kind = HR_ADJUST_RESET},
+                                                   (struct hr_counters){&rate->counter, 1}, rate->fixture.now);
+    assert_true(err == HR_OK || err == HR_E_NOT_FOUND);
+    fixture_pass(&rate->fixture, HR_NS_PER_MS);
+}
+
+/* Delivers 3 units that another node accepted at that time. */
+static void receive_change(struct rate *rate, bool is_refund, hr_ns accepted_at, hr_ns transit_ns)
+{
+    const hr_ns age_ns = rate->fixture.now.steady - accepted_at;
+    const struct hr_journal_item item = {.verb = is_refund ? HR_JOURNAL_REFUND : HR_JOURNAL_CHARGE,
+                                         .counter = rate->counter,
+                                         .ticket = {2, 1 + is_refund},
+                                         .units = 3,
+                                         .age_ns = age_ns,
+                                         .has_stamp = true,
+                                         .stamp.age_ns = age_ns};
+    uint8_t message[256];
+    struct hr_le_writer out = hr_le_writer_of(message, sizeof(message));
+    hr_wire_begin_calls(&out, (struct hr_wire_age){.stamp = rate->fixture.now.steady});
+    hr_wire_put_journal_item(&out, &item);
+    fixture_pass(&rate->fixture, transit_ns);
+    owner = HR_PLACE_HERE;
+    hr_journal_receive(rate->journal, 2, (struct hr_span){(const char *)message, out.used}, rate->fixture.now);
+}
+
+static void close_rate(struct rate *rate, uint64_t remaining)
+{
+    owner = HR_PLACE_HERE;
+    run(rate->journal, &rate->fixture);
+    assert_int_equal(hr_journal_counts(rate->journal).entries, 0);
+    assert_int_equal(fixture_remaining(&rate->fixture, "user=ann", "all"), remaining);
+    free(rate->memory);
+    fixture_close(&rate->fixture);
+}
+
+static void a_reset_of_a_rate_erases_the_undo_of_an_earlier_admission(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < sizeof(rate_algorithms) / sizeof(*rate_algorithms); i++) {
+        struct rate *rate = open_rate(rate_algorithms[i]);
+        const struct hr_doubt doubt = {
+            .ticket = {5, 1}, .member = 1, .since = rate->fixture.now.steady, .remedy = HR_REMEDY_UNDO};
+        assert_true(fixture_take(&rate->fixture, "user=ann", 3));
+        hr_executed_note(hr_journal_executed(rate->journal), doubt.ticket, HR_EXECUTED, doubt.since);
+        assert_true(hr_journal_add_doubt(rate->journal, &(struct hr_journal_change){rate->counter, 3, 0, false}, &doubt,
+                                         rate->fixture.now));
+        reset_rate(rate);
+        assert_true(fixture_take(&rate->fixture, "user=ann", 5));
+        close_rate(rate, 5);
+    }
+}
+
+/* Either arrives first, and before or after the reset. Only one is slow, so their ages disagree. */
+static void a_reset_of_a_rate_erases_a_charge_and_its_refund_in_any_order(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < 8 * sizeof(rate_algorithms) / sizeof(*rate_algorithms); i++) {
+        const bool is_refund_first = (i & 1) != 0, is_first_early = (i & 2) != 0;
+        const hr_ns charge_transit_ns = (i & 4) != 0 ? 400 * HR_NS_PER_MS : 0;
+        struct rate *rate = open_rate(rate_algorithms[i / 8]);
+        const hr_ns accepted_at = rate->fixture.now.steady;
+        if (is_first_early) {
+            receive_change(rate, is_refund_first, accepted_at, is_refund_first ? 0 : charge_transit_ns);
+        }
+        reset_rate(rate);
+        assert_true(fixture_take(&rate->fixture, "user=ann", 5));
+        if (!is_first_early) {
+            receive_change(rate, is_refund_first, accepted_at, is_refund_first ? 0 : charge_transit_ns);
+            assert_int_equal(fixture_remaining(&rate->fixture, "user=ann", "all"), 5);
+        }
+        receive_change(rate, !is_refund_first, accepted_at, is_refund_first ? charge_transit_ns : 0);
+        close_rate(rate, 5);
+    }
+}
+
+static void changes_of_a_rate_count_after_its_reset(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < sizeof(rate_algorithms) / sizeof(*rate_algorithms); i++) {
+        struct rate *rate = open_rate(rate_algorithms[i]);
+        reset_rate(rate);
+        const hr_ns accepted_at = rate->fixture.now.steady;
+        assert_true(fixture_take(&rate->fixture, "user=ann", 5));
+        receive_change(rate, false, accepted_at, 0);
+        assert_int_equal(fixture_remaining(&rate->fixture, "user=ann", "all"), 2);
+        receive_change(rate, true, accepted_at, 400 * HR_NS_PER_MS); /* it may be older than the reset */
+        accept_change(rate, 1, false);
+        close_rate(rate, 4);
+    }
+}
+
+/* A token takes 6 s, so the charge has drained up to a time after the reset. */
+static void charges_of_a_rate_that_were_added_up_are_erased_with_the_first(void **state)
+{
+    (void)state;
+    struct rate *rate = open_rate(HR_TOKEN_BUCKET);
+    accept_change(rate, 3, false);
+    accept_change(rate, 3, true);
+    reset_rate(rate);
+    fixture_pass(&rate->fixture, SECONDS(7));
+    accept_change(rate, 1, false);
+    assert_true(fixture_take(&rate->fixture, "user=ann", 5));
+    close_rate(rate, 5);
+}
+
+static void a_charge_that_has_drained_does_not_date_the_next(void **state)
+{
+    (void)state;
+    struct rate *rate = open_rate(HR_TOKEN_BUCKET);
+    accept_change(rate, 1, false);
+    reset_rate(rate);
+    fixture_pass(&rate->fixture, SECONDS(7));
+    accept_change(rate, 4, false);
+    close_rate(rate, 6);
+}
+
 /* A quota of which 50 are spent, in a region where a node is away. */
 struct race {
     struct fixture fixture;
@@ -948,6 +1102,11 @@ int main(void)
         cmocka_unit_test(an_undo_at_midnight_is_marked_unless_its_period_is_known),
         cmocka_unit_test(a_row_tells_on_which_side_of_midnight_its_owner_was),
         cmocka_unit_test(a_late_refund_takes_nothing_from_the_count_after_a_reset),
+        cmocka_unit_test(a_reset_of_a_rate_erases_the_undo_of_an_earlier_admission),
+        cmocka_unit_test(a_reset_of_a_rate_erases_a_charge_and_its_refund_in_any_order),
+        cmocka_unit_test(changes_of_a_rate_count_after_its_reset),
+        cmocka_unit_test(charges_of_a_rate_that_were_added_up_are_erased_with_the_first),
+        cmocka_unit_test(a_charge_that_has_drained_does_not_date_the_next),
         cmocka_unit_test_setup_teardown(a_reset_erases_earlier_late_charges_and_keeps_later_ones, open_race,
                                         close_race),
         cmocka_unit_test_setup_teardown(a_charge_between_two_resets_is_erased_by_the_second, open_race, close_race),
