@@ -60,10 +60,11 @@ struct hr_loose {
     struct hr_loose_status counts;
     bool has_limits, is_wanted, is_active, is_suspended;
     bool is_healed, has_backlog, has_scans;
+    uint8_t routed; /* a bit for each region that had all its owners when has_scans was last brought up to date */
     hr_ns started_at, tick_at, step_at;
     hr_ns drained_at; /* all reports that were due at this time have been sent */
     hr_ns scan_at;    /* scans pause until then */
-    hr_ns healing_at; /* when a silent region last returned */
+    hr_ns healing_at; /* when a silent region last returned, or one was first heard */
     enum phase phase;
     hr_ns reporting_until;
     uint64_t message_number;
@@ -123,7 +124,8 @@ static struct hr_le_writer begin_message(struct hr_loose *loose, struct hr_loose
     head.side = loose->peers.side_hash;
     head.map_version = loose->map_version;
     head.known_map = peer->map_version;
-    head.is_caught_up = (loose->peers.side.silent >> peer->region & 1) == 0 && !loose->has_scans && !loose->has_backlog;
+    head.is_caught_up = ((loose->routed & ~loose->peers.side.silent) >> peer->region & 1) != 0 && !loose->has_scans &&
+                        !loose->has_backlog;
     head.is_last = loose->phase >= ANNOUNCING && hr_cluster_level(loose->config.members) >= HR_LEVEL_LAST_REPORTS;
     hr_loose_write_head(&out, &head);
     return out;
@@ -385,7 +387,8 @@ static void scan_some(struct hr_loose *loose, struct hr_now now)
 
 /* --- time --- */
 
-/* The previous owner of a partition may not have reported everything, so a new one resyncs all regions. */
+/* The previous owner of a partition may not have reported everything, so a new one resyncs all regions. It scans the
+ * partition even if none is in reach, since it may hold presumed usage. */
 static void update_map(struct hr_loose *loose, hr_ns now)
 {
     const struct hr_ownership *ownership = loose->config.ownership;
@@ -397,6 +400,7 @@ static void update_map(struct hr_loose *loose, hr_ns now)
         if (assignment != 0 && assignment != partition->assignment) {
             partition->assignment = assignment;
             partition->claim = (uint8_t)(partition->claim % UINT8_MAX + 1);
+            partition->unsent |= (uint8_t)(1U << loose->config.regions.self);
             loose->peers.resync[number] = hr_usage_other_regions(pool_of(loose, 0));
         }
         uint8_t claim = assignment != 0 ? partition->claim : 0;
@@ -405,13 +409,28 @@ static void update_map(struct hr_loose *loose, hr_ns now)
         loose->has_scans |= regions_to_scan_for(loose, number) != 0;
     }
     loose->map_version += has_changed;
+    loose->routed = 0;
+    for (uint32_t region = 0; region < loose->config.regions.count; region++) {
+        loose->routed |= (uint8_t)(loose->peers.regions[region].has_owners ? 1U << region : 0);
+    }
+}
+
+/* True if a region is on this side only because this node has just started: it may have started in a partition. */
+static bool awaits_first_contact(const struct hr_loose *loose)
+{
+    bool awaits = false;
+    for (uint32_t region = 0; region < loose->config.regions.count; region++) {
+        awaits |= region != loose->config.regions.self && (loose->peers.side.regions >> region & 1) != 0 &&
+                  loose->peers.regions[region].heard_at == loose->started_at;
+    }
+    return awaits;
 }
 
 /* Usage that was presumed for a region is given back once its real usage has arrived. */
 static void update_healing(struct hr_loose *loose, hr_ns now)
 {
-    if ((pool_of(loose, 0)->side.silent & ~loose->peers.side.silent) != 0) {
-        loose->healing_at = hr_max(loose->healing_at, now);
+    if ((pool_of(loose, 0)->side.silent & ~loose->peers.side.silent) != 0 || awaits_first_contact(loose)) {
+        loose->healing_at = now;
         loose->is_healed = false;
     }
     hr_ns healing_ns = now - loose->healing_at;
@@ -463,8 +482,7 @@ static void start_if_wanted(struct hr_loose *loose, hr_ns now)
     }
     if (loose->is_wanted && !loose->is_active && !loose->is_suspended) {
         loose->is_active = true;
-        loose->started_at = loose->drained_at = loose->tick_at = loose->step_at = now;
-        loose->healing_at = now + HR_LOOSE_OWNERLESS_NS; /* it may have started in a partition */
+        loose->started_at = loose->drained_at = loose->healing_at = loose->tick_at = loose->step_at = now;
         hr_loose_peers_start(&loose->peers, now);
     }
 }

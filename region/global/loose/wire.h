@@ -34,7 +34,7 @@ struct hr_loose_head {
     uint32_t known_map;   /* the version of the receiver's map that the sender has */
     uint64_t acked;       /* the ticket of the message that this one acknowledges */
     uint64_t ticket;      /* of this message, if it has reports */
-    bool is_caught_up;    /* the receiver is on the sender's side, and the sender has no backlog */
+    bool is_caught_up;    /* the receiver is on the sender's side, and its region's owners have been sent all reports */
     bool is_last;         /* the sender is stopping, and has reported all that it spent; from protocol level 3 */
     const uint8_t *map;   /* HR_PARTITIONS bytes, or NULL */
 };

@@ -1,4 +1,5 @@
 /* How much work a change of owners causes with many loose counters, and what has to wait for it. */
+#include "limiter/loose/report.h"
 #include "region/global/loose/exchange.h"
 #include "tests/unit/node/core/cap_cluster.h"
 
@@ -17,8 +18,8 @@ static uint64_t received_in(const struct world *world, uint32_t region)
     return sum;
 }
 
-/* Each customer has spent 50 of 100 in eu, and us knows it. */
-static struct world *open_filled(void)
+/* Two regions, with a loose quota of 100. */
+static struct world *open_loose(void)
 {
     struct setting setting = daily(100);
     setting.weights[0] = ABSENT;
@@ -34,6 +35,13 @@ static struct world *open_filled(void)
         cluster_boot(&world->cluster, i);
     }
     idle(world, 9000);
+    return world;
+}
+
+/* Each customer has spent 50 of 100 in eu, and us knows it. */
+static struct world *open_filled(void)
+{
+    struct world *world = open_loose();
     world->cost = 50;
     for (world->customer = 0; world->customer < CUSTOMERS; world->customer++) {
         ask(world, EU_1, QUOTA);
@@ -99,12 +107,111 @@ static void usage_that_could_not_be_sent_overtakes_a_resync(void **state)
     close_world(world);
 }
 
+#define FEW 20U
+
+static uint64_t left_in_us(struct world *world, uint32_t customer)
+{
+    assert_true(spend(world, US, QUOTA, customer, 0));
+    return world->row.remaining;
+}
+
+/* The customer spends 10 in us while it is cut off, so 10 more are presumed. */
+static void presume_in_us(struct world *world, uint32_t customer)
+{
+    cut(world, US, true);
+    idle(world, 6000);
+    assert_true(spend(world, US, QUOTA, customer, 10));
+    idle(world, 1500);
+    assert_int_equal(left_in_us(world, customer), 80);
+}
+
+/* The nodes of us find each other without eu. */
+static void configure_apart(struct cluster *cluster, uint32_t index, struct hr_core_config *config)
+{
+    configure(cluster, index, config);
+    config->seeds[0] = hr_span_of(cluster->nodes[index == US_1 ? US_1 + 1 : US_1].gossip);
+}
+
+static void restart_us(struct world *world)
+{
+    world->cluster.configure = configure_apart;
+    for (uint32_t index = US_1; index < NODES; index++) {
+        stop_cleanly(world, index);
+        cluster_boot(&world->cluster, index);
+        idle(world, 2000);
+    }
+}
+
+static void presumed_usage_is_given_back_during_rolling_restarts(void **state)
+{
+    (void)state;
+    struct world *world = open_loose();
+    presume_in_us(world, 0);
+    restart_us(world);
+    assert_int_equal(left_in_us(world, 0), 80);
+    cut(world, US, false);
+    restart_us(world);
+    assert_int_equal(left_in_us(world, 0), 90);
+    close_world(world);
+}
+
+/* As the partition heals, eu stops and then the counter moves. So no resync visits the counter. */
+static void a_new_owner_gives_back_what_was_presumed_for_a_stopped_region(void **state)
+{
+    (void)state;
+    const uint32_t customer = 8; /* of the second node, and in a partition that moves early */
+    struct world *world = open_loose();
+    restart_us(world);
+    idle(world, 6000);
+    presume_in_us(world, customer);
+    cut(world, US, false);
+    while (hr_loose_status(hr_core_loose(world->cluster.cores[US_1])).in_contact == 0) {
+        idle(world, 1);
+    }
+    idle(world, 100);
+    for (uint32_t i = EU_1; i < US_1; i++) {
+        hr_core_drain(world->cluster.cores[i], cluster_now(&world->cluster, i));
+    }
+    while (hr_loose_status(hr_core_loose(world->cluster.cores[US_1])).stopped == 0) {
+        idle(world, 1);
+    }
+    stop_cleanly(world, US_1 + 1);
+    idle(world, 5000);
+    assert_int_equal(left_in_us(world, customer), 90);
+    close_world(world);
+}
+
+/* The first node of us hears eu well before its region has owners. */
+static void a_restarted_region_has_all_usage_before_it_says_so(void **state)
+{
+    (void)state;
+    struct world *world = open_loose();
+    end_boot(world, US_1, true);
+    end_boot(world, US_1 + 1, true);
+    for (uint32_t customer = 0; customer < FEW; customer++) {
+        assert_true(spend(world, EU, QUOTA, customer, 10));
+    }
+    cluster_boot(&world->cluster, US_1);
+    idle(world, 1500);
+    cluster_boot(&world->cluster, US_1 + 1);
+    const struct hr_usage_pool *pool = hr_usage_pool_of(hr_shard_limiter(hr_core_shard(world->cluster.cores[US_1])));
+    for (int ms = 0; !pool->has_all_regions; ms++) {
+        assert_true(ms < 3000);
+        idle(world, 1);
+    }
+    assert_true(received_in(world, US) >= FEW);
+    close_world(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_counter_that_moves_is_reported_once_each_way),
         cmocka_unit_test(at_most_50_loose_counters_move_in_a_millisecond),
         cmocka_unit_test(usage_that_could_not_be_sent_overtakes_a_resync),
+        cmocka_unit_test(presumed_usage_is_given_back_during_rolling_restarts),
+        cmocka_unit_test(a_new_owner_gives_back_what_was_presumed_for_a_stopped_region),
+        cmocka_unit_test(a_restarted_region_has_all_usage_before_it_says_so),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
