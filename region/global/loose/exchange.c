@@ -415,10 +415,12 @@ static void update_map(struct hr_loose *loose, hr_ns now)
     }
 }
 
-/* True if a region is on this side only because this node has just started: it may have started in a partition. */
-static bool awaits_first_contact(const struct hr_loose *loose)
+/* True if a region is on this side only because this node has just started: it may have started in a partition. An
+ * older peer says that it is caught up before this region has all its owners, so it is given a fixed time. */
+static bool awaits_first_contact(const struct hr_loose *loose, hr_ns now)
 {
-    bool awaits = false;
+    bool awaits =
+        now - loose->started_at < HR_LOOSE_OWNERLESS_NS && hr_cluster_level(loose->config.members) < HR_LEVEL_CAUGHT_UP;
     for (uint32_t region = 0; region < loose->config.regions.count; region++) {
         awaits |= region != loose->config.regions.self && (loose->peers.side.regions >> region & 1) != 0 &&
                   loose->peers.regions[region].heard_at == loose->started_at;
@@ -429,7 +431,7 @@ static bool awaits_first_contact(const struct hr_loose *loose)
 /* Usage that was presumed for a region is given back once its real usage has arrived. */
 static void update_healing(struct hr_loose *loose, hr_ns now)
 {
-    if ((pool_of(loose, 0)->side.silent & ~loose->peers.side.silent) != 0 || awaits_first_contact(loose)) {
+    if ((pool_of(loose, 0)->side.silent & ~loose->peers.side.silent) != 0 || awaits_first_contact(loose, now)) {
         loose->healing_at = now;
         loose->is_healed = false;
     }

@@ -1,6 +1,10 @@
 /* How much work a change of owners causes with many loose counters, and what has to wait for it. */
+#include "base/feature_level.h"
+#include "gossip/message/protocol_level.h"
 #include "limiter/loose/report.h"
+#include "node/core/core_state.h"
 #include "region/global/loose/exchange.h"
+#include "region/global/loose/peers.h"
 #include "tests/unit/node/core/cap_cluster.h"
 
 #define CUSTOMERS 30000U
@@ -203,6 +207,30 @@ static void a_restarted_region_has_all_usage_before_it_says_so(void **state)
     close_world(world);
 }
 
+static void a_restarted_region_does_not_believe_an_older_one_at_once(void **state)
+{
+    (void)state;
+    struct world *world = open_loose();
+    for (uint32_t index = US_1; index < NODES; index++) {
+        end_boot(world, index, true);
+        cluster_boot(&world->cluster, index);
+    }
+    struct hr_core *core = world->cluster.cores[US_1];
+    const struct hr_usage_pool *pool = hr_usage_pool_of(hr_shard_limiter(hr_core_shard(core)));
+    hr_ns waited = 0;
+    for (; !pool->has_all_regions; waited += HR_NS_PER_MS) {
+        for (struct hr_member *other = core->members->all; other < core->members->all + core->members->count; other++) {
+            if (strcmp(other->region, region_names[EU]) == 0) {
+                other->incarnation = hr_first_incarnation(hr_generation_of(other->incarnation), HR_LEVEL_CAUGHT_UP - 1);
+            }
+        }
+        assert_true(waited < 2 * HR_LOOSE_OWNERLESS_NS);
+        idle(world, 1);
+    }
+    assert_true(waited >= HR_LOOSE_OWNERLESS_NS);
+    close_world(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -212,6 +240,7 @@ int main(void)
         cmocka_unit_test(presumed_usage_is_given_back_during_rolling_restarts),
         cmocka_unit_test(a_new_owner_gives_back_what_was_presumed_for_a_stopped_region),
         cmocka_unit_test(a_restarted_region_has_all_usage_before_it_says_so),
+        cmocka_unit_test(a_restarted_region_does_not_believe_an_older_one_at_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
