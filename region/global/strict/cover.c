@@ -517,6 +517,19 @@ int64_t hr_cover_snapshot_balance(const struct hr_cover_snapshot *snapshot)
     return units;
 }
 
+/* The part of a peer's reported usage that came from its base share. That excludes what it has lent to this region, and
+ * of all that it owns, what this region has lent to it. The rest came from loans, which their lenders count if the peer
+ * is lost. A report from before the peer lowered to this epoch may be about another share. */
+static int64_t spent_of_base_share(const struct hr_cover *cover, const struct hr_cover_row *row, int64_t base_share)
+{
+    int64_t most = base_share;
+    if (row->usage.is_known && row->low >= cover->epoch) {
+        int64_t owns = row->usage.spent + row->usage.kept + hr_max(0, row->spare);
+        most = hr_min(base_share - hr_max(0, row->in - row->out), owns - hr_max(0, row->received - row->in));
+    }
+    return hr_max(0, hr_min(row->usage.spent, most));
+}
+
 static void take_snapshot(const struct hr_cover *cover, const struct hr_cover_window *window,
                           struct hr_cover_snapshot *ret_snapshot)
 {
@@ -532,7 +545,7 @@ static void take_snapshot(const struct hr_cover *cover, const struct hr_cover_wi
     };
     for (uint32_t k = 0; k < cover->rule->count; k++) {
         const struct hr_cover_row *row = &window->rows[k];
-        int64_t spent = cover->rule->has_windows ? hr_max(0, hr_min(row->usage.spent, cover->base_shares[k])) : 0;
+        int64_t spent = cover->rule->has_windows ? spent_of_base_share(cover, row, cover->base_shares[k]) : 0;
         ret_snapshot->is_sending |= hr_cover_is_member(cover, k) && row->out != row->received;
         ret_snapshot->rows[k] =
             (struct hr_cover_snapshot_row){row->boot, row->out, row->out_base, row->in_base, row->in, spent};

@@ -388,6 +388,35 @@ static void what_a_lost_region_has_reported_stays_spent(void **state)
     close_world(world);
 }
 
+/* It lends most of its share to one region, borrows from the other, and reports what it spends of that loan. One
+ * customer leaves some of the loan unspent. */
+static void a_loan_that_a_lost_region_has_reported_as_spent_counts_once(void **state)
+{
+    (void)state;
+    struct world *world = open_regions(24, WEIGHTS(1, 1, 1));
+    stop_region(world, EU);
+    for (uint32_t customer = 1; customer <= 2; customer++) {
+        must_charge(world, US, customer, 170);
+        idle(world, 2000);
+        must_charge(world, US, customer, held_in(world, US, QUOTA, customer));
+    }
+    idle(world, 60000);
+    start_region(world, EU, WEIGHTS(1, 1, 1));
+    for (uint32_t customer = 1; customer <= 2; customer++) {
+        must_charge(world, AP, customer, 70);
+        idle(world, 2000);
+        must_charge(world, AP, customer, held_in(world, AP, QUOTA, customer) - (customer == 2 ? 20 : 0));
+    }
+    idle(world, 30000);
+    const uint64_t unspent[] = {0, held_in(world, AP, QUOTA, 1), held_in(world, AP, QUOTA, 2)};
+    restart(world, EU * NODES_EACH, WEIGHTS(1, 1, 1));
+    lose_ap(world);
+    for (uint32_t customer = 1; customer <= 2; customer++) {
+        assert_int_equal(held(world, QUOTA, customer), TOTAL - spent[customer] - unspent[customer]);
+    }
+    close_world(world);
+}
+
 struct other_set {
     struct hr_limit limits[2];
     struct hr_limit_set set;
@@ -1079,6 +1108,7 @@ int main(void)
         cmocka_unit_test(a_node_that_left_does_not_hold_up_a_raise),
         cmocka_unit_test(one_request_can_spend_most_of_what_is_left),
         cmocka_unit_test(what_a_lost_region_has_reported_stays_spent),
+        cmocka_unit_test(a_loan_that_a_lost_region_has_reported_as_spent_counts_once),
         cmocka_unit_test(a_large_request_is_served_while_other_regions_are_busy),
         cmocka_unit_test(units_in_transit_do_not_count_as_spent),
         cmocka_unit_test(a_moving_share_is_worth_a_short_wait),
