@@ -26,9 +26,10 @@ struct account {
     struct sums of[HR_SIM_REGIONS_MAX];
     hr_ns held_at, debited_at;               /* the latter: by a `charge` */
     hr_ns refused_since[HR_SIM_REGIONS_MAX]; /* strict: it has expected no loan and admitted nothing; 0: it has */
-    uint32_t denied;                         /* a bit for each region that has denied a request */
-    bool may_lack_loans;                     /* a lost region may have borrowed of it */
-    bool is_audited, is_short;
+    struct lost {
+        uint64_t share, lent_by[HR_SIM_REGIONS_MAX];
+    } lost[HR_SIM_REGIONS_MAX]; /* strict: the base share of a lost region, and the net loans to it */
+    bool is_forfeited, is_audited, is_short;
     uint32_t answered; /* in this audit; a bit for each region */
     uint64_t left[HR_SIM_REGIONS_MAX];
     uint64_t most_left; /* of a strict quota, in any audit */
@@ -91,6 +92,20 @@ static uint64_t slack_of(const struct hr_limit *limit)
     return limit->rule.capacity * limit->slack_ppm / HR_PPM;
 }
 
+/* What lost regions had borrowed and not spent. A region spends its base share first. */
+static uint64_t unspent_loans(const struct account *account)
+{
+    uint64_t units = 0;
+    for (uint32_t i = 0; i < HR_SIM_REGIONS_MAX; i++) {
+        uint64_t lent = 0;
+        for (uint32_t k = 0; k < HR_SIM_REGIONS_MAX; k++) {
+            lent += account->lost[i].lent_by[k];
+        }
+        units += minus(lent, minus(account->of[i].possible, account->lost[i].share));
+    }
+    return units;
+}
+
 /* --- requests --- */
 
 /* A loose cap may overshoot while reports are under way, which loose.h bounds. */
@@ -121,10 +136,11 @@ static void check_denied(struct hr_balance *balance, const struct hr_bounds_quer
         bool expects_loan = retry_after_ms >= 0 && retry_after_ms <= LOAN_MS_MAX;
         hr_ns *since = &account->refused_since[query->region];
         *since = expects_loan ? 0 : *since != 0 ? *since : query->at;
-        if (expects_loan || query->sent - *since < LOAN_NS || account->may_lack_loans) {
+        if (expects_loan || query->sent - *since < LOAN_NS || account->is_forfeited) {
             return;
         }
         left = minus(left, limit->rule.capacity * limit->reserve_ppm / HR_PPM + balance->config.regions);
+        left = minus(left, unspent_loans(account));
     }
     hr_checker_note(balance->config.checker, HR_CHECK_QUOTA_SERVES, left < hr_max(touch->cost, UINT64_C(1)), query->at,
                     "%.*s, counter %u: region %s denied a cost of %" PRIu64 " with at least %" PRIu64 " of %" PRIu64
@@ -165,7 +181,6 @@ static void note_decision(struct hr_balance *balance, const struct hr_bounds_que
         return;
     }
     bool is_own = hr_span_equal(decision->decided_by, account->limit->name);
-    account->denied |= 1U << query->region;
     note_held(account, query, is_own ? 0 : touch->cost);
     if (is_own && is_sure && !doubts.had_other_number &&
         !(doubts.were_apart && account->limit->scope == HR_SCOPE_GLOBAL)) {
@@ -237,8 +252,6 @@ void hr_balance_note(struct hr_balance *balance, enum hr_loose_event event, cons
     }
 }
 
-/* Of a strict quota, nobody knows what the region spent of its base share, and its loans count as spent. It borrows
- * only after a denial, or with less than a quarter left. Of a loose quota, any usage may have been unreported. */
 void hr_balance_restart(struct hr_balance *balance)
 {
     for (uint32_t i = 0; i < balance->config.space->counter_count; i++) {
@@ -251,24 +264,29 @@ void hr_balance_restart(struct hr_balance *balance)
 void hr_balance_forfeit(struct hr_balance *balance)
 {
     for (uint32_t i = 0; i < balance->config.space->counter_count; i++) {
-        balance->accounts[i].may_lack_loans = true;
+        balance->accounts[i].is_forfeited = true;
     }
 }
 
-void hr_balance_lose_region(struct hr_balance *balance, uint32_t region, uint32_t share_ppm, uint32_t divisor)
+/* Of a strict quota, nobody knows what the region spent of its base share. Of a loose quota, any usage may have been
+ * unreported. */
+void hr_balance_lose_region(struct hr_balance *balance, uint32_t region, uint32_t share_ppm)
 {
     for (uint32_t i = 0; i < balance->config.space->counter_count; i++) {
         struct account *account = &balance->accounts[i];
         struct sums *own = &account->of[region];
         if (account->limit != NULL && hr_limit_is_strict(account->limit)) {
-            uint64_t share = account->limit->rule.capacity * share_ppm / HR_PPM + 1;
-            account->may_lack_loans |=
-                (account->denied >> region & 1) != 0 || own->possible + own->pending > share / divisor / 2;
-            own->certain = minus(own->certain, share);
+            account->lost[region].share = account->limit->rule.capacity * share_ppm / HR_PPM + 1;
+            own->certain = minus(own->certain, account->lost[region].share);
         } else {
             own->certain = 0;
         }
     }
+}
+
+void hr_balance_note_loan(struct hr_balance *balance, uint32_t counter, uint32_t lender, uint32_t lost, uint64_t units)
+{
+    balance->accounts[counter].lost[lost].lent_by[lender] = units;
 }
 
 /* --- audits --- */
@@ -331,8 +349,9 @@ static void audit(struct hr_balance *balance, struct account *account, uint32_t 
     if (hr_limit_is_strict(account->limit)) {
         check_left(balance, account, HR_CHECK_COUNTS_KEPT, &all);
         all.left = account->most_left = hr_max(account->most_left, all.left);
+        all.sums.possible += unspent_loans(account);
         account->is_short = all.left + all.sums.possible < account->limit->rule.capacity;
-        if (is_last && !account->may_lack_loans) {
+        if (is_last && !account->is_forfeited) {
             check_left(balance, account, HR_CHECK_QUOTA_SERVES, &all);
         }
     }

@@ -419,6 +419,10 @@ found --seed 14292684572235 --regions 1 --nodes 2 --lasts 90s --rps 30 --keys 30
 printf '%s\n' "10000 36053 short-memory ap 200" "63687 1638 lose-store ap-1" >"$folder/schedule"
 sim --seed 144954380312026 --regions 3 --nodes 2 --lasts 90s --rps 50 --keys 30 --flush 100ms --workers 1 --route 50 \
     --clocks right --layout single-owner --quotas --operator --schedule "$folder/schedule"
+# A region runs low on a strict quota by lending, borrows, and is lost with a unit of that loan.
+echo "38598 40404 lose-region eu" >"$folder/schedule"
+sim --seed 196868945842144 --regions 3 --nodes 3 --lasts 120s --rps 30 --keys 30 --flush 1000ms --workers 1 \
+    --route 50 --clocks right --layout single-owner --quotas --operator --schedule "$folder/schedule"
 # Nodes restart after a region was declared lost. They must not take it for one that they have yet to hear.
 printf '%s\n' "21293 30494 lose-region eu" "54688 5612 restart-drop ap-1" "68926 7429 restart all" >"$folder/schedule"
 found --seed 203671714110813 --regions 3 --nodes 2 --lasts 120s --rps 30 --keys 30 --flush 100ms --workers 2 \

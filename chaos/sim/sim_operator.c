@@ -470,8 +470,7 @@ static void lose_region(struct hr_sim *sim, uint32_t index)
         }
     }
     if (sim->balance != NULL) {
-        hr_balance_lose_region(sim->balance, index, (uint32_t)((uint64_t)ops->weights[index] * HR_PPM / sum),
-                               hr_sim_had_edit(sim, index, HR_EDIT_LOWER, 1) ? HR_EDIT_LOWER_DIVISOR : 1);
+        hr_balance_lose_region(sim->balance, index, (uint32_t)((uint64_t)ops->weights[index] * HR_PPM / sum));
     }
 }
 
@@ -778,6 +777,20 @@ static void forget_deleted(struct hr_sim *sim)
     }
 }
 
+static void watch_loans(struct hr_sim *sim)
+{
+    for (uint32_t i = 0; i < sim->node_count && sim->balance != NULL && sim->quota_ids == NULL; i++) {
+        if (takes_commands(sim, &sim->members[i]) && edits_of(&sim->members[i]) == 1U << HR_EDIT_NONE) {
+            hr_sim_identify_quotas(sim, &sim->members[i]);
+        }
+    }
+    for (uint32_t i = 0; i < sim->options->shape.regions && sim->balance != NULL && sim->quota_ids != NULL; i++) {
+        if (sim->ops->regions[i].is_lost) {
+            hr_sim_note_loans(sim, i);
+        }
+    }
+}
+
 void hr_sim_operator_turn(struct hr_sim *sim)
 {
     hr_sim_check_sides(sim);
@@ -790,6 +803,7 @@ void hr_sim_operator_turn(struct hr_sim *sim)
         sim->struck_at = sim->loose.disturbed_at = sim->at;
     }
     watch_shares(sim);
+    watch_loans(sim);
     hr_sim_put(sim, sim->at + TURN_NS, HR_SIM_OPERATOR, 0, 0);
 }
 
@@ -868,4 +882,5 @@ void hr_sim_operator_deinit(struct hr_sim *sim)
     }
     free(sim->ops);
     hr_balance_free(sim->balance);
+    free(sim->quota_ids);
 }

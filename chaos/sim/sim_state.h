@@ -241,6 +241,7 @@ struct hr_sim {
     struct hr_sim_ledger ledger;
     struct hr_sim_operator *ops;                  /* NULL: the run has no operator */
     struct hr_balance *balance;                   /* NULL: likewise, or a fault may have lost counts */
+    struct hr_id128 *quota_ids;                   /* of each counter, if it is a strict quota's; NULL: not known yet */
     hr_ns apart_at;                               /* when regions last could not reach each other */
     struct hr_edited_limits files[HR_EDIT_COUNT]; /* with an operator */
     struct hr_sim_hot_counter *hot_counters;      /* of each counter and region */
@@ -364,7 +365,9 @@ HR_MUST enum hr_err hr_sim_balance_init(struct hr_sim *sim);
 void hr_sim_balance_watch(struct hr_sim *sim);
 void hr_sim_balance_note(struct hr_sim *sim, enum hr_loose_event event, const struct hr_bounds_query *query);
 void hr_sim_check_sides(struct hr_sim *sim);
-void hr_sim_check_room(struct hr_sim *sim, const struct hr_sim_member *member); /* one that is up */
+void hr_sim_check_room(struct hr_sim *sim, const struct hr_sim_member *member);      /* one that is up */
+void hr_sim_identify_quotas(struct hr_sim *sim, const struct hr_sim_member *member); /* one with the unedited limits */
+void hr_sim_note_loans(struct hr_sim *sim, uint32_t lost);
 void hr_sim_balance_audit(struct hr_sim *sim, uint32_t done);
 
 /* sim_ledger.c */

@@ -149,6 +149,19 @@ static void a_loan_during_an_audit_counts_once(void **state)
     assert_int_equal(violations(), 0);
 }
 
+/* Region 1 had a base share of 50, and has spent 4 of the 10 units that it borrowed. */
+static void only_the_unspent_loans_of_a_lost_region_may_be_missing(void **state)
+{
+    (void)state;
+    assert_true(accepts(1, true, 54));
+    hr_balance_lose_region(balance, 1, HR_PPM / 2 - 1);
+    assert_false(accepts_left(40, 0));
+    hr_balance_note_loan(balance, 0, 0, 1, 9);
+    assert_false(accepts_left(40, 0));
+    hr_balance_note_loan(balance, 0, 0, 1, 10);
+    assert_true(accepts_left(40, 0));
+}
+
 int main(void)
 {
     static char regional[] = REGIONAL, loose[] = LOOSE, strict[] = STRICT;
@@ -160,6 +173,8 @@ int main(void)
                                                  loose),
         cmocka_unit_test_prestate_setup_teardown(the_shares_of_a_strict_quota_add_up, set_up, tear_down, strict),
         cmocka_unit_test_prestate_setup_teardown(a_loan_during_an_audit_counts_once, set_up, tear_down, strict),
+        cmocka_unit_test_prestate_setup_teardown(only_the_unspent_loans_of_a_lost_region_may_be_missing, set_up,
+                                                 tear_down, strict),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
