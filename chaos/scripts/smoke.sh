@@ -467,6 +467,11 @@ sim --seed 137672299514796 --regions 2 --nodes 2 --keys 1 --flush 1000ms --worke
 printf '%s\n' "17841 1609 stop eu-3" "23137 213 stop eu-1" >"$folder/schedule"
 sim --seed 203341552059266 --regions 1 --nodes 3 --lasts 30s --rps 1000 --workers 1 --ids --clocks right \
     --layout single-owner --schedule "$folder/schedule"
+# The same if the new owner restarts cleanly, before the source has learnt that the move has ended.
+printf '%s\n' "10000 8769 restart all" "10169 28610 swizzle eu-2" "23298 9649 reload-lower eu-2" \
+    "34245 73755 disk-slow eu 954" "48163 59837 drift eu-2 229" "49972 26473 short-memory eu 200" >"$folder/schedule"
+"$chaos" sim --seed 280234935108573 --regions 1 --nodes 2 --lasts 120s --rps 100 --keys 100 --flush 1000ms --workers 2 \
+    --route 0 --clocks wrong --operator --schedule "$folder/schedule"
 # A new owner crashes after the move has ended, but before its periodic flush. Its store must have the counters.
 printf '%s\n' "10502 7055 pause eu-1" "19439 292 crash eu-1" >"$folder/schedule"
 sim --seed 31305305027526 --regions 1 --nodes 4 --workers 2 --lasts 45s --rps 300 --keys 1000 --flush 1000ms \

@@ -289,6 +289,9 @@ void hr_core_end_restore(struct hr_core *core, bool is_damaged, struct hr_now no
     if (is_damaged) {
         note_crash(core, now.steady);
     }
+    if (has_map && run->was_running) {
+        hr_recovery_forget_senders(hr_ownership_recovery(core->ownership));
+    }
     if (has_map && run->has_holdings && !run->was_running) {
         hr_ownership_confirm_holdings(core->ownership);
     }

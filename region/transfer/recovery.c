@@ -1,6 +1,8 @@
 /* Keeps the partitions that this node has lost, and sends each until its merge is confirmed. */
 #include "region/transfer/recovery.h"
 
+#include <string.h>
+
 #include "base/assert.h"
 #include "base/feature_level.h"
 #include "region/transfer/recovery_state.h"
@@ -43,6 +45,9 @@ void hr_recovery_write_proofs(const struct hr_recovery *recovery, struct hr_le_w
             hr_le_write_u16(out, p);
             hr_le_write_u32(out, recovery->held_epochs[p]);
             hr_le_write_u8(out, recovery->is_complete[p]);
+        } else if (recovery->senders[p] != 0) {
+            hr_le_write_u16(out, (uint16_t)(HR_PARTITIONS + p));
+            hr_le_write_u64(out, recovery->senders[p]);
         }
     }
 }
@@ -50,14 +55,21 @@ void hr_recovery_write_proofs(const struct hr_recovery *recovery, struct hr_le_w
 void hr_recovery_read_proofs(struct hr_recovery *recovery, struct hr_le_reader *in)
 {
     while (!in->failed && !hr_le_is_at_end(in)) {
-        const uint32_t p = hr_le_read_u16(in), epoch = hr_le_read_u32(in);
-        const bool is_complete = hr_le_read_u8(in) != 0;
-        in->failed |= p >= HR_PARTITIONS;
-        if (!in->failed) {
-            recovery->held_epochs[p] = epoch;
-            recovery->is_complete[p] = is_complete;
+        const uint32_t number = hr_le_read_u16(in);
+        if (number < HR_PARTITIONS) {
+            recovery->held_epochs[number] = hr_le_read_u32(in);
+            recovery->is_complete[number] = hr_le_read_u8(in) != 0;
+        } else if (number < 2 * HR_PARTITIONS) {
+            recovery->senders[number - HR_PARTITIONS] = hr_le_read_u64(in);
+        } else {
+            in->failed = true;
         }
     }
+}
+
+void hr_recovery_forget_senders(struct hr_recovery *recovery)
+{
+    memset(recovery->senders, 0, sizeof(recovery->senders));
 }
 
 void hr_recovery_forget(struct hr_recovery *recovery)

@@ -19,9 +19,9 @@
  *
  * A new owner that restarts may be handed a partition for the second time. It merges that into what it has stored.
  *
- * A source that restarts does not know what it had handed over, and sends all of it for a merge. A holder that got the
- * partition from it ignores those counters. They are older than its own, or are copies of them with the reserved units
- * charged.
+ * If either side restarts during a move, the source does not know what has arrived, and sends all of it for a merge. A
+ * holder that got the partition from it ignores those counters, unless it has crashed since. They are older than its
+ * own, or are copies of them with the reserved units charged.
  *
  * Thread: the owner's. Pure. */
 #ifndef HR_REGION_TRANSFER_RECOVERY_H
@@ -77,11 +77,18 @@ static inline bool hr_recovery_is_waiting(const struct hr_recovery *recovery, hr
     return recovery->ahead > 0 && hr_recovery_is_active(recovery, now);
 }
 
-/* What the counters that wait for a merge prove, to be kept through a clean stop. For each partition, little-endian:
- * its number u16, the epoch u32, is_complete u8. Reading takes the rest of `in`, and fails it if that is malformed. */
-#define HR_RECOVERY_PROOFS_BYTES_MAX (7 * HR_PARTITIONS)
+/* What the node's counters prove in a merge, to be kept through a clean stop. Little-endian, for each partition:
+ *
+ *   that waits for a merge    its number u16, the epoch u32, is_complete u8
+ *   that was handed over      HR_PARTITIONS plus its number u16, the sender u64
+ *
+ * Reading takes the rest of `in`, and fails it if that is malformed. */
+#define HR_RECOVERY_PROOFS_BYTES_MAX (10 * HR_PARTITIONS)
 void hr_recovery_write_proofs(const struct hr_recovery *recovery, struct hr_le_writer *out);
 void hr_recovery_read_proofs(struct hr_recovery *recovery, struct hr_le_reader *in);
+
+/* At start, after the proofs are read, if the store may lack a part of a hand-over. */
+void hr_recovery_forget_senders(struct hr_recovery *recovery);
 
 /* At start, after hr_holdings_restore. was_kept: the store marks the partition. */
 void hr_recovery_restore(struct hr_recovery *recovery, uint32_t partition, bool was_kept);
