@@ -40,6 +40,7 @@ struct domain {
 struct hr_checker {
     struct hr_checker_config config;
     struct domain *domains;
+    uint64_t *cost_max; /* of each counter */
     struct hr_verdict verdicts[HR_CHECK_COUNT];
     enum hr_check first;
 };
@@ -50,16 +51,32 @@ static const struct hr_limit *limit_of(const struct hr_checker *checker, uint32_
     return &universe->limits->limits[universe->counter_limits[counter]];
 }
 
+/* NULL: no memory. */
+static uint64_t *new_cost_max(const struct hr_key_space *universe)
+{
+    uint64_t *costs = calloc(universe->counter_count + 1, sizeof(*costs));
+    for (uint32_t i = 0; costs != NULL && i < universe->shape_count; i++) {
+        for (uint32_t k = 0; k < universe->shapes[i].touch_count; k++) {
+            const struct hr_sim_touch *touch = &universe->shapes[i].touches[k];
+            costs[touch->counter] = touch->cost > costs[touch->counter] ? touch->cost : costs[touch->counter];
+        }
+    }
+    return costs;
+}
+
 struct hr_checker *hr_checker_new(const struct hr_checker_config *config)
 {
     struct hr_checker *checker = calloc(1, sizeof(*checker));
     struct domain *domains = calloc(config->domains, sizeof(*domains));
-    if (checker == NULL || domains == NULL) {
+    uint64_t *cost_max = new_cost_max(config->universe);
+    if (checker == NULL || domains == NULL || cost_max == NULL) {
         free(checker);
         free(domains);
+        free(cost_max);
         return NULL;
     }
-    *checker = (struct hr_checker){.config = *config, .domains = domains, .first = HR_CHECK_COUNT};
+    *checker =
+        (struct hr_checker){.config = *config, .domains = domains, .cost_max = cost_max, .first = HR_CHECK_COUNT};
     for (uint32_t i = 0; i < config->domains; i++) {
         domains[i] = (struct domain){.crashed_at = NEVER, .stepped_at = NEVER, .latest_wall_ns = NEVER};
         domains[i].models = calloc(config->universe->counter_count + 1, sizeof(struct hr_model));
@@ -85,6 +102,7 @@ void hr_checker_free(struct hr_checker *checker)
         free(domain->charges.ring);
     }
     free(checker->domains);
+    free(checker->cost_max);
     free(checker);
 }
 
@@ -181,6 +199,16 @@ static void note_wall(struct domain *domain, struct hr_now now)
     domain->latest_wall_ns = now.wall.ns > domain->latest_wall_ns ? now.wall.ns : domain->latest_wall_ns;
 }
 
+static void doubt_all(struct hr_checker *checker, struct domain *domain, struct hr_now now)
+{
+    domain->crashed_at = now.steady;
+    note_wall(domain, now);
+    for (uint32_t i = 0; i < checker->config.universe->counter_count; i++) {
+        advance(domain, &domain->models[i], &limit_of(checker, i)->rule, now);
+        hr_model_doubt(&domain->models[i], &limit_of(checker, i)->rule, now);
+    }
+}
+
 void hr_checker_crash(struct hr_checker *checker, uint32_t index, struct hr_now now)
 {
     struct domain *domain = &checker->domains[index];
@@ -192,18 +220,20 @@ void hr_checker_crash(struct hr_checker *checker, uint32_t index, struct hr_now 
         }
     }
     forgive_all(checker, domain);
-    hr_checker_restart(checker, index, now);
+    doubt_all(checker, domain, now);
 }
 
 void hr_checker_restart(struct hr_checker *checker, uint32_t index, struct hr_now now)
 {
     struct domain *domain = &checker->domains[index];
-    domain->crashed_at = now.steady;
-    note_wall(domain, now);
     for (uint32_t i = 0; i < checker->config.universe->counter_count; i++) {
-        advance(domain, &domain->models[i], &limit_of(checker, i)->rule, now);
-        hr_model_doubt(&domain->models[i], &limit_of(checker, i)->rule, now);
+        const struct hr_limit *limit = limit_of(checker, i);
+        if (limit->durability == HR_RESERVED) { /* an eighth of the limit and one request, as in the ledger */
+            advance(domain, &domain->models[i], &limit->rule, now);
+            hr_model_may_owe(&domain->models[i], &limit->rule, limit->rule.capacity / 8 + checker->cost_max[i]);
+        }
     }
+    doubt_all(checker, domain, now);
 }
 
 void hr_checker_stepped(struct hr_checker *checker, uint32_t domain, struct hr_now now)

@@ -172,6 +172,13 @@ void hr_model_doubt(struct hr_model *model, const struct hr_rule *rule, struct h
     }
 }
 
+void hr_model_may_owe(struct hr_model *model, const struct hr_rule *rule, uint64_t units)
+{
+    if (form_of(rule) == BUCKET) {
+        model->bucket.worst = hr_u128_add(model->bucket.worst, hr_u128_mul(units, rule->period_ns));
+    }
+}
+
 bool hr_model_is_settled(const struct hr_model *model, const struct hr_rule *rule, struct hr_now now)
 {
     switch (form_of(rule)) {

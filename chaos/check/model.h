@@ -63,6 +63,9 @@ void hr_model_loosen(struct hr_model *model, const struct hr_rule *rule, struct 
  * window, log or quota is in doubt for as long as a charge of this instant counts. No-op for leases. */
 void hr_model_doubt(struct hr_model *model, const struct hr_rule *rule, struct hr_now now);
 
+/* A bucket may have been charged so many units more, also beyond its capacity. No-op for other rules. */
+void hr_model_may_owe(struct hr_model *model, const struct hr_rule *rule, uint64_t units);
+
 /* True if no doubt is left. */
 bool hr_model_is_settled(const struct hr_model *model, const struct hr_rule *rule, struct hr_now now);
 
