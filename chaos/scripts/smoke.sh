@@ -447,6 +447,10 @@ sim --seed 203671714110302 --regions 3 --nodes 2 --lasts 90s --keys 1000 --flush
 printf '%s\n' "9913 2180 stop eu-1" "11734 2761 disk-full eu-1" "13362 9664 stop eu-1" >"$folder/schedule"
 sim --seed 108151408110798 --regions 1 --nodes 1 --keys 10 --flush 100ms --workers 3 --route 50 \
     --limits chaos/defects/fallback.yaml --schedule "$folder/schedule"
+# A reserved quota is charged beyond its limit from preallocated units, and the node crashes.
+echo "5546 78 crash eu-1" >"$folder/schedule"
+sim --seed 280234935108743 --regions 1 --nodes 1 --lasts 90s --rps 1000 --keys 10 --flush 1000ms --workers 1 \
+    --route 0 --clocks right --limits chaos/defects/fallback.yaml --schedule "$folder/schedule"
 # A region stops while a call waits for preallocated units.
 echo "5176 44824 stop us" >"$folder/schedule"
 found --seed 108151408110637 --regions 2 --nodes 2 --keys 1000 --flush 10ms --workers 3 --clocks right \

@@ -98,7 +98,7 @@ static inline void hr_model_report(const struct hr_touched *touched, const struc
 HR_MUST static inline enum hr_err hr_model_reserve_all(struct hr_limiter *limiter, struct hr_resolved *resolved,
                                                        const struct hr_context *context)
 {
-    enum hr_err err = limiter->sizes.reserves_max > 0 ? hr_regional_reserve_all(limiter, resolved) : HR_OK;
+    enum hr_err err = limiter->sizes.reserves_max > 0 ? hr_regional_reserve_all(limiter, resolved, *context) : HR_OK;
     return err == HR_OK && limiter->allocations.used > 0 ? hr_strict_reserve_all(limiter, resolved, context) : err;
 }
 

@@ -33,7 +33,7 @@ static struct hr_reserved release_reserve(struct hr_limiter *limiter, struct hr_
     if (cell->reserve == 0 || hr_reserve_is_raising(&limiter->reserves, cell->reserve)) {
         return (struct hr_reserved){0};
     }
-    const struct hr_reserved reserved = {reserve->is_copy ? reserve->left : 0, reserve->period};
+    const struct hr_reserved reserved = {reserve->is_copy ? reserve->left : 0, reserve->period, reserve->may_owe};
     hr_reserve_free(&limiter->reserves, cell->reserve);
     cell->reserve = 0;
     return reserved;

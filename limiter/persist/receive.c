@@ -271,7 +271,7 @@ static void replace_state(struct intake *in, struct hr_cell *cell)
     hr_cell_follow_scope(limiter, cell, in->context);
     const bool is_charged = in->source->is_stored && !(snapshot->reserved_units > 0 && awaits_time(in, cell));
     limiter->has_uncharged |= in->source->is_stored && !is_charged;
-    const struct hr_reserved reserved = hr_limiter_reserved_of(snapshot, cell), none = {0, HR_RESERVE_NO_PERIOD};
+    const struct hr_reserved reserved = hr_limiter_reserved_of(snapshot, cell), none = {.period = HR_RESERVE_NO_PERIOD};
     keep_reserved(in, cell, is_charged ? none : reserved);
     hr_limiter_charge_reserved(cell, in->version, is_charged ? reserved : none, &in->context);
     if (in->source->is_stored && limiter->estimates.has_crashed) {

@@ -68,6 +68,16 @@ void hr_reserve_set_period(struct hr_reserve_pool *pool, uint32_t index, int64_t
         reserve->is_void |= reserve->asked > 0;
         reserve->left = 0;
         reserve->period = period;
+        reserve->may_owe = false;
+    }
+}
+
+void hr_reserve_allow_debt(struct hr_reserve_pool *pool, uint32_t index)
+{
+    struct hr_reserve *reserve = &pool->reserves[index];
+    if (!reserve->is_copy && !reserve->may_owe) {
+        hr_reserve_set_period(pool, index, reserve->period);
+        reserve->may_owe = true;
     }
 }
 
@@ -114,12 +124,13 @@ void hr_reserve_copy(struct hr_reserve_pool *pool, uint32_t index, struct hr_res
     reserve->is_copy = true;
     reserve->left = reserved.units;
     reserve->period = reserved.period;
+    reserve->may_owe = reserved.may_owe;
 }
 
 struct hr_reserved hr_reserve_own(struct hr_reserve_pool *pool, uint32_t index)
 {
     struct hr_reserve *reserve = &pool->reserves[index];
-    const struct hr_reserved reserved = {reserve->left, reserve->period};
+    const struct hr_reserved reserved = {reserve->left, reserve->period, reserve->may_owe};
     if (!reserve->is_copy) {
         return (struct hr_reserved){0};
     }

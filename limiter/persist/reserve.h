@@ -10,6 +10,8 @@
  *
  * A quota's units may be spent only in one period, which the record names. So a crash charges them to no later period.
  *
+ * A crash charges the units only as far as they fit, unless the record says that they may be spent as debt.
+ *
  * Index 0 means no reserve. Thread: the limiter's. Memory: the caller's, zero-filled. */
 #ifndef HR_LIMITER_PERSIST_RESERVE_H
 #define HR_LIMITER_PERSIST_RESERVE_H
@@ -41,6 +43,7 @@
 struct hr_reserved {
     uint64_t units;
     int64_t period; /* of a quota, as in struct hr_reserve */
+    bool may_owe;
 };
 
 struct hr_reserve {
@@ -57,6 +60,7 @@ struct hr_reserve {
     bool is_queued;
     bool is_void;  /* discard the units of the raise in flight */
     bool is_copy;  /* the owner may spend `left` without replicating it, so it is charged on takeover */
+    bool may_owe;  /* the units may be spent beyond the limit */
     uint8_t batch; /* the pool's, when `awaited` last grew */
     uint16_t account;
     uint32_t next; /* link in the wanted queue, the in-flight list or the free list */
@@ -114,6 +118,10 @@ static inline bool hr_reserve_is_raising(const struct hr_reserve_pool *pool, uin
 
 /* Makes an owner's reserve one for another period. Discards all units, including those in flight. */
 void hr_reserve_set_period(struct hr_reserve_pool *pool, uint32_t index, int64_t period);
+
+/* Lets an owner spend beyond the limit, until the reserve gets another period. The first call discards all units,
+ * including those in flight, because their record does not say so. */
+void hr_reserve_allow_debt(struct hr_reserve_pool *pool, uint32_t index);
 
 /* True if cost is reserved. Otherwise requests a raise that covers it. */
 bool hr_reserve_covers(struct hr_reserve_pool *pool, uint32_t index, uint64_t cost);

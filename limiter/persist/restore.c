@@ -108,7 +108,8 @@ struct hr_reserved hr_limiter_reserved_of(const struct hr_counter_snapshot *snap
                            snapshot->entry_count > HR_SNAPSHOT_RESERVED_PERIOD;
     const uint64_t period = has_entry ? snapshot->entries[HR_SNAPSHOT_RESERVED_PERIOD].age_ns : UINT64_MAX;
     const bool is_valid = period <= HR_TIME_NS_MAX / HR_NS_PER_S && hr_limiter_keeps_calendar(snapshot, cell);
-    return (struct hr_reserved){snapshot->reserved_units, is_valid ? (int64_t)period : HR_RESERVE_NO_PERIOD};
+    return (struct hr_reserved){snapshot->reserved_units, is_valid ? (int64_t)period : HR_RESERVE_NO_PERIOD,
+                                snapshot->may_owe};
 }
 
 /* True if a quota's reserved units can only have been spent in a period that is over. The cell is then in that period.
@@ -143,9 +144,10 @@ void hr_limiter_charge_reserved(struct hr_cell *cell, struct hr_version *version
         return;
     }
     hr_state_advance(&cell->state, rule, context);
-    /* The former owner cannot have spent more than was left. A bucket may also have had a fraction of a token. */
+    /* Without debt, the former owner cannot have spent more than was left, or than its terms have allowed since. A
+     * bucket may also have had a fraction of a token. */
     uint64_t left = hr_state_remaining(&cell->state, rule, context) + hr_algorithm_is_bucket(rule->algorithm);
-    left = version->has_terms || version->base != 0 ? units : left; /* terms may have allowed more since */
+    left = reserved.may_owe || version->has_terms || version->base != 0 ? units : left;
     hr_usage_note_earlier(cell, version, hr_min(units, left), context);
     (void)hr_state_book(&cell->state, rule, hr_min(units, left), context);
 }

@@ -37,8 +37,8 @@ static inline bool hr_limiter_keeps_calendar(const struct hr_counter_snapshot *s
 /* The reserved units of a snapshot that was decoded into the cell. */
 struct hr_reserved hr_limiter_reserved_of(const struct hr_counter_snapshot *snapshot, const struct hr_cell *cell);
 
-/* Charges reserved units that may have been spent, up to what remains, to a cell of the version in force. Those of a
- * period that is over go to that period. A log that cannot get a block stays unchanged. */
+/* Charges reserved units that may have been spent to a cell of the version in force: up to what remains, unless they
+ * may be debt. Those of a period that is over go to that period. A log that cannot get a block stays unchanged. */
 void hr_limiter_charge_reserved(struct hr_cell *cell, struct hr_version *version, struct hr_reserved reserved,
                                 struct hr_context *context);
 

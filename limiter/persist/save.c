@@ -44,6 +44,7 @@ static void save_rule(const struct hr_version *version, struct hr_counter_snapsh
 {
     const struct hr_rule *rule = &version->rule;
     snapshot->is_dormant = version->is_dormant;
+    snapshot->may_owe = false;
     snapshot->shape = hr_algorithm_is_long_lived(rule->algorithm, rule->period_ns) ? version->shape : 0;
     snapshot->algorithm = (uint8_t)rule->algorithm;
     snapshot->rate = rule->rate;
@@ -94,6 +95,7 @@ void hr_limiter_save_reserve(struct hr_limiter *limiter, const struct hr_cell *c
                              struct hr_counter_snapshot *snapshot)
 {
     snapshot->reserved_units = hr_reserve_bound(&limiter->reserves, cell->reserve);
+    snapshot->may_owe = snapshot->reserved_units > 0 && limiter->reserves.reserves[cell->reserve].may_owe;
     if (snapshot->reserved_units == 0 || !hr_algorithm_has_calendar((enum hr_algorithm)snapshot->algorithm)) {
         return;
     }

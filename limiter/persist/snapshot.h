@@ -30,6 +30,7 @@ struct hr_counter_snapshot {
     struct hr_id128 limit; /* hr_version_stored_id of its version */
     uint8_t algorithm;     /* enum hr_algorithm */
     bool is_dormant;       /* the sender has no limit for it, and `id` is its dormant id (dormant.h) */
+    bool may_owe;          /* reserved_units may have been spent beyond the limit */
     uint32_t shape;        /* hash of the key and placement of a long-lived counter's limit; 0: not known */
     uint64_t rate, period_ns;
     hr_ns saved_at;          /* steady time of the process that saved it */

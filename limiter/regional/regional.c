@@ -28,7 +28,8 @@ static void follow_period(struct hr_limiter *limiter, uint32_t index, const stru
 }
 
 /* Shadow limits are exempt, since they must never delay an answer. */
-HR_APART enum hr_err hr_regional_reserve_all(struct hr_limiter *limiter, const struct hr_resolved *resolved)
+HR_APART enum hr_err hr_regional_reserve_all(struct hr_limiter *limiter, const struct hr_resolved *resolved,
+                                             struct hr_context context)
 {
     enum hr_err err = HR_OK;
     for (uint32_t i = 0; i < resolved->count; i++) {
@@ -43,7 +44,12 @@ HR_APART enum hr_err hr_regional_reserve_all(struct hr_limiter *limiter, const s
         if (touched->cell->reserve == 0) {
             return HR_E_FULL;
         }
-        follow_period(limiter, touched->cell->reserve, &touched->version->rule, touched->state);
+        const struct hr_rule *rule = &touched->version->rule;
+        follow_period(limiter, touched->cell->reserve, rule, touched->state);
+        hr_context_select(&context, touched->version);
+        if (hr_algorithm_can_owe(rule->algorithm) && !hr_state_fits(touched->state, rule, touched->cost, &context)) {
+            hr_reserve_allow_debt(&limiter->reserves, touched->cell->reserve);
+        }
         if (!hr_reserve_covers(&limiter->reserves, touched->cell->reserve, touched->cost)) {
             err = HR_E_PENDING;
         }
@@ -109,6 +115,10 @@ void hr_regional_book(struct hr_limiter *limiter, struct hr_cell *cell, uint64_t
     (void)hr_state_book(&cell->state, &version->rule, units, context);
     if (cell->reserve == 0 && mode == HR_ENFORCE && hr_limiter_is_reserved(limiter, version)) {
         hr_room_add_reserve(limiter, cell);
+    }
+    if (cell->reserve != 0 && hr_state_spent(&cell->state, &version->rule, context) > version->rule.capacity) {
+        follow_period(limiter, cell->reserve, &version->rule, &cell->state);
+        hr_reserve_allow_debt(&limiter->reserves, cell->reserve);
     }
     note_charge(limiter, cell, version, units);
 }

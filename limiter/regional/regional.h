@@ -7,7 +7,8 @@
 #include "limiter/memory/cell.h"
 #include "limiter/resolved.h"
 
-HR_MUST enum hr_err hr_regional_reserve_all(struct hr_limiter *limiter, const struct hr_resolved *resolved);
+HR_MUST enum hr_err hr_regional_reserve_all(struct hr_limiter *limiter, const struct hr_resolved *resolved,
+                                            struct hr_context context);
 void hr_regional_charge(struct hr_limiter *limiter, const struct hr_touched *touched, uint64_t serial,
                         const struct hr_context *context, struct hr_row *row);
 void hr_regional_book(struct hr_limiter *limiter, struct hr_cell *cell, uint64_t units, enum hr_mode mode,

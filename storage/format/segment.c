@@ -69,7 +69,7 @@ static bool is_rule_of(const struct hr_segment_rule *rule, const struct hr_count
 {
     return hr_id128_equal(rule->limit, snapshot->limit) && rule->algorithm == snapshot->algorithm &&
            rule->rate == snapshot->rate && rule->period_ns == snapshot->period_ns && rule->shape == snapshot->shape &&
-           rule->is_dormant == snapshot->is_dormant;
+           rule->is_dormant == snapshot->is_dormant && rule->may_owe == snapshot->may_owe;
 }
 
 static uint8_t *file_rule(uint8_t *at, uint32_t slot, const struct hr_segment_rule *rule)
@@ -90,11 +90,14 @@ static uint8_t *put_rule(struct hr_segment_writer *writer, uint8_t *at, const st
         }
     }
     writer->slot = writer->rule_count++ & SLOT_MASK;
-    writer->rules[writer->slot] = (struct hr_segment_rule){snapshot->limit, snapshot->algorithm, snapshot->is_dormant,
-                                                           snapshot->shape, snapshot->rate,      snapshot->period_ns};
-    if (snapshot->shape != 0 || snapshot->is_dormant) {
-        const struct hr_segment_rule extension = {
-            .algorithm = ALGORITHM_EXTENSION, .rate = snapshot->shape, .period_ns = snapshot->is_dormant};
+    writer->rules[writer->slot] =
+        (struct hr_segment_rule){snapshot->limit, snapshot->algorithm, snapshot->is_dormant, snapshot->may_owe,
+                                 snapshot->shape, snapshot->rate,      snapshot->period_ns};
+    if (snapshot->shape != 0 || snapshot->is_dormant || snapshot->may_owe) {
+        const struct hr_segment_rule extension = {.limit.lo = snapshot->may_owe,
+                                                  .algorithm = ALGORITHM_EXTENSION,
+                                                  .rate = snapshot->shape,
+                                                  .period_ns = snapshot->is_dormant};
         at = file_rule(at, writer->slot, &extension);
     }
     return file_rule(at, writer->slot, &writer->rules[writer->slot]);
@@ -170,6 +173,7 @@ static void read_rule(struct hr_segment_reader *reader, uint32_t slot)
     bool is_extended = (reader->filed >> slot & 1) != 0 && rule->algorithm == ALGORITHM_EXTENSION;
     rule->shape = is_extended ? (uint32_t)rule->rate : 0;
     rule->is_dormant = is_extended && rule->period_ns == 1;
+    rule->may_owe = is_extended && rule->limit.lo == 1;
     rule->limit = hr_le_read_id(&reader->in);
     rule->algorithm = hr_le_read_u8(&reader->in) & (uint8_t) ~(rule->is_dormant ? ALGORITHM_DORMANT : 0);
     rule->rate = hr_varint_read(&reader->in);
@@ -224,6 +228,7 @@ static void read_counter(struct hr_segment_reader *reader, uint8_t tag, struct h
     snapshot->limit = rule->limit;
     snapshot->algorithm = rule->algorithm;
     snapshot->is_dormant = rule->is_dormant;
+    snapshot->may_owe = rule->may_owe;
     snapshot->shape = rule->shape;
     snapshot->rate = rule->rate;
     snapshot->period_ns = rule->period_ns;

@@ -16,7 +16,8 @@
  *
  * A rule with algorithm ff extends the rule that replaces it in its slot: its rate is the snapshots' shape, and its
  * period is 1 if they are dormant. Their algorithm then has bit 7 set. So nodes before protocol level 3 read such
- * segments too: they never use the extension, and skip dormant counters.
+ * segments too: they never use the extension, and skip dormant counters. The second word of its limit is 1 if the
+ * preallocated units may be debt; nodes before level 4 ignore that.
  *
  * Reader and writer stand side by side. Thread: the caller's. Pure. Memory: the caller's. */
 #ifndef HR_STORAGE_FORMAT_SEGMENT_H
@@ -46,7 +47,7 @@
 struct hr_segment_rule {
     struct hr_id128 limit;
     uint8_t algorithm;
-    bool is_dormant;
+    bool is_dormant, may_owe;
     uint32_t shape;
     uint64_t rate, period_ns;
 };

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
+#include "limiter/adjust/adjust.h"
 #include "limiter/decide/throttle_key.h"
 #include "limiter/fallback/fallback.h"
 #include "limiter/limiter_state.h"
@@ -307,6 +308,33 @@ static void who_takes_over_a_copy_has_no_more_left_than_who_spent_of_it(void **s
         fixture_close(&from);
         fixture_close(&to);
         fixture_close(&heir);
+    }
+}
+
+/* The owner has preallocated units, and spends some of them beyond the limit, of which no record tells. */
+static void who_takes_over_a_copy_keeps_its_debt(void **state)
+{
+    (void)state;
+    const struct hr_adjustment charge = {.kind = HR_ADJUST_CHARGE};
+    for (size_t i = 0; i < sizeof(reserved_ones) / sizeof(reserved_ones[0]); i++) {
+        struct fixture from, to;
+        open_reserved(&from, reserved_ones[i]);
+        open_reserved(&to, reserved_ones[i]);
+        static const uint64_t costs[] = {CAPACITY - 2, 1, 4};
+        for (size_t k = 0; k < 3; k++) {
+            store_raises(&from, &to);
+            struct fixture_request asked;
+            fixture_request("user=a", costs[k], &asked);
+            if (hr_limiter_adjust(from.limiter, &asked.request, charge, from.now) == HR_E_PENDING) {
+                store_raises(&from, &to);
+                assert_int_equal(hr_limiter_adjust(from.limiter, &asked.request, charge, from.now), HR_OK);
+            }
+        }
+        hr_limiter_range_take_over(to.limiter, all, to.now.steady);
+        assert_false(fixture_peek(&from, "user=a", 0));
+        assert_false(fixture_peek(&to, "user=a", 0));
+        fixture_close(&from);
+        fixture_close(&to);
     }
 }
 
@@ -700,6 +728,7 @@ int main(void)
         cmocka_unit_test(a_dropped_range_is_gone_and_nothing_else),
         cmocka_unit_test(what_becomes_own_is_saved_and_a_copy_is_not),
         cmocka_unit_test(who_takes_over_a_copy_has_no_more_left_than_who_spent_of_it),
+        cmocka_unit_test(who_takes_over_a_copy_keeps_its_debt),
         cmocka_unit_test(a_copy_ends_with_its_owners_word),
         cmocka_unit_test(a_stored_counter_that_is_dropped_has_its_record_forgotten),
         cmocka_unit_test(a_counter_that_is_back_before_the_flush_gets_no_tombstone),
