@@ -204,9 +204,10 @@ static void send_units(const struct hr_cover *cover, struct hr_cover_window *win
 }
 
 /* The part of its gain that this region may pay out before the epoch is adopted. Regions that lose share are paid one
- * after the other; *ret_debtor is the one whose turn it is, or `count` if all have lowered. Each turn releases only as
- * much gain as that region loses, so a debt that two regions both pay cannot use up the units that a later debtor has
- * spent already (docs/internals/adr/0035). */
+ * after the other; *ret_debtor is the one whose turn it is, or `count` after the last. Each turn releases only as much
+ * gain as that region loses, so a debt that two regions both pay cannot use up the units that a later debtor has spent
+ * already (docs/internals/adr/0035). A turn ends when the debtor has lowered, or when this region has paid all that was
+ * released: a debtor that needs more than it loses waits for the rest of the gain. */
 static int64_t advance_max(const struct hr_cover *cover, const struct hr_cover_window *window, uint32_t *ret_debtor)
 {
     int64_t released = 0, gain = hr_cover_gain(cover, window, cover->self);
@@ -216,9 +217,11 @@ static int64_t advance_max(const struct hr_cover *cover, const struct hr_cover_w
     for (uint32_t k = 0; k < cover->rule->count; k++) {
         int64_t loss = hr_max(0, cover->base_shares_before[k] - cover->base_shares[k]);
         released += loss;
-        if (loss > 0 && hr_cover_is_member(cover, k) && window->rows[k].low < cover->epoch) {
+        int64_t most = hr_max(0, hr_min(released, gain));
+        if (loss > 0 && hr_cover_is_member(cover, k) && window->rows[k].low < cover->epoch &&
+            hr_cover_rights(cover, window) + most > 0) {
             *ret_debtor = k;
-            return hr_max(0, hr_min(released, gain));
+            return most;
         }
     }
     *ret_debtor = cover->rule->count;

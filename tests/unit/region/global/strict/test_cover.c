@@ -145,6 +145,78 @@ static void a_larger_reserve_is_recalled(void **state)
     assert_int_equal(record.low, 1);
 }
 
+static const struct hr_cover_rule TWO = {
+    .total = 150, .reserve_permille = 200, .has_windows = true, .count = 3, .weights = {1, 1, 0}};
+static const struct hr_cover_rule THREE = {
+    .total = 150, .reserve_permille = 200, .has_windows = true, .count = 3, .weights = {1, 1, 1}};
+
+static void send_records(struct hr_cover covers[3], uint32_t from, uint32_t message,
+                         const struct hr_cap_context *context)
+{
+    struct hr_cover_record record;
+    for (uint32_t to = 0; to < 3; to++) {
+        if (to != from && hr_cover_next_record(&covers[from], hr_cover_place(1), to, message, context, &record)) {
+            (void)hr_cover_receive(&covers[to], from, &record, message);
+        }
+    }
+}
+
+/* Regions 0 and 1 each lose 25 units to region 2. All must lower their shares within 10 s, and may at no time spend
+ * more than `left` units together. */
+static void assert_third_region_joins(bool first_forfeits, const uint64_t used[3], uint64_t left)
+{
+    const struct hr_cap_times times = hr_cap_times_of(100 * HR_NS_PER_MS, 5 * HR_NS_PER_S);
+    struct hr_cap_link link = {.peer = 1};
+    struct hr_cap_context context = {.times = &times, .links = {&link, &link, &link}};
+    struct hr_escrow escrows[3];
+    struct hr_cover covers[3];
+    uint64_t remaining = 0;
+    for (uint32_t k = 0; k < 3; k++) {
+        escrows[k] = (struct hr_escrow){.label = 1, .used = used[k]};
+        const struct hr_cover_begin begin = {.before = &TWO,
+                                             .rule = &THREE,
+                                             .self = k,
+                                             .epoch = 2,
+                                             .boot = 1,
+                                             .forfeits_until = k == 0 && first_forfeits ? 1 : HR_COVER_NO_LABEL,
+                                             .escrow = &escrows[k],
+                                             .when = {.label = 1, .length_ns = 3600 * HR_NS_PER_S}};
+        hr_cover_init(&covers[k], &begin, &context);
+    }
+    for (uint32_t message = 1; message <= 100; message++) {
+        context.now = link.stamp_at = link.heard_at = message * times.tick;
+        remaining = 0;
+        for (uint32_t k = 0; k < 3; k++) {
+            hr_cover_move(&covers[k], &context);
+            send_records(covers, k, message, &context);
+        }
+        for (uint32_t k = 0; k < 3; k++) {
+            remaining += hr_escrow_remaining(&escrows[k]);
+        }
+        assert_true(remaining <= left);
+    }
+    for (uint32_t k = 0; k < 3; k++) {
+        assert_true(hr_cover_is_low(&covers[k]));
+    }
+    assert_int_equal(remaining, left);
+}
+
+/* Region 0 needs more than the 25 units that it loses: its reserve too. */
+static void a_region_without_its_reserve_does_not_hold_up_new_weights(void **state)
+{
+    (void)state;
+    assert_third_region_joins(true, (const uint64_t[]){0, 75, 0}, 0);
+    assert_third_region_joins(true, (const uint64_t[]){0, 70, 0}, 5);
+    assert_third_region_joins(true, (const uint64_t[]){0, 50, 0}, 25);
+}
+
+/* The quota was lowered below the usage. */
+static void two_overdrawn_regions_do_not_hold_up_new_weights(void **state)
+{
+    (void)state;
+    assert_third_region_joins(false, (const uint64_t[]){100, 100, 0}, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -154,6 +226,8 @@ int main(void)
         cmocka_unit_test(two_owners_that_raise_their_boots_do_not_share_a_loan),
         cmocka_unit_test(an_epoch_that_leaves_a_share_alone_asks_only_for_debts),
         cmocka_unit_test(a_larger_reserve_is_recalled),
+        cmocka_unit_test(a_region_without_its_reserve_does_not_hold_up_new_weights),
+        cmocka_unit_test(two_overdrawn_regions_do_not_hold_up_new_weights),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
