@@ -18,6 +18,29 @@ uint64_t hr_relearn_level(const struct hr_usage_counter *counter, const struct h
     return hr_usage_excess(report->level + undrained, hr_usage_excess(refunded, spent));
 }
 
+/* The usage of third regions that the sender has booked, and that they have yet to report here. The totals of a
+ * generation that is unknown here may have drained long ago. So they count only if this counter may hold the sender's
+ * orphans already, as its own or as replaced totals: one that has lost everything must relearn them. */
+static uint64_t unheard_units(const struct hr_usage_counter *counter, const struct hr_usage *theirs)
+{
+    bool may_hold_orphans = hr_usage_totals(counter->record, hr_usage_orphans(counter->pool)).spent > 0;
+    uint64_t of_known = 0, of_unknown = 0;
+    for (uint32_t region = 0; region < counter->pool->regions.count; region++) {
+        const struct hr_usage_totals there = hr_usage_totals(theirs, region);
+        const struct hr_usage_totals here = hr_usage_totals(counter->record, region);
+        if (region == counter->pool->regions.self) {
+            continue;
+        }
+        if (there.generation == here.generation) {
+            of_known += hr_usage_excess(hr_usage_totals_net(there), hr_usage_totals_net(here));
+        } else {
+            of_unknown += hr_usage_totals_net(there);
+            may_hold_orphans |= here.spent > 0;
+        }
+    }
+    return of_known + (may_hold_orphans ? of_unknown : 0);
+}
+
 void hr_relearn_units(struct hr_usage_counter *counter, const struct hr_usage_report *report,
                       const struct hr_usage *theirs, bool was_forgotten)
 {
@@ -39,7 +62,9 @@ void hr_relearn_units(struct hr_usage_counter *counter, const struct hr_usage_re
             hr_usage_want_resync(counter, hr_usage_other_regions(counter->pool));
         }
     }
-    (void)hr_usage_book(counter, hr_min(lost + orphans, hr_usage_excess(report->level, hr_usage_known(counter))));
+    const uint64_t gap = hr_usage_excess(report->level, hr_usage_known(counter));
+    const uint64_t unexplained = hr_usage_excess(gap, lost + unheard_units(counter, theirs));
+    (void)hr_usage_book(counter, hr_min(lost, gap) + hr_min(orphans, unexplained));
     hr_usage_bound_orphans(counter, orphans);
 }
 

@@ -10,8 +10,8 @@
 uint64_t hr_relearn_level(const struct hr_usage_counter *counter, const struct hr_usage_report *report,
                           uint32_t region);
 
-/* Books what is missing up to report->level. theirs: the sender's record. was_forgotten: this region has had the
- * sender's totals, and lost them. */
+/* Books what is missing up to report->level, except what third regions will report themselves. theirs: the sender's
+ * record. was_forgotten: this region has had the sender's totals, and lost them. */
 void hr_relearn_units(struct hr_usage_counter *counter, const struct hr_usage_report *report,
                       const struct hr_usage *theirs, bool was_forgotten);
 

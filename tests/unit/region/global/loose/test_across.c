@@ -60,6 +60,54 @@ static void a_region_without_its_store_adds_what_it_relearns_to_what_it_admitted
     }
 }
 
+/* B's resync reaches C before A's report does. C has A's lost usage already, and lacks only what A spent since. */
+static void a_resync_does_not_pass_off_the_usage_of_a_third_region_as_orphans(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 3 * HR_CONCURRENCY; i++) {
+        start(slow(i / 3, 1000));
+        uint64_t spent = take(A, 100);
+        run_ms(5000);
+        restart(A, three(A), false);
+        resync_with(A);
+        run_ms(200);
+        spent += take(A, i % 3 == 0 ? 0 : 10); /* C knows A's first generation, or its second */
+        run_ms(5000);
+        world.is_c_down = true;
+        if (i % 3 == 2) {
+            restart(A, three(A), false);
+            resync_with(A);
+            run_ms(200);
+        }
+        spent += take(A, 30);
+        run_ms(5000);
+        world.is_c_down = false;
+        resync(B, 1U << C);
+        run_ms(200);
+        resync(A, 0);
+        run_ms(5000);
+        assert_remaining(1000 - spent);
+        finish();
+    }
+}
+
+static void a_region_relearns_its_usage_while_a_third_whose_usage_has_drained_is_down(void **state)
+{
+    (void)state;
+    start(window(HR_SLIDING_LOG, 100, SECONDS(20)));
+    take(C, 50);
+    run_ms(15000);
+    take(A, 30);
+    run_ms(12000);
+    world.is_c_down = true;
+    restart(A, three(A), false);
+    take(A, 5);
+    resync_with(A);
+    run_ms(200);
+    assert_int_equal(fixture_remaining(&world.regions[A], ANN, "l"), 65);
+    finish();
+}
+
 static void reports_of_a_lost_generation_of_a_period_count_once(void **state)
 {
     (void)state;
@@ -458,6 +506,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_region_without_its_store_adds_what_it_relearns_to_what_it_admitted),
+        cmocka_unit_test(a_resync_does_not_pass_off_the_usage_of_a_third_region_as_orphans),
+        cmocka_unit_test(a_region_relearns_its_usage_while_a_third_whose_usage_has_drained_is_down),
         cmocka_unit_test(reports_of_a_lost_generation_of_a_period_count_once),
         cmocka_unit_test(a_steady_customer_is_not_denied_after_relearning),
         cmocka_unit_test(the_usage_of_two_groups_in_a_region_adds_up_once),
