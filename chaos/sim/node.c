@@ -631,11 +631,10 @@ bool hr_sim_node_leave(struct hr_sim_node *node, struct hr_now now)
     return hr_core_leave(node->core, now);
 }
 
-static enum hr_err drain(struct hr_core *core, struct hr_sim_disk *disk, struct hr_now now)
+static enum hr_err save_all(struct hr_core *core, struct hr_sim_disk *disk, struct hr_now now)
 {
     const struct hr_store_batch *batch;
     uint64_t ticket;
-    hr_core_drain(core, now);
     for (int i = 0; i < DRAIN_BATCHES_MAX; i++) {
         batch = hr_core_next_batch(core, now, true, &ticket);
         if (batch == NULL) {
@@ -650,11 +649,14 @@ static enum hr_err drain(struct hr_core *core, struct hr_sim_disk *disk, struct 
     return HR_OK;
 }
 
-enum hr_err hr_sim_node_drain(struct hr_sim_node *node, struct hr_sim_disk *disk, struct hr_now now)
+enum hr_err hr_sim_node_drain(struct hr_sim_node *node, struct hr_sim_disk *disk, bool is_first, struct hr_now now)
 {
     enum hr_err err = HR_OK;
     for (uint32_t i = 0; i < node->config.workers && err == HR_OK; i++) {
-        err = drain(node->cores[i], disk, now);
+        if (is_first) {
+            hr_core_drain(node->cores[i], now);
+        }
+        err = save_all(node->cores[i], disk, now);
     }
     return err;
 }

@@ -117,7 +117,8 @@ bool hr_sim_node_next_packet(struct hr_sim_node *node, struct hr_now now, struct
 /* A clean stop begins, or goes on. True: all is handed over, or time is up; drain and stop it. */
 bool hr_sim_node_leave(struct hr_sim_node *node, struct hr_now now);
 
-/* Puts all that it has onto the disk, at once. No batch may be in flight. HR_E_MEMORY. */
-HR_MUST enum hr_err hr_sim_node_drain(struct hr_sim_node *node, struct hr_sim_disk *disk, struct hr_now now);
+/* Puts all that it has onto the disk, at once. No batch may be in flight. is_first: of this stop. HR_E_MEMORY. */
+HR_MUST enum hr_err hr_sim_node_drain(struct hr_sim_node *node, struct hr_sim_disk *disk, bool is_first,
+                                      struct hr_now now);
 
 #endif

@@ -12,6 +12,10 @@
 
 #define DEFAULT_JOURNAL_ENTRIES 62500 /* one for every 16 of memory.counters */
 
+/* As node/worker/worker_uv.h has them. */
+#define FAREWELL_NS (300 * HR_NS_PER_MS)
+#define DRAIN_NS_MAX (2 * HR_NS_PER_S)
+
 #define AUDIT_NS (20 * HR_NS_PER_S) /* of each node */
 #define AUDIT_SHAPES 8
 #define AUDIT_SHAPES_LAST 100
@@ -119,7 +123,7 @@ __attribute__((noinline)) static void take_effects(struct hr_sim *sim, uint32_t 
         }
         hr_sim_take_map_entries(sim, node);
     }
-    if (!member->is_committing) {
+    if (!member->is_committing && member->stop != HR_SIM_SAVING) {
         const struct hr_store_batch *batch = hr_sim_node_next_batch(&member->node, now, &ticket);
         if (batch != NULL) {
             commit(sim, node, batch, ticket);
@@ -159,7 +163,8 @@ static void end_boot(struct hr_sim *sim, uint32_t node)
     const bool ignores_store =
         hr_usage_pool_of(hr_shard_limiter(hr_core_shard(member->node.core)))->regions.ignores_store;
     hr_sim_node_stop(&member->node);
-    member->is_committing = member->is_leaving = false;
+    member->is_committing = false;
+    member->stop = HR_SIM_SERVING;
     free_packets(member);
     if (sim->bounds != NULL) {
         hr_bounds_end_boot(sim->bounds, node);
@@ -178,24 +183,34 @@ static bool may_hold_any(const struct hr_ownership *ownership)
     return may;
 }
 
-/* The process ends, and all that it had is on its disk first; but on a disk that takes nothing it is as after a crash.
- */
-void hr_sim_end_cleanly(struct hr_sim *sim, uint32_t node, bool is_cut_short)
+/* Drains the node, and puts all that it has onto its disk. False: the disk takes nothing, so it has crashed. */
+static bool save(struct hr_sim *sim, uint32_t node, struct hr_now now)
 {
     struct hr_sim_member *member = &sim->members[node];
-    struct hr_now now = hr_sim_now(sim, member);
     send_packets(sim, node, now); /* it says that it leaves */
     if (!hr_sim_disk_is_writable(&member->disk.state)) {
         hr_sim_crash(sim, node);
-        return;
+        return false;
     }
     struct hr_store_result result;
     while (hr_sim_disk_sync(&member->disk, &result)) {
         hr_sim_node_persisted(&member->node, result.ticket, result.err, now);
     }
-    sim->err = sim->err != HR_OK ? sim->err : hr_sim_node_drain(&member->node, &member->disk, now);
+    enum hr_err err = hr_sim_node_drain(&member->node, &member->disk, member->stop != HR_SIM_SAVING, now);
+    sim->err = sim->err != HR_OK ? sim->err : err;
+    member->stop = HR_SIM_SAVING;
+    return true;
+}
+
+void hr_sim_end_cleanly(struct hr_sim *sim, uint32_t node)
+{
+    struct hr_sim_member *member = &sim->members[node];
+    struct hr_now now = hr_sim_now(sim, member);
+    if (!save(sim, node, now)) {
+        return;
+    }
     bool is_last = sim->bounds == NULL || hr_ownership_is_last(hr_core_ownership(member->node.core));
-    if (is_last || (is_cut_short && may_hold_any(hr_core_ownership(member->node.core)))) {
+    if (is_last || (member->may_keep_partitions && may_hold_any(hr_core_ownership(member->node.core)))) {
         hr_ledger_forget_memory(sim->ledger.book, member->region, is_last);
         if (sim->bounds != NULL) {
             hr_bounds_forget_memory(sim->bounds, member->region);
@@ -210,8 +225,46 @@ void hr_sim_end_cleanly(struct hr_sim *sim, uint32_t node, bool is_cut_short)
 
 void hr_sim_leave(struct hr_sim *sim, uint32_t node)
 {
-    sim->members[node].is_leaving = true;
+    sim->members[node].stop = HR_SIM_LEAVING;
+    sim->members[node].may_keep_partitions = true;
     wake(sim, node);
+}
+
+bool hr_sim_takes_calls(const struct hr_sim_member *member)
+{
+    return hr_sim_node_is_up(&member->node) && !member->is_paused && member->stop < HR_SIM_ANSWERING;
+}
+
+static bool has_answered(struct hr_sim *sim, uint32_t node)
+{
+    const struct hr_sim_node *own = &sim->members[node].node;
+    return !hr_sim_owes_answers(sim, node) && (own->config.workers == 1 || hr_sim_node_hold_count(own) == 0);
+}
+
+/* Follows node/worker/worker_drain_uv.c. A node without loose caps has nothing to report, and ends with its hand-over.
+ */
+static void continue_stop(struct hr_sim *sim, uint32_t node, struct hr_now now)
+{
+    struct hr_sim_member *member = &sim->members[node];
+    struct hr_core *core = member->node.core;
+    if (member->stop == HR_SIM_LEAVING) {
+        bool has_left = hr_sim_node_leave(&member->node, now);
+        if (!has_left && !hr_core_is_leave_stalled(core, now.steady)) {
+            return;
+        }
+        member->may_keep_partitions = !has_left || sim->bounds == NULL || hr_ownership_is_last(hr_core_ownership(core));
+        member->stop = HR_SIM_FAREWELL;
+        member->phase_ends_at = now.steady + FAREWELL_NS;
+    } else if (member->stop == HR_SIM_FAREWELL && now.steady >= member->phase_ends_at) {
+        member->stop = HR_SIM_ANSWERING;
+        member->phase_ends_at = now.steady + DRAIN_NS_MAX;
+    }
+    bool is_overdue = now.steady >= member->phase_ends_at;
+    if (is_overdue || hr_loose_has_stopped(hr_core_loose(core))) {
+        hr_sim_end_cleanly(sim, node);
+    } else if (member->stop == HR_SIM_SAVING || (member->stop == HR_SIM_ANSWERING && has_answered(sim, node))) {
+        (void)save(sim, node, now); /* the caller sees whether it still runs */
+    }
 }
 
 /* Time has come to a node that runs, or something else that no packet or request brings. */
@@ -224,23 +277,20 @@ static void wake(struct hr_sim *sim, uint32_t node)
     }
     const struct hr_now now = hr_sim_now(sim, member);
     hr_sim_node_tick(&member->node, now);
-    if (sim->bounds == NULL || member->is_leaving) { /* else the turn begins with them */
+    if (sim->bounds == NULL || member->stop != HR_SIM_SERVING) { /* else the turn begins with them */
         hr_sim_take_answers(sim, node, now);
     }
-    if (member->is_leaving && hr_sim_node_leave(&member->node, now)) {
-        hr_sim_end_cleanly(sim, node, false);
-        return;
+    if (member->stop != HR_SIM_SERVING) {
+        continue_stop(sim, node, now);
     }
-    if (member->is_leaving && hr_core_is_leave_stalled(member->node.core, now.steady)) {
-        hr_sim_end_cleanly(sim, node, true);
-        return;
+    if (hr_sim_node_is_up(&member->node)) {
+        hr_sim_turn(sim, node, now);
     }
-    hr_sim_turn(sim, node, now);
 }
 
 static bool is_due(const struct hr_sim *sim, const struct hr_sim_member *member)
 {
-    return member->is_leaving || !hr_sim_node_is_up(&member->node) ||
+    return member->stop != HR_SIM_SERVING || !hr_sim_node_is_up(&member->node) ||
            hr_sim_node_deadline(&member->node) <= hr_sim_now(sim, member).steady;
 }
 
@@ -326,12 +376,12 @@ void hr_sim_start(struct hr_sim *sim, uint32_t node)
 void hr_sim_crash(struct hr_sim *sim, uint32_t node)
 {
     struct hr_sim_member *member = &sim->members[node];
+    member->has_crashed_store = member->stop != HR_SIM_SAVING;
     end_boot(sim, node);
     hr_sim_disk_crash(&member->disk);
     sim->outcome->counts.crashes++;
     member->crashes++;
     sim->crashed_at[member->region] = sim->at;
-    member->has_crashed_store = true;
     hr_net_drop_node(sim->net, node);
     if (sim->bounds == NULL) {
         hr_checker_crash(sim->checker, hr_sim_domain(sim, node), hr_sim_now(sim, member));
@@ -398,8 +448,8 @@ static void deliver(struct hr_sim *sim, const struct hr_sim_packet *packet)
     struct hr_sim_member *member = &sim->members[packet->to];
     fold_packet(sim, packet);
     count_traffic(sim, member, packet->bytes);
-    if (!hr_sim_node_is_up(&member->node)) {
-        return;
+    if (!hr_sim_node_is_up(&member->node) || (member->stop == HR_SIM_SAVING && packet->channel == HR_CHANNEL_PEER)) {
+        return; /* a node that saves reads only gossip */
     }
     if (member->is_paused) {
         if (member->packet_count < HR_SIM_HELD_PACKETS_MAX) {

@@ -788,7 +788,7 @@ void hr_sim_ask(struct hr_sim *sim, uint32_t slot)
     } else if (ask->id != 0 && sim->at - (ask->sent_at != 0 ? ask->sent_at : ask->asked_at) > GIVES_UP_NS) {
         sim->outcome->counts.lost++;
         free_ask(sim, slot);
-    } else if (!hr_sim_node_is_up(&member->node)) {
+    } else if (!hr_sim_node_is_up(&member->node) || member->stop >= HR_SIM_ANSWERING) {
         lose(sim, slot);
     } else if (member->is_paused) {
         hold(sim, slot);
@@ -843,6 +843,15 @@ void hr_sim_lose_asks(struct hr_sim *sim, uint32_t node)
             lose(sim, slot);
         }
     }
+}
+
+bool hr_sim_owes_answers(struct hr_sim *sim, uint32_t node)
+{
+    bool owes = false;
+    for (uint32_t slot = 1; slot < sim->ask_count; slot++) {
+        owes |= hr_sim_ask_at(sim, slot)->is_waiting && hr_sim_ask_at(sim, slot)->node == node;
+    }
+    return owes;
 }
 
 void hr_sim_resume_asks(struct hr_sim *sim, uint32_t node)

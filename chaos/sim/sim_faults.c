@@ -169,26 +169,26 @@ static bool has_crashes(const struct hr_sim *sim)
     return has;
 }
 
-/* A node that is still handing over when it is due to start gives that up, as after its timeout; in a schedule with
+/* A node that is still stopping when it is due to start gives that up, as after its timeout; in a schedule with
  * crashes it is killed. A start syncs the store, so it waits for a disk that hangs. Unless it follows a crash,
  * it also fails until the disk takes writes. */
 static void set_boot(struct hr_sim *sim, uint32_t node, const struct condition *condition)
 {
     struct hr_sim_member *member = &sim->members[node];
     bool is_up = hr_sim_node_is_up(&member->node);
-    bool is_late = member->is_leaving && !condition->is_stopped;
+    bool is_late = member->stop != HR_SIM_SERVING && !condition->is_stopped;
     if (is_up && (condition->is_down || is_late)) {
         if (condition->is_down || member->is_paused || has_crashes(sim)) {
             hr_sim_crash(sim, node);
         } else {
-            hr_sim_end_cleanly(sim, node, true);
+            hr_sim_end_cleanly(sim, node);
         }
         is_up = false;
     }
     if (condition->is_wiped) {
         hr_sim_wipe(sim, node);
     }
-    if (condition->is_stopped && is_up && !member->is_leaving && !member->is_paused) {
+    if (condition->is_stopped && is_up && member->stop == HR_SIM_SERVING && !member->is_paused) {
         hr_sim_leave(sim, node);
     } else if (!condition->is_stopped && !condition->is_down && !is_up && !member->is_paused &&
                (member->has_crashed_store ? !condition->disk.is_hung : hr_sim_disk_is_writable(&condition->disk))) {

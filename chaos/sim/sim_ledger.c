@@ -103,7 +103,7 @@ static void note_reboot(struct hr_sim *sim, uint32_t region)
     struct hr_sim_reboot *reboot = &sim->ledger.reboots[region];
     uint32_t nodes = sim->options->shape.nodes, up = 0;
     for (uint32_t i = region * nodes; i < (region + 1) * nodes; i++) {
-        up += hr_sim_node_is_up(&sim->members[i].node) && !sim->members[i].is_leaving;
+        up += hr_sim_node_is_up(&sim->members[i].node) && sim->members[i].stop == HR_SIM_SERVING;
     }
     reboot->down_at = up == 0 ? sim->at : reboot->down_at;
     reboot->is_on = (reboot->is_on || (up == 0 && sim->at > 0)) && up < nodes;
@@ -290,7 +290,7 @@ static void watch_region(struct hr_sim *sim, uint32_t region)
     }
     for (uint32_t i = region * sim->options->shape.nodes; i < (region + 1) * sim->options->shape.nodes; i++) {
         worsen(own, sim->members[i].is_isolated ? HR_LEDGER_DELAYS : HR_LEDGER_CALM);
-        away += !hr_sim_node_is_up(&sim->members[i].node) || sim->members[i].is_leaving;
+        away += !hr_sim_node_is_up(&sim->members[i].node) || sim->members[i].stop != HR_SIM_SERVING;
         if (hr_sim_node_is_up(&sim->members[i].node)) {
             own->safe_until = hr_min(own->safe_until, hr_sim_safe_until(sim, i));
         }

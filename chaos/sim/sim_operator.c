@@ -238,7 +238,8 @@ static bool reload_one(struct hr_sim *sim)
     for (uint32_t i = 0; i < sim->node_count; i++) {
         struct hr_sim_member *member = &sim->members[i];
         const struct hr_sim_file file = wanted_file(sim, i);
-        if (file.edit == member->file.edit || file.needs_restart || member->is_paused || member->is_held) {
+        if (file.edit == member->file.edit || file.needs_restart || member->is_paused || member->is_held ||
+            member->stop == HR_SIM_SAVING) {
             continue;
         }
         set_file(sim, i, file);
@@ -255,7 +256,7 @@ static bool reload_one(struct hr_sim *sim)
 
 static bool takes_commands(const struct hr_sim *sim, const struct hr_sim_member *member)
 {
-    return !member->is_paused && hr_sim_node_is_ready(&member->node, hr_sim_now(sim, member));
+    return hr_sim_takes_calls(member) && hr_sim_node_is_ready(&member->node, hr_sim_now(sim, member));
 }
 
 /* The latest put or delete that lasts is made at its place. Without one, any node that has a change reverts it. */
@@ -361,7 +362,7 @@ static void watch_nodes(struct hr_sim *sim)
 {
     for (uint32_t i = 0; i < sim->node_count; i++) {
         struct hr_sim_member *member = &sim->members[i];
-        if (member->is_held || member->is_paused || !hr_sim_node_is_up(&member->node)) {
+        if (member->is_held || !hr_sim_takes_calls(member)) {
             continue;
         }
         if (member->node.config.counters_max != sim->ops->counters_max) {
@@ -619,8 +620,7 @@ void hr_sim_operator_recover(struct hr_sim *sim, uint32_t fault)
     }
     for (uint32_t i = 0; i < sim->node_count && is_due; i++) {
         struct hr_sim_member *member = &sim->members[i];
-        if (hr_sim_place_holds(striking->places[0], sim->options->shape, i) && hr_sim_node_is_up(&member->node) &&
-            !member->is_paused) {
+        if (hr_sim_place_holds(striking->places[0], sim->options->shape, i) && hr_sim_takes_calls(member)) {
             recover_at(sim, member, sim->options->seed % 4 == 0 && is_first_fault(sim, striking, member->region));
         }
     }

@@ -233,7 +233,7 @@ void hr_sim_drive_overrides(struct hr_sim *sim)
                                       .is_look = true,
                                       .override = {k, key->change_count, expected_limit(sim, member->region, k)}};
     if (hr_rng_chance(&overrides->rng, 1, CHANGES_ONE_IN)) {
-        if (hr_sim_node_is_up(&member->node) && !member->is_paused && key->change_count < CHANGES_MAX &&
+        if (hr_sim_takes_calls(member) && key->change_count < CHANGES_MAX &&
             store_of(sim, node)->changes[k] == key->change_count && sim->at < sim->phases.healed_from) {
             change(sim, node, key);
         }

@@ -56,7 +56,7 @@ static struct hr_sim_signals begin_round(struct hr_sim *sim, uint32_t region, co
             .part = &report_shape, .adjusts = HR_ADJUST_REPORT, .status = i < count - errors ? 200 : 500};
         hr_sim_send(sim, &report, region, (hr_ns)i * HR_NS_PER_MS);
     }
-    if (hr_sim_node_is_up(&member->node) && !member->is_paused) {
+    if (hr_sim_takes_calls(member)) {
         struct hr_core *core = member->node.core;
         hr_core_set_gauge(core, hr_signals_find(&hr_core_live(core)->signals, HR_SPAN(GAUGE)), expected.gauge,
                           hr_sim_now(sim, member));

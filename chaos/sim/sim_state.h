@@ -110,13 +110,19 @@ struct hr_sim_file {
     bool needs_restart; /* it is loaded, and rolled back, by a restart */
 };
 
+/* The phases of a clean stop, as node/worker/worker_state.h has them. */
+enum hr_sim_stop { HR_SIM_SERVING, HR_SIM_LEAVING, HR_SIM_FAREWELL, HR_SIM_ANSWERING, HR_SIM_SAVING };
+
 struct hr_sim_member {
     struct hr_sim_node node;
     struct hr_sim_disk disk;
     struct hr_sim_clock clock;
     char name[HR_SIM_PLACE_BYTES_MAX];
     uint32_t region;
-    bool is_paused, is_committing, is_leaving;
+    bool is_paused, is_committing;
+    enum hr_sim_stop stop;
+    hr_ns phase_ends_at;      /* at the latest, by its steady clock */
+    bool may_keep_partitions; /* it stops as the last node, or without finishing its hand-over */
     struct hr_sim_file file;
     struct hr_catalog *catalog; /* NULL: the run has no operator */
     uint32_t overruled;         /* a bit for each edit that puts or deletes have made to its limits */
@@ -324,8 +330,9 @@ void hr_sim_turn(struct hr_sim *sim, uint32_t node, struct hr_now now);
 void hr_sim_start(struct hr_sim *sim, uint32_t node);
 void hr_sim_crash(struct hr_sim *sim, uint32_t node);
 void hr_sim_leave(struct hr_sim *sim, uint32_t node);
-/* is_cut_short: the node has not finished its hand-over. */
-void hr_sim_end_cleanly(struct hr_sim *sim, uint32_t node, bool is_cut_short);
+/* Ends a clean stop at once, in any phase. */
+void hr_sim_end_cleanly(struct hr_sim *sim, uint32_t node);
+bool hr_sim_takes_calls(const struct hr_sim_member *member); /* it runs, is not paused, and has not closed its doors */
 void hr_sim_resume(struct hr_sim *sim, uint32_t node);
 void hr_sim_wipe(struct hr_sim *sim, uint32_t node); /* empties the store of a node that is down */
 
@@ -410,7 +417,8 @@ void hr_sim_ask(struct hr_sim *sim, uint32_t slot);
 void hr_sim_send(struct hr_sim *sim, const struct hr_sim_query *ask, uint32_t region, hr_ns in); /* to any node of it */
 struct hr_bounds_query hr_sim_query_of(const struct hr_sim *sim, const struct hr_sim_query *ask);
 void hr_sim_take_answers(struct hr_sim *sim, uint32_t node, struct hr_now now);
-void hr_sim_lose_asks(struct hr_sim *sim, uint32_t node);   /* the node died */
+void hr_sim_lose_asks(struct hr_sim *sim, uint32_t node); /* the node died */
+bool hr_sim_owes_answers(struct hr_sim *sim, uint32_t node);
 void hr_sim_resume_asks(struct hr_sim *sim, uint32_t node); /* it goes on after a pause */
 void hr_sim_audit(struct hr_sim *sim, uint32_t node, enum hr_check check, uint32_t shapes);
 void hr_sim_peek(struct hr_sim *sim, uint32_t node, uint32_t shape, enum hr_check check, hr_ns in, bool is_joint);

@@ -260,7 +260,7 @@ void hr_sim_put_map_entry(struct hr_sim *sim, uint32_t node)
     char name[HR_SIM_PLACE_BYTES_MAX];
     uint32_t index = (uint32_t)hr_rng_below(&sim->rng, HR_SIM_MAP_ENTRIES);
     uint64_t value = hr_rng_next(&sim->rng);
-    if (!is_awake(sim, node) || sim->at >= hr_sim_phases(sim->options->lasts_ns).healed_from ||
+    if (!hr_sim_takes_calls(member) || sim->at >= hr_sim_phases(sim->options->lasts_ns).healed_from ||
         hr_sim_serving_region(sim, member->region) != member->region) {
         return;
     }
