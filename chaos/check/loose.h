@@ -8,11 +8,11 @@
  * before a limit is reached.
  *
  * During an outage, new usage may be unknown to other regions and may count 1 / w times, where w is the smallest share
- * of a region, unless single nodes only stop cleanly. The exception is a clean cut that the regions have noticed: with
- * `on_partition: share` the overshoot must stop growing, and with `observed` it must stay within the bound for the
- * regions' known fractions. With `observed`, nothing may ever be presumed for a counter of one region. A denial by
- * presumed usage must be marked. After the outage, quotas and windows must again count everything that their durability
- * keeps.
+ * of a region, unless single nodes or one whole region only stop cleanly. The exception is a clean cut that the regions
+ * have noticed: with `on_partition: share` the overshoot must stop growing, and with `observed` it must stay within the
+ * bound for the regions' known fractions. With `observed`, nothing may ever be presumed for a counter of one region. A
+ * denial by presumed usage must be marked. After the outage, quotas and windows must again count everything that their
+ * durability keeps.
  *
  * A `charge` is usage. After a refund or reset nothing is certain until all regions must have heard of it; from then on
  * they must have given the units of a quota back.
@@ -35,7 +35,7 @@ struct hr_loose_condition {
     enum hr_loose_links links;
     uint32_t failovers; /* crashes and takeovers in this outage */
     bool may_lose_all;  /* an owner and its standby may both have failed in this outage */
-    bool is_in_contact; /* at most one node of each region is stopped, and nothing else is wrong: no region is silent */
+    bool is_in_contact; /* single nodes or one whole region have stopped cleanly, and nothing else: none is silent */
     hr_ns clock_min;    /* the earliest time that a clock of any node shows now */
     hr_ns clock_max;    /* the latest that one has ever shown */
     uint32_t weights[HR_SIM_REGIONS_MAX];

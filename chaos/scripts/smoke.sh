@@ -169,6 +169,9 @@ sim --regions 3 --nodes 2 --workload customers --keys 100 --lasts 250s --limits 
     --schedule "$observed.txt"
 echo "20000 8000 crash us-1" >"$folder/schedule"
 loose --regions 2 --nodes 3 --workers 2 --lasts 50s
+# Nothing is presumed for a region that has announced its stop.
+echo "15000 15000 stop us" >"$folder/schedule"
+loose --seed 1 --regions 2 --lasts 45s --clocks right
 printf '15000 15000 step-wall us 3600000\n20000 10000 step-wall eu-1 -9000\n15000 15000 drift eu 500\n' \
     >"$folder/schedule"
 loose --regions 2 --lasts 40s

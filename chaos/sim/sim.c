@@ -260,7 +260,9 @@ static void continue_stop(struct hr_sim *sim, uint32_t node, struct hr_now now)
         member->phase_ends_at = now.steady + DRAIN_NS_MAX;
     }
     bool is_overdue = now.steady >= member->phase_ends_at;
-    if (is_overdue || hr_loose_has_stopped(hr_core_loose(core))) {
+    bool has_stopped = hr_loose_has_stopped(hr_core_loose(core));
+    if (is_overdue || has_stopped) {
+        member->has_announced = has_stopped && member->stop == HR_SIM_SAVING;
         hr_sim_end_cleanly(sim, node);
     } else if (member->stop == HR_SIM_SAVING || (member->stop == HR_SIM_ANSWERING && has_answered(sim, node))) {
         (void)save(sim, node, now); /* the caller sees whether it still runs */
@@ -362,7 +364,7 @@ void hr_sim_start(struct hr_sim *sim, uint32_t node)
         return;
     }
     hr_sim_restore_overrides(sim, node);
-    member->is_committing = member->has_crashed_store = false;
+    member->is_committing = member->has_crashed_store = member->has_announced = false;
     member->started_at = sim->at;
     member->whole_from = 0;
     member->turn_at = INT64_MAX;

@@ -273,7 +273,6 @@ static void watch_region(struct hr_sim *sim, uint32_t region)
     struct hr_ledger_condition *all = &sim->ledger.conditions[sim->options->shape.regions];
     bool is_operated =
         hr_sim_is_restoring(sim, region) || (hr_sim_region_runs(sim, region) && hr_sim_operator_disturbs(sim, region));
-    uint32_t away = 0;
     bool is_struck = false;
     own->trouble = is_operated ? HR_LEDGER_STOPS : HR_LEDGER_CALM;
     (void)hr_sim_faults_of(sim, region, &own->is_wide);
@@ -290,7 +289,6 @@ static void watch_region(struct hr_sim *sim, uint32_t region)
     }
     for (uint32_t i = region * sim->options->shape.nodes; i < (region + 1) * sim->options->shape.nodes; i++) {
         worsen(own, sim->members[i].is_isolated ? HR_LEDGER_DELAYS : HR_LEDGER_CALM);
-        away += !hr_sim_node_is_up(&sim->members[i].node) || sim->members[i].stop != HR_SIM_SERVING;
         if (hr_sim_node_is_up(&sim->members[i].node)) {
             own->safe_until = hr_min(own->safe_until, hr_sim_safe_until(sim, i));
         }
@@ -298,8 +296,28 @@ static void watch_region(struct hr_sim *sim, uint32_t region)
     own->is_wide &= is_struck || own->trouble >= HR_LEDGER_LOSSES;
     all->is_wide |= own->is_wide;
     worsen(all, own->trouble);
-    all->may_be_apart |= away > 1;
     all->safe_until = hr_min(all->safe_until, own->safe_until);
+}
+
+/* A region is in contact while at most one node is away. So is one whose nodes all announce their stop, if the others
+ * hear that and remember it (docs/internals/caps.md). */
+static bool may_be_apart(const struct hr_sim *sim, bool was_apart)
+{
+    const uint32_t nodes = sim->options->shape.nodes;
+    uint32_t absent = 0;
+    bool is_heard = !was_apart && sim->at > RECOVERS_NS && sim->ops == NULL && hr_sim_has_only_stops(sim) &&
+                    sim->ledger.conditions[sim->options->shape.regions].trouble <= HR_LEDGER_STOPS;
+    for (uint32_t first = 0; first < sim->node_count; first += nodes) {
+        uint32_t away = 0, announcing = 0;
+        for (const struct hr_sim_member *member = sim->members + first; member < sim->members + first + nodes;
+             member++) {
+            away += !hr_sim_node_is_up(&member->node) || member->stop != HR_SIM_SERVING;
+            announcing += member->has_announced || member->stop != HR_SIM_SERVING;
+        }
+        absent += away > 1;
+        is_heard &= away <= 1 || announcing == nodes;
+    }
+    return absent > 1 || (absent == 1 && !is_heard);
 }
 
 static bool is_serving(const struct hr_sim_member *member)
@@ -378,10 +396,12 @@ void hr_sim_ledger_watch(struct hr_sim *sim)
 {
     uint32_t regions = sim->options->shape.regions;
     watch_clocks(sim);
+    const bool was_apart = sim->ledger.conditions[regions].may_be_apart;
     sim->ledger.conditions[regions] = (struct hr_ledger_condition){.safe_until = sim->at};
     for (uint32_t i = 0; i < regions; i++) {
         watch_region(sim, i);
     }
+    sim->ledger.conditions[regions].may_be_apart = may_be_apart(sim, was_apart);
     for (uint32_t i = 0; i < regions; i++) {
         update(sim, i);
         watch_transit(sim, i);

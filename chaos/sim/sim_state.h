@@ -123,6 +123,7 @@ struct hr_sim_member {
     enum hr_sim_stop stop;
     hr_ns phase_ends_at;      /* at the latest, by its steady clock */
     bool may_keep_partitions; /* it stops as the last node, or without finishing its hand-over */
+    bool has_announced;       /* it is down, and has told the other regions that it stops */
     struct hr_sim_file file;
     struct hr_catalog *catalog; /* NULL: the run has no operator */
     uint32_t overruled;         /* a bit for each edit that puts or deletes have made to its limits */
