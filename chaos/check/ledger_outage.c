@@ -4,6 +4,7 @@
  *                   entries is saved with some of them joined.
  *   a failover      Changes since the last safe time may be undone. Reserved units and hot blocks count as spent. A
  *                   returning owner brings back what was safe, unless a store was wiped or messages were held up.
+ *                   It does not bring back a release or refund that a restarted standby had copied but not stored.
  *   a renewal       Units that had begun to drain count as new: in a snapshot that was held up, in a window that moves
  *                   between different clocks, and in a log or sliding window that a returning owner merges.
  *
@@ -147,15 +148,28 @@ void hr_ledger_note_unsafe(struct hr_ledger *ledger, struct hr_ledger_domain *do
     domain->unsafe[domain->unsafe_count++] = *change;
 }
 
-static void drop_safe_changes(struct hr_ledger_domain *domain, hr_ns safe_until)
+/* A change is saved twice: by its owner, which copies it then, and at the standby's next flush. */
+static void drop_safe_changes(struct hr_ledger_domain *domain, hr_ns safe_until, hr_ns at)
 {
     uint32_t count = 0;
-    while (count < domain->unsafe_count && domain->unsafe[count].at < safe_until) {
+    while (count < domain->copied_count && domain->unsafe[count].at < safe_until) {
         count++;
     }
     if (count > 0) {
         domain->unsafe_count -= count;
+        domain->copied_count -= count;
         memmove(domain->unsafe, domain->unsafe + count, domain->unsafe_count * sizeof(*domain->unsafe));
+    }
+    while (domain->copied_count < domain->unsafe_count && domain->unsafe[domain->copied_count].at < safe_until) {
+        domain->unsafe[domain->copied_count++].at = at;
+    }
+}
+
+static void undo_credits(struct hr_ledger_domain *domain, uint32_t from, uint32_t to)
+{
+    for (uint32_t i = from; i < to; i++) {
+        const struct hr_unsafe_change *change = &domain->unsafe[i];
+        change->account->unsettled += change->is_credit ? change->units : 0;
     }
 }
 
@@ -226,9 +240,8 @@ static uint64_t strict_preallocated(const struct hr_ledger_limit *limit, const s
 
 static void note_failover(struct hr_ledger *ledger, struct hr_ledger_domain *domain)
 {
-    for (uint32_t i = 0; !domain->outage.has_failed_over && i < domain->unsafe_count; i++) {
-        const struct hr_unsafe_change *change = &domain->unsafe[i];
-        change->account->unsettled += change->is_credit ? change->units : 0;
+    if (!domain->outage.has_failed_over) {
+        undo_credits(domain, domain->copied_count, domain->unsafe_count);
     }
     domain->outage.has_failed_over = true;
     for (struct hr_account *account = domain->first; account != NULL; account = account->next) {
@@ -261,7 +274,7 @@ static void begin_outage(struct hr_ledger *ledger, struct hr_ledger_domain *doma
 
 static void undo_unsafe_changes(struct hr_ledger *ledger, struct hr_ledger_domain *domain, hr_ns at)
 {
-    for (uint32_t i = 0; i < domain->unsafe_count; i++) {
+    for (uint32_t i = domain->copied_count; i < domain->unsafe_count; i++) {
         const struct hr_unsafe_change *change = &domain->unsafe[i];
         struct hr_account *account = change->account;
         const struct hr_rule *rule = &ledger->limits[account->limit].rule;
@@ -276,7 +289,7 @@ static void undo_unsafe_changes(struct hr_ledger *ledger, struct hr_ledger_domai
                              change->units);
         }
     }
-    domain->unsafe_count = 0;
+    domain->unsafe_count = domain->copied_count = 0;
 }
 
 /* A merge compares whole units, so it may lose or add a part of one. */
@@ -353,6 +366,9 @@ void hr_ledger_update(struct hr_ledger *ledger, uint32_t index, const struct hr_
     if (trouble != HR_LEDGER_CALM && outage->trouble == HR_LEDGER_CALM) {
         begin_outage(ledger, domain, at);
     }
+    if (is_uncopied && !outage->was_uncopied) {
+        undo_credits(domain, 0, domain->copied_count);
+    }
     outage->trouble = trouble > outage->trouble ? trouble : outage->trouble;
     outage->was_uncopied |= is_uncopied;
     outage->was_wiped = is_wiped;
@@ -382,7 +398,7 @@ void hr_ledger_update(struct hr_ledger *ledger, uint32_t index, const struct hr_
     if (hr_domain_is_disturbed(domain)) {
         domain->disturbed_at = at;
     } else {
-        drop_safe_changes(domain, condition->safe_until);
+        drop_safe_changes(domain, condition->safe_until, at);
     }
     if (outage->trouble != HR_LEDGER_CALM && at - domain->troubled_at >= HR_LEDGER_SETTLES_NS) {
         end_outage(ledger, domain, at);

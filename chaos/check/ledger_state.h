@@ -86,8 +86,9 @@ struct hr_ledger_domain {
     hr_ns troubled_at, disturbed_at; /* when there last was any trouble or move; any loss or delay */
     hr_ns moved_at, moving_since;    /* the last move; the first one for which `most` is not delayed yet, or 0 */
     hr_ns apart_at;                  /* when a region last may have been silent */
-    struct hr_unsafe_change *unsafe; /* since the last safe_until, in the order of `at` */
+    struct hr_unsafe_change *unsafe; /* oldest first */
     uint32_t unsafe_count, unsafe_room;
+    uint32_t copied_count; /* the first of them, which only a standby has yet to store; it has had them since `at` */
 };
 
 struct hr_ledger_limit {

@@ -238,6 +238,34 @@ static void a_slot_is_held_for_its_ttl_or_until_its_release(void **state)
     assert_left(fixture, 20, 20);
 }
 
+/* The owner stores a release in the first second after it, and the standby in the next. */
+static void release_and_fail_over(struct fixture *fixture, uint32_t after_s, bool is_uncopied)
+{
+    const struct hr_response_decision leased = {
+        .allowed = true, .row_count = 1, .rows = {{HR_SPAN("jobs"), .has_lease = true, .lease = {1, 2}}}};
+    pass(fixture, 60, HR_LEDGER_CALM);
+    (void)call(fixture, 3, &leased);
+    const struct hr_bounds_query release = query_of(fixture, 3);
+    hr_ledger_release(fixture->ledger, HR_LOOSE_SENT, &release, leased.rows[0].lease);
+    hr_ledger_release(fixture->ledger, HR_LOOSE_DECIDED, &release, leased.rows[0].lease);
+    pass(fixture, after_s, HR_LEDGER_CALM);
+    fixture->marks.failovers++;
+    pass(fixture, 1, HR_LEDGER_LOSSES);
+    fixture->marks.uncopied += is_uncopied;
+    pass(fixture, 1, HR_LEDGER_LOSSES);
+}
+
+static void a_restarted_standby_may_lack_only_a_release_that_it_had_not_stored(void **state)
+{
+    struct fixture *fixture = start(state, SLOTS);
+    release_and_fail_over(fixture, 1, false);
+    assert_left(fixture, 20, 20);
+    release_and_fail_over(fixture, 1, true);
+    assert_left(fixture, 17, 20);
+    release_and_fail_over(fixture, 2, true);
+    assert_left(fixture, 20, 20);
+}
+
 static void a_cost_of_0_may_be_denied_only_by_a_counter_in_debt(void **state)
 {
     struct fixture *fixture = start(state, LOG);
@@ -371,6 +399,7 @@ int main(void)
         TEST(a_bucket_that_moves_may_refill_later_only_by_its_transit),
         TEST(a_denial_that_a_lost_call_may_explain_is_skipped),
         TEST(a_slot_is_held_for_its_ttl_or_until_its_release),
+        TEST(a_restarted_standby_may_lack_only_a_release_that_it_had_not_stored),
         TEST(a_cost_of_0_may_be_denied_only_by_a_counter_in_debt),
         TEST(a_wait_must_be_as_long_as_the_refill_takes),
         TEST(an_adjustment_must_show_exactly_unless_it_was_degraded),
