@@ -12,10 +12,6 @@
 
 #define DEFAULT_JOURNAL_ENTRIES 62500 /* one for every 16 of memory.counters */
 
-/* As node/worker/worker_uv.h has them. */
-#define FAREWELL_NS (300 * HR_NS_PER_MS)
-#define DRAIN_NS_MAX (2 * HR_NS_PER_S)
-
 #define AUDIT_NS (20 * HR_NS_PER_S) /* of each node */
 #define AUDIT_SHAPES 8
 #define AUDIT_SHAPES_LAST 100
@@ -254,10 +250,10 @@ static void continue_stop(struct hr_sim *sim, uint32_t node, struct hr_now now)
         }
         member->may_keep_partitions = !has_left || sim->bounds == NULL || hr_ownership_is_last(hr_core_ownership(core));
         member->stop = HR_SIM_FAREWELL;
-        member->phase_ends_at = now.steady + FAREWELL_NS;
+        member->phase_ends_at = now.steady + HR_FAREWELL_NS;
     } else if (member->stop == HR_SIM_FAREWELL && now.steady >= member->phase_ends_at) {
         member->stop = HR_SIM_ANSWERING;
-        member->phase_ends_at = now.steady + DRAIN_NS_MAX;
+        member->phase_ends_at = now.steady + HR_DRAIN_NS_MAX;
     }
     bool is_overdue = now.steady >= member->phase_ends_at;
     bool has_stopped = hr_loose_has_stopped(hr_core_loose(core));

@@ -158,6 +158,12 @@ void hr_core_tick(struct hr_core *core, struct hr_now now);
 bool hr_core_is_region_due(const struct hr_core *core, struct hr_now now);
 void hr_core_tick_region(struct hr_core *core, struct hr_now now);
 
+/* After hr_core_leave a clustered node serves this long, so that the other nodes learn that it left. */
+#define HR_FAREWELL_NS (300 * HR_NS_PER_MS)
+
+/* Its driver then takes at most this long to answer and save, and as long again to flush. */
+#define HR_DRAIN_NS_MAX (2 * HR_NS_PER_S)
+
 /* Drives a clean stop: hands over the partitions, then announces that the node has left. Returns true once that is
  * done; the driver may then drain the core and stop. A node whose name another node has taken returns true at once. */
 bool hr_core_leave(struct hr_core *core, struct hr_now now);

@@ -29,13 +29,6 @@
 #include "node/worker/worker_pool_uv.h"
 #include "storage/storage.h"
 
-/* A drain takes at most this long to answer and save, and as long again to flush. */
-#define HR_DRAIN_NS_MAX (2 * HR_NS_PER_S)
-
-/* Before that, a clustered node hands over its partitions while it still serves. It then stays this long, so that
- * the other nodes learn that it left. */
-#define HR_FAREWELL_NS (300 * HR_NS_PER_MS)
-
 /* Buffer for gossip packets that have not been handled yet. */
 #define HR_WORKER_INBOX_BYTES (8U << 20)
 
