@@ -314,8 +314,8 @@ static void settle_least(struct hr_ledger *ledger, const struct hr_outage *outag
     }
 }
 
-/* Checks do not take a bucket beyond its capacity, and neither does what the fallback admits beyond that again. A
- * second charge that is undone leaves in a bucket what would have refilled meanwhile. */
+/* Without count_denied, checks do not take a bucket beyond its capacity, and neither does what the fallback admits
+ * beyond that again. A second charge that is undone leaves in a bucket what would have refilled meanwhile. */
 static void settle_most(struct hr_ledger *ledger, const struct hr_outage *outage, struct hr_account *account, hr_ns at)
 {
     const struct hr_rule *rule = &ledger->limits[account->limit].rule;
@@ -324,7 +324,8 @@ static void settle_most(struct hr_ledger *ledger, const struct hr_outage *outage
     uint64_t units = account->unsettled + duplicates + (is_renewed ? account->outage_units : 0);
     if (hr_algorithm_is_bucket(rule->algorithm)) {
         uint64_t refilled = hr_rule_refill(rule, (at - outage->began_at) / HR_NS_PER_MS) + 1;
-        units = hr_min(units + hr_min(account->duplicates - duplicates, refilled), 2 * rule->capacity);
+        units += hr_min(account->duplicates - duplicates, refilled);
+        units = ledger->limits[account->limit].limit->count_denied ? units : hr_min(units, 2 * rule->capacity);
     } else if (is_renewed) {
         hr_spending_clear(&account->most);
     } else if (outage->has_moved && rule->algorithm == HR_SLIDING_LOG) {

@@ -454,6 +454,12 @@ sim --seed 108151408110798 --regions 1 --nodes 1 --keys 10 --flush 100ms --worke
 echo "5546 78 crash eu-1" >"$folder/schedule"
 sim --seed 280234935108743 --regions 1 --nodes 1 --lasts 90s --rps 1000 --keys 10 --flush 1000ms --workers 1 \
     --route 0 --clocks right --limits chaos/defects/fallback.yaml --schedule "$folder/schedule"
+# A reserved bucket counts denials of many bursts, and keeps that debt through a stop.
+echo "limits: [{name: d, key: [tenant], algorithm: gcra, rate: 2/s, burst: 16," \
+    "durability: reserved, count_denied: true}]" >"$folder/limits.yaml"
+echo "10817 39183 stop eu-1" >"$folder/schedule"
+sim --seed 5 --regions 1 --nodes 1 --rps 50 --keys 3 --clocks right --limits "$folder/limits.yaml" \
+    --schedule "$folder/schedule"
 # A region stops while a call waits for preallocated units.
 echo "5176 44824 stop us" >"$folder/schedule"
 found --seed 108151408110637 --regions 2 --nodes 2 --keys 1000 --flush 10ms --workers 3 --clocks right \

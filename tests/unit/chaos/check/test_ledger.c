@@ -218,6 +218,20 @@ static void a_denial_that_a_lost_call_may_explain_is_skipped(void **state)
     assert_int_equal(hr_checker_verdicts(fixture->checker)[HR_CHECK_DENIES].checked, 2);
 }
 
+static void counted_denials_in_an_outage_may_be_many_bursts(void **state)
+{
+    struct fixture *fixture = start(state, BUCKET ", durability: reserved, count_denied: true");
+    (void)call(fixture, 20, &allowed);
+    pass(fixture, 1, HR_LEDGER_STOPS);
+    for (int i = 0; i < 10; i++) {
+        (void)call(fixture, 10, &denied);
+    }
+    pass(fixture, 90, HR_LEDGER_CALM);
+    assert_left(fixture, 0, 20);
+    pass(fixture, 30, HR_LEDGER_CALM);
+    assert_left(fixture, 20, 20);
+}
+
 static void a_slot_is_held_for_its_ttl_or_until_its_release(void **state)
 {
     struct fixture *fixture = start(state, SLOTS);
@@ -398,6 +412,7 @@ int main(void)
         TEST(a_clean_hand_over_is_exact),
         TEST(a_bucket_that_moves_may_refill_later_only_by_its_transit),
         TEST(a_denial_that_a_lost_call_may_explain_is_skipped),
+        TEST(counted_denials_in_an_outage_may_be_many_bursts),
         TEST(a_slot_is_held_for_its_ttl_or_until_its_release),
         TEST(a_restarted_standby_may_lack_only_a_release_that_it_had_not_stored),
         TEST(a_cost_of_0_may_be_denied_only_by_a_counter_in_debt),
