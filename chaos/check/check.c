@@ -223,10 +223,10 @@ void hr_checker_crash(struct hr_checker *checker, uint32_t index, struct hr_now 
     doubt_all(checker, domain, now);
 }
 
-void hr_checker_restart(struct hr_checker *checker, uint32_t index, struct hr_now now)
+void hr_checker_restart(struct hr_checker *checker, uint32_t index, bool has_crashed, struct hr_now now)
 {
     struct domain *domain = &checker->domains[index];
-    for (uint32_t i = 0; i < checker->config.universe->counter_count; i++) {
+    for (uint32_t i = 0; has_crashed && i < checker->config.universe->counter_count; i++) {
         const struct hr_limit *limit = limit_of(checker, i);
         if (limit->durability == HR_RESERVED) { /* an eighth of the limit and one request, as in the ledger */
             advance(domain, &domain->models[i], &limit->rule, now);

@@ -123,8 +123,9 @@ void hr_checker_durable(struct hr_checker *checker, uint32_t domain, hr_ns until
 /* The node of the domain of this index died. */
 void hr_checker_crash(struct hr_checker *checker, uint32_t index, struct hr_now now);
 
-/* It is there again. The reserved units on its disk count as spent now. */
-void hr_checker_restart(struct hr_checker *checker, uint32_t index, struct hr_now now);
+/* It is there again. has_crashed: it did not save a last state, so the reserved units on its disk count as spent now.
+ */
+void hr_checker_restart(struct hr_checker *checker, uint32_t index, bool has_crashed, struct hr_now now);
 
 /* The domain's wall clock is stepped, or its steady clock changes its speed: called before, and after. */
 void hr_checker_stepped(struct hr_checker *checker, uint32_t domain, struct hr_now now);

@@ -366,9 +366,10 @@ void hr_sim_start(struct hr_sim *sim, uint32_t node)
     member->turn_at = INT64_MAX;
     hr_sim_turn(sim, node, hr_sim_now(sim, member));
     if (member->node.boots > 1 && sim->bounds == NULL) {
-        hr_checker_restart(sim->checker, hr_sim_domain(sim, node), hr_sim_now(sim, member));
+        hr_checker_restart(sim->checker, hr_sim_domain(sim, node), member->has_crashed, hr_sim_now(sim, member));
         hr_sim_put(sim, sim->at, HR_SIM_AUDIT, node, HR_CHECK_DURABLE);
     }
+    member->has_crashed = false;
 }
 
 void hr_sim_crash(struct hr_sim *sim, uint32_t node)
@@ -379,6 +380,7 @@ void hr_sim_crash(struct hr_sim *sim, uint32_t node)
     hr_sim_disk_crash(&member->disk);
     sim->outcome->counts.crashes++;
     member->crashes++;
+    member->has_crashed = true;
     sim->crashed_at[member->region] = sim->at;
     hr_net_drop_node(sim->net, node);
     if (sim->bounds == NULL) {

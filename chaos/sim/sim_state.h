@@ -129,6 +129,7 @@ struct hr_sim_member {
     uint32_t overruled;         /* a bit for each edit that puts or deletes have made to its limits */
     bool has_copy;              /* of its limits file: it has been ready since its store was empty */
     bool has_crashed_store;     /* it is down, and its store says that it runs */
+    bool has_crashed;           /* it is down, and has not saved all */
     bool is_unchecked;          /* it runs with a file that its region must refuse */
     bool is_refused;            /* it has, so the operator has corrected that file */
     bool is_held;               /* the operator has stopped it */
