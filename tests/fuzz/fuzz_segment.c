@@ -21,7 +21,8 @@ static bool is_same(const struct hr_counter_snapshot *a, const struct hr_counter
     bool same = hr_id128_equal(a->id, b->id) && hr_id128_equal(a->limit, b->limit) && a->algorithm == b->algorithm &&
                 a->rate == b->rate && a->period_ns == b->period_ns && a->saved_at == b->saved_at &&
                 a->reserved_units == b->reserved_units && memcmp(a->words, b->words, sizeof(a->words)) == 0 &&
-                a->entry_count == b->entry_count && a->shape == b->shape && a->is_dormant == b->is_dormant;
+                a->entry_count == b->entry_count && a->shape == b->shape && a->is_dormant == b->is_dormant &&
+                a->may_owe == b->may_owe;
     for (uint32_t i = 0; same && i < a->entry_count; i++) {
         same = a->entries[i].age_ns == b->entries[i].age_ns && a->entries[i].cost == b->entries[i].cost;
     }

@@ -219,6 +219,23 @@ static void a_dormant_counter_has_these_bytes(void **state)
     assert_memory_equal(rig.memory, wanted, sizeof(wanted) - 1);
 }
 
+static void units_that_may_be_debt_have_these_bytes(void **state)
+{
+    (void)state;
+    static const char wanted[] = "\x09\0\0\0\0\0\0\0"                                   /* saved at */
+                                 "\x10\0\0\0\0\0\0\0\0\x01\0\0\0\0\0\0\0\xff\0\0"       /* the extension */
+                                 "\x10\x07\0\0\0\0\0\0\0\x01\0\0\0\0\0\0\0\x02\x03\x04" /* the rule */
+                                 "\x00\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x05\0\x06\0";
+    struct hr_counter_snapshot snapshot = {
+        .limit = {7, 1}, .algorithm = 2, .rate = 3, .period_ns = 4, .saved_at = 9, .words = {0, 6}};
+    snapshot.reserved_units = 5;
+    snapshot.may_owe = true;
+    open_rig();
+    put(&snapshot, false);
+    assert_int_equal(rig.writer.used, sizeof(wanted) - 1);
+    assert_memory_equal(rig.memory, wanted, sizeof(wanted) - 1);
+}
+
 /* Cut short between two counters it is a shorter segment; anywhere else it makes no sense from there on. */
 static void each_truncated_prefix_gives_what_is_whole_and_no_more(void **state)
 {
@@ -407,6 +424,7 @@ int main(void)
         cmocka_unit_test(debts_come_back_as_counters_and_take_no_more_room_than_one),
         cmocka_unit_test(a_debt_has_these_bytes),
         cmocka_unit_test(a_dormant_counter_has_these_bytes),
+        cmocka_unit_test(units_that_may_be_debt_have_these_bytes),
         cmocka_unit_test(a_filtered_segment_has_the_wanted_counters_and_no_others),
         cmocka_unit_test(each_truncated_prefix_gives_what_is_whole_and_no_more),
         cmocka_unit_test(what_nobody_writes_is_not_believed),
