@@ -72,13 +72,23 @@ void hr_reserve_set_period(struct hr_reserve_pool *pool, uint32_t index, int64_t
     }
 }
 
-void hr_reserve_allow_debt(struct hr_reserve_pool *pool, uint32_t index)
+void hr_reserve_allow_debt(struct hr_reserve_pool *pool, uint32_t index, hr_ns now)
 {
     struct hr_reserve *reserve = &pool->reserves[index];
     if (!reserve->is_copy && !reserve->may_owe) {
         hr_reserve_set_period(pool, index, reserve->period);
         reserve->may_owe = true;
     }
+    reserve->owed_s = (uint16_t)(now / HR_NS_PER_S);
+}
+
+/* True if `may_owe` has ended now. It outlasts any wait for the store, so no request waits for it twice. */
+static bool end_unused_debt(struct hr_reserve *reserve, hr_ns now)
+{
+    const uint16_t unused_s = (uint16_t)(now / HR_NS_PER_S - reserve->owed_s);
+    const bool ends = reserve->may_owe && unused_s >= HR_RESERVE_IDLE_NS / HR_NS_PER_S;
+    reserve->may_owe &= !ends;
+    return ends;
 }
 
 bool hr_reserve_covers(struct hr_reserve_pool *pool, uint32_t index, uint64_t cost)
@@ -200,7 +210,7 @@ bool hr_reserve_trim(struct hr_reserve_pool *pool, uint32_t index, uint64_t capa
     reserve->chunk = idle_chunk(reserve, capacity);
     bool has_more = reserve->left > reserve->chunk;
     reserve->left = hr_min(reserve->left, reserve->chunk);
-    return has_more;
+    return end_unused_debt(reserve, now) || has_more;
 }
 
 uint64_t hr_reserve_raise(struct hr_reserve_pool *pool, uint32_t index, uint64_t capacity, hr_ns now)
@@ -209,6 +219,7 @@ uint64_t hr_reserve_raise(struct hr_reserve_pool *pool, uint32_t index, uint64_t
     hr_assert(!reserve->is_queued);
     hr_assert(!reserve->is_copy);
     hr_assert(reserve->asked == 0);
+    (void)end_unused_debt(reserve, now);
     reserve->chunk = next_chunk(reserve, capacity, now);
     uint64_t most = hr_max(busy_chunk(capacity), idle_chunk(reserve, capacity) + reserve->cost);
     uint64_t wanted = hr_min(reserve->chunk + reserve->awaited, most);

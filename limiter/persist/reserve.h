@@ -10,7 +10,8 @@
  *
  * A quota's units may be spent only in one period, which the record names. So a crash charges them to no later period.
  *
- * A crash charges the units only as far as they fit, unless the record says that they may be spent as debt.
+ * A crash charges the units only as far as they fit, unless the record says that they may be spent as debt. Records
+ * say so only until no request has needed that for HR_RESERVE_IDLE_NS.
  *
  * Index 0 means no reserve. Thread: the limiter's. Memory: the caller's, zero-filled. */
 #ifndef HR_LIMITER_PERSIST_RESERVE_H
@@ -63,7 +64,8 @@ struct hr_reserve {
     bool may_owe;  /* the units may be spent beyond the limit */
     uint8_t batch; /* the pool's, when `awaited` last grew */
     uint16_t account;
-    uint32_t next; /* link in the wanted queue, the in-flight list or the free list */
+    uint16_t owed_s; /* the steady second in which a request last needed `may_owe`; it wraps */
+    uint32_t next;   /* link in the wanted queue, the in-flight list or the free list */
 };
 
 struct hr_reserve_pool {
@@ -119,9 +121,9 @@ static inline bool hr_reserve_is_raising(const struct hr_reserve_pool *pool, uin
 /* Makes an owner's reserve one for another period. Discards all units, including those in flight. */
 void hr_reserve_set_period(struct hr_reserve_pool *pool, uint32_t index, int64_t period);
 
-/* Lets an owner spend beyond the limit, until the reserve gets another period. The first call discards all units,
+/* Lets an owner spend beyond the limit. Call it for each such request. If that was not allowed, it discards all units,
  * including those in flight, because their record does not say so. */
-void hr_reserve_allow_debt(struct hr_reserve_pool *pool, uint32_t index);
+void hr_reserve_allow_debt(struct hr_reserve_pool *pool, uint32_t index, hr_ns now);
 
 /* True if cost is reserved. Otherwise requests a raise that covers it. */
 bool hr_reserve_covers(struct hr_reserve_pool *pool, uint32_t index, uint64_t cost);
@@ -154,7 +156,8 @@ uint32_t hr_reserve_next_wanted(struct hr_reserve_pool *pool);
  * Call it after hr_reserve_next_wanted. */
 uint64_t hr_reserve_raise(struct hr_reserve_pool *pool, uint32_t index, uint64_t capacity, hr_ns now);
 
-/* Gives up what an idle counter has beyond a first chunk. True if its record should then be written again. */
+/* Gives up what an idle counter has beyond a first chunk, and an unused `may_owe`. True if its record should then be
+ * written again. */
 bool hr_reserve_trim(struct hr_reserve_pool *pool, uint32_t index, uint64_t capacity, hr_ns now);
 
 /* Completes all raises in flight. is_stored says whether their records were written. O(raises). */

@@ -48,7 +48,7 @@ HR_APART enum hr_err hr_regional_reserve_all(struct hr_limiter *limiter, const s
         follow_period(limiter, touched->cell->reserve, rule, touched->state);
         hr_context_select(&context, touched->version);
         if (hr_algorithm_can_owe(rule->algorithm) && !hr_state_fits(touched->state, rule, touched->cost, &context)) {
-            hr_reserve_allow_debt(&limiter->reserves, touched->cell->reserve);
+            hr_reserve_allow_debt(&limiter->reserves, touched->cell->reserve, limiter->now.steady);
         }
         if (!hr_reserve_covers(&limiter->reserves, touched->cell->reserve, touched->cost)) {
             err = HR_E_PENDING;
@@ -118,7 +118,7 @@ void hr_regional_book(struct hr_limiter *limiter, struct hr_cell *cell, uint64_t
     }
     if (cell->reserve != 0 && hr_state_spent(&cell->state, &version->rule, context) > version->rule.capacity) {
         follow_period(limiter, cell->reserve, &version->rule, &cell->state);
-        hr_reserve_allow_debt(&limiter->reserves, cell->reserve);
+        hr_reserve_allow_debt(&limiter->reserves, cell->reserve, limiter->now.steady);
     }
     note_charge(limiter, cell, version, units);
 }

@@ -311,11 +311,21 @@ static void who_takes_over_a_copy_has_no_more_left_than_who_spent_of_it(void **s
     }
 }
 
+static void charge_stored(struct fixture *from, struct fixture *to, uint64_t cost)
+{
+    const struct hr_adjustment charge = {.kind = HR_ADJUST_CHARGE};
+    struct fixture_request asked;
+    fixture_request("user=a", cost, &asked);
+    if (hr_limiter_adjust(from->limiter, &asked.request, charge, from->now) == HR_E_PENDING) {
+        store_raises(from, to);
+        assert_int_equal(hr_limiter_adjust(from->limiter, &asked.request, charge, from->now), HR_OK);
+    }
+}
+
 /* The owner has preallocated units, and spends some of them beyond the limit, of which no record tells. */
 static void who_takes_over_a_copy_keeps_its_debt(void **state)
 {
     (void)state;
-    const struct hr_adjustment charge = {.kind = HR_ADJUST_CHARGE};
     for (size_t i = 0; i < sizeof(reserved_ones) / sizeof(reserved_ones[0]); i++) {
         struct fixture from, to;
         open_reserved(&from, reserved_ones[i]);
@@ -323,16 +333,43 @@ static void who_takes_over_a_copy_keeps_its_debt(void **state)
         static const uint64_t costs[] = {CAPACITY - 2, 1, 4};
         for (size_t k = 0; k < 3; k++) {
             store_raises(&from, &to);
-            struct fixture_request asked;
-            fixture_request("user=a", costs[k], &asked);
-            if (hr_limiter_adjust(from.limiter, &asked.request, charge, from.now) == HR_E_PENDING) {
-                store_raises(&from, &to);
-                assert_int_equal(hr_limiter_adjust(from.limiter, &asked.request, charge, from.now), HR_OK);
-            }
+            charge_stored(&from, &to, costs[k]);
         }
         hr_limiter_range_take_over(to.limiter, all, to.now.steady);
         assert_false(fixture_peek(&from, "user=a", 0));
         assert_false(fixture_peek(&to, "user=a", 0));
+        fixture_close(&from);
+        fixture_close(&to);
+    }
+}
+
+/* A bucket was in debt once. Then it is emptied within its limit, or gets no request and is swept. */
+static void a_debt_that_is_long_paid_allows_no_new_one(void **state)
+{
+    (void)state;
+    for (int is_idle = 0; is_idle < 2; is_idle++) {
+        struct fixture from, to;
+        struct hr_counter_snapshot snapshot;
+        open_reserved(&from, HR_TOKEN_BUCKET);
+        open_reserved(&to, HR_TOKEN_BUCKET);
+        charge_stored(&from, &to, CAPACITY + 1);
+        store_raises(&from, &to);
+        while (hr_limiter_next_changed(from.limiter, from.now, &snapshot)) {
+            assert_true(snapshot.may_owe);
+        }
+        fixture_pass(&from, SECONDS(2000));
+        fixture_pass(&to, SECONDS(2000));
+        if (is_idle) {
+            fixture_sweep(&from);
+            assert_true(hr_limiter_next_changed(from.limiter, from.now, &snapshot));
+            assert_true(snapshot.reserved_units > 0 && !snapshot.may_owe);
+        } else {
+            charge_stored(&from, &to, fixture_remaining(&from, "user=a", "l"));
+            store_raises(&from, &to);
+            hr_limiter_range_take_over(to.limiter, all, to.now.steady);
+            fixture_pass(&to, SECONDS(2));
+            assert_true(fixture_peek(&to, "user=a", 0));
+        }
         fixture_close(&from);
         fixture_close(&to);
     }
@@ -729,6 +766,7 @@ int main(void)
         cmocka_unit_test(what_becomes_own_is_saved_and_a_copy_is_not),
         cmocka_unit_test(who_takes_over_a_copy_has_no_more_left_than_who_spent_of_it),
         cmocka_unit_test(who_takes_over_a_copy_keeps_its_debt),
+        cmocka_unit_test(a_debt_that_is_long_paid_allows_no_new_one),
         cmocka_unit_test(a_copy_ends_with_its_owners_word),
         cmocka_unit_test(a_stored_counter_that_is_dropped_has_its_record_forgotten),
         cmocka_unit_test(a_counter_that_is_back_before_the_flush_gets_no_tombstone),

@@ -297,6 +297,24 @@ static void a_rare_request_has_the_store_written_to_once_in_many(void **state)
     }
 }
 
+/* The raise in flight does not say that its units may be debt. The next does, and no later call discards that one. */
+static void a_first_debt_waits_for_one_more_raise(void **state)
+{
+    (void)state;
+    struct rig rig;
+    open_rig(&rig);
+    assert_false(hr_reserve_covers(&rig.pool, rig.index, 5));
+    for (hr_ns now = HR_NS_PER_S; now <= 2 * HR_NS_PER_S; now += HR_NS_PER_S) {
+        assert_int_equal(hr_reserve_next_wanted(&rig.pool), rig.index);
+        (void)hr_reserve_raise(&rig.pool, rig.index, CAPACITY, now);
+        hr_reserve_allow_debt(&rig.pool, rig.index, now);
+        assert_false(hr_reserve_covers(&rig.pool, rig.index, 1));
+        hr_reserve_finish_raises(&rig.pool, true, now);
+    }
+    hr_reserve_allow_debt(&rig.pool, rig.index, 2 * HR_NS_PER_S);
+    assert_true(hr_reserve_covers(&rig.pool, rig.index, 5));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -311,6 +329,7 @@ int main(void)
         cmocka_unit_test(no_schedule_spends_beyond_the_stored_record),
         cmocka_unit_test(no_schedule_keeps_more_than_a_chunk_ahead),
         cmocka_unit_test(a_rare_request_has_the_store_written_to_once_in_many),
+        cmocka_unit_test(a_first_debt_waits_for_one_more_raise),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
