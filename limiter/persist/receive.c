@@ -280,17 +280,20 @@ static void replace_state(struct intake *in, struct hr_cell *cell)
 }
 
 /* A record that has another id or scope than its counter has here is written again. HR_CELL_FLIPPED lets a later
- * tombstone from the same source find the cell; a source that merges sends none. */
+ * tombstone from the same source find the cell; a source that merges sends none. So is a rate's stored record with
+ * reserved units, or each later start would charge them as new. */
 static void save_replaced(const struct intake *in, struct hr_cell *cell)
 {
     bool is_flipped = in->snapshot->is_dormant != in->arrival->counter->is_dormant && in->source->join != MERGE;
     bool has_other_scope =
         in->source->is_stored && in->snapshot->shape != 0 && in->snapshot->shape != in->version->shape;
+    bool was_charged = in->source->is_stored && in->snapshot->reserved_units > 0 &&
+                       !hr_algorithm_has_calendar(in->version->rule.algorithm);
     cell->flags |= is_flipped ? HR_CELL_FLIPPED : 0;
     in->limiter->changes.has_flipped |= is_flipped;
     if (in->source->saves) {
         hr_table_mark_dirty(&in->limiter->table, cell);
-    } else if (is_flipped || has_other_scope) {
+    } else if (is_flipped || has_other_scope || was_charged) {
         hr_cell_note_imported(in->limiter, cell, in->version);
     }
 }

@@ -375,6 +375,23 @@ static void a_debt_that_is_long_paid_allows_no_new_one(void **state)
     }
 }
 
+static void a_start_rewrites_the_record_whose_units_it_has_charged(void **state)
+{
+    (void)state;
+    struct fixture from, to;
+    struct hr_counter_snapshot snapshot;
+    open_reserved(&from, HR_TOKEN_BUCKET);
+    open_reserved(&to, HR_TOKEN_BUCKET);
+    assert_int_equal(fixture_try(&from, "user=a", 1), HR_E_PENDING);
+    assert_true(hr_limiter_next_raise(from.limiter, from.now, &snapshot));
+    assert_int_equal(receive_counter(to.limiter, HR_FROM_STORE, &snapshot, 0, to.now), HR_OK);
+    assert_int_equal(fixture_remaining(&to, "user=a", "l"), CAPACITY - CHUNK);
+    assert_true(hr_limiter_next_changed(to.limiter, to.now, &snapshot));
+    assert_int_equal(snapshot.reserved_units, 0);
+    fixture_close(&from);
+    fixture_close(&to);
+}
+
 /* A copy is given up as such where the owner says that it is over, and where its record says all. */
 static void a_copy_ends_with_its_owners_word(void **state)
 {
@@ -767,6 +784,7 @@ int main(void)
         cmocka_unit_test(who_takes_over_a_copy_has_no_more_left_than_who_spent_of_it),
         cmocka_unit_test(who_takes_over_a_copy_keeps_its_debt),
         cmocka_unit_test(a_debt_that_is_long_paid_allows_no_new_one),
+        cmocka_unit_test(a_start_rewrites_the_record_whose_units_it_has_charged),
         cmocka_unit_test(a_copy_ends_with_its_owners_word),
         cmocka_unit_test(a_stored_counter_that_is_dropped_has_its_record_forgotten),
         cmocka_unit_test(a_counter_that_is_back_before_the_flush_gets_no_tombstone),
