@@ -25,7 +25,7 @@ static void restart_others(void)
     run_ms(300);
     for (uint32_t i = 0; i < LOST; i++) {
         run_ms(1);
-        assert_int_equal(hr_sim_node_drain(&region.nodes[i].sim, &region.nodes[i].disk, region.now), HR_OK);
+        assert_int_equal(hr_sim_node_drain(&region.nodes[i].sim, &region.nodes[i].disk, true, region.now), HR_OK);
         crash(i);
     }
     start(0);
