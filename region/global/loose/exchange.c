@@ -416,7 +416,8 @@ static void update_map(struct hr_loose *loose, hr_ns now)
 }
 
 /* True if a region is on this side only because this node has just started: it may have started in a partition. An
- * older peer says that it is caught up before this region has all its owners, so it is given a fixed time. */
+ * older peer says that it is caught up before this region has all its owners, so it is given a fixed time. A node
+ * that has healed waits no more: a region that it has yet to hear had stopped, or has been silent. */
 static bool awaits_first_contact(const struct hr_loose *loose, hr_ns now)
 {
     bool awaits =
@@ -425,7 +426,7 @@ static bool awaits_first_contact(const struct hr_loose *loose, hr_ns now)
         awaits |= region != loose->config.regions.self && (loose->peers.side.regions >> region & 1) != 0 &&
                   loose->peers.regions[region].heard_at == loose->started_at;
     }
-    return awaits;
+    return awaits && !loose->is_healed;
 }
 
 /* Usage that was presumed for a region is given back once its real usage has arrived. */

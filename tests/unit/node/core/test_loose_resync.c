@@ -231,6 +231,34 @@ static void a_restarted_region_does_not_believe_an_older_one_at_once(void **stat
     close_world(world);
 }
 
+/* The nodes of us have started since eu stopped, so they have never heard its owners. */
+static void usage_stays_exact_while_a_stopped_region_starts(void **state)
+{
+    (void)state;
+    struct world *world = open_loose();
+    for (uint32_t i = EU_1; i < US_1; i++) {
+        hr_core_drain(world->cluster.cores[i], cluster_now(&world->cluster, i));
+    }
+    idle(world, 1500);
+    for (uint32_t i = EU_1; i < US_1; i++) {
+        end_boot(world, i, true);
+    }
+    restart_us(world);
+    idle(world, 6000);
+    const struct hr_usage_pool *pool =
+        hr_usage_pool_of(hr_shard_limiter(hr_core_shard(world->cluster.cores[US_1 + 1])));
+    world->cluster.configure = configure;
+    for (uint32_t i = EU_1; i < US_1; i++) {
+        cluster_boot(&world->cluster, i);
+        for (int ms = 0; ms < 2000; ms++) {
+            assert_true(pool->has_all_regions);
+            idle(world, 1);
+        }
+    }
+    assert_int_equal(pool->side.regions, 3);
+    close_world(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -241,6 +269,7 @@ int main(void)
         cmocka_unit_test(a_new_owner_gives_back_what_was_presumed_for_a_stopped_region),
         cmocka_unit_test(a_restarted_region_has_all_usage_before_it_says_so),
         cmocka_unit_test(a_restarted_region_does_not_believe_an_older_one_at_once),
+        cmocka_unit_test(usage_stays_exact_while_a_stopped_region_starts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
