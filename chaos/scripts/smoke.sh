@@ -473,6 +473,11 @@ printf '%s\n' "5036 654 twice us-2 all 103416" "9444 29314 delay eu-1 all 1799" 
     >"$folder/schedule"
 sim --seed 137672299514796 --regions 2 --nodes 2 --keys 1 --flush 1000ms --workers 1 --route 100 --loose --operator \
     --schedule "$folder/schedule"
+# One that has handed everything over discards nothing, and marks nothing, although the other region is silent.
+printf '%s\n' "6249 42907 stop us-2" "10000 39932 retire eu" "34483 45517 stop us-1" "62918 470 stop eu-2" \
+    >"$folder/schedule"
+found --seed 178723023019324 --regions 2 --nodes 2 --lasts 90s --rps 30 --keys 30 --flush 100ms --workers 3 --quotas \
+    --clocks right --layout single-owner --operator --schedule "$folder/schedule"
 # A new owner stops cleanly during a move. The preallocated units of its copy must not be merged into the hand-over.
 "$chaos" sim --workload mixed --seed 108151408110424 --regions 1 --nodes 2 --workers 3 --rps 300 --lasts 60s \
     --faults crash,stop,pause,disk-slow,disk-fail,disk-full
