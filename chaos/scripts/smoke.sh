@@ -478,6 +478,11 @@ printf '%s\n' "6249 42907 stop us-2" "10000 39932 retire eu" "34483 45517 stop u
     >"$folder/schedule"
 found --seed 178723023019324 --regions 2 --nodes 2 --lasts 90s --rps 30 --keys 30 --flush 100ms --workers 3 --quotas \
     --clocks right --layout single-owner --operator --schedule "$folder/schedule"
+# Usage that a stopped region never got is discarded too, and needs its mark. The pause lets the checker accept one.
+printf '%s\n' "5000 10 pause us-1" "8000 40000 stop us" "20000 50000 retire eu" "35000 3000 stop eu" \
+    >"$folder/schedule"
+found --seed 178723023019324 --regions 2 --nodes 2 --lasts 90s --rps 30 --keys 30 --flush 100ms --workers 3 --quotas \
+    --clocks right --layout single-owner --operator --schedule "$folder/schedule"
 # A new owner stops cleanly during a move. The preallocated units of its copy must not be merged into the hand-over.
 "$chaos" sim --workload mixed --seed 108151408110424 --regions 1 --nodes 2 --workers 3 --rps 300 --lasts 60s \
     --faults crash,stop,pause,disk-slow,disk-fail,disk-full

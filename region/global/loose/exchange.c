@@ -588,11 +588,14 @@ bool hr_loose_has_stopped(const struct hr_loose *loose)
 /* What is unsent is known only after the last reports. A new owner cannot tell what the former one had sent. */
 bool hr_loose_keeps_unreported(const struct hr_loose *loose)
 {
-    if (loose == NULL || !loose->is_active || pool_of(loose, 0)->has_all_regions) {
+    if (loose == NULL || !loose->is_active) {
+        return false;
+    }
+    const uint8_t others = hr_usage_other_regions(pool_of(loose, 0));
+    if (pool_of(loose, 0)->has_all_regions && (loose->peers.announced & others) == 0) {
         return false;
     }
     const bool is_sending = loose->phase < ANNOUNCING || loose->has_backlog || loose->flight.used > 0;
-    const uint8_t others = hr_usage_other_regions(pool_of(loose, 0));
     bool keeps = false;
     for (uint32_t partition = 0; partition < HR_PARTITIONS && !keeps; partition++) {
         const uint8_t waiting = loose->partitions[partition].unsent | loose->peers.resync[partition];

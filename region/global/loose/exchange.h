@@ -48,7 +48,7 @@ void hr_loose_leave(struct hr_loose *loose);
 void hr_loose_stop(struct hr_loose *loose, hr_ns now);
 bool hr_loose_has_stopped(const struct hr_loose *loose); /* loose may be NULL */
 
-/* True if this stopping node lacks another region, and keeps a partition whose usage that one may not have. */
+/* True if this stopping node keeps a partition whose usage a silent or stopped region may lack. */
 bool hr_loose_keeps_unreported(const struct hr_loose *loose); /* loose may be NULL */
 
 struct hr_loose_status {
