@@ -260,6 +260,10 @@ void hr_estimates_close_lost_witness(struct hr_estimates *estimates, uint64_t me
 uint32_t hr_estimates_last_boot(const struct hr_estimates *estimates, uint64_t member);
 void hr_estimates_note_boot(struct hr_estimates *estimates, uint64_t member, uint32_t boot);
 
+/* Whether the member's last known run has left the region. The member table tells that only until a restart. */
+bool hr_estimates_has_left(const struct hr_estimates *estimates, uint64_t member);
+void hr_estimates_note_left(struct hr_estimates *estimates, uint64_t member, uint32_t boot);
+
 /* If the other regions know another id of this region's partition map, it has lost its stores, and all of it is marked.
  * may_lose: tells them this id. */
 void hr_estimates_note_cluster(struct hr_estimates *estimates, uint64_t cluster_id, bool may_lose);

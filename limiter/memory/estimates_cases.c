@@ -255,6 +255,19 @@ void hr_estimates_note_boot(struct hr_estimates *estimates, uint64_t member, uin
     }
 }
 
+bool hr_estimates_has_left(const struct hr_estimates *estimates, uint64_t member)
+{
+    const uint64_t boot = estimates->marks == NULL
+                              ? 0
+                              : hr_marks_get(estimates->marks, hr_mark_key(estimates->region, HR_MARK_LEFT, member));
+    return boot != 0 && boot >= hr_estimates_last_boot(estimates, member);
+}
+
+void hr_estimates_note_left(struct hr_estimates *estimates, uint64_t member, uint32_t boot)
+{
+    hr_marks_raise(estimates->marks, hr_mark_key(estimates->region, HR_MARK_LEFT, member), boot);
+}
+
 void hr_estimates_note_cluster(struct hr_estimates *estimates, uint64_t cluster_id, bool may_lose)
 {
     const struct hr_id128 own = hr_mark_key(estimates->region, HR_MARK_CLUSTER, cluster_id);

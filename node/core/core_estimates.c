@@ -1,4 +1,6 @@
 /* Keeps the marks and cases of limiter/memory/estimates.h up to date for all workers of the node. */
+#include <string.h>
+
 #include "base/assert.h"
 #include "base/defect.h"
 #include "base/feature_level.h"
@@ -259,6 +261,17 @@ static void review_boot(struct hr_core *core)
     }
 }
 
+/* A stored doubt may outlast the member table, and needs to know whether the node that it is about has left. */
+static void note_leavers(struct hr_core *core)
+{
+    const struct hr_members *members = core->members;
+    for (const struct hr_member *member = members->all; member < members->all + members->count; member++) {
+        if (member->state == HR_MEMBER_LEFT && strcmp(member->region, members->all[members->self].region) == 0) {
+            hr_estimates_note_left(core->estimates, member->id, (uint32_t)hr_generation_of(member->incarnation));
+        }
+    }
+}
+
 /* A node that still has counters to merge may own other partitions already, and reset counters there. */
 static bool has_lost_resets(const struct hr_core *core, const struct hr_estimates *estimates)
 {
@@ -326,6 +339,7 @@ void hr_core_update_estimates(struct hr_core *core, struct hr_now now)
     }
     if (!core->is_alone) {
         review_boot(core);
+        note_leavers(core);
         review_region(core, now.steady);
     }
     const bool may_commit = core->is_alone || core->store.is_draining || has_majority;

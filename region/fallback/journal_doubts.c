@@ -26,7 +26,7 @@
 /* Longer than a change of owners takes to reach all nodes. */
 #define PATIENCE_NS HR_NS_PER_S
 
-/* A worker that no node knows of by then has gone without a trace. */
+/* A worker that no node knows of by then has gone without a trace, unless the marks say that it has left. */
 #define UNKNOWN_NS (30 * HR_NS_PER_S)
 
 /* --- verdicts --- */
@@ -216,6 +216,15 @@ static bool is_expected(const struct hr_journal *journal, uint64_t worker, hr_ns
     return is;
 }
 
+static bool has_left(const struct hr_journal *journal, uint64_t worker)
+{
+    bool has = false;
+    for (uint64_t i = 0; i < HR_WORKERS_MAX && !has; i++) {
+        has = hr_estimates_has_left(hr_limiter_estimates(journal->config.limiter), worker - i);
+    }
+    return has;
+}
+
 /* True if the worker will not answer, with the verdict to take instead. One that has left cleanly had no doubts about
  * it, and one that was forgotten has had its whole region marked. */
 static bool is_gone(const struct hr_journal *journal, const struct hr_journal_entry *entry, hr_ns now,
@@ -223,12 +232,14 @@ static bool is_gone(const struct hr_journal *journal, const struct hr_journal_en
 {
     const struct hr_members *members = journal->config.members;
     uint32_t node = hr_members_find_node(members, entry->sent_to);
-    bool is_unknown = node == HR_MEMBER_NONE;
-    *ret_verdict = is_unknown ? HR_MAYBE_EXECUTED : HR_NOT_EXECUTED;
-    return now - entry->made_at >= (is_unknown                 ? UNKNOWN_NS
-                                    : entry->doubt.member == 0 ? 0
-                                                               : PATIENCE_NS) &&
-           (is_unknown || members->all[node].state == HR_MEMBER_LEFT) && !is_expected(journal, entry->sent_to, now);
+    const bool is_unknown = node == HR_MEMBER_NONE;
+    const hr_ns wait_ns = is_unknown ? UNKNOWN_NS : entry->doubt.member == 0 ? 0 : PATIENCE_NS;
+    if (now - entry->made_at < wait_ns || (!is_unknown && members->all[node].state != HR_MEMBER_LEFT) ||
+        is_expected(journal, entry->sent_to, now)) {
+        return false;
+    }
+    *ret_verdict = is_unknown && !has_left(journal, entry->sent_to) ? HR_MAYBE_EXECUTED : HR_NOT_EXECUTED;
+    return true;
 }
 
 static void ask(struct hr_journal *journal, struct hr_journal_entry *entry, hr_ns now)

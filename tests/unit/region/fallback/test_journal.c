@@ -800,6 +800,31 @@ static int close_race(void **state)
     return 0;
 }
 
+/* The member table is empty, as after a restart. True if a doubt about the node's second worker ends with a mark. */
+static bool is_doubt_marked(struct race *race)
+{
+    const struct hr_journal_change change = {race->counter, 7, 0, false};
+    const struct hr_doubt doubt = {
+        .ticket = {5, 5}, .member = SILENT + 1, .since = race->fixture.now.steady, .remedy = HR_REMEDY_UNDO};
+    owner = HR_PLACE_HERE;
+    assert_true(hr_journal_add_doubt(race->journal, &change, &doubt, race->fixture.now));
+    fixture_pass(&race->fixture, SECONDS(30));
+    run(race->journal, &race->fixture);
+    assert_int_equal(hr_journal_counts(race->journal).entries, 0);
+    assert_usage(&race->fixture, "user=ann", 50, 0);
+    return race->estimates->has_new_marks;
+}
+
+static void a_doubt_about_an_unknown_node_is_marked_unless_its_last_run_has_left(void **state)
+{
+    struct race *race = *state;
+    hr_estimates_note_boot(race->estimates, SILENT, 3);
+    hr_estimates_note_left(race->estimates, SILENT, 3);
+    assert_false(is_doubt_marked(race));
+    hr_estimates_note_boot(race->estimates, SILENT, 4);
+    assert_true(is_doubt_marked(race));
+}
+
 static void commit_after(struct race *race, hr_ns span_ns)
 {
     fixture_pass(&race->fixture, span_ns);
@@ -1123,6 +1148,8 @@ int main(void)
         cmocka_unit_test(a_charge_that_expires_unacknowledged_leaves_no_receipt),
         cmocka_unit_test(exactly_the_newest_tickets_are_known),
         cmocka_unit_test(a_resent_ticket_displaces_no_other),
+        cmocka_unit_test_setup_teardown(a_doubt_about_an_unknown_node_is_marked_unless_its_last_run_has_left, open_race,
+                                        close_race),
         cmocka_unit_test(an_abort_after_the_refund_marks_the_late_charge),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
