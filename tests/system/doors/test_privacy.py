@@ -9,6 +9,8 @@ from door_clients import TOKENS, Case, Grpc, Http, Redis, case, cluster, connect
 MARK = "zqxjmark"
 ADDRESS = "198.51.100.213"
 SAFE_ROUTE = "/safe-route"
+# A domain is the gateway's configuration, not an attribute. This warning names it, and nothing else may.
+DOMAIN_WARNING = f"event=envoy_unknown_domain domain={MARK} "
 LIMITS = """
 attributes:
   ip: {type: ip}
@@ -127,12 +129,13 @@ class Privacy(Case):
         shown = {}
         for node in nodes:
             self.use_every_door(node)
+            cluster.until("the unknown domain is logged", lambda node=node: DOMAIN_WARNING in node.read_log())
             reload(node, "event=reloaded")
         for node in nodes:
             shown |= self.shown_by(node)
         for node in nodes:
             node.stop()
-            shown[f"{node.name} log"] = pathlib.Path(node.log).read_bytes()
+            shown[f"{node.name} log"] = pathlib.Path(node.log).read_bytes().replace(DOMAIN_WARNING.encode(), b"")
             shown[f"{node.name} decisions"] = pathlib.Path(node.data, "audit.jsonl").read_bytes()
         for where in "decisions", "/metrics", "/dashboard/activity/0":
             self.assertIn(SAFE_ROUTE.encode(), shown[f"n1 {where}"] + shown[f"n2 {where}"], where)
