@@ -352,6 +352,11 @@ printf '%s\n' "5000 3000 stop eu" "7000 16000 stop eu-2" "20000 3000 stop eu" "2
     "47000 3000 stop eu" "49000 27000 stop eu-1" >"$folder/schedule"
 clean --seed 231 --regions 1 --nodes 3 --workers 1 --rps 100 --lasts 90s --layout spread --quotas \
     --schedule "$folder/schedule"
+# The second of two former owners sends its counts again after its merge, while the first is still to come.
+printf '%s\n' "3736 242 cut eu-2 eu-3" "4170 107 cut us-1 all" "5724 16574 cut ap-1 all" "16155 6649 cut ap-3 all" \
+    >"$folder/schedule"
+"$chaos" sim --workload customers --seed 171214025668572 --regions 3 --nodes 3 --workers 2 --rps 100 --lasts 40s \
+    --keys 5000 --flush 100ms --route 0 --clocks wrong --loose --faults cut --schedule "$folder/schedule"
 # A node starts behind a slow link, so its day begins later by the link's delay.
 printf '%s\n' "4079 7344 reboot eu 2183" "8818 18227 delay eu-2 all 1735" >"$folder/schedule"
 found --seed 55 --regions 1 --nodes 2 --keys 10 --flush 1000ms --workers 1 --clocks right --layout single-owner \

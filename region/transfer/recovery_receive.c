@@ -1,7 +1,8 @@
 /* Merges the counters of former owners in their turn, and closes the failovers that they account for. */
 #include "region/transfer/recovery_state.h"
 
-/* The counters know their change since the latest open failover only. A holder of an earlier release records none. */
+/* The counters know their change since the latest open failover only. That includes the changes of later owners that
+ * are merged, so those prove nothing if they send again. A holder of an earlier release records no failover. */
 static enum hr_proof proof_of(const struct hr_recovery *recovery, struct hr_hand_head head)
 {
     const struct hr_estimates *estimates = hr_recovery_estimates(recovery, head.partition);
@@ -12,7 +13,8 @@ static enum hr_proof proof_of(const struct hr_recovery *recovery, struct hr_hand
     if (failover.is_open && failover.version == head.epoch) {
         return (head.flags & HR_HAND_COMPLETE) != 0 ? HR_PROOF_COMPLETE : HR_PROOF_PREDATES;
     }
-    bool is_unrecorded = failover.version < head.epoch && head.epoch <= recovery->failed_epochs[head.partition];
+    const uint32_t last_epoch = hr_estimates_turn(estimates, head.partition, head.epoch).last_epoch;
+    bool is_unrecorded = last_epoch < head.epoch && head.epoch <= recovery->failed_epochs[head.partition];
     return is_unrecorded ? HR_PROOF_PREDATES : HR_PROOF_NONE;
 }
 
