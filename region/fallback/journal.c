@@ -54,6 +54,7 @@ static void receive_item(struct hr_journal *journal, uint64_t from, struct hr_jo
     case HR_JOURNAL_EXECUTED:
     case HR_JOURNAL_NOT_EXECUTED:
     case HR_JOURNAL_MAYBE_EXECUTED:
+    case HR_JOURNAL_PASSED_ON:
         hr_doubt_receive(journal, from, item, now);
         break;
     case HR_JOURNAL_CLAIM:

@@ -96,6 +96,9 @@ struct hr_doubt {
 bool hr_journal_add_doubt(struct hr_journal *journal, const struct hr_journal_change *change,
                           const struct hr_doubt *doubt, struct hr_now now);
 
+/* This worker has sent another's call on to `to`, so a doubt about it has to be taken there. */
+void hr_journal_note_passed_on(struct hr_journal *journal, struct hr_id128 ticket, uint64_t to, hr_ns now);
+
 /* --- claims --- */
 
 /* Claims the id of a request that was admitted away from its anchor's owner. Returns the claim's ticket, for the doubts

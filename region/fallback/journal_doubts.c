@@ -5,6 +5,7 @@
  *   not executed    a change that was held back is added
  *   executed        the doubt's remedy
  *   maybe executed  as if not, and the counter is marked
+ *   passed on       the worker that got the call is asked instead
  *
  * A change is held back only while its owner can be expected to answer. After a failover it is added, so that the limit
  * holds, and its remedy becomes an undo. A rate is merged only by maximum, so its doubt ends there.
@@ -249,6 +250,7 @@ static void ask(struct hr_journal *journal, struct hr_journal_entry *entry, hr_n
         .verb = hr_journal_level_of(journal, entry->sent_to) >= HR_LEVEL_JOURNAL ? HR_JOURNAL_ASK : HR_JOURNAL_VERIFY,
         .counter.id = entry->key,
         .ticket = doubt->ticket,
+        .units = doubt->member == 0 || doubt->member == entry->sent_to ? 0 : doubt->member % UINT16_MAX + 1,
         .id = doubt->id,
         .age_ns = hr_clamp_time(now - doubt->since),
         .period = doubt->ttl_ms == 0 ? 0 : entry->made_at - doubt->since + doubt->ttl_ms * HR_NS_PER_MS,
@@ -344,6 +346,31 @@ static enum hr_execution verdict_on_id(struct hr_journal *journal, const struct 
     return own == HR_MAYBE_EXECUTED ? own : HR_NOT_EXECUTED;
 }
 
+static struct hr_id128 passage_of(struct hr_id128 ticket, uint64_t to)
+{
+    return hr_journal_key(ticket, (struct hr_id128){to, 0});
+}
+
+/* A note has no room for a worker's id, so that goes into the ticket of a second one. */
+void hr_journal_note_passed_on(struct hr_journal *journal, struct hr_id128 ticket, uint64_t to, hr_ns now)
+{
+    hr_executed_note(&journal->executed, ticket, HR_MAYBE_EXECUTED, now);
+    hr_executed_note(&journal->executed, passage_of(ticket, to), HR_EXECUTED, now);
+}
+
+/* The worker to which the call was passed on; 0: none that can tell is known. */
+static uint64_t passed_to(struct hr_journal *journal, const struct hr_executed_query *call, hr_ns now)
+{
+    uint64_t to = journal->executed.unknown_before > call->since ? 0 : next_worker(journal, 0, now);
+    for (; to != 0; to = next_worker(journal, to, now)) {
+        const struct hr_executed_query query = {passage_of(call->ticket, to), call->since, INT64_MAX, 0};
+        if (hr_executed_ask(&journal->executed, &query) == HR_EXECUTED) {
+            break;
+        }
+    }
+    return to;
+}
+
 /* An older node asks about a call, and does not say when that was. */
 static void answer(struct hr_journal *journal, uint64_t from, struct hr_journal_item *item, hr_ns now)
 {
@@ -359,16 +386,36 @@ static void answer(struct hr_journal *journal, uint64_t from, struct hr_journal_
     const uint32_t node = hr_members_find_node(config->members, from);
     struct hr_executed_query query = {item->ticket, is_old ? INT64_MIN : now - item->age_ns, INT64_MAX, 0};
     query.until = is_id ? query.since + hr_min(item->period, HR_TIME_NS_MAX / 2) + PATIENCE_NS : INT64_MAX;
-    query.asker = is_id ? 0 : node == HR_MEMBER_NONE ? from : config->members->all[node].id;
+    /* A call may have come both directly and through another worker. The asker then has a doubt for each. */
+    query.asker = is_id ? 0 : (node == HR_MEMBER_NONE ? from : config->members->all[node].id) + item->units;
     /* The period of an id reaches one ttl to either side of its admission. */
     const hr_ns admitted_at = now - hr_max(item->age_ns - hr_max(item->period, (int64_t)0) / 2, (hr_ns)0);
     enum hr_execution execution =
         is_id ? verdict_on_id(journal, &query, from, admitted_at) : hr_executed_ask(&journal->executed, &query);
+    const uint64_t next = execution == HR_MAYBE_EXECUTED && !is_id && !is_old ? passed_to(journal, &query, now) : 0;
     if (execution == HR_EXECUTED && !is_zero(item->id) && !config->ids.revoke(config->ids.user, item->id)) {
         execution = HR_MAYBE_EXECUTED; /* a retry has got that admission, so it must not be undone */
     }
     item->verb = verbs[is_old && execution != HR_EXECUTED ? HR_NOT_EXECUTED : execution];
+    if (next != 0) {
+        item->verb = HR_JOURNAL_PASSED_ON;
+        item->ticket.hi = next;
+    }
     hr_journal_queue(journal, from, item);
+}
+
+/* The doubt keeps its member, and starts there again after a restart. A worker that has carried out the origin's retry
+ * has dropped any other copy of the call. The origin itself has no such rule, and keeps no note of its own tickets. */
+static void follow(struct hr_journal *journal, struct hr_journal_entry *entry, uint64_t to, struct hr_now now)
+{
+    if (entry->sent_to != entry->doubt.member || (to == journal->config.self && to == entry->doubt.ticket.hi)) {
+        take_verdict(journal, entry, HR_MAYBE_EXECUTED, now);
+    } else if (to == journal->config.self) {
+        take_verdict(journal, entry, HR_NOT_EXECUTED, now);
+    } else {
+        entry->sent_to = to;
+        entry->resend_at = entry->sent_at = 0;
+    }
 }
 
 void hr_doubt_receive(struct hr_journal *journal, uint64_t from, struct hr_journal_item *item, struct hr_now now)
@@ -381,11 +428,15 @@ void hr_doubt_receive(struct hr_journal *journal, uint64_t from, struct hr_journ
     if (entry == NULL || entry->kind != HR_ENTRY_DOUBT || entry->sent_to != from) {
         return;
     }
-    take_verdict(journal, entry,
-                 item->verb == HR_JOURNAL_EXECUTED       ? HR_EXECUTED
-                 : item->verb == HR_JOURNAL_NOT_EXECUTED ? HR_NOT_EXECUTED
-                                                         : HR_MAYBE_EXECUTED,
-                 now);
+    if (item->verb == HR_JOURNAL_PASSED_ON) {
+        follow(journal, entry, item->ticket.hi, now);
+    } else {
+        take_verdict(journal, entry,
+                     item->verb == HR_JOURNAL_EXECUTED       ? HR_EXECUTED
+                     : item->verb == HR_JOURNAL_NOT_EXECUTED ? HR_NOT_EXECUTED
+                                                             : HR_MAYBE_EXECUTED,
+                     now);
+    }
     if (entry->kind == HR_ENTRY_DOUBT) {
         hr_doubt_step(journal, entry, now);
     }

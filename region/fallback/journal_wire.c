@@ -68,7 +68,7 @@ enum hr_err hr_wire_get_journal_item(struct hr_le_reader *in, struct hr_journal_
     if (in->failed) {
         return HR_E_TRUNCATED;
     }
-    if (verb > HR_JOURNAL_MAYBE_EXECUTED || item.ticket.hi == 0 || item.units > HR_COST_MAX || item.age_ns < 0 ||
+    if (verb > HR_JOURNAL_PASSED_ON || item.ticket.hi == 0 || item.units > HR_COST_MAX || item.age_ns < 0 ||
         item.age_ns > HR_TIME_NS_MAX || item.ttl_ms > HR_ID_TTL_MS_MAX || item.answer.bytes > HR_DECISION_BYTES_MAX ||
         (verb == HR_JOURNAL_CLAIM && item.ttl_ms == 0) || (item.has_stamp && !has_units(item.verb)) ||
         item.stamp.age_ns < 0 || item.stamp.age_ns > HR_TIME_NS_MAX) {

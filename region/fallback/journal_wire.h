@@ -43,6 +43,8 @@ enum hr_journal_verb {
      * `period` nanoseconds from then. The verdict repeats `counter`, which is the asker's key. */
     HR_JOURNAL_ASK = 16,
     HR_JOURNAL_MAYBE_EXECUTED = 17,
+    /* The call went on to the worker in ticket.hi. The ASK to that one has a hash of this worker in `units`. */
+    HR_JOURNAL_PASSED_ON = 18,
 };
 
 static inline enum hr_journal_verb hr_journal_acknowledgement(enum hr_journal_verb verb)

@@ -212,13 +212,6 @@ void hr_job_give_up_on_target(struct hr_router *router, struct hr_job *job, hr_n
     hr_job_make_ready(router, job);
 }
 
-void hr_job_note_execution(struct hr_router *router, const struct hr_job *job, enum hr_execution execution, hr_ns now)
-{
-    hr_assert(job->hops > 0);
-    hr_executed_note(hr_journal_executed(hr_holds_journal(router->config.holds)),
-                     (struct hr_id128){job->origin, job->origin_id}, execution, now);
-}
-
 void hr_router_done(struct hr_router *router, uint64_t id, struct hr_span bytes, bool is_fault, hr_ns now)
 {
     struct hr_job *job = hr_job_find_local(router, id);
@@ -227,7 +220,8 @@ void hr_router_done(struct hr_router *router, uint64_t id, struct hr_span bytes,
     }
     if (job->hops > 0 && !job->is_coordinated && !router->config.is_one_process && !is_fault &&
         (job->method == HR_METHOD_CHARGE || job->method == HR_METHOD_REFUND || hr_is_admission(bytes))) {
-        hr_job_note_execution(router, job, HR_EXECUTED, now);
+        hr_executed_note(hr_journal_executed(hr_holds_journal(router->config.holds)),
+                         (struct hr_id128){job->origin, job->origin_id}, HR_EXECUTED, now);
     }
     hr_job_answer(router, job, bytes, is_fault ? HR_VERDICT_FAULT : HR_VERDICT_RESULT);
 }

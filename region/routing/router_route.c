@@ -266,7 +266,8 @@ static void ask(struct hr_router *router, struct hr_job *job, uint64_t member, h
         job->deadline = now + router->config.deadline_ns;
     }
     if (job->hops > 0) {
-        hr_job_note_execution(router, job, HR_MAYBE_EXECUTED, now);
+        hr_journal_note_passed_on(hr_holds_journal(router->config.holds),
+                                  (struct hr_id128){job->origin, job->origin_id}, member, now);
     }
     job->state = HR_JOB_ASKING;
     job->target = member;

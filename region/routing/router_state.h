@@ -147,9 +147,6 @@ void hr_job_answer_pieces(struct hr_router *router, struct hr_job *job, const st
                           enum hr_call_verdict verdict);
 void hr_job_fail(struct hr_router *router, struct hr_job *job, enum hr_code code, const char *error_text);
 
-/* Notes for a remote job's origin what has become of its call, in case it gets no answer. */
-void hr_job_note_execution(struct hr_router *router, const struct hr_job *job, enum hr_execution execution, hr_ns now);
-
 /* A remote job is late after its deadline, and must not be executed. put_off answers it with NOT_NOW. */
 bool hr_job_is_late(const struct hr_job *job, hr_ns now);
 void hr_job_put_off(struct hr_router *router, struct hr_job *job);

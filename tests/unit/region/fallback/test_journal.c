@@ -288,6 +288,72 @@ static void an_admission_whose_doubt_has_ended_does_not_yield(void **state)
     fixture_close(&fixture);
 }
 
+enum { ASKER = 1, RELAY, EXECUTOR, OTHER_ORIGIN };
+
+static uint64_t next_of_three(const void *context, uint64_t after, hr_ns now)
+{
+    (void)context;
+    (void)now;
+    return after < EXECUTOR ? after + 1 : 0;
+}
+
+struct passed_call {
+    uint64_t origin, passed_to;
+    bool is_executed; /* by the worker that it was passed to */
+    bool is_retried;  /* at EXECUTOR, which did not answer either */
+};
+
+/* ASKER has charged 7 of the 50 units in place of a call to RELAY. Returns whether the counter is marked. */
+static bool doubt_passed_call(struct passed_call call, uint64_t used)
+{
+    static struct fixture fixture;
+    const struct hr_journal_change change = {open_quota(&fixture), 7, 0, false};
+    const struct hr_id128 ticket = {call.origin, 9};
+    void *memory[EXECUTOR + 1];
+    struct hr_journal *workers[EXECUTOR + 1];
+    for (uint64_t id = ASKER; id <= EXECUTOR; id++) {
+        workers[id] = new_charges(&fixture, &memory[id]);
+        workers[id]->config.self = id;
+        workers[id]->config.places.next_missing = next_of_three;
+    }
+    owner = HR_PLACE_HERE;
+    hr_journal_note_passed_on(workers[RELAY], ticket, call.passed_to, fixture.now.steady);
+    if (call.is_executed) {
+        hr_executed_note(hr_journal_executed(workers[call.passed_to]), ticket, HR_EXECUTED, fixture.now.steady);
+    }
+    struct hr_journal *asker = workers[ASKER];
+    for (uint64_t id = RELAY; id <= (call.is_retried ? EXECUTOR : RELAY); id++) {
+        const struct hr_doubt doubt = {
+            .ticket = ticket, .member = id, .since = fixture.now.steady, .remedy = HR_REMEDY_UNDO};
+        assert_true(hr_journal_add_doubt(asker, &change, &doubt, fixture.now));
+        hr_doubt_step(asker, &asker->entries[id - RELAY], fixture.now);
+    }
+    while (asker->outgoing_count > 0) {
+        struct hr_outgoing_item out = asker->outgoing[--asker->outgoing_count];
+        hr_doubt_receive(workers[out.to], ASKER, &out.item, fixture.now);
+        hr_doubt_receive(asker, out.to, &out.item, fixture.now);
+    }
+    run(asker, &fixture);
+    assert_int_equal(hr_journal_counts(asker).entries, 0);
+    assert_usage(&fixture, "user=ann", used, 0);
+    const bool is_marked = hr_limiter_estimates(fixture.limiter)->has_new_marks;
+    for (uint64_t id = ASKER; id <= EXECUTOR; id++) {
+        free(memory[id]);
+    }
+    fixture_close(&fixture);
+    return is_marked;
+}
+
+static void a_doubt_follows_a_call_that_was_passed_on(void **state)
+{
+    (void)state;
+    assert_false(doubt_passed_call((struct passed_call){ASKER, EXECUTOR, true, false}, 43));
+    assert_false(doubt_passed_call((struct passed_call){ASKER, EXECUTOR, false, false}, 50));
+    assert_false(doubt_passed_call((struct passed_call){ASKER, EXECUTOR, true, true}, 43));
+    assert_false(doubt_passed_call((struct passed_call){OTHER_ORIGIN, ASKER, true, false}, 50));
+    assert_true(doubt_passed_call((struct passed_call){ASKER, ASKER, false, false}, 50));
+}
+
 /* Returns the number of records that the batch puts or deletes. */
 static uint32_t save(struct hr_journal *journal, bool is_stored, hr_ns now)
 {
@@ -1116,6 +1182,7 @@ int main(void)
         cmocka_unit_test(a_refund_that_a_former_owner_has_booked_leaves_no_mark),
         cmocka_unit_test(a_duplicate_that_the_owner_remembers_is_undone_without_a_mark),
         cmocka_unit_test(an_admission_whose_doubt_has_ended_does_not_yield),
+        cmocka_unit_test(a_doubt_follows_a_call_that_was_passed_on),
         cmocka_unit_test(a_failing_store_keeps_only_those_ended_entries_that_it_has),
         cmocka_unit_test(a_record_of_a_failed_batch_is_deleted),
         cmocka_unit_test(restored_units_wait_for_the_store),
