@@ -472,7 +472,8 @@ bool hr_estimates_has_failed(const struct hr_estimates *estimates, struct hr_id1
     if (!estimates->may_have_failed) {
         return false;
     }
-    int64_t at_s = hr_max(hr_failovers_of(estimates, partition_of(counter)).last.at_s,
+    const struct hr_failovers all = hr_failovers_of(estimates, partition_of(counter));
+    int64_t at_s = hr_max(all.height > 0 ? all.last.at_s : 0,
                           lost_until(estimates, estimates->region, partition_of(counter), HR_LOSS_UNFLUSHED));
     return is_within(estimates, at_s, span_ms * HR_NS_PER_MS);
 }

@@ -222,7 +222,8 @@ void hr_estimates_give_up_earlier(struct hr_estimates *estimates, uint32_t parti
 /* True if the counter's partition has failed over within that time. */
 bool hr_estimates_has_failed_over(const struct hr_estimates *estimates, struct hr_id128 counter, hr_ns span_ns);
 
-/* True if the counter's owner has crashed or was replaced within that time, and so may have forgotten ids. */
+/* True if the counter's owner has crashed or was replaced within that time, and so may lack the answers to ids. A
+ * complete merge brings those of a replaced owner. */
 bool hr_estimates_has_failed(const struct hr_estimates *estimates, struct hr_id128 counter, uint16_t span_ms);
 
 struct hr_absence {

@@ -165,10 +165,18 @@ static struct hr_core *core_of(const struct hr_core *first, uint32_t partition)
     return first->all[hr_slice_of(partition, first->slice.count)];
 }
 
+static bool next_remembered(struct hr_core *core, uint32_t partition, uint64_t *cursor, struct hr_span *ret_reply)
+{
+    struct hr_replies *replies = core_of(core, partition)->parts.replies;
+    uint64_t inner = *cursor < CURSOR_REPLIES ? 0 : *cursor - CURSOR_REPLIES;
+    ret_reply->bytes = hr_replies_next(replies, partition, core->now.steady, &inner, core->reply);
+    *cursor = CURSOR_REPLIES + inner;
+    return ret_reply->bytes > 0;
+}
+
 static bool next_reply(void *user, uint32_t partition, uint64_t *cursor, struct hr_span *ret_reply)
 {
     struct hr_core *core = user;
-    struct hr_replies *replies = core_of(core, partition)->parts.replies;
     *ret_reply = (struct hr_span){(const char *)core->reply, 0};
     if (core->caps != NULL && *cursor < CURSOR_REPLIES) {
         ret_reply->bytes = hr_cap_keeper_next_message(core->caps, partition, cursor, core->reply, core->now);
@@ -181,19 +189,17 @@ static bool next_reply(void *user, uint32_t partition, uint64_t *cursor, struct 
         *cursor = CURSOR_REPLIES;
         return true;
     }
-    uint64_t inner = *cursor < CURSOR_REPLIES ? 0 : *cursor - CURSOR_REPLIES;
-    ret_reply->bytes = hr_replies_next(replies, partition, core->now.steady, &inner, core->reply);
-    *cursor = CURSOR_REPLIES + inner;
-    return ret_reply->bytes > 0;
+    return next_remembered(core, partition, cursor, ret_reply);
 }
 
 static bool next_returned(void *user, uint32_t partition, uint64_t *cursor, struct hr_span *ret_item)
 {
     struct hr_core *core = user;
-    size_t bytes =
-        core->caps == NULL ? 0 : hr_cap_keeper_next_return(core->caps, partition, cursor, core->reply, core->now);
+    size_t bytes = core->caps == NULL || *cursor >= CURSOR_REPLIES
+                       ? 0
+                       : hr_cap_keeper_next_return(core->caps, partition, cursor, core->reply, core->now);
     *ret_item = (struct hr_span){(const char *)core->reply, bytes};
-    return bytes > 0;
+    return bytes > 0 || next_remembered(core, partition, cursor, ret_item);
 }
 
 /* The table of ids keeps its own entry in place of the owner's, so the hints must learn that there were two. */

@@ -875,6 +875,9 @@ enum hr_err hr_coordinator_begin(struct hr_coordinator *coordinator, const struc
     txn->request = *request;
     txn->began_at = now.steady;
     txn->had_anchor = request->id.ttl_ms != 0 && is_anchor_at(coordinator, txn, HR_PLACE_HERE, now.steady);
+    txn->had_answers =
+        txn->had_anchor && !hr_estimates_has_failed(hr_limiter_estimates(coordinator->context->config.limiter),
+                                                    request->id.anchor, request->id.ttl_ms);
     txn->priority = ++coordinator->context->clock;
     coordinator->context->counts.coordinated++;
     note_touches(coordinator, txn, request->touches);

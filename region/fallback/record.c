@@ -41,8 +41,12 @@ static void doubt_id(const struct hr_commit_context *context, const struct hr_tr
     const hr_ns since = txn->began_at - id->ttl_ms * HR_NS_PER_MS;
     struct hr_executed *executed = hr_journal_executed(context->journal);
     const bool has_yielded = hr_executed_has_yielded(executed, id->key, since);
-    bool is_doubted = needs_claim || has_yielded || txn->request.unanswered.members[0] != 0 ||
-                      hr_estimates_has_failed(hr_limiter_estimates(context->config.limiter), id->anchor, id->ttl_ms);
+    const struct hr_estimates *estimates = hr_limiter_estimates(context->config.limiter);
+    /* A merge that has ended meanwhile has brought its answers too late for this request. */
+    const bool may_have_missed =
+        hr_estimates_has_failed(estimates, id->anchor, id->ttl_ms) ||
+        (!txn->had_answers && hr_estimates_has_failed_over(estimates, id->anchor, now.steady - since));
+    bool is_doubted = needs_claim || has_yielded || txn->request.unanswered.members[0] != 0 || may_have_missed;
     if (!has_yielded) {
         hr_executed_note(executed, id->key, is_doubted ? HR_CLAIMED : HR_EXECUTED, now.steady);
     }

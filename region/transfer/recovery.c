@@ -233,6 +233,7 @@ static bool send_item(struct hr_recovery *recovery, const struct hr_peer *peer, 
     }
     struct hr_le_writer writer = hr_hand_begin(hand, head_of(recovery, HR_HAND_RETURN));
     hr_le_write_bytes(&writer, item.at, item.bytes);
+    recovery->sent_count++;
     note_sent(recovery, peer, hr_hand_put(hand, peer, &writer), now);
     return true;
 }

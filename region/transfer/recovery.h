@@ -6,10 +6,10 @@
  * holder changes or restarts first. Meanwhile its heartbeats ask that it be sent no partitions or copies, which would
  * overwrite those counters.
  *
- * RETURN messages follow with its other items (hr_ownership_replies.next_returned).
+ * RETURN messages follow with its other items (hr_ownership_replies.next_returned), among them the answers to ids.
  *
- * MERGED ends a partition, with the number of its counters. If all have arrived, and come from the epoch that the
- * failover ended, the holder closes that failover (limiter/memory/estimates.h). Otherwise the partition is marked.
+ * MERGED ends a partition, with the number of its counters and items. If all have arrived, and come from the epoch that
+ * the failover ended, the holder closes that failover (limiter/memory/estimates.h). Otherwise the partition is marked.
  *
  * A partition may fail over again before that. Its former owners are then merged from the latest to the first, and each
  * but the first in two steps that can be repeated: its counts, and then its changes since the failover before. An owner
@@ -46,7 +46,7 @@ struct hr_recovery {
     bool has_counters; /* all of them are queued, and its items follow */
     bool is_change;    /* they are for HR_MERGE_CHANGE */
     uint64_t item_cursor;
-    uint32_t sent_count; /* of its counters */
+    uint32_t sent_count; /* of its counters and items */
     uint64_t budget;     /* partitions that may be sent before the next tick */
     hr_ns progress_at;
     uint32_t ahead;                    /* the steps of later owners that it waits for, in all partitions */

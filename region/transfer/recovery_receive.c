@@ -125,13 +125,10 @@ bool hr_recovery_receive(struct hr_recovery *recovery, const struct hr_peer *fro
     if (!hr_peer_is_heard(from, HR_HEARD_NS, now.steady)) {
         return false;
     }
-    if (head.kind == HR_HAND_RETURN) {
-        if (hand->replies.apply != NULL) {
-            const struct hr_span item = hr_le_read_bytes(body, body->bytes - body->used);
-            hand->replies.apply(hand->replies.user, head.partition, item,
-                                hr_hand_reply_age(hand, from, item, now.steady), now.steady);
-        }
-        return true;
+    if (head.kind == HR_HAND_RETURN && hand->replies.apply != NULL) {
+        const struct hr_span item = hr_le_read_bytes(body, body->bytes - body->used);
+        hand->replies.apply(hand->replies.user, head.partition, item, hr_hand_reply_age(hand, from, item, now.steady),
+                            now.steady);
     }
     if (head.epoch == 0 && recovery->senders[head.partition] == from->id) {
         return true; /* it has nothing that the hand-over did not bring */
@@ -141,6 +138,10 @@ bool hr_recovery_receive(struct hr_recovery *recovery, const struct hr_peer *fro
         peer->partition = head.partition;
         peer->merged_count = 0;
         peer->is_in_turn = true;
+    }
+    if (head.kind == HR_HAND_RETURN) {
+        peer->merged_count++;
+        return true;
     }
     peer->is_in_turn &= !holds || take_turn(recovery, head);
     recovery->progress_at = holds ? recovery->progress_at : now.steady;

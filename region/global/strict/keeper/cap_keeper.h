@@ -112,7 +112,8 @@ size_t hr_cap_keeper_next_message(struct hr_cap_keeper *keeper, uint32_t partiti
 void hr_cap_keeper_apply(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message, struct hr_age age,
                          struct hr_now now);
 
-/* The same for the entries of a partition that this node lost in a failover. They end the new holder's forfeit. */
+/* The same for the entries of a partition that this node lost in a failover. They end the new holder's forfeit. The
+ * cursor's top bit stays clear. */
 #define HR_CAP_RETURN_TAG 'U'
 #define HR_CAP_RETURN_BYTES_MAX (HR_CAP_MESSAGE_BYTES_MAX + 32U)
 size_t hr_cap_keeper_next_return(struct hr_cap_keeper *keeper, uint32_t partition, uint64_t *cursor,

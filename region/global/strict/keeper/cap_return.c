@@ -14,7 +14,7 @@
 #define MARK_BYTES 25U
 #define UNITS_MAX (INT64_C(1) << 56)
 #define CURSOR_BEGUN (UINT64_C(1) << 48)
-#define CURSOR_DONE UINT64_MAX
+#define CURSOR_DONE (UINT64_MAX >> 1)
 
 /* --- the former owner --- */
 

@@ -245,6 +245,22 @@ static void jumps_of_the_time_hide_no_reset_and_no_failover(void **state)
     assert_false(marks_late_change(counter_of(7, 2), 5));
 }
 
+static void only_a_complete_merge_ends_the_doubt_about_ids(void **state)
+{
+    (void)state;
+    eu.may_have_failed = true;
+    for (uint32_t p = 7; p <= 9; p++) {
+        hr_estimates_open_failover(&eu, p, 1);
+    }
+    hr_estimates_open_failover(&eu, 9, 2);
+    hr_estimates_close_failover(&eu, 7, HR_LOSS_MEMORY);
+    hr_estimates_close_failover(&eu, 8, HR_LOSS_UNFLUSHED);
+    hr_estimates_close_failover(&eu, 9, HR_LOSS_MEMORY);
+    assert_false(hr_estimates_has_failed(&eu, counter_of(7, 1), 60000));
+    assert_true(hr_estimates_has_failed(&eu, counter_of(8, 1), 60000));
+    assert_true(hr_estimates_has_failed(&eu, counter_of(9, 1), 60000));
+}
+
 static void a_jump_back_hides_no_reset_from_a_merge(void **state)
 {
     (void)state;
@@ -456,6 +472,7 @@ int main(void)
         TEST(resets_of_other_counters_mark_hardly_any),
         TEST(a_reset_leaves_the_merge_of_an_earlier_period_exact),
         TEST(jumps_of_the_time_hide_no_reset_and_no_failover),
+        TEST(only_a_complete_merge_ends_the_doubt_about_ids),
         TEST(a_jump_back_hides_no_reset_from_a_merge),
         TEST(a_merge_marks_only_a_counter_that_was_reset_since_the_failover),
         TEST(a_lost_witness_marks_the_region_only_if_both_nodes_were_down_together),

@@ -1,6 +1,7 @@
 /* Where the id of a check is remembered, if its first limit has no key: between workers, and when that changes. */
 #include "node/core/core_state.h"
 #include "region/routing/router_state.h"
+#include "region/transfer/recovery.h"
 #include "tests/lib/chosen_defect.h"
 #include "tests/unit/node/core/route_cluster.h"
 
@@ -142,10 +143,32 @@ static void retries_are_found_after_a_limit_with_a_key_was_appended(void **state
     check_everywhere(2 * IDS);
 }
 
+/* These nodes have no store, so no standby gets a copy of an answer. */
+static void a_replaced_owner_returns_its_answers(void **state)
+{
+    (void)state;
+    open_cluster(&cluster, NODES, ALL PER_KEY, 1);
+    check_everywhere(0);
+    cluster.is_mute[2] = cluster.is_deaf[2] = true;
+    pass_seconds(10);
+    const struct hr_replies *first = cluster.cores[0]->parts.replies, *second = cluster.cores[1]->parts.replies;
+    const uint32_t kept = first->known_count + second->known_count, lost = cluster.cores[2]->parts.replies->known_count;
+    assert_true(lost > 0);
+    cluster.is_mute[2] = cluster.is_deaf[2] = false;
+    const struct hr_recovery *recovery = hr_ownership_recovery(cluster.cores[2]->ownership);
+    for (uint32_t ms = 0, has_begun = 0; !has_begun || recovery->count > 0; ms++) {
+        assert_true(ms < 5000);
+        has_begun |= recovery->count > 0;
+        advance(&cluster, 1000);
+    }
+    assert_int_equal(first->known_count + second->known_count, kept + lost);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(new_ids_cross_between_workers_without_a_call, close_all),
+        cmocka_unit_test_teardown(a_replaced_owner_returns_its_answers, close_all),
         cmocka_unit_test(retries_are_found_after_the_protocol_level_has_risen),
         cmocka_unit_test_teardown(the_earlier_anchor_answers_while_it_is_handed_over, close_all),
         cmocka_unit_test_teardown(retries_are_found_after_a_limit_with_a_key_was_appended, close_all),
