@@ -17,6 +17,9 @@
 /* Longer than the region's journals take to deliver their charges to an owner that has appeared. */
 #define CHARGES_NS (2 * HR_NS_PER_S)
 
+/* An owner that gets a CLOSE has answered it by then. */
+#define CLOSE_NS (2 * HR_NS_PER_S)
+
 /* --- as the owner --- */
 
 static enum hr_err refund(struct hr_journal *journal, struct hr_counter counter, uint64_t units, hr_ns age_ns,
@@ -237,9 +240,21 @@ static void allow_for_restart(const struct hr_journal *journal, const struct hr_
     item->stamp.age_ns = hr_clamp_time(item->stamp.age_ns + hr_min(older_ns, (hr_ns)0));
 }
 
+/* While an owner is heard but does not answer, each charge of a rate expires and leaves a CLOSE. These must not take
+ * the room of charges. A CLOSE only frees memory early: a rate's receipt, if there is one, expires by itself. */
+static bool is_given_up(const struct hr_journal *journal, const struct hr_journal_entry *entry, hr_ns now)
+{
+    return entry->kind == HR_ENTRY_CLOSE && !entry->is_quota && entry->sent_at != 0 &&
+           now - entry->sent_at >= CLOSE_NS && !hr_journal_has_room(journal, HR_ROOM_RETRIES, 1);
+}
+
 static void step_sent(struct hr_journal *journal, struct hr_journal_entry *entry, struct hr_now now)
 {
     const uint64_t owner = worker_of(journal, hr_journal_owner(journal, entry, now.steady));
+    if (is_given_up(journal, entry, now.steady)) {
+        hr_journal_set_kind(journal, entry, HR_ENTRY_ENDED, now.steady);
+        return;
+    }
     if (!is_needed(journal, entry, owner, now)) { /* a receipt would outlast its units by far */
         hr_journal_set_kind(journal, entry, entry->sent_to != 0 ? HR_ENTRY_CLOSE : HR_ENTRY_ENDED, now.steady);
         return;

@@ -14,6 +14,7 @@
 #include "tests/lib/reading.h"
 
 #define SILENT 0x700 /* a member */
+#define DEAF 0x800   /* one that is heard, but answers nothing */
 
 static enum hr_place_kind owner;
 
@@ -22,7 +23,7 @@ static struct hr_place place_of(const void *context, uint32_t partition, hr_ns n
     (void)context;
     (void)partition;
     (void)now;
-    return (struct hr_place){.kind = owner};
+    return (struct hr_place){.kind = owner, .member = owner == HR_PLACE_AT ? DEAF : 0};
 }
 
 static struct hr_heard heard_of(const void *context, uint64_t member, hr_ns now)
@@ -1069,6 +1070,29 @@ static void a_reset_that_has_to_wait_changes_nothing(void **state)
     assert_false(deliver(race, 57));
 }
 
+static void charges_that_expire_unanswered_do_not_fill_the_journal(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    static struct hr_touches touches;
+    const struct fixture_limit limit = {
+        .name = "all", .rule = {.algorithm = HR_TOKEN_BUCKET, .capacity = 100, .rate = 1, .period_ns = SECONDS(1)}};
+    fixture_open_ample(&fixture);
+    fixture_load(&fixture, &limit, 1);
+    assert_int_equal(hr_limiter_touches(fixture.limiter, &(struct hr_request){.cost = 1}, &touches), HR_OK);
+    void *memory;
+    struct hr_journal *journal = new_charges(&fixture, &memory);
+    const struct hr_journal_change change = {hr_touch_counter(&touches.at[0]), 1, 0, false};
+    owner = HR_PLACE_AT;
+    for (int i = 0; i < 20; i++) {
+        assert_true(hr_journal_add(journal, &change, fixture.now));
+        run(journal, &fixture);
+        run(journal, &fixture);
+    }
+    free(memory);
+    fixture_close(&fixture);
+}
+
 /* The owner has booked the charge, and its acknowledgement was lost. */
 static void a_charge_that_expires_unacknowledged_leaves_no_receipt(void **state)
 {
@@ -1212,6 +1236,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_stalled_first_worker_erases_no_later_charge, open_race, close_race),
         cmocka_unit_test_setup_teardown(a_reset_leaves_the_late_charge_of_the_day_before, open_race, close_race),
         cmocka_unit_test_setup_teardown(a_reset_that_has_to_wait_changes_nothing, open_race, close_race),
+        cmocka_unit_test(charges_that_expire_unanswered_do_not_fill_the_journal),
         cmocka_unit_test(a_charge_that_expires_unacknowledged_leaves_no_receipt),
         cmocka_unit_test(exactly_the_newest_tickets_are_known),
         cmocka_unit_test(a_resent_ticket_displaces_no_other),
