@@ -308,10 +308,11 @@ static void review_region(struct hr_core *core, hr_ns now)
     settling->unleased_at = unsettled.has_lease ? settling->unleased_at : now;
     const bool is_new_owner = now - hr_max(settling->unleased_at, unsettled.remade_at) < ERASABLE_NS;
     const bool is_stopping = settling->last_since != 0; /* the version of a reset might reach no other node */
+    const bool is_cut_off = unsettled.is_cut_off && !core->store.is_draining; /* it reads no heartbeats then */
     for (uint32_t i = 0; i < core->slice.count; i++) {
         core->all[i]->estimates->awaits_charges = is_incomplete || unsettled.backlog >= HR_BACKLOG_CHARGES;
         core->all[i]->estimates->delays_resets = is_stopping || (is_new_owner && !settling->is_settled);
-        if (unsettled.is_cut_off || (unsettled.is_replaced && has_lost_resets(core, core->all[i]->estimates))) {
+        if (is_cut_off || (unsettled.is_replaced && has_lost_resets(core, core->all[i]->estimates))) {
             hr_estimates_mark_recent_resets(core->all[i]->estimates);
         }
         if (!core->store.is_draining) { /* the holds that it keeps then are no sign of an earlier fault */
