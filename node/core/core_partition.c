@@ -202,12 +202,13 @@ static bool next_returned(void *user, uint32_t partition, uint64_t *cursor, stru
     return bytes > 0 || next_remembered(core, partition, cursor, ret_item);
 }
 
-/* The table of ids keeps its own entry in place of the owner's, so the hints must learn that there were two. */
+/* The table of ids keeps its own entry in place of the owner's, so the hints must learn that there were two. The empty
+ * answer of a charge or refund counts as an admission. */
 static void note_rival(struct hr_core *core, uint32_t partition, struct hr_span bytes, struct hr_now now)
 {
     struct hr_moved_reply reply;
     struct hr_span own;
-    if (!hr_reply_decode(bytes, &reply) || !hr_is_admission(reply.answer)) {
+    if (!hr_reply_decode(bytes, &reply) || (reply.answer.bytes > 0 && !hr_is_admission(reply.answer))) {
         return;
     }
     enum hr_err err = hr_replies_find(core->parts.replies, reply.id, now.steady, &own);

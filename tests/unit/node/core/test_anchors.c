@@ -1,5 +1,6 @@
 /* Where the id of a check is remembered, if its first limit has no key: between workers, and when that changes. */
 #include "node/core/core_state.h"
+#include "region/fallback/journal.h"
 #include "region/routing/router_state.h"
 #include "region/transfer/recovery.h"
 #include "tests/lib/chosen_defect.h"
@@ -143,6 +144,17 @@ static void retries_are_found_after_a_limit_with_a_key_was_appended(void **state
     check_everywhere(2 * IDS);
 }
 
+static void merge_last_node(void)
+{
+    cluster.is_mute[2] = cluster.is_deaf[2] = false;
+    const struct hr_recovery *recovery = hr_ownership_recovery(cluster.cores[2]->ownership);
+    for (uint32_t ms = 0, has_begun = 0; !has_begun || recovery->count > 0; ms++) {
+        assert_true(ms < 5000);
+        has_begun |= recovery->count > 0;
+        advance(&cluster, 1000);
+    }
+}
+
 /* These nodes have no store, so no standby gets a copy of an answer. */
 static void a_replaced_owner_returns_its_answers(void **state)
 {
@@ -154,14 +166,40 @@ static void a_replaced_owner_returns_its_answers(void **state)
     const struct hr_replies *first = cluster.cores[0]->parts.replies, *second = cluster.cores[1]->parts.replies;
     const uint32_t kept = first->known_count + second->known_count, lost = cluster.cores[2]->parts.replies->known_count;
     assert_true(lost > 0);
-    cluster.is_mute[2] = cluster.is_deaf[2] = false;
-    const struct hr_recovery *recovery = hr_ownership_recovery(cluster.cores[2]->ownership);
-    for (uint32_t ms = 0, has_begun = 0; !has_begun || recovery->count > 0; ms++) {
-        assert_true(ms < 5000);
-        has_begun |= recovery->count > 0;
-        advance(&cluster, 1000);
-    }
+    merge_last_node();
     assert_int_equal(first->known_count + second->known_count, kept + lost);
+}
+
+/* The answer to a charge is empty. Its retry is being decided during the merge, and then ends without a change. */
+static void a_returned_charge_is_kept_while_its_id_is_pending(void **state)
+{
+    (void)state;
+    const struct hr_params params = {.present = BIT(ATTRIBUTES) | BIT(COST) | BIT(ID),
+                                     .attribute_count = 1,
+                                     .attributes = {{HR_SPAN("key"), HR_SPAN("a")}},
+                                     .cost = 1,
+                                     .id = HR_SPAN("x")};
+    struct hr_span answer;
+    open_cluster(&cluster, NODES, ALL, 1);
+    send_call(&cluster, 0, HR_METHOD_CHARGE, &params);
+    assert_true(last_flag(&cluster, HR_SPAN("charged")));
+    assert_int_equal(cluster.cores[2]->parts.replies->known_count, 1);
+    cluster.is_mute[2] = cluster.is_deaf[2] = true;
+    pass_seconds(10);
+    const struct hr_request_id id = {.key = hr_shard_reply_key(cluster.cores[0]->shard, HR_METHOD_CHARGE, params.id),
+                                     .ttl_ms = HR_ID_TTL_MS_MAX};
+    for (uint32_t i = 0; i < 2; i++) { /* one of these is the holder */
+        assert_int_equal(hr_shard_claim(cluster.cores[i]->shard, id.key, cluster.now.steady, &answer), HR_ID_CLAIMED);
+    }
+    merge_last_node();
+    uint32_t known = 0;
+    for (uint32_t i = 0; i < 2; i++) {
+        struct hr_core *core = cluster.cores[i];
+        hr_shard_finish(core->shard, &id, NULL, cluster.now.steady);
+        hr_journal_note_undecided(hr_holds_journal(core->holds), &id, cluster.now.steady);
+        known += hr_shard_claim(core->shard, id.key, cluster.now.steady, &answer) == HR_ID_KNOWN;
+    }
+    assert_int_equal(known, 1);
 }
 
 int main(void)
@@ -169,6 +207,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(new_ids_cross_between_workers_without_a_call, close_all),
         cmocka_unit_test_teardown(a_replaced_owner_returns_its_answers, close_all),
+        cmocka_unit_test_teardown(a_returned_charge_is_kept_while_its_id_is_pending, close_all),
         cmocka_unit_test(retries_are_found_after_the_protocol_level_has_risen),
         cmocka_unit_test_teardown(the_earlier_anchor_answers_while_it_is_handed_over, close_all),
         cmocka_unit_test_teardown(retries_are_found_after_a_limit_with_a_key_was_appended, close_all),
