@@ -139,12 +139,12 @@ bool hr_recovery_receive(struct hr_recovery *recovery, const struct hr_peer *fro
         peer->merged_count = 0;
         peer->is_in_turn = true;
     }
+    recovery->progress_at = holds ? recovery->progress_at : now.steady;
     if (head.kind == HR_HAND_RETURN) {
         peer->merged_count++;
         return true;
     }
     peer->is_in_turn &= !holds || take_turn(recovery, head);
-    recovery->progress_at = holds ? recovery->progress_at : now.steady;
     if (head.kind == HR_HAND_MERGED) {
         if (!peer->is_in_turn && !hr_hand_send_marks(hand, from)) {
             return false; /* without them the sender may take the acknowledgement for a merge */
