@@ -673,7 +673,7 @@ void hr_job_start(struct hr_router *router, struct hr_job *job, const struct hr_
     job->deadline = deadline;
     job->defer_until = deadline + HR_CALL_DEFER_NS;
     if (known == NULL || !choose_by_known(router, job, known, now.steady, &step) || step.kind == HR_STEP_SERVE ||
-        step.kind == HR_STEP_COORDINATE) {
+        step.kind == HR_STEP_COORDINATE || step.kind == HR_STEP_JOURNAL) {
         hr_job_make_ready(router, job);
     } else {
         (void)take_step(router, job, step, known, now, NULL);
