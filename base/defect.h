@@ -135,7 +135,7 @@
     X(DORMANT_REFUSED, "dormant-refused", "a node takes no counter whose limit it lacks")                    \
     X(DORMANT_SWEPT, "dormant-swept", "the ledger of strict caps drops entries whose limit is gone")         \
     X(REKEY_UNSYNCED, "rekey-unsynced", "loose usage that arrived under another key stays lost")             \
-    X(RETURN_RESTORES, "return-restores", "a region brings stored loose usage back to a lone one")           \
+    X(LONE_ABSORBS, "lone-absorbs", "a lone region takes the usage of a retired one for its own")            \
     X(RETURN_RECOUNTS, "return-recounts", "loose usage of a region that returns is booked again")            \
     X(GENERATION_NONE, "generation-none", "totals of a period that start again are merged by maximum")       \
     X(ORPHANS_UNSHARED, "orphans-unshared", "loose usage that no totals account for stays in its region")    \

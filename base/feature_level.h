@@ -50,6 +50,7 @@ enum {
     HR_LEVEL_LAYOUT = 4,          /* all regions keep the spread layout */
     HR_LEVEL_CORRECTIONS = 4,     /* holds do not say that a charge corrects an estimate */
     HR_LEVEL_BLOCK_TERMS = 4,     /* no hot block is for a tier, an anchor day or a shared quota */
+    HR_LEVEL_LONE_TOTALS = 4,     /* in a lone region, the node takes the loose usage of removed ones for its own */
     HR_LEVEL_CAUGHT_UP = 4,       /* the node says that its reports are complete before it knows all their owners */
 
     HR_LEVEL_COST_SUM = 4, /* a `cost` with `sum` is refused */

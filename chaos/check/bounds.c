@@ -340,15 +340,6 @@ void hr_bounds_lose_region(struct hr_bounds *bounds, uint32_t region)
     }
 }
 
-void hr_bounds_retire_region(struct hr_bounds *bounds, uint32_t region)
-{
-    for (uint32_t i = 0; i < bounds->config.universe->counter_count; i++) {
-        if (hr_limit_is_loose(limit_of(bounds, i))) {
-            forget_all(bounds, &bounds->regions[region], i);
-        }
-    }
-}
-
 void hr_bounds_restart_counter(struct hr_bounds *bounds, uint32_t counter)
 {
     for (uint32_t i = 0; i < bounds->config.regions; i++) {

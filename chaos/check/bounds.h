@@ -66,9 +66,6 @@ void hr_bounds_forget_memory(struct hr_bounds *bounds, uint32_t region);
 /* A region is gone for good, and the others cannot know what it spent of strict caps. */
 void hr_bounds_lose_region(struct hr_bounds *bounds, uint32_t region);
 
-/* If a retired region returns, it learns its loose counters from the others, as a new one does. */
-void hr_bounds_retire_region(struct hr_bounds *bounds, uint32_t region);
-
 /* The counter's limit is deleted, so no region need remember what it has admitted, even during the present outage. */
 void hr_bounds_restart_counter(struct hr_bounds *bounds, uint32_t counter);
 

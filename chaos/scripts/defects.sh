@@ -108,7 +108,7 @@ ledger-dropped    1 2 2 50 60s $acts/retire.txt
 retired-keeps     1 3 2 50 60s $acts/retire.txt
 removed-forgotten 1 3 2 50 60s $acts/retire.txt
 weight-splits     1 3 2 50 60s $acts/retire.txt
-return-restores   1 2 2 50 80s $acts/return.txt
+lone-absorbs      1 2 2 50 80s $acts/return.txt
 return-recounts   1 3 2 50 80s $acts/return.txt
 revert-ignored    1 2 2 50 60s $acts/put.txt
 revert-deletes    1 2 2 50 60s $acts/delete.txt

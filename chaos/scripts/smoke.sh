@@ -473,19 +473,18 @@ found --seed 108151408110637 --regions 2 --nodes 2 --keys 1000 --flush 10ms --wo
 printf '%s\n' "12787 5955 lose-store eu" "19089 7418 lose-store us" >"$folder/schedule"
 found --seed 43 --regions 2 --nodes 2 --lasts 80s --rps 30 --keys 100 --flush 1000ms --workers 1 --quotas --operator \
     --schedule "$folder/schedule"
-# A node that could not report restarts with weight 0, and discards its stored loose counters.
+# A node that could not report restarts with weight 0, and keeps its stored loose counters.
 printf '%s\n' "5036 654 twice us-2 all 103416" "9444 29314 delay eu-1 all 1799" "12557 4237 retire eu" \
     >"$folder/schedule"
 sim --seed 137672299514796 --regions 2 --nodes 2 --keys 1 --flush 1000ms --workers 1 --route 100 --loose --operator \
     --schedule "$folder/schedule"
-# One that has handed everything over discards nothing, and marks nothing, although the other region is silent.
+# One that has handed everything over marks nothing, although the other region is silent.
 printf '%s\n' "6249 42907 stop us-2" "10000 39932 retire eu" "34483 45517 stop us-1" "62918 470 stop eu-2" \
     >"$folder/schedule"
 found --seed 178723023019324 --regions 2 --nodes 2 --lasts 90s --rps 30 --keys 30 --flush 100ms --workers 3 --quotas \
     --clocks right --layout single-owner --operator --schedule "$folder/schedule"
-# Usage that a stopped region never got is discarded too, and needs its mark. The pause lets the checker accept one.
-printf '%s\n' "5000 10 pause us-1" "8000 40000 stop us" "20000 50000 retire eu" "35000 3000 stop eu" \
-    >"$folder/schedule"
+# Usage that a stopped region never got stays in the store, and needs no mark.
+printf '%s\n' "8000 40000 stop us" "20000 50000 retire eu" "35000 3000 stop eu" >"$folder/schedule"
 found --seed 178723023019324 --regions 2 --nodes 2 --lasts 90s --rps 30 --keys 30 --flush 100ms --workers 3 --quotas \
     --clocks right --layout single-owner --operator --schedule "$folder/schedule"
 # A new owner stops cleanly during a move. The preallocated units of its copy must not be merged into the hand-over.

@@ -7,7 +7,6 @@
 #include "base/assert.h"
 #include "base/minmax.h"
 #include "chaos/sim/sim_state.h"
-#include "limiter/loose/report.h"
 #include "region/global/loose/exchange.h"
 
 #define DEFAULT_JOURNAL_ENTRIES 62500 /* one for every 16 of memory.counters */
@@ -156,17 +155,12 @@ static void end_boot(struct hr_sim *sim, uint32_t node)
         member->uncopied += hr_ownership_counts(hr_core_ownership(member->node.core), 0).uncopied;
         hr_sim_ledger_end_boot(sim, node);
     }
-    const bool ignores_store =
-        hr_usage_pool_of(hr_shard_limiter(hr_core_shard(member->node.core)))->regions.ignores_store;
     hr_sim_node_stop(&member->node);
     member->is_committing = false;
     member->stop = HR_SIM_SERVING;
     free_packets(member);
     if (sim->bounds != NULL) {
         hr_bounds_end_boot(sim->bounds, node);
-    }
-    if (sim->bounds != NULL && ignores_store) { /* it learns its loose counters anew (docs/internals/caps.md) */
-        hr_bounds_retire_region(sim->bounds, member->region);
     }
 }
 

@@ -441,7 +441,6 @@ static bool retire_region(struct hr_sim *sim, uint32_t index)
         ops->weights[index] = HR_SIM_ABSENT;
     } else if (sim->at - region->drained_at >= DRAINED_NS) {
         region->runs = false;
-        hr_bounds_retire_region(sim->bounds, index);
         stop_nodes(sim, (struct hr_sim_place){HR_SIM_PLACE_REGION, index}, STOP);
     }
     return true;

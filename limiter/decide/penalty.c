@@ -116,7 +116,8 @@ bool hr_penalty_clear(struct hr_limiter *limiter, const struct hr_touched *touch
         return false;
     }
     struct hr_version *base = hr_limiter_base(limiter, touched->version);
-    if (base->is_loose && hr_usage_is_on(&limiter->usage) && !hr_defect(PENALTY_STAYS)) { /* strikes may be elsewhere */
+    const bool is_shared = hr_usage_is_kept(&limiter->usage, hr_usage_was_loose(limiter, id_of(touched)));
+    if (base->is_loose && is_shared && !hr_defect(PENALTY_STAYS)) { /* strikes may be elsewhere */
         limiter->changes.wants_flush = true;
         return hr_model_reset(limiter, hr_versions_strikes(&limiter->versions, base, limiter->sweep.pass),
                               id_of(touched), context);

@@ -16,6 +16,7 @@ enum {
     FLAG_EPOCH = 16,
     FLAG_OBSERVED = 32,
     FLAG_APART = 64,
+    FLAG_STAYS = 128, /* no node of the cluster would drop its record of this counter when its region is alone */
 };
 
 /* An estimate is stored as further totals, under tags that older releases skip as those of unknown regions. `spent` is
@@ -147,12 +148,13 @@ static bool write_record(const struct hr_usage_pool *pool, uint32_t index, bool 
     bool has_generations =
         (!is_short && !pool->is_mixed) || hr_usage_kind_of((enum hr_algorithm)snapshot->algorithm) != HR_USAGE_PERIODIC;
     struct hr_le_writer out = hr_le_writer_of(snapshot->usage, sizeof(snapshot->usage));
-    hr_le_write_u8(&out, (uint8_t)((record->on_partition == HR_PARTITION_WHOLE ? FLAG_WHOLE : 0) |
-                                   (record->on_partition == HR_PARTITION_OBSERVED ? FLAG_OBSERVED : 0) |
-                                   (record->confirmed != 0 ? FLAG_CONFIRMED : 0) |
-                                   (record->has_strict_usage ? FLAG_FROM_STRICT : 0) |
-                                   (record->is_in_strict_share ? FLAG_TO_STRICT : 0) |
-                                   (record->epoch.since != 0 ? FLAG_EPOCH : 0) | (record->is_apart ? FLAG_APART : 0)));
+    hr_le_write_u8(
+        &out,
+        (uint8_t)((record->on_partition == HR_PARTITION_WHOLE ? FLAG_WHOLE : 0) |
+                  (record->on_partition == HR_PARTITION_OBSERVED ? FLAG_OBSERVED : 0) |
+                  (record->confirmed != 0 ? FLAG_CONFIRMED : 0) | (record->has_strict_usage ? FLAG_FROM_STRICT : 0) |
+                  (record->is_in_strict_share ? FLAG_TO_STRICT : 0) | (record->epoch.since != 0 ? FLAG_EPOCH : 0) |
+                  (record->is_apart ? FLAG_APART : 0) | (pool->may_absorb ? 0 : FLAG_STAYS)));
     hr_varint_write(&out,
                     hr_algorithm_is_bucket((enum hr_algorithm)snapshot->algorithm) ? 0 : (uint64_t)record->period);
     hr_varint_write(&out, hr_min(record->presumed, HR_COST_MAX));
@@ -181,7 +183,7 @@ static bool write_record(const struct hr_usage_pool *pool, uint32_t index, bool 
 void hr_usage_save(const struct hr_usage_pool *pool, const struct hr_cell *cell, struct hr_counter_snapshot *snapshot)
 {
     hr_assert((cell->flags & HR_CELL_USAGE) != 0);
-    if (!hr_usage_is_on(pool)) {
+    if (!hr_usage_is_kept(pool, true)) {
         return;
     }
     uint32_t index = hr_usage_find(pool, cell->id);
@@ -225,6 +227,9 @@ bool hr_usage_read(const struct hr_counter_snapshot *snapshot, const struct hr_u
         }
     }
     hr_usage_set_totals(record, regions->count, orphans);
+    if (regions->count == 1) {
+        record->presumed = record->pending = 0;
+    }
     return !in.failed;
 }
 
@@ -233,6 +238,11 @@ bool hr_usage_is_valid(const struct hr_counter_snapshot *snapshot)
     static const struct hr_usage_regions none = {.count = 0};
     union hr_usage_buffer buffer = {.room = {0}};
     return snapshot->usage_bytes == 0 || hr_usage_read(snapshot, &none, &buffer.record);
+}
+
+bool hr_usage_may_be_absorbed(const struct hr_usage_pool *pool, const struct hr_counter_snapshot *snapshot)
+{
+    return pool->regions.may_be_absorbed && snapshot->usage_bytes > 0 && (snapshot->usage[0] & FLAG_STAYS) == 0;
 }
 
 void hr_usage_restore(struct hr_usage_pool *pool, struct hr_cell *cell, const struct hr_counter_snapshot *snapshot,
@@ -245,7 +255,9 @@ void hr_usage_restore(struct hr_usage_pool *pool, struct hr_cell *cell, const st
     uint32_t index = hr_usage_insert(pool, cell->id);
     struct hr_usage *record = hr_usage_at(pool, index);
     (void)hr_usage_read(snapshot, &pool->regions, record);
-    read_estimate(pool, index, snapshot);
+    if (pool->regions.count > 1) {
+        read_estimate(pool, index, snapshot);
+    }
     record->own = UINT32_MAX;
     record->awaited = record->pending > 0 ? hr_usage_other_regions(pool) : 0;
     if (record->pending + hr_usage_totals(record, pool->regions.self).refunded > 0) { /* it may not have arrived */

@@ -28,11 +28,15 @@ void hr_usage_prepare_save(struct hr_usage_pool *pool, const struct hr_table *ta
 void hr_usage_save(const struct hr_usage_pool *pool, const struct hr_cell *cell, struct hr_counter_snapshot *snapshot);
 
 /* Decodes a snapshot's record into a zero-filled one that has room for the regions. Totals of any other region
- * become orphans. False: it is malformed. */
+ * become orphans. For a lone region nothing is presumed or pending. False: it is malformed. */
 bool hr_usage_read(const struct hr_counter_snapshot *snapshot, const struct hr_usage_regions *regions,
                    struct hr_usage *record);
 
 bool hr_usage_is_valid(const struct hr_counter_snapshot *snapshot);
+
+/* True for a stored counter that the other region may report as its own usage: it was saved beside a node below
+ * protocol level 4, which keeps no totals when alone. It is left out, and a resync replaces it. */
+bool hr_usage_may_be_absorbed(const struct hr_usage_pool *pool, const struct hr_counter_snapshot *snapshot);
 
 /* Replaces the cell's record by that of a valid snapshot, which may have none. */
 void hr_usage_restore(struct hr_usage_pool *pool, struct hr_cell *cell, const struct hr_counter_snapshot *snapshot,

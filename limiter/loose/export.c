@@ -230,7 +230,8 @@ uint32_t hr_usage_scan(struct hr_limiter *limiter, struct hr_usage_cursor *curso
         if (version == NULL) {
             continue;
         }
-        if ((cell->flags & HR_CELL_USAGE) == 0) { /* its new record must be saved with it */
+        /* A new record must be saved with its counter. Another may have been saved before an old node was known. */
+        if (!hr_usage_has_record(cell) || (limiter->usage.may_absorb && limiter->usage.regions.may_be_absorbed)) {
             hr_cell_note_imported(limiter, cell, version);
         }
         struct hr_usage_counter counter = hr_usage_open(cell, version, &context);

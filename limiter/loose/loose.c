@@ -57,10 +57,10 @@ void hr_loose_note_undo(struct hr_limiter *limiter, struct hr_cell *cell, uint64
 bool hr_loose_reset(struct hr_limiter *limiter, const struct hr_version *loose, struct hr_id128 id,
                     struct hr_context *context)
 {
-    bool is_on = hr_usage_is_on(&limiter->usage);
     if (loose != NULL && loose->keeps_previous) {
         hr_previous_close(limiter, id);
     }
+    bool is_on = hr_usage_is_kept(&limiter->usage, hr_usage_has_record(hr_table_find(&limiter->table, id)));
     if (is_on && loose != NULL && !hr_algorithm_has_leases(loose->rule.algorithm) &&
         hr_table_find(&limiter->table, id) == NULL) {
         hr_sweep_due(limiter, context->now);

@@ -159,6 +159,9 @@ bool hr_usage_is_urgent(const struct hr_usage_pool *pool, uint32_t index)
 void hr_usage_mark(struct hr_usage_pool *pool, uint32_t index, bool is_urgent)
 {
     hr_assert(hr_usage_at(pool, index)->in_use);
+    if (pool->regions.count == 1) { /* no report would ever unmark it */
+        return;
+    }
     pool->urgent_count += is_urgent && !hr_usage_is_urgent(pool, index);
     (is_urgent ? pool->urgent : pool->lazy)[index / 64] |= bit_of(index);
 }

@@ -104,11 +104,8 @@ struct hr_usage_estimate {
 
 struct hr_usage_regions {
     uint32_t count, self;
-    /* Hashes of the names: indices change when a region is added. With count 0, the first is still this region's. */
-    uint32_t tags[HR_USAGE_REGIONS_MAX];
-    /* This region has weight 0 and one other. If it was retired, that one was alone, and now reports the usage of both
-     * as its own. So this region's stored counters are outdated, and a resync replaces them. */
-    bool ignores_store;
+    uint32_t tags[HR_USAGE_REGIONS_MAX]; /* hashes of the names: indices change when a region is added */
+    bool may_be_absorbed;                /* this region has weight 0 and one other, which may have run alone */
 };
 
 /* The regions on this side of a network partition. */
@@ -129,10 +126,11 @@ struct hr_usage_releases {
 };
 
 struct hr_usage_pool {
-    struct hr_usage_regions regions; /* count 0: loose caps are decided as regional limits */
+    struct hr_usage_regions regions; /* count 0: there is no room for records */
     struct hr_usage_side side;
     bool has_old_member;  /* some node of the cluster does not support loose caps */
     bool may_lose_apart;  /* some node of the cluster is below protocol level 4, and saves records without is_apart */
+    bool may_absorb;      /* some node of the cluster is below protocol level 4, and drops its records when alone */
     bool is_mixed;        /* some node of the cluster is below protocol level 3, so only what it can read is written */
     bool is_suspended;    /* a node of the region cannot read records, so none is created or saved */
     bool is_weightless;   /* this region has weight 0, and may be stopped for good at any time */

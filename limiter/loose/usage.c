@@ -207,9 +207,10 @@ bool hr_usage_is_significant(const struct hr_usage_counter *counter)
                               unreported == UINT32_MAX || counter->pool->is_weightless);
 }
 
-static bool has_totals(const struct hr_version *version, const struct hr_context *context)
+static bool has_totals(const struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context)
 {
-    return version->is_loose && hr_usage_is_on(context->usage) && !hr_algorithm_has_leases(version->rule.algorithm);
+    return version->is_loose && hr_usage_is_kept(context->usage, hr_usage_has_record(cell)) &&
+           !hr_algorithm_has_leases(version->rule.algorithm);
 }
 
 uint64_t hr_usage_new_generation(const struct hr_usage_counter *counter)
@@ -232,7 +233,7 @@ static void begin_generation(const struct hr_usage_counter *counter)
 static void note_spent(struct hr_cell *cell, const struct hr_version *version, uint64_t cost, bool is_new,
                        const struct hr_context *context)
 {
-    if (!has_totals(version, context)) {
+    if (!has_totals(cell, version, context)) {
         return;
     }
     struct hr_usage_counter counter = hr_usage_open(cell, version, context);
@@ -304,7 +305,7 @@ static void add_refunded(struct hr_usage_counter *counter, uint64_t units)
 void hr_usage_note_refund(struct hr_cell *cell, const struct hr_version *version, uint64_t cost,
                           const struct hr_context *context)
 {
-    if (has_totals(version, context)) {
+    if (has_totals(cell, version, context)) {
         struct hr_usage_counter counter = hr_usage_open(cell, version, context);
         add_refunded(&counter, hr_min(cost, hr_usage_excess(counter.level, counter.record->presumed)));
         counter.record->presumed = hr_min(counter.record->presumed, hr_usage_excess(counter.level, cost));
@@ -314,7 +315,7 @@ void hr_usage_note_refund(struct hr_cell *cell, const struct hr_version *version
 void hr_usage_note_previous_refund(struct hr_cell *cell, const struct hr_version *version, uint64_t units,
                                    const struct hr_context *context)
 {
-    if (units > 0 && has_totals(version, context) && !context->usage->is_mixed) {
+    if (units > 0 && has_totals(cell, version, context) && !context->usage->is_mixed) {
         struct hr_usage_counter counter = hr_usage_open(cell, version, context);
         struct hr_usage_totals totals = own_totals(&counter, units);
         totals.refunded += units;
@@ -326,7 +327,7 @@ void hr_usage_note_previous_refund(struct hr_cell *cell, const struct hr_version
 void hr_usage_note_undo(struct hr_cell *cell, const struct hr_version *version, uint64_t cost,
                         const struct hr_context *context)
 {
-    if ((has_totals(version, context) || version->is_dormant) && (cell->flags & HR_CELL_USAGE) != 0) {
+    if ((has_totals(cell, version, context) || version->is_dormant) && (cell->flags & HR_CELL_USAGE) != 0) {
         struct hr_usage_counter counter = hr_usage_open(cell, version, context);
         add_refunded(&counter, cost);
     }
@@ -346,7 +347,7 @@ void hr_usage_enter_epoch(struct hr_usage_counter *counter, struct hr_usage_epoc
 
 void hr_usage_note_reset(struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context)
 {
-    hr_assert(hr_usage_is_on(context->usage));
+    hr_assert(hr_usage_is_kept(context->usage, hr_usage_has_record(cell)));
     hr_assert(!hr_algorithm_has_leases(version->rule.algorithm));
     hr_state_advance(&cell->state, &version->rule, context);
     struct hr_usage_counter counter = hr_usage_open(cell, version, context);
@@ -451,6 +452,11 @@ static void rejoin(const struct hr_usage_counter *counter)
 bool hr_usage_follow_scope(struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context)
 {
     hr_assert((cell->flags & HR_CELL_USAGE) != 0);
+    if (context->usage->regions.count == 1 && version->strict_number != 0 && !version->is_loose &&
+        !version->is_dormant) {
+        hr_usage_forget(context->usage, cell); /* the cell now counts for the strict cap (strict/lone.h) */
+        return true;
+    }
     const bool is_regional = (version->shape & HR_SHAPE_REGIONAL) != 0;
     if (version->is_dormant || hr_usage_kind_of(version->rule.algorithm) != HR_USAGE_PERIODIC ||
         is_regional == hr_usage_is_apart(context->usage, cell)) {
@@ -487,7 +493,7 @@ bool hr_usage_has_expired(const struct hr_usage_pool *pool, const struct hr_cell
 bool hr_usage_is_needed(const struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context)
 {
     const struct hr_usage_pool *pool = context->usage;
-    if ((cell->flags & HR_CELL_USAGE) == 0 || !hr_usage_is_on(pool)) {
+    if ((cell->flags & HR_CELL_USAGE) == 0 || !hr_usage_is_kept(pool, true)) {
         return false;
     }
     uint32_t index = hr_usage_find(pool, cell->id);

@@ -40,9 +40,21 @@ static inline uint64_t hr_usage_excess(uint64_t a, uint64_t b)
     return a > b ? a - b : 0;
 }
 
+/* A lone region begins no record, and decides such a counter as a regional one. But it keeps up those that it has, so
+ * that a region which was removed can return (merge.h). */
+static inline bool hr_usage_is_kept(const struct hr_usage_pool *pool, bool has_record)
+{
+    return pool->regions.count > (has_record ? 0U : 1U) && !pool->is_suspended;
+}
+
 static inline bool hr_usage_is_on(const struct hr_usage_pool *pool)
 {
-    return pool->regions.count > 0 && !pool->is_suspended;
+    return hr_usage_is_kept(pool, false);
+}
+
+static inline bool hr_usage_has_record(const struct hr_cell *cell)
+{
+    return cell != NULL && (cell->flags & HR_CELL_USAGE) != 0;
 }
 
 /* Finds or creates the record and advances it to now. If there was no record, the counter's level counts as spent in

@@ -267,11 +267,6 @@ void hr_estimates_mark_loose(struct hr_estimates *estimates)
     hr_mark_loss(estimates->marks, HR_ANY_REGION, HR_ALL_PARTITIONS, HR_LOSS_ANY, hr_mark_now_s(estimates));
 }
 
-void hr_estimates_mark_loose_later(struct hr_estimates *estimates)
-{
-    estimates->has_new = estimates->has_new_marks = estimates->has_new_loose = true;
-}
-
 /* The slot of the counter's versions, and their fingerprint, which is not 0. */
 static struct hr_reset_version version_of(const struct hr_estimates *estimates, struct hr_id128 counter, int64_t period)
 {
@@ -375,9 +370,6 @@ void hr_estimates_commit(struct hr_estimates *estimates)
     for (uint32_t p = 0; p <= HR_ALL_PARTITIONS; p++) {
         hr_mark_loss(estimates->marks, estimates->region, p, estimates->new_losses[p], hr_mark_now_s(estimates));
     }
-    if (estimates->has_new_loose) {
-        hr_estimates_mark_loose(estimates);
-    }
     for (uint32_t bucket = 0; bucket < HR_ESTIMATE_BUCKETS; bucket++) {
         if (has_bit(estimates->new_buckets, bucket)) {
             hr_marks_raise(estimates->marks, hr_mark_key(HR_ANY_REGION, HR_MARK_BUCKET, bucket),
@@ -391,7 +383,7 @@ void hr_estimates_commit(struct hr_estimates *estimates)
     memset(estimates->new_losses, 0, sizeof(estimates->new_losses));
     memset(estimates->new_buckets, 0, sizeof(estimates->new_buckets));
     memset(estimates->new_resets, 0, sizeof(estimates->new_resets));
-    estimates->has_new = estimates->has_new_marks = estimates->has_new_loose = false;
+    estimates->has_new = estimates->has_new_marks = false;
 }
 
 static int64_t lost_until(const struct hr_estimates *estimates, uint64_t region, uint32_t partition, enum hr_loss least)

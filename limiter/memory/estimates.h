@@ -71,7 +71,6 @@ struct hr_estimates {
     /* Marks that are not committed yet. */
     bool has_new;
     bool has_new_marks;                             /* that other nodes cannot make themselves */
-    bool has_new_loose;                             /* for all loose counters */
     uint8_t new_losses[HR_ESTIMATE_PARTITIONS + 1]; /* enum hr_loss */
     uint8_t new_buckets[HR_ESTIMATE_BUCKETS / 8];
     uint8_t new_resets[HR_ESTIMATE_BUCKETS / 8];
@@ -160,7 +159,6 @@ void hr_estimates_note_merge(struct hr_estimates *estimates, struct hr_id128 cou
 
 /* Writes a mark for all loose counters to the table. */
 void hr_estimates_mark_loose(struct hr_estimates *estimates);
-void hr_estimates_mark_loose_later(struct hr_estimates *estimates); /* with the next commit */
 
 /* Writes the new marks to the table. */
 void hr_estimates_commit(struct hr_estimates *estimates);

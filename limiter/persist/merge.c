@@ -348,7 +348,7 @@ static void merge_period(struct hr_limiter *limiter, struct hr_usage_counter *co
                        counter->context);
 }
 
-/* A node that knows no other region keeps no totals, and the next one gives the counter's level a new generation. So
+/* A node that knows no other region may keep no totals, and the next one gives the counter's level a new generation. So
  * this region's units here may be the saved ones under another generation. Returns how many at most. */
 static uint64_t overlap(const struct hr_usage_counter *counter, const struct hr_usage *saved, bool has_record,
                         enum hr_proof proof)
@@ -403,7 +403,7 @@ bool hr_merge_usage(struct hr_limiter *limiter, struct hr_cell *cell, const stru
     bool may_be_loose = hr_version_is_strict(version) || version->is_dormant || snapshot->limit.lo == HR_INLINE_MARK;
     bool is_loose = version->is_loose || (may_be_loose && snapshot->usage_bytes > 0);
     note_other_scope(limiter, cell, version, theirs, snapshot, context);
-    if (!is_loose || !hr_usage_is_on(context->usage)) {
+    if (!is_loose || !hr_usage_is_kept(context->usage, hr_usage_has_record(cell) || snapshot->usage_bytes > 0)) {
         return true;
     }
     union hr_usage_buffer saved = {.room = {0}};

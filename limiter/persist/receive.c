@@ -96,7 +96,7 @@ static bool take_new_debt(const struct intake *in)
 static bool is_unwanted(const struct intake *in)
 {
     if (in->source->is_stored) {
-        return in->snapshot->usage_bytes > 0 && in->limiter->usage.regions.ignores_store;
+        return hr_usage_may_be_absorbed(&in->limiter->usage, in->snapshot);
     }
     return in->source->is_optional && in->snapshot->is_dormant &&
            hr_pool_is_tight(hr_limiter_pool_use(in->limiter, HR_POOL_COUNTERS)) && find(in) == NULL;
@@ -330,7 +330,9 @@ static enum hr_err merge_state(struct intake *in, struct hr_cell *cell)
         in->arrival->proof == HR_PROOF_COMPLETE &&
         ((cell->flags & HR_CELL_APPLIED) != 0 || (is_quota && hr_merge_keeps_greater(in->limiter, cell)));
     const enum hr_proof known = is_repeated ? HR_PROOF_PREDATES : in->arrival->proof;
-    const enum hr_proof proof = in->has_totals && hr_usage_is_on(in->context.usage) ? HR_PROOF_NONE : known;
+    const bool has_record = hr_usage_has_record(cell) || in->snapshot->usage_bytes > 0;
+    const enum hr_proof proof =
+        in->has_totals && hr_usage_is_kept(in->context.usage, has_record) ? HR_PROOF_NONE : known;
     union hr_state theirs = {.quota = {0}};
     hr_limiter_decode_snapshot(in->snapshot, version, in->age_ns, &in->context, &theirs);
     bool has_refunds =

@@ -233,9 +233,10 @@ void hr_limiter_decode_snapshot(const struct hr_counter_snapshot *snapshot, stru
     } else {
         hr_algorithm(version->rule.algorithm)->restore(state, &version->rule, &saved, context);
     }
-    if (snapshot->usage_bytes > 0 && context->usage->regions.count == 0) {
+    if (snapshot->usage_bytes > 0 && context->usage->regions.count <= 1) {
+        static const struct hr_usage_regions none = {.count = 0};
         union hr_usage_buffer usage = {.room = {0}};
-        (void)hr_usage_read(snapshot, &context->usage->regions, &usage.record); /* the snapshot has been checked */
+        (void)hr_usage_read(snapshot, &none, &usage.record); /* the snapshot has been checked */
         hr_limiter_remove_presumed(state, &version->rule, usage.record.presumed, context);
     }
     if (!hr_version_moves_when_charged(version)) {

@@ -183,6 +183,7 @@ static struct hr_version new_version(const struct hr_limit *limit, const struct 
         .limit_id = hr_versions_limit_id(secret, limit->name),
         .tenant_key = hr_placement_tenant_key(limit, secret),
         .durability = limit->durability,
+        .is_loose = hr_limit_is_loose(limit),
     };
     version.shape = (uint32_t)version.key_shape.lo & ~HR_SHAPE_REGIONAL;
     version.shape = version.shape != 0 ? version.shape : ~HR_SHAPE_REGIONAL; /* without a key; 0 would match any */
@@ -254,7 +255,7 @@ static uint16_t assign_version(struct hr_versions *versions, const struct hr_ver
 {
     uint16_t *slot = slot_of(versions, version->limit_id);
     struct hr_version *old = &versions->versions[*slot];
-    if (*slot != 0 && has_shape(old, version) && old->shape == version->shape &&
+    if (*slot != 0 && has_shape(old, version) && old->shape == version->shape && old->is_loose == version->is_loose &&
         old->cap.number == version->cap.number && hr_rule_is_same(&old->rule, &version->rule)) {
         old->rule.zone = version->rule.zone;
         old->clock.current = version->clock.current; /* new tzdata may move the end of the period */

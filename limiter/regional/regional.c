@@ -69,7 +69,7 @@ struct hr_id128 hr_regional_lease_name(const struct hr_limiter *limiter, uint64_
     name.hi |= version->is_share ? FALLBACK_LEASE_BITS : 0;
     const struct hr_usage_regions *regions = &limiter->usage.regions;
     bool may_be_loose = version->is_loose || version->is_share; /* a share does not know its limit's scope */
-    return may_be_loose && regions->count > 0 ? hr_usage_sign_lease(name, regions->tags[regions->self]) : name;
+    return may_be_loose && regions->count > 1 ? hr_usage_sign_lease(name, regions->tags[regions->self]) : name;
 }
 
 bool hr_regional_is_fallback_lease(struct hr_id128 lease)

@@ -1,4 +1,5 @@
 #include "base/bump.h"
+#include "base/defect.h"
 #include "base/minmax.h"
 #include "node/core/core_state.h"
 #include "region/global/loose/peers.h"
@@ -94,6 +95,7 @@ static struct hr_shard_config shard_config(const struct hr_core_config *config)
         const struct hr_cap_regions regions = cap_regions(config);
         shard.sizes.regions = hr_loose_regions(&regions);
     } else {
+        shard.sizes.regions.count = hr_defect(LONE_ABSORBS) ? 0 : 1;
         shard.sizes.regions.tags[0] = hr_cap_tag_of(hr_span_of(config->self.region));
     }
     return shard;

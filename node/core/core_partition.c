@@ -1,7 +1,9 @@
 #include "base/feature_level.h"
 #include "gossip/message/protocol_level.h"
+#include "limiter/loose/report.h"
 #include "node/core/core_state.h"
 #include "region/fallback/journal.h"
+#include "region/global/loose/peers.h"
 #include "region/view/view.h"
 #include "rpc/api/compact.h"
 
@@ -151,6 +153,9 @@ void hr_core_note_members(struct hr_core *core, hr_ns now)
     if (core->view != core->members->view) {
         core->view = core->members->view;
         hr_ownership_members_changed(core->ownership, now);
+        for (uint32_t worker = 0; worker < core->slice.count; worker++) {
+            hr_loose_note_levels(hr_usage_pool_of(core->all[worker]->limiter), core->members);
+        }
         if (core->loose != NULL) {
             hr_loose_members_changed(core->loose);
         }

@@ -11,19 +11,16 @@
 #include "base/assert.h"
 #include "base/defect.h"
 #include "base/le.h"
-#include "limiter/loose/report.h"
 #include "node/core/core_state.h"
-#include "region/global/loose/exchange.h"
 #include "region/transfer/recovery.h"
 
 /* Stored: never renumbered. */
-#define FLAG_RUNNING 1U     /* it has not stopped cleanly */
-#define FLAG_OPEN 2U        /* its journal is open */
-#define FLAG_STOPPED 4U     /* all is stored */
-#define FLAG_EXECUTED 8U    /* including the tickets that it has executed, because others may ask for them */
-#define FLAG_JOINED 16U     /* first_version is set */
-#define FLAG_HOLDINGS 32U   /* the stored map says exactly which partitions it holds */
-#define FLAG_UNREPORTED 64U /* it keeps usage of loose caps that another region may lack */
+#define FLAG_RUNNING 1U   /* it has not stopped cleanly */
+#define FLAG_OPEN 2U      /* its journal is open */
+#define FLAG_STOPPED 4U   /* all is stored */
+#define FLAG_EXECUTED 8U  /* including the tickets that it has executed, because others may ask for them */
+#define FLAG_JOINED 16U   /* first_version is set */
+#define FLAG_HOLDINGS 32U /* the stored map says exactly which partitions it holds */
 
 #define RECORD_BYTES 27
 static_assert(RECORD_BYTES + HR_RECOVERY_PROOFS_BYTES_MAX <= HR_CORE_ANSWER_BYTES, "the record is built there");
@@ -74,7 +71,6 @@ static uint8_t flags_now(const struct hr_core *core, bool is_last, hr_ns now)
     if (is_last && !has_unsaved(core) && (core->run.has_saved_executed || !must_save_executed(core))) {
         flags |= core->run.has_saved_executed ? FLAG_EXECUTED : 0;
         flags |= !core->is_alone && hr_ownership_knows_holdings(core->ownership) ? FLAG_HOLDINGS : 0;
-        flags |= core->first == core && hr_loose_keeps_unreported(core->loose) ? FLAG_UNREPORTED : 0;
         return (uint8_t)(flags | FLAG_STOPPED |
                          (core->estimates->has_crashed || hr_defect(STOP_MARKS) ? FLAG_RUNNING : 0));
     }
@@ -248,7 +244,6 @@ static enum hr_err restore_run(struct hr_core *core, const struct hr_journal_hea
         return HR_OK;
     }
     run->has_unsaved_loss |= (flags & FLAG_OPEN) != 0;
-    run->has_unreported |= (flags & FLAG_UNREPORTED) != 0;
     run->has_executed |= (flags & FLAG_EXECUTED) != 0;
     if ((flags & FLAG_RUNNING) != 0) {
         note_crash(core, now);
@@ -299,10 +294,6 @@ void hr_core_end_restore(struct hr_core *core, bool is_damaged, struct hr_now no
     if (is_damaged || run->has_unsaved_loss) {
         core->settling.had_own_backlog = !core->is_alone;
         hr_estimates_mark_partition(core->estimates, HR_ALL_PARTITIONS, HR_LOSS_ANY);
-    }
-    if (run->has_unreported && hr_usage_pool_of(core->limiter)->regions.ignores_store) {
-        run->has_unsaved_loss = core->settling.had_own_backlog = true;
-        hr_estimates_mark_loose_later(core->estimates);
     }
     if (run->worker_count > 0) {
         hr_core_mark_own(core, core->estimates->has_crashed && !hr_defect(CRASH_UNMARKED) ? HR_LOSS_UNFLUSHED

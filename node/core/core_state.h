@@ -55,7 +55,6 @@ struct hr_core_run {
     bool has_executed, has_holdings;
     bool is_of_old_release; /* the store has a partition map, but no record of a run */
     bool was_running;       /* the node has crashed */
-    bool has_unreported;    /* the last run kept usage of loose caps that another region may lack */
     bool has_unsaved_loss;  /* usage was lost with the last run, and its mark is not stored yet */
     uint64_t first_version; /* of the first partition map that the store has seen; UINT64_MAX: none yet */
     uint32_t last_boot;     /* of the last run that the store knows; 0: none */

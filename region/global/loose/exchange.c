@@ -585,26 +585,6 @@ bool hr_loose_has_stopped(const struct hr_loose *loose)
     return loose == NULL || !loose->is_active || loose->phase == STOPPED;
 }
 
-/* What is unsent is known only after the last reports. A new owner cannot tell what the former one had sent. */
-bool hr_loose_keeps_unreported(const struct hr_loose *loose)
-{
-    if (loose == NULL || !loose->is_active) {
-        return false;
-    }
-    const uint8_t others = hr_usage_other_regions(pool_of(loose, 0));
-    if (pool_of(loose, 0)->has_all_regions && (loose->peers.announced & others) == 0) {
-        return false;
-    }
-    const bool is_sending = loose->phase < ANNOUNCING || loose->has_backlog || loose->flight.used > 0;
-    bool keeps = false;
-    for (uint32_t partition = 0; partition < HR_PARTITIONS && !keeps; partition++) {
-        const uint8_t waiting = loose->partitions[partition].unsent | loose->peers.resync[partition];
-        keeps = (is_sending || loose->map[partition] == 0 || (waiting & others) != 0) &&
-                hr_ownership_may_hold(loose->config.ownership, partition);
-    }
-    return keeps;
-}
-
 bool hr_loose_has_limits(const struct hr_loose *loose)
 {
     return loose != NULL && loose->has_limits;
@@ -614,12 +594,6 @@ void hr_loose_members_changed(struct hr_loose *loose)
 {
     loose->is_suspended = hr_region_level(loose->config.members) < HR_LEVEL_LOOSE_CAPS;
     loose->is_active &= !loose->is_suspended;
-    for (uint32_t worker = 0; worker < loose->config.worker_count; worker++) {
-        pool_of(loose, worker)->is_suspended = loose->is_suspended;
-        pool_of(loose, worker)->has_old_member = hr_cluster_level(loose->config.members) < HR_LEVEL_LOOSE_CAPS;
-        pool_of(loose, worker)->is_mixed = hr_cluster_level(loose->config.members) < HR_LEVEL_LOOSE_ADDITIONS;
-        pool_of(loose, worker)->may_lose_apart = hr_cluster_level(loose->config.members) < HR_LEVEL_JOURNAL;
-    }
     hr_loose_peers_sync(&loose->peers);
 }
 

@@ -48,9 +48,6 @@ void hr_loose_leave(struct hr_loose *loose);
 void hr_loose_stop(struct hr_loose *loose, hr_ns now);
 bool hr_loose_has_stopped(const struct hr_loose *loose); /* loose may be NULL */
 
-/* True if this stopping node keeps a partition whose usage a silent or stopped region may lack. */
-bool hr_loose_keeps_unreported(const struct hr_loose *loose); /* loose may be NULL */
-
 struct hr_loose_status {
     bool is_active;
     const struct hr_cap_regions *regions;

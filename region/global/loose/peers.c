@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/defect.h"
+#include "base/feature_level.h"
 #include "base/minmax.h"
 #include "gossip/message/generation.h"
 #include "gossip/message/protocol_level.h"
@@ -14,9 +15,19 @@ struct hr_usage_regions hr_loose_regions(const struct hr_cap_regions *regions)
 {
     struct hr_usage_regions named = {.count = regions->count, .self = regions->self};
     const struct hr_cap_tags tags = hr_cap_tags_of(regions);
-    named.ignores_store = regions->count == 2 && regions->weights[regions->self] == 0 && !hr_defect(RETURN_RESTORES);
+    named.may_be_absorbed = regions->count == 2 && regions->weights[regions->self] == 0;
     memcpy(named.tags, tags.of, sizeof(tags.of));
     return named;
+}
+
+void hr_loose_note_levels(struct hr_usage_pool *pool, const struct hr_members *members)
+{
+    const uint32_t level = hr_cluster_level(members);
+    pool->is_suspended = hr_region_level(members) < HR_LEVEL_LOOSE_CAPS;
+    pool->has_old_member = level < HR_LEVEL_LOOSE_CAPS;
+    pool->is_mixed = level < HR_LEVEL_LOOSE_ADDITIONS;
+    pool->may_lose_apart = level < HR_LEVEL_JOURNAL;
+    pool->may_absorb = level < HR_LEVEL_LONE_TOTALS;
 }
 
 void hr_loose_peers_start(struct hr_loose_peers *peers, hr_ns now)

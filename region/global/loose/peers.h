@@ -88,6 +88,9 @@ struct hr_loose_peers {
 /* The regions in the form that a limiter's sizes use. */
 struct hr_usage_regions hr_loose_regions(const struct hr_cap_regions *regions);
 
+/* Tells a pool what the members can read, also in a lone region. */
+void hr_loose_note_levels(struct hr_usage_pool *pool, const struct hr_members *members);
+
 /* Starts the silence timers. */
 void hr_loose_peers_start(struct hr_loose_peers *peers, hr_ns now);
 

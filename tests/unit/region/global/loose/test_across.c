@@ -220,6 +220,95 @@ static void a_new_region_learns_the_usage_of_a_removed_one_and_that_counts_once_
     }
 }
 
+static void retired_regions_that_return_to_a_lone_one_count_once_with_what_they_had_not_reported(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 4 * HR_CONCURRENCY; i++) {
+        const bool has_unreported = (i & 1) != 0, spends_alone = (i & 2) != 0;
+        start(slow(i / 4, 1000));
+        uint64_t spent = take(C, 300) + take(A, 100);
+        run_ms(100);
+        spent += take(C, has_unreported ? 20 : 0);
+        for (int boot = 0; boot < 2; boot++) {
+            restart(A, (struct hr_usage_regions){1, 0, {11}, false}, true);
+            spent += take(A, spends_alone ? 50 : 0);
+            spent -= spends_alone && refund(A, 10) ? 10 : 0;
+        }
+        for (uint32_t r = 0; r < REGIONS; r++) {
+            restart(r, three(r), true);
+        }
+        for (uint32_t r = 0; r < REGIONS; r++) {
+            resync(r, ALL_REGIONS);
+        }
+        run_ms(5000);
+        assert_remaining(1000 - spent);
+        finish();
+    }
+}
+
+static void a_reset_in_a_lone_region_holds_for_one_that_returns(void **state)
+{
+    (void)state;
+    for (int algorithm = 0; algorithm < HR_CONCURRENCY; algorithm++) {
+        struct fixture_request request;
+        start(slow(algorithm, 1000));
+        take(C, 300);
+        run_ms(100);
+        restart(A, (struct hr_usage_regions){1, 0, {11}, false}, true);
+        fixture_request(ANN, 1, &request);
+        assert_int_equal(hr_limiter_adjust(world.regions[A].limiter, &request.request,
+                                           (struct hr_adjustment){.kind = HR_ADJUST_RESET}, world.regions[A].now),
+                         HR_OK);
+        take(A, 7);
+        restart(A, three(A), true);
+        resync(A, ALL_REGIONS);
+        run_ms(1000);
+        assert_remaining(993);
+        finish();
+    }
+}
+
+static void a_lone_region_keeps_the_count_but_no_totals_of_a_cap_that_becomes_strict(void **state)
+{
+    (void)state;
+    start(slow(HR_QUOTA, 1000));
+    take(C, 300);
+    run_ms(100);
+    restart(A, (struct hr_usage_regions){1, 0, {11}, false}, true);
+    assert_int_equal(pool(A)->used, 1);
+    world.limit.cap = HR_CAP_STRICT;
+    fixture_load(&world.regions[A], &world.limit, 1);
+    assert_int_equal(take(A, 5), 5);
+    assert_int_equal(fixture_remaining(&world.regions[A], ANN, "l"), 695);
+    assert_int_equal(pool(A)->used, 0);
+    finish();
+}
+
+/* A node below protocol level 4 keeps no totals when it is alone. */
+static void a_region_of_weight_0_leaves_out_only_what_it_stored_beside_an_old_node(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 4; i++) {
+        const bool is_old = (i & 1) != 0, has_weight = (i & 2) != 0;
+        struct fixture next;
+        struct hr_range_cursor cursor;
+        struct hr_counter_snapshot counter;
+        struct hr_lease_snapshot lease;
+        start(slow(HR_QUOTA, 1000));
+        take(A, 30);
+        pool(A)->may_absorb = is_old;
+        hr_range_cursor_init(&cursor, ALL_IDS);
+        assert_int_equal(hr_limiter_range_next(world.regions[A].limiter, &cursor, HR_RANGE_EXACT, world.regions[A].now,
+                                               &counter, &lease),
+                         HR_RANGE_COUNTER);
+        open_region(&next, (struct hr_usage_regions){2, A, {11, 22}, !has_weight});
+        (void)receive_counter(next.limiter, HR_FROM_STORE, &counter, 0, next.now);
+        assert_int_equal(fixture_remaining(&next, ANN, "l"), is_old && !has_weight ? 1000 : 970);
+        fixture_close(&next);
+        finish();
+    }
+}
+
 static void a_mixed_cluster_gets_reports_of_level_2_and_nothing_doubles_after_its_upgrade(void **state)
 {
     (void)state;
@@ -512,6 +601,10 @@ int main(void)
         cmocka_unit_test(a_steady_customer_is_not_denied_after_relearning),
         cmocka_unit_test(the_usage_of_two_groups_in_a_region_adds_up_once),
         cmocka_unit_test(a_new_region_learns_the_usage_of_a_removed_one_and_that_counts_once_if_it_returns),
+        cmocka_unit_test(retired_regions_that_return_to_a_lone_one_count_once_with_what_they_had_not_reported),
+        cmocka_unit_test(a_reset_in_a_lone_region_holds_for_one_that_returns),
+        cmocka_unit_test(a_lone_region_keeps_the_count_but_no_totals_of_a_cap_that_becomes_strict),
+        cmocka_unit_test(a_region_of_weight_0_leaves_out_only_what_it_stored_beside_an_old_node),
         cmocka_unit_test(a_mixed_cluster_gets_reports_of_level_2_and_nothing_doubles_after_its_upgrade),
         cmocka_unit_test(a_refund_of_unreported_usage_takes_effect_once_in_all_regions),
         cmocka_unit_test(a_refund_counts_if_its_answer_overtakes_an_acknowledgement),

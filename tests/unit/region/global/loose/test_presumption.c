@@ -264,7 +264,7 @@ static void a_region_that_is_alone_takes_no_presumed_usage_in(void **state)
         start(slow(algorithm, 300));
         cut();
         assert_int_equal(take(A, 10), 10);
-        open_region(&lone, (struct hr_usage_regions){0});
+        open_region(&lone, (struct hr_usage_regions){1, 0, {11}, false});
         lone.now = world.regions[A].now;
         copy_through_segment(&world.regions[A], &lone, 0);
         assert_int_equal(fixture_remaining(&lone, ANN, "l"), 290);
