@@ -137,6 +137,10 @@ printf '%s\n' "30122 27054 crash eu" "34421 74235 disk-slow eu 807" "56270 7334 
     "59832 57626 slow eu 141757" "102537 1580 crash eu-1" >"$folder/schedule"
 found --seed 235726743796226 --regions 1 --nodes 1 --lasts 150s --rps 1000 --keys 100 --flush 100ms --workers 2 \
     --clocks right --layout single-owner --limits chaos/defects/hot.yaml --ids --schedule "$folder/schedule"
+# The owner returns late from a clean stop of its region, and all ids of a minute are in doubt.
+printf '%s\n' "6077 2238 stop eu" "6220 60000 stop eu-3" >"$folder/schedule"
+found --seed 178723023019496 --regions 1 --nodes 3 --lasts 80s --rps 1000 --keys 100 --flush 100ms --workers 1 \
+    --clocks right --layout single-owner --limits chaos/defects/hot-first.yaml --ids --schedule "$folder/schedule"
 # Caps over all regions.
 found --seed 1 --regions 3 --nodes 2 --caps
 found --seed 2 --regions 2 --nodes 2 --caps

@@ -36,9 +36,9 @@ struct hr_sim_node_config {
     uint64_t seed;
     const struct hr_limit_set *set;
     hr_ns flush_interval_ns;
-    uint32_t counters_max; /* more than a run has: a small table is swept fast, and 160 of them fit a machine */
-    uint32_t journal_max;  /* of each worker; 0: counters_max */
-    uint32_t workers;      /* 1 to HR_SIM_WORKERS_MAX; 1 where it is alone */
+    uint32_t counters_max;  /* more than a run has: a small table is swept fast, and 160 of them fit a machine */
+    bool has_small_journal; /* else it is that of a real node on its defaults */
+    uint32_t workers;       /* 1 to HR_SIM_WORKERS_MAX; 1 where it is alone */
     enum hr_layout layout;
 };
 

@@ -9,8 +9,6 @@
 #include "chaos/sim/sim_state.h"
 #include "region/global/loose/exchange.h"
 
-#define DEFAULT_JOURNAL_ENTRIES 62500 /* one for every 16 of memory.counters */
-
 #define AUDIT_NS (20 * HR_NS_PER_S) /* of each node */
 #define AUDIT_SHAPES 8
 #define AUDIT_SHAPES_LAST 100
@@ -472,14 +470,14 @@ static uint32_t count_cap_regions(const struct hr_sim *sim)
 
 /* Runs with faults get small journals, so that those fill up. A full journal marks usage, which clean stops must not,
  * so other runs get the journal of a real node on its defaults. */
-static uint32_t journal_entries(const struct hr_sim *sim)
+static bool has_small_journals(const struct hr_sim *sim)
 {
     for (uint32_t i = 0; i < sim->schedule->count; i++) {
         if (hr_sim_trouble_of(sim->schedule->all[i].strike) > HR_LEDGER_STOPS) {
-            return 0;
+            return true;
         }
     }
-    return DEFAULT_JOURNAL_ENTRIES / sim->options->workers;
+    return false;
 }
 
 static void name_members(struct hr_sim *sim)
@@ -501,7 +499,7 @@ static void name_members(struct hr_sim *sim)
             .set = &sim->universe->set,
             .flush_interval_ns = options->flush_interval_ns,
             .counters_max = 2 * sim->universe->counter_count + 1024,
-            .journal_max = journal_entries(sim),
+            .has_small_journal = has_small_journals(sim),
             .workers = sim->bounds == NULL ? 1 : options->workers,
             .layout = options->layout,
             .region_nodes = options->shape.nodes,

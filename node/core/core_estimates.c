@@ -143,6 +143,8 @@ struct hr_core_journals hr_core_journals(const struct hr_core *first, hr_ns now)
         const struct hr_journal_counts one = hr_journal_counts(first->all[i]->journal);
         sum.entries += one.entries;
         sum.entries_max += one.entries_max;
+        sum.retries += one.retries;
+        sum.retries_max += one.retries_max;
         sum.charged += one.charged;
         sum.dropped += one.dropped;
         sum.age_ns = hr_max(sum.age_ns, now - hr_min(one.oldest_at, now));

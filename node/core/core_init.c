@@ -173,6 +173,7 @@ static void lay_out_routing(struct hr_core *core, const struct hr_core_config *c
     uint32_t calls = config->calls_max > 0 ? config->calls_max : usual;
     uint32_t journal_max =
         config->journal_max > 0 ? config->journal_max : config->shard.sizes.counters_max / COUNTERS_PER_JOURNAL_ENTRY;
+    uint32_t retries_max = config->retries_max > 0 ? config->retries_max : config->shard.replies_max / 2;
     uint64_t first = config->rng_seed >> 12; /* message ids are below 2^53 */
     const struct hr_members *members = is_worker_pool ? &core->workers : core->members;
     const struct hr_places places = hr_core_places(core, is_worker_pool);
@@ -180,6 +181,7 @@ static void lay_out_routing(struct hr_core *core, const struct hr_core_config *c
         .holds_max = calls / 4 + 1,
         .coordinators_max = calls / (is_worker_pool ? 4 : 8) + 1,
         .journal_max = is_worker_pool ? 0 : journal_max,
+        .retries_max = is_worker_pool ? 0 : retries_max,
         .deadline_ns = config->call_deadline_ns > 0 ? config->call_deadline_ns : HR_CALL_DEADLINE_NS,
         .limiter = core->limiter,
         .members = members,

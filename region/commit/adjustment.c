@@ -29,7 +29,8 @@ static bool has_doubt(const struct hr_transaction *txn)
 static bool defer(const struct hr_commit_context *context, struct hr_transaction *txn)
 {
     const struct hr_journal_counts journal = hr_journal_counts(context->journal);
-    if (!txn->is_changed && !has_doubt(txn) && journal.entries + txn->counter_count > journal.entries_max / 2) {
+    if (!txn->is_changed && !has_doubt(txn) &&
+        journal.entries - journal.retries + txn->counter_count > journal.entries_max / 2) {
         return false;
     }
     for (uint32_t i = 0; i < txn->counter_count; i++) {

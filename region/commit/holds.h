@@ -59,6 +59,7 @@ struct hr_holds_config {
     uint32_t holds_max;         /* waiting or open holds as a participant; 1 or more */
     uint32_t coordinators_max;  /* requests as a coordinator; 1 or more */
     uint32_t journal_max;       /* entries; raised to holds_max if it is less */
+    uint32_t retries_max;       /* see hr_journal_config */
     hr_ns deadline_ns;          /* for a standby's answer */
     struct hr_limiter *limiter; /* this and all pointers below must outlive the holds */
     const struct hr_members *members;

@@ -99,10 +99,12 @@ enum hr_execution hr_executed_ask(struct hr_executed *executed, const struct hr_
     return executed->unknown_before > query->since ? HR_MAYBE_EXECUTED : HR_NOT_EXECUTED;
 }
 
-void hr_executed_make_certain(struct hr_executed *executed, struct hr_id128 id, hr_ns since)
+void hr_executed_change(struct hr_executed *executed, struct hr_id128 id, hr_ns since, enum hr_execution from,
+                        enum hr_execution to)
 {
+    hr_assert(to != HR_YIELDED);
     struct hr_executed_entry *entry = find(executed, &(struct hr_executed_query){id, since, INT64_MAX, 0});
-    if (entry != NULL && (entry->tag & EXECUTION_MASK) == HR_CONTESTED) {
-        entry->tag = (entry->tag & ~EXECUTION_MASK) | HR_EXECUTED;
+    if (entry != NULL && (entry->tag & EXECUTION_MASK) == from) {
+        entry->tag = (entry->tag & ~EXECUTION_MASK) | to;
     }
 }

@@ -58,8 +58,9 @@ struct hr_executed_query {
 
 enum hr_execution hr_executed_ask(struct hr_executed *executed, const struct hr_executed_query *query);
 
-/* Makes a contested admission certain. It takes no room in the ring. */
-void hr_executed_make_certain(struct hr_executed *executed, struct hr_id128 id, hr_ns since);
+/* Changes the id's newest note if it says `from`. That takes no room in the ring. */
+void hr_executed_change(struct hr_executed *executed, struct hr_id128 id, hr_ns since, enum hr_execution from,
+                        enum hr_execution to);
 
 /* True if this worker has agreed, since then, that another worker's admission of the id counts. */
 static inline bool hr_executed_has_yielded(struct hr_executed *executed, struct hr_id128 id, hr_ns since)

@@ -29,6 +29,7 @@
 
 struct hr_journal_config {
     uint32_t entries_max;  /* 4 or more */
+    uint32_t retries_max;  /* further entries, for doubts about possible retries */
     uint32_t executed_max; /* 1 or more */
     uint64_t self;
     uint64_t first_serial; /* random, so that two boots never share a ticket */
@@ -191,7 +192,8 @@ struct hr_journal_counts {
     uint64_t charged; /* units that owners have acknowledged */
     uint64_t dropped; /* units that found no room */
     uint64_t entries, entries_max;
-    hr_ns oldest_at; /* when the oldest entry was made, as of the last scan; INT64_MAX: there is none */
+    uint64_t retries, retries_max; /* those of `entries` that take none of entries_max */
+    hr_ns oldest_at;               /* when the oldest entry was made, as of the last scan; INT64_MAX: there is none */
 };
 
 struct hr_journal_counts hr_journal_counts(const struct hr_journal *journal);

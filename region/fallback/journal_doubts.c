@@ -99,24 +99,38 @@ static bool contest(struct hr_journal *journal, const struct hr_journal_entry *e
     if (entry->sent_to == 0 && (own == HR_MAYBE_EXECUTED || journal->executed.unknown_before > query.since)) {
         hr_journal_mark_entry(journal, entry, now);
     }
-    if (entry->sent_to == 0 && own != HR_YIELDED && own != HR_CONTESTED) {
+    if (entry->sent_to == 0 && own == HR_CLAIMED) {
+        hr_executed_change(&journal->executed, query.ticket, query.since, HR_CLAIMED, HR_CONTESTED);
+    } else if (entry->sent_to == 0 && own != HR_YIELDED && own != HR_CONTESTED) {
         hr_executed_note(&journal->executed, query.ticket, HR_CONTESTED, entry->made_at);
     }
     return own != HR_YIELDED;
 }
 
-/* Moves on to the next worker to ask about an id, or to none. */
-static void advance(const struct hr_journal *journal, struct hr_journal_entry *entry, hr_ns now)
+/* The workers of a node have consecutive ids, and mostly share a bit. */
+static uint64_t filter_bit(uint64_t worker)
+{
+    return UINT64_C(1) << (worker / HR_WORKERS_MAX % 64);
+}
+
+/* Moves on to the next worker to ask about an id, or to none. The store is told when only silent workers are left: by
+ * the time of a restart, the others may have forgotten the id. */
+static void advance(struct hr_journal *journal, struct hr_journal_entry *entry, hr_ns now)
 {
     uint64_t next = next_worker(journal, entry->sent_to, now);
     for (; !entry->skipped.are_due && next != 0 && !hr_places_in_contact(&journal->config.places, next, now);
          next = next_worker(journal, next, now)) {
         entry->skipped.first = entry->skipped.first != 0 ? entry->skipped.first : next;
         entry->skipped.last = next;
+        entry->skipped.filter |= filter_bit(next);
     }
     if (!entry->skipped.are_due && next == 0) {
         entry->skipped.are_due = true;
         next = entry->skipped.first;
+        hr_journal_note_change(journal, entry, now);
+    }
+    while (entry->skipped.are_due && next != 0 && (entry->skipped.filter & filter_bit(next)) == 0) {
+        next = next_worker(journal, next, now);
     }
     entry->sent_to = entry->skipped.are_due && next > entry->skipped.last ? 0 : next;
 }
@@ -140,7 +154,7 @@ static void take_verdict(struct hr_journal *journal, struct hr_journal_entry *en
     }
     entry->resend_at = entry->sent_at = 0;
     if (entry->sent_to == 0 && entry->doubt.member == 0) { /* without its doubt, it could not undo what it yields */
-        hr_executed_make_certain(&journal->executed, entry->doubt.ticket, entry->doubt.since);
+        hr_executed_change(&journal->executed, entry->doubt.ticket, entry->doubt.since, HR_CONTESTED, HR_EXECUTED);
     }
     if (entry->sent_to == 0) {
         end_unexecuted(journal, entry, now);
@@ -190,15 +204,14 @@ bool hr_journal_add_doubt(struct hr_journal *journal, const struct hr_journal_ch
     hr_assert(doubt->ticket.hi != 0 && doubt->since <= now.steady);
     struct hr_journal_entry entry = hr_journal_entry_of(journal, change, now);
     struct hr_journal_entry *claim = is_zero(doubt->claim) ? NULL : hr_journal_find_entry(journal, doubt->claim);
-    /* After a failover every request with an id is in doubt for a while, and few of them are retries. */
-    bool is_unlikely = doubt->member == 0 && claim == NULL;
-    if (!hr_journal_has_room(journal, is_unlikely ? HR_ROOM_RETRIES : HR_ROOM_HINTS, 1)) {
+    entry.kind = HR_ENTRY_DOUBT;
+    entry.doubt = *doubt;
+    if (!hr_journal_fits_retries(journal, &entry) &&
+        !hr_journal_has_room(journal, hr_doubt_is_unlikely(doubt) ? HR_ROOM_RETRIES : HR_ROOM_HINTS, 1)) {
         hr_journal_mark_entry(journal, &entry, now.steady);
         return doubt->remedy != HR_REMEDY_DROP || hr_journal_apply_entry(journal, &entry, entry.is_refund, now);
     }
-    entry.kind = HR_ENTRY_DOUBT;
     entry.key = claim != NULL ? hr_doubt_key(claim->key, claim->claim.doubt_count++) : hr_journal_new_ticket(journal);
-    entry.doubt = *doubt;
     entry.reset_version = reset_version_of(journal, &entry, doubt);
     entry.is_dated = entry.is_quota && (doubt->is_dated || doubt->period == entry.charge.period);
     entry.sent_to = doubt->member;

@@ -15,13 +15,27 @@
 
 bool hr_journal_has_room(const struct hr_journal *journal, enum hr_journal_room room, uint32_t count)
 {
-    return journal->slots.count + count <= (uint64_t)journal->config.entries_max * room / HR_ROOM_ALL;
+    const struct hr_slots *slots = &journal->areas[HR_AREA_MAIN].slots;
+    return slots->count + count <= (uint64_t)slots->count_max * room / HR_ROOM_ALL;
+}
+
+/* A change that is held back must not wait for the longer scan. */
+bool hr_journal_fits_retries(const struct hr_journal *journal, const struct hr_journal_entry *entry)
+{
+    const struct hr_slots *slots = &journal->areas[HR_AREA_RETRIES].slots;
+    return entry->kind == HR_ENTRY_DOUBT && hr_doubt_is_unlikely(&entry->doubt) &&
+           entry->doubt.remedy != HR_REMEDY_DROP && slots->count < slots->count_max;
 }
 
 struct hr_journal_entry *hr_journal_find_entry(const struct hr_journal *journal, struct hr_id128 key)
 {
-    uint32_t slot = hr_id_index_find(&journal->index, key);
-    return slot == HR_SLOT_NONE ? NULL : &journal->entries[slot];
+    for (const struct hr_journal_area *area = journal->areas; area < journal->areas + HR_AREAS; area++) {
+        const uint32_t slot = area->slots.count == 0 ? HR_SLOT_NONE : hr_id_index_find(&area->index, key);
+        if (slot != HR_SLOT_NONE) {
+            return &area->entries[slot];
+        }
+    }
+    return NULL;
 }
 
 static enum hr_backlog backlog_of(const struct hr_journal_entry *entry)
@@ -52,7 +66,7 @@ void hr_journal_note_change(struct hr_journal *journal, struct hr_journal_entry 
     if (entry->is_quota) {
         note_billed(journal, now);
     }
-    hr_assert(progress->queued - progress->stored <= 2 * (uint64_t)journal->config.entries_max);
+    hr_assert(progress->queued - progress->stored <= hr_journal_unsaved_max(&journal->config));
 }
 
 struct hr_journal_entry *hr_journal_add_entry(struct hr_journal *journal, const struct hr_journal_entry *entry,
@@ -60,15 +74,17 @@ struct hr_journal_entry *hr_journal_add_entry(struct hr_journal *journal, const 
 {
     hr_assert(entry->kind != HR_ENTRY_ENDED);
     hr_assert(hr_journal_find_entry(journal, entry->key) == NULL);
-    journal->wake_at = hr_min(journal->wake_at, now + FIRST_STEP_NS);
-    uint32_t slot = hr_slots_take(&journal->slots);
+    struct hr_journal_area *area =
+        &journal->areas[hr_journal_fits_retries(journal, entry) ? HR_AREA_RETRIES : HR_AREA_MAIN];
+    area->wake_at = hr_min(area->wake_at, now + FIRST_STEP_NS);
+    uint32_t slot = hr_slots_take(&area->slots);
     hr_assert(slot != HR_SLOT_NONE);
-    struct hr_journal_entry *added = &journal->entries[slot];
+    struct hr_journal_entry *added = &area->entries[slot];
     *added = *entry;
     added->position = 0;
-    hr_id_index_insert(&journal->index, added->key, slot);
+    hr_id_index_insert(&area->index, added->key, slot);
     journal->backlogs[backlog_of(added)]++;
-    journal->oldest_at = hr_min(journal->oldest_at, added->made_at);
+    area->oldest_at = hr_min(area->oldest_at, added->made_at);
     if (added->record == 0) { /* it does not come from the store */
         hr_journal_note_change(journal, added, now);
     }
@@ -84,7 +100,8 @@ void hr_journal_set_kind(struct hr_journal *journal, struct hr_journal_entry *en
     entry->kind = kind;
     entry->resend_at = entry->sent_at = 0;
     if (kind == HR_ENTRY_ENDED) {
-        hr_id_index_erase(&journal->index, entry->key);
+        const bool is_main = entry < journal->areas[HR_AREA_RETRIES].entries;
+        hr_id_index_erase(&journal->areas[is_main ? HR_AREA_MAIN : HR_AREA_RETRIES].index, entry->key);
     } else {
         journal->backlogs[backlog_of(entry)]++;
     }

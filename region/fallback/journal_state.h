@@ -61,6 +61,7 @@ struct hr_journal_entry {
     uint64_t position; /* progress.queued just after it was last queued */
     struct {           /* DOUBT of an id: silent workers are asked last, so that the others still remember */
         uint64_t first, last;
+        uint64_t filter; /* a bit for each, by hash, so that the workers between them are seldom asked twice */
         bool are_due;
     } skipped;
     union {
@@ -79,14 +80,23 @@ struct hr_outgoing_item {
     struct hr_journal_item item;
 };
 
+/* After a failover every request with an id is in doubt for a while, and few of them are retries. These doubts have
+ * their own part of the table, so that they neither crowd out other entries nor slow their scan. */
+enum { HR_AREA_MAIN, HR_AREA_RETRIES, HR_AREAS };
+
+struct hr_journal_area {
+    struct hr_journal_entry *entries; /* within those of the journal */
+    struct hr_slots slots;
+    struct hr_id_index index;
+    uint32_t scan_at;
+    hr_ns wake_at, oldest_at, scan_oldest_at;
+};
+
 struct hr_journal {
     struct hr_journal_config config;
     struct hr_journal_entry *entries;
-    struct hr_slots slots;
-    struct hr_id_index index;
+    struct hr_journal_area areas[HR_AREAS];
     uint32_t backlogs[HR_BACKLOG_CHARGES + 1]; /* entries */
-    uint32_t scan_at;
-    hr_ns wake_at, oldest_at, scan_oldest_at;
     uint64_t serial, charged, dropped;
     bool has_served;                    /* this tick has applied an item to a local counter */
     struct hr_journal_entry *deferring; /* the deferred refund that is being tried again, or NULL */
@@ -119,9 +129,14 @@ static inline struct hr_id128 hr_journal_new_ticket(struct hr_journal *journal)
 }
 
 /* An entry may be in the ring once for the batch in flight, and once for the next. */
+static inline uint64_t hr_journal_unsaved_max(const struct hr_journal_config *config)
+{
+    return 2 * ((uint64_t)config->entries_max + config->retries_max);
+}
+
 static inline uint32_t *hr_journal_unsaved(const struct hr_journal *journal, uint64_t position)
 {
-    return &journal->unsaved[position % (2 * (uint64_t)journal->config.entries_max)];
+    return &journal->unsaved[position % hr_journal_unsaved_max(&journal->config)];
 }
 
 static inline struct hr_place hr_journal_owner(const struct hr_journal *journal, const struct hr_journal_entry *entry,
@@ -130,12 +145,20 @@ static inline struct hr_place hr_journal_owner(const struct hr_journal *journal,
     return hr_place_of(&journal->config.places, entry->counter.id, now);
 }
 
+/* True for a doubt about an id that needs no claim. Nothing suggests that its request was a retry. */
+static inline bool hr_doubt_is_unlikely(const struct hr_doubt *doubt)
+{
+    return doubt->member == 0 && doubt->claim.hi == 0 && doubt->claim.lo == 0;
+}
+
 /* --- journal_entries.c --- */
 
-/* How many quarters of the table may be in use after an entry is added. Those that matter less leave room. */
+/* How many quarters of the main area may be in use after an entry is added. Those that matter less leave room. */
 enum hr_journal_room { HR_ROOM_RETRIES = 1, HR_ROOM_HINTS, HR_ROOM_CHANGES, HR_ROOM_ALL };
 
 bool hr_journal_has_room(const struct hr_journal *journal, enum hr_journal_room room, uint32_t count);
+/* True if the entry belongs in the area for retries, and that has room. */
+bool hr_journal_fits_retries(const struct hr_journal *journal, const struct hr_journal_entry *entry);
 
 /* NULL: there is none, or it has ended. */
 struct hr_journal_entry *hr_journal_find_entry(const struct hr_journal *journal, struct hr_id128 key);

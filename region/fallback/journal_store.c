@@ -5,6 +5,7 @@
  *             with FLAG_STAMPED also: the age of its last units i64, the version of a reset u64
  *             with FLAG_TIMED also: the region's time at saving, in Unix milliseconds i64
  *             of a doubt also: ticket 16, age i64, ttl_ms u16, remedy u8
+ *             with FLAG_SKIPPED also: the first and last worker still to ask u64, their filter u64
  *   TICKETS   { tag u64, age i64 }...; its number is the worker's times 2^32, plus the first one's index */
 #include "base/assert.h"
 #include "base/defect.h"
@@ -20,6 +21,7 @@
 #define FLAG_STAMPED 8U
 #define FLAG_TIMED 16U
 #define FLAG_UNDO 64U
+#define FLAG_SKIPPED 128U
 
 #define EXECUTED_PER_RECORD 1024U
 
@@ -58,10 +60,11 @@ static int64_t wall_ms_of(const struct hr_journal *journal, const struct hr_jour
 
 static void write_entry(struct hr_le_writer *out, const struct hr_journal_entry *entry, int64_t wall_ms, hr_ns now)
 {
+    const bool has_skipped = entry->kind == HR_ENTRY_DOUBT && entry->skipped.are_due;
     hr_le_write_u8(out, (uint8_t)entry->kind);
     hr_le_write_u8(out, (entry->is_quota ? FLAG_QUOTA : 0) | (entry->is_refund ? FLAG_REFUND : 0) |
                             (entry->is_dated ? FLAG_DATED : 0) | FLAG_STAMPED | (wall_ms != 0 ? FLAG_TIMED : 0) |
-                            (entry->is_undo ? FLAG_UNDO : 0));
+                            (entry->is_undo ? FLAG_UNDO : 0) | (has_skipped ? FLAG_SKIPPED : 0));
     hr_le_write_id(out, entry->key);
     hr_le_write_id(out, entry->counter.id);
     hr_le_write_u64(out, entry->counter.name);
@@ -81,6 +84,11 @@ static void write_entry(struct hr_le_writer *out, const struct hr_journal_entry 
         hr_le_write_i64(out, now - entry->doubt.since);
         hr_le_write_u16(out, entry->doubt.ttl_ms);
         hr_le_write_u8(out, (uint8_t)entry->doubt.remedy);
+    }
+    if (has_skipped) {
+        hr_le_write_u64(out, entry->sent_to);
+        hr_le_write_u64(out, entry->skipped.last);
+        hr_le_write_u64(out, entry->skipped.filter);
     }
 }
 
@@ -160,7 +168,9 @@ void hr_journal_saved(struct hr_journal *journal, bool is_stored, hr_ns now)
         journal->entries[*hr_journal_unsaved(journal, journal->progress.stored++)].has_record = true;
     }
     journal->unsaved_from = now;
-    journal->wake_at = journal->slots.count > 0 ? now : journal->wake_at;
+    for (struct hr_journal_area *area = journal->areas; area < journal->areas + HR_AREAS; area++) {
+        area->wake_at = area->slots.count > 0 ? now : area->wake_at;
+    }
 }
 
 bool hr_journal_save_executed(struct hr_journal *journal, uint32_t worker, uint32_t *cursor,
@@ -240,6 +250,12 @@ static bool read_entry(struct hr_le_reader *in, hr_ns saved_at, struct hr_journa
         remedy = hr_le_read_u8(in);
         entry->doubt.remedy = (enum hr_remedy)remedy;
     }
+    if (kind == HR_ENTRY_DOUBT && entry->doubt.member == 0 && (flags & FLAG_SKIPPED) != 0) {
+        entry->sent_to = entry->skipped.first = hr_le_read_u64(in);
+        entry->skipped.last = hr_le_read_u64(in);
+        entry->skipped.filter = hr_le_read_u64(in);
+        entry->skipped.are_due = entry->sent_to != 0;
+    }
     return hr_le_is_at_end(in) && kind > HR_ENTRY_ENDED && kind < HR_ENTRY_CLAIM && remedy <= HR_REMEDY_RELEASE &&
            entry->key.hi != 0 && entry->charge.units <= HR_COST_MAX &&
            (kind != HR_ENTRY_DOUBT || entry->doubt.ticket.hi != 0);
@@ -256,7 +272,8 @@ static enum hr_err restore_entry(struct hr_journal *journal, const struct hr_jou
     if (hr_journal_find_entry(journal, entry.key) != NULL) { /* two former workers had an account of this counter */
         entry.key = hr_journal_new_ticket(journal);
     }
-    if (hr_journal_has_room(journal, HR_ROOM_ALL, 1 + (entry.kind == HR_ENTRY_ACCOUNT))) {
+    if (hr_journal_fits_retries(journal, &entry) ||
+        hr_journal_has_room(journal, HR_ROOM_ALL, 1 + (entry.kind == HR_ENTRY_ACCOUNT))) {
         (void)hr_journal_add_entry(journal, &entry, now);
     } else { /* the table has become smaller. The record stays for a later start */
         journal->dropped += entry.charge.units;

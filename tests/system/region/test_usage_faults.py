@@ -409,6 +409,19 @@ class Marks(Usage):
             node.start()
         self.assert_exact()
 
+    def test_a_node_that_returns_late_from_a_clean_stop_of_all_marks_nothing(self):
+        nodes, names = self.start(TOKENS, counters="20k"), customers(200)
+        self.spend(nodes, [call(name, id=f"first {name}") for name in names])
+        self.stop_all()
+        cluster.start_all(nodes[:2])
+        self.cluster.settle(nodes[:2])
+        for turn in range(40):
+            self.spend(nodes[:2], [call(name, id=f"{turn} {name}") for name in names])
+        status = [node.ask("status")["cluster"] for node in nodes[:2]]
+        self.assertGreater(max(one["fallback_retries"] - one["fallback_pending_max"] // 2 for one in status), 0)
+        nodes[2].start()
+        self.assert_exact()
+
     def test_a_clean_stop_while_the_only_other_node_joins_marks_nothing(self):
         first, second, third = self.start_and_spend()
         third.stop()

@@ -33,10 +33,11 @@ static struct hr_heard heard_of(const void *context, uint64_t member, hr_ns now)
 }
 
 /* No counter has an owner at first. No other member is known, so nothing is sent. */
-static struct hr_journal *new_charges(const struct fixture *fixture, void **ret_memory)
+static struct hr_journal *new_journal(const struct fixture *fixture, uint32_t retries_max, void **ret_memory)
 {
     static struct hr_members members;
     const struct hr_journal_config config = {.entries_max = 8,
+                                             .retries_max = retries_max,
                                              .executed_max = 8,
                                              .self = 1,
                                              .limiter = fixture->limiter,
@@ -49,6 +50,11 @@ static struct hr_journal *new_charges(const struct fixture *fixture, void **ret_
     assert_non_null(*ret_memory);
     memset(*ret_memory, 0, bump.taken);
     return hr_journal_init(&config, &(struct hr_bump){.at = *ret_memory});
+}
+
+static struct hr_journal *new_charges(const struct fixture *fixture, void **ret_memory)
+{
+    return new_journal(fixture, 0, ret_memory);
 }
 
 static void run(struct hr_journal *journal, struct fixture *fixture)
@@ -407,6 +413,96 @@ static struct hr_journal *start_run(struct fixture *fixture, const struct hr_sto
         assert_int_equal(hr_journal_restore(journal, &head, 0, fixture->now), HR_OK);
     }
     return journal;
+}
+
+static void doubts_about_retries_take_no_room_or_time_from_charges(void **state)
+{
+    (void)state;
+    enum { RETRIES = 100000 };
+    static struct fixture fixture;
+    const struct hr_journal_change change = {open_quota(&fixture), 7, 0, false};
+    const struct hr_estimates *estimates = hr_limiter_estimates(fixture.limiter);
+    void *memory;
+    struct hr_journal *journal = new_journal(&fixture, RETRIES, &memory);
+    struct hr_doubt doubt = {.ticket = {5, 0}, .since = fixture.now.steady, .ttl_ms = 1000, .remedy = HR_REMEDY_UNDO};
+    assert_true(hr_journal_add(journal, &change, fixture.now));
+    for (; doubt.ticket.lo < RETRIES + 1; doubt.ticket.lo++) { /* the last takes a part of the main area */
+        assert_true(hr_journal_add_doubt(journal, &change, &doubt, fixture.now));
+    }
+    assert_int_equal(hr_journal_counts(journal).retries, RETRIES);
+    assert_int_equal(hr_journal_counts(journal).entries, RETRIES + 2);
+    assert_false(estimates->has_new_marks);
+    assert_true(hr_journal_add_doubt(journal, &change, &doubt, fixture.now));
+    assert_true(estimates->has_new_marks);
+    owner = HR_PLACE_HERE;
+    run(journal, &fixture);
+    assert_usage(&fixture, "user=ann", 57, 0);
+    assert_true(hr_journal_counts(journal).retries > RETRIES / 2);
+    free(memory);
+    fixture_close(&fixture);
+}
+
+/* Three nodes of one worker each, of which the first and the last are silent until `are_all_back`. */
+enum { FIRST_AWAY = 0x100, BETWEEN = 0x200, LAST_AWAY = 0x300 };
+static bool are_all_back;
+
+static uint64_t next_of_nodes(const void *context, uint64_t after, hr_ns now)
+{
+    (void)context;
+    (void)now;
+    return after < LAST_AWAY ? (after / FIRST_AWAY + 1) * FIRST_AWAY : 0;
+}
+
+static bool is_back(const void *context, uint64_t member, hr_ns now)
+{
+    (void)context;
+    (void)now;
+    return are_all_back || member == BETWEEN;
+}
+
+/* Answers the journal's questions about its only doubt, and returns the sum of the workers that were asked. */
+static uint64_t deny_all(struct hr_journal *journal, struct hr_now now)
+{
+    uint64_t asked = 0;
+    journal->config.places.next_missing = next_of_nodes;
+    journal->config.places.is_in_contact = is_back;
+    hr_doubt_step(journal, &journal->entries[0], now);
+    while (journal->outgoing_count > 0) {
+        struct hr_outgoing_item out = journal->outgoing[--journal->outgoing_count];
+        asked += out.to;
+        out.item.verb = HR_JOURNAL_NOT_EXECUTED;
+        hr_doubt_receive(journal, out.to, &out.item, now);
+    }
+    return asked;
+}
+
+static void a_restored_doubt_asks_only_the_workers_that_were_silent(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    static uint8_t bytes[4096];
+    const struct hr_journal_change change = {open_quota(&fixture), 7, 0, false};
+    const struct hr_doubt doubt = {
+        .ticket = {5, 5}, .since = fixture.now.steady, .ttl_ms = 1000, .remedy = HR_REMEDY_UNDO};
+    struct hr_store_batch batch;
+    void *memory[2];
+    hr_batch_init(&batch, bytes, sizeof(bytes));
+    struct hr_journal *journal = start_run(&fixture, &batch, 0, &memory[0]);
+    assert_true(hr_journal_add_doubt(journal, &change, &doubt, fixture.now));
+    assert_int_equal(save(journal, true, fixture.now.steady), 1);
+    are_all_back = false;
+    assert_int_equal(deny_all(journal, fixture.now), BETWEEN);
+    hr_journal_save(journal, 0, &batch, fixture.now.steady);
+
+    journal = start_run(&fixture, &batch, 100, &memory[1]);
+    hr_journal_executed(journal)->unknown_before = fixture.now.steady + 1; /* its ring has filled up since */
+    are_all_back = true;
+    assert_int_equal(deny_all(journal, fixture.now), FIRST_AWAY + LAST_AWAY);
+    assert_int_equal(journal->entries[0].kind, HR_ENTRY_ENDED);
+    assert_false(hr_limiter_estimates(fixture.limiter)->has_new_marks);
+    free(memory[0]);
+    free(memory[1]);
+    fixture_close(&fixture);
 }
 
 /* The store takes a charge of 7 units and a doubt of 3, and then hangs through three crashes. */
@@ -1238,6 +1334,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_reset_that_has_to_wait_changes_nothing, open_race, close_race),
         cmocka_unit_test(charges_that_expire_unanswered_do_not_fill_the_journal),
         cmocka_unit_test(a_charge_that_expires_unacknowledged_leaves_no_receipt),
+        cmocka_unit_test(doubts_about_retries_take_no_room_or_time_from_charges),
+        cmocka_unit_test(a_restored_doubt_asks_only_the_workers_that_were_silent),
         cmocka_unit_test(exactly_the_newest_tickets_are_known),
         cmocka_unit_test(a_resent_ticket_displaces_no_other),
         cmocka_unit_test_setup_teardown(a_doubt_about_an_unknown_node_is_marked_unless_its_last_run_has_left, open_race,
