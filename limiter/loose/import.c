@@ -310,6 +310,79 @@ static void import_strikes(struct hr_limiter *limiter, struct hr_usage_counter *
     }
 }
 
+/* --- a region that returns --- */
+
+static bool epoch_predates(struct hr_usage_epoch epoch, int64_t at_s)
+{
+    return epoch.since != 0 && (int64_t)epoch.since + (epoch.is_reset ? 0 : HR_USAGE_SKEW_S) < at_s;
+}
+
+static bool totals_predate(struct hr_usage_totals totals, int64_t at_s)
+{
+    return totals.generation != 0 && (int64_t)(totals.generation >> HR_USAGE_RANDOM_BITS) < at_s;
+}
+
+/* True if the report is of a record from before this region was last alone, and the record here is not. A lone region
+ * begins no record, so the reported units may be in the counter already, or may have been reset. Totals without a
+ * generation have no time, but a region returns with weight 0. */
+static bool is_unaccounted(const struct hr_usage_counter *counter, const struct hr_usage_report *report,
+                           const struct hr_usage_origin *origin, int64_t lone_s)
+{
+    const struct hr_usage *record = counter->record;
+    const struct hr_wall wall = counter->context->now.wall;
+    if (lone_s == 0 || record->epoch.is_reset) {
+        return false;
+    }
+    bool is = epoch_predates(report->epoch, lone_s) && !epoch_predates(record->epoch, lone_s);
+    if (counter->kind == HR_USAGE_DECAYING) {
+        is &= report->is_resync && report->level > 0;
+    } else {
+        const struct hr_usage_totals own = hr_usage_totals(record, counter->pool->regions.self);
+        is |= hr_usage_totals_are_empty(hr_usage_totals(record, origin->region)) &&
+              !hr_usage_totals_are_empty(report->totals) &&
+              (report->totals.generation == 0 ? origin->is_weightless : totals_predate(report->totals, lone_s));
+        is |= report->is_resync && totals_predate(report->yours, lone_s);
+        is &= !totals_predate(own, lone_s) &&
+              hr_usage_totals_are_empty(hr_usage_totals(record, hr_usage_orphans(counter->pool)));
+    }
+    return is &&
+           wall.ns / HR_NS_PER_S - lone_s <= 2 * (int64_t)(hr_rule_window_ms(&counter->version->rule, wall) / 1000);
+}
+
+/* The likelier reading of such a report in a period. Its reset is older than what was spent here alone. If the two
+ * regions had exchanged this counter, a count without a generation includes the reported units. Totals only grow, so
+ * they leave this region's as a refund. */
+static void assume_absorbed(struct hr_usage_counter *counter, const struct hr_usage_report *report, uint32_t region,
+                            int64_t lone_s)
+{
+    const bool was_exchanged = report->is_repeat || (report->is_resync && report->yours.generation != 0);
+    struct hr_usage_totals own = hr_usage_totals(counter->record, counter->pool->regions.self);
+    if (epoch_predates(report->epoch, lone_s)) {
+        counter->record->epoch = report->epoch;
+    }
+    if (own.generation == 0 && was_exchanged && hr_usage_totals_are_empty(hr_usage_totals(counter->record, region))) {
+        const uint64_t units = hr_min(hr_usage_totals_net(own), hr_usage_totals_net(report->totals));
+        own.refunded += units;
+        hr_usage_set_totals(counter->record, counter->pool->regions.self, own);
+        hr_usage_unbook(counter, units);
+        hr_usage_want_resync(counter, hr_usage_other_regions(counter->pool));
+    }
+}
+
+static void note_return(struct hr_limiter *limiter, struct hr_usage_counter *counter,
+                        const struct hr_usage_report *report, const struct hr_usage_origin *origin)
+{
+    const int64_t lone_s = hr_estimates_lone_at(&limiter->estimates);
+    if (!is_unaccounted(counter, report, origin, lone_s)) {
+        return;
+    }
+    hr_estimates_mark_counter(&limiter->estimates, counter->cell->id);
+    if (counter->kind == HR_USAGE_PERIODIC) {
+        assume_absorbed(counter, report, origin->region, lone_s);
+        hr_cell_note_imported(limiter, counter->cell, counter->version);
+    }
+}
+
 /* --- one report --- */
 
 /* The counter's state in the period that is current for it. An anchored month follows the sender's anchor day. */
@@ -407,6 +480,7 @@ bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *r
         note_overshoot(limiter, &counter, before);
         return is_booked;
     }
+    note_return(limiter, &counter, report, origin);
     if (hr_usage_epoch_replaces(counter.record->epoch, report->epoch)) { /* the sender has missed a reset */
         counter.record->unsent |= (uint8_t)(1U << origin->region);
         hr_usage_mark(counter.pool, counter.index, true);

@@ -103,11 +103,12 @@ uint32_t hr_usage_scan(struct hr_limiter *limiter, struct hr_usage_cursor *curso
 /* Where a report came from. */
 struct hr_usage_origin {
     uint32_t region;
-    hr_ns age_ns;      /* the maximum age of its fresh units */
-    hr_ns skew_ns;     /* this node's steady clock minus the sender's */
-    hr_ns silence_ns;  /* the length of a network partition that has just healed; otherwise 0 */
-    hr_ns echo;        /* the sender made the report after this time of this node's steady clock */
-    bool is_reordered; /* a later message has arrived before it */
+    hr_ns age_ns;       /* the maximum age of its fresh units */
+    hr_ns skew_ns;      /* this node's steady clock minus the sender's */
+    hr_ns silence_ns;   /* the length of a network partition that has just healed; otherwise 0 */
+    hr_ns echo;         /* the sender made the report after this time of this node's steady clock */
+    bool is_reordered;  /* a later message has arrived before it */
+    bool is_weightless; /* the node file gives its region weight 0 */
 };
 
 /* Books a report that is no release, and whose numbers are at most HR_COST_MAX. False: try again later, because there

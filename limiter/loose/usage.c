@@ -12,11 +12,6 @@
 /* The unreported usage of all regions together stays below 1/n of what remains. */
 #define UNREPORTED_PART 8
 
-/* A record of decaying usage can be dropped and created again, and an old reset must not clear the new one. So its
- * epoch begins at its creation, less this allowance for the clocks of other regions. A reset is kept for the same
- * time. */
-#define CLOCK_SKEW_S 10
-
 enum hr_usage_kind hr_usage_kind_of(enum hr_algorithm algorithm)
 {
     if (hr_algorithm_has_leases(algorithm)) {
@@ -77,7 +72,7 @@ static uint32_t wall_seconds(const struct hr_context *context)
 
 static bool has_recent_reset(const struct hr_usage *record, const struct hr_context *context)
 {
-    return record->epoch.is_reset && wall_seconds(context) < (uint64_t)record->epoch.since + CLOCK_SKEW_S;
+    return record->epoch.is_reset && wall_seconds(context) < (uint64_t)record->epoch.since + HR_USAGE_SKEW_S;
 }
 
 static void enter_period(const struct hr_usage_counter *counter)
@@ -151,7 +146,7 @@ struct hr_usage_counter hr_usage_open(struct hr_cell *cell, const struct hr_vers
         decay(&counter);
     }
     if (found == 0 && counter.kind == HR_USAGE_DECAYING) {
-        counter.record->epoch.since = (uint32_t)hr_usage_excess(wall_seconds(context), CLOCK_SKEW_S);
+        counter.record->epoch.since = (uint32_t)hr_usage_excess(wall_seconds(context), HR_USAGE_SKEW_S);
     }
     if (found == 0 && hr_algorithm_has_calendar(version->rule.algorithm)) { /* a failover may be open (merge.h) */
         const struct hr_quota *quota = &cell->state.quota;
@@ -452,14 +447,18 @@ static void rejoin(const struct hr_usage_counter *counter)
 bool hr_usage_follow_scope(struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context)
 {
     hr_assert((cell->flags & HR_CELL_USAGE) != 0);
-    if (context->usage->regions.count == 1 && version->strict_number != 0 && !version->is_loose &&
-        !version->is_dormant) {
+    const bool is_lone = context->usage->regions.count == 1;
+    if (is_lone && version->strict_number != 0 && !version->is_loose && !version->is_dormant) {
         hr_usage_forget(context->usage, cell); /* the cell now counts for the strict cap (strict/lone.h) */
         return true;
     }
     const bool is_regional = (version->shape & HR_SHAPE_REGIONAL) != 0;
     if (version->is_dormant || hr_usage_kind_of(version->rule.algorithm) != HR_USAGE_PERIODIC ||
         is_regional == hr_usage_is_apart(context->usage, cell)) {
+        return true;
+    }
+    if (is_lone && is_regional) { /* no other region would keep its own part */
+        hr_usage_forget(context->usage, cell);
         return true;
     }
     const uint32_t index = hr_usage_find(context->usage, cell->id);

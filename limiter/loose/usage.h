@@ -7,6 +7,11 @@
 #include "limiter/memory/table.h"
 #include "limiter/policy/version.h"
 
+/* A record of decaying usage can be dropped and created again, and an old reset must not clear the new one. So its
+ * epoch begins at its creation, less this allowance for the clocks of other regions. A reset is kept for the same
+ * time. */
+#define HR_USAGE_SKEW_S 10
+
 /* How an algorithm's usage is shared. */
 enum hr_usage_kind {
     HR_USAGE_PERIODIC, /* fixed window, quota: the counter is the sum of all regions' totals for the period */
@@ -131,7 +136,8 @@ uint64_t hr_usage_foreign(const struct hr_usage_pool *pool, const struct hr_usag
 
 /* Call when a cell with a record may have got a version of another scope. Under a regional limit, a quota or fixed
  * window holds only its region's usage, and its record rests. When the limit is loose again, the change since then is
- * added to this region's totals, and the usage of the others is booked again. False: the result may be wrong. */
+ * added to this region's totals, and the usage of the others is booked again. A lone region keeps the whole count, and
+ * drops the record. False: the result may be wrong. */
 bool hr_usage_follow_scope(struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context);
 
 /* True if the cell has a record that rests. */

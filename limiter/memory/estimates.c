@@ -267,6 +267,17 @@ void hr_estimates_mark_loose(struct hr_estimates *estimates)
     hr_mark_loss(estimates->marks, HR_ANY_REGION, HR_ALL_PARTITIONS, HR_LOSS_ANY, hr_mark_now_s(estimates));
 }
 
+void hr_estimates_note_lone(struct hr_estimates *estimates)
+{
+    hr_marks_raise(estimates->marks, hr_mark_key(estimates->region, HR_MARK_LONE, 0),
+                   (uint64_t)hr_mark_now_s(estimates));
+}
+
+int64_t hr_estimates_lone_at(const struct hr_estimates *estimates)
+{
+    return estimates->marks == NULL ? 0 : get_seconds(estimates, hr_mark_key(estimates->region, HR_MARK_LONE, 0));
+}
+
 /* The slot of the counter's versions, and their fingerprint, which is not 0. */
 static struct hr_reset_version version_of(const struct hr_estimates *estimates, struct hr_id128 counter, int64_t period)
 {

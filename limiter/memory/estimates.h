@@ -160,6 +160,11 @@ void hr_estimates_note_merge(struct hr_estimates *estimates, struct hr_id128 cou
 /* Writes a mark for all loose counters to the table. */
 void hr_estimates_mark_loose(struct hr_estimates *estimates);
 
+/* Call once in a run of a node that knows no other region. Loose usage of other regions from before the last such time
+ * is that of a removed one. It is a Unix second, or 0. */
+void hr_estimates_note_lone(struct hr_estimates *estimates);
+int64_t hr_estimates_lone_at(const struct hr_estimates *estimates);
+
 /* Writes the new marks to the table. */
 void hr_estimates_commit(struct hr_estimates *estimates);
 

@@ -25,6 +25,7 @@ enum hr_mark_kind {
     HR_MARK_VERSION = 28,                 /* by slot; of no region */
     HR_MARK_FORGOTTEN = 30,               /* by member id; of no region */
     HR_MARK_LEFT = 32,                    /* by member id: the boot generation of its last run that has left */
+    HR_MARK_LONE = 34,                    /* the last start of a node that knew no other region */
 };
 
 #define HR_MARK_KIND_MASK UINT64_C(0xff)

@@ -385,7 +385,7 @@ static void note_other_scope(struct hr_limiter *limiter, const struct hr_cell *c
     if (snapshot->usage_bytes > 0) {
         (void)hr_usage_read(snapshot, &limiter->usage.regions, &saved.record); /* the snapshot has been checked */
     }
-    const bool was_loose = snapshot->usage_bytes > 0 && !saved.record.is_apart && limiter->usage.regions.count > 0 &&
+    const bool was_loose = snapshot->usage_bytes > 0 && !saved.record.is_apart && limiter->usage.regions.count > 1 &&
                            (version->shape & HR_SHAPE_REGIONAL) != 0;
     if (was_loose) {
         hr_state_give_back(theirs, &version->rule, hr_usage_foreign(&limiter->usage, &saved.record), context);

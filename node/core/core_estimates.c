@@ -340,6 +340,11 @@ void hr_core_update_estimates(struct hr_core *core, struct hr_now now)
     if (has_majority && !hr_limiter_awaits_wall(core->limiter)) {
         hr_estimates_watch_time(core->estimates, now.steady);
     }
+    if (core->loose == NULL && !settling->has_noted_lone && (core->is_alone || has_majority) &&
+        !hr_limiter_awaits_wall(core->limiter)) {
+        settling->has_noted_lone = true;
+        hr_estimates_note_lone(core->estimates);
+    }
     if (!core->is_alone) {
         review_boot(core);
         note_leavers(core);

@@ -194,6 +194,7 @@ struct hr_usage_origin hr_loose_peers_receive(struct hr_loose_peers *peers, uint
         .silence_ns = now < region->healing_until ? region->silence_ns : 0,
         .echo = has_echo ? head->echo : 0,
         .is_reordered = is_reordered,
+        .is_weightless = peers->config.weights[peer->region] == 0,
     };
 }
 

@@ -5,6 +5,7 @@ import pathlib
 import shutil
 import sys
 import tempfile
+import time
 
 import customers
 import deployment
@@ -147,6 +148,59 @@ class Succession(deployment.Case):
                 node.systemctl("restart")
         await_rows(where.running(), "ann", 600)
         await_rows(where.running(), "bob", 500)
+
+
+class Return(deployment.Case):
+    """eu runs alone, and then us returns with its store. Each limit has another history."""
+    LOOSE = {"scope": "global", "cap": "loose"}
+    NAMES = ("plain", "strict", "regional", "cleared", "fresh")
+
+    def limits(self, **changed):
+        return "limits: " + str([{"name": name, "key": [name], **RULES["quota"], **changed.get(name, self.LOOSE)}
+                                 for name in self.NAMES])
+
+    def reload(self, node, **changed):
+        node.put("limits.yaml", self.limits(**changed))
+        node.systemctl("reload")
+
+    def await_usage(self, nodes, **expected):
+        def wrong():
+            rows = {(node.name, name): ask(node, "usage", name, "ann")["limits"][0]
+                    for node, name in itertools.product(nodes, expected)}
+            return [f"{key} has {row}" for key, row in rows.items()
+                    if (row["used"], row.get("estimate", False)) != expected[key[1]]]
+
+        customers.Customers.wait_for(f"usage is {expected}", wrong)
+
+    def test_what_a_lone_region_has_no_totals_of_is_marked_on_the_return(self):
+        where = self.deploy(self.limits(), eu=1, us=1)
+        eu, us = where.nodes
+        both = {"eu": {"weight": 1}, "us": {"weight": 0}}
+        for node in where.nodes:
+            node.write(regions=both)
+        where.start()
+        await_links(where.nodes)
+        shared = self.NAMES[:-1]
+        spend(us, "ann", 300, shared)
+        spend(eu, "ann", 100, shared)
+        await_rows(where.nodes, "ann", 500, shared)
+        us.stop()
+        time.sleep(1)  # a generation has its time in seconds
+        eu.write(regions={"eu": {"weight": 1}})
+        eu.systemctl("restart")
+
+        self.reload(eu, strict={"scope": "global"}, regional={}, cleared={})
+        spend(eu, "ann", 50, self.NAMES)
+        self.await_usage([eu], regional=(450, False))
+        self.reload(eu)
+        ask(eu, "reset", "cleared", "ann", limits=["cleared"])
+        self.await_usage([eu], plain=(450, False), strict=(450, False), regional=(450, False), cleared=(0, False))
+
+        eu.write(regions=both)
+        eu.systemctl("restart")
+        us.systemctl("start")
+        self.await_usage(where.nodes, plain=(450, False), fresh=(50, False), strict=(450, True), regional=(450, True),
+                         cleared=(400, True))
 
 
 if __name__ == "__main__":

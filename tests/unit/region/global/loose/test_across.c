@@ -284,6 +284,84 @@ static void a_lone_region_keeps_the_count_but_no_totals_of_a_cap_that_becomes_st
     finish();
 }
 
+static void a_lone_region_keeps_the_count_of_a_quota_that_becomes_regional(void **state)
+{
+    (void)state;
+    start(slow(HR_QUOTA, 1000));
+    take(C, 300);
+    run_ms(100);
+    restart(A, (struct hr_usage_regions){1, 0, {11}, false}, true);
+    world.limit.scope = HR_SCOPE_REGION;
+    fixture_load(&world.regions[A], &world.limit, 1);
+    assert_int_equal(take(A, 5), 5);
+    assert_int_equal(fixture_remaining(&world.regions[A], ANN, "l"), 695);
+    assert_false(hr_limiter_estimates(world.regions[A].limiter)->has_new_marks);
+    finish();
+}
+
+/* What happens to a counter while its region is alone. */
+enum history { KEEPS_RECORD, NEVER_REPORTED, WAS_STRICT, IS_RESET, HISTORIES };
+
+static void run_alone(enum history history)
+{
+    struct fixture_request request;
+    restart(A, (struct hr_usage_regions){1, 0, {11}, false}, true);
+    if (history >= WAS_STRICT) {
+        struct fixture_limit strict = world.limit;
+        strict.cap = HR_CAP_STRICT;
+        fixture_load(&world.regions[A], &strict, 1);
+        fixture_sweep(&world.regions[A]);
+        fixture_load(&world.regions[A], &world.limit, 1);
+    }
+    if (history == IS_RESET) {
+        fixture_request(ANN, 1, &request);
+        assert_int_equal(hr_limiter_adjust(world.regions[A].limiter, &request.request,
+                                           (struct hr_adjustment){.kind = HR_ADJUST_RESET}, world.regions[A].now),
+                         HR_OK);
+    }
+    take(A, history == IS_RESET ? 0 : 50);
+}
+
+static void a_return_marks_the_counters_whose_record_the_lone_region_has_dropped(void **state)
+{
+    (void)state;
+    struct hr_marks marks;
+    struct hr_bump bump = {0};
+    hr_marks_init(&marks, &bump);
+    for (int i = 0; i < 2 * HISTORIES * HR_CONCURRENCY; i++) {
+        const enum history history = (enum history)(i / 2 % HISTORIES);
+        const enum hr_algorithm algorithm = (enum hr_algorithm)(i / 2 / HISTORIES);
+        uint8_t *memory = calloc(1, bump.taken + 64);
+        hr_marks_init(&marks, &(struct hr_bump){.at = memory + (64 - (uintptr_t)memory % 64)});
+        start(slow((int)algorithm, 1000));
+        world.is_c_down = true;
+        uint64_t spent = take(B, history == NEVER_REPORTED ? 0 : 300) + take(A, 100) + 50;
+        run_ms(5000);
+        spent += take(B, history == NEVER_REPORTED ? 20 : 0);
+        world.is_cut = true;
+        run_ms(2000);
+        world.is_cut = false;
+        run_alone(history);
+        restart(A, three(A), true);
+        struct hr_estimates *estimates = hr_limiter_estimates(world.regions[A].limiter);
+        estimates->marks = &marks;
+        estimates->wall = world.regions[A].now.wall;
+        hr_estimates_note_lone(estimates);
+        for (uint32_t r = 0; r <= B; r++) { /* either side may report first */
+            resync(i % 2 == 0 ? r : B - r, ALL_REGIONS);
+            run_ms(100);
+        }
+        run_ms(1000);
+        assert_int_equal(estimates->has_new_marks, history >= WAS_STRICT);
+        if (history < WAS_STRICT || (history == WAS_STRICT && hr_algorithm_resets_each_period(algorithm))) {
+            assert_int_equal(fixture_remaining(&world.regions[A], ANN, "l"), 1000 - spent);
+            assert_int_equal(fixture_remaining(&world.regions[B], ANN, "l"), 1000 - spent);
+        }
+        finish();
+        free(memory);
+    }
+}
+
 /* A node below protocol level 4 keeps no totals when it is alone. */
 static void a_region_of_weight_0_leaves_out_only_what_it_stored_beside_an_old_node(void **state)
 {
@@ -604,6 +682,8 @@ int main(void)
         cmocka_unit_test(retired_regions_that_return_to_a_lone_one_count_once_with_what_they_had_not_reported),
         cmocka_unit_test(a_reset_in_a_lone_region_holds_for_one_that_returns),
         cmocka_unit_test(a_lone_region_keeps_the_count_but_no_totals_of_a_cap_that_becomes_strict),
+        cmocka_unit_test(a_lone_region_keeps_the_count_of_a_quota_that_becomes_regional),
+        cmocka_unit_test(a_return_marks_the_counters_whose_record_the_lone_region_has_dropped),
         cmocka_unit_test(a_region_of_weight_0_leaves_out_only_what_it_stored_beside_an_old_node),
         cmocka_unit_test(a_mixed_cluster_gets_reports_of_level_2_and_nothing_doubles_after_its_upgrade),
         cmocka_unit_test(a_refund_of_unreported_usage_takes_effect_once_in_all_regions),
