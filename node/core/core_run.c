@@ -255,6 +255,13 @@ static enum hr_err restore_run(struct hr_core *core, const struct hr_journal_hea
     return HR_OK;
 }
 
+/* Two workers' tickets must not share a ring: a doubt would take the other's yield to it for its own, and undo its
+ * charge. Those of a worker that the last run did not have are outdated. */
+static bool wants_tickets(const struct hr_core *first, uint32_t worker)
+{
+    return first->run.has_executed && worker < first->run.worker_count && first->run.worker_count <= first->slice.count;
+}
+
 /* A standalone node has no journal, so it leaves the entries of an earlier cluster in its store. */
 enum hr_err hr_core_restore_journal(struct hr_core *core, const struct hr_journal_head *head, int64_t elapsed_ns,
                                     struct hr_now now)
@@ -267,7 +274,7 @@ enum hr_err hr_core_restore_journal(struct hr_core *core, const struct hr_journa
     if (journal == NULL && head->type == HR_JOURNAL_ENTRY) {
         hr_estimates_mark_partition(core->estimates, HR_ALL_PARTITIONS, HR_LOSS_ANY);
     }
-    bool is_wanted = journal != NULL && (head->type == HR_JOURNAL_ENTRY || core->run.has_executed);
+    bool is_wanted = journal != NULL && (head->type == HR_JOURNAL_ENTRY || wants_tickets(core, head->worker));
     return is_wanted ? hr_journal_restore(journal, head, elapsed_ns, now) : HR_OK;
 }
 

@@ -48,9 +48,9 @@ class Usage(case.Case):
         self.ledger = collections.Counter()
         self.cluster = self.links = None
 
-    def start(self, *limits, relayed=False, counters="1M"):
+    def start(self, *limits, relayed=False, counters="1M", **options):
         """The default of `counters` is the product's. It also sets the size of the journal."""
-        self.cluster = self.region(case.limits_file(*limits), deadline=None, counters=counters)
+        self.cluster = self.region(case.limits_file(*limits), deadline=None, counters=counters, **options)
         if relayed:
             self.links = links.Links(self.cluster)
             self.addCleanup(self.links.close)
@@ -420,6 +420,22 @@ class Marks(Usage):
         status = [node.ask("status")["cluster"] for node in nodes[:2]]
         self.assertGreater(max(one["fallback_retries"] - one["fallback_pending_max"] // 2 for one in status), 0)
         nodes[2].start()
+        self.assert_exact()
+
+    def test_doubts_about_ids_outlast_restarts_with_fewer_workers(self):
+        nodes, names = self.start(TOKENS, workers=2), customers(200)
+        self.spend(nodes, [call(name) for name in names])
+        self.stop_all()
+        for turn, workers in enumerate((2, 1, 1)):
+            for node in nodes[:2]:
+                node.write(workers=workers)
+            cluster.start_all(nodes[:2])
+            self.cluster.settle(nodes[:2])
+            self.spend(nodes[:2], [call(name, id=name) for name in names if turn == 0])
+            time.sleep(FLUSH_S)
+            with concurrent.futures.ThreadPoolExecutor() as threads:
+                list(threads.map(cluster.Node.stop, nodes[:2]))
+        self.cluster.start()
         self.assert_exact()
 
     def test_a_clean_stop_while_the_only_other_node_joins_marks_nothing(self):
