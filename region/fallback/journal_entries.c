@@ -19,12 +19,10 @@ bool hr_journal_has_room(const struct hr_journal *journal, enum hr_journal_room 
     return slots->count + count <= (uint64_t)slots->count_max * room / HR_ROOM_ALL;
 }
 
-/* A change that is held back must not wait for the longer scan. */
 bool hr_journal_fits_retries(const struct hr_journal *journal, const struct hr_journal_entry *entry)
 {
     const struct hr_slots *slots = &journal->areas[HR_AREA_RETRIES].slots;
-    return entry->kind == HR_ENTRY_DOUBT && hr_doubt_is_unlikely(&entry->doubt) &&
-           entry->doubt.remedy != HR_REMEDY_DROP && slots->count < slots->count_max;
+    return hr_entry_is_for_retries(entry) && slots->count < slots->count_max;
 }
 
 struct hr_journal_entry *hr_journal_find_entry(const struct hr_journal *journal, struct hr_id128 key)

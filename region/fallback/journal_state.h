@@ -108,6 +108,7 @@ struct hr_journal {
 
     struct hr_executed executed;
     uint32_t executed_from;    /* its oldest slot when saving began */
+    bool has_all_tickets;      /* the store's last one has been restored */
     struct hr_recent closed;   /* tickets, also of own claims that have lost */
     struct hr_recent released; /* leases */
     struct hr_recent awaited;  /* leases that were renewed before their adoption, with the tick of the first try */
@@ -149,6 +150,13 @@ static inline struct hr_place hr_journal_owner(const struct hr_journal *journal,
 static inline bool hr_doubt_is_unlikely(const struct hr_doubt *doubt)
 {
     return doubt->member == 0 && doubt->claim.hi == 0 && doubt->claim.lo == 0;
+}
+
+/* A change that is held back must not wait for the longer scan. */
+static inline bool hr_entry_is_for_retries(const struct hr_journal_entry *entry)
+{
+    return entry->kind == HR_ENTRY_DOUBT && hr_doubt_is_unlikely(&entry->doubt) &&
+           entry->doubt.remedy != HR_REMEDY_DROP;
 }
 
 /* --- journal_entries.c --- */

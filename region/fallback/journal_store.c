@@ -6,7 +6,8 @@
  *             with FLAG_TIMED also: the region's time at saving, in Unix milliseconds i64
  *             of a doubt also: ticket 16, age i64, ttl_ms u16, remedy u8
  *             with FLAG_SKIPPED also: the first and last worker still to ask u64, their filter u64
- *   TICKETS   { tag u64, age i64 }...; its number is the worker's times 2^32, plus the first one's index */
+ *   TICKETS   { tag u64, age i64 }...; its number is the worker's times 2^32, plus the first one's index.
+ *             The tag 0 ends a worker's tickets. Any records after it are left over from a larger ring */
 #include "base/assert.h"
 #include "base/defect.h"
 #include "base/le.h"
@@ -178,7 +179,7 @@ bool hr_journal_save_executed(struct hr_journal *journal, uint32_t worker, uint3
 {
     const struct hr_executed *executed = &journal->executed;
     journal->executed_from = *cursor == 0 ? executed->next : journal->executed_from;
-    for (; *cursor < executed->count; *cursor += EXECUTED_PER_RECORD) {
+    for (; *cursor <= executed->count; *cursor += EXECUTED_PER_RECORD) {
         const struct hr_store_key key = key_of(HR_JOURNAL_TICKETS, (uint64_t)worker << 32 | *cursor);
         struct hr_le_writer out = begin_record(journal, worker, now);
         for (uint32_t i = *cursor; i < hr_min(*cursor + EXECUTED_PER_RECORD, executed->count); i++) {
@@ -187,6 +188,10 @@ bool hr_journal_save_executed(struct hr_journal *journal, uint32_t worker, uint3
                 hr_le_write_u64(&out, entry->tag);
                 hr_le_write_i64(&out, now - entry->at);
             }
+        }
+        if (executed->count - *cursor < EXECUTED_PER_RECORD) {
+            hr_le_write_u64(&out, 0);
+            hr_le_write_i64(&out, 0);
         }
         if (!put(batch, &key, &out)) {
             return true;
@@ -272,8 +277,9 @@ static enum hr_err restore_entry(struct hr_journal *journal, const struct hr_jou
     if (hr_journal_find_entry(journal, entry.key) != NULL) { /* two former workers had an account of this counter */
         entry.key = hr_journal_new_ticket(journal);
     }
+    const enum hr_journal_room room = hr_entry_is_for_retries(&entry) ? HR_ROOM_HINTS : HR_ROOM_ALL;
     if (hr_journal_fits_retries(journal, &entry) ||
-        hr_journal_has_room(journal, HR_ROOM_ALL, 1 + (entry.kind == HR_ENTRY_ACCOUNT))) {
+        hr_journal_has_room(journal, room, 1 + (entry.kind == HR_ENTRY_ACCOUNT))) {
         (void)hr_journal_add_entry(journal, &entry, now);
     } else { /* the table has become smaller. The record stays for a later start */
         journal->dropped += entry.charge.units;
@@ -293,7 +299,11 @@ enum hr_err hr_journal_restore(struct hr_journal *journal, const struct hr_journ
     struct hr_le_reader in = hr_le_reader_of(head->body);
     while (head->body.bytes % 16 == 0 && !hr_le_is_at_end(&in)) {
         const uint64_t tag = hr_le_read_u64(&in);
-        hr_executed_restore(&journal->executed, (struct hr_executed_entry){tag, read_time(&in, saved_at)});
+        const hr_ns at = read_time(&in, saved_at);
+        journal->has_all_tickets |= tag == 0;
+        if (!journal->has_all_tickets) {
+            hr_executed_restore(&journal->executed, (struct hr_executed_entry){tag, at});
+        }
     }
     return hr_le_is_at_end(&in) ? HR_OK : HR_E_CORRUPT;
 }

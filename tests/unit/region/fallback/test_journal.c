@@ -505,6 +505,59 @@ static void a_restored_doubt_asks_only_the_workers_that_were_silent(void **state
     fixture_close(&fixture);
 }
 
+/* As after a restart with more workers, whose first gets all entries. */
+static void restored_doubts_about_retries_leave_room_for_charges(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    static uint8_t bytes[4096];
+    const struct hr_journal_change change = {open_quota(&fixture), 7, 0, false};
+    struct hr_doubt doubt = {.ticket = {5, 0}, .since = fixture.now.steady, .ttl_ms = 1000, .remedy = HR_REMEDY_UNDO};
+    struct hr_store_batch batch;
+    void *memory[2];
+    hr_batch_init(&batch, bytes, sizeof(bytes));
+    struct hr_journal *journal = new_journal(&fixture, 8, &memory[0]);
+    journal->config.saves = true;
+    for (; doubt.ticket.lo < 8; doubt.ticket.lo++) {
+        assert_true(hr_journal_add_doubt(journal, &change, &doubt, fixture.now));
+    }
+    assert_true(hr_journal_add(journal, &change, fixture.now));
+    hr_journal_save(journal, 0, &batch, fixture.now.steady);
+
+    journal = start_run(&fixture, &batch, 100, &memory[1]);
+    assert_int_equal(journal->entries[hr_journal_counts(journal).entries - 1].kind, HR_ENTRY_ACCOUNT);
+    assert_true(hr_journal_add(journal, &(struct hr_journal_change){change.counter, 1, 0, true}, fixture.now));
+    free(memory[0]);
+    free(memory[1]);
+    fixture_close(&fixture);
+}
+
+/* The records of a larger ring stay in the store, behind those that a later stop has overwritten. */
+static void tickets_of_an_earlier_stop_are_not_restored(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    static uint8_t bytes[4096];
+    (void)open_quota(&fixture);
+    struct hr_store_batch batch;
+    void *memory[3];
+    hr_batch_init(&batch, bytes, sizeof(bytes));
+    for (uint32_t run = 0; run < 2; run++) { /* the later one first */
+        struct hr_journal *journal = new_charges(&fixture, &memory[run]);
+        for (uint64_t i = 0; i < 8; i++) {
+            hr_executed_note(&journal->executed, (struct hr_id128){5 + run, i}, HR_EXECUTED, fixture.now.steady);
+        }
+        assert_false(hr_journal_save_executed(journal, 0, &(uint32_t){0}, &batch, fixture.now.steady));
+    }
+    struct hr_executed *executed = hr_journal_executed(start_run(&fixture, &batch, 100, &memory[2]));
+    assert_int_equal(hr_executed_ask(executed, &(struct hr_executed_query){{5, 0}, 0, INT64_MAX, 0}), HR_EXECUTED);
+    assert_int_equal(hr_executed_ask(executed, &(struct hr_executed_query){{7, 0}, 0, INT64_MAX, 0}), HR_NOT_EXECUTED);
+    for (int i = 0; i < 3; i++) {
+        free(memory[i]);
+    }
+    fixture_close(&fixture);
+}
+
 /* The store takes a charge of 7 units and a doubt of 3, and then hangs through three crashes. */
 static void restored_units_wait_for_the_store(void **state)
 {
@@ -1336,6 +1389,8 @@ int main(void)
         cmocka_unit_test(a_charge_that_expires_unacknowledged_leaves_no_receipt),
         cmocka_unit_test(doubts_about_retries_take_no_room_or_time_from_charges),
         cmocka_unit_test(a_restored_doubt_asks_only_the_workers_that_were_silent),
+        cmocka_unit_test(restored_doubts_about_retries_leave_room_for_charges),
+        cmocka_unit_test(tickets_of_an_earlier_stop_are_not_restored),
         cmocka_unit_test(exactly_the_newest_tickets_are_known),
         cmocka_unit_test(a_resent_ticket_displaces_no_other),
         cmocka_unit_test_setup_teardown(a_doubt_about_an_unknown_node_is_marked_unless_its_last_run_has_left, open_race,
