@@ -288,6 +288,7 @@ struct hr_core_journals {
     uint64_t entries, entries_max, charged, dropped; /* as in hr_journal_counts */
     uint64_t retries, retries_max;                   /* likewise */
     hr_ns age_ns;                                    /* of the oldest entry */
+    hr_ns stuck_ns;                                  /* the part of that since a node was last away */
     uint32_t away;                                   /* nodes of the region that are away and may hold entries */
     uint32_t left;                                   /* those of them that have left the cluster */
 };

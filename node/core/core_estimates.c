@@ -153,6 +153,7 @@ struct hr_core_journals hr_core_journals(const struct hr_core *first, hr_ns now)
         sum.away += absence.is_of_region;
         sum.left += absence.is_of_region && has_left(first, absence.member);
     }
+    sum.stuck_ns = sum.away > 0 ? 0 : hr_min(sum.age_ns, now - first->settling.absent_at);
     return sum;
 }
 
@@ -299,7 +300,9 @@ static void review_region(struct hr_core *core, hr_ns now)
     if (unsettled.is_back && !settling->has_opened) {
         hr_estimates_close_lost_witness(core->estimates, core->node, settling->back_at);
     }
-    const bool is_incomplete = review_absences(core, unsettled.is_back) || unsettled.has_silent || unsettled.is_merging;
+    const bool has_absent = review_absences(core, unsettled.is_back);
+    settling->absent_at = has_absent ? now : settling->absent_at;
+    const bool is_incomplete = has_absent || unsettled.has_silent || unsettled.is_merging;
     settling->has_backlog = unsettled.backlog != HR_BACKLOG_NONE || unsettled.is_merging;
     settling->is_settled = !is_incomplete && !settling->has_backlog;
     settling->review_at = settling->is_settled ? settling->review_at : now + REVIEW_NS;

@@ -68,6 +68,7 @@ struct hr_core_settling {
     bool had_own_backlog; /* at the last review */
     hr_ns started_at, review_at, leave_at, last_since;
     hr_ns minority_at;    /* when the node last had no majority */
+    hr_ns absent_at;      /* the last review with an absent node in the region */
     hr_ns unleased_at;    /* the last review without an ownership lease */
     hr_ns unstored_since; /* a journal has waited for its store; 0: none does */
     bool has_opened;      /* this run has opened it in the table of marks */

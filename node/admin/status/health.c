@@ -229,7 +229,7 @@ static void check_journal(const struct hr_core *first, hr_ns now, struct problem
             "Start each. For one that is gone for good, run: headroom members forget NAME",
             "%" PRIu32 " %s left with undelivered usage, so all usage is marked as an estimate.", journals.left,
             journals.left == 1 ? "node has" : "nodes have");
-    } else if (journals.away == 0 && journals.age_ns > JOURNAL_STUCK_NS) {
+    } else if (journals.stuck_ns > JOURNAL_STUCK_NS) {
         add(problems, "journal_stuck", "Check the status of the other nodes of the region.",
             "Its journal has an entry that no owner has taken for %" PRId64 " s.", journals.age_ns / HR_NS_PER_S);
     }

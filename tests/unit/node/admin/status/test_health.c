@@ -92,6 +92,21 @@ static void a_journal_is_stuck_after_30_s_until_the_owner_has_taken_it(void **st
     assert_string_equal(problem(2, "journal_stuck"), "");
 }
 
+/* A large journal takes seconds to deliver what has waited for that node. */
+static void a_journal_is_not_stuck_just_after_a_node_has_returned(void **state)
+{
+    (void)state;
+    cluster.is_link_cut[2][1] = true;
+    fill_journal();
+    cluster_run(&cluster, SECONDS(31));
+    hr_estimates_open_absence(cluster.cores[2]->estimates, cluster.cores[0]->node, 1);
+    cluster_run(&cluster, SECONDS(10));
+    assert_int_equal(hr_core_journals(cluster.cores[2], 0).away, 0);
+    assert_string_equal(problem(2, "journal_stuck"), "");
+    cluster_run(&cluster, SECONDS(30));
+    assert_string_not_equal(problem(2, "journal_stuck"), "");
+}
+
 static void usage_is_incomplete_until_a_node_that_left_with_entries_returns(void **state)
 {
     (void)state;
@@ -192,6 +207,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_journal_is_stuck_after_30_s_until_the_owner_has_taken_it, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_journal_is_not_stuck_just_after_a_node_has_returned, set_up, tear_down),
         cmocka_unit_test_setup_teardown(usage_is_incomplete_until_a_node_that_left_with_entries_returns, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(an_owner_that_waits_for_a_later_one_says_so_and_takes_the_other_copies, set_up,
