@@ -372,7 +372,7 @@ static void assume_absorbed(struct hr_usage_counter *counter, const struct hr_us
 static void note_return(struct hr_limiter *limiter, struct hr_usage_counter *counter,
                         const struct hr_usage_report *report, const struct hr_usage_origin *origin)
 {
-    const int64_t lone_s = hr_estimates_lone_at(&limiter->estimates);
+    const int64_t lone_s = hr_estimates_retired_at(&limiter->estimates, counter->pool->regions.tags[origin->region]);
     if (!is_unaccounted(counter, report, origin, lone_s)) {
         return;
     }

@@ -273,9 +273,20 @@ void hr_estimates_note_lone(struct hr_estimates *estimates)
                    (uint64_t)hr_mark_now_s(estimates));
 }
 
-int64_t hr_estimates_lone_at(const struct hr_estimates *estimates)
+void hr_estimates_note_met(struct hr_estimates *estimates, uint32_t tag)
 {
-    return estimates->marks == NULL ? 0 : get_seconds(estimates, hr_mark_key(estimates->region, HR_MARK_LONE, 0));
+    hr_marks_raise(estimates->marks, hr_mark_key(estimates->region, HR_MARK_MET, tag),
+                   (uint64_t)hr_max(UINT32_MAX - hr_mark_now_s(estimates), (int64_t)1));
+}
+
+int64_t hr_estimates_retired_at(const struct hr_estimates *estimates, uint32_t tag)
+{
+    if (estimates->marks == NULL) {
+        return 0;
+    }
+    const int64_t met_s = UINT32_MAX - get_seconds(estimates, hr_mark_key(estimates->region, HR_MARK_MET, tag));
+    const int64_t lone_s = get_seconds(estimates, hr_mark_key(estimates->region, HR_MARK_LONE, 0));
+    return met_s + HR_MARK_SKEW_S < lone_s ? lone_s : 0;
 }
 
 /* The slot of the counter's versions, and their fingerprint, which is not 0. */

@@ -160,10 +160,13 @@ void hr_estimates_note_merge(struct hr_estimates *estimates, struct hr_id128 cou
 /* Writes a mark for all loose counters to the table. */
 void hr_estimates_mark_loose(struct hr_estimates *estimates);
 
-/* Call once in a run of a node that knows no other region. Loose usage of other regions from before the last such time
- * is that of a removed one. It is a Unix second, or 0. */
+/* Call note_lone when a node finds that no running node of its region knows another region. Call note_met while a
+ * node of the region with that tag is heard. */
 void hr_estimates_note_lone(struct hr_estimates *estimates);
-int64_t hr_estimates_lone_at(const struct hr_estimates *estimates);
+void hr_estimates_note_met(struct hr_estimates *estimates, uint32_t tag);
+
+/* The Unix second at which this region was last alone, if it had met the other one by then; otherwise 0. */
+int64_t hr_estimates_retired_at(const struct hr_estimates *estimates, uint32_t tag);
 
 /* Writes the new marks to the table. */
 void hr_estimates_commit(struct hr_estimates *estimates);

@@ -25,7 +25,8 @@ enum hr_mark_kind {
     HR_MARK_VERSION = 28,                 /* by slot; of no region */
     HR_MARK_FORGOTTEN = 30,               /* by member id; of no region */
     HR_MARK_LEFT = 32,                    /* by member id: the boot generation of its last run that has left */
-    HR_MARK_LONE = 34,                    /* the last start of a node that knew no other region */
+    HR_MARK_LONE = 34,                    /* when a node last found that its region knew no other */
+    HR_MARK_MET = 36,                     /* by region tag: UINT32_MAX less the second at which it was first heard */
 };
 
 #define HR_MARK_KIND_MASK UINT64_C(0xff)

@@ -12,6 +12,9 @@
 /* The region has been settled for this long before open failovers are given up, and between two looks at them. */
 #define REVIEW_NS HR_NS_PER_S
 
+/* By this look, a node that has started has the replicated map of the others. */
+#define LONE_LOOKS 3U
+
 /* An absent node that has left, or that no node remembers, is written off after this time. */
 #define ABSENT_S 3600
 
@@ -275,6 +278,29 @@ static void note_leavers(struct hr_core *core)
     }
 }
 
+/* A region is not alone while the files of only some of its nodes name another. */
+static void note_regions(struct hr_core *core)
+{
+    bool is_lone = core->loose == NULL, has_others = false;
+    for (uint32_t i = 0; !core->is_alone && i < core->members->count; i++) {
+        const struct hr_member *member = &core->members->all[i];
+        if (!hr_member_is_live(member)) {
+            continue;
+        }
+        has_others |= i != core->members->self;
+        is_lone = is_lone && !hr_cap_member_has_keeper(&core->replicated_map, member);
+        if (strcmp(member->region, core->members->all[core->members->self].region) != 0) {
+            hr_estimates_note_met(core->estimates,
+                                  hr_cap_tag_of((struct hr_span){member->region, strlen(member->region)}));
+        }
+    }
+    uint32_t *looks = &core->settling.lone_looks;
+    *looks = is_lone ? hr_min(*looks, LONE_LOOKS) + 1 : 0;
+    if (*looks == (has_others ? LONE_LOOKS : 1)) {
+        hr_estimates_note_lone(core->estimates);
+    }
+}
+
 /* A node that still has counters to merge may own other partitions already, and reset counters there. */
 static bool has_lost_resets(const struct hr_core *core, const struct hr_estimates *estimates)
 {
@@ -343,10 +369,10 @@ void hr_core_update_estimates(struct hr_core *core, struct hr_now now)
     if (has_majority && !hr_limiter_awaits_wall(core->limiter)) {
         hr_estimates_watch_time(core->estimates, now.steady);
     }
-    if (core->loose == NULL && !settling->has_noted_lone && (core->is_alone || has_majority) &&
+    if (now.steady >= settling->regions_at && (core->is_alone || has_majority) &&
         !hr_limiter_awaits_wall(core->limiter)) {
-        settling->has_noted_lone = true;
-        hr_estimates_note_lone(core->estimates);
+        settling->regions_at = now.steady + REVIEW_NS;
+        note_regions(core);
     }
     if (!core->is_alone) {
         review_boot(core);

@@ -72,7 +72,8 @@ struct hr_core_settling {
     hr_ns unleased_at;    /* the last review without an ownership lease */
     hr_ns unstored_since; /* a journal has waited for its store; 0: none does */
     bool has_opened;      /* this run has opened it in the table of marks */
-    bool has_noted_lone;  /* the table says that this run knows no other region */
+    hr_ns regions_at;     /* the next look at which regions are known and heard */
+    uint32_t lone_looks;  /* the looks in a row at which the region knew no other */
     uint64_t changes;     /* of the marks, as of changed_at */
     hr_ns changed_at;
     struct hr_wall back_at; /* when this run got a majority after a crash; 0: it has not */

@@ -151,7 +151,7 @@ class Succession(deployment.Case):
 
 
 class Return(deployment.Case):
-    """eu runs alone, and then us returns with its store. Each limit has another history."""
+    """eu runs alone, and then us joins it. Each limit has another history."""
     LOOSE = {"scope": "global", "cap": "loose"}
     NAMES = ("plain", "strict", "regional", "cleared", "fresh")
 
@@ -163,9 +163,9 @@ class Return(deployment.Case):
         node.put("limits.yaml", self.limits(**changed))
         node.systemctl("reload")
 
-    def await_usage(self, nodes, **expected):
+    def await_usage(self, nodes, user="ann", **expected):
         def wrong():
-            rows = {(node.name, name): ask(node, "usage", name, "ann")["limits"][0]
+            rows = {(node.name, name): ask(node, "usage", name, user)["limits"][0]
                     for node, name in itertools.product(nodes, expected)}
             return [f"{key} has {row}" for key, row in rows.items()
                     if (row["used"], row.get("estimate", False)) != expected[key[1]]]
@@ -185,7 +185,7 @@ class Return(deployment.Case):
         spend(eu, "ann", 100, shared)
         await_rows(where.nodes, "ann", 500, shared)
         us.stop()
-        time.sleep(1)  # a generation has its time in seconds
+        time.sleep(4)  # a region that was first heard in the last seconds is taken for a new one
         eu.write(regions={"eu": {"weight": 1}})
         eu.systemctl("restart")
 
@@ -201,6 +201,30 @@ class Return(deployment.Case):
         us.systemctl("start")
         self.await_usage(where.nodes, plain=(450, False), fresh=(50, False), strict=(450, True), regional=(450, True),
                          cleared=(400, True))
+
+    def test_a_new_region_is_not_taken_for_one_that_returns(self):
+        where = self.deploy(self.limits(regional={}), eu=3, us=1)
+        *eu, us = where.nodes
+        both = {"eu": {"weight": 1}, "us": {"weight": 0}}
+        users = [f"user-{number}" for number in range(30)]
+        for node in eu:
+            node.write(regions={"eu": {"weight": 1}})
+        cluster.start_all(eu)
+        where.settle()
+        for node in *eu[:2], us:
+            node.write(regions=both)
+            node.systemctl("restart")
+        for user, node in itertools.product(users, (eu[0], us)):
+            spend(node, user, 30, ["plain", "regional"])
+        time.sleep(4)
+        eu[2].systemctl("restart")  # once more with its old file
+        time.sleep(1)
+        eu[2].write(regions=both)
+        eu[2].systemctl("restart")
+        for node in where.nodes:
+            self.reload(node)
+        for user in users:
+            self.await_usage([eu[0], us], user, plain=(60, False), regional=(60, False))
 
 
 if __name__ == "__main__":

@@ -125,17 +125,22 @@ static struct hr_span name_of(struct hr_span kind, uint64_t id, char text[NAME_B
 }
 
 /* False if the member has published nothing since it started. Later versions may append fields. */
-static bool read_digest(const struct hr_cap_keeper *keeper, const struct hr_member *member, struct digest *ret_digest)
+static bool read_digest(const struct hr_replicated_map *map, const struct hr_member *member, struct digest *ret_digest)
 {
     char text[NAME_BYTES_MAX];
     struct hr_span value = HR_SPAN("");
-    (void)hr_replicated_map_find(keeper->config.replicated_map, name_of(HR_SPAN(MAP_ENTRY_NODE), member->id, text),
-                                 &value);
+    (void)hr_replicated_map_find(map, name_of(HR_SPAN(MAP_ENTRY_NODE), member->id, text), &value);
     struct hr_le_reader reader = hr_le_reader_of(value);
     for (size_t i = 0; i < FIELDS; i++) {
         ret_digest->of[i] = hr_le_read_u64(&reader);
     }
     return !reader.failed && ret_digest->of[GENERATION] == hr_generation_of(member->incarnation);
+}
+
+bool hr_cap_member_has_keeper(const struct hr_replicated_map *map, const struct hr_member *member)
+{
+    struct digest digest;
+    return read_digest(map, member, &digest);
 }
 
 static void publish_digest(struct hr_cap_keeper *keeper, const struct digest *digest)
@@ -145,7 +150,8 @@ static void publish_digest(struct hr_cap_keeper *keeper, const struct digest *di
     uint8_t bytes[sizeof(*digest)];
     struct hr_le_writer writer = hr_le_writer_of(bytes, sizeof(bytes));
     struct digest published;
-    if (read_digest(keeper, self, &published) && memcmp(&published, digest, sizeof(published)) == 0) {
+    if (read_digest(keeper->config.replicated_map, self, &published) &&
+        memcmp(&published, digest, sizeof(published)) == 0) {
         return;
     }
     for (size_t i = 0; i < FIELDS; i++) {
@@ -171,7 +177,7 @@ static void poll_member(const struct hr_cap_keeper *keeper, const struct digest 
     if (member->state == HR_MEMBER_LEFT || (keeper->peers.stopped >> region & 1) != 0) {
         return;
     }
-    bool is_known = read_digest(keeper, member, &other), is_live = hr_member_is_live(member);
+    bool is_known = read_digest(keeper->config.replicated_map, member, &other), is_live = hr_member_is_live(member);
     bool has_same_regions = is_known && other.of[HR_CAP_TOPIC_REGIONS] == own->of[HR_CAP_TOPIC_REGIONS];
     poll->running |= is_live ? UINT32_C(1) << region : 0;
     poll->is_steady &= has_same_regions && other.of[ADOPTED_EPOCH] == own->of[ADOPTED_EPOCH] &&

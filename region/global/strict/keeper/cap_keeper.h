@@ -39,6 +39,9 @@
 /* The prefix of the keeper's map entries. No limit name may begin with it. */
 #define HR_CAP_MAP_ENTRY_MARK '.'
 
+/* True if the map shows that the member's present run has a keeper, so that its file names several regions. */
+bool hr_cap_member_has_keeper(const struct hr_replicated_map *map, const struct hr_member *member);
+
 /* The message interval and the loan lease (region/global/strict/cap_link.h). */
 #define HR_CAP_TICK_NS (100 * HR_NS_PER_MS)
 #define HR_CAP_LEASE_NS (5 * HR_NS_PER_S)

@@ -322,6 +322,49 @@ static void run_alone(enum history history)
     take(A, history == IS_RESET ? 0 : 50);
 }
 
+/* A is alone now, and has first heard B so long ago. */
+static void note_lone(struct hr_marks *marks, hr_ns met_ns)
+{
+    struct hr_estimates *estimates = hr_limiter_estimates(world.regions[A].limiter);
+    estimates->marks = marks;
+    estimates->wall = (struct hr_wall){world.regions[A].now.wall.ns - met_ns};
+    hr_estimates_note_met(estimates, three(A).tags[B]);
+    estimates->wall = world.regions[A].now.wall;
+    hr_estimates_note_lone(estimates);
+    hr_estimates_note_met(estimates, three(A).tags[B]);
+}
+
+/* The node that first hears B has a clock that is 2 s behind. C is not heard before its reports arrive. */
+static void regions_that_a_lone_one_joins_add_their_usage_without_a_mark(void **state)
+{
+    (void)state;
+    struct hr_marks marks;
+    struct hr_bump bump = {0};
+    hr_marks_init(&marks, &bump);
+    for (int algorithm = 0; algorithm < HR_CONCURRENCY; algorithm++) {
+        uint8_t *memory = calloc(1, bump.taken + 64);
+        hr_marks_init(&marks, &(struct hr_bump){.at = memory + (64 - (uintptr_t)memory % 64)});
+        start(slow(algorithm, 1000));
+        world.is_cut = true;
+        const uint64_t spent = take(B, 300) + take(C, 100) + 50;
+        run_ms(5000);
+        run_alone(KEEPS_RECORD);
+        for (uint32_t r = 0; r < REGIONS; r++) {
+            restart(r, three(r), true);
+        }
+        note_lone(&marks, SECONDS(2));
+        world.is_cut = false;
+        resync_with(A);
+        run_ms(1000);
+        assert_false(hr_limiter_estimates(world.regions[A].limiter)->has_new_marks);
+        if (hr_algorithm_resets_each_period((enum hr_algorithm)algorithm)) {
+            assert_remaining(1000 - spent);
+        }
+        finish();
+        free(memory);
+    }
+}
+
 static void a_return_marks_the_counters_whose_record_the_lone_region_has_dropped(void **state)
 {
     (void)state;
@@ -344,9 +387,7 @@ static void a_return_marks_the_counters_whose_record_the_lone_region_has_dropped
         run_alone(history);
         restart(A, three(A), true);
         struct hr_estimates *estimates = hr_limiter_estimates(world.regions[A].limiter);
-        estimates->marks = &marks;
-        estimates->wall = world.regions[A].now.wall;
-        hr_estimates_note_lone(estimates);
+        note_lone(&marks, SECONDS(7));
         for (uint32_t r = 0; r <= B; r++) { /* either side may report first */
             resync(i % 2 == 0 ? r : B - r, ALL_REGIONS);
             run_ms(100);
@@ -683,6 +724,7 @@ int main(void)
         cmocka_unit_test(a_reset_in_a_lone_region_holds_for_one_that_returns),
         cmocka_unit_test(a_lone_region_keeps_the_count_but_no_totals_of_a_cap_that_becomes_strict),
         cmocka_unit_test(a_lone_region_keeps_the_count_of_a_quota_that_becomes_regional),
+        cmocka_unit_test(regions_that_a_lone_one_joins_add_their_usage_without_a_mark),
         cmocka_unit_test(a_return_marks_the_counters_whose_record_the_lone_region_has_dropped),
         cmocka_unit_test(a_region_of_weight_0_leaves_out_only_what_it_stored_beside_an_old_node),
         cmocka_unit_test(a_mixed_cluster_gets_reports_of_level_2_and_nothing_doubles_after_its_upgrade),
