@@ -104,3 +104,27 @@ uint64_t hr_usage_to_strict(struct hr_limiter *limiter, struct hr_id128 id, cons
     hr_usage_forget(&limiter->usage, cell);
     return 0;
 }
+
+void hr_usage_mark_reweighed(struct hr_limiter *limiter, struct hr_range range, const struct hr_span *region_names,
+                             hr_usage_reweigh *reweigh, void *context, struct hr_now now)
+{
+    struct hr_context at = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
+    const struct hr_table *table = &limiter->table;
+    struct hr_table_walk walk;
+    struct hr_cell *cell =
+        limiter->usage.used == 0 ? NULL : hr_table_walk(table, (struct hr_table_range){range.first, range.last}, &walk);
+    for (; cell != NULL; cell = hr_table_walk_on(table, &walk, cell + 1)) {
+        struct hr_base_shares shares[2];
+        const struct hr_version *version = hr_usage_has_record(cell) ? hr_cell_update(limiter, cell, &at) : NULL;
+        if (version == NULL || !hr_version_is_strict(version) || hr_algorithm_has_leases(version->rule.algorithm) ||
+            !hr_usage_has_record(cell) || !reweigh(context, cell->id, version->cap.number, shares)) {
+            continue;
+        }
+        hr_state_advance(&cell->state, &version->rule, &at);
+        const struct hr_usage_counter counter = hr_usage_open(cell, version, &at);
+        const bool has_changed = own_part(&counter, &shares[0]) != own_part(&counter, &shares[1]);
+        for (uint32_t region = 0; has_changed && region < limiter->usage.regions.count; region++) {
+            hr_estimates_mark_counter_in(&limiter->estimates, hr_estimates_region_of(region_names[region]), cell->id);
+        }
+    }
+}

@@ -6,6 +6,7 @@
 #define HR_LIMITER_LOOSE_CONVERT_H
 
 #include "limiter/limiter.h"
+#include "limiter/persist/range.h"
 
 /* The base share of each region in one strict counter, in units. */
 struct hr_base_shares {
@@ -34,5 +35,13 @@ bool hr_usage_was_loose(struct hr_limiter *limiter, struct hr_id128 id);
  * cell. Only after hr_usage_was_loose. */
 uint64_t hr_usage_to_strict(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_base_shares *shares,
                             struct hr_now now);
+
+/* A counter's base shares before and after a change of weights. False: the change does not concern its cap. */
+typedef bool hr_usage_reweigh(void *context, struct hr_id128 id, uint32_t number, struct hr_base_shares ret_shares[2]);
+
+/* Each region takes its part when it first uses the counter, under the weights of that time. So the parts may not add
+ * up if the weights change meanwhile. Marks the counters of a range whose part here changes, for all these regions. */
+void hr_usage_mark_reweighed(struct hr_limiter *limiter, struct hr_range range, const struct hr_span *region_names,
+                             hr_usage_reweigh *reweigh, void *context, struct hr_now now);
 
 #endif

@@ -89,9 +89,19 @@ void hr_estimates_watch_time(struct hr_estimates *estimates, hr_ns now)
     }
 }
 
+uint64_t hr_estimates_region_of(struct hr_span name)
+{
+    return hr_plain_hash(name.at, name.bytes, 0);
+}
+
 void hr_estimates_mark_counter(struct hr_estimates *estimates, struct hr_id128 counter)
 {
-    set_bit(estimates->new_buckets, bucket_of(estimates->region, counter));
+    hr_estimates_mark_counter_in(estimates, estimates->region, counter);
+}
+
+void hr_estimates_mark_counter_in(struct hr_estimates *estimates, uint64_t region, struct hr_id128 counter)
+{
+    set_bit(estimates->new_buckets, bucket_of(region, counter));
     set_bit(estimates->new_buckets, bucket_of(HR_ANY_REGION, counter));
     estimates->has_new = estimates->has_new_marks = true;
 }

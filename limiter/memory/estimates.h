@@ -105,6 +105,10 @@ void hr_estimates_watch_time(struct hr_estimates *estimates, hr_ns now);
 /* --- marks --- */
 
 void hr_estimates_mark_counter(struct hr_estimates *estimates, struct hr_id128 counter);
+
+/* The same for the counter of any region, given as in hr_estimates.region. */
+uint64_t hr_estimates_region_of(struct hr_span name);
+void hr_estimates_mark_counter_in(struct hr_estimates *estimates, uint64_t region, struct hr_id128 counter);
 /* `partition` may be HR_ALL_PARTITIONS. */
 void hr_estimates_mark_partition(struct hr_estimates *estimates, uint32_t partition, enum hr_loss loss);
 

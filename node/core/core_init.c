@@ -381,7 +381,8 @@ struct hr_core *hr_core_init(const struct hr_core_config *config, struct hr_now 
     core->live->lists = &core->first->list_edits;
     core->estimates = hr_limiter_estimates(core->limiter);
     core->estimates->marks = &core->first->marks;
-    core->estimates->region = hr_plain_hash(config->self.region, strlen(config->self.region), 0);
+    core->estimates->region =
+        hr_estimates_region_of((struct hr_span){config->self.region, strlen(config->self.region)});
     core->estimates->wall = now.wall;
     lay_out(core, config, &bump, now);
     if (!config->is_alone) {

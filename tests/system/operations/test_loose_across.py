@@ -226,6 +226,37 @@ class Return(deployment.Case):
         for user in users:
             self.await_usage([eu[0], us], user, plain=(60, False), regional=(60, False))
 
+    def test_loose_usage_that_new_weights_may_charge_twice_to_a_strict_cap_is_marked(self):
+        where = self.deploy(self.limits(), eu=1, us=1)
+        eu, us = where.nodes
+
+        def weigh(weight):
+            for node in where.nodes:
+                node.write(regions={"eu": {"weight": 1}, "us": {"weight": weight}})
+                node.systemctl("restart")
+            await_adoption()
+
+        def await_adoption():
+            for node in where.nodes:
+                node.shell("sleep 1; until headroom status | grep -q 'adopted *true'; do sleep 0.2; done")
+
+        for node in where.nodes:
+            node.write(regions={"eu": {"weight": 1}, "us": {"weight": 0}})
+        where.start()
+        spend(us, "ann", 300, ["strict"])
+        spend(eu, "ann", 300, ["plain"])
+        await_rows(where.nodes, "ann", 600, ["strict", "plain"])
+        for node in where.nodes:
+            self.reload(node, strict={"scope": "global"}, plain={"scope": "global"})
+        await_adoption()
+        spend(eu, "ann", 50, ["strict", "plain"])
+        weigh(1)
+        for node in where.nodes:
+            self.reload(node)
+        self.await_usage(where.nodes, plain=(350, False))
+        for node in where.nodes:
+            self.assertTrue(ask(node, "usage", "strict", "ann")["limits"][0].get("estimate"))
+
 
 if __name__ == "__main__":
     deployment.main()

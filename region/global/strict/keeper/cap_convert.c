@@ -48,6 +48,28 @@ void hr_cap_convert_from_loose(struct hr_cap_keeper *keeper, struct hr_allocatio
     }
 }
 
+static bool reweigh(void *context, struct hr_id128 id, uint32_t number, struct hr_base_shares ret_shares[2])
+{
+    const struct hr_cap_keeper *keeper = context;
+    const struct hr_cap_rules *weights[] = {&keeper->epochs.adopted.rules, &keeper->epochs.current.rules};
+    const struct hr_cap_rule *rule = hr_cap_rules_find(weights[1], number);
+    for (uint32_t i = 0; rule != NULL && i < 2; i++) {
+        struct hr_cap_limit limit;
+        hr_cap_rule_fill_under(weights[i], *rule, &limit);
+        ret_shares[i] = base_shares(keeper, id, &limit);
+    }
+    return rule != NULL;
+}
+
+void hr_cap_convert_mark_reweighed(struct hr_cap_keeper *keeper, uint32_t partition)
+{
+    const struct hr_range range = {hr_partition_first(partition), hr_partition_last(partition)};
+    if (!hr_cap_rules_have_same_weights(&keeper->epochs.adopted.rules, &keeper->epochs.current.rules)) {
+        hr_usage_mark_reweighed(hr_cap_limiter_of(keeper, partition), range, keeper->config.regions.names, reweigh,
+                                keeper, keeper->now);
+    }
+}
+
 /* --- to loose --- */
 
 /* The tokens missing from the region's base share, rounded to the nearest. Lent tokens count at the lender. */
