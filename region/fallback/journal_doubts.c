@@ -54,6 +54,17 @@ static void end_unexecuted(struct hr_journal *journal, struct hr_journal_entry *
     hr_journal_set_kind(journal, entry, HR_ENTRY_ENDED, now.steady);
 }
 
+/* A doubt is made only when its worker gives up. The undo of a rate must be as old as the charge that it takes back, or
+ * it would take from a later window, or from the count after a reset. Units with an age of their own keep that. */
+static void backdate(struct hr_journal_entry *entry, hr_ns told_at)
+{
+    const hr_ns executed_at = hr_max(told_at, entry->doubt.since);
+    if (!entry->is_quota && !entry->is_refund && entry->doubt.member != 0 && executed_at < entry->made_at) {
+        entry->charge.since = entry->charge.since == entry->made_at ? executed_at : entry->charge.since;
+        entry->made_at = executed_at;
+    }
+}
+
 static void end_executed(struct hr_journal *journal, struct hr_journal_entry *entry, struct hr_now now)
 {
     const enum hr_remedy remedy = entry->doubt.remedy;
@@ -327,7 +338,11 @@ void hr_doubt_step(struct hr_journal *journal, struct hr_journal_entry *entry, s
     }
     if (entry->kind == HR_ENTRY_DOUBT && entry->sent_to == journal->config.self) { /* it was the owner for a while */
         const struct hr_executed_query query = {entry->doubt.ticket, entry->doubt.since, INT64_MAX, 0};
-        take_verdict(journal, entry, hr_executed_ask(&journal->executed, &query), now);
+        const enum hr_execution own = hr_executed_ask(&journal->executed, &query);
+        if (own == HR_EXECUTED) {
+            backdate(entry, hr_executed_at(&journal->executed, &query));
+        }
+        take_verdict(journal, entry, own, now);
     }
     while (entry->kind == HR_ENTRY_DOUBT && has_owner &&
            (entry->sent_to == 0 || is_gone(journal, entry, now.steady, &verdict))) {
@@ -410,6 +425,8 @@ static void answer(struct hr_journal *journal, uint64_t from, struct hr_journal_
         execution = HR_MAYBE_EXECUTED; /* a retry has got that admission, so it must not be undone */
     }
     item->verb = verbs[is_old && execution != HR_EXECUTED ? HR_NOT_EXECUTED : execution];
+    item->has_stamp = execution == HR_EXECUTED && !is_id && !is_old;
+    item->stamp.age_ns = item->has_stamp ? hr_clamp_time(now - hr_executed_at(&journal->executed, &query)) : 0;
     if (next != 0) {
         item->verb = HR_JOURNAL_PASSED_ON;
         item->ticket.hi = next;
@@ -440,6 +457,9 @@ void hr_doubt_receive(struct hr_journal *journal, uint64_t from, struct hr_journ
     struct hr_journal_entry *entry = hr_journal_find_entry(journal, item->counter.id);
     if (entry == NULL || entry->kind != HR_ENTRY_DOUBT || entry->sent_to != from) {
         return;
+    }
+    if (item->has_stamp) { /* without its transit: see hr_reset_stamp */
+        backdate(entry, now.steady - item->stamp.age_ns);
     }
     if (item->verb == HR_JOURNAL_PASSED_ON) {
         follow(journal, entry, item->ticket.hi, now);

@@ -9,6 +9,11 @@ static bool has_units(enum hr_journal_verb verb)
     return verb == HR_JOURNAL_CHARGE || verb == HR_JOURNAL_REFUND || verb == HR_JOURNAL_ADOPT || verb == HR_JOURNAL_ASK;
 }
 
+static bool may_have_stamp(enum hr_journal_verb verb)
+{
+    return has_units(verb) || verb == HR_JOURNAL_EXECUTED;
+}
+
 static bool has_id(enum hr_journal_verb verb)
 {
     return verb == HR_JOURNAL_CLAIM || verb == HR_JOURNAL_ASK;
@@ -16,7 +21,7 @@ static bool has_id(enum hr_journal_verb verb)
 
 void hr_wire_put_journal_item(struct hr_le_writer *out, const struct hr_journal_item *item)
 {
-    const bool has_stamp = item->has_stamp && has_units(item->verb);
+    const bool has_stamp = item->has_stamp && may_have_stamp(item->verb);
     hr_le_write_u8(out, (uint8_t)(item->verb | (has_stamp ? HAS_STAMP : 0)));
     hr_le_write_id(out, item->counter.id);
     hr_le_write_id(out, item->ticket);
@@ -70,7 +75,7 @@ enum hr_err hr_wire_get_journal_item(struct hr_le_reader *in, struct hr_journal_
     }
     if (verb > HR_JOURNAL_PASSED_ON || item.ticket.hi == 0 || item.units > HR_COST_MAX || item.age_ns < 0 ||
         item.age_ns > HR_TIME_NS_MAX || item.ttl_ms > HR_ID_TTL_MS_MAX || item.answer.bytes > HR_DECISION_BYTES_MAX ||
-        (verb == HR_JOURNAL_CLAIM && item.ttl_ms == 0) || (item.has_stamp && !has_units(item.verb)) ||
+        (verb == HR_JOURNAL_CLAIM && item.ttl_ms == 0) || (item.has_stamp && !may_have_stamp(item.verb)) ||
         item.stamp.age_ns < 0 || item.stamp.age_ns > HR_TIME_NS_MAX) {
         return HR_E_CORRUPT;
     }

@@ -59,7 +59,7 @@ struct hr_journal_item {
     uint64_t units;
     hr_ns age_ns;
     int64_t period; /* of a REFUND, 0 unless the sender knows which one has the units */
-    bool has_stamp; /* a CHARGE or REFUND */
+    bool has_stamp; /* a CHARGE or REFUND; or EXECUTED in answer to an ASK, with the age of the execution */
     struct hr_reset_stamp stamp;
     struct hr_id128 id;    /* of a CLAIM; of the call that an ASK is about, or zero */
     uint16_t ttl_ms;       /* of a CLAIM, like the answer */
