@@ -45,6 +45,7 @@ void hr_hot_block_set_level(struct hr_hot_block *block, const struct hr_rule *ru
     block->remaining = update->level.remaining < rule->capacity ? update->level.remaining : rule->capacity;
     block->reset_ms = update->level.reset_ms;
     block->level_at = update->asked_at;
+    block->heard_at = now;
     block->lag_ms = hr_ms_ceil(now - update->asked_at);
     lower_level(block, rule, block->spent - update->spent, now);
 }
@@ -70,15 +71,22 @@ enum hr_hot_verdict hr_hot_block_judge(const struct hr_hot_block *block, const s
 
 void hr_hot_block_presume(struct hr_hot_block *block, const struct hr_rule *rule, uint64_t cost, hr_ns now)
 {
-    if (is_bucket(rule)) {
-        lower_level(block, rule, cost, now);
+    if (is_bucket(rule) && hr_gcra_fits(&block->bucket, rule, cost, now)) {
+        hr_gcra_take(&block->bucket, rule, 1, now);
     }
 }
 
-void hr_hot_block_unpresume(struct hr_hot_block *block, const struct hr_rule *rule, uint64_t cost, hr_ns now)
+void hr_hot_block_unpresume(struct hr_hot_block *block, const struct hr_rule *rule, hr_ns now)
 {
     if (is_bucket(rule)) {
-        hr_gcra_give_back(&block->bucket, rule, cost, now);
+        hr_gcra_give_back(&block->bucket, rule, 1, now);
+    }
+}
+
+void hr_hot_block_note_admission(struct hr_hot_block *block, const struct hr_rule *rule, uint64_t cost, hr_ns asked_at)
+{
+    if (is_bucket(rule) && block->heard_at < asked_at) {
+        lower_level(block, rule, cost - 1, asked_at);
     }
 }
 
@@ -92,9 +100,9 @@ void hr_hot_block_note_denial(struct hr_hot_block *block, const struct hr_limit 
     const struct hr_u128 proven =
         hr_u128_add(hr_u128_mul((uint64_t)denial->asked_at + (uint64_t)wait_ms * HR_NS_PER_MS, rule->rate),
                     hr_u128_mul(rule->capacity - hr_min(denial->cost, rule->capacity), rule->period_ns));
-    hr_hot_block_unpresume(block, rule, denial->cost - 1, now);
     const struct hr_u128 most = block->bucket.arrival;
-    hr_hot_block_unpresume(block, rule, 1, now);
+    hr_hot_block_unpresume(block, rule, now);
+    block->heard_at = now;
     if (hr_u128_le(block->bucket.arrival, proven)) {
         block->bucket.arrival = hr_u128_le(most, proven) ? most : proven;
     }

@@ -57,6 +57,7 @@ struct hr_hot_block {
     int64_t reset_ms;
     hr_ns level_at;
     int64_t lag_ms; /* the owner may have read the level up to this long after level_at */
+    hr_ns heard_at; /* when the owner last told of the level, in a grant or a denial */
 };
 
 enum hr_hot_verdict { HR_HOT_ASK_OWNER, HR_HOT_ADMIT, HR_HOT_DENY };
@@ -89,9 +90,14 @@ static inline void hr_hot_block_note_demand(struct hr_hot_block *block, uint64_t
     block->largest_cost = cost > block->largest_cost ? cost : block->largest_cost;
 }
 
-/* presume lowers only the level, for a request that goes to the owner of an exhausted bucket. unpresume undoes that. */
+/* presume lowers only the level, for a request that goes to the owner of an exhausted bucket. It takes one unit of a
+ * cost that fits, because the owner may deny that cost and have room for any smaller one. unpresume undoes that. */
 void hr_hot_block_presume(struct hr_hot_block *block, const struct hr_rule *rule, uint64_t cost, hr_ns now);
-void hr_hot_block_unpresume(struct hr_hot_block *block, const struct hr_rule *rule, uint64_t cost, hr_ns now);
+void hr_hot_block_unpresume(struct hr_hot_block *block, const struct hr_rule *rule, hr_ns now);
+
+/* In place of unpresume, if the request was admitted. Takes the rest of its cost, unless the owner has told of a level
+ * since `asked_at`, which may include that cost. */
+void hr_hot_block_note_admission(struct hr_hot_block *block, const struct hr_rule *rule, uint64_t cost, hr_ns asked_at);
 
 struct hr_hot_denial {
     uint64_t cost;

@@ -116,11 +116,14 @@ void hr_promises_finish(const struct hr_commit_context *context, struct hr_trans
         }
         uint64_t cost = cost_of(txn, counter);
         if (counter->block_use == HR_BLOCK_PRESUMED) {
+            const struct hr_rule *rule = hr_hot_rule(block->terms, counter->touch.limit);
             if (counter->has_row && !counter->row.allowed) {
                 const struct hr_hot_denial denial = {cost, counter->row.retry_after_ms, txn->began_at};
                 hr_hot_block_note_denial(block, counter->touch.limit, &denial, now);
-            } else if (!commits) {
-                hr_hot_block_unpresume(block, hr_hot_rule(block->terms, counter->touch.limit), cost, now);
+            } else if (commits) {
+                hr_hot_block_note_admission(block, rule, cost, txn->began_at);
+            } else {
+                hr_hot_block_unpresume(block, rule, now);
             }
             continue;
         }

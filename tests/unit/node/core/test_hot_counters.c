@@ -358,6 +358,31 @@ static void a_cost_that_the_owner_denies_leaves_room_for_a_smaller_one(void **st
     assert_true(ask(find_holder(), costing(3))->allowed);
 }
 
+static void a_cost_in_flight_leaves_room_for_a_smaller_one(void **state)
+{
+    (void)state;
+    open_hot("limits:\n  - {name: all, rate: 200/s, burst: 10}\n");
+    pass(26 * MS);
+    send(find_owner(), HR_METHOD_CHARGE, (struct hr_params){.present = BIT(COST), .cost = 2});
+    uint64_t admitted = seen.admitted, denied = seen.denied;
+    send(find_holder(), HR_METHOD_CHECK, costing(5));
+    send(find_holder(), HR_METHOD_CHECK, costing(3));
+    pass(MS);
+    assert_int_equal(seen.admitted - admitted, 1);
+    assert_int_equal(seen.denied - denied, 1);
+}
+
+static void a_holder_counts_all_of_an_admitted_cost(void **state)
+{
+    (void)state;
+    open_hot("limits:\n  - {name: all, rate: 200/s, burst: 10}\n");
+    pass(26 * MS);
+    assert_true(ask(find_holder(), costing(5))->allowed);
+    uint64_t coordinated = totals().coordinated;
+    assert_false(ask(find_holder(), costing(2))->allowed);
+    assert_int_equal(totals().coordinated, coordinated);
+}
+
 static void a_reset_or_a_refund_ends_local_denials(void **state)
 {
     (void)state;
@@ -787,6 +812,8 @@ int main(void)
         TEST(blocks_leave_room_for_a_delayed_call),
         TEST(an_exhausted_counter_is_denied_without_its_owner),
         TEST(a_cost_that_the_owner_denies_leaves_room_for_a_smaller_one),
+        TEST(a_cost_in_flight_leaves_room_for_a_smaller_one),
+        TEST(a_holder_counts_all_of_an_admitted_cost),
         TEST(a_reset_or_a_refund_ends_local_denials),
         TEST(a_reset_takes_blocks_back_first),
         TEST(a_lowered_limit_takes_blocks_back),
