@@ -65,7 +65,14 @@ struct hr_places {
     /* The lowest id above `after` that a worker of a missing node may have, or 0. A missing node is expected back in
      * the region, but is no member, because members are not stored. NULL: there is none. */
     uint64_t (*next_missing)(const void *context, uint64_t after, hr_ns now);
+    /* The boot of the member that a message would reach now. NULL: no member restarts. */
+    uint64_t (*boot)(const void *context, uint64_t member);
 };
+
+static inline uint64_t hr_places_boot(const struct hr_places *places, uint64_t member)
+{
+    return places->boot == NULL ? 0 : places->boot(places->context, member);
+}
 
 static inline uint64_t hr_places_next_missing(const struct hr_places *places, uint64_t after, hr_ns now)
 {

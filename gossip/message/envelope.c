@@ -116,6 +116,20 @@ static const struct hr_envelope_direction *direction_to(const struct hr_envelope
     return direction;
 }
 
+/* A packet of a new boot may arrive before the member table has it. */
+static uint64_t latest_boot(const struct hr_envelope_peer *peer, const struct hr_member *member)
+{
+    const uint64_t boot = hr_generation_of(member->incarnation);
+    return boot > peer->boot ? boot : peer->boot;
+}
+
+uint64_t hr_envelope_boot_of(const struct hr_envelope *envelope, const struct hr_members *members, uint64_t to)
+{
+    const struct hr_envelope_peer *peer = slot_of(envelope, to);
+    const uint32_t index = hr_members_find_node_again(members, to, peer->member);
+    return index == HR_MEMBER_NONE ? 0 : latest_boot(peer, &members->all[index]);
+}
+
 /* The message's direction and sequence number. NULL: it has no valid receiver. */
 static const struct hr_envelope_direction *address(struct hr_envelope *envelope, const struct hr_peer_message *message,
                                                    const struct hr_members *members, uint64_t *ret_sequence)
@@ -130,12 +144,9 @@ static const struct hr_envelope_direction *address(struct hr_envelope *envelope,
         return NULL;
     }
     peer->member = index;
-    uint64_t boot = hr_generation_of(members->all[index].incarnation);
     *ret_sequence = ++peer->sent[message->channel];
     return direction_to(envelope, peer,
-                        message->kind == HR_PEER_MESSAGE_SWIM ? 0
-                        : boot > peer->boot                   ? boot
-                                                              : peer->boot);
+                        message->kind == HR_PEER_MESSAGE_SWIM ? 0 : latest_boot(peer, &members->all[index]));
 }
 
 bool hr_envelope_peek(struct hr_span packet, uint64_t *ret_to, enum hr_peer_message_kind *ret_kind)

@@ -133,6 +133,9 @@ void hr_envelope_init(struct hr_envelope *envelope, const struct hr_envelope_con
 size_t hr_envelope_seal(struct hr_envelope *envelope, const struct hr_peer_message *message,
                         const struct hr_members *members, uint8_t *out);
 
+/* The only boot of that node or worker that can open a message sealed now. 0: it is not a member. */
+uint64_t hr_envelope_boot_of(const struct hr_envelope *envelope, const struct hr_members *members, uint64_t to);
+
 /* Reads a packet's receiver and kind without authenticating them. False: it is too short. */
 bool hr_envelope_peek(struct hr_span packet, uint64_t *ret_to, enum hr_peer_message_kind *ret_kind);
 

@@ -111,10 +111,17 @@ static uint64_t next_missing(const void *user, uint64_t after, hr_ns now)
     return next;
 }
 
+static uint64_t boot_of(const void *user, uint64_t member)
+{
+    const struct hr_core *core = user;
+    return hr_envelope_boot_of(&core->envelope, core->members, member);
+}
+
 struct hr_places hr_core_places(const struct hr_core *core, bool is_worker_pool)
 {
-    return is_worker_pool ? (struct hr_places){.of = place_in_worker_pool, .heard = heard_of, .context = core}
-                          : (struct hr_places){place_of, heard_of, core, place_of_copy, is_in_contact, next_missing};
+    return is_worker_pool
+               ? (struct hr_places){.of = place_in_worker_pool, .heard = heard_of, .context = core}
+               : (struct hr_places){place_of, heard_of, core, place_of_copy, is_in_contact, next_missing, boot_of};
 }
 
 struct hr_place hr_core_place_for(const struct hr_core *core, struct hr_id128 counter, struct hr_now now)

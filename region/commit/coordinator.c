@@ -666,13 +666,16 @@ static void post_hold(struct hr_coordinator *coordinator, const struct hr_transa
     hr_commit_send_hold(coordinator->context, txn->owners[owner].member, HR_PEER_MESSAGE_HOLD, &coordinator->wire);
 }
 
+/* An owner that has restarted may have stored the charge, and would not recognize the HOLD. It is left to miss the
+ * deadline, so that the journals resolve what it has done. */
 static void post_again(struct hr_coordinator *coordinator, struct hr_transaction *txn, hr_ns now)
 {
     hr_ns backoff_ns = (now - txn->asked_at) / 4; /* a long deadline must not flood a busy owner */
     txn->resend_at = now + (backoff_ns > RESEND_NS ? backoff_ns : RESEND_NS);
     for (uint32_t i = 0; i < txn->owner_count; i++) {
         struct hr_txn_owner *owner = &txn->owners[i];
-        if (owner->is_asked && !owner->has_answered && owner->member != coordinator->context->config.self) {
+        if (owner->is_asked && !owner->has_answered && owner->member != coordinator->context->config.self &&
+            owner->boot == hr_places_boot(&coordinator->context->config.places, owner->member)) {
             owner->is_asked_again = true;
             post_hold(coordinator, txn, i, now);
         }
@@ -688,6 +691,7 @@ static bool ask_others(struct hr_coordinator *coordinator, struct hr_transaction
         if (!owner->is_asked && owner->member != coordinator->context->config.self) {
             any = owner->is_asked = true;
             owner->takes = takes;
+            owner->boot = hr_places_boot(&coordinator->context->config.places, owner->member);
             post_hold(coordinator, txn, i, now);
         }
     }

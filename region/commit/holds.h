@@ -14,8 +14,9 @@
  *    later, because a shared counter at its limit always has some open.
  *  - Wait-die (Rosenkrantz, Stearns and Lewis 1978) prevents deadlock: the older request waits, while the younger
  *    aborts after a moment and retries with its original priority.
- *  - An unanswered HOLD is resent under the same key. The transport never duplicates a message
- *    (gossip/message/envelope.h), so a participant remembers a finished hold only if the coordinator has resent it.
+ *  - An unanswered HOLD is resent under the same key, and only to the same boot of its participant. The transport never
+ *    duplicates a message (gossip/message/envelope.h), so a participant remembers a finished hold only if the
+ *    coordinator has resent it.
  *  - The limit's on_unavailable decides a counter that has no owner, or whose owner misses the deadline
  *    (region/fallback/unavailable.h).
  *  - A request that waits for tokens learns its delay only from all answers, and its commit then postpones the charges

@@ -18,6 +18,7 @@ enum hr_txn_outcome { HR_TXN_ALLOWED, HR_TXN_DENIED, HR_TXN_ADJUSTED, HR_TXN_FAU
 
 struct hr_txn_owner {
     uint64_t member;
+    uint64_t boot; /* of a remote owner, when it was first asked */
     bool is_asked, is_asked_again, has_answered, is_silent;
     bool takes;     /* was asked to charge, not only to report */
     bool may_defer; /* its commit may be deferred (deferred.h) */

@@ -105,11 +105,17 @@ static struct hr_heard heard_of(const void *context, uint64_t member, hr_ns now)
     return (struct hr_heard){now - 50 * HR_NS_PER_MS, now - 50 * HR_NS_PER_MS + HR_NS_PER_MS / 10};
 }
 
+static uint64_t boot_of(const void *context, uint64_t member)
+{
+    const struct sim_node *node = context;
+    return node->sim->nodes[hr_members_find_node(&node->table, member)].boot;
+}
+
 static void lay_out(struct sim_node *node, struct hr_bump *bump)
 {
     struct sim *sim = node->sim;
     uint64_t boot = hr_plain_hash(&node->boot, sizeof(node->boot), node->index + 1);
-    const struct hr_places places = {.of = place_of, .heard = heard_of, .context = node};
+    const struct hr_places places = {.of = place_of, .heard = heard_of, .context = node, .boot = boot_of};
     hr_outbox_init(&node->outbox, OUTBOX_BYTES, bump);
     const struct hr_holds_config holds = {
         .holds_max = 512,

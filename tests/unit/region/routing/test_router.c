@@ -864,6 +864,25 @@ static void an_owner_that_never_hears_of_the_outcome_keeps_the_charge(void **sta
     sim_close(sim);
 }
 
+/* The owner's answer is lost in a restart. Its store may have the charge, so the next boot must not make it again. */
+static void a_hold_is_not_resent_to_an_owner_that_has_restarted(void **state)
+{
+    (void)state;
+    struct sim *sim = open_three_owners(21);
+    sim_cut(sim, 1, 0, true);
+    uint32_t number = sim_check(sim, 0, "k0=v0 k1=v0 k2=v0", 3, false);
+    sim_run(sim, MS(2));
+    assert_int_equal(used(sim, 1, 0, 10), 3);
+    sim_crash(sim, 1);
+    sim_restart(sim, 1);
+    sim_cut(sim, 1, 0, false);
+    sim_run(sim, MS(50));
+    assert_int_equal(used(sim, 1, 0, 10), 0);
+    sim_run(sim, MS(500));
+    assert_true(sim_request(sim, number)->is_answered && sim_request(sim, number)->decision.degraded);
+    sim_close(sim);
+}
+
 /* One owner denies; the other is not told, asks, and gives back. */
 static void an_owner_that_missed_the_outcome_is_told_when_it_asks(void **state)
 {
@@ -1157,6 +1176,7 @@ int main(void)
         cmocka_unit_test(what_was_admitted_is_charged_whatever_is_lost),
         cmocka_unit_test(the_death_of_a_coordinator_leaves_no_hold),
         cmocka_unit_test(an_owner_that_never_hears_of_the_outcome_keeps_the_charge),
+        cmocka_unit_test(a_hold_is_not_resent_to_an_owner_that_has_restarted),
         cmocka_unit_test(an_owner_that_missed_the_outcome_is_told_when_it_asks),
         cmocka_unit_test(presumed_slots_are_released_only_if_the_hold_was_aborted),
         cmocka_unit_test(the_doubt_about_presumed_slots_ends_with_their_ttl),
