@@ -423,7 +423,7 @@ static bool try_hold(struct hr_participant *participant, struct hr_hold *hold, s
     if (kind == HR_PLACE_MOVING && now.steady < hold->move_until) {
         return false;
     }
-    if (kind != HR_PLACE_HERE) {
+    if (kind != HR_PLACE_HERE || participant->is_drained) {
         return answer_plainly(participant, hold, HR_HELD_MOVED, 0);
     }
     uint32_t none;
@@ -636,6 +636,7 @@ static void presume_commit(struct hr_participant *participant, struct hr_hold *h
 
 void hr_participant_drain(struct hr_participant *participant, struct hr_now now)
 {
+    participant->is_drained = true;
     for (uint32_t i = participant->holds.slots.count; i-- > 0;) {
         struct hr_hold *hold = &participant->holds.all[participant->holds.slots.order[i]];
         if (hold->state == HR_HOLD_OPEN && hold->ask_at != INT64_MAX) {

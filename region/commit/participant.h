@@ -20,6 +20,7 @@ struct hr_participant {
     struct hr_commit_context *context;
     struct hr_hold_table holds;
     uint32_t open_count;
+    bool is_drained; /* it opens no more holds, because it could not record a doubt about them */
     struct hr_undo_log undo_log;
     struct hr_buffer_pool buffers;
     struct hr_recent finished; /* holds whose HOLD may still arrive: FINISHED, COUNTED, or an adjustment's result */

@@ -638,6 +638,11 @@ void sim_run(struct sim *sim, hr_ns ns)
     }
 }
 
+void sim_drain(struct sim *sim, uint32_t node)
+{
+    hr_holds_drain(sim->nodes[node].holds, sim->now);
+}
+
 void sim_crash(struct sim *sim, uint32_t node)
 {
     end_boot(&sim->nodes[node]);

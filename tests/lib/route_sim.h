@@ -81,6 +81,9 @@ void sim_run(struct sim *sim, hr_ns ns);
 /* This much time passes between reading the next request and routing it. */
 void sim_stall_next(struct sim *sim, hr_ns ns);
 
+/* The last step of a clean stop, for the node's holds. */
+void sim_drain(struct sim *sim, uint32_t node);
+
 /* A node that is down hears and says nothing, and what it knew is gone when it is up again; its limiter too. */
 void sim_crash(struct sim *sim, uint32_t node);
 void sim_restart(struct sim *sim, uint32_t node);

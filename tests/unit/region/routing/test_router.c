@@ -883,6 +883,23 @@ static void a_hold_is_not_resent_to_an_owner_that_has_restarted(void **state)
     sim_close(sim);
 }
 
+/* The second request waits for the first one's hold, which the owner's drain aborts. Nobody could undo its charge. */
+static void a_waiting_hold_is_not_opened_after_a_drain(void **state)
+{
+    (void)state;
+    struct sim *sim = open_three_owners(21);
+    sim_cut(sim, 2, 1, true);
+    (void)sim_check(sim, 1, "k1=v0 k2=v0", 10, false);
+    (void)sim_check(sim, 0, "k0=v0 k1=v0", 3, false);
+    sim_run(sim, MS(1) / 2);
+    assert_int_equal(used(sim, 1, 0, 10), 10);
+    sim_cut(sim, 1, 0, true);
+    sim_drain(sim, 1);
+    sim_run(sim, MS(3));
+    assert_int_equal(used(sim, 1, 0, 10), 0);
+    sim_close(sim);
+}
+
 /* One owner denies; the other is not told, asks, and gives back. */
 static void an_owner_that_missed_the_outcome_is_told_when_it_asks(void **state)
 {
@@ -1177,6 +1194,7 @@ int main(void)
         cmocka_unit_test(the_death_of_a_coordinator_leaves_no_hold),
         cmocka_unit_test(an_owner_that_never_hears_of_the_outcome_keeps_the_charge),
         cmocka_unit_test(a_hold_is_not_resent_to_an_owner_that_has_restarted),
+        cmocka_unit_test(a_waiting_hold_is_not_opened_after_a_drain),
         cmocka_unit_test(an_owner_that_missed_the_outcome_is_told_when_it_asks),
         cmocka_unit_test(presumed_slots_are_released_only_if_the_hold_was_aborted),
         cmocka_unit_test(the_doubt_about_presumed_slots_ends_with_their_ttl),
