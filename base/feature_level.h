@@ -46,6 +46,7 @@ enum {
     HR_LEVEL_JOURNAL = 4, /* the node keeps no marks, merges only by maximum, and can vouch only for admitted calls */
     HR_LEVEL_COMMON_WALL = 4,     /* the node is told its peers' wall clocks, but not the time that they go by */
     HR_LEVEL_CAP_RETURN = 4,      /* a failed owner does not send the node its strict counters, so a forfeit stays */
+    HR_LEVEL_LOOSE_PARTS = 4,     /* loose usage is not divided for good before new weights apply to a strict cap */
     HR_LEVEL_LIMITS_COMPARED = 4, /* a new node compares only the shard_by of its quotas with the node's */
     HR_LEVEL_LAYOUT = 4,          /* all regions keep the spread layout */
     HR_LEVEL_CORRECTIONS = 4,     /* holds do not say that a charge corrects an estimate */

@@ -11,21 +11,23 @@ static uint64_t scale_up(uint64_t units, uint64_t part, uint64_t whole)
     return whole == 0 ? 0 : hr_u128_saturate(hr_u128_div_ceil(hr_u128_mul(units, part), whole), HR_COST_MAX);
 }
 
-/* Each region covers its own usage up to its share. The rest is divided in proportion to the unused shares. */
+/* Each region covers its own usage up to its share. The rest is divided in proportion to the unused shares,
+ * or to the shares if none is unused. */
 static uint64_t own_part(const struct hr_usage_counter *counter, const struct hr_base_shares *shares)
 {
     const struct hr_usage_regions *regions = &counter->pool->regions;
     uint64_t level = hr_usage_excess(counter->level, counter->record->presumed), net = hr_usage_net(counter);
-    uint64_t rest = level, spare = 0, own = 0;
+    uint64_t rest = level, spare = 0, own = 0, all = 0;
     for (uint32_t region = 0; region < regions->count; region++) {
         struct hr_usage_totals totals = hr_usage_totals(counter->record, region);
         uint64_t covered = hr_min(scale_up(level, hr_usage_excess(totals.spent, totals.refunded), net),
                                   hr_min(shares->of[region], rest));
         rest -= covered;
+        all += shares->of[region];
         spare += shares->of[region] - covered;
         own = region == regions->self ? covered : own;
     }
-    return own + (spare == 0 ? rest : scale_up(rest, shares->of[regions->self] - own, spare));
+    return own + (spare == 0 ? scale_up(rest, own, all) : scale_up(rest, shares->of[regions->self] - own, spare));
 }
 
 uint32_t hr_usage_strict_number(const struct hr_limiter *limiter, uint32_t limit)
@@ -105,8 +107,31 @@ uint64_t hr_usage_to_strict(struct hr_limiter *limiter, struct hr_id128 id, cons
     return 0;
 }
 
-void hr_usage_mark_reweighed(struct hr_limiter *limiter, struct hr_range range, const struct hr_span *region_names,
-                             hr_usage_reweigh *reweigh, void *context, struct hr_now now)
+static void reweigh_cell(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_version *version,
+                         const struct hr_usage_reweighing *how, const struct hr_context *at)
+{
+    struct hr_base_shares shares[2];
+    if (!how->get_shares(how->context, cell->id, version->cap.number, shares)) {
+        return;
+    }
+    hr_state_advance(&cell->state, &version->rule, at);
+    const struct hr_usage_counter counter = hr_usage_open(cell, version, at);
+    const uint64_t part = own_part(&counter, &shares[0]), share = shares[1].of[limiter->usage.regions.self];
+    const bool has_changed = part != own_part(&counter, &shares[1]);
+    for (uint32_t region = 0; has_changed && region < limiter->usage.regions.count; region++) {
+        hr_estimates_mark_counter_in(&limiter->estimates, hr_estimates_region_of(how->region_names[region]), cell->id);
+    }
+    /* A bucket's level is what its part leaves of its share, so it also depends on the share. */
+    const bool is_affected = has_changed || part > share || (part > 0 && version->cap.kind == HR_ALLOCATION_SHARE);
+    if (is_affected && how->take_part(how->context, cell->id, &version->cap, part)) {
+        hr_state_clear(&cell->state, &version->rule, at);
+        hr_usage_forget(&limiter->usage, cell);
+        hr_cell_note_converted(limiter, cell, version);
+    }
+}
+
+void hr_usage_reweigh(struct hr_limiter *limiter, struct hr_range range, const struct hr_usage_reweighing *how,
+                      struct hr_now now)
 {
     struct hr_context at = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     const struct hr_table *table = &limiter->table;
@@ -114,17 +139,10 @@ void hr_usage_mark_reweighed(struct hr_limiter *limiter, struct hr_range range, 
     struct hr_cell *cell =
         limiter->usage.used == 0 ? NULL : hr_table_walk(table, (struct hr_table_range){range.first, range.last}, &walk);
     for (; cell != NULL; cell = hr_table_walk_on(table, &walk, cell + 1)) {
-        struct hr_base_shares shares[2];
         const struct hr_version *version = hr_usage_has_record(cell) ? hr_cell_update(limiter, cell, &at) : NULL;
-        if (version == NULL || !hr_version_is_strict(version) || hr_algorithm_has_leases(version->rule.algorithm) ||
-            !hr_usage_has_record(cell) || !reweigh(context, cell->id, version->cap.number, shares)) {
-            continue;
-        }
-        hr_state_advance(&cell->state, &version->rule, &at);
-        const struct hr_usage_counter counter = hr_usage_open(cell, version, &at);
-        const bool has_changed = own_part(&counter, &shares[0]) != own_part(&counter, &shares[1]);
-        for (uint32_t region = 0; has_changed && region < limiter->usage.regions.count; region++) {
-            hr_estimates_mark_counter_in(&limiter->estimates, hr_estimates_region_of(region_names[region]), cell->id);
+        if (version != NULL && hr_version_is_strict(version) && !hr_algorithm_has_leases(version->rule.algorithm) &&
+            hr_usage_has_record(cell)) {
+            reweigh_cell(limiter, cell, version, how, &at);
         }
     }
 }

@@ -36,12 +36,21 @@ bool hr_usage_was_loose(struct hr_limiter *limiter, struct hr_id128 id);
 uint64_t hr_usage_to_strict(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_base_shares *shares,
                             struct hr_now now);
 
-/* A counter's base shares before and after a change of weights. False: the change does not concern its cap. */
-typedef bool hr_usage_reweigh(void *context, struct hr_id128 id, uint32_t number, struct hr_base_shares ret_shares[2]);
+struct hr_cap;
+struct hr_usage_reweighing {
+    /* A counter's base shares before and after the change. False: the change does not concern its cap. */
+    bool (*get_shares)(void *context, struct hr_id128 id, uint32_t number, struct hr_base_shares ret_shares[2]);
+    /* Takes this region's part under the former shares. True if the ledger has stored it, so the cell can be emptied.
+     */
+    bool (*take_part)(void *context, struct hr_id128 id, const struct hr_cap *cap, uint64_t part);
+    void *context;
+    const struct hr_span *region_names;
+};
 
-/* Each region takes its part when it first uses the counter, under the weights of that time. So the parts may not add
- * up if the weights change meanwhile. Marks the counters of a range whose part here changes, for all these regions. */
-void hr_usage_mark_reweighed(struct hr_limiter *limiter, struct hr_range range, const struct hr_span *region_names,
-                             hr_usage_reweigh *reweigh, void *context, struct hr_now now);
+/* Parts add up only if all regions take them under the same weights. So before new weights apply, this converts the
+ * counters of a range that they affect. Those whose part would change are also marked, for all regions: some regions
+ * may keep their totals, which count twice if the cap becomes loose again. */
+void hr_usage_reweigh(struct hr_limiter *limiter, struct hr_range range, const struct hr_usage_reweighing *how,
+                      struct hr_now now);
 
 #endif

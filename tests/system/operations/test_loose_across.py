@@ -226,7 +226,7 @@ class Return(deployment.Case):
         for user in users:
             self.await_usage([eu[0], us], user, plain=(60, False), regional=(60, False))
 
-    def test_loose_usage_that_new_weights_may_charge_twice_to_a_strict_cap_is_marked(self):
+    def test_loose_usage_that_new_weights_divide_for_a_strict_cap_counts_once(self):
         where = self.deploy(self.limits(), eu=1, us=1)
         eu, us = where.nodes
 
@@ -253,9 +253,7 @@ class Return(deployment.Case):
         weigh(1)
         for node in where.nodes:
             self.reload(node)
-        self.await_usage(where.nodes, plain=(350, False))
-        for node in where.nodes:
-            self.assertTrue(ask(node, "usage", "strict", "ann")["limits"][0].get("estimate"))
+        self.await_usage(where.nodes, plain=(350, False), strict=(350, True))
 
 
 if __name__ == "__main__":

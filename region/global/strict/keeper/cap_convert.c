@@ -1,6 +1,9 @@
 /* A limit that changes between `cap: strict` and `cap: loose` keeps the usage of its counters
  * (limiter/loose/convert.h). To loose, every counter is converted soon after the load, or when its partition arrives.
- * To strict, each is converted when it is sized, and a promoted count also when counts are checked. */
+ * To strict, each is converted when it is sized, and a promoted count also when counts are checked. New weights
+ * wait until the counters that they affect are converted for good, under the adopted ones. */
+#include "base/feature_level.h"
+#include "gossip/message/protocol_level.h"
 #include "limiter/loose/convert.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
@@ -28,6 +31,20 @@ static struct hr_base_shares base_shares(const struct hr_cap_keeper *keeper, str
 
 /* --- to strict --- */
 
+/* While the weights change, the limit as it was adopted. False at other times, and beside an older node, which would
+ * take its part under the new weights. */
+static bool find_former(const struct hr_cap_keeper *keeper, uint32_t number, struct hr_cap_limit *ret_limit)
+{
+    const struct hr_cap_rules *adopted = &keeper->epochs.adopted.rules;
+    const struct hr_cap_rule *rule = hr_cap_rules_find(adopted, number);
+    if (rule == NULL || hr_cap_rules_have_same_weights(adopted, &keeper->epochs.current.rules) ||
+        hr_cluster_level(keeper->config.members) < HR_LEVEL_LOOSE_PARTS) {
+        return false;
+    }
+    hr_cap_rule_fill(adopted, rule, ret_limit);
+    return true;
+}
+
 void hr_cap_convert_from_loose(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
                                const struct hr_cap_limit *limit)
 {
@@ -35,38 +52,91 @@ void hr_cap_convert_from_loose(struct hr_cap_keeper *keeper, struct hr_allocatio
     if (!hr_usage_was_loose(limiter, allocation->id)) {
         return;
     }
-    const struct hr_base_shares shares = base_shares(keeper, allocation->id, limit);
+    struct hr_cap_limit adopted;
+    const bool is_final = find_former(keeper, allocation->number, &adopted);
+    const struct hr_base_shares shares = base_shares(keeper, allocation->id, is_final ? &adopted : limit);
+    const int64_t share = (int64_t)shares.of[keeper->config.regions.self];
     int64_t units = (int64_t)hr_usage_to_strict(limiter, allocation->id, &shares, keeper->now);
     if (allocation->kind == HR_ALLOCATION_SHARE) {
-        int64_t depth = allocation->share.size.depth, token = limit->lend.token;
+        int64_t token = limit->lend.token, depth = is_final ? share * token : allocation->share.size.depth;
         allocation->share.level = hr_min(allocation->share.level, units > depth / token ? 0 : depth - units * token);
     } else if (allocation->kind == HR_ALLOCATION_ESCROW) {
-        units = hr_min(units, (int64_t)shares.of[keeper->config.regions.self]);
+        units = is_final ? units : hr_min(units, share); /* until then, its cell keeps the rest */
         allocation->escrow.used = (uint64_t)hr_max((int64_t)allocation->escrow.used, units);
     } else {
         hr_limiter_update_guard(limiter, allocation->id, allocation->number, keeper->now);
     }
 }
 
-static bool reweigh(void *context, struct hr_id128 id, uint32_t number, struct hr_base_shares ret_shares[2])
+static bool get_shares(void *context, struct hr_id128 id, uint32_t number, struct hr_base_shares ret_shares[2])
 {
     const struct hr_cap_keeper *keeper = context;
     const struct hr_cap_rules *weights[] = {&keeper->epochs.adopted.rules, &keeper->epochs.current.rules};
     const struct hr_cap_rule *rule = hr_cap_rules_find(weights[1], number);
     for (uint32_t i = 0; rule != NULL && i < 2; i++) {
         struct hr_cap_limit limit;
-        hr_cap_rule_fill_under(weights[i], *rule, &limit);
+        if (i > 0 || !find_former(keeper, number, &limit)) {
+            hr_cap_rule_fill_under(weights[i], *rule, &limit);
+        }
         ret_shares[i] = base_shares(keeper, id, &limit);
     }
     return rule != NULL;
 }
 
-void hr_cap_convert_mark_reweighed(struct hr_cap_keeper *keeper, uint32_t partition)
+/* Only after the partition's cache was flushed. Without room, the ledger stays as it is. */
+static void convert_uncached(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
+                             const struct hr_cap_limit *limit)
+{
+    struct hr_cap_ledger *ledger = &keeper->ledger;
+    hr_allocation_reset(allocation, keeper->now.steady);
+    (limit->is_cover ? hr_cap_count_refresh : hr_cap_bucket_refresh)(keeper, allocation, limit);
+    hr_cap_convert_from_loose(keeper, allocation, limit);
+    if (limit->is_cover) {
+        (void)hr_cap_count_keep(keeper, allocation, &limit->cover);
+    } else if (hr_cap_ledger_find(ledger, allocation->id, allocation->number, HR_CAP_SLOT_BUCKET) == NULL &&
+               hr_cap_bucket_open(keeper, allocation, &limit->lend)) {
+        hr_cap_ledger_save(ledger, hr_cap_ledger_find(ledger, allocation->id, allocation->number, HR_CAP_SLOT_BUCKET));
+    }
+}
+
+/* The check of counts, and so the epoch, lasts until one more pass has found nothing to convert. */
+static bool take_part(void *context, struct hr_id128 id, const struct hr_cap *cap, uint64_t part)
+{
+    struct hr_cap_keeper *keeper = context;
+    struct hr_allocation uncached = {.id = id, .number = cap->number, .kind = cap->kind};
+    struct hr_allocation *allocation =
+        hr_limiter_find_allocation(hr_cap_limiter_of(keeper, hr_partition_of(id)), id, cap->number);
+    const bool is_promoted = allocation != NULL && hr_allocation_is_promoted(allocation);
+    struct hr_cap_limit limit;
+    if (!find_former(keeper, cap->number, &limit)) {
+        return false;
+    }
+    const struct hr_cap_rules *rules = &keeper->epochs.current.rules; /* get_shares has found the rule there */
+    hr_cap_rule_fill(rules, hr_cap_rules_find(rules, cap->number), &limit);
+    if (cap->kind == HR_ALLOCATION_GUARD) { /* it keeps counting in its cell */
+        hr_cap_convert_from_loose(keeper, &uncached, &limit);
+        keeper->sweep.unchecked = HR_PARTITIONS + 1;
+        return false;
+    }
+    if (!is_promoted) {
+        convert_uncached(keeper, allocation = &uncached, &limit);
+    }
+    const bool is_count = cap->kind == HR_ALLOCATION_ESCROW;
+    const struct hr_cap_entry *entry = hr_cap_ledger_find(
+        &keeper->ledger, id, cap->number, is_count ? hr_cover_place(allocation->escrow.label) : HR_CAP_SLOT_BUCKET);
+    const bool has_part = part == 0 || (entry != NULL && (!is_count || entry->window.charged >= (int64_t)part));
+    if (has_part || !is_promoted) { /* a promoted count logs no more than it owns, so its cell must keep the rest */
+        keeper->sweep.unchecked = HR_PARTITIONS + 1;
+    }
+    return has_part && (entry == NULL || (!entry->is_unsaved && !entry->is_writing));
+}
+
+void hr_cap_convert_reweigh(struct hr_cap_keeper *keeper, uint32_t partition)
 {
     const struct hr_range range = {hr_partition_first(partition), hr_partition_last(partition)};
+    const struct hr_usage_reweighing how = {get_shares, take_part, keeper, keeper->config.regions.names};
     if (!hr_cap_rules_have_same_weights(&keeper->epochs.adopted.rules, &keeper->epochs.current.rules)) {
-        hr_usage_mark_reweighed(hr_cap_limiter_of(keeper, partition), range, keeper->config.regions.names, reweigh,
-                                keeper, keeper->now);
+        hr_usage_reweigh(hr_cap_limiter_of(keeper, partition), range, &how, keeper->now);
     }
 }
 

@@ -304,12 +304,12 @@ size_t hr_cap_entry_encode_receipts(const struct hr_cap_keeper *keeper, const st
 HR_MUST enum hr_err hr_cap_entry_apply(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span bytes,
                                        struct hr_age age, bool is_stored, struct hr_cap_entry **ret_entry);
 
-/* cap_convert.c. from_loose charges a counter that was just sized with its usage under a loose cap. mark_reweighed
- * marks those that the new weights of an epoch may charge wrongly. tick moves ledger entries to loose counters, and
- * must see new limits before the epoch does. needs is true until an entry has moved. */
+/* cap_convert.c. from_loose charges a counter that was just sized with its usage under a loose cap. reweigh
+ * converts those that the new weights of an epoch affect; the partition must have been flushed. tick moves ledger
+ * entries to loose counters, and must see new limits before the epoch does. needs is true until an entry has moved. */
 void hr_cap_convert_from_loose(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
                                const struct hr_cap_limit *limit);
-void hr_cap_convert_mark_reweighed(struct hr_cap_keeper *keeper, uint32_t partition);
+void hr_cap_convert_reweigh(struct hr_cap_keeper *keeper, uint32_t partition);
 void hr_cap_convert_tick(struct hr_cap_keeper *keeper);
 bool hr_cap_convert_needs(const struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry);
 

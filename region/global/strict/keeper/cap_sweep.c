@@ -144,7 +144,7 @@ static uint32_t sweep_partition(struct hr_cap_keeper *keeper, uint32_t partition
     if (checks) {
         hr_cap_partition_flush(keeper, partition);
         convert_promoted(keeper, partition);
-        hr_cap_convert_mark_reweighed(keeper, partition);
+        hr_cap_convert_reweigh(keeper, partition);
     }
     keeper->sweep.unchecked -= keeper->sweep.unchecked > 0;
     for (; (entry = hr_cap_ledger_next(&keeper->ledger, partition, entry)) != NULL; count++) {

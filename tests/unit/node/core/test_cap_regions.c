@@ -1015,6 +1015,148 @@ static void a_sliding_window_is_not_spent_twice_when_its_region_is_retired(void 
     close_world(world);
 }
 
+/* Each customer spends a different amount in one region under a loose cap, which then becomes strict. */
+static struct world *open_once_loose(struct hr_rule rule, const uint32_t weights[REGIONS])
+{
+    static struct other_set loose;
+    struct setting setting = daily(TOTAL);
+    setting.rules[QUOTA] = rule;
+    memcpy(setting.weights, weights, sizeof(setting.weights));
+    struct world *world = open_with(36, &setting);
+    world->limits[QUOTA].cap = HR_CAP_LOOSE;
+    reload_all(world, with_limit(world, QUOTA, TOTAL, &loose));
+    world->limits[QUOTA].cap = HR_CAP_STRICT;
+    await_adoption(world);
+    for (uint32_t customer = 0; customer < CUSTOMERS; customer++) {
+        spent[customer] = 30 + 6 * customer;
+        assert_true(spend(world, US, QUOTA, customer, spent[customer]));
+    }
+    idle(world, 8000);
+    reload_all(world, &world->cluster.set);
+    await_adoption(world);
+    return world;
+}
+
+/* Neither region, either, or both use a counter before the new weights. Another may first use it while they change. */
+static void reweigh_loose_usage(struct world *world, const uint32_t weights[REGIONS], bool crashes)
+{
+    for (uint32_t customer = 0; customer < CUSTOMERS; customer++) {
+        for (uint32_t region = EU; region <= US; region++) {
+            if ((customer >> (region - EU) & 1) != 0 && held_in(world, region, QUOTA, customer) >= 10) {
+                assert_true(spend(world, region, QUOTA, customer, 10));
+                spent[customer] += 10;
+            }
+        }
+    }
+    restart_all(world, weights);
+    while (is_settled(world, EU * NODES_EACH)) {
+        idle(world, 10);
+    }
+    for (uint32_t customer = 0; customer < CUSTOMERS; customer += 5) {
+        (void)held(world, QUOTA, customer);
+    }
+    if (crashes) {
+        idle(world, 700);
+        crash_briefly(world, EU * NODES_EACH, true);
+        idle(world, 15000);
+    }
+    await_adoption(world);
+}
+
+/* The parts of the regions are rounded up. */
+static void assert_rest_is_held(struct world *world, uint64_t lost)
+{
+    for (uint32_t customer = 0; customer < CUSTOMERS; customer++) {
+        assert_in_range(held(world, QUOTA, customer) + spent[customer], TOTAL - 1 - lost, TOTAL);
+    }
+}
+
+static void assert_loose_usage_counts_once(struct hr_rule rule)
+{
+    for (uint32_t regions = 2; regions <= 3; regions++) {
+        struct world *world = open_once_loose(rule, regions == 2 ? WEIGHTS(ABSENT, 1, 0) : WEIGHTS(1, 1, 1));
+        reweigh_loose_usage(world, regions == 2 ? WEIGHTS(ABSENT, 1, 1) : WEIGHTS(1, 4, 2), false);
+        assert_rest_is_held(world, 0);
+        close_world(world);
+    }
+}
+
+static void loose_usage_of_a_quota_counts_once_under_new_weights(void **state)
+{
+    (void)state;
+    assert_loose_usage_counts_once(daily(TOTAL).rules[QUOTA]);
+}
+
+static void loose_usage_of_a_sliding_window_counts_once_under_new_weights(void **state)
+{
+    (void)state;
+    assert_loose_usage_counts_once((struct hr_rule){
+        .algorithm = HR_SLIDING_WINDOW, .capacity = TOTAL, .rate = TOTAL, .period_ns = 86400 * HR_NS_PER_S});
+}
+
+static void loose_usage_that_new_weights_have_divided_counts_once_when_loose_again(void **state)
+{
+    static struct other_set loose;
+    (void)state;
+    struct world *world = open_once_loose(daily(TOTAL).rules[QUOTA], WEIGHTS(ABSENT, 1, 0));
+    reweigh_loose_usage(world, WEIGHTS(ABSENT, 1, 1), false);
+    world->limits[QUOTA].cap = HR_CAP_LOOSE;
+    reload_all(world, with_limit(world, QUOTA, TOTAL, &loose));
+    idle(world, 10000);
+    for (uint32_t customer = 0; customer < CUSTOMERS; customer++) {
+        assert_true(spend(world, EU + customer / 4 % 2, QUOTA, customer, 0));
+        assert_int_equal(world->row.remaining + spent[customer], TOTAL);
+    }
+    close_world(world);
+}
+
+static void loose_usage_survives_a_crash_amid_new_weights(void **state)
+{
+    (void)state;
+    struct world *world = open_once_loose(daily(TOTAL).rules[QUOTA], WEIGHTS(ABSENT, 1, 0));
+    reweigh_loose_usage(world, WEIGHTS(ABSENT, 1, 1), true);
+    assert_rest_is_held(world, TOTAL / 25);
+    close_world(world);
+}
+
+static void a_region_gains_no_burst_that_it_spent_while_loose(void **state)
+{
+    (void)state;
+    struct world *world = open_once_loose(daily(TOTAL).rules[BUCKET], WEIGHTS(ABSENT, 1, 1));
+    uint64_t in_eu[CUSTOMERS];
+    for (uint32_t customer = 0; customer < CUSTOMERS; customer++) {
+        in_eu[customer] = held_in(world, EU, QUOTA, customer);
+    }
+    restart_all(world, WEIGHTS(ABSENT, 1, 3));
+    idle(world, 6000);
+    await_adoption(world);
+    for (uint32_t customer = 0; customer < CUSTOMERS; customer++) {
+        const uint64_t kept = hr_min(in_eu[customer], (uint64_t)TOTAL / 4);
+        assert_in_range(held_in(world, US, QUOTA, customer) + in_eu[customer] + spent[customer], TOTAL - 2, TOTAL);
+        assert_in_range(held_in(world, EU, QUOTA, customer), kept, kept + 1);
+    }
+    close_world(world);
+}
+
+static void loose_usage_above_a_lowered_quota_survives_new_weights_and_a_raise(void **state)
+{
+    static struct other_set lower;
+    (void)state;
+    struct world *world = open_once_loose(daily(TOTAL).rules[QUOTA], WEIGHTS(ABSENT, 1, 1));
+    reload_all(world, with_limit(world, QUOTA, TOTAL / 3, &lower));
+    await_adoption(world);
+    for (uint32_t customer = 0; customer < CUSTOMERS; customer += 2) {
+        (void)held(world, QUOTA, customer);
+    }
+    restart_all(world, WEIGHTS(ABSENT, 1, 3));
+    idle(world, 6000);
+    await_adoption(world);
+    reload_all(world, &world->cluster.set);
+    await_adoption(world);
+    assert_rest_is_held(world, 0);
+    close_world(world);
+}
+
 /* Customers spend all that they can while the weights change. */
 static void the_bound_holds_while_weights_change(void **state)
 {
@@ -1122,6 +1264,12 @@ int main(void)
         cmocka_unit_test(a_node_that_joins_during_a_change_waits_for_it),
         cmocka_unit_test(a_gained_burst_stays_empty_on_new_nodes_and_over_another_change),
         cmocka_unit_test(a_sliding_window_is_not_spent_twice_when_its_region_is_retired),
+        cmocka_unit_test(loose_usage_of_a_quota_counts_once_under_new_weights),
+        cmocka_unit_test(loose_usage_of_a_sliding_window_counts_once_under_new_weights),
+        cmocka_unit_test(loose_usage_that_new_weights_have_divided_counts_once_when_loose_again),
+        cmocka_unit_test(loose_usage_survives_a_crash_amid_new_weights),
+        cmocka_unit_test(a_region_gains_no_burst_that_it_spent_while_loose),
+        cmocka_unit_test(loose_usage_above_a_lowered_quota_survives_new_weights_and_a_raise),
         cmocka_unit_test(the_bound_holds_while_weights_change),
         cmocka_unit_test(the_bound_holds_when_limits_change_amid_new_weights),
     };
