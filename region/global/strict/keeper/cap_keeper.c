@@ -219,6 +219,31 @@ static void learn_origin(struct hr_cap_keeper *keeper)
     hr_cap_partitions_resolve_origin(keeper);
 }
 
+/* The map is not stored, so a node remembers which other regions have begun. It restores a missing entry with an id
+ * that no region has, and with the lowest version, so that the region's own entry prevails wherever that survives. */
+static void learn_begun(struct hr_cap_keeper *keeper)
+{
+    static const char no_id[sizeof(uint64_t)] = {0};
+    for (uint32_t k = 0; k < keeper->config.regions.count; k++) {
+        char text[HR_REPLICATED_ENTRY_NAME_BYTES_MAX];
+        struct hr_span name, value;
+        if (k == keeper->config.regions.self ||
+            !map_entry_name(MAP_ENTRY_BEGUN, keeper->config.regions.names[k], text, &name)) {
+            continue;
+        }
+        const bool is_known = (keeper->peers.begun >> k & 1) != 0;
+        if (hr_replicated_map_find(keeper->config.replicated_map, name, &value)) {
+            keeper->peers.begun |= UINT32_C(1) << k;
+            keeper->store.marks.is_unsaved |= !is_known;
+        } else if (is_known) {
+            enum hr_err err =
+                hr_replicated_map_restore(keeper->config.replicated_map, name, (struct hr_span){no_id, sizeof(no_id)},
+                                          (struct hr_replicated_entry_version){.time = 1});
+            (void)err; /* the next tick tries again */
+        }
+    }
+}
+
 /* The map is not stored, so a node that remembers a lost region publishes it again. */
 static void learn_stopped(struct hr_cap_keeper *keeper)
 {
@@ -408,6 +433,7 @@ void hr_cap_keeper_tick(struct hr_cap_keeper *keeper, struct hr_now now)
         hr_cap_agreement_tick(keeper);
         hr_cap_epoch_tick(keeper);
         learn_origin(keeper);
+        learn_begun(keeper);
         make_room(keeper);
         hr_cap_sweep(keeper);
     }

@@ -13,6 +13,7 @@
  * partition whose entries may be incomplete forfeits the windows that had begun.
  *
  * Origin. Another map entry records that a region has had a node, which distinguishes a lost store from a new one.
+ * The other regions store that it exists, so it is not lost while no node runs.
  *
  * Thread: the first worker's, while the others are paused. Any worker may call serve, deadline and the allocation
  * backend at any time. Pure. Memory: handed in. Time: supplied. */

@@ -68,6 +68,7 @@ struct hr_cap_mark {
 struct hr_cap_peers {
     struct hr_cap_tags tags;                  /* of all regions, this one included */
     uint32_t stopped;                         /* a bit for each region that an operator has declared lost */
+    uint32_t begun;                           /* a bit for each other region that is known to have had a node */
     hr_ns contact_at;                         /* when a node of another region was first seen; -1: not yet */
     uint64_t members_view;                    /* when the partners were last chosen */
     uint64_t candidates_hash[HR_REGIONS_MAX]; /* of each region's nodes at that time; 0: none is known */

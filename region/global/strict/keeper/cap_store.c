@@ -24,6 +24,10 @@
 #define MARK_FLOORS 4U /* slow buckets are logged */
 #define MARK_FORMER 8U
 
+/* The marks have the bits of the lost regions and, from this bit on, of the begun ones, which older nodes ignore. */
+#define BEGUN_SHIFT 16U
+_Static_assert(HR_REGIONS_MAX <= BEGUN_SHIFT, "both sets of regions fit in one word");
+
 /* Room for an entry's two records, and for the marks and the uptime at the end of the batch. */
 #define ENTRY_ROOM_BYTES (2 * HR_CAP_SNAPSHOT_BYTES_MAX + 37 * HR_PARTITIONS + 2048)
 
@@ -176,7 +180,7 @@ static size_t encode_marks(const struct hr_cap_keeper *keeper, uint32_t half, ui
 {
     struct hr_le_writer writer = hr_le_writer_of(out, HR_RECORD_PAYLOAD_BYTES_MAX);
     hr_le_write_u8(&writer, (uint8_t)keeper->past.origin);
-    hr_le_write_u32(&writer, keeper->peers.stopped);
+    hr_le_write_u32(&writer, keeper->peers.stopped | keeper->peers.begun << BEGUN_SHIFT);
     for (uint32_t p = half * MARKS_PER_RECORD; p < (half + 1) * MARKS_PER_RECORD; p++) {
         const struct hr_cap_mark mark = mark_to_store(keeper, p);
         bool is_own = mark.trust == HR_CAP_TRUST_OWN, is_former = mark.trust == HR_CAP_TRUST_FORMER;
@@ -414,7 +418,7 @@ static bool renumber_rules(struct hr_cap_keeper *keeper, struct hr_cap_rules *ru
 static enum hr_err restore_marks(struct hr_cap_keeper *keeper, uint32_t half, struct hr_le_reader *reader)
 {
     uint8_t origin = hr_le_read_u8(reader);
-    uint32_t stopped = hr_le_read_u32(reader);
+    uint32_t regions = hr_le_read_u32(reader);
     if (half >= MARK_HALVES || origin > HR_CAP_ORIGIN_OLD) {
         return HR_E_CORRUPT;
     }
@@ -438,7 +442,10 @@ static enum hr_err restore_marks(struct hr_cap_keeper *keeper, uint32_t half, st
     keeper->past.origin = (enum hr_cap_origin)origin;
     for (uint32_t k = 0; k < keeper->peers.tags.count; k++) {
         uint32_t stored = hr_cap_tags_find(&keeper->store.stored_tags, keeper->peers.tags.of[k]);
-        keeper->peers.stopped |= stored < keeper->store.stored_tags.count ? (stopped >> stored & 1) << k : 0;
+        if (stored < keeper->store.stored_tags.count) {
+            keeper->peers.stopped |= (regions >> stored & 1) << k;
+            keeper->peers.begun |= (regions >> (BEGUN_SHIFT + stored) & 1) << k;
+        }
     }
     return HR_OK;
 }

@@ -250,6 +250,23 @@ static void a_region_that_stops_as_a_whole_converts_its_stores(void **state)
     close_world(world);
 }
 
+/* No node runs in between, so only the other region's stores can tell that the region is not new. */
+static void a_region_that_loses_its_stores_while_the_other_is_stopped_forfeits(void **state)
+{
+    (void)state;
+    struct world *world = open_regions(2, WEIGHTS(ABSENT, 1, 1));
+    must_charge(world, US, 0, 10);
+    stop_region(world, EU);
+    end_boot(world, US * NODES_EACH, false);
+    end_boot(world, US * NODES_EACH + 1, false);
+    start_region(world, US, WEIGHTS(ABSENT, 1, 1));
+    start_region(world, EU, WEIGHTS(ABSENT, 1, 1));
+    await_adoption(world);
+    assert_in_range(held(world, QUOTA, 0), TOTAL / 2, TOTAL - spent[0]);
+    assert_int_equal(status_of(world, US * NODES_EACH).origin, HR_CAP_ORIGIN_OLD);
+    close_world(world);
+}
+
 static void a_weight_waits_for_its_region(void **state)
 {
     (void)state;
@@ -1234,6 +1251,7 @@ int main(void)
         cmocka_unit_test(a_lone_region_gets_a_second_and_loses_it),
         cmocka_unit_test(a_node_that_was_lone_denies_nothing_after_its_restart),
         cmocka_unit_test(a_region_that_stops_as_a_whole_converts_its_stores),
+        cmocka_unit_test(a_region_that_loses_its_stores_while_the_other_is_stopped_forfeits),
         cmocka_unit_test(a_weight_waits_for_its_region),
         cmocka_unit_test(the_weight_of_a_new_region_is_not_steady_before_it_has_an_epoch),
         cmocka_unit_test(one_region_of_three_is_retired_and_returns),
