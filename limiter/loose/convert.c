@@ -13,7 +13,7 @@ static uint64_t scale_up(uint64_t units, uint64_t part, uint64_t whole)
 
 /* Each region covers its own usage up to its share. The rest is divided in proportion to the unused shares,
  * or to the shares if none is unused. */
-static uint64_t own_part(const struct hr_usage_counter *counter, const struct hr_base_shares *shares)
+static uint64_t part_of(const struct hr_usage_counter *counter, const struct hr_base_shares *shares, uint32_t taker)
 {
     const struct hr_usage_regions *regions = &counter->pool->regions;
     uint64_t level = hr_usage_excess(counter->level, counter->record->presumed), net = hr_usage_net(counter);
@@ -25,9 +25,14 @@ static uint64_t own_part(const struct hr_usage_counter *counter, const struct hr
         rest -= covered;
         all += shares->of[region];
         spare += shares->of[region] - covered;
-        own = region == regions->self ? covered : own;
+        own = region == taker ? covered : own;
     }
-    return own + (spare == 0 ? scale_up(rest, own, all) : scale_up(rest, shares->of[regions->self] - own, spare));
+    return own + (spare == 0 ? scale_up(rest, own, all) : scale_up(rest, shares->of[taker] - own, spare));
+}
+
+static uint64_t own_part(const struct hr_usage_counter *counter, const struct hr_base_shares *shares)
+{
+    return part_of(counter, shares, counter->pool->regions.self);
 }
 
 uint32_t hr_usage_strict_number(const struct hr_limiter *limiter, uint32_t limit)
@@ -116,14 +121,18 @@ static void reweigh_cell(struct hr_limiter *limiter, struct hr_cell *cell, const
     }
     hr_state_advance(&cell->state, &version->rule, at);
     const struct hr_usage_counter counter = hr_usage_open(cell, version, at);
-    const uint64_t part = own_part(&counter, &shares[0]), share = shares[1].of[limiter->usage.regions.self];
-    const bool has_changed = part != own_part(&counter, &shares[1]);
+    bool has_changed = false, is_affected = false;
+    /* All regions must decide alike: one that kept its totals would take another part if the limit changes later. */
+    for (uint32_t region = 0; region < limiter->usage.regions.count; region++) {
+        const uint64_t part = part_of(&counter, &shares[0], region);
+        has_changed |= part != part_of(&counter, &shares[1], region);
+        /* A bucket's level is what its part leaves of its share, so it also depends on the share. */
+        is_affected |= has_changed || part > (version->cap.kind == HR_ALLOCATION_SHARE ? 0 : shares[1].of[region]);
+    }
     for (uint32_t region = 0; has_changed && region < limiter->usage.regions.count; region++) {
         hr_estimates_mark_counter_in(&limiter->estimates, hr_estimates_region_of(how->region_names[region]), cell->id);
     }
-    /* A bucket's level is what its part leaves of its share, so it also depends on the share. */
-    const bool is_affected = has_changed || part > share || (part > 0 && version->cap.kind == HR_ALLOCATION_SHARE);
-    if (is_affected && how->take_part(how->context, cell->id, &version->cap, part)) {
+    if (is_affected && how->take_part(how->context, cell->id, &version->cap, own_part(&counter, &shares[0]))) {
         hr_state_clear(&cell->state, &version->rule, at);
         hr_usage_forget(&limiter->usage, cell);
         hr_cell_note_converted(limiter, cell, version);

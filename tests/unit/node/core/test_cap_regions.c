@@ -1174,6 +1174,25 @@ static void loose_usage_above_a_lowered_quota_survives_new_weights_and_a_raise(v
     close_world(world);
 }
 
+/* For some customers the new weights leave the part of one region as it is: first that of us, then that of ap. */
+static void loose_usage_counts_once_after_new_weights_and_a_raise(void **state)
+{
+    static struct other_set higher;
+    (void)state;
+    for (int round = 0; round < 2; round++) {
+        struct world *world = open_once_loose(daily(TOTAL).rules[QUOTA], WEIGHTS(1, 1, 1));
+        restart_all(world, round == 0 ? WEIGHTS(1, 3, 2) : WEIGHTS(113, 68, 120));
+        idle(world, 6000);
+        await_adoption(world);
+        reload_all(world, with_limit(world, QUOTA, 3 * TOTAL, &higher));
+        await_adoption(world);
+        for (uint32_t customer = 0; customer < CUSTOMERS; customer++) {
+            assert_in_range(held(world, QUOTA, customer) + spent[customer], 3 * TOTAL - 1, 3 * TOTAL);
+        }
+        close_world(world);
+    }
+}
+
 /* Customers spend all that they can while the weights change. */
 static void the_bound_holds_while_weights_change(void **state)
 {
@@ -1288,6 +1307,7 @@ int main(void)
         cmocka_unit_test(loose_usage_survives_a_crash_amid_new_weights),
         cmocka_unit_test(a_region_gains_no_burst_that_it_spent_while_loose),
         cmocka_unit_test(loose_usage_above_a_lowered_quota_survives_new_weights_and_a_raise),
+        cmocka_unit_test(loose_usage_counts_once_after_new_weights_and_a_raise),
         cmocka_unit_test(the_bound_holds_while_weights_change),
         cmocka_unit_test(the_bound_holds_when_limits_change_amid_new_weights),
     };
