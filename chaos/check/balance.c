@@ -123,17 +123,43 @@ static void check_admitted(struct hr_balance *balance, const struct hr_bounds_qu
                     touch->cost, spent, limit->rule.capacity);
 }
 
-/* A strict cap may deny until a loan arrives, and other regions keep their reserves, which are rounded up. */
+/* The most units that the request may have found taken. */
+static uint64_t taken_at_most(const struct hr_balance *balance, const struct hr_bounds_query *query, uint32_t counter)
+{
+    const struct sums sums = sums_for(&balance->accounts[counter], query->region);
+    return sums.possible + sums.pending + sums.held + hr_query_in_blocks(query, counter);
+}
+
+/* True if another limit of the request may have denied it too. That limit's sums include the request's cost. */
+static bool may_another_deny(const struct hr_balance *balance, const struct hr_bounds_query *query,
+                             const struct hr_sim_touch *touch)
+{
+    bool may = query->shape->is_partial;
+    for (uint32_t i = 0; i < query->shape->touch_count && !may; i++) {
+        const struct hr_sim_touch *other = &query->shape->touches[i];
+        const struct hr_limit *limit = balance->accounts[other->counter].limit;
+        may = other != touch &&
+              (limit == NULL || hr_limit_is_strict(limit) ||
+               taken_at_most(balance, query, other->counter) + (other->cost == 0) > limit->rule.capacity);
+    }
+    return may;
+}
+
+/* A strict cap may deny until a loan arrives, and other regions keep their reserves, which are rounded up. An
+ * answer names the longest wait of all limits that deny, so without a row that wait may not be the cap's. */
 static void check_denied(struct hr_balance *balance, const struct hr_bounds_query *query,
-                         const struct hr_sim_touch *touch, int64_t retry_after_ms)
+                         const struct hr_sim_touch *touch, const struct hr_response_decision *decision)
 {
     struct account *account = &balance->accounts[touch->counter];
     const struct hr_limit *limit = account->limit;
-    const struct sums sums = sums_for(account, query->region);
-    uint64_t left = minus(limit->rule.capacity,
-                          sums.possible + sums.pending + sums.held + hr_query_in_blocks(query, touch->counter));
+    uint64_t left = minus(limit->rule.capacity, taken_at_most(balance, query, touch->counter));
     if (hr_limit_is_strict(limit) && balance->config.regions > 1) {
+        const struct hr_response_row *row = hr_decision_row(decision, limit->name);
+        int64_t retry_after_ms = row != NULL ? row->retry_after_ms : decision->retry_after_ms;
         bool expects_loan = retry_after_ms >= 0 && retry_after_ms <= LOAN_MS_MAX;
+        if (!expects_loan && row == NULL && may_another_deny(balance, query, touch)) {
+            return;
+        }
         hr_ns *since = &account->refused_since[query->region];
         *since = expects_loan ? 0 : *since != 0 ? *since : query->at;
         if (expects_loan || query->sent - *since < LOAN_NS || account->is_forfeited) {
@@ -184,7 +210,7 @@ static void note_decision(struct hr_balance *balance, const struct hr_bounds_que
     note_held(account, query, is_own ? 0 : touch->cost);
     if (is_own && is_sure && !doubts.had_other_number &&
         !(doubts.were_apart && account->limit->scope == HR_SCOPE_GLOBAL)) {
-        check_denied(balance, query, touch, decision->retry_after_ms);
+        check_denied(balance, query, touch, decision);
     }
 }
 

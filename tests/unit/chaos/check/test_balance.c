@@ -11,6 +11,7 @@
 #define REGIONAL "limits: [{name: q, quota: 100/day}]"
 #define LOOSE "limits: [{name: q, quota: 100/day, scope: global, cap: loose}]"
 #define STRICT "limits: [{name: q, quota: 100/day, scope: global}]"
+#define BOTH "limits: [{name: q, quota: 100/day, scope: global}, {name: r, quota: 10/day}]"
 
 static struct hr_limits_file *limits;
 static struct hr_key_space *space;
@@ -136,6 +137,18 @@ static void the_shares_of_a_strict_quota_add_up(void **state)
     assert_false(accepts(1, true, 1));
 }
 
+static void the_wait_of_a_spent_quota_is_not_taken_for_that_of_a_strict_one(void **state)
+{
+    (void)state;
+    assert_true(accepts(0, true, 10));
+    assert_true(accepts(1, true, 9));
+    assert_true(accepts(0, false, 1));
+    assert_true(accepts(1, false, 1));
+    now += 7 * HR_NS_PER_S; /* what the denials held is given back */
+    assert_true(accepts(0, false, 1));
+    assert_false(accepts(1, false, 1));
+}
+
 static void a_loan_during_an_audit_counts_once(void **state)
 {
     (void)state;
@@ -164,7 +177,7 @@ static void only_the_unspent_loans_of_a_lost_region_may_be_missing(void **state)
 
 int main(void)
 {
-    static char regional[] = REGIONAL, loose[] = LOOSE, strict[] = STRICT;
+    static char regional[] = REGIONAL, loose[] = LOOSE, strict[] = STRICT, both[] = BOTH;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_prestate_setup_teardown(each_region_has_its_own_regional_quota, set_up, tear_down, regional),
         cmocka_unit_test_prestate_setup_teardown(requests_under_a_file_without_the_quota_may_count_or_not, set_up,
@@ -172,6 +185,8 @@ int main(void)
         cmocka_unit_test_prestate_setup_teardown(every_region_counts_all_usage_of_a_loose_quota, set_up, tear_down,
                                                  loose),
         cmocka_unit_test_prestate_setup_teardown(the_shares_of_a_strict_quota_add_up, set_up, tear_down, strict),
+        cmocka_unit_test_prestate_setup_teardown(the_wait_of_a_spent_quota_is_not_taken_for_that_of_a_strict_one,
+                                                 set_up, tear_down, both),
         cmocka_unit_test_prestate_setup_teardown(a_loan_during_an_audit_counts_once, set_up, tear_down, strict),
         cmocka_unit_test_prestate_setup_teardown(only_the_unspent_loans_of_a_lost_region_may_be_missing, set_up,
                                                  tear_down, strict),
