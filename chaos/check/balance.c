@@ -158,6 +158,7 @@ static void check_denied(struct hr_balance *balance, const struct hr_bounds_quer
         int64_t retry_after_ms = row != NULL ? row->retry_after_ms : decision->retry_after_ms;
         bool expects_loan = retry_after_ms >= 0 && retry_after_ms <= LOAN_MS_MAX;
         if (!expects_loan && row == NULL && may_another_deny(balance, query, touch)) {
+            hr_checker_skip(balance->config.checker, HR_CHECK_QUOTA_SERVES);
             return;
         }
         hr_ns *since = &account->refused_since[query->region];
