@@ -277,10 +277,9 @@ void hr_estimates_mark_loose(struct hr_estimates *estimates)
     hr_mark_loss(estimates->marks, HR_ANY_REGION, HR_ALL_PARTITIONS, HR_LOSS_ANY, hr_mark_now_s(estimates));
 }
 
-void hr_estimates_note_lone(struct hr_estimates *estimates)
+void hr_estimates_note_lone(struct hr_estimates *estimates, uint64_t region)
 {
-    hr_marks_raise(estimates->marks, hr_mark_key(estimates->region, HR_MARK_LONE, 0),
-                   (uint64_t)hr_mark_now_s(estimates));
+    hr_marks_raise(estimates->marks, hr_mark_key(region, HR_MARK_LONE, 0), (uint64_t)hr_mark_now_s(estimates));
 }
 
 void hr_estimates_note_met(struct hr_estimates *estimates, uint32_t tag)

@@ -166,7 +166,7 @@ void hr_estimates_mark_loose(struct hr_estimates *estimates);
 
 /* Call note_lone when a node finds that no running node of its region knows another region. Call note_met while a
  * node of the region with that tag is heard. */
-void hr_estimates_note_lone(struct hr_estimates *estimates);
+void hr_estimates_note_lone(struct hr_estimates *estimates, uint64_t region);
 void hr_estimates_note_met(struct hr_estimates *estimates, uint32_t tag);
 
 /* The Unix second at which this region was last alone, if it had met the other one by then; otherwise 0. */

@@ -297,7 +297,7 @@ static void note_regions(struct hr_core *core)
     uint32_t *looks = &core->settling.lone_looks;
     *looks = is_lone ? hr_min(*looks, LONE_LOOKS) + 1 : 0;
     if (*looks == (has_others ? LONE_LOOKS : 1)) {
-        hr_estimates_note_lone(core->estimates);
+        hr_estimates_note_lone(core->estimates, core->settling.lone_region);
     }
 }
 

@@ -88,6 +88,12 @@ static struct hr_cap_regions cap_regions(const struct hr_core_config *config)
     return regions;
 }
 
+/* A standalone node is no member, so `self` may be empty. */
+static struct hr_span region_name(const struct hr_core_config *config)
+{
+    return config->is_alone ? config->shard.region : hr_span_of(config->self.region);
+}
+
 static struct hr_shard_config shard_config(const struct hr_core_config *config)
 {
     struct hr_shard_config shard = config->shard;
@@ -96,7 +102,7 @@ static struct hr_shard_config shard_config(const struct hr_core_config *config)
         shard.sizes.regions = hr_loose_regions(&regions);
     } else {
         shard.sizes.regions.count = hr_defect(LONE_ABSORBS) ? 0 : 1;
-        shard.sizes.regions.tags[0] = hr_cap_tag_of(hr_span_of(config->self.region));
+        shard.sizes.regions.tags[0] = hr_cap_tag_of(region_name(config));
     }
     return shard;
 }
@@ -384,6 +390,7 @@ struct hr_core *hr_core_init(const struct hr_core_config *config, struct hr_now 
     core->estimates->region =
         hr_estimates_region_of((struct hr_span){config->self.region, strlen(config->self.region)});
     core->estimates->wall = now.wall;
+    core->settling.lone_region = hr_estimates_region_of(region_name(config));
     lay_out(core, config, &bump, now);
     if (!config->is_alone) {
         hr_limiter_set_is_own(core->limiter, is_own, core);

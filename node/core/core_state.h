@@ -74,6 +74,7 @@ struct hr_core_settling {
     bool has_opened;      /* this run has opened it in the table of marks */
     hr_ns regions_at;     /* the next look at which regions are known and heard */
     uint32_t lone_looks;  /* the looks in a row at which the region knew no other */
+    uint64_t lone_region; /* the region under which it is noted as alone; a standalone node's other marks name none */
     uint64_t changes;     /* of the marks, as of changed_at */
     hr_ns changed_at;
     struct hr_wall back_at; /* when this run got a majority after a crash; 0: it has not */

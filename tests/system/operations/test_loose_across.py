@@ -173,6 +173,12 @@ class Return(deployment.Case):
         customers.Customers.wait_for(f"usage is {expected}", wrong)
 
     def test_what_a_lone_region_has_no_totals_of_is_marked_on_the_return(self):
+        self.retire_and_return(is_standalone=False)
+
+    def test_a_standalone_node_is_a_lone_region_too(self):
+        self.retire_and_return(is_standalone=True)
+
+    def retire_and_return(self, is_standalone):
         where = self.deploy(self.limits(), eu=1, us=1)
         eu, us = where.nodes
         both = {"eu": {"weight": 1}, "us": {"weight": 0}}
@@ -186,7 +192,10 @@ class Return(deployment.Case):
         await_rows(where.nodes, "ann", 500, shared)
         us.stop()
         time.sleep(4)  # a region that was first heard in the last seconds is taken for a new one
+        joined = {name: eu.settings[name] for name in ("listen", "cluster")}
         eu.write(regions={"eu": {"weight": 1}})
+        if is_standalone:
+            eu.write(listen={"gossip": None}, cluster={"join": None})
         eu.systemctl("restart")
 
         self.reload(eu, strict={"scope": "global"}, regional={}, cleared={})
@@ -196,7 +205,7 @@ class Return(deployment.Case):
         ask(eu, "reset", "cleared", "ann", limits=["cleared"])
         self.await_usage([eu], plain=(450, False), strict=(450, False), regional=(450, False), cleared=(0, False))
 
-        eu.write(regions=both)
+        eu.write(regions=both, **joined)
         eu.systemctl("restart")
         us.systemctl("start")
         self.await_usage(where.nodes, plain=(450, False), fresh=(50, False), strict=(450, True), regional=(450, True),

@@ -330,7 +330,7 @@ static void note_lone(struct hr_marks *marks, hr_ns met_ns)
     estimates->wall = (struct hr_wall){world.regions[A].now.wall.ns - met_ns};
     hr_estimates_note_met(estimates, three(A).tags[B]);
     estimates->wall = world.regions[A].now.wall;
-    hr_estimates_note_lone(estimates);
+    hr_estimates_note_lone(estimates, estimates->region);
     hr_estimates_note_met(estimates, three(A).tags[B]);
 }
 
