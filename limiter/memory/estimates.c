@@ -272,6 +272,21 @@ void hr_estimates_read_new(struct hr_estimates *estimates, uint32_t partition, s
     estimates->has_new_marks |= !in->failed;
 }
 
+void hr_estimates_adopt_marks(struct hr_estimates *estimates)
+{
+    int64_t bucket_s = 0;
+    for (uint32_t bucket = 0; bucket < HR_ESTIMATE_BUCKETS; bucket++) {
+        bucket_s = hr_max(bucket_s, get_seconds(estimates, hr_mark_key(HR_ANY_REGION, HR_MARK_BUCKET, bucket)));
+    }
+    for (uint32_t p = 0; p <= HR_ALL_PARTITIONS; p++) {
+        for (enum hr_loss loss = HR_LOSS_MEMORY; loss <= HR_LOSS_ANY; loss++) {
+            const int64_t at_s = hr_max(get_seconds(estimates, hr_mark_loss_key(HR_ANY_REGION, loss, p)),
+                                        p == HR_ALL_PARTITIONS && loss == HR_LOSS_ANY ? bucket_s : 0);
+            hr_mark_loss(estimates->marks, estimates->region, p, at_s != 0 ? loss : HR_LOSS_NONE, at_s);
+        }
+    }
+}
+
 void hr_estimates_mark_loose(struct hr_estimates *estimates)
 {
     hr_mark_loss(estimates->marks, HR_ANY_REGION, HR_ALL_PARTITIONS, HR_LOSS_ANY, hr_mark_now_s(estimates));

@@ -161,6 +161,10 @@ void hr_estimates_read_new(struct hr_estimates *estimates, uint32_t partition, s
  * resets of its own `closed_period` matter; any other counter has HR_ANY_PERIOD. */
 void hr_estimates_note_merge(struct hr_estimates *estimates, struct hr_id128 counter, int64_t closed_period);
 
+/* Makes the table's marks of all regions hold for this one, after its name has changed. A counter's mark cannot be
+ * traced to its counter, so it then covers all. */
+void hr_estimates_adopt_marks(struct hr_estimates *estimates);
+
 /* Writes a mark for all loose counters to the table. */
 void hr_estimates_mark_loose(struct hr_estimates *estimates);
 

@@ -21,6 +21,7 @@
 #define FLAG_EXECUTED 8U  /* including the tickets that it has executed, because others may ask for them */
 #define FLAG_JOINED 16U   /* first_version is set */
 #define FLAG_HOLDINGS 32U /* the stored map says exactly which partitions it holds */
+#define FLAG_ALONE 64U    /* it is a standalone node */
 
 #define RECORD_BYTES 27
 static_assert(RECORD_BYTES + HR_RECOVERY_PROOFS_BYTES_MAX <= HR_CORE_ANSWER_BYTES, "the record is built there");
@@ -68,6 +69,7 @@ static uint8_t flags_now(const struct hr_core *core, bool is_last, hr_ns now)
 {
     const struct hr_journal_progress *progress = progress_of(core);
     unsigned flags = core->first->run.first_version != UINT64_MAX ? FLAG_JOINED : 0;
+    flags |= core->is_alone ? FLAG_ALONE : 0;
     if (is_last && !has_unsaved(core) && (core->run.has_saved_executed || !must_save_executed(core))) {
         flags |= core->run.has_saved_executed ? FLAG_EXECUTED : 0;
         flags |= !core->is_alone && hr_ownership_knows_holdings(core->ownership) ? FLAG_HOLDINGS : 0;
@@ -239,6 +241,7 @@ static enum hr_err restore_run(struct hr_core *core, const struct hr_journal_hea
         run->worker_count = worker_count;
         run->first_version = first_version;
         run->has_holdings = (flags & FLAG_HOLDINGS) != 0;
+        run->was_alone = (flags & FLAG_ALONE) != 0;
     }
     if (head->worker >= run->worker_count) {
         return HR_OK;
@@ -301,6 +304,9 @@ void hr_core_end_restore(struct hr_core *core, bool is_damaged, struct hr_now no
     if (is_damaged || run->has_unsaved_loss) {
         core->settling.had_own_backlog = !core->is_alone;
         hr_estimates_mark_partition(core->estimates, HR_ALL_PARTITIONS, HR_LOSS_ANY);
+    }
+    if (run->worker_count > 0 && run->was_alone != core->is_alone) { /* a standalone node's marks name no region */
+        hr_estimates_adopt_marks(core->estimates);
     }
     if (run->worker_count > 0) {
         hr_core_mark_own(core, core->estimates->has_crashed && !hr_defect(CRASH_UNMARKED) ? HR_LOSS_UNFLUSHED

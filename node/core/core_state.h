@@ -54,6 +54,7 @@ struct hr_core_run {
     uint32_t worker_count; /* 0: there were none */
     bool has_executed, has_holdings;
     bool is_of_old_release; /* the store has a partition map, but no record of a run */
+    bool was_alone;         /* the last run was that of a standalone node */
     bool was_running;       /* the node has crashed */
     bool has_unsaved_loss;  /* usage was lost with the last run, and its mark is not stored yet */
     uint64_t first_version; /* of the first partition map that the store has seen; UINT64_MAX: none yet */

@@ -512,6 +512,28 @@ class Marks(Usage):
         node.start()
         self.assert_marked(node, set(self.ledger))
 
+    def test_marks_stay_when_a_node_gains_or_loses_gossip(self):
+        def restart(has_gossip):
+            node.stop()
+            node.write()
+            if not has_gossip:
+                file = pathlib.Path(node.file)
+                file.write_text(re.sub(r', gossip: "[^"]*"|join: \[[^]]*], ', "", file.read_text("utf-8")), "utf-8")
+            node.start()
+
+        for crashes_with_gossip in False, True:
+            self.ledger.clear()
+            node = self.region(case.limits_file(TOKENS), size=1).start().nodes[0]
+            self.spend([node], [call(name, 1000) for name in customers(20)])
+            for has_gossip in False, crashes_with_gossip:
+                restart(has_gossip)
+                self.assert_marked(node, set())
+            node.kill()
+            node.start()
+            self.assert_marked(node, set(self.ledger))
+            restart(not crashes_with_gossip)
+            self.assert_marked(node, set(self.ledger))
+
 
 def run_side_by_side():
     def run(name):
