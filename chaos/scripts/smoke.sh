@@ -365,6 +365,11 @@ printf '%s\n' "3736 242 cut eu-2 eu-3" "4170 107 cut us-1 all" "5724 16574 cut a
 printf '%s\n' "4079 7344 reboot eu 2183" "8818 18227 delay eu-2 all 1735" >"$folder/schedule"
 found --seed 55 --regions 1 --nodes 2 --keys 10 --flush 1000ms --workers 1 --clocks right --layout single-owner \
     --limits "$folder/limits.yaml" --schedule "$folder/schedule"
+# A node starts behind lossy links, so its hour begins later by a retransmission.
+printf '%s\n' "8123 99877 loss eu-3 eu-1 232719" "12596 153 overtake eu-1 eu 16057" \
+    "19675 64269 loss eu-2 eu-1 496901" "20097 1779 stop eu" >"$folder/schedule"
+sim --workload mixed --seed 158905381678834 --regions 1 --nodes 3 --lasts 120s --rps 100 --keys 10 --flush 10ms \
+    --workers 1 --route 0 --clocks right --limits chaos/defects/tenants.yaml --schedule "$folder/schedule"
 # The first owner's strict counters reach the holder through the second owner.
 printf '%s\n' "5000 3000 stop eu" "7000 16000 stop eu-1" "20000 3000 stop eu" "22000 28000 stop eu-3" \
     "47000 3000 stop eu" "49000 27000 stop eu-2" >"$folder/schedule"

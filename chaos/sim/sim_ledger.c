@@ -365,7 +365,7 @@ static hr_ns watch_lag(struct hr_sim *sim, uint32_t region)
         }
         bool may_lag = lag->ns > 0 && is_troubled && is_behind(sim, member);
         for (uint32_t from = first; from < end && !is_serving(member); from++) {
-            const hr_ns delay_ns = from == to ? 0 : hr_net_link(sim->net, from, to)->delay_ns;
+            const hr_ns delay_ns = from == to ? 0 : hr_net_delay_ns(sim->net, from, to);
             if (delay_ns >= HR_WALLS_APART_NS) {
                 lag->ns = hr_max(lag->ns, delay_ns + HR_WALLS_APART_NS);
                 may_lag = true;

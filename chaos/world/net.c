@@ -135,6 +135,12 @@ struct hr_sim_link *hr_net_link(struct hr_net *net, uint32_t from, uint32_t to)
     return &path_of(net, from, to)->link;
 }
 
+hr_ns hr_net_delay_ns(const struct hr_net *net, uint32_t from, uint32_t to)
+{
+    const struct hr_sim_link *link = &path_of(net, from, to)->link;
+    return link->delay_ns + (link->loss_ppm > 0 ? RETRANSMIT_NS : 0);
+}
+
 static bool grow_slots(struct hr_net *net)
 {
     uint32_t room = net->slots_room == 0 ? 64 : net->slots_room * 2;

@@ -58,6 +58,9 @@ void hr_net_free(struct hr_net *net);
 /* For reading, and for faults to change. */
 struct hr_sim_link *hr_net_link(struct hr_net *net, uint32_t from, uint32_t to);
 
+/* How long the link's delay and its losses can hold up a packet of the peer channel. */
+hr_ns hr_net_delay_ns(const struct hr_net *net, uint32_t from, uint32_t to);
+
 /* Copies the packet. It is lost without a word where the link loses it, or more than the link holds is under way. */
 void hr_net_send(struct hr_net *net, const struct hr_sim_packet *packet, hr_ns now);
 
