@@ -459,7 +459,7 @@ static bool refuse_incidents(const struct reader *r, hr_doc_node map)
     if (hr_doc_kind(r->doc, map) != HR_DOC_MAP) {
         return true; /* the reader of its fields reports that */
     }
-    for (enum hr_strike strike = HR_BASIC_KINDS; strike < HR_FAULT_KINDS; strike++) {
+    for (enum hr_strike strike = HR_BASIC_KINDS; strike < HR_STRIKE_STARVE; strike++) {
         const char *name = hr_strike_forms[strike].name;
         if (hr_doc_find(r->doc, map, hr_span_of(name)) != 0) {
             return hr_doc_fault(r->doc, map, r->problem,

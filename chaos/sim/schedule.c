@@ -9,6 +9,7 @@
 #include "chaos/sim/notation.h"
 #include "chaos/world/clock.h"
 #include "chaos/world/random.h"
+#include "chaos/world/starve.h"
 #include "limiter/policy/amount_text.h"
 
 static_assert(HR_STRIKE_COUNT < 64, "a mask has a bit for each kind");
@@ -152,6 +153,44 @@ static const char *check_incident(const struct hr_striking *striking, struct hr_
         return "this fault must last longer than the 15s that its repair takes";
     }
     return NULL;
+}
+
+/* --- starve --- */
+
+static enum hr_err add_pauses(struct hr_schedule *schedule, const struct hr_striking *starve, struct hr_sim_shape shape,
+                              uint64_t seed, hr_ns ends_at)
+{
+    uint32_t first = 0, count = 0;
+    for (uint32_t node = shape.regions * shape.nodes; node-- > 0;) { /* the nodes of a place are consecutive */
+        if (hr_sim_place_holds(starve->places[0], shape, node)) {
+            first = node;
+            count++;
+        }
+    }
+    struct hr_starve turns = hr_starve_begin(seed, count, starve->from, starve->until);
+    struct hr_starve_pause next;
+    enum hr_err err = HR_OK;
+    while (err == HR_OK && hr_starve_next(&turns, &next) && next.from <= ends_at) {
+        const struct hr_striking pause = {.from = next.from,
+                                          .until = next.until,
+                                          .strike = HR_STRIKE_PAUSE,
+                                          .places = {{HR_SIM_PLACE_NODE, first + next.node}}};
+        err = hr_schedule_add(schedule, &pause);
+    }
+    return err;
+}
+
+enum hr_err hr_schedule_expand(const struct hr_schedule *schedule, struct hr_sim_shape shape, uint64_t seed,
+                               hr_ns ends_at, struct hr_schedule *ret_expanded)
+{
+    enum hr_err err = HR_OK;
+    *ret_expanded = (struct hr_schedule){0};
+    for (uint32_t i = 0; i < schedule->count && err == HR_OK; i++) {
+        const struct hr_striking *line = &schedule->all[i];
+        err = line->strike == HR_STRIKE_STARVE ? add_pauses(ret_expanded, line, shape, seed, ends_at)
+                                               : hr_schedule_add(ret_expanded, line);
+    }
+    return err;
 }
 
 /* --- drawn from a seed --- */
@@ -301,7 +340,7 @@ static bool draw_incident(struct hr_rng *rng, const struct hr_schedule_wish *wis
     for (uint32_t i = 0; i < INCIDENT_TRIES; i++) {
         struct hr_striking incident = {.from = from - from % HR_NS_PER_MS};
         do {
-            incident.strike = (enum hr_strike)hr_random_between(rng, HR_BASIC_KINDS, HR_FAULT_KINDS - 1);
+            incident.strike = (enum hr_strike)hr_random_between(rng, HR_BASIC_KINDS, HR_STRIKE_STARVE - 1);
         } while ((kinds & HR_STRIKE_BIT(incident.strike)) == 0);
         const int64_t *seconds = incident_seconds[incident.strike];
         hr_ns lasts = hr_random_between(rng, seconds[0] * 1000, seconds[1] * 1000) * HR_NS_PER_MS;
@@ -332,6 +371,37 @@ static enum hr_err draw_incidents(struct hr_schedule *schedule, const struct hr_
     return err;
 }
 
+#define STARVE_MIN_NS (2 * HR_NS_PER_S)
+#define STARVE_MAX_NS (10 * HR_NS_PER_S)
+#define STARVE_GAP_MAX_NS (60 * HR_NS_PER_S)
+
+/* A quarter of the seeds starve a region now and then, and all do if no other fault is wished for. The last is drawn
+ * while the schedule still has room for its pauses. */
+static enum hr_err draw_starves(struct hr_schedule *schedule, const struct hr_schedule_wish *wish)
+{
+    struct hr_rng rng = hr_random_fork(wish->seed, 15);
+    uint64_t others = wish->strikes & HR_FAULT_MASK & ~HR_STRIKE_BIT(HR_STRIKE_STARVE);
+    if ((wish->strikes & HR_STRIKE_BIT(HR_STRIKE_STARVE)) == 0 || (others != 0 && !hr_rng_chance(&rng, 1, 4))) {
+        return HR_OK;
+    }
+    hr_ns gap_ns = hr_min(hr_max((wish->until - wish->from) / 4, GAP_MIN_NS), STARVE_GAP_MAX_NS);
+    int64_t room = HR_SCHEDULE_MAX - schedule->count;
+    struct hr_striking starve = {.until = wish->from, .strike = HR_STRIKE_STARVE};
+    enum hr_err err = HR_OK;
+    while (err == HR_OK) {
+        starve.from = starve.until + hr_random_between(&rng, 0, gap_ns);
+        starve.until = hr_min(starve.from + hr_random_between(&rng, STARVE_MIN_NS, STARVE_MAX_NS), wish->until);
+        starve.places[0] =
+            (struct hr_sim_place){HR_SIM_PLACE_REGION, (uint32_t)hr_rng_below(&rng, wish->shape.regions)};
+        room -= (starve.until - starve.from) / HR_STARVE_APART_NS_MIN + 2;
+        if (starve.until - starve.from < STARVE_MIN_NS || room < 0) {
+            break;
+        }
+        err = hr_schedule_add(schedule, &starve);
+    }
+    return err;
+}
+
 #define ACTIONS_FROM_NS (10 * HR_NS_PER_S) /* by then customers have spent something */
 #define ACTIONS_END_NS (8 * HR_NS_PER_S)   /* before the faults end, so that the audit finds the cluster at rest */
 #define RESTART_NS HR_NS_PER_S             /* about, for each node */
@@ -355,7 +425,7 @@ static hr_ns time_for(enum hr_strike strike, struct hr_sim_shape shape)
 static struct hr_striking draw_action(struct hr_rng *rng, const struct hr_schedule_wish *wish, hr_ns from)
 {
     struct hr_striking action = {.from = from, .number = hr_random_between(rng, 2, WEIGHT_MAX)};
-    do { /* the range omits as many values as there are incidents, so a new kind of those changes no seed's actions */
+    do { /* the range omits one value for each fault that is not basic, so a new one changes no seed's actions */
         action.strike = (enum hr_strike)hr_random_between(rng, HR_FAULT_KINDS - HR_BASIC_KINDS, HR_STRIKE_COUNT - 1);
     } while ((wish->strikes & HR_ACTION_MASK & HR_STRIKE_BIT(action.strike)) == 0);
     if (action.strike == HR_STRIKE_SHORT_MEMORY) { /* after further faults one node may have to hold all counters */
@@ -415,6 +485,7 @@ enum hr_err hr_schedule_draw(struct hr_schedule *schedule, const struct hr_sched
         }
     }
     err = err != HR_OK ? err : draw_incidents(schedule, wish);
+    err = err != HR_OK ? err : draw_starves(schedule, wish);
     return err == HR_E_TOO_MANY ? HR_OK : err;
 }
 

@@ -46,6 +46,7 @@
     X(CLOG, "clog", 2, "", "packets between two places are held back until the fault ends")                     \
     X(SWIZZLE, "swizzle", 1, "", "the nodes of a region are clogged one by one, and released in another order") \
     HR_INCIDENT_LIST(X)                                                                                         \
+    X(STARVE, "starve", 1, "", "the nodes pause in turn, for 20 to 300 ms each and sometimes together")         \
     HR_ACTION_LIST(X)
 
 /* Incidents are faults that are rarer and last longer. A seed draws them apart from the basic faults above. */
@@ -93,13 +94,13 @@ enum hr_strike {
         HR_STRIKE_COUNT,
 };
 
-/* Basic faults come first, then incidents, then operator actions. The masks have a bit for each kind. */
+/* Basic faults come first, then incidents, then `starve`, then operator actions. The masks have a bit for each kind. */
 #define HR_BASIC_KINDS ((uint32_t)HR_STRIKE_DEAD_FLOW)
 #define HR_FAULT_KINDS ((uint32_t)HR_STRIKE_LOSE_STORE)
 #define HR_STRIKE_BIT(strike) (UINT64_C(1) << (strike))
 #define HR_FAULT_MASK (HR_STRIKE_BIT(HR_FAULT_KINDS) - 1)
 #define HR_BASIC_MASK (HR_STRIKE_BIT(HR_BASIC_KINDS) - 1)
-#define HR_INCIDENT_MASK (HR_FAULT_MASK & ~HR_BASIC_MASK)
+#define HR_INCIDENT_MASK ((HR_STRIKE_BIT(HR_STRIKE_STARVE) - 1) & ~HR_BASIC_MASK)
 #define HR_ACTION_MASK ((HR_STRIKE_BIT(HR_STRIKE_COUNT) - 1) & ~HR_FAULT_MASK)
 
 static inline bool hr_strike_is_wrong_limits(enum hr_strike strike)
@@ -158,9 +159,15 @@ struct hr_schedule_wish {
     uint64_t strikes; /* bits of enum hr_strike that may be drawn */
 };
 
-/* Draws it: which of the strikes this seed has at all, how often, how long and how hard. Incidents and operator actions
- * have their own generators, so they leave a seed's other lines as they are. HR_E_MEMORY. */
+/* Draws it: which of the strikes this seed has at all, how often, how long and how hard. Incidents, `starve` and
+ * operator actions have their own generators, so they leave a seed's other lines as they are. HR_E_MEMORY. */
 HR_MUST enum hr_err hr_schedule_draw(struct hr_schedule *schedule, const struct hr_schedule_wish *wish);
+
+/* Copies a schedule, with each `starve` replaced by the lines of its pauses. The simulator runs that copy, so no
+ * checker has a rule for `starve`. The pauses follow from the seed and the fault's start; none begins after `ends_at`.
+ * *ret_expanded is to be given to deinit in any case. HR_E_MEMORY; HR_E_TOO_MANY. */
+HR_MUST enum hr_err hr_schedule_expand(const struct hr_schedule *schedule, struct hr_sim_shape shape, uint64_t seed,
+                                       hr_ns ends_at, struct hr_schedule *ret_expanded);
 
 bool hr_schedule_has_actions(const struct hr_schedule *schedule);
 bool hr_schedule_has_wrong_limits(const struct hr_schedule *schedule);

@@ -91,8 +91,15 @@ enum hr_err hr_shrink(const struct hr_sim_options *options, const struct hr_sche
     *ret_shrunk = (struct hr_shrunk){.violated_at = at};
     struct shrinking shrinking = {options, failed->first, ret_shrunk};
     enum hr_err err = copy_without(schedule, before, schedule->count - before, &ret_shrunk->schedule);
-    if (err == HR_OK) {
+    if (err != HR_OK) {
+        return err;
+    }
+    minimize(&shrinking);
+    struct hr_schedule lines = ret_shrunk->schedule; /* the pauses of a starve that is left can be removed one by one */
+    err = hr_schedule_expand(&lines, options->shape, options->seed, options->lasts_ns, &ret_shrunk->schedule);
+    if (err == HR_OK && ret_shrunk->schedule.count > lines.count) {
         minimize(&shrinking);
     }
+    hr_schedule_deinit(&lines);
     return err;
 }

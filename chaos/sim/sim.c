@@ -863,10 +863,9 @@ static void finish(struct hr_sim *sim, bool stops_early)
     sim->err = sim->err != HR_OK ? sim->err : hr_ledger_error(sim->ledger.book);
 }
 
-bool hr_sim_run(const struct hr_sim_options *options, const struct hr_schedule *schedule, bool stops_early,
-                struct hr_sim_outcome *ret_outcome, struct hr_problem *ret_problem)
+static bool run_expanded(const struct hr_sim_options *options, const struct hr_schedule *schedule, bool stops_early,
+                         struct hr_sim_outcome *ret_outcome, struct hr_problem *ret_problem)
 {
-    hr_assert(options->has_operator ? options->shape.nodes > 1 : !hr_schedule_has_actions(schedule));
     *ret_outcome = (struct hr_sim_outcome){.first = HR_CHECK_COUNT};
     hr_problem_what(ret_problem, "no memory for a cluster of %u nodes", options->shape.regions * options->shape.nodes);
     struct hr_sim *sim = calloc(1, sizeof(*sim));
@@ -894,6 +893,26 @@ bool hr_sim_run(const struct hr_sim_options *options, const struct hr_schedule *
     if (!is_done) {
         hr_sim_outcome_deinit(ret_outcome);
     }
+    return is_done;
+}
+
+bool hr_sim_run(const struct hr_sim_options *options, const struct hr_schedule *schedule, bool stops_early,
+                struct hr_sim_outcome *ret_outcome, struct hr_problem *ret_problem)
+{
+    hr_assert(options->has_operator ? options->shape.nodes > 1 : !hr_schedule_has_actions(schedule));
+    struct hr_schedule expanded;
+    enum hr_err err = hr_schedule_expand(schedule, options->shape, options->seed, options->lasts_ns, &expanded);
+    if (err == HR_E_TOO_MANY) {
+        hr_problem_what(ret_problem, "with the pauses of starve, the schedule has more than %d faults",
+                        HR_SCHEDULE_MAX);
+    } else {
+        hr_problem_what(ret_problem, "no memory for a schedule");
+    }
+    bool is_done = err == HR_OK && run_expanded(options, &expanded, stops_early, ret_outcome, ret_problem);
+    for (uint32_t i = 0; is_done && i < schedule->count && schedule->all[i].from < ret_outcome->ended_at; i++) {
+        ret_outcome->strikes[HR_STRIKE_STARVE] += schedule->all[i].strike == HR_STRIKE_STARVE;
+    }
+    hr_schedule_deinit(&expanded);
     return is_done;
 }
 
