@@ -103,6 +103,7 @@ void hr_sim_judge_usage(struct hr_sim *sim, const struct hr_sim_query *ask, cons
         *billed_in |= (uint8_t)(1U << query.region);
         if (result != NULL && read_usage(*result, limit->name, &usage)) {
             hr_ledger_judge_usage(sim->ledger.book, &query, &query.shape->touches[i], &usage);
+            hr_sim_reserved_usage(sim, &query, &query.shape->touches[i], usage.used);
         } else {
             hr_checker_note(sim->checker, HR_CHECK_HEALS, false, sim->at, "%s cannot tell the usage of %.*s",
                             sim->members[ask->node].name, (int)limit->name.bytes, limit->name.at);

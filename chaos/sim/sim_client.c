@@ -148,7 +148,10 @@ enum hr_err hr_sim_clients_init(struct hr_sim *sim)
     sim->central = hr_sim_central_new(sim);
     sim->policy = hr_policy_checker_new(
         &(struct hr_policy_checker_config){sim->universe, sim->checker, sim->node_count, remembers, sim});
-    if (sim->answer == NULL || sim->policy == NULL || sim->central == NULL || sim->ids == NULL ||
+    sim->reserved = hr_reserved_new(
+        &(struct hr_reserved_config){sim->universe, sim->checker, sim->options->shape.regions, hr_sim_epoch(sim)});
+    if (sim->answer == NULL || sim->policy == NULL || sim->reserved == NULL || sim->central == NULL ||
+        sim->ids == NULL ||
         hr_routes_init(&sim->routes, sim->options->shape, (const char(*)[HR_SIM_PLACE_BYTES_MAX])sim->names,
                        sim->universe->shape_count) != HR_OK) {
         return HR_E_MEMORY;
@@ -170,6 +173,7 @@ void hr_sim_clients_deinit(struct hr_sim *sim)
     hr_routes_deinit(&sim->routes);
     hr_central_free(sim->central);
     hr_policy_checker_free(sim->policy);
+    hr_reserved_free(sim->reserved);
     free(sim->answer);
     free(sim->ids);
     for (uint32_t i = 0; i < HR_SIM_ASK_CHUNKS; i++) {
@@ -423,7 +427,12 @@ static struct hr_ledger_finding book_answer(struct hr_sim *sim, const struct hr_
         query.was_degraded = first->degraded;
         first->was_admitted |= sim->told.allowed;
     }
-    return hr_sim_ledger_note(sim, is_repeated ? HR_LOOSE_REPEATED : HR_LOOSE_DECIDED, &query);
+    const struct hr_ledger_finding finding =
+        hr_sim_ledger_note(sim, is_repeated ? HR_LOOSE_REPEATED : HR_LOOSE_DECIDED, &query);
+    if (sim->told.allowed) {
+        hr_sim_reserved_admit(sim, &query);
+    }
+    return finding;
 }
 
 static void note_latency(struct hr_sim *sim, const struct hr_sim_query *ask)

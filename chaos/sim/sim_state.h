@@ -8,6 +8,7 @@
 #include "chaos/check/ledger.h"
 #include "chaos/check/loose.h"
 #include "chaos/check/policy.h"
+#include "chaos/check/reserved.h"
 #include "chaos/sim/limit_edits.h"
 #include "chaos/sim/load.h"
 #include "chaos/sim/node.h"
@@ -255,6 +256,7 @@ struct hr_sim {
     struct hr_sim_hot_counter *hot_counters;      /* of each counter and region */
     uint64_t *in_blocks;                          /* see hr_bounds_query */
     struct hr_policy_checker *policy;
+    struct hr_reserved *reserved;
     struct hr_central *central;
     struct hr_checker *checker;
     struct hr_bounds *bounds; /* NULL: each node is alone, and the checker knows exactly */
@@ -435,6 +437,11 @@ void hr_sim_adjustment_params(const struct hr_sim *sim, const struct hr_sim_quer
 void hr_sim_begin_adjustment(struct hr_sim *sim, const struct hr_sim_query *ask);
 void hr_sim_end_adjustment(struct hr_sim *sim, const struct hr_sim_query *ask,
                            const struct hr_span *result); /* or NULL */
+
+/* sim_reserved.c: after the ledger has heard of the call */
+void hr_sim_reserved_admit(struct hr_sim *sim, const struct hr_bounds_query *query);
+void hr_sim_reserved_usage(struct hr_sim *sim, const struct hr_bounds_query *query, const struct hr_sim_touch *touch,
+                           uint64_t used);
 
 /* sim_signals.c */
 void hr_sim_drive_signals(struct hr_sim *sim, bool is_mid_round);
