@@ -135,16 +135,6 @@ void hr_sim_turn(struct hr_sim *sim, uint32_t node, struct hr_now now)
     plan_turn(sim, member, deadline);
 }
 
-static void wake(struct hr_sim *sim, uint32_t node);
-
-static void free_packets(struct hr_sim_member *member)
-{
-    for (uint32_t i = 0; i < member->packet_count; i++) {
-        free(member->packets[i].at);
-    }
-    member->packet_count = 0;
-}
-
 static void end_boot(struct hr_sim *sim, uint32_t node)
 {
     struct hr_sim_member *member = &sim->members[node];
@@ -156,7 +146,7 @@ static void end_boot(struct hr_sim *sim, uint32_t node)
     hr_sim_node_stop(&member->node);
     member->is_committing = false;
     member->stop = HR_SIM_SERVING;
-    free_packets(member);
+    hr_sim_drop_packets(member);
     if (sim->bounds != NULL) {
         hr_bounds_end_boot(sim->bounds, node);
     }
@@ -215,7 +205,7 @@ void hr_sim_leave(struct hr_sim *sim, uint32_t node)
 {
     sim->members[node].stop = HR_SIM_LEAVING;
     sim->members[node].may_keep_partitions = true;
-    wake(sim, node);
+    hr_sim_wake(sim, node);
 }
 
 bool hr_sim_takes_calls(const struct hr_sim_member *member)
@@ -258,7 +248,7 @@ static void continue_stop(struct hr_sim *sim, uint32_t node, struct hr_now now)
 }
 
 /* Time has come to a node that runs, or something else that no packet or request brings. */
-static void wake(struct hr_sim *sim, uint32_t node)
+void hr_sim_wake(struct hr_sim *sim, uint32_t node)
 {
     struct hr_sim_member *member = &sim->members[node];
     member->turn_at = INT64_MAX;
@@ -291,7 +281,7 @@ static void on_turn(struct hr_sim *sim, uint32_t node)
         return; /* an earlier one has taken its place */
     }
     if (is_due(sim, member)) {
-        wake(sim, node);
+        hr_sim_wake(sim, node);
         return;
     }
     /* What it was for is over, as a request that was answered: production has set its timer anew. */
@@ -390,40 +380,7 @@ void hr_sim_wipe(struct hr_sim *sim, uint32_t node)
     hr_sim_forget_map_entries(sim, (struct hr_sim_place){HR_SIM_PLACE_NODE, node});
 }
 
-/* It goes on where it stood: with what has come meanwhile, and its overdue turn. */
-void hr_sim_resume(struct hr_sim *sim, uint32_t node)
-{
-    struct hr_sim_member *member = &sim->members[node];
-    if (!hr_sim_node_is_up(&member->node)) {
-        return;
-    }
-    for (uint32_t i = 0; i < member->packet_count; i++) {
-        const struct hr_span bytes = {member->packets[i].at, member->packets[i].bytes};
-        hr_sim_node_receive(&member->node, bytes, hr_sim_now(sim, member));
-    }
-    free_packets(member);
-    wake(sim, node);
-    hr_sim_resume_asks(sim, node);
-}
-
 /* --- packets --- */
-
-static void keep_packet(struct hr_sim *sim, struct hr_sim_member *member, struct hr_span bytes)
-{
-    if (member->packets == NULL) {
-        member->packets = calloc(HR_SIM_HELD_PACKETS_MAX, sizeof(*member->packets));
-    }
-    char *copy = malloc(bytes.bytes > 0 ? bytes.bytes : 1);
-    if (member->packets == NULL || copy == NULL) {
-        free(copy);
-        sim->err = HR_E_MEMORY;
-        return;
-    }
-    memcpy(copy, bytes.at, bytes.bytes);
-    struct hr_sim_held_packet *held = &member->packets[member->packet_count++];
-    held->at = copy;
-    held->bytes = bytes.bytes;
-}
 
 /* A packet ends with its seal, which is a hash over all before it. */
 static void fold_packet(struct hr_sim *sim, const struct hr_sim_packet *packet)
@@ -444,9 +401,7 @@ static void deliver(struct hr_sim *sim, const struct hr_sim_packet *packet)
         return; /* a node that saves reads only gossip */
     }
     if (member->is_paused) {
-        if (member->packet_count < HR_SIM_HELD_PACKETS_MAX) {
-            keep_packet(sim, member, packet->bytes);
-        }
+        hr_sim_hold_packet(sim, packet);
         return;
     }
     const struct hr_now now = hr_sim_now(sim, member);
@@ -615,7 +570,7 @@ static void deinit(struct hr_sim *sim)
 {
     for (uint32_t i = 0; sim->members != NULL && i < sim->node_count; i++) {
         hr_sim_node_stop(&sim->members[i].node);
-        free_packets(&sim->members[i]);
+        hr_sim_drop_packets(&sim->members[i]);
         free(sim->members[i].packets);
         hr_catalog_free(sim->members[i].catalog);
         hr_sim_disk_deinit(&sim->members[i].disk);

@@ -210,6 +210,7 @@ static void set_node(struct hr_sim *sim, uint32_t node)
     set_clock(sim, node, &condition);
     bool was_paused = member->is_paused;
     member->is_paused = condition.is_paused;
+    member->paused_at = was_paused ? member->paused_at : sim->at;
     set_boot(sim, node, &condition);
     if (was_paused && !member->is_paused) {
         hr_sim_resume(sim, node);

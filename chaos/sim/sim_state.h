@@ -95,6 +95,7 @@ struct hr_first_answer {
 struct hr_sim_held_packet {
     char *at;
     size_t bytes;
+    uint32_t from;
 };
 
 /* What operators put while it runs: a name for each node that puts, and the latest that each node knows of them. */
@@ -149,6 +150,7 @@ struct hr_sim_member {
     uint64_t cluster_id;    /* of its partition map, when it was last seen */
     struct hr_sim_held_packet *packets; /* that it will read when it goes on */
     uint32_t packet_count;
+    hr_ns paused_at;
     struct hr_sim_map_entry map_entries[HR_SIM_MAP_ENTRIES]; /* as its disk has them */
     hr_ns slow_ns;
     int64_t stepped_ns; /* the wall clock, by faults */
@@ -337,8 +339,13 @@ void hr_sim_leave(struct hr_sim *sim, uint32_t node);
 /* Ends a clean stop at once, in any phase. */
 void hr_sim_end_cleanly(struct hr_sim *sim, uint32_t node);
 bool hr_sim_takes_calls(const struct hr_sim_member *member); /* it runs, is not paused, and has not closed its doors */
+void hr_sim_wake(struct hr_sim *sim, uint32_t node);         /* its timers, and a turn */
+void hr_sim_wipe(struct hr_sim *sim, uint32_t node);         /* empties the store of a node that is down */
+
+/* sim_pause.c */
+void hr_sim_hold_packet(struct hr_sim *sim, const struct hr_sim_packet *packet); /* for a node that is paused */
+void hr_sim_drop_packets(struct hr_sim_member *member);
 void hr_sim_resume(struct hr_sim *sim, uint32_t node);
-void hr_sim_wipe(struct hr_sim *sim, uint32_t node); /* empties the store of a node that is down */
 
 /* sim_operator.c */
 HR_MUST enum hr_err hr_sim_operator_init(struct hr_sim *sim);

@@ -4,7 +4,7 @@
 #include "chaos/world/random.h"
 
 #define PAUSE_MS_MIN 20
-#define PAUSE_MS_MAX 300
+#define PAUSE_MS_MAX (HR_STARVE_PAUSE_NS_MAX / HR_NS_PER_MS)
 #define REST_MS_MAX 100 /* in which all nodes run */
 
 struct hr_starve hr_starve_begin(uint64_t seed, uint32_t nodes, hr_ns from, hr_ns until)

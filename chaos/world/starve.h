@@ -11,6 +11,7 @@
 #include "base/rng.h"
 #include "base/units.h"
 
+#define HR_STARVE_PAUSE_NS_MAX (300 * HR_NS_PER_MS)
 #define HR_STARVE_APART_NS_MIN (10 * HR_NS_PER_MS) /* between the starts of two pauses */
 
 struct hr_starve {
