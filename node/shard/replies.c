@@ -260,7 +260,6 @@ static bool claim(struct hr_replies *replies, struct hr_id128 id, hr_ns now)
     }
     replies->slots[slot].id = id;
     replies->slots[slot].is_pending = true;
-    replies->slots[slot].is_repeated = false;
     replies->slots[slot].partition = HR_REPLY_UNFILED;
     replies->pending_count++;
     add_to_index(replies, slot);
@@ -295,7 +294,6 @@ enum hr_err hr_replies_begin(struct hr_replies *replies, struct hr_id128 id, hr_
         replies->has_met_claim = true;
         *ret_state = HR_REPLY_PENDING;
     } else {
-        slot->is_repeated = true;
         *ret_state = HR_REPLY_KNOWN;
         *ret_answer = load_answer(replies, slot);
     }
@@ -351,19 +349,6 @@ void hr_replies_abandon(struct hr_replies *replies, struct hr_id128 id)
     uint32_t slot = find_pending(replies, id);
     replies->pending_count--;
     free_slot(replies, slot);
-}
-
-bool hr_replies_revoke(struct hr_replies *replies, struct hr_id128 id)
-{
-    uint32_t slot = *link_to(replies, id);
-    if (slot == HR_SLOT_NONE || replies->slots[slot].is_pending) {
-        return true;
-    }
-    if (replies->slots[slot].is_repeated) {
-        return false;
-    }
-    forget(replies, slot);
-    return true;
 }
 
 /* --- encoding --- */

@@ -71,7 +71,7 @@ struct hr_reply_slot {
     uint32_t next_in_bucket;
     uint32_t partition; /* the partition that it moves with, or HR_REPLY_UNFILED */
     uint16_t ttl_ms;
-    bool is_pending, is_repeated;
+    bool is_pending;
 };
 
 #define HR_REPLY_UNFILED UINT32_MAX
@@ -120,9 +120,6 @@ HR_MUST enum hr_err hr_replies_find(struct hr_replies *replies, struct hr_id128 
 
 /* Drops the claim on a pending id. */
 void hr_replies_abandon(struct hr_replies *replies, struct hr_id128 id);
-
-/* Drops the answer of a known id, if it is one. False: it stays, because hr_replies_begin has returned it. */
-bool hr_replies_revoke(struct hr_replies *replies, struct hr_id128 id);
 
 /* Assigns a known id's answer to a partition (below HR_PARTITIONS), so that it moves with that partition. */
 void hr_replies_file(struct hr_replies *replies, struct hr_id128 id, uint32_t partition);

@@ -82,13 +82,7 @@ static bool add_answer(void *user, const struct hr_request_id *id, struct hr_spa
     return is_new;
 }
 
-static bool revoke_answer(void *user, struct hr_id128 key)
-{
-    struct hr_shard *shard = user;
-    return hr_replies_revoke(&shard->replies, key);
-}
-
 struct hr_id_table hr_shard_id_table(struct hr_shard *shard)
 {
-    return (struct hr_id_table){find_answer, add_answer, revoke_answer, shard};
+    return (struct hr_id_table){find_answer, add_answer, shard};
 }

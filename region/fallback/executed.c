@@ -99,12 +99,6 @@ enum hr_execution hr_executed_ask(struct hr_executed *executed, const struct hr_
     return executed->unknown_before > query->since ? HR_MAYBE_EXECUTED : HR_NOT_EXECUTED;
 }
 
-hr_ns hr_executed_at(const struct hr_executed *executed, const struct hr_executed_query *query)
-{
-    const struct hr_executed_entry *entry = find(executed, query);
-    return entry != NULL ? entry->at : INT64_MAX;
-}
-
 void hr_executed_change(struct hr_executed *executed, struct hr_id128 id, hr_ns since, enum hr_execution from,
                         enum hr_execution to)
 {

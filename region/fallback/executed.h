@@ -58,9 +58,6 @@ struct hr_executed_query {
 
 enum hr_execution hr_executed_ask(struct hr_executed *executed, const struct hr_executed_query *query);
 
-/* The time of the note that answers the query. INT64_MAX: there is none. */
-hr_ns hr_executed_at(const struct hr_executed *executed, const struct hr_executed_query *query);
-
 /* Changes the id's newest note if it says `from`. That takes no room in the ring. */
 void hr_executed_change(struct hr_executed *executed, struct hr_id128 id, hr_ns since, enum hr_execution from,
                         enum hr_execution to);

@@ -21,8 +21,6 @@ struct hr_id_table {
     enum hr_err (*find)(void *user, struct hr_id128 key, hr_ns now, struct hr_span *ret_answer);
     /* Stores an answer. False: the id is in the table, or that is full. */
     bool (*add)(void *user, const struct hr_request_id *id, struct hr_span answer, hr_ns now);
-    /* Drops a stored answer, if there is one. False: it stays, because it has been repeated. */
-    bool (*revoke)(void *user, struct hr_id128 key);
     void *user;
 };
 

@@ -88,7 +88,6 @@ struct hr_doubt {
     uint16_t ttl_ms;        /* of an id; else 0 */
     enum hr_remedy remedy;
     struct hr_id128 claim; /* from hr_journal_claim, whose verdict comes first; or zero */
-    struct hr_id128 id;    /* of the call with that ticket, whose answer goes with its charge; or zero. Not stored */
     int64_t period;        /* in which this worker has counted a quota's units itself; or 0 */
     bool is_dated;         /* the units that an undo takes back were counted in this worker's present period */
 };

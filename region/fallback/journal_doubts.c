@@ -54,17 +54,6 @@ static void end_unexecuted(struct hr_journal *journal, struct hr_journal_entry *
     hr_journal_set_kind(journal, entry, HR_ENTRY_ENDED, now.steady);
 }
 
-/* A doubt is made only when its worker gives up. The undo of a rate must be as old as the charge that it takes back, or
- * it would take from a later window, or from the count after a reset. Units with an age of their own keep that. */
-static void backdate(struct hr_journal_entry *entry, hr_ns told_at)
-{
-    const hr_ns executed_at = hr_max(told_at, entry->doubt.since);
-    if (!entry->is_quota && !entry->is_refund && entry->doubt.member != 0 && executed_at < entry->made_at) {
-        entry->charge.since = entry->charge.since == entry->made_at ? executed_at : entry->charge.since;
-        entry->made_at = executed_at;
-    }
-}
-
 static void end_executed(struct hr_journal *journal, struct hr_journal_entry *entry, struct hr_now now)
 {
     const enum hr_remedy remedy = entry->doubt.remedy;
@@ -275,7 +264,6 @@ static void ask(struct hr_journal *journal, struct hr_journal_entry *entry, hr_n
         .counter.id = entry->key,
         .ticket = doubt->ticket,
         .units = doubt->member == 0 || doubt->member == entry->sent_to ? 0 : doubt->member % UINT16_MAX + 1,
-        .id = doubt->id,
         .age_ns = hr_clamp_time(now - doubt->since),
         .period = doubt->ttl_ms == 0 ? 0 : entry->made_at - doubt->since + doubt->ttl_ms * HR_NS_PER_MS,
     };
@@ -338,11 +326,7 @@ void hr_doubt_step(struct hr_journal *journal, struct hr_journal_entry *entry, s
     }
     if (entry->kind == HR_ENTRY_DOUBT && entry->sent_to == journal->config.self) { /* it was the owner for a while */
         const struct hr_executed_query query = {entry->doubt.ticket, entry->doubt.since, INT64_MAX, 0};
-        const enum hr_execution own = hr_executed_ask(&journal->executed, &query);
-        if (own == HR_EXECUTED) {
-            backdate(entry, hr_executed_at(&journal->executed, &query));
-        }
-        take_verdict(journal, entry, own, now);
+        take_verdict(journal, entry, hr_executed_ask(&journal->executed, &query), now);
     }
     while (entry->kind == HR_ENTRY_DOUBT && has_owner &&
            (entry->sent_to == 0 || is_gone(journal, entry, now.steady, &verdict))) {
@@ -421,12 +405,10 @@ static void answer(struct hr_journal *journal, uint64_t from, struct hr_journal_
     enum hr_execution execution =
         is_id ? verdict_on_id(journal, &query, from, admitted_at) : hr_executed_ask(&journal->executed, &query);
     const uint64_t next = execution == HR_MAYBE_EXECUTED && !is_id && !is_old ? passed_to(journal, &query, now) : 0;
-    if (execution == HR_EXECUTED && !is_zero(item->id) && !config->ids.revoke(config->ids.user, item->id)) {
-        execution = HR_MAYBE_EXECUTED; /* a retry has got that admission, so it must not be undone */
+    if (execution == HR_EXECUTED && !is_zero(item->id)) {
+        execution = HR_MAYBE_EXECUTED; /* the asker is of 0.2.0, has denied the check, and would undo this admission */
     }
     item->verb = verbs[is_old && execution != HR_EXECUTED ? HR_NOT_EXECUTED : execution];
-    item->has_stamp = execution == HR_EXECUTED && !is_id && !is_old;
-    item->stamp.age_ns = item->has_stamp ? hr_clamp_time(now - hr_executed_at(&journal->executed, &query)) : 0;
     if (next != 0) {
         item->verb = HR_JOURNAL_PASSED_ON;
         item->ticket.hi = next;
@@ -457,9 +439,6 @@ void hr_doubt_receive(struct hr_journal *journal, uint64_t from, struct hr_journ
     struct hr_journal_entry *entry = hr_journal_find_entry(journal, item->counter.id);
     if (entry == NULL || entry->kind != HR_ENTRY_DOUBT || entry->sent_to != from) {
         return;
-    }
-    if (item->has_stamp) { /* without its transit: see hr_reset_stamp */
-        backdate(entry, now.steady - item->stamp.age_ns);
     }
     if (item->verb == HR_JOURNAL_PASSED_ON) {
         follow(journal, entry, item->ticket.hi, now);

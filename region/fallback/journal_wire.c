@@ -9,6 +9,7 @@ static bool has_units(enum hr_journal_verb verb)
     return verb == HR_JOURNAL_CHARGE || verb == HR_JOURNAL_REFUND || verb == HR_JOURNAL_ADOPT || verb == HR_JOURNAL_ASK;
 }
 
+/* A node of 0.2.0 also stamps an EXECUTED. */
 static bool may_have_stamp(enum hr_journal_verb verb)
 {
     return has_units(verb) || verb == HR_JOURNAL_EXECUTED;

@@ -59,9 +59,9 @@ struct hr_journal_item {
     uint64_t units;
     hr_ns age_ns;
     int64_t period; /* of a REFUND, 0 unless the sender knows which one has the units */
-    bool has_stamp; /* a CHARGE or REFUND; or EXECUTED in answer to an ASK, with the age of the execution */
+    bool has_stamp; /* a CHARGE or REFUND */
     struct hr_reset_stamp stamp;
-    struct hr_id128 id;    /* of a CLAIM; of the call that an ASK is about, or zero */
+    struct hr_id128 id;    /* of a CLAIM; in an ASK from 0.2.0, of a check that it has denied */
     uint16_t ttl_ms;       /* of a CLAIM, like the answer */
     struct hr_span answer; /* borrowed */
 };

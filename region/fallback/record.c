@@ -16,11 +16,6 @@ struct doubts {
 
 /* --- the request --- */
 
-static bool has_effect(const struct hr_transaction *txn)
-{
-    return txn->outcome == HR_TXN_ALLOWED || txn->outcome == HR_TXN_ADJUSTED;
-}
-
 static bool is_anchor_owed(const struct hr_transaction *txn)
 {
     bool is = false;
@@ -62,17 +57,11 @@ static void doubt_id(const struct hr_commit_context *context, const struct hr_tr
     }
 }
 
-/* With an id, a retry may have got the admission from a copy of its answer, so an undo is not certain to be right. */
-static void doubt_calls(const struct hr_coordinator_request *request, struct doubts *doubts)
+static void doubt_calls(const struct hr_unanswered *calls, enum hr_remedy remedy, struct doubts *doubts)
 {
-    const struct hr_unanswered *calls = &request->unanswered;
-    const bool has_id = request->id.ttl_ms != 0;
     for (uint32_t i = 0; i < 2 && calls->members[i] != 0; i++) {
-        doubts->at[doubts->count++] = (struct hr_doubt){.ticket = calls->ticket,
-                                                        .member = calls->members[i],
-                                                        .since = calls->since,
-                                                        .remedy = has_id ? HR_REMEDY_UNDO_AND_MARK : HR_REMEDY_UNDO,
-                                                        .id = has_id ? request->id.key : (struct hr_id128){0, 0}};
+        doubts->at[doubts->count++] = (struct hr_doubt){
+            .ticket = calls->ticket, .member = calls->members[i], .since = calls->since, .remedy = remedy};
     }
 }
 
@@ -111,6 +100,16 @@ static void record_change(const struct hr_commit_context *context, const struct 
     }
 }
 
+/* A denial leaves no ticket, so a silent node cannot say whether it has counted one. */
+static void mark_if_counting_denials(const struct hr_commit_context *context,
+                                     const struct hr_coordinator_request *request, const struct hr_touch *touch)
+{
+    if (request->unanswered.members[0] != 0 && touch->limit->count_denied &&
+        hr_limiter_is_billed(context->config.limiter, touch->name)) {
+        hr_estimates_mark_counter(hr_limiter_estimates(context->config.limiter), touch->counter);
+    }
+}
+
 static void record_counter(const struct hr_commit_context *context, const struct hr_transaction *txn,
                            const struct hr_txn_counter *counter, const struct doubts *of_request, struct hr_now now)
 {
@@ -118,7 +117,7 @@ static void record_counter(const struct hr_commit_context *context, const struct
     const struct hr_limit *limit = counter->touch.limit;
     const bool is_check = request->verb == HR_HOLD_TAKE,
                has_owner = counter->owner != HR_TXN_NO_OWNER || counter->is_done;
-    const bool is_owed = has_effect(txn) && (counter->is_owed || (is_check && !has_owner && is_excess(txn, counter)));
+    const bool is_owed = counter->is_owed || (is_check && !has_owner && is_excess(txn, counter));
     struct hr_journal_change change = {hr_touch_counter(&counter->touch),
                                        hr_terms_cost(&counter->touch.terms, request->cost),
                                        (hr_ns)hr_min(request->age_ms, HR_PERIOD_NS_MAX / HR_NS_PER_MS) * HR_NS_PER_MS,
@@ -138,29 +137,55 @@ static void record_counter(const struct hr_commit_context *context, const struct
     }
     /* A rate's units mostly expire before an absent node returns, so it is not doubted for a mere chance of a retry. */
     bool may_be_doubled = is_billed || txn->is_degraded || request->unanswered.members[0] != 0 || !txn->had_anchor;
-    bool is_charged =
-        !is_check || !has_effect(txn) || is_owed || (has_owner && (counter->row.allowed || is_excess(txn, counter)));
+    bool is_charged = !is_check || is_owed || (has_owner && (counter->row.allowed || is_excess(txn, counter)));
     struct doubts doubts = {0};
     if (!is_check && is_owed) {
         doubt_hold(context, txn, counter, &doubts);
     }
-    const bool is_dated = has_effect(txn) && !change.is_refund &&
-                          (is_owed || (is_check && has_owner &&
-                                       hr_limiter_is_own_period(context->config.limiter, change.counter,
-                                                                counter->row.reset_after_ms, now)));
+    const bool is_dated =
+        !change.is_refund && (is_owed || (is_check && has_owner &&
+                                          hr_limiter_is_own_period(context->config.limiter, change.counter,
+                                                                   counter->row.reset_after_ms, now)));
     for (uint32_t i = 0; i < of_request->count && is_charged && may_be_doubled; i++) {
         hr_assert(doubts.count < DOUBTS_MAX);
         doubts.at[doubts.count] = of_request->at[i];
         doubts.at[doubts.count++].is_dated = is_dated;
     }
-    if (is_billed && limit->count_denied && request->unanswered.members[0] != 0) { /* a denial leaves no ticket */
-        hr_estimates_mark_counter(hr_limiter_estimates(context->config.limiter), change.counter.id);
-    }
-    if (!has_effect(txn) && doubts.count > 0 && hr_algorithm_is_bucket(limit->rule.algorithm)) {
-        /* The units to undo are those of the silent node, and may have drained in its journal since the call. */
-        change.age_ns = now.steady - request->unanswered.since;
-    }
+    mark_if_counting_denials(context, request, &counter->touch);
     record_change(context, &change, is_owed, &doubts, now);
+}
+
+static void record_effect(const struct hr_commit_context *context, const struct hr_transaction *txn, struct hr_now now)
+{
+    const struct hr_coordinator_request *request = &txn->request;
+    struct doubts doubts;
+    doubts.count = 0;
+    if (request->id.ttl_ms != 0) {
+        doubt_id(context, txn, now, &doubts);
+    } else {
+        doubt_calls(&request->unanswered, HR_REMEDY_UNDO, &doubts);
+    }
+    if (request->unanswered.ticket.hi != context->config.self) {
+        hr_executed_note(hr_journal_executed(context->journal), request->unanswered.ticket, HR_EXECUTED, now.steady);
+    }
+    for (uint32_t i = 0; (doubts.count > 0 || txn->is_degraded) && i < txn->counter_count; i++) {
+        record_counter(context, txn, &txn->counters[i], &doubts, now);
+    }
+}
+
+/* A silent node may have admitted the check, and its answer may still reach the caller or a retry. So that charge
+ * stays, and a quota is marked. */
+static void record_denial(const struct hr_commit_context *context, const struct hr_coordinator_request *request,
+                          const struct hr_touch *touch, struct hr_now now)
+{
+    const struct hr_journal_change change = {.counter = hr_touch_counter(touch),
+                                             .units = hr_terms_cost(&touch->terms, request->cost)};
+    struct doubts doubts = {0};
+    if (change.units > 0 && hr_limiter_is_billed(context->config.limiter, change.counter.name)) {
+        doubt_calls(&request->unanswered, HR_REMEDY_MARK, &doubts);
+        mark_if_counting_denials(context, request, touch);
+        record_change(context, &change, false, &doubts, now);
+    }
 }
 
 static bool is_recorded(const struct hr_commit_context *context, enum hr_hold_verb verb)
@@ -190,35 +215,23 @@ bool hr_record_is_too_late(const struct hr_commit_context *context, const struct
 void hr_record_transaction(const struct hr_commit_context *context, const struct hr_transaction *txn, struct hr_now now)
 {
     const struct hr_coordinator_request *request = &txn->request;
-    if (!is_recorded(context, request->verb) || !(has_effect(txn) || txn->outcome == HR_TXN_DENIED)) {
+    if (!is_recorded(context, request->verb)) {
         return;
     }
-    struct doubts doubts;
-    doubts.count = 0;
-    if (has_effect(txn) && request->id.ttl_ms != 0) {
-        doubt_id(context, txn, now, &doubts);
-    } else {
-        doubt_calls(request, &doubts);
-    }
-    if (has_effect(txn) && request->unanswered.ticket.hi != context->config.self) {
-        hr_executed_note(hr_journal_executed(context->journal), request->unanswered.ticket, HR_EXECUTED, now.steady);
-    }
-    for (uint32_t i = 0; (doubts.count > 0 || txn->is_degraded) && i < txn->counter_count; i++) {
-        record_counter(context, txn, &txn->counters[i], &doubts, now);
+    if (txn->outcome == HR_TXN_DENIED) {
+        for (uint32_t i = 0; request->unanswered.members[0] != 0 && i < txn->counter_count; i++) {
+            record_denial(context, request, &txn->counters[i].touch, now);
+        }
+    } else if (txn->outcome == HR_TXN_ALLOWED || txn->outcome == HR_TXN_ADJUSTED) {
+        record_effect(context, txn, now);
     }
 }
 
 void hr_record_repeated_denial(const struct hr_commit_context *context, const struct hr_coordinator_request *request,
                                struct hr_now now)
 {
-    struct doubts doubts = {0};
-    doubt_calls(request, &doubts);
-    for (uint32_t i = 0; doubts.count > 0 && !context->config.is_one_process && i < request->touches->count; i++) {
-        const struct hr_touch *touch = &request->touches->at[i];
-        const struct hr_journal_change change = {.counter = hr_touch_counter(touch),
-                                                 .units = hr_terms_cost(&touch->terms, request->cost)};
-        if (change.units > 0 && hr_limiter_is_billed(context->config.limiter, change.counter.name)) {
-            record_change(context, &change, false, &doubts, now);
-        }
+    const bool has_doubt = is_recorded(context, request->verb) && request->unanswered.members[0] != 0;
+    for (uint32_t i = 0; has_doubt && i < request->touches->count; i++) {
+        record_denial(context, request, &request->touches->at[i], now);
     }
 }

@@ -9,6 +9,10 @@
  *   is any other         those that did not answer its call                    the call
  *   is an adjustment     also an owner that did not answer its HOLD            the hold
  *
+ * A worker takes back a charge only if it has carried the request out itself, and another worker says that it has too.
+ * A denial takes nothing back, because it does not prove that the caller was denied
+ * (docs/internals/adr/0066-a-denial-undoes-nothing.md).
+ *
  * Thread: the worker's. Pure. */
 #ifndef HR_REGION_FALLBACK_RECORD_H
 #define HR_REGION_FALLBACK_RECORD_H

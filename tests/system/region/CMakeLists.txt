@@ -1,7 +1,7 @@
 # A region of real nodes on loopback. Each script is one test: python3 SCRIPT BUILD; some seconds for each of its cases.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
-foreach(subject IN ITEMS alike caps clocks counting changes fallback journal layout memory retries returns start
-                         strangers usage_faults workers)
+foreach(subject IN ITEMS alike caps clocks counting changes fallback journal layout memory retries returns spent
+                         start strangers usage_faults workers)
   add_test(NAME region/${subject}
            COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/test_${subject}.py"
                    "$<TARGET_FILE_DIR:headroomd>")
@@ -34,6 +34,8 @@ function(add_serial_test name subject option)
   set_tests_properties(region/${name} PROPERTIES LABELS long TIMEOUT 600 RUN_SERIAL ON)
 endfunction()
 add_serial_test(overload overload --long)
+add_serial_test(spent_long spent --long)
+set_tests_properties(region/spent_long PROPERTIES TIMEOUT 2400)
 add_serial_test(caps_long caps --long)
 add_serial_test(changes_strict changes --strict)
 add_serial_test(fallback_strict fallback --strict)

@@ -13,6 +13,7 @@
 #define OTHERS                                                                      \
     "  - {name: slots, key: [slots], algorithm: concurrency, slots: 4, ttl: 30s}\n" \
     "  - {name: shared, key: [shared], quota: 200/month, on_unavailable: allow}\n"  \
+    "  - {name: firm, key: [firm], quota: 200/month, on_unavailable: deny}\n"       \
     "  - {name: bucket, key: [bucket], rate: 200/m}\n"                              \
     "  - {name: stored, key: [stored], quota: 200/month, durability: reserved}\n"
 
@@ -117,6 +118,29 @@ static void two_nodes_that_decide_alone_charge_once(void **state)
     assert_both_spent(7);
 }
 
+/* The owner admits a check while the node that was asked is paused. That node wakes after its deadline and asks the
+ * standby, which denies. But the owner's answer reaches it first. */
+static void a_late_admission_stays_charged_although_the_standby_denies(void **state)
+{
+    (void)state;
+    choose_at("firm", 0, 1);
+    set_id(1);
+    region.nodes[0].drops[1] = KIND(STREAM); /* so the standby lacks the answer */
+    region.admitted = 0;
+    send_requests(2, 1, 7);
+    turn(&region.nodes[2]);
+    pause_nodes(4);
+    run_ms(HR_HEALTHY_DEADLINE_NS / HR_NS_PER_MS + 5);
+    hr_sim_node_tick(&region.nodes[2].sim, region.now);
+    take_effects(&region.nodes[2]);
+    pause_nodes(0);
+    run_ms(50);
+    assert_int_equal(region.admitted, 1);
+    region.nodes[0].drops[1] = 0;
+    region.params.present &= ~BIT(ID);
+    assert_remaining(193);
+}
+
 /* A call's number selects its worker. */
 static void use_first_worker(void)
 {
@@ -183,8 +207,13 @@ static void a_claim_ends_if_its_answer_is_gone(void **state)
     assert_int_equal(ask(2, 1, 7), 7);
     for (uint32_t i = 0; i < region.workers; i++) {
         struct hr_shard *shard = hr_core_shard(region.nodes[2].sim.cores[i]);
-        assert_true(
-            hr_shard_id_table(shard).revoke(shard, hr_shard_reply_key(shard, HR_METHOD_CHECK, region.params.id)));
+        const struct hr_id_table ids = hr_shard_id_table(shard);
+        const struct hr_id128 key = hr_shard_reply_key(shard, HR_METHOD_CHECK, region.params.id);
+        struct hr_span answer;
+        for (uint64_t other = 1; ids.find(shard, key, region.now.steady, &answer) == HR_OK; other++) {
+            const struct hr_request_id id = {.key = {other, other}, .ttl_ms = HR_ID_TTL_MS_MAX};
+            assert_true(ids.add(shard, &id, HR_SPAN(""), region.now.steady));
+        }
     }
     isolate(2, 0);
     assert_both_spent(7);
@@ -640,6 +669,7 @@ int main(void)
         TEST(the_standby_repeats_an_answer_of_the_paused_owner),
         TEST(a_second_admission_is_undone_at_every_owner),
         TEST(two_nodes_that_decide_alone_charge_once),
+        TEST(a_late_admission_stays_charged_although_the_standby_denies),
         TEST(a_check_that_was_refused_for_the_store_leaves_no_claim_open),
         TEST(a_retry_of_a_refused_check_waits_for_the_store_and_is_charged_once),
         TEST(a_claim_ends_if_its_answer_is_gone),

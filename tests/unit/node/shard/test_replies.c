@@ -241,23 +241,6 @@ static void a_shorter_ttl_is_exact(void **state)
     free(opened.memory);
 }
 
-static void an_answer_is_revoked_unless_a_retry_has_got_it(void **state)
-{
-    (void)state;
-    struct opened opened;
-    open_replies(&opened, 2, 2 * HR_REPLY_BYTES_MAX);
-    for (uint64_t id = 1; id <= 2; id++) {
-        assert_int_equal(state_of(&opened.replies, id, START), HR_REPLY_NEW);
-        hr_replies_finish(&opened.replies, id_of(id), 7, HR_SPAN("yes"), START);
-    }
-    assert_int_equal(state_of(&opened.replies, 2, START), HR_REPLY_KNOWN);
-    assert_true(hr_replies_revoke(&opened.replies, id_of(1)));
-    assert_false(hr_replies_revoke(&opened.replies, id_of(2)));
-    assert_int_equal(state_of(&opened.replies, 1, START), HR_REPLY_NEW);
-    assert_int_equal(state_of(&opened.replies, 2, START), HR_REPLY_KNOWN);
-    free(opened.memory);
-}
-
 /* One in a hundred keeps the default ttl, and must not hold on to the memory of the others. */
 static void fifty_thousand_a_second_at_two_seconds_fit_the_default_pool(void **state)
 {
@@ -285,7 +268,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(replies_agree_with_a_naive_model),
         cmocka_unit_test(a_shorter_ttl_is_exact),
-        cmocka_unit_test(an_answer_is_revoked_unless_a_retry_has_got_it),
         cmocka_unit_test(fifty_thousand_a_second_at_two_seconds_fit_the_default_pool),
         cmocka_unit_test(an_answer_is_known_for_sixty_seconds_from_its_end),
         cmocka_unit_test(only_the_memory_of_the_most_ids_at_one_time_is_touched),

@@ -295,6 +295,22 @@ static void an_admission_whose_doubt_has_ended_does_not_yield(void **state)
     fixture_close(&fixture);
 }
 
+/* Such a node names the id of a check that it has denied, and undoes the admission if it hears of one. */
+static void a_node_of_the_last_release_is_not_told_to_undo_an_admission(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    (void)open_quota(&fixture);
+    void *memory;
+    struct hr_journal *journal = new_charges(&fixture, &memory);
+    hr_executed_note(hr_journal_executed(journal), (struct hr_id128){5, 1}, HR_EXECUTED, fixture.now.steady);
+    struct hr_journal_item item = {.verb = HR_JOURNAL_ASK, .ticket = {5, 1}, .id = {7, 7}};
+    hr_doubt_receive(journal, 2, &item, fixture.now);
+    assert_int_equal(item.verb, HR_JOURNAL_MAYBE_EXECUTED);
+    free(memory);
+    fixture_close(&fixture);
+}
+
 enum { ASKER = 1, RELAY, EXECUTOR, OTHER_ORIGIN };
 
 static uint64_t next_of_three(const void *context, uint64_t after, hr_ns now)
@@ -917,62 +933,6 @@ static void a_reset_of_a_rate_erases_the_undo_of_an_earlier_admission(void **sta
     }
 }
 
-/* Gives up on a check of cost 3 that the worker carried out at that time. Another node's verdict comes by message. */
-static void doubt_check(struct rate *rate, uint64_t worker, hr_ns executed_at)
-{
-    const struct hr_now now = rate->fixture.now;
-    const struct hr_doubt doubt = {.ticket = {5, 1}, .member = worker, .since = executed_at, .remedy = HR_REMEDY_UNDO};
-    hr_executed_note(hr_journal_executed(rate->journal), doubt.ticket, HR_EXECUTED, executed_at);
-    assert_true(
-        hr_journal_add_doubt(rate->journal, &(struct hr_journal_change){rate->counter, 3, 0, false}, &doubt, now));
-    if (worker == SILENT) {
-        struct hr_journal_item ask = {.verb = HR_JOURNAL_ASK,
-                                      .counter.id = rate->journal->entries[0].key,
-                                      .ticket = doubt.ticket,
-                                      .age_ns = now.steady - executed_at};
-        uint8_t message[256];
-        struct hr_le_writer out = hr_le_writer_of(message, sizeof(message));
-        hr_doubt_receive(rate->journal, 2, &ask, now);
-        hr_wire_begin_calls(&out, (struct hr_wire_age){.stamp = now.steady});
-        hr_wire_put_journal_item(&out, &rate->journal->outgoing[--rate->journal->outgoing_count].item);
-        hr_journal_receive(rate->journal, SILENT, (struct hr_span){(const char *)message, out.used}, now);
-    }
-}
-
-static void an_undo_is_ordered_against_a_reset_by_its_admission(void **state)
-{
-    (void)state;
-    for (size_t i = 0; i < 4 * sizeof(rate_algorithms) / sizeof(*rate_algorithms); i++) {
-        const bool is_reset_first = (i & 1) != 0;
-        struct rate *rate = open_rate(rate_algorithms[i / 4]);
-        if (is_reset_first) {
-            reset_rate(rate);
-        }
-        const hr_ns executed_at = rate->fixture.now.steady;
-        assert_true(fixture_take(&rate->fixture, "user=ann", 3));
-        if (!is_reset_first) {
-            reset_rate(rate);
-        }
-        assert_true(fixture_take(&rate->fixture, "user=ann", 5));
-        fixture_pass(&rate->fixture, 100 * HR_NS_PER_MS);
-        doubt_check(rate, (i & 2) != 0 ? SILENT : 1, executed_at);
-        close_rate(rate, 5);
-    }
-}
-
-static void an_undo_takes_nothing_from_the_next_window(void **state)
-{
-    (void)state;
-    struct rate *rate = open_rate(HR_FIXED_WINDOW);
-    fixture_pass(&rate->fixture, 59950 * HR_NS_PER_MS);
-    const hr_ns executed_at = rate->fixture.now.steady;
-    assert_true(fixture_take(&rate->fixture, "user=ann", 3));
-    fixture_pass(&rate->fixture, 100 * HR_NS_PER_MS);
-    assert_true(fixture_take(&rate->fixture, "user=ann", 5));
-    doubt_check(rate, SILENT, executed_at);
-    close_rate(rate, 5);
-}
-
 /* Either arrives first, and before or after the reset. Only one is slow, so their ages disagree. */
 static void a_reset_of_a_rate_erases_a_charge_and_its_refund_in_any_order(void **state)
 {
@@ -1411,6 +1371,7 @@ int main(void)
         cmocka_unit_test(a_refund_that_a_former_owner_has_booked_leaves_no_mark),
         cmocka_unit_test(a_duplicate_that_the_owner_remembers_is_undone_without_a_mark),
         cmocka_unit_test(an_admission_whose_doubt_has_ended_does_not_yield),
+        cmocka_unit_test(a_node_of_the_last_release_is_not_told_to_undo_an_admission),
         cmocka_unit_test(a_doubt_follows_a_call_that_was_passed_on),
         cmocka_unit_test(a_failing_store_keeps_only_those_ended_entries_that_it_has),
         cmocka_unit_test(a_record_of_a_failed_batch_is_deleted),
@@ -1424,8 +1385,6 @@ int main(void)
         cmocka_unit_test(a_row_tells_on_which_side_of_midnight_its_owner_was),
         cmocka_unit_test(a_late_refund_takes_nothing_from_the_count_after_a_reset),
         cmocka_unit_test(a_reset_of_a_rate_erases_the_undo_of_an_earlier_admission),
-        cmocka_unit_test(an_undo_is_ordered_against_a_reset_by_its_admission),
-        cmocka_unit_test(an_undo_takes_nothing_from_the_next_window),
         cmocka_unit_test(a_reset_of_a_rate_erases_a_charge_and_its_refund_in_any_order),
         cmocka_unit_test(changes_of_a_rate_count_after_its_reset),
         cmocka_unit_test(charges_of_a_rate_that_were_added_up_are_erased_with_the_first),
