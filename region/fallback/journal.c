@@ -141,7 +141,7 @@ static void scan(struct hr_journal *journal, struct hr_journal_area *area, struc
         step(journal, entry, now);
         if (entry->kind != HR_ENTRY_ENDED) {
             area->scan_oldest_at = hr_min(area->scan_oldest_at, entry->made_at);
-        } else if (hr_journal_is_stored(journal, entry)) {
+        } else if (entry->record == 0 || hr_journal_is_stored(journal, entry)) {
             hr_slots_free(&area->slots, slot);
         }
     }

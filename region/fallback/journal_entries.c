@@ -78,8 +78,9 @@ struct hr_journal_entry *hr_journal_add_entry(struct hr_journal *journal, const 
     uint32_t slot = hr_slots_take(&area->slots);
     hr_assert(slot != HR_SLOT_NONE);
     struct hr_journal_entry *added = &area->entries[slot];
+    const uint64_t position = added->position; /* the slot may still be queued for the store */
     *added = *entry;
-    added->position = 0;
+    added->position = position;
     hr_id_index_insert(&area->index, added->key, slot);
     journal->backlogs[backlog_of(added)]++;
     area->oldest_at = hr_min(area->oldest_at, added->made_at);

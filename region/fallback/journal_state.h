@@ -21,7 +21,7 @@
 /*   ACCOUNT --(makes)--> CHARGE --> CLOSE --> ENDED
  *                        REFUND -----^
  *
- * Any kind may end. An ENDED entry is freed when its record is deleted. Stored: never renumbered. */
+ * Any kind may end. An ENDED entry is freed once it has no record. Stored: never renumbered. */
 enum hr_journal_kind {
     HR_ENTRY_ENDED,
     HR_ENTRY_ACCOUNT, /* the unsent charges of one counter and period */

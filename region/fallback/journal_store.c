@@ -93,12 +93,17 @@ static void write_entry(struct hr_le_writer *out, const struct hr_journal_entry 
     }
 }
 
+/* A claim is never queued itself, but it may have taken the slot of an entry that was. */
+static bool needs_record(const struct hr_journal_entry *entry)
+{
+    return entry->kind != HR_ENTRY_ENDED && entry->kind != HR_ENTRY_CLAIM;
+}
+
 /* False: the batch is full. */
 static bool save_entry(struct hr_journal *journal, struct hr_journal_entry *entry, uint32_t worker,
                        struct hr_store_batch *batch, hr_ns now)
 {
-    hr_assert(entry->kind != HR_ENTRY_CLAIM);
-    if (entry->kind == HR_ENTRY_ENDED || hr_defect(JOURNAL_UNSAVED)) {
+    if (!needs_record(entry) || hr_defect(JOURNAL_UNSAVED)) {
         const struct hr_store_key key = key_of(HR_JOURNAL_ENTRY, entry->record);
         return entry->record == 0 || hr_batch_delete(batch, &key) == HR_OK;
     }
@@ -129,7 +134,7 @@ void hr_journal_save(struct hr_journal *journal, uint32_t worker, struct hr_stor
     hr_assert(journal->saving == journal->progress.stored);
     for (uint64_t cursor = journal->saving; journal->saving < journal->progress.queued; journal->saving++) {
         struct hr_journal_entry *entry = &journal->entries[*hr_journal_unsaved(journal, journal->saving)];
-        if (entry->kind != HR_ENTRY_ENDED && entry->record == 0) {
+        if (needs_record(entry) && entry->record == 0) {
             entry->record = take_failed_record(journal, &cursor);
         }
         if (!save_entry(journal, entry, worker, batch, now)) {

@@ -413,6 +413,35 @@ static void a_failing_store_keeps_only_those_ended_entries_that_it_has(void **st
     fixture_close(&fixture);
 }
 
+/* Ten times as many charges as the journal has entries are delivered while one batch hangs. */
+static void a_hanging_store_does_not_fill_the_journal(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    static uint8_t bytes[4096];
+    const struct hr_journal_change change = {open_quota(&fixture), 1, 0, false};
+    void *memory;
+    struct hr_journal *journal = new_charges(&fixture, &memory);
+    struct hr_store_batch batch;
+    hr_batch_init(&batch, bytes, sizeof(bytes));
+    journal->config.saves = journal->progress.is_open = true;
+    owner = HR_PLACE_HERE;
+    for (uint64_t i = 0; i < 80; i++) {
+        assert_true(hr_journal_add(journal, &change, fixture.now));
+        if (i == 0) {
+            hr_journal_save(journal, 0, &batch, fixture.now.steady);
+        }
+        run(journal, &fixture);
+    }
+    assert_usage(&fixture, "user=ann", 130, 0);
+    hr_journal_saved(journal, true, fixture.now.steady);
+    assert_int_equal(save(journal, true, fixture.now.steady), 1); /* deletes the record of the first batch */
+    run(journal, &fixture);
+    assert_int_equal(hr_journal_counts(journal).entries, 0);
+    free(memory);
+    fixture_close(&fixture);
+}
+
 /* A run whose journal is open, and whose store has confirmed nothing yet. It starts with the batch's records. */
 static struct hr_journal *start_run(struct fixture *fixture, const struct hr_store_batch *batch, uint64_t first_serial,
                                     void **ret_memory)
@@ -1373,6 +1402,7 @@ int main(void)
         cmocka_unit_test(an_admission_whose_doubt_has_ended_does_not_yield),
         cmocka_unit_test(a_node_of_the_last_release_is_not_told_to_undo_an_admission),
         cmocka_unit_test(a_doubt_follows_a_call_that_was_passed_on),
+        cmocka_unit_test(a_hanging_store_does_not_fill_the_journal),
         cmocka_unit_test(a_failing_store_keeps_only_those_ended_entries_that_it_has),
         cmocka_unit_test(a_record_of_a_failed_batch_is_deleted),
         cmocka_unit_test(restored_units_wait_for_the_store),
