@@ -158,6 +158,17 @@ static int set_net(struct hr_run *run, const struct hr_fault_plan *fault, bool i
     return run->net.is_own ? hr_run_net_strike(run, fault, region, is_over) : set_links(run, fault, is_over);
 }
 
+static int set_starve(struct hr_run *run, const struct hr_strike_plan *plan)
+{
+    if (plan->is_over) {
+        hr_run_starve_end(run, plan);
+    } else {
+        const char *region = run->scenario.faults[plan->fault].subject;
+        hr_run_starve_begin(run, plan, find_region(&run->local.plan, hr_span_of(region)));
+    }
+    return HR_EXIT_DONE;
+}
+
 static int set_clock(const struct hr_run *run, uint32_t node, int64_t steady_ms, int64_t wall_ms)
 {
     if (run->is_faketime) {
@@ -193,6 +204,9 @@ static int strike_node(struct hr_run *run, const struct hr_strike_plan *plan, ui
 {
     const struct hr_fault_plan *fault = &run->scenario.faults[plan->fault];
     bool is_over = plan->is_over;
+    if (fault->deed == HR_DEED_PAUSE || fault->deed == HR_DEED_ABORT) {
+        run->is_paused[node] = !is_over;
+    }
     switch ((int)fault->deed) {
     case HR_DEED_KILL:
     case HR_DEED_STOP:
@@ -226,10 +240,10 @@ static int strike(struct hr_run *run, const struct hr_strike_plan *plan)
 {
     const struct hr_fault_plan *fault = &run->scenario.faults[plan->fault];
     uint32_t *node = &run->struck[plan->strike].node;
-    if (fault->deed <= HR_DEED_LOSS) {
+    if (!hr_deed_is_of_node(fault->deed)) {
         *node = run->local.plan.node_count;
         hr_run_print_strike(run, plan);
-        return set_net(run, fault, plan->is_over);
+        return fault->deed == HR_DEED_STARVE ? set_starve(run, plan) : set_net(run, fault, plan->is_over);
     }
     bool is_step = plan->drifted_ms != 0;
     if (!plan->is_over && !is_step) {
@@ -312,7 +326,7 @@ static int strike_all(struct hr_run *run)
 {
     int status = HR_EXIT_DONE;
     for (uint32_t i = 0; i < run->strike_count && status == HR_EXIT_DONE; i++) {
-        if (hr_local_wait(&run->local, run->strikes[i].at - hr_run_load_elapsed(run->load))) {
+        if (hr_run_starve_until(run, run->strikes[i].at)) {
             return stop_early(run);
         }
         status = strike(run, &run->strikes[i]);

@@ -23,6 +23,7 @@
 #include "chaos/live/scenario.h"
 #include "chaos/live/syncs.h"
 #include "chaos/report/comparison.h"
+#include "chaos/world/starve.h"
 #include "node/cli/local/local_links.h"
 #include "node/cli/local/local_run.h"
 #include "node/net/clock.h"
@@ -55,6 +56,13 @@ struct hr_run_central {
     struct hr_comparisons results;
 };
 
+struct hr_run_starve {
+    uint32_t region;
+    struct hr_starve turns;
+    struct hr_starve_pause next;
+    bool has_next;
+};
+
 struct hr_run {
     /* To be set before, as is local.plan. */
     struct hr_scenario scenario;
@@ -82,7 +90,10 @@ struct hr_run {
     struct {
         uint32_t node; /* node_count: of none */
         hr_ns at;
-    } struck[HR_SCENARIO_STRIKES_MAX]; /* what the strike of that place did */
+    } struck[HR_SCENARIO_STRIKES_MAX];                    /* what the strike of that place did */
+    struct hr_run_starve starves[HR_SCENARIO_FAULTS_MAX]; /* of each fault */
+    hr_ns starved_until[HR_LOCAL_NODES_MAX];              /* 0: `starve` has not paused it */
+    bool is_paused[HR_LOCAL_NODES_MAX];                   /* by `pause` or `abort` */
     struct hr_histogram latency[HR_PHASE_COUNT];
     hr_ns healed;                           /* how long after the last fault all was well; -1: it was not */
     uint64_t ledgers[HR_LOCAL_REGIONS_MAX]; /* what each has counted in the end; 0 where nobody can tell */
@@ -116,6 +127,13 @@ enum hr_local_cut hr_run_cut_of(const struct hr_fault_plan *fault, bool is_over)
  * says, right from the start. Without the library: HR_EXIT_UNREACHABLE. */
 int hr_run_clock_open(struct hr_run *run);
 int hr_run_clock_set(const struct hr_run *run, uint32_t node, int64_t wall_ms);
+
+/* (run_starve.c) `until` waits for that time of the load, and meanwhile pauses nodes for each `starve` between its
+ * begin and its end. It leaves none of them paused, since the next fault may need them. True: the run was told to stop.
+ */
+void hr_run_starve_begin(struct hr_run *run, const struct hr_strike_plan *strike, uint32_t region);
+void hr_run_starve_end(struct hr_run *run, const struct hr_strike_plan *strike);
+bool hr_run_starve_until(struct hr_run *run, hr_ns until);
 
 /* (run_central.c) Connects the load's plan to the workload and the central limiter. */
 HR_MUST bool hr_run_central_open(struct hr_run *run, struct hr_run_load_plan *plan, struct hr_problem *ret_problem);

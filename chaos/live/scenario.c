@@ -25,8 +25,8 @@ struct reader {
 /* A fault's keys: the deeds, in their order, and then its times. */
 enum { AT = HR_DEED_COUNT, FOR, EVERY, UNTIL, FAULT_KEYS };
 static const char *const fault_keys[FAULT_KEYS] = {
-    "cut",  "mute",  "deaf", "dead_flow", "bandwidth",  "delay", "loss", "kill", "stop",  "pause", "fill",
-    "slow", "abort", "move", "stale_dns", "silent_dns", "clock", "at",   "for",  "every", "until"};
+    "cut",  "mute", "deaf",  "dead_flow", "bandwidth", "delay",      "loss",  "starve", "kill", "stop",  "pause",
+    "fill", "slow", "abort", "move",      "stale_dns", "silent_dns", "clock", "at",     "for",  "every", "until"};
 static const char *const ledgers[] = {"none", "periodic", "reserved"};
 
 const char *hr_deed_name(enum hr_deed deed)
@@ -354,9 +354,9 @@ static bool check_subject(const struct reader *r, hr_doc_node node, struct hr_fa
     if (is_region(r->scenario, fault->subject)) {
         return true;
     }
-    if (fault->deed <= HR_DEED_DEAD_FLOW || !is_node(r->scenario, fault->subject)) {
+    if (!hr_deed_is_of_node(fault->deed) || !is_node(r->scenario, fault->subject)) {
         return hr_doc_fault(r->doc, node, r->problem, "%s needs %s of the cluster", hr_deed_name(fault->deed),
-                            fault->deed <= HR_DEED_DEAD_FLOW ? "a region"
+                            !hr_deed_is_of_node(fault->deed) ? "a region"
                                                              : "a node (such as us-1 or us-owner) or a region");
     }
     if (r->scenario->customers.count > 0 && strcmp(strrchr(fault->subject, '-'), "-owner") == 0) {
@@ -409,9 +409,10 @@ static bool read_deed(const struct reader *r, hr_doc_node map, const hr_doc_node
         count += values[deed] != 0;
     }
     if (count != 1) {
-        return hr_doc_fault(r->doc, map, r->problem,
-                            "a fault needs one of cut, mute, deaf, dead_flow, bandwidth, delay, loss, kill, stop, "
-                            "pause, fill, slow, abort, move, stale_dns, silent_dns and clock");
+        return hr_doc_fault(
+            r->doc, map, r->problem,
+            "a fault needs one of cut, mute, deaf, dead_flow, bandwidth, delay, loss, starve, kill, stop, "
+            "pause, fill, slow, abort, move, stale_dns, silent_dns and clock");
     }
     hr_doc_node node = values[fault->deed];
     if (fault->deed == HR_DEED_CLOCK) {
@@ -437,7 +438,7 @@ static bool check_times(const struct reader *r, hr_doc_node map, const struct hr
 static bool add_fault(const struct reader *r, hr_doc_node map, const struct hr_fault_plan *fault)
 {
     struct hr_scenario *scenario = r->scenario;
-    bool is_of_each = fault->deed > HR_DEED_LOSS && is_region(scenario, fault->subject);
+    bool is_of_each = hr_deed_is_of_node(fault->deed) && is_region(scenario, fault->subject);
     uint32_t count = is_of_each ? scenario->nodes_each : 1;
     size_t bytes = strlen(fault->subject);
     if (scenario->fault_count + count > HR_SCENARIO_FAULTS_MAX) {

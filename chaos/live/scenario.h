@@ -39,6 +39,7 @@ enum hr_deed {
     HR_DEED_BANDWIDTH, /* between all regions, each way */
     HR_DEED_DELAY,     /* the same */
     HR_DEED_LOSS,      /* the same */
+    HR_DEED_STARVE,    /* a region: its nodes pause in turn (chaos/world/starve.h) */
     HR_DEED_KILL,      /* a node, with SIGKILL; it is started again when the fault is over */
     HR_DEED_STOP,      /* a node, with SIGTERM; the same */
     HR_DEED_PAUSE,     /* a node, with SIGSTOP, until SIGCONT */
@@ -53,6 +54,11 @@ enum hr_deed {
     HR_DEED_CLOCK, /* a node's clocks go wrong by so much, or more and more */
 };
 #define HR_DEED_COUNT (HR_DEED_CLOCK + 1)
+
+static inline bool hr_deed_is_of_node(enum hr_deed deed)
+{
+    return deed >= HR_DEED_KILL;
+}
 
 const char *hr_deed_name(enum hr_deed deed);
 

@@ -86,6 +86,14 @@ static const char standstill[] = "name: standstill\n"
                                  "  - {at: 15s, for: 10s, pause: us-owner}\n"
                                  "expect: {answers: 85%, heals: 30s}\n";
 
+static const char starvation[] = "name: starvation\n"
+                                 "about: the nodes of one region pause in turn for 20 to 300 ms, as on too few cores\n"
+                                 "" THREE "ledger: reserved\n"
+                                 "lasts: 40s\n"
+                                 "faults:\n"
+                                 "  - {at: 10s, for: 20s, starve: us}\n"
+                                 "expect: {answers: 95%, heals: 30s}\n";
+
 static const char rolling[] = "name: rolling-restart\n"
                               "about: the nodes of one region are stopped and started again, one after another\n"
                               "" THREE "ledger: periodic\n"
@@ -206,6 +214,7 @@ const struct hr_scenario_text hr_scenarios[] = {
     TEXT("clock-jump", clock_jump),
     TEXT("kill-owner", kill_owner),
     TEXT("standstill", standstill),
+    TEXT("starvation", starvation),
     TEXT("rolling-restart", rolling),
     TEXT("lossy", lossy),
     TEXT("clock-drift", clock_drift),

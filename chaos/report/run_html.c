@@ -43,7 +43,7 @@ static void find_faults(struct page *page)
         const struct hr_strike_plan *strike = &run->strikes[i];
         const struct hr_fault_plan *fault = &run->scenario.faults[strike->fault];
         uint32_t node = run->struck[strike->strike].node;
-        bool is_of_node = fault->deed > HR_DEED_LOSS;
+        bool is_of_node = hr_deed_is_of_node(fault->deed);
         if (strike->is_over || strike->drifted_ms != 0 || (is_of_node && node >= plan->node_count)) {
             continue;
         }

@@ -61,7 +61,7 @@ _headroom_chaos() {
     *:-*) mapfile -t COMPREPLY < <(compgen -W "$(_headroom_chaos_options "$command")" -- "$word") ;;
     run:*)
         mapfile -t COMPREPLY < <(
-            compgen -W 'partition one-way clock-skew clock-jump kill-owner standstill rolling-restart lossy
+            compgen -W 'partition one-way clock-skew clock-jump kill-owner standstill starvation rolling-restart lossy
                 clock-drift disk-full slow-disk region-loss customers customers-strict customers-crash
                 aborted-connections changed-addresses failing-dns staggered-reboot hanging-disk bad-links' -- "$word"
             compgen -f -- "$word"

@@ -26,8 +26,8 @@ foreach(part Simulated Real Docs.test_the_manual Docs.test_the_man_page_and_the_
   set_tests_properties(chaos/own_limits_${name} PROPERTIES LABELS "chaos;slow" TIMEOUT 300)
 endforeach()
 
-# Many customers against a central limiter, at full length.
-foreach(scenario customers customers-strict customers-crash)
+# Many customers against a central limiter, and a starved region, at full length.
+foreach(scenario customers customers-strict customers-crash starvation)
   add_test(NAME chaos/${scenario} COMMAND headroom-chaos run ${scenario})
   set_tests_properties(chaos/${scenario} PROPERTIES LABELS long TIMEOUT 300)
 endforeach()

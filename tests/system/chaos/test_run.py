@@ -86,6 +86,40 @@ class Run(unittest.TestCase):
             with open(os.path.join(self.folder, "r.html"), encoding="utf-8") as page:
                 self.assertRegex(page.read(), rf">{missing:,}(<[^>]*>|\s)+without an answer")
 
+    def test_starve_pauses_each_node_of_its_region_and_leaves_none_paused(self):
+        """A node that `pause` has stopped stays so, although starve's pauses of it end."""
+        scenario = self.write("cluster: {regions: [eu, us], nodes: 2, delay: 20ms}\nload: 50/s\nlasts: 9s\n"
+                              "faults: [{at: 1s, for: 7s, starve: us}, {at: 5s, for: 2s, pause: us-1}]\n"
+                              "expect: {heals: 30s}\n")
+        output = os.path.join(self.folder, "output")
+        stopped, seen, resumed = set(), set(), False
+        with open(output, "w", encoding="utf-8") as out, subprocess.Popen(
+                [CHAOS, "run", scenario, "--data", "d"], stdout=out, cwd=self.folder) as process:
+            while process.poll() is None:
+                before, states, after = self.lines(output), self.stopped_nodes(process.pid), self.lines(output)
+                if before == after and "pause us-1" not in after:
+                    seen |= states
+                if before == after and after.endswith("s  pause us-1\n"):
+                    resumed |= "us-1" in stopped and "us-1" not in states
+                    stopped |= states
+                time.sleep(0.01)
+        self.assertEqual((process.returncode, seen, resumed), (0, {"us-1", "us-2"}, False), self.lines(output))
+        self.assertRegex(self.lines(output), r"(?s)s  starve us\n.*s  end of starve us\n")
+
+    @staticmethod
+    def lines(path):
+        with open(path, encoding="utf-8") as file:
+            return file.read()
+
+    def stopped_nodes(self, parent):
+        """The names of the children that SIGSTOP has stopped."""
+        names = set()
+        with contextlib.suppress(OSError):
+            for child in self.lines(f"/proc/{parent}/task/{parent}/children").split():
+                if "\nState:\tT" in self.lines(f"/proc/{child}/status"):
+                    names.update(re.findall(r"(\w+-\d)\.yaml", self.lines(f"/proc/{child}/cmdline")))
+        return names
+
     def test_a_loose_limit_denies_fewer_honest_requests_than_a_strict_one(self):
         central = {}
         for cap in ("loose", "strict"):

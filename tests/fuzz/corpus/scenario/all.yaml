@@ -11,4 +11,5 @@ faults:
   - {at: 4s, for: 9s, clock: {node: us-3, steady: -5s, wall: 1h, drift: 200ppm}}
   - {at: 5s, for: 500ms, every: 2s, until: 9s, kill: eu}
   - {at: 6s, slow: {node: us, sync: 100ms}}
+  - {at: 7s, for: 5s, starve: eu}
 expect: {reserve: 90%, answers: 99.9%, heals: 10s}

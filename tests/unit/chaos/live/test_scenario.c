@@ -122,6 +122,7 @@ static void a_mistake_is_refused_at_its_place(void **state)
         {"faults: [{clock: {wall: 5s}}]\n", "clock needs a node", "s.yaml:1:18"},
         {"faults: [{clock: {node: us-1, wall: 5}}]\n", "wall must be a duration such as 5s or -1h", "s.yaml:1:37"},
         {"faults: [{fill: de}]\n", "fill needs a node", "s.yaml:1:17"},
+        {"faults: [{starve: us-1}]\n", "starve needs a region", "s.yaml:1:19"},
         {"faults: [{cut: us-1}]\n", "cut needs a region", "s.yaml:1:16"},
         {"faults: [{slow: {node: us}}]\n", "`sync`, the added delay", "s.yaml:1:17"},
         {"ledger: memory\n", "ledger", "s.yaml:1:9"},
