@@ -346,9 +346,9 @@ static void print_shrunk(const struct hr_sim_options *options, const struct hr_s
     struct hr_shrunk shrunk;
     if (hr_shrink(options, told->schedule, told->outcome, &shrunk) == HR_OK) {
         (void)printf("\n# %s, violated at %" PRId64
-                     " ms by %u of %u faults, found in %u runs; to reproduce, save this as FILE and run\n",
+                     " ms by %u faults, found in %u runs; to reproduce, save this as FILE and run\n",
                      hr_check_forms[told->outcome->first].name, shrunk.violated_at / HR_NS_PER_MS,
-                     shrunk.schedule.count, told->schedule->count, shrunk.runs);
+                     shrunk.schedule.count, shrunk.runs);
         (void)printf("#   %s --schedule FILE\n", told->command);
         hr_schedule_print(&shrunk.schedule, options->shape, stdout);
         (void)putchar('\n');

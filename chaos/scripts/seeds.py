@@ -77,6 +77,8 @@ MODES = (
     Mode("quotas", ("--quotas",), regions=(1, 2, 2, 3), nodes=(2, 3), rps=(30, 50), seconds=(90, 120),
          faults=("none",), more="--operator --keys 30"),
     Mode("shared", samples("shared"), nodes=(2, 3, 3), rps=(5000,), seconds=(50,), more="--keys 100"),
+    Mode("reserved", samples("reserved"), nodes=(3, 3, 3, 4), rps=(300, 1000), seconds=(30, 40),
+         faults=("starve", "starve", "starve,crash", "all"), more="--ids --keys 1000"),
 )
 
 

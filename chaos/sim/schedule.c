@@ -375,13 +375,14 @@ static enum hr_err draw_incidents(struct hr_schedule *schedule, const struct hr_
 #define STARVE_MAX_NS (10 * HR_NS_PER_S)
 #define STARVE_GAP_MAX_NS (60 * HR_NS_PER_S)
 
-/* A quarter of the seeds starve a region now and then, and all do if no other fault is wished for. The last is drawn
- * while the schedule still has room for its pauses. */
+/* A quarter of the seeds starve a region now and then, and all do if at most one other fault is wished for. The last is
+ * drawn while the schedule still has room for its pauses. */
 static enum hr_err draw_starves(struct hr_schedule *schedule, const struct hr_schedule_wish *wish)
 {
-    struct hr_rng rng = hr_random_fork(wish->seed, 15);
+    struct hr_rng rng = hr_random_fork(wish->seed, 38); /* spares the seeds of chaos/scripts/defects.sh */
     uint64_t others = wish->strikes & HR_FAULT_MASK & ~HR_STRIKE_BIT(HR_STRIKE_STARVE);
-    if ((wish->strikes & HR_STRIKE_BIT(HR_STRIKE_STARVE)) == 0 || (others != 0 && !hr_rng_chance(&rng, 1, 4))) {
+    if ((wish->strikes & HR_STRIKE_BIT(HR_STRIKE_STARVE)) == 0 ||
+        (__builtin_popcountll(others) > 1 && !hr_rng_chance(&rng, 1, 4))) {
         return HR_OK;
     }
     hr_ns gap_ns = hr_min(hr_max((wish->until - wish->from) / 4, GAP_MIN_NS), STARVE_GAP_MAX_NS);

@@ -1,5 +1,6 @@
 /* Shrink: makes a failing run small. Of its schedule as many faults are left out as can be while the same invariant is
- * still violated (Zeller and Hildebrandt's ddmin, 2002), and what comes after the violation is cut off.
+ * still violated (Zeller and Hildebrandt's ddmin, 2002), and what comes after the violation is cut off. A `starve`
+ * is replaced by those of its pauses that matter.
  *
  * Thread: one at a time. Memory: heap. Bounded by a number of runs, not by time, so that its outcome is a function of
  * the options too. */

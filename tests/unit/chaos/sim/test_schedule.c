@@ -102,7 +102,7 @@ static void incidents_leave_the_other_lines_of_a_seed_as_they_are(void **state)
     (void)state;
     uint32_t seeds_with_incidents = 0;
     for (uint64_t seed = 0; seed < 40; seed++) {
-        struct hr_schedule others = draw(seed, HR_BASIC_MASK | HR_ACTION_MASK);
+        struct hr_schedule others = draw(seed, (HR_FAULT_MASK & ~HR_INCIDENT_MASK) | HR_ACTION_MASK);
         struct hr_schedule all = draw(seed, HR_FAULT_MASK | HR_ACTION_MASK), rest = {0};
         for (uint32_t i = 0; i < all.count; i++) {
             if ((HR_STRIKE_BIT(all.all[i].strike) & HR_INCIDENT_MASK) == 0) {
@@ -119,6 +119,71 @@ static void incidents_leave_the_other_lines_of_a_seed_as_they_are(void **state)
         hr_schedule_deinit(&rest);
     }
     assert_in_range(seeds_with_incidents, 10, 30);
+}
+
+static void starve_leaves_the_other_lines_of_a_seed_as_they_are(void **state)
+{
+    (void)state;
+    const uint64_t kinds = HR_FAULT_MASK | HR_ACTION_MASK;
+    uint32_t seeds_with_starve = 0;
+    for (uint64_t seed = 0; seed < 40; seed++) {
+        struct hr_schedule others = draw(seed, kinds & ~HR_STRIKE_BIT(HR_STRIKE_STARVE));
+        struct hr_schedule all = draw(seed, kinds), rest = {0};
+        for (uint32_t i = 0; i < all.count; i++) {
+            if (all.all[i].strike != HR_STRIKE_STARVE) {
+                assert_int_equal(hr_schedule_add(&rest, &all.all[i]), HR_OK);
+            }
+        }
+        seeds_with_starve += all.count > rest.count;
+        char *text = print(&others), *text_of_rest = print(&rest);
+        assert_string_equal(text, text_of_rest);
+        free(text);
+        free(text_of_rest);
+        hr_schedule_deinit(&others);
+        hr_schedule_deinit(&all);
+        hr_schedule_deinit(&rest);
+    }
+    assert_in_range(seeds_with_starve, 4, 16);
+}
+
+static void starve_becomes_short_pauses_of_all_nodes_of_its_place_and_some_overlap(void **state)
+{
+    (void)state;
+    struct hr_schedule schedule = {0}, expanded;
+    struct hr_problem problem;
+    const hr_ns until = 30 * HR_NS_PER_S;
+    uint32_t nodes = 0, overlaps = 0;
+    assert_true(hr_schedule_parse(&schedule, HR_SPAN("5s 1s crash eu-1\n10s 20s starve us"), "text", shape, &problem));
+    assert_int_equal(hr_schedule_expand(&schedule, shape, 1, 2 * until, &expanded), HR_OK);
+    assert_int_equal(expanded.all[0].strike, HR_STRIKE_CRASH);
+    assert_int_equal(expanded.all[1].from, 10 * HR_NS_PER_S);
+    assert_in_range(expanded.all[expanded.count - 1].from, until - 400 * HR_NS_PER_MS, until - 1);
+    for (uint32_t i = 1; i < expanded.count; i++) {
+        const struct hr_striking *pause = &expanded.all[i];
+        assert_int_equal(pause->strike, HR_STRIKE_PAUSE);
+        assert_true(pause->until <= until);
+        assert_in_range(pause->until - pause->from, pause->until == until ? 1 : 20 * HR_NS_PER_MS, 300 * HR_NS_PER_MS);
+        nodes |= 1U << pause->places[0].index;
+        overlaps += pause->from < pause[-1].until;
+    }
+    assert_int_equal(nodes, 1 << 3 | 1 << 4 | 1 << 5);
+    assert_in_range(overlaps, expanded.count / 8, expanded.count / 2);
+    hr_schedule_deinit(&expanded);
+    hr_schedule_deinit(&schedule);
+}
+
+static void a_long_starve_ends_with_the_run_or_is_refused(void **state)
+{
+    (void)state;
+    struct hr_schedule schedule = {0}, expanded;
+    struct hr_problem problem;
+    assert_true(hr_schedule_parse(&schedule, HR_SPAN("0s 300d starve all"), "text", shape, &problem));
+    assert_int_equal(hr_schedule_expand(&schedule, shape, 1, 10 * HR_NS_PER_S, &expanded), HR_OK);
+    assert_in_range(expanded.count, 30, 100);
+    hr_schedule_deinit(&expanded);
+    assert_int_equal(hr_schedule_expand(&schedule, shape, 1, INT64_MAX, &expanded), HR_E_TOO_MANY);
+    hr_schedule_deinit(&expanded);
+    hr_schedule_deinit(&schedule);
 }
 
 /* A bit for each second at which a node of `us` returns. Nodes of other regions must be spared. */
@@ -275,6 +340,9 @@ int main(void)
         cmocka_unit_test(only_what_is_wished_for_is_drawn),
         cmocka_unit_test(operator_actions_leave_the_faults_of_a_seed_as_they_are),
         cmocka_unit_test(incidents_leave_the_other_lines_of_a_seed_as_they_are),
+        cmocka_unit_test(starve_leaves_the_other_lines_of_a_seed_as_they_are),
+        cmocka_unit_test(starve_becomes_short_pauses_of_all_nodes_of_its_place_and_some_overlap),
+        cmocka_unit_test(a_long_starve_ends_with_the_run_or_is_refused),
         cmocka_unit_test(nodes_return_apart_from_a_reboot_and_one_of_three_outlives_a_majority),
         cmocka_unit_test(a_line_says_where_and_when),
         cmocka_unit_test(durations_percentages_and_regions_are_written_as_in_a_scenario),

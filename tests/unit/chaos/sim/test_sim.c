@@ -84,10 +84,10 @@ static void the_same_options_give_the_same_trace_and_another_seed_another(void *
     hr_sim_outcome_deinit(&other);
 }
 
-/* It runs only under chaos/defects/overrides.yaml, which chaos/scripts/smoke.sh uses. */
+/* They run under overrides.yaml and reserved.yaml of chaos/defects, which chaos/scripts/smoke.sh uses. */
 static bool needs_own_limits(enum hr_check check)
 {
-    return check == HR_CHECK_OVERRIDES;
+    return check == HR_CHECK_OVERRIDES || check == HR_CHECK_SPENT;
 }
 
 static bool is_of_clusters(enum hr_check check)
