@@ -560,6 +560,15 @@ printf '%s\n' "44656 55752 cut us-3 us-2" "45733 18726 crash us-1" "48500 86500 
 sim --seed 27 --regions 2 --nodes 3 --lasts 150s --rps 30 --keys 100 --flush 10ms --workers 1 --route 100 \
     --clocks right --quotas --schedule "$folder/schedule"
 
+# A node resumes from a pause and times out before it reads its answers. An admission then lost its charge.
+printf '%s\n' "6s 6s starve eu" >"$folder/schedule"
+sim --seed 12 --regions 1 --nodes 3 --lasts 22s --rps 1000 --keys 1000 --flush 100ms --workers 1 --route 0 --ids \
+    --clocks right --limits chaos/defects/reserved.yaml --schedule "$folder/schedule"
+# After a crash, usage is marked, and only spent-stays-spent sees that: a quota of 200 admitted 202.
+printf '%s\n' "8s 3s crash eu-2" "14s 25s starve eu" >"$folder/schedule"
+sim --seed 10 --regions 1 --nodes 3 --lasts 50s --rps 1000 --keys 1000 --route 0 --ids --clocks right \
+    --limits chaos/defects/reserved.yaml --schedule "$folder/schedule"
+
 # Each kind of incident, on its own.
 for kind in dead-flow dead-flow-rpc congest disk-hang reboot power-loss lose-majority wipe-majority limits-missing \
     limits-lower; do
