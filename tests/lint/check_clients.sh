@@ -1,6 +1,7 @@
 #!/bin/sh
 # check_clients.sh: gofmt, go vet and staticcheck on the Go client; tsc --strict and eslint on the Node client. Their
-# tests, adapters and benchmarks are checked too. The Node client is checked in a copy, build/lint-node.
+# tests, adapters and benchmarks are checked too, as is the linearizability test. The Node client is checked in a copy,
+# build/lint-node.
 set -eu
 cd "$(CDPATH='' cd -- "$(dirname -- "$0")/../.." && pwd)"
 staticcheck=honnef.co/go/tools/cmd/staticcheck@v0.8.2
@@ -14,12 +15,12 @@ for tool in go gofmt npm; do
     }
 done
 
-if gofmt -l clients/go tests/interop/adapters/go bench/middleware_go | grep .; then
+if gofmt -l clients/go tests/interop/adapters/go bench/middleware_go tests/linearizability | grep .; then
     echo "these files need gofmt"
     status=1
 fi
 for module in clients/go clients/go/headroomgrpc clients/go/headroomecho clients/go/examples/opentelemetry \
-    tests/interop/adapters/go bench/middleware_go; do
+    tests/interop/adapters/go bench/middleware_go tests/linearizability; do
     go vet -C $module ./... || status=1
     go run -C $module $staticcheck ./... || status=1
 done
