@@ -9,8 +9,8 @@ import (
 
 var three = counter{"q", "k", 3}
 
-func call(fromMs, toMs time.Duration, d *decision) attempt {
-	return attempt{fromMs * time.Millisecond, toMs * time.Millisecond, d}
+func call(fromMs, toMs int, d *decision) attempt {
+	return attempt{time.Duration(fromMs) * time.Millisecond, time.Duration(toMs) * time.Millisecond, d}
 }
 
 func allow(remaining int) *decision {
