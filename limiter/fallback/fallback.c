@@ -174,8 +174,10 @@ static struct allowance allowance_of(const struct hr_rule *rule, struct hr_fallb
 static enum hr_err touch(struct hr_limiter *limiter, struct hr_resolved *resolved, const struct hr_version *version,
                          struct hr_counter counter, const struct allowance *allowance)
 {
-    uint16_t number = hr_versions_share(&limiter->versions, &allowance->rule, version->account, limiter->inline_key,
-                                        limiter->sweep.pass);
+    /* Log blocks and leases go to this account. The blocks are bookkeeping, but the leases are a customer's slots. */
+    uint16_t account = hr_algorithm_has_leases(version->rule.algorithm) ? version->account : HR_ACCOUNT_FALLBACK;
+    uint16_t number =
+        hr_versions_share(&limiter->versions, &allowance->rule, account, limiter->inline_key, limiter->sweep.pass);
     if (number == 0) {
         return HR_E_TOO_MANY;
     }
@@ -188,6 +190,15 @@ static enum hr_err touch(struct hr_limiter *limiter, struct hr_resolved *resolve
     resolved->rule = NULL;
     resolved->count = 1;
     return HR_OK;
+}
+
+/* Eviction sees only the whole capacity, of which an exhausted allowance may be a small part. */
+static void note_spending(struct hr_limiter *limiter, struct hr_id128 id, bool is_half_spent)
+{
+    struct hr_cell *cell = hr_table_find(&limiter->table, id);
+    if (cell != NULL) {
+        cell->flags = (uint16_t)((cell->flags & ~HR_CELL_HALF_SPENT) | (is_half_spent ? HR_CELL_HALF_SPENT : 0));
+    }
 }
 
 /* Peeks with the cost plus all capacity beyond the allowance, then takes the cost alone. */
@@ -212,6 +223,7 @@ static enum hr_err decide(struct hr_limiter *limiter, struct hr_resolved *resolv
     row->remaining = minus(row->remaining, withheld);
     row->retry_after_ms = hr_min(row->retry_after_ms, HR_FALLBACK_RETRY_MS);
     ret_result->is_taken = taken_count > 0;
+    note_spending(limiter, resolved->at[0].id, row->remaining <= allowance->units / 2);
     return HR_OK;
 }
 

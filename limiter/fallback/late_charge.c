@@ -298,9 +298,18 @@ static bool precedes_month(const struct hr_cell *cell, const struct hr_rule *rul
                hr_period_numbered(rule->zone, rule->unit, cell->state.quota.period).begin_s;
 }
 
-static void fill_receipt(struct hr_limiter *limiter, struct hr_cell *receipt, const struct hr_version *version,
-                         uint64_t units, struct hr_terms terms, const struct hr_context *context)
+/* As open_cell. NULL also while there are too many receipts. */
+static struct hr_cell *open_receipt(struct hr_limiter *limiter, const struct hr_version *version, struct hr_id128 id,
+                                    struct hr_context *context)
 {
+    return hr_room_receipt(limiter, id, version) != NULL ? open_cell(limiter, version, id, context) : NULL;
+}
+
+static void fill_receipt(struct hr_limiter *limiter, struct hr_cell *receipt, const struct hr_version *version,
+                         uint64_t units, struct hr_terms terms, struct hr_context *context)
+{
+    context->account = hr_cell_account(limiter, receipt); /* these two label its log block */
+    context->booked_prefix = (uint32_t)(receipt->id.hi >> 32);
     if (version->rule.unit == HR_ANCHORED_MONTH) { /* so that it lasts as long as its counter's month */
         hr_quota_set_anchor(&receipt->state.quota, context->clock, terms.anchor_day);
     }
@@ -322,9 +331,7 @@ enum hr_err hr_limiter_add_receipt(struct hr_limiter *limiter, struct hr_counter
     if (hr_table_find(&limiter->table, hr_previous_id(id)) != NULL) {
         return HR_OK;
     }
-    bool has_room =
-        !hr_algorithm_has_log(version->rule.algorithm) || hr_room_claim(limiter, id, version, HR_POOL_LOG_BLOCKS, 1);
-    struct hr_cell *receipt = has_room ? open_cell(limiter, version, id, &context) : NULL;
+    struct hr_cell *receipt = open_receipt(limiter, version, id, &context);
     *ret_is_new = receipt != NULL &&
                   (hr_state_is_untouched(&receipt->state, &version->rule, &context) || hr_defect(CHARGE_TWICE));
     if (*ret_is_new) {
@@ -354,11 +361,14 @@ enum hr_err hr_limiter_book_charge(struct hr_limiter *limiter, struct hr_counter
         return HR_OK;
     }
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
-    bool has_room = (!hr_algorithm_has_log(rule->algorithm) ||
-                     hr_room_claim(limiter, counter.id, version, HR_POOL_LOG_BLOCKS, 2)) &&
-                    open_cell(limiter, version, counter.id, &context) != NULL;
-    struct hr_cell *receipt = has_room ? open_cell(limiter, version, receipt_id, &context) : NULL;
-    struct hr_cell *cell = hr_table_find(&limiter->table, counter.id);
+    /* A charge that has to wait for its receipt makes no room for its counter. */
+    if (!hr_room_permits_receipt(limiter, version) && hr_table_find(&limiter->table, receipt_id) == NULL) {
+        return HR_E_FULL;
+    }
+    struct hr_cell *cell = open_cell(limiter, version, counter.id, &context);
+    const bool has_room = cell != NULL && hr_room_for_booking(limiter, cell, &context) != NULL;
+    struct hr_cell *receipt = has_room ? open_receipt(limiter, version, receipt_id, &context) : NULL;
+    cell = hr_table_find(&limiter->table, counter.id);
     if (receipt == NULL || cell == NULL) {
         return HR_E_FULL;
     }

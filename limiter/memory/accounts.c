@@ -1,5 +1,6 @@
 #include "limiter/memory/accounts.h"
 
+#include "base/minmax.h"
 #include "limiter/limiter_state.h"
 
 #define REPORT_EVERY_NS (60 * HR_NS_PER_S)
@@ -53,13 +54,20 @@ void hr_limiter_open_accounts(struct hr_limiter *limiter)
     }
 }
 
+static struct hr_pool_use without_bookkeeping(const uint32_t *held, uint32_t used, uint32_t max)
+{
+    used -= held[HR_ACCOUNT_FALLBACK] + hr_min(held[HR_ACCOUNT_RECEIPTS], hr_pool_margin(max) / 2);
+    return (struct hr_pool_use){hr_min(used, max), max};
+}
+
 struct hr_pool_use hr_limiter_pool_use(const struct hr_limiter *limiter, enum hr_pool pool)
 {
     const struct hr_limiter_sizes *sizes = &limiter->sizes;
     switch (pool) {
     case HR_POOL_LOG_BLOCKS:
-        return (struct hr_pool_use){sizes->log_blocks_max - hr_log_pool_available(&limiter->logs),
-                                    sizes->log_blocks_max};
+        return without_bookkeeping(limiter->budget.held[pool],
+                                   limiter->logs.block_count - 1 - hr_log_pool_available(&limiter->logs),
+                                   sizes->log_blocks_max);
     case HR_POOL_LEASES:
         return (struct hr_pool_use){sizes->leases_max - hr_lease_pool_available(&limiter->leases), sizes->leases_max};
     case HR_POOL_RESERVES:
@@ -68,7 +76,7 @@ struct hr_pool_use hr_limiter_pool_use(const struct hr_limiter *limiter, enum hr
     case HR_POOLS:
         break;
     }
-    return (struct hr_pool_use){limiter->table.count, limiter->table.count_max};
+    return without_bookkeeping(limiter->budget.held[HR_POOL_COUNTERS], limiter->table.count, sizes->counters_max);
 }
 
 /* Copies take reserves only while those are plentiful, so that pool is left out. */
@@ -147,12 +155,15 @@ void hr_limiter_count_slots(struct hr_limiter *limiter, struct hr_now now)
 bool hr_limiter_next_overflow(struct hr_limiter *limiter, hr_ns now, uint32_t *cursor,
                               struct hr_account_report *ret_report)
 {
-    for (; *cursor <= limiter->versions.limit_count; ++*cursor) {
-        struct hr_account *account = &limiter->budget.accounts[account_of(limiter, *cursor)];
+    for (; *cursor <= limiter->versions.limit_count + 1; ++*cursor) {
+        const bool is_fallback = *cursor > limiter->versions.limit_count;
+        struct hr_account *account =
+            &limiter->budget.accounts[is_fallback ? HR_ACCOUNT_FALLBACK : account_of(limiter, *cursor)];
         if (account->reported != account->evicted + account->refused && now >= account->quiet_until) {
             account->reported = account->evicted + account->refused;
             account->quiet_until = now + REPORT_EVERY_NS;
-            *ret_report = hr_limiter_account(limiter, *cursor);
+            *ret_report = is_fallback ? report_of(limiter, HR_ACCOUNT_FALLBACK, HR_SPAN("(fallback)"))
+                                      : hr_limiter_account(limiter, *cursor);
             return true;
         }
     }

@@ -9,6 +9,7 @@
 /* Gives each limit of a set that was just loaded its account. */
 void hr_limiter_open_accounts(struct hr_limiter *limiter);
 
+/* What customers use of a pool: without fallback counters, and without the receipts that fit the margin. */
 struct hr_pool_use hr_limiter_pool_use(const struct hr_limiter *limiter, enum hr_pool pool);
 struct hr_pool_use hr_limiter_throttle_rates(const struct hr_limiter *limiter);
 
@@ -33,7 +34,7 @@ struct hr_account_report hr_limiter_account(const struct hr_limiter *limiter, ui
 struct hr_account_report hr_limiter_dormant(const struct hr_limiter *limiter);
 
 /* Finds the next limit from *cursor (0 at first) that has evicted or refused since it was last found. Each is found
- * once a minute at most. */
+ * once a minute at most. After `throttle` come all fallback counters, named "(fallback)". */
 bool hr_limiter_next_overflow(struct hr_limiter *limiter, hr_ns now, uint32_t *cursor,
                               struct hr_account_report *ret_report);
 

@@ -17,8 +17,8 @@
 void hr_budget_init(struct hr_budget *budget, uint32_t limits_max, struct hr_bump *bump)
 {
     /* A deleted limit keeps its account until its counters are swept, as it does its version. */
-    uint32_t count = 3 * limits_max + HR_ACCOUNT_DORMANT + 1;
-    *budget = (struct hr_budget){.account_count = HR_ACCOUNT_DORMANT + 1, .account_count_max = count};
+    uint32_t count = 3 * limits_max + HR_ACCOUNT_FIRST_LIMIT;
+    *budget = (struct hr_budget){.account_count = HR_ACCOUNT_FIRST_LIMIT, .account_count_max = count};
     budget->accounts = hr_bump_take(bump, count, sizeof(struct hr_account), alignof(struct hr_account));
     for (enum hr_pool pool = 0; pool < HR_POOLS; pool++) {
         budget->held[pool] = hr_bump_take(bump, count, sizeof(uint32_t), alignof(uint32_t));
@@ -26,12 +26,14 @@ void hr_budget_init(struct hr_budget *budget, uint32_t limits_max, struct hr_bum
     if (budget->accounts != NULL) {
         budget->accounts[HR_ACCOUNT_THROTTLE] = (struct hr_account){.retention = HR_RETAIN_HEAVY, .is_open = true};
         budget->accounts[HR_ACCOUNT_DORMANT] = (struct hr_account){.retention = HR_RETAIN_SPARE, .is_open = true};
+        budget->accounts[HR_ACCOUNT_FALLBACK] = budget->accounts[HR_ACCOUNT_RECEIPTS] =
+            (struct hr_account){.retention = HR_RETAIN_BOOKKEEPING, .is_open = true};
     }
 }
 
 void hr_budget_close_all(struct hr_budget *budget)
 {
-    for (uint32_t i = HR_ACCOUNT_DORMANT + 1; i < budget->account_count; i++) {
+    for (uint32_t i = HR_ACCOUNT_FIRST_LIMIT; i < budget->account_count; i++) {
         budget->accounts[i].is_open = false;
         budget->accounts[i].retention = HR_RETAIN_SPARE;
     }

@@ -3,6 +3,9 @@
  * A pool is tight once enforced limits hold 80 % of it. From then on the budget measures how much each limit grows,
  * which distinguishes a flooded limit from one that is merely large.
  *
+ * Fallback counters and the receipts of late charges are *bookkeeping*. They use what customers leave free, and a
+ * margin beyond the pool's size. They count for no limit, and never evict a customer (adr/0069).
+ *
  * Thread: the limiter's. Pure. Memory: handed in, zero-filled. */
 #ifndef HR_LIMITER_MEMORY_BUDGET_H
 #define HR_LIMITER_MEMORY_BUDGET_H
@@ -19,11 +22,15 @@ enum hr_retention {
     HR_RETAIN_ALWAYS, /* never evicted: new keys are refused instead */
     HR_RETAIN_HEAVY,  /* the least-spent counters may be evicted */
     HR_RETAIN_SPARE,  /* kept only while memory is plentiful: shadow limits, deleted ones, dormant counters */
+    HR_RETAIN_BOOKKEEPING,
 };
 
 /* A limit keeps its account through all of its versions. Account 0 is not tracked. */
 #define HR_ACCOUNT_THROTTLE 1
-#define HR_ACCOUNT_DORMANT 2 /* the accounts of limits follow */
+#define HR_ACCOUNT_DORMANT 2
+#define HR_ACCOUNT_FALLBACK 3
+#define HR_ACCOUNT_RECEIPTS 4
+#define HR_ACCOUNT_FIRST_LIMIT 5
 
 struct hr_account {
     enum hr_retention retention;
@@ -55,6 +62,12 @@ struct hr_budget {
 struct hr_pool_use {
     uint32_t used, max;
 };
+
+/* The margin of the counters and of the log blocks, for a pool of this size. Receipts may use half of it. */
+static inline uint32_t hr_pool_margin(uint32_t max)
+{
+    return max / 32 + 2;
+}
 
 /* True from 80 % on. */
 bool hr_pool_is_tight(struct hr_pool_use use);

@@ -83,9 +83,10 @@ void hr_cell_set_version(struct hr_limiter *limiter, struct hr_cell *cell, const
 {
     hr_assert(version->in_use);
     hr_assert(!version->is_retired);
-    hr_held_remove(limiter->budget.held[HR_POOL_COUNTERS], hr_cell_version(limiter, cell)->account);
-    hr_held_add(limiter->budget.held[HR_POOL_COUNTERS], version->account);
+    hr_held_remove(limiter->budget.held[HR_POOL_COUNTERS], hr_cell_account(limiter, cell));
     cell->version = hr_limiter_version_number(limiter, version);
+    cell->flags &= (uint16_t)~HR_CELL_RECEIPT;
+    hr_held_add(limiter->budget.held[HR_POOL_COUNTERS], hr_cell_account(limiter, cell));
 }
 
 /* A reserve stays valid, because it counts units. If it were voided, requests under two variants could keep each other
@@ -158,7 +159,7 @@ static void free_state(struct hr_limiter *limiter, struct hr_cell *cell, const s
     const struct hr_version *version = hr_cell_version(limiter, cell);
     (void)hr_cell_drop_note(limiter, cell);
     hr_state_clear(&cell->state, &version->rule, context);
-    hr_held_remove(limiter->budget.held[HR_POOL_COUNTERS], version->account);
+    hr_held_remove(limiter->budget.held[HR_POOL_COUNTERS], hr_cell_account(limiter, cell));
     hr_usage_forget(&limiter->usage, cell);
 }
 
@@ -234,7 +235,7 @@ static void empty_quota(struct hr_limiter *limiter, struct hr_cell *cell)
     }
     hr_usage_forget(&limiter->usage, cell);
     cell->state.quota = (struct hr_quota){.period = cell->state.quota.period};
-    cell->flags &= HR_CELL_DIRTY | HR_CELL_STORED | HR_CELL_MARK | HR_CELL_FLIPPED;
+    cell->flags &= HR_CELL_DIRTY | HR_CELL_STORED | HR_CELL_MARK | HR_CELL_FLIPPED | HR_CELL_RECEIPT;
     hr_table_mark_dirty(&limiter->table, cell);
 }
 

@@ -11,6 +11,16 @@ static inline struct hr_version *hr_cell_version(const struct hr_limiter *limite
     return &limiter->versions.versions[cell->version];
 }
 
+/* The account that holds the cell in the pool of counters. */
+static inline uint16_t hr_cell_account(const struct hr_limiter *limiter, const struct hr_cell *cell)
+{
+    const struct hr_version *version = hr_cell_version(limiter, cell);
+    if ((cell->flags & HR_CELL_RECEIPT) != 0) {
+        return HR_ACCOUNT_RECEIPTS;
+    }
+    return version->is_share ? HR_ACCOUNT_FALLBACK : version->account;
+}
+
 /* --- versions --- */
 
 /* Converts a cell of a retired version to the version in force. NULL, with the cell unchanged: its limit is gone. */
@@ -40,7 +50,8 @@ static inline struct hr_version *hr_cell_update(struct hr_limiter *limiter, stru
 /* Finds a counter and updates its cell. NULL: it is not in the table, or its limit is gone. */
 struct hr_cell *hr_cell_find(struct hr_limiter *limiter, struct hr_id128 id, struct hr_context *context);
 
-/* Moves a cell to a version that may belong to another account. The state is unchanged. */
+/* Moves a cell to a version that may belong to another account. The state is unchanged, but a receipt becomes an
+ * ordinary counter. */
 void hr_cell_set_version(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_version *version);
 
 /* Converts an up-to-date cell to another variant of its limit, and selects that in the context. */

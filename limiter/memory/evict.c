@@ -46,7 +46,8 @@ static bool is_candidate(const struct hr_limiter *limiter, const struct hr_evict
                          const struct hr_cell *cell)
 {
     const struct hr_version *version = hr_cell_version(limiter, cell);
-    return is_target(limiter, eviction, version->account) && !hr_version_is_strict(version) && cell->reserve == 0 &&
+    return is_target(limiter, eviction, hr_cell_account(limiter, cell)) && !hr_version_is_strict(version) &&
+           cell->reserve == 0 &&
            (eviction->pool != HR_POOL_LOG_BLOCKS || hr_algorithm_has_log(version->rule.algorithm)) &&
            !is_in_use(eviction, cell->id);
 }
@@ -65,6 +66,7 @@ static void consider(struct hr_limiter *limiter, struct sample *sample, struct h
         capacity = limiter->set->limits[version->limit].penalty->steps[0].after;
         spent += hr_strikes_is_sanctioned(&cell->state.strikes) ? capacity : 0;
     }
+    spent = spent > 0 && (cell->flags & HR_CELL_HALF_SPENT) != 0 ? capacity : spent;
     if (sample->count++ == 0 ||
         !hr_u128_le(hr_u128_mul(sample->spent, capacity), hr_u128_mul(spent, sample->capacity))) {
         sample->least = cell;
@@ -138,7 +140,7 @@ bool hr_evict_one(struct hr_limiter *limiter, const struct hr_eviction *eviction
         return false;
     }
     const struct hr_version *version = hr_cell_version(limiter, sample.least);
-    struct hr_account *account = &limiter->budget.accounts[version->account];
+    struct hr_account *account = &limiter->budget.accounts[hr_cell_account(limiter, sample.least)];
     account->evicted += sample.spent > 0;
     account->short_of = eviction->pool;
     if (sample.spent > 0 && version->is_dormant && hr_algorithm_has_calendar(version->rule.algorithm)) {

@@ -10,7 +10,7 @@
 
 struct hr_eviction {
     enum hr_pool pool;
-    enum hr_retention retention;        /* of the accounts to take from: SPARE or HEAVY */
+    enum hr_retention retention;        /* of the accounts to take from: not ALWAYS */
     uint16_t account;                   /* only from this one; 0: from any */
     struct hr_id128 keep;               /* the counter that needs the room, unless keep_all is set */
     const struct hr_resolved *keep_all; /* the counters of the request that needs it, or NULL */

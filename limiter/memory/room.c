@@ -35,6 +35,52 @@ static struct hr_account *account_of(const struct hr_limiter *limiter, const str
     return &limiter->budget.accounts[version->account];
 }
 
+/* --- bookkeeping (budget.h) --- */
+
+static bool has_margin(enum hr_pool pool)
+{
+    return pool == HR_POOL_COUNTERS || pool == HR_POOL_LOG_BLOCKS;
+}
+
+/* The slots of a fallback counter are a customer's, and count for their limit. */
+static bool is_bookkeeping(const struct hr_version *version, enum hr_pool pool)
+{
+    return version->is_share && has_margin(pool);
+}
+
+static uint32_t unoccupied(const struct hr_limiter *limiter, enum hr_pool pool)
+{
+    return pool == HR_POOL_COUNTERS ? limiter->table.count_max - limiter->table.count
+                                    : hr_log_pool_available(&limiter->logs);
+}
+
+/* The last step of every claim. Customers and receipts leave half of the margin, so if nothing is unoccupied, fallback
+ * counters have at least that much. */
+static bool vacate(struct hr_limiter *limiter, struct hr_eviction eviction, uint32_t units, struct hr_now now)
+{
+    eviction.retention = HR_RETAIN_BOOKKEEPING;
+    eviction.account = HR_ACCOUNT_FALLBACK;
+    while (has_margin(eviction.pool) && unoccupied(limiter, eviction.pool) < units) {
+        if (!hr_evict_one(limiter, &eviction, now)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Receipts beyond the margin stop before the pool is tight, because a standby takes their copies for customers. */
+static bool permits_receipt(const struct hr_limiter *limiter, enum hr_pool pool)
+{
+    const struct hr_pool_use use = hr_limiter_pool_use(limiter, pool);
+    return limiter->budget.held[pool][HR_ACCOUNT_RECEIPTS] < hr_pool_margin(use.max) / 2 || !hr_pool_is_tight(use);
+}
+
+bool hr_room_permits_receipt(const struct hr_limiter *limiter, const struct hr_version *version)
+{
+    return permits_receipt(limiter, HR_POOL_COUNTERS) &&
+           (!hr_algorithm_has_log(version->rule.algorithm) || permits_receipt(limiter, HR_POOL_LOG_BLOCKS));
+}
+
 /* --- one pool --- */
 
 static bool is_permitted(struct hr_limiter *limiter, const struct hr_version *version, enum hr_pool pool,
@@ -42,7 +88,7 @@ static bool is_permitted(struct hr_limiter *limiter, const struct hr_version *ve
 {
     struct hr_pool_use use = hr_limiter_pool_use(limiter, pool);
     hr_budget_observe(&limiter->budget, pool, use);
-    return limiter->sizes.never_evicts || limiter->changes.is_loading ||
+    return limiter->sizes.never_evicts || limiter->changes.is_loading || is_bookkeeping(version, pool) ||
            hr_budget_permits(&limiter->budget, version->account, pool, use, claim);
 }
 
@@ -79,9 +125,10 @@ enum hr_err hr_room_error(const struct hr_limiter *limiter, const struct hr_vers
     return account_of(limiter, version)->retention == HR_RETAIN_SPARE ? HR_E_NOT_FOUND : HR_E_FULL;
 }
 
-bool hr_room_claim(struct hr_limiter *limiter, struct hr_id128 counter, const struct hr_version *version,
-                   enum hr_pool pool, uint32_t units)
+static bool claim_for_customer(struct hr_limiter *limiter, struct hr_eviction eviction,
+                               const struct hr_version *version, uint32_t units)
 {
+    const enum hr_pool pool = eviction.pool;
     if (version->is_dormant) {
         account_of(limiter, version)->refused += !is_free(limiter, pool, units);
         return is_free(limiter, pool, units);
@@ -89,8 +136,15 @@ bool hr_room_claim(struct hr_limiter *limiter, struct hr_id128 counter, const st
     if (account_of(limiter, version)->retention == HR_RETAIN_SPARE) {
         return is_plentiful(limiter, pool, units);
     }
-    const struct hr_eviction eviction = {.pool = pool, .keep = counter};
     return is_permitted(limiter, version, pool, HR_CLAIM_COPY) && free_up(limiter, eviction, units, limiter->now);
+}
+
+bool hr_room_claim(struct hr_limiter *limiter, struct hr_id128 counter, const struct hr_version *version,
+                   enum hr_pool pool, uint32_t units)
+{
+    const struct hr_eviction eviction = {.pool = pool, .keep = counter};
+    return (is_bookkeeping(version, pool) || claim_for_customer(limiter, eviction, version, units)) &&
+           vacate(limiter, eviction, units, limiter->now);
 }
 
 bool hr_room_permits_new_log(struct hr_limiter *limiter, const struct hr_version *version)
@@ -101,11 +155,13 @@ bool hr_room_permits_new_log(struct hr_limiter *limiter, const struct hr_version
 
 /* --- cells and reserves --- */
 
-static struct hr_cell *insert(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_version *version)
+static struct hr_cell *insert(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_version *version,
+                              uint16_t flags)
 {
     struct hr_cell *cell = hr_table_insert(&limiter->table, id, hr_limiter_version_number(limiter, version));
     if (cell != NULL) {
-        hr_held_add(limiter->budget.held[HR_POOL_COUNTERS], version->account);
+        cell->flags = flags;
+        hr_held_add(limiter->budget.held[HR_POOL_COUNTERS], hr_cell_account(limiter, cell));
     }
     if (limiter->table.count > limiter->table.count_max / 2 && limiter->sweep.due < HR_SWEEP_CELLS_WHEN_SHORT) {
         limiter->sweep.due += SWEEP_CELLS_PER_INSERT;
@@ -115,7 +171,19 @@ static struct hr_cell *insert(struct hr_limiter *limiter, struct hr_id128 id, co
 
 struct hr_cell *hr_room_insert_cell(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_version *version)
 {
-    return hr_room_claim(limiter, id, version, HR_POOL_COUNTERS, 1) ? insert(limiter, id, version) : NULL;
+    return hr_room_claim(limiter, id, version, HR_POOL_COUNTERS, 1) ? insert(limiter, id, version, 0) : NULL;
+}
+
+struct hr_cell *hr_room_receipt(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_version *version)
+{
+    const struct hr_eviction cells = {.pool = HR_POOL_COUNTERS}, blocks = {.pool = HR_POOL_LOG_BLOCKS};
+    const uint32_t block_count = hr_algorithm_has_log(version->rule.algorithm) ? 2 : 0; /* one is its counter's */
+    const bool is_new = hr_table_find(&limiter->table, id) == NULL;
+    if ((is_new && !hr_room_permits_receipt(limiter, version)) || !vacate(limiter, cells, is_new, limiter->now) ||
+        !vacate(limiter, blocks, block_count, limiter->now)) {
+        return NULL;
+    }
+    return is_new ? insert(limiter, id, version, HR_CELL_RECEIPT) : hr_table_find(&limiter->table, id);
 }
 
 struct hr_cell *hr_room_cell(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_version *version)
@@ -292,7 +360,8 @@ static bool claim_enforced(struct hr_limiter *limiter, struct hr_resolved *resol
     uint32_t count = limiter->table.count;
     for (enum hr_pool pool = 0; pool < HR_POOLS; pool++) {
         const struct hr_eviction eviction = {.pool = pool, .keep_all = resolved};
-        if (claims->by[pool] != NULL && !free_up(limiter, eviction, claims->total.of[pool], context->now)) {
+        if (claims->by[pool] != NULL && !is_bookkeeping(claims->by[pool]->version, pool) &&
+            !free_up(limiter, eviction, claims->total.of[pool], context->now)) {
             count_refusal(limiter, claims->by[pool], pool);
             limiter->sweep.due = HR_SWEEP_CELLS_WHEN_SHORT;
             return false;
@@ -327,7 +396,7 @@ static enum hr_err insert_new(struct hr_limiter *limiter, struct hr_resolved *re
     for (uint32_t i = 0; i < resolved->count; i++) {
         const struct hr_touched *touched = &resolved->at[i];
         bool is_new = touched->is_charged && touched->cell == NULL && hr_version_has_cell(touched->version);
-        if (is_new && insert(limiter, touched->id, touched->version) == NULL) {
+        if (is_new && insert(limiter, touched->id, touched->version, 0) == NULL) {
             return HR_E_FULL; /* the cells inserted so far are untouched, so the sweep drops them */
         }
     }
@@ -347,6 +416,18 @@ HR_APART enum hr_err hr_room_make(struct hr_limiter *limiter, struct hr_resolved
         if (touched->is_charged && touched->mode == HR_SHADOW) { /* a shadow limit never changes the answer */
             touched->is_charged = claim_shadow(limiter, resolved, touched, context, &claims);
         }
+    }
+    const uint32_t count = limiter->table.count;
+    bool has_room = true;
+    for (enum hr_pool pool = 0; has_margin(pool); pool++) {
+        const struct hr_eviction eviction = {.pool = pool, .keep_all = resolved};
+        has_room = has_room && vacate(limiter, eviction, claims.total.of[pool], context->now);
+    }
+    if (limiter->table.count != count) {
+        find_again(limiter, resolved);
+    }
+    if (!has_room) {
+        return HR_E_FULL;
     }
     return claims.total.of[HR_POOL_COUNTERS] > 0 ? insert_new(limiter, resolved) : HR_OK;
 }

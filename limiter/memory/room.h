@@ -36,7 +36,14 @@ enum hr_err hr_room_error(const struct hr_limiter *limiter, const struct hr_vers
 /* Claims and inserts a cell for an id that is not in the table. NULL: no room. */
 struct hr_cell *hr_room_insert_cell(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_version *version);
 
-/* The same for an id that may be in the table: its cell is then returned as it is. */
+/* True if there is room for another receipt of this limit. Otherwise its charge has to wait until others are dropped.
+ */
+bool hr_room_permits_receipt(const struct hr_limiter *limiter, const struct hr_version *version);
+
+/* Finds or inserts a receipt, with room to fill it, and evicts no customer for that. NULL: no room. */
+struct hr_cell *hr_room_receipt(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_version *version);
+
+/* The same as hr_room_insert_cell for an id that may be in the table: its cell is then returned as it is. */
 struct hr_cell *hr_room_cell(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_version *version);
 
 /* Before usage is booked: claims the log block or first lease that it may need. Returns the cell, which may have moved;

@@ -50,6 +50,9 @@ struct hr_cell {
 #define HR_CELL_ASSUMED 64U /* reserved quota: after a failure, its count is only an upper bound */
 #define HR_CELL_RESET 128U  /* quota: reset since the last failover (merge.h) */
 
+#define HR_CELL_RECEIPT 0x400U    /* this node has made it as a receipt (late_charge.h) */
+#define HR_CELL_HALF_SPENT 0x800U /* a fallback counter that has spent half of its allowance (fallback.h) */
+
 /* Dirty cells are found by block, with one bit for each block that may hold one. Blocks are small, so that few clean
  * cells are read when dirty ones are sparse. */
 #define HR_TABLE_BLOCK_CELLS 4
@@ -101,6 +104,12 @@ struct hr_table_range {
 /* Lays the table out for count_max counters, in zero-filled memory. It works for any ids, and is fast if most lie in
  * the range `ids`. */
 void hr_table_init(struct hr_table *table, uint32_t count_max, struct hr_table_range ids, struct hr_bump *bump);
+
+/* Lets the table hold a few more counters than it was laid out for, at a slightly higher load. */
+static inline void hr_table_add_margin(struct hr_table *table, uint32_t count)
+{
+    table->count_max += count;
+}
 
 /* While there is a settler, every search and walk settles the cells before it returns one. Whoever reads `cells`
  * directly calls hr_table_settle. */

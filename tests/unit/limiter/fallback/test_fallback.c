@@ -2,12 +2,14 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
 #include "limiter/decide/model.h"
 #include "limiter/fallback/fallback.h"
 #include "limiter/fallback/late_charge.h"
+#include "limiter/memory/accounts.h"
 #include "tests/lib/limiter_fixture.h"
 
 static struct fixture fixture;
@@ -247,6 +249,106 @@ static void a_lease_shows_that_the_fallback_granted_it_and_in_which_region(void 
     fixture_close(&fixture);
 }
 
+/* --- full memory --- */
+
+#define ROOM 3200
+
+static const char *select_user(uint32_t number)
+{
+    static struct hr_touches touches;
+    static char text[32];
+    struct fixture_request request;
+    (void)snprintf(text, sizeof(text), "user=%u", number);
+    fixture_request(text, 1, &request);
+    assert_int_equal(hr_limiter_touches(fixture.limiter, &request.request, &touches), HR_OK);
+    counter = hr_touch_counter(&touches.at[0]);
+    return text;
+}
+
+/* Customers who have spent 40 of 100 fill the pool, as far as their limit may. Returns their number. */
+static uint32_t open_full(enum hr_algorithm algorithm)
+{
+    uint32_t count = 0;
+    fixture_open(&fixture, (struct hr_limiter_sizes){.counters_max = ROOM, .log_blocks_max = ROOM, .limits_max = 1});
+    load(any_rule(algorithm, 100));
+    while (count < ROOM && fixture_try(&fixture, select_user(count), 40) == HR_OK) {
+        count++;
+    }
+    assert_in_range(count, ROOM * 99 / 100, ROOM);
+    return count;
+}
+
+static void expect_all_left(uint32_t count, uint64_t units)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        assert_int_equal(fixture_remaining(&fixture, select_user(i), "a"), units);
+    }
+}
+
+static void a_full_pool_serves_everybody_and_keeps_what_is_spent(void **state)
+{
+    (void)state;
+    for (enum hr_algorithm algorithm = 0; algorithm < HR_CONCURRENCY; algorithm++) {
+        const uint32_t count = open_full(algorithm);
+        (void)select_user(0);
+        const uint32_t allowance = take_all(without_copy); /* of a quota, a single unit */
+        assert_in_range(allowance, 1, 33);
+        for (uint32_t i = 1; i < count; i++) {
+            (void)select_user(i);
+            assert_true(take(with_copy, 2));
+        }
+        (void)select_user(0);
+        assert_false(take(without_copy, 1));
+        expect_all_left(count, 60);
+        fixture_close(&fixture);
+    }
+}
+
+static void a_new_customer_takes_the_room_of_a_fallback_counter(void **state)
+{
+    (void)state;
+    for (enum hr_algorithm algorithm = 0; algorithm < HR_CONCURRENCY; algorithm++) {
+        fixture_open(&fixture,
+                     (struct hr_limiter_sizes){.counters_max = ROOM, .log_blocks_max = ROOM, .limits_max = 1});
+        load(any_rule(algorithm, 100));
+        for (uint32_t i = 0; i < 2 * ROOM; i++) {
+            (void)select_user(i);
+            assert_true(take(with_copy, 1));
+        }
+        assert_int_equal(hr_limiter_memory_level(fixture.limiter), HR_MEMORY_AMPLE);
+        for (uint32_t i = 0; i < ROOM * 9 / 10; i++) {
+            assert_true(fixture_take(&fixture, select_user(i), 1));
+        }
+        expect_all_left(ROOM * 9 / 10, 99);
+        fixture_close(&fixture);
+    }
+}
+
+static void charges_wait_for_room_for_their_receipts(void **state)
+{
+    (void)state;
+    const struct hr_id128 ticket = {1, 1};
+    for (enum hr_algorithm algorithm = 0; algorithm < HR_CONCURRENCY; algorithm++) {
+        const uint32_t count = open_full(algorithm), at_a_time = hr_pool_margin(ROOM) / 2;
+        uint32_t closed = 0;
+        for (uint32_t i = 0; i < count; i++) {
+            (void)select_user(i);
+            assert_true(take(with_copy, 1));
+            if (i >= at_a_time) {
+                assert_int_equal(hr_limiter_book_charge(fixture.limiter, counter, ticket, charge_of(1), fixture.now),
+                                 HR_E_FULL);
+                (void)select_user(closed++);
+                book(1, charge_of(1)); /* a repeat finds its receipt */
+                hr_limiter_drop_receipt(fixture.limiter, counter.id, ticket, fixture.now);
+                (void)select_user(i);
+            }
+            book(1, charge_of(1));
+        }
+        expect_all_left(count, 59);
+        fixture_close(&fixture);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -260,6 +362,9 @@ int main(void)
         cmocka_unit_test(a_ticket_is_booked_once_and_only_while_it_counts),
         cmocka_unit_test(a_bucket_repays_what_has_not_drained),
         cmocka_unit_test(a_lease_shows_that_the_fallback_granted_it_and_in_which_region),
+        cmocka_unit_test(a_full_pool_serves_everybody_and_keeps_what_is_spent),
+        cmocka_unit_test(a_new_customer_takes_the_room_of_a_fallback_counter),
+        cmocka_unit_test(charges_wait_for_room_for_their_receipts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
