@@ -21,7 +21,9 @@ static struct hr_limiter *lay_out(const struct hr_limiter_sizes *sizes, struct h
 {
     struct hr_limiter *limiter = hr_bump_take(bump, 1, sizeof(*limiter), 64);
     parts->resolver = hr_resolver_init(bump);
-    uint32_t lease_count = sizes->leases_max + 1, block_count = sizes->log_blocks_max + 1;
+    uint32_t lease_count = sizes->leases_max + 1;
+    uint32_t block_count =
+        sizes->log_blocks_max + 1 + (sizes->never_evicts ? 0 : hr_pool_margin(sizes->log_blocks_max));
     struct hr_lease *leases = hr_bump_take(bump, lease_count, sizeof(*leases), 64);
     uint32_t *buckets = hr_bump_take(bump, hr_lease_bucket_count(lease_count), sizeof(*buckets), 64);
     struct hr_log_block *blocks = hr_bump_take(bump, block_count, sizeof(*blocks), 64);
@@ -41,8 +43,9 @@ static struct hr_limiter *lay_out(const struct hr_limiter_sizes *sizes, struct h
     hr_versions_init(&parts->versions, sizes->limits_max, bump);
     const struct hr_table_range ids = {sizes->first_id, sizes->last_id > 0 ? sizes->last_id : UINT64_MAX};
     hr_table_init(&parts->table, sizes->counters_max, ids, bump);
+    hr_table_add_margin(&parts->table, hr_pool_margin(sizes->counters_max));
     hr_shadow_log_init(&parts->shadow_log, sizes->counters_max, bump);
-    hr_usage_pool_init(&parts->usage, sizes->counters_max, &sizes->regions, bump);
+    hr_usage_pool_init(&parts->usage, parts->table.count_max, &sizes->regions, bump);
     hr_debt_log_init(&parts->changes.debt_log, sizes->saves ? sizes->counters_max : 0, bump);
     return limiter;
 }
@@ -138,11 +141,11 @@ struct hr_tally hr_limiter_tally(const struct hr_limiter *limiter, uint32_t limi
 struct hr_limiter_usage hr_limiter_usage(const struct hr_limiter *limiter)
 {
     return (struct hr_limiter_usage){
-        .counters = limiter->table.count,
-        .counters_max = limiter->table.count_max,
+        .counters = hr_limiter_pool_use(limiter, HR_POOL_COUNTERS).used,
+        .counters_max = limiter->sizes.counters_max,
         .leases = limiter->sizes.leases_max - hr_lease_pool_available(&limiter->leases),
         .leases_max = limiter->sizes.leases_max,
-        .log_blocks = limiter->sizes.log_blocks_max - hr_log_pool_available(&limiter->logs),
+        .log_blocks = hr_limiter_pool_use(limiter, HR_POOL_LOG_BLOCKS).used,
         .log_blocks_max = limiter->sizes.log_blocks_max,
         .shares = limiter->allocations.used,
         .shares_max = limiter->sizes.shares_max,

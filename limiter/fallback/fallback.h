@@ -11,6 +11,8 @@
  * A fallback counter that has spent nothing admits one request even if its cost exceeds the allowance. A request is
  * denied if the local state of the real counter or of its penalty denies it. The counter's terms apply throughout.
  *
+ * Fallback counters evict no customer. When memory is full they evict each other, the least spent first (adr/0069).
+ *
  * Thread: the limiter's. Pure. Memory: the caller's. */
 #ifndef HR_LIMITER_FALLBACK_FALLBACK_H
 #define HR_LIMITER_FALLBACK_FALLBACK_H
