@@ -105,6 +105,16 @@ static_resources:
           explicit_http_config: {http2_protocol_options: {}}
           # Envoy resets its call when a client leaves, and a node closes a connection after 2,000 resets.
           common_http_protocol_options: {max_requests_per_connection: 1000}
+          http_filters: # tracers copy a client's data into these headers, and one over 64 KiB ends the connection
+            - name: envoy.filters.http.header_mutation
+              typed_config:
+                "@type": type.googleapis.com/envoy.extensions.filters.http.header_mutation.v3.HeaderMutation
+                mutations:
+                  request_mutations:
+                    - remove_on_match: {key_matcher: {safe_regex: {regex: "sw8.*|tracestate|baggage|x-datadog-.*"}}}
+            - name: envoy.filters.http.upstream_codec
+              typed_config:
+                "@type": type.googleapis.com/envoy.extensions.filters.http.upstream_codec.v3.UpstreamCodec
       circuit_breakers: # beyond a threshold Envoy does not ask, and the request passes
         thresholds: [{max_requests: 65536, max_pending_requests: 65536, max_retries: 65536}]
       health_checks:

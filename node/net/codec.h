@@ -75,6 +75,7 @@ struct hr_channel_ops {
     bool (*page)(struct hr_channel *channel, struct hr_span path, struct hr_page *ret_page);
     bool (*is_node_ready)(struct hr_channel *channel);
     const void *(*shared)(struct hr_channel *channel, enum hr_door door);
+    void (*note_refusal)(struct hr_channel *channel, enum hr_code code, const char *why);
 };
 
 /* One connection as its codec sees it. It stays at its address from open to close. */
@@ -177,6 +178,13 @@ static inline void hr_channel_end(struct hr_channel *channel)
 static inline bool hr_channel_reserve(struct hr_channel *channel, ptrdiff_t bytes)
 {
     return channel->ops->reserve(channel, bytes);
+}
+
+/* Counts a request or connection that the codec itself has refused as an error with this code, and logs it unless the
+ * door has done so within a minute. `why` has nothing that the peer sent. */
+static inline void hr_channel_note_refusal(struct hr_channel *channel, enum hr_code code, const char *why)
+{
+    channel->ops->note_refusal(channel, code, why);
 }
 
 /* --- access --- */

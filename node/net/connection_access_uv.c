@@ -37,13 +37,10 @@ void hr_connection_review_roles(struct hr_connection *connection)
     connection->roles = roles_of(connection, token_of(connection));
 }
 
-static void log_refusal(const struct hr_connection *connection, enum hr_token_refusal why)
+static void log_sparingly(const struct hr_connection *connection, struct hr_refusal_log *said, const char *event,
+                          const char *why)
 {
-    static const char *const texts[] = {[HR_TOKEN_MISSING] = "no token was sent",
-                                        [HR_TOKEN_INVALID] = "the token is not valid",
-                                        [HR_TOKEN_LACKS_ROLE] = "the token lacks the role"};
     struct hr_connections *all = connection->all;
-    struct hr_refusal_log *said = &all->refusals[connection->door][why];
     struct hr_now now = hr_clock_now(all->config.clock);
     said->count++;
     if (all->config.doors->log == NULL || now.steady < said->quiet_until) {
@@ -58,13 +55,26 @@ static void log_refusal(const struct hr_connection *connection, enum hr_token_re
     const struct hr_token *token = token_of(connection);
     hr_log_write(
         all->config.doors->log,
-        &(struct hr_log_event){now.wall, HR_LOG_WARN, "token_refused",
-                               HR_LOG_FIELDS(hr_log_text("why", hr_span_of(texts[why])),
+        &(struct hr_log_event){now.wall, HR_LOG_WARN, event,
+                               HR_LOG_FIELDS(hr_log_text("why", hr_span_of(why)),
                                              hr_log_text("door", hr_span_of(hr_door_name(connection->door))),
                                              hr_log_text("from", hr_span_of(from)),
                                              hr_log_text("token", hr_span_of(token != NULL ? token->name : "")),
                                              hr_log_uint("count", said->count))});
     *said = (struct hr_refusal_log){.quiet_until = now.steady + REFUSAL_LOG_NS};
+}
+
+static void log_refusal(const struct hr_connection *connection, enum hr_token_refusal why)
+{
+    static const char *const texts[] = {[HR_TOKEN_MISSING] = "no token was sent",
+                                        [HR_TOKEN_INVALID] = "the token is not valid",
+                                        [HR_TOKEN_LACKS_ROLE] = "the token lacks the role"};
+    log_sparingly(connection, &connection->all->refusals[connection->door][why], "token_refused", texts[why]);
+}
+
+void hr_connection_log_refused_request(const struct hr_connection *connection, const char *why)
+{
+    log_sparingly(connection, &connection->all->refused_requests[connection->door], "request_refused", why);
 }
 
 enum hr_login hr_connection_login(struct hr_connection *connection, struct hr_span token)

@@ -179,8 +179,16 @@ static const void *shared(struct hr_channel *channel, enum hr_door door)
     return connection_of(channel)->all->config.doors->shared[door];
 }
 
+static void note_refusal(struct hr_channel *channel, enum hr_code code, const char *why)
+{
+    const struct hr_connection *connection = connection_of(channel);
+    connection->all->stats.errors[code]++;
+    hr_connection_log_refused_request(connection, why);
+}
+
 static const struct hr_channel_ops channel_ops = {
-    begin_call, submit, has_room, write_bytes, end, reserve, login, permits, find_page, is_node_ready, shared,
+    begin_call, submit,  has_room,  write_bytes,   end,    reserve,
+    login,      permits, find_page, is_node_ready, shared, note_refusal,
 };
 
 /* --- calls and their answers --- */

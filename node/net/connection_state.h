@@ -137,6 +137,7 @@ struct hr_connections {
     uint32_t handshakes_left;                   /* those out of the queue that this turn had no time for */
     _Atomic uint32_t drainable_count;           /* connections whose codec has `drain`, but the operator's */
     struct hr_refusal_log refusals[HR_DOOR_COUNT][HR_TOKEN_REFUSALS];
+    struct hr_refusal_log refused_requests[HR_DOOR_COUNT];
     struct hr_submitted submitted, running;
     char *call_buffer, *answer_buffer;     /* for codecs: HR_FRAME_BYTES_MAX, HR_ANSWER_BYTES_MAX; behind the outbox */
     struct hr_answer_box outbox;           /* answers that are not written yet */
@@ -250,6 +251,9 @@ void hr_connection_review_roles(struct hr_connection *connection);
 
 /* As hr_channel_login. */
 enum hr_login hr_connection_login(struct hr_connection *connection, struct hr_span token);
+
+/* The log line of hr_channel_note_refusal. */
+void hr_connection_log_refused_request(const struct hr_connection *connection, const char *why);
 
 /* Fills in the fault for a call that needs `role`. `roles` are the connection's at the time of the call. */
 void hr_connection_explain_refusal(const struct hr_connection *connection, unsigned roles, enum hr_role role,

@@ -1,6 +1,7 @@
 """Starts real Envoys with the recipes of deploy/gateways/, unchanged but for their addresses."""
 import base64
 import hashlib
+import os
 
 from gateway import Gateway, copy_recipe
 
@@ -13,6 +14,7 @@ PROTECTED = {ROUTER: f"""\
                       "@type": type.googleapis.com/envoy.extensions.filters.http.basic_auth.v3.BasicAuth
                       users: {{inline_string: "ann:{{SHA}}{SECRET_SHA1}"}}
 {ROUTER}"""}
+NO_TELEMETRY = {"DD_INSTRUMENTATION_TELEMETRY_ENABLED": "false", "DD_REMOTE_CONFIGURATION_ENABLED": "false"}
 NATIVE = "envoy: {native_domains: [edge, sidecar, metered]}\n"
 
 
@@ -35,7 +37,7 @@ class Sites:
         names |= {socket_address("0.0.0.0:8000"): socket_address(address), "10.0.1.0": "127.0.0.0", **(changes or {})}
         command = [self.program, "--concurrency", "1", "--disable-hot-restart", "--log-level", "warn", "-c",
                    copy_recipe(recipe, folder, names, tls)]
-        return self.stack.enter_context(Gateway(name, address, command, folder))
+        return self.stack.enter_context(Gateway(name, address, command, folder, os.environ | NO_TELEMETRY))
 
     def start_each(self, region, nodes, changes=None, names=RECIPES):
         """An Envoy for each recipe, once it limits."""

@@ -3,6 +3,7 @@
     python3 test_envoy.py BUILD [Envoy[.TEST]...]"""
 import collections
 import contextlib
+import itertools
 import json
 import pathlib
 import struct
@@ -13,7 +14,7 @@ import unittest
 
 import gateway
 import programs
-from envoy_sites import NATIVE, PROTECTED, Sites
+from envoy_sites import NATIVE, PROTECTED, RECIPES, Sites
 from gateway import cluster, expect, new_key, new_source
 
 sys.path.insert(0, str(gateway.HERE.parent / "system" / "doors"))
@@ -33,6 +34,12 @@ descriptors:
   - {{key: api_key, rate_limit: {{unit: hour, requests_per_unit: {gateway.LIMIT}, scope: global, cap: loose}}}}
   - {{key: tenant, rate_limit: {{unit: hour, requests_per_unit: 20, scope: global}}}}
 """
+COLLECTOR = "grpc_service: {envoy_grpc: {cluster_name: nowhere}}"
+TRACERS = {"opentelemetry": ("OpenTelemetryConfig", f"service_name: site, {COLLECTOR}"),
+           "skywalking": ("SkyWalkingConfig", COLLECTOR),
+           "datadog": ("DatadogConfig", "service_name: site, collector_cluster: nowhere"),
+           "zipkin": ("ZipkinConfig", "collector_cluster: nowhere, collector_endpoint: /, trace_context_option: "
+                                      "USE_B3_WITH_W3C_PROPAGATION, collector_endpoint_version: HTTP_JSON")}
 
 
 def write_config(folder, text):
@@ -220,6 +227,43 @@ def check_cancelled_requests(envoy, node):
     assert set(statuses) == {b"429"}, f"{envoy.name}: {statuses}"
 
 
+def with_tracer(name):
+    """Changes to a recipe. The collector's cluster has no address, so no span is sent."""
+    kind, settings = TRACERS[name]
+    config = f'{{"@type": type.googleapis.com/envoy.config.trace.v3.{kind}, {settings}}}'
+    tracing = f"tracing: {{provider: {{name: envoy.tracers.{name}, typed_config: {config}}}}}"
+    return {" route_config:": f" {tracing}\n                route_config:",
+            "\n  clusters:\n": "\n  clusters:\n    - name: nowhere\n"}
+
+
+def traced_requests(sizes):
+    """(name, query, headers). By default Envoy takes 60 KiB and 100 headers."""
+    parent = [("traceparent", f"00-{'1' * 32}-{'2' * 16}-01")]
+    datadog = [("x-datadog-trace-id", "1"), ("x-datadog-parent-id", "2"), ("x-datadog-sampling-priority", "1")]
+    for size in sizes:
+        for letter in "x~":  # HPACK shortens only the first
+            text = letter * size
+            yield f"a query of {size} {letter}", f"?{text}", []
+            for name in ("tracestate", "baggage"):
+                yield f"{name} of {size} {letter}", "", [*parent, (name, f"a={text}")]
+            yield f"an origin of {size} {letter}", "", [*datadog, ("x-datadog-origin", text)]
+    yield "90 lines", "", parent + [("tracestate", f"a{i}={'x' * 600}") for i in range(90)]
+    yield "empty lines", "", [*parent, ("tracestate", ""), ("tracestate", "a=b"), ("tracestate", "")]
+    yield "an origin that ends in a space", "", [*parent, ("tracestate", "dd=s:1;o:a ;t.dm:-1")]
+
+
+def check_traced_requests(envoy, sizes):
+    """A spent key is denied, and a new one admitted, by a decision. Only that has X-RateLimit-Limit."""
+    spent, wrong = new_key(), []
+    gateway.spend(envoy, "/keyed", spent)
+    for name, query, headers in traced_requests(sizes):
+        for key in (spent, new_key()):
+            response = envoy.ask(f"/keyed{query}", key + headers)
+            if (response.status == 429) != (key is spent) or "X-RateLimit-Limit" not in response.headers:
+                wrong.append(f"{name}: {response.status}")
+    assert not wrong, f"{envoy.name}: {wrong}"
+
+
 class Envoy(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
@@ -263,6 +307,25 @@ class Envoy(unittest.TestCase):
         for envoy in envoys:
             with self.subTest(envoy.name):
                 check_cancelled_requests(envoy, node)
+
+    def check_tracers(self, recipes, changes, sizes):
+        self.folder.mkdir()
+        region = self.enterContext(gateway.Region(BUILD, self.folder, more=NATIVE, size=1)).start()
+        for tracer, recipe in itertools.product(TRACERS, recipes):
+            with self.subTest(tracer=tracer, recipe=recipe):
+                envoy = self.sites.start(f"{tracer}-{recipe}", f"envoy-{recipe}.yaml", region, region.nodes,
+                                         with_tracer(tracer) | changes)
+                envoy.wait_until_limiting()
+                check_traced_requests(envoy, sizes)
+
+    def test_a_node_takes_what_tracers_forward_by_default(self):
+        """SkyWalking's header has the path in base64, and so may exceed 64 KiB."""
+        self.check_tracers(["edge"], {"sw8.*|tracestate|baggage|x-datadog-.*": "sw8"}, (33000, 60000))
+
+    def test_the_recipes_forward_no_large_header(self):
+        raised = {"common_http_protocol_options: {headers": "max_request_headers_kb: 96\n" + " " * 16 +
+                  "common_http_protocol_options: {headers"}
+        self.check_tracers(RECIPES, raised, (60000, 90000))
 
     def test_own_authentication_holds(self):
         node, envoys = self.each_recipe(PROTECTED)

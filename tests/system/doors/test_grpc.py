@@ -2,11 +2,12 @@
 import contextlib
 import hashlib
 import signal
+import re
 import socket
 import struct
 import unittest
 
-from envoy_nodes import brief, build_folder, connect, post_json, request, running
+from envoy_nodes import brief, build_folder, connect, fetch, post_json, request, running
 from grpc_wire import (ACK, CANCEL, CONTINUATION, DATA, ENHANCE_YOUR_CALM, HEADERS, NO_ERROR, PING, PRIORITY,
                        REFUSED_STREAM, RST_STREAM, SETTINGS, SHOULD_RATE_LIMIT, WINDOW_MAX, WINDOW_UPDATE, call_headers,
                        data_frames, decode_response, encode_request, field, frame, header_block, header_frames,
@@ -19,6 +20,7 @@ REFLECT = "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"
 SERVING, NOT_SERVING = field(1, 1), field(1, 2)
 INVALID_ARGUMENT, NOT_FOUND, PERMISSION_DENIED, RESOURCE_EXHAUSTED = 3, 5, 7, 8
 UNIMPLEMENTED, INTERNAL, UNAVAILABLE, UNAUTHENTICATED = 12, 13, 14, 16
+TOO_MANY_HEADERS = {f"h{i}": "" for i in range(16000)}
 
 
 def message_of(user):
@@ -65,8 +67,37 @@ class OneNode(unittest.TestCase):
         self.assertEqual(self.raw_call(headers, b"").status, INTERNAL)
         self.assertEqual(self.raw_call(headers, prefixed(b"\xff\xff")).status, INVALID_ARGUMENT)
         self.assertEqual(self.raw_call(headers, prefixed(field(2, b"") * 400000)).status, INVALID_ARGUMENT)
-        self.assertEqual(self.raw_call({**headers, "padding": "x" * 40000}, good).reset, ENHANCE_YOUR_CALM)
+        self.assertEqual(self.raw_call({**headers, **TOO_MANY_HEADERS}, good).reset, ENHANCE_YOUR_CALM)
         self.assertEqual(self.raw_call(headers, good).status, 0)
+
+    def test_whatever_a_tracer_copies_from_the_end_user_gets_a_decision(self):
+        cases = {"33,000 bytes": {"tracestate": "a=" + "x" * 33000},
+                 "60 KiB, four times": dict.fromkeys(("tracestate", "baggage", "x-datadog-tags", "b3"), "x" * 61440),
+                 "100 headers": {f"ot-baggage-{i}": "x" * 600 for i in range(100)},
+                 "a space at the end": {"tracestate": "a=b "}, "a tab at the start": {"tracestate": "\ta=b"},
+                 "a control character": {"x-datadog-origin": "a\x01b"}}
+        for name, more in cases.items():
+            with self.subTest(name), connect(self.node) as connection:
+                reply = connection.call(SHOULD_RATE_LIMIT, message_of(name), **more)
+                self.assertEqual([brief(decode_response(one)) for one in reply.messages], ["OK: 99999/100000"])
+
+    def test_large_headers_cost_no_more_than_the_reset_of_their_call(self):
+        headers = call_headers(SHOULD_RATE_LIMIT, tracestate="x" * 50000)
+        for _ in range(1000):  # the recipes' max_requests_per_connection
+            stream = self.connection.new_stream()
+            self.connection.send(header_frames(stream, headers) + reset(stream))
+        self.assertEqual(self.connection.call(SHOULD_RATE_LIMIT, message_of("next")).status, 0)
+
+    def test_unfinished_messages_leave_room_for_other_calls(self):
+        headers, part = call_headers(SHOULD_RATE_LIMIT), prefixed(bytes(60000))[:16000]
+        for _ in range(600):  # long descriptor values, whose frames Envoy sends in turns
+            stream = self.connection.new_stream()
+            self.connection.send(header_frames(stream, headers) + frame(DATA, 0, stream, part))
+            self.connection.call(CHECK, b"")  # by when the window is open again
+        streams = [self.connection.new_stream() for _ in range(400)]
+        self.connection.send(b"".join(header_frames(stream, headers) for stream in streams) +
+                             b"".join(data_frames(stream, prefixed(message_of("beside"))) for stream in streams))
+        self.assertEqual({self.connection.wait(stream).headers.get("grpc-status") for stream in streams}, {"0"})
 
     def test_an_oversized_message_is_refused_by_its_prefix(self):
         stream = self.connection.new_stream()
@@ -157,6 +188,25 @@ class OneNode(unittest.TestCase):
         with socket.create_connection((self.node.host, self.node.grpc_port), 30) as plain:
             plain.sendall(b"GET / HTTP/1.1\r\nHost: headroom\r\n\r\n")
             self.assertLess(len(plain.makefile("rb").read()), 100)
+
+
+class Refusals(unittest.TestCase):
+    def test_they_are_counted_and_logged_once_a_minute(self):
+        def errors(code):
+            page = fetch(node, "GET", "/metrics", port=node.http_port)[2]
+            return sum(map(int, re.findall(f'^headroom_errors_total{{code="{code}"}} (.*)$', page, re.MULTILINE)))
+
+        with running(BUILD, FILES) as doors, connect(node := doors.nodes[0]) as connection:
+            for _ in range(3):
+                self.assertEqual(connection.call(SHOULD_RATE_LIMIT, b"", **TOO_MANY_HEADERS).reset, ENHANCE_YOUR_CALM)
+            self.assertEqual(connection.call(SHOULD_RATE_LIMIT, b"\xff\xff").status, INVALID_ARGUMENT)
+            self.assertEqual(connection.call(SHOULD_RATE_LIMIT, bytes(2**20 + 1)).status, 0)
+            connection.begin(SHOULD_RATE_LIMIT, b"", tracestate="x" * 65537)
+            connection.until(lambda _: connection.goaways or connection.is_closed)
+            self.assertEqual((errors("INVALID_ARGUMENT"), errors("RESOURCE_EXHAUSTED")), (5, 1))
+            lines = [line for line in node.read_log().splitlines() if "event=request_refused" in line]
+            self.assertEqual(len(lines), 1)
+            self.assertIn('why="the HTTP/2 stream was ended with ENHANCE_YOUR_CALM" door=grpc', lines[0])
 
 
 class Drain(unittest.TestCase):

@@ -57,6 +57,18 @@ static bool append(struct hr_grpc_peer *peer, struct hr_grpc_buffer *buffer, str
     return true;
 }
 
+/* Unfinished messages leave a quarter of the memory, so that other calls can begin and be answered. */
+static bool append_input(struct hr_grpc_call *call, struct hr_span bytes)
+{
+    const size_t room = call->in.room;
+    if (!append(call->peer, &call->in, bytes)) {
+        return false;
+    }
+    const ptrdiff_t spare = (ptrdiff_t)call->peer->held_bytes / 3;
+    return call->in.room == room ||
+           (hr_grpc_peer_reserve(call->peer, spare) && hr_grpc_peer_reserve(call->peer, -spare));
+}
+
 static void consume(struct hr_grpc_peer *peer, struct hr_grpc_buffer *buffer, size_t bytes)
 {
     buffer->start += bytes;
@@ -87,6 +99,17 @@ static void finish(struct hr_grpc_call *call, enum hr_grpc_code code, const char
     }
 }
 
+/* Finishes a call with an error that is counted and logged. */
+static void refuse(struct hr_grpc_call *call, enum hr_grpc_code code, const char *message)
+{
+    if (!call->is_finished) {
+        hr_channel_note_refusal(
+            call->peer->channel,
+            code == HR_GRPC_RESOURCE_EXHAUSTED ? HR_CODE_RESOURCE_EXHAUSTED : HR_CODE_INVALID_ARGUMENT, message);
+    }
+    finish(call, code, message);
+}
+
 /* Room for a message, behind the place of its prefix. */
 static struct hr_packer begin_message(const struct hr_grpc_call *call)
 {
@@ -103,7 +126,7 @@ static void send_message(struct hr_grpc_call *call, const struct hr_packer *mess
         message->at[i] = (char)(uint8_t)(bytes >> (8 * (PREFIX_BYTES - 1 - i)));
     }
     if (!hr_packer_fits(message) || !append(call->peer, &call->out, hr_packer_bytes(message))) {
-        finish(call, HR_GRPC_RESOURCE_EXHAUSTED, "no room for the response");
+        refuse(call, HR_GRPC_RESOURCE_EXHAUSTED, "no room for the response");
     }
 }
 
@@ -130,13 +153,14 @@ static void respond(struct hr_grpc_call *call, const struct hr_envoy_response *r
         send_message(call, &message);
         finish(call, HR_GRPC_OK, "");
     } else {
-        finish(call, HR_GRPC_RESOURCE_EXHAUSTED, "no room for the response");
+        refuse(call, HR_GRPC_RESOURCE_EXHAUSTED, "no room for the response");
     }
 }
 
 /* An end user's headers make up Envoy's message, so a message without room is denied, which is no outage. */
 static void refuse_size(struct hr_grpc_call *call, const char *message)
 {
+    hr_channel_note_refusal(call->peer->channel, HR_CODE_RESOURCE_EXHAUSTED, message);
     if (call->method == HR_GRPC_RATE_LIMIT) {
         respond(call, &(struct hr_envoy_response){.is_over = !call->peer->channel->config->envoy.switches.is_shadow});
     }
@@ -169,9 +193,12 @@ static void run_rate_limit(struct hr_grpc_call *call, struct hr_span request)
     if (call->exchange != NULL) {
         conclude_exchange(call);
     } else if (call->status.code == HR_GRPC_RESOURCE_EXHAUSTED) {
-        refuse_size(call, "");
+        refuse_size(call, "no memory for another request");
     } else {
         call->is_finished = true;
+        if (call->status.code == HR_GRPC_INVALID_ARGUMENT || call->status.code == HR_GRPC_UNKNOWN) {
+            hr_channel_note_refusal(channel, HR_CODE_INVALID_ARGUMENT, "the message is no valid RateLimitRequest");
+        }
     }
 }
 
@@ -318,9 +345,9 @@ void hr_grpc_call_end_headers(struct hr_grpc_call *call)
     }
     if (!call->is_post || !call->is_grpc) {
         call->http_status = call->is_post ? 415 : 405;
-        finish(call, HR_GRPC_INTERNAL, "this port takes gRPC: POST with the content-type application/grpc");
+        refuse(call, HR_GRPC_INTERNAL, "this port takes gRPC: POST with the content-type application/grpc");
     } else if (call->method == HR_GRPC_NO_METHOD) {
-        finish(call, HR_GRPC_UNIMPLEMENTED, "there is no such method");
+        refuse(call, HR_GRPC_UNIMPLEMENTED, "there is no such method");
     }
     call->peer->channel->requests += call->is_finished;
 }
@@ -352,7 +379,7 @@ static struct hr_span run_messages(struct hr_grpc_call *call, struct hr_span lef
             bytes = bytes << 8 | (uint8_t)left.at[i];
         }
         if (left.at[0] != 0) {
-            finish(call, HR_GRPC_UNIMPLEMENTED, "compressed messages are not supported");
+            refuse(call, HR_GRPC_UNIMPLEMENTED, "compressed messages are not supported");
         } else if (bytes > HR_GRPC_MESSAGE_BYTES_MAX) {
             refuse_size(call, "the message is longer than 1 MiB");
         } else if (bytes > left.bytes - PREFIX_BYTES) {
@@ -370,8 +397,8 @@ void hr_grpc_call_body(struct hr_grpc_call *call, struct hr_span bytes)
     bool has_room = true;
     if (call->in.room == 0) { /* as a rule the message is whole, and is read where it is */
         struct hr_span rest = run_messages(call, bytes);
-        has_room = !wants_message(call) || append(call->peer, &call->in, rest);
-    } else if (append(call->peer, &call->in, bytes)) {
+        has_room = !wants_message(call) || append_input(call, rest);
+    } else if (append_input(call, bytes)) {
         struct hr_span all = contents(&call->in);
         consume(call->peer, &call->in, all.bytes - run_messages(call, all).bytes);
     } else {
@@ -395,7 +422,7 @@ void hr_grpc_call_end_body(struct hr_grpc_call *call)
 {
     if (hr_grpc_call_is_partial(call)) {
         call->peer->channel->requests++;
-        finish(call, HR_GRPC_INTERNAL, "the request ends without a whole message");
+        refuse(call, HR_GRPC_INTERNAL, "the request ends without a whole message");
     } else if (call->method == HR_GRPC_REFLECT) {
         finish(call, HR_GRPC_OK, "");
     }

@@ -8,7 +8,11 @@
 #include "node/door/envoy/grpc/grpc_call.h"
 
 #define STREAMS_MAX 1024
-#define HEADERS_BYTES_MAX (32U << 10)
+
+/* Envoy's tracers copy an end user's headers into the call: up to 60 KiB by default, and some of them twice. No header
+ * is kept, so these bound only the work for one call. A frame has 16 KiB. */
+#define HEADERS_BYTES_MAX (512U << 10)
+#define CONTINUATIONS_MAX 32
 #define HEADER_OVERHEAD_BYTES 32 /* RFC 9113, 6.5.2 */
 #define FRAME_HEAD_BYTES 9
 #define FRAME_LENGTH_BYTES 3
@@ -191,10 +195,20 @@ static void earn_credits_of_time(struct connection *connection)
 static int on_begin_frame(nghttp2_session *session, const nghttp2_frame_hd *head, void *user)
 {
     struct connection *connection = user;
-    bool is_request = head->type == NGHTTP2_HEADERS || (head->type == NGHTTP2_DATA && head->length > 0);
+    bool is_request = head->type == NGHTTP2_HEADERS || head->type == NGHTTP2_CONTINUATION ||
+                      (head->type == NGHTTP2_DATA && head->length > 0);
     (void)session;
     connection->credits -= !is_request;
     return connection->credits < 0 ? NGHTTP2_ERR_CALLBACK_FAILURE : 0;
+}
+
+static void note_refusal(const struct connection *connection, const char *what, uint32_t error_code)
+{
+    char why[80];
+    (void)snprintf(why, sizeof(why), "the HTTP/2 %s was ended with %s", what, nghttp2_http2_strerror(error_code));
+    hr_channel_note_refusal(
+        connection->peer.channel,
+        error_code == NGHTTP2_REFUSED_STREAM ? HR_CODE_RESOURCE_EXHAUSTED : HR_CODE_INVALID_ARGUMENT, why);
 }
 
 static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, void *user)
@@ -203,8 +217,10 @@ static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, v
     int32_t id = frame->hd.stream_id;
     if (frame->hd.type == NGHTTP2_GOAWAY && frame->goaway.error_code != NGHTTP2_NO_ERROR) {
         connection->peer.channel->is_broken = true;
+        note_refusal(connection, "connection", frame->goaway.error_code);
     }
     if (frame->hd.type == NGHTTP2_RST_STREAM && frame->rst_stream.error_code != NGHTTP2_NO_ERROR) {
+        note_refusal(connection, "stream", frame->rst_stream.error_code);
         connection->credits--; /* a peer can also flood by making us reset */
     }
     if (frame->hd.type != NGHTTP2_HEADERS || (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) == 0) {
@@ -273,6 +289,8 @@ static struct hr_span text_of(nghttp2_rcbuf *buffer)
     return (struct hr_span){(const char *)text.base, text.len};
 }
 
+/* It also gets the headers that HTTP/2 forbids but Envoy forwards, such as a value that ends in a space. Without a
+ * callback for those, nghttp2 would reset the stream. */
 static int on_header(nghttp2_session *session, const nghttp2_frame *frame, nghttp2_rcbuf *name, nghttp2_rcbuf *value,
                      uint8_t flags, void *user)
 {
@@ -371,12 +389,13 @@ static bool new_session(struct connection *connection)
         nghttp2_session_callbacks_set_on_begin_frame_callback(callbacks, on_begin_frame);
         nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks, on_begin_headers);
         nghttp2_session_callbacks_set_on_header_callback2(callbacks, on_header);
+        nghttp2_session_callbacks_set_on_invalid_header_callback2(callbacks, on_header);
         nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
         nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame);
         nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, on_frame_sent);
         nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_stream_close);
         nghttp2_option_set_no_closed_streams(option, 1);
-        nghttp2_option_set_max_continuations(option, 8);
+        nghttp2_option_set_max_continuations(option, CONTINUATIONS_MAX);
         /* The credits bound resets. nghttp2's own bound ignores responses, and would drop a busy Envoy that cancels a
          * few calls in a hundred. */
         nghttp2_option_set_stream_reset_rate_limit(option, UINT32_MAX, UINT32_MAX);
