@@ -117,6 +117,12 @@ static inline const void *fake_shared(struct hr_channel *channel, enum hr_door d
     return tree;
 }
 
+static inline void fake_note_refusal(struct hr_channel *channel, enum hr_code code, const char *why)
+{
+    (void)channel;
+    require(code < HR_CODE_COUNT && why[0] != '\0');
+}
+
 static inline void fake_init(struct fake_channel *fake)
 {
     static const struct hr_channel_ops ops = {.begin_call = fake_begin_call,
@@ -128,7 +134,8 @@ static inline void fake_init(struct fake_channel *fake)
                                               .login = fake_login,
                                               .permits = fake_permits,
                                               .is_node_ready = fake_is_node_ready,
-                                              .shared = fake_shared};
+                                              .shared = fake_shared,
+                                              .note_refusal = fake_note_refusal};
     static const struct hr_node_config config = {
         .envoy = {
             .switches = {.spares_others = true, .has_metadata = true, .has_metrics = true, .has_unit_headers = true},
