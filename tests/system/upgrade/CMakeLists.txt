@@ -6,14 +6,14 @@ add_test(NAME upgrade/build_released
          COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/build_released.sh" "${PROJECT_BINARY_DIR}/../released")
 set_tests_properties(upgrade/build_released PROPERTIES LABELS region FIXTURES_SETUP released RUN_SERIAL ON)
 
-foreach(subject IN ITEMS backup layout level_three level_two no_limits stores rolling start strict tls)
+foreach(subject IN ITEMS backup layout level_four level_three level_two no_limits stores rolling start strict tls)
   add_test(NAME upgrade/${subject}
            COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/test_${subject}.py" "${PROJECT_BINARY_DIR}")
   set_tests_properties(upgrade/${subject} PROPERTIES
                        LABELS region TIMEOUT 300 ENVIRONMENT "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}/../region")
 endforeach()
 set_tests_properties(upgrade/backup upgrade/level_two upgrade/no_limits upgrade/rolling upgrade/start upgrade/strict
-                     upgrade/tls upgrade/level_three upgrade/layout
+                     upgrade/tls upgrade/level_three upgrade/level_four upgrade/layout
                      PROPERTIES FIXTURES_REQUIRED released)
-headroom_label(slow upgrade/backup upgrade/level_three upgrade/start upgrade/strict upgrade/tls)
+headroom_label(slow upgrade/backup upgrade/start upgrade/strict upgrade/tls)
 set_tests_properties(upgrade/rolling PROPERTIES PROCESSORS 2) # its load does not slow down with the nodes

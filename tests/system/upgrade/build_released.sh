@@ -1,6 +1,6 @@
 #!/bin/sh
 # build_released.sh FOLDER: builds the headroomd of each release from this repository's history: that of 73447fd there,
-# that of 71c0c58 in FOLDER/level-two, and that of 0a5154af in FOLDER/level-three.
+# that of 71c0c58 in FOLDER/level-two, of 0a5154af in FOLDER/level-three, and of 9243b2af in FOLDER/level-four.
 set -eu
 root=$(CDPATH='' cd -- "$(dirname -- "$0")/../../.." && pwd)
 folder=${1:?usage: build_released.sh FOLDER}
@@ -22,4 +22,5 @@ if [ -z "${HEADROOM_RELEASED_BUILD:-}" ]; then
     build 73447fd "$folder"
     build 71c0c58 "$folder/level-two"
     build 0a5154af "$folder/level-three" headroom # the first release with backups
+    build 9243b2af "$folder/level-four" headroom
 fi

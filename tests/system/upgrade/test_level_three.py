@@ -44,10 +44,14 @@ def run(build, node, *arguments):
 
 
 class LevelThree(case.Case):
+    release = staticmethod(old_build)
+    marks_crashes = False  # whether its store tells a start that the last run crashed
+
     def create(self, **shape):
         """The release runs yesterday and today. Besides the state of level_two.py, it gets previous periods, an
         override and dormant counters."""
-        self.world = self.enterContext(regions.World(old_build(), self.folder, WITH_DORMANT, deadline="5s", **shape))
+        self.world = self.enterContext(
+            regions.World(self.release(), self.folder, WITH_DORMANT, deadline="5s", **shape))
         with stores.clock_at(case.OPTIONS.build, stores.EPOCH_S - DAY_S):
             spend(stores.start(self.world), [*BILLED, "dormant"], 20)
             self.end_all(cluster.Node.stop)
@@ -97,8 +101,8 @@ class LevelThree(case.Case):
         self.create(names=("eu",), size=1, workers=2)
         self.end_all(cluster.Node.kill)
         self.start_new()
-        self.verify(crashed=True)
-        self.verify_last()
+        self.verify(crashed=True, estimate=self.marks_crashes)
+        self.verify_last(estimate=self.marks_crashes)
 
     def test_the_stores_of_two_regions(self):
         self.create(names=("eu", "us"), size=1)
@@ -110,7 +114,7 @@ class LevelThree(case.Case):
 
     def test_a_backup(self):
         node, file = self.create(names=("eu",), size=1), os.path.join(self.folder, "eu.backup")
-        run(old_build(), node, "backup", file)
+        run(self.release(), node, "backup", file)
         node.kill()
         shutil.rmtree(node.data)
         run(case.OPTIONS.build, self.start_new(), "restore", file)
