@@ -2,9 +2,13 @@
 add_library(shift_clock MODULE shift_clock.c) # without headroom_options: a preload must not need a sanitizer
 target_compile_definitions(shift_clock PRIVATE _GNU_SOURCE)
 
-add_test(NAME upgrade/build_released
-         COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/build_released.sh" "${PROJECT_BINARY_DIR}/../released")
-set_tests_properties(upgrade/build_released PROPERTIES LABELS region FIXTURES_SETUP released RUN_SERIAL ON)
+# The fixture `released` is all releases. Tests that need more than `released_0.2.0` are slow.
+foreach(version IN ITEMS 0.1.0 0.2.0)
+  add_test(NAME upgrade/build_${version}
+           COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/build_released.sh" "${PROJECT_BINARY_DIR}/../released" ${version})
+  set_tests_properties(upgrade/build_${version} PROPERTIES
+                       LABELS region FIXTURES_SETUP "released;released_${version}" RUN_SERIAL ON)
+endforeach()
 
 foreach(subject IN ITEMS backup layout level_four level_three level_two no_limits stores rolling start strict tls)
   add_test(NAME upgrade/${subject}
@@ -12,8 +16,8 @@ foreach(subject IN ITEMS backup layout level_four level_three level_two no_limit
   set_tests_properties(upgrade/${subject} PROPERTIES
                        LABELS region TIMEOUT 300 ENVIRONMENT "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}/../region")
 endforeach()
-set_tests_properties(upgrade/backup upgrade/level_two upgrade/no_limits upgrade/rolling upgrade/start upgrade/strict
-                     upgrade/tls upgrade/level_three upgrade/level_four upgrade/layout
-                     PROPERTIES FIXTURES_REQUIRED released)
-headroom_label(slow upgrade/backup upgrade/start upgrade/strict upgrade/tls)
+set_tests_properties(upgrade/layout upgrade/level_three upgrade/level_four PROPERTIES FIXTURES_REQUIRED released_0.2.0)
+set(older upgrade/backup upgrade/level_two upgrade/no_limits upgrade/rolling upgrade/start upgrade/strict upgrade/tls)
+set_tests_properties(${older} PROPERTIES FIXTURES_REQUIRED released)
+headroom_label(slow upgrade/build_0.1.0 ${older})
 set_tests_properties(upgrade/rolling PROPERTIES PROCESSORS 2) # its load does not slow down with the nodes

@@ -1,9 +1,10 @@
 #!/bin/sh
-# build_released.sh FOLDER: builds the headroomd of each release from this repository's history: that of 73447fd there,
-# that of 71c0c58 in FOLDER/level-two, of 0a5154af in FOLDER/level-three, and of 9243b2af in FOLDER/level-four.
+# build_released.sh FOLDER VERSION: builds the releases of a version from this repository's history. For 0.1.0, 73447fd
+# goes to FOLDER and 71c0c58 to FOLDER/level-two. For 0.2.0, 0a5154af goes to FOLDER/level-three and 9243b2af to
+# FOLDER/level-four.
 set -eu
 root=$(CDPATH='' cd -- "$(dirname -- "$0")/../../.." && pwd)
-folder=${1:?usage: build_released.sh FOLDER}
+folder=${1:?usage: build_released.sh FOLDER VERSION}
 
 # build COMMIT FOLDER [FURTHER-TARGET]
 build() {
@@ -18,9 +19,18 @@ build() {
     cmake --build "$2" --parallel "$(nproc)" --target headroomd ${3:+"$3"}
 }
 
-if [ -z "${HEADROOM_RELEASED_BUILD:-}" ]; then
+[ -z "${HEADROOM_RELEASED_BUILD:-}" ] || exit 0
+case ${2:-} in
+0.1.0)
     build 73447fd "$folder"
     build 71c0c58 "$folder/level-two"
-    build 0a5154af "$folder/level-three" headroom # the first release with backups
+    ;;
+0.2.0) # the first with backups, which the command makes
+    build 0a5154af "$folder/level-three" headroom
     build 9243b2af "$folder/level-four" headroom
-fi
+    ;;
+*)
+    echo "VERSION is 0.1.0 or 0.2.0" >&2
+    exit 2
+    ;;
+esac
