@@ -569,6 +569,22 @@ printf '%s\n' "8s 3s crash eu-2" "14s 25s starve eu" >"$folder/schedule"
 sim --seed 10 --regions 1 --nodes 3 --lasts 50s --rps 1000 --keys 1000 --route 0 --ids --clocks right \
     --limits chaos/defects/reserved.yaml --schedule "$folder/schedule"
 
+# An owner that lacks a quota admits checks whose answers are lost. Their denial elsewhere must refund nothing.
+cat >"$folder/schedule" <<END
+9743 124 overtake eu-2 eu 486864
+10000 8497 put eu-1
+16331 707 drift eu-3 82
+17794 679 cut-one-way eu-3 eu-1
+18890 2863 put eu
+25338 24662 drift eu-3 453
+27310 7839 delete eu
+36492 4708 reload-drop eu-3
+40825 9175 drift eu-1 361
+40953 9047 cut-one-way eu-3 eu-1
+END
+found --seed 111477844481289 --regions 1 --nodes 3 --workers 2 --keys 1000 --flush 10ms --clocks right \
+    --layout single-owner --operator --schedule "$folder/schedule"
+
 # Each kind of incident, on its own.
 for kind in dead-flow dead-flow-rpc congest disk-hang reboot power-loss lose-majority wipe-majority limits-missing \
     limits-lower; do
