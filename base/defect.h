@@ -32,6 +32,8 @@
     X(KEY_UNBOUND, "key-unbound", "nodes with one authentication key but different secrets meet")            \
     X(HANDOVER_LOSES, "handover-loses", "a handover carries no counters")                                    \
     X(COPY_DROPPED, "copy-dropped", "a standby gets no copies")                                              \
+    X(COPY_HALVED, "copy-halved", "a standby drops every second change")                                     \
+    X(STORE_BELIEVED, "store-believed", "no node tells the others that its store is behind or fails")        \
     X(COPIES_CROWD, "copies-crowd", "standby copies use the memory that new customers need")                 \
     X(ARRIVAL_CROWDED, "arrival-crowded", "standby copies leave no room for a handover")                     \
     X(SHED_CLAIMED, "shed-claimed", "a copy that was dropped for lack of room still counts as complete")     \

@@ -55,6 +55,8 @@ enum {
     HR_LEVEL_CAUGHT_UP = 4,       /* the node says that its reports are complete before it knows all their owners */
 
     HR_LEVEL_COST_SUM = 4, /* a `cost` with `sum` is refused */
+
+    HR_LEVEL_STORE_STATE = 5, /* heartbeats to and from the node do not say whether the store is behind or failing */
 };
 
 #endif

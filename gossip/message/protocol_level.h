@@ -13,7 +13,7 @@
 #include "gossip/message/kinds.h"
 #include "gossip/swim/member.h"
 
-#define HR_PROTOCOL_LEVEL 4 /* of this build */
+#define HR_PROTOCOL_LEVEL 5 /* of this build */
 
 /* The first incarnation of a generation at that level. */
 uint64_t hr_first_incarnation(uint64_t generation, uint32_t level);

@@ -58,8 +58,19 @@ void hr_core_hurry_flushes(struct hr_core *first, hr_ns now)
     }
 }
 
+static void note_store(struct hr_core *first, hr_ns now)
+{
+    uint64_t refused = 0;
+    for (uint32_t worker = 0; worker < first->slice.count; worker++) {
+        refused += hr_shard_counts(first->all[worker]->shard).batches_failed;
+    }
+    hr_ownership_note_store(first->ownership, refused,
+                            first->caps != NULL && hr_cap_keeper_has_unsaved_marks(first->caps), now);
+}
+
 void hr_core_store_arrivals(struct hr_core *first, hr_ns now)
 {
+    note_store(first, now);
     if (!hr_ownership_awaits_counters(first->ownership)) {
         return;
     }

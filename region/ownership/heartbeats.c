@@ -53,6 +53,11 @@ static void note_status(struct hr_heartbeats *heartbeats, struct hr_peer *peer, 
     } else if ((peer->is_recovering && !heartbeat->is_recovering) || peer->is_waiting != heartbeat->is_waiting) {
         hr_migration_wake(&heartbeats->handover->migration, peer);
     }
+    if ((peer->store == HR_STORE_FAILING) != (heartbeat->store == HR_STORE_FAILING)) {
+        hr_save_marks_note(heartbeats->handover->hand.changes, true); /* see hr_recovery_is_ahead */
+    }
+    peer->store = heartbeat->store;
+    peer->has_granted |= heartbeat->granted_boot == heartbeats->grants->boot;
     peer->is_recovering = heartbeat->is_recovering;
     peer->is_waiting = heartbeat->is_waiting;
     peer->is_discovering = heartbeat->is_discovering;
@@ -87,7 +92,7 @@ void hr_heartbeats_receive(struct hr_heartbeats *heartbeats, struct hr_peer *pee
     if (heartbeat.boot > stamps->boot) { /* a peer that restarted counts as new, however recent its last heartbeat */
         *stamps = hr_stamps_none(heartbeat.boot);
         peer->heard_at = -1;
-        hr_handover_open(heartbeats->handover, peer, heartbeat.boot);
+        hr_handover_open(heartbeats->handover, peer, heartbeat.boot, now);
     }
     if (heartbeat.boot < stamps->boot || heartbeat.stamp <= stamps->newest) {
         return; /* late or duplicate */
@@ -120,6 +125,7 @@ static struct hr_heartbeat status_of(const struct hr_heartbeats *heartbeats, uin
         .stamp = now,
         .is_leaving = view->is_leaving,
         .backlog = view->backlog,
+        .store = hr_save_marks_state(heartbeats->handover->hand.changes),
         .is_stuck = hr_voter_is_stuck(heartbeats->voter, now),
         .is_mute = !hr_voter_may_vote(heartbeats->voter, now),
         .has_lease = hr_grants_has_lease(heartbeats->grants, now),
@@ -141,6 +147,8 @@ static void send_to(const struct hr_heartbeats *heartbeats, const struct hr_peer
     heartbeat.is_discovering &= knows_start_flags;
     heartbeat.is_waiting &= hr_view_level(heartbeats->view, peer) >= HR_LEVEL_JOURNAL;
     heartbeat.backlog = hr_view_level(heartbeats->view, peer) >= HR_LEVEL_JOURNAL ? heartbeat.backlog : 0;
+    heartbeat.store =
+        hr_view_level(heartbeats->view, peer) >= HR_LEVEL_STORE_STATE ? heartbeat.store : HR_STORE_CURRENT;
     if (hr_view_level(heartbeats->view, peer) >= HR_LEVEL_LAYOUT) {
         heartbeat.wanted_layout = heartbeats->view->wanted_layout;
     }

@@ -63,6 +63,23 @@ static void note_support(struct hr_leader *leader, hr_node_set supported, hr_ns 
     }
 }
 
+static enum hr_store_state own_store(const struct hr_leader *leader)
+{
+    return hr_save_marks_state(leader->voter->changes);
+}
+
+/* The lowest id leads, but a node whose store fails comes last: a proposer must store its own promise. */
+static bool goes_before(const struct hr_leader *leader, uint8_t node)
+{
+    const struct hr_view *view = leader->view;
+    const struct hr_peer *peer = hr_view_peer(view, node);
+    if (peer == NULL) {
+        return view->map.members[node] < view->self_id;
+    }
+    const bool fails = peer->store == HR_STORE_FAILING;
+    return !peer->is_mute && (fails == (own_store(leader) == HR_STORE_FAILING) ? peer->id < view->self_id : !fails);
+}
+
 /* A node that lost its store proposes its own eviction, because the others may be no majority without it. */
 static bool is_leader(const struct hr_leader *leader, hr_node_set supported, hr_ns now)
 {
@@ -71,8 +88,7 @@ static bool is_leader(const struct hr_leader *leader, hr_node_set supported, hr_
         return hr_voter_may_vote(leader->voter, now);
     }
     for (uint8_t i = 0; i < view->map.count; i++) {
-        const struct hr_peer *peer = hr_view_peer(view, i);
-        if (view->map.members[i] < view->self_id && is_present(leader, i, now) && (peer == NULL || !peer->is_mute)) {
+        if (is_present(leader, i, now) && goes_before(leader, i)) {
             return false;
         }
     }
@@ -109,6 +125,7 @@ static struct hr_plan_node plan_self(const struct hr_leader *leader, const uint8
         .is_eligible = !view->is_leaving && !view->has_lost_store &&
                        (!hr_recovery_is_active(leader->recovery, now) || is_placed(view, view->self)),
         .is_waiting = hr_recovery_is_waiting(leader->recovery, now),
+        .store = own_store(leader),
         .held = held,
     };
 }
@@ -125,6 +142,7 @@ static struct hr_plan_node plan_other(const struct hr_leader *leader, uint8_t no
         plan.is_silent = !hr_peer_is_in_contact(peer, now);
         plan.held = peer->has_held && hr_view_is_shared(view, peer) ? peer->held : NULL;
         plan.is_waiting = peer->is_waiting;
+        plan.store = peer->store;
         is_ready &= !awaits_merge(view, peer);
     }
     bool is_sought =

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/bump.h"
 #include "base/minmax.h"
+#include "limiter/memory/estimates.h"
 #include "region/ownership/ownership_state.h"
 #include "region/ownership/proposer.h"
 
@@ -250,7 +251,36 @@ static bool reaches_holders(const struct hr_ownership *ownership, hr_ns now)
             return false;
         }
     }
-    return true;
+    return !ownership->view.awaits_copies;
+}
+
+/* True if the peer may have counters for this node to merge, or may not have noticed its restart yet. */
+static bool may_bring_copies(const struct hr_view *view, const struct hr_peer *peer, hr_ns now)
+{
+    if (!hr_peer_is_heard(peer, HR_HEARD_NS, now)) {
+        return peer->node != HR_NODE_NONE && !peer->has_left && now - view->started_at < HR_HEARD_NS;
+    }
+    return (peer->is_recovering && !peer->is_waiting) || (!peer->has_granted && hr_peer_is_in_contact(peer, now));
+}
+
+static void note_copies(struct hr_ownership *ownership, hr_ns now)
+{
+    struct hr_view *view = &ownership->view;
+    bool awaits = !hr_grants_has_lease(&ownership->grants, now);
+    for (const struct hr_peer *peer = view->peers; peer < view->peers + view->peer_count; peer++) {
+        awaits |= may_bring_copies(view, peer, now);
+    }
+    view->awaits_copies = awaits && ownership->holdings.held > 0;
+}
+
+/* Moves and merges end sooner if the others learn at once that the store has caught up. */
+static void announce_store(struct hr_ownership *ownership)
+{
+    const enum hr_store_state store = hr_save_marks_state(&ownership->changes);
+    if (store != ownership->announced_store && store != HR_STORE_BEHIND) {
+        hr_view_hurry_heartbeats(&ownership->view);
+    }
+    ownership->announced_store = store;
 }
 
 static void note_withdrawal(struct hr_ownership *ownership, struct hr_now now)
@@ -291,6 +321,7 @@ void hr_ownership_tick(struct hr_ownership *ownership, struct hr_now now)
 {
     if (!ownership->has_begun) { /* restoring may take long, so the timers start when the node can receive messages */
         ownership->has_begun = true;
+        ownership->view.awaits_copies = hr_limiter_estimates(ownership->holdings.limiters[0])->has_crashed;
         ownership->view.started_at = ownership->majority_since = now.steady;
         hr_discovery_begin(&ownership->discovery, now.steady);
     }
@@ -298,6 +329,9 @@ void hr_ownership_tick(struct hr_ownership *ownership, struct hr_now now)
         found_region(ownership, now.steady);
     }
     note_withdrawal(ownership, now);
+    if (ownership->view.awaits_copies) {
+        note_copies(ownership, now.steady);
+    }
     if ((ownership->discovery.reason != HR_WAIT_NONE || ownership->view.is_withdrawn) &&
         ownership->view.map.cluster_id != 0) {
         hr_discovery_note_region(&ownership->discovery, hr_ownership_has_majority(ownership, now.steady),
@@ -312,6 +346,7 @@ void hr_ownership_tick(struct hr_ownership *ownership, struct hr_now now)
         update_wanted_layout(ownership);
     }
     hr_handover_pump(&ownership->handover, now);
+    announce_store(ownership);
     hr_hub_choose(&ownership->hub, now.steady);
     hr_clocks_send(&ownership->clocks, now);
     hr_heartbeats_send(&ownership->heartbeats, now.steady);
@@ -435,14 +470,19 @@ static enum hr_standing no_owner(const struct hr_ownership *ownership, hr_ns now
     return now < discovery->wait_until || discovery->reason != HR_WAIT_NONE ? HR_STANDING_MOVING : HR_STANDING_NOBODY;
 }
 
+static bool may_decide(const struct hr_ownership *ownership, hr_ns now)
+{
+    return hr_grants_has_lease(&ownership->grants, now) && !ownership->view.awaits_copies;
+}
+
 enum hr_standing hr_ownership_standing(const struct hr_ownership *ownership, uint32_t partition, hr_ns now,
                                        uint32_t *ret_member)
 {
     const struct hr_holdings *holdings = &ownership->holdings;
     if (hr_holdings_has(holdings, partition)) {
-        return !hr_grants_has_lease(&ownership->grants, now) ? no_owner(ownership, now)
-               : hr_holdings_is_open(holdings, partition)    ? HR_STANDING_MINE
-                                                             : HR_STANDING_MOVING;
+        return !may_decide(ownership, now)                ? no_owner(ownership, now)
+               : hr_holdings_is_open(holdings, partition) ? HR_STANDING_MINE
+                                                          : HR_STANDING_MOVING;
     }
     if (holdings->holders[partition] == ownership->view.self) {
         return HR_STANDING_MOVING; /* a standby's copy is in transit to this node, and no node holds the partition */
@@ -483,7 +523,7 @@ struct hr_heard hr_ownership_heard(const struct hr_ownership *ownership, uint64_
 
 void hr_ownership_add_mine(const struct hr_ownership *ownership, hr_ns now, uint8_t counts[HR_PARTITIONS])
 {
-    for (uint32_t p = 0; p < HR_PARTITIONS && hr_grants_has_lease(&ownership->grants, now); p++) {
+    for (uint32_t p = 0; p < HR_PARTITIONS && may_decide(ownership, now); p++) {
         counts[p] = (uint8_t)(counts[p] + hr_holdings_is_open(&ownership->holdings, p));
     }
 }

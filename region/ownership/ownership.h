@@ -104,6 +104,11 @@ bool hr_ownership_is_unsaved(const struct hr_ownership *ownership, hr_ns now);
 bool hr_ownership_awaits_counters(const struct hr_ownership *ownership);
 void hr_ownership_counters_saved(struct hr_ownership *ownership, hr_ns until);
 
+/* For the heartbeats: how many batches of counters have failed since the start, and whether the store lacks strict
+ * counters that have arrived. */
+void hr_ownership_note_store(struct hr_ownership *ownership, uint64_t refused_batches, bool has_unsaved_caps,
+                             hr_ns now);
+
 /* Reports the store's result for the batch with that mark. */
 void hr_ownership_saved(struct hr_ownership *ownership, uint64_t mark, bool is_stored, hr_ns now);
 

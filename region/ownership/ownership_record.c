@@ -1,8 +1,9 @@
 /* The ownership records in a node's store, little-endian.
  *
  * Map: version 1, one bit for each partition 512, the partition map. For a partition that this node owns, the bit means
- * that it holds it; for any other, that it has yet to be merged (recovery.h). After a restart a holder's counters
- * overwrite the copies, so the record never makes this node the holder of counters that the store does not have yet.
+ * that it holds it; for any other, that it must be merged after a start (recovery.h). After a restart a holder's
+ * counters overwrite the copies, so the record never makes this node the holder of counters that the store does not
+ * have yet.
  *
  * Succession, for each half of the partitions, and only with shared strict caps: version 1, cluster id 8, version 8 of
  * the map, then for each partition its predecessors 4 and 4, own_since 4, own_name 4 and is_pinned 1.
@@ -64,12 +65,13 @@ static bool must_await_counters(const struct hr_ownership *ownership)
 static void put_map(struct hr_ownership *ownership, struct hr_store_batch *batch)
 {
     struct hr_le_writer writer = hr_le_writer_of(ownership->record, sizeof(ownership->record));
+    const struct hr_recovery *recovery = &ownership->handover.recovery;
     uint8_t kept[HR_PARTITION_SET_BYTES] = {0};
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         bool is_owner = ownership->view.map.assignments[p].owner == ownership->view.self;
         hr_partition_set_add(kept, p,
                              is_owner ? hr_holdings_has(&ownership->holdings, p) && has_stored_counters(ownership, p)
-                                      : hr_recovery_keeps(&ownership->handover.recovery, p));
+                                      : hr_recovery_keeps(recovery, p) || hr_recovery_is_ahead(recovery, p));
     }
     hr_le_write_u8(&writer, RECORD_VERSION);
     hr_le_write_bytes(&writer, kept, sizeof(kept));
@@ -143,6 +145,16 @@ void hr_ownership_counters_saved(struct hr_ownership *ownership, hr_ns until)
         ownership->changes.counters_saved = until;
         hr_save_marks_note(&ownership->changes, false);
     }
+}
+
+void hr_ownership_note_store(struct hr_ownership *ownership, uint64_t refused_batches, bool has_unsaved_caps, hr_ns now)
+{
+    struct hr_save_marks *changes = &ownership->changes;
+    if (refused_batches != changes->refused_batches) {
+        changes->refused_batches = refused_batches;
+        changes->counters_due = changes->refused_due = now + 1;
+    }
+    changes->has_unsaved_caps = has_unsaved_caps;
 }
 
 static enum hr_err restore_map(struct hr_ownership *ownership, struct hr_span payload, hr_ns now)
@@ -254,6 +266,7 @@ enum hr_err hr_ownership_restore(struct hr_ownership *ownership, const struct hr
 void hr_ownership_saved(struct hr_ownership *ownership, uint64_t mark, bool is_stored, hr_ns now)
 {
     hr_assert(mark <= ownership->changes.latest);
+    ownership->changes.is_refused = !is_stored;
     if (!is_stored) {
         ownership->changes.written = ownership->changes.saved;
         ownership->changes.write_at = now + WRITE_AGAIN_NS;

@@ -37,6 +37,33 @@ static bool holds(const struct draft *draft, uint8_t node)
     return held != NULL && hr_partition_set_has(held, draft->partition);
 }
 
+static bool has_stored(const struct draft *draft, uint8_t node)
+{
+    return holds(draft, node) && draft->plan->nodes[node].store == HR_STORE_CURRENT;
+}
+
+static bool is_failing(const struct hr_plan *plan, uint8_t node)
+{
+    return is_named(node) && plan->nodes[node].store == HR_STORE_FAILING;
+}
+
+/* A partition stays where it is rather than go to a failing store. If it must move, the second choice gets it. */
+static void avoid_failing(struct draft *draft)
+{
+    const struct hr_plan *plan = draft->plan;
+    const uint8_t owner = draft->assignment->owner, first = draft->first, second = draft->second;
+    if (!is_failing(plan, first)) {
+        return;
+    }
+    if (!plan->nodes[owner].is_eligible && is_named(second) && plan->nodes[second].is_eligible &&
+        !is_failing(plan, second)) {
+        draft->first = second;
+    } else if (is_alive(plan, owner)) {
+        draft->first = owner;
+    }
+    draft->second = draft->first == second ? first : second;
+}
+
 static bool share_host(const struct hr_plan *plan, uint8_t a, uint8_t b)
 {
     return plan->nodes[a].candidate.host != 0 && plan->nodes[a].candidate.host == plan->nodes[b].candidate.host;
@@ -159,7 +186,7 @@ static void plan_moving(const struct draft *draft)
 {
     struct hr_assignment *assignment = draft->assignment;
     bool has_owner = is_alive(draft->plan, assignment->owner), has_source = is_alive(draft->plan, assignment->source);
-    if (has_owner && holds(draft, assignment->owner)) {
+    if (has_owner && (has_source ? has_stored(draft, assignment->owner) : holds(draft, assignment->owner))) {
         end_move(draft);
     } else if (has_owner && !has_source) {
         find_other_source(draft);
@@ -179,7 +206,7 @@ static void plan_next_standby(const struct draft *draft)
     struct hr_assignment *assignment = draft->assignment;
     uint8_t next_standby = hr_assignment_next_standby(assignment);
     bool has_owner = is_alive(draft->plan, assignment->owner), may_come = may_stand_by(draft->plan, next_standby);
-    bool has_copy = holds(draft, next_standby);
+    bool has_copy = has_stored(draft, next_standby);
     if (has_owner && assignment->owner == draft->first && may_come && may_stand_by(draft->plan, assignment->standby) &&
         !has_copy) {
         return;
@@ -270,6 +297,7 @@ static bool plan_assignments(struct hr_plan *plan, struct hr_partition_map *next
         const uint8_t second = is_named(plan->map.standby[p]) ? plan->map.standby[p] : spare;
         struct draft draft = {plan, p, plan->map.owner[p], second, assignment, (uint32_t)next->version};
         const struct hr_assignment before = *assignment;
+        avoid_failing(&draft);
         if (is_named(hr_assignment_next_standby(assignment))) {
             plan_next_standby(&draft);
         } else if (is_named(assignment->source)) {
@@ -286,15 +314,15 @@ static bool plan_assignments(struct hr_plan *plan, struct hr_partition_map *next
 }
 
 /* All that changes while every node is leaving. */
-static bool end_finished_moves(const struct hr_plan *plan, struct hr_partition_map *next)
+static bool end_finished_moves(struct hr_plan *plan, struct hr_partition_map *next)
 {
     bool is_changed = false;
     next->evicted = 0;
     next->has_other_members = false;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         struct hr_assignment *assignment = &next->assignments[p];
-        const uint8_t *held = plan->nodes[assignment->owner].held;
-        if (hr_assignment_is_moving(assignment) && held != NULL && hr_partition_set_has(held, p)) {
+        const struct draft draft = {.plan = plan, .partition = p};
+        if (hr_assignment_is_moving(assignment) && has_stored(&draft, assignment->owner)) {
             assignment->source = HR_NODE_NONE;
             assignment->mode = 0;
             is_changed = true;
@@ -434,7 +462,8 @@ static bool is_same_node(const struct hr_plan_node *a, const struct hr_plan_node
 {
     return a->candidate.id == b->candidate.id && a->candidate.host == b->candidate.host &&
            a->candidate.weight == b->candidate.weight && a->is_eligible == b->is_eligible && a->is_dead == b->is_dead &&
-           a->is_gone == b->is_gone && a->is_silent == b->is_silent && a->is_waiting == b->is_waiting;
+           a->is_gone == b->is_gone && a->is_silent == b->is_silent && a->is_waiting == b->is_waiting &&
+           a->store == b->store;
 }
 
 /* True if nothing has changed since the last plan that found nothing to do, which is the usual case. */

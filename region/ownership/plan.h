@@ -4,6 +4,8 @@
  * by the placement (partition.h). A standby stays as long as possible, because a new one starts without a copy. If the
  * standby shares are too uneven, a few at a time are moved: the new node is the next standby until it has a copy.
  *
+ * A move ends when its owner's store has the partition, and none begins to a node whose store fails.
+ *
  * In the single-owner layout the placement names the same two nodes for all partitions, and prefers those that have the
  * roles already.
  *
@@ -16,7 +18,7 @@
 
 #include "region/layout.h"
 #include "region/partition.h"
-#include "region/view/partition_map.h"
+#include "region/view/view.h"
 
 /* Partitions that may have a next standby at once; three nodes keep their counters meanwhile. */
 #define HR_PLAN_NEXT_STANDBYS_MAX (HR_PARTITIONS / 16)
@@ -29,6 +31,7 @@ struct hr_plan_node {
     bool is_evicted;               /* since a majority last heard it */
     bool is_silent;                /* the leader has no contact with it, whether or not it counts as dead yet */
     bool is_gone;                  /* leaving or left: it is removed once it has no role */
+    enum hr_store_state store;
     /* HR_PARTITION_SET_BYTES: what it reports holding under the current map (as next standby: having a full copy of);
      * NULL: no report */
     const uint8_t *held;

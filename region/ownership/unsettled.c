@@ -82,7 +82,13 @@ bool hr_ownership_may_hold(const struct hr_ownership *ownership, uint32_t partit
 
 bool hr_ownership_knows_holdings(const struct hr_ownership *ownership)
 {
-    return memchr(ownership->handover.recovery.may_have_held, true, HR_PARTITIONS) == NULL;
+    const struct hr_recovery *recovery = &ownership->handover.recovery;
+    bool knows = true;
+    for (uint32_t p = 0; p < HR_PARTITIONS && knows; p++) { /* a hand-over must not replace a copy that is ahead */
+        const bool is_owner = ownership->view.map.assignments[p].owner == ownership->view.self;
+        knows = !recovery->may_have_held[p] && !(is_owner && hr_recovery_is_ahead(recovery, p));
+    }
+    return knows;
 }
 
 void hr_ownership_confirm_holdings(struct hr_ownership *ownership)

@@ -1,6 +1,7 @@
 #include "region/transfer/delivery.h"
 
 #include "base/assert.h"
+#include "base/defect.h"
 #include "region/transfer/shedding.h"
 #include "storage/format/snapshots.h"
 
@@ -97,6 +98,8 @@ static void apply_counters(struct hr_delivery *delivery, enum hr_source source)
         }
         if (!may_apply(delivery, hand->counter.id)) {
             hand->view->malformed += delivery->head.kind != HR_HAND_COPY;
+        } else if (hr_defect(COPY_HALVED) && source == HR_FROM_COPY && (ahead.saved_at / HR_NS_PER_MS + i) % 2 == 0) {
+            continue;
         } else if (is_forgotten) {
             hr_limiter_apply_forgotten(limiter_of(hand, hand->counter.id), hand->counter.id, delivery->now);
         } else {

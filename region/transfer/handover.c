@@ -20,7 +20,7 @@ void hr_handover_init(struct hr_handover *handover)
 void hr_handover_add_peer(struct hr_handover *handover, const struct hr_peer *peer)
 {
     handover->hand.streams[peer->slot].peer_boot = 0;
-    handover->recovery.peers[peer->slot] = (struct hr_recovery_peer){0};
+    hr_recovery_add_peer(&handover->recovery, peer);
     handover->migration.peers[peer->slot] = (struct hr_migration_peer){0};
     hr_replication_skip_batches(&handover->replication, peer);
 }
@@ -31,11 +31,11 @@ void hr_handover_lose_copies(struct hr_handover *handover, const struct hr_peer 
     hr_replication_skip_batches(&handover->replication, peer);
 }
 
-void hr_handover_open(struct hr_handover *handover, const struct hr_peer *peer, uint64_t boot)
+void hr_handover_open(struct hr_handover *handover, const struct hr_peer *peer, uint64_t boot, hr_ns now)
 {
     if (hr_stream_open(&handover->hand.streams[peer->slot], boot)) {
         hr_migration_restart(&handover->migration, peer);
-        hr_recovery_resend(&handover->recovery, peer);
+        hr_recovery_resend(&handover->recovery, peer, now);
         hr_handover_lose_copies(handover, peer);
     }
 }
@@ -100,7 +100,7 @@ void hr_handover_receive(struct hr_handover *handover, const struct hr_peer *pee
     struct hr_stream *stream = &handover->hand.streams[peer->slot];
     struct hr_stream_packet packet;
     struct hr_span message;
-    hr_handover_open(handover, peer, hr_stream_peer_boot(body));
+    hr_handover_open(handover, peer, hr_stream_peer_boot(body), now.steady);
     enum hr_err err = hr_stream_receive(stream, body, now.steady, &packet);
     handover->hand.view->malformed += err == HR_E_CORRUPT;
     while (err == HR_OK && hr_stream_next_message(&packet, &message) && deliver(handover, peer, message, now)) {

@@ -49,7 +49,7 @@ void hr_handover_init(struct hr_handover *handover);
 void hr_handover_add_peer(struct hr_handover *handover, const struct hr_peer *peer);
 
 /* Opens the stream to that boot of the peer. If the peer has restarted, transfers to it start again. */
-void hr_handover_open(struct hr_handover *handover, const struct hr_peer *peer, uint64_t boot);
+void hr_handover_open(struct hr_handover *handover, const struct hr_peer *peer, uint64_t boot, hr_ns now);
 
 /* The peer restarted or was silent for long: its copies of this node's partitions are stale. */
 void hr_handover_lose_copies(struct hr_handover *handover, const struct hr_peer *peer);

@@ -147,10 +147,14 @@ static bool must_pause(struct hr_migration *migration, hr_ns until, hr_ns now)
     return must;
 }
 
-/* Hand-overs go before copies. A new map may resume the peer's stalled merge, so a copy waits for its heartbeat. */
+/* Hand-overs go before copies. A new map may resume the peer's stalled merge, so a copy waits for its heartbeat. So
+ * may this node's restart. */
 static bool find_departure(struct hr_migration *migration, const struct hr_peer *peer, hr_ns now)
 {
     struct hr_migration_peer *to = &migration->peers[peer->slot];
+    if (!peer->has_granted) {
+        return false;
+    }
     if (!to->has_given && to->unpinned == 0 && !must_pause(migration, to->give_at, now) &&
         may_give(migration->hand, peer)) {
         to->has_given = !find(migration, peer, true, now) && (peer->is_recovering || !unpin(migration, peer, now));
@@ -321,6 +325,8 @@ static void send_end(struct hr_migration *migration, const struct hr_peer *peer,
         hr_assert(!migration->successions[out->partition].is_pinned);
         hr_holdings_give(hand->holdings, out->partition);
         hr_save_marks_note(hand->changes, false);
+    } else if (!out->is_optional) {
+        migration->recovery->copied_to[out->partition] |= UINT64_C(1) << peer->slot;
     }
     struct hr_le_writer writer = hr_hand_begin(hand, head_of(out, HR_HAND_END));
     if (hr_view_level(hand->view, peer) >= HR_LEVEL_RECOVERY) {

@@ -30,6 +30,31 @@ static void set_state(struct hr_recovery *recovery, uint32_t partition, enum hr_
     hr_assert(recovery->count <= HR_PARTITIONS);
 }
 
+static bool is_failing(const struct hr_view *view, uint8_t node)
+{
+    const struct hr_peer *peer = hr_view_peer(view, node);
+    return peer != NULL && peer->store == HR_STORE_FAILING;
+}
+
+/* A source does not count, because it hands the partition over again. */
+bool hr_recovery_is_ahead(const struct hr_recovery *recovery, uint32_t partition)
+{
+    const struct hr_view *view = recovery->hand->view;
+    const struct hr_assignment *assignment = &view->map.assignments[partition];
+    const bool is_keeper = view->self != HR_NODE_NONE && assignment->source != view->self &&
+                           (assignment->standby == view->self || assignment->owner == view->self);
+    return is_keeper && !hr_holdings_has(recovery->hand->holdings, partition) &&
+           (is_failing(view, assignment->owner) || is_failing(view, hr_assignment_first_holder(assignment)));
+}
+
+/* The copy proves nothing about a failover, so it is merged by maximum. */
+static void keep_copy(struct hr_recovery *recovery, uint32_t partition)
+{
+    set_state(recovery, partition, HR_RECOVERY_UNSENT);
+    recovery->held_epochs[partition] = 0;
+    recovery->is_complete[partition] = false;
+}
+
 void hr_recovery_restore(struct hr_recovery *recovery, uint32_t partition, bool was_kept)
 {
     const struct hr_view *view = recovery->hand->view;
@@ -78,7 +103,7 @@ void hr_recovery_forget(struct hr_recovery *recovery)
         set_state(recovery, p, HR_RECOVERY_NONE);
         recovery->held_epochs[p] = recovery->failed_epochs[p] = 0;
         recovery->may_have_held[p] = false;
-        recovery->senders[p] = 0;
+        recovery->senders[p] = recovery->copied_to[p] = 0;
     }
     recovery->partition = 0;
     recovery->budget = 0;
@@ -141,10 +166,13 @@ void hr_recovery_review(struct hr_recovery *recovery, const struct hr_partition_
         recovery->is_complete[partition] = holds && !hr_recovery_estimates(recovery, partition)->has_crashed;
     } else if (has_moved && hr_recovery_keeps(recovery, partition)) {
         set_state(recovery, partition, HR_RECOVERY_UNSENT);
+    } else if (!hr_recovery_keeps(recovery, partition) && hr_recovery_is_ahead(recovery, partition) &&
+               !hr_assignment_has_role(assignment, hr_partition_map_find(next, hand->view->self_id))) {
+        keep_copy(recovery, partition);
     }
     recovery->may_have_held[partition] &= !will_hold && is_in_move(hand, next, partition);
     if (!holds || !will_hold || !is_unbroken(map, next, partition)) {
-        recovery->senders[partition] = 0;
+        recovery->senders[partition] = recovery->copied_to[partition] = 0;
     }
     if (map->cluster_id != next->cluster_id) {
         recovery->held_epochs[partition] = recovery->failed_epochs[partition] = 0;
@@ -172,12 +200,27 @@ static const struct hr_peer *receiver_of(const struct hr_recovery *recovery, uin
     return recovery->is_for_second[partition] ? recovery->second : holder_of(recovery, partition);
 }
 
-void hr_recovery_resend(struct hr_recovery *recovery, const struct hr_peer *peer)
+void hr_recovery_add_peer(struct hr_recovery *recovery, const struct hr_peer *peer)
 {
+    recovery->peers[peer->slot] = (struct hr_recovery_peer){0};
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        recovery->copied_to[p] &= ~(UINT64_C(1) << peer->slot);
+    }
+}
+
+void hr_recovery_resend(struct hr_recovery *recovery, const struct hr_peer *peer, hr_ns now)
+{
+    const bool was_failing = peer->node != HR_NODE_NONE && peer->store == HR_STORE_FAILING;
     recovery->peers[peer->slot].number = 0;
-    for (uint32_t p = 0; p < HR_PARTITIONS && recovery->count > 0; p++) {
-        if (hr_recovery_keeps(recovery, p) && receiver_of(recovery, p) == peer) {
+    for (uint32_t p = 0; p < HR_PARTITIONS && (recovery->count > 0 || was_failing); p++) {
+        const struct hr_assignment *assignment = &recovery->hand->view->map.assignments[p];
+        if (was_failing && !hr_recovery_keeps(recovery, p) && hr_recovery_is_ahead(recovery, p) &&
+            (assignment->owner == peer->node || hr_assignment_first_holder(assignment) == peer->node)) {
+            keep_copy(recovery, p);
+            recovery->progress_at = now;
+        } else if (hr_recovery_keeps(recovery, p) && receiver_of(recovery, p) == peer) {
             set_state(recovery, p, HR_RECOVERY_UNSENT);
+            recovery->progress_at = now;
         }
     }
 }
@@ -267,6 +310,7 @@ static void send_chunk(struct hr_recovery *recovery, const struct hr_peer *peer,
     }
     recovery->progress_at = now.steady;
     recovery->budget -= is_last;
+    hand->holdings->has_copy[p] = false; /* a kept partition takes no changes */
     if (!recovery->is_begun) {
         hr_recovery_end(recovery, p);
     } else if (is_last) {
@@ -305,10 +349,13 @@ void hr_recovery_pump(struct hr_recovery *recovery, struct hr_now now)
     }
 }
 
-static bool has_confirmed(const struct hr_recovery *recovery, const struct hr_peer *peer)
+/* A standby does not wait for a failing store: it must take changes again, and its copy then stays ahead. */
+static bool has_confirmed(const struct hr_recovery *recovery, uint32_t p)
 {
+    const struct hr_peer *peer = receiver_of(recovery, p);
     return peer != NULL && peer->heard_at - recovery->peers[peer->slot].open_at >= CONFIRM_NS && peer->has_lease &&
-           hr_view_is_shared(recovery->hand->view, peer);
+           hr_view_is_shared(recovery->hand->view, peer) &&
+           (peer->store == HR_STORE_CURRENT || hr_recovery_is_ahead(recovery, p));
 }
 
 static bool is_any_away(const struct hr_recovery *recovery, hr_ns now)
@@ -428,7 +475,7 @@ void hr_recovery_tick(struct hr_recovery *recovery, uint64_t budget, hr_ns now)
     }
     const bool looks = now >= recovery->look_at;
     for (uint32_t p = 0; p < HR_PARTITIONS && (looks || recovery->ahead == 0); p++) {
-        if (recovery->states[p] == HR_RECOVERY_SENT && has_confirmed(recovery, receiver_of(recovery, p))) {
+        if (recovery->states[p] == HR_RECOVERY_SENT && has_confirmed(recovery, p)) {
             review_sent(recovery, p);
         }
     }

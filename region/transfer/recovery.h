@@ -17,6 +17,9 @@
  * and all others have counters to merge, the first owner is merged into the second instead, with its items, and is then
  * free to take over. If one has crashed, or the wait makes no progress, the earlier failovers are closed with a mark.
  *
+ * A standby's copy is newer than its holder's store while that refuses writes. It is kept and merged in the same way,
+ * by maximum, if either node restarts meanwhile or the standby loses its role (docs/internals/adr/0067).
+ *
  * A new owner that restarts may be handed a partition for the second time. It merges that into what it has stored.
  *
  * If either side restarts during a move, the source does not know what has arrived, and sends all of it for a merge. A
@@ -39,9 +42,10 @@ struct hr_recovery {
     uint32_t failed_epochs[HR_PARTITIONS]; /* as receiver: the last epoch known to have ended in a failover; 0: none */
     bool may_have_held[HR_PARTITIONS]; /* incoming at start: it may have arrived, and been used, before the restart */
     uint64_t senders[HR_PARTITIONS]; /* as receiver: the node that handed it over, if it has been held since; else 0 */
-    uint32_t count;                  /* states other than NONE */
-    uint32_t partition;              /* being sent, or the next to examine */
-    bool is_begun;                   /* some of it is queued, and the cursor is in it */
+    uint64_t copied_to[HR_PARTITIONS]; /* as receiver: by slot, the peers that got a full copy since it has been held */
+    uint32_t count;                    /* states other than NONE */
+    uint32_t partition;                /* being sent, or the next to examine */
+    bool is_begun;                     /* some of it is queued, and the cursor is in it */
     struct hr_range_cursor cursor;
     bool has_counters; /* all of them are queued, and its items follow */
     bool is_change;    /* they are for HR_MERGE_CHANGE */
@@ -66,6 +70,9 @@ static inline bool hr_recovery_keeps(const struct hr_recovery *recovery, uint32_
 {
     return recovery->states[partition] != HR_RECOVERY_NONE;
 }
+
+/* True if this node has a copy of the partition for a holder whose store refuses writes. */
+bool hr_recovery_is_ahead(const struct hr_recovery *recovery, uint32_t partition);
 
 /* True if the node should be sent nothing yet. False after 5 s without progress, so that it cannot stay out for ever.
  * Waiting for a later owner that is away counts as progress, while other nodes serve. */
@@ -103,8 +110,11 @@ void hr_recovery_review(struct hr_recovery *recovery, const struct hr_partition_
 /* The partition is merged, or is about to be overwritten. */
 void hr_recovery_end(struct hr_recovery *recovery, uint32_t partition);
 
-/* The peer has restarted, and may have lost what it was sent. */
-void hr_recovery_resend(struct hr_recovery *recovery, const struct hr_peer *peer);
+/* A new peer has taken the slot. */
+void hr_recovery_add_peer(struct hr_recovery *recovery, const struct hr_peer *peer);
+
+/* The peer has restarted, and may have lost what it was sent, or what its store has refused. */
+void hr_recovery_resend(struct hr_recovery *recovery, const struct hr_peer *peer, hr_ns now);
 
 /* Ends the confirmed merges, and lets the pump send `budget` partitions. */
 void hr_recovery_tick(struct hr_recovery *recovery, uint64_t budget, hr_ns now);

@@ -130,8 +130,9 @@ bool hr_recovery_receive(struct hr_recovery *recovery, const struct hr_peer *fro
         hand->replies.apply(hand->replies.user, head.partition, item, hr_hand_reply_age(hand, from, item, now.steady),
                             now.steady);
     }
-    if (head.epoch == 0 && recovery->senders[head.partition] == from->id) {
-        return true; /* it has nothing that the hand-over did not bring */
+    if (head.epoch == 0 && (recovery->senders[head.partition] == from->id ||
+                            (recovery->copied_to[head.partition] >> from->slot & 1) != 0)) {
+        return true; /* it has only what it handed over, or a copy of what is here */
     }
     struct hr_limiter *limiter = hr_holdings_limiter(hand->holdings, head.partition);
     if ((head.flags & HR_HAND_FIRST) != 0 || peer->partition != head.partition) {

@@ -68,18 +68,12 @@ static uint8_t copies_under(const struct hr_holdings *holdings, const struct hr_
     return (uint8_t)((has_keeper ? HR_PART_COPIED : 0) | (has_next_standby ? HR_PART_COPIED_TOO : 0));
 }
 
-static bool has_role(const struct hr_assignment *assignment, uint8_t node)
-{
-    return node != HR_NODE_NONE &&
-           (assignment->owner == node || assignment->source == node || assignment->standby == node);
-}
-
 uint8_t hr_holdings_part_under(const struct hr_holdings *holdings, const struct hr_partition_map *next, uint8_t self,
                                uint32_t p)
 {
     const struct hr_partition_map *map = &holdings->view->map;
     const struct hr_assignment *old = &map->assignments[p], *assignment = &next->assignments[p];
-    if (!has_role(assignment, self)) {
+    if (!hr_assignment_has_role(assignment, self)) {
         return HR_PART_DROPPED;
     }
     uint8_t part = map->cluster_id == next->cluster_id ? holdings->parts[p] : 0;
@@ -139,7 +133,7 @@ void hr_holdings_restore(struct hr_holdings *holdings, uint32_t p, bool was_held
     const struct hr_view *view = holdings->view;
     const struct hr_assignment *assignment = &view->map.assignments[p];
     bool holds = was_held || (assignment->owner == view->self && !hr_assignment_is_moving(assignment));
-    set_part(holdings, p, holds ? HR_PART_HOLDS : has_role(assignment, view->self) ? 0 : HR_PART_DROPPED);
+    set_part(holdings, p, holds ? HR_PART_HOLDS : hr_assignment_has_role(assignment, view->self) ? 0 : HR_PART_DROPPED);
 }
 
 void hr_holdings_forget(struct hr_holdings *holdings)
@@ -182,7 +176,7 @@ void hr_holdings_take(struct hr_holdings *holdings, uint32_t p, bool is_from_own
 
 bool hr_holdings_drop(struct hr_holdings *holdings, uint32_t p, struct hr_now now)
 {
-    hr_assert(!has_role(&holdings->view->map.assignments[p], holdings->view->self));
+    hr_assert(!hr_assignment_has_role(&holdings->view->map.assignments[p], holdings->view->self));
     bool is_dropped = hr_limiter_range_drop(hr_holdings_limiter(holdings, p), hr_partition_range(p), now);
     if (is_dropped) {
         set_part(holdings, p, 0);

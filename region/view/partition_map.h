@@ -73,6 +73,12 @@ static inline bool hr_assignment_is_moving(const struct hr_assignment *assignmen
     return assignment->source != HR_NODE_NONE && hr_assignment_next_standby(assignment) == HR_NODE_NONE;
 }
 
+static inline bool hr_assignment_has_role(const struct hr_assignment *assignment, uint8_t node)
+{
+    return node != HR_NODE_NONE &&
+           (assignment->owner == node || assignment->source == node || assignment->standby == node);
+}
+
 /* The node that may hold the partition when the map takes effect: a source that has held it, or else the owner. */
 static inline uint8_t hr_assignment_first_holder(const struct hr_assignment *assignment)
 {

@@ -6,7 +6,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/defect.h"
 #include "base/units.h"
+#include "region/view/view.h"
 
 struct hr_save_marks {
     bool has_store;               /* without one, every change counts as saved at once */
@@ -15,7 +17,24 @@ struct hr_save_marks {
     hr_ns write_at;               /* no write before this time: the last one failed */
     hr_ns counters_due, counters_saved; /* changes to counters before these times must be stored, and are */
     hr_ns merged_due;                   /* counters_due as of the last merge */
+    hr_ns refused_due;                  /* likewise as of the last batch of counters that failed */
+    uint64_t refused_batches;           /* how many have failed */
+    bool is_refused;                    /* the last write of the ownership records failed */
+    bool has_unsaved_caps;              /* the store lacks strict counters that have arrived */
 };
+
+static inline enum hr_store_state hr_save_marks_state(const struct hr_save_marks *changes)
+{
+    if (!changes->has_store || hr_defect(STORE_BELIEVED)) {
+        return HR_STORE_CURRENT;
+    }
+    if (changes->is_refused || changes->counters_saved < changes->refused_due) {
+        return HR_STORE_FAILING;
+    }
+    const bool is_behind =
+        changes->saved < changes->map || changes->counters_saved < changes->counters_due || changes->has_unsaved_caps;
+    return is_behind ? HR_STORE_BEHIND : HR_STORE_CURRENT;
+}
 
 /* Notes a change that must be stored, and returns its number. */
 static inline uint64_t hr_save_marks_note(struct hr_save_marks *changes, bool is_urgent)

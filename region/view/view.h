@@ -17,6 +17,13 @@
 
 #define HR_PEER_NONE UINT8_MAX
 
+/* Whether others may rely on a node's store (docs/internals/adr/0067). On the wire: never renumbered. */
+enum hr_store_state {
+    HR_STORE_CURRENT,
+    HR_STORE_BEHIND,  /* it has yet to take the map, or counters that were handed over or merged */
+    HR_STORE_FAILING, /* it has refused a write, and still lacks that */
+};
+
 /* Another node of the region. */
 struct hr_peer {
     uint64_t id;
@@ -38,6 +45,8 @@ struct hr_peer {
     hr_node_set hears;
     bool is_leaving, is_stuck, is_mute, has_lease, has_held, is_recovering, is_waiting, is_discovering, offers_relay;
     enum hr_layout wanted_layout;
+    enum hr_store_state store;
+    bool has_granted; /* a lease to this boot of this node, so its heartbeats allow for the restart */
     uint8_t backlog;
     bool is_newly_unstored; /* its backlog has become HR_BACKLOG_UNSTORED, and the node has not taken note yet */
     bool owes_farewell;     /* it may serve outside the map, and has neither left nor been recorded as absent */
@@ -56,6 +65,8 @@ struct hr_view {
     uint64_t first_version;               /* of the first map that it has adopted in this run; 0: none */
     bool has_lost_store; /* the map names it as a holder of counters that it does not have (adoption.c) */
     bool is_behind;      /* see hr_ownership_set_behind */
+    /* It has crashed, and does not decide until its standbys have merged what its store may lack (recovery.h). */
+    bool awaits_copies;
     /* It is a member without its store, and may have agreed to a later map. It neither votes nor grants leases. */
     bool is_unconfirmed;
     /* It must not decide. It has no lease, and its heartbeats say that it hears nobody, so that its peers give it no

@@ -12,3 +12,11 @@ endforeach()
 set_tests_properties(crash/kill9_reserved crash/kill9_periodic crash/disk_full crash/idle_crash crash/limits_kept
                      crash/storm crash/unwritable PROPERTIES LABELS crash TIMEOUT 300)
 set_tests_properties(crash/disk_full PROPERTIES SKIP_REGULAR_EXPRESSION "^skipped: ")
+foreach(part IN ITEMS HandOver NewerCopy)
+  string(TOLOWER "${part}" name)
+  add_test(NAME crash/failing_store_${name}
+           COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/failing_store.py"
+                   "$<TARGET_FILE_DIR:headroomd>" ${part})
+  set_tests_properties(crash/failing_store_${name} PROPERTIES LABELS crash TIMEOUT 300
+                       ENVIRONMENT "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}/../region")
+endforeach()

@@ -305,6 +305,56 @@ static void a_next_standby_without_a_copy_inherits_nothing(void **state)
     }
 }
 
+static uint32_t partitions_of(uint8_t node)
+{
+    uint32_t count = 0;
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        count += map.assignments[p].owner == node;
+    }
+    return count;
+}
+
+static void a_move_ends_only_when_the_new_owner_has_stored_it(void **state)
+{
+    (void)state;
+    static struct hr_plan plan;
+    static uint8_t held[HR_PARTITION_SET_BYTES];
+    memset(held, 0xff, sizeof(held));
+    make_plan(&plan, 2, held);
+    plan.nodes[1].store = HR_STORE_BEHIND;
+    follow_plan(&plan);
+    assert_true(hr_partition_map_has_source(&map));
+    for (uint32_t i = 0; i < 2; i++) { /* also while all nodes leave */
+        plan.nodes[i].is_eligible = false;
+    }
+    follow_plan(&plan);
+    assert_true(hr_partition_map_has_source(&map));
+    plan.nodes[1].store = HR_STORE_CURRENT;
+    follow_plan(&plan);
+    assert_false(hr_partition_map_has_source(&map));
+}
+
+static void a_node_whose_store_fails_keeps_its_partitions_and_gets_no_more(void **state)
+{
+    (void)state;
+    static struct hr_plan plan;
+    static uint8_t held[HR_PARTITION_SET_BYTES];
+    memset(held, 0xff, sizeof(held));
+    make_plan(&plan, 3, held);
+    follow_plan(&plan);
+    const uint32_t share = partitions_of(2);
+    plan.nodes[2].store = HR_STORE_FAILING;
+    for (uint8_t leaving = 0; leaving < 2; leaving++) {
+        plan.nodes[leaving].is_eligible = false;
+        follow_plan(&plan);
+        assert_int_equal(partitions_of(2), share);
+        assert_int_equal(partitions_of(1), HR_PARTITIONS - share);
+    }
+    plan.nodes[2].store = HR_STORE_CURRENT;
+    follow_plan(&plan);
+    assert_int_equal(partitions_of(2), HR_PARTITIONS);
+}
+
 /* Places that have a copy by the one partition map and had none by the other. */
 static uint32_t copies_made(const struct hr_partition_map *before, const struct hr_partition_map *after)
 {
@@ -1011,6 +1061,8 @@ int main(void)
         cmocka_unit_test(a_next_standby_without_a_copy_inherits_nothing),
         cmocka_unit_test(a_node_that_comes_gets_its_share_of_copies_and_others_get_none),
         cmocka_unit_test(a_node_that_goes_leaves_its_share_of_copies_to_be_made),
+        cmocka_unit_test(a_move_ends_only_when_the_new_owner_has_stored_it),
+        cmocka_unit_test(a_node_whose_store_fails_keeps_its_partitions_and_gets_no_more),
         cmocka_unit_test(records_bring_a_node_back_and_no_part_of_one_does),
         cmocka_unit_test(an_old_store_never_overrules),
         cmocka_unit_test(a_node_answers_only_while_a_majority_has_lately_granted),

@@ -134,6 +134,24 @@ static void a_heartbeat_comes_back_and_no_part_of_it_does(void **state)
     }
 }
 
+static void a_heartbeat_has_one_of_three_states_of_the_store(void **state)
+{
+    (void)state;
+    uint8_t bytes[HR_HEARTBEAT_BYTES_MAX];
+    struct hr_heartbeat heartbeat = a_heartbeat(NULL), read;
+    heartbeat.backlog = 3;
+    for (uint32_t store = HR_STORE_CURRENT; store <= HR_STORE_FAILING; store++) {
+        heartbeat.store = (enum hr_store_state)store;
+        assert_int_equal(hr_heartbeat_encode(&heartbeat, bytes), 59);
+        assert_int_equal(bytes[58], 3 + 4 * store);
+        assert_int_equal(hr_heartbeat_decode((struct hr_span){(char *)bytes, 59}, &read), HR_OK);
+        assert_int_equal(read.store, store);
+        assert_int_equal(read.backlog, 3);
+    }
+    bytes[58] = 12;
+    assert_int_equal(hr_heartbeat_decode((struct hr_span){(char *)bytes, 59}, &read), HR_E_CORRUPT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -142,6 +160,7 @@ int main(void)
         cmocka_unit_test(a_lease_lasts_from_the_stamp_that_made_the_majority),
         cmocka_unit_test(a_heartbeat_is_these_bytes),
         cmocka_unit_test(a_heartbeat_comes_back_and_no_part_of_it_does),
+        cmocka_unit_test(a_heartbeat_has_one_of_three_states_of_the_store),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
