@@ -81,7 +81,6 @@ struct hr_ledger_marks {
     uint64_t wipes;     /* a store is emptied, and no backup is going to replace it */
     uint64_t restores;  /* one is going to */
     uint64_t crashes;
-    uint64_t unstored; /* a node goes down with partitions that it was handed while its disk took no writes */
 };
 
 /* The worst of what goes on. */
@@ -100,6 +99,8 @@ struct hr_ledger_condition {
     bool may_be_apart;   /* a region may be silent, so that the others presume usage for it */
     struct hr_ledger_marks marks;
     hr_ns safe_until; /* all that was spent before is on disks and at standbys; 0: no news */
+    /* All that was spent before is on a good disk, although one node's disk refuses writes; 0: no news */
+    hr_ns copied_until;
 };
 
 /* To be called before each event of the region, around each change of the faults, and every second. The index

@@ -5,6 +5,7 @@
  *   a failover      Changes since the last safe time may be undone. Reserved units and hot blocks count as spent. A
  *                   returning owner brings back what was safe, unless a store was wiped or messages were held up.
  *                   It does not bring back a release or refund that a restarted standby had copied but not stored.
+ *                   While one disk refuses writes, what a quota spends is safe once the other copy is stored.
  *   a renewal       Units that had begun to drain count as new: in a snapshot that was held up, in a window that moves
  *                   between different clocks, and in a log or sliding window that a returning owner merges.
  *
@@ -278,7 +279,7 @@ static void undo_unsafe_changes(struct hr_ledger *ledger, struct hr_ledger_domai
         const struct hr_unsafe_change *change = &domain->unsafe[i];
         struct hr_account *account = change->account;
         const struct hr_rule *rule = &ledger->limits[account->limit].rule;
-        if (change->is_credit) {
+        if (change->is_credit || (rule->algorithm == HR_QUOTA && change->at < domain->outage.copied_until)) {
             continue;
         }
         if (rule->algorithm == HR_CONCURRENCY) {
@@ -377,10 +378,8 @@ void hr_ledger_update(struct hr_ledger *ledger, uint32_t index, const struct hr_
     outage->may_have_overflowed |= condition->may_overflow && outage->trouble != HR_LEDGER_CALM;
     outage->has_held_messages |= condition->holds_messages;
     outage->was_restored |= marks->restores != domain->marks.restores;
-    outage->was_unstored |= marks->unstored != domain->marks.unstored;
     ledger->had_fault |= condition->trouble > HR_LEDGER_STOPS || is_wiped || outage->was_restored || marks->crashes > 0;
-    domain->has_forfeited |=
-        outage->was_uncopied && (outage->was_wiped || outage->was_restored || outage->was_unstored);
+    domain->has_forfeited |= outage->was_uncopied && (outage->was_wiped || outage->was_restored);
     domain->marks = *marks;
     domain->troubled_at = trouble != HR_LEDGER_CALM ? at : domain->troubled_at;
     domain->apart_at = condition->may_be_apart || hr_domain_is_disturbed(domain) ? at : domain->apart_at;
@@ -395,6 +394,9 @@ void hr_ledger_update(struct hr_ledger *ledger, uint32_t index, const struct hr_
     }
     if (has_failed_over) {
         note_failover(ledger, domain);
+    }
+    if (outage->trouble == HR_LEDGER_LOSSES && !outage->has_failed_over) {
+        outage->copied_until = hr_max(outage->copied_until, condition->copied_until);
     }
     if (hr_domain_is_disturbed(domain)) {
         domain->disturbed_at = at;

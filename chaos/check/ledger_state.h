@@ -73,8 +73,9 @@ struct hr_unsafe_change {
 struct hr_outage {
     enum hr_ledger_trouble trouble;          /* the worst so far; CALM: there is no outage */
     hr_ns began_at, moved_from, moved_until; /* the latter two: its first and its last move */
+    hr_ns copied_until;                      /* no failover may lose what a quota spent before */
     bool has_moved, has_failed_over, was_uncopied, was_wiped, was_restored, is_wide, may_have_overflowed,
-        has_held_messages, has_lost_memory, was_unstored;
+        has_held_messages, has_lost_memory;
 };
 
 /* A region, or all of them for loose caps. */
@@ -82,7 +83,7 @@ struct hr_ledger_domain {
     struct hr_account *accounts, *first; /* of each counter; of those in use */
     struct hr_outage outage;
     struct hr_ledger_marks marks;
-    bool has_forfeited; /* ever: a store was lost or missed a hand-over, and no copy was known to be complete */
+    bool has_forfeited;              /* ever: a store was lost, and no copy was known to be complete */
     hr_ns troubled_at, disturbed_at; /* when there last was any trouble or move; any loss or delay */
     hr_ns moved_at, moving_since;    /* the last move; the first one for which `most` is not delayed yet, or 0 */
     hr_ns apart_at;                  /* when a region last may have been silent */

@@ -14,6 +14,8 @@ cd "$(dirname -- "$0")/../.."
 table() {
     spared=chaos/defects/spared
     copy=chaos/defects/copy
+    handed=chaos/defects/handed
+    unstored=chaos/defects/unstored
     seen=chaos/defects/observed
     loose='--loose --workload customers --keys 100 --schedule chaos/defects/handover.txt'
     observed="--workload customers --keys 100 --limits $seen.yaml --schedule $seen.txt"
@@ -45,6 +47,9 @@ serves-alone    1 1 3 30 60s --schedule chaos/defects/alone.txt
 handover-loses  4 1 3 150 90s
 copy-dropped    4 1 3 150 90s
 copy-stale      1 1 3 150 70s --keys 30 --flush 100ms --limits $copy.yaml --schedule $copy.txt
+copy-halved     1 1 3 30 45s --workload mixed --keys 1000 --limits $unstored.yaml --schedule chaos/defects/halved.txt
+store-believed  1 1 3 300 60s --layout single-owner --limits $handed.yaml --schedule $handed.txt
+store-believed  1 1 3 300 60s --limits $unstored.yaml --schedule $unstored.txt
 standby-spared  1 1 3 4000 80s --keys 1 --route 100 --limits $spared.yaml --schedule $spared.txt
 hold-twice      7 1 3 150 90s
 commit-gives    1 1 3 150 90s

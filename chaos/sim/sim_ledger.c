@@ -10,6 +10,8 @@
 
 #define RECOVERS_NS (12 * HR_NS_PER_S) /* as long as loose.h allows for an outage */
 
+#define COPIED_NS (500 * HR_NS_PER_MS) /* beyond two flushes: the pause after a failed write, and a heartbeat */
+
 /* A lower number changes no count. */
 static bool may_lack(void *user, const struct hr_bounds_query *query, const struct hr_limit *limit)
 {
@@ -61,15 +63,6 @@ void hr_sim_ledger_deinit(struct hr_sim *sim)
 
 /* --- marks --- */
 
-static void note_unstored(struct hr_sim_map *map, const struct hr_sim_member *member, uint64_t taken)
-{
-    const bool is_up = hr_sim_node_is_up(&member->node);
-    map->unstored += map->has_unstored && !is_up;
-    map->has_unstored =
-        is_up && !hr_sim_disk_is_writable(&member->disk.state) && (map->has_unstored || taken > map->taken);
-    map->taken = taken;
-}
-
 static void add_node_marks(struct hr_sim *sim, uint32_t node, struct hr_ledger_marks *marks)
 {
     const struct hr_sim_member *member = &sim->members[node];
@@ -92,8 +85,6 @@ static void add_node_marks(struct hr_sim *sim, uint32_t node, struct hr_ledger_m
     marks->failovers += member->crashes + member->inherited + counts.inherited;
     marks->uncopied += member->uncopied + counts.uncopied;
     marks->wipes += member->wipes;
-    note_unstored(&sim->ledger.maps[node], member, counts.taken);
-    marks->unstored += sim->ledger.maps[node].unstored;
 }
 
 /* After all of a region's nodes were down or leaving, those that return first go on without the others' stores: that is
@@ -234,8 +225,7 @@ static void update(struct hr_sim *sim, uint32_t region)
         const struct hr_ledger_marks *one = &conditions[i].marks;
         all = (struct hr_ledger_marks){all.moves + one->moves,       all.failovers + one->failovers,
                                        all.uncopied + one->uncopied, all.wipes + one->wipes,
-                                       all.restores + one->restores, all.crashes + one->crashes,
-                                       all.unstored + one->unstored};
+                                       all.restores + one->restores, all.crashes + one->crashes};
     }
     if (sim->loose.checker != NULL) {
         conditions[regions].marks = all;
@@ -267,6 +257,25 @@ static void worsen(struct hr_ledger_condition *condition, enum hr_ledger_trouble
     condition->trouble = trouble > condition->trouble ? trouble : condition->trouble;
 }
 
+/* While the region's only fault is one disk that refuses writes, each change still reaches the disk of its owner or of
+ * its standby. Returns until when that is certain, or 0. */
+static hr_ns copied_until(const struct hr_sim *sim, uint32_t region)
+{
+    const uint32_t nodes = sim->options->shape.nodes;
+    uint32_t refusing = 0;
+    hr_ns until = sim->at;
+    for (uint32_t i = region * nodes; i < (region + 1) * nodes; i++) {
+        const struct hr_sim_member *member = &sim->members[i];
+        if (!hr_sim_node_is_up(&member->node) || member->stop != HR_SIM_SERVING || member->disk.state.is_hung) {
+            return 0;
+        }
+        const bool is_writable = hr_sim_disk_is_writable(&member->disk.state);
+        refusing += !is_writable;
+        until = is_writable ? hr_min(until, hr_sim_safe_until(sim, i)) : until;
+    }
+    return refusing == 1 && nodes > 1 ? until - COPIED_NS - 2 * sim->options->flush_interval_ns : 0;
+}
+
 static void watch_region(struct hr_sim *sim, uint32_t region)
 {
     struct hr_ledger_condition *own = &sim->ledger.conditions[region];
@@ -293,6 +302,7 @@ static void watch_region(struct hr_sim *sim, uint32_t region)
             own->safe_until = hr_min(own->safe_until, hr_sim_safe_until(sim, i));
         }
     }
+    own->copied_until = is_operated || own->is_wide ? 0 : copied_until(sim, region);
     own->is_wide &= is_struck || own->trouble >= HR_LEDGER_LOSSES;
     all->is_wide |= own->is_wide;
     worsen(all, own->trouble);
