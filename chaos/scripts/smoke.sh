@@ -551,9 +551,16 @@ printf '%s\n' "limits:" "  - {name: periodic, key: [tenant], quota: 10M/year}" \
 printf '%s\n' "4000 11000 disk-full eu-1" "6000 3000 stop eu-2" "14700 300 crash eu-1" >"$folder/schedule"
 sim --seed 4 --regions 1 --nodes 3 --lasts 30s --keys 1000 --clocks right --limits "$folder/limits.yaml" \
     --schedule "$folder/schedule"
-# The same, but the whole region crashes. No store and no copy has their strict usage, so those shares are forfeited.
+# The same, but the whole region crashes. The shares of strict quotas were forfeited.
 printf '%s\n' "10000 20000 disk-full eu-1" "12000 3000 stop eu-2" "29700 1000 crash eu" >"$folder/schedule"
 sim --seed 3 --regions 2 --nodes 3 --keys 100 --clocks right --quotas --schedule "$folder/schedule"
+# The last good node handed over to a failing disk. A crashed node's old store overwrote its standby's copy.
+for name in handed unstored; do
+    for layout in spread single-owner; do
+        sim --seed 1 --regions 1 --nodes 3 --rps 300 --clocks right --layout "$layout" --workload fitted \
+            --limits "chaos/defects/$name.yaml" --schedule "chaos/defects/$name.txt"
+    done
+done
 # A region that has only lent of a quota loses none of its reserve in a crash.
 printf '%s\n' "44656 55752 cut us-3 us-2" "45733 18726 crash us-1" "48500 86500 crash us-3" "78400 403 crash us-2" \
     "86370 2539 crash eu-3" >"$folder/schedule"

@@ -213,9 +213,6 @@ struct hr_sim_ledger {
     } * transits;          /* of each region */
     struct hr_sim_map {
         uint64_t cluster_id; /* the last one that the node had */
-        uint64_t taken;      /* partitions handed to it since its start */
-        uint64_t unstored;   /* times that it went down with has_unstored */
-        bool has_unstored;   /* it was handed a partition, and its disk has not worked since */
         bool is_wiped;
     } * maps;           /* of each node */
     bool *was_asked;    /* of each shape */
