@@ -320,7 +320,10 @@ bool hr_cap_keeper_next_batch(struct hr_cap_keeper *keeper, struct hr_store_batc
 bool hr_cap_keeper_has_unsaved_marks(const struct hr_cap_keeper *keeper)
 {
     hr_cap_lock(keeper);
-    const bool has = keeper->store.marks.is_unsaved || keeper->store.marks.is_writing;
+    bool has = keeper->store.marks.is_unsaved || keeper->store.marks.is_writing;
+    for (uint32_t p = 0; p < HR_PARTITIONS && keeper->ledger.backlog_count > 0 && !has; p++) {
+        has = keeper->partitions.marks[p].is_storing && keeper->ledger.partitions[p].has_backlog;
+    }
     hr_cap_unlock(keeper);
     return has;
 }
