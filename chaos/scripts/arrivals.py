@@ -2,9 +2,9 @@
 
     python3 chaos/scripts/arrivals.py HEADROOM-CHAOS [--first SEED|commit|random] [--way NAME]
 
-The program must be built with HEADROOM_DEFECTS. Its defects double, empty or age whatever arrives by one way, or drop half
-of a standby's changes. Each is tried with each algorithm alone, on 16 seeds that nobody chose, and half of them must
-catch it. Without a defect all of those runs must pass."""
+The program must be built with HEADROOM_DEFECTS. Its defects double, empty or age whatever arrives by one way, or drop
+half of a standby's changes. Each is tried with each algorithm alone, on 16 seeds that nobody chose, and half of them
+must catch it. Without a defect all of those runs must pass."""
 import argparse
 import concurrent.futures
 import dataclasses

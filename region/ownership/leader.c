@@ -68,7 +68,7 @@ static enum hr_store_state own_store(const struct hr_leader *leader)
     return hr_save_marks_state(leader->voter->changes);
 }
 
-/* The lowest id leads, but a node whose store fails comes last: a proposer must store its own promise. */
+/* The leader has the lowest id, but a node whose store fails comes last: a proposer must store its own promise. */
 static bool goes_before(const struct hr_leader *leader, uint8_t node)
 {
     const struct hr_view *view = leader->view;

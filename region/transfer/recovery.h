@@ -17,7 +17,7 @@
  * and all others have counters to merge, the first owner is merged into the second instead, with its items, and is then
  * free to take over. If one has crashed, or the wait makes no progress, the earlier failovers are closed with a mark.
  *
- * A standby's copy is newer than its holder's store while that refuses writes. It is kept and merged in the same way,
+ * A standby's copy is newer than its holder's store while that refuses writes. It is kept and merged like these,
  * by maximum, if either node restarts meanwhile or the standby loses its role (docs/internals/adr/0067).
  *
  * A new owner that restarts may be handed a partition for the second time. It merges that into what it has stored.
