@@ -127,7 +127,7 @@ const char *hr_limit_why_not_hot(const struct hr_limit *limit, bool is_strict)
         return hr_algorithm_name(limit->rule.algorithm);
     }
     if (is_strict || limit->durability == HR_RESERVED) {
-        return is_strict ? "strict cap" : "durability: reserved";
+        return is_strict || limit->implies_durability ? "strict cap" : "durability: reserved";
     }
     if (limit->override_count > 0 && hr_algorithm_is_bucket(limit->rule.algorithm)) {
         return "overrides"; /* a bucket refills at the rate of its last admission, which the owner would not see */

@@ -159,6 +159,8 @@ struct hr_limit {
     bool audit;                        /* log every decision that touches the limit */
     bool hidden;                       /* response headers leave it out */
     bool keep_previous;                /* quota: the count of the last period can be read (memory/previous.h) */
+    bool implies_durability;           /* a strict cap that does not set it, and so is `reserved` */
+    bool implies_on_unavailable;       /* a strict cap that does not set it, and so has `deny` */
     bool has_canary;
     uint32_t canary_ppm; /* if has_canary: the fraction of keys that is enforced, 0 to HR_PPM */
     uint32_t warn_ppm;   /* 0: never */

@@ -61,9 +61,11 @@
       PERCENT(reserve_ppm), .is_fast = true)                                                                           \
     X(HR_FIELD_SLACK, "slack", 0, limit->slack_ppm > 0, PERCENT(slack_ppm), .is_fast = true)                           \
     X(HR_FIELD_MODE, "mode", 0, limit->mode != HR_ENFORCE, CHOICE(mode, "enforce", "shadow"), .is_hot = true)          \
-    X(HR_FIELD_DURABILITY, "durability", 0, limit->durability != HR_PERIODIC,                                          \
+    X(HR_FIELD_DURABILITY, "durability", 0,                                                                            \
+      hr_limit_is_strict(limit) ? !limit->implies_durability : limit->durability != HR_PERIODIC,                       \
       CHOICE(durability, "periodic", "memory", "reserved"), .is_fast = true)                                           \
-    X(HR_FIELD_ON_UNAVAILABLE, "on_unavailable", 0, limit->on_unavailable != HR_UNAVAILABLE_LOCAL,                     \
+    X(HR_FIELD_ON_UNAVAILABLE, "on_unavailable", 0,                                                                    \
+      hr_limit_is_strict(limit) ? !limit->implies_on_unavailable : limit->on_unavailable != HR_UNAVAILABLE_LOCAL,      \
       CHOICE(on_unavailable, "local", "allow", "deny"), .is_fast = true)                                               \
     X(HR_FIELD_SHARD_BY, "shard_by", 2, limit->shard_by.bytes > 0, CUSTOM, .is_fast = true, .identity = 4)             \
     X(HR_FIELD_AUDIT, "audit", 2, limit->audit, BOOL(audit), .is_hot = true)                                           \

@@ -12,13 +12,22 @@ static uint64_t digest_of_part(const struct hr_limit_set *part)
     return hr_plain_hash(version.digits, HR_POLICY_VERSION_BYTES, 0);
 }
 
+/* Release 0.2.0 leaves `periodic` and `local` out of a strict cap's map, so they must not count in its digest. */
+static uint64_t digest_of_strict_cap(struct hr_limit limit)
+{
+    limit.implies_durability |= limit.durability == HR_PERIODIC;
+    limit.implies_on_unavailable |= limit.on_unavailable == HR_UNAVAILABLE_LOCAL;
+    return digest_of_part(&(struct hr_limit_set){.limits = &limit, .limit_count = 1});
+}
+
 /* The order of the limits does not count, because puts may reach the nodes in any order. */
 static uint64_t digest_of(const struct hr_limit_set *set)
 {
     uint64_t sum = digest_of_part(&(struct hr_limit_set){.policy = set->policy});
     for (uint32_t i = 0; i < set->limit_count; i++) {
-        sum += digest_of_part(&(struct hr_limit_set){
-            .limits = &set->limits[i], .limit_count = 1, .packed = set->packed != NULL ? &set->packed[i] : NULL});
+        const struct hr_limit_set part = {
+            .limits = &set->limits[i], .limit_count = 1, .packed = set->packed != NULL ? &set->packed[i] : NULL};
+        sum += hr_limit_is_strict(part.limits) ? digest_of_strict_cap(*part.limits) : digest_of_part(&part);
     }
     return sum;
 }

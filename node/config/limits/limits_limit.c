@@ -44,6 +44,16 @@ static bool read_scalar(struct hr_limits_reader *r, hr_doc_node node, const stru
     return true;
 }
 
+/* With these defaults a strict cap holds through crashes and failovers, however many regions there are. */
+static void fill_strict_defaults(const hr_doc_node *fields, struct hr_limit *limit)
+{
+    limit->implies_durability = fields[HR_FIELD_DURABILITY] == 0;
+    limit->implies_on_unavailable = fields[HR_FIELD_ON_UNAVAILABLE] == 0;
+    limit->durability = limit->implies_durability ? HR_RESERVED : limit->durability;
+    limit->on_unavailable = limit->implies_on_unavailable ? HR_UNAVAILABLE_DENY : limit->on_unavailable;
+    limit->reserve_ppm = fields[HR_FIELD_RESERVE] == 0 ? HR_RESERVE_PPM_DEFAULT : limit->reserve_ppm;
+}
+
 static bool read_scalars(struct hr_limits_reader *r, const hr_doc_node *fields, struct hr_limit *limit)
 {
     for (enum hr_limit_field field = 0; field < HR_LIMIT_FIELDS; field++) {
@@ -52,8 +62,8 @@ static bool read_scalars(struct hr_limits_reader *r, const hr_doc_node *fields, 
         }
     }
     limit->has_canary = fields[HR_FIELD_CANARY] != 0;
-    if (hr_limit_is_strict(limit) && fields[HR_FIELD_RESERVE] == 0) {
-        limit->reserve_ppm = HR_RESERVE_PPM_DEFAULT;
+    if (hr_limit_is_strict(limit)) {
+        fill_strict_defaults(fields, limit);
     }
     return true;
 }

@@ -293,23 +293,30 @@ static void note_placement(struct hr_notes *notes, const struct hr_limits_file *
     }
 }
 
-/* A lone region decides strict caps like regional limits, and so accepts more than it will with a second. */
+/* A lone region accepts more of strict caps than it will with a second, and lets their settings weaken them. */
 static void note_lone_region(struct hr_notes *notes, const struct hr_limits_file *file)
 {
-    const struct hr_limit *first = NULL, *in_memory = NULL;
+    const struct hr_limit *first = NULL, *in_memory = NULL, *weakened = NULL;
     uint32_t count = 0;
     for (const struct hr_limit *limit = file->limits; limit < file->limits + file->limit_count; limit++) {
         count += hr_limit_is_strict(limit);
         bool is_count = hr_algorithm_resets_each_period(limit->rule.algorithm);
         first = first == NULL && hr_limit_is_strict(limit) ? limit : first;
         in_memory = hr_limit_is_strict(limit) && is_count && limit->durability == HR_MEMORY ? limit : in_memory;
+        bool is_weak = limit->durability != HR_RESERVED || limit->on_unavailable != HR_UNAVAILABLE_DENY;
+        weakened = hr_limit_is_strict(limit) && is_weak ? limit : weakened;
+    }
+    if (weakened != NULL) {
+        hr_notes_add(notes,
+                     "the strict cap %.*s can be exceeded when a node fails; to prevent that, remove its durability "
+                     "and on_unavailable",
+                     (int)weakened->name.bytes, weakened->name.at);
     }
     if (first != NULL) {
-        hr_notes_add(
-            notes,
-            "with a second region, strict caps such as %.*s will refuse charge and reset, deny while their owner "
-            "is silent, and refuse new keys when memory is full; throttle will need cap: loose with scope: global",
-            (int)first->name.bytes, first->name.at);
+        hr_notes_add(notes,
+                     "with a second region, strict caps such as %.*s will refuse charge and reset; "
+                     "throttle will need cap: loose with scope: global",
+                     (int)first->name.bytes, first->name.at);
     }
     if (count > HR_CAP_RULES_MAX) {
         hr_notes_add(notes,

@@ -172,6 +172,32 @@ static void keys_are_shown_in_the_released_order_and_defaults_not_at_all(void **
                  "name algorithm slots ttl max_hold scope mode on_full reserve slack");
 }
 
+/* A limit that is put travels as it is shown, so a strict cap must show exactly the settings that it was given. */
+static void a_strict_cap_is_reserved_and_denies_unless_it_says_otherwise(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *keys, *shown;
+        enum hr_durability durability;
+        enum hr_on_unavailable on_unavailable;
+    } cases[] = {
+        {"slots: 1, scope: global", "", HR_RESERVED, HR_UNAVAILABLE_DENY},
+        {"slots: 1, scope: global, durability: periodic", " durability", HR_PERIODIC, HR_UNAVAILABLE_DENY},
+        {"slots: 1, scope: global, durability: reserved", " durability", HR_RESERVED, HR_UNAVAILABLE_DENY},
+        {"slots: 1, scope: global, on_unavailable: local", " on_unavailable", HR_RESERVED, HR_UNAVAILABLE_LOCAL},
+        {"slots: 1, scope: global, cap: loose", " cap", HR_PERIODIC, HR_UNAVAILABLE_LOCAL},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        char shown[100];
+        struct hr_limits_file *file = parse(cases[i].keys);
+        assert_int_equal(file->limits->durability, cases[i].durability);
+        assert_int_equal(file->limits->on_unavailable, cases[i].on_unavailable);
+        hr_limits_file_free(file);
+        (void)snprintf(shown, sizeof(shown), "name algorithm slots ttl scope%s", cases[i].shown);
+        assert_shows(cases[i].keys, shown);
+    }
+}
+
 static void identity_positions_are_consecutive(void **state)
 {
     (void)state;
@@ -285,6 +311,7 @@ int main(void)
         cmocka_unit_test(a_fractional_rate_takes_the_path_of_a_whole_one),
         cmocka_unit_test(delays_and_an_amount_of_zero_take_the_general_path),
         cmocka_unit_test(keys_are_shown_in_the_released_order_and_defaults_not_at_all),
+        cmocka_unit_test(a_strict_cap_is_reserved_and_denies_unless_it_says_otherwise),
         cmocka_unit_test(identity_positions_are_consecutive),
         cmocka_unit_test(the_schema_has_the_same_fields_and_algorithms),
         cmocka_unit_test(the_schema_has_the_same_types),
