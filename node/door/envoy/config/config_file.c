@@ -247,8 +247,9 @@ static bool read_placement(const struct reader *r, const struct fields *fields,
     if (fields->of[KEY_ON_PARTITION] != 0 && cap != HR_CAP_LOOSE) {
         return hr_doc_fault(r->doc, fields->of[KEY_ON_PARTITION], r->problem, "on_partition needs cap: loose");
     }
-    *ret_placement = (struct hr_envoy_placement){(enum hr_scope)scope, (enum hr_cap_mode)cap,
-                                                 (enum hr_durability)durability, (enum hr_on_partition)on_partition};
+    *ret_placement =
+        (struct hr_envoy_placement){(enum hr_scope)scope, (enum hr_cap_mode)cap, (enum hr_durability)durability,
+                                    (enum hr_on_partition)on_partition, fields->of[KEY_DURABILITY] != 0};
     return true;
 }
 

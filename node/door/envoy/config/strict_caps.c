@@ -85,8 +85,11 @@ static void write_limit(FILE *out, const struct hr_envoy_node *node, struct hr_e
     struct hr_span name = hr_envoy_cap_name(node, room);
     (void)fprintf(out,
                   "{name: %.*s, key: [" HR_ENVOY_KEY_ATTRIBUTE "], when: {" HR_ENVOY_CAP_ATTRIBUTE ": %.*s}, "
-                  "scope: global, durability: %s, ",
-                  (int)name.bytes, name.at, (int)name.bytes, name.at, durabilities[limit->placement.durability]);
+                  "scope: global, ",
+                  (int)name.bytes, name.at, (int)name.bytes, name.at);
+    if (limit->placement.has_durability) {
+        (void)fprintf(out, "durability: %s, ", durabilities[limit->placement.durability]);
+    }
     write_numbers(out, limit->rate, calendar);
     (void)fputs("},\n", out);
 }

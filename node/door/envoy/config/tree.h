@@ -23,6 +23,7 @@ struct hr_envoy_placement {
     enum hr_cap_mode cap;
     enum hr_durability durability;
     enum hr_on_partition on_partition;
+    bool has_durability; /* the file sets it; a strict cap has another default */
 };
 
 struct hr_envoy_limit {

@@ -184,9 +184,16 @@ static void counters_and_caps_keep_their_names(void **state)
     assert_non_null(caps);
     assert_int_equal(caps->limit_count, 1);
     assert_true(hr_limit_is_strict(&caps->limits[0]));
+    assert_int_equal(caps->limits[0].durability, HR_RESERVED);
     assert_int_equal(caps->limits[0].rule.period_ns, 7 * HR_S_PER_DAY * HR_NS_PER_S);
     (void)snprintf(room, sizeof(room), "%.*s", (int)caps->limits[0].name.bytes, caps->limits[0].name.at);
     assert_string_equal(room, "envoy-d-path-a-a3d434347858796e");
+    hr_limits_file_free(caps);
+    hr_envoy_tree_free(tree);
+    tree = accepted(LIMIT("unit: day, requests_per_unit: 7, scope: global, durability: periodic"));
+    caps = hr_envoy_strict_caps(tree, "f", &problem);
+    assert_non_null(caps);
+    assert_int_equal(caps->limits[0].durability, HR_PERIODIC);
     hr_limits_file_free(caps);
     hr_envoy_tree_free(tree);
 }
