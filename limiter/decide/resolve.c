@@ -598,8 +598,10 @@ void hr_limiter_report_signals(struct hr_limiter *limiter, const struct hr_reque
 static bool has_no_fallback(const struct hr_limiter *limiter, uint32_t number)
 {
     const struct hr_limit *limit = &limiter->set->limits[number];
-    return hr_version_is_strict(hr_limiter_version(limiter, number)) && limit->mode == HR_ENFORCE &&
-           limit->on_unavailable != HR_UNAVAILABLE_ALLOW;
+    const bool denies = hr_version_is_strict(hr_limiter_version(limiter, number))
+                            ? limit->on_unavailable != HR_UNAVAILABLE_ALLOW
+                            : limit->on_unavailable == HR_UNAVAILABLE_DENY;
+    return hr_limit_is_strict(limit) && limit->mode == HR_ENFORCE && denies;
 }
 
 HR_APART static bool match_needs_owner(const struct hr_limiter *limiter)
