@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/minmax.h"
 #include "limiter/policy/amount_text.h"
 #include "limiter/policy/limit.h"
 #include "node/config/doc/env_doc.h"
@@ -9,6 +10,7 @@
 #define MIB (UINT64_C(1) << 20)
 #define GIB (UINT64_C(1) << 30)
 #define RPC_PORT_DEFAULT 7400
+#define RESERVES_DEFAULT_MIN 64000U
 
 /* --- keys that have their own readers --- */
 
@@ -232,7 +234,7 @@ static const struct hr_config_key memory_keys[] = {
     {"counters", AT(counters_max), HR_KEY_AMOUNT(1000, 1000000000), .preset = 1000000},
     {"leases", AT(leases_max), HR_KEY_AMOUNT(1000, 1000000000), .preset = 64000},
     {"log_blocks", AT(log_blocks_max), HR_KEY_AMOUNT(1000, 1000000000), .preset = 64000},
-    {"reserved", AT(reserves_max), HR_KEY_AMOUNT(1000, 1000000000), .preset = 64000},
+    {"reserved", AT(reserves_max), HR_KEY_AMOUNT(1000, 1000000000)},
     {"replies", AT(replies_max), HR_KEY_AMOUNT(1000, 1000000000), .preset = 256000},
     {"global", AT(global_max), HR_KEY_AMOUNT(1000, 65536), .preset = 4096},
     {0},
@@ -339,6 +341,9 @@ static void fill_derived(struct hr_node_config *config)
     }
     if (config->advertise.gossip.host[0] == '\0') {
         config->advertise.gossip = config->listen.gossip;
+    }
+    if (config->reserves_max == 0) { /* any counter may be a strict cap's, and those are reserved */
+        config->reserves_max = hr_max(config->counters_max, RESERVES_DEFAULT_MIN);
     }
     if (config->region_count == 0) {
         config->region_count = 1;

@@ -130,7 +130,7 @@ static void assert_defaults(const struct hr_node_config *config)
     assert_int_equal(config->counters_max, 1000000);
     assert_int_equal(config->leases_max, 64000);
     assert_int_equal(config->log_blocks_max, 64000);
-    assert_int_equal(config->reserves_max, 64000);
+    assert_int_equal(config->reserves_max, 1000000);
     assert_int_equal(config->replies_max, 256000);
     assert_int_equal(config->global_max, 4096);
     assert_int_equal(config->flush_interval_ns, 100000000);
