@@ -157,8 +157,8 @@ static void raise_most_late(const struct hr_ledger_entry *entry)
  * its owner restarts. */
 static void charge_possibly(const struct hr_ledger_entry *entry)
 {
-    bool is_late = hr_domain_is_disturbed(entry->domain) ||
-                   (is_in_outage(entry) && entry->limit->limit->durability == HR_RESERVED);
+    bool is_late =
+        hr_domain_is_disturbed(entry->domain) || (is_in_outage(entry) && hr_ledger_limit_reserves(entry->limit));
     entry->account->unsettled += is_late ? entry->touch->cost : 0;
     entry->account->debited_at =
         entry->query->adjusts == HR_ADJUST_CHARGE ? entry->query->at : entry->account->debited_at;

@@ -247,9 +247,10 @@ static void note_failover(struct hr_ledger *ledger, struct hr_ledger_domain *dom
     domain->outage.has_failed_over = true;
     for (struct hr_account *account = domain->first; account != NULL; account = account->next) {
         const struct hr_limit *limit = ledger->limits[account->limit].limit;
-        uint64_t units = limit->durability == HR_RESERVED ? limit->rule.capacity / RESERVED_PART + account->cost_max
-                         : account->was_hot               ? limit->rule.capacity / HOT_PART + account->cost_max
-                                                          : 0;
+        uint64_t units = hr_ledger_limit_reserves(&ledger->limits[account->limit])
+                             ? limit->rule.capacity / RESERVED_PART + account->cost_max
+                         : account->was_hot ? limit->rule.capacity / HOT_PART + account->cost_max
+                                            : 0;
         account->unsettled += hr_max(units, strict_preallocated(&ledger->limits[account->limit], account));
         if (account->misplaced > 0) {
             account->unsettled += account->misplaced;

@@ -131,6 +131,14 @@ struct hr_ledger_entry {
     struct hr_ledger_times times;
 };
 
+/* By default, a strict cap of several regions reserves units as a regional counter does only if it is a sliding
+ * window. */
+static inline bool hr_ledger_limit_reserves(const struct hr_ledger_limit *limit)
+{
+    return limit->limit->durability == HR_RESERVED && (!limit->is_strict || !limit->limit->implies_durability ||
+                                                       limit->limit->rule.algorithm == HR_SLIDING_WINDOW);
+}
+
 static inline bool hr_entry_is_regional(const struct hr_ledger_entry *entry)
 {
     return !entry->limit->is_loose && !entry->limit->is_strict;
