@@ -15,6 +15,9 @@
 /* IDLE_NS for a region that is losing its weight, which may be stopped as soon as the epoch is adopted. */
 #define RETIRING_IDLE_NS HR_NS_PER_S
 
+/* IDLE_NS for a count with loans, which would be lost with the region. A denied request has this long to retry. */
+#define BORROWER_IDLE_NS (5 * HR_NS_PER_S)
+
 /* A count that was promoted only for an epoch may be demoted this long after its last record. */
 #define QUIET_NS (HR_NS_PER_S / 2)
 
@@ -313,7 +316,9 @@ static void move_cover(struct hr_caps *caps, struct hr_caps_counter *counter, co
         counter->asked_at = context->now;
     }
     bool is_retiring = !caps->is_adopted && cover->rule->weights[cover->self] == 0;
-    if (is_idle(caps, counter, context->now) || (is_retiring && context->now - counter->asked_at > RETIRING_IDLE_NS)) {
+    hr_ns idle_ns = context->now - counter->asked_at;
+    if (is_idle(caps, counter, context->now) || (is_retiring && idle_ns > RETIRING_IDLE_NS) ||
+        (idle_ns > BORROWER_IDLE_NS && hr_cover_has_loans(cover))) {
         cover->demand = cover->need = cover->request = 0;
     }
     hr_cover_move(cover, context);

@@ -432,7 +432,8 @@ bool hr_cover_receive(struct hr_cover *cover, uint32_t from, const struct hr_cov
     bool is_richer = take_rows(cover, window, row, record);
     if (is_richer) {
         cover->back_off = 0;
-        window->is_dirty |= cover->rule->weights[from] == 0; /* the sender may not be there to report them again */
+        /* A sender that returns units may not be there to report them again. */
+        window->is_dirty |= cover->rule->weights[from] == 0 || row->out > 0;
     }
     if (message > row->report) {
         row->report = message;

@@ -4,7 +4,7 @@
  * Every unit of a window is owned by one region. Units move by cumulative counters, one for each pair of regions and
  * direction, merged by maximum, so lost, duplicated or late messages do no harm. The sender subtracts the units, makes
  * that durable if there is a log, and only then reports them. In the background, regions rebalance so that their units
- * last equally long at their demand.
+ * last equally long at their demand, and repay idle loans.
  *
  *    window   A calendar period or fixed window, by its number, which each region computes from its own clock. The
  *             previous, current and next are kept. Concurrent usage (slots, a sliding window) has only window 0: its
@@ -222,6 +222,9 @@ bool hr_cover_is_hot(const struct hr_cover *cover, const struct hr_cap_context *
 
 /* True while a region of weight 0 has units that it does not need, or has not seen them arrive elsewhere. */
 bool hr_cover_is_returning(const struct hr_cover *cover);
+
+/* True if the region has borrowed units of a long window, which it repays as far as it does not need them. */
+bool hr_cover_has_loans(const struct hr_cover *cover);
 
 /* True while some region has not confirmed all units sent to it. */
 bool hr_cover_is_sending(const struct hr_cover *cover);

@@ -279,11 +279,44 @@ static int64_t units_to_return(const struct hr_cover *cover, const struct hr_cov
     return returns ? hr_max(0, hr_cover_rights(cover, window)) : 0;
 }
 
+/* The net loan from region k, in a long window: a short one ends before a lost region is removed. Earlier boots do not
+ * count, because the regions may disagree about those, and would then repay each other forever. */
+static int64_t loan_from(const struct hr_cover *cover, const struct hr_cover_window *window, uint32_t k)
+{
+    bool counts = cover->when.length_ns >= LONG_WINDOW_NS && window->epoch_done == cover->epoch &&
+                  cover->rule->weights[k] > 0 && hr_cover_is_member(cover, k);
+    return counts ? hr_max(0, window->rows[k].in - window->rows[k].out) : 0;
+}
+
+bool hr_cover_has_loans(const struct hr_cover *cover)
+{
+    bool has = false;
+    for (uint32_t k = 0; k < cover->rule->count; k++) {
+        has |= loan_from(cover, &cover->windows[hr_cover_place(cover->when.label)], k) > 0;
+    }
+    return has;
+}
+
+/* The units that this region does not need. One that has spent something keeps a base share while it is busy, and then
+ * half of one, which is above the low mark: otherwise a slow customer would be denied at every request. A surplus below
+ * twice the demand stays too, so that a falling demand repays in few transfers. */
+static int64_t idle_units(const struct hr_cover *cover, const struct hr_cover_window *window, hr_ns now)
+{
+    int64_t share = window->used > 0 ? cover->base_shares[cover->self] : 0;
+    int64_t stock = now < cover->busy_until ? share : (share + 1) / 2;
+    int64_t wanted = 2 * ((demand_of(cover) + DEMAND_UNIT - 1) / DEMAND_UNIT);
+    int64_t units = hr_min(hr_cover_rights(cover, window) - stock, hr_cover_spare(cover, window) - wanted);
+    return units - cover->request >= wanted ? units - cover->request : 0;
+}
+
+/* What a region has borrowed counts as spent if it is lost, so it repays what it does not need. */
 static void return_units(struct hr_cover *cover, struct hr_cover_window *window, const struct hr_cap_context *context)
 {
-    for (uint32_t k = 0; k < cover->rule->count && units_to_return(cover, window) > 0; k++) {
-        if (cover->rule->weights[k] > 0 && may_send(cover, window, k, context)) {
-            send_units(cover, window, k, units_to_return(cover, window));
+    for (uint32_t k = 0; k < cover->rule->count; k++) {
+        int64_t loan = loan_from(cover, window, k), units = units_to_return(cover, window);
+        units = loan > 0 ? hr_max(units, hr_min(loan, idle_units(cover, window, context->now))) : units;
+        if (units > 0 && cover->rule->weights[k] > 0 && may_send(cover, window, k, context)) {
+            send_units(cover, window, k, units);
         }
     }
 }

@@ -863,7 +863,7 @@ static void a_quota_that_missed_new_weights_is_settled_when_it_returns(void **st
             idle(world, 10);
         }
         await_adoption(world);
-        idle(world, 2000);
+        idle(world, 15000); /* no repayment of an idle loan is in transit any more */
         assert_exact(world);
         for (uint32_t customer = 0; round == 0 && customer < CUSTOMERS; customer++) {
             assert_true(charge(world, US, customer, held_in(world, US, QUOTA, customer) / 2));

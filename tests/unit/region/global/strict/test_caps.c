@@ -455,7 +455,7 @@ static void borrowed_units_that_are_not_spent_go_back(void **state)
         admitted += ask_quota(&pair, &pair.regions[1], 1);
         turn(&pair);
     }
-    assert_int_equal(admitted, 49); /* one stays for the next request there; a node gives it up when that is idle */
+    assert_int_equal(admitted, 50);
     stop(&pair);
 }
 
@@ -511,8 +511,10 @@ static void units_come_for_one_request_that_costs_more_than_is_left(void **state
     hr_escrow_take(escrow, 4); /* of its base share, 10 */
     hr_escrow_ask(escrow, 8);
     assert_false(hr_escrow_fits(escrow, 8));
-    (void)use_quota(&pair, 100, 0);
+    (void)use_quota(&pair, 45, 0);
     assert_true(hr_escrow_fits(escrow, 8));
+    (void)use_quota(&pair, 10, 0); /* the request is not repeated, so the loan goes back */
+    assert_int_equal(hr_escrow_remaining(escrow), 6);
     stop(&pair);
 }
 

@@ -217,6 +217,95 @@ static void two_overdrawn_regions_do_not_hold_up_new_weights(void **state)
     assert_third_region_joins(false, (const uint64_t[]){100, 100, 0}, 0);
 }
 
+static const struct hr_cover_rule SHARED = {
+    .total = 1500, .reserve_permille = 200, .has_windows = true, .count = 3, .weights = {1, 1, 1}};
+
+/* Three regions with 500 units each. `transfers` counts those from and to region 0. */
+struct trio {
+    struct hr_cap_times times;
+    struct hr_cap_link link;
+    struct hr_escrow escrows[3];
+    struct hr_cover covers[3];
+    uint32_t message, transfers;
+};
+
+static void begin_trio(struct trio *trio)
+{
+    *trio = (struct trio){.times = hr_cap_times_of(100 * HR_NS_PER_MS, 5 * HR_NS_PER_S), .link = {.peer = 1}};
+    const struct hr_cap_context context = {.times = &trio->times};
+    for (uint32_t k = 0; k < 3; k++) {
+        trio->escrows[k].label = 1;
+        const struct hr_cover_begin begin = {.before = &SHARED,
+                                             .rule = &SHARED,
+                                             .self = k,
+                                             .epoch = 2,
+                                             .is_adopted = true,
+                                             .boot = 1,
+                                             .forfeits_until = HR_COVER_NO_LABEL,
+                                             .escrow = &trio->escrows[k],
+                                             .when = {.label = 1, .length_ns = 86400 * HR_NS_PER_S}};
+        hr_cover_init(&trio->covers[k], &begin, &context);
+    }
+}
+
+static void run_trio(struct trio *trio, uint32_t seconds)
+{
+    struct hr_cap_context context = {.times = &trio->times, .links = {&trio->link, &trio->link, &trio->link}};
+    for (uint32_t tick = 0; tick < 10 * seconds; tick++) {
+        const uint64_t before = trio->escrows[0].permission;
+        context.now = trio->link.stamp_at = trio->link.heard_at = ++trio->message * trio->times.tick;
+        for (uint32_t k = 0; k < 3; k++) {
+            hr_cover_advance(&trio->covers[k], trio->covers[k].when, &context);
+            hr_cover_move(&trio->covers[k], &context);
+            send_records(trio->covers, k, trio->message, &context);
+        }
+        trio->transfers += trio->escrows[0].permission != before;
+        assert_true(trio->escrows[0].permission + trio->escrows[1].permission + trio->escrows[2].permission <= 1500);
+    }
+}
+
+/* A request in region 0. */
+static bool admits(struct trio *trio, uint64_t cost)
+{
+    struct hr_escrow *escrow = &trio->escrows[0];
+    const bool fits = hr_escrow_remaining(escrow) >= cost;
+    escrow->asked += cost;
+    escrow->used += fits ? cost : 0;
+    escrow->denied = fits ? escrow->denied : cost;
+    escrow->wants_notice |= !fits || hr_escrow_remaining(escrow) < escrow->low;
+    return fits;
+}
+
+static void the_loans_of_a_denied_request_return_while_small_requests_go_on(void **state)
+{
+    (void)state;
+    static struct trio trio;
+    begin_trio(&trio);
+    assert_false(admits(&trio, 1000));
+    run_trio(&trio, 3);
+    assert_true(hr_escrow_remaining(&trio.escrows[0]) >= 1000);
+    for (uint32_t i = 0; i < 8; i++) {
+        assert_true(admits(&trio, 1));
+        run_trio(&trio, 3);
+    }
+    for (uint32_t k = 0; k < 3; k++) {
+        assert_int_equal(trio.escrows[k].permission, 500);
+    }
+}
+
+static void a_slow_customer_is_never_denied_and_moves_units_rarely(void **state)
+{
+    (void)state;
+    static struct trio trio;
+    begin_trio(&trio);
+    for (uint32_t i = 0; i < 120; i++) {
+        assert_true(admits(&trio, 10));
+        run_trio(&trio, 60);
+        assert_in_range(hr_escrow_remaining(&trio.escrows[0]), 1, i < 25 ? 500 : 250);
+    }
+    assert_in_range(trio.transfers, 1, 30);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -228,6 +317,8 @@ int main(void)
         cmocka_unit_test(a_larger_reserve_is_recalled),
         cmocka_unit_test(a_region_without_its_reserve_does_not_hold_up_new_weights),
         cmocka_unit_test(two_overdrawn_regions_do_not_hold_up_new_weights),
+        cmocka_unit_test(the_loans_of_a_denied_request_return_while_small_requests_go_on),
+        cmocka_unit_test(a_slow_customer_is_never_denied_and_moves_units_rarely),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
