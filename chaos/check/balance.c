@@ -16,6 +16,12 @@
 /* A loan arrives within this time of a denial. Until then the region's estimate of the others may be outdated. */
 #define LOAN_NS (2 * HR_NS_PER_S)
 
+/* A region has repaid its idle loans within this time of the last request. */
+#define REPAID_NS (7 * HR_NS_PER_S)
+
+/* By how much `share` may exceed a base share. */
+#define SHARE_ROUNDING 2
+
 struct sums {
     uint64_t certain, possible, pending;
     uint64_t held; /* by requests that another limit denied, none more than GIVEN_BACK_NS after the one before */
@@ -27,8 +33,11 @@ struct account {
     hr_ns held_at, debited_at;               /* the latter: by a `charge` */
     hr_ns refused_since[HR_SIM_REGIONS_MAX]; /* strict: it has expected no loan and admitted nothing; 0: it has */
     struct lost {
-        uint64_t share, lent_by[HR_SIM_REGIONS_MAX];
+        uint64_t share;
+        int64_t lent_by[HR_SIM_REGIONS_MAX];
+        bool was_idle;
     } lost[HR_SIM_REGIONS_MAX]; /* strict: the base share of a lost region, and the net loans to it */
+    hr_ns active_at;            /* of the last request; INT64_MAX after a refund, which repays no loan */
     bool is_forfeited, is_audited, is_short;
     uint32_t answered; /* in this audit; a bit for each region */
     uint64_t left[HR_SIM_REGIONS_MAX];
@@ -92,16 +101,20 @@ static uint64_t slack_of(const struct hr_limit *limit)
     return limit->rule.capacity * limit->slack_ppm / HR_PPM;
 }
 
-/* What lost regions had borrowed and not spent. A region spends its base share first. */
-static uint64_t unspent_loans(const struct account *account)
+/* What lost regions had borrowed, and were using but had not spent. A region spends its base share first. Of an idle
+ * counter it must have repaid all but what it has lent on, and what fills its unspent units up to half a share. */
+static uint64_t loans_in_use(const struct account *account)
 {
     uint64_t units = 0;
     for (uint32_t i = 0; i < HR_SIM_REGIONS_MAX; i++) {
-        uint64_t lent = 0;
+        const struct lost *lost = &account->lost[i];
+        const uint64_t spent = account->of[i].possible;
+        uint64_t lent = 0, kept = minus((lost->share + 1) / 2, minus(lost->share, spent + SHARE_ROUNDING));
         for (uint32_t k = 0; k < HR_SIM_REGIONS_MAX; k++) {
-            lent += account->lost[i].lent_by[k];
+            lent += (uint64_t)hr_max(0, lost->lent_by[k]);
+            kept += (uint64_t)hr_max(0, -lost->lent_by[k]);
         }
-        units += minus(lent, minus(account->of[i].possible, account->lost[i].share));
+        units += hr_min(minus(lent, minus(spent, lost->share)), lost->was_idle ? kept : UINT64_MAX);
     }
     return units;
 }
@@ -167,7 +180,7 @@ static void check_denied(struct hr_balance *balance, const struct hr_bounds_quer
             return;
         }
         left = minus(left, limit->rule.capacity * limit->reserve_ppm / HR_PPM + balance->config.regions);
-        left = minus(left, unspent_loans(account));
+        left = minus(left, loans_in_use(account));
     }
     hr_checker_note(balance->config.checker, HR_CHECK_QUOTA_SERVES, left < hr_max(touch->cost, UINT64_C(1)), query->at,
                     "%.*s, counter %u: region %s denied a cost of %" PRIu64 " with at least %" PRIu64 " of %" PRIu64
@@ -249,6 +262,7 @@ void hr_balance_note(struct hr_balance *balance, enum hr_loose_event event, cons
         if (account->limit == NULL) {
             continue;
         }
+        account->active_at = hr_query_is_credit(query) ? INT64_MAX : hr_max(account->active_at, query->at);
         if (hr_query_is_credit(query)) {
             note_credit(account, event, query, touch->cost, event == HR_LOOSE_DECIDED && !decision->degraded);
             continue;
@@ -297,13 +311,14 @@ void hr_balance_forfeit(struct hr_balance *balance)
 
 /* Of a strict quota, nobody knows what the region spent of its base share. Of a loose quota, any usage may have been
  * unreported. */
-void hr_balance_lose_region(struct hr_balance *balance, uint32_t region, uint32_t share_ppm)
+void hr_balance_lose_region(struct hr_balance *balance, uint32_t region, uint32_t share_ppm, hr_ns calm_until)
 {
     for (uint32_t i = 0; i < balance->config.space->counter_count; i++) {
         struct account *account = &balance->accounts[i];
         struct sums *own = &account->of[region];
         if (account->limit != NULL && hr_limit_is_strict(account->limit)) {
             account->lost[region].share = account->limit->rule.capacity * share_ppm / HR_PPM + 1;
+            account->lost[region].was_idle = account->active_at < calm_until - REPAID_NS;
             own->certain = minus(own->certain, account->lost[region].share);
         } else {
             own->certain = 0;
@@ -311,7 +326,7 @@ void hr_balance_lose_region(struct hr_balance *balance, uint32_t region, uint32_
     }
 }
 
-void hr_balance_note_loan(struct hr_balance *balance, uint32_t counter, uint32_t lender, uint32_t lost, uint64_t units)
+void hr_balance_note_loan(struct hr_balance *balance, uint32_t counter, uint32_t lender, uint32_t lost, int64_t units)
 {
     balance->accounts[counter].lost[lost].lent_by[lender] = units;
 }
@@ -376,7 +391,7 @@ static void audit(struct hr_balance *balance, struct account *account, uint32_t 
     if (hr_limit_is_strict(account->limit)) {
         check_left(balance, account, HR_CHECK_COUNTS_KEPT, &all);
         all.left = account->most_left = hr_max(account->most_left, all.left);
-        all.sums.possible += unspent_loans(account);
+        all.sums.possible += loans_in_use(account);
         account->is_short = all.left + all.sums.possible < account->limit->rule.capacity;
         if (is_last && !account->is_forfeited) {
             check_left(balance, account, HR_CHECK_QUOTA_SERVES, &all);

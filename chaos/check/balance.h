@@ -37,12 +37,13 @@ void hr_balance_free(struct hr_balance *balance);
 void hr_balance_note(struct hr_balance *balance, enum hr_loose_event event, const struct hr_bounds_query *query,
                      const struct hr_response_decision *decision, struct hr_balance_doubts doubts);
 
-/* A region is gone for good. Its base share of strict quotas was at most share_ppm. */
-void hr_balance_lose_region(struct hr_balance *balance, uint32_t region, uint32_t share_ppm);
+/* A region is gone for good. Its base share of strict quotas was at most share_ppm. Until calm_until nothing kept
+ * a region from repaying its idle loans. */
+void hr_balance_lose_region(struct hr_balance *balance, uint32_t region, uint32_t share_ppm, hr_ns calm_until);
 
 /* A region has lent a lost one that many units of a strict quota more than it got from it; a later call replaces the
- * number. They count as spent, so those that the lost region had not spent may be missing. */
-void hr_balance_note_loan(struct hr_balance *balance, uint32_t counter, uint32_t lender, uint32_t lost, uint64_t units);
+ * number. They count as spent, so those that the lost region was using may be missing, but no idle ones. */
+void hr_balance_note_loan(struct hr_balance *balance, uint32_t counter, uint32_t lender, uint32_t lost, int64_t units);
 
 /* Quotas have been deleted, so their counts may have restarted. */
 void hr_balance_restart(struct hr_balance *balance);

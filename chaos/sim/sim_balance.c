@@ -203,8 +203,7 @@ void hr_sim_note_loans(struct hr_sim *sim, uint32_t lost)
         for (uint32_t i = 0; k < HR_REGIONS_MAX && i < sim->universe->counter_count; i++) {
             const struct hr_id128 id = sim->quota_ids[i];
             if (id.hi != 0 && keeper->partitions.holding[hr_partition_of(id)] == HR_HOLDING) {
-                hr_balance_note_loan(sim->balance, i, member->region, lost,
-                                     (uint64_t)hr_max(0, net_loan(keeper, id, k)));
+                hr_balance_note_loan(sim->balance, i, member->region, lost, net_loan(keeper, id, k));
             }
         }
     }

@@ -470,7 +470,9 @@ static void lose_region(struct hr_sim *sim, uint32_t index)
         }
     }
     if (sim->balance != NULL) {
-        hr_balance_lose_region(sim->balance, index, (uint32_t)((uint64_t)ops->weights[index] * HR_PPM / sum));
+        const bool is_first_fault = sim->schedule->count == 1 || sim->schedule->all[1].from > sim->at;
+        hr_balance_lose_region(sim->balance, index, (uint32_t)((uint64_t)ops->weights[index] * HR_PPM / sum),
+                               is_first_fault ? sim->at : 0);
     }
 }
 

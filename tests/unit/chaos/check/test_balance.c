@@ -163,16 +163,36 @@ static void a_loan_during_an_audit_counts_once(void **state)
 }
 
 /* Region 1 had a base share of 50, and has spent 4 of the 10 units that it borrowed. */
-static void only_the_unspent_loans_of_a_lost_region_may_be_missing(void **state)
+static void a_loan_in_use_may_be_lost_with_its_region(void **state)
 {
     (void)state;
     assert_true(accepts(1, true, 54));
-    hr_balance_lose_region(balance, 1, HR_PPM / 2 - 1);
+    hr_balance_lose_region(balance, 1, HR_PPM / 2 - 1, now + 6 * HR_NS_PER_S);
     assert_false(accepts_left(40, 0));
     hr_balance_note_loan(balance, 0, 0, 1, 9);
     assert_false(accepts_left(40, 0));
     hr_balance_note_loan(balance, 0, 0, 1, 10);
     assert_true(accepts_left(40, 0));
+}
+
+static void an_idle_loan_must_have_been_repaid(void **state)
+{
+    (void)state;
+    assert_true(accepts(1, false, 1));
+    hr_balance_lose_region(balance, 1, HR_PPM / 2 - 1, now + 8 * HR_NS_PER_S);
+    hr_balance_note_loan(balance, 0, 0, 1, 40);
+    assert_false(accepts_left(99, 0));
+    assert_true(accepts_left(100, 0));
+}
+
+static void an_idle_region_that_has_spent_its_share_may_keep_half_as_much(void **state)
+{
+    (void)state;
+    assert_true(accepts(1, true, 50));
+    hr_balance_lose_region(balance, 1, HR_PPM / 2 - 1, now + 8 * HR_NS_PER_S);
+    hr_balance_note_loan(balance, 0, 0, 1, 40);
+    assert_false(accepts_left(24, 0));
+    assert_true(accepts_left(25, 0));
 }
 
 int main(void)
@@ -188,7 +208,9 @@ int main(void)
         cmocka_unit_test_prestate_setup_teardown(the_wait_of_a_spent_quota_is_not_taken_for_that_of_a_strict_one,
                                                  set_up, tear_down, both),
         cmocka_unit_test_prestate_setup_teardown(a_loan_during_an_audit_counts_once, set_up, tear_down, strict),
-        cmocka_unit_test_prestate_setup_teardown(only_the_unspent_loans_of_a_lost_region_may_be_missing, set_up,
+        cmocka_unit_test_prestate_setup_teardown(a_loan_in_use_may_be_lost_with_its_region, set_up, tear_down, strict),
+        cmocka_unit_test_prestate_setup_teardown(an_idle_loan_must_have_been_repaid, set_up, tear_down, strict),
+        cmocka_unit_test_prestate_setup_teardown(an_idle_region_that_has_spent_its_share_may_keep_half_as_much, set_up,
                                                  tear_down, strict),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
