@@ -51,6 +51,7 @@ copy-halved     1 1 3 30 45s --workload mixed --keys 1000 --limits $unstored.yam
 store-believed  1 1 3 300 60s --layout single-owner --limits $handed.yaml --schedule $handed.txt
 store-believed  1 1 3 300 60s --limits $unstored.yaml --schedule $unstored.txt
 standby-spared  1 1 3 4000 80s --keys 1 --route 100 --limits $spared.yaml --schedule $spared.txt
+denial-undoes   12 1 3 1000 22s --keys 1000 --ids --limits chaos/defects/reserved.yaml --faults starve
 hold-twice      7 1 3 150 90s
 commit-gives    1 1 3 150 90s
 outcome-lost    1 1 3 150 90s

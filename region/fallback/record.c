@@ -1,6 +1,7 @@
 #include "region/fallback/record.h"
 
 #include "base/assert.h"
+#include "base/defect.h"
 #include "limiter/fallback/fallback.h"
 #include "limiter/fallback/late_charge.h"
 #include "limiter/memory/estimates.h"
@@ -182,7 +183,7 @@ static void record_denial(const struct hr_commit_context *context, const struct 
                                              .units = hr_terms_cost(&touch->terms, request->cost)};
     struct doubts doubts = {0};
     if (change.units > 0 && hr_limiter_is_billed(context->config.limiter, change.counter.name)) {
-        doubt_calls(&request->unanswered, HR_REMEDY_MARK, &doubts);
+        doubt_calls(&request->unanswered, hr_defect(DENIAL_UNDOES) ? HR_REMEDY_UNDO : HR_REMEDY_MARK, &doubts);
         mark_if_counting_denials(context, request, touch);
         record_change(context, &change, false, &doubts, now);
     }
