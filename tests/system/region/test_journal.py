@@ -168,7 +168,7 @@ class Journal(Usage):
         self.assert_exact_or_marked()
 
     def test_a_global_quota_of_the_only_region_keeps_what_its_cut_off_owner_has_booked(self):
-        nodes = self.start_in_the_evening(DAILY + ", scope: global")
+        nodes = self.start_in_the_evening(DAILY + ", scope: global, durability: periodic, on_unavailable: local")
         owned = self.owned_by(nodes[2], NAMES)
         self.links.cut(nodes[2])
         self.spend(nodes[2:], [call(name, 20) for name in owned])
