@@ -1,6 +1,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/minmax.h"
 #include "chaos/sim/denials.h"
 #include "chaos/sim/sim_state.h"
 
@@ -313,7 +314,8 @@ static uint64_t cost_for(const struct hr_shape *shape, uint32_t counter)
 
 static void count_on_timelines(struct hr_sim *sim, const struct hr_sim_query *ask, bool allowed)
 {
-    uint32_t region = sim->members[ask->node].region, at = (uint32_t)(sim->at / sim->slot_ns);
+    const uint32_t region = sim->members[ask->node].region;
+    const uint32_t at = (uint32_t)hr_min(sim->at / sim->slot_ns, HR_SIM_SLOTS - 1); /* an answer may follow the end */
     for (unsigned watch = sim->watch[ask->shape]; watch != 0; watch &= watch - 1) {
         struct hr_sim_timeline *timeline = &sim->outcome->timelines[__builtin_ctz(watch)];
         struct hr_sim_slot *slot = &timeline->slots[at];
