@@ -54,6 +54,7 @@
     X(CLAIM_TWICE, "claim-twice", "two claims on one id both win")                                           \
     X(DUPLICATE_KEPT, "duplicate-kept", "the second admission of an id is not refunded")                     \
     X(DENIAL_UNDOES, "denial-undoes", "a denial takes back the charge of a silent node")                     \
+    X(LOAN_KEPT, "loan-kept", "a region keeps the idle loans of a strict quota")                             \
     X(UPGRADE_FORGETS, "upgrade-forgets", "a retry does not look where an older release had its id")         \
     X(CROSS_FORGETS, "cross-forgets", "the answer to a cross-shard request with an id is not remembered")    \
     X(REORDER_FORGETS, "reorder-forgets", "a retry does not look where the earlier order of limits led")     \

@@ -16,6 +16,8 @@ table() {
     copy=chaos/defects/copy
     handed=chaos/defects/handed
     unstored=chaos/defects/unstored
+    idle=chaos/defects/idle
+    starved="--limits chaos/defects/reserved.yaml --schedule chaos/defects/starved.txt"
     seen=chaos/defects/observed
     loose='--loose --workload customers --keys 100 --schedule chaos/defects/handover.txt'
     observed="--workload customers --keys 100 --limits $seen.yaml --schedule $seen.txt"
@@ -51,7 +53,8 @@ copy-halved     1 1 3 30 45s --workload mixed --keys 1000 --limits $unstored.yam
 store-believed  1 1 3 300 60s --layout single-owner --limits $handed.yaml --schedule $handed.txt
 store-believed  1 1 3 300 60s --limits $unstored.yaml --schedule $unstored.txt
 standby-spared  1 1 3 4000 80s --keys 1 --route 100 --limits $spared.yaml --schedule $spared.txt
-denial-undoes   12 1 3 1000 22s --keys 1000 --ids --limits chaos/defects/reserved.yaml --faults starve
+denial-undoes   12 1 3 1000 22s --workload mixed --keys 1000 --ids --flush 100ms --clocks right $starved
+loan-kept       1 2 3 5 70s --workload mixed --keys 300 --limits $idle.yaml --schedule $idle.txt
 hold-twice      7 1 3 150 90s
 commit-gives    1 1 3 150 90s
 outcome-lost    1 1 3 150 90s

@@ -568,9 +568,8 @@ sim --seed 27 --regions 2 --nodes 3 --lasts 150s --rps 30 --keys 100 --flush 10m
     --clocks right --quotas --schedule "$folder/schedule"
 
 # A node resumes from a pause and times out before it reads its answers. An admission then lost its charge.
-printf '%s\n' "6s 6s starve eu" >"$folder/schedule"
 sim --seed 12 --regions 1 --nodes 3 --lasts 22s --rps 1000 --keys 1000 --flush 100ms --workers 1 --route 0 --ids \
-    --clocks right --limits chaos/defects/reserved.yaml --schedule "$folder/schedule"
+    --clocks right --limits chaos/defects/reserved.yaml --schedule chaos/defects/starved.txt
 # After a crash, usage is marked, and only spent-stays-spent sees that: a quota of 200 admitted 202.
 printf '%s\n' "8s 3s crash eu-2" "14s 25s starve eu" >"$folder/schedule"
 sim --seed 10 --regions 1 --nodes 3 --lasts 50s --rps 1000 --keys 1000 --route 0 --ids --clocks right \
@@ -591,6 +590,10 @@ cat >"$folder/schedule" <<END
 END
 found --seed 111477844481289 --regions 1 --nodes 3 --workers 2 --keys 1000 --flush 10ms --clocks right \
     --layout single-owner --operator --schedule "$folder/schedule"
+
+# Denied calls have borrowed, and their region is lost. The loans were missing for the rest of the year.
+sim --seed 1 --regions 2 --nodes 3 --lasts 70s --rps 5 --keys 300 --limits chaos/defects/idle.yaml \
+    --schedule chaos/defects/idle.txt
 
 # Each kind of incident, on its own.
 for kind in dead-flow dead-flow-rpc congest disk-hang reboot power-loss lose-majority wipe-majority limits-missing \

@@ -284,7 +284,7 @@ static int64_t units_to_return(const struct hr_cover *cover, const struct hr_cov
 static int64_t loan_from(const struct hr_cover *cover, const struct hr_cover_window *window, uint32_t k)
 {
     bool counts = cover->when.length_ns >= LONG_WINDOW_NS && window->epoch_done == cover->epoch &&
-                  cover->rule->weights[k] > 0 && hr_cover_is_member(cover, k);
+                  cover->rule->weights[k] > 0 && hr_cover_is_member(cover, k) && !hr_defect(LOAN_KEPT);
     return counts ? hr_max(0, window->rows[k].in - window->rows[k].out) : 0;
 }
 
