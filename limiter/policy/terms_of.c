@@ -6,6 +6,7 @@
 #include "base/minmax.h"
 #include "base/u128.h"
 #include "limiter/policy/amount_text.h"
+#include "limiter/policy/decimal.h"
 
 #define TOO_LARGE (HR_COST_MAX + 1)
 
@@ -102,22 +103,42 @@ static enum hr_err read_cost(const struct hr_limit *limit, const struct hr_stage
     return cost->from_count == 0 ? HR_OK : compute_cost(limit, cost, staged, NULL, &terms->cost, ret_fault);
 }
 
-enum hr_err hr_terms_settle(const struct hr_limit *limit, const struct hr_staged *staged,
-                            const struct hr_request *request, struct hr_terms *terms,
-                            struct hr_request_fault *ret_fault)
+/* The cost entry that the actual amounts select. They stand in for the staged estimates meanwhile. */
+static const struct hr_cost *actual_entry(const struct hr_limit *limit, struct hr_staged *staged,
+                                          const struct hr_request *settling)
 {
+    const struct hr_attribute *estimates = staged->attributes;
+    struct hr_attribute actuals[HR_STAGED_MAX];
+    char texts[HR_STAGED_MAX][HR_DECIMAL_TEXT_BYTES];
+    for (uint32_t i = 0; i < staged->attribute_count; i++) {
+        uint64_t estimate = 0;
+        bool is_number = read_whole(estimates[i].value, &estimate);
+        uint64_t actual = actual_of(settling, estimates[i].name, estimate);
+        actuals[i].name = estimates[i].name;
+        actuals[i].value = is_number && actual != estimate ? hr_decimal_text(actual, 1, texts[i]) : estimates[i].value;
+    }
+    staged->attributes = actuals;
     const struct hr_cost *cost = HR_STAGED_FIRST(staged, limit->costs, limit->cost_count);
+    staged->attributes = estimates;
+    return cost;
+}
+
+enum hr_err hr_terms_settle(const struct hr_limit *limit, struct hr_staged *staged, const struct hr_request *request,
+                            struct hr_terms *terms, struct hr_request_fault *ret_fault)
+{
     if (request->cost_from.bytes == 0 && request->actual_count == 0) {
-        return cost == NULL ? HR_OK : HR_E_NOT_FOUND;
+        return terms->has_cost ? HR_E_NOT_FOUND : HR_OK;
     }
-    if (cost == NULL || cost->from_count == 0) {
-        return HR_E_NOT_FOUND;
+    const struct hr_cost *cost = actual_entry(limit, staged, request);
+    uint64_t actual = cost == NULL ? 1 : cost->amount; /* a check that estimates attributes costs 1 */
+    if (cost != NULL && cost->from_count > 0) {
+        enum hr_err err = compute_cost(limit, cost, staged, request, &actual, ret_fault);
+        if (err != HR_OK) {
+            return err;
+        }
     }
-    uint64_t actual = 0;
-    enum hr_err err = compute_cost(limit, cost, staged, request, &actual, ret_fault);
-    if (err != HR_OK) {
-        return err;
-    }
+    terms->cost = terms->has_cost ? terms->cost : 1;
+    terms->has_cost = true;
     terms->cost = request->is_refund ? terms->cost - hr_min(actual, terms->cost) : actual - hr_min(actual, terms->cost);
     return terms->cost > 0 ? HR_OK : HR_E_NOT_FOUND;
 }

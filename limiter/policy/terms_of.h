@@ -49,9 +49,8 @@ bool hr_wait_is_refused(const struct hr_request *request, const struct hr_limit 
 
 /* Turns the terms of a check into those of the charge or refund that settles it: the cost becomes what the actual
  * amount changes at this limit. HR_E_NOT_FOUND: nothing, as for a limit that counts requests, or a change in the other
- * direction. HR_E_INVALID: as above.
- */
-HR_MUST enum hr_err hr_terms_settle(const struct hr_limit *limit, const struct hr_staged *staged,
+ * direction. HR_E_INVALID: as above. The actual amounts select the cost entry; `staged` is left as it was. */
+HR_MUST enum hr_err hr_terms_settle(const struct hr_limit *limit, struct hr_staged *staged,
                                     const struct hr_request *request, struct hr_terms *terms,
                                     struct hr_request_fault *ret_fault);
 
