@@ -9,5 +9,7 @@ limits:
   - {name: thousand, key: thousand, rate: 1/d, burst: 1000}
   - {name: turn, key: turn, rate: 1/d, burst: 1}
   - {name: priced, key: priced, rate: 1/d, burst: 100000, cost: {sum: {input: 3, output: 15}}}
+  - {name: dearer, key: dearer, rate: 1/d, burst: 1M, cost: [{when: {input: {above: 200k}}, cost: {sum: {input: 2}}}, {cost: {from: input}}]}
+  - {name: cheaper, key: cheaper, rate: 1/d, burst: 1M, cost: [{when: {input: {above: 200k}}, cost: {from: input}}, {cost: {sum: {input: 2}}}]}
   - {name: lender, key: lender, rate: 1/d, burst: 400}
   - {name: tenant, key: [lender, tenant], rate: 1/d, burst: 100, borrow_from: lender}

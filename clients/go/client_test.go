@@ -164,7 +164,7 @@ func TestOutageIsAnErrorOfTheRightKind(t *testing.T) {
 	}
 	reservation, err := open.Reserve(nodetest.Context(t), key, 5)
 	check(t, err)
-	check(t, reservation.Settle(9))
+	wantError(t, reservation.Settle(9), headroom.ErrUnavailable)
 
 	_, err = nodetest.Client(t, headroom.Config{Fail: headroom.FailClosed}, nobody).Acquire(nodetest.Context(t), key)
 	if denied := (*headroom.DeniedError)(nil); !errors.As(err, &denied) || !errors.Is(err, headroom.ErrUnavailable) {

@@ -100,7 +100,7 @@ func (c *Client) reserve(ctx context.Context, params wire.Params, r *Reservation
 
 // Settle charges or refunds the difference between the actual cost and the estimate, and releases the slots. Only the
 // first call does so; later ones return [ErrSettled]. It takes no context, because work that was cancelled must be
-// paid for too.
+// paid for too. If the reservation has failed open, nothing is booked, and Settle returns the decision's Failure.
 func (r *Reservation) Settle(actual int64) error {
 	if r.hasAmounts {
 		return invalidArgument("a reservation of ReserveAmounts is settled by SettleAmounts")
@@ -164,18 +164,31 @@ func (r *Reservation) settle(actual map[string]int64) error {
 		return ErrSettled
 	}
 	defer r.lease.Release()
-	if len(r.Decision.Limits) == 0 {
+	if r.Decision.Failure != nil && !maps.Equal(actual, r.allAt(0)) {
+		return r.Decision.Failure
+	}
+	if len(r.Decision.Limits) == 0 || len(changed) == 0 {
 		return nil
 	}
-	var err error
-	params := with(maps.Clone(r.adjustment), difference...)
-	if rose {
-		err = r.charge(params)
+	// The node adjusts each limit in one of the two calls. Attributes can change a price, so they need both.
+	send := func(hasMoved bool, call func(wire.Params) error) error {
+		if hasMoved {
+			return call(with(maps.Clone(r.adjustment), difference...))
+		}
+		if changed[ownCost] != nil {
+			return nil
+		}
+		err := call(with(maps.Clone(r.adjustment), Option{"actual", changed}))
+		if failed := (*Error)(nil); errors.As(err, &failed) && failed.unknownKey == "actual" {
+			return nil
+		}
+		return err
 	}
-	if fell {
-		err = join(err, r.adjust("refund", params, Age(time.Since(r.lease.granted))))
-	}
-	return err
+	return join(send(rose, r.charge), send(fell, r.refund))
+}
+
+func (r *Reservation) refund(params wire.Params) error {
+	return r.adjust("refund", params, Age(time.Since(r.lease.granted)))
 }
 
 func (r *Reservation) charge(params wire.Params) error {

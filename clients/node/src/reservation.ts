@@ -1,9 +1,10 @@
 import { inspect } from "node:util";
 import { Admission } from "./admission.js";
 import type { Decision } from "./decision.js";
-import { hasCode } from "./errors.js";
+import { hasCode, HeadroomError } from "./errors.js";
 import type { Attributes, Selection } from "./options.js";
 import type { Fields } from "./rpc/shape.js";
+import { unknownKey } from "./rpc/wire.js";
 import type { Session } from "./session.js";
 
 /** An amount for each attribute from which limits take their cost. */
@@ -31,11 +32,14 @@ interface Difference {
   rose: boolean;
   fell: boolean;
   params: Fields;
+  /** The actual amounts, if attributes have changed. */
+  actual?: Amounts;
 }
 
 function differenceOfOne(estimate: number, actual: number, cost_from: string | undefined): Difference {
   const params = { cost: Math.abs(actual - estimate), settle: true, cost_from };
-  return { rose: actual > estimate, fell: actual < estimate, params };
+  const amounts = cost_from && actual !== estimate ? { [cost_from]: actual } : undefined;
+  return { rose: actual > estimate, fell: actual < estimate, params, actual: amounts };
 }
 
 function differenceOfMany(estimate: Amounts, actual: Amounts): Difference {
@@ -45,7 +49,12 @@ function differenceOfMany(estimate: Amounts, actual: Amounts): Difference {
   // Older nodes know only this form.
   if (names.length === 1) return differenceOfOne(estimate[names[0]], actual[names[0]], names[0]);
   const rose = names.some((name) => actual[name] > estimate[name]);
-  return { rose, fell: names.some((name) => actual[name] < estimate[name]), params: { actual } };
+  const fell = names.some((name) => actual[name] < estimate[name]);
+  return { rose, fell, params: { actual }, actual: names.length > 0 ? actual : undefined };
+}
+
+function isNothing(estimate: number | Amounts, actual: number | Amounts): boolean {
+  return typeof actual === "number" ? actual === 0 : !Object.values({ ...(estimate as Amounts), ...actual }).some(Boolean);
 }
 
 /** An estimate that has been charged, and that stays so unless it is settled or cancelled. */
@@ -79,6 +88,7 @@ export class Reservation {
   /**
    * Charges or refunds the difference to the estimate, and frees the reservation's slots. An amount that is left out
    * keeps its estimate. Only the first call counts. A later one returns false, as does one that no node has answered.
+   * If the reservation has failed open, it books nothing and returns false.
    */
   async settle(actual: number | Amounts): Promise<boolean> {
     const difference =
@@ -88,6 +98,7 @@ export class Reservation {
     if (this.#isSettled) return false;
     this.#isSettled = true;
     try {
+      if (this.decision.failure) return isNothing(this.estimate, actual);
       return this.decision.limits.length === 0 || (await this.#adjust(difference));
     } finally {
       await this.admission.lease.release();
@@ -111,18 +122,28 @@ export class Reservation {
     }
   }
 
-  /** A node adjusts each limit once, by its net difference, in the call of that direction. */
-  async #adjust({ rose, fell, params: difference }: Difference): Promise<boolean> {
+  /** The node adjusts each limit in one of the two calls. Attributes can change a price, so they need both. */
+  async #adjust({ rose, fell, params, actual }: Difference): Promise<boolean> {
     const { attributes, limits } = this.admission.params;
-    const params = { attributes, limits, ...difference };
-    let isDone = true;
+    const send = async (hasMoved: boolean, call: (params: Fields) => Promise<boolean>) => {
+      if (hasMoved) return call({ attributes, limits, ...params });
+      return !actual || call({ attributes, limits, actual }).catch((error: unknown) => {
+        if (error instanceof HeadroomError && unknownKey(error) === "actual") return true;
+        throw error;
+      });
+    };
+    let isDone: boolean;
     try {
-      if (rose) isDone = await this.#charge(params);
+      isDone = await send(rose, (all) => this.#charge(all));
     } finally {
-      const age_ms = Math.floor(performance.now() - this.admission.answeredAt);
-      if (fell && !(await this.session.adjust("refund", { ...params, age_ms }))) isDone = false;
+      if (!(await send(fell, (all) => this.#refund(all)))) isDone = false;
     }
     return isDone;
+  }
+
+  async #refund(params: Fields): Promise<boolean> {
+    const age_ms = Math.floor(performance.now() - this.admission.answeredAt);
+    return (await this.session.adjust("refund", { ...params, age_ms })) !== undefined;
   }
 
   async #charge(params: Fields): Promise<boolean> {

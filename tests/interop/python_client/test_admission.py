@@ -98,7 +98,7 @@ class Waiting(NodeCase):
         self.assertRaises(headroom.Denied, connect(nowhere, fail="closed").wait, {"daily": "k"}, 0.5)
         self.assertRaises(headroom.Unavailable, connect(nowhere).wait, {"daily": "k"}, DAY)
         with connect(nowhere, fail="open").reserve({"daily": "k"}, 1) as reservation:
-            self.assertTrue(reservation.settle(5))  # A call would fail.
+            self.assertFalse(reservation.settle(5))
 
     def test_a_cancellation_during_the_delay_gives_everything_back(self):
         for kind in "sync", "asyncio":

@@ -7,7 +7,7 @@ from typing import Any, TypeAlias
 
 from . import _methods
 from ._decision import Decision, Limit
-from ._errors import Denied, Error, InvalidArgument
+from ._errors import Denied, Error, InvalidArgument, unknown_key
 from ._event import Event
 from ._failover import Failover, Steps
 from ._lease import Lease
@@ -152,22 +152,26 @@ class Estimate(Admission):
         return self._correct(changed) if self._once.acquire(blocking=False) else None
 
     def _correct(self, changed: Mapping[str | None, int]) -> Steps[bool]:
-        """If amounts have both risen and fallen, the node adjusts each limit in one of the two calls."""
-        if not self.decision.limits:  # A decision that failed open has none.
+        """The node adjusts each limit in one of the two calls. Attributes can change a price, so they need both."""
+        if self.decision.failure:  # Nothing was charged, and it is not known which limits apply.
+            return not any({**self._estimates, **changed}.values())
+        if not (self.decision.limits and changed):
             return True
-        differences = {name: amount - self._estimates[name] for name, amount in changed.items()}
-        params: dict[str, object] = {"actual": changed}
-        if len(differences) == 1:  # Nodes of version 0.2 know only this form.
-            (name, difference), = differences.items()
-            params = {"settle": True, "cost": abs(difference), "cost_from": name}
         is_done, refusal = True, None
-        if any(difference > 0 for difference in differences.values()):
+        for method, sign in ("charge", 1), ("refund", -1):
+            moves = {name: sign * (amount - self._estimates[name]) for name, amount in changed.items()}
+            name, move = max(moves.items(), key=lambda item: item[1])
+            params: dict[str, object] = {"actual": changed}
+            if len(changed) == 1 and move > 0:  # Older nodes know only this form.
+                params = {"settle": True, "cost": move, "cost_from": name}
+            elif name is None:
+                continue
             try:
-                is_done = yield from self._charge(params)
+                is_done &= yield from (self._charge(params) if method == "charge" else self._send(
+                    method, self._limits, params | {"age_ms": int(self._age() * 1000)}))
             except InvalidArgument as error:
-                refusal = error
-        if any(difference < 0 for difference in differences.values()):
-            is_done &= yield from self._send("refund", self._limits, params | {"age_ms": round(self._age() * 1000)})
+                if move > 0 or unknown_key(error) != "actual":
+                    refusal = error
         if refusal:
             raise refusal
         return is_done

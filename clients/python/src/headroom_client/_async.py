@@ -176,7 +176,8 @@ class AsyncReservation:
 
     async def settle(self, actual: Amounts) -> bool:
         """Charges or refunds the difference, and releases the slots, also if the caller is cancelled meanwhile. An
-        attribute that `actual` omits keeps its estimate. False if it was settled before, or if no node answered."""
+        attribute that `actual` omits keeps its estimate. False if it was settled before, or if no node answered this
+        call or `reserve`."""
         return await self._end(self._estimate.settle(actual))
 
     async def cancel(self) -> bool:

@@ -195,7 +195,7 @@ class Reservation:
 
     def settle(self, actual: Amounts) -> bool:
         """Charges or refunds the difference, and releases the slots. An attribute that `actual` omits keeps its
-        estimate. False if it was settled before, or if no node answered."""
+        estimate. False if it was settled before, or if no node answered this call or `reserve`."""
         return self._end(self._estimate.settle(actual))
 
     def cancel(self) -> bool:

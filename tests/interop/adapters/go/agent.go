@@ -134,10 +134,14 @@ func (a *agent) do(ctx context.Context, c command) (output, error) {
 		a.reservation = cmp.Or(reservation, a.reservation)
 		return output{"allowed": true}, err
 	case "settle":
+		settle := func() error { return a.reservation.Settle(c.Actual.units) }
 		if c.Actual.byName != nil {
-			return output{}, a.reservation.SettleAmounts(c.Actual.byName)
+			settle = func() error { return a.reservation.SettleAmounts(c.Actual.byName) }
 		}
-		return output{}, a.reservation.Settle(c.Actual.units)
+		if err := settle(); err != nil {
+			return output{"done": false}, err
+		}
+		return output{"done": true}, nil
 	case "cancel":
 		return output{}, a.reservation.Cancel()
 	case "reserve_and_fail":

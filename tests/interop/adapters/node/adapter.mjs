@@ -65,7 +65,7 @@ async function agent() {
       reservation = await client.reserve(attributes, estimate);
       return { allowed: true };
     },
-    settle: async ({ actual }) => void (await reservation.settle(actual)),
+    settle: async ({ actual }) => ({ done: await reservation.settle(actual) }),
     cancel: async () => void (await reservation.cancel()),
     async reserve_and_fail({ attributes, estimate }) {
       const failure = new Error("the work fails");

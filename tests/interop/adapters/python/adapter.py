@@ -153,7 +153,7 @@ class Agent:
         return {"allowed": True}
 
     async def settle(self, actual):
-        await result(self.reservation.settle(actual))
+        return {"done": await result(self.reservation.settle(actual))}
 
     async def run(self):
         while line := await asyncio.to_thread(sys.stdin.readline):
