@@ -54,4 +54,9 @@ limits:
   - {name: prompts, key: api_key, when: {host: tokens}, rate: 1/d, burst: 100}
   - {name: base, key: api_key, when: {host: required}, rate: 1/d, burst: 100}
   - {name: trial, key: account, when: {host: required}, rate: 1/d, mode: shadow}
+  - {name: billed, key: api_key, when: {host: billed}, quota: 20/year, mode: shadow}
+  - {name: wide, key: api_key, when: {host: exports}, slots: 40, ttl: 1h}
+  - {name: narrow, key: api_key, when: {host: exports}, slots: 5, ttl: 1h}
+  - {name: yearly, key: api_key, when: {host: denied}, quota: 100/year}
+  - {name: scarce, key: account, when: {host: denied}, rate: 1/d, burst: 2}
   - {name: queue, key: api_key, when: {host: queue}, algorithm: leaky_bucket, rate: 1/s, burst: 200}

@@ -154,20 +154,20 @@ func (s *response) noteHijack(conn net.Conn) net.Conn {
 	if !s.pass.HoldsSlots() {
 		return conn
 	}
-	leased := &leasedConn{conn, s.pass.Lease}
+	leased := &leasedConn{conn, s.pass}
 	// The runtime closes a connection that its handler has dropped, so the slots go then too.
-	runtime.SetFinalizer(leased, func(c *leasedConn) { go c.lease.Release() })
+	runtime.SetFinalizer(leased, func(c *leasedConn) { go c.pass.Release() })
 	return leased
 }
 
 // A leasedConn is a hijacked connection, which may outlive its handler.
 type leasedConn struct {
 	net.Conn
-	lease *headroom.Lease
+	pass *gate.Pass
 }
 
 func (c *leasedConn) Close() error {
-	c.lease.Release()
+	c.pass.Release()
 	return c.Conn.Close()
 }
 

@@ -62,7 +62,7 @@ for (const [name, start] of Object.entries(frameworks)) {
     const denial = await get(port, "/route", headers);
     assert.deepEqual([denial.statusCode, denial.headers["x-ratelimit-limit"]], [429, "3"]);
     assert.deepEqual(denial.headers.ratelimit.match(/\w+(?=")/g), ["users", "units", "requests"]);
-    assert.deepEqual(await usage(client, { api_key, user }), { units: 5, requests: 5, users: 3 });
+    assert.deepEqual(await usage(client, { api_key, user }), { units: 4, requests: 4, users: 3 });
   });
 }
 

@@ -36,6 +36,10 @@ class Answers(unittest.TestCase):
                 for step in scenario["steps"]:
                     if "until" in step:
                         self.wait_for(site.node, step["until"], scenario["host"], key)
+                    elif "used" in step:
+                        attributes = {"api_key": key, "host": scenario["host"]}
+                        self.assertEqual({limit: suite.used(site.node, limit, attributes) for limit in step["used"]},
+                                         step["used"])
                     elif "fill" in step:
                         suite.cluster.until("the node is full", lambda: is_full(site.node, scenario["host"]))
                     elif "hang_up" in step:

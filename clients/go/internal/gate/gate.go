@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"net/http"
 	"regexp"
 	"slices"
 	"time"
@@ -99,29 +100,14 @@ func (g *Gate) Admit(ctx context.Context, r *Request) (*Pass, *Refusal) {
 	if outer, ok := ctx.Value(g.nodes).(*Pass); ok && outer.target == r.Target {
 		p.Outer, p.xRateLimit = outer, p.xRateLimit || outer.xRateLimit
 	}
-	if r.Cost < 0 || r.Cost > maxCost { // The application's mistake, which must not look like its caller's.
-		g.log.Warn("cannot check a request", fmt.Errorf("the cost must be from 0 to 2^53 - 1, not %d", r.Cost))
-		return nil, misconfigured()
-	}
-	var err error
-	if p.question, err = g.question(r); err != nil {
-		return nil, g.refusal(err)
-	}
-	if p.Lease, err = g.ask(ctx, &p.question, p.Outer); err != nil {
-		if d, ok := denialOf(err); ok {
-			refusal := denial(including(p.Outer.paid(), d), p.xRateLimit)
-			refusal.Outer = p.Outer.supersede()
-			return nil, refusal
+	if refusal := g.check(ctx, r, p); refusal != nil {
+		if p.Release(); refusal.Status < http.StatusInternalServerError {
+			g.undo(ctx, p)
 		}
-		return nil, g.refusalOfCheck(&p.question, err)
+		return nil, refusal
 	}
-	p.payments = p.Outer.supersede().paid()
-	p.Decision = including(p.payments, p.Lease.Decision)
+	p.Outer.supersede()
 	p.Header = Headers(p.Decision, p.xRateLimit)
-	charged := time.Now().Add(-p.Decision.Delay)
-	for _, l := range p.Decision.Limits[len(p.payments):] {
-		p.payments = append(p.payments, &payment{limit: l, pass: p, at: charged})
-	}
 	p.owesReport.Store(g.cfg.Report)
 	for outer := p.Outer; outer != nil && g.cfg.Report; outer = outer.Outer {
 		outer.TakeReport()
@@ -129,18 +115,40 @@ func (g *Gate) Admit(ctx context.Context, r *Request) (*Pass, *Refusal) {
 	return p, nil
 }
 
+func (g *Gate) check(ctx context.Context, r *Request, p *Pass) *Refusal {
+	if r.Cost < 0 || r.Cost > maxCost { // The application's mistake, which must not look like its caller's.
+		g.log.Warn("cannot check a request", fmt.Errorf("the cost must be from 0 to 2^53 - 1, not %d", r.Cost))
+		return misconfigured()
+	}
+	var err error
+	if p.question, err = g.question(r); err != nil {
+		return g.refusal(err)
+	}
+	lease, err := g.ask(ctx, p)
+	if d, ok := denialOf(err); ok {
+		refusal := denial(including(p.paid(), d), p.xRateLimit)
+		refusal.Outer = p.Outer.supersede()
+		return refusal
+	} else if err != nil {
+		return g.refusalOfCheck(&p.question, err)
+	}
+	p.Decision = including(p.paid(), lease.Decision)
+	p.add(&p.question, lease)
+	return nil
+}
+
 // ask makes sure that no other reading of the path escapes a limit.
-func (g *Gate) ask(ctx context.Context, q *question, outer *Pass) (*headroom.Lease, error) {
-	if q.literal == q.paths {
-		return g.acquire(ctx, q, outer)
+func (g *Gate) ask(ctx context.Context, p *Pass) (*headroom.Lease, error) {
+	if p.question.literal == p.question.paths {
+		return g.acquire(ctx, p)
 	}
 	probe, events := bridge.HoldEvents(ctx)
-	lease, err := g.acquire(probe, q, outer)
+	lease, err := g.acquire(probe, p)
 	if err != nil || lease.Decision.Reason != headroom.ReasonRule {
 		events.Emit(ctx)
 		return lease, err
 	}
 	// An allow rule must hold for the literal path too. It has charged nothing, so that check takes its place.
-	*q = q.literally()
-	return g.acquire(ctx, q, outer)
+	p.question = p.question.literally()
+	return g.acquire(ctx, p)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"net/http"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -15,9 +16,8 @@ import (
 // maxReportWait is how long a response waits for its report, so that a penalty holds for the end user's next request.
 const maxReportWait = 100 * time.Millisecond
 
-// A Pass is an admitted request. Its holder releases the lease.
+// A Pass is an admitted request. Its holder releases it.
 type Pass struct {
-	*headroom.Lease
 	Decision headroom.Decision // With the limits of the outer passes.
 	Header   http.Header       // For the response.
 	Outer    *Pass             // That of the last gate with the same nodes that has admitted this request, if any.
@@ -26,14 +26,24 @@ type Pass struct {
 	ctx        context.Context // The request's.
 	target     string
 	question   question
-	payments   []*payment // One for each limit of Decision.
+	leases     []*headroom.Lease
+	payments   []*payment // One for each limit of those.
 	xRateLimit bool
 	owesReport atomic.Bool
 	superseded atomic.Bool
 }
 
-// HoldsSlots reports whether the lease has anything to release.
-func (p *Pass) HoldsSlots() bool { return p.Lost() != nil }
+// HoldsSlots reports whether the pass has anything to release.
+func (p *Pass) HoldsSlots() bool {
+	return slices.ContainsFunc(p.leases, func(l *headroom.Lease) bool { return l.Lost() != nil })
+}
+
+// Release frees the slots. Further calls do nothing.
+func (p *Pass) Release() {
+	for _, l := range p.leases {
+		l.Release()
+	}
+}
 
 // IsSuperseded reports whether an inner gate has made headers that take the place of Header.
 func (p *Pass) IsSuperseded() bool { return p.superseded.Load() }

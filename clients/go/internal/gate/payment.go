@@ -14,22 +14,40 @@ import (
 )
 
 // A request may pass several gates, such as one for the server and one for its route. It pays each counter once, at
-// the highest cost that a gate names.
+// the highest cost that a gate names, and nothing if one refuses it.
 
 // A payment is what a request has paid to a limit.
 type payment struct {
 	limit    headroom.Limit
-	pass     *Pass
+	question *question
+	lease    *headroom.Lease
 	at       time.Time
-	replaced atomic.Bool // An inner gate checks the limit again.
+	replaced atomic.Bool // An inner gate checks the limit again, maybe for another key.
+	returned atomic.Bool
 }
 
-// paid returns the payments that stand. A nil pass has none.
-func (p *Pass) paid() []*payment {
+// add notes a check that has admitted the request.
+func (p *Pass) add(q *question, lease *headroom.Lease) {
+	p.leases = append(p.leases, lease)
+	charged := time.Now().Add(-lease.Decision.Delay)
+	for _, l := range lease.Decision.Limits {
+		p.payments = append(p.payments, &payment{limit: l, question: q, lease: lease, at: charged})
+	}
+}
+
+// paymentsThat returns those of the pass and its outer ones that were not given back. A nil pass has none.
+func (p *Pass) paymentsThat(match func(*payment) bool) []*payment {
 	if p == nil {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(p.payments), func(m *payment) bool { return m.replaced.Load() })
+	return slices.DeleteFunc(append(p.Outer.paymentsThat(match), p.payments...), func(m *payment) bool {
+		return m.returned.Load() || !match(m)
+	})
+}
+
+// paid returns the latest payment to each limit.
+func (p *Pass) paid() []*payment {
+	return p.paymentsThat(func(m *payment) bool { return !m.replaced.Load() })
 }
 
 // including returns d with the limits of these payments before its own.
@@ -39,7 +57,7 @@ func including(payments []*payment, d headroom.Decision) headroom.Decision {
 	}
 	var limits []headroom.Limit
 	for _, m := range payments {
-		limits, d.Warning = append(limits, m.limit), d.Warning || d.Allowed && m.pass.Lease.Decision.Warning
+		limits, d.Warning = append(limits, m.limit), d.Warning || d.Allowed && m.lease.Decision.Warning
 	}
 	d.Limits = append(limits, slices.DeleteFunc(slices.Clone(d.Limits), func(l headroom.Limit) bool {
 		return find(payments, l.Name) != nil
@@ -54,14 +72,14 @@ func find(payments []*payment, limit string) *payment {
 	return nil
 }
 
-// acquire charges the limits that the outer pass has not paid enough.
-func (g *Gate) acquire(ctx context.Context, q *question, outer *Pass) (*headroom.Lease, error) {
-	paid := outer.paid()
+// acquire charges the limits that the outer passes have not paid enough.
+func (g *Gate) acquire(ctx context.Context, p *Pass) (*headroom.Lease, error) {
+	q, paid := &p.question, p.paid()
 	if len(paid) == 0 {
-		return g.client.Acquire(ctx, q.attributes, q.check(headroom.Limits(g.cfg.Limits...), headroom.MaxDelay(g.cfg.MaxDelay))...)
+		return g.take(ctx, q, q.limits)
 	}
 	held, events := bridge.HoldEvents(ctx)
-	lease, err := g.acquireRest(held, q, paid)
+	lease, err := g.acquireRest(held, p, paid)
 	if d, ok := denialOf(err); ok && d.Reason == headroom.ReasonRule && !d.Degraded {
 		// It may be a require_limit rule, which the limits that are paid satisfy.
 		if peek, _ := g.probe(ctx, q, headroom.Limits(namesOf(paid)...)); peek.Allowed && peek.Failure == nil {
@@ -72,23 +90,27 @@ func (g *Gate) acquire(ctx context.Context, q *question, outer *Pass) (*headroom
 	return lease, err
 }
 
-func (g *Gate) acquireRest(ctx context.Context, q *question, paid []*payment) (*headroom.Lease, error) {
+func (g *Gate) take(ctx context.Context, q *question, limits []string) (*headroom.Lease, error) {
+	return g.client.Acquire(ctx, q.attributes, q.check(headroom.Limits(limits...), headroom.MaxDelay(g.cfg.MaxDelay))...)
+}
+
+func (g *Gate) acquireRest(ctx context.Context, p *Pass, paid []*payment) (*headroom.Lease, error) {
+	q := &p.question
+	if q.limits != nil && !overlap(q.limits, namesOf(paid)) {
+		return g.take(ctx, q, q.limits)
+	}
 	probe, events := bridge.HoldEvents(ctx)
-	peek, err := g.client.Check(probe, q.attributes, q.check(headroom.Limits(g.cfg.Limits...), headroom.Peek(), headroom.Cost(0))...)
+	peek, err := g.client.Check(probe, q.attributes, q.check(headroom.Limits(q.limits...), headroom.Peek(), headroom.Cost(0))...)
 	if err != nil || peek.Failure != nil || peek.Reason != "" {
 		if events.Emit(ctx); err == nil && !peek.Allowed {
 			err = &headroom.DeniedError{Decision: peek}
 		}
 		return &headroom.Lease{Decision: peek}, err
 	}
-	byPass := map[*Pass][]*payment{}
-	for _, l := range peek.Limits {
-		if m := find(paid, l.Name); m != nil {
-			byPass[m.pass] = append(byPass[m.pass], m)
+	for earlier, payments := range byQuestion(paid, func(m *payment) bool { return hasLimit(peek.Limits, m) }) {
+		if err := g.reopen(ctx, p, payments, earlier); err != nil {
+			return nil, err
 		}
-	}
-	for pass, payments := range byPass {
-		g.reopen(ctx, payments, &pass.question, q)
 	}
 	var due []string
 	for _, l := range peek.Limits {
@@ -99,30 +121,87 @@ func (g *Gate) acquireRest(ctx context.Context, q *question, paid []*payment) (*
 	if len(due) == 0 {
 		return asPaid(peek), nil
 	}
-	return g.client.Acquire(ctx, q.attributes, q.check(headroom.Limits(due...), headroom.MaxDelay(g.cfg.MaxDelay))...)
+	return g.take(ctx, q, due)
 }
 
-// reopen marks those payments for an earlier question that do not cover q, and refunds them if they are on the same
-// counter. Charging the difference instead would make a limit with a cost of its own count twice.
-func (g *Gate) reopen(ctx context.Context, payments []*payment, earlier, q *question) {
+// reopen marks those payments for an earlier question that do not cover that of p, and gives them back if they are on
+// the same counter. Charging the difference instead would make a limit with a cost of its own count twice. The slots that
+// share a lease with them are taken again, which may be refused.
+func (g *Gate) reopen(ctx context.Context, p *Pass, payments []*payment, earlier *question) error {
+	q := &p.question
 	same, differs := g.sameCounters(ctx, namesOf(payments), earlier, q)
 	mayCostMore := earlier.cost < q.cost || differs && earlier.cost == q.cost
-	var refunds []string
+	var back []*payment
 	for _, m := range payments {
-		if differs && !slices.ContainsFunc(same, func(l headroom.Limit) bool { return l.Name == m.limit.Name }) {
+		if differs && !hasLimit(same, m) {
 			m.replaced.Store(true)
-		} else if mayCostMore && m.limit.Allowed && m.limit.Lease == "" && !m.replaced.Swap(true) {
-			refunds = append(refunds, m.limit.Name)
+		} else if mayCostMore {
+			m.replaced.Store(true)
+			back = append(back, m)
 		}
 	}
-	if len(refunds) == 0 {
-		return
+	others := p.paymentsThat(func(m *payment) bool {
+		return m.limit.Lease != "" && !slices.Contains(back, m) &&
+			slices.ContainsFunc(back, func(b *payment) bool { return b.limit.Lease == m.limit.Lease })
+	})
+	g.giveBack(ctx, append(back, others...))
+	if len(others) == 0 {
+		return nil
 	}
-	opts := append(earlier.adjustment(), headroom.Limits(refunds...), headroom.Age(time.Since(payments[0].at)),
-		headroom.Param("delay_left_ms", 0)) // A bucket then keeps a turn that another call is booked behind.
-	if _, err := g.client.Refund(ctx, earlier.attributes, opts...); err != nil && !errors.Is(err, context.Canceled) {
+	quiet, _ := bridge.HoldEvents(ctx)
+	lease, err := g.take(quiet, earlier, namesOf(others))
+	if err == nil {
+		p.add(earlier, lease)
+	}
+	return err
+}
+
+// undo follows a refusal. An outer gate that names only other limits has made a check of its own, as by address before
+// authentication, and that still counts.
+func (g *Gate) undo(ctx context.Context, p *Pass) {
+	g.giveBack(ctx, p.Outer.paymentsThat(func(m *payment) bool {
+		return m.question.limits == nil || overlap(m.question.limits, p.question.limits)
+	}))
+}
+
+func (g *Gate) giveBack(ctx context.Context, payments []*payment) {
+	ctx = context.WithoutCancel(ctx)
+	var errs []error
+	var released []string
+	payments = slices.DeleteFunc(payments, func(m *payment) bool { return m.returned.Swap(true) })
+	for _, m := range payments {
+		if id := m.limit.Lease; id != "" && !slices.Contains(released, id) {
+			_, err := g.client.Release(ctx, id)
+			errs, released = append(errs, err), append(released, id)
+		}
+	}
+	for q, spent := range byQuestion(payments, func(m *payment) bool { return m.limit.Lease == "" }) {
+		_, err := g.client.Refund(ctx, q.attributes, append(q.adjustment(), headroom.Limits(namesOf(spent)...),
+			headroom.Age(time.Since(spent[0].at)),
+			headroom.Param("delay_left_ms", 0))...) // A bucket then keeps a turn that another call is booked behind.
+		errs = append(errs, err)
+	}
+	if err := errors.Join(errs...); err != nil {
 		g.log.Warn("cannot refund the cost of an outer middleware", err)
 	}
+}
+
+func byQuestion(payments []*payment, match func(*payment) bool) map[*question][]*payment {
+	groups := map[*question][]*payment{}
+	for _, m := range payments {
+		if match(m) {
+			groups[m.question] = append(groups[m.question], m)
+		}
+	}
+	return groups
+}
+
+func hasLimit(limits []headroom.Limit, m *payment) bool {
+	return slices.ContainsFunc(limits, func(l headroom.Limit) bool { return l.Name == m.limit.Name })
+}
+
+func overlap(a, b []string) bool {
+	return slices.ContainsFunc(a, func(name string) bool { return slices.Contains(b, name) })
 }
 
 // sameCounters reports whether these limits use an attribute that is new in q or has changed. If so, it returns those

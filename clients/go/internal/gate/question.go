@@ -19,6 +19,7 @@ type question struct {
 	attributes headroom.Attributes
 	invalid    map[string]string // Why attributes are missing. The node refuses the request if it needs one of them.
 	cost       int64
+	limits     []string // With nil, all apply.
 
 	// The path and the full path in three readings. A full path is empty if it says nothing more.
 	paths, other, literal paths
@@ -28,10 +29,11 @@ type paths struct{ routed, full string }
 
 // question reads a request.
 func (g *Gate) question(r *Request) (q question, err error) {
+	q.cost, q.limits = r.Cost, g.cfg.Limits
 	if q.attributes, err = g.attributes(r); err != nil {
 		return q, err
 	}
-	q.invalid, q.cost = r.invalid, r.Cost
+	q.invalid = r.invalid
 	if _, ok := r.More["path"]; ok {
 		return q, nil
 	}

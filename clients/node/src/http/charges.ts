@@ -1,4 +1,7 @@
-/** What one request has paid. With several instances of the middleware it pays each counter once, at the highest cost. */
+/**
+ * What one request has paid. With several instances of the middleware it pays each counter once, at the highest cost,
+ * and nothing if one refuses it.
+ */
 
 import type { IncomingMessage } from "node:http";
 import type { Decision, Limit } from "../decision.js";
@@ -13,6 +16,25 @@ const CHARGES = Symbol.for("headroom.charges");
 export interface Checked extends Answer {
   params: Fields;
   answeredAt: number;
+}
+
+interface Charge {
+  limit: Limit;
+  checked: Checked;
+}
+
+function namesOf(charges: Charge[]): string[] {
+  return charges.map(({ limit }) => limit.name);
+}
+
+function byCheck(charges: Charge[]): [Checked, Charge[]][] {
+  const checks = new Set(charges.map(({ checked }) => checked));
+  return [...checks].map((check) => [check, charges.filter(({ checked }) => checked === check)]);
+}
+
+async function ask(session: Session, params: Fields, answer = session.ask("check", params)): Promise<Checked> {
+  const { decision, error } = await answer;
+  return { decision, error, params, answeredAt: performance.now() };
 }
 
 function costOf({ cost = 1 }: Fields): number {
@@ -58,7 +80,10 @@ export class Charges {
   xRateLimitHeaders: boolean | undefined;
   /** Of the last instance that reports. */
   report: ((status: number) => void) | undefined;
-  readonly #paid = new Map<string, { limit: Limit; checked: Checked }>();
+  /** Checks that have taken slots again. The instance that admits the request takes them from here, to hold them. */
+  readonly retaken: Checked[] = [];
+  /** Those that stand, the oldest first. A limit has several if instances have found different keys. */
+  #charges: Charge[] = [];
   #warning = false;
 
   static of(message: IncomingMessage & { [CHARGES]?: Map<string, Charges> }, { nodes }: Session): Charges {
@@ -69,29 +94,41 @@ export class Charges {
   }
 
   /** Checks the limits that the request has not paid at this cost. */
-  async check(session: Session, params: Fields): Promise<Checked> {
-    const answer = await (this.#paid.size === 0 ? session.ask("check", params) : this.#checkAgain(session, params));
-    return { decision: answer.decision, error: answer.error, params, answeredAt: performance.now() };
+  check(session: Session, params: Fields): Promise<Checked> {
+    return ask(session, params, this.#charges.length === 0 ? undefined : this.#checkAgain(session, params));
+  }
+
+  /**
+   * After a refusal by an instance with these limits. One that names only others has made a check of its own, as by
+   * address before authentication, and that still counts.
+   */
+  undo(session: Session, limits: readonly string[] = []): Promise<void> {
+    const isApart = ({ params }: Checked) => (params.limits as string[] | undefined)?.every((one) => !limits.includes(one));
+    return this.#giveBack(session, this.#charges.filter(({ limit, checked }) => limit.lease ?? !isApart(checked)));
   }
 
   /** Notes a check that has admitted the request. */
   add(checked: Checked): void {
     Object.assign(this.attributes, checked.params.attributes);
     this.#warning ||= checked.decision.warning;
-    for (const limit of checked.decision.limits) this.#paid.set(limit.name, { limit, checked });
+    for (const limit of checked.decision.limits) this.#charges.push({ limit, checked });
   }
 
   /** The decision, with the limits of the earlier instances. */
   merge(decision: Decision): Decision {
-    if (this.#paid.size === 0) return decision;
+    if (this.#charges.length === 0) return decision;
     const own = new Set(decision.limits.map(({ name }) => name));
-    const earlier = [...this.#paid.values()].map(({ limit }) => limit).filter(({ name }) => !own.has(name));
+    const earlier = this.#latest().map(({ limit }) => limit).filter(({ name }) => !own.has(name));
     const warning = decision.warning || (decision.allowed && this.#warning);
     return { ...decision, warning, limits: [...earlier, ...decision.limits] };
   }
 
+  #latest(): Charge[] {
+    return [...new Map(this.#charges.map((charge) => [charge.limit.name, charge])).values()];
+  }
+
   async #checkAgain(session: Session, params: Fields): Promise<Answer> {
-    const limits = [...this.#paid.keys()];
+    const limits = namesOf(this.#latest());
     const answer = await this.#checkRest(session, params);
     const { allowed, reason, degraded } = answer.decision;
     if (allowed || reason !== "rule" || degraded) return answer;
@@ -101,41 +138,51 @@ export class Charges {
   }
 
   async #checkRest(session: Session, params: Fields): Promise<Answer> {
+    const paidOf = (names: string[]) => this.#latest().filter(({ limit }) => names.includes(limit.name));
+    if (params.limits && paidOf(params.limits as string[]).length === 0) return session.ask("check", params);
     const all = await peek(session, params);
     if (all.error ?? all.decision.reason) return all;
-    const names = all.decision.limits.map(({ name }) => name);
-    const paid = new Map<Checked, Limit[]>();
-    for (const [name, { limit, checked }] of this.#paid) {
-      if (names.includes(name)) paid.set(checked, [...(paid.get(checked) ?? []), limit]);
+    let limits = all.decision.limits.map(({ name }) => name);
+    for (const [{ params: earlier }, charges] of byCheck(paidOf(limits))) {
+      const same = await sameCounters(session, namesOf(charges), earlier, params);
+      const onSame = charges.filter(({ limit }) => same?.includes(limit.name) ?? true);
+      if (costOf(earlier) < costOf(params) || (same && costOf(earlier) === costOf(params))) {
+        const refusal = await this.#reopen(session, onSame, earlier);
+        if (refusal) return refusal;
+      } else {
+        limits = limits.filter((name) => !namesOf(onSame).includes(name));
+      }
     }
-    for (const [checked, rows] of paid) await this.#reopen(session, rows, checked, params);
-    const limits = names.filter((name) => !this.#paid.has(name));
     return limits.length > 0 ? session.ask("check", { ...params, limits }) : asPaid(all);
   }
 
   /**
-   * Forgets those charges of an earlier check that do not cover this one, and refunds them if they are on the same
-   * counter. To charge only the difference would make a limit with a `cost` of its own pay twice.
+   * Gives charges back so that they can be made anew: to charge the difference would make a limit with a `cost` of its
+   * own pay twice. The slots that share a lease with them are taken again, which may be refused.
    */
-  async #reopen(session: Session, rows: Limit[], { params: earlier, answeredAt, decision }: Checked, params: Fields) {
-    const same = await sameCounters(session, rows.map(({ name }) => name), earlier, params);
-    const cost = costOf(earlier);
-    const mayCostMore = cost < costOf(params) || (same !== undefined && cost === costOf(params));
-    const limits = [];
-    for (const { name, allowed, lease } of rows) {
-      if (same && !same.includes(name)) {
-        this.#paid.delete(name);
-      } else if (mayCostMore && allowed && !lease) {
-        this.#paid.delete(name);
-        limits.push(name);
-      }
+  async #reopen(session: Session, charges: Charge[], earlier: Fields): Promise<Answer | undefined> {
+    const sharesLease = ({ limit: { lease } }: Charge) => lease && charges.some(({ limit }) => limit.lease === lease);
+    const others = this.#charges.filter((charge) => sharesLease(charge) && !charges.includes(charge));
+    await this.#giveBack(session, [...charges, ...others]);
+    if (others.length === 0) return undefined;
+    const checked = await ask(session, { ...earlier, limits: namesOf(others) });
+    if (!checked.decision.allowed) return checked;
+    this.add(checked);
+    this.retaken.push(checked);
+    return undefined;
+  }
+
+  async #giveBack(session: Session, charges: Charge[]): Promise<void> {
+    this.#charges = this.#charges.filter((charge) => !charges.includes(charge));
+    const leases = new Set(charges.flatMap(({ limit }) => limit.lease ?? []));
+    const calls = [...leases].map((lease) => session.call("release", { lease }));
+    for (const [{ params, answeredAt, decision }, spent] of byCheck(charges.filter(({ limit }) => !limit.lease))) {
+      const { attributes, full_path } = params;
+      const age_ms = Math.floor(performance.now() - answeredAt);
+      // With this, a bucket keeps a turn that another call is booked behind.
+      const timing = { age_ms, delay_left_ms: Math.max(0, decision.delayMs - age_ms) };
+      calls.push(session.call("refund", { attributes, full_path, cost: costOf(params), limits: namesOf(spent), ...timing }));
     }
-    if (limits.length === 0) return;
-    const { attributes, full_path } = earlier;
-    const age_ms = Math.floor(performance.now() - answeredAt);
-    // With this, a bucket keeps a turn that another call is booked behind.
-    const delay_left_ms = Math.max(0, decision.delayMs - age_ms);
-    const refund = session.call("refund", { attributes, full_path, cost, limits, age_ms, delay_left_ms });
-    await session.quietly("give units back", refund);
+    await session.quietly("give units back", Promise.all(calls));
   }
 }

@@ -106,21 +106,26 @@ export class Middleware<Request> {
     const cost = typeof costOf === "function" ? await costOf(request) : costOf;
     const charges = Charges.of(message, this.client.session);
     charges.xRateLimitHeaders ||= this.#options.xRateLimitHeaders;
+    const undone = async (verdict: Verdict) => {
+      const isOutage = verdict.action === "refuse" && verdict.status === 503;
+      if (!isOutage) await charges.undo(this.client.session, this.#options.limits);
+      return verdict;
+    };
     let checked: Checked;
     try {
       if (typeof costOf === "function") requireCost(cost);
       checked = await this.#check(this.#reader.read(message, peer, target, identity), cost, charges);
     } catch (error) {
-      return this.#refuseAfter(error, charges);
+      return undone(this.#refuseAfter(error, charges));
     }
     const decision = charges.merge(checked.decision);
-    if (!decision.allowed) return refuse(decision, charges);
+    if (!decision.allowed) return undone(refuse(decision, charges));
     charges.add(checked);
-    const holdsSlots = checked.decision.limits.some((limit) => limit.lease);
-    if (holdsSlots) this.#holdSlots(checked, message, response);
+    const held = [...charges.retaken.splice(0), checked].filter((one) => one.decision.limits.some(({ lease }) => lease));
+    for (const one of held) this.#holdSlots(one, message, response);
     // Only a node of an older release answers with more than maxDelayMs.
     if (decision.delayMs > 0) await sleep(Math.min(decision.delayMs, this.#maxDelayMs));
-    if (holdsSlots && hasEnded(message, response)) return drop(response); // Nobody waits for its work.
+    if (held.length > 0 && hasEnded(message, response)) return drop(response); // Nobody waits for its work.
     if (this.#options.report) this.#reportOutcome(checked, charges, message, response);
     return { action: "pass", decision, headers: responseHeaders(decision, charges) };
   }

@@ -1,6 +1,7 @@
 """What one request has paid. With several instances of the middleware it pays each counter once, at the highest cost
-that they name. No I/O."""
+that they name, and nothing if one refuses it. No I/O."""
 
+from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple, TypeAlias
 
@@ -21,12 +22,15 @@ class Charge(NamedTuple):
 
 @dataclass(slots=True)
 class Charges:
-    charges: dict[str, Charge] = field(default_factory=dict)
-    """By the name of the limit."""
+    charges: list[Charge] = field(default_factory=list)
+    """Those that stand, the oldest first. A limit has several if instances have found different keys."""
+
+    def add(self, core: Failover, decision: Decision, params: Params) -> None:
+        self.charges += [Charge(row, params, core.clock()) for row in decision.limits]
 
     def check(self, core: Failover, params: Params) -> Steps[Event]:
         """Checks the limits that the request has not paid."""
-        if not (paid := list(self.charges)):
+        if not (paid := list(self._latest())):
             return (yield from ask(core, "check", params))
         event = yield from self._check_rest(core, params)
         if event.decision is not None and event.decision.reason == "rule" and not (
@@ -37,37 +41,69 @@ class Charges:
                 return _as_paid(event, peek.decision)
         return event
 
+    def undo(self, core: Failover, limits: list[str] | None) -> Steps[None]:
+        """After a refusal by an instance with these limits. One that names only others has made a check of its own,
+        as by address before authentication, and that still counts."""
+        yield from self._give_back(core, [
+            charge for charge in self.charges
+            if charge.row.lease or not charge.params["limits"] or set(charge.params["limits"]) & set(limits or ())])
+
+    def _latest(self) -> dict[str, Charge]:
+        return {charge.row.name: charge for charge in self.charges}
+
     def _check_rest(self, core: Failover, params: Params) -> Steps[Event]:
+        paid = self._latest()
+        if params["limits"] and paid.keys().isdisjoint(params["limits"]):
+            return (yield from ask(core, "check", params))
         peek = yield from _peek(core, params)
         if peek.decision is None or peek.error or peek.decision.reason:
             return peek
         names = [row.name for row in peek.decision.limits]
-        paid = {name: self.charges[name] for name in names if name in self.charges}
-        for earlier in {id(charge.params): charge.params for charge in paid.values()}.values():
-            own = {name: charge for name, charge in paid.items() if charge.params is earlier}
-            yield from self._reopen(core, own, earlier, params)
-        if unpaid := [name for name in names if name not in self.charges]:
-            return (yield from ask(core, "check", params | {"limits": unpaid}))
-        return _as_paid(peek, peek.decision)
+        for earlier, charges in _by_check(paid[name] for name in names if name in paid):
+            same = yield from _same_counters(core, _names(charges), earlier, params)
+            may_cost_more = earlier["cost"] < params["cost"] or (same is not None and earlier["cost"] == params["cost"])
+            on_same = [charge for charge in charges if same is None or charge.row.name in same]
+            if not may_cost_more:
+                names = [name for name in names if name not in _names(on_same)]
+            elif refusal := (yield from self._reopen(core, on_same, earlier)):
+                return refusal
+        return (yield from ask(core, "check", params | {"limits": names})) if names else _as_paid(peek, peek.decision)
 
-    def _reopen(self, core: Failover, paid: dict[str, Charge], earlier: Params, params: Params) -> Steps[None]:
-        """Forgets those charges of an earlier check that do not cover this one, and refunds them if they are on the
-        same counter. Charging the difference instead would make a limit with a cost of its own pay twice. With
-        delay_left_ms, a bucket keeps a turn that another call is booked behind."""
-        same_counter = yield from _same_counters(core, list(paid), earlier, params)
-        may_cost_more = earlier["cost"] < params["cost"] or (
-            same_counter is not None and earlier["cost"] == params["cost"])
-        refunds = []
-        for name, charge in paid.items():
-            if same_counter is not None and name not in same_counter:
-                del self.charges[name]
-            elif may_cost_more and charge.row.allowed and not charge.row.lease:
-                del self.charges[name]
-                refunds.append(("refund", {**subject(earlier), "cost": earlier["cost"], "limits": [name],
-                                           "age_ms": round((core.clock() - charge.at) * 1000), "delay_left_ms": 0}))
-        for outcome in (yield from core.pipeline(refunds)) if refunds else ():
+    def _reopen(self, core: Failover, charges: list[Charge], earlier: Params) -> Steps[Event | None]:
+        """Gives charges back so that they can be made anew: charging the difference would make a limit with a cost of
+        its own pay twice. The slots that share a lease with them are taken again, which may be refused."""
+        leases = {charge.row.lease for charge in charges if charge.row.lease}
+        others = [charge for charge in self.charges if charge.row.lease in leases and charge not in charges]
+        yield from self._give_back(core, charges + others)
+        if others:
+            event = yield from ask(core, "check", earlier | {"limits": _names(others)})
+            if not event.decision:
+                return event
+            self.add(core, event.decision, earlier)
+        return None
+
+    def _give_back(self, core: Failover, charges: list[Charge]) -> Steps[None]:
+        """With delay_left_ms, a bucket keeps a turn that another call is booked behind."""
+        self.charges = [charge for charge in self.charges if charge not in charges]
+        calls: list[tuple[str, Params]] = [("release", {"lease": lease})
+                                           for lease in {charge.row.lease for charge in charges} if lease]
+        calls += [("refund", {**subject(earlier), "cost": earlier["cost"], "limits": _names(spent),
+                              "age_ms": int((core.clock() - spent[0].at) * 1000), "delay_left_ms": 0})
+                  for earlier, spent in _by_check(charge for charge in charges if not charge.row.lease)]
+        for outcome in (yield from core.pipeline(calls)) if calls else ():
             if isinstance(outcome, Error):
                 core.warn(f"cannot give units back: {outcome}")
+
+
+def _names(charges: list[Charge]) -> list[str]:
+    return [charge.row.name for charge in charges]
+
+
+def _by_check(charges: Iterable[Charge]) -> list[tuple[Params, list[Charge]]]:
+    groups: dict[int, list[Charge]] = {}
+    for charge in charges:
+        groups.setdefault(id(charge.params), []).append(charge)
+    return [(group[0].params, group) for group in groups.values()]
 
 
 def subject(params: Params) -> Params:

@@ -12,7 +12,7 @@ from urllib.parse import quote
 
 from . import _methods, _normalize, _sources
 from ._admission import whole
-from ._charges import Charge, Charges, Params, subject
+from ._charges import Charges, Params, subject
 from ._decision import Decision
 from ._errors import Error, InvalidArgument, Unavailable, unknown_key
 from ._failover import Failover, Steps
@@ -82,6 +82,16 @@ class Gate:
 
     def admit(self, request: Request, identity: Identity, cost: int, record: Record) -> Steps[Lease | Refusal]:
         """A refusal lacks the headers of the record."""
+        earlier = record.charges.copy()
+        verdict = yield from self._decide(request, identity, cost, record)
+        if isinstance(verdict, Decision):
+            own = tuple(charge.row for charge in record.charges if charge not in earlier)
+            return Lease(self._core, replace(verdict, limits=own) if earlier else verdict)
+        if verdict.status != HTTPStatus.SERVICE_UNAVAILABLE:
+            yield from record.undo(self._core, self._limits)
+        return verdict
+
+    def _decide(self, request: Request, identity: Identity, cost: int, record: Record) -> Steps[Decision | Refusal]:
         if b"#" in (request.get("raw_path") or b"") + request.get("query_string", b""):
             # HTTP forbids it. This server takes it for a letter and forward auth for the end, so no reading is safe.
             return Refusal(400, [("Content-Type", "text/plain")], b"400 Bad Request: the target has a fragment\n")
@@ -109,7 +119,7 @@ class Gate:
             decision = (Decision.full() if error.code == "RESOURCE_EXHAUSTED" else
                         Decision.without_node(allowed=False, failure=str(error)))
         self._note(record, decision, params)
-        return Lease(self._core, decision) if decision else _denial(decision)
+        return decision or _denial(decision)
 
     def report(self, record: Record, status: Status) -> Steps[None]:
         if record.reporter is self:
@@ -171,12 +181,12 @@ class Gate:
         return routed, target
 
     def _note(self, record: Record, decision: Decision, params: Params) -> None:
-        rows = {name: charge.row for name, charge in record.charges.items()}
+        rows = {charge.row.name: charge.row for charge in record.charges}
         merged = rows | {row.name: row for row in decision.limits}
         record.decision = replace(decision, limits=tuple(merged.values())) if rows else decision
         record.x_ratelimit |= self._x_ratelimit
         if decision:
-            record.charges |= {row.name: Charge(row, params, self._core.clock()) for row in decision.limits}
+            record.add(self._core, decision, params)
             record.attributes |= params["attributes"]
             if self._reports:
                 record.reporter, record.report = self, subject(params) | {"attributes": record.attributes.copy()}
