@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -31,6 +33,16 @@ func TestNodeLimitsAndDoesNotFailOpen(t *testing.T) {
 	node.Close()
 	if _, err := client.Check(ctx, key); !errors.Is(err, headroom.ErrUnavailable) {
 		t.Errorf("an outage gives %v", err)
+	}
+}
+
+func TestNodeTakesThePathOfAFileThatNamesAListFile(t *testing.T) {
+	dir := t.TempDir()
+	limits := "lists: {bad: {file: keys.txt}}\nlimits: [{name: none, when: {api_key: {in: bad}}, rate: 0/s}]"
+	nodetest.Check(t, os.WriteFile(filepath.Join(dir, "keys.txt"), []byte("k\n"), 0o600))
+	nodetest.Check(t, os.WriteFile(filepath.Join(dir, "limits.yaml"), []byte(limits), 0o600))
+	if d, err := headroomtest.StartNode(t, filepath.Join(dir, "limits.yaml")).Client().Check(ctx, key); d.DecidedBy != "none" {
+		t.Errorf("got %+v, %v", d, err)
 	}
 }
 

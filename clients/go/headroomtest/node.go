@@ -54,19 +54,24 @@ type Option struct{ program string }
 // Program gives the path of headroomd. The default is $HEADROOMD, or else headroomd on the PATH.
 func Program(path string) Option { return Option{path} }
 
-var readyPattern = regexp.MustCompile(`event=ready .*rpc=(\S+)`)
+var (
+	readyPattern = regexp.MustCompile(`event=ready .*rpc=(\S+)`)
+	pathPattern  = regexp.MustCompile(`^.*\.(ya?ml|json)$`)
+)
 
-// StartNode runs a node with these limits, the text of a limits file, until the test ends. If the program is missing or
-// refuses the limits, the test fails with the cause.
+// StartNode runs a node until the test ends. The limits are the text of a limits file, or its path, which ends in .yaml,
+// .yml or .json. If the program is missing or refuses the limits, the test fails with the cause.
 func StartNode(t testing.TB, limits string, opts ...Option) *Node {
 	t.Helper()
 	program := cmp.Or(os.Getenv("HEADROOMD"), "headroomd")
 	for _, o := range opts {
 		program = cmp.Or(o.program, program)
 	}
-	dir := t.TempDir()
-	file := filepath.Join(dir, "limits.yaml")
-	check(t, os.WriteFile(file, []byte(limits), 0o600))
+	dir, file := t.TempDir(), limits
+	if !pathPattern.MatchString(limits) {
+		file = filepath.Join(dir, "limits.yaml")
+		check(t, os.WriteFile(file, []byte(limits), 0o600))
+	}
 	process := exec.Command(program, "--dev", "--rpc", "127.0.0.1:0", "--limits", file, "--data", filepath.Join(dir, "data"))
 	output, err := process.StderrPipe()
 	check(t, err)

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { mkdtemp, readdir, rm } from "node:fs/promises";
+import { mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -20,6 +20,17 @@ test("a real node counts, and its client throws once it is closed", async () => 
   await node[Symbol.asyncDispose]();
   await node.close();
   await assert.rejects(client.check({ user: 1 }), { code: "UNAVAILABLE" });
+});
+
+test("a real node takes the path of a file that names a list file", async (t) => {
+  const folder = await mkdtemp(join(tmpdir(), "limits-"));
+  t.after(() => rm(folder, { recursive: true }));
+  await writeFile(join(folder, "users.txt"), "ann\n");
+  const limits = "lists: {bad: {file: users.txt}}\nlimits: [{name: none, when: {user: {in: bad}}, rate: 0/s}]";
+  await writeFile(join(folder, "limits.yaml"), limits);
+  const node = await startNode(join(folder, "limits.yaml"));
+  t.after(node.close);
+  assert.equal((await node.client().check({ user: "ann" })).decidedBy, "none");
 });
 
 test("a missing program and refused limits are errors with their cause", async () => {

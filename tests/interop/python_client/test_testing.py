@@ -8,7 +8,7 @@ import flask
 import headroom
 from headroom.testing import DevNode, FakeNode
 from headroom.wsgi import RateLimitMiddleware
-from support import BUILD
+from support import BUILD, ROOT
 
 LIMITS = "limits: [{name: one, key: api_key, rate: 1/d}]"
 
@@ -21,6 +21,12 @@ class Dev(unittest.TestCase):
                 self.assertTrue(client.check({"api_key": "k"}))
                 self.assertEqual(asyncio.run(node.async_client().check({"api_key": "k"})).decided_by, "one")
             self.assertRaises(headroom.Unavailable, client.check, {"api_key": "k"})
+
+    def test_it_takes_the_path_of_a_file_that_names_a_list_file(self):
+        path = ROOT / "docs/examples/login/limits.yaml"
+        for limits in path, os.path.relpath(path):
+            with DevNode(limits, program=f"{BUILD}/headroomd") as node:
+                self.assertEqual(node.client().check({"ip": "203.0.113.1"}).decided_by, "banned")
 
     def test_a_missing_program_and_bad_limits_are_errors_with_their_cause(self):
         self.assertRaisesRegex(FileNotFoundError, "HEADROOMD", DevNode, LIMITS, program=f"{BUILD}/absent")

@@ -27,15 +27,16 @@ export class DevNode extends TestNode {
 }
 
 /**
- * Starts a node with `limits`, the text of a limits file, and with empty counters. It rejects if the program is missing
- * or refuses them. The program is by default $HEADROOMD, or else `headroomd` on the PATH.
+ * Starts a node with `limits`, the text of a limits file or its path, which ends in .yaml, .yml or .json. It rejects if
+ * the program is missing or refuses them. The program is by default $HEADROOMD, or else `headroomd` on the PATH.
  */
 export async function startNode(limits: string, options: { program?: string } = {}): Promise<DevNode> {
-  if (typeof limits !== "string") throw new TypeError("limits is the text of a limits file");
+  if (typeof limits !== "string") throw new TypeError("limits is the text of a limits file, or its path");
   const program = options.program ?? (process.env.HEADROOMD || "headroomd");
   const folder = mkdtempSync(join(tmpdir(), "headroom-node-"));
-  const [file, data] = [join(folder, "limits.yaml"), join(folder, "data")];
-  writeFileSync(file, limits);
+  const isPath = /^.*\.(ya?ml|json)$/.test(limits);
+  const [file, data] = [isPath ? limits : join(folder, "limits.yaml"), join(folder, "data")];
+  if (!isPath) writeFileSync(file, limits);
   const child = spawn(program, ["--dev", "--rpc", "127.0.0.1:0", "--data", data, "--limits", file], {
     stdio: ["ignore", "ignore", "pipe"],
   });

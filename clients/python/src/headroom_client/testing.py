@@ -59,11 +59,12 @@ class _Node:
 
 
 class DevNode(_Node):
-    """A real `headroomd --dev` on a free port of loopback, with `limits` as the text of its limits file.
+    """A real `headroomd --dev` on a free port of loopback, with `limits` as the text of its limits file, or as its
+    path, which ends in .yaml, .yml or .json.
 
     The program is `program`, else $HEADROOMD, else `headroomd` on the PATH."""
 
-    def __init__(self, limits: str, *, program: str | os.PathLike[str] | None = None) -> None:
+    def __init__(self, limits: str | os.PathLike[str], *, program: str | os.PathLike[str] | None = None) -> None:
         super().__init__()
         name = os.fspath(program or os.environ.get("HEADROOMD") or "headroomd")
         if not (found := shutil.which(name)):
@@ -71,8 +72,10 @@ class DevNode(_Node):
                                     f"or use a FakeNode")
         with contextlib.ExitStack() as stack:
             folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="headroom-")))
-            (folder / "limits.yaml").write_text(limits, encoding="utf-8")
-            options = ["--dev", "--rpc", "127.0.0.1:0", "--limits", "limits.yaml", "--data", "data"]
+            if isinstance(limits, str) and not re.fullmatch(r".*\.(ya?ml|json)", limits):
+                (folder / "limits.yaml").write_text(limits, encoding="utf-8")
+                limits = folder / "limits.yaml"
+            options = ["--dev", "--rpc", "127.0.0.1:0", "--limits", os.path.abspath(limits), "--data", "data"]
             with open(folder / "log", "wb") as log:
                 process = stack.enter_context(subprocess.Popen([os.path.abspath(found), *options], cwd=folder,
                                                                stdin=subprocess.DEVNULL, stdout=log, stderr=log))
