@@ -18,6 +18,7 @@ import grpc_wire
 
 CLIENTS = {"asgi": "python", "wsgi": "python", "express": "node", "fastify": "node", "http": "go", "echo": "go",
            "grpc": "go"}
+OTHERS = {"gevent": "python", "express-rate-limit": "node"}
 WEBSOCKETS = {"asgi", "express", "http", "echo"}
 HANDSHAKE = [(b"Connection", b"Upgrade"), (b"Upgrade", b"websocket"), (b"Sec-WebSocket-Version", b"13"),
              (b"Sec-WebSocket-Key", b"dGhlIHNhbXBsZSBub25jZQ==")]
@@ -144,7 +145,7 @@ class Grpc(Server):
 
 def start(stack, names, options):
     """The adapters' servers of these names, which end with the ExitStack."""
-    adapters = [stack.enter_context(suite.Adapter(CLIENTS.get(name, "node"), name, options)) for name in names]
+    adapters = [stack.enter_context(suite.Adapter((CLIENTS | OTHERS)[name], name, options)) for name in names]
     started = [{"grpc": Grpc, "wsgi": Wsgi}.get(name, Http)(name, "127.0.0.1", adapter.read())
                for name, adapter in zip(names, adapters)]
     for server, adapter in zip(started, adapters):

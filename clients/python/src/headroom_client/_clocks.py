@@ -3,7 +3,6 @@ a client that took it for that would fail open just when its limits are needed."
 
 import asyncio
 import contextlib
-import threading
 import time
 import weakref
 from collections.abc import AsyncIterator
@@ -72,9 +71,9 @@ class LoopClocks:
         return self._clocks.get(loop) or self._clocks.setdefault(loop, LoopClock(self._step))
 
 
-class ThreadClock(threading.local):
-    """Each thread's own. It stands still while the process computes, since the thread then waits for the interpreter's
-    lock, and it gains at most `step` between two readings. A wait that has run out counts in full."""
+class CallClock:
+    """Each blocking call's own. It stands still while the process computes, since the caller then waits for its turn,
+    and it gains at most `step` between two readings. A wait that has run out counts in full."""
 
     def __init__(self, step: float) -> None:
         self._step = step

@@ -5,9 +5,14 @@ import ipaddress
 import os
 import random
 import socket
+import ssl
 import struct
 import threading
+from collections.abc import Callable
 from concurrent.futures import Future
+from typing import TypeVar
+
+T = TypeVar("T")
 
 CLOSED = "the node closed the connection"
 REFRESH_WAIT = 0.05
@@ -56,6 +61,37 @@ class Host:
             self._problem = problem
         finally:
             lookup.set_result(None)
+
+
+class Tls:
+    """TLS on a blocking socket. `wrap_socket` fails under gevent if the context is older than gevent's patches."""
+
+    def __init__(self, sock: socket.socket, context: ssl.SSLContext, host: str) -> None:
+        self._socket, self._received, self._unsent = sock, ssl.MemoryBIO(), ssl.MemoryBIO()
+        try:
+            self._tls = context.wrap_bio(self._received, self._unsent, server_hostname=host)
+            self._complete(self._tls.do_handshake)
+        except BaseException:
+            sock.close()
+            raise
+
+    def sendall(self, data: bytes) -> None:
+        self._complete(lambda: self._tls.write(data))
+
+    def recv(self, size: int) -> bytes:
+        return self._complete(lambda: self._tls.read(size))
+
+    def _complete(self, operation: Callable[[], T]) -> T:
+        while True:
+            try:
+                return operation()
+            except ssl.SSLWantReadError:
+                pass
+            finally:
+                if self._unsent.pending:
+                    self._socket.sendall(self._unsent.read())
+            if not self._received.write(self._socket.recv(1 << 16)):
+                raise ConnectionError(CLOSED)
 
 
 def _is_numeric(host: str) -> bool:

@@ -1,11 +1,11 @@
 """The blocking client. Each call that is under way has a connection to itself; idle ones are kept for the next."""
 
 import contextlib
+import contextvars
 import errno
 import functools
 import os
 import socket
-import ssl
 import threading
 import time
 from collections import deque
@@ -14,18 +14,21 @@ from typing import Concatenate, ParamSpec, Self, TypeVar, Unpack
 
 from . import _methods, _overrides
 from ._admission import Admission, Amounts, Estimate, Wait
-from ._clocks import ThreadClock
+from ._clocks import CallClock
 from ._decision import Decision
 from ._errors import Denied, Error
 from ._failover import Exchange, Failover, Options, Steps
 from ._lease import Lease
-from ._sockets import CLOSED, Host, reset_on_close
+from ._sockets import CLOSED, Host, Tls, reset_on_close
 from ._wire import Address, Decoder
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
 FILE_PAUSE_MIN, FILE_PAUSE_MAX = 0.002, 0.05
+
+# Not a threading.local: greenlets share one that was made before gevent has patched the standard library.
+_clock = contextvars.ContextVar[CallClock]("headroom.clock")
 
 
 def _blocking(method: Callable[Concatenate[Failover, P], Steps[T]]) -> Callable[Concatenate["Client", P], T]:
@@ -41,7 +44,7 @@ class Client:
 
     def __init__(self, nodes: str | Iterable[str] = "127.0.0.1:7400", **options: Unpack[Options]) -> None:
         self._core = Failover(nodes, options)
-        self._core.deadline_clock = self._clock = ThreadClock(self._core.patience)
+        self._core.deadline_clock = lambda: _clock.get()()
         self._idle = {node: deque[_Connection]() for node in self._core.nodes}
         self._active = {node: set[Exchange]() for node in self._core.nodes}  # Those that have a socket.
         self._hosts = {node: Host(node.host) for node in self._core.nodes}
@@ -116,6 +119,13 @@ class Client:
 
     def _run(self, steps: Steps[T], *, finishes: bool = False) -> T:
         """With `finishes`, the steps run to their end before an interruption is raised, so their outcome is known."""
+        token = _clock.set(CallClock(self._core.patience))
+        try:
+            return self._drive(steps, finishes)
+        finally:
+            _clock.reset(token)
+
+    def _drive(self, steps: Steps[T], finishes: bool) -> T:
         while True:
             try:
                 step = next(steps)
@@ -127,19 +137,20 @@ class Client:
             except BaseException:
                 if finishes:
                     with contextlib.suppress(Denied, Error):
-                        self._run(steps)
+                        self._drive(steps, False)
                 raise
 
     def _carry_out(self, step: Exchange | float) -> None:
+        clock = _clock.get()
         if not isinstance(step, Exchange):
             time.sleep(step)
-            self._clock.has_waited(step)
+            clock.has_waited(step)
             return
         wait = 0.0
 
         def time_left() -> float:
             nonlocal wait
-            now = self._clock()
+            now = clock()
             if not (wait := max(0.0, step.expires_at(now) - now)):
                 raise TimeoutError
             return wait
@@ -151,7 +162,7 @@ class Client:
         except OSError as problem:
             step.problem = problem
             if isinstance(problem, TimeoutError):
-                self._clock.has_waited(wait)
+                clock.has_waited(wait)
         finally:
             self._active[step.node].discard(step)
 
@@ -170,7 +181,7 @@ class Client:
                     raise
             time.sleep(pause)
             if self._core._answers == answers:
-                self._clock.has_waited(pause)
+                _clock.get().has_waited(pause)
             pause = min(2 * pause, FILE_PAUSE_MAX)
 
     def _take_idle(self, node: Address) -> "_Connection | None":
@@ -248,8 +259,7 @@ class _Connection:
     def __init__(self, core: Failover, host: Host, exchange: Exchange, time_left: Callable[[], float]) -> None:
         self.socket = _connect(host, exchange.node.port, time_left)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        if core.tls:
-            self.socket = core.tls.wrap_socket(self.socket, server_hostname=exchange.node.host)
+        self._stream = Tls(self.socket, core.tls, exchange.node.host) if core.tls else self.socket
         self._unsent = core.greeting
         self._decoder = Decoder()
         self._pid = os.getpid()
@@ -260,9 +270,9 @@ class _Connection:
             return False
         try:
             self.socket.setblocking(False)
-            self.socket.recv(1)
+            self._stream.recv(1)
         except OSError as problem:
-            return isinstance(problem, BlockingIOError | ssl.SSLWantReadError)
+            return isinstance(problem, BlockingIOError)
         return False
 
     def carry_out(self, exchange: Exchange, time_left: Callable[[], float]) -> None:
@@ -270,11 +280,11 @@ class _Connection:
         try:
             self.socket.settimeout(time_left())
             exchange.sent = True
-            self.socket.sendall(self._unsent + exchange.data)
+            self._stream.sendall(self._unsent + exchange.data)
             self._unsent = b""
             while not exchange.is_complete:
                 self.socket.settimeout(time_left())
-                if not (data := self.socket.recv(1 << 16)):
+                if not (data := self._stream.recv(1 << 16)):
                     raise ConnectionError(CLOSED)
                 exchange.answers.update(pair for pair in self._decoder.feed(data) if pair[0] in exchange.msgids)
         except BaseException:

@@ -171,7 +171,7 @@ class Agent:
 
 def main(mode, text):
     given = json.loads(text)
-    if mode in ("asgi", "wsgi"):
+    if not mode.endswith("agent"):
         import servers
         getattr(servers, mode)(given, client_options(given))
     else:

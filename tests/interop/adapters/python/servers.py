@@ -101,7 +101,12 @@ def asgi(given, client_options):
     server.run([listen(lambda: setattr(server, "should_exit", True))])
 
 
-def wsgi(given, client_options):
+def gevent(given, client_options):
+    """The application is made before the worker patches the standard library."""
+    wsgi(given, client_options, worker_class="gevent", preload_app=True)
+
+
+def wsgi(given, client_options, **more):
     import flask
     import gunicorn.app.base
     from headroom.wsgi import RateLimitMiddleware
@@ -142,7 +147,7 @@ def wsgi(given, client_options):
         def load_config(self):
             settings = {"bind": f"fd://{listener.detach()}", "threads": 8, "loglevel": "warning", "keepalive": 0,
                         "limit_request_line": 0, "limit_request_field_size": 1 << 16, "control_socket_disable": True}
-            for name, value in settings.items():
+            for name, value in (settings | more).items():
                 self.cfg.set(name, value)
 
         def load(self):

@@ -1,0 +1,50 @@
+"""Each middleware with many requests at once while a node hangs, and with TLS. Also on gevent's greenlets.
+
+    python3 test_crowd.py BUILD [--only NAME]... [UNITTEST_ARGUMENT...]"""
+import collections
+import contextlib
+import unittest
+
+import relay
+import scenarios
+import servers
+import suite
+
+CUSTOMERS = 150
+OPTIONS = {"attributes": {"turn": "X-Api-Key"}}
+
+
+def status(server, key):
+    return server.send({"headers": [("X-Api-Key", key)]}).status
+
+
+class Crowd(unittest.TestCase):
+    def setUp(self):
+        self.stack = self.enterContext(contextlib.ExitStack())
+        self.names = suite.chosen({**servers.CLIENTS, "gevent": "python"})
+
+    def test_no_spent_customer_is_served_while_one_node_of_three_hangs(self):
+        node, keys = scenarios.start_region(self.stack, "one").nodes[0], [suite.new_key() for _ in range(CUSTOMERS)]
+        node.ask("check_many", requests=[{"attributes": {"turn": key}} for key in keys])
+
+        def statuses(name):
+            with contextlib.ExitStack() as stack:
+                relays = stack.enter_context(relay.Relays())
+                options = {"nodes": [relays.add(node) for _ in range(3)], "timeout_ms": 12000, **OPTIONS}
+                server, = servers.start(stack, [name], options)
+                relays.set_fault("hang")
+                return collections.Counter(one.result() for one in suite.at_once(lambda key: status(server, key), keys))
+
+        results = {name: one.result() for name, one in zip(self.names, suite.at_once(statuses, self.names))}
+        self.assertEqual(results, {name: {429: CUSTOMERS} for name in self.names})
+
+    def test_tls(self):
+        region = scenarios.start_region(self.stack, "secured")
+        options = {"nodes": [suite.address(region.nodes[0])], "token": "right", "tls_ca": f"{region.folder}/node.pem"}
+        for server in servers.start(self.stack, self.names, options | OPTIONS):
+            key = suite.new_key()
+            self.assertEqual([status(server, key) for _ in range(2)], [200, 429], server.name)
+
+
+if __name__ == "__main__":
+    suite.main()
