@@ -9,19 +9,19 @@ import asyncio
 import os
 from collections.abc import AsyncIterator
 
-from fastapi import FastAPI, Header, HTTPException, WebSocket
+from fastapi import Depends, FastAPI, Header, HTTPException, WebSocket
 from fastapi.responses import StreamingResponse
 
 import headroom
-from headroom.asgi import RateLimitMiddleware
+from headroom.fastapi import Limiter
 
-limiter = headroom.AsyncClient(os.environ.get("HEADROOM_NODES", "127.0.0.1:7400"))
+client = headroom.AsyncClient(os.environ.get("HEADROOM_NODES", "127.0.0.1:7400"))
+limiter = Limiter(nodes=client, report=True)
 app = FastAPI()
-app.add_middleware(RateLimitMiddleware, nodes=limiter, report=True,
-                   identify=lambda scope: None if scope["path"] == "/health" else {})
+app.add_middleware(limiter.middleware)
 
 
-@app.get("/health")
+@app.get("/health", dependencies=[Depends(limiter.exempt)])
 async def health() -> str:
     return "ok"
 
@@ -42,7 +42,7 @@ async def summarize(text: str, x_api_key: str = Header()) -> str:
     """The cost is known only after the work. The middleware's check has already charged 1."""
     words = text.split()
     if len(words) > 1:
-        await limiter.charge({"api_key": x_api_key, "path": "/summaries"}, cost=len(words) - 1, limits=["words"])
+        await client.charge({"api_key": x_api_key, "path": "/summaries"}, cost=len(words) - 1, limits=["words"])
     return " ".join(words[:3])
 
 

@@ -4,9 +4,9 @@
     if client.check({"api_key": key}):
         ...
 
-The middleware for FastAPI, Starlette and other ASGI applications is in `headroom.asgi`, that for Flask and Django in
-`headroom.wsgi`, and nodes for tests are in `headroom.testing`. The names `headroom` and `headroom_client` stand for the
-same package.
+Applications use `headroom.flask`, `headroom.django` or `headroom.fastapi`. Middleware for other frameworks is in
+`headroom.asgi` and `headroom.wsgi`, and nodes for tests are in `headroom.testing`. The names `headroom` and
+`headroom_client` stand for the same package.
 """
 
 from ._async import AsyncClient, AsyncReservation

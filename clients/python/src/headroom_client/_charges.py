@@ -1,7 +1,7 @@
 """What one request has paid. With several instances of the middleware it pays each counter once, at the highest cost
 that they name, and nothing if one refuses it. No I/O."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple, TypeAlias
 
@@ -41,7 +41,7 @@ class Charges:
                 return _as_paid(event, peek.decision)
         return event
 
-    def undo(self, core: Failover, limits: list[str] | None) -> Steps[None]:
+    def undo(self, core: Failover, limits: Sequence[str] | None) -> Steps[None]:
         """After a refusal by an instance with these limits. One that names only others has made a check of its own,
         as by address before authentication, and that still counts."""
         yield from self._give_back(core, [

@@ -1,9 +1,8 @@
-"""What the ASGI and the WSGI middleware share: a request's attributes, its check, and the answers. No I/O.
+"""What all middleware shares: a request's attributes, its check, and the answers. No I/O.
 
 A request is an ASGI scope, or those of its keys that the WSGI middleware makes from its environ."""
 
 import json
-import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from http import HTTPStatus
@@ -11,23 +10,20 @@ from typing import Any, Literal, NamedTuple, TypeAlias
 from urllib.parse import quote
 
 from . import _methods, _normalize, _sources
-from ._admission import whole
 from ._charges import Charges, Params, subject
 from ._decision import Decision
 from ._errors import Error, InvalidArgument, Unavailable, unknown_key
 from ._failover import Failover, Steps
 from ._headers import response_headers
 from ._lease import Lease
+from ._route import Identity, declaration
 
 Request: TypeAlias = Mapping[str, Any]
-Identity: TypeAlias = Mapping[str, object]
-"""What `identify` returns. A value is text, a number, or an object with a `__str__` of its own."""
 Cost: TypeAlias = int | Callable[[Any], int]
 Status: TypeAlias = int | Literal["timeout"]
 
 DEFAULT_HEADERS = {"ip": "X-Forwarded-For", "api_key": "X-Api-Key"}
 FULL_DETAIL = "the rate limiter has no room for this request"
-LIMITS_MAX = 32
 REASON_BYTES_MAX = 200
 LARGE_BYTES = 1 << 16
 """So much of a response fits a socket's buffer. Sending more can take as long as the caller likes."""
@@ -59,39 +55,34 @@ class Record(Charges):
 class Gate:
     def __init__(self, core: Failover, *, attributes: Mapping[str, _sources.Specs] | None,
                  trusted_proxies: Iterable[str] | None, limits: Sequence[str] | None, cost: Cost, max_delay: float,
-                 x_ratelimit_headers: bool, report: bool, own_root: str = "") -> None:
+                 x_ratelimit_headers: bool, report: bool, identify: object = None, own_root: str = "") -> None:
         self.record_key = "headroom.record " + ",".join(sorted(map(str, core.nodes)))
         """Where a request keeps its record. Other nodes have other counters, whatever their limits are called."""
         specs: dict[str, _sources.Specs] = {**DEFAULT_HEADERS, **(attributes or {})}
         self._sources = {name: _sources.parse(name, spec) for name, spec in specs.items()}
         self._ip_header = next((source.name for source in self._sources.pop("ip")), b"")
         self._proxies = _normalize.Proxies(trusted_proxies)
-        self._limits = None if limits is None else [limits] if isinstance(limits, str) else list(limits)
-        if self._limits is not None and not (0 < len(self._limits) <= LIMITS_MAX
-                                             and all(map(_is_name, self._limits))):
-            raise ValueError(f"limits is a list of 1 to {LIMITS_MAX} names, not {limits!r}")
-        self._cost = cost if callable(cost) else _whole_cost(cost)
+        self.default = declaration(1 if cost is None else cost, limits, identify)
         self._core, self._max_delay, self._own_root = core, max_delay, own_root
         self._x_ratelimit, self._reports = x_ratelimit_headers, report
-
-    def cost_of(self, request: object) -> int:
-        return _whole_cost(self._cost(request)) if callable(self._cost) else self._cost
 
     def delay_of(self, lease: Lease) -> float:
         return min(lease.decision.delay, self._max_delay)  # Only a node of an older release answers with more.
 
-    def admit(self, request: Request, identity: Identity, cost: int, record: Record) -> Steps[Lease | Refusal]:
+    def admit(self, request: Request, identity: Identity, cost: int, record: Record,
+              limits: Sequence[str] | None = None) -> Steps[Lease | Refusal]:
         """A refusal lacks the headers of the record."""
         earlier = record.charges.copy()
-        verdict = yield from self._decide(request, identity, cost, record)
+        verdict = yield from self._decide(request, identity, cost, record, limits)
         if isinstance(verdict, Decision):
             own = tuple(charge.row for charge in record.charges if charge not in earlier)
             return Lease(self._core, replace(verdict, limits=own) if earlier else verdict)
         if verdict.status != HTTPStatus.SERVICE_UNAVAILABLE:
-            yield from record.undo(self._core, self._limits)
+            yield from record.undo(self._core, limits)
         return verdict
 
-    def _decide(self, request: Request, identity: Identity, cost: int, record: Record) -> Steps[Decision | Refusal]:
+    def _decide(self, request: Request, identity: Identity, cost: int, record: Record,
+                limits: Sequence[str] | None) -> Steps[Decision | Refusal]:
         if b"#" in (request.get("raw_path") or b"") + request.get("query_string", b""):
             # HTTP forbids it. This server takes it for a letter and forward auth for the end, so no reading is safe.
             return Refusal(400, [("Content-Type", "text/plain")], b"400 Bad Request: the target has a fragment\n")
@@ -99,7 +90,7 @@ class Gate:
             params, targets = self.describe(request, identity)
         except InvalidArgument as error:
             return _problem(400, detail=error.message, code=error.code)
-        params |= {"cost": cost, "limits": self._limits, "windows": True, "max_delay_ms": round(self._max_delay * 1000)}
+        params |= {"cost": cost, "limits": limits, "windows": True, "max_delay_ms": round(self._max_delay * 1000)}
         event = yield from record.check(self._core, params)
         if targets and event.decision and event.decision.reason == "rule":
             # An allow rule must hold for the literal path too. It has charged nothing, so that check takes its place.
@@ -132,9 +123,6 @@ class Gate:
 
     def describe(self, request: Request, identity: Identity) -> tuple[Params, tuple[bytes, ...]]:
         """The params that say what the request is, and its routed and full targets unless `identify` gives the path."""
-        if not isinstance(identity, Mapping):
-            raise TypeError(f"identify must return a mapping such as {{'user': 'ann'}} or None, "
-                            f"not a {type(identity).__name__}")
         more = {name: _identified(name, value) for name, value in identity.items()}
         found, invalid = self._read_sources(request)
         # The request line is the application's own. Headers such as X-Forwarded-Uri would let a client forge it.
@@ -201,20 +189,9 @@ def body_bytes(method: str, status: int, length: str | bytes | None) -> float:
     return 0 if method == "HEAD" else int(length)
 
 
-def _is_name(name: object) -> bool:
-    return isinstance(name, str) and bool(re.fullmatch(r"[A-Za-z0-9_.-]{1,64}", name))
-
-
 def _with_paths(params: Params, routed: bytes, full: bytes) -> Params:
     attributes = params["attributes"] | {"path": routed}
     return params | {"attributes": attributes, "full_path": None if full == routed else full}
-
-
-def _whole_cost(cost: object) -> int:
-    try:
-        return whole("cost", cost)
-    except InvalidArgument as error:  # The application's mistake, which must not look like its caller's.
-        raise ValueError(error.message) from None
 
 
 def _identified(name: str, value: object) -> bytes | bool | None:

@@ -1,18 +1,18 @@
-"""Rate limiting for FastAPI, Starlette, Django and any other ASGI application that runs on asyncio.
+"""Rate limiting for Starlette and any other ASGI application that runs on asyncio.
 
     app.add_middleware(RateLimitMiddleware, nodes=["10.0.0.1:7400", "10.0.0.2:7400", "10.0.0.3:7400"])
 """
 
 import asyncio
-import inspect
 from collections.abc import Awaitable, Callable, Iterable, Mapping, MutableMapping, Sequence
 from typing import Any, TypeAlias, Unpack
 
 from . import _sources
 from ._async import AsyncClient, AsyncSlots
 from ._failover import Options, Steps
-from ._gate import LARGE_BYTES, Cost, Gate, Identity, Record, Refusal, Status, body_bytes
+from ._gate import LARGE_BYTES, Cost, Gate, Record, Refusal, Status, body_bytes
 from ._lease import Lease
+from ._route import Identity, Route
 from ._sync import Client
 
 __all__ = ["RateLimitMiddleware"]
@@ -55,12 +55,11 @@ class RateLimitMiddleware:
             raise TypeError(f"give {min(options)!r} to the client, not to the middleware that shares it")
         self.app = app
         self.client = nodes if isinstance(nodes, AsyncClient) else AsyncClient(nodes, **options)
-        self._identify = identify
         # A FastAPI that is wrapped from outside puts its root path into the scope only after this middleware has run.
         own_root = root if isinstance(root := getattr(app, "root_path", ""), str) else ""
         self._gate = Gate(self.client._core, attributes=attributes, trusted_proxies=trusted_proxies, limits=limits,
                           cost=cost, max_delay=max_delay, x_ratelimit_headers=x_ratelimit_headers, report=report,
-                          own_root=own_root)
+                          identify=identify, own_root=own_root)
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] in ("http", "websocket"):
@@ -75,47 +74,17 @@ class RateLimitMiddleware:
         await self.app(scope, receive, close_at_shutdown)
 
     async def _serve(self, scope: Scope, receive: Receive, send: Send) -> None:
-        identity = self._identify(scope) if self._identify else {}
-        if inspect.isawaitable(identity):
-            identity = await identity
-        if identity is None:
+        async def checked(scope: Scope, receive: Receive, send: Send) -> None:
+            if refusal := await response.check(scope, route):
+                await _refuse(scope, receive, send, refusal)
+            else:
+                await self.app(scope, receive, send)
+
+        if (route := await self._gate.default.awaited(scope)).identify is None:
             await self.app(scope, receive, send)
-            return
-        if record := scope.get(self._gate.record_key):
-            await self._admit(scope, receive, send, identity, record)
-            return
-
-        async def send_with_headers(message: Message) -> None:
-            if message["type"] in STARTS:
-                message = {**message, "headers": [*message.get("headers", ()), *_encoded(own.headers())]}
-            await send(message)
-
-        own = scope[self._gate.record_key] = Record()
-        try:
-            await self._admit(scope, receive, send_with_headers, identity, own)
-        finally:
-            scope.pop(self._gate.record_key, None)
-
-    async def _admit(self, scope: Scope, receive: Receive, send: Send, identity: Identity, record: Record) -> None:
-        async def report(status: Status) -> None:
-            if record.reporter is self._gate:
-                await self.client._run(self._gate.report(record, status))
-
-        steps = self._gate.admit(scope, identity, self._gate.cost_of(scope), record)
-        verdict = await self.client._run(steps, on_cancel=_release)
-        if record.decision is not None:
-            scope["headroom"] = record.decision
-        if isinstance(verdict, Refusal):
-            await _refuse(scope, receive, send, verdict)
-            return
-        slots = AsyncSlots(self.client, verdict)
-        slots.keep()
-        try:
-            if delay := self._gate.delay_of(verdict):
-                await asyncio.sleep(delay)
-            await _Response(scope, receive, send, slots, report).run(self.app)
-        finally:
-            await slots.release()
+        else:
+            response = _Response(self, scope, receive, send)
+            await response.run(checked)
 
     def _attributes(self, scope: Scope, identity: Identity) -> Identity:
         params, _ = self._gate.describe(scope, identity)
@@ -128,14 +97,33 @@ def _release(verdict: Lease | Refusal) -> Steps[None]:
 
 
 class _Response:
-    """Watches the application answer an admitted request: frees the slots, and reports the outcome."""
+    """Checks a request, and watches its response: adds the headers, frees the slots, reports the outcome."""
 
-    def __init__(self, scope: Scope, receive: Receive, send: Send, slots: AsyncSlots,
-                 report: Callable[[Status], Awaitable[None]]) -> None:
-        self._scope, self._receive, self._send, self._slots, self._report = scope, receive, send, slots, report
+    def __init__(self, middleware: RateLimitMiddleware, scope: Scope, receive: Receive, send: Send) -> None:
+        self._client, self._gate = middleware.client, middleware._gate
+        self._scope, self._receive, self._send = scope, receive, send
+        self._is_outermost = self._gate.record_key not in scope
+        self._record: Record = scope.setdefault(self._gate.record_key, Record())
+        self._slots: list[AsyncSlots] = []
         self._status: int | None = None
         self._bytes, self._bytes_expected = 0, float("inf")
         self._is_disconnected = False
+
+    async def check(self, scope: Scope, route: Route) -> Refusal | None:
+        if route.identify is None:
+            return None
+        steps = self._gate.admit(scope, route.identify, route.cost, self._record, route.limits)
+        verdict = await self._client._run(steps, on_cancel=_release)
+        if self._record.decision is not None:
+            scope["headroom"] = self._record.decision
+        if isinstance(verdict, Refusal):
+            return verdict
+        if (slots := AsyncSlots(self._client, verdict)).are_held:
+            self._slots.append(slots)
+            slots.keep()
+        if delay := self._gate.delay_of(verdict):
+            await asyncio.sleep(delay)
+        return None
 
     async def run(self, app: App) -> None:
         try:
@@ -143,7 +131,12 @@ class _Response:
         except Exception as error:
             await self._end("timeout" if isinstance(error, TimeoutError) else 500)
             raise
-        await self._end(self._status or 500)
+        else:
+            await self._end(self._status or 500)
+        finally:
+            if self._is_outermost:
+                self._scope.pop(self._gate.record_key, None)
+            await self._release()
 
     async def _watch_receive(self) -> Message:
         message = await self._receive()
@@ -152,11 +145,13 @@ class _Response:
 
     async def _watch_send(self, message: Message) -> None:
         is_last = self._note(message)
+        if self._is_outermost and message["type"] in STARTS:
+            message = {**message, "headers": [*message.get("headers", ()), *_encoded(self._record.headers())]}
         try:
-            if is_last and self._slots.are_held:
+            if is_last and self._slots:
                 if self._bytes > LARGE_BYTES and message["type"] == "http.response.body":
                     message = await self._send_all_but_the_end(message)
-                await self._slots.release()  # First, or the client's next request could find its own slot still taken.
+                await self._release()  # First, or the client's next request could find its own slot still taken.
             await self._send(message)
         except OSError:
             self._is_disconnected = True
@@ -193,9 +188,13 @@ class _Response:
     async def _end(self, status: Status) -> None:
         """A client that hangs up is not the application's failure, and must not be able to open a breaker."""
         outcome = self._status if self._is_disconnected else status
-        await self._slots.release()
-        if outcome:
-            await self._report(outcome)
+        await self._release()
+        if outcome and self._record.reporter is self._gate:
+            await self._client._run(self._gate.report(self._record, outcome))
+
+    async def _release(self) -> None:
+        while self._slots:
+            await self._slots.pop().release()
 
 
 def _encoded(headers: Iterable[tuple[str, str]]) -> list[tuple[bytes, bytes]]:

@@ -1,55 +1,67 @@
-"""Rate limiting for Flask, Django and any other WSGI application.
+"""Rate limiting for any WSGI application.
 
     app.wsgi_app = RateLimitMiddleware(app.wsgi_app, nodes=["10.0.0.1:7400", "10.0.0.2:7400", "10.0.0.3:7400"])
 """
 
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+import weakref
+from collections.abc import Callable, Iterable, Iterator, Mapping, MutableMapping, Sequence
 from http import HTTPStatus
-from typing import Any, Unpack
+from typing import Any, Generic, TypeVar, Unpack
 from urllib.parse import quote, unquote_to_bytes
 from wsgiref.types import StartResponse, WSGIApplication, WSGIEnvironment
 
 from . import _normalize, _sources
 from ._async import AsyncClient
 from ._failover import Options
-from ._gate import LARGE_BYTES, Cost, Gate, Identity, Record, Refusal, Request, Status, body_bytes
+from ._gate import LARGE_BYTES, Cost, Gate, Record, Refusal, Request, Status, body_bytes
+from ._route import Identity, Route
 from ._sync import Client, Slots
 
 __all__ = ["RateLimitMiddleware"]
 
 
-class RateLimitMiddleware:
-    """As `headroom.asgi.RateLimitMiddleware`, with a `Client`. `identify` and `cost` get the request's environ, and
-    the application finds the decision in `environ["headroom"]`."""
+A = TypeVar("A")
 
-    def __init__(self, app: WSGIApplication, nodes: str | Iterable[str] | Client = "127.0.0.1:7400", *,
+
+class _Middleware(Generic[A]):
+    """The options of all middleware that blocks."""
+
+    def __init__(self, app: A, nodes: str | Iterable[str] | Client = "127.0.0.1:7400", *,
                  attributes: Mapping[str, _sources.Specs] | None = None,
-                 identify: Callable[[WSGIEnvironment], Identity | None] | None = None,
+                 identify: Callable[[Any], Identity | None] | None = None,
                  limits: Sequence[str] | None = None, cost: Cost = 1, trusted_proxies: Iterable[str] | None = None,
                  max_delay: float = 5.0, x_ratelimit_headers: bool = False, report: bool = False,
                  **options: Unpack[Options]) -> None:
         if isinstance(nodes, AsyncClient):
-            raise TypeError("the WSGI middleware takes a Client, not an AsyncClient")
+            raise TypeError("this middleware takes a Client, not an AsyncClient")
         if isinstance(nodes, Client) and options:
             raise TypeError(f"give {min(options)!r} to the client, not to the middleware that shares it")
         self.app = app
         self.client = nodes if isinstance(nodes, Client) else Client(nodes, **options)
-        self._identify = identify
+        if self.client is not nodes:  # Tests make many applications, and WSGI has no shutdown.
+            weakref.finalize(self, self.client.close)
         self._gate = Gate(self.client._core, attributes=attributes, trusted_proxies=trusted_proxies, limits=limits,
-                          cost=cost, max_delay=max_delay, x_ratelimit_headers=x_ratelimit_headers, report=report)
+                          cost=cost, max_delay=max_delay, x_ratelimit_headers=x_ratelimit_headers, report=report,
+                          identify=identify)
+
+
+class RateLimitMiddleware(_Middleware[WSGIApplication]):
+    """As `headroom.asgi.RateLimitMiddleware`, with a `Client`. `identify` and `cost` get the request's environ, and
+    the application finds the decision in `environ["headroom"]`."""
 
     def __call__(self, environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
-        identity = self._identify(environ) if self._identify else {}
-        if identity is None:
+        def checked(environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
+            if not (refusal := response.check(_request(environ), route)):
+                return self.app(environ, start_response)
+            start_response(f"{refusal.status} {HTTPStatus(refusal.status).phrase}",
+                           [("Content-Length", str(len(refusal.body))), *refusal.headers])
+            return [] if environ["REQUEST_METHOD"] == "HEAD" else [refusal.body]
+
+        if (route := self._gate.default.evaluated(lambda function: function(environ))).identify is None:
             return self.app(environ, start_response)
-        response = _Response(self.client, self._gate, environ, start_response)
-        try:
-            return response.run(self.app, identity)
-        except BaseException as error:
-            response.fail(error)
-            response.close()
-            raise
+        response = _Response(self, environ, start_response)
+        return response.run(checked)
 
 
 def _request(environ: WSGIEnvironment) -> Request:
@@ -81,37 +93,63 @@ def _header_bytes(value: object) -> bytes:
         return str(value).encode(errors="surrogatepass")
 
 
-class _Response:
-    """Checks a request, and watches its response: adds the headers, frees the slots, reports the outcome."""
+class _Checks:
+    """Checks a request. At its end it frees the slots and reports the outcome. `store` is its environ or scope."""
 
-    def __init__(self, client: Client, gate: Gate, environ: WSGIEnvironment, start_response: StartResponse) -> None:
-        self._client, self._gate, self._environ, self._start_response = client, gate, environ, start_response
-        self._is_outermost = gate.record_key not in environ
-        self._record: Record = environ.setdefault(gate.record_key, Record())
-        self._slots: Slots | None = None
+    def __init__(self, middleware: _Middleware[Any], store: MutableMapping[str, Any]) -> None:
+        self._client, self.gate, self._store = middleware.client, middleware._gate, store
+        self._is_outermost = self.gate.record_key not in store
+        self._record: Record = store.setdefault(self.gate.record_key, Record())
+        self._slots: list[Slots] = []
+
+    def check(self, request: Request, route: Route) -> Refusal | None:
+        if route.identify is None:
+            return None
+        verdict = self._client._run(self.gate.admit(request, route.identify, route.cost, self._record, route.limits))
+        if self._record.decision is not None:
+            self._store["headroom"] = self._record.decision
+        if isinstance(verdict, Refusal):
+            return verdict
+        if verdict._interval() is not None:
+            self._slots.append(slots := Slots(self._client, verdict))
+            slots.keep()
+        if delay := self.gate.delay_of(verdict):
+            time.sleep(delay)
+        return None
+
+    def headers(self) -> list[tuple[str, str]]:
+        return self._record.headers() if self._is_outermost else []
+
+    def end(self, status: Status | None) -> None:
+        if self._is_outermost:
+            self._store.pop(self.gate.record_key, None)
+        while self._slots:
+            self._slots.pop().release()
+        if status and self._record.reporter is self.gate:
+            self._client._run(self.gate.report(self._record, status))
+
+
+class _Response(_Checks):
+    """Watches a response, to add the headers and to find its end."""
+
+    def __init__(self, middleware: _Middleware[Any], environ: WSGIEnvironment, start_response: StartResponse) -> None:
+        super().__init__(middleware, environ)
+        self._start_response = start_response
+        self._environ = environ
         self._body: Iterable[bytes] = ()
         self._status: Status | None = None
         self._bytes_left = float("inf")
 
-    def run(self, app: WSGIApplication, identity: Identity) -> Iterable[bytes]:
-        gate, environ = self._gate, self._environ
-        verdict = self._client._run(gate.admit(_request(environ), identity, gate.cost_of(environ), self._record))
-        if self._record.decision is not None:
-            environ["headroom"] = self._record.decision
-        if isinstance(verdict, Refusal):
-            self._start(f"{verdict.status} {HTTPStatus(verdict.status).phrase}",
-                        [("Content-Length", str(len(verdict.body))), *verdict.headers])
-            self._end()
-            return [] if environ["REQUEST_METHOD"] == "HEAD" else [verdict.body]
-        if holds_slots := verdict._interval() is not None:
-            self._slots = Slots(self._client, verdict)
-            self._slots.keep()
-        if delay := gate.delay_of(verdict):
-            time.sleep(delay)
-        self._body = app(environ, self._start)
-        if holds_slots or self._record.reporter is gate or self._status is None:
+    def run(self, app: WSGIApplication) -> Iterable[bytes]:
+        try:
+            self._body = app(self._environ, self._start)
+        except BaseException as error:
+            self.fail(error)
+            self.close()
+            raise
+        if self._slots or self._record.reporter is self.gate or self._status is None:
             return self
-        self._end()
+        self.end(self._status)
         return self._body  # As it is, so that the server can tell a file.
 
     def __iter__(self) -> Iterator[bytes]:
@@ -124,12 +162,12 @@ class _Response:
                     if self._slots and len(chunk) > LARGE_BYTES:
                         yield chunk[:-1]
                         chunk = chunk[-1:]
-                    self._end()
+                    self.end(self._status)
                 yield chunk
         except Exception as error:
             self.fail(error)
             raise
-        self._end()
+        self.end(self._status)
 
     def fail(self, error: BaseException) -> None:
         if isinstance(error, Exception):
@@ -141,21 +179,11 @@ class _Response:
             if close := getattr(self._body, "close", None):
                 close()
         finally:
-            self._end()
+            self.end(self._status)
 
     def _start(self, status: str, headers: list[tuple[str, str]], *exc_info: Any, **named: Any
                ) -> Callable[[bytes], object]:
         self._status = int(status[:3])
         length = next((value for name, value in headers if name.lower() == "content-length"), None)
         self._bytes_left = body_bytes(self._environ["REQUEST_METHOD"], self._status, length)
-        own = self._record.headers() if self._is_outermost else []
-        return self._start_response(status, [*headers, *own], *exc_info, **named)
-
-    def _end(self) -> None:
-        if self._is_outermost:
-            self._environ.pop(self._gate.record_key, None)
-        slots, self._slots = self._slots, None
-        if slots:
-            slots.release()
-        if self._status:
-            self._client._run(self._gate.report(self._record, self._status))
+        return self._start_response(status, [*headers, *self.headers()], *exc_info, **named)

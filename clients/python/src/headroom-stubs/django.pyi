@@ -1,0 +1,1 @@
+from headroom_client.django import *  # noqa: F403

@@ -1,0 +1,1 @@
+from headroom_client.fastapi import *  # noqa: F403

@@ -1,0 +1,1 @@
+from headroom_client.flask import *  # noqa: F403

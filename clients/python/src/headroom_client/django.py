@@ -1,0 +1,144 @@
+"""Rate limiting for Django, with one check for each request. In the settings:
+
+    MIDDLEWARE += ["headroom.django.RateLimitMiddleware"]
+    HEADROOM = {"nodes": ["10.0.0.1:7400", "10.0.0.2:7400", "10.0.0.3:7400"], "identify": "shop.limits.identify"}
+"""
+
+import functools
+import inspect
+import weakref
+from collections.abc import Callable, Sequence
+from typing import Any, TypeVar
+from urllib.parse import unquote_to_bytes
+
+from asgiref.sync import async_to_sync, iscoroutinefunction, markcoroutinefunction, sync_to_async
+from django.conf import settings  # type: ignore[import-untyped]
+from django.http import HttpResponse  # type: ignore[import-untyped]
+from django.utils.module_loading import import_string  # type: ignore[import-untyped]
+
+from ._failover import log
+from ._gate import LARGE_BYTES, Refusal, Request
+from ._normalize import target_path
+from ._route import EXEMPT, Identity, Route, declaration
+from ._views import Visit, declare, declared, handler_of
+from .wsgi import _Checks, _header_bytes, _Middleware, _request
+
+__all__ = ["RateLimitMiddleware", "exempt", "limit"]
+
+T = TypeVar("T")
+MARK = "_headroom"
+
+
+class RateLimitMiddleware:
+    """Checks each request just before its view. The setting `HEADROOM` has the options of
+    `headroom.wsgi.RateLimitMiddleware`. `identify` and `cost` get the request, and may be given by a dotted path.
+
+    Under ASGI the check runs in the request's thread, so that they can use `request.user` and the database."""
+
+    sync_capable = async_capable = True
+
+    def __init__(self, get_response: Callable[[Any], Any]) -> None:
+        options = {name: import_string(value) if name in ("identify", "cost") and isinstance(value, str) else value
+                   for name, value in getattr(settings, "HEADROOM", {}).items()}
+        self._shared = _Middleware[Callable[[Any], Any]](get_response, **options)
+        if iscoroutinefunction(get_response):
+            markcoroutinefunction(self)
+
+    def __call__(self, request: Any) -> Any:
+        checks = _Checks(self._shared, getattr(request, "scope", request.META))
+        request.META[MARK] = Visit(checks, functools.partial(_describe, request))
+        if iscoroutinefunction(self):
+            return self._call_async(request, checks)
+        try:
+            return _finish(request, checks, self._shared.app(request))
+        except BaseException:
+            checks.end(None)
+            raise
+
+    async def _call_async(self, request: Any, checks: _Checks) -> Any:
+        try:
+            return await sync_to_async(_finish)(request, checks, await self._shared.app(request))
+        except BaseException:
+            await sync_to_async(checks.end)(None)
+            raise
+
+    def process_view(self, request: Any, view: Any, *_: object) -> Any:
+        return _response(request.META[MARK].dispatch(*_declarations(view, request.method), _caller(request)))
+
+
+def limit(*, cost: int | Callable[[Any], int] | None = None, limits: Sequence[str] | None = None,
+          identify: Identity | Callable[[Any], Identity | None] | None = None) -> Callable[[T], T]:
+    """Declares the cost, limits and further attributes of a view, or of a view's class or method. On a function it goes
+    below the decorators of authentication."""
+    return functools.partial(_declare, declaration(cost, limits, identify))
+
+
+def exempt(target: T) -> T:
+    """Leaves the requests of a view, or of a view's class or method, unchecked."""
+    return _declare(EXEMPT, target)
+
+
+def _declare(route: Route, target: T) -> T:
+    def reach(args: tuple[Any, ...]) -> Any:
+        request = args[0] if hasattr(args[0], "META") else args[1]
+        if MARK not in request.META:
+            log.warning("%s is not limited: it has not passed RateLimitMiddleware", request.path)
+            return None
+        return _response(request.META[MARK].reach(route, _caller(request)))
+
+    def wrap(view: Callable[..., Any]) -> Callable[..., Any]:
+        def checked(*args: Any, **kwargs: Any) -> Any:
+            return reach(args) or view(*args, **kwargs)
+
+        async def checked_async(*args: Any, **kwargs: Any) -> Any:
+            return await sync_to_async(reach)(args) or await view(*args, **kwargs)
+
+        return functools.wraps(view)(checked_async if iscoroutinefunction(view) else checked)
+
+    return declare(MARK, route, target, None if isinstance(target, type) else wrap)
+
+
+def _declarations(view: Any, method: str) -> tuple[list[Route], list[Route]]:
+    """Django REST framework has `cls` and `actions`, and its `api_view` keeps the function in a closure."""
+    view_class = getattr(view, "view_class", None) or getattr(view, "cls", None)
+    handler = handler_of(view_class, getattr(view, "actions", {}).get(method.lower(), method))
+    if inspect.isfunction(handler) and handler.__qualname__.startswith("api_view."):
+        handler = inspect.getclosurevars(handler).nonlocals.get("func")
+    # The dispatch of an async class runs in the event loop, where no check may block.
+    groups = declared(MARK, view_class, view_class and iscoroutinefunction(view) and view_class.dispatch)
+    return groups, [route for route in declared(MARK, view, handler) if route not in groups]
+
+
+def _caller(request: Any) -> Callable[[Any], Any]:
+    return lambda function: (async_to_sync(function) if iscoroutinefunction(function) else function)(request)
+
+
+def _describe(request: Any) -> Request:
+    """Django has decoded some of what WSGI keeps as bytes."""
+    scope, meta = getattr(request, "scope", {}), request.META
+    target = _header_bytes(scope.get("raw_path") or meta.get("RAW_URI") or meta.get("REQUEST_URI", ""))
+    root, routed = meta.get("SCRIPT_NAME", "").encode(), request.path_info.encode()
+    sent = unquote_to_bytes(target_path(target))
+    if sent.decode(errors="ignore").encode() != sent or (target and not routed.startswith(b"/")):
+        routed = sent.removeprefix(root)  # It has changed bytes that are no UTF-8, or taken a whole URL for the path.
+    parts = {"SCRIPT_NAME": root, "PATH_INFO": routed, "RAW_URI": target, "REQUEST_METHOD": request.method.encode(),
+             "QUERY_STRING": _header_bytes(scope.get("query_string") or meta.get("QUERY_STRING", ""))}
+    return _request(meta | {name: part.decode("latin-1") for name, part in parts.items()})
+
+
+def _response(refusal: Refusal | None) -> Any:
+    return refusal and HttpResponse(refusal.body, status=refusal.status, headers=dict(refusal.headers))
+
+
+def _finish(request: Any, checks: _Checks, response: Any) -> Any:
+    if refusal := _response(request.META.pop(MARK).finish(_caller(request))):
+        refusal._resource_closers = response._resource_closers
+        response = refusal
+    for name, value in checks.headers():
+        response[name] = value
+    if response.streaming or len(response.content) > LARGE_BYTES:
+        # Other middleware may drop the response without closing it.
+        response._resource_closers.append(weakref.finalize(response, checks.end, response.status_code))
+    else:
+        checks.end(response.status_code)
+    return response

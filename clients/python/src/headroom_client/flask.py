@@ -1,0 +1,107 @@
+"""Rate limiting for Flask, with one check for each request.
+
+    limiter = Limiter(app, nodes=["10.0.0.1:7400", "10.0.0.2:7400", "10.0.0.3:7400"])
+
+    @app.post("/export")
+    @limiter.limit(cost=10)
+    def export(): ...
+"""
+
+import functools
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any, TypeVar
+from wsgiref.types import StartResponse, WSGIApplication, WSGIEnvironment
+
+import flask
+from werkzeug.exceptions import HTTPException, default_exceptions
+
+from ._gate import Refusal
+from ._route import EXEMPT, Identity, Route, declaration
+from ._views import Visit, declare, declared, handler_of
+from .wsgi import _Middleware, _request, _Response
+
+__all__ = ["Limiter"]
+
+T = TypeVar("T")
+
+
+class Limiter:
+    """Checks each request after all `before_request` functions. A refusal is an `HTTPException`, for error handlers.
+
+    The options are those of `headroom.wsgi.RateLimitMiddleware`, and `app.config["HEADROOM"]` may have more. `identify`
+    and `cost` take no argument: they read `flask.request` and `flask.g`."""
+
+    def __init__(self, app: flask.Flask | None = None, **options: Any) -> None:
+        self._options, self._mark = options, f"_headroom_{id(self)}"
+        if app is not None:
+            self.init_app(app)
+
+    def init_app(self, app: flask.Flask) -> None:
+        shared = _Middleware[WSGIApplication](app.wsgi_app, **self._options | app.config.get("HEADROOM", {}))
+        dispatch, process = app.dispatch_request, app.process_response
+
+        def wsgi_app(environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
+            response = _Response(shared, environ, start_response)
+            environ[self._mark] = Visit(response, lambda: _request(flask.request.environ))
+            return response.run(shared.app)
+
+        def dispatch_request() -> Any:
+            if visit := self._visit():
+                _raise(visit.dispatch(*self._declarations(app), _call))
+            return dispatch()
+
+        def process_response(response: flask.Response) -> flask.Response:
+            if (visit := self._visit()) and (refusal := visit.finish(_call)):
+                response.close()
+                response = app.make_response(app.handle_http_exception(_exception(refusal)))
+            return process(response)
+
+        # Hooks would run in the order of their registration, maybe before authentication or the start of a span.
+        vars(app).update(wsgi_app=wsgi_app, dispatch_request=dispatch_request, process_response=process_response)
+
+    def limit(self, *, cost: int | Callable[[], int] | None = None, limits: Sequence[str] | None = None,
+              identify: Identity | Callable[[], Identity | None] | None = None) -> Callable[[T], T]:
+        """Declares the cost, limits and further attributes of a view, a view's class or method, or a blueprint. On a
+        view it goes below the decorators of routing and authentication."""
+        return functools.partial(self._declare, declaration(cost, limits, identify))
+
+    def exempt(self, target: T) -> T:
+        """Leaves the requests of a view, a view's class or method, or a blueprint unchecked."""
+        return self._declare(EXEMPT, target)
+
+    def _declare(self, route: Route, target: T) -> T:
+        def wrap(view: Callable[..., Any]) -> Callable[..., Any]:
+            @functools.wraps(view)
+            def checked(*args: Any, **kwargs: Any) -> Any:
+                if visit := self._visit():
+                    _raise(visit.reach(route, _call))
+                return flask.current_app.ensure_sync(view)(*args, **kwargs)
+
+            return checked
+
+        return declare(self._mark, route, target, None if isinstance(target, flask.Blueprint | type) else wrap)
+
+    def _visit(self) -> Visit | None:
+        return flask.request.environ.get(self._mark) if flask.has_request_context() else None
+
+    def _declarations(self, app: flask.Flask) -> tuple[list[Route], list[Route]]:
+        view = app.view_functions.get(flask.request.endpoint or "")
+        view_class = getattr(view, "view_class", None)
+        methods = getattr(view_class, "dispatch_request", None), handler_of(view_class, flask.request.method)
+        blueprints = map(app.blueprints.get, reversed(flask.request.blueprints))
+        return declared(self._mark, *blueprints, view_class), declared(self._mark, view, *methods)
+
+
+def _call(function: Callable[[], Any]) -> Any:
+    return flask.current_app.ensure_sync(function)()
+
+
+def _exception(refusal: Refusal) -> HTTPException:
+    error = default_exceptions[refusal.status]()
+    error.response = flask.Response(refusal.body, refusal.status, refusal.headers)
+    return error
+
+
+def _raise(refusal: Refusal | None) -> None:
+    if refusal:
+        raise _exception(refusal)

@@ -1,0 +1,283 @@
+"""Flask, Django and FastAPI: the documented examples, and each way to declare a route. clients/conformance/ has what
+all frameworks share."""
+import asyncio
+import functools
+import os
+import re
+import runpy
+import unittest.mock
+from typing import Annotated
+
+import django
+import django.conf
+import django.core.management
+import django.test
+import fastapi
+import flask
+import flask.views
+import headroom
+import headroom.django
+import headroom.fastapi
+import headroom.flask
+from django.http import HttpResponse
+from django.urls import path
+from django.utils.decorators import method_decorator
+from django.views import View
+from opentelemetry.instrumentation.flask import FlaskInstrumentor
+from opentelemetry.metrics import NoOpMeter
+from opentelemetry.sdk.trace import TracerProvider
+from opentelemetry.sdk.trace.export import SimpleSpanProcessor
+from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
+from support import PATIENT, ROOT, NodeCase, new_key
+
+GUIDE = "docs/guides/clients.md"
+urlpatterns = []
+
+
+def block(page, language, text=""):
+    blocks = re.findall(rf"^```{language}\n(.*?)^```", (ROOT / page).read_text(), re.MULTILINE | re.DOTALL)
+    return next(one for one in blocks if text in one)
+
+
+class Case(NodeCase):
+    LIMITS = block(GUIDE, "yaml") + """\
+  - {name: units, key: api_key, rate: 1/d, burst: 1000}
+  - {name: users, key: user, rate: 1/d, burst: 20}
+"""
+
+    def setUp(self):
+        self.key, self.events = new_key(), []
+        self.options = {"nodes": self.address, "on_event": self.events.append, **PATIENT}
+
+    def example(self, text, page="clients/python/README.md", **names):
+        code, names = block(page, "python", text), {"__name__": __name__, **names}
+        self.assertLessEqual(len(code.splitlines()), 15)
+        exec(re.sub(r"10\.0\.0\.\d:7400", self.address, code), names)
+        return names
+
+    def assert_costs(self, send, costs, status=200):
+        """Each path's request makes one check at this cost, or none for 0."""
+        for target, cost in costs.items():
+            with self.subTest(target):
+                self.key = new_key()
+                self.events.clear()
+                self.assertEqual((send(target), 1000 - self.remaining("units", api_key=self.key), len(self.events)),
+                                 (status, cost, min(cost, 1)))
+
+
+class Flask(Case):
+    def get(self, app, target):
+        return app.test_client().get(target, headers={"X-Api-Key": self.key})
+
+    def test_the_example_reads_the_form_and_leaves_it(self):
+        client = self.example("headroom.flask")["app"].test_client()
+        responses = [client.post("/login", data={"email": self.key}) for _ in range(3)]
+        self.assertEqual([one.status_code for one in responses], [200, 200, 429])
+        self.assertEqual((responses[0].text, responses[2].json["decided_by"]), (f"welcome, {self.key}", "users"))
+
+    def test_the_guide_s_limit_before_authentication(self):
+        app = flask.Flask(__name__)
+        self.example("per-address", GUIDE, app=app)
+        app.get("/<plan>")(lambda plan: "ok")
+
+        @app.before_request
+        def authenticate():
+            flask.g.customer = flask.g.plan = flask.request.view_args["plan"].removeprefix("nobody") or flask.abort(401)
+
+        client = app.test_client()
+        client.environ_base["REMOTE_ADDR"] = "192.0.2.1"
+        for plan, statuses in ("free", [200, 200, 429]), ("pro", [200] * 50 + [429]), ("nobody", [401] * 46 + [429]):
+            self.assertEqual([client.get(f"/{plan}").status_code for _ in statuses], statuses)
+
+    def test_blueprints_classes_and_async_views_in_a_factory(self):
+        limiter, app = headroom.flask.Limiter(), flask.Flask(__name__)
+        outer, inner, free = (flask.Blueprint(name, __name__, url_prefix=f"/{name}") for name in ("a", "b", "free"))
+        limiter.limit(cost=2)(outer)
+        limiter.exempt(free)
+
+        async def view():
+            return "ok"
+
+        @limiter.limit(cost=5)
+        class Whole(flask.views.MethodView):
+            def get(self):
+                return "ok"
+
+        class Method(Whole):
+            @limiter.limit(cost=lambda: 6)
+            def get(self):
+                return "ok"
+
+        class Listed(Whole):
+            decorators = (limiter.limit(cost=7),)
+
+        for blueprint in outer, inner, free:
+            blueprint.get("/plain", endpoint="plain")(view)
+            blueprint.get("/own", endpoint="own")(limiter.limit(cost=3)(view))
+        outer.get("/exempt", endpoint="exempt")(limiter.exempt(view))
+        outer.register_blueprint(inner)
+        for one in Whole, Method, Listed:
+            app.add_url_rule(f"/{one.__name__}", view_func=one.as_view(one.__name__))
+        app.register_blueprint(outer)
+        app.register_blueprint(free)
+        app.config["HEADROOM"] = self.options
+        limiter.init_app(app)
+        self.assert_costs(lambda target: self.get(app, target).status_code, {
+            "/a/plain": 2, "/a/own": 3, "/a/exempt": 0, "/a/b/plain": 2, "/free/plain": 0, "/free/own": 3,
+            "/Whole": 5, "/Method": 6, "/Listed": 7})
+
+    def test_a_decorator_that_hides_the_declaration_loses_no_count(self):
+        app = flask.Flask(__name__)
+        declared = headroom.flask.Limiter(app, **self.options).limit(cost=10)(lambda: "ok")
+        app.get("/", endpoint="hidden")(functools.partial(declared))
+        self.assertEqual((self.get(app, "/").text, self.remaining("units", api_key=self.key)), ("ok", 990))
+
+    def test_a_refusal_reaches_error_handlers(self):
+        app = flask.Flask(__name__)
+        headroom.flask.Limiter(app, cost=1001, **self.options)
+        app.errorhandler(429)(lambda error: ("slow down", 429))
+        app.before_request(lambda: "early" if flask.request.path == "/early" else None)
+        for response in self.get(app, "/"), self.get(app, "/early"):
+            self.assertEqual((response.text, "RateLimit" in response.headers), ("slow down", True))
+
+    def test_flask_instrumentor_has_each_decision_in_its_span(self):
+        with unittest.mock.patch.dict(os.environ, OTEL_SDK_DISABLED="false"):  # This provider exports to memory.
+            app, spans, tracers = flask.Flask(__name__), InMemorySpanExporter(), TracerProvider()
+        tracers.add_span_processor(SimpleSpanProcessor(spans))
+        example = runpy.run_path(ROOT / "clients/python/examples/opentelemetry_hook.py")
+        self.options["on_event"] = example["opentelemetry_hook"](NoOpMeter("headroom"))
+        headroom.flask.Limiter(app, cost=1000, limits=["units"], **self.options)
+        FlaskInstrumentor().instrument_app(app, tracer_provider=tracers)
+        app.get("/")(lambda: "ok")
+        for _ in range(2):
+            self.get(app, "/")
+        self.assertEqual([(span.attributes["http.status_code"], span.events[0].attributes["headroom.outcome"])
+                          for span in spans.get_finished_spans()], [(200, "allowed"), (429, "denied")])
+
+
+def identify(request):
+    return {"user": request.user.get_username() or None}
+
+
+class Django(Case):
+    @classmethod
+    def prepare(cls):
+        django.conf.settings.configure(
+            ROOT_URLCONF=__name__, ALLOWED_HOSTS=["*"], SECRET_KEY="test", LOGGING_CONFIG=None,
+            INSTALLED_APPS=[f"django.contrib.{name}" for name in ("auth", "contenttypes", "sessions")],
+            DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": cls.folder / "db"}})
+        django.setup()
+        django.core.management.call_command("migrate", verbosity=0)
+
+    def senders(self, **settings):
+        """For the sync and the async test client, each with a user of its own."""
+        from django.contrib.auth.models import User
+        names = self.example("headroom.django")
+        urlpatterns.append(path("export", names["export"]))
+        with django.test.override_settings(**{name: names[name] for name in ("MIDDLEWARE", "HEADROOM")} | settings):
+            for client in django.test.Client(), django.test.AsyncClient():
+                def send(target, client=client):
+                    response = client.get(target, headers={"X-Api-Key": self.key})
+                    return (asyncio.run(response) if asyncio.iscoroutine(response) else response).status_code
+
+                client.force_login(User.objects.create(username=new_key()))
+                yield send
+
+    def test_the_example_limits_each_user_of_the_test_clients(self):
+        for send in self.senders():
+            self.assertEqual([send(target) for target in ("/export", "/export", "/export", "/missing")],
+                             [200, 200, 429, 429])
+
+    def test_classes_async_views_and_the_rest_framework(self):
+        from rest_framework.decorators import api_view
+        from rest_framework.viewsets import ViewSet
+        limit = headroom.django.limit
+
+        async def view(*_):
+            return HttpResponse()
+
+        @limit(cost=2)
+        class Whole(View):
+            get = view
+
+        class Method(Whole):
+            get = limit(cost=3)(view)
+
+        @method_decorator(limit(cost=4), name="dispatch")
+        class Dispatch(View):
+            get = view
+
+        class Set(ViewSet):
+            @method_decorator(limit(cost=lambda request: len(request.query_params["rows"])))
+            def list(self, request):
+                return HttpResponse()
+
+        views = {"plain": view, "async": limit(cost=1)(view), "exempt": headroom.django.exempt(view),
+                 "whole": Whole.as_view(), "method": Method.as_view(), "dispatch": Dispatch.as_view(),
+                 "set": Set.as_view({"get": "list"}), "api": api_view()(limit(cost=3)(lambda _: HttpResponse()))}
+        urlpatterns.extend(path(*one) for one in views.items())
+        for send in self.senders(HEADROOM=self.options | {"identify": f"{__name__}.identify"}):
+            self.assert_costs(send, {"/plain": 1, "/async": 1, "/exempt": 0, "/whole": 2, "/method": 3, "/dispatch": 4,
+                                     "/set?rows=ab": 2, "/api": 3})
+            self.assertEqual(self.remaining("users", user=self.events[0].attributes["user"]), 4)
+
+
+class FastApi(Case):
+    def send(self, app, target, method="GET", headers=()):
+        async def note(message):
+            messages.append(message)
+
+        messages = []
+        scope = {"type": "http", "method": method, "path": target, "query_string": b"",
+                 "headers": [(b"x-api-key", self.key.encode()), *headers]}
+        asyncio.run(app(scope, asyncio.Event().wait, note))
+        return messages[0]["status"]
+
+    def test_the_example_depends_on_authentication(self):
+        app, token = self.example("headroom.fastapi")["app"], [(b"authorization", f"Bearer {self.key}".encode())]
+        self.assertEqual([self.send(app, "/export", "POST", headers) for headers in (token, token, token, ())],
+                         [200, 200, 429, 401])
+        self.assertEqual(self.remaining("units", api_key=self.key), 979)
+
+    def test_a_websocket_s_handshake(self):
+        async def talk(socket: fastapi.WebSocket):
+            await socket.accept()
+
+        async def first_message():
+            received, sent = asyncio.Queue(), asyncio.Queue()
+            received.put_nowait({"type": "websocket.connect"})
+            await app({"type": "websocket", "path": "/", "query_string": b"", "headers": []}, received.get, sent.put)
+            return sent.get_nowait()["type"]
+
+        limiter, app = headroom.fastapi.Limiter(**self.options), fastapi.FastAPI()
+        app.add_middleware(limiter.middleware)
+        app.websocket("/", dependencies=[fastapi.Depends(limiter.limit(cost=20, identify={"user": self.key}))])(talk)
+        self.assertEqual([asyncio.run(first_message()) for _ in range(2)], ["websocket.accept", "websocket.close"])
+
+    def test_routers_mounts_and_nested_dependencies(self):
+        limiter, app, mounted = headroom.fastapi.Limiter(**self.options), fastapi.FastAPI(), fastapi.FastAPI()
+        app.add_middleware(limiter.middleware)
+
+        def costs(cost, **more):
+            return [fastapi.Depends(limiter.limit(cost=cost, **more))]
+
+        def rows(count: int):
+            return count
+
+        def nested(_: Annotated[None, costs(4)[0]]):
+            pass
+
+        router = fastapi.APIRouter()
+        for one in router, mounted:
+            one.get("/plain")(lambda: "ok")
+            one.get("/rows/{count}", dependencies=costs(rows))(lambda: "ok")
+            one.get("/nested", dependencies=[fastapi.Depends(nested)])(lambda: "ok")
+            one.get("/exempt", dependencies=[fastapi.Depends(limiter.exempt)])(lambda: "ok")
+        app.include_router(router, prefix="/router", dependencies=costs(2, identify={"route": "reports"}))
+        app.mount("/mounted", mounted)
+        send = functools.partial(self.send, app)
+        self.assert_costs(send, {"/mounted/plain": 1, "/mounted/rows/3": 3, "/mounted/exempt": 0, "/router/exempt": 0,
+                                 "/router/plain": 2, "/router/nested": 4, "/router/rows/3": 3})
+        self.assertEqual(self.events[0].attributes["route"], "reports")
+        self.assert_costs(send, {"/router/rows/many": 1}, status=422)
+        self.assertRaisesRegex(RuntimeError, "add_middleware", self.send, mounted, "/nested")
