@@ -22,6 +22,7 @@ ENVIRONMENT = {**os.environ, "HEADROOMD": str(HEADROOMD), "npm_config_prefer_off
                "npm_config_audit": "false", "npm_config_fund": "false", "npm_config_update_notifier": "false"}
 LIMITS = """limits:
   - {name: login, key: ip, when: {path: /login}, rate: 2/d}
+  - {name: export, key: ip, when: {path: /export}, rate: 20/d}
   - {name: per-key, key: api_key, rate: 1/d}
   - {name: mail, key: provider, rate: 1/d}
   - {name: tokens, key: model, rate: 1000 per 366d}
@@ -63,9 +64,9 @@ def started(folder, pattern, *command):
             process.kill()
 
 
-def log_in(port, headers):
+def log_in(port, headers, path="/login"):
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", int(port), timeout=60)) as connection:
-        connection.request("GET" if headers else "POST", "/login", headers=headers)
+        connection.request("GET" if headers else "POST", path, headers=headers)
         return connection.getresponse().status
 
 
@@ -105,6 +106,8 @@ class NodeClient(unittest.TestCase):
                     # The store's window can end between two requests, but not twice.
                     statuses = [log_in(port, headers) for _ in range(5 if "HeadroomStore" in code else 3)]
                     self.assertEqual((statuses[:2], 429 in statuses), ([admitted] * 2, True), code)
+                    if "/export" in code:
+                        self.assertEqual([log_in(port, {}, "/export") for _ in range(3)], [200, 200, 429], code)
             with self.example(script, tests):
                 self.assertRegex(run(folder, "node", script), r"(?m)^. pass 2$")
             with self.example(script, client) as address:

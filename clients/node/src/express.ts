@@ -1,7 +1,9 @@
-import type { Application, Request, RequestHandler, Response } from "express";
+import type { Application, NextFunction, Request, RequestHandler, Response } from "express";
 import type { Decision } from "./decision.js";
-import { Middleware, type MiddlewareOptions, type Routing } from "./http/middleware.js";
+import { handlersFor, layersOf } from "./http/lookahead.js";
+import { Middleware, type MiddlewareOptions, type Routing, type Verdict } from "./http/middleware.js";
 import { below, pathOf } from "./http/path.js";
+import { requireRoute, type Route } from "./http/route.js";
 
 declare global {
   // eslint-disable-next-line @typescript-eslint/no-namespace -- Express' types are extended in this way.
@@ -18,27 +20,108 @@ declare global {
  */
 export type ExpressOptions = MiddlewareOptions<Request> & Partial<Routing>;
 
-/** Middleware for Express 4 and 5, which checks each request and answers as forward auth does. */
-export function headroom({ caseSensitive = false, strict = false, ...options }: ExpressOptions = {}): RequestHandler {
-  const middleware = new Middleware(options, { caseSensitive, strict });
+export interface Limiter extends RequestHandler {
+  /** Declares the cost, limits and attributes of a route or router. The check is made at the last declaration. */
+  limit(route?: Route<Request>): RequestHandler;
+  /** Leaves the requests of a route or router unchecked. */
+  exempt: RequestHandler;
+}
 
-  const admit = async (request: Request, response: Response): Promise<boolean> => {
+/** A request on its way to its check. */
+interface Visit {
+  /** The declarations that it has yet to pass. The last one checks it. */
+  ahead: unknown[];
+  routes: Route<Request>[];
+}
+
+/** Middleware for Express 4 and 5, which checks each request once and answers as forward auth does. */
+export function headroom({ caseSensitive = false, strict = false, ...options }: ExpressOptions = {}): Limiter {
+  const middleware = new Middleware(options, { caseSensitive, strict });
+  const visits = new WeakMap<Request, Visit>();
+  const exempt: RequestHandler = (request, _response, next) => {
+    const ahead = visits.get(request)?.ahead;
+    if (ahead?.[0] === exempt) ahead.shift();
+    next();
+  };
+  const declarations = new Set<unknown>();
+
+  const decide = (request: Request, response: Response, at: RequestHandler, routes?: Route<Request>[]) => {
     const { originalUrl: sent, url, headers } = request;
-    const target = { sent, path: routedPath(request, handler), fullPath: pathOf(sent), url, headers };
-    const verdict = await middleware.admit(request, request, response, target);
-    if (verdict.action === "drop" || response.headersSent) return false;
-    for (const [name, value] of Object.entries(verdict.headers)) response.setHeader(name, value);
-    if (verdict.action === "refuse") response.status(verdict.status).end(verdict.body);
-    else if (verdict.decision) request.headroom = verdict.decision;
-    return verdict.action === "pass";
+    const target = { sent, path: routedPath(request, at), fullPath: pathOf(sent), url, headers };
+    return middleware.admit(request, request, response, target, routes);
+  };
+
+  const admit = (request: Request, response: Response, next: NextFunction, at: RequestHandler, routes?: Route<Request>[]) => {
+    decide(request, response, at, routes)
+      .then((verdict) => {
+        if (verdict.action === "drop" || response.headersSent) return false;
+        setHead(request, response, verdict);
+        if (verdict.action === "refuse") response.end(verdict.body);
+        return verdict.action === "pass";
+      })
+      .then((passes) => {
+        if (passes) next();
+      }, next);
+  };
+
+  /** A request that is answered on its way, as by authentication, is checked then. A refusal replaces that answer. */
+  const checkAtEnd = (request: Request, response: Response, visit: Visit) => {
+    const end = response.end.bind(response) as (...parameters: unknown[]) => Response;
+    const kept = response.getHeaderNames();
+    const endChecked = async (parameters: unknown[]) => {
+      const verdict = await middleware.client.session.quietly("check a request", decide(request, response, handler));
+      if (!verdict || verdict.action === "drop" || response.headersSent) return end(...parameters);
+      if (verdict.action === "refuse") {
+        for (const name of response.getHeaderNames()) if (!kept.includes(name)) response.removeHeader(name);
+      }
+      setHead(request, response, verdict);
+      return end(...(verdict.action === "refuse" ? [verdict.body] : parameters));
+    };
+    response.end = (...parameters: unknown[]) => {
+      if (visit.ahead.splice(0).length === 0) return end(...parameters);
+      endChecked(parameters).catch(() => response.destroy());
+      return response;
+    };
   };
 
   const handler: RequestHandler = (request, response, next) => {
-    admit(request, response).then((passes) => {
-      if (passes) next();
-    }, next);
+    const all = declarations.size > 0 ? handlersFor(request.app, request.method, routedPath(request, handler)) : [];
+    const ahead = all.includes(handler) ? all.slice(all.indexOf(handler)).filter((one) => declarations.has(one)) : [];
+    if (ahead.length === 0) {
+      admit(request, response, next, handler);
+      return;
+    }
+    const visit = { ahead, routes: [] };
+    visits.set(request, visit);
+    if (ahead.at(-1) !== exempt) checkAtEnd(request, response, visit);
+    next();
   };
-  return handler;
+
+  /** A declaration that was not foreseen makes a check of its own, as a second instance does. */
+  const limit = (given: Route<Request> = {}) => {
+    const route = requireRoute(given);
+    const declaration: RequestHandler = (request, response, next) => {
+      const { ahead, routes }: Visit = visits.get(request) ?? { ahead: [], routes: [] };
+      routes.push(route);
+      if (ahead.shift() !== declaration) ahead.length = 0;
+      if (ahead.length > 0) next();
+      else admit(request, response, next, declaration, routes);
+    };
+    declarations.add(declaration);
+    return declaration;
+  };
+
+  // An application that declares nothing is spared the look ahead.
+  return Object.defineProperties(handler as Limiter, {
+    limit: { value: limit },
+    exempt: { get: () => (declarations.add(exempt), exempt) },
+  });
+}
+
+function setHead(request: Request, response: Response, verdict: Exclude<Verdict, { action: "drop" }>): void {
+  for (const [name, value] of Object.entries(verdict.headers)) response.setHeader(name, value);
+  if (verdict.action === "refuse") response.status(verdict.status);
+  else if (verdict.decision) request.headroom = verdict.decision;
 }
 
 /** The path within the application: without the prefix that it is mounted on, but with those of its own routers. */
@@ -49,16 +132,9 @@ function routedPath({ app, baseUrl, url, originalUrl }: Request, handler: Reques
   return below(mountOf(app) ?? baseUrl, baseUrl) + (isSlashAdded ? "" : rest);
 }
 
-/** What is mounted on "/" has `slash` in Express 5, and `fast_slash` in Express 4. */
-interface Router {
-  stack: { handle: unknown; slash?: boolean; regexp?: { fast_slash?: boolean } }[];
-}
-
 /** An application that is mounted twice knows only its last `mountpath`, which is not needed in this case. */
 function isAtRoot(app: Application, handler: RequestHandler): boolean {
-  const routers = app as unknown as { _router?: Router; router: Router }; // Express 4 throws for the second.
-  const { stack } = routers._router ?? routers.router;
-  return stack.some(({ handle, slash, regexp }) => handle === handler && (slash ?? regexp?.fast_slash));
+  return layersOf(app).some(({ handle, slash, regexp }) => handle === handler && (slash ?? regexp?.fast_slash));
 }
 
 /** It is undefined for a list or a regular expression, whose segments cannot be counted. */

@@ -1,13 +1,18 @@
 import { subscribe } from "node:diagnostics_channel";
-import type { FastifyPluginAsync, FastifyReply, FastifyRequest } from "fastify";
+import type { FastifyPluginAsync, FastifyReply, FastifyRequest, onRequestHookHandler } from "fastify";
 import type { Decision } from "./decision.js";
 import { before } from "./http/ending.js";
 import { Middleware, type MiddlewareOptions } from "./http/middleware.js";
 import { below, pathOf } from "./http/path.js";
+import { requireRoute, type Route } from "./http/route.js";
 
 declare module "fastify" {
   interface FastifyRequest {
     headroom?: Decision;
+  }
+  interface FastifyContextConfig {
+    /** The route's cost, limits and attributes, or false to leave it unchecked. */
+    headroom?: Route<FastifyRequest> | false;
   }
 }
 
@@ -15,6 +20,9 @@ export interface FastifyOptions extends MiddlewareOptions<FastifyRequest> {
   /** A later hook lets `identify` see what authentication or the body's parser has found. Default: "onRequest". */
   hook?: "onRequest" | "preValidation" | "preHandler";
 }
+
+/** In a context, the instance that was registered last. Routes' declarations are for that one. */
+const LAST = Symbol("headroom.last");
 
 /** The replies whose work is over when their async handler has returned. */
 let watched: WeakSet<FastifyReply> | undefined;
@@ -47,13 +55,17 @@ export const headroom: FastifyPluginAsync<FastifyOptions> = async (app, { hook =
   // The types of routerOptions lack this one.
   const hasSemicolonQuery = [routerOptions, config].some((one) => Reflect.get(one ?? {}, "useSemicolonDelimiter"));
 
-  const admit = async (request: FastifyRequest, reply: FastifyReply): Promise<boolean> => {
+  const decide = (request: FastifyRequest, reply: FastifyReply, route?: Route<FastifyRequest>) => {
     const [url, originalUrl] = [request.url, request.originalUrl].map((one) =>
       hasSemicolonQuery ? one.replace(/[;?]/, "?") : one,
     );
     const path = below(app.prefix, pathOf(url));
     const target = { sent: request.url, path, fullPath: pathOf(originalUrl), url, headers: request.headers };
-    const verdict = await middleware.admit(request, request.raw, reply.raw, target);
+    return middleware.admit(request, request.raw, reply.raw, target, route && [route]);
+  };
+
+  const admit = async (request: FastifyRequest, reply: FastifyReply, route?: Route<FastifyRequest>): Promise<boolean> => {
+    const verdict = await decide(request, reply, route && requireRoute(route));
     if (verdict.action === "drop") reply.hijack();
     else if (verdict.action === "refuse") reply.code(verdict.status).headers(verdict.headers).send(verdict.body);
     else if (verdict.decision) reply.headers(verdict.headers).request.headroom = verdict.decision;
@@ -61,11 +73,47 @@ export const headroom: FastifyPluginAsync<FastifyOptions> = async (app, { hook =
     return verdict.action === "pass";
   };
 
-  if (!app.hasRequestDecorator("headroom")) app.decorateRequest("headroom");
-  app.addHook(hook as "onRequest", (request, reply, done) => {
-    admit(request, reply).then((passes) => {
+  const check = (request: FastifyRequest, reply: FastifyReply, done: () => void, route?: Route<FastifyRequest>) => {
+    admit(request, reply, route).then((passes) => {
       if (passes) done();
     }, done);
+  };
+
+  const deferred = new WeakSet<Route<FastifyRequest>>();
+  const checked = new WeakSet<FastifyRequest>();
+
+  /** A request that is answered before its check, as by authentication, is checked then. */
+  const checkAtEnd = async (request: FastifyRequest, reply: FastifyReply, payload: unknown) => {
+    if (checked.has(request)) return payload;
+    checked.add(request);
+    const verdict = await decide(request, reply);
+    if (verdict.action !== "drop") reply.headers(verdict.headers);
+    if (verdict.action !== "refuse") return payload;
+    reply.code(verdict.status).removeHeader("content-length");
+    return verdict.body;
+  };
+
+  if (!app.hasRequestDecorator("headroom")) app.decorateRequest("headroom");
+  Reflect.set(app, LAST, middleware);
+  // A declared route is checked after its own hooks, which may authenticate.
+  app.addHook("onRoute", function (options) {
+    if (!options.config?.headroom || Reflect.get(this, LAST) !== middleware) return;
+    const route = requireRoute(options.config.headroom);
+    const own: onRequestHookHandler = (request, reply, done) => {
+      checked.add(request);
+      check(request, reply, done, route);
+    };
+    deferred.add(route);
+    Object.assign(options, {
+      config: { ...options.config, headroom: route },
+      [hook]: [options[hook] ?? [], own].flat(),
+      onSend: [checkAtEnd, options.onSend ?? []].flat(),
+    });
+  });
+  app.addHook(hook as "onRequest", (request, reply, done) => {
+    const route = Reflect.get(request.server, LAST) === middleware ? request.routeOptions.config.headroom : undefined;
+    if (route === false || (route && deferred.has(route))) done();
+    else check(request, reply, done, route);
   });
   if (!options.client) app.addHook("onClose", () => middleware.client.close());
 };

@@ -77,11 +77,15 @@ export class RequestReader {
   }
 }
 
-function identifiedAttributes(identity: unknown): Attributes {
+export function requireIdentity(identity: unknown): Identity {
   if (identity === undefined || identity === false) return {};
   const type = Object.prototype.toString.call(identity);
   if (type !== "[object Object]") throw new TypeError(`identify returns an object such as { user: 17 }, not ${type}`);
-  return Object.fromEntries(Object.entries(identity as Identity).map(([name, value]) => [name, valueOf(name, value)]));
+  return identity as Identity;
+}
+
+function identifiedAttributes(identity: unknown): Attributes {
+  return Object.fromEntries(Object.entries(requireIdentity(identity)).map(([name, value]) => [name, valueOf(name, value)]));
 }
 
 function valueOf(name: string, value: Identity[string]): Attributes[string] {

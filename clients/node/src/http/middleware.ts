@@ -1,42 +1,34 @@
 /** What the middleware of every framework does. */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { inspect } from "node:util";
 import { Client } from "../client.js";
 import { type Decision, FULL, withoutNode } from "../decision.js";
 import { hasCode, HeadroomError, invalidArgument } from "../errors.js";
 import { Lease } from "../lease.js";
-import { type Attributes, checkParams, type ClientOptions } from "../options.js";
+import { type Attributes, checkParams, type ClientOptions, type CostOptions } from "../options.js";
 import type { Fields } from "../rpc/shape.js";
 import { unknownKey } from "../rpc/wire.js";
 import { sleep } from "../time.js";
-import { type Identity, type Reading, RequestReader, type Target } from "./attributes.js";
+import { type Reading, RequestReader, type Target } from "./attributes.js";
 import { Charges, type Checked } from "./charges.js";
 import { hasEnded, onEnd, onStatus, onWorkEnd } from "./ending.js";
 import { responseHeaders } from "./headers.js";
 import { isWellFormed } from "./path.js";
 import { badRequest, denial, MALFORMED, type Refusal } from "./refusal.js";
+import { join, requireCost, requireRoute, type Route } from "./route.js";
 import type { Sources } from "./sources.js";
 import { type Routing, Spellings } from "./spellings.js";
 
-export type { Routing };
-
-const LIMITS_MAX = 32;
+export type { Route, Routing };
 
 export interface SharedClient extends ClientOptions {
   /** A client that your handlers use too, in place of the options for a new one. */
   client?: Client;
 }
 
-export interface MiddlewareOptions<Request> extends SharedClient {
+export interface MiddlewareOptions<Request> extends SharedClient, Route<Request> {
   /** More attributes, or other sources for a default one. Of a list the first that is present counts. */
   attributes?: Readonly<Record<string, Sources>>;
-  /** Returns further attributes, such as the signed-in user's plan, or null to leave the request unchecked. */
-  identify?: (request: Request) => Identity | null | Promise<Identity | null>;
-  /** The only limits that apply. */
-  limits?: readonly string[];
-  /** Default: 1. A request that passes several instances pays each counter once, at the highest cost. */
-  cost?: number | ((request: Request) => number | Promise<number>);
   /** Addresses, networks, "loopback" and "private", whose X-Forwarded-For is believed. `[]` ignores that header. */
   trustedProxies?: readonly string[];
   /** The longest wait for a leaky bucket. A request with a longer delay is denied. Default: 5000. */
@@ -58,20 +50,10 @@ export function clientOf({ client, ...options }: SharedClient): Client {
   return client;
 }
 
-function requireCost(cost: unknown): number {
-  if (typeof cost === "number" && Number.isSafeInteger(cost) && cost >= 0) return cost;
-  throw new RangeError(`cost is a whole number of at least 0, not ${inspect(cost)}`);
-}
-
-function requireLimits(limits: unknown): void {
-  const isName = (name: unknown) => typeof name === "string" && /^[\w.-]{1,64}$/.test(name);
-  if (Array.isArray(limits) && limits.length > 0 && limits.length <= LIMITS_MAX && limits.every(isName)) return;
-  throw new TypeError(`limits is a list of 1 to ${LIMITS_MAX} names, not ${inspect(limits)}`);
-}
-
 export class Middleware<Request> {
   readonly client: Client;
-  readonly #options: Pick<MiddlewareOptions<Request>, "identify" | "limits" | "cost" | "xRateLimitHeaders" | "report">;
+  readonly #options: Pick<MiddlewareOptions<Request>, "xRateLimitHeaders" | "report">;
+  readonly #default: Route<Request>;
   readonly #maxDelayMs: number;
   readonly #reader: RequestReader;
   /** The releases under way, by `ip`. A client's next request waits for them, or it could find its own slot taken. */
@@ -85,36 +67,41 @@ export class Middleware<Request> {
     const { identify, limits, cost, xRateLimitHeaders, report, ...others } = rest;
     // A bad parameter would make every request a 400.
     if (!(maxDelayMs >= 0 && maxDelayMs <= 60_000)) throw new RangeError(`maxDelayMs is 0 to 60000, not ${maxDelayMs}`);
-    if (limits !== undefined) requireLimits(limits);
-    if (cost !== undefined && typeof cost !== "function") requireCost(cost);
-    this.#options = { identify, limits, cost, xRateLimitHeaders, report };
+    this.#default = requireRoute({ identify, limits, cost });
+    this.#options = { xRateLimitHeaders, report };
     this.#maxDelayMs = maxDelayMs;
     this.#reader = new RequestReader(attributes, trustedProxies);
     this.client = clientOf(others);
   }
 
   /** The verdict "drop" is for a client that has hung up. */
-  async admit(request: Request, message: IncomingMessage, response: ServerResponse, target: Target): Promise<Verdict> {
+  async admit(
+    request: Request,
+    message: IncomingMessage,
+    response: ServerResponse,
+    target: Target,
+    routes: readonly Route<Request>[] = [],
+  ): Promise<Verdict> {
+    const { identify, limits, cost: costOf } = routes.length > 0 ? join([this.#default, ...routes]) : this.#default;
     const { socket } = message;
     const peer = socket.remoteAddress;
     // A connection that was reset has no peer any more. It must not be trusted like a Unix socket.
     if (!peer && (socket.destroyed || socket.localAddress)) return drop(response);
-    const identity = await this.#options.identify?.(request);
+    const identity = typeof identify === "function" ? await identify(request) : identify;
     if (identity === null) return { action: "pass", headers: {} };
     if (!isWellFormed(target.sent)) return { action: "refuse", ...MALFORMED };
-    const { cost: costOf } = this.#options;
     const cost = typeof costOf === "function" ? await costOf(request) : costOf;
     const charges = Charges.of(message, this.client.session);
     charges.xRateLimitHeaders ||= this.#options.xRateLimitHeaders;
     const undone = async (verdict: Verdict) => {
       const isOutage = verdict.action === "refuse" && verdict.status === 503;
-      if (!isOutage) await charges.undo(this.client.session, this.#options.limits);
+      if (!isOutage) await charges.undo(this.client.session, limits);
       return verdict;
     };
     let checked: Checked;
     try {
       if (typeof costOf === "function") requireCost(cost);
-      checked = await this.#check(this.#reader.read(message, peer, target, identity), cost, charges);
+      checked = await this.#check(this.#reader.read(message, peer, target, identity), { cost, limits }, charges);
     } catch (error) {
       return undone(this.#refuseAfter(error, charges));
     }
@@ -145,10 +132,10 @@ export class Middleware<Request> {
     throw error;
   }
 
-  async #check({ attributes, paths, invalid }: Reading, cost: number | undefined, charges: Charges): Promise<Checked> {
+  async #check({ attributes, paths, invalid }: Reading, { cost, limits }: CostOptions, charges: Charges): Promise<Checked> {
     if (this.#releases.size > 0) await this.#releases.get(attributes.ip);
     const { session } = this.client;
-    const options = { cost, limits: this.#options.limits, maxDelayMs: this.#maxDelayMs };
+    const options = { cost, limits, maxDelayMs: this.#maxDelayMs };
     const ask = async (path: Attributes[string], readings?: Fields) => {
       const params = checkParams(Object.assign({}, attributes, { path }), options);
       try {
