@@ -54,6 +54,10 @@ class OwnTests(unittest.TestCase):
                 self.assertIn("--- PASS", done.stdout)
                 self.assertNotIn("--- SKIP", done.stdout)
 
+    def test_the_readme_s_routes_are_among_them(self):
+        for index, package in (1, "headroomhttp"), (2, "headroomecho"):
+            self.assertIn(readme_block("go", index), (PACKAGE / package / "route_test.go").read_text())
+
 
 class Versions(unittest.TestCase):
     def setUp(self):
@@ -130,7 +134,7 @@ class Readme(unittest.TestCase):
         self.in_app("go", "mod", "tidy")
         self.assertIn(f"{MODULE} {VERSION}", (self.app / "go.mod").read_text())
         self.assert_example_limits()
-        (self.app / "main_test.go").write_text(readme_block("go", 1))
+        (self.app / "main_test.go").write_text(readme_block("go", -1))
         self.environment["HEADROOMD"] = str(BUILD / "headroomd")
         self.assertIn("--- PASS", self.in_app("go", "test", "-v"))
 

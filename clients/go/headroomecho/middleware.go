@@ -15,7 +15,7 @@ import (
 	"headroom.example/headroom/internal/gate"
 )
 
-// Config configures [Middleware]. Its fields are those of [headroomhttp.Config].
+// Config configures [New] and [Middleware]. Its fields are those of [headroomhttp.Config].
 type Config struct {
 	Attributes        map[string][]headroomhttp.Source
 	Identify          func(echo.Context) (attrs headroom.Attributes, check bool)
@@ -28,10 +28,17 @@ type Config struct {
 	Logger            *slog.Logger
 }
 
-// Middleware returns a middleware for a server, a group or a route, which behaves as [headroomhttp.Middleware]. It fails
-// only for a bad configuration. The decision is in the request's context, for [headroomhttp.FromContext].
-func Middleware(client *headroom.Client, cfg Config) (echo.MiddlewareFunc, error) {
-	plain := headroomhttp.Config{
+// A Limiter checks each request once, as [headroomhttp.Limiter] does. The decision is in the request's context, for
+// [headroomhttp.FromContext].
+type Limiter struct {
+	cfg   Config
+	plain *headroomhttp.Limiter
+	all   http.Handler // For requests whose routes name no limits.
+}
+
+// New returns a limiter. It fails only for a bad configuration.
+func New(client *headroom.Client, cfg Config) (*Limiter, error) {
+	plain, err := headroomhttp.New(client, headroomhttp.Config{
 		Attributes:        cfg.Attributes,
 		Limits:            cfg.Limits,
 		TrustedProxies:    cfg.TrustedProxies,
@@ -41,30 +48,41 @@ func Middleware(client *headroom.Client, cfg Config) (echo.MiddlewareFunc, error
 		Logger:            cfg.Logger,
 		Identify:          func(r *http.Request) (headroom.Attributes, bool) { return callOf(r).attrs, true },
 		Cost:              func(r *http.Request) int64 { return callOf(r).cost },
-	}
-	limit, err := headroomhttp.Middleware(client, plain)
+	})
 	if err != nil {
 		return nil, err
 	}
-	handler := limit(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { callOf(r).serve(w, r) }))
+	return &Limiter{cfg, plain, plain.Handler(serveCall)}, nil
+}
+
+// Middleware returns a middleware for a server or group that declares no routes. It fails only for a bad configuration.
+func Middleware(client *headroom.Client, cfg Config) (echo.MiddlewareFunc, error) {
+	l, err := New(client, cfg)
+	if err != nil {
+		return nil, err
+	}
 	return func(next echo.HandlerFunc) echo.HandlerFunc {
-		return func(c echo.Context) error {
-			call := &call{context: c, next: next, cost: 1, front: echo.NewResponse(c.Response(), c.Echo())}
-			// These run before the request is copied, or the handler would miss a form or body that they have read.
-			if cfg.Identify != nil {
-				var check bool
-				if call.attrs, check = cfg.Identify(c); !check {
-					return next(c)
-				}
-			}
-			if cfg.Cost != nil {
-				call.cost = cfg.Cost(c)
-			}
-			handler.ServeHTTP(call.front, c.Request().WithContext(context.WithValue(c.Request().Context(), callKey{}, call)))
-			return call.err
-		}
+		return func(c echo.Context) error { return l.serve(c, c.Response(), Route{}, next) }
 	}, nil
 }
+
+// serve checks a request. A refusal goes to w.
+func (l *Limiter) serve(c echo.Context, w http.ResponseWriter, route Route, next echo.HandlerFunc) error {
+	// These run before the request is copied, or the handler would miss a form or body that they have read.
+	attrs, check := gate.Identify(c, l.cfg.Identify, route.Identify)
+	if !check {
+		return next(c)
+	}
+	call := &call{context: c, next: next, attrs: attrs, cost: gate.Cost(c, route.Cost, route.CostOf, l.cfg.Cost), front: echo.NewResponse(w, c.Echo())}
+	handler := l.all
+	if route.Limits != nil {
+		handler = l.plain.Limit(headroomhttp.Route{Limits: route.Limits}, serveCall)
+	}
+	handler.ServeHTTP(call.front, c.Request().WithContext(context.WithValue(c.Request().Context(), callKey{}, call)))
+	return call.err
+}
+
+var serveCall = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { callOf(r).serve(w, r) })
 
 // A call is one request's way through the middleware.
 type call struct {

@@ -12,13 +12,14 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"headroom.example/headroom"
 	"headroom.example/headroom/internal/gate"
 )
 
-// Config configures [Middleware]. Its zero value has the defaults of forward auth.
+// Config configures [New] and [Middleware]. Its zero value has the defaults of forward auth.
 type Config struct {
 	// Attributes adds attributes, or gives a default one other sources. The first source that has a value counts, so list
 	// only those that the application reads, in its order. An empty list reads nothing.
@@ -70,15 +71,22 @@ func Cookie(name string) Source { return gate.Cookie(name) }
 // Bearer reads the token of "Authorization: Bearer TOKEN".
 func Bearer() Source { return gate.Bearer() }
 
-// Middleware returns a middleware that passes only admitted requests on. It fails only for a bad configuration.
+// A Limiter checks each request once, and passes only admitted ones on.
 //
 // Inside [http.StripPrefix], limits apply on both the path that the end user has sent and the rest that the next handler
 // routes on. Concurrency slots are held and renewed until the response is complete, the handler ends, or a connection that
 // it has hijacked is closed.
 //
-// A request may pass several instances, such as one for the server and one for its route. If their clients have the same
-// nodes, it pays each counter once, at the highest cost that they name, gets one set of headers, and is reported once.
-func Middleware(client *headroom.Client, cfg Config) (func(http.Handler) http.Handler, error) {
+// A request may pass several limiters. If their clients have the same nodes, it pays each counter once, at the highest cost
+// that they name, gets one set of headers, and is reported once.
+type Limiter struct {
+	cfg       Config
+	gate      *gate.Gate
+	hasRoutes atomic.Bool
+}
+
+// New returns a limiter. It fails only for a bad configuration.
+func New(client *headroom.Client, cfg Config) (*Limiter, error) {
 	g, err := gate.New(client, gate.Config{
 		Attributes:        cfg.Attributes,
 		Limits:            cfg.Limits,
@@ -91,7 +99,16 @@ func Middleware(client *headroom.Client, cfg Config) (func(http.Handler) http.Ha
 	if err != nil {
 		return nil, err
 	}
-	return func(next http.Handler) http.Handler { return &handler{cfg, g, next} }, nil
+	return &Limiter{cfg: cfg, gate: g}, nil
+}
+
+// Middleware returns [Limiter.Handler] of a new limiter, for a server that declares no routes.
+func Middleware(client *headroom.Client, cfg Config) (func(http.Handler) http.Handler, error) {
+	l, err := New(client, cfg)
+	if err != nil {
+		return nil, err
+	}
+	return l.Handler, nil
 }
 
 // FromContext returns the decision that has admitted the request with this context.
@@ -100,23 +117,15 @@ func FromContext(ctx context.Context) (headroom.Decision, bool) { return gate.Fr
 // AddHeaders adds RateLimit, RateLimit-Policy and Retry-After to h, for a handler that makes its own check.
 func AddHeaders(h http.Header, d headroom.Decision) { addAll(h, gate.Headers(d, false)) }
 
-type handler struct {
-	cfg  Config
-	gate *gate.Gate
-	next http.Handler
-}
-
-func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (l *Limiter) serve(w http.ResponseWriter, r *http.Request, route *Route, next http.Handler) {
 	request := gate.Request{
 		Method: r.Method, Host: r.Host, Path: writtenPath(r.URL), Query: r.URL.RawQuery, Peer: r.RemoteAddr, Header: r.Header,
-		Target: r.RequestURI, Cost: 1,
+		Target: r.RequestURI, Limits: route.Limits,
 	}
-	if h.cfg.Identify != nil {
-		var check bool
-		if request.More, check = h.cfg.Identify(r); !check {
-			h.next.ServeHTTP(w, r)
-			return
-		}
+	var check bool
+	if request.More, check = gate.Identify(r, l.cfg.Identify, route.Identify); !check {
+		next.ServeHTTP(w, r)
+		return
 	}
 	if sent, _, _ := strings.Cut(r.RequestURI, "?"); sent != request.Path {
 		if u, err := url.ParseRequestURI(sent); err == nil {
@@ -128,10 +137,8 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "400 Bad Request: the target has a fragment", http.StatusBadRequest)
 		return
 	}
-	if h.cfg.Cost != nil {
-		request.Cost = h.cfg.Cost(r)
-	}
-	pass, refusal := h.gate.Admit(r.Context(), &request)
+	request.Cost = gate.Cost(r, route.Cost, route.CostOf, l.cfg.Cost)
+	pass, refusal := l.gate.Admit(r.Context(), &request)
 	if refusal != nil {
 		removeHeaders(w.Header(), refusal.Outer)
 		addAll(w.Header(), refusal.Header)
@@ -143,10 +150,10 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	removeHeaders(w.Header(), pass.Outer)
 	addAll(w.Header(), pass.Header)
 	r = r.WithContext(pass.NewContext(r.Context()))
-	if pass.HoldsSlots() || h.cfg.Report {
-		watch(h.next, w, r, pass)
+	if pass.HoldsSlots() || l.cfg.Report {
+		watch(next, w, r, pass)
 	} else {
-		h.next.ServeHTTP(w, r)
+		next.ServeHTTP(w, r)
 	}
 }
 

@@ -43,6 +43,7 @@ type Request struct {
 	FullPath     string // With the prefix that a mount has removed from Path. Escaped, and optional.
 	Target       string // As it was received. It tells this request from those that its handler makes with its context.
 	Cost         int64
+	Limits       []string // The route's, which are added to the gate's.
 	Peer         string
 	Header       map[string][]string
 	More         headroom.Attributes // The application's own, which replace those of the same name.
@@ -65,9 +66,8 @@ func New(client *headroom.Client, cfg Config) (*Gate, error) {
 	if client == nil || cfg.MaxDelay < 0 {
 		return nil, errors.New("headroom: the client must not be nil, nor MaxDelay negative")
 	}
-	isBad := func(name string) bool { return !namePattern.MatchString(name) }
-	if cfg.Limits != nil && len(cfg.Limits) == 0 || len(cfg.Limits) > maxLimits || slices.ContainsFunc(cfg.Limits, isBad) {
-		return nil, fmt.Errorf("headroom: Limits must have 1 to %d names, or be nil for all limits, not %q", maxLimits, cfg.Limits)
+	if err := CheckLimits(cfg.Limits); err != nil {
+		return nil, err
 	}
 	sources := map[string][]Source{"ip": {Header("X-Forwarded-For")}, "api_key": {Header("X-Api-Key")}}
 	maps.Copy(sources, cfg.Attributes)
@@ -93,6 +93,16 @@ func New(client *headroom.Client, cfg Config) (*Gate, error) {
 }
 
 var namePattern = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,64}$`)
+
+func isBad(name string) bool { return !namePattern.MatchString(name) }
+
+// CheckLimits returns what is wrong with the names of limits.
+func CheckLimits(limits []string) error {
+	if limits != nil && len(limits) == 0 || len(limits) > maxLimits || slices.ContainsFunc(limits, isBad) {
+		return fmt.Errorf("headroom: Limits must have 1 to %d names, or be nil for all limits, not %q", maxLimits, limits)
+	}
+	return nil
+}
 
 // Admit checks a request and waits out its delay. It returns either a pass or a refusal.
 func (g *Gate) Admit(ctx context.Context, r *Request) (*Pass, *Refusal) {

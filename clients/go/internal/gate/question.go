@@ -30,6 +30,9 @@ type paths struct{ routed, full string }
 // question reads a request.
 func (g *Gate) question(r *Request) (q question, err error) {
 	q.cost, q.limits = r.Cost, g.cfg.Limits
+	if r.Limits != nil {
+		q.limits = slices.Compact(slices.Sorted(slices.Values(slices.Concat(q.limits, r.Limits))))
+	}
 	if q.attributes, err = g.attributes(r); err != nil {
 		return q, err
 	}
