@@ -11,6 +11,7 @@ import sys
 import types
 import urllib.parse
 
+import relay
 import suite
 
 sys.path.insert(0, str(suite.INTEROP.parent / "lib" / "py"))
@@ -18,8 +19,9 @@ import grpc_wire
 
 CLIENTS = {"asgi": "python", "wsgi": "python", "express": "node", "fastify": "node", "http": "go", "echo": "go",
            "grpc": "go"}
-OTHERS = {"gevent": "python", "express-rate-limit": "node"}
-WEBSOCKETS = {"asgi", "express", "http", "echo"}
+FRAMEWORKS = dict.fromkeys(["flask", "django", "django-asgi", "fastapi"], "python")
+OTHERS = {**FRAMEWORKS, "gevent": "python", "express-rate-limit": "node"}
+WEBSOCKETS = {"asgi", "fastapi", "express", "http", "echo"}
 HANDSHAKE = [(b"Connection", b"Upgrade"), (b"Upgrade", b"websocket"), (b"Sec-WebSocket-Version", b"13"),
              (b"Sec-WebSocket-Key", b"dGhlIHNhbXBsZSBub25jZQ==")]
 API_KEYS = "attributes", "trusted_proxies", "x_ratelimit_headers"
@@ -143,10 +145,13 @@ class Grpc(Server):
         return Response(HTTP_STATUSES.get(reply.status, 500), reply.headers, {"detail": detail} if detail else None)
 
 
+KINDS = {"grpc": Grpc, **dict.fromkeys(["wsgi", "flask", "django", "django-asgi"], Wsgi)}
+
+
 def start(stack, names, options):
     """The adapters' servers of these names, which end with the ExitStack."""
     adapters = [stack.enter_context(suite.Adapter((CLIENTS | OTHERS)[name], name, options)) for name in names]
-    started = [{"grpc": Grpc, "wsgi": Wsgi}.get(name, Http)(name, "127.0.0.1", adapter.read())
+    started = [KINDS.get(name, Http)(name, "127.0.0.1", adapter.read())
                for name, adapter in zip(names, adapters)]
     for server, adapter in zip(started, adapters):
         server.read_log = adapter.read_log
@@ -158,7 +163,7 @@ class Sites:
 
     def __init__(self, stack, limits_file, groups):
         self.stack, self.limits = stack, (suite.DATA / limits_file).read_text(encoding="utf-8")
-        self.names = suite.chosen({"forward-auth": None, **CLIENTS})
+        self.names = suite.chosen({"forward-auth": None, **CLIENTS, **FRAMEWORKS})
         # A node takes seconds to get ready, so all start now. Servers start when they are needed.
         self.nodes = {key: self.start_node(*json.loads(key)) for key in set(map(node_key, groups))}
         self.sites = {}
@@ -178,16 +183,23 @@ class Sites:
         return node.start()
 
     def start_site(self, node, options):
-        nodes = [node.cluster.free_address() if options.get("nodes") == ["dead"] else suite.address(node)]
-        names = [name for name in self.names if name in CLIENTS and takes(name, options)]
+        relays = self.stack.enter_context(relay.Relays())
+        others = {"dead": node.cluster.free_address, "relay": lambda: relays.add(node)}
+        nodes = [others[name]() for name in options.get("nodes", ())] or [suite.address(node)]
+        names = [name for name in self.names if name != "forward-auth" and takes(name, options)]
         middleware = start(self.stack, names, {**options, "nodes": nodes})
         suite.cluster.until("the node is ready", lambda: suite.gateway.is_ready(node))
-        return types.SimpleNamespace(node=node, middleware=middleware,
+        return types.SimpleNamespace(node=node, middleware=middleware, relays=relays,
                                      reference=ForwardAuth(node, options.get("report")))
 
 
 def takes(server, options):
-    """A gRPC method has no prefix, and in Go the types leave `identify` nothing but text to return."""
+    """A gRPC method has no prefix, and in Go the types leave `identify` nothing but text to return. The frameworks
+    share their options with `asgi` and `wsgi`."""
+    if "route" in options:
+        return server not in ("asgi", "wsgi", "grpc")
+    if server in FRAMEWORKS:
+        return not options
     return not (server == "grpc" and "mount" in options) and not (CLIENTS[server] == "go" and "identify" in options)
 
 

@@ -31,15 +31,18 @@ class Answers(unittest.TestCase):
         for server in chosen:
             key = "key-" + suite.new_key()
             with self.subTest(server.name), server.held:
-                if not all(map(server.can_send, scenario["steps"])):
+                if server.name in scenario.get("except", ()) or not all(map(server.can_send, scenario["steps"])):
                     self.skipTest("this server cannot get such a request")
+                site.relays.sent.clear()
                 for step in scenario["steps"]:
                     if "until" in step:
                         self.wait_for(site.node, step["until"], scenario["host"], key)
                     elif "used" in step:
-                        attributes = {"api_key": key, "host": scenario["host"]}
+                        attributes = {"api_key": key, "account": key, "host": scenario["host"]}
                         self.assertEqual({limit: suite.used(site.node, limit, attributes) for limit in step["used"]},
                                          step["used"])
+                    elif "sent" in step:
+                        self.assertEqual(site.relays.sent, step["sent"])
                     elif "fill" in step:
                         suite.cluster.until("the node is full", lambda: is_full(site.node, scenario["host"]))
                     elif "hang_up" in step:

@@ -30,6 +30,7 @@ type options struct {
 	Mount             string
 	instance
 	Inner *instance
+	Route *instance
 }
 
 // An instance has the options in which the two instances of a middleware differ.

@@ -40,13 +40,29 @@ func httpServer(o options) *http.Server {
 		if i.Cost != nil {
 			cfg.Cost = func(*http.Request) int64 { return *i.Cost }
 		}
-		handler = must(headroomhttp.Middleware(must(headroom.New(o.config())), cfg))(handler)
+		limiter := must(headroomhttp.New(must(headroom.New(o.config())), cfg))
+		if o.Route != nil {
+			handler = routes(limiter, o.Route, handler)
+		}
+		handler = limiter.Handler(handler)
 	}
 	return &http.Server{Handler: authenticate(http.StripPrefix(o.Mount, handler))}
 }
 
+func routes(limiter *headroomhttp.Limiter, route *instance, handler http.Handler) http.Handler {
+	identify := func(r *http.Request) (headroom.Attributes, bool) {
+		return headroom.Attributes{"account": r.Header.Get("X-Api-Key")}, true
+	}
+	mux := http.NewServeMux()
+	mux.Handle("/declared", limiter.Limit(headroomhttp.Route{Cost: *route.Cost, Limits: route.Limits, Identify: identify}, handler))
+	mux.Handle("/exempt", limiter.Exempt(handler))
+	mux.Handle("/{$}", handler)
+	return mux
+}
+
 func echoServer(o options) *http.Server {
 	e := echo.New()
+	var limiter *headroomecho.Limiter
 	for _, i := range o.instances() {
 		cfg := headroomecho.Config{
 			Attributes:        i.attributes(),
@@ -59,9 +75,10 @@ func echoServer(o options) *http.Server {
 		if i.Cost != nil {
 			cfg.Cost = func(echo.Context) int64 { return *i.Cost }
 		}
-		e.Use(must(headroomecho.Middleware(must(headroom.New(o.config())), cfg)))
+		limiter = must(headroomecho.New(must(headroom.New(o.config())), cfg))
+		limiter.Use(e)
 	}
-	e.RouteNotFound("/*", func(c echo.Context) error { // It takes any method.
+	handler := func(c echo.Context) error {
 		test := c.Request().Header.Get("X-Test")
 		if code, _ := strconv.Atoi(test); code >= http.StatusBadRequest {
 			return echo.NewHTTPError(code)
@@ -70,8 +87,28 @@ func echoServer(o options) *http.Server {
 		}
 		application(c.Response(), c.Request())
 		return nil
-	})
+	}
+	if o.Route == nil {
+		e.RouteNotFound("/*", handler) // It takes any method.
+	} else {
+		identify := func(c echo.Context) (headroom.Attributes, bool) {
+			return headroom.Attributes{"account": c.Get("user").(string)}, true
+		}
+		e.GET("/declared", handler, signIn, limiter.Limit(headroomecho.Route{Cost: *o.Route.Cost, Limits: o.Route.Limits, Identify: identify}))
+		e.GET("/exempt", handler, limiter.Exempt())
+		e.GET("/", handler)
+	}
 	return &http.Server{Handler: authenticate(http.StripPrefix(o.Mount, e))}
+}
+
+func signIn(next echo.HandlerFunc) echo.HandlerFunc {
+	return func(c echo.Context) error {
+		if c.Request().Header.Get("X-Test") == "401" {
+			return echo.ErrUnauthorized
+		}
+		c.Set("user", c.Request().Header.Get("X-Api-Key"))
+		return next(c)
+	}
 }
 
 func authenticate(next http.Handler) http.Handler {

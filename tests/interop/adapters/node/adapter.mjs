@@ -136,16 +136,29 @@ async function outcome(test = "200") {
   return [200, "ok"];
 }
 
+const isRefused = ({ headers }) => headers["x-test"] === "401";
+const declaration = { ...given.route, identify: ({ user }) => ({ account: user }) };
+
 async function serveExpress(middleware) {
   const { default: express } = await import("express");
-  const app = express().use(authenticate, middleware, async (request, response) => {
+  const handler = async (request, response) => {
     if (request.get("X-Test") === "hold") {
       response.write("ok");
       return once(response, "close");
     }
     const [status, body] = await outcome(request.get("X-Test"));
     response.status(status).end(body);
-  });
+  };
+  const signIn = (request, response, next) => {
+    request.user = request.get("X-Api-Key");
+    return isRefused(request) ? response.sendStatus(401) : next();
+  };
+  const app = express().use(authenticate, middleware);
+  if (given.route) {
+    const [limiter] = middleware;
+    app.get("/declared", signIn, limiter.limit(declaration), handler).get("/exempt", limiter.exempt, handler);
+  }
+  app[given.route ? "get" : "use"]("/", handler);
   const server = (given.mount ? express().use(given.mount, app) : app).listen(0, "127.0.0.1", () => {
     console.log(server.address().port);
   });
@@ -191,12 +204,19 @@ const servers = {
       body.write("ok");
       return reply.send(body);
     };
+    const signIn = async (request, reply) => {
+      request.user = request.headers["x-api-key"];
+      if (isRefused(request)) return reply.code(401).send("who?");
+    };
     const application = async (app) => {
       app.addHook("onRequest", authenticate);
       for (const options of instances) await app.register(headroom, options);
-      app.all("/*", handler).setNotFoundHandler(handler);
+      if (!given.route) return void app.all("/*", handler).setNotFoundHandler(handler);
+      app.get("/declared", { onRequest: signIn, config: { headroom: declaration } }, handler);
+      app.get("/exempt", { config: { headroom: false } }, handler).get("/", handler);
     };
-    const server = fastify().register(application, { prefix: given.mount });
+    const server = fastify();
+    await (given.mount ? server.register(application, { prefix: given.mount }) : application(server));
     await server.listen({ host: "127.0.0.1", port: 0 });
     console.log(server.server.address().port);
   },

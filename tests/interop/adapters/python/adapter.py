@@ -172,8 +172,9 @@ class Agent:
 def main(mode, text):
     given = json.loads(text)
     if not mode.endswith("agent"):
+        import frameworks
         import servers
-        getattr(servers, mode)(given, client_options(given))
+        (frameworks.SERVERS.get(mode) or getattr(servers, mode))(given, client_options(given))
     else:
         kind = {"agent": headroom.Client, "asyncio-agent": headroom.AsyncClient}[mode]
         asyncio.run(Agent(kind, client_options(given)).run())

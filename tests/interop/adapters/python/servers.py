@@ -52,13 +52,8 @@ def listen(stop):
     return listener
 
 
-def asgi(given, client_options):
+def on_uvicorn(app):
     import uvicorn
-    from headroom.asgi import RateLimitMiddleware
-    from starlette.applications import Starlette
-    from starlette.middleware import Middleware
-    from starlette.responses import PlainTextResponse, Response, StreamingResponse
-    from starlette.routing import Mount, Route, WebSocketRoute
 
     def authentication(app):
         async def authenticate(scope, receive, send):
@@ -68,75 +63,12 @@ def asgi(given, client_options):
             await app(scope, receive, send)
         return authenticate
 
-    async def hold():
-        yield "ok"
-        await asyncio.Event().wait()
-
-    async def handle(request):
-        match request.headers.get("x-test", "200"):
-            case "crash":
-                raise RuntimeError("a crash was asked for")
-            case "hold":
-                return StreamingResponse(hold())
-            case "large":
-                return Response(bytes(LARGE))
-            case test if test.startswith("work:"):
-                await asyncio.to_thread(work, test)
-                return PlainTextResponse("ok")
-            case test:
-                return PlainTextResponse("ok", int(test))
-
-    async def accept(websocket):
-        await websocket.accept()
-        await websocket.receive()
-
-    options = instances(given, client_options, lambda scope: dict(scope["headers"])[b"x-api-key"].decode())
-    app = Starlette(routes=[Route("/{rest:path}", handle, methods=["GET", "POST", "DELETE"]),
-                            WebSocketRoute("/{rest:path}", accept)],
-                    middleware=[Middleware(authentication),
-                                *(Middleware(RateLimitMiddleware, **one) for one in options)])
-    if "mount" in given:
-        app = Starlette(routes=[Mount(given["mount"], app)])
-    server = uvicorn.Server(uvicorn.Config(app, proxy_headers=False, log_level="warning"))
+    server = uvicorn.Server(uvicorn.Config(authentication(app), proxy_headers=False, log_level="warning"))
     server.run([listen(lambda: setattr(server, "should_exit", True))])
 
 
-def gevent(given, client_options):
-    """The application is made before the worker patches the standard library."""
-    wsgi(given, client_options, worker_class="gevent", preload_app=True)
-
-
-def wsgi(given, client_options, **more):
-    import flask
+def on_gunicorn(app, **more):
     import gunicorn.app.base
-    from headroom.wsgi import RateLimitMiddleware
-    from werkzeug.middleware.dispatcher import DispatcherMiddleware
-
-    app = flask.Flask(__name__)
-
-    def hold():
-        """Only a write tells a WSGI application that its caller has hung up."""
-        while True:
-            yield "ok"
-            time.sleep(0.02)
-
-    @app.before_request
-    def handle():
-        match flask.request.headers.get("x-test", "200"):
-            case "crash":
-                raise RuntimeError("a crash was asked for")
-            case "hold":
-                return hold()
-            case "large":
-                return bytes(LARGE)
-            case test if test.startswith("work:"):
-                work(test)
-                return "ok"
-            case test:
-                return "ok", int(test)
-
-    for options in reversed(instances(given, client_options, lambda environ: environ["HTTP_X_API_KEY"])):
-        app.wsgi_app = RateLimitMiddleware(app.wsgi_app, **options)
 
     def authenticate(environ, start_response):
         with contextlib.suppress(KeyError):
@@ -151,7 +83,82 @@ def wsgi(given, client_options, **more):
                 self.cfg.set(name, value)
 
         def load(self):
-            return DispatcherMiddleware(None, {given["mount"]: authenticate}) if "mount" in given else authenticate
+            return authenticate
 
     listener = listen(lambda: os.kill(os.getpid(), signal.SIGTERM))
     Server().run()
+
+
+async def hold_async():
+    yield "ok"
+    await asyncio.Event().wait()
+
+
+def hold():
+    """Only a write tells a WSGI application that its caller has hung up."""
+    while True:
+        yield "ok"
+        time.sleep(0.02)
+
+
+def outcome(request):
+    """The body and the status. A body of None is to be held open."""
+    match request.headers.get("x-test", "200"):
+        case "crash":
+            raise RuntimeError("a crash was asked for")
+        case "hold":
+            return None, 200
+        case "large":
+            return bytes(LARGE), 200
+        case test if test.startswith("work:"):
+            work(test)
+            return "ok", 200
+        case test:
+            return "ok", int(test)
+
+
+async def starlette_view(request):
+    from starlette.responses import Response, StreamingResponse
+    body, status = await asyncio.to_thread(outcome, request)
+    return Response(body, status) if body else StreamingResponse(hold_async())
+
+
+async def accept(websocket):
+    await websocket.accept()
+    await websocket.receive()
+
+
+def flask_view(*_):
+    import flask
+    body, status = outcome(flask.request)
+    return body or hold(), status
+
+
+def asgi(given, client_options):
+    from headroom.asgi import RateLimitMiddleware
+    from starlette.applications import Starlette
+    from starlette.middleware import Middleware
+    from starlette.routing import Mount, Route, WebSocketRoute
+
+    options = instances(given, client_options, lambda scope: dict(scope["headers"])[b"x-api-key"].decode())
+    app = Starlette(routes=[Route("/{rest:path}", starlette_view, methods=["GET", "POST", "DELETE"]),
+                            WebSocketRoute("/{rest:path}", accept)],
+                    middleware=[Middleware(RateLimitMiddleware, **one) for one in options])
+    on_uvicorn(Starlette(routes=[Mount(given["mount"], app)]) if "mount" in given else app)
+
+
+def wsgi(given, client_options, **settings):
+    import flask
+    from headroom.wsgi import RateLimitMiddleware
+    from werkzeug.middleware.dispatcher import DispatcherMiddleware
+
+    app = flask.Flask(__name__)
+    app.before_request(flask_view)
+    for options in reversed(instances(given, client_options, lambda environ: environ["HTTP_X_API_KEY"])):
+        app.wsgi_app = RateLimitMiddleware(app.wsgi_app, **options)
+    on_gunicorn(DispatcherMiddleware(None, {given["mount"]: app}) if "mount" in given else app, **settings)
+
+
+def gevent(given, client_options):
+    """The application is made before the worker patches the standard library."""
+    wsgi(given, client_options, worker_class="gevent", preload_app=True)
