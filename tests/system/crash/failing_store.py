@@ -110,6 +110,22 @@ class HandOver(FailingStore):
     def test_several_owners_with_two_workers_keep_their_counters(self):
         self.check("spread", workers=2)
 
+    def test_a_good_node_that_restarts_gets_its_partitions_back(self):
+        """Had it been removed, the failing node would have the deciding vote of the remaining two."""
+        failing, restarted, other = self.start("spread")
+        self.spend(["periodic"], range(USERS), 200)
+        await_flush([failing])
+        refuse_writes(failing)
+        self.spend(["periodic"], range(USERS), SPENT - 200)
+        cluster.until("its writes fail", lambda: store(failing)["batches_failed"] > 10)
+        restarted.stop()
+        restarted.start()
+        cluster.until("it has partitions", lambda: restarted.ask("status")["cluster"]["partitions_held"] > 0)
+        await_flush([restarted, other])
+        failing.kill()
+        self.restart([failing])
+        self.assert_spent(["periodic"])
+
     def test_a_region_keeps_its_share_of_a_strict_quota(self):
         def admits(cost):
             return [isinstance(answer, dict) and answer["allowed"]
