@@ -19,9 +19,6 @@
 /* A region has repaid its idle loans within this time of the last request. */
 #define REPAID_NS (7 * HR_NS_PER_S)
 
-/* By how much `share` may exceed a base share. */
-#define SHARE_ROUNDING 2
-
 struct sums {
     uint64_t certain, possible, pending;
     uint64_t held; /* by requests that another limit denied, none more than GIVEN_BACK_NS after the one before */
@@ -102,14 +99,14 @@ static uint64_t slack_of(const struct hr_limit *limit)
 }
 
 /* What lost regions had borrowed, and were using but had not spent. A region spends its base share first. Of an idle
- * counter it must have repaid all but what it has lent on, and what fills its unspent units up to half a share. */
+ * counter it must have repaid all but what it has lent on, and what fills its unspent units up to a base share. */
 static uint64_t loans_in_use(const struct account *account)
 {
     uint64_t units = 0;
     for (uint32_t i = 0; i < HR_SIM_REGIONS_MAX; i++) {
         const struct lost *lost = &account->lost[i];
         const uint64_t spent = account->of[i].possible;
-        uint64_t lent = 0, kept = minus((lost->share + 1) / 2, minus(lost->share, spent + SHARE_ROUNDING));
+        uint64_t lent = 0, kept = hr_min(lost->share, spent);
         for (uint32_t k = 0; k < HR_SIM_REGIONS_MAX; k++) {
             lent += (uint64_t)hr_max(0, lost->lent_by[k]);
             kept += (uint64_t)hr_max(0, -lost->lent_by[k]);

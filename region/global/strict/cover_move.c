@@ -297,13 +297,12 @@ bool hr_cover_has_loans(const struct hr_cover *cover)
     return has;
 }
 
-/* The units that this region does not need. One that has spent something keeps a base share while it is busy, and then
- * half of one, which is above the low mark: otherwise a slow customer would be denied at every request. A surplus below
- * twice the demand stays too, so that a falling demand repays in few transfers. */
-static int64_t idle_units(const struct hr_cover *cover, const struct hr_cover_window *window, hr_ns now)
+/* The units that this region does not need. One that has spent something keeps a base share: otherwise a slow customer
+ * whose first request fitted could be denied at every later one. A surplus below twice the demand stays too, so that a
+ * falling demand repays in few transfers. */
+static int64_t idle_units(const struct hr_cover *cover, const struct hr_cover_window *window)
 {
-    int64_t share = window->used > 0 ? cover->base_shares[cover->self] : 0;
-    int64_t stock = now < cover->busy_until ? share : (share + 1) / 2;
+    int64_t stock = window->used > 0 ? cover->base_shares[cover->self] : 0;
     int64_t wanted = 2 * ((demand_of(cover) + DEMAND_UNIT - 1) / DEMAND_UNIT);
     int64_t units = hr_min(hr_cover_rights(cover, window) - stock, hr_cover_spare(cover, window) - wanted);
     return units - cover->request >= wanted ? units - cover->request : 0;
@@ -314,7 +313,7 @@ static void return_units(struct hr_cover *cover, struct hr_cover_window *window,
 {
     for (uint32_t k = 0; k < cover->rule->count; k++) {
         int64_t loan = loan_from(cover, window, k), units = units_to_return(cover, window);
-        units = loan > 0 ? hr_max(units, hr_min(loan, idle_units(cover, window, context->now))) : units;
+        units = loan > 0 ? hr_max(units, hr_min(loan, idle_units(cover, window))) : units;
         if (units > 0 && cover->rule->weights[k] > 0 && may_send(cover, window, k, context)) {
             send_units(cover, window, k, units);
         }

@@ -185,14 +185,14 @@ static void an_idle_loan_must_have_been_repaid(void **state)
     assert_true(accepts_left(100, 0));
 }
 
-static void an_idle_region_that_has_spent_its_share_may_keep_half_as_much(void **state)
+static void an_idle_region_may_keep_as_much_as_it_has_spent(void **state)
 {
     (void)state;
-    assert_true(accepts(1, true, 50));
+    assert_true(accepts(1, true, 20));
     hr_balance_lose_region(balance, 1, HR_PPM / 2 - 1, now + 8 * HR_NS_PER_S);
     hr_balance_note_loan(balance, 0, 0, 1, 40);
-    assert_false(accepts_left(24, 0));
-    assert_true(accepts_left(25, 0));
+    assert_false(accepts_left(59, 0));
+    assert_true(accepts_left(60, 0));
 }
 
 int main(void)
@@ -210,8 +210,8 @@ int main(void)
         cmocka_unit_test_prestate_setup_teardown(a_loan_during_an_audit_counts_once, set_up, tear_down, strict),
         cmocka_unit_test_prestate_setup_teardown(a_loan_in_use_may_be_lost_with_its_region, set_up, tear_down, strict),
         cmocka_unit_test_prestate_setup_teardown(an_idle_loan_must_have_been_repaid, set_up, tear_down, strict),
-        cmocka_unit_test_prestate_setup_teardown(an_idle_region_that_has_spent_its_share_may_keep_half_as_much, set_up,
-                                                 tear_down, strict),
+        cmocka_unit_test_prestate_setup_teardown(an_idle_region_may_keep_as_much_as_it_has_spent, set_up, tear_down,
+                                                 strict),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

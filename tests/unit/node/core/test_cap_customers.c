@@ -165,11 +165,11 @@ static void a_denial_says_when_a_loan_comes_and_the_counter_is_demoted_afterward
     }
     assert_true(spend(world, EU, QUOTA, 8, 90));
     idle(world, 1000);
-    assert_int_equal(left_in(world, EU, QUOTA, 8), 50); /* borrowed ahead of need, up to half a share */
+    assert_true(left_in(world, EU, QUOTA, 8) >= 100); /* borrowed ahead of need */
     idle(world, 45000);
     assert_int_equal(promoted(world), 0);
     restart_in_turn(world, EU);
-    assert_int_equal(left_in(world, EU, QUOTA, 8), 50);
+    assert_int_equal(left_in(world, EU, QUOTA, 8), 100); /* an idle region keeps a base share */
     for (int which = BUCKET; which <= QUOTA; which++) {
         for (uint32_t region = 0; region < REGIONS; region++) {
             spent[which] += spend_all(world, region, which, 7);

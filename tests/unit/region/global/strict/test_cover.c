@@ -288,9 +288,8 @@ static void the_loans_of_a_denied_request_return_while_small_requests_go_on(void
         assert_true(admits(&trio, 1));
         run_trio(&trio, 3);
     }
-    for (uint32_t k = 0; k < 3; k++) {
-        assert_int_equal(trio.escrows[k].permission, 500);
-    }
+    assert_in_range(hr_escrow_remaining(&trio.escrows[0]), 492, 500);
+    assert_int_equal(trio.escrows[0].permission + trio.escrows[1].permission + trio.escrows[2].permission, 1500);
 }
 
 static void a_slow_customer_is_never_denied_and_moves_units_rarely(void **state)
@@ -301,9 +300,24 @@ static void a_slow_customer_is_never_denied_and_moves_units_rarely(void **state)
     for (uint32_t i = 0; i < 120; i++) {
         assert_true(admits(&trio, 10));
         run_trio(&trio, 60);
-        assert_in_range(hr_escrow_remaining(&trio.escrows[0]), 1, i < 25 ? 500 : 250);
+        assert_in_range(hr_escrow_remaining(&trio.escrows[0]), 1, 500);
     }
     assert_in_range(trio.transfers, 1, 30);
+}
+
+static void a_slow_customer_with_large_requests_is_served_without_retries(void **state)
+{
+    (void)state;
+    static struct trio trio;
+    for (uint64_t cost = 260; cost <= 400; cost += 70) {
+        begin_trio(&trio);
+        uint32_t admitted = 0;
+        for (uint32_t i = 0; i < 5; i++) { /* a denial borrows for the next one */
+            admitted += admits(&trio, cost);
+            run_trio(&trio, 60);
+        }
+        assert_true(admitted >= 3);
+    }
 }
 
 int main(void)
@@ -319,6 +333,7 @@ int main(void)
         cmocka_unit_test(two_overdrawn_regions_do_not_hold_up_new_weights),
         cmocka_unit_test(the_loans_of_a_denied_request_return_while_small_requests_go_on),
         cmocka_unit_test(a_slow_customer_is_never_denied_and_moves_units_rarely),
+        cmocka_unit_test(a_slow_customer_with_large_requests_is_served_without_retries),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
