@@ -1,7 +1,8 @@
 import type { Application, NextFunction, Request, RequestHandler, Response } from "express";
 import type { Decision } from "./decision.js";
+import { holdOutput } from "./http/hold.js";
 import { handlersFor, layersOf } from "./http/lookahead.js";
-import { Middleware, type MiddlewareOptions, type Routing, type Verdict } from "./http/middleware.js";
+import { type Declarations, Middleware, type MiddlewareOptions, type Routing, type Verdict } from "./http/middleware.js";
 import { below, pathOf } from "./http/path.js";
 import { requireRoute, type Route } from "./http/route.js";
 
@@ -45,7 +46,7 @@ export function headroom({ caseSensitive = false, strict = false, ...options }: 
   };
   const declarations = new Set<unknown>();
 
-  const decide = (request: Request, response: Response, at: RequestHandler, routes?: Route<Request>[]) => {
+  const decide = (request: Request, response: Response, at: RequestHandler, routes?: Declarations<Request>) => {
     const { originalUrl: sent, url, headers } = request;
     const target = { sent, path: routedPath(request, at), fullPath: pathOf(sent), url, headers };
     return middleware.admit(request, request, response, target, routes);
@@ -66,26 +67,22 @@ export function headroom({ caseSensitive = false, strict = false, ...options }: 
 
   /** A request that is answered on its way, as by authentication, is checked then. A refusal replaces that answer. */
   const checkAtEnd = (request: Request, response: Response, visit: Visit) => {
-    const end = response.end.bind(response) as (...parameters: unknown[]) => Response;
     const kept = response.getHeaderNames();
-    const endChecked = async (parameters: unknown[]) => {
-      const verdict = await middleware.client.session.quietly("check a request", decide(request, response, handler));
-      if (!verdict || verdict.action === "drop" || response.headersSent) return end(...parameters);
+    const check = async () => {
+      const deciding = decide(request, response, handler, "answered");
+      const verdict = await middleware.client.session.quietly("check a request", deciding);
+      if (!verdict || verdict.action === "drop" || response.headersSent) return undefined;
       if (verdict.action === "refuse") {
         for (const name of response.getHeaderNames()) if (!kept.includes(name)) response.removeHeader(name);
       }
       setHead(request, response, verdict);
-      return end(...(verdict.action === "refuse" ? [verdict.body] : parameters));
+      return verdict.action === "refuse" ? verdict.body : undefined;
     };
-    response.end = (...parameters: unknown[]) => {
-      if (visit.ahead.splice(0).length === 0) return end(...parameters);
-      endChecked(parameters).catch(() => response.destroy());
-      return response;
-    };
+    holdOutput(response, () => (visit.ahead.splice(0).length > 0 ? check() : undefined));
   };
 
   const handler: RequestHandler = (request, response, next) => {
-    const all = declarations.size > 0 ? handlersFor(request.app, request.method, routedPath(request, handler)) : [];
+    const all = declarations.size > 0 ? handlersFor(request.app, request.method, routedPath(request, handler), exempt) : [];
     const ahead = all.includes(handler) ? all.slice(all.indexOf(handler)).filter((one) => declarations.has(one)) : [];
     if (ahead.length === 0) {
       admit(request, response, next, handler);

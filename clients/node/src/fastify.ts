@@ -2,7 +2,7 @@ import { subscribe } from "node:diagnostics_channel";
 import type { FastifyPluginAsync, FastifyReply, FastifyRequest, onRequestHookHandler } from "fastify";
 import type { Decision } from "./decision.js";
 import { before } from "./http/ending.js";
-import { Middleware, type MiddlewareOptions } from "./http/middleware.js";
+import { type Declarations, Middleware, type MiddlewareOptions } from "./http/middleware.js";
 import { below, pathOf } from "./http/path.js";
 import { requireRoute, type Route } from "./http/route.js";
 
@@ -55,17 +55,17 @@ export const headroom: FastifyPluginAsync<FastifyOptions> = async (app, { hook =
   // The types of routerOptions lack this one.
   const hasSemicolonQuery = [routerOptions, config].some((one) => Reflect.get(one ?? {}, "useSemicolonDelimiter"));
 
-  const decide = (request: FastifyRequest, reply: FastifyReply, route?: Route<FastifyRequest>) => {
+  const decide = (request: FastifyRequest, reply: FastifyReply, routes?: Declarations<FastifyRequest>) => {
     const [url, originalUrl] = [request.url, request.originalUrl].map((one) =>
       hasSemicolonQuery ? one.replace(/[;?]/, "?") : one,
     );
     const path = below(app.prefix, pathOf(url));
     const target = { sent: request.url, path, fullPath: pathOf(originalUrl), url, headers: request.headers };
-    return middleware.admit(request, request.raw, reply.raw, target, route && [route]);
+    return middleware.admit(request, request.raw, reply.raw, target, routes);
   };
 
   const admit = async (request: FastifyRequest, reply: FastifyReply, route?: Route<FastifyRequest>): Promise<boolean> => {
-    const verdict = await decide(request, reply, route && requireRoute(route));
+    const verdict = await decide(request, reply, route && [requireRoute(route)]);
     if (verdict.action === "drop") reply.hijack();
     else if (verdict.action === "refuse") reply.code(verdict.status).headers(verdict.headers).send(verdict.body);
     else if (verdict.decision) reply.headers(verdict.headers).request.headroom = verdict.decision;
@@ -86,7 +86,7 @@ export const headroom: FastifyPluginAsync<FastifyOptions> = async (app, { hook =
   const checkAtEnd = async (request: FastifyRequest, reply: FastifyReply, payload: unknown) => {
     if (checked.has(request)) return payload;
     checked.add(request);
-    const verdict = await decide(request, reply);
+    const verdict = await decide(request, reply, "answered");
     if (verdict.action !== "drop") reply.headers(verdict.headers);
     if (verdict.action !== "refuse") return payload;
     reply.code(verdict.status).removeHeader("content-length");

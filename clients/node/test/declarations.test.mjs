@@ -1,6 +1,7 @@
 // Each way to declare a route. clients/conformance/ has what all frameworks share.
 
 import assert from "node:assert/strict";
+import { Readable } from "node:stream";
 import { after, test } from "node:test";
 import express5 from "express";
 import express4 from "express4";
@@ -48,6 +49,32 @@ for (const [name, express] of Object.entries({ "Express 4": express4, "Express 5
     ]);
   });
 
+  test(`${name}: an exempt router does not exempt the routes after it`, async (t) => {
+    const limiter = headroom({ client });
+    const app = express().use(limiter, express.Router().use(limiter.exempt).get("/health", ok).use("/files", ok));
+    app.get("/login", ok).get("/export", limiter.limit({ cost: 3 }), ok);
+    await assertCosts(await serve(t, app), [["/health", 0], ["/files/a", 0], ["/login", 1], ["/export", 3]]);
+  });
+
+  test(`${name}: a refusal replaces an early answer, however that is written`, async (t) => {
+    const limiter = headroom({ client, cost: 100 });
+    const answers = {
+      "/head": (_request, response) => response.writeHead(401, { "Content-Length": 2 }).end("no"),
+      "/flushed": (_request, response) => (response.status(401).flushHeaders(), response.end("no")),
+      "/piped": (_request, response) => Readable.from(["n", "o"]).pipe(response.status(401)),
+    };
+    const app = express().use(limiter);
+    for (const [path, answer] of Object.entries(answers)) app.get(path, answer, limiter.limit(), ok);
+    const port = await serve(t, app);
+    for (const path of Object.keys(answers)) {
+      const headers = newKey();
+      const first = await fetch(`http://127.0.0.1:${port}${path}`, { headers });
+      assert.deepEqual([first.status, await first.text(), first.headers.has("RateLimit")], [401, "no", true], path);
+      const second = await fetch(`http://127.0.0.1:${port}${path}`, { headers });
+      assert.deepEqual([second.status, (await second.json()).decided_by], [429, "units"], path);
+    }
+  });
+
   test(`${name}: in the guide's order, method-override escapes no limit`, async (t) => {
     const port = await serve(t, express().use(methodOverride(), headroom({ client })).delete("/", ok));
     const headers = { ...newKey(), "X-HTTP-Method-Override": "DELETE" };
@@ -64,6 +91,15 @@ test("Fastify: declarations are for the last plugin, whether or not that is awai
     await assertCosts(await serveFastify(t, app), [["/both", 5, 2], ["/free", 0, 1]]);
   }
   assert.equal((await usage(client, { ip: "127.0.0.1", path: "/both" })).address, 2);
+});
+
+test("Fastify: a request that authentication refuses is checked, although identify needs its user", async (t) => {
+  const app = fastify();
+  await app.register(plugin, { client, hook: "preHandler", identify: (request) => ({ user: request.user.id }) });
+  const onRequest = async (_request, reply) => reply.code(401).send("no");
+  const port = await serveFastify(t, app.get("/", { onRequest, config: { headroom: { cost: 5 } } }, ok));
+  assert.equal((await get(port, "/")).statusCode, 401);
+  await assertCosts(port, [["/", 1]]);
 });
 
 test("a bad declaration is an error at once", () => {

@@ -17,9 +17,14 @@ export function layersOf(app: object): Layer[] {
   return (routers._router ?? routers.router).stack;
 }
 
-/** The middleware and handlers, up to those of the first route that matches. A mounted application hides its own. */
-export function handlersFor(app: object, method: string, path: string): unknown[] {
+/**
+ * The middleware and handlers, up to those of the first route that matches. A mounted application hides its own.
+ * In a router that the request only passes through on its way to that route, `exempt` is left out.
+ */
+export function handlersFor(app: object, method: string, path: string, exempt: unknown): unknown[] {
   const found: unknown[] = [];
+  /** The places in `found` of what belongs to routers without a route for the request. */
+  const passed = new Set<number>();
   const reachesRoute = (layers: Layer[], rest: string): boolean =>
     layers.some((layer) => {
       const match = layer.match(rest);
@@ -33,10 +38,13 @@ export function handlersFor(app: object, method: string, path: string): unknown[
       }
       found.push(handle);
       const prefix = (match === true ? layer : match).path ?? "";
-      return Array.isArray(handle.stack) && reachesRoute(handle.stack, rest.slice(prefix.length).replace(/^\/?/, "/"));
+      const start = found.length;
+      if (Array.isArray(handle.stack) && reachesRoute(handle.stack, rest.slice(prefix.length).replace(/^\/?/, "/"))) return true;
+      for (let place = start; place < found.length; place++) passed.add(place);
+      return false;
     });
   try {
-    reachesRoute(layersOf(app), path);
+    if (reachesRoute(layersOf(app), path)) return found.filter((one, place) => one !== exempt || !passed.has(place));
   } catch (error) {
     if (!(error instanceof URIError)) throw error; // Express answers 400 when it gets there.
   }

@@ -50,6 +50,9 @@ export function clientOf({ client, ...options }: SharedClient): Client {
   return client;
 }
 
+/** Those that a request has passed, or "answered" if it is answered before its check, as by authentication. */
+export type Declarations<Request> = readonly Route<Request>[] | "answered";
+
 export class Middleware<Request> {
   readonly client: Client;
   readonly #options: Pick<MiddlewareOptions<Request>, "xRateLimitHeaders" | "report">;
@@ -80,9 +83,9 @@ export class Middleware<Request> {
     message: IncomingMessage,
     response: ServerResponse,
     target: Target,
-    routes: readonly Route<Request>[] = [],
+    routes: Declarations<Request> = [],
   ): Promise<Verdict> {
-    const { identify, limits, cost: costOf } = routes.length > 0 ? join([this.#default, ...routes]) : this.#default;
+    const { identify, limits, cost: costOf } = routes === "answered" ? await this.#evaluated(request) : this.#joined(routes);
     const { socket } = message;
     const peer = socket.remoteAddress;
     // A connection that was reset has no peer any more. It must not be trusted like a Unix socket.
@@ -115,6 +118,22 @@ export class Middleware<Request> {
     if (held.length > 0 && hasEnded(message, response)) return drop(response); // Nobody waits for its work.
     if (this.#options.report) this.#reportOutcome(checked, charges, message, response);
     return { action: "pass", decision, headers: responseHeaders(decision, charges) };
+  }
+
+  #joined(routes: readonly Route<Request>[]): Route<Request> {
+    return routes.length > 0 ? join([this.#default, ...routes]) : this.#default;
+  }
+
+  /** The functions may need the user that authentication has refused. The request is then checked without them. */
+  async #evaluated(request: Request): Promise<Route<Request>> {
+    const { identify, limits, cost } = this.#default;
+    try {
+      const identity = typeof identify === "function" ? await identify(request) : identify;
+      if (identity === null) return { identify: () => null };
+      return { identify: identity, limits, cost: typeof cost === "function" ? requireCost(await cost(request)) : cost };
+    } catch {
+      return { limits };
+    }
   }
 
   /** Throws what is the application's fault, so that the framework answers with 500. */
