@@ -3,6 +3,7 @@ package headroomecho
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/http"
 	"reflect"
 	"slices"
@@ -74,20 +75,64 @@ func (l *Limiter) visitKey() string { return fmt.Sprintf("headroom %p", l) }
 func (l *Limiter) await(c echo.Context, last *declaration, next echo.HandlerFunc) error {
 	v := &visit{last: last}
 	c.Set(l.visitKey(), v)
+	if last.isExempt {
+		return next(c)
+	}
+	response := c.Response()
+	kept := slices.Collect(maps.Keys(response.Header()))
+	response.Before(func() {
+		if v.take() {
+			l.checkAnswer(c, response, kept)
+		}
+	})
 	err := next(c)
-	if v.last == nil || last.isExempt {
+	if !v.take() {
 		return err
 	}
 	var w http.ResponseWriter = c.Response()
-	if c.Response().Committed {
+	if c.Response().Committed { // Other middleware has replaced the response.
 		w = discard{}
 	}
 	return l.serve(c, w, Route{}, func(c echo.Context) error {
-		if pass := gate.PassOf(c.Request().Context()); c.Response().Committed && pass != nil && pass.TakeReport() {
-			pass.Report(c.Response().Status)
+		if c.Response().Committed {
+			report(c, c.Response().Status)
 		}
 		return err
 	})
+}
+
+// take reports whether the request is still to be checked. If so, that is now up to the caller.
+func (v *visit) take() bool {
+	isDue := v.last != nil
+	v.last = nil
+	return isDue
+}
+
+// checkAnswer checks a request whose answer is about to be written. A refusal takes the place of that answer, and of its
+// headers except the kept ones.
+func (l *Limiter) checkAnswer(c echo.Context, answer *echo.Response, kept []string) {
+	own := slices.Collect(maps.Keys(answer.Header()))
+	refusal := echo.NewResponse(answer.Writer, c.Echo())
+	refusal.Before(func() {
+		for _, name := range own {
+			if name != echo.HeaderContentType && !slices.Contains(kept, name) {
+				refusal.Header().Del(name)
+			}
+		}
+	})
+	_ = l.serve(c, refusal, Route{}, func(c echo.Context) error {
+		report(c, answer.Status)
+		return nil
+	})
+	if refusal.Committed {
+		answer.Status, answer.Writer = refusal.Status, discard{}
+	}
+}
+
+func report(c echo.Context, status int) {
+	if pass := gate.PassOf(c.Request().Context()); pass != nil && pass.TakeReport() {
+		pass.Report(status)
+	}
 }
 
 type declaration struct {
@@ -148,3 +193,4 @@ type discard struct{}
 func (discard) Header() http.Header         { return http.Header{} }
 func (discard) Write(p []byte) (int, error) { return len(p), nil }
 func (discard) WriteHeader(int)             {}
+func (discard) Flush()                      {}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/labstack/echo/v4"
@@ -59,6 +60,27 @@ func TestDeclaredRoutes(t *testing.T) {
 		test.server.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, test.target, nil))
 		if used-before != test.cost || checks != min(test.cost, 1) {
 			t.Errorf("%s costs %d in %d checks, want %d", test.target, used-before, checks, test.cost)
+		}
+	}
+}
+
+func TestRefusalReplacesAnAnswerThatAuthenticationWrites(t *testing.T) {
+	node := nodetest.Start(t, "limits: [{name: daily, key: ip, rate: 1/d, burst: 1}]")
+	e, err := newEcho(nodetest.Client(t, headroom.Config{}, node), echo.NotFoundHandler, func(echo.HandlerFunc) echo.HandlerFunc {
+		return func(c echo.Context) error {
+			c.Response().Header().Set("Content-Length", "14")
+			defer c.Response().Flush()
+			return c.String(http.StatusUnauthorized, "wrong password")
+		}
+	})
+	nodetest.Check(t, err)
+	for _, want := range []int{http.StatusUnauthorized, http.StatusTooManyRequests} {
+		recorder := httptest.NewRecorder()
+		e.ServeHTTP(recorder, httptest.NewRequest(http.MethodPost, "/export", nil))
+		header, isOwn := recorder.Result().Header, want == http.StatusUnauthorized
+		if recorder.Code != want || header.Get("RateLimit") == "" || (header.Get("Content-Length") == "14") != isOwn ||
+			strings.Contains(recorder.Body.String(), "wrong password") != isOwn {
+			t.Errorf("got %d %v %q, want %d", recorder.Code, header, recorder.Body, want)
 		}
 	}
 }
