@@ -1,7 +1,9 @@
 """Flask, Django and FastAPI: the documented examples, and each way to declare a route. clients/conformance/ has what
 all frameworks share."""
 import asyncio
+import contextlib
 import functools
+import gc
 import os
 import re
 import runpy
@@ -10,16 +12,18 @@ from typing import Annotated
 
 import django
 import django.conf
+import django.core.handlers.asgi
 import django.core.management
 import django.test
 import fastapi
+import fastapi.security
 import flask
 import flask.views
 import headroom
 import headroom.django
 import headroom.fastapi
 import headroom.flask
-from django.http import HttpResponse
+from django.http import HttpResponse, StreamingHttpResponse
 from django.urls import path
 from django.utils.decorators import method_decorator
 from django.views import View
@@ -43,6 +47,7 @@ class Case(NodeCase):
     LIMITS = block(GUIDE, "yaml") + """\
   - {name: units, key: api_key, rate: 1/d, burst: 1000}
   - {name: users, key: user, rate: 1/d, burst: 20}
+  - {name: streams, key: api_key, when: {path: /stream}, slots: 1}
 """
 
     def setUp(self):
@@ -115,7 +120,12 @@ class Flask(Case):
             blueprint.get("/plain", endpoint="plain")(view)
             blueprint.get("/own", endpoint="own")(limiter.limit(cost=3)(view))
         outer.get("/exempt", endpoint="exempt")(limiter.exempt(view))
+        outer.get("/both", endpoint="both")(limiter.exempt(limiter.limit(cost=8)(view)))
         outer.register_blueprint(inner)
+        paid, gift = (flask.Blueprint(name, __name__, url_prefix=f"/{name}") for name in ("paid", "gift"))
+        limiter.exempt(gift).get("/plain")(view)
+        limiter.limit(cost=4)(paid).register_blueprint(gift)
+        free.register_blueprint(paid)
         for one in Whole, Method, Listed:
             app.add_url_rule(f"/{one.__name__}", view_func=one.as_view(one.__name__))
         app.register_blueprint(outer)
@@ -124,7 +134,7 @@ class Flask(Case):
         limiter.init_app(app)
         self.assert_costs(lambda target: self.get(app, target).status_code, {
             "/a/plain": 2, "/a/own": 3, "/a/exempt": 0, "/a/b/plain": 2, "/free/plain": 0, "/free/own": 3,
-            "/Whole": 5, "/Method": 6, "/Listed": 7})
+            "/Whole": 5, "/Method": 6, "/Listed": 7, "/free/paid/gift/plain": 0, "/a/both": 8})
 
     def test_a_decorator_that_hides_the_declaration_loses_no_count(self):
         app = flask.Flask(__name__)
@@ -221,6 +231,32 @@ class Django(Case):
                                      "/set?rows=ab": 2, "/api": 3})
             self.assertEqual(self.remaining("users", user=self.events[0].attributes["user"]), 4)
 
+    def test_a_stream_that_fails_under_asgi_frees_its_slot(self):
+        def rows():
+            yield b"row"
+            raise OSError("no more rows")
+
+        async def async_rows():
+            for row in rows():
+                yield row
+
+        async def get():
+            received = asyncio.Queue()
+            received.put_nowait({"type": "http.request"})
+            scope = {"type": "http", "method": "GET", "path": "/stream", "headers": [(b"x-api-key", self.key.encode())]}
+            await django.core.handlers.asgi.ASGIHandler()(scope, received.get, asyncio.Queue().put)
+
+        gc.disable()  # An idle server collects no garbage.
+        self.addCleanup(gc.enable)
+        bodies = [rows(), async_rows()]
+        urlpatterns.append(path("stream", lambda _: StreamingHttpResponse(bodies.pop())))
+        with django.test.override_settings(MIDDLEWARE=["headroom.django.RateLimitMiddleware"], HEADROOM=self.options):
+            while bodies:
+                with contextlib.suppress(OSError):  # assertRaises would free the response with the traceback.
+                    asyncio.run(get())
+                self.assertEqual(self.remaining("streams", api_key=self.key, path="/stream"), 1)
+        self.assertEqual([event.decision.limits[-1].name for event in self.events], ["streams"] * 2)
+
 
 class FastApi(Case):
     def send(self, app, target, method="GET", headers=()):
@@ -238,6 +274,13 @@ class FastApi(Case):
         self.assertEqual([self.send(app, "/export", "POST", headers) for headers in (token, token, token, ())],
                          [200, 200, 429, 401])
         self.assertEqual(self.remaining("units", api_key=self.key), 979)
+
+    def test_a_request_that_authentication_refuses_is_checked_although_identify_needs_its_user(self):
+        limiter = headroom.fastapi.Limiter(identify=lambda request: {"user": request.state.user}, **self.options)
+        app = fastapi.FastAPI(dependencies=list(map(fastapi.Depends, [fastapi.security.HTTPBearer(), limiter.limit()])))
+        app.add_middleware(limiter.middleware)
+        app.get("/")(lambda: "ok")
+        self.assert_costs(functools.partial(self.send, app), {"/": 1}, status=401)
 
     def test_a_websocket_s_handshake(self):
         async def talk(socket: fastapi.WebSocket):
@@ -275,9 +318,13 @@ class FastApi(Case):
             one.get("/exempt", dependencies=[fastapi.Depends(limiter.exempt)])(lambda: "ok")
         app.include_router(router, prefix="/router", dependencies=costs(2, identify={"route": "reports"}))
         app.mount("/mounted", mounted)
+        free = fastapi.APIRouter(dependencies=[fastapi.Depends(limiter.exempt)])
+        free.include_router(router, dependencies=costs(2))
+        app.include_router(free, prefix="/free")
         send = functools.partial(self.send, app)
         self.assert_costs(send, {"/mounted/plain": 1, "/mounted/rows/3": 3, "/mounted/exempt": 0, "/router/exempt": 0,
                                  "/router/plain": 2, "/router/nested": 4, "/router/rows/3": 3})
         self.assertEqual(self.events[0].attributes["route"], "reports")
+        self.assert_costs(send, {"/free/plain": 2, "/free/exempt": 0})
         self.assert_costs(send, {"/router/rows/many": 1}, status=422)
         self.assertRaisesRegex(RuntimeError, "add_middleware", self.send, mounted, "/nested")

@@ -58,6 +58,12 @@ def declaration(cost: object, limits: Sequence[str] | None, identify: object) ->
                  NOBODY if identify is None else identify)
 
 
+def distinct(routes: Sequence[Route]) -> list[Route]:
+    """Each declaration in its first place. An exemption counts only as the innermost."""
+    return [*dict.fromkeys(route for route in routes if not route.is_exempt),
+            *(route for route in routes[-1:] if route.is_exempt)]
+
+
 def joined(routes: Sequence[Route]) -> Route:
     """Of evaluated ones, the outermost first. Limits and attributes add up, and the innermost cost counts."""
     if any(route.identify is None for route in routes):

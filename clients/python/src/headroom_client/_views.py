@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import Any, TypeVar
 
 from ._gate import Refusal, Request
-from ._route import Route, joined
+from ._route import Route, distinct, joined
 from .wsgi import _Checks
 
 T = TypeVar("T")
@@ -23,7 +23,7 @@ def declare(mark: str, route: Route, target: T, wrap: Callable[[Any], Any] | Non
 
 
 def declared(mark: str, *targets: object) -> list[Route]:
-    return list(dict.fromkeys(route for target in targets for route in getattr(target, mark, ())))
+    return distinct([route for target in targets for route in getattr(target, mark, ())])
 
 
 def handler_of(view_class: object, method: str) -> Any:
@@ -45,6 +45,8 @@ class Visit:
 
     def reach(self, route: Route, call: Callable[[Any], Any]) -> Refusal | None:
         """A decorator that `dispatch` was not told of makes a further check, as a second instance does."""
+        if route.is_exempt:
+            return None
         if route not in self._routes:
             self._routes.append(route)
         elif self._is_checked or route is not self._routes[-1]:

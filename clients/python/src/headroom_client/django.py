@@ -7,7 +7,7 @@
 import functools
 import inspect
 import weakref
-from collections.abc import Callable, Sequence
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from typing import Any, TypeVar
 from urllib.parse import unquote_to_bytes
 
@@ -136,9 +136,30 @@ def _finish(request: Any, checks: _Checks, response: Any) -> Any:
         response = refusal
     for name, value in checks.headers():
         response[name] = value
+    if response.streaming and hasattr(request, "scope"):
+        response.streaming_content = (_watched_async if response.is_async else _watched)(
+            response.streaming_content, checks)
     if response.streaming or len(response.content) > LARGE_BYTES:
         # Other middleware may drop the response without closing it.
         response._resource_closers.append(weakref.finalize(response, checks.end, response.status_code))
     else:
         checks.end(response.status_code)
     return response
+
+
+def _watched(chunks: Iterator[bytes], checks: _Checks) -> Iterator[bytes]:
+    """Under ASGI, Django does not close a response whose stream has raised."""
+    try:
+        yield from chunks
+    except Exception:
+        checks.end(500)
+        raise
+
+
+async def _watched_async(chunks: AsyncIterator[bytes], checks: _Checks) -> AsyncIterator[bytes]:
+    try:
+        async for chunk in chunks:
+            yield chunk
+    except Exception:
+        await sync_to_async(checks.end)(500)
+        raise

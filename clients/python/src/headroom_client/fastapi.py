@@ -7,6 +7,7 @@
     async def export(): ...
 """
 
+import contextlib
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from typing import Annotated, Any, TypeAlias
 
@@ -16,7 +17,7 @@ from starlette.requests import HTTPConnection
 from starlette.routing import Match
 
 from ._gate import Refusal
-from ._route import EXEMPT, Identity, Route, declaration, joined
+from ._route import EXEMPT, Identity, Route, declaration, distinct, joined
 from .asgi import STARTS, App, Message, RateLimitMiddleware, Receive, Scope, Send, _refuse, _Response
 
 __all__ = ["Limiter"]
@@ -71,7 +72,7 @@ class _Middleware(RateLimitMiddleware):
     async def _serve(self, scope: Scope, receive: Receive, send: Send) -> None:
         response = _Response(self, scope, receive, send)
         routes = self._declarations(_dependant(getattr(scope.get("app"), "routes", ()), scope))
-        visit = scope[self._mark] = _Visit(response, self._gate.default, list(dict.fromkeys(routes)))
+        visit = scope[self._mark] = _Visit(response, self._gate.default, distinct(list(routes)))
         await response.run(lambda *call: visit.run(self.app, *call))
 
     def _declarations(self, dependant: Any) -> Iterator[Route]:
@@ -102,7 +103,7 @@ class _Visit:
         async def send_unless_refused(message: Message) -> None:
             is_start = message["type"] in STARTS or message["type"] == "websocket.close"
             if is_start and self._is_due:
-                await self._check(scope)
+                await self._check_late(scope)
             if not self._refusal:
                 await send(message)
             elif is_start:
@@ -115,7 +116,7 @@ class _Visit:
             await app(scope, receive, send_unless_refused)
         except Exception:
             if self._is_due:
-                await self._check(scope)
+                await self._check_late(scope)
             raise
 
     async def reach(self, scope: Scope, route: Route, cost: object, identity: object) -> None:
@@ -125,6 +126,12 @@ class _Visit:
             return
         if refusal := await self._check(scope, self._reached):
             raise HTTPException(refusal.status)
+
+    async def _check_late(self, scope: Scope) -> None:
+        self._is_due, route = False, Route(1, self._default.limits, {})
+        with contextlib.suppress(Exception):  # Its functions may need the user that authentication has refused.
+            route = await self._default.awaited(HTTPConnection(scope))
+        self._refusal = await self._response.check(scope, route)
 
     async def _check(self, scope: Scope, routes: Sequence[Route] = ()) -> Refusal | None:
         self._is_due = False
