@@ -254,11 +254,16 @@ static bool reaches_holders(const struct hr_ownership *ownership, hr_ns now)
     return !ownership->view.awaits_copies;
 }
 
+/* How long a node that has crashed waits for members that may be starting with it. */
+#define STARTING_NS (2 * HR_NS_PER_S)
+
 /* True if the peer may have counters for this node to merge, or may not have noticed its restart yet. */
 static bool may_bring_copies(const struct hr_view *view, const struct hr_peer *peer, hr_ns now)
 {
     if (!hr_peer_is_heard(peer, HR_HEARD_NS, now)) {
-        return peer->node != HR_NODE_NONE && !peer->has_left && now - view->started_at < HR_HEARD_NS;
+        const bool is_coming = peer->heard_at < 0 && hr_member_is_live(hr_view_member(view, peer));
+        return peer->node != HR_NODE_NONE && !peer->has_left &&
+               now - view->started_at < (is_coming ? STARTING_NS : HR_HEARD_NS);
     }
     return (peer->is_recovering && !peer->is_waiting) || (!peer->has_granted && hr_peer_is_in_contact(peer, now));
 }
@@ -269,6 +274,9 @@ static void note_copies(struct hr_ownership *ownership, hr_ns now)
     bool awaits = !hr_grants_has_lease(&ownership->grants, now);
     for (const struct hr_peer *peer = view->peers; peer < view->peers + view->peer_count; peer++) {
         awaits |= may_bring_copies(view, peer, now);
+    }
+    for (uint8_t i = 0; i < view->map.count; i++) { /* a member is no peer until gossip has found it */
+        awaits |= i != view->self && hr_view_peer(view, i) == NULL && now - view->started_at < STARTING_NS;
     }
     view->awaits_copies = awaits && ownership->holdings.held > 0;
 }
