@@ -7,7 +7,7 @@ out=${1:?usage: build.sh OUT}
 python3 -m venv "$out/venv"
 "$out/venv/bin/pip" install --quiet --disable-pip-version-check --only-binary :all: \
     --constraint "$here/../../python_client/requirements.txt" \
-    msgpack django fastapi flask gevent gunicorn uvicorn websockets
+    msgpack django fastapi flask gevent gunicorn packaging uvicorn websockets
 cp -R "$here/../../../../clients/python/src/." "$here"/*.py "$out"
 cat >"$out/adapter" <<'END'
 #!/bin/sh
