@@ -420,18 +420,22 @@ static uint8_t moved(const uint8_t *places, uint8_t node)
 }
 
 /* The departing nodes that have no role left. A live one stays a member while the rest have no majority that can vote:
- * they could then agree on nothing, not even on readmitting it. A vote must be stored. */
+ * they could then agree on nothing, not even on readmitting it. A vote must be stored, so beside a failing store a dead
+ * one stays too: its return may be the only way to a majority. */
 static hr_node_set list_removable(const struct hr_plan *plan, const struct hr_partition_map *next)
 {
-    hr_node_set gone = 0, dead = 0, mute = 0;
+    hr_node_set gone = 0, dead = 0, silent = 0, failing = 0;
     for (uint8_t i = 0; i < next->count && i < HR_REGION_NODES_MAX; i++) {
-        mute |= plan->nodes[i].is_silent || is_failing(plan, i) ? hr_node_bit(i) : 0;
+        silent |= plan->nodes[i].is_silent ? hr_node_bit(i) : 0;
         gone |= plan->nodes[i].is_gone ? hr_node_bit(i) : 0;
         dead |= plan->nodes[i].is_dead ? hr_node_bit(i) : 0;
+        failing |= is_failing(plan, i) ? hr_node_bit(i) : 0;
     }
-    hr_node_set going = gone & ~named_by(next, true);
-    return hr_partition_map_is_majority(next, hr_partition_map_all(next) & ~(dead | mute), going) ? going
-                                                                                                  : going & dead;
+    const hr_node_set going = gone & ~named_by(next, true), voters = hr_partition_map_all(next) & ~(dead | silent);
+    if (hr_partition_map_is_majority(next, voters & ~failing, going)) {
+        return going;
+    }
+    return (voters & failing & ~going) != 0 ? 0 : going & dead;
 }
 
 /* Removes the departing nodes and renumbers the rest. */
