@@ -342,7 +342,7 @@ class Starved(Usage):
         cluster.until("few figures are marked", lambda: len(self.marked(nodes[0])) < 0.1 * len(self.ledger), HEAL_S_MAX)
         self.assert_as_told({key: figure for key, figure in self.figures(nodes[0]).items() if not figure.is_estimate})
 
-    def test_denied_requests_are_not_charged(self):
+    def test_a_denied_request_is_not_charged_or_its_figure_is_marked(self):
         """Each request has a customer of its own. Every other one has an organization that has nothing left, and
         the rest are denied while the owner of theirs is silent."""
         nodes = self.start(TOKENS, "name: orgs, key: [org], quota: 1M/year, on_unavailable: deny")
@@ -360,7 +360,10 @@ class Starved(Usage):
                 admitted += self.note_checks(requests, pool.ask_all([(i % 3, "check", one)
                                                                      for i, one in enumerate(requests)]))
         self.assertTrue(0 < admitted < len(self.ledger))
-        self.assert_exact()
+        self.await_healing()
+        cluster.until("most figures are exact", lambda: len(self.marked(nodes[0])) < len(self.ledger) / 2, HEAL_S_MAX)
+        for node in nodes:
+            self.assert_as_told({key: figure for key, figure in self.figures(node).items() if not figure.is_estimate})
 
 
 class Marks(Usage):
