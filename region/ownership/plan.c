@@ -421,7 +421,7 @@ static uint8_t moved(const uint8_t *places, uint8_t node)
 
 /* The departing nodes that have no role left. A live one stays a member while the rest have no majority that can vote:
  * they could then agree on nothing, not even on readmitting it. A vote must be stored, so beside a failing store a dead
- * one stays too: its return may be the only way to a majority. */
+ * one stays too: a majority may be impossible until it returns. */
 static hr_node_set list_removable(const struct hr_plan *plan, const struct hr_partition_map *next)
 {
     hr_node_set gone = 0, dead = 0, silent = 0, failing = 0;
