@@ -22,17 +22,46 @@
 #define START_OTHERS "Start the other nodes of the region. If they run, read their logs, and check the network."
 #define RELOAD "then run: systemctl reload headroomd"
 
+struct kind {
+    const char *name, *runbook;
+};
+
+/* Each kind has a row in docs/reference/cli-and-status.md, "Health", which links to the same section. */
+#define KIND(name, section) static const struct kind name = {#name, "docs/operate/runbook/" section}
+KIND(not_ready, "nodes.md#a-node-is-not-ready");
+KIND(stopping, "nodes.md#restart-the-nodes");
+KIND(no_majority, "disasters.md#disaster-recovery");
+KIND(store_failing, "nodes.md#a-node-cannot-write-to-its-store");
+KIND(member_down, "nodes.md#a-node-is-away");
+KIND(member_silent, "nodes.md#a-node-is-away");
+KIND(usage_incomplete, "nodes.md#a-node-is-away");
+KIND(merge_waiting, "nodes.md#a-node-is-away");
+KIND(journal_stuck, "nodes.md#a-node-is-away");
+KIND(region_unreachable, "regions.md#a-region-is-unreachable");
+KIND(limits_refused, "limits.md#when-a-node-refuses-the-file");
+KIND(put_refused, "limits.md#change-a-limit-at-run-time");
+KIND(files_refused, "secrets.md#when-a-node-refuses-tokens-or-certificates");
+KIND(share_forfeited, "backup.md#get-the-shares-of-strict-quotas-back");
+KIND(layout_differs, "nodes.md#nodes-ask-for-different-layouts");
+KIND(limits_differ, "limits.md#change-the-limits-file");
+KIND(nodes_disagree, "regions.md#nodes-disagree");
+KIND(memory_short, "memory.md#get-missing-copies-back");
+KIND(copies_missing, "memory.md#get-missing-copies-back");
+KIND(certificate_expiring, "secrets.md#renew-a-certificate");
+KIND(clock_wrong, "nodes.md#a-clock-is-off");
+
 struct problems {
     const char *refusal; /* hr_refusals_advice */
     uint32_t count;
     struct {
-        const char *kind, *advice;
+        const struct kind *kind;
+        const char *advice;
         char what[sizeof(struct hr_problem) + 64];
     } all[PROBLEMS_MAX];
 };
 
-__attribute__((format(printf, 4, 5))) static void add(struct problems *problems, const char *kind, const char *advice,
-                                                      const char *format, ...)
+__attribute__((format(printf, 4, 5))) static void add(struct problems *problems, const struct kind *kind,
+                                                      const char *advice, const char *format, ...)
 {
     if (problems->count == PROBLEMS_MAX) {
         return;
@@ -84,12 +113,12 @@ static void check_readiness(const struct hr_control *control, hr_ns now, struct 
     const struct hr_ownership *ownership = hr_core_ownership(control->cores[0]);
     const enum hr_wait_reason reason = hr_core_wait_reason(control->cores[0]);
     if (control->is_draining) {
-        add(problems, "stopping", "Send requests to another node.", "It is stopping.");
+        add(problems, &stopping, "Send requests to another node.", "It is stopping.");
     } else if (!hr_is_ready(control) || reason != HR_WAIT_NONE) {
-        add(problems, "not_ready", refusal_or(problems, advice_for(reason)), "It is not ready: %s.",
+        add(problems, &not_ready, refusal_or(problems, advice_for(reason)), "It is not ready: %s.",
             reason != HR_WAIT_NONE ? hr_wait_reason_text(reason) : "it is starting");
     } else if (ownership != NULL && !hr_ownership_has_majority(ownership, now)) {
-        add(problems, "no_majority", refusal_or(problems, START_OTHERS),
+        add(problems, &no_majority, refusal_or(problems, START_OTHERS),
             "It is not part of a majority of its region, so on_unavailable decides its requests.");
     }
 }
@@ -116,7 +145,7 @@ static void check_store(const struct hr_control *control, hr_ns now, struct prob
 {
     const char *fault = hr_store_fault_text(control, now);
     if (fault != NULL) {
-        add(problems, "store_failing", "Make room in node.data, or repair the disk, before you restart the node.",
+        add(problems, &store_failing, "Make room in node.data, or repair the disk, before you restart the node.",
             "It cannot write to its store, and serves from memory: %s.", fault);
     }
 }
@@ -136,7 +165,7 @@ static void names_add(struct names *names, const char *name)
     names->first[i] = name;
 }
 
-static void add_names(struct problems *problems, const char *kind, const char *advice, const char *state,
+static void add_names(struct problems *problems, const struct kind *kind, const char *advice, const char *state,
                       const struct names *names)
 {
     char text[NAMES_SHOWN_MAX * (HR_MEMBER_NAME_BYTES_MAX + 2) + 1];
@@ -172,15 +201,15 @@ static void check_members(const struct hr_control *control, hr_ns now, struct pr
         }
     }
     add_names(
-        problems, "member_down",
+        problems, &member_down,
         refusal_or(
             problems,
             "Start each, or repair the network. For one that is gone for good, run: headroom members forget NAME"),
         "down or cut off", &dead);
-    add_names(problems, "member_silent",
+    add_names(problems, &member_silent,
               "Open listen.rpc between the nodes of the region, and check the rpc addresses in: headroom members",
               "alive, but out of reach by RPC", &silent);
-    add_names(problems, "limits_differ", "Give all nodes the same limits file, " RELOAD,
+    add_names(problems, &limits_differ, "Give all nodes the same limits file, " RELOAD,
               "running with other limits than this one", &differing);
 }
 
@@ -190,8 +219,7 @@ static void check_layout(const struct hr_control *control, hr_ns now, struct pro
     const struct hr_members *members = hr_core_members(control->cores[0]);
     struct names old = {0}, differing = {0};
     if (ownership != NULL && hr_ownership_counts(ownership, now).is_too_small) {
-        add(problems, "layout_differs",
-            "Raise the pools under memory in all node files, and restart the nodes in turn.",
+        add(problems, &layout_differs, "Raise the pools under memory in all node files, and restart the nodes in turn.",
             "The region's counters would not fit on this node, so the layout stays spread.");
         return;
     }
@@ -204,9 +232,9 @@ static void check_layout(const struct hr_control *control, hr_ns now, struct pro
             names_add(&differing, member->name);
         }
     }
-    add_names(problems, "layout_differs", "Upgrade each. Until then the layout is spread.",
-              "too old for cluster.layout", &old);
-    add_names(problems, "layout_differs",
+    add_names(problems, &layout_differs, "Upgrade each. Until then the layout is spread.", "too old for cluster.layout",
+              &old);
+    add_names(problems, &layout_differs,
               "Give the region's nodes the same cluster.layout and enough memory for it, and restart them in turn.",
               "asking for another layout than this one", &differing);
 }
@@ -218,19 +246,18 @@ static void check_journal(const struct hr_core *first, hr_ns now, struct problem
     const struct hr_ownership *ownership = hr_core_ownership(first);
     const uint32_t unmerged = ownership == NULL ? 0 : hr_ownership_counts(ownership, now).unmerged;
     if (unmerged > 0) {
-        add(problems, "merge_waiting",
+        add(problems, &merge_waiting,
             "Start any node that is down. For one that is gone for good, run: headroom members forget NAME",
             "Its quotas of %" PRIu32
             " partitions wait for a later owner's, so it owns nothing, and has no copy of those.",
             unmerged);
     }
     if (journals.left > 0) {
-        add(problems, "usage_incomplete",
-            "Start each. For one that is gone for good, run: headroom members forget NAME",
+        add(problems, &usage_incomplete, "Start each. For one that is gone for good, run: headroom members forget NAME",
             "%" PRIu32 " %s left with undelivered usage, so all usage is marked as an estimate.", journals.left,
             journals.left == 1 ? "node has" : "nodes have");
     } else if (journals.stuck_ns > JOURNAL_STUCK_NS) {
-        add(problems, "journal_stuck", "Check the status of the other nodes of the region.",
+        add(problems, &journal_stuck, "Check the status of the other nodes of the region.",
             "Its journal has an entry that no owner has taken for %" PRId64 " s.", journals.age_ns / HR_NS_PER_S);
     }
 }
@@ -245,10 +272,10 @@ static void check_regions(const struct hr_control *control, hr_ns now, struct pr
         /* `regions` leaves this node's own out, and `in_contact` does not. */
         bool is_silent = loose.is_active && (loose.in_contact >> (i + (i >= loose.regions->self)) & 1) == 0;
         if (regions[i].is_expected && (regions[i].live_nodes == 0 || is_silent)) {
-            add(problems, "region_unreachable",
-                refusal_or(problems,
-                           "Start its nodes, or open listen.gossip between the regions. If it is lost for good, see "
-                           "docs/operate/runbook/regions.md."),
+            add(problems, &region_unreachable,
+                refusal_or(
+                    problems,
+                    "Start its nodes, or open listen.gossip between the regions. If it is lost for good, remove it."),
                 "The region %.*s %s, so global limits are not shared with it.", (int)name.bytes, name.at,
                 regions[i].live_nodes == 0 ? "has no node in reach" : "does not answer for all of its counters");
         }
@@ -261,14 +288,14 @@ static void check_agreement(const struct hr_core *first, struct problems *proble
                                                         [HR_CAP_TOPIC_LOOSE] = "loose caps",
                                                         [HR_CAP_TOPIC_REGIONS] = "regions or weights"};
     if (hr_core_caps(first) != NULL && hr_cap_keeper_is_removed(hr_core_caps(first))) {
-        add(problems, "nodes_disagree", "Stop its nodes, and add it under a new name: docs/operate/runbook/regions.md.",
+        add(problems, &nodes_disagree, "Stop its nodes, and add it under a new name.",
             "Its region was removed as lost, and has no share of any strict cap.");
         return;
     }
     for (enum hr_cap_topic topic = 0; topic < HR_CAP_TOPICS && hr_core_caps(first) != NULL; topic++) {
         const struct hr_cap_dissent dissent = hr_cap_keeper_dissent(hr_core_caps(first), topic);
         if (dissent.count > 0) {
-            add(problems, "nodes_disagree",
+            add(problems, &nodes_disagree,
                 topic == HR_CAP_TOPIC_REGIONS ? "Give all node files the same regions, and restart those nodes in turn."
                                               : "Give all nodes the same limits file, " RELOAD,
                 "%s%s other %s than this node.", hr_core_members(first)->all[dissent.member].name,
@@ -281,8 +308,8 @@ static void check_forfeits(const struct hr_core *first, struct hr_now now, struc
 {
     uint32_t count = hr_core_caps(first) == NULL ? 0 : hr_cap_keeper_forfeited(hr_core_caps(first), now);
     if (count > 0) {
-        add(problems, "share_forfeited",
-            "Start any node that is down, with its store. If that is lost, see docs/operate/runbook/backup.md.",
+        add(problems, &share_forfeited,
+            "Start any node that is down, with its store. If that is lost, see: headroom restore --reclaim-shares",
             "The usage of strict caps in %" PRIu32
             " of its partitions is missing, so the region can only borrow there.",
             count);
@@ -292,16 +319,16 @@ static void check_forfeits(const struct hr_core *first, struct hr_now now, struc
 static void check_files(const struct hr_control *control, struct problems *problems)
 {
     if (control->has_reload_fault) {
-        add(problems, "limits_refused", "Correct the file, " RELOAD,
+        add(problems, &limits_refused, "Correct the file, " RELOAD,
             "It refused the limits file, and keeps the earlier limits: %s (%s)", control->reload_fault.what,
             control->reload_fault.where);
     }
     if (control->refused != NULL) {
-        add(problems, "put_refused", "Put a limit that fits, or run: headroom limits revert NAME",
+        add(problems, &put_refused, "Put a limit that fits, or run: headroom limits revert NAME",
             "It cannot apply the limit %s that was put: %s", control->refused->name, control->refused->problem.what);
     }
     if (control->has_door_fault) {
-        add(problems, "files_refused", "For the reason, run: headroom reload",
+        add(problems, &files_refused, "For the reason, run: headroom reload",
             "It refused its tokens, certificates or envoy.config, and keeps the earlier ones.");
     }
 }
@@ -311,14 +338,13 @@ static void check_memory(const struct hr_control *control, hr_ns now, struct pro
     const struct hr_memory_shortage shortage = hr_memory_shortage(control, now);
     const char *advice =
         control->config->layout == HR_LAYOUT_SINGLE_OWNER
-            ? "Raise it in all node files, and restart the nodes in turn: docs/operate/runbook/memory.md."
-            : "Start any node that is down. If none is, change the node file and restart, or add a node: "
-              "docs/operate/runbook/memory.md.";
+            ? "Raise it in all node files, and restart the nodes in turn."
+            : "Start any node that is down. If none is, change the node file and restart, or add a node.";
     if (shortage.warning[0] != '\0') {
-        add(problems, "memory_short", advice, "Memory is short: %s.", shortage.warning);
+        add(problems, &memory_short, advice, "Memory is short: %s.", shortage.warning);
     }
     if (shortage.copies_missing > 0) {
-        add(problems, "copies_missing", advice,
+        add(problems, &copies_missing, advice,
             "The standby copies of %" PRIu64 " partitions do not fit: raise memory.counters.", shortage.copies_missing);
     }
 }
@@ -339,7 +365,7 @@ static void check_certificates(const struct hr_control *control, struct hr_wall 
             (void)snprintf(when, sizeof(when), "expires within %d day%s", (int)(left_s / S_PER_DAY) + 1,
                            left_s < S_PER_DAY ? "" : "s");
         }
-        add(problems, "certificate_expiring", "Replace it and restart the node: docs/operate/runbook/secrets.md.",
+        add(problems, &certificate_expiring, "Replace it and restart the node.",
             "The certificate for %.*s, or its CA, %s.", (int)first->name.bytes, first->name.at, when);
     }
 }
@@ -348,7 +374,7 @@ static void check_clock(const struct hr_ownership *ownership, struct problems *p
 {
     uint64_t off_s = ownership == NULL ? 0 : hr_clock_off_s(hr_ownership_clock_doubt(ownership));
     if (off_s > 0) {
-        add(problems, "clock_wrong", "Run NTP on all machines.", "Its clock is %" PRIu64 " s off its region's.", off_s);
+        add(problems, &clock_wrong, "Run NTP on all machines.", "Its clock is %" PRIu64 " s off its region's.", off_s);
     }
 }
 
@@ -372,8 +398,9 @@ void hr_pack_problems(const struct hr_control *control, struct hr_now now, struc
     hr_pack_array(out, problems.count);
     for (uint32_t i = 0; i < problems.count; i++) {
         struct hr_map map = hr_map_begin(out);
-        hr_map_add_text(&map, "kind", problems.all[i].kind);
+        hr_map_add_text(&map, "kind", problems.all[i].kind->name);
         hr_map_add_text(&map, "what", problems.all[i].what);
         hr_map_add_text(&map, "advice", problems.all[i].advice);
+        hr_map_add_text(&map, "runbook", problems.all[i].kind->runbook);
     }
 }

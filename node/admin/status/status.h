@@ -43,7 +43,7 @@ uint64_t hr_store_stall_ns(const struct hr_control *control);
 /* Why the store does not save; NULL: it does, or there is none. */
 const char *hr_store_fault_text(const struct hr_control *control, hr_ns now);
 
-/* An array of {kind, what, advice}, the gravest first; empty if the node is healthy. */
+/* An array of {kind, what, advice, runbook}, the gravest first; empty if the node is healthy. */
 void hr_pack_problems(const struct hr_control *control, struct hr_now now, struct hr_packer *out);
 
 /* --- loose_status.c ---

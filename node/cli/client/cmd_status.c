@@ -38,6 +38,9 @@ static enum hr_err print_health(struct hr_span result)
     for (struct hr_span problem; err == HR_OK && hr_items_next(&problems, &problem);) {
         err = print_text("  - ", problem, "what", "\n");
         err = err == HR_OK ? print_text("    ", problem, "advice", "\n") : err;
+        if (err == HR_OK && hr_pairs_find(problem, HR_SPAN("runbook")).bytes > 0) { /* older nodes name none */
+            err = print_text("    Runbook: ", problem, "runbook", "\n");
+        }
     }
     (void)fputc('\n', stdout);
     return err;

@@ -1,8 +1,10 @@
 """headroom status and members on real nodes: the first lines, and the table of keys in the manual."""
 import json
 import os
+import pathlib
 import re
 import resource
+import runpy
 import signal
 import subprocess
 
@@ -35,6 +37,13 @@ def manual_table(heading):
     return [[re.findall(r"`([^`]+)`", cell) for cell in row] for row in rows]
 
 
+def manual_runbooks():
+    """For each kind of problem, the section that the manual links to."""
+    text = pathlib.Path(cli.SOURCE, "docs/reference/cli-and-status.md").read_text()
+    links = dict(re.findall(r"(?m)^\| \[`(\w+)`\]\(\.\./(\S+)\) \|", text))
+    return {kind: f"docs/{links[kind]}" for [kind], _ in manual_table("Health")}
+
+
 class Case(made_cluster.Case):
     def init(self, *regions, more=""):
         self.prints("init", "prod", *regions, "--data", "data")
@@ -49,10 +58,11 @@ class Case(made_cluster.Case):
 
     def until_told(self, name, kind, what, advice):
         """Waits until the node has the problem, and status opens with it. `what` and `advice` are patterns."""
-        lines = rf"\A{name} needs attention:\n(.+\n)*  - {what}\n    .*{advice}.*\n(.+\n)*\nnode "
+        runbook = manual_runbooks()[kind]
+        lines = (rf"\A{name} needs attention:\n(.+\n)*  - {what}\n    .*{advice}.*\n    Runbook: {runbook}\n"
+                 r"(.+\n)*\nnode ")
         self.until(lambda: self.at(name, "status"), re.compile(lines).search)
-        self.assertIn(kind, [problem["kind"] for problem in self.status(name)["problems"]])
-        self.assertIn([kind], [row[0] for row in manual_table("Health")])
+        self.assertIn((kind, runbook), [(one["kind"], one["runbook"]) for one in self.status(name)["problems"]])
 
 
 class Cluster(Case):
@@ -164,6 +174,17 @@ class Node(Case):
 
 
 class Manual(cli.Case):
+    def test_every_kind_of_problem_names_a_section_of_the_runbook(self):
+        """The compiler accepts a problem only with a kind, and a kind only with a section."""
+        source = pathlib.Path(cli.SOURCE, "node/admin/status/health.c").read_text()
+        kinds = {kind: f"docs/operate/runbook/{section}"
+                 for kind, section in re.findall(r'(?m)^KIND\((\w+), "(.*)"\);', source)}
+        self.assertEqual(kinds, manual_runbooks())
+        anchors = runpy.run_path(os.path.join(cli.SOURCE, "tests/lint/check_links.py"))["anchors"]
+        for runbook in kinds.values():
+            page, anchor = runbook.split("#")
+            self.assertIn(anchor, anchors(pathlib.Path(cli.SOURCE, page)), page)
+
     def test_the_manual_has_every_command_and_connection_option(self):
         commands = {names.split()[0] for row in manual_table("Commands") for names in row[0]}
         self.assertEqual(commands, {*re.findall(r"(?m)^  ([a-z]+) +\w", self.prints("help")), "help", "version"})

@@ -50,7 +50,7 @@ static const char *problem(uint32_t index, const char *kind)
     uint32_t count, pairs;
     assert_int_equal(hr_unpack_array(&in, &count), HR_OK);
     while (count-- > 0) {
-        struct hr_span texts[6]; /* the keys and values of kind, what and advice */
+        struct hr_span texts[8]; /* the keys and values of kind, what, advice and runbook */
         assert_int_equal(hr_unpack_map(&in, &pairs), HR_OK);
         for (size_t i = 0; i < COUNT(texts); i++) {
             assert_int_equal(hr_unpack_text(&in, &texts[i]), HR_OK);
