@@ -139,6 +139,7 @@
     X(DORMANT_REFUSED, "dormant-refused", "a node takes no counter whose limit it lacks")                    \
     X(DORMANT_SWEPT, "dormant-swept", "the ledger of strict caps drops entries whose limit is gone")         \
     X(REKEY_UNSYNCED, "rekey-unsynced", "loose usage that arrived under another key stays lost")             \
+    X(REPORTS_UNORDERED, "reports-unordered", "reports of loose usage wait in one queue")                    \
     X(LONE_ABSORBS, "lone-absorbs", "a lone region takes the usage of a retired one for its own")            \
     X(RETURN_RECOUNTS, "return-recounts", "loose usage of a region that returns is booked again")            \
     X(GENERATION_NONE, "generation-none", "totals of a period that start again are merged by maximum")       \

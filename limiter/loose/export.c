@@ -1,10 +1,12 @@
 /* Makes reports of the marked counters, and marks them again when a report does not arrive. */
+#include "base/assert.h"
 #include "base/defect.h"
 #include "base/minmax.h"
 #include "limiter/loose/codec.h"
 #include "limiter/loose/merge.h"
 #include "limiter/loose/releases.h"
 #include "limiter/loose/slots.h"
+#include "limiter/loose/urgency.h"
 #include "limiter/memory/cell.h"
 
 /* After this many failures a report is repeated every few seconds instead of every tick. */
@@ -75,7 +77,52 @@ static void export_totals(const struct hr_usage_counter *counter, struct hr_usag
     }
     report->own = record->own == UINT32_MAX ? report->level : record->own;
     record->unsent |= record->unreported > 0 ? hr_usage_other_regions(counter->pool) : 0;
+    record->withheld = (uint32_t)hr_min((uint64_t)record->withheld + record->unreported, HR_USAGE_UNITS_URGENT);
     record->unreported = 0;
+}
+
+/* True if all that the counter has to report has drained, so that the sweep could drop it. */
+static bool has_refilled(const struct hr_usage_counter *counter)
+{
+    return counter->kind == HR_USAGE_DECAYING && counter->record->unreported == 0 && counter->record->resync == 0 &&
+           hr_state_is_untouched(&counter->cell->state, &counter->version->rule, counter->context) &&
+           !hr_usage_is_needed(counter->cell, counter->version, counter->context);
+}
+
+/* The record is unmarked. False: no region needs a report of it. */
+static bool export_record(struct hr_limiter *limiter, uint32_t index, bool has_waited, struct hr_context *context,
+                          struct hr_usage_export *ret_export)
+{
+    struct hr_cell *cell = hr_table_find(&limiter->table, hr_usage_at(&limiter->usage, index)->id);
+    /* The search may have made the counter dormant or live, under another id. */
+    const struct hr_version *version = cell == NULL ? NULL : loose_version(limiter, cell, context);
+    if (version == NULL) {
+        return false;
+    }
+    struct hr_usage_counter counter = hr_usage_open(cell, version, context);
+    struct hr_usage *record = counter.record;
+    struct hr_usage_report report = {
+        .id = cell->id, .rule = rule_of(limiter, &counter), .is_resync = record->resync != 0};
+    if (counter.kind == HR_USAGE_SLOTS) {
+        hr_slots_export(limiter, &counter, &report);
+    } else if (has_waited && has_refilled(&counter)) {
+        record->withheld = record->unsent = 0;
+    } else {
+        export_totals(&counter, &report);
+    }
+    if (record->unsent == 0) {
+        return false;
+    }
+    *ret_export = (struct hr_usage_export){.report = report,
+                                           .limiter = limiter,
+                                           .cell = cell,
+                                           .index = counter.index,
+                                           .units = record->withheld,
+                                           .priority = hr_usage_class_of(&counter),
+                                           .regions = record->unsent,
+                                           .resync = record->resync};
+    record->withheld = record->unsent = record->resync = 0;
+    return true;
 }
 
 bool hr_usage_export(struct hr_limiter *limiter, struct hr_now now, struct hr_usage_export *ret_export)
@@ -85,30 +132,21 @@ bool hr_usage_export(struct hr_limiter *limiter, struct hr_now now, struct hr_us
     if (hr_releases_next(&limiter->usage, ret_export)) {
         return true;
     }
-    while ((index = hr_usage_next_urgent(&limiter->usage)) != 0) {
-        struct hr_cell *cell = hr_table_find(&limiter->table, hr_usage_at(&limiter->usage, index)->id);
-        /* The search may have made the counter dormant or live, under another id. */
-        const struct hr_version *version = cell == NULL ? NULL : loose_version(limiter, cell, &context);
-        if (version == NULL) {
-            continue;
-        }
-        struct hr_usage_counter counter = hr_usage_open(cell, version, &context);
-        struct hr_usage *record = counter.record;
-        struct hr_usage_report report = {
-            .id = cell->id, .rule = rule_of(limiter, &counter), .is_resync = record->wants_resync};
-        if (counter.kind == HR_USAGE_SLOTS) {
-            hr_slots_export(limiter, &counter, &report);
-        } else {
-            export_totals(&counter, &report);
-        }
-        if (record->unsent != 0) {
-            *ret_export = (struct hr_usage_export){report, limiter, cell, counter.index, record->unsent};
-            record->unsent = 0;
-            record->wants_resync = false;
+    while ((index = hr_usage_next_due(&limiter->usage)) != 0) {
+        if (export_record(limiter, index, false, &context, ret_export)) {
             return true;
         }
     }
     return false;
+}
+
+bool hr_usage_export_queued(struct hr_limiter *limiter, uint32_t index, struct hr_now now,
+                            struct hr_usage_export *ret_export)
+{
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
+    hr_assert(hr_usage_at(&limiter->usage, index)->in_use);
+    hr_usage_unmark(&limiter->usage, index);
+    return export_record(limiter, index, true, &context, ret_export);
 }
 
 /* A refund goes with all totals, so that no region knows it without the usage that it undoes. */
@@ -145,6 +183,7 @@ const struct hr_usage_report *hr_usage_address(struct hr_usage_export *export, u
     }
     const struct hr_usage_pool *pool = &export->limiter->usage;
     const struct hr_usage *record = hr_usage_at(pool, export->index);
+    report->is_resync = (export->resync >> region & 1) != 0;
     report->yours = hr_usage_totals(record, region);
     report->is_repeat = (record->confirmed >> region & 1) != 0;
     if (!pool->is_mixed) {
@@ -173,10 +212,21 @@ void hr_usage_note_outcome(struct hr_usage_pool *pool, struct hr_usage_receipt r
         return;
     }
     record->unsent |= region;
+    record->resync |= receipt.is_resync ? region : 0;
+    record->withheld = hr_max(record->withheld, receipt.units);
     if (outcome == HR_USAGE_FAILED) {
-        record->wants_resync |= receipt.is_resync;
         record->failures = (uint8_t)hr_min(record->failures + 1U, QUICK_RETRIES);
         hr_usage_mark(pool, receipt.index, record->failures < QUICK_RETRIES);
+    }
+}
+
+void hr_usage_enqueue(struct hr_usage_pool *pool, struct hr_usage_receipt receipt, enum hr_usage_class priority)
+{
+    hr_assert(receipt.region != pool->regions.self);
+    hr_usage_note_outcome(pool, receipt, HR_USAGE_UNREACHABLE);
+    if (!receipt.is_release) {
+        hr_assert(hr_usage_at(pool, receipt.index)->in_use);
+        hr_usage_queue_add(&pool->queues[receipt.region][priority], receipt.index);
     }
 }
 
@@ -205,7 +255,7 @@ static void scan_counter(struct hr_limiter *limiter, struct hr_usage_counter *co
     }
     uint8_t resync = regions_to_resync(counter, scan.resync);
     record->unsent |= resync;
-    record->wants_resync |= resync != 0;
+    record->resync |= resync;
     if (record->unsent != 0 || counter->kind == HR_USAGE_SLOTS) {
         record->failures = 0;
         hr_usage_mark(counter->pool, counter->index, true);

@@ -10,6 +10,7 @@
 #include "limiter/loose/refunds.h"
 #include "limiter/loose/relearn.h"
 #include "limiter/loose/slots.h"
+#include "limiter/loose/urgency.h"
 #include "limiter/memory/cell_check.h"
 #include "limiter/memory/previous.h"
 #include "limiter/memory/room.h"
@@ -429,7 +430,7 @@ static void import_totals(struct hr_limiter *limiter, struct hr_usage_counter *c
     if (fingerprint(counter) != before) {
         hr_cell_note_imported(limiter, counter->cell, counter->version);
     }
-    if (hr_usage_is_significant(counter)) { /* less remains now */
+    if (hr_usage_is_significant(counter) || counter->record->withheld > 0) { /* less remains now */
         hr_usage_mark(counter->pool, counter->index, true);
     }
 }
@@ -482,8 +483,7 @@ bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *r
     }
     note_return(limiter, &counter, report, origin);
     if (hr_usage_epoch_replaces(counter.record->epoch, report->epoch)) { /* the sender has missed a reset */
-        counter.record->unsent |= (uint8_t)(1U << origin->region);
-        hr_usage_mark(counter.pool, counter.index, true);
+        hr_usage_report_change(&counter, (uint8_t)(1U << origin->region), HR_USAGE_UNITS_URGENT);
         return true;
     }
     if (hr_usage_epoch_replaces(report->epoch, counter.record->epoch)) {

@@ -78,7 +78,7 @@ void hr_usage_bound_orphans(const struct hr_usage_counter *counter, uint64_t uni
 void hr_usage_want_resync(const struct hr_usage_counter *counter, uint8_t regions)
 {
     counter->record->unsent |= regions;
-    counter->record->wants_resync = true;
+    counter->record->resync |= regions;
     hr_usage_mark(counter->pool, counter->index, true);
 }
 

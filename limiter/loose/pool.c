@@ -22,8 +22,13 @@ void hr_usage_pool_init(struct hr_usage_pool *pool, uint32_t records_max, const 
     };
     pool->record_bytes = (uint32_t)(offsetof(struct hr_usage, totals) + hr_usage_totals_bytes(pool) + 7) / 8 * 8;
     pool->heads = hr_bump_take(bump, pool->head_count, sizeof(uint32_t), 64);
-    pool->urgent = hr_bump_take(bump, count / 64 + 1, sizeof(uint64_t), 64);
+    pool->due = hr_bump_take(bump, count / 64 + 1, sizeof(uint64_t), 64);
     pool->lazy = hr_bump_take(bump, count / 64 + 1, sizeof(uint64_t), 64);
+    for (uint32_t region = 0; region < regions->count; region++) {
+        for (uint32_t priority = 0; priority < HR_USAGE_CLASSES && region != regions->self; priority++) {
+            pool->queues[region][priority].bits = hr_bump_take(bump, count / 64 + 1, sizeof(uint64_t), 64);
+        }
+    }
     pool->releases.ring = hr_bump_take(bump, count == 0 ? 0 : HR_USAGE_RELEASES_MAX, sizeof(*pool->releases.ring), 64);
     pool->records = hr_bump_take(bump, count, pool->record_bytes, 64);
     pool->estimates = hr_bump_take(bump, count, pool->estimate_bytes, 64);
@@ -105,12 +110,17 @@ static uint64_t bit_of(uint32_t index)
     return UINT64_C(1) << (index % 64);
 }
 
-static void unmark(struct hr_usage_pool *pool, uint32_t index)
+void hr_usage_unmark(struct hr_usage_pool *pool, uint32_t index)
 {
-    hr_assert(pool->urgent_count > 0 || !hr_usage_is_urgent(pool, index));
-    pool->urgent_count -= hr_usage_is_urgent(pool, index);
-    pool->urgent[index / 64] &= ~bit_of(index);
+    hr_assert(pool->due_count > 0 || !hr_usage_is_due(pool, index));
+    pool->due_count -= hr_usage_is_due(pool, index);
+    pool->due[index / 64] &= ~bit_of(index);
     pool->lazy[index / 64] &= ~bit_of(index);
+    for (uint32_t region = 0; region < pool->regions.count; region++) {
+        for (uint32_t priority = 0; priority < HR_USAGE_CLASSES; priority++) {
+            hr_usage_queue_remove(&pool->queues[region][priority], index);
+        }
+    }
 }
 
 void hr_usage_erase(struct hr_usage_pool *pool, struct hr_id128 id)
@@ -120,7 +130,7 @@ void hr_usage_erase(struct hr_usage_pool *pool, struct hr_id128 id)
         return;
     }
     struct hr_usage *record = hr_usage_at(pool, index);
-    unmark(pool, index);
+    hr_usage_unmark(pool, index);
     *link = record->next;
     record->in_use = false;
     record->next = pool->free_head;
@@ -151,19 +161,19 @@ void hr_usage_set_totals(struct hr_usage *record, uint32_t region, struct hr_usa
     memcpy(record->totals[region] + sizeof(words), &high, sizeof(high));
 }
 
-bool hr_usage_is_urgent(const struct hr_usage_pool *pool, uint32_t index)
+bool hr_usage_is_due(const struct hr_usage_pool *pool, uint32_t index)
 {
-    return (pool->urgent[index / 64] & bit_of(index)) != 0;
+    return (pool->due[index / 64] & bit_of(index)) != 0;
 }
 
-void hr_usage_mark(struct hr_usage_pool *pool, uint32_t index, bool is_urgent)
+void hr_usage_mark(struct hr_usage_pool *pool, uint32_t index, bool is_due)
 {
     hr_assert(hr_usage_at(pool, index)->in_use);
     if (pool->regions.count == 1) { /* no report would ever unmark it */
         return;
     }
-    pool->urgent_count += is_urgent && !hr_usage_is_urgent(pool, index);
-    (is_urgent ? pool->urgent : pool->lazy)[index / 64] |= bit_of(index);
+    pool->due_count += is_due && !hr_usage_is_due(pool, index);
+    (is_due ? pool->due : pool->lazy)[index / 64] |= bit_of(index);
 }
 
 void hr_usage_promote(struct hr_usage_pool *pool, uint32_t round)
@@ -178,18 +188,14 @@ void hr_usage_promote(struct hr_usage_pool *pool, uint32_t round)
     }
 }
 
-uint32_t hr_usage_next_urgent(struct hr_usage_pool *pool)
+uint32_t hr_usage_next_due(struct hr_usage_pool *pool)
 {
-    while (pool->urgent_count > 0 && pool->cursor < pool->end) {
-        uint64_t bits = pool->urgent[pool->cursor / 64] >> (pool->cursor % 64);
-        if (bits != 0) {
-            uint32_t index = pool->cursor + (uint32_t)__builtin_ctzll(bits);
-            pool->cursor = index + 1;
-            unmark(pool, index);
-            return index;
-        }
-        pool->cursor = (pool->cursor / 64 + 1) * 64;
+    const uint32_t index = pool->due_count > 0 ? hr_usage_next_bit(pool->due, pool->cursor, pool->end) : pool->end;
+    if (index == pool->end) {
+        pool->cursor = 0;
+        return 0;
     }
-    pool->cursor = 0;
-    return 0;
+    pool->cursor = index + 1;
+    hr_usage_unmark(pool, index);
+    return index;
 }

@@ -1,7 +1,7 @@
 /* Usage pool: one record for each counter of a loose cap. The counter's ordinary state holds the usage of all regions;
  * the record holds each region's part, and what is still to be reported.
  *
- * There are as many records as the table has counters, so the pool is never full. A backlog is one bit per record.
+ * There are as many records as the table has counters, so the pool is never full.
  * Thread: the limiter's. Pure. Memory: handed in, zero-filled. */
 #ifndef HR_LIMITER_LOOSE_POOL_H
 #define HR_LIMITER_LOOSE_POOL_H
@@ -12,6 +12,7 @@
 #include "base/bump.h"
 #include "base/hash.h"
 #include "base/units.h"
+#include "limiter/loose/queue.h"
 #include "limiter/persist/snapshot.h"
 
 #define HR_CELL_USAGE 0x100U /* a flag of the cell: it has a record */
@@ -56,24 +57,25 @@ struct hr_usage {
     uint64_t presumed;   /* units in the counter that silent regions are presumed to have spent */
     uint32_t next;       /* in the hash chain or the free list */
     uint32_t unreported; /* units spent here since the last report; saturates */
+    uint32_t withheld;   /* earlier units, spent or refunded, that a region in `unsent` lacks; saturates */
     uint32_t own;        /* upper bound on the counter's units that were spent here; UINT32_MAX: none */
     uint8_t unsent;      /* bit per region: it needs a report even if nothing is unreported */
+    uint8_t resync;      /* bit per region: its next report also carries its own totals */
     uint8_t confirmed;   /* bit per region: it may have had a report of this generation */
     uint8_t failures;    /* reports that were lost or rejected since the last change */
     bool in_use : 1;
-    bool wants_resync : 1;    /* the next report also carries the receiver's own totals */
     uint8_t on_partition : 2; /* enum hr_on_partition */
     bool has_estimate : 1;
     bool has_strict_usage : 1;   /* convert.h: the totals include what was spent under the strict cap */
     bool is_in_strict_share : 1; /* convert.h: the strict share has been charged with the totals */
     bool is_apart : 1;           /* the limit is regional now: the counter holds only this region's usage */
+    uint8_t awaited;             /* bit per region: it may have unreported usage from before refunded_at_ms */
+    uint8_t late;                /* those among them that have not answered for the overdue part either */
     struct hr_usage_epoch epoch;
     uint64_t pending;         /* refunds.h: refunded units that this region has not heard of yet */
     int64_t inherited;        /* of a period: the part of this region's net totals that predates the last failover */
     uint32_t refunded_at_ms;  /* steady clock, wrapping; 0: never */
     uint32_t queued, overdue; /* parts of `pending`: refunded after that time; asked for in earlier rounds */
-    uint8_t awaited;          /* bit per region: it may have unreported usage from before that time */
-    uint8_t late;             /* those among them that have not answered for the overdue part either */
     uint8_t totals[][20];     /* by region, then the orphans (merge.h); packed: see hr_usage_totals */
 };
 
@@ -125,6 +127,15 @@ struct hr_usage_releases {
     } * ring;
 };
 
+/* What a report can change at its receiver, most first. urgency.h has the rules. */
+enum hr_usage_class { HR_USAGE_URGENT, HR_USAGE_HIGH, HR_USAGE_MEDIUM, HR_USAGE_LOW, HR_USAGE_CLASSES };
+
+static inline const char *hr_usage_class_name(enum hr_usage_class priority)
+{
+    static const char *const names[HR_USAGE_CLASSES] = {"urgent", "high", "medium", "low"};
+    return names[priority];
+}
+
 struct hr_usage_pool {
     struct hr_usage_regions regions; /* count 0: there is no room for records */
     struct hr_usage_side side;
@@ -135,7 +146,7 @@ struct hr_usage_pool {
     bool is_suspended;    /* a node of the region cannot read records, so none is created or saved */
     bool is_weightless;   /* this region has weight 0, and may be stopped for good at any time */
     bool has_presumed;    /* some record may hold presumed units */
-    bool has_all_regions; /* every region that can spend is heard, and has caught up since its last silence */
+    bool has_all_regions; /* each region that can spend is heard, has caught up, and its reports are not late */
     bool needs_resync;    /* reports may have been booked under a limit of the same name and another key */
     uint8_t *records;     /* index 0 is none */
     uint8_t *estimates;   /* by the same index; valid if the record has_estimate */
@@ -143,12 +154,13 @@ struct hr_usage_pool {
     uint32_t used, end, free_head; /* records from `end` on were never used */
     uint32_t *heads;
     uint32_t head_count;
-    uint64_t *urgent, *lazy; /* bit per record: to be reported on the next tick, or within some seconds */
-    uint32_t urgent_count;
+    uint64_t *due, *lazy; /* bit per record: to be reported on the next tick, or within some seconds */
+    uint32_t due_count;
     uint64_t prefetched; /* the word of the table's dirty bitmap whose records were last prefetched */
-    uint32_t cursor;     /* of the pass over the urgent records */
+    uint32_t cursor;     /* of the pass over the due records */
     struct hr_usage_releases releases;
     struct hr_counter_snapshot outgoing; /* of the report that was addressed last */
+    struct hr_usage_queue queues[HR_USAGE_REGIONS_MAX][HR_USAGE_CLASSES];
 };
 
 void hr_usage_pool_init(struct hr_usage_pool *pool, uint32_t records_max, const struct hr_usage_regions *regions,
@@ -212,15 +224,18 @@ static inline uint8_t hr_usage_other_regions(const struct hr_usage_pool *pool)
     return (uint8_t)(((1U << pool->regions.count) - 1) & ~(1U << pool->regions.self));
 }
 
-void hr_usage_mark(struct hr_usage_pool *pool, uint32_t index, bool is_urgent);
-bool hr_usage_is_urgent(const struct hr_usage_pool *pool, uint32_t index);
+void hr_usage_mark(struct hr_usage_pool *pool, uint32_t index, bool is_due);
+bool hr_usage_is_due(const struct hr_usage_pool *pool, uint32_t index);
 
-/* Makes one part of the lazy records urgent; HR_USAGE_LAZY_ROUNDS consecutive rounds cover them all. Some rounds also
+/* Also takes the record out of all queues. */
+void hr_usage_unmark(struct hr_usage_pool *pool, uint32_t index);
+
+/* Makes one part of the lazy records due; HR_USAGE_LAZY_ROUNDS consecutive rounds cover them all. Some rounds also
  * make the unacknowledged releases due again. */
 #define HR_USAGE_LAZY_ROUNDS 45U
 void hr_usage_promote(struct hr_usage_pool *pool, uint32_t round);
 
-/* Unmarks and returns the next urgent record. 0: the pass is over, and the next call begins another. */
-uint32_t hr_usage_next_urgent(struct hr_usage_pool *pool);
+/* Unmarks and returns the next due record. 0: the pass is over, and the next call begins another. */
+uint32_t hr_usage_next_due(struct hr_usage_pool *pool);
 
 #endif

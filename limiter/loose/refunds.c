@@ -2,6 +2,7 @@
 
 #include "base/defect.h"
 #include "base/minmax.h"
+#include "limiter/loose/urgency.h"
 #include "limiter/memory/room.h"
 
 static void begin_round(const struct hr_usage_counter *counter)
@@ -10,7 +11,7 @@ static void begin_round(const struct hr_usage_counter *counter)
     record->queued = 0;
     record->awaited = hr_usage_other_regions(counter->pool);
     record->refunded_at_ms = hr_usage_ms(counter->context->now.steady);
-    hr_usage_report_refund(counter, record->awaited);
+    hr_usage_report_refund(counter, record->awaited, HR_USAGE_UNITS_URGENT);
 }
 
 static bool is_round_over(const struct hr_usage_counter *counter)
@@ -98,6 +99,6 @@ void hr_refunds_settle(struct hr_usage_counter *counter, uint64_t units, const s
         advance_round(counter);
     }
     if (report->wants_answer) {
-        hr_usage_report_refund(counter, region);
+        hr_usage_report_refund(counter, region, HR_USAGE_UNITS_URGENT);
     }
 }

@@ -48,13 +48,19 @@ struct hr_usage_export {
     struct hr_limiter *limiter;
     const struct hr_cell *cell; /* valid until the limiter decides, imports or sweeps */
     uint32_t index;             /* of its record, or the ordinal of a release */
-    uint8_t regions;            /* bit per region that needs it */
+    uint32_t units;             /* that it tells of, spent or refunded; saturates */
+    enum hr_usage_class priority;
+    uint8_t regions, resync; /* bit per region that needs it; that needs it as a resync */
 };
 
 struct hr_usage_pool *hr_usage_pool_of(struct hr_limiter *limiter);
 
 /* The next report that is due. False: this pass over the marked counters is over. */
 bool hr_usage_export(struct hr_limiter *limiter, struct hr_now now, struct hr_usage_export *ret_export);
+
+/* The report of a record that has waited in a queue. False: it needs none any more. */
+bool hr_usage_export_queued(struct hr_limiter *limiter, uint32_t index, struct hr_now now,
+                            struct hr_usage_export *ret_export);
 
 /* Completes the report for one of the regions that need it. It is valid until the next call. */
 const struct hr_usage_report *hr_usage_address(struct hr_usage_export *export, uint32_t region);
@@ -67,6 +73,7 @@ enum hr_usage_outcome {
 
 struct hr_usage_receipt {
     uint32_t index; /* of the record; if another counter has it by now, that costs one needless report */
+    uint32_t units;
     uint8_t region, worker;
     bool is_resync, is_release;
     bool has_generation; /* a report without one must not confirm a generation that begins while it is in flight */
@@ -75,12 +82,19 @@ struct hr_usage_receipt {
 static inline struct hr_usage_receipt hr_usage_receipt_of(const struct hr_usage_export *export, uint32_t region,
                                                           uint32_t worker)
 {
-    const struct hr_usage_report *report = &export->report;
-    return (struct hr_usage_receipt){export->index,     (uint8_t)region,    (uint8_t)worker,
-                                     report->is_resync, report->is_release, report->totals.generation != 0};
+    return (struct hr_usage_receipt){.index = export->index,
+                                     .units = export->units,
+                                     .region = (uint8_t)region,
+                                     .worker = (uint8_t)worker,
+                                     .is_resync = (export->resync >> region & 1) != 0,
+                                     .is_release = export->report.is_release,
+                                     .has_generation = export->report.totals.generation != 0};
 }
 
 void hr_usage_note_outcome(struct hr_usage_pool *pool, struct hr_usage_receipt receipt, enum hr_usage_outcome outcome);
+
+/* The report was not sent, and its record waits in the region's queue. A release is repeated instead. */
+void hr_usage_enqueue(struct hr_usage_pool *pool, struct hr_usage_receipt receipt, enum hr_usage_class priority);
 
 struct hr_usage_scan {
     uint8_t resync; /* bit per region that gets a report of every counter */

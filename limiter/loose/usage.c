@@ -7,10 +7,8 @@
 #include "base/inline.h"
 #include "base/minmax.h"
 #include "limiter/loose/report.h"
+#include "limiter/loose/urgency.h"
 #include "limiter/memory/budget.h"
-
-/* The unreported usage of all regions together stays below 1/n of what remains. */
-#define UNREPORTED_PART 8
 
 enum hr_usage_kind hr_usage_kind_of(enum hr_algorithm algorithm)
 {
@@ -86,7 +84,7 @@ static void enter_period(const struct hr_usage_counter *counter)
         /* A reset ends with its period. But an empty anchored month also changes its number to take an anchor day. */
         if (counter->version->rule.unit != HR_ANCHORED_MONTH || !has_recent_reset(record, counter->context)) {
             record->epoch = (struct hr_usage_epoch){0};
-            record->pending = record->unsent = record->awaited = 0;
+            record->pending = record->withheld = record->unsent = record->awaited = 0;
         }
         memset(record->totals, 0, hr_usage_totals_bytes(counter->pool));
         record->inherited = 0;
@@ -194,14 +192,6 @@ void hr_usage_unbook(struct hr_usage_counter *counter, uint64_t units)
     }
 }
 
-bool hr_usage_is_significant(const struct hr_usage_counter *counter)
-{
-    uint64_t unreported = counter->record->unreported;
-    uint64_t remaining = hr_usage_excess(counter->version->rule.capacity, counter->level);
-    return unreported > 0 && (unreported * UNREPORTED_PART * counter->pool->regions.count >= remaining ||
-                              unreported == UINT32_MAX || counter->pool->is_weightless);
-}
-
 static bool has_totals(const struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context)
 {
     return version->is_loose && hr_usage_is_kept(context->usage, hr_usage_has_record(cell)) &&
@@ -254,12 +244,10 @@ void hr_usage_note_earlier(struct hr_cell *cell, const struct hr_version *versio
     note_spent(cell, version, units, false, context);
 }
 
-void hr_usage_report_refund(const struct hr_usage_counter *counter, uint8_t regions)
+void hr_usage_report_refund(const struct hr_usage_counter *counter, uint8_t regions, uint64_t units)
 {
     struct hr_usage *record = counter->record;
-    record->unsent |= regions;
-    record->failures = 0;
-    hr_usage_mark(counter->pool, counter->index, true);
+    hr_usage_report_change(counter, regions, units);
     if (record->awaited == 0) { /* else it is the time of the pending refund, which answers are compared with */
         record->refunded_at_ms = hr_usage_ms(counter->context->now.steady);
     }
@@ -293,7 +281,7 @@ static void add_refunded(struct hr_usage_counter *counter, uint64_t units)
     hr_usage_set_totals(record, counter->pool->regions.self, totals);
     hr_usage_unpresume(counter, hr_usage_presumption(counter, hr_usage_net(counter), units));
     if (units > cancelled) {
-        hr_usage_report_refund(counter, hr_usage_other_regions(counter->pool));
+        hr_usage_report_refund(counter, hr_usage_other_regions(counter->pool), units - cancelled);
     }
 }
 
@@ -315,7 +303,7 @@ void hr_usage_note_previous_refund(struct hr_cell *cell, const struct hr_version
         struct hr_usage_totals totals = own_totals(&counter, units);
         totals.refunded += units;
         hr_usage_set_totals(counter.record, counter.pool->regions.self, totals);
-        hr_usage_report_refund(&counter, hr_usage_other_regions(counter.pool));
+        hr_usage_report_refund(&counter, hr_usage_other_regions(counter.pool), units);
     }
 }
 
@@ -349,9 +337,7 @@ void hr_usage_note_reset(struct hr_cell *cell, const struct hr_version *version,
     uint32_t now = wall_seconds(context), last = counter.record->epoch.since;
     uint32_t since = now > last ? now : (uint32_t)hr_min((uint64_t)last + 1, UINT32_MAX);
     hr_usage_enter_epoch(&counter, (struct hr_usage_epoch){since, true});
-    counter.record->unsent = hr_usage_other_regions(counter.pool);
-    counter.record->failures = 0;
-    hr_usage_mark(counter.pool, counter.index, true);
+    hr_usage_report_change(&counter, hr_usage_other_regions(counter.pool), HR_USAGE_UNITS_URGENT);
 }
 
 bool hr_usage_has_refunds(const struct hr_usage_pool *pool, const struct hr_usage *record)
@@ -438,8 +424,7 @@ static void rejoin(const struct hr_usage_counter *counter)
     hr_usage_set_totals(record, counter->pool->regions.self, totals);
     set_count(counter, hr_usage_net(counter));
     record->is_apart = false;
-    record->wants_resync = true;
-    record->unsent = hr_usage_other_regions(counter->pool);
+    record->unsent = record->resync = hr_usage_other_regions(counter->pool);
     record->failures = 0;
     hr_usage_mark(counter->pool, counter->index, true);
 }
@@ -517,7 +502,7 @@ bool hr_usage_is_needed(const struct hr_cell *cell, const struct hr_version *ver
     }
     /* The report of a release may have to be sent again, until the slots have expired in the other region. */
     hr_ns kept_ns = 2 * HR_USAGE_ACK_NS_MAX + (record->unsent != 0 ? (hr_ns)rule->ttl_ns : 0);
-    return hr_usage_is_urgent(pool, index) ||
+    return hr_usage_is_due(pool, index) ||
            (kind == HR_USAGE_SLOTS && record->reported_at > context->now.steady - kept_ns);
 }
 

@@ -91,9 +91,6 @@ void hr_usage_unbook(struct hr_usage_counter *counter, uint64_t units);
 /* In a sliding window, `own` and `presumed` refer to one window. Call it before either grows. */
 void hr_usage_enter_window(const struct hr_usage_counter *counter);
 
-/* True if unreported usage has reached remaining / (8 x regions), or the region has weight 0. */
-bool hr_usage_is_significant(const struct hr_usage_counter *counter);
-
 /* Call before a charge, before a refund, and after an undo. For slots, see slots.h. */
 void hr_usage_note_take(struct hr_cell *cell, const struct hr_version *version, uint64_t cost,
                         const struct hr_context *context);
@@ -117,9 +114,8 @@ static inline uint32_t hr_usage_ms(hr_ns steady)
     return (uint32_t)(steady / HR_NS_PER_MS) | 1;
 }
 
-/* Reports the counter to these regions on the next tick, and keeps it until that has arrived, even if it is untouched.
- */
-void hr_usage_report_refund(const struct hr_usage_counter *counter, uint8_t regions);
+/* As hr_usage_report_change, and keeps the counter until that has arrived, even if it is untouched. */
+void hr_usage_report_refund(const struct hr_usage_counter *counter, uint8_t regions, uint64_t units);
 
 /* True while a refund is pending or on its way, and the usage that it is for can still count. */
 bool hr_usage_is_refunding(const struct hr_usage *record, const struct hr_version *version,

@@ -54,12 +54,12 @@ static void receive(struct hr_span message)
 {
     struct hr_le_reader in = hr_le_reader_of(message);
     struct hr_loose_head head;
-    struct hr_loose_rules rules = {.count = 0};
     struct hr_usage_report report;
     if (!hr_loose_read_head(&in, &head)) {
         return;
     }
     const struct hr_usage_origin origin = hr_loose_peers_receive(&peers, 0, &head, now.steady);
+    struct hr_loose_rules rules = {.is_compact = head.is_compact};
     hr_in_flight_acknowledge(&flight, 1, head.acked, &in, now.steady);
     while (hr_loose_read_report(&in, &rules, &report)) {
         if (report.rule.name == 1) { /* a keyed hash cannot be guessed */
@@ -105,7 +105,7 @@ static void export_all(void)
     while (hr_usage_export(limiter, now, &export)) {
         uint8_t bytes[HR_LOOSE_REPORT_BYTES_MAX];
         struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
-        struct hr_loose_rules written = {.count = 0}, read = {.count = 0};
+        struct hr_loose_rules written = {.is_compact = export.index % 2 != 0}, read = written;
         hr_loose_write_report(&out, &written, hr_usage_address(&export, 1));
         struct hr_le_reader in = hr_le_reader_of((struct hr_span){(const char *)bytes, out.used});
         require(!out.failed && hr_loose_read_report(&in, &read, &export.report));

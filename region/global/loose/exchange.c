@@ -1,10 +1,13 @@
 #include "region/global/loose/exchange.h"
 
+#include <string.h>
+
 #include "base/assert.h"
 #include "base/defect.h"
 #include "base/feature_level.h"
 #include "base/varint.h"
 #include "gossip/message/protocol_level.h"
+#include "region/global/loose/batch.h"
 #include "region/global/loose/in_flight.h"
 #include "region/global/loose/peers.h"
 #include "region/global/loose/stops.h"
@@ -12,9 +15,6 @@
 /* A backlog is sent one batch a step, so that requests are decided in between. */
 #define STEP_NS (5 * HR_NS_PER_MS)
 #define HEARTBEAT_NS (250 * HR_NS_PER_MS)
-
-/* A peer with a full window holds up the reports for the others this long at most. */
-#define WINDOW_WAIT_NS (500 * HR_NS_PER_MS)
 
 /* After a start, reports wait this long for the first routes, which is quicker than a later scan. */
 #define FIRST_ROUTES_NS HR_NS_PER_S
@@ -25,8 +25,6 @@
 /* A stopping node waits this long for the acknowledgements of its last reports. */
 #define LAST_REPORTS_NS HR_NS_PER_S
 
-/* Scans pause while more reports are in flight, so they go at the receivers' pace and leave room for fresh usage. */
-#define SCAN_IN_FLIGHT_MAX (HR_IN_FLIGHT_REPORTS_MAX / 8)
 #define SCAN_STEP_COST 512 /* in counters; a step begins no further partition after so many */
 #define SCAN_COST_MIN 8    /* of a partition */
 
@@ -38,12 +36,7 @@
 struct partition {
     uint64_t assignment; /* under which this node last acquired it */
     uint8_t claim;
-    uint8_t unsent; /* a bit for each region with waiting reports; this region's bit forces a scan */
 };
-
-/* A resync can take minutes on a slow link. So a second pass over the partitions looks only for usage that could not be
- * sent, and may mark as many reports as the first. */
-enum pass { PASS_ALL, PASS_UNSENT, SCAN_PASSES };
 
 /* The scan of one partition, which takes several steps if that is large. */
 struct scan {
@@ -59,26 +52,22 @@ struct hr_loose {
     struct hr_loose_config config;
     struct hr_loose_status counts;
     bool has_limits, is_wanted, is_active, is_suspended;
-    bool is_healed, has_backlog, has_scans;
+    bool is_healed, has_scans;
     uint8_t routed; /* a bit for each region that had all its owners when has_scans was last brought up to date */
     hr_ns started_at, tick_at, step_at;
-    hr_ns drained_at; /* all reports that were due at this time have been sent */
-    hr_ns scan_at;    /* scans pause until then */
+    hr_ns drained_at; /* all reports that were due at this time have been sent or queued */
     hr_ns healing_at; /* when a silent region last returned, or one was first heard */
     enum phase phase;
     hr_ns reporting_until;
     uint64_t message_number;
-    uint32_t lazy_round, next_worker;
-    uint32_t next_scan[SCAN_PASSES];
-    uint32_t unsent_credit; /* reports that PASS_UNSENT may mark before the next step of PASS_ALL */
+    uint32_t lazy_round, next_scan;
     struct scan scan;
     uint32_t map_version;
     uint8_t map[HR_PARTITIONS];
     struct partition partitions[HR_PARTITIONS];
     struct hr_loose_peers peers;
     struct hr_in_flight flight;
-    uint32_t batch_count;
-    struct hr_usage_export batch[HR_LOOSE_REPORTS_MAX];
+    struct hr_loose_batch batch;
     uint16_t next_in_batch[HR_LOOSE_REPORTS_MAX]; /* lists by receiver; positions count from 1 */
     uint8_t message[MESSAGE_BYTES_MAX];
 };
@@ -91,6 +80,10 @@ struct hr_loose *hr_loose_init(const struct hr_loose_config *config, struct hr_b
         loose->peers.config = config->regions;
         loose->peers.members = config->members;
         loose->flight.limiters = config->limiters;
+        loose->batch.limiters = config->limiters;
+        loose->batch.worker_count = config->worker_count;
+        loose->batch.peers = &loose->peers;
+        loose->batch.map = loose->map;
     }
     return loose;
 }
@@ -113,6 +106,27 @@ static bool owns(const struct hr_loose *loose, uint32_t partition, hr_ns now)
 
 /* --- sending --- */
 
+static uint32_t level_of(const struct hr_loose *loose, const struct hr_loose_peer *peer)
+{
+    return hr_member_level(&loose->config.members->all[peer - loose->peers.all]);
+}
+
+/* True if all reports for the region have been sent, apart from those that are not due yet. */
+static bool has_sent_all(const struct hr_loose *loose, uint32_t region)
+{
+    return !loose->has_scans && !loose->batch.has_due && loose->batch.links[region].waiting == 0;
+}
+
+/* How long the oldest report for the region has waited, if that is late. */
+static hr_ns late_ns_to(const struct hr_loose *loose, uint32_t region)
+{
+    hr_ns late_ns = 0;
+    for (uint32_t priority = 0; priority < HR_USAGE_CLASSES; priority++) {
+        late_ns = hr_max(late_ns, loose->batch.links[region].late_ns[priority]);
+    }
+    return late_ns > HR_LOOSE_LATE_NS ? late_ns : 0;
+}
+
 static struct hr_le_writer begin_message(struct hr_loose *loose, struct hr_loose_peer *peer, struct hr_loose_head head,
                                          hr_ns now)
 {
@@ -124,8 +138,9 @@ static struct hr_le_writer begin_message(struct hr_loose *loose, struct hr_loose
     head.side = loose->peers.side_hash;
     head.map_version = loose->map_version;
     head.known_map = peer->map_version;
-    head.is_caught_up = ((loose->routed & ~loose->peers.side.silent) >> peer->region & 1) != 0 && !loose->has_scans &&
-                        !loose->has_backlog;
+    head.is_caught_up =
+        ((loose->routed & ~loose->peers.side.silent) >> peer->region & 1) != 0 && has_sent_all(loose, peer->region);
+    head.late_ns = level_of(loose, peer) >= HR_LEVEL_LATE_REPORTS ? late_ns_to(loose, peer->region) : 0;
     head.is_last = loose->phase >= ANNOUNCING && hr_cluster_level(loose->config.members) >= HR_LEVEL_LAST_REPORTS;
     hr_loose_write_head(&out, &head);
     return out;
@@ -177,12 +192,13 @@ static uint16_t send_reports(struct hr_loose *loose, struct hr_loose_peer *peer,
     const struct hr_loose_head head = {
         .ticket = hr_in_flight_begin(&loose->flight, peer, now),
         .span_ns = hr_min(hr_max(now - loose->drained_at, HR_LOOSE_TICK_NS), HR_USAGE_ACK_NS_MAX),
+        .is_compact = level_of(loose, peer) >= HR_LEVEL_COMPACT_REPORTS,
     };
     struct hr_le_writer out = begin_message(loose, peer, head, now);
-    struct hr_loose_rules rules = {.count = 0};
+    struct hr_loose_rules rules = {.is_compact = head.is_compact};
     for (; position != 0 && out.used + HR_LOOSE_REPORT_BYTES_MAX <= out.bytes_max;
          position = loose->next_in_batch[position - 1]) {
-        struct hr_usage_export *export = &loose->batch[position - 1];
+        struct hr_usage_export *export = &loose->batch.exports[position - 1];
         hr_loose_write_report(&out, &rules, hr_usage_address(export, peer->region));
         hr_in_flight_add(&loose->flight, receipt_of(loose, export, peer->region));
         loose->counts.sent++;
@@ -192,50 +208,15 @@ static uint16_t send_reports(struct hr_loose *loose, struct hr_loose_peer *peer,
     return position;
 }
 
-static void postpone(struct hr_loose *loose, const struct hr_usage_export *export, uint32_t region)
-{
-    uint32_t partition = hr_partition_of(export->report.id);
-    struct hr_usage_receipt receipt = receipt_of(loose, export, region);
-    hr_usage_note_outcome(pool_of(loose, receipt.worker), receipt, HR_USAGE_UNREACHABLE);
-    loose->partitions[partition].unsent |= (uint8_t)(1U << region);
-    loose->peers.resync[partition] |= (uint8_t)(receipt.is_resync ? 1U << region : 0);
-}
-
-/* A resync is kept with its counter, or the whole partition would be sent again. Scans wait until it is due again. */
-static void defer(struct hr_loose *loose, const struct hr_usage_export *export, uint32_t region, hr_ns now)
-{
-    struct hr_usage_receipt receipt = receipt_of(loose, export, region);
-    if (receipt.is_resync || receipt.is_release) {
-        hr_usage_note_outcome(pool_of(loose, receipt.worker), receipt, HR_USAGE_FAILED);
-        loose->scan_at = now + 2 * HR_LOOSE_TICK_NS;
-    } else {
-        postpone(loose, export, region);
-    }
-}
-
-/* The last reports of a stopping node cannot wait. */
-static uint32_t room_at(const struct hr_loose *loose, uint32_t member)
-{
-    return loose->phase >= REPORTING ? UINT32_MAX : hr_window_room(&loose->peers.all[member].window);
-}
-
 static void send_batch(struct hr_loose *loose, uint32_t region, hr_ns now)
 {
     uint16_t lists[HR_MEMBERS_MAX] = {0};
-    for (uint32_t position = loose->batch_count; position > 0; position--) {
-        const struct hr_usage_export *export = &loose->batch[position - 1];
-        uint32_t partition = hr_partition_of(export->report.id);
-        struct hr_loose_route route = loose->peers.regions[region].routes[partition];
-        if ((export->regions >> region & 1) == 0) {
-            continue;
-        }
-        if (!route.is_up || (loose->map[partition] == 0 && !export->report.is_release)) {
-            postpone(loose, export, region);
-        } else if (room_at(loose, route.member) == 0) {
-            defer(loose, export, region, now);
-        } else {
-            loose->next_in_batch[position - 1] = lists[route.member];
-            lists[route.member] = (uint16_t)position;
+    for (uint32_t position = loose->batch.count; position > 0; position--) {
+        const struct hr_usage_export *export = &loose->batch.exports[position - 1];
+        if ((export->regions >> region & 1) != 0) {
+            uint16_t member = loose->peers.regions[region].routes[hr_partition_of(export->report.id)].member;
+            loose->next_in_batch[position - 1] = lists[member];
+            lists[member] = (uint16_t)position;
         }
     }
     for (uint32_t member = 0; member < loose->config.members->count; member++) {
@@ -245,56 +226,19 @@ static void send_batch(struct hr_loose *loose, uint32_t region, hr_ns now)
     }
 }
 
-static bool waits_for_window(const struct hr_loose *loose, hr_ns now)
-{
-    bool is_any_full = false;
-    for (uint32_t member = 0; member < loose->config.members->count; member++) {
-        is_any_full |= loose->peers.all[member].is_up && room_at(loose, member) == 0;
-    }
-    return is_any_full && now - loose->drained_at < WINDOW_WAIT_NS;
-}
-
-/* Counts a report for each of its receivers. True: it fills the window of one. */
-static bool fills_window(const struct hr_loose *loose, const struct hr_usage_export *export, uint16_t *counts)
-{
-    bool fills = false;
-    for (uint32_t region = 0; region < loose->config.regions.count; region++) {
-        struct hr_loose_route route = loose->peers.regions[region].routes[hr_partition_of(export->report.id)];
-        if ((export->regions >> region & 1) != 0 && route.is_up) {
-            fills |= ++counts[route.member] == room_at(loose, route.member);
-        }
-    }
-    return fills;
-}
-
-/* Sends one batch of the reports that are due, from the workers in turn. */
 static void drain(struct hr_loose *loose, struct hr_now now)
 {
     hr_assert(loose->is_active);
     uint32_t regions = loose->config.regions.count;
-    loose->has_backlog = true;
-    if (!hr_in_flight_has_room(&loose->flight, BATCH_MESSAGES_MAX, HR_LOOSE_REPORTS_MAX * regions) ||
-        waits_for_window(loose, now.steady)) {
+    if (!hr_in_flight_has_room(&loose->flight, BATCH_MESSAGES_MAX, HR_LOOSE_REPORTS_MAX * regions)) {
+        loose->batch.has_due = true;
         return;
     }
-    uint16_t counts[HR_MEMBERS_MAX] = {0};
-    bool is_full = false;
-    loose->batch_count = 0;
-    while (!is_full && loose->batch_count < HR_LOOSE_REPORTS_MAX && loose->next_worker < loose->config.worker_count) {
-        if (hr_usage_export(loose->config.limiters[loose->next_worker], now, &loose->batch[loose->batch_count])) {
-            is_full = fills_window(loose, &loose->batch[loose->batch_count++], counts);
-        } else {
-            loose->next_worker++;
-        }
-    }
-    loose->has_backlog = loose->next_worker < loose->config.worker_count;
-    for (uint32_t region = 0; region < regions && loose->batch_count > 0; region++) {
+    hr_loose_batch_fill(&loose->batch, now);
+    for (uint32_t region = 0; region < regions && loose->batch.count > 0; region++) {
         send_batch(loose, region, now.steady);
     }
-    if (!loose->has_backlog) {
-        loose->next_worker = 0;
-        loose->drained_at = now.steady;
-    }
+    loose->drained_at = loose->batch.has_due ? loose->drained_at : now.steady;
 }
 
 /* --- scans --- */
@@ -302,15 +246,14 @@ static void drain(struct hr_loose *loose, struct hr_now now)
 static void want_all_scanned(struct hr_loose *loose)
 {
     for (uint32_t partition = 0; partition < HR_PARTITIONS; partition++) {
-        loose->partitions[partition].unsent |= (uint8_t)(1U << loose->config.regions.self);
+        hr_loose_want_scan(&loose->peers, partition);
     }
 }
 
 /* The reachable regions, this one included, that need a scan of the partition. */
 static uint8_t regions_to_scan_for(const struct hr_loose *loose, uint32_t partition)
 {
-    uint32_t wanted =
-        loose->map[partition] == 0 ? 0 : loose->partitions[partition].unsent | loose->peers.resync[partition];
+    uint32_t wanted = loose->map[partition] == 0 ? 0 : loose->peers.resync[partition];
     uint32_t reachable = 1U << loose->config.regions.self;
     for (uint32_t region = 0; wanted != 0 && region < loose->config.regions.count; region++) {
         reachable |= loose->peers.regions[region].routes[partition].is_up ? 1U << region : 0;
@@ -318,71 +261,39 @@ static uint8_t regions_to_scan_for(const struct hr_loose *loose, uint32_t partit
     return (uint8_t)(wanted & reachable);
 }
 
-/* The regions whose owner of the partition has a full window. */
-static uint8_t busy_regions(const struct hr_loose *loose, uint32_t partition)
+/* False: the next partition needs no scan. What it comes to need during the scan causes another. */
+static bool begin_scan(struct hr_loose *loose, hr_ns now)
 {
-    uint32_t busy = 0;
-    for (uint32_t region = 0; region < loose->config.regions.count; region++) {
-        struct hr_loose_route route = loose->peers.regions[region].routes[partition];
-        busy |= route.is_up && hr_window_room(&loose->peers.all[route.member].window) == 0 ? 1U << region : 0;
-    }
-    return (uint8_t)busy;
-}
-
-/* False: the next partition needs no scan, or must wait. What it comes to need during the scan causes another. */
-static bool begin_scan(struct hr_loose *loose, enum pass pass, hr_ns now)
-{
-    uint32_t partition = loose->next_scan[pass]++ % HR_PARTITIONS;
+    uint32_t partition = loose->next_scan++ % HR_PARTITIONS;
     uint8_t regions = regions_to_scan_for(loose, partition);
     if (regions == 0 || !owns(loose, partition, now)) {
         return false;
     }
-    loose->has_scans = true;
-    regions &= (uint8_t)~busy_regions(loose, partition);
-    if (pass == PASS_UNSENT) {
-        regions &= loose->partitions[partition].unsent & hr_usage_other_regions(pool_of(loose, 0));
-    }
-    if (regions == 0) {
-        return false;
-    }
     loose->scan = (struct scan){.partition = partition,
-                                .resync = pass == PASS_ALL ? loose->peers.resync[partition] & regions : 0,
+                                .resync = regions & hr_usage_other_regions(pool_of(loose, 0)),
                                 .cursor.range = {hr_partition_first(partition), hr_partition_last(partition)}};
-    loose->partitions[partition].unsent &= (uint8_t)~regions;
-    loose->peers.resync[partition] &= (uint8_t)~loose->scan.resync;
+    loose->peers.resync[partition] &= (uint8_t)~regions;
     return true;
 }
 
-/* Takes one step. False: the pass has nothing to do. */
-static bool continue_pass(struct hr_loose *loose, enum pass pass, struct hr_now now)
-{
-    struct scan *scan = &loose->scan;
-    uint32_t cost = 0, marked = 0;
-    for (uint32_t i = 0; i < HR_PARTITIONS && cost < SCAN_STEP_COST; i++) {
-        if (scan->cursor.is_paused || begin_scan(loose, pass, now.steady)) {
-            uint32_t worker = worker_of(loose, scan->partition), before = pool_of(loose, worker)->urgent_count;
-            cost += SCAN_COST_MIN + hr_usage_scan(loose->config.limiters[worker], &scan->cursor,
-                                                  (struct hr_usage_scan){scan->resync, loose->is_healed}, now);
-            marked += hr_max(pool_of(loose, worker)->urgent_count, before) - before;
-        }
-    }
-    loose->unsent_credit = pass == PASS_ALL ? marked : loose->unsent_credit - hr_min(marked, loose->unsent_credit);
-    loose->has_scans |= cost > 0;
-    return cost > 0;
-}
-
+/* A scan does not wait for the link. It sorts the counters into the queues, so that the fullest are sent first. */
 static void scan_some(struct hr_loose *loose, struct hr_now now)
 {
     struct scan *scan = &loose->scan;
-    loose->has_scans = false;
+    uint32_t cost = 0;
     if (scan->cursor.is_paused && !owns(loose, scan->partition, now.steady)) { /* it starts again if that returns */
         scan->cursor.is_paused = false;
-        loose->partitions[scan->partition].unsent |= (uint8_t)(1U << loose->config.regions.self);
         loose->peers.resync[scan->partition] |= scan->resync;
+        hr_loose_want_scan(&loose->peers, scan->partition);
     }
-    if (loose->unsent_credit == 0 || !continue_pass(loose, PASS_UNSENT, now)) {
-        (void)continue_pass(loose, PASS_ALL, now);
+    for (uint32_t i = 0; i < HR_PARTITIONS && cost < SCAN_STEP_COST; i++) {
+        if (scan->cursor.is_paused || begin_scan(loose, now.steady)) {
+            cost +=
+                SCAN_COST_MIN + hr_usage_scan(loose->config.limiters[worker_of(loose, scan->partition)], &scan->cursor,
+                                              (struct hr_usage_scan){scan->resync, loose->is_healed}, now);
+        }
     }
+    loose->has_scans = cost > 0;
 }
 
 /* --- time --- */
@@ -400,8 +311,8 @@ static void update_map(struct hr_loose *loose, hr_ns now)
         if (assignment != 0 && assignment != partition->assignment) {
             partition->assignment = assignment;
             partition->claim = (uint8_t)(partition->claim % UINT8_MAX + 1);
-            partition->unsent |= (uint8_t)(1U << loose->config.regions.self);
             loose->peers.resync[number] = hr_usage_other_regions(pool_of(loose, 0));
+            hr_loose_want_scan(&loose->peers, number);
         }
         uint8_t claim = assignment != 0 ? partition->claim : 0;
         has_changed |= loose->map[number] != claim;
@@ -462,10 +373,14 @@ static void claim_anew(struct hr_loose *loose, uint32_t worker)
 
 static void update_pools(struct hr_loose *loose, const struct hr_cap_standing *standing)
 {
+    bool are_reports_late = false;
+    for (uint32_t region = 0; region < loose->config.regions.count; region++) {
+        are_reports_late |= hr_loose_peers_late_ns(&loose->peers, region) > 0;
+    }
     for (uint32_t worker = 0; worker < loose->config.worker_count; worker++) {
         struct hr_usage_pool *pool = pool_of(loose, worker);
         pool->side = loose->peers.side;
-        pool->has_all_regions = loose->is_healed && pool->side.silent == 0;
+        pool->has_all_regions = loose->is_healed && pool->side.silent == 0 && !are_reports_late;
         pool->is_weightless = standing->weights[loose->config.regions.self] == 0;
         for (uint32_t round = 0; round < (loose->phase == RUNNING ? 1 : HR_USAGE_LAZY_ROUNDS); round++) {
             hr_usage_promote(pool, loose->lazy_round + round);
@@ -502,7 +417,10 @@ static bool awaits_first_routes(const struct hr_loose *loose, hr_ns now)
 /* Call at a tick, after its reports have been sent. */
 static void continue_stopping(struct hr_loose *loose, hr_ns now)
 {
-    bool has_reported = !loose->has_scans && !loose->has_backlog && loose->flight.used == 0;
+    bool has_reported = !loose->has_scans && !loose->batch.has_due && loose->flight.used == 0;
+    for (uint32_t region = 0; region < loose->config.regions.count; region++) {
+        has_reported &= (loose->routed >> region & 1) == 0 || has_sent_all(loose, region);
+    }
     if (loose->phase == REPORTING && (has_reported || now >= loose->reporting_until)) {
         loose->phase = ANNOUNCING;
         send_heartbeats(loose, now);
@@ -536,20 +454,20 @@ void hr_loose_tick(struct hr_loose *loose, const struct hr_cap_standing *standin
         update_pools(loose, standing);
         update_map(loose, now.steady);
         send_heartbeats(loose, now.steady);
+        loose->batch.serves_queues = true;
     }
     if (awaits_first_routes(loose, now.steady)) {
         return;
     }
     hr_in_flight_expire(&loose->flight, now.steady);
-    if (loose->has_scans && !loose->has_backlog && loose->flight.used < SCAN_IN_FLIGHT_MAX &&
-        now.steady >= loose->scan_at) {
+    if (loose->has_scans && !loose->batch.has_due) {
         scan_some(loose, now);
     }
     drain(loose, now);
     if (is_tick) {
         continue_stopping(loose, now.steady);
     }
-    if (loose->has_scans || loose->has_backlog) {
+    if (loose->has_scans || loose->batch.has_due || loose->batch.serves_queues) {
         loose->step_at = hr_min(loose->step_at, now.steady + STEP_NS);
     }
 }
@@ -576,6 +494,7 @@ void hr_loose_leave(struct hr_loose *loose)
 void hr_loose_stop(struct hr_loose *loose, hr_ns now)
 {
     loose->phase = REPORTING;
+    loose->batch.ignores_windows = true;
     loose->reporting_until = now + LAST_REPORTS_NS;
     loose->tick_at = loose->step_at = now;
 }
@@ -628,12 +547,12 @@ static bool import(struct hr_loose *loose, uint32_t member, const struct hr_usag
     return route.is_up && route.member == member && hr_usage_import(limiter, report, origin, now);
 }
 
-static void import_all(struct hr_loose *loose, uint32_t member, uint64_t ticket, struct hr_le_reader *in,
-                       const struct hr_usage_origin *origin, struct hr_now now)
+static void import_all(struct hr_loose *loose, uint32_t member, const struct hr_loose_head *head,
+                       struct hr_le_reader *in, const struct hr_usage_origin *origin, struct hr_now now)
 {
     struct hr_loose_peer *peer = &loose->peers.all[member];
-    struct hr_le_writer ack = begin_message(loose, peer, (struct hr_loose_head){.acked = ticket}, now.steady);
-    struct hr_loose_rules rules = {.count = 0};
+    struct hr_le_writer ack = begin_message(loose, peer, (struct hr_loose_head){.acked = head->ticket}, now.steady);
+    struct hr_loose_rules rules = {.is_compact = head->is_compact};
     for (uint32_t position = 0; in->used < in->bytes; position++) {
         struct hr_usage_report report;
         if (position == HR_LOOSE_REPORTS_MAX || !hr_loose_read_report(in, &rules, &report)) {
@@ -668,7 +587,7 @@ bool hr_loose_receive(struct hr_loose *loose, uint32_t member, const struct hr_o
     if (head.acked != 0) {
         hr_in_flight_acknowledge(&loose->flight, peer->id, head.acked, &in, now.steady);
     } else if (head.ticket != 0) {
-        import_all(loose, member, head.ticket, &in, &origin, now);
+        import_all(loose, member, &head, &in, &origin, now);
     }
     return head.ticket != 0;
 }
@@ -689,10 +608,16 @@ struct hr_loose_status hr_loose_status(const struct hr_loose *loose)
     for (uint32_t region = 0; region < status.regions->count; region++) {
         status.in_contact |= (uint8_t)(loose->peers.regions[region].has_owners ? 1U << region : 0);
         status.heard_at[region] = loose->peers.regions[region].heard_at;
+        status.backlog += loose->batch.links[region].waiting;
+        status.reports[region].waiting = loose->batch.links[region].waiting;
+        memcpy(status.reports[region].age_ns, loose->batch.links[region].late_ns,
+               sizeof(status.reports[region].age_ns));
+        status.reports[region].outgoing_late_ns = late_ns_to(loose, region);
+        status.reports[region].incoming_late_ns = hr_loose_peers_late_ns(&loose->peers, region);
     }
     for (uint32_t worker = 0; worker < loose->config.worker_count; worker++) {
         status.counters += pool_of(loose, worker)->used;
-        status.backlog += pool_of(loose, worker)->urgent_count;
+        status.backlog += pool_of(loose, worker)->due_count;
     }
     return status;
 }

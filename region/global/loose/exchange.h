@@ -1,8 +1,8 @@
 /* Exchange: carries the usage of loose caps between this node and the owners of its partitions in the other regions
  * (docs/internals/adr/0011). No request waits for it, and it sends nothing until a loose cap is in use somewhere.
  *
- * Each tick sends the reports that are due, in batches, as far as the peers' windows allow (window.h). A lost report
- * marks its counter again. A report for an unreachable or slow peer marks its partition, which is scanned later.
+ * Each tick sends the reports that are due, as far as the peers' windows allow (window.h). The others wait, and the
+ * most urgent go first (batch.h). A lost report marks its counter again.
  *
  * Thread: the first worker's, while all others are paused; hr_loose_deadline at any time. Pure. Memory: handed in,
  * zero-filled. Time: supplied. */
@@ -11,6 +11,7 @@
 
 #include "gossip/message/envelope.h"
 #include "gossip/sync/replicated_map.h"
+#include "limiter/loose/pool.h"
 #include "region/global/strict/keeper/cap_rules.h"
 #include "region/ownership/ownership.h"
 
@@ -48,13 +49,22 @@ void hr_loose_leave(struct hr_loose *loose);
 void hr_loose_stop(struct hr_loose *loose, hr_ns now);
 bool hr_loose_has_stopped(const struct hr_loose *loose); /* loose may be NULL */
 
+/* The reports between this node and one other region. */
+struct hr_loose_reports {
+    uint64_t waiting;               /* for the link to it */
+    hr_ns age_ns[HR_USAGE_CLASSES]; /* how long the oldest of those has waited, at most */
+    hr_ns outgoing_late_ns;         /* the greatest of those; 0 up to HR_LOOSE_LATE_NS */
+    hr_ns incoming_late_ns;         /* the same, as its nodes report it */
+};
+
 struct hr_loose_status {
     bool is_active;
     const struct hr_cap_regions *regions;
     uint8_t in_contact;             /* bit per other region all of whose owners answer */
     uint8_t stopped;                /* bit per region that has stopped cleanly */
     hr_ns heard_at[HR_REGIONS_MAX]; /* as in hr_loose_region */
-    uint32_t share_ppm;             /* this side's fraction of all weights */
+    struct hr_loose_reports reports[HR_REGIONS_MAX];
+    uint32_t share_ppm; /* this side's fraction of all weights */
     uint64_t counters, backlog;
     uint64_t sent, received, failed; /* reports */
     uint64_t sent_bytes;             /* of the messages that carried reports, with their envelopes */

@@ -168,6 +168,7 @@ struct hr_usage_origin hr_loose_peers_receive(struct hr_loose_peers *peers, uint
         peer->side = head->side;
         peer->known_map = head->known_map;
         peer->is_caught_up = head->is_caught_up;
+        peer->late_ns = head->late_ns;
         peer->heard_at = now;
         if (has_echo && head->echo != peer->contact_at) {
             note_round_trip(peer, round_trip_ns, now);
@@ -306,4 +307,14 @@ bool hr_loose_peers_are_caught_up(const struct hr_loose_peers *peers)
         are &= !peer->is_up || peer->is_caught_up || (peers->side.silent >> peer->region & 1) != 0;
     }
     return are;
+}
+
+hr_ns hr_loose_peers_late_ns(const struct hr_loose_peers *peers, uint32_t region)
+{
+    hr_ns late_ns = 0;
+    for (uint32_t member = 0; member < peers->members->count; member++) {
+        const struct hr_loose_peer *peer = &peers->all[member];
+        late_ns = peer->is_up && peer->region == region ? hr_max(late_ns, peer->late_ns) : late_ns;
+    }
+    return late_ns;
 }

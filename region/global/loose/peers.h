@@ -36,9 +36,10 @@ struct hr_loose_peer {
     uint32_t region;
     bool is_up, is_caught_up;
     bool has_stopped; /* it has sent its last report */
-    uint64_t number;  /* this and the next three: from its latest message */
+    uint64_t number;  /* this and the next four: from its latest message */
     hr_ns stamp;
     uint32_t side, known_map;
+    hr_ns late_ns; /* as in hr_loose_head */
     hr_ns heard_at, sent_at;
     hr_ns contact_at; /* when this node sent the latest message that the peer has echoed */
     hr_ns round_trip_ns;
@@ -79,11 +80,16 @@ struct hr_loose_peers {
     uint8_t stopped;
     uint32_t side_hash;
     struct hr_usage_side side;
-    uint8_t resync[HR_PARTITIONS]; /* a bit for each region that needs a resync; the exchange clears them */
+    uint8_t resync[HR_PARTITIONS]; /* a bit for each region that needs a resync; this region's asks only for a scan */
     struct hr_loose_region regions[HR_USAGE_REGIONS_MAX];
     struct hr_loose_peer all[HR_MEMBERS_MAX]; /* by member index */
     uint8_t maps[HR_MEMBERS_MAX][HR_PARTITIONS];
 };
+
+static inline void hr_loose_want_scan(struct hr_loose_peers *peers, uint32_t partition)
+{
+    peers->resync[partition] |= (uint8_t)(1U << peers->config.self);
+}
 
 /* The regions in the form that a limiter's sizes use. */
 struct hr_usage_regions hr_loose_regions(const struct hr_cap_regions *regions);
@@ -111,5 +117,8 @@ bool hr_loose_peers_are_aligned(const struct hr_loose_peers *peers, uint32_t par
 void hr_loose_peers_tick(struct hr_loose_peers *peers, const struct hr_cap_standing *standing, hr_ns now);
 
 bool hr_loose_peers_are_caught_up(const struct hr_loose_peers *peers);
+
+/* How late the reports from a region are, by its own account; 0 up to HR_LOOSE_LATE_NS. */
+hr_ns hr_loose_peers_late_ns(const struct hr_loose_peers *peers, uint32_t region);
 
 #endif

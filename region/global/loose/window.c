@@ -7,9 +7,10 @@ static uint32_t size_of(const struct hr_window *window)
     return window->size == 0 ? HR_WINDOW_INITIAL : window->size;
 }
 
-uint32_t hr_window_room(const struct hr_window *window)
+uint32_t hr_window_room(const struct hr_window *window, uint32_t extra)
 {
-    return size_of(window) - hr_min(window->used, size_of(window));
+    const uint32_t size = size_of(window) + extra;
+    return size - hr_min(window->used, size);
 }
 
 void hr_window_adapt(struct hr_window *window, uint32_t used, hr_ns round_trip_ns)

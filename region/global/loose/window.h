@@ -19,7 +19,8 @@ struct hr_window {
     hr_ns base_ns; /* the round trip without a queue; 0: unknown */
 };
 
-uint32_t hr_window_room(const struct hr_window *window);
+/* How many more reports fit, if the window is taken to be larger by `extra`. */
+uint32_t hr_window_room(const struct hr_window *window, uint32_t extra);
 
 /* A message was acknowledged. `used` is what was in flight once it had been sent. */
 void hr_window_adapt(struct hr_window *window, uint32_t used, hr_ns round_trip_ns);

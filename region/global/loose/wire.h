@@ -1,7 +1,7 @@
 /* Usage messages (HR_PEER_MESSAGE_USAGE). Each is a heartbeat, and may also carry or acknowledge reports.
  *
  *     head     flags u8, then as varints: number, sent_at, echo, held_ns, span_ns, side, map_version, known_map,
- *              acked, ticket
+ *              acked, ticket; if flagged, late_ns in ms
  *     map      if flagged: a byte for each partition (peers.h)
  *     if acked is not 0:  a varint for each rejected report of that message: its position, in rising order
  *     else:               reports
@@ -12,6 +12,14 @@
  *              a snapshot (limiter/loose/codec.h), if its rule says so
  *     rule     name u64, algorithm u8, on_partition u8, then as varints: period, capacity, rate. From protocol level 3,
  *              the high bits of on_partition say that its reports want an answer, are releases, or have a snapshot
+ *
+ * From protocol level 5, a flag of the head selects compact reports. Their epoch, sender's totals and period are:
+ *
+ *     epoch    if flagged: since x 2 + is_reset, as a difference
+ *     varint   spent x 4, plus 2 if `refunded` follows, plus 1 if `period` follows; then those two as varints
+ *     in a period: the generation's second as a difference, and its random bits as u16; else the generation as a varint
+ *
+ * A difference is a zigzag varint. It refers to the last report with the same rule slot, as does a missing period.
  *
  * Thread: any. Pure. */
 #ifndef HR_REGION_GLOBAL_LOOSE_WIRE_H
@@ -24,11 +32,15 @@
 #define HR_LOOSE_REPORT_BYTES_MAX 928U
 #define HR_LOOSE_RULE_SLOTS 16U
 
+/* Reports that have waited longer than this are late, and their receiver is told so. */
+#define HR_LOOSE_LATE_NS (5 * HR_NS_PER_S)
+
 struct hr_loose_head {
     uint64_t number;      /* rises with each message of the sender */
     hr_ns sent_at;        /* by the sender's steady clock */
     hr_ns echo, held_ns;  /* the receiver's latest sent_at (0: none), and how long ago it reached the sender */
     hr_ns span_ns;        /* over which the reports' fresh units were spent */
+    hr_ns late_ns;        /* how long the oldest report for the receiver's region has waited; 0: it is not late */
     uint32_t side;        /* hash of the regions that the sender is in contact with */
     uint32_t map_version; /* of the sender's map */
     uint32_t known_map;   /* the version of the receiver's map that the sender has */
@@ -36,13 +48,18 @@ struct hr_loose_head {
     uint64_t ticket;      /* of this message, if it has reports */
     bool is_caught_up;    /* the receiver is on the sender's side, and its region's owners have been sent all reports */
     bool is_last;         /* the sender is stopping, and has reported all that it spent; from protocol level 3 */
+    bool is_compact;      /* the form of its reports */
     const uint8_t *map;   /* HR_PARTITIONS bytes, or NULL */
 };
 
-/* The rules that one message has defined so far. Zero-filled at its start. */
+/* The rules that one message has defined so far. Zero-filled at its start, except for is_compact. */
 struct hr_loose_rules {
+    bool is_compact;
     struct hr_usage_rule slots[HR_LOOSE_RULE_SLOTS];
     uint8_t extras[HR_LOOSE_RULE_SLOTS];
+    struct hr_loose_last {
+        uint64_t epoch, period, second;
+    } last[HR_LOOSE_RULE_SLOTS];
     uint32_t count;
     struct hr_counter_snapshot snapshot; /* of the report that was read last */
 };

@@ -208,13 +208,13 @@ static void rejected_and_skipped_reports_are_due_again_and_late_ones_are_not(voi
     hr_in_flight_acknowledge(&flight, 101, 1, &rejected, MS(100)); /* not its message */
     hr_in_flight_acknowledge(&flight, 101, 2, &rejected, MS(100));
     hr_in_flight_expire(&flight, MS(1900));
-    assert_int_equal(hr_usage_next_urgent(pool), 3);
-    assert_int_equal(hr_usage_next_urgent(pool), 0);
+    assert_int_equal(hr_usage_next_due(pool), 3);
+    assert_int_equal(hr_usage_next_due(pool), 0);
     assert_int_equal(to[0].window.used, 1);
     to[0].contact_at = MS(2);
     hr_in_flight_expire(&flight, MS(1900));
     assert_int_equal(to[0].window.used + to[1].window.used, 0);
-    assert_int_equal(hr_usage_next_urgent(pool), 1);
+    assert_int_equal(hr_usage_next_due(pool), 1);
     assert_int_equal(flight.used, 0);
     fixture_close(&fixture);
 }

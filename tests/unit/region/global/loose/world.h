@@ -98,7 +98,7 @@ static inline bool deliver(const struct sent *sent)
 {
     uint8_t bytes[HR_LOOSE_REPORT_BYTES_MAX];
     struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
-    struct hr_loose_rules written = {.count = 0}, read = {.count = 0};
+    struct hr_loose_rules written = {.is_compact = (sent->from + sent->to) % 2 != 0}, read = written;
     struct hr_usage_report report;
     hr_loose_write_report(&out, &written, &sent->report);
     struct hr_le_reader in = hr_le_reader_of((struct hr_span){(const char *)bytes, out.used});
