@@ -110,6 +110,19 @@ groups:
         annotations:
           summary: "{{ $labels.region }} gets no reports about global limits from {{ $labels.peer_region }}."
           runbook: docs/operate/troubleshooting.md#a-region-is-silent
+      - alert: HeadroomUrgentReportsLate
+        expr: |
+          max by (job, region, peer_region) (
+            (
+              headroom_loose_report_age_seconds{class="urgent"}
+              and on (job, instance, peer_region) headroom_global_staleness_seconds{cap="loose"} < 10
+            ) * on (job, instance) group_left (region) headroom_node_info
+          ) > 2
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.peer_region }} learns too late which loose caps are spent in {{ $labels.region }}."
+          runbook: docs/operate/runbook/regions.md#reports-are-late
       - alert: HeadroomNoMajority
         expr: headroom_has_majority == 0
         for: 2m

@@ -291,6 +291,24 @@ tests:
               summary: "eu gets no reports about global limits from us."
               runbook: docs/operate/troubleshooting.md#a-region-is-silent
 
+  - name: urgent reports are late, and not because the region is silent
+    interval: 1m
+    input_series:
+      - {series: 'headroom_node_info{job="h", instance="a", region="eu"}', values: '1x30'}
+      - {series: 'headroom_global_staleness_seconds{job="h", instance="a", peer_region="us", cap="loose"}', values: '0.2x15 30+60x14'}
+      - {series: 'headroom_loose_report_age_seconds{job="h", instance="a", peer_region="us", class="low"}', values: '60x30'}
+      - {series: 'headroom_loose_report_age_seconds{job="h", instance="a", peer_region="us", class="urgent"}', values: '0x5 3x24'}
+    alert_rule_test:
+      - {alertname: HeadroomUrgentReportsLate, eval_time: 7m, exp_alerts: []}
+      - alertname: HeadroomUrgentReportsLate
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: h, region: eu, peer_region: us}
+            exp_annotations:
+              summary: "us learns too late which loose caps are spent in eu."
+              runbook: docs/operate/runbook/regions.md#reports-are-late
+      - {alertname: HeadroomUrgentReportsLate, eval_time: 20m, exp_alerts: []}
+
   - name: one region has another strict cap for a while
     interval: 1m
     input_series:

@@ -292,13 +292,28 @@ static void put_loose(struct hr_metrics_writer *writer, const struct hr_metrics_
                       loose->is_partitioned);
     hr_metrics_single(writer, "headroom_loose_counters", "Counters of loose caps, standby copies included.",
                       loose->counters);
-    hr_metrics_single(writer, "headroom_loose_backlog", "Counters whose usage report is due.", loose->backlog);
+    hr_metrics_single(writer, "headroom_loose_backlog", "Usage reports that are due, or wait for a link.",
+                      loose->backlog);
     hr_metrics_single(writer, "headroom_loose_reports_sent_total", "Usage reports sent to other regions.", loose->sent);
     hr_metrics_single(writer, "headroom_loose_reports_received_total", "Usage reports accepted.", loose->received);
     hr_metrics_single(writer, "headroom_loose_reports_failed_total", "Sent reports that were lost or rejected.",
                       loose->failed);
     hr_metrics_single(writer, "headroom_loose_sent_bytes_total", "Bytes of messages with usage reports.",
                       loose->sent_bytes);
+}
+
+static void put_report_ages(struct hr_metrics_writer *writer, const struct hr_metrics_region *regions, uint32_t count)
+{
+    hr_metrics_family(writer, "headroom_loose_report_age_seconds",
+                      "How long the oldest usage report of a class has waited for the link to another region.");
+    for (uint32_t i = 0; i < count; i++) {
+        for (enum hr_usage_class priority = 0; priority < HR_USAGE_CLASSES; priority++) {
+            hr_metrics_begin(writer, "headroom_loose_report_age_seconds");
+            hr_metrics_label(writer, "peer_region", regions[i].name);
+            hr_metrics_label(writer, "class", hr_span_of(hr_usage_class_name(priority)));
+            hr_metrics_decimal_value(writer, hr_metrics_seconds((uint64_t)regions[i].report_age_ns[priority]));
+        }
+    }
 }
 
 static void put_health(struct hr_metrics_writer *writer, const struct hr_metrics_health *health)
@@ -345,6 +360,7 @@ size_t hr_metrics_write(const struct hr_metrics_source *source, size_t room, cha
     }
     if (source->loose.is_active) {
         put_loose(&writer, &source->loose);
+        put_report_ages(&writer, source->regions, source->region_count);
     }
     return writer.wanted;
 }

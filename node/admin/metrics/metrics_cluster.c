@@ -79,7 +79,7 @@ uint32_t hr_metrics_read_regions(const struct hr_control *control, hr_ns now,
         if (k == strict.self) {
             continue;
         }
-        regions[count++] = (struct hr_metrics_region){
+        regions[count] = (struct hr_metrics_region){
             .name = name,
             .is_expected = has_weight(control->config, name) && (hr_cap_keeper_removed(caps) >> k & 1) == 0,
             .live_nodes = live_nodes_of(control, name).count,
@@ -87,6 +87,7 @@ uint32_t hr_metrics_read_regions(const struct hr_control *control, hr_ns now,
             .strict_age_ns = strict.hot > 0 ? strict.regions[k].contact_age_ns : -1, /* idle regions send nothing */
             .loose_age_ns = loose.is_active ? now - loose.heard_at[k] : -1,
         };
+        memcpy(regions[count++].report_age_ns, loose.reports[k].age_ns, sizeof(loose.reports[k].age_ns));
     }
     return count;
 }

@@ -38,6 +38,7 @@ KIND(usage_incomplete, "nodes.md#a-node-is-away");
 KIND(merge_waiting, "nodes.md#a-node-is-away");
 KIND(journal_stuck, "nodes.md#a-node-is-away");
 KIND(region_unreachable, "regions.md#a-region-is-unreachable");
+KIND(reports_late, "regions.md#reports-are-late");
 KIND(limits_refused, "limits.md#when-a-node-refuses-the-file");
 KIND(put_refused, "limits.md#change-a-limit-at-run-time");
 KIND(files_refused, "secrets.md#when-a-node-refuses-tokens-or-certificates");
@@ -282,6 +283,30 @@ static void check_regions(const struct hr_control *control, hr_ns now, struct pr
     }
 }
 
+/* Reports also wait for a region that is out of reach, which is a problem of its own. */
+static void check_reports(const struct hr_core *first, struct problems *problems)
+{
+    const struct hr_loose_status loose = hr_loose_status(hr_core_loose(first));
+    const char *advice = "Give the link between the regions more bandwidth, or less loss.";
+    for (uint32_t region = 0; loose.is_active && region < loose.regions->count; region++) {
+        const struct hr_loose_reports *reports = &loose.reports[region];
+        const struct hr_span name = loose.regions->names[region];
+        if (reports->outgoing_late_ns > 0 && (loose.in_contact >> region & 1) != 0) {
+            add(problems, &reports_late, advice,
+                "Its usage reports to the region %.*s are up to %" PRId64 " s late, and the urgent ones %" PRId64
+                " ms.",
+                (int)name.bytes, name.at, reports->outgoing_late_ns / HR_NS_PER_S,
+                reports->age_ns[HR_USAGE_URGENT] / HR_NS_PER_MS);
+        }
+        if (reports->incoming_late_ns > 0) {
+            add(problems, &reports_late, advice,
+                "The usage reports from the region %.*s are up to %" PRId64
+                " s late, so the usage of loose caps is marked as an estimate.",
+                (int)name.bytes, name.at, reports->incoming_late_ns / HR_NS_PER_S);
+        }
+    }
+}
+
 static void check_agreement(const struct hr_core *first, struct problems *problems)
 {
     static const char *const subjects[HR_CAP_TOPICS] = {[HR_CAP_TOPIC_STRICT] = "strict caps",
@@ -389,6 +414,7 @@ void hr_pack_problems(const struct hr_control *control, struct hr_now now, struc
     if (hr_core_wait_reason(control->cores[0]) != HR_WAIT_REFUSED) { /* else the other regions are not to blame */
         check_regions(control, now.steady, &problems);
     }
+    check_reports(control->cores[0], &problems);
     check_files(control, &problems);
     check_agreement(control->cores[0], &problems);
     check_forfeits(control->cores[0], now, &problems);

@@ -2,6 +2,14 @@
 #include "region/global/loose/exchange.h"
 #include "rpc/msgpack/writer.h"
 
+void hr_pack_report_ages(const struct hr_loose_reports *reports, struct hr_packer *out)
+{
+    struct hr_map map = hr_map_begin(out);
+    for (enum hr_usage_class priority = 0; priority < HR_USAGE_CLASSES; priority++) {
+        hr_map_add_number(&map, hr_usage_class_name(priority), (uint64_t)(reports->age_ns[priority] / HR_NS_PER_MS));
+    }
+}
+
 static void pack_regions(const struct hr_loose_status *status, struct hr_packer *out)
 {
     struct hr_array regions = hr_array_begin(out);
@@ -11,6 +19,10 @@ static void pack_regions(const struct hr_loose_status *status, struct hr_packer 
             hr_map_add_span(&map, "name", status->regions->names[region]);
             hr_map_add_flag(&map, "up", (status->in_contact >> region & 1) != 0);
             hr_map_add_flag(&map, "stopped", (status->stopped >> region & 1) != 0);
+            const struct hr_loose_reports *reports = &status->reports[region];
+            hr_map_add_number(&map, "waiting", reports->waiting);
+            hr_pack_report_ages(reports, hr_map_add(&map, "report_age_ms"));
+            hr_map_add_number(&map, "incoming_late_ms", (uint64_t)(reports->incoming_late_ns / HR_NS_PER_MS));
         }
     }
 }

@@ -53,6 +53,10 @@ void hr_pack_problems(const struct hr_control *control, struct hr_now now, struc
 /* A map, or nil while no usage is exchanged. */
 void hr_pack_loose_status(const struct hr_core *core, struct hr_packer *out);
 
+/* For each class, how long the oldest report has waited, in ms. */
+struct hr_loose_reports;
+void hr_pack_report_ages(const struct hr_loose_reports *reports, struct hr_packer *out);
+
 struct hr_metrics_loose hr_loose_metrics(const struct hr_core *core);
 
 /* --- memory_status.c ---
