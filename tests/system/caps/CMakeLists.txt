@@ -33,3 +33,15 @@ foreach(cap IN ITEMS strict loose)
   add_customers_test(customers-${cap}-1m long --cap ${cap} --customers 1000000 --counters 2M)
   add_customers_test(customers-${cap}-defaults long --cap ${cap} --customers 500000 --defaults)
 endforeach()
+
+# Loose caps on a link that cannot carry all their reports, as root.
+function(add_congestion_test trial)
+  add_test(NAME caps/congestion_${trial}
+           COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/test_congestion.py"
+                   "$<TARGET_FILE_DIR:headroomd>" ${trial})
+  set_tests_properties(caps/congestion_${trial} PROPERTIES SKIP_RETURN_CODE 77 RUN_SERIAL ON ${ARGN})
+endfunction()
+add_congestion_test(short LABELS region TIMEOUT 300)
+foreach(trial IN ITEMS lossy lossy_triple narrow narrow_triple)
+  add_congestion_test(${trial} LABELS long TIMEOUT 900)
+endforeach()
