@@ -34,10 +34,11 @@ PLANS = {
 
 WHOLE = 100_000  # the smallest of the three quotas
 QUOTA, BURST, REFILL_PER_S = 1000, 100, 100 / 60
+# A customer's three counters have one owner. That saves CPU time, and changes no report.
 LIMITS = f"""limits:
-  - {{name: small, key: [user], algorithm: quota, quota: {WHOLE}/month, scope: global, cap: loose}}
-  - {{name: medium, key: [user], algorithm: quota, quota: {2 * WHOLE}/month, scope: global, cap: loose}}
-  - {{name: large, key: [user], algorithm: quota, quota: {4 * WHOLE}/month, scope: global, cap: loose}}
+  - {{name: small, key: [user], shard_by: user, quota: {WHOLE}/month, scope: global, cap: loose}}
+  - {{name: medium, key: [user], shard_by: user, quota: {2 * WHOLE}/month, scope: global, cap: loose}}
+  - {{name: large, key: [user], shard_by: user, quota: {4 * WHOLE}/month, scope: global, cap: loose}}
   - {{name: quota, key: [quota], algorithm: quota, quota: {QUOTA}/month, scope: global, cap: loose}}
   - {{name: bucket, key: [bucket], algorithm: token_bucket, rate: 100/m, burst: {BURST}, scope: global, cap: loose}}
 """
@@ -63,20 +64,29 @@ def sleep_until(moment):
     time.sleep(max(0, moment - time.monotonic()))
 
 
-def check(pool, attribute, customers, **params):
-    """One check for each customer, at the pool's nodes in turn."""
-    params["detail"] = False
-    answers = pool.ask_all([(i % len(pool.clients), "check", {"attributes": {attribute: one}, **params})
-                            for i, one in enumerate(customers)])
-    errors = [answer for answer in answers if not isinstance(answer, dict)]
-    assert not errors, errors[0]
-    return answers
+class Client(cluster.Pool):
+    """Sends checks to the nodes of a region in turn."""
 
+    def __init__(self, nodes, errors):
+        super().__init__(nodes)
+        self.errors = errors  # gains each error, which is returned as a degraded denial
 
-def denied(pool, customers):
-    """Those whose usage the region knows to be at the limit. It spends nothing."""
-    return {one for one, answer in zip(customers, check(pool, "user", customers, peek=True))
-            if not answer["allowed"] and "degraded" not in answer}
+    def check_all(self, calls, **params):
+        """One check for each (attribute, customer)."""
+        params["detail"] = False
+        answers = self.ask_all([(i % len(self.clients), "check", {"attributes": {attribute: one}, **params})
+                                for i, (attribute, one) in enumerate(calls)])
+        self.errors += [str(answer) for answer in answers if not isinstance(answer, dict)]
+        return [answer if isinstance(answer, dict) else {"allowed": False, "degraded": True} for answer in answers]
+
+    def admitted(self, users, cost=1):
+        answers = self.check_all([("user", one) for one in users], cost=cost)
+        return [one for one, answer in zip(users, answers) if answer["allowed"]]
+
+    def denied(self, users, cost=1):
+        """Those whom the region would deny for the usage that it knows. It spends nothing."""
+        answers = self.check_all([("user", one) for one in users], cost=cost, peek=True)
+        return {one for one, answer in zip(users, answers) if not answer["allowed"] and "degraded" not in answer}
 
 
 def quantile(values, fraction):
@@ -93,15 +103,15 @@ class Trial:
         self.headroom = os.path.join(build, "headroom")
         self.folder = os.path.dirname(world.file)
         self.honest = [f"user-{number}" for number in range(plan.keys)]
-        self.violated = []
+        self.violated, self.errors = [], []
 
     def judge(self, name, holds, measured):
         print(f"{'held    ' if holds else 'VIOLATED'} {name}: {measured}", flush=True)
         if not holds:
             self.violated.append(name)
 
-    def pool(self, region):
-        return contextlib.closing(cluster.Pool(self.world.nodes(region)))
+    def client(self, region):
+        return contextlib.closing(Client(self.world.nodes(region), self.errors))
 
     def write(self, name, lines):
         path = os.path.join(self.folder, name)
@@ -142,34 +152,37 @@ class Trial:
         """Each spends a whole quota in eu. Returns how long us took to deny each, and how many spent it again there."""
         step = (end - LAST_S - begin) / len(SPENDERS)
         spent_at, probe_at, delays = {}, {}, dict.fromkeys(SPENDERS, math.inf)
-        with self.pool("eu") as eu, self.pool("us") as us:
+        with self.client("eu") as eu, self.client("us") as us:
             while (now := time.monotonic()) < end:
                 due = SPENDERS[len(spent_at):max(0, math.ceil((now - begin) / step))]
-                assert all(answer["allowed"] for answer in check(eu, "user", due, cost=WHOLE))
+                assert eu.admitted(due, WHOLE) == due or self.errors
                 spent_at.update(dict.fromkeys(due, now))
                 probe_at.update(dict.fromkeys(due, now))
                 probed = [one for one, at in probe_at.items() if at <= now]
-                for one in denied(us, probed):
+                for one in us.denied(probed):
                     delays[one] = time.monotonic() - spent_at[one]
                     del probe_at[one]
                 # Those that are late anyway are probed less often, so that the probes do not become a load.
                 probe_at.update({one: now + (now - spent_at[one]) / 4 for one in probed
                                  if one in probe_at and now - spent_at[one] > P99_S})
                 sleep_until(now + 0.05)
-            again = [one for one, answer in zip(SPENDERS, check(us, "user", SPENDERS, cost=WHOLE)) if answer["allowed"]]
+            again = us.admitted(SPENDERS, WHOLE)
         return list(delays.values()), again
 
     def call_steadily(self, region, begin, rounds):
         """Returns when each call that was admitted was sent and answered, by limit and customer."""
         admitted = collections.defaultdict(list)
-        with self.pool(region) as pool:
-            for call in range(rounds * CALLING_S * CALLS_PER_S):
-                sleep_until(begin + call / CALLS_PER_S)
-                callers = [f"caller-{call // (CALLING_S * CALLS_PER_S)}-{number}" for number in range(CALLERS)]
-                for limit in "quota", "bucket":
-                    sent = time.monotonic()
-                    for one, answer in zip(callers, check(pool, limit, callers)):
-                        admitted[limit, one] += [(sent, time.monotonic())] * answer["allowed"]
+        made, total = 0, rounds * CALLING_S * CALLS_PER_S
+        with self.client(region) as client:
+            while made < total:
+                sleep_until(begin + made / CALLS_PER_S)
+                sent = time.monotonic()
+                due = min(total, max(made + 1, math.ceil((sent - begin) * CALLS_PER_S)))  # slow answers lower no rate
+                calls = [(limit, f"caller-{call // (CALLING_S * CALLS_PER_S)}-{number}") for call in range(made, due)
+                         for limit in ("quota", "bucket") for number in range(CALLERS)]
+                for call, answer in zip(calls, client.check_all(calls)):
+                    admitted[call] += [(sent, time.monotonic())] * answer["allowed"]
+                made = due
         return admitted
 
     def judge_spenders(self, delays, again):
@@ -208,9 +221,8 @@ class Trial:
                                "--spread", "--connections", 3, "--pipeline", 1024, "--detail", "off", "--json")
         with subprocess.Popen(command, stdout=subprocess.PIPE) as load, concurrent.futures.ThreadPoolExecutor() as pool:
             try:
-                with self.pool("eu") as eu:
-                    cluster.until("the load begins", lambda: not check(eu, "user", self.honest[:1], cost=WHOLE,
-                                                                       peek=True)[0]["allowed"])
+                with self.client("eu") as eu:
+                    cluster.until("the load begins", lambda: eu.denied(self.honest[:1], WHOLE))
                 begin = time.monotonic()
                 end = begin + plan.load_s - 0.5
                 rounds = max(1, (plan.load_s - FILLED_S) // CALLING_S)
@@ -221,6 +233,7 @@ class Trial:
                 self.judge_status_and_usage(is_loaded=True)
                 self.judge_spenders(*spenders.result())
                 self.judge_callers(*(one.result() for one in callers))
+                self.judge("answers", not self.errors, f"errors: {dict(collections.Counter(self.errors)) or 'none'}")
                 self.judge_load(json.loads(load.communicate()[0]), checks)
             finally:
                 load.kill()
@@ -256,16 +269,16 @@ class Trial:
         cluster.start_all(us.nodes)
         cluster.until("us is ready", lambda: all(node.ask("status")["ready"] for node in us.nodes))
         begin, left, took = time.monotonic(), set(SPENDERS), 0
-        with self.pool("us") as pool:
+        with self.client("us") as client:
             while left and took < RETURN_S:
                 time.sleep(0.2)
-                left -= denied(pool, list(left))
+                left -= client.denied(list(left))
                 took = time.monotonic() - begin
-            honest = check(pool, "user", self.honest[::self.plan.keys // 500])
+            honest = self.honest[::self.plan.keys // 500]
+            admitted = len(client.admitted(honest))
         self.judge("empty stores", not left and took <= RETURN_S,
                    f"us denies {len(SPENDERS) - len(left)} of {len(SPENDERS)} spent customers among {self.plan.keys} "
                    f"{took:.1f} s after it is ready (all within {RETURN_S})")
-        admitted = sum(answer["allowed"] for answer in honest)
         self.judge("honest customers in the resync", admitted == len(honest), f"{admitted} of {len(honest)} admitted")
 
     def run(self):
