@@ -58,6 +58,7 @@ struct counter {
     uint64_t heard[HR_SIM_REGIONS_MAX]; /* of a quota: certain usage that every region knows of */
     hr_ns credited_until;               /* a refund or reset may be on its way to some region */
     hr_ns debited_until;                /* a request that was sent before may not have seen the last `charge` */
+    hr_ns room_at;                      /* of the last admission before which `certain` had room */
     struct recent recent[AGE_COUNT];
     struct outage outage;
 };
@@ -412,6 +413,25 @@ static uint64_t overshoot_max(const struct hr_loose_checker *loose, const struct
     return sum + (is_cut ? loose->regions * counter->cost_max : 0);
 }
 
+/* The region has admitted `cost`. */
+static void check_prompt(struct hr_loose_checker *loose, const struct hr_bounds_query *query, struct counter *counter,
+                         uint64_t cost)
+{
+    const struct hr_limit *limit = counter->limit;
+    if (loose->condition.urgent_ns == 0 || !is_quota(counter) || cost == 0) {
+        return;
+    }
+    if (hr_model_fits(&counter->certain, &counter->certain_rule, 1, fast_clock(query->at))) {
+        counter->room_at = query->at;
+        return;
+    }
+    hr_ns spent_ns = query->sent - counter->room_at;
+    hr_checker_note(loose->checker, HR_CHECK_LOOSE_BOUND, spent_ns <= loose->condition.urgent_ns, query->at,
+                    "%.*s, counter %td: region %u admitted a request %" PRId64 " ms after the quota was spent",
+                    (int)limit->name.bytes, limit->name.at, counter - loose->counters, query->region,
+                    spent_ns / HR_NS_PER_MS);
+}
+
 /* The region had room for `units`. */
 static void check_bounded(struct hr_loose_checker *loose, const struct hr_bounds_query *query, struct counter *counter,
                           uint64_t units)
@@ -555,6 +575,7 @@ static void note_decision(struct hr_loose_checker *loose, const struct hr_bounds
     }
     counter->debited_until = query->adjusts == HR_ADJUST_CHARGE ? query->at + 1 : counter->debited_until;
     if (decision->allowed && !decision->degraded && advance_certain(loose, counter, query->sent)) {
+        check_prompt(loose, query, counter, cost);
         check_bounded(loose, query, counter, cost);
         usage.certain = cost;
         keep_error(loose, hr_model_charge(&counter->certain, &counter->certain_rule, cost, fast_clock(query->sent),

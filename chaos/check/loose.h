@@ -14,6 +14,9 @@
  * denial by presumed usage must be marked. After the outage, quotas and windows must again count everything that their
  * durability keeps.
  *
+ * A run may promise that urgent reports arrive in time although its links are congested. Then no region may admit a
+ * request of a quota that was spent longer ago than that, so the overshoot is at most what they admit meanwhile.
+ *
  * A `charge` is usage. After a refund or reset nothing is certain until all regions must have heard of it; from then on
  * they must have given the units of a quota back.
  *
@@ -38,6 +41,7 @@ struct hr_loose_condition {
     bool is_in_contact; /* single nodes or one whole region have stopped cleanly, and nothing else: none is silent */
     hr_ns clock_min;    /* the earliest time that a clock of any node shows now */
     hr_ns clock_max;    /* the latest that one has ever shown */
+    hr_ns urgent_ns;    /* all regions deny a spent quota after this time, in an outage too; 0: not promised */
     uint32_t weights[HR_SIM_REGIONS_MAX];
 };
 

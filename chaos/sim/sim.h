@@ -32,6 +32,7 @@ struct hr_sim_options {
     uint32_t rps;   /* of all clients together, 1 to HR_SIM_RPS_MAX */
     uint32_t keys;  /* different values of each attribute that tells counters apart, 1 to HR_SIM_KEYS_MAX */
     hr_ns flush_interval_ns;
+    hr_ns urgent_ns;                     /* a spent loose quota is denied everywhere by then; 0: not under faults */
     uint32_t workers;                    /* of each node that is not alone, 1 to HR_SIM_WORKERS_MAX */
     enum hr_layout layout;               /* of all regions */
     bool has_all_ids;                    /* every check has an id */

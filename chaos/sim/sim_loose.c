@@ -12,6 +12,7 @@ enum hr_err hr_sim_loose_init(struct hr_sim *sim)
         if (sim->bounds != NULL && options->shape.regions > 1 && hr_limit_is_loose(&options->limits->limits[i])) {
             sim->loose.checker = hr_loose_checker_new(sim->universe, sim->checker, options->shape.regions);
             sim->loose.condition.may_lose_all = true; /* until the regions have formed */
+            sim->loose.condition.urgent_ns = options->urgent_ns;
             for (uint32_t region = 0; region < options->shape.regions; region++) {
                 sim->loose.condition.weights[region] = 1;
             }

@@ -181,6 +181,26 @@ static void a_window_that_may_have_been_handed_over_counts_for_one_more(void **s
     assert_false(accepts(HR_LOOSE_PEEKED, 2, true, 239));
 }
 
+static void pass_congested(hr_ns span)
+{
+    now += span;
+    const struct hr_loose_condition condition = {.urgent_ns = HR_NS_PER_S, .weights = {1, 1, 1}};
+    hr_loose_checker_update(loose, &condition, now);
+}
+
+static void a_spent_quota_is_denied_within_the_promised_time(void **state)
+{
+    (void)state;
+    pass_congested(0);
+    admit(0, 239);
+    pass_congested(10 * HR_NS_PER_S);
+    admit(0, 1);
+    pass_congested(HR_NS_PER_S);
+    admit(1, 1);
+    pass_congested(1);
+    assert_false(accepts(HR_LOOSE_DECIDED, 1, true, 0));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -192,6 +212,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(presumed_usage_ends_with_the_outage, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_cut_allows_what_came_before_it_was_noticed_and_a_request_per_region, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(a_spent_quota_is_denied_within_the_promised_time, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_crash_may_lose_recent_usage_only, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
