@@ -9,7 +9,8 @@
 /* Each class that waits gets at least this fraction of a link. */
 #define SHARE_DIVISOR 16
 
-/* A peer whose answers are this much later than usual holds up no reports for the other peers. */
+/* A peer is stuck if an acknowledgement is this much later than usual. It gets only urgent reports, which keeps the
+ * queue short when a link narrows, and it holds up no reports for the other peers. */
 #define STUCK_NS (HR_WINDOW_QUEUE_NS + 500 * HR_NS_PER_MS)
 
 #define SKIPS_MAX 8192 /* in one queue and step */
@@ -27,7 +28,8 @@ enum receiver {
 struct turn {
     uint32_t region;
     enum hr_usage_class priority;
-    uint32_t reports, overdraft;
+    uint32_t reports;
+    bool is_share; /* it has the overdraft of urgent reports, or those could starve it */
 };
 
 static struct hr_usage_pool *pool_of(const struct hr_loose_batch *batch, uint32_t worker)
@@ -35,17 +37,19 @@ static struct hr_usage_pool *pool_of(const struct hr_loose_batch *batch, uint32_
     return hr_usage_pool_of(batch->limiters[worker]);
 }
 
-static enum receiver receiver_of(const struct hr_loose_batch *batch, struct hr_loose_route route, uint32_t extra,
-                                 hr_ns now)
+static enum receiver receiver_of(const struct hr_loose_batch *batch, struct hr_loose_route route,
+                                 enum hr_usage_class priority, bool is_share, hr_ns now)
 {
     const struct hr_loose_peer *peer = &batch->peers->all[route.member];
-    if (!route.is_up) {
-        return RECEIVER_AWAY;
+    const uint32_t room = hr_window_room(&peer->window, overdraft[is_share ? HR_USAGE_URGENT : priority]);
+    const bool is_stuck = peer->window.used > 0 && now - peer->window.busy_since > peer->shortest_ns + STUCK_NS;
+    if (!route.is_up || batch->ignores_windows) {
+        return route.is_up ? RECEIVER_READY : RECEIVER_AWAY;
     }
-    if (batch->ignores_windows || batch->added[route.member] < hr_window_room(&peer->window, extra)) {
-        return RECEIVER_READY;
+    if (batch->added[route.member] >= room) {
+        return is_stuck ? RECEIVER_AWAY : RECEIVER_FULL;
     }
-    return now - peer->contact_at > peer->window.base_ns + STUCK_NS ? RECEIVER_AWAY : RECEIVER_FULL;
+    return is_stuck && priority != HR_USAGE_URGENT ? RECEIVER_AWAY : RECEIVER_READY;
 }
 
 static void block_from(struct hr_loose_link *link, enum hr_usage_class priority)
@@ -72,8 +76,8 @@ static bool admit(struct hr_loose_batch *batch, const struct hr_usage_export *ex
         return false;
     }
     const bool has_turn = turn != NULL && turn->region == region;
-    const enum receiver receiver =
-        receiver_of(batch, route, has_turn ? turn->overdraft : overdraft[export->priority], now);
+    const enum receiver receiver = has_turn ? receiver_of(batch, route, turn->priority, turn->is_share, now)
+                                            : receiver_of(batch, route, export->priority, false, now);
     if (receiver == RECEIVER_READY && (has_turn || receipt.is_release || !is_blocked(link, export->priority))) {
         batch->added[route.member]++;
         link->sent++;
@@ -123,8 +127,9 @@ static bool serve_queue(struct hr_loose_batch *batch, uint32_t worker, struct tu
         const uint32_t index = hr_usage_queue_front(queue, pool->end, now.steady);
         const uint32_t partition = hr_partition_of(hr_usage_at(pool, index)->id);
         const struct hr_loose_route route = batch->peers->regions[turn->region].routes[partition];
-        const enum receiver receiver =
-            batch->map[partition] == 0 ? RECEIVER_READY : receiver_of(batch, route, turn->overdraft, now.steady);
+        const enum receiver receiver = batch->map[partition] == 0
+                                           ? RECEIVER_READY
+                                           : receiver_of(batch, route, turn->priority, turn->is_share, now.steady);
         if (receiver == RECEIVER_FULL || batch->work == HR_LOOSE_REPORTS_MAX) {
             return false;
         }
@@ -159,7 +164,7 @@ static void serve_shares(struct hr_loose_batch *batch, uint32_t region, struct h
     link->sent %= SHARE_DIVISOR;
     link->blocked_count = 0;
     for (enum hr_usage_class priority = HR_USAGE_HIGH; priority < HR_USAGE_CLASSES; priority++) {
-        (void)serve_class(batch, (struct turn){region, priority, share, overdraft[HR_USAGE_URGENT]}, now);
+        (void)serve_class(batch, (struct turn){region, priority, share, true}, now);
     }
 }
 
@@ -172,7 +177,7 @@ static void serve_queues(struct hr_loose_batch *batch, struct hr_now now)
     }
     for (enum hr_usage_class priority = 0; priority < HR_USAGE_CLASSES; priority++) {
         for (uint32_t rest = regions; rest != 0; rest &= rest - 1) {
-            const struct turn turn = {(uint32_t)__builtin_ctz(rest), priority, UINT32_MAX, overdraft[priority]};
+            const struct turn turn = {(uint32_t)__builtin_ctz(rest), priority, UINT32_MAX, false};
             if (!is_blocked(&batch->links[turn.region], priority) && !serve_class(batch, turn, now)) {
                 block_from(&batch->links[turn.region], priority);
             }

@@ -16,7 +16,8 @@
 struct hr_window {
     uint32_t size; /* 0: HR_WINDOW_INITIAL */
     uint32_t used;
-    hr_ns base_ns; /* the round trip without a queue; 0: unknown */
+    hr_ns busy_since; /* the unacknowledged reports were sent after this time */
+    hr_ns base_ns;    /* the round trip without a queue; 0: unknown */
 };
 
 /* How many more reports fit, if the window is taken to be larger by `extra`. */

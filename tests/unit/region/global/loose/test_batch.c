@@ -15,6 +15,7 @@ static struct hr_loose_batch batch;
 static uint8_t map[HR_PARTITIONS];
 static uint32_t sent[REGIONS][HR_USAGE_CLASSES]; /* in the last tick */
 static uint32_t resyncs[REGIONS];
+static hr_ns ack_delay_ns; /* of B */
 
 static void open_sender(struct hr_rule rule)
 {
@@ -25,6 +26,7 @@ static void open_sender(struct hr_rule rule)
     fixture_load(&world.regions[A], &world.limit, 1);
     memset(&peers, 0, sizeof(peers));
     memset(&batch, 0, sizeof(batch));
+    ack_delay_ns = 0;
     memset(map, 1, sizeof(map));
     peers.config.count = REGIONS;
     peers.members = &members;
@@ -58,7 +60,8 @@ static void tick(uint32_t room)
     }
     peers.all[B].window = (struct hr_window){.size = WIDE, .used = WIDE - room};
     peers.all[C].window = (struct hr_window){.size = WIDE};
-    peers.all[B].contact_at = peers.all[C].contact_at = world.regions[A].now.steady;
+    peers.all[B].window.busy_since = world.regions[A].now.steady - ack_delay_ns;
+    peers.all[C].window.busy_since = world.regions[A].now.steady;
     for (batch.serves_queues = true; batch.serves_queues || batch.has_due;) {
         hr_loose_batch_fill(&batch, world.regions[A].now);
         for (uint32_t i = 0; i < batch.count * REGIONS; i++) {
@@ -95,6 +98,22 @@ static void a_spent_quota_overtakes_small_changes_and_a_slow_link_delays_no_othe
     tick(WIDE);
     assert_int_equal(sent[B][HR_USAGE_LOW], left);
     assert_int_equal(sent[C][HR_USAGE_LOW] + batch.links[B].waiting, 0);
+    finish();
+}
+
+static void a_peer_that_is_late_with_its_acknowledgements_gets_only_urgent_reports(void **state)
+{
+    (void)state;
+    open_sender(slow(HR_QUOTA, CAPACITY));
+    ack_delay_ns = SECONDS(1);
+    spend(0, 20, CAPACITY / 8);
+    spend(20, 10, CAPACITY);
+    tick(100);
+    assert_int_equal(sent[B][HR_USAGE_URGENT], 10);
+    assert_int_equal(waiting(HR_USAGE_HIGH), 20);
+    ack_delay_ns = 0;
+    tick(100);
+    assert_int_equal(sent[B][HR_USAGE_HIGH], 20);
     finish();
 }
 
@@ -221,6 +240,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_spent_quota_overtakes_small_changes_and_a_slow_link_delays_no_other),
+        cmocka_unit_test(a_peer_that_is_late_with_its_acknowledgements_gets_only_urgent_reports),
         cmocka_unit_test(changes_that_wait_add_up_to_a_higher_class),
         cmocka_unit_test(a_refund_is_urgent_if_it_reopens_the_limit_and_a_reset_always),
         cmocka_unit_test(the_lowest_class_gets_a_part_of_a_link_that_urgent_reports_would_fill),
