@@ -85,7 +85,10 @@ struct hrc_tls *hrc_tls_new(const struct headroom_options *options, struct hrc_e
     if (tls == NULL || (tls->context = SSL_CTX_new(TLS_client_method())) == NULL) {
         (void)fail(error, HEADROOM_NO_MEMORY, "cannot start OpenSSL");
     } else if (load_identity(tls->context, options, error) && load_trust(tls->context, options->tls_ca, error)) {
-        (void)SSL_CTX_set_min_proto_version(tls->context, TLS1_2_VERSION); /* none of these fails for these values */
+        if (SSL_CTX_get_min_proto_version(tls->context) < TLS1_2_VERSION) { /* the system may demand more */
+            (void)SSL_CTX_set_min_proto_version(tls->context,
+                                                TLS1_2_VERSION); /* none of these fails for these values */
+        }
         (void)SSL_CTX_set_cipher_list(tls->context, "ECDHE+AESGCM:ECDHE+CHACHA20");
         (void)SSL_CTX_set_options(tls->context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET);
         return tls;

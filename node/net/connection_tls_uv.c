@@ -1,3 +1,4 @@
+#include <netinet/tcp.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -45,6 +46,17 @@ static void note_handshake(struct hr_connection *connection)
     }
 }
 
+/* No reply carries the ACK for the last message of a TLS 1.3 handshake, or for part of any other. The kernel would
+ * delay it by 40 ms, and a client without TCP_NODELAY sends nothing more until it arrives. */
+static void acknowledge_now(struct hr_connection *connection)
+{
+    const int on = 1;
+    uv_os_fd_t fd;
+    if (uv_fileno((uv_handle_t *)&connection->tcp, &fd) == 0) {
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &on, sizeof(on)); /* a failure costs only that delay */
+    }
+}
+
 static void take_ciphertext(struct hr_connection *connection, struct hr_span ciphertext)
 {
     struct hr_connections *all = connection->all;
@@ -59,6 +71,9 @@ static void take_ciphertext(struct hr_connection *connection, struct hr_span cip
     size_t bytes = hr_tls_decrypt(connection->tls, &ciphertext, buffer.base, buffer.len);
     all->handshakes_ns += was_handshaking ? hr_clock_steady() - begin : 0;
     enum hr_tls_state state = hr_tls_state(connection->tls);
+    if (was_handshaking && bytes == 0 && hr_tls_output(connection->tls).bytes == 0) {
+        acknowledge_now(connection);
+    }
     hr_connection_send_tls_output(connection);
     if (state == HR_TLS_FAILED && connection->state == HR_CONNECTION_SERVING) {
         all->stats.closed_tls++;

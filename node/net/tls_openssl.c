@@ -10,6 +10,11 @@
 
 #include "base/minmax.h"
 
+/* A new certificate may come from a machine whose clock is ahead, and a refused file is not read again by itself. */
+#define CLOCK_AHEAD_S_MAX 60
+/* Java refuses a handshake message of over 32 KiB. */
+#define CA_NAMES_BYTES_MAX (24 << 10)
+
 struct hr_tls_context {
     SSL_CTX *ssl;
     bool is_server;
@@ -145,6 +150,68 @@ static bool load_trust(SSL_CTX *ssl, const struct hr_tls_options *options, struc
     return SSL_CTX_load_verify_file(ssl, options->ca) == 1 || refuse(problem, options->ca, "PEM CA certificates");
 }
 
+/* A client with several certificates chooses by these names, and sends none whose chain lacks them. So a trusted
+ * certificate that is no CA is named by its issuer, and if not all names fit, none is sent. */
+static bool name_cas(SSL_CTX *ssl, struct hr_problem *problem)
+{
+    STACK_OF(X509_OBJECT) *cas = X509_STORE_get0_objects(SSL_CTX_get_cert_store(ssl));
+    STACK_OF(X509_NAME) *names = sk_X509_NAME_new_reserve(NULL, sk_X509_OBJECT_num(cas));
+    bool has_memory = names != NULL;
+    int bytes = 0;
+    for (int i = 0; i < sk_X509_OBJECT_num(cas) && has_memory; i++) {
+        X509 *ca = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(cas, i));
+        if (ca != NULL) { /* else it is a revocation list */
+            const X509_NAME *name = X509_check_ca(ca) != 0 ? X509_get_subject_name(ca) : X509_get_issuer_name(ca);
+            X509_NAME *copy = X509_NAME_dup(name);
+            has_memory = copy != NULL && sk_X509_NAME_push(names, copy) > 0;
+            bytes += 2 + i2d_X509_NAME(name, NULL);
+        }
+    }
+    if (has_memory && bytes <= CA_NAMES_BYTES_MAX) {
+        SSL_CTX_set_client_CA_list(ssl, names);
+    } else {
+        sk_X509_NAME_pop_free(names, X509_NAME_free);
+    }
+    return has_memory || hr_problem_set(problem, "TLS", "not enough memory");
+}
+
+static int64_t seconds_until(const ASN1_TIME *date)
+{
+    int days = 0, seconds = 0;
+    return ASN1_TIME_diff(&days, &seconds, NULL, date) == 1 ? (int64_t)days * 86400 + seconds : 0;
+}
+
+/* NULL: it is valid now. */
+static const char *date_fault(const X509 *certificate)
+{
+    if (seconds_until(X509_get0_notAfter(certificate)) <= 0) {
+        return "has expired";
+    }
+    return seconds_until(X509_get0_notBefore(certificate)) > CLOCK_AHEAD_S_MAX ? "is not valid yet" : NULL;
+}
+
+/* Its own chain must be valid throughout. One valid CA is enough, because bundles keep old ones. */
+static bool check_dates(SSL_CTX *ssl, const struct hr_tls_options *options, struct hr_problem *problem)
+{
+    STACK_OF(X509_OBJECT) *cas = X509_STORE_get0_objects(SSL_CTX_get_cert_store(ssl));
+    STACK_OF(X509) *chain = NULL;
+    (void)SSL_CTX_get0_chain_certs(ssl, &chain); /* it cannot fail */
+    for (int i = 0; i <= hr_max(sk_X509_num(chain), 0); i++) {
+        const char *fault = date_fault(i == 0 ? SSL_CTX_get0_certificate(ssl) : sk_X509_value(chain, i - 1));
+        if (fault != NULL) {
+            hr_problem_what(problem, "certificate %d of the file %s", i + 1, fault);
+            hr_problem_where(problem, "%s", options->certificate);
+            return false;
+        }
+    }
+    bool has_valid_ca = !is_given(options->ca);
+    for (int i = 0; i < sk_X509_OBJECT_num(cas) && !has_valid_ca; i++) {
+        const X509 *ca = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(cas, i));
+        has_valid_ca = ca != NULL && date_fault(ca) == NULL;
+    }
+    return has_valid_ca || hr_problem_set(problem, options->ca, "every CA of the file has expired or is not valid yet");
+}
+
 static int select_protocol(SSL *ssl, const unsigned char **ret_name, unsigned char *ret_bytes,
                            const unsigned char *offered, unsigned offered_bytes, void *user)
 {
@@ -162,7 +229,9 @@ static int select_protocol(SSL *ssl, const unsigned char **ret_name, unsigned ch
 
 static void configure(SSL_CTX *ssl, const struct hr_tls_options *options)
 {
-    (void)SSL_CTX_set_min_proto_version(ssl, TLS1_2_VERSION); /* none of these fails for these values */
+    if (SSL_CTX_get_min_proto_version(ssl) < TLS1_2_VERSION) {    /* the system may demand more */
+        (void)SSL_CTX_set_min_proto_version(ssl, TLS1_2_VERSION); /* none of these fails for these values */
+    }
     (void)SSL_CTX_set_cipher_list(ssl, "ECDHE+AESGCM:ECDHE+CHACHA20");
     (void)SSL_CTX_set_options(ssl, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET | SSL_OP_NO_COMPRESSION);
     (void)SSL_CTX_set_num_tickets(ssl, 0);
@@ -185,7 +254,9 @@ struct hr_tls_context *hr_tls_context_new(const struct hr_tls_options *options, 
     SSL_CTX *ssl = SSL_CTX_new(options->is_server ? TLS_server_method() : TLS_client_method());
     if (context == NULL || ssl == NULL || buffers_method == NULL) {
         (void)hr_problem_set(ret_problem, "TLS", "cannot start OpenSSL");
-    } else if (load_identity(ssl, options, ret_problem) && load_trust(ssl, options, ret_problem)) {
+    } else if (load_identity(ssl, options, ret_problem) && load_trust(ssl, options, ret_problem) &&
+               (!options->is_server || name_cas(ssl, ret_problem)) &&
+               (!options->checks_dates || check_dates(ssl, options, ret_problem))) {
         configure(ssl, options);
         *context = (struct hr_tls_context){ssl, options->is_server};
         return context;

@@ -1,4 +1,4 @@
-/* TLS 1.2 and 1.3 over bytes in memory: the caller owns the socket.
+/* TLS 1.2 and 1.3 over bytes in memory: the caller owns the socket. The system's OpenSSL configuration may demand 1.3.
  *
  *   socket -> hr_tls_decrypt -> plaintext          plaintext -> hr_tls_encrypt -> hr_tls_output -> socket
  *
@@ -26,6 +26,7 @@ struct hr_tls_options {
     const char *certificate, *key; /* a server needs both */
     const char *ca;                /* none: a server asks for no client certificate, a client trusts the system's CAs */
     const char *alpn;              /* a literal: the protocol that a server selects, if the client offers it */
+    bool checks_dates;             /* refuse files that are not valid by the system's clock; needs a certificate */
 };
 
 struct hr_tls_context;

@@ -52,29 +52,35 @@ const char *hr_doors_section(const struct hr_doors *doors, enum hr_door_part par
     return NULL;
 }
 
-static bool load_context(const struct hr_tls_config *files, bool is_server, const char *alpn,
+static bool load_context(const struct hr_tls_config *files, struct hr_tls_options options,
                          struct hr_tls_context **ret_context, struct hr_problem *problem)
 {
-    const struct hr_tls_options options = {is_server, files->certificate, files->key, files->ca, alpn};
     if (files->certificate[0] == '\0') {
         return true;
     }
+    options.certificate = files->certificate;
+    options.key = files->key;
+    options.ca = files->ca;
     hr_assert(*ret_context == NULL);
     *ret_context = hr_tls_context_new(&options, problem);
     return *ret_context != NULL;
 }
 
-static bool load_tls(struct hr_doors *doors, struct hr_problem *problem)
+static bool load_tls(struct hr_doors *doors, bool checks_dates, struct hr_problem *problem)
 {
     static const char *const protocols[HR_DOOR_COUNT] = {
         [HR_DOOR_OPERATOR] = "http/1.1", [HR_DOOR_API] = "http/1.1", [HR_DOOR_GRPC] = "h2"};
     for (enum hr_door door = 0; door < HR_DOOR_COUNT; door++) {
-        if (!load_context(&doors->config->door_tls[door], true, protocols[door], &doors->tls[door], problem)) {
+        const struct hr_tls_options options = {
+            .is_server = true, .alpn = protocols[door], .checks_dates = checks_dates};
+        if (!load_context(&doors->config->door_tls[door], options, &doors->tls[door], problem)) {
             return false;
         }
     }
-    return load_context(&doors->config->tls, true, NULL, &doors->node_server, problem) &&
-           load_context(&doors->config->tls, false, NULL, &doors->node_client, problem);
+    const struct hr_tls_options server = {.is_server = true, .checks_dates = checks_dates};
+    const struct hr_tls_options client = {.is_server = false};
+    return load_context(&doors->config->tls, server, &doors->node_server, problem) &&
+           load_context(&doors->config->tls, client, &doors->node_client, problem);
 }
 
 static bool load_codecs(struct hr_doors *doors, struct hr_problem *problem)
@@ -105,17 +111,17 @@ static bool load_tokens(struct hr_doors *doors, struct hr_problem *problem)
 
 bool hr_doors_load_part(struct hr_doors *doors, enum hr_door_part part, struct hr_problem *ret_problem)
 {
-    static bool (*const loaders[HR_DOOR_PARTS])(struct hr_doors *, struct hr_problem *) = {load_tokens, load_tls,
-                                                                                           load_codecs};
-    return loaders[part](doors, ret_problem);
+    if (part == HR_DOOR_PART_TLS) {
+        return load_tls(doors, true, ret_problem);
+    }
+    return part == HR_DOOR_PART_TOKENS ? load_tokens(doors, ret_problem) : load_codecs(doors, ret_problem);
 }
 
+/* A starting node has no better certificate to keep, its other ports may work, and its clock may not be set yet. */
 bool hr_doors_load(struct hr_doors *doors, struct hr_problem *ret_problem)
 {
-    for (enum hr_door_part part = 0; part < HR_DOOR_PARTS; part++) {
-        if (!hr_doors_load_part(doors, part, ret_problem)) {
-            return false;
-        }
+    if (!load_tokens(doors, ret_problem) || !load_tls(doors, false, ret_problem) || !load_codecs(doors, ret_problem)) {
+        return false;
     }
     doors->gossip_expiry_s = doors->node_server == NULL ? 0 : hr_tls_context_expiry_s(doors->node_server);
     return true;

@@ -1,10 +1,16 @@
 """TLS on every listener, and between the nodes of a region."""
 import contextlib
+import datetime
+import fcntl
 import os
 import pathlib
 import resource
+import shutil
 import socket
 import ssl
+import subprocess
+import termios
+import unittest
 
 import door_clients as doors
 from door_clients import CHECK, DOORS, TOKENS, case, fixtures
@@ -28,6 +34,39 @@ def failovers(node):
     """How often it has declared a member dead, and how many partitions it has received since its start."""
     counts = node.ask("status")["cluster"]
     return node.read_log().count('what="is dead"'), counts["partitions_taken"], counts["partitions_inherited"]
+
+
+def sign(folder, name, days, issuer="doors-ca", extensions="basicConstraints=CA:FALSE"):
+    """Returns a certificate for NAME.key. days: from when to when it is valid. issuer: None for itself."""
+    (folder / "index").write_text("")
+    (folder / "ca.cnf").write_text("[ca]\ndefault_ca=own\n[own]\ndatabase=index\nnew_certs_dir=.\nserial=serial\n"
+                                   f"default_md=sha256\npolicy=any\n[any]\nCN=supplied\n[more]\n{extensions}\n")
+    start, end = (f"{datetime.datetime.now(datetime.UTC) + datetime.timedelta(day):%Y%m%d%H%M%SZ}" for day in days)
+    signer = f"-cert {issuer}.pem -keyfile {issuer}.key" if issuer else f"-selfsign -keyfile {name}.key"
+    fixtures.openssl(folder, f"req -new -key {name}.key -subj /CN={name} -out dated.csr")
+    fixtures.openssl(folder, f"ca -batch -notext -config ca.cnf -extensions more -rand_serial {signer} "
+                             f"-startdate {start} -enddate {end} -in dated.csr -out dated.pem")
+    return (folder / "dated.pem").read_text()
+
+
+def headroom(node, *arguments, **environment):
+    return subprocess.run([pathlib.Path(node.cluster.program).with_name("headroom"), *arguments], text=True,
+                          env=os.environ | environment, capture_output=True, check=False, timeout=doors.TIMEOUT_S)
+
+
+def system_policy(folder, setting):
+    """The environment of a system whose OpenSSL configuration has this setting."""
+    path = folder / f"{setting}.cnf"
+    path.write_text(f"openssl_conf=init\n[init]\nssl_conf=ssl\n[ssl]\nsystem_default=all\n[all]\n{setting}\n")
+    return {"OPENSSL_CONF": str(path)}
+
+
+def named_cas(node, door, version):
+    said = subprocess.run(["openssl", "s_client", "-connect", f"{node.host}:{doors.port(node, door)}", version,
+                           "-cert", "client.pem", "-key", "client.key"], cwd=node.cluster.folder, input="",
+                          capture_output=True, text=True, check=True, timeout=doors.TIMEOUT_S).stdout
+    names = said.partition("Acceptable client certificate CA names\n")[2]
+    return {line.partition("=")[2].strip() for line in names.splitlines() if line.startswith("CN")}
 
 
 class Newcomer:
@@ -126,6 +165,105 @@ class Listeners(doors.Case):
             context = doors.client_context(node.cluster.folder, certificate)
             self.assertEqual([door for door in DOORS if doors.works(node, door, context=context)], admitted)
         self.assertEqual(doors.metric(node, 'headroom_connections_closed_total{reason="tls"}'), 2 * len(DOORS))
+
+    def test_the_cas_are_named_to_the_client(self):
+        [node] = self.nodes(tls="client_ca: trusted.pem")
+        folder = pathlib.Path(node.cluster.folder)
+        fixtures.certify(folder, "pinned", ca="other-ca")
+        trusted = (folder / "doors-ca.pem").read_text() + (folder / "pinned.pem").read_text()
+        (folder / "trusted.pem").write_text(trusted)
+        node.start()
+        for door in DOORS:
+            for version in ("-tls1_2", "-tls1_3"):
+                self.assertEqual(named_cas(node, door, version), {"doors-ca", "other-ca"})
+
+        fixtures.openssl(folder, "req -x509 -key client.key -out long.pem -subj /CN=long" + f"/OU={'x' * 60}" * 1000)
+        (folder / "trusted.pem").write_text(trusted + (folder / "long.pem").read_text())
+        doors.reload(node, "event=files_reloaded section=tls")
+        self.assertEqual(named_cas(node, "rpc", "-tls1_3"), set())
+        self.assertTrue(doors.works(node, "rpc"))
+
+    @unittest.skipUnless(shutil.which("javac"), "needs a JDK")
+    def test_a_java_client_with_two_identities_connects(self):
+        [node] = self.nodes(tls="client_ca: trusted.pem")
+        folder = pathlib.Path(node.cluster.folder)
+        fixtures.certify(folder, "other", ca="other-ca")
+        for name in ("client", "other"):
+            fixtures.openssl(folder, f"pkcs12 -export -in {name}.pem -inkey {name}.key -passout pass:secret "
+                                     f"-out {name}.p12")
+        for ca in ("doors-ca", "other-ca"):  # whichever identity Java prefers, one of these needs the other
+            (folder / "trusted.pem").write_text((folder / f"{ca}.pem").read_text())
+            node.start()
+            done = subprocess.run(["java", pathlib.Path(__file__).with_name("TwoIdentities.java"),
+                                   f"https://{node.host}:{doors.port(node, 'http')}/livez"], cwd=folder,
+                                  capture_output=True, text=True, check=False, timeout=doors.TIMEOUT_S)
+            self.assertEqual(done.stdout, "200\n", done.stderr)
+            node.stop()
+
+    def test_a_handshake_message_without_a_reply_is_acknowledged_at_once(self):
+        """Until then, a client without TCP_NODELAY holds back what it writes next."""
+        node = self.node(tls="client_ca: doors-ca.pem", workers=1)
+        regular = self.closing(doors.Rpc(node))
+        node.context.minimum_version = ssl.TLSVersion.TLSv1_3
+        for end in [None, 10] * 5:
+            one = self.closing(Newcomer(node))
+            one.connect()
+            one.complete(one.tls.do_handshake)
+            one.socket.sendall(one.outgoing.read()[:end])  # its last messages, or only their beginning
+            for _ in range(3):  # turns of the node's loop, in which it reads them
+                regular.ask("check", **CHECK)
+            unacknowledged = fcntl.ioctl(one.socket, termios.TIOCOUTQ, bytes(4))
+            self.assertEqual(unacknowledged, bytes(4))
+
+    def test_a_system_that_demands_tls_1_3_is_obeyed(self):
+        [node] = self.nodes(tls="")
+        folder = pathlib.Path(node.cluster.folder)
+        fixtures.start_with(node, **system_policy(folder, "MinProtocol=TLSv1.3"))
+        context = doors.client_context(folder)
+        for version, working in ((ssl.TLSVersion.TLSv1_2, []), (ssl.TLSVersion.TLSv1_3, list(DOORS))):
+            context.maximum_version = version
+            self.assertEqual([door for door in DOORS if doors.works(node, door, context=context)], working)
+
+    def test_the_c_client_obeys_such_a_system_too(self):
+        [node] = self.nodes(tls="")
+        folder = pathlib.Path(node.cluster.folder)
+        fixtures.start_with(node, **system_policy(folder, "MaxProtocol=TLSv1.2"))
+        status = ("status", "--node", f"{node.host}:{node.rpc_port}", "--tls-ca", folder / "doors-ca.pem")
+        self.assertEqual(headroom(node, *status).returncode, 0)
+        refused = headroom(node, *status, **system_policy(folder, "MinProtocol=TLSv1.3"))
+        self.assertIn("protocol version", refused.stderr)
+
+    def test_certificates_that_are_not_valid_now_are_refused(self):
+        nodes = self.nodes(2, tls="client_ca: trusted.pem")
+        node, folder = nodes[0], pathlib.Path(nodes[0].cluster.folder)
+        for one in nodes:
+            fixtures.use_tls(one)
+        (folder / "trusted.pem").write_text((folder / "doors-ca.pem").read_text())
+        node.cluster.start()
+        past, future, ca = (-2, -1), (1, 2), "basicConstraints=CA:TRUE"
+        old_ca = sign(folder, "doors-ca", past, None, ca)
+        no_ca = "every CA of the file has expired or is not valid yet"
+
+        for name, text, why in (
+                ("server.pem", sign(folder, "server", past), "certificate 1 of the file has expired"),
+                ("server.pem", sign(folder, "server", future), "certificate 1 of the file is not valid yet"),
+                ("server.pem", (folder / "server.pem").read_text() + old_ca, "certificate 2 of the file has expired"),
+                ("trusted.pem", old_ca, no_ca),
+                (f"{node.name}.pem", sign(folder, node.name, past, "ca"), "certificate 1 of the file has expired"),
+                ("ca.pem", sign(folder, "ca", future, None, ca), no_ca)):
+            good = (folder / name).read_text()
+            (folder / name).write_text(text)
+            checked = headroom(node, "config", "check", node.file)
+            self.assertEqual(checked.returncode, 2, checked)
+            self.assertRegex(checked.stderr, f"{why}.*/{name}")
+            doors.reload(node, f'event=files_refused section=tls what="{why}"')
+            self.assertEqual([door for door in DOORS if doors.works(node, door)], list(DOORS))
+            (folder / name).write_text(good)
+
+        (folder / "trusted.pem").write_text(old_ca + (folder / "ca.pem").read_text())
+        (folder / "server.pem").write_text(sign(folder, "server", (30 / 86400, 1)))  # from a clock that is ahead
+        self.assertEqual(headroom(node, "config", "check", node.file).returncode, 0)
+        doors.reload(node, "event=files_reloaded section=tls")
 
     def test_a_reload_renews_certificates_and_keeps_connections(self):
         node = self.node(tls="")
