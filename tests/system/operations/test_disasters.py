@@ -11,7 +11,7 @@ import customers
 import runbook
 
 SIPHASH = runpy.run_path(runbook.SOURCE / "clients/python/src/headroom_client/_siphash.py")["siphash_first_half"]
-RECOVER, KEEP_SHARES = runbook.blocks("disasters", "Continue from a survivor")
+RECOVER, RESTORE, RECLAIM, KEEP_SHARES = runbook.blocks("disasters", "Continue from a survivor")
 [SAVE] = runbook.blocks("disasters", "Save a stopped node's store")
 COUNT = 30
 QUOTA = customers.QUOTA
@@ -109,6 +109,36 @@ class Disasters(deployment.Case):
         self.where.settle()
         cluster.until("the lost counts are merged", lambda: max(self.remaining()) == 500)
         self.drain_strict()
+
+    def test_the_steps_give_new_customers_their_whole_strict_quota_at_the_stated_risk(self):
+        survivor, *lost = self.spend(eu=3, us=1)
+        backup = f"{self.folder}/last.backup"
+        survivor.shell(f"headroom backup {backup}")
+        after_backup = 100
+        self.assertTrue(self.people.charge("eu", "strict", "c0", after_backup)["allowed"])
+        for node in lost:
+            node.kill()
+        self.recover(survivor)
+
+        def follow(step):
+            return survivor.follow(step.replace("/var/backups/headroom/eu-20260301T0900.backup", backup))
+
+        def shares(customer):
+            return [self.people.ask(region, "strict", customer, peek=True)["limits"][0]["region_remaining"]
+                    for region in ("eu", "us")]
+
+        follow(RESTORE)
+        self.assertIn("share_forfeited", survivor.shell("headroom status"))
+        self.assertEqual(shares("new"), [0, QUOTA // 2])
+        self.assertNotIn("note", follow(RECLAIM))
+        cluster.until("the forfeit has ended", lambda: "share_forfeited" not in survivor.shell("headroom status"))
+        self.people.counters.append(("strict", "new"))
+        self.people.wait_for("the strict quotas can be spent", lambda: self.people.drain_strict(QUOTA // 10))
+        self.people.drain_strict(0)
+        spent = {key[1]: units for key, units in self.people.spent.items() if key[0] == "strict"}
+        self.assertEqual(spent["new"], QUOTA)
+        self.assertLessEqual(spent.pop("c0"), QUOTA + after_backup)
+        self.assertLessEqual(max(spent.values()), QUOTA)
 
     def test_the_lost_nodes_bring_their_shares_back_to_a_survivor_that_kept_its_own(self):
         survivor, *lost = self.spend(eu=3, us=1)
