@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "node/admin/admin.h"
+#include "node/admin/status/status.h"
 
 static uint32_t owner_of(void *context, uint32_t partition)
 {
@@ -15,7 +16,8 @@ static uint32_t standby_of(void *context, uint32_t partition)
     return hr_ownership_standby(hr_core_ownership(control->cores[0]), partition);
 }
 
-/* After a restart of all nodes, the member table lacks a node of this region that the stores still wait for. */
+/* After a restart of all nodes, the member table lacks a node of this region that the stores still wait for.
+ * HR_E_TOO_MANY: so many are lost that the region has no majority. */
 static enum hr_err forget(void *context, struct hr_span name)
 {
     struct hr_control *control = context;
@@ -24,8 +26,12 @@ static enum hr_err forget(void *context, struct hr_span name)
     if (hr_members_find_gone(members, name, &id) == HR_E_INVALID) {
         return HR_E_INVALID;
     }
-    const struct hr_span region = hr_span_of(members->all[hr_members_find(members, id)].region);
-    return hr_core_forget(control->cores[0], region, name, hr_clock_now(control->clock));
+    const char *region = members->all[hr_members_find(members, id)].region;
+    const struct hr_now now = hr_clock_now(control->clock);
+    if (hr_needs_recovery(control->cores[0], region, now.steady)) {
+        return HR_E_TOO_MANY;
+    }
+    return hr_core_forget(control->cores[0], hr_span_of(region), name, now);
 }
 
 struct hr_cluster_view hr_members_api_view(struct hr_control *control)
@@ -166,6 +172,12 @@ void hr_members_api_forget(struct hr_control *control, const struct hr_params *p
     }
     if (err == HR_E_INVALID) {
         hr_pack_failure(out, msgid, HR_CODE_INVALID_ARGUMENT, "that member is still alive: stop it first");
+        return;
+    }
+    if (err == HR_E_TOO_MANY) {
+        hr_pack_failure(out, msgid, HR_CODE_INVALID_ARGUMENT,
+                        "its region has no majority, and forgetting does not restore one. Start the lost nodes, or run "
+                        "on a survivor: headroom region recover REGION --lost");
         return;
     }
     if (err != HR_OK) {

@@ -19,7 +19,11 @@
 #define S_PER_DAY 86400
 #define EXPIRY_WARNING_DAYS 14 /* as in the alert HeadroomCertificateExpiring */
 
-#define START_OTHERS "Start the other nodes of the region. If they run, read their logs, and check the network."
+#define RECOVER \
+    "If they are gone for good, run on a node that has kept its store: headroom region recover REGION --lost"
+#define START_OTHERS \
+    "Start the other nodes of the region. If they run, read their logs, and check the network. " RECOVER
+#define OR_FORGET "For one that is gone for good, run: headroom members forget NAME"
 #define RELOAD "then run: systemctl reload headroomd"
 
 struct kind {
@@ -29,6 +33,7 @@ struct kind {
 /* Each kind has a row in docs/reference/cli-and-status.md, "Health", which links to the same section. */
 #define KIND(name, section) static const struct kind name = {#name, "docs/operate/runbook/" section}
 KIND(not_ready, "nodes.md#a-node-is-not-ready");
+KIND(not_admitted, "nodes.md#a-node-is-not-admitted");
 KIND(stopping, "nodes.md#restart-the-nodes");
 KIND(no_majority, "disasters.md#disaster-recovery");
 KIND(store_failing, "nodes.md#a-node-cannot-write-to-its-store");
@@ -115,12 +120,18 @@ static void check_readiness(const struct hr_control *control, hr_ns now, struct 
     const enum hr_wait_reason reason = hr_core_wait_reason(control->cores[0]);
     if (control->is_draining) {
         add(problems, &stopping, "Send requests to another node.", "It is stopping.");
-    } else if (!hr_is_ready(control) || reason != HR_WAIT_NONE) {
+    } else if (reason != HR_WAIT_NONE) {
         add(problems, &not_ready, refusal_or(problems, advice_for(reason)), "It is not ready: %s.",
-            reason != HR_WAIT_NONE ? hr_wait_reason_text(reason) : "it is starting");
+            hr_wait_reason_text(reason));
     } else if (ownership != NULL && !hr_ownership_has_majority(ownership, now)) {
         add(problems, &no_majority, refusal_or(problems, START_OTHERS),
             "It is not part of a majority of its region, so on_unavailable decides its requests.");
+    } else if (ownership != NULL && !hr_is_admitted(control->cores[0])) {
+        add(problems, &not_admitted,
+            "If this lasts, the region cannot vote. Stop no other node, and check their status for store_failing.",
+            "Its region has not admitted it, so it holds no counters and does not count towards a majority.");
+    } else if (!hr_is_ready(control)) {
+        add(problems, &not_ready, refusal_or(problems, advice_for(reason)), "It is not ready: it is starting.");
     }
 }
 
@@ -186,6 +197,7 @@ static void check_members(const struct hr_control *control, hr_ns now, struct pr
     const struct hr_members *members = control->cluster != NULL ? control->cluster->members : NULL;
     const struct hr_ownership *ownership = control->is_draining ? NULL : hr_core_ownership(control->cores[0]);
     struct names dead = {0}, silent = {0}, differing = {0};
+    bool needs_recovery = false;
     for (uint32_t i = 0; members != NULL && i < members->count; i++) {
         const struct hr_member *member = &members->all[i];
         if (hr_placement_check_differs(control->cores[0], i, now)) {
@@ -193,6 +205,7 @@ static void check_members(const struct hr_control *control, hr_ns now, struct pr
         }
         if (member->state == HR_MEMBER_DEAD) {
             names_add(&dead, member->name);
+            needs_recovery = needs_recovery || hr_needs_recovery(control->cores[0], member->region, now);
         } else if (member->state == HR_MEMBER_ALIVE && i != members->self && ownership != NULL &&
                    hr_core_wait_reason(control->cores[0]) != HR_WAIT_LIMITS &&
                    !hr_placement_check_differs(control->cores[0], i, now) &&
@@ -201,12 +214,11 @@ static void check_members(const struct hr_control *control, hr_ns now, struct pr
             names_add(&silent, member->name);
         }
     }
-    add_names(
-        problems, &member_down,
-        refusal_or(
-            problems,
-            "Start each, or repair the network. For one that is gone for good, run: headroom members forget NAME"),
-        "down or cut off", &dead);
+    add_names(problems, &member_down,
+              refusal_or(problems, needs_recovery
+                                       ? "Start each, or repair the network: a region has lost its majority. " RECOVER
+                                       : "Start each, or repair the network. " OR_FORGET),
+              "down or cut off", &dead);
     add_names(problems, &member_silent,
               "Open listen.rpc between the nodes of the region, and check the rpc addresses in: headroom members",
               "alive, but out of reach by RPC", &silent);
@@ -246,15 +258,18 @@ static void check_journal(const struct hr_core *first, hr_ns now, struct problem
     const struct hr_core_journals journals = hr_core_journals(first, now);
     const struct hr_ownership *ownership = hr_core_ownership(first);
     const uint32_t unmerged = ownership == NULL ? 0 : hr_ownership_counts(ownership, now).unmerged;
+    const struct hr_members *members = hr_core_members(first);
+    const char *advice = ownership != NULL && hr_needs_recovery(first, members->all[members->self].region, now)
+                             ? START_OTHERS
+                             : "Start any node that is down. " OR_FORGET;
     if (unmerged > 0) {
-        add(problems, &merge_waiting,
-            "Start any node that is down. For one that is gone for good, run: headroom members forget NAME",
+        add(problems, &merge_waiting, advice,
             "Its quotas of %" PRIu32
             " partitions wait for a later owner's, so it owns nothing, and has no copy of those.",
             unmerged);
     }
     if (journals.left > 0) {
-        add(problems, &usage_incomplete, "Start each. For one that is gone for good, run: headroom members forget NAME",
+        add(problems, &usage_incomplete, advice,
             "%" PRIu32 " %s left with undelivered usage, so all usage is marked as an estimate.", journals.left,
             journals.left == 1 ? "node has" : "nodes have");
     } else if (journals.stuck_ns > JOURNAL_STUCK_NS) {

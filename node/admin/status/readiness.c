@@ -6,12 +6,39 @@
 #define LOG_FIRST_NS (4 * HR_NS_PER_S)
 #define LOG_AGAIN_NS (10 * HR_NS_PER_S)
 
+bool hr_is_admitted(const struct hr_core *first)
+{
+    const struct hr_members *members = hr_core_members(first);
+    return hr_partition_map_find(hr_ownership_map(hr_core_ownership(first)), members->all[members->self].id) !=
+           HR_NODE_NONE;
+}
+
+bool hr_needs_recovery(const struct hr_core *first, const char *region, hr_ns now)
+{
+    const struct hr_members *members = hr_core_members(first);
+    const struct hr_ownership *ownership = hr_core_ownership(first);
+    if (strcmp(region, members->all[members->self].region) == 0) {
+        return hr_ownership_has_store(ownership) && !hr_ownership_has_majority(ownership, now);
+    }
+    const struct hr_member *least = NULL; /* it decides a tie, as in hr_partition_map_is_majority */
+    uint32_t known = 0, live = 0;
+    for (const struct hr_member *member = members->all; member < members->all + members->count; member++) {
+        if (member->state != HR_MEMBER_LEFT && strcmp(member->region, region) == 0) {
+            least = least == NULL || member->id < least->id ? member : least;
+            live += hr_member_is_live(member);
+            known++;
+        }
+    }
+    return live > 0 && 2 * live + hr_member_is_live(least) <= known;
+}
+
 bool hr_may_turn_ready(const struct hr_core *first, struct hr_now now)
 {
     const struct hr_ownership *ownership = hr_core_ownership(first);
     const struct hr_cap_keeper *caps = hr_core_caps(first);
     return hr_core_wait_reason(first) == HR_WAIT_NONE &&
-           (ownership == NULL || now.steady - hr_ownership_wait_state(ownership).since >= HR_UNREADY_NS_MAX ||
+           (ownership == NULL ||
+            (hr_is_admitted(first) && now.steady - hr_ownership_wait_state(ownership).since >= HR_UNREADY_NS_MAX) ||
             (hr_ownership_has_joined(ownership, now.steady) && (caps == NULL || !hr_cap_keeper_is_starting(caps))));
 }
 

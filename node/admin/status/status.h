@@ -108,8 +108,15 @@ struct hr_memory_shortage hr_memory_shortage(const struct hr_control *control, h
 
 /* A node of a region is ready once it has joined (hr_ownership_has_joined), so that a rolling restart can go on. It may
  * get no partitions, so it is also ready HR_UNREADY_NS_MAX after it began to answer; but never while it has a reason to
- * wait (region/ownership/discovery.h). */
+ * wait (region/ownership/discovery.h), or is outside the partition map. */
 bool hr_is_ready(const struct hr_control *control); /* any thread */
+
+/* True once the region's vote has put this node into the partition map. The node must be of a cluster. */
+bool hr_is_admitted(const struct hr_core *first);
+
+/* True if a region has nodes with stores left, but no majority. Forgetting its dead nodes then repairs nothing, since
+ * only a majority can remove them from the partition map. Another region is judged by the member table. */
+bool hr_needs_recovery(const struct hr_core *first, const char *region, hr_ns now);
 
 /* True if a node that is not ready would become so at this time. */
 bool hr_may_turn_ready(const struct hr_core *first, struct hr_now now);

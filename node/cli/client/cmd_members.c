@@ -15,9 +15,10 @@ static const struct hr_help help = {
               "\n"
               "Lists the cluster's nodes as one node sees them, by region and name.\n"
               "A dead node still counts when its region's majority is computed, until you forget it.\n"
-              "Forget only a node that will not come back.\n",
-    .after = "Exit status: 0 done, 2 wrong usage, or no dead node of that name, 3 the node did not\n"
-             "answer.\n",
+              "Forget only a node that will not come back. If its region has lost the majority, this is\n"
+              "refused: see headroom region recover.\n",
+    .after = "Exit status: 0 done, 2 wrong usage, no dead node of that name, or no majority, 3 the node\n"
+             "did not answer.\n",
     .subcommands = "forget",
 };
 

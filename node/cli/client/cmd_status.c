@@ -39,7 +39,8 @@ static enum hr_err print_health(struct hr_span result)
         err = print_text("  - ", problem, "what", "\n");
         err = err == HR_OK ? print_text("    ", problem, "advice", "\n") : err;
         if (err == HR_OK && hr_pairs_find(problem, HR_SPAN("runbook")).bytes > 0) { /* older nodes name none */
-            err = print_text("    Runbook: ", problem, "runbook", "\n");
+            err = print_text("    Runbook for ", problem, "kind", ": ");
+            err = err == HR_OK ? print_text("", problem, "runbook", "\n") : err;
         }
     }
     (void)fputc('\n', stdout);

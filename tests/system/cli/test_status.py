@@ -59,8 +59,8 @@ class Case(made_cluster.Case):
     def until_told(self, name, kind, what, advice):
         """Waits until the node has the problem, and status opens with it. `what` and `advice` are patterns."""
         runbook = manual_runbooks()[kind]
-        lines = (rf"\A{name} needs attention:\n(.+\n)*  - {what}\n    .*{advice}.*\n    Runbook: {runbook}\n"
-                 r"(.+\n)*\nnode ")
+        lines = (rf"\A{name} needs attention:\n(.+\n)*  - {what}\n    .*{advice}.*\n"
+                 rf"    Runbook for {kind}: {runbook}\n(.+\n)*\nnode ")
         self.until(lambda: self.at(name, "status"), re.compile(lines).search)
         self.assertIn((kind, runbook), [(one["kind"], one["runbook"]) for one in self.status(name)["problems"]])
 
@@ -113,6 +113,53 @@ class Cluster(Case):
         self.assertRegex(self.at("eu-1", "members", "--all"), r"\neu-2 +eu +left ")
         self.kill("eu-3")
         self.until_told("eu-1", "no_majority", "It is not part of a majority of its region, .*", "Start the other")
+
+    def test_two_lost_nodes_of_three_are_not_forgotten_but_recovered_from(self):
+        self.init(f"eu={self.hosts(1, 2, 3)}", f"us={self.hosts(4)}")
+        self.start("eu-1", "eu-2", "eu-3", "us-1")
+        self.until_healthy("eu-1", "eu-2", "eu-3", "us-1")
+        self.until(lambda: self.at("us-1", "members"), lambda text: text.count(" alive ") == 4)
+        self.kill("eu-2", "eu-3")
+        recover = "headroom region recover REGION --lost"
+
+        def assert_refused(name):
+            self.assertNotIn("forget", self.at(name, "status"))
+            refused = self.run_headroom("members", "forget", "eu-2", "--profile", f"{name}/client")
+            self.assertEqual(refused.returncode, 2)
+            self.assertRegex(refused.stderr.decode(), f"has no majority.*{recover}")
+
+        self.until_told("eu-1", "no_majority", "It is not part of a majority of its region, .*", recover)
+        for name in ("eu-1", "us-1"):
+            self.until_told(name, "member_down", "2 nodes are down or cut off: eu-2, eu-3.", recover)
+            assert_refused(name)
+            self.assertRegex(self.at(name, "members"), r"\neu-2 +eu +dead ")
+        self.kill("eu-1")
+        self.start("eu-1")
+        self.until_told("eu-1", "not_ready", "It is not ready: it has not been part of a majority .*", recover)
+        assert_refused("eu-1")
+        self.until(lambda: self.at("eu-1", "region", "recover", "eu", "--lost"), lambda text: "recovered" in text)
+        self.until_ready("eu-1")
+
+    def test_a_node_is_not_ready_while_its_region_cannot_vote_it_in(self):
+        self.init(f"eu={self.hosts(1, 2, 3)}")
+        self.start("eu-1", "eu-2")
+        self.until_healthy("eu-1", "eu-2")
+
+        def limit_files(size):
+            for name in ("eu-1", "eu-2"):
+                resource.prlimit(self.processes[name].pid, resource.RLIMIT_FSIZE, (size, resource.RLIM_INFINITY))
+
+        limit_files(0)
+        self.start("eu-3")
+        first = self.until(lambda: self.status("eu-3"), lambda status: status and "waiting" not in status)
+        unready_ms_max = 10_000  # after which a node of the partition map is ready even without partitions
+        last = self.until(lambda: self.status("eu-3"),
+                          lambda status: status["uptime_ms"] > first["uptime_ms"] + unready_ms_max + 500)
+        self.assertFalse(last["ready"])
+        self.until_told("eu-3", "not_admitted", "Its region has not admitted it, .*", "store_failing")
+        limit_files(resource.RLIM_INFINITY)
+        self.until_healthy("eu-3")
+        self.assertTrue(self.status("eu-3")["ready"])
 
     def test_a_closed_rpc_port_and_names_in_order(self):
         self.init(f"eu={self.hosts(1, 2, 3)}")
