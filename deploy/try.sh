@@ -303,22 +303,29 @@ objects_of() {
     tr '{' '\n' <"$folder/chaos" | grep "^\"$1\":" || true
 }
 
-# headroom-chaos's comparison as percentages of the requests. Those of each limit follow, and are left out.
+# headroom-chaos's comparison, with the counts of its report. Those of each limit follow, and are left out.
 print_comparison() {
     sed 's/"limits":.*//' "$folder/chaos" | tr '{' '\n' | awk -F '[":,]+' '
         function row(phase,    i, of) {
             for (i = 2; i < NF; i++) of[$i] = $(i + 1)
-            all = of["decided"]; admitted = of["wrongly_admitted"]; denied = of["wrongly_denied"]
-            return all == 0 ? "" : sprintf("  %-7s %8d %10.2f %% %15.2f %% %13.2f %%\n", phase, all,
-                100 * (all - admitted - denied) / all, 100 * admitted / all, 100 * denied / all)
+            return of["decided"] == 0 ? "" : sprintf("  %-7s %8d %15d %17d %15d %18d\n", phase, of["decided"],
+                of["central_admitted"], of["wrongly_admitted"], of["wrongly_denied"], of["denied_under_85"])
         }
         BEGIN {
             name["calm"] = "steady"; name["faults"] = "cut"; name["after"] = "healed"
-            print "  phase   requests  same answer  wrongly admitted  wrongly denied"
+            print "  phase   requests  central admits  wrongly admitted  wrongly denied  denied under 85 %"
         }
         $2 == "decided" { total = row("total") }
         $4 == "decided" { printf "%s", row(name[$3]) }
         END { printf "%s", total }'
+}
+
+# The rates are those that the report's checks have measured.
+print_wrong_answers() {
+    objects_of check | awk -F '"' '$4 ~ /^wrongly_/ {
+        print "  With 10,000 customers, " $12 " were wrongly " substr($4, 9) ", of what a central limiter admits."
+    }'
+    echo "  $1 of their requests were denied to a customer who had used under 85 % of the limit."
 }
 
 print_violations() {
@@ -353,6 +360,7 @@ print_tables() {
 print_verdict() {
     echo
     slow=$(slow_answers_ms)
+    honest_denied=$(awk '$1 == "total" { print $6 }' "$folder/comparison")
     if [ -n "$overshot" ]; then
         result=1
         echo 'Verdict: FAILED. The regions admitted more than the strict cap allows.'
@@ -374,16 +382,16 @@ print_verdict() {
         echo "  The nodes were not starved: 99 % of the answers of each phase came within $((slow + 1)) ms."
     elif [ $honest_admitted -lt $honest_sent ]; then
         echo 'Verdict: the limits held, but some requests within them were denied.'
-        echo "  Starved nodes do that. The $(machine_load)."
+        echo "  $((honest_sent - honest_admitted)) are in the first table. Starved nodes do that. The $(machine_load)."
+    elif [ "$honest_denied" -gt 0 ]; then
+        echo 'Verdict: the limits held through the cut, but some requests within them were denied.'
     else
         echo 'Verdict: the limits held through the cut, and every region kept serving.'
     fi
-    echo "  Customers within their limit had $(percent $honest_admitted $honest_sent) of their requests admitted."
     echo "  The abuser had $(percent $abuse_admitted $abuse_sent) admitted;" \
         "the limit allows $(percent $abuse_allowed $abuse_sent)."
     echo "  The regions together used $(percent $cap_admitted $cap_allowed) of the strict cap."
-    awk '$1 == "total" { print "  Of the answers to 10,000 customers, " $3 " % were those of a central limiter." }' \
-        "$folder/comparison"
+    print_wrong_answers "$honest_denied"
     echo
     echo "The report with charts: $PWD/build/try.html"
 }

@@ -30,12 +30,21 @@ class Demo(unittest.TestCase):
             self.assertEqual(sum(regions), admitted)
             self.assertLessEqual(admitted, cap)
             self.assertAlmostEqual(used, 100 * admitted / cap, delta=0.06)
-        compared = rows(r"^  \w+ +\d+ +([\d.]+) % +([\d.]+) % +([\d.]+) %$")
+        compared = rows(r"^  \w+ +(\d+) +(\d+) +(\d+) +(\d+) +(\d+)$")
         self.assertEqual(len(compared), 4)
-        for row in compared:
-            self.assertAlmostEqual(sum(row), 100, delta=0.02)
+        report = (ROOT / "build/try.html").read_text()
+        table = report[report.index('id="central"'):].partition("</table>")[0].replace(",", "")
+        reported = [[float(cell) for cell in re.findall(r">(\d+)</td>", row)] for row in table.split("<tr><td>")[1:]]
+        self.assertEqual(compared, [[decided, *rest] for decided, _, *rest in reported])
         verdict = done.stdout[done.stdout.index("\nVerdict: the limits held"):]
-        self.assertIn(f"{compared[-1][0]:.2f} % were those of a central limiter", verdict)
+        for what in ("admitted", "denied"):
+            rate = re.search(rf"([\d.]+ %) were wrongly {what}", verdict)[1]
+            self.assertIn(f">{rate}<", report[report.index(f"wrongly_{what}"):].partition("</tr>")[0])
+        honest_denied = int(reported[-1][-1])
+        self.assertIn(f"  {honest_denied} of their requests were denied to a customer who had used under 85 %", verdict)
+        if honest_denied > 0:
+            self.assertIn("some requests within them were denied", verdict)
+        self.assertNotIn("of their requests admitted", verdict)
         self.assertTrue((ROOT / re.search(r"docs/\S+\.md", verdict.splitlines()[-1])[0]).is_file())
 
 
