@@ -40,7 +40,7 @@ static struct hr_sim_counts run(const char *schedule_text)
 static void a_slow_link_causes_no_repeats(void **state)
 {
     (void)state;
-    static const char *const schedules[] = {"10s 15s narrow eu us 3600", "10s 15s congest eu us 3600"};
+    static const char *const schedules[] = {"10s 15s narrow eu us 4400", "10s 15s congest eu us 4400"};
     const struct hr_sim_counts calm = run("");
     for (size_t i = 0; i < sizeof(schedules) / sizeof(schedules[0]); i++) {
         const struct hr_sim_counts slow = run(schedules[i]);
