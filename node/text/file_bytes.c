@@ -6,31 +6,35 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* One byte of room more than is allowed tells a file that is too long, also one that grows meanwhile. */
-static bool read_all(int fd, const char *path, size_t bytes_max, struct hr_file_bytes *file,
+#include "base/minmax.h"
+
+/* One byte of room more than is expected tells a file that has grown, or whose size is not true, as under /proc. */
+static bool read_all(int fd, const char *path, size_t expected, size_t bytes_max, struct hr_file_bytes *file,
                      struct hr_problem *ret_problem)
 {
-    for (;;) {
-        ssize_t count = read(fd, file->at + file->bytes, bytes_max + 1 - file->bytes);
-        if (count < 0 && errno == EINTR) {
-            continue;
+    for (size_t room = 0; expected <= bytes_max && file->bytes <= bytes_max;) {
+        if (file->bytes == room) {
+            room = hr_min(hr_max(expected, 2 * room), bytes_max) + 1;
+            char *at = realloc(file->at, room);
+            if (at == NULL) {
+                return hr_problem_set(ret_problem, path, "not enough memory to read the file");
+            }
+            file->at = at;
         }
-        if (count < 0) {
+        ssize_t count = read(fd, file->at + file->bytes, room - file->bytes);
+        if (count < 0 && errno != EINTR) {
             return hr_problem_errno(ret_problem, path, "cannot read the file");
-        }
-        file->bytes += (size_t)count;
-        if (file->bytes > bytes_max) {
-            hr_problem_what(ret_problem, "the file is too long: at most %zu bytes are read", bytes_max);
-            hr_problem_where(ret_problem, "%s", path);
-            return false;
         }
         if (count == 0) {
             return true;
         }
+        file->bytes += count > 0 ? (size_t)count : 0;
     }
+    hr_problem_what(ret_problem, "the file is too long: at most %zu bytes are read", bytes_max);
+    hr_problem_where(ret_problem, "%s", path);
+    return false;
 }
 
-/* The kernel backs only the pages of the buffer that are written to. */
 static bool read_open(int fd, const char *path, size_t bytes_max, struct hr_file_bytes *ret_file,
                       struct hr_problem *ret_problem)
 {
@@ -44,11 +48,8 @@ static bool read_open(int fd, const char *path, size_t bytes_max, struct hr_file
     if (!S_ISREG(status.st_mode)) {
         return hr_problem_set(ret_problem, path, "this is not a regular file");
     }
-    struct hr_file_bytes file = {malloc(bytes_max + 1), 0};
-    if (file.at == NULL) {
-        return hr_problem_set(ret_problem, path, "not enough memory to read the file");
-    }
-    if (!read_all(fd, path, bytes_max, &file, ret_problem)) {
+    struct hr_file_bytes file = {NULL, 0};
+    if (!read_all(fd, path, (size_t)status.st_size, bytes_max, &file, ret_problem)) {
         free(file.at);
         return false;
     }

@@ -1,6 +1,6 @@
 /* File bytes: a whole regular file in memory, bounded before it is read.
  *
- * Thread: any. Memory: heap; *ret_bytes is the caller's to free(). */
+ * Thread: any. Memory: heap, by the size of the file; ret_file->at is the caller's to free(). */
 #ifndef HR_NODE_TEXT_FILE_BYTES_H
 #define HR_NODE_TEXT_FILE_BYTES_H
 
