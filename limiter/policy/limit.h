@@ -77,6 +77,7 @@ struct hr_pattern {
     bool negated;        /* {not: X} as an entry of a list */
     bool ignores_case;   /* list: the attribute has fold_case */
     bool ignores_space;  /* list: the attribute has trim */
+    bool is_unquoted;    /* exact: as written in YAML; only notes use it */
     struct hr_span text; /* the exact value, the glob, the network as written, or the list's name */
     struct hr_cidr cidr;
     const struct hr_list *list; /* points into the policy */

@@ -150,6 +150,7 @@ static bool read_text(struct hr_limits_reader *r, hr_doc_node node, struct subje
                                HR_ATTRIBUTE_VALUE_BYTES_MAX);
     }
     pattern->text = text;
+    pattern->is_unquoted = hr_doc_is_plain(r->doc, node);
     return subject.declared == NULL || normalize(r, node, subject.declared, &pattern->text);
 }
 

@@ -1,4 +1,5 @@
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -60,6 +61,28 @@ static bool is_more_than_host(struct hr_span text, bool folds_case)
     return is;
 }
 
+/* A request's boolean or integer is compared as true, false or plain digits. YAML has more spellings of each. */
+static const char *doubt_of_unquoted(struct hr_span text)
+{
+    static const char *const booleans[] = {"true", "false", "yes", "no", "on", "off"};
+    char copy[24] = "", *end = NULL;
+    if (text.bytes >= sizeof(copy) || hr_span_equal(text, HR_SPAN("true")) || hr_span_equal(text, HR_SPAN("false"))) {
+        return NULL;
+    }
+    memcpy(copy, text.at, text.bytes);
+    for (size_t i = 0; i < HR_COUNT_OF(booleans); i++) {
+        if (strcasecmp(copy, booleans[i]) == 0) {
+            return "is compared as text, so it matches no boolean; write true or false, or quote it";
+        }
+    }
+    const char *digits = copy + (copy[0] == '-');
+    (void)strtoll(copy, &end, strncmp(digits, "0x", 2) == 0 ? 16 : 10);
+    bool is_whole = end > copy && end[end[0] == '.' ? 1 + strspn(end + 1, "0") : 0] == '\0';
+    bool is_usual = *end == '\0' && copy[0] != '+' && (digits[0] != '0' || text.bytes == 1);
+    return is_whole && !is_usual ? "is compared as text, so it matches no integer; write plain digits, or quote it"
+                                 : NULL;
+}
+
 /* What is wrong with a text or a glob, to follow "a value of NAME". NULL: nothing. */
 static const char *doubt_of(struct hr_span attribute, struct hr_span text, bool folds_case)
 {
@@ -118,6 +141,7 @@ void hr_notes_add_patterns(struct hr_notes *notes, const struct hr_limits_file *
         } else if ((pattern->kind == HR_MATCH_EXACT || pattern->kind == HR_MATCH_GLOB) && text.bytes > 0 &&
                    doubt == NULL) {
             doubt = doubt_of(name, text, declared != NULL && declared->fold_case);
+            doubt = doubt == NULL && pattern->is_unquoted ? doubt_of_unquoted(text) : doubt;
         }
     }
     if (doubt != NULL) {
