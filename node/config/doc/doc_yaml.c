@@ -13,6 +13,7 @@
 #define NO_BREAK_SPACE "\xc2\xa0"
 #define ANCHORS_MAX 1024
 #define MERGED_KEYS_MAX 64
+#define TAG_DIRECTIVES_MAX 64
 #define SHOWN_BYTES_MAX 64  /* of the input in a message: leaves room for the rest of it */
 #define NAMES_BYTES_MAX 384 /* of a list of expected words in a message */
 
@@ -538,6 +539,18 @@ static struct hr_doc *fail(struct hr_doc *doc, const char *path, struct hr_probl
     return NULL;
 }
 
+/* libyaml compares each %TAG directive with all before it, and does so before it gives an event. A directive begins a
+ * line, and the line breaks NEL, LS and PS end in a byte beyond ASCII. */
+static bool has_too_many_directives(struct hr_span text)
+{
+    uint32_t count = 0;
+    const char *end = text.at + text.bytes;
+    for (const char *at = text.at; at < end && (at = memmem(at, (size_t)(end - at), "%TAG", 4)) != NULL; at++) {
+        count += at == text.at || at[-1] == '\n' || at[-1] == '\r' || (unsigned char)at[-1] >= 0x80;
+    }
+    return count > TAG_DIRECTIVES_MAX;
+}
+
 static struct hr_doc *parse(struct hr_span text, const char *path, uint32_t depth_max, hr_doc_rewrite *rewrite,
                             struct hr_problem *ret_problem)
 {
@@ -545,6 +558,9 @@ static struct hr_doc *parse(struct hr_span text, const char *path, uint32_t dept
         return fail(NULL, path, ret_problem, "the file is too long");
     }
     text = hr_utf8_skip_bom(text);
+    if (has_too_many_directives(text)) {
+        return fail(NULL, path, ret_problem, "the file has too many %TAG directives; YAML tags are not supported");
+    }
     struct hr_doc *doc = doc_new(path);
     struct builder builder = {
         .doc = doc, .problem = ret_problem, .text = text, .rewrite = rewrite, .depth_max = depth_max};

@@ -69,11 +69,32 @@ static void expansion_is_bounded(void **state)
     }
 }
 
+static void tag_directives_are_bounded(void **state)
+{
+    static const char *const line_ends[] = {"\n", "\r", "\xc2\x85", "\xe2\x80\xa8"};
+    (void)state;
+    for (size_t i = 0; i < sizeof(line_ends) / sizeof(line_ends[0]); i++) {
+        char text[4096];
+        struct hr_problem problem;
+        FILE *out = fmemopen(text, sizeof(text), "w");
+        for (int tag = 0; tag < 65; tag++) {
+            (void)fprintf(out, "%%TAG !t%d! x%s", tag, line_ends[i]);
+        }
+        (void)fputs("--- {a: '%TAG'}", out);
+        (void)fclose(out);
+        assert_refused(text, "too many %TAG directives");
+        struct hr_doc *doc = hr_doc_parse(hr_span_of(strstr(text, "%TAG !t1!")), "a", &problem);
+        assert_non_null(doc);
+        hr_doc_free(doc);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(aliases_and_merges_mean_their_expansion),
         cmocka_unit_test(expansion_is_bounded),
+        cmocka_unit_test(tag_directives_are_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
