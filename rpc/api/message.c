@@ -28,13 +28,13 @@ static enum hr_err read_msgid(struct hr_unpacker *in, uint64_t *ret_msgid)
 /* The params' one map, or what is wrong. */
 static const char *read_params(struct hr_unpacker *in, struct hr_span *ret_params)
 {
-    uint32_t count;
+    uint32_t count = 0;
     enum hr_kind kind;
-    if (hr_unpack_array(in, &count) != HR_OK || count > 1) {
+    if (hr_unpack_nil(in) != HR_OK && (hr_unpack_array(in, &count) != HR_OK || count > 1)) {
         return "params must be an array holding one map";
     }
-    if (count == 0) {
-        *ret_params = HR_SPAN("\x80"); /* how libraries call a method that takes nothing */
+    if (count == 0 || hr_unpack_nil(in) == HR_OK) {
+        *ret_params = HR_SPAN("\x80"); /* libraries call a method that takes nothing with [], [nil] or nil */
         return NULL;
     }
     if (hr_unpack_peek(in, &kind) != HR_OK || kind != HR_KIND_MAP) {

@@ -63,6 +63,12 @@ static const struct {
     ROW("\x94\x00\x07\xa6"
         "status\x91\x8c" TWELVE("\x90\x90"),
         REQUEST, 7, NULL),
+    ROW("\x94\x00\x07\xa6"
+        "status\x91\xc0",
+        REQUEST, 7, NULL),
+    ROW("\x94\x00\x07\xa6"
+        "status\xc0",
+        REQUEST, 7, NULL),
     ROW("\x94\x01\x07\xc0\xc3", RESPONSE, 7, NULL),
     ROW("\x93\x02\xa6"
         "status\x90",
