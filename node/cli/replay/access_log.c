@@ -94,11 +94,23 @@ static bool parse_time(struct hr_span text, int64_t *ret_us)
 
 /* Fields */
 
+/* The bracket that closes the one at the start, or NULL. The search ends at the next opening one, so that no byte of a
+ * line is searched twice. */
+static const char *closing_bracket(struct hr_span text)
+{
+    for (size_t at = 1; at < text.bytes && text.at[0] == '[' && text.at[at] != '['; at++) {
+        if (text.at[at] == ']') {
+            return text.at + at;
+        }
+    }
+    return NULL;
+}
+
 /* Takes a quoted text, a time in brackets, or a word. A list such as "a, b" is one field. */
 static struct hr_span take_field(struct hr_span *rest)
 {
     struct hr_span field = skip_spaces(*rest);
-    const char *close = field.bytes > 0 && field.at[0] == '[' ? memchr(field.at, ']', field.bytes) : NULL;
+    const char *close = closing_bracket(field);
     if (take_quoted(rest, &field)) {
         return field;
     }
@@ -231,17 +243,23 @@ static struct hr_span take_last_quoted(struct hr_span *rest)
     return HR_SPAN("");
 }
 
-/* Behind the request and the status, Envoy has flags and a size. The combined format has a size and a referer. */
+/* Behind the request and the status, Envoy has flags and a size, and Istio flags, two details and a quoted reason. The
+ * combined format has a size and a referer. */
 static bool has_envoy_fields(struct hr_span tail)
 {
     for (int i = 0; i < 4; i++) {
         (void)take_word(&tail);
     }
-    return !is_digits(take_word(&tail)) && is_digits(take_word(&tail));
+    struct hr_span reason;
+    const struct hr_span flags = take_word(&tail), next = take_word(&tail);
+    (void)take_word(&tail);
+    return !is_digits(flags) &&
+           (is_digits(next) || (next.bytes > 0 && next.at[0] != '"' && take_quoted(&tail, &reason)));
 }
 
 /* What follows the request's opening quote. Envoy escapes nothing. But a target has no space, and the user agent is
- * whatever the other fields leave. */
+ * whatever the other fields leave. Without X-Forwarded-For the client is the peer, which Istio has as the fourth word
+ * after the upstream host. */
 static const char *parse_envoy(struct hr_span tail, struct hr_access_line *line)
 {
     line->request.at = tail.at;
@@ -250,14 +268,18 @@ static const char *parse_envoy(struct hr_span tail, struct hr_access_line *line)
     line->request.bytes = (size_t)(tail.at - line->request.at);
     (void)take_word(&tail);
     line->status = parse_status(take_word(&tail));
-    (void)take_last_quoted(&tail);
+    const struct hr_span peer = field_of(take_last_quoted(&tail), 5);
     line->host = take_last_quoted(&tail);
     (void)take_last_quoted(&tail);
-    const char *open = memchr(tail.at, '"', tail.bytes), *close = memmem(tail.at, tail.bytes, "\" \"", 3);
-    if (close == NULL || open == close) {
+    const char *close = memmem(tail.at, tail.bytes, "\" \"", 3);
+    const char *open = close != NULL ? memrchr(tail.at, '"', (size_t)(close - tail.at)) : NULL;
+    if (open == NULL) {
         return "the line lacks the client's address, and fields of Envoy's default format";
     }
     line->client = line->forwarded = (struct hr_span){open + 1, (size_t)(close - open) - 1};
+    if (hr_span_equal(line->client, HR_SPAN("-")) && is_address(peer)) {
+        line->client = peer;
+    }
     line->user_agent = from(tail, (size_t)(close - tail.at) + 3);
     return NULL;
 }

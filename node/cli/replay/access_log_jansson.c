@@ -52,7 +52,23 @@ static uint32_t status_of(const json_t *object, const char *key)
     return status >= 100 && status <= 599 ? (uint32_t)status : 0;
 }
 
-/* Caddy logs the time at which a request ended. */
+/* Caddy logs the time at which a request ended, as text or in seconds, milliseconds or nanoseconds. A duration with a
+ * fraction is in seconds. A whole one is in nanoseconds or milliseconds, and is taken for the smaller: at worst the
+ * request then counts at its end, as in the logs of nginx. */
+static bool read_caddy_time(const json_t *root, struct hr_access_line *line)
+{
+    const json_t *end = json_object_get(root, "ts"), *duration = json_object_get(root, "duration");
+    const double us_max = (double)HR_TIME_NS_MAX / 1e3, number = json_number_value(end);
+    double at_us = number * 1e6 <= us_max ? number * 1e6 : number * 1e3 <= us_max ? number * 1e3 : number / 1e3;
+    if (!json_is_number(end)) {
+        line->has_fraction = memchr(span_of(end).at, '.', span_of(end).bytes) != NULL;
+        return hr_instant_parse(span_of(end), &line->at_us);
+    }
+    at_us -= json_number_value(duration) * (json_is_real(duration) ? 1e6 : 1e-3);
+    line->at_us = at_us >= 0 && at_us <= us_max ? (int64_t)at_us : -1;
+    return line->at_us >= 0;
+}
+
 static bool read_caddy(const json_t *root, char *room, struct hr_access_line *line)
 {
     const json_t *request = json_object_get(root, "request"), *headers = json_object_get(request, "headers");
@@ -65,13 +81,7 @@ static bool read_caddy(const json_t *root, char *room, struct hr_access_line *li
     line->user_agent = keep(&room, text_of(headers, "User-Agent"));
     line->forwarded = keep_list(&room, json_object_get(headers, "X-Forwarded-For"));
     line->status = status_of(root, "status");
-    const json_t *end = json_object_get(root, "ts");
-    double at_us = 1e6 * (json_number_value(end) - json_number_value(json_object_get(root, "duration")));
-    if (json_is_number(end) && at_us >= 0 && at_us <= (double)HR_TIME_NS_MAX / 1e3) {
-        line->at_us = (int64_t)at_us;
-        return true;
-    }
-    return hr_instant_parse(text_of(root, "ts"), &line->at_us);
+    return read_caddy_time(root, line);
 }
 
 static bool read_traefik(const json_t *root, char *room, struct hr_access_line *line)
@@ -93,10 +103,11 @@ const char *hr_access_json_parse(struct hr_span text, char room[HR_ACCESS_LINE_B
     const struct hr_span logger = text_of(root, "logger"); /* Caddy's log of errors has the request a second time */
     bool is_caddy = logger.bytes >= strlen(CADDY_LOGGER) && HR_SPAN_IS(logger, CADDY_LOGGER);
     const char *fault = "the JSON is no entry of Caddy's or Traefik's access log";
+    line->has_fraction = true;
     if (is_caddy || json_object_get(root, "RequestMethod") != NULL) {
-        fault = (is_caddy ? read_caddy : read_traefik)(root, room, line) ? NULL : "the entry has no valid time";
+        fault = (is_caddy ? read_caddy : read_traefik)(root, room, line) ? NULL
+                                                                         : "the time is not in Unix time or RFC 3339";
     }
     json_decref(root);
-    line->has_fraction = true;
     return fault;
 }

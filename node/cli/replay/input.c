@@ -11,6 +11,7 @@
 #include "node/cli/replay/stream.h"
 
 _Static_assert(HR_LINES_BUFFER_BYTES > HR_REQUEST_LINE_BYTES_MAX, "a line at its longest must reach the decoder");
+_Static_assert(HR_LINES_BUFFER_BYTES / 4 > HR_ACCESS_LINE_BYTES_MAX, "a shortened line must still be too long");
 
 #define IP_FIELD_MAX 1000
 
@@ -35,7 +36,8 @@ struct hr_input {
 bool hr_input_format_parse(const char *text, void *ret_format)
 {
     struct hr_input_format *format = ret_format;
-    static const char *const logs[] = {"combined", "common", "nginx", "apache", "caddy", "envoy", "haproxy", "traefik"};
+    static const char *const logs[] = {"combined", "common", "nginx",   "apache", "caddy",
+                                       "envoy",    "istio",  "haproxy", "traefik"};
     format->is_access_log = false;
     for (size_t i = 0; i < sizeof(logs) / sizeof(logs[0]); i++) {
         format->is_access_log |= strcmp(text, logs[i]) == 0;
@@ -264,6 +266,10 @@ enum hr_input_step hr_input_next(struct hr_input *input, struct hr_op *ret_op, s
 bool hr_input_fill(struct hr_input *input, struct hr_problem *ret_problem)
 {
     enum hr_err err = hr_lines_fill(&input->lines);
+    if (err == HR_E_TOO_MANY && input->order != NULL) {
+        hr_lines_shorten(&input->lines); /* it is skipped and counted once it ends */
+        return true;
+    }
     if (err == HR_E_TOO_MANY) {
         hr_problem_what(ret_problem, "a line may hold at most %zu bytes", HR_REQUEST_LINE_BYTES_MAX);
         hr_input_where(input, input->line_number + 1, ret_problem);

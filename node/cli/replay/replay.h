@@ -62,7 +62,7 @@ const struct hr_staged *hr_replay_stage(struct hr_replay *replay, const struct h
 
 /* --- access_log.c ---
  * Access log: one line of an access log as a request. Its format is told from the line: the common or combined format,
- * Envoy's default, HAProxy's httplog, or the JSON of Caddy or Traefik (access_log_jansson.c).
+ * Envoy's or Istio's default, HAProxy's httplog, or the JSON of Caddy or Traefik (access_log_jansson.c).
  *
  *     [HOST[:PORT]] CLIENT IDENT USER [TIME] "REQUEST" STATUS BYTES ["REFERER" "USER-AGENT"] [more fields]
  *     [TIME] "REQUEST" STATUS ... "X-FORWARDED-FOR" "USER-AGENT" "REQUEST-ID" "HOST" "UPSTREAM"

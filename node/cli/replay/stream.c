@@ -64,6 +64,14 @@ enum hr_err hr_lines_fill(struct hr_lines *lines)
     return HR_OK;
 }
 
+/* The last byte may be a CR that ends the line. */
+void hr_lines_shorten(struct hr_lines *lines)
+{
+    lines->scanned = sizeof(lines->buffer) / 2;
+    lines->buffer[lines->scanned] = lines->buffer[lines->end - 1];
+    lines->end = lines->scanned + 1;
+}
+
 void hr_sink_init(struct hr_sink *sink, int fd)
 {
     sink->fd = fd;

@@ -31,6 +31,9 @@ bool hr_lines_take(struct hr_lines *lines, struct hr_span *ret_line);
 /* Reads once, and may block. HR_E_TOO_MANY: one line without an end fills the buffer. */
 HR_MUST enum hr_err hr_lines_fill(struct hr_lines *lines);
 
+/* After HR_E_TOO_MANY: drops the second half of that line, so that the rest of it can be read. */
+void hr_lines_shorten(struct hr_lines *lines);
+
 struct hr_sink {
     int fd;
     size_t used;

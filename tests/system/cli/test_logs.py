@@ -84,6 +84,15 @@ class Logs(Runs):
             "headroom: warning: lines too far out of order were decided at a later time than their own: 2; "
             "give the oldest log first (standard input:5)"])
 
+    def test_a_line_of_any_length_is_skipped_and_counted(self):
+        for length, end in (700_000, "\n"), (1280 * 1024 - 1, "\r"), (1280 * 1024, "\r\n"), (5_000_000, "\n"):
+            log = end.join([logged(0).strip(), "x" * length, logged(1).strip(), "y" * length])
+            result = self.run_headroom(*self.arguments(self.ONE_A_SECOND), stdin=log.encode())
+            self.assertEqual([json.loads(line)["line"] for line in result.stdout.splitlines()], [1, 3])
+            self.assertEqual((result.returncode, result.stderr.decode()), (0, (
+                "headroom: warning: unreadable lines were skipped: 2; in the first, the line is longer than 256 KiB "
+                "(standard input:2)\n")))
+
     def test_a_doubtful_client_is_told_of_and_its_field_can_be_named(self):
         log = "".join(logged(second, "10.0.0.1").replace("\n", f' "-" "curl" "6.6.6.6, 192.0.2.{second}"\n')
                       for second in (1, 2))

@@ -80,13 +80,19 @@ static void the_lines_of_proxies_give_the_same(void **state)
          "ip=192.0.2.1|method=GET|path=/\"a\"|host=h.example|user_agent=a\" \"b\\x41|", 404},
         {"[2024-10-10T11:55:36.000Z] \"- - HTTP/1.1\" 400 DPE 0 11 0 - \"::1\" \"-\" \"-\" \"-\" \"-\"", "ip=::1|",
          400},
+        {"[2024-10-10T11:55:36.000Z] \"GET /a HTTP/1.1\" 200 - via_upstream - \"-\" 0 437 142 141 \"192.0.2.1\" \"a\" "
+         "\"id\" \"h:80\" \"10.0.0.2:80\" outbound|80||h 10.0.0.3:5002 10.0.0.4:80 10.0.0.5:5001 - default",
+         "ip=192.0.2.1|method=GET|path=/a|host=h|user_agent=a|", 200},
+        {"pod-1 | [2024-10-10T11:55:36.000Z] \"GET /a HTTP/2\" 503 UF reset - \"TLS error: 1\" 0 91 2 - \"-\" \"a\" "
+         "\"id\" \"h\" \"[::2]:80\" inbound|80|| - [::4]:80 [2001:db8::5]:5001 - default",
+         "ip=2001:db8::5|method=GET|path=/a|host=h|user_agent=a|", 503},
         {"Oct  7 11:55:36 h haproxy[7]: ::1:5001 [10/Oct/2024:11:55:36.000] f~ b/s 0/0/0/0/0 429 93 - - ---- 1/1/0/0/0 "
          "0/0 "
          "{a #22b|} \"GET https://h/#22\\x41 HTTP/2.0\" 0/0/0/0/0 h/TLSv1.3/A",
          "ip=::1|method=GET|path=/\"/x41|", 429},
         {"192.0.2.1:5001 [10/Oct/2024:11:55:36.000] f f/<NOSRV> -1/-1/-1/-1/0 -1 0 - - CR-- 1/1/0/0/0 0/0 \"<BADREQ>\"",
          "ip=192.0.2.1|", 0},
-        {"{\"ts\":1728561338,\"duration\":2,\"logger\":\"http.log.access.log0\",\"request\":{\"remote_ip\":\"10.0.0."
+        {"{\"ts\":1728561338,\"duration\":2.0,\"logger\":\"http.log.access.log0\",\"request\":{\"remote_ip\":\"10.0.0."
          "1\","
          "\"client_ip\":\"::1\",\"method\":\"GET\",\"uri\":\"/"
          "\\u0061?b\",\"headers\":{\"User-Agent\":[\"\\\\n\"]}},\"status\":200}",
@@ -134,6 +140,8 @@ static void the_client_is_found_in_each_shape_of_line(void **state)
         {"10.0.0.1 - - " REST " 6.6.6.6, 192.0.2.1 0.002", "ip=192.0.2.1|", 10, true, false},
         {"10.0.0.1 - - " REST " \"-\"", "ip=10.0.0.1|", HR_ACCESS_FIELD_LAST, true, false},
         {"10.0.0.1 - - " REST " 0.002", "ip=0.002|", HR_ACCESS_FIELD_LAST, false, false},
+        /* Each search for a closing bracket ends at the next opening one, which keeps the work linear. */
+        {"10.0.0.1 - - " REST " [ [ [a b] 192.0.2.1", "ip=192.0.2.1|", 13, true, false},
         {"10.0.0.1 - - " REST, "ip=-|", 10, false, false},
     };
     (void)state;
@@ -155,6 +163,35 @@ static void a_time_may_have_a_fraction(void **state)
     assert_null(hr_access_line_parse(HR_SPAN("::1 - - [10/Oct/2024:06:25:36.025 -0530] \"-\" 200 1"), 0, room, &line));
     assert_int_equal(line.at_us, TIME_US + 25000);
     assert_true(line.has_fraction);
+}
+
+static void caddy_may_log_times_in_any_unit(void **state)
+{
+    static const struct {
+        const char *end, *duration;
+        int64_t after_us;
+        bool has_fraction;
+    } rows[] = {
+        {"1728561337.5", "0.25", 1250000, true},
+        {"1728561337.5", "250000000", 1250000, true},
+        {"1728561337500.0", "0.25", 1250000, true},
+        {"1728561337500000000", "250000000", 1250000, true},
+        {"1728561337.5", "250", 1499999, true}, /* milliseconds are taken for nanoseconds */
+        {"1728561337.5", "\"250ms\"", 1500000, true},
+        {"\"2024-10-10T11:55:37.500Z\"", "0.25", 1500000, true},
+        {"\"2024-10-10T11:55:37Z\"", "0.25", 1000000, false},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        struct hr_access_line line;
+        char text[256];
+        (void)snprintf(text, sizeof(text),
+                       "{\"ts\":%s,\"duration\":%s,\"logger\":\"http.log.access\",\"request\":{\"remote_ip\":\"::1\"}}",
+                       rows[i].end, rows[i].duration);
+        assert_null(hr_access_line_parse(hr_span_of(text), 0, room, &line));
+        assert_int_equal(line.at_us - TIME_US, rows[i].after_us);
+        assert_int_equal(line.has_fraction, rows[i].has_fraction);
+    }
 }
 
 static void other_lines_are_refused_with_the_reason(void **state)
@@ -204,6 +241,7 @@ int main(void)
         cmocka_unit_test(the_lines_of_proxies_give_the_same),
         cmocka_unit_test(the_client_is_found_in_each_shape_of_line),
         cmocka_unit_test(a_time_may_have_a_fraction),
+        cmocka_unit_test(caddy_may_log_times_in_any_unit),
         cmocka_unit_test(other_lines_are_refused_with_the_reason),
         cmocka_unit_test(no_prefix_of_a_line_is_read_past_its_end),
     };
