@@ -41,7 +41,7 @@ static void end_request(struct hr_http_session *session)
 static void fail_request(struct hr_http_session *session, struct hr_http_fault fault)
 {
     bool is_answered = session->in_body && !session->needs_body;
-    bool is_malformed = fault.status == 400 || fault.status == 505;
+    bool is_malformed = fault.status == 400 || fault.status == 501 || fault.status == 505;
     end_request(session);
     session->is_closing = true;
     session->channel->is_broken |= is_malformed;

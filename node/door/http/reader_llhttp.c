@@ -14,9 +14,9 @@ struct reading {
     const struct hr_http_body *body;
     struct hr_span name; /* of the current header */
     struct hr_span fetch_site, forwarded_host;
-    uint32_t hosts;
+    uint32_t hosts, codings;       /* lines of Host and Transfer-Encoding */
     uint32_t respelt, spelt_right; /* a bit for each mapped header that came in such a spelling */
-    bool has_spaced_name;
+    bool has_spaced_name, has_other_coding;
 };
 
 /* Ignores letter case. Every header is held against every name, so most must fail at the length. */
@@ -42,6 +42,7 @@ static int on_header_field(llhttp_t *parser, const char *at, size_t bytes)
     struct reading *reading = parser->data;
     reading->name = (struct hr_span){at, bytes};
     reading->hosts += is_named(reading->name, HR_SPAN("host"));
+    reading->codings += is_named(reading->name, HR_SPAN("transfer-encoding"));
     reading->has_spaced_name |= hr_http_trim(reading->name).bytes != bytes;
     return HPE_OK;
 }
@@ -89,6 +90,8 @@ static void keep_known(struct reading *reading, struct hr_span value)
         request->origin = value;
     } else if (is_named(name, HR_SPAN("x-forwarded-host"))) {
         reading->forwarded_host = value;
+    } else if (is_named(name, HR_SPAN("transfer-encoding"))) {
+        reading->has_other_coding |= !is_named(value, HR_SPAN("chunked"));
     }
 }
 
@@ -174,7 +177,7 @@ static bool split_request_line(struct hr_span text, struct hr_http_request *requ
 
 static struct hr_http_fault check_head(const llhttp_t *parser, const struct reading *reading)
 {
-    bool has_coding = (parser->flags & F_TRANSFER_ENCODING) != 0;
+    bool has_coding = reading->codings > 0;
     if (parser->http_major != 1) {
         return (struct hr_http_fault){505, "this port speaks HTTP/1.1"};
     }
@@ -186,6 +189,12 @@ static struct hr_http_fault check_head(const llhttp_t *parser, const struct read
     }
     if (has_coding && ((parser->flags & F_CONTENT_LENGTH) != 0 || (parser->flags & F_CHUNKED) == 0)) {
         return (struct hr_http_fault){400, "Transfer-Encoding must be chunked, and excludes Content-Length"};
+    }
+    if (has_coding && parser->http_minor == 0) { /* RFC 9112, 6.1, as is the next */
+        return (struct hr_http_fault){400, "HTTP/1.0 has no Transfer-Encoding"};
+    }
+    if (reading->has_other_coding || reading->codings > 1) {
+        return (struct hr_http_fault){501, "the only Transfer-Encoding that is supported is chunked, once"};
     }
     return (struct hr_http_fault){0, NULL};
 }
@@ -207,6 +216,25 @@ static bool is_cross_site(const struct reading *reading)
     return !is_named(host, reading->request->host) && !is_named(host, reading->forwarded_host);
 }
 
+/* Tabs may follow any value (RFC 9110, 5.5). In the headers that llhttp interprets it takes them for a part of the
+ * value, so it is not shown them. */
+static enum llhttp_errno execute_trimmed(llhttp_t *parser, const char *at, const char *end)
+{
+    for (const char *tab, *next = at; (tab = memchr(next, '\t', (size_t)(end - next))) != NULL;) {
+        for (next = tab; *next == '\t' || *next == ' ';) {
+            next++; /* a head ends with LF */
+        }
+        if (*next == '\r' && next[1] == '\n') {
+            enum llhttp_errno err = llhttp_execute(parser, at, (size_t)(tab - at));
+            if (err != HPE_OK) {
+                return err;
+            }
+            at = next;
+        }
+    }
+    return llhttp_execute(parser, at, (size_t)(end - at));
+}
+
 /* llhttp knows a fixed list of methods and refuses some bytes in a target, so it is shown stand-ins for both. */
 static struct hr_http_fault parse_head(llhttp_t *parser, struct hr_span head, struct reading *reading)
 {
@@ -217,7 +245,7 @@ static struct hr_http_fault parse_head(llhttp_t *parser, struct hr_span head, st
     llhttp_set_lenient_headers(parser, 1);
     parser->data = reading;
     (void)llhttp_execute(parser, stand_in, sizeof(stand_in) - 1);
-    enum llhttp_errno err = llhttp_execute(parser, rest, (size_t)(end - rest));
+    enum llhttp_errno err = execute_trimmed(parser, rest, end);
     parser->data = NULL;
     if (err != HPE_PAUSED || llhttp_get_error_pos(parser) != end) {
         bool has_reason = err != HPE_OK && err != HPE_PAUSED;

@@ -1,5 +1,7 @@
 #include "node/door/http/response.h"
 
+#include "limiter/calendar/civil.h"
+#include "node/text/time_text.h"
 #include "rpc/msgpack/json_out.h"
 #include "rpc/msgpack/scalar.h"
 
@@ -20,6 +22,7 @@ struct hr_span hr_http_status_text(unsigned status)
         {413, "Content Too Large"},
         {414, "URI Too Long"},
         {431, "Request Header Fields Too Large"},
+        {501, "Not Implemented"},
         {503, "Service Unavailable"},
         {505, "HTTP Version Not Supported"},
     };
@@ -52,13 +55,34 @@ void hr_http_put_number(struct hr_packer *text, uint64_t number)
     put(text, hr_digits_of(number, &digits));
 }
 
+void hr_http_date_set(struct hr_http_date *date, struct hr_wall now)
+{
+    static const char days[] = "ThuFriSatSunMonTueWed", months[] = "JanFebMarAprMayJunJulAugSepOctNovDec";
+    const int64_t second = hr_clamp_time(now.ns) / HR_NS_PER_S, day = second / HR_S_PER_DAY;
+    if (date->text[0] != '\0' && date->second == second) {
+        return;
+    }
+    char instant[HR_INSTANT_TEXT_BYTES];
+    hr_instant_text(now, instant);
+    const int64_t month = hr_civil_month_of(hr_civil_year_of(day), day) - 1;
+    date->second = second;
+    memcpy(date->text, "Www, DD Mmm YYYY hh:mm:ss GMT", sizeof(date->text));
+    memcpy(date->text, days + 3 * (day % 7), 3);
+    memcpy(date->text + 5, instant + 8, 2);
+    memcpy(date->text + 8, months + 3 * month, 3);
+    memcpy(date->text + 12, instant, 4);
+    memcpy(date->text + 17, instant + 11, 8);
+}
+
 void hr_http_write_head(struct hr_packer *text, const struct hr_http_response *response,
-                        enum hr_http_persistence persistence)
+                        const struct hr_http_date *date, enum hr_http_persistence persistence)
 {
     HR_HTTP_PUT(text, "HTTP/1.1 ");
     hr_http_put_number(text, response->status);
     HR_HTTP_PUT(text, " ");
     put(text, hr_http_status_text(response->status));
+    HR_HTTP_PUT(text, "\r\nDate: ");
+    hr_pack_raw(text, date->text, sizeof(date->text) - 1);
     if (response->content_type != NULL) {
         HR_HTTP_PUT(text, "\r\nContent-Type: ");
         hr_pack_raw(text, response->content_type, strnlen(response->content_type, 100));

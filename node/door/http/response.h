@@ -3,6 +3,7 @@
 #ifndef HR_NODE_DOOR_HTTP_RESPONSE_H
 #define HR_NODE_DOOR_HTTP_RESPONSE_H
 
+#include "base/units.h"
 #include "rpc/api/fault.h"
 #include "rpc/msgpack/pack_msgpack.h"
 
@@ -25,12 +26,20 @@ enum hr_http_persistence {
     HR_HTTP_CLOSES,
 };
 
+/* The value of Date (RFC 9110, 5.6.7), which is written anew only once a second. Begin with it zero-filled. */
+struct hr_http_date {
+    int64_t second;
+    char text[sizeof("Thu, 01 Jan 1970 00:00:00 GMT")];
+};
+
+void hr_http_date_set(struct hr_http_date *date, struct hr_wall now);
+
 struct hr_span hr_http_status_text(unsigned status);
 unsigned hr_http_status_of(enum hr_code code);
 
 /* The status line and the headers that every response has. response->headers and the empty line come next. */
 void hr_http_write_head(struct hr_packer *text, const struct hr_http_response *response,
-                        enum hr_http_persistence persistence);
+                        const struct hr_http_date *date, enum hr_http_persistence persistence);
 
 void hr_http_put_number(struct hr_packer *text, uint64_t number);
 

@@ -36,7 +36,8 @@ static enum hr_http_persistence persistence_of(struct hr_http_session *session, 
  * a client can cause is sent as 403, with the true status in a header. */
 static bool is_sent_as_403(const struct hr_http_pending *pending, unsigned status)
 {
-    return pending->form.route == HR_HTTP_ROUTE_AUTH_403 && status >= 400 && status < 500 && status != 401;
+    return pending->form.route == HR_HTTP_ROUTE_AUTH_403 &&
+           ((status >= 400 && status < 500 && status != 401) || status == 501);
 }
 
 void hr_http_respond(struct hr_http_session *session, const struct hr_http_pending *pending,
@@ -47,7 +48,8 @@ void hr_http_respond(struct hr_http_session *session, const struct hr_http_pendi
     struct hr_http_response sent = *response;
     bool is_403 = is_sent_as_403(pending, response->status);
     sent.status = is_403 ? 403 : response->status;
-    hr_http_write_head(&head, &sent, persistence_of(session, pending));
+    hr_http_date_set(&session->date, session->channel->now.wall);
+    hr_http_write_head(&head, &sent, &session->date, persistence_of(session, pending));
     if (is_403) {
         HR_HTTP_PUT(&head, "X-Headroom-Status: ");
         hr_http_put_number(&head, response->status);

@@ -50,6 +50,7 @@ struct hr_http_session {
     struct hr_channel *channel;
     struct hr_http_peer peer;
     struct hr_http_reader reader;
+    struct hr_http_date date;
     bool has_token;   /* the last request had one */
     bool is_draining; /* the node stops soon */
     bool is_closing;  /* no further request is begun */

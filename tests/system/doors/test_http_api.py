@@ -1,13 +1,15 @@
 """The JSON API and the framing of HTTP, at a real node.
 
     python3 test_http_api.py BUILD"""
+import email.utils
 import hashlib
 import json
 import pathlib
 import re
+import time
 import unittest
 
-from http_node import NodeCase, call, request
+from http_node import NodeCase, call, cluster, request
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 LIMITS = """limits:
@@ -108,6 +110,19 @@ class Api(NodeCase):
                 connection = self.connect()
                 self.assert_problem(connection.send(data).read(), status, "")
                 self.assertTrue(connection.is_closed())
+
+    def test_each_response_has_the_present_date(self):
+        connection = self.connect()
+
+        def date_of(path):
+            before = int(time.time())
+            date = connection.send(request("GET", path)).read().headers["Date"]
+            self.assertIn(date, [email.utils.formatdate(second, usegmt=True)
+                                 for second in range(before - 1, int(time.time()) + 2)])
+            return date
+
+        first = date_of("/livez")
+        cluster.until("the date moves on", lambda: date_of("/nothing") != first)
 
     def test_pipelined_responses_keep_their_order(self):
         kinds = [lambda i: call("throttle", key=f"p{i}", rate=f"{i + 1}/h"), lambda i: request("GET", "/livez"),
