@@ -44,6 +44,7 @@ struct hr_row {
     };
     int64_t retry_after_ms; /* 0 if allowed, HR_NEVER_MS if no wait helps */
     int64_t reset_after_ms;
+    int64_t more_after_ms; /* of a sliding limit that admits: until `remaining` grows; 0: not known */
     union {
         struct hr_id128 lease;
         int64_t
@@ -85,6 +86,7 @@ static inline void hr_row_init(struct hr_row *row, const struct hr_limit *limit,
         .elsewhere = 0,
         .retry_after_ms = 0,
         .reset_after_ms = 0,
+        .more_after_ms = 0,
         .lease = {0, 0},
     };
 }

@@ -45,6 +45,7 @@ type Limit struct {
 	ResetAfter time.Duration
 	Window     time.Duration // The time that Limit is for. Zero for slots.
 	Refills    bool          // Its units return one by one over Window.
+	MoreAfter  time.Duration // For a sliding limit that admits, the time until Remaining grows. Zero if not known.
 	Lease      string        // Set if slots were taken.
 
 	Strict          bool  // It is a strict cap, whose Remaining is an estimate over all regions.
@@ -112,6 +113,8 @@ func readLimit(v *wire.Value) (l Limit) {
 			l.ResetAfter = v.Millis()
 		case "window_ms":
 			l.Window = v.Millis()
+		case "more_after_ms":
+			l.MoreAfter = v.Millis()
 		case "refills":
 			l.Refills = v.Bool()
 		case "lease":

@@ -79,15 +79,20 @@ static inline int64_t hr_model_delay_ms(const struct hr_touched *touched, const 
                                                   : hr_state_delay_ms(touched->state, &touched->version->rule, context);
 }
 
-/* Fills in the row's remaining and reset_after_ms. */
+/* Fills in the row's remaining, reset_after_ms and more_after_ms. */
 static inline void hr_model_report(const struct hr_touched *touched, const struct hr_context *context,
                                    struct hr_row *row)
 {
     if (hr_version_is_strict(touched->version)) {
         hr_strict_report(touched, context, row);
     } else {
-        row->remaining = hr_state_remaining(touched->state, &touched->version->rule, context);
-        row->reset_after_ms = hr_state_reset_ms(touched->state, &touched->version->rule, context);
+        const struct hr_rule *rule = &touched->version->rule;
+        row->remaining = hr_state_remaining(touched->state, rule, context);
+        row->reset_after_ms = hr_state_reset_ms(touched->state, rule, context);
+        if (hr_algorithm_has(rule->algorithm, HR_WEIGHS_PREVIOUS | HR_HAS_LOG)) {
+            bool can_grow = row->allowed && row->remaining < rule->capacity;
+            row->more_after_ms = can_grow ? hr_state_retry_ms(touched->state, rule, row->remaining + 1, context) : 0;
+        }
     }
 }
 

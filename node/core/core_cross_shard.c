@@ -17,7 +17,8 @@ static bool join_rows(struct hr_core *core, const struct hr_cross_request_asker 
     for (uint32_t i = 0; i < counters.count && i < HR_CROSS_REQUEST_COUNTERS_MAX; i++) {
         hr_row_init(&rows[i], NULL, asker->counters[i].id, asker->rows[i].allowed);
         rows[i].remaining = asker->rows[i].remaining;
-        rows[i].retry_after_ms = asker->rows[i].retry_after_ms;
+        rows[i].retry_after_ms = rows[i].allowed ? 0 : asker->rows[i].wait_ms;
+        rows[i].more_after_ms = rows[i].allowed ? asker->rows[i].wait_ms : 0;
         rows[i].reset_after_ms = asker->rows[i].reset_after_ms;
         rows[i].window_ms = asker->form.windows ? hr_shard_window_ms(core->shard, asker->counters[i], now) : 0;
     }
@@ -89,7 +90,8 @@ static uint32_t find_next(const struct hr_core *core, struct hr_cross_request_as
 
 static struct hr_cross_request_row row_of(const struct hr_row *row)
 {
-    return (struct hr_cross_request_row){row->allowed, row->retry_after_ms, row->remaining, row->reset_after_ms};
+    const int64_t wait_ms = row->allowed ? row->more_after_ms : row->retry_after_ms;
+    return (struct hr_cross_request_row){row->allowed, wait_ms, row->remaining, row->reset_after_ms};
 }
 
 /* Copies this core's counters to ret_own and returns their number. */
@@ -233,7 +235,7 @@ static void answer_rows(struct hr_core *core, uint32_t from, uint16_t slot, cons
                                                       .behind = (uint8_t)(count - 1 - i),
                                                       .is_decided = true,
                                                       .allowed = rows[i].allowed,
-                                                      .retry_after_ms = rows[i].retry_after_ms,
+                                                      .wait_ms = rows[i].wait_ms,
                                                       .remaining = rows[i].remaining,
                                                       .reset_after_ms = rows[i].reset_after_ms};
     }

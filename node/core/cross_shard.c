@@ -177,7 +177,7 @@ static bool take_rows(struct hr_cross_shard *cross_shard, const struct hr_cross_
     bool allowed = true;
     for (uint32_t i = 0; i < asker->count; i++) {
         if ((asker->own >> i & 1) == 0) {
-            asker->rows[i] = (struct hr_cross_request_row){answer->allowed, answer->retry_after_ms, answer->remaining,
+            asker->rows[i] = (struct hr_cross_request_row){answer->allowed, answer->wait_ms, answer->remaining,
                                                            answer->reset_after_ms};
             hr_assert(&cross_shard->askers[answer->slot] == asker);
             answer = answer->behind > 0 ? pop_answer(cross_shard) : answer;

@@ -65,12 +65,15 @@ static struct hr_span send_held(struct hr_participant *participant, struct hr_ho
     if (is_local(participant, key.coordinator)) {
         return HR_SPAN("");
     }
-    bool has_old_node = hr_commit_region_level(participant->context) < HR_LEVEL_TERMS;
-    for (uint32_t i = 0; has_old_node && i < participant->held.row_count; i++) {
+    const uint32_t level = hr_commit_region_level(participant->context);
+    for (uint32_t i = 0; level < HR_LEVEL_MORE_AFTER && i < participant->held.row_count; i++) {
         struct hr_held_row *row = &participant->held.rows[i];
-        row->is_shared = row->warning = row->has_capacity = false;
-        row->reason = HR_REASON_NONE;
-        row->earned = 0;
+        row->more_before_ms = row->more_after_ms = 0;
+        if (level < HR_LEVEL_TERMS) {
+            row->is_shared = row->warning = row->has_capacity = false;
+            row->reason = HR_REASON_NONE;
+            row->earned = 0;
+        }
     }
     return hr_commit_send_held(participant->context, key.coordinator, HR_PEER_MESSAGE_HELD, &participant->held);
 }
@@ -130,6 +133,8 @@ static void fill_row(const struct hr_row *before, const struct hr_row *after, bo
         row->remaining_before = before->remaining;
         row->reset_before_ms = before->reset_after_ms;
         row->remaining_after = after->remaining;
+        row->more_before_ms = before->more_after_ms;
+        row->more_after_ms = after->more_after_ms;
         if (!after->has_lease && after->denied_reset_ms != 0) { /* a denial keeps the charge, but not the rate */
             row->remaining_before = after->remaining;
             row->reset_before_ms = after->denied_reset_ms;

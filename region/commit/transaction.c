@@ -35,6 +35,7 @@ static void fill_row(const struct hr_touch *touch, const struct hr_held_row *hel
         .remaining = hr_min(remaining, most), /* the owner may have had another limit */
         .retry_after_ms = held->retry_after_ms,
         .reset_after_ms = is_charged && !keeps_rate ? held->reset_after_ms : held->reset_before_ms,
+        .more_after_ms = is_charged ? held->more_after_ms : held->more_before_ms,
         .lease = held->lease,
     };
 }

@@ -266,11 +266,17 @@ enum hr_err hr_wire_get_hold(struct hr_span body, struct hr_wire_hold *ret_hold)
 #define POLICY_WARNING 4U
 #define POLICY_HAS_CAPACITY 8U
 #define POLICY_HAS_EARNED 16U
+#define POLICY_HAS_MORE 32U
+
+static bool has_more(const struct hr_held_row *row)
+{
+    return (row->more_before_ms | row->more_after_ms) != 0;
+}
 
 static uint8_t policy_of(const struct hr_held_row *row)
 {
     return (uint8_t)(row->reason | (row->warning ? POLICY_WARNING : 0) | (row->has_capacity ? POLICY_HAS_CAPACITY : 0) |
-                     (row->earned != 0 ? POLICY_HAS_EARNED : 0));
+                     (row->earned != 0 ? POLICY_HAS_EARNED : 0) | (has_more(row) ? POLICY_HAS_MORE : 0));
 }
 
 static bool has_numbers(const struct hr_held_row *row)
@@ -316,6 +322,10 @@ static void put_row(struct hr_le_writer *out, const struct hr_held_row *row)
     if (row->earned != 0) {
         hr_le_write_u64(out, row->earned);
     }
+    if (has_more(row)) {
+        hr_le_write_i64(out, row->more_before_ms);
+        hr_le_write_i64(out, row->more_after_ms);
+    }
 }
 
 static bool is_wait(int64_t ms)
@@ -331,8 +341,11 @@ static bool get_policy(struct hr_le_reader *in, struct hr_held_row *row)
     row->has_capacity = (policy & POLICY_HAS_CAPACITY) != 0;
     row->capacity = row->has_capacity ? hr_le_read_u64(in) : 0;
     row->earned = (policy & POLICY_HAS_EARNED) != 0 ? hr_le_read_u64(in) : 0;
+    row->more_before_ms = (policy & POLICY_HAS_MORE) != 0 ? hr_le_read_i64(in) : 0;
+    row->more_after_ms = (policy & POLICY_HAS_MORE) != 0 ? hr_le_read_i64(in) : 0;
     return policy == policy_of(row) && row->earned <= HR_COST_MAX - row->capacity && row->reason != HR_REASON_RULE &&
-           row->capacity <= HR_COST_MAX;
+           row->capacity <= HR_COST_MAX && is_wait(row->more_before_ms) && is_wait(row->more_after_ms) &&
+           !(has_more(row) && row->has_lease);
 }
 
 static bool get_row(struct hr_le_reader *in, struct hr_held_row *row)

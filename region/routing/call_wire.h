@@ -10,7 +10,8 @@
  *            id 16 bytes, name u64, terms if flagged
  *   HELD     version u8, serial u64, result u8, code u8, delay_ms i64, count u8, then for each row:
  *            flags u8, retry_after_ms i64 if denied or asking for a loan, and if flagged: lease 16 bytes, four
- *            numbers, elsewhere u64, loan_wait_ms i64, policy u8 (which flags capacity u64 and earned u64)
+ *            numbers, elsewhere u64, loan_wait_ms i64, policy u8 (which flags capacity u64, earned u64, and
+ *            more_before_ms i64 with more_after_ms i64)
  *   OUTCOME  version u8, serial u64, verb u8 (high bits: is_asked_again, has a delay), delay_ms u32 if flagged
  *
  * Terms, ages, policies, the verbs from HR_HOLD_CHARGE on and HR_OUTCOME_DENIED need protocol level 1; takes_compact
@@ -149,6 +150,7 @@ struct hr_held_row {
     uint64_t elsewhere;
     uint64_t remaining_before, remaining_after;
     int64_t retry_after_ms, reset_before_ms, reset_after_ms;
+    int64_t more_before_ms, more_after_ms; /* as in hr_row; never with a lease, or to a node below level 5 */
 };
 
 struct hr_wire_held {

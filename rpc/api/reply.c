@@ -38,8 +38,8 @@ enum hr_err hr_origin_init(struct hr_origin *origin, struct hr_span node, struct
     return HR_OK;
 }
 
-/* The longest row, every name and number at its longest, must have room. It has a lease, which is longer than
- * the window_ms and refills that other rows have in its place. */
+/* The longest row, every name and number at its longest, must have room. It has a lease and
+ * region_remaining, which are longer than the window_ms with refills or more_after_ms that other rows have. */
 _Static_assert(
     sizeof(" name allowed mode limit remaining retry_after_ms reset_after_ms share lease region_remaining hidden") + 3 +
             HR_LIMIT_NAME_BYTES_MAX + 3 + sizeof(" enforce") + 5 * HR_PUT_INTEGER_BYTES + 2 + HR_LEASE_TEXT_BYTES <=
@@ -49,6 +49,11 @@ _Static_assert(
 /* As KEY, where there is room. */
 #define PUT_KEY(at, name) HR_PUT_LITERAL(hr_put_byte((at), 0xa0 | (sizeof(name) - 1)), name)
 
+static bool tells_more(const struct hr_row *row)
+{
+    return row->window_ms != 0 && row->more_after_ms > 0;
+}
+
 /* The keys that most rows do not have. */
 static char *put_row_extras(char *at, const struct hr_row *row)
 {
@@ -57,6 +62,9 @@ static char *put_row_extras(char *at, const struct hr_row *row)
     }
     if (hr_row_refills(row)) {
         at = hr_put_bool(PUT_KEY(at, "refills"), true);
+    }
+    if (tells_more(row)) {
+        at = hr_put_signed(PUT_KEY(at, "more_after_ms"), row->more_after_ms);
     }
     if (row->limit->hidden) {
         at = hr_put_bool(PUT_KEY(at, "hidden"), true);
@@ -80,7 +88,7 @@ static char *put_row_extras(char *at, const struct hr_row *row)
 static char *put_row(char *at, const struct hr_row *row)
 {
     unsigned extras = (unsigned)row->has_lease + row->wants_share + row->is_shared + (row->window_ms != 0) +
-                      hr_row_refills(row) + row->limit->hidden;
+                      hr_row_refills(row) + tells_more(row) + row->limit->hidden;
     at = hr_put_byte(at, 0x80 | (7 + extras));
     at = hr_put_text(PUT_KEY(at, "name"), row->limit->name);
     at = hr_put_bool(PUT_KEY(at, "allowed"), row->allowed);

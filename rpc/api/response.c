@@ -23,6 +23,7 @@
     X(ROW_REGION, "region_remaining")    \
     X(ROW_SHARE, "share")                \
     X(ROW_REFILLS, "refills")            \
+    X(ROW_MORE, "more_after_ms")         \
     X(ROW_HIDDEN, "hidden")              \
     X(ROW_WINDOW, "window_ms")
 
@@ -137,6 +138,8 @@ static enum hr_err read_row_value(struct hr_unpacker *in, unsigned key, struct h
         return hr_unpack_whole(in, &row->window_ms);
     case ROW_REFILLS:
         return hr_unpack_bool(in, &row->refills);
+    case ROW_MORE:
+        return hr_unpack_signed(in, &row->more_after_ms);
     case ROW_HIDDEN:
         return hr_unpack_bool(in, &row->hidden);
     case ROW_SHARE:
@@ -153,6 +156,7 @@ static enum hr_err read_row(struct hr_unpacker *in, struct hr_response_row *row)
     enum hr_err err = hr_unpack_map(in, &count);
     row->has_lease = row->wants_share = row->is_shared = row->refills = row->hidden = false;
     row->window_ms = 0;
+    row->more_after_ms = 0;
     for (uint32_t i = 0; err == HR_OK && i < count; i++) {
         struct hr_span text;
         err = hr_unpack_text(in, &text);

@@ -26,6 +26,7 @@ struct hr_response_row {
     uint64_t limit, remaining, region_remaining;
     uint64_t window_ms; /* 0 unless the check asked for `windows` */
     int64_t retry_after_ms, reset_after_ms;
+    int64_t more_after_ms; /* 0: absent */
     struct hr_id128 lease;
     bool is_shared;   /* a strict cap: region_remaining is set */
     bool wants_share; /* a global cap denies for want of this region's share of it */

@@ -15,6 +15,8 @@ export interface Limit {
   readonly throttle?: true;
   /** Its units return one by one over `windowMs`. */
   readonly refills: boolean;
+  /** For a sliding limit that admits, the time until `remaining` grows. */
+  readonly moreAfterMs?: number;
   /** Set if slots were taken. */
   readonly lease?: string;
   /** For a strict cap, whose `remaining` is an estimate over all regions. */
@@ -85,6 +87,7 @@ function readLimit(row: unknown): Limit {
     resetAfterMs: integer(fields.reset_after_ms),
     windowMs: optional(integer, fields.window_ms),
     refills: fields.refills === true,
+    moreAfterMs: optional(integer, fields.more_after_ms),
     lease: optional(text, fields.lease),
     regionRemaining: optional(integer, fields.region_remaining),
     share: fields.share === true,

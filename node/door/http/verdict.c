@@ -27,10 +27,13 @@ static uint64_t reset_s(const struct hr_response_row *row)
     return ms > 0 ? (uint64_t)hr_seconds_up(ms) : 0;
 }
 
-/* The draft's `t`: until then the client has no more than `remaining`. A bucket gains its next unit long before it is
- * whole, and a client that waited for that would use a fraction of its rate. */
+/* The draft's `t`: until then the client has no more than `remaining`. A bucket or a sliding limit gains its next unit
+ * long before it is whole, and a client that waited for that would use a fraction of its rate. */
 static uint64_t more_in_s(const struct hr_response_row *row)
 {
+    if (row->allowed && row->more_after_ms > 0) {
+        return (uint64_t)hr_seconds_up(row->more_after_ms);
+    }
     if (!row->allowed || !row->refills || row->remaining >= row->limit || row->reset_after_ms <= 0) {
         return reset_s(row);
     }

@@ -30,6 +30,7 @@ limits:
   - {{name: shop, when: {{path: "/shop/*"}}, quota: 100/year, cost: [{{when: {{path: "/shop/bulk/*"}}, cost: 10}}],
      overrides: [{{when: {{path: /shop/outlet}}, quota: 1000/year}}]}}
   - {{name: trial, when: {{path: "/trial/*"}}, mode: shadow, {HOURLY}}}
+  - {{name: sliding, when: {{path: /sliding}}, algorithm: sliding_log, rate: 2/h}}
   - {{name: quick, when: {{path: /quick}}, rate: 1/s}}
   - {{name: priced, when: {{path: /priced}}, cost: {{from: api_key}}, {HOURLY}}}
 """
@@ -40,6 +41,19 @@ limits:
     def test_a_client_cannot_ask_to_wait_for_tokens(self):
         asked = auth({"max_wait_ms": "5000", "X-Max-Wait-Ms": "5000"}, "/v1/auth/quick?max_wait_ms=5000")
         self.assertIn(429, self.statuses(*[asked] * 10))
+
+    def test_t_of_a_sliding_limit_is_when_its_oldest_unit_returns(self):
+        def reset_after_ms():
+            return self.result("peek", attributes={"path": "/sliding"})["limits"][0]["reset_after_ms"]
+
+        self.assertEqual(self.send(auth(target="/v1/auth/sliding")).headers["RateLimit"], '"sliding";r=1;t=3600')
+        cluster.until("a second has passed", lambda: reset_after_ms() < 3_599_000)
+        self.assertRegex(self.send(auth(target="/v1/auth/sliding")).headers["RateLimit"], r'^"sliding";r=0;t=35\d\d$')
+
+    def test_tabs_after_a_value_are_no_part_of_it(self):
+        keys = "tabbed", "tabbed\t", "\ttabbed \t "
+        self.assertEqual(self.statuses(*(auth({"X-Api-Key": key, "X-Forwarded-Uri": "/\t"}) for key in keys)),
+                         [200, 200, 429])
 
     def test_an_outcome_has_the_attributes_of_its_check(self):
         asked = {"X-Api-Key": "guesser", "X-Forwarded-Uri": "//%67uess?a"}

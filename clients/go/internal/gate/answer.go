@@ -150,8 +150,11 @@ func resetIn(l headroom.Limit) int64 {
 	return seconds(l.ResetAfter)
 }
 
-// moreIn is the draft's "t". A bucket gains its next unit long before it is whole.
+// moreIn is the draft's "t". A bucket or a sliding limit gains its next unit long before it is whole.
 func moreIn(l headroom.Limit) int64 {
+	if l.Allowed && l.MoreAfter > 0 {
+		return seconds(l.MoreAfter)
+	}
 	if !l.Allowed || !l.Refills || l.Window <= 0 || l.ResetAfter <= 0 || l.Remaining < 0 || l.Remaining >= l.Limit {
 		return resetIn(l)
 	}

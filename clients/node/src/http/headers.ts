@@ -31,9 +31,10 @@ function reset(limit: Limit): number {
   return Math.max(0, seconds(!limit.allowed && limit.retryAfterMs ? limit.retryAfterMs : limit.resetAfterMs));
 }
 
-/** The `t` of draft-ietf-httpapi-ratelimit-headers. A bucket gains its next unit long before it is whole. */
+/** The `t` of draft-ietf-httpapi-ratelimit-headers. Buckets and sliding limits gain a unit before they are whole. */
 function moreIn(row: Limit): number {
-  const { allowed, refills, windowMs, remaining, limit, resetAfterMs } = row;
+  const { allowed, refills, windowMs, remaining, limit, resetAfterMs, moreAfterMs } = row;
+  if (allowed && moreAfterMs && moreAfterMs > 0) return seconds(moreAfterMs);
   if (!(allowed && refills && windowMs && resetAfterMs && remaining < limit && limit > 0)) return reset(row);
   const laterMs = Number((BigInt(limit - remaining - 1) * BigInt(windowMs)) / BigInt(limit));
   return seconds(Math.max(1, resetAfterMs - laterMs));

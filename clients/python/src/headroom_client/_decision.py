@@ -41,6 +41,8 @@ class Limit:
     """Response headers leave it out."""
     window_unknown: bool = field(default=False, compare=False)
     """The node has told no windows, as for a throttle, so the lack of one does not stand for slots."""
+    more_after: float | None = field(default=None, compare=False)
+    """For a sliding limit that admits, the time until `remaining` grows."""
 
     __setstate__ = _unpickle
 
@@ -61,6 +63,7 @@ class Limit:
             refills=row.get("refills", False),
             hidden=row.get("hidden", False),
             window_unknown=not windows and "lease" not in row,
+            more_after=_wait(row.get("more_after_ms", -1)),
         )
 
 

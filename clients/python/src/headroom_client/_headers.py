@@ -31,7 +31,9 @@ def _reset(limit: Limit) -> int:
 
 
 def _more_in(limit: Limit) -> int:
-    """The draft's `t`. A bucket gains its next unit long before it is whole."""
+    """The draft's `t`. A bucket or a sliding limit gains its next unit long before it is whole."""
+    if limit.allowed and limit.more_after:
+        return math.ceil(limit.more_after)
     if not (limit.allowed and limit.refills and limit.window and limit.remaining < limit.limit and limit.reset_after):
         return _reset(limit)
     later_ms = (limit.limit - limit.remaining - 1) * round(limit.window * 1000) // limit.limit

@@ -115,6 +115,48 @@ static void rows_say_what_is_hidden_and_what_refills(void **state)
     }
 }
 
+/* Makes a check of one sliding limit, alone or beside a counter that may have another owner. */
+static const struct hr_response_row *sliding_row(const char *name, uint32_t key, uint64_t cost)
+{
+    struct hr_params *params = params_for(name, key, 0);
+    params->cost = cost;
+    if (key % 2 == 1) {
+        add(params, "c", key);
+    }
+    return &check(0, params)->rows[0];
+}
+
+/* Answers between nodes take some milliseconds. */
+static void a_sliding_limit_tells_when_it_has_more(void **state)
+{
+    static const char limits[] = "limits:\n"
+                                 "- {name: log, key: [a], algorithm: sliding_log, rate: 5/10s}\n"
+                                 "- {name: window, key: [b], algorithm: sliding_window, rate: 5/10s}\n"
+                                 "- {name: roomy, key: [c], quota: 1000/month}\n";
+    (void)state;
+    for (enum route route = FAST; route <= NODES; route++) {
+        open_cluster(&cluster, route, limits, 1);
+        for (uint32_t key = 0; key < KEYS; key++) {
+            assert_int_equal(sliding_row("a", key, 0)->more_after_ms, 0);
+            assert_int_equal(sliding_row("a", key, 1)->remaining, 4);
+        }
+        for (uint32_t i = 0; i < 800; i++) {
+            advance(&cluster, 10000);
+        }
+        for (uint32_t key = 0; key < KEYS; key++) {
+            const struct hr_response_row *row = sliding_row("a", key, 4);
+            assert_true(row->allowed && row->remaining == 0 && row->reset_after_ms == 10000);
+            assert_in_range(row->more_after_ms, 1500, 2000);
+            row = sliding_row("b", key, 5); /* a fifth of the next window frees one of five units */
+            assert_true(row->allowed && row->remaining == 0);
+            assert_int_equal(row->more_after_ms, row->reset_after_ms - 8000);
+            row = sliding_row("b", key, 1);
+            assert_true(!row->allowed && row->more_after_ms == 0);
+        }
+        close_cluster(&cluster);
+    }
+}
+
 struct held {
     struct hr_holds *holds;
     uint32_t number;
@@ -177,6 +219,7 @@ int main(void)
         cmocka_unit_test(a_longer_delay_is_denied_and_charges_nothing),
         cmocka_unit_test(the_fallback_denies_a_longer_delay),
         cmocka_unit_test(rows_say_what_is_hidden_and_what_refills),
+        cmocka_unit_test(a_sliding_limit_tells_when_it_has_more),
         cmocka_unit_test(a_request_whose_units_stay_held_is_denied_in_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -427,6 +427,23 @@ static void the_largest_messages_have_room(void **state)
     assert_false(out.failed);
 }
 
+static void a_row_has_the_waits_for_more_or_a_lease(void **state)
+{
+    static struct hr_wire_held held = {
+        .result = HR_HELD_YES, .row_count = 1, .rows = {{.allowed = true, .more_before_ms = 7, .more_after_ms = 9}}};
+    static struct hr_wire_held read;
+    uint8_t bytes[128];
+    (void)state;
+    struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
+    hr_wire_put_held(&out, &held);
+    assert_int_equal(hr_wire_get_held((struct hr_span){(const char *)bytes, out.used}, &read), HR_OK);
+    assert_true(read.rows[0].more_before_ms == 7 && read.rows[0].more_after_ms == 9);
+    held.rows[0].has_lease = true;
+    out = hr_le_writer_of(bytes, sizeof(bytes));
+    hr_wire_put_held(&out, &held);
+    assert_int_not_equal(hr_wire_get_held((struct hr_span){(const char *)bytes, out.used}, &read), HR_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -438,6 +455,7 @@ int main(void)
         cmocka_unit_test(a_value_out_of_bounds_is_refused),
         cmocka_unit_test(a_counter_that_is_named_twice_is_refused),
         cmocka_unit_test(the_largest_messages_have_room),
+        cmocka_unit_test(a_row_has_the_waits_for_more_or_a_lease),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
