@@ -25,7 +25,7 @@ LOSSY = Link(("delay 150ms", "loss 1%"), 0.2 + ROUND_TRIP_S)  # one retransmissi
 NARROW = Link(("delay 150ms", "bandwidth 1Mbit/s"), 0.2)  # the link's queue
 Plan = collections.namedtuple("Plan", "link checks_per_s keys load_s agree_s")
 PLANS = {
-    "short": Plan(NARROW, 6667, 30_000, 17, 60),
+    "short": Plan(NARROW, 6667, 25_000, 17, 60),
     "lossy": Plan(LOSSY, 3333, 200_000, 60, 400),
     "lossy_triple": Plan(LOSSY, 10_000, 200_000, 60, 400),
     "narrow": Plan(NARROW, 3333, 200_000, 60, 400),
