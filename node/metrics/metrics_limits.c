@@ -51,7 +51,9 @@ static const struct family numbers[] = {
     {"headroom_global_lent", "Share of a global limit that is lent to other regions.", FOR_STRICT, AT(cap.lent)},
     {"headroom_global_borrowed", "Share of a global limit that is borrowed from other regions.", FOR_STRICT,
      AT(cap.borrowed)},
-    {"headroom_global_overshoot_total", "Units that all regions together admitted above a loose cap, as seen here.",
+    {"headroom_global_overshoot_total",
+     "Units above a loose cap that reports of other regions brought here, including charges, counted denials and units "
+     "later given back.",
      FOR_LOOSE | FOR_THROTTLE, AT(stats.overshoot)},
 };
 
