@@ -20,9 +20,9 @@ import regions
 import wan
 
 TICK_S, ROUND_TRIP_S = 0.1, 0.3
-Link = collections.namedtuple("Link", "faults late_s")  # late_s: what congestion may add to an urgent report's way
-LOSSY = Link(("delay 150ms", "loss 1%"), 0.2 + ROUND_TRIP_S)  # one retransmission
-NARROW = Link(("delay 150ms", "bandwidth 1Mbit/s"), 0.2)  # the link's queue
+Link = collections.namedtuple("Link", "faults late_s is_too_narrow")  # late_s: what it may add to an urgent report
+LOSSY = Link(("delay 150ms", "loss 1%"), 0.2 + ROUND_TRIP_S, False)  # one retransmission
+NARROW = Link(("delay 150ms", "bandwidth 1Mbit/s"), 0.2, True)  # the link's queue
 Plan = collections.namedtuple("Plan", "link checks_per_s keys load_s agree_s")
 PLANS = {
     "short": Plan(NARROW, 6667, 25_000, 17, 60),
@@ -47,7 +47,7 @@ QUOTAS_PER_KEY = 3
 SPENDERS = [f"spender-{number}" for number in range(500)]
 FILLED_S = 5  # of load, after which its first reports have all been due
 LAST_S = 3  # the last spender has this long, before the load ends
-MEDIAN_S, P99_S, RETURN_S = 1, 2, 10
+MEDIAN_S, P99_S, RETURN_S, LATE_S = 1, 2, 10, 5
 
 CALLS_PER_S, CALLING_S, CALLERS = 50, 13, 3  # long enough to exceed QUOTA_MAX if the reports of eu do not arrive
 QUOTA_MAX, QUOTA_AIM = 1100, 1030
@@ -135,16 +135,24 @@ class Trial:
     # --- what the nodes say about late reports ---
 
     def judge_status_and_usage(self, is_loaded):
-        """All checks of `status` and of marked `usage` go here. It runs near the load's end, and once totals agree."""
+        """Near the load's end, both regions must say that reports are late. Once the totals agree, neither may."""
         statuses = {name: [node.ask("status") for node in self.world.nodes(name)] for name in self.world.names}
         rows = self.usage("us", self.honest[::self.plan.keys // 100])
         marked = sum(bool(row["note"]) for row in rows)
         backlog = sum(status["loose"]["backlog"] for status in statuses["eu"])
         measured = f"eu has a backlog of {backlog}; us marks {marked} of {len(rows)} figures"
-        if is_loaded:
-            print(f"         under load: {measured}", flush=True)
+        ages = {name: max(status["loose"]["regions"][0]["report_age_ms"][name] for status in statuses["eu"])
+                for name in ("urgent", "high", "medium", "low")}
+        late = {name: sum(any(problem["kind"] == "reports_late" for problem in status["problems"]) for status in nodes)
+                for name, nodes in statuses.items()}
+        measured += f"; nodes that say so: {late}; ages in ms: {ages}"
+        if not is_loaded:
+            self.judge("no mark at rest", marked == 0 and not any(late.values()), measured)
+        elif ages["low"] > 1000 * (LATE_S + 1):
+            self.judge("late and marked", marked == len(rows) and all(late.values()), measured)
         else:
-            self.judge("no mark at rest", marked == 0, measured)
+            assert not self.plan.link.is_too_narrow, measured
+            print(f"skipped  late and marked, since the link keeps up: {measured}", flush=True)
 
     # --- under load ---
 
