@@ -185,6 +185,7 @@ restore-no-totals unit_node unit/node/core/backup
 restore-twice     unit_node unit/node/core/backup
 restore-unforfeits unit_node unit/node/core/backup
 restore-unsynced  unit_node unit/node/core/backup
+reports-unordered unit_chaos unit/chaos/sim/congestion
 standby-unasked   unit_chaos unit/chaos/sim/retries
 claim-forgets     unit_chaos unit/chaos/sim/retries
 claim-twice       unit_chaos unit/chaos/sim/retries
