@@ -11,6 +11,9 @@
 /* Of the samples in one response. Writing JSON holds a worker up, so a long history comes in parts. */
 #define SAMPLES_BYTES_MAX (64U << 10)
 
+/* The names and heads of the two lists of keys. */
+#define LIST_HEADS_BYTES 32U
+
 struct hr_dashboard {
     const struct hr_control *control;
     struct hr_sample_recorder *recorder;
@@ -35,10 +38,19 @@ static void receive_message(void *user, uint64_t from, struct hr_span message, s
     hr_exchange_receive(&dashboard->exchange, from, message, now.steady);
 }
 
+/* The lists of keys get the room that the rest leaves in a message. */
+static void pack_status(const struct hr_dashboard *dashboard, struct hr_now now, struct hr_packer *out)
+{
+    const size_t end = out->wanted + HR_EXCHANGE_STATUS_BYTES_MAX - LIST_HEADS_BYTES;
+    struct hr_map map = hr_map_begin(out);
+    hr_overview_add_node(dashboard->control, now, &map);
+    hr_sample_recorder_add_lists(dashboard->recorder, end > out->wanted ? end - out->wanted : 0, &map);
+}
+
 static void pack_own_status(void *user, struct hr_packer *out)
 {
     const struct hr_dashboard *dashboard = user;
-    hr_overview_pack_node(dashboard->control, hr_clock_now(dashboard->control->clock), out);
+    pack_status(dashboard, hr_clock_now(dashboard->control->clock), out);
 }
 
 /* --- recording --- */
@@ -109,6 +121,21 @@ void hr_dashboard_turn(struct hr_dashboard *dashboard, struct hr_now now)
     hr_exchange_tick(&dashboard->exchange, now.steady);
 }
 
+/* --- hot_keys --- */
+
+void hr_dashboard_add_name(const struct hr_dashboard *dashboard, struct hr_id128 counter, struct hr_map *map)
+{
+    const struct hr_key_name *name = hr_sample_recorder_name(dashboard->recorder, counter);
+    if (name != NULL) {
+        hr_key_name_add(name, map);
+    }
+}
+
+void hr_dashboard_add_lists(const struct hr_dashboard *dashboard, struct hr_map *map)
+{
+    hr_sample_recorder_add_lists(dashboard->recorder, SIZE_MAX, map);
+}
+
 /* --- the response --- */
 
 /* How this node's figures of a member stand. */
@@ -143,7 +170,7 @@ static void pack_member(const struct hr_dashboard *dashboard, uint32_t index, st
     hr_map_add_text(&map, "coverage", coverage_of(dashboard, index, now.steady));
     struct hr_packer *status = hr_map_add(&map, "status");
     if (index == members->self) {
-        hr_overview_pack_node(dashboard->control, now, status);
+        pack_status(dashboard, now, status);
     } else if (peer != NULL && peer->is_current && peer->status != NULL) {
         hr_pack_raw(status, peer->status, peer->status_bytes);
     } else {
@@ -185,6 +212,7 @@ static void pack_response(const struct hr_dashboard *dashboard, uint64_t cursor,
     hr_map_add_number(&map, "pending", dashboard->history.next - next);
     hr_map_add_number(&map, "limit_count", hr_catalog_set(control->catalog)->limit_count);
     hr_overview_pack_limits(hr_catalog_set(control->catalog), hr_map_add(&map, "limits"));
+    hr_overview_pack_lists(hr_catalog_set(control->catalog)->policy, hr_map_add(&map, "lists"));
     hr_overview_pack_regions(control, now.steady, hr_map_add(&map, "regions"));
     hr_pack_array(hr_map_add(&map, "members"), members->count);
     for (uint32_t i = 0; i < members->count; i++) {

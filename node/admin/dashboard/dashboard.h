@@ -16,6 +16,7 @@
 #include "node/admin/metrics/metrics.h"
 #include "node/metrics/observer.h"
 #include "node/metrics/safe_attributes.h"
+#include "rpc/msgpack/writer.h"
 
 /* --- dashboard.c ---
  * Dashboard: the data behind the operator's page at / (docs/internals/observability.md). Each node records a sample
@@ -36,6 +37,69 @@ void hr_dashboard_turn(struct hr_dashboard *dashboard, struct hr_now now);
  * buffer; empty: no memory. */
 struct hr_span hr_dashboard_read(struct hr_dashboard *dashboard, uint32_t worker, uint64_t cursor,
                                  struct hr_page_buffer *buffer);
+
+/* For `hot_keys`, while the other workers are paused. The first adds a counter's name, if it is known. The second adds
+ * the lists `denied` and `near_quota`. */
+void hr_dashboard_add_name(const struct hr_dashboard *dashboard, struct hr_id128 counter, struct hr_map *map);
+void hr_dashboard_add_lists(const struct hr_dashboard *dashboard, struct hr_map *map);
+
+/* --- sightings.c ---
+ * Sightings: the keys that a worker's sample has lately met, with the values of their safe attributes. A table is an
+ * array whose length is a multiple of 4. A new key replaces the least recently seen of four entries.
+ * Thread: one at a time. Memory: the caller's; zero-filled, a table or a list is empty. */
+
+#define HR_SIGHTINGS_MAX 128U /* of a table that is listed */
+#define HR_SIGHTINGS_LISTED_MAX 20U
+#define HR_KEY_NAME_BYTES_MAX 224U
+#define HR_KEY_ATTRIBUTES_MAX 15U /* so that a map's head is one byte */
+
+/* The attributes that select a counter, or that a rule looks at. */
+struct hr_key_attributes {
+    uint32_t count;
+    struct hr_attribute at[HR_KEY_ATTRIBUTES_MAX];
+};
+
+/* Two MessagePack maps: the key's attributes, and the other safe attributes of one of its requests, which may select a
+ * tier. A value is nil if it is not safe, does not fit or is no UTF-8. */
+struct hr_key_name {
+    uint8_t key_bytes, bytes;
+    char packed[HR_KEY_NAME_BYTES_MAX];
+};
+
+struct hr_sighting {
+    struct hr_id128 id; /* the counter's; for a rule, a keyed hash of its name and the attributes */
+    hr_ns seen_at, rename_at;
+    uint64_t decisions;                      /* that its observations stand for; 0: the entry is free */
+    uint64_t used, capacity;                 /* of a quota; 0 for a denial */
+    enum hr_reason reason;                   /* of a denial */
+    char limit[HR_LIMIT_NAME_BYTES_MAX + 1]; /* or the rule */
+    struct hr_key_name name;
+};
+
+/* Denials by recency and then by number; quotas by how full they are. */
+struct hr_sighting_list {
+    uint32_t count;
+    struct hr_sighting at[HR_SIGHTINGS_LISTED_MAX + 1]; /* the last is scratch */
+};
+
+/* Counts the observation in the id's entry, which is made if need be. The caller names it if rename_at is due. */
+struct hr_sighting *hr_sightings_note(struct hr_sighting *table, uint32_t count, struct hr_id128 id,
+                                      const struct hr_observation *observation);
+
+/* NULL: the table lacks it. */
+const struct hr_sighting *hr_sightings_find(const struct hr_sighting *table, uint32_t count, struct hr_id128 id);
+
+void hr_key_name_write(struct hr_key_name *name, const struct hr_key_attributes *key,
+                       const struct hr_observation *observation, const struct hr_safe_attributes *safe);
+
+/* Adds the two maps as `key` and `attributes`. */
+void hr_key_name_add(const struct hr_key_name *name, struct hr_map *map);
+
+/* Merges in what a table of HR_SIGHTINGS_MAX entries has seen within HR_HISTORY_NS. */
+void hr_sighting_list_add(struct hr_sighting_list *list, const struct hr_sighting *table, hr_ns now);
+
+/* An array of as many entries as fit bytes_max, not counting its head. */
+void hr_sighting_list_pack(const struct hr_sighting_list *list, hr_ns now, size_t bytes_max, struct hr_packer *out);
 
 /* --- counts.c ---
  * Counts: admissions and denials by route or by counter during one interval, in a table of fixed size. The first to
@@ -113,8 +177,11 @@ const struct hr_sample *hr_history_next(const struct hr_history *history, uint64
 #define HR_OVERVIEW_LIMITS_MAX 256U
 #define HR_OVERVIEW_CAPS_MAX 64U
 
-/* A map: this node's health, and its part of the strict caps. */
-void hr_overview_pack_node(const struct hr_control *control, struct hr_now now, struct hr_packer *out);
+/* Adds this node's health, its problems, and its part of the strict caps. */
+void hr_overview_add_node(const struct hr_control *control, struct hr_now now, struct hr_map *map);
+
+/* An array: the names of the lists. */
+void hr_overview_pack_lists(const struct hr_policy *policy, struct hr_packer *out);
 
 /* An array: the regions that share global caps; empty if there is only this one. */
 void hr_overview_pack_regions(const struct hr_control *control, hr_ns now, struct hr_packer *out);
@@ -127,7 +194,7 @@ void hr_overview_pack_limits(const struct hr_limit_set *set, struct hr_packer *o
  *
  *   [length in ms, admitted, denied, degraded,
  *    [[limit, admitted, denied, would deny]...], [[route, admitted, denied]...],
- *    [[counter, limit, admitted, denied]...], [["throttle" or "rule NAME", admitted, denied]...]]
+ *    [[counter, limit, admitted, denied, key?, attributes?]...], [["throttle" or "rule NAME", admitted, denied]...]]
  *
  * Totals and limits are exact; the rest is sampled (sampler.c). Later versions may append to any array.
  * Thread: the first worker's. Memory: heap. */
@@ -149,12 +216,20 @@ void hr_sample_recorder_free(struct hr_sample_recorder *recorder);
  * the interval goes on. */
 bool hr_sample_recorder_take(struct hr_sample_recorder *recorder, hr_ns now, struct hr_span *ret_body);
 
+/* While the other workers are paused. NULL: no worker has the counter's name. */
+const struct hr_key_name *hr_sample_recorder_name(const struct hr_sample_recorder *recorder, struct hr_id128 counter);
+
+/* Likewise. Adds the lists `denied` and `near_quota`, whose entries take up to bytes_max in all. */
+void hr_sample_recorder_add_lists(const struct hr_sample_recorder *recorder, size_t bytes_max, struct hr_map *map);
+
 /* --- sampler.c ---
- * Sampler: one worker's observer for the heatmaps. It counts decisions by route and by counter: all of them while there
- * are few, and else a weighted sample of about HR_SAMPLER_TARGET in each interval.
+ * Sampler: one worker's observer for the heatmaps and the lists of keys. It counts decisions by route and by counter:
+ * all of them while there are few, and else a weighted sample of about HR_SAMPLER_TARGET in each interval.
  * Thread: the worker's, or any while that is paused. Memory: the struct. */
 
 #define HR_SAMPLER_TARGET 1024U
+#define HR_SAMPLER_NAMES_MAX 512U
+#define HR_NEAR_QUOTA_PERCENT 80U /* or the limit's warn_at, if that is lower */
 
 struct hr_sampler {
     struct hr_observers *observers;
@@ -167,13 +242,15 @@ struct hr_sampler {
     struct hr_counts routes; /* by `route`, or else `path`; labelled with the value if it is safe, else with its hash */
     struct hr_counts keys;   /* by counter; labelled with the limit's name */
     struct hr_counts others; /* what no limit tallies: "throttle", and "rule NAME" for each rule that decided */
+    struct hr_sighting names[HR_SAMPLER_NAMES_MAX]; /* of any counter; empty unless some attribute is safe */
+    struct hr_sighting denied[HR_SIGHTINGS_MAX], near_quota[HR_SIGHTINGS_MAX];
 };
 
 /* Joins the observers. The sampler is zero-filled, and stays at its address. */
 void hr_sampler_init(struct hr_sampler *sampler, struct hr_observers *observers, const struct hr_safe_attributes *safe,
                      const struct hr_hash_key *key);
 
-/* Chooses the next interval's rate. The caller empties the tables. */
+/* Chooses the next interval's rate. The caller empties the counts. */
 void hr_sampler_begin_interval(struct hr_sampler *sampler);
 
 /* --- tallies.c ---

@@ -2,6 +2,10 @@
 #include "node/admin/admin.h"
 #include "node/admin/dashboard/dashboard.h"
 #include "node/admin/status/status.h"
+#include "rpc/msgpack/reader.h"
+
+#define PROBLEMS_BYTES_MAX (48U << 10)
+#define PROBLEMS_SHOWN_BYTES_MAX (4U << 10)
 
 /* --- this node --- */
 
@@ -44,21 +48,41 @@ static uint32_t fullest_pool_percent(const struct hr_control *control, hr_ns now
     return percent;
 }
 
-void hr_overview_pack_node(const struct hr_control *control, struct hr_now now, struct hr_packer *out)
+/* The first problems of `status`. Those about a refused file or limit are left out, as they may quote a value. */
+static void pack_problems(const struct hr_control *control, struct hr_now now, struct hr_packer *out)
+{
+    char all[PROBLEMS_BYTES_MAX];
+    struct hr_packer packed = {all, sizeof(all), 0};
+    struct hr_items items = {0};
+    struct hr_span problem;
+    const size_t end = out->wanted + PROBLEMS_SHOWN_BYTES_MAX;
+    struct hr_array shown = hr_array_begin(out);
+    hr_pack_problems(control, now, &packed);
+    bool is_read = hr_packer_fits(&packed) && hr_items_begin(hr_packer_bytes(&packed), &items) == HR_OK;
+    while (is_read && hr_items_next(&items, &problem) && out->wanted + problem.bytes <= end) {
+        struct hr_span kind = HR_SPAN("");
+        hr_map_read_optional(problem, (struct hr_map_field[]){{"kind", .text = &kind}, {0}});
+        if (!hr_span_equal(kind, HR_SPAN("limits_refused")) && !hr_span_equal(kind, HR_SPAN("put_refused"))) {
+            hr_pack_raw(hr_array_add(&shown), problem.at, problem.bytes);
+        }
+    }
+}
+
+void hr_overview_add_node(const struct hr_control *control, struct hr_now now, struct hr_map *map)
 {
     const struct hr_ownership *ownership = hr_core_ownership(control->cores[0]);
-    struct hr_map map = hr_map_begin(out);
-    hr_map_add_text(&map, "version", HEADROOM_VERSION);
-    hr_map_add_number(&map, "uptime_ms", hr_ms_between(control->started.steady, now.steady));
-    hr_map_add_number(&map, "workers", control->worker_count);
-    hr_map_add_number(&map, "counters", hr_total_usage(control).counters);
-    hr_map_add_number(&map, "pool_percent", fullest_pool_percent(control, now.steady));
-    hr_map_add_flag(&map, "ready", hr_is_ready(control));
-    hr_map_add_flag(&map, "draining", control->is_draining);
-    hr_map_add_flag(&map, "has_lease", ownership == NULL || hr_ownership_counts(ownership, now.steady).has_lease);
-    hr_map_add_flag(&map, "store_failing", hr_store_fault_text(control, now.steady) != NULL);
-    hr_map_add_flag(&map, "reload_failed", control->has_reload_fault || control->has_door_fault);
-    pack_caps(control, now, hr_map_add(&map, "caps"));
+    hr_map_add_text(map, "version", HEADROOM_VERSION);
+    hr_map_add_number(map, "uptime_ms", hr_ms_between(control->started.steady, now.steady));
+    hr_map_add_number(map, "workers", control->worker_count);
+    hr_map_add_number(map, "counters", hr_total_usage(control).counters);
+    hr_map_add_number(map, "pool_percent", fullest_pool_percent(control, now.steady));
+    hr_map_add_flag(map, "ready", hr_is_ready(control));
+    hr_map_add_flag(map, "draining", control->is_draining);
+    hr_map_add_flag(map, "has_lease", ownership == NULL || hr_ownership_counts(ownership, now.steady).has_lease);
+    hr_map_add_flag(map, "store_failing", hr_store_fault_text(control, now.steady) != NULL);
+    hr_map_add_flag(map, "reload_failed", control->has_reload_fault || control->has_door_fault);
+    pack_caps(control, now, hr_map_add(map, "caps"));
+    pack_problems(control, now, hr_map_add(map, "problems"));
 }
 
 /* --- regions --- */
@@ -77,7 +101,16 @@ void hr_overview_pack_regions(const struct hr_control *control, hr_ns now, struc
     }
 }
 
-/* --- limits --- */
+/* --- limits and lists --- */
+
+void hr_overview_pack_lists(const struct hr_policy *policy, struct hr_packer *out)
+{
+    const uint32_t count = policy == NULL ? 0 : policy->list_count;
+    hr_pack_array(out, count);
+    for (uint32_t i = 0; i < count; i++) {
+        hr_pack_text(out, policy->lists[i].name);
+    }
+}
 
 static bool is_notable(const struct hr_limit *limit)
 {
@@ -97,6 +130,8 @@ static void pack_limit(const struct hr_limit *limit, struct hr_packer *out)
     hr_map_add_number(&map, "amount", limit->denies_all ? 0 : rule->rate > 0 ? rule->rate : rule->capacity);
     hr_map_add_number(&map, "period_us", rule->period_ns / 1000);
     hr_map_add_text(&map, "unit", hr_algorithm_has_calendar(rule->algorithm) ? units[rule->unit] : "");
+    hr_map_add_number(&map, "capacity", rule->capacity);
+    hr_map_add_flag(&map, "penalty", limit->penalty != NULL);
     hr_pack_array(hr_map_add(&map, "key"), limit->key_count);
     for (uint32_t i = 0; i < limit->key_count; i++) {
         hr_pack_text(out, limit->key[i]);

@@ -11,7 +11,8 @@
 
 static_assert(HR_RECORDED_LIMITS_MAX * (HR_LIMIT_NAME_BYTES_MAX + ROW_BYTES - HR_LEASE_TEXT_BYTES) +
                       (HR_RECORDED_ROUTES_MAX + HR_RECORDED_KEYS_MAX + HR_RECORDED_OTHERS_MAX + 1) *
-                          (HR_COUNT_LABEL_BYTES_MAX + ROW_BYTES) <=
+                          (HR_COUNT_LABEL_BYTES_MAX + ROW_BYTES) +
+                      HR_RECORDED_KEYS_MAX * HR_KEY_NAME_BYTES_MAX <=
                   HR_SAMPLE_BYTES_MAX,
               "any sample fits");
 
@@ -25,6 +26,7 @@ struct hr_sample_recorder {
     const struct hr_control *control;
     struct totals before; /* when the interval began */
     struct hr_counts routes, keys, others;
+    struct hr_key_name names[HR_RECORDED_KEYS_MAX]; /* of the first keys; 0 bytes: not known */
     char body[HR_SAMPLE_BYTES_MAX];
     struct hr_sampler samplers[]; /* by worker */
 };
@@ -73,6 +75,36 @@ static bool read_limits(const struct hr_control *control, struct hr_tallies *tal
     return tallies->at != NULL;
 }
 
+const struct hr_key_name *hr_sample_recorder_name(const struct hr_sample_recorder *recorder, struct hr_id128 counter)
+{
+    const struct hr_sighting *found = NULL;
+    for (uint32_t i = 0; found == NULL && i < recorder->control->worker_count; i++) {
+        found = hr_sightings_find(recorder->samplers[i].names, HR_SAMPLER_NAMES_MAX, counter);
+    }
+    return found == NULL ? NULL : &found->name;
+}
+
+void hr_sample_recorder_add_lists(const struct hr_sample_recorder *recorder, size_t bytes_max, struct hr_map *map)
+{
+    const hr_ns now = hr_clock_now(recorder->control->clock).steady;
+    struct hr_sighting_list denied = {0}, near_quota = {0};
+    for (uint32_t i = 0; i < recorder->control->worker_count; i++) {
+        hr_sighting_list_add(&denied, recorder->samplers[i].denied, now);
+        hr_sighting_list_add(&near_quota, recorder->samplers[i].near_quota, now);
+    }
+    hr_sighting_list_pack(&denied, now, bytes_max / 2, hr_map_add(map, "denied"));
+    hr_sighting_list_pack(&near_quota, now, bytes_max / 2, hr_map_add(map, "near_quota"));
+}
+
+static void read_names(struct hr_sample_recorder *recorder)
+{
+    hr_counts_sort(&recorder->keys);
+    for (uint32_t i = 0; i < recorder->keys.count && i < HR_RECORDED_KEYS_MAX; i++) {
+        const struct hr_key_name *name = hr_sample_recorder_name(recorder, recorder->keys.entries[i].id);
+        recorder->names[i] = name != NULL ? *name : (struct hr_key_name){0};
+    }
+}
+
 static bool read_workers(struct hr_sample_recorder *recorder, struct totals *totals)
 {
     const struct hr_control *control = recorder->control;
@@ -94,6 +126,7 @@ static bool read_workers(struct hr_sample_recorder *recorder, struct totals *tot
         hr_counts_move_top(&sampler->others, HR_RECORDED_OTHERS_MAX, &recorder->others);
         hr_sampler_begin_interval(sampler);
     }
+    read_names(recorder);
     return true;
 }
 
@@ -113,15 +146,18 @@ static void pack_limits(const struct hr_tallies *tallies, struct hr_packer *out)
     }
 }
 
-static void pack_counts(struct hr_counts *counts, uint32_t count_max, bool with_ids, struct hr_packer *out)
+/* `names`: only for keys. */
+static void pack_counts(struct hr_counts *counts, uint32_t count_max, const struct hr_key_name *names,
+                        struct hr_packer *out)
 {
     uint32_t count = counts->count < count_max ? counts->count : count_max;
     hr_counts_sort(counts);
     hr_pack_array(out, count);
     for (uint32_t i = 0; i < count; i++) {
         const struct hr_count *entry = &counts->entries[i];
-        hr_pack_array(out, 3U + with_ids);
-        if (with_ids) {
+        bool has_name = names != NULL && names[i].bytes > 0;
+        hr_pack_array(out, has_name ? 6 : names != NULL ? 4 : 3);
+        if (names != NULL) {
             char hex[HR_LEASE_TEXT_BYTES];
             hr_hex_write(entry->id, hex);
             hr_pack_text(out, (struct hr_span){hex, sizeof(hex)});
@@ -129,6 +165,9 @@ static void pack_counts(struct hr_counts *counts, uint32_t count_max, bool with_
         hr_pack_text(out, (struct hr_span){entry->label, entry->label_bytes});
         hr_pack_whole(out, entry->admitted);
         hr_pack_whole(out, entry->denied);
+        if (has_name) {
+            hr_pack_raw(out, names[i].packed, names[i].bytes);
+        }
     }
 }
 
@@ -141,9 +180,9 @@ static struct hr_span pack_body(struct hr_sample_recorder *recorder, const struc
     hr_pack_whole(&out, totals->denied - recorder->before.denied);
     hr_pack_whole(&out, totals->degraded - recorder->before.degraded);
     pack_limits(&totals->limits, &out);
-    pack_counts(&recorder->routes, HR_RECORDED_ROUTES_MAX, false, &out);
-    pack_counts(&recorder->keys, HR_RECORDED_KEYS_MAX, true, &out);
-    pack_counts(&recorder->others, HR_RECORDED_OTHERS_MAX, false, &out);
+    pack_counts(&recorder->routes, HR_RECORDED_ROUTES_MAX, NULL, &out);
+    pack_counts(&recorder->keys, HR_RECORDED_KEYS_MAX, recorder->names, &out);
+    pack_counts(&recorder->others, HR_RECORDED_OTHERS_MAX, NULL, &out);
     return hr_packer_bytes(&out);
 }
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "node/admin/admin.h"
+#include "node/admin/dashboard/dashboard.h"
 #include "node/admin/lists/lists.h"
 #include "node/admin/overrides/overrides.h"
 #include "rpc/api/hex.h"
@@ -152,5 +153,7 @@ void hr_status_pack_hot_keys(struct hr_control *control, uint64_t msgid, struct 
         hr_map_add_number(&map, "count", entries[i].count * HR_HOT_KEYS_SAMPLE);
         hr_map_add_number(&map, "error", entries[i].error * HR_HOT_KEYS_SAMPLE);
         hr_map_add_number(&map, "denied", entries[i].denied * HR_HOT_KEYS_SAMPLE);
+        hr_dashboard_add_name(control->dashboard, entries[i].id, &map);
     }
+    hr_dashboard_add_lists(control->dashboard, &result);
 }

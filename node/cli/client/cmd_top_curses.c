@@ -15,12 +15,15 @@
 #define ROWS_ONCE 20
 #define ROWS_ABOVE 9 /* lines of a screen that are neither a limit nor a key */
 #define ROWS_CAPS 3  /* ... and those around global limits */
+#define ROWS_LIST 2  /* ... and those above each further list of keys */
 
 static const struct hr_help help = {
     .before = "usage: headroom top [OPTION...]\n"
               "\n"
               "Shows a node's request rates, busiest limits and busiest counters, updated every second.\n"
-              "Counters appear as keyed hashes, never by key. For each strict global cap it shows this\n"
+              "It also lists the keys that were lately denied or are near a quota, from a bounded sample.\n"
+              "A key shows the values of the node's safe_attributes. Any other value is a #, and a key\n"
+              "without a safe value is a keyed hash. For each strict global cap it shows this\n"
               "region's base share and reserve per counter, the number of hot counters (those being\n"
               "rebalanced between regions), and their current, lent and borrowed shares. Pressing q\n"
               "quits.\n",
@@ -61,7 +64,7 @@ static enum hr_client_end take_sample(struct hr_client *client, struct hr_top_sa
 
 static int show_once(struct hr_client *client)
 {
-    static struct hr_top_sample sample; /* 110 KiB */
+    static struct hr_top_sample sample; /* too large for the stack */
     enum hr_client_end end = take_sample(client, &sample);
     if (end != HR_CLIENT_ANSWERED) {
         return hr_ask_fail(client, end);
@@ -96,7 +99,8 @@ static void draw(const struct hr_top_sample *before, const struct hr_top_sample 
 {
     char *text = NULL;
     size_t bytes = 0;
-    int rows = now->cap_count > 0 ? (LINES - ROWS_ABOVE - ROWS_CAPS) / 3 : (LINES - ROWS_ABOVE) / 2;
+    int caps = now->cap_count > 0, lists = (now->denied_count > 0) + (now->near_count > 0);
+    int rows = (LINES - ROWS_ABOVE - caps * ROWS_CAPS - lists * ROWS_LIST) / (2 + caps + lists);
     FILE *out = open_memstream(&text, &bytes);
     if (out == NULL) {
         return;

@@ -5,7 +5,11 @@
 #include <string.h>
 
 #include "node/text/time_text.h"
+#include "node/text/value_text.h"
+#include "rpc/msgpack/pairs.h"
 #include "rpc/msgpack/reader.h"
+
+#define NAME_WIDTH 32
 
 /* Reading */
 
@@ -45,13 +49,54 @@ static enum hr_err read_region(struct hr_span map, struct hr_top_region *region)
     return hr_map_read(map, fields);
 }
 
+/* A value that the node withholds is written as "#". */
+static void read_key_name(struct hr_span map, char text[HR_TOP_KEY_BYTES])
+{
+    struct hr_pairs pairs;
+    struct hr_pair pair;
+    bool has_value = false;
+    size_t used = 0;
+    enum hr_err err = hr_pairs_begin(&pairs, map);
+    while (err == HR_OK && used < HR_TOP_KEY_BYTES && (err = hr_pairs_next(&pairs, &pair)) == HR_OK) {
+        struct hr_span value = HR_SPAN("#");
+        has_value |= hr_unpack_text(&(struct hr_unpacker){pair.value}, &value) == HR_OK;
+        used += (size_t)snprintf(text + used, HR_TOP_KEY_BYTES - used, "%s%.*s=%.*s", used > 0 ? " " : "",
+                                 (int)pair.key.bytes, pair.key.at, (int)value.bytes, value.at);
+    }
+    if (!has_value) {
+        text[0] = '\0';
+    }
+}
+
 static enum hr_err read_key(struct hr_span map, struct hr_top_key *key)
 {
+    struct hr_span name = HR_SPAN("");
     const struct hr_map_field fields[] = {
-        {"counter", HR_COPY_TO(key->counter)}, {"limit", HR_COPY_TO(key->limit)}, {"count", .whole = &key->count},
-        {"error", .whole = &key->error},       {"denied", .whole = &key->denied}, {0},
+        {"counter", HR_COPY_TO(key->counter)},
+        {"limit", HR_COPY_TO(key->limit)},
+        {"count", .whole = &key->count},
+        {"error", .whole = &key->error},
+        {"denied", .whole = &key->denied},
+        {"key", .value = &name},
+        {"reason", HR_COPY_TO(key->reason)},
+        {"age_ms", .whole = &key->age_ms},
+        {"used", .whole = &key->used},
+        {"amount", .whole = &key->amount},
+        {0},
     };
-    return hr_map_read(map, fields);
+    enum hr_err err = hr_map_read(map, fields);
+    read_key_name(name, key->key);
+    return err;
+}
+
+static enum hr_err read_keys(struct hr_items items, uint32_t count_max, struct hr_top_key *keys, uint32_t *count)
+{
+    struct hr_span row;
+    enum hr_err err = HR_OK;
+    for (*count = 0; err == HR_OK && *count < count_max && hr_items_next(&items, &row);) {
+        err = read_key(row, &keys[(*count)++]);
+    }
+    return err;
 }
 
 /* `caps` is nil on a node that knows no other region. */
@@ -106,13 +151,13 @@ enum hr_err hr_top_read_status(struct hr_span answer, struct hr_top_sample *samp
 
 enum hr_err hr_top_read_hot_keys(struct hr_span answer, struct hr_top_sample *sample)
 {
-    struct hr_items keys = {0};
-    struct hr_span row;
-    enum hr_err err = hr_map_read(answer, (struct hr_map_field[]){{"keys", .items = &keys, .is_strict = true}, {0}});
-    for (sample->key_count = 0; err == HR_OK && sample->key_count < HR_TOP_KEYS_MAX && hr_items_next(&keys, &row);) {
-        err = read_key(row, &sample->keys[sample->key_count++]);
-    }
-    return err;
+    struct hr_items keys = {0}, denied = {0}, near = {0};
+    const struct hr_map_field fields[] = {
+        {"keys", .items = &keys, .is_strict = true}, {"denied", .items = &denied}, {"near_quota", .items = &near}, {0}};
+    enum hr_err err = hr_map_read(answer, fields);
+    err = err == HR_OK ? read_keys(keys, HR_TOP_KEYS_MAX, sample->keys, &sample->key_count) : err;
+    err = err == HR_OK ? read_keys(denied, HR_TOP_LISTED_MAX, sample->denied_keys, &sample->denied_count) : err;
+    return err == HR_OK ? read_keys(near, HR_TOP_LISTED_MAX, sample->near_keys, &sample->near_count) : err;
 }
 
 /* Printing */
@@ -214,13 +259,50 @@ static void print_caps(FILE *out, const struct hr_top_sample *now, uint32_t rows
     (void)fputs("\n", out);
 }
 
+/* Begins a row with the key's name, or else its hash. A name that is wider than the column gets a line of its own. */
+static void print_name(FILE *out, const struct hr_top_key *key)
+{
+    const struct hr_span name = hr_span_of(key->key[0] != '\0' ? key->key : key->counter);
+    int width = 0;
+    for (size_t i = 0; i < name.bytes; i++) {
+        width += (name.at[i] & 0xc0) != 0x80;
+    }
+    hr_text_print(out, name);
+    (void)fprintf(out, "%s%*s", width > NAME_WIDTH ? "\n" : "", width > NAME_WIDTH ? NAME_WIDTH : NAME_WIDTH - width,
+                  "");
+}
+
 static void print_keys(FILE *out, const struct hr_top_sample *now, uint32_t rows_max)
 {
     (void)fprintf(out, "\n%-32s  %10s  %10s  %8s  %s\n", "counter (sampled)", "count", "denied", "too high", "limit");
     for (uint32_t i = 0; i < now->key_count && i < rows_max; i++) {
         const struct hr_top_key *key = &now->keys[i];
-        (void)fprintf(out, "%-32s  %10" PRIu64 "  %10" PRIu64 "  %8" PRIu64 "  %s\n", key->counter, key->count,
-                      key->denied, key->error, key->limit);
+        print_name(out, key);
+        (void)fprintf(out, "  %10" PRIu64 "  %10" PRIu64 "  %8" PRIu64 "  %s\n", key->count, key->denied, key->error,
+                      key->limit);
+    }
+}
+
+static void print_lately(FILE *out, const struct hr_top_sample *now, uint32_t rows_max)
+{
+    if (now->denied_count > 0) {
+        (void)fprintf(out, "\n%-32s  %10s  %10s  %8s  %s\n", "lately denied (sampled)", "denied", "reason", "ago",
+                      "by");
+    }
+    for (uint32_t i = 0; i < now->denied_count && i < rows_max; i++) {
+        const struct hr_top_key *key = &now->denied_keys[i];
+        print_name(out, key);
+        (void)fprintf(out, "  %10" PRIu64 "  %10s  %7" PRIu64 "s  %s\n", key->denied, key->reason, key->age_ms / 1000,
+                      key->limit);
+    }
+    if (now->near_count > 0) {
+        (void)fprintf(out, "\n%-32s  %10s  %10s  %8s  %s\n", "near a quota (sampled)", "used", "of", "ago", "limit");
+    }
+    for (uint32_t i = 0; i < now->near_count && i < rows_max; i++) {
+        const struct hr_top_key *key = &now->near_keys[i];
+        print_name(out, key);
+        (void)fprintf(out, "  %10" PRIu64 "  %10" PRIu64 "  %7" PRIu64 "s  %s\n", key->used, key->amount,
+                      key->age_ms / 1000, key->limit);
     }
 }
 
@@ -238,4 +320,5 @@ void hr_top_print(FILE *out, const struct hr_top_sample *before, const struct hr
     print_limits(out, before, now, elapsed_ms, rows_max);
     print_caps(out, now, rows_max);
     print_keys(out, now, rows_max);
+    print_lately(out, now, rows_max);
 }
