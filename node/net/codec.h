@@ -196,7 +196,8 @@ static inline enum hr_login hr_channel_login(struct hr_channel *channel, struct 
     return channel->ops->login(channel, token);
 }
 
-/* The role check of submit, for what is answered without a call. False: UNAUTHENTICATED or PERMISSION_DENIED. */
+/* The role check of submit, for what is answered without a call. False: UNAUTHENTICATED or PERMISSION_DENIED.
+ * With a ret_fault of NULL it only asks: no refusal is logged or counted. */
 static inline bool hr_channel_permits(struct hr_channel *channel, enum hr_role role, struct hr_fault *ret_fault)
 {
     return channel->ops->permits(channel, role, ret_fault);

@@ -138,8 +138,9 @@ static enum hr_login login(struct hr_channel *channel, struct hr_span token)
 static bool permits(struct hr_channel *channel, enum hr_role role, struct hr_fault *ret_fault)
 {
     const struct hr_connection *connection = connection_of(channel);
-    if ((connection->roles & HR_ROLE_BIT(role)) != 0) {
-        return true;
+    const bool has_role = (connection->roles & HR_ROLE_BIT(role)) != 0;
+    if (has_role || ret_fault == NULL) {
+        return has_role;
     }
     hr_connection_explain_refusal(connection, connection->roles, role, ret_fault);
     connection->all->stats.errors[ret_fault->code]++;

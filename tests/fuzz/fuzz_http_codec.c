@@ -92,7 +92,9 @@ static enum hr_login login(struct hr_channel *channel, struct hr_span token)
 
 static bool permits(struct hr_channel *channel, enum hr_role role, struct hr_fault *ret_fault)
 {
-    hr_fault_set(ret_fault, HR_CODE_PERMISSION_DENIED, "no");
+    if (ret_fault != NULL) {
+        hr_fault_set(ret_fault, HR_CODE_PERMISSION_DENIED, "no");
+    }
     ((struct peer *)channel)->has_permit = true;
     return role != HR_ROLE_READ;
 }

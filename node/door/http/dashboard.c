@@ -11,14 +11,17 @@
     "X-Content-Type-Options: nosniff\r\n"                                                                     \
     "Referrer-Policy: no-referrer\r\n"
 
-static bool is_path_of(struct hr_span path, const struct hr_web_file *file)
+static bool is_named(struct hr_span path, struct hr_span name)
 {
     const size_t root_bytes = sizeof(HR_HTTP_DASHBOARD_ROOT) - 1;
-    if (strcmp(file->name, "index.html") == 0) {
-        return hr_span_equal(path, HR_SPAN("/"));
-    }
     return path.bytes > root_bytes && HR_SPAN_IS(path, HR_HTTP_DASHBOARD_ROOT) &&
-           hr_span_equal((struct hr_span){path.at + root_bytes, path.bytes - root_bytes}, hr_span_of(file->name));
+           hr_span_equal((struct hr_span){path.at + root_bytes, path.bytes - root_bytes}, name);
+}
+
+static bool is_path_of(struct hr_span path, const struct hr_web_file *file)
+{
+    return strcmp(file->name, "index.html") == 0 ? hr_span_equal(path, HR_SPAN("/"))
+                                                 : is_named(path, hr_span_of(file->name));
 }
 
 bool hr_http_dashboard_file(struct hr_span path, struct hr_http_response *ret_response)
@@ -35,10 +38,20 @@ bool hr_http_dashboard_file(struct hr_span path, struct hr_http_response *ret_re
 
 enum hr_method hr_http_dashboard_method(struct hr_span path)
 {
-    if (hr_span_equal(path, HR_SPAN(HR_HTTP_DASHBOARD_ROOT "explain"))) {
-        return HR_METHOD_EXPLAIN;
+    static const enum hr_method offered[] = {
+        HR_METHOD_EXPLAIN,          HR_METHOD_USAGE, HR_METHOD_AUDIT_SEARCH, HR_METHOD_OVERRIDES_SET,
+        HR_METHOD_OVERRIDES_DELETE, HR_METHOD_RESET, HR_METHOD_LISTS_ADD,    HR_METHOD_LISTS_REMOVE};
+    for (size_t i = 0; i < sizeof(offered) / sizeof(offered[0]); i++) {
+        if (is_named(path, hr_method_name(offered[i]))) {
+            return offered[i];
+        }
     }
-    return hr_span_equal(path, HR_SPAN(HR_HTTP_DASHBOARD_ROOT "peek")) ? HR_METHOD_CHECK : HR_METHOD_UNKNOWN;
+    return is_named(path, HR_SPAN("peek")) ? HR_METHOD_CHECK : HR_METHOD_UNKNOWN;
+}
+
+enum hr_role hr_http_dashboard_role(enum hr_method method)
+{
+    return method == HR_METHOD_CHECK || hr_method_info(method)->role == HR_ROLE_READ ? HR_ROLE_READ : HR_ROLE_ADMIN;
 }
 
 bool hr_http_dashboard_restrict(enum hr_method method, struct hr_packer *params, struct hr_fault *ret_fault)
@@ -46,6 +59,9 @@ bool hr_http_dashboard_restrict(enum hr_method method, struct hr_packer *params,
     struct hr_pairs pairs;
     struct hr_pair pair;
     uint32_t count = 0;
+    if (method != HR_METHOD_CHECK && method != HR_METHOD_EXPLAIN) {
+        return true;
+    }
     enum hr_err err = hr_pairs_begin(&pairs, hr_packer_bytes(params));
     while (err == HR_OK && (err = hr_pairs_next(&pairs, &pair)) == HR_OK &&
            (hr_span_equal(pair.key, HR_SPAN("attributes")) || hr_span_equal(pair.key, HR_SPAN("cost")))) {

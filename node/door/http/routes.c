@@ -86,6 +86,13 @@ static bool find_page(struct hr_channel *channel, struct hr_span path, struct hr
     if (channel->door == HR_DOOR_API && starts_with(path, HR_SPAN(HR_HTTP_DASHBOARD_ROOT))) {
         return false;
     }
+    if (hr_span_equal(path, HR_SPAN(HR_HTTP_DASHBOARD_ROOT "access"))) { /* tells the page which buttons to show */
+        const char *access = channel->config->tokens_file[0] == '\0'            ? "\"no_tokens\""
+                             : hr_channel_permits(channel, HR_ROLE_ADMIN, NULL) ? "\"admin\""
+                                                                                : "\"not_admin\"";
+        *ret_page = (struct hr_page){200, JSON_TYPE, hr_span_of(access)};
+        return true;
+    }
     return hr_channel_page(channel, path, ret_page);
 }
 
@@ -127,7 +134,8 @@ static bool accept_call(struct hr_http_session *session, const struct hr_http_re
     struct hr_fault fault;
     session->is_peek = hr_span_equal(path, HR_SPAN(API "peek"));
     session->method = session->is_peek ? HR_METHOD_CHECK : method_at(session, path);
-    enum hr_role role = is_dashboard(session) ? HR_ROLE_READ : hr_method_info(session->method)->role;
+    enum hr_role role =
+        is_dashboard(session) ? hr_http_dashboard_role(session->method) : hr_method_info(session->method)->role;
     if (session->method == HR_METHOD_UNKNOWN || hr_method_is_binary(session->method)) {
         hr_http_refuse(session, 404, HR_CODE_UNIMPLEMENTED, "there is no such method; /openapi.json lists them");
     } else if (!hr_span_equal(request->method, HR_SPAN("POST"))) {
