@@ -15,6 +15,16 @@ FLAGS = ["--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage
          "--disable-sync", "--disable-breakpad", "--hide-scrollbars",
          "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.*"]
 
+# In one step, because the page moves as its figures arrive. It fails if something covers the element.
+CLICK = """(selector, text) => {
+    const found = [...document.querySelectorAll(selector)]
+        .find((one) => one.checkVisibility() && one.textContent.includes(text));
+    found?.scrollIntoView({block: "center"});
+    const box = found?.getBoundingClientRect();
+    const isOnTop = box && document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2) === found;
+    return isOnTop && !found.matches(":disabled") && (found.click(), true);
+}"""
+
 
 class Browser:
     """One tab. `events` holds all that DevTools has reported of it."""
@@ -97,9 +107,19 @@ class Browser:
 
     def submit(self, selector, text):
         """Types into an input, and presses Enter."""
+        self.type(selector, text)
+        self.call("Input.dispatchKeyEvent", type="keyDown", key="Enter", text="\r", windowsVirtualKeyCode=13)
+
+    def click(self, selector, text=""):
+        """Clicks the first visible element that matches and contains the text, once there is one."""
+        end = time.monotonic() + TIMEOUT_S
+        while not self.evaluate(f"({CLICK})({json.dumps(selector)}, {json.dumps(text)})"):
+            assert time.monotonic() < end, f"no {selector} has {text!r}\n{self.problems()}"
+            time.sleep(0.1)
+
+    def type(self, selector, text):
         self.evaluate(f"document.querySelector({json.dumps(selector)}).select()")
         self.call("Input.insertText", text=text)
-        self.call("Input.dispatchKeyEvent", type="keyDown", key="Enter", text="\r", windowsVirtualKeyCode=13)
 
     def problems(self):
         """Exceptions, and what the browser has refused to do. Failed requests are not among them."""

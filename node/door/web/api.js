@@ -4,9 +4,22 @@
  * What one node decided during one interval.
  * @typedef {[name: string, admitted: number, denied: number, wouldDeny: number]} LimitRow
  * @typedef {[label: string, admitted: number, denied: number]} LabelRow of a route, a rule or all throttles
- * @typedef {[counter: string, limit: string, admitted: number, denied: number]} KeyRow
+ * @typedef {[counter: string, limit: string, admitted: number, denied: number, key?: Values,
+ *            attributes?: Values]} KeyRow
  * @typedef {[lengthMs: number, admitted: number, denied: number, degraded: number,
  *            limits: LimitRow[], routes: LabelRow[], keys: KeyRow[], others: LabelRow[]]} SampleBody
+ */
+
+/**
+ * A key's attributes, and the other safe attributes of one of its requests. A value that the node withholds is null.
+ * @typedef {Record<string, string | null>} Values
+ * @typedef {{key: Values, attributes: Values}} Name
+ */
+
+/**
+ * A key that was lately denied, or is near a quota (`hot_keys` in docs/reference/rpc.md).
+ * @typedef {Name & {counter: string, limit: string, age_ms: number, denied?: number, reason?: string, used?: number,
+ *                   amount?: number}} Sighting
  */
 
 /**
@@ -27,6 +40,9 @@
  * @property {boolean} store_failing
  * @property {boolean} reload_failed
  * @property {Cap[]} caps
+ * @property {{kind: string, what: string, advice: string, runbook?: string}[]} [problems] older nodes lack these three
+ * @property {Sighting[]} [denied]
+ * @property {Sighting[]} [near_quota]
  */
 
 /**
@@ -48,6 +64,8 @@
  * @property {number} amount
  * @property {number} period_us
  * @property {string} unit a quota's period
+ * @property {number} capacity what answers show as `limit`, unless a tier, an override or a penalty changes it
+ * @property {boolean} penalty
  * @property {string[]} key
  */
 
@@ -61,23 +79,29 @@
  * @property {number} pending samples that did not fit this response
  * @property {number} limit_count may exceed the length of `limits`
  * @property {Limit[]} limits
+ * @property {string[]} lists
  * @property {{name: string, removed: boolean}[]} regions
  * @property {Member[]} members of all regions
  * @property {[node: string, ageMs: number, body: SampleBody][]} samples
  */
 
 /**
- * The results of `explain` and of a peek, as far as the page uses them (docs/reference/rpc.md).
+ * The results of the methods, as far as the page uses them (docs/reference/rpc.md).
  * @typedef {{attribute: string, present: boolean, holds?: boolean}} Requirement
  * @typedef {{name: string, touched: boolean, key: Requirement[], when: Requirement[], error?: string, cost?: number,
- *            override?: number, amount?: number}} ExplainedLimit
- * @typedef {{attributes?: Record<string, string>, rule?: {name: string, action: string} | null,
- *            limits: ExplainedLimit[]}} Explanation
+ *            override?: number, amount?: number, limit?: number, run_time_override?: Override,
+ *            penalty?: {do: string}[]}} ExplainedLimit
+ * @typedef {{attributes?: Record<string, string>, keys?: Record<string, string>,
+ *            rule?: {name: string, action: string} | null, limits: ExplainedLimit[]}} Explanation
  * @typedef {{name: string, allowed: boolean, mode: string, limit: number, remaining: number,
- *            reset_after_ms: number}} Counter
+ *            retry_after_ms: number, reset_after_ms: number}} Counter
  * @typedef {{allowed: boolean, decided_by: string | null, reason?: string, retry_after_ms: number, delay_ms: number,
  *            degraded?: boolean, limits?: Counter[]}} Decision
  * @typedef {{attributes: Record<string, unknown>, cost: number}} Question
+ * @typedef {{amount: number, ttl_ms: number | null, note: string | null}} Override
+ * @typedef {{used: number | null, limit: number, reset_after_ms: number | null, estimate?: boolean}} Usage
+ * @typedef {{ts: string, node: string, reason: string, decided_by?: string}} LoggedDenial
+ * @typedef {"admin" | "not_admin" | "no_tokens"} Access
  */
 
 const TIMEOUT_MS = 8000;
@@ -93,6 +117,11 @@ export class HttpError extends Error {
         super(message);
         this.status = status;
     }
+}
+
+/** @param {unknown} error */
+export function messageOf(error) {
+    return error instanceof Error ? error.message : String(error);
 }
 
 let token = "";
@@ -134,8 +163,20 @@ async function request(path, options) {
 /** @type {(cursor: number) => Promise<Activity>} */
 export const fetchActivity = (cursor) => request(`activity/${cursor}`);
 
+/** @type {() => Promise<Access>} */
+export const fetchAccess = () => request("access");
+
+/** @type {(method: string, params: object) => ReturnType<typeof request>} */
+export const call = (method, params) => request(method, {method: "POST", body: JSON.stringify(params)});
+
 /** @type {(question: Question) => Promise<Explanation>} */
-export const explain = (question) => request("explain", {method: "POST", body: JSON.stringify(question)});
+export const explain = (question) => call("explain", question);
 
 /** @type {(question: Question) => Promise<Decision>} */
-export const peek = (question) => request("peek", {method: "POST", body: JSON.stringify(question)});
+export const peek = (question) => call("peek", question);
+
+/** @type {(attributes: Record<string, string>, limit: string) => Promise<Usage>} */
+export const usage = async (attributes, limit) => (await call("usage", {attributes, limits: [limit]})).limits[0];
+
+/** @type {(query: object) => Promise<{lines: string[], cursor: string | null}>} */
+export const searchLog = (query) => call("audit.search", query);

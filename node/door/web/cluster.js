@@ -6,7 +6,22 @@ import {regionMembers} from "./timeline.js";
 
 /** @import {Activity, Cap, Limit, Member} from "./api.js" */
 /** @import {Timeline} from "./timeline.js" */
-/** @typedef {{word: string, tone: "good" | "soft" | "warn" | "bad", notice?: string}} Condition */
+/** @typedef {{word: string, tone: "good" | "soft" | "warn" | "bad", notice?: string, runbook?: string}} Condition */
+
+/** For what the page finds out by itself. The problems of `status` name their own. */
+export const RUNBOOKS = {
+    down: "docs/operate/troubleshooting.md#a-node-is-down",
+    older: "docs/operate/upgrading.md",
+    starting: "docs/operate/runbook/nodes.md#a-node-is-not-ready",
+    majority: "docs/operate/troubleshooting.md#a-node-has-no-majority",
+    store: "docs/operate/troubleshooting.md#the-disk-is-full",
+    reload: "docs/operate/runbook/limits.md#when-a-node-refuses-the-file",
+    region: "docs/operate/troubleshooting.md#a-region-is-silent",
+    degraded: "docs/operate/troubleshooting.md#answers-are-degraded",
+};
+
+/** The kinds of problems in `status` that the page has its own words for. */
+const WORDED = ["stopping", "not_ready", "no_majority", "store_failing", "files_refused"];
 
 const NONE = "–";
 const MISSING = "The figures lack what it decided, except for what this page had already fetched.";
@@ -20,19 +35,19 @@ function conditionOf({state, coverage, status}) {
     /** @type {[boolean | undefined, Condition][]} */
     const conditions = [
         [state === "left", {word: "left", tone: "soft"}],
-        [state === "dead", {word: "down", tone: "bad", notice: `is down. ${MISSING}`}],
-        [state === "suspect" || coverage === "silent", {word: "not answering", tone: "bad",
+        [state === "dead", {word: "down", tone: "bad", runbook: RUNBOOKS.down, notice: `is down. ${MISSING}`}],
+        [state === "suspect" || coverage === "silent", {word: "not answering", tone: "bad", runbook: RUNBOOKS.down,
             notice: `is not answering. ${MISSING}`}],
-        [coverage === "unsupported", {word: "older version", tone: "warn",
+        [coverage === "unsupported", {word: "older version", tone: "warn", runbook: RUNBOOKS.older,
             notice: "runs a version without the dashboard. The figures lack what it decides."}],
         [status === null, {word: "loading", tone: "soft"}],
         [status?.draining, {word: "stopping", tone: "warn"}],
-        [!status?.ready, {word: "starting", tone: "warn"}],
-        [!status?.has_lease, {word: "no majority", tone: "bad",
+        [!status?.ready, {word: "starting", tone: "warn", runbook: RUNBOOKS.starting, notice: "is not ready."}],
+        [!status?.has_lease, {word: "no majority", tone: "bad", runbook: RUNBOOKS.majority,
             notice: "is not in contact with a majority of its region, so `on_unavailable` decides its requests."}],
-        [status?.store_failing, {word: "store failing", tone: "bad",
+        [status?.store_failing, {word: "store failing", tone: "bad", runbook: RUNBOOKS.store,
             notice: "cannot write to its store. Its log says why."}],
-        [status?.reload_failed, {word: "reload failed", tone: "warn",
+        [status?.reload_failed, {word: "reload failed", tone: "warn", runbook: RUNBOOKS.reload,
             notice: "refused a changed file, and keeps the old one. Its log says why."}],
     ];
     return conditions.find(([holds]) => holds)?.[1] ?? {word: "serving", tone: "good"};
@@ -52,7 +67,8 @@ function regionsOf(activity) {
             return {...region, word: "removed", tone: "soft"};
         }
         if (alive === 0) {
-            return {...region, word: "unreachable", tone: "bad", notice: "cannot be reached from this node."};
+            return {...region, word: "unreachable", tone: "bad", runbook: RUNBOOKS.region,
+                notice: "cannot be reached from this node."};
         }
         if (alive < members.length) {
             return {...region, word: "nodes down", tone: "warn"};
@@ -64,7 +80,7 @@ function regionsOf(activity) {
 /**
  * @param {string} text
  * @param {Condition["tone"]} tone
- * @param {string[]} notices
+ * @param {{text: string, runbook?: string}[]} notices
  */
 export function renderHealth(text, tone, notices) {
     const badge = byId("health");
@@ -72,7 +88,8 @@ export function renderHealth(text, tone, notices) {
         badge.textContent = text;
     }
     badge.className = `badge ${tone}`;
-    fill("notices", ...notices.map((notice) => prose("notice", notice)));
+    fill("notices", ...notices.map(({text, runbook}) =>
+        prose("notice", runbook ? `${text} Runbook: \`${runbook}\`` : text)));
 }
 
 /**
@@ -83,7 +100,32 @@ function degradation({region, degraded}) {
     const all = region.admitted.recentRate + region.denied.recentRate;
     const notice = `are degraded: ${percent(degraded.recentRate, all)} were made without a counter's owner. A node ` +
         "is down or overloaded, or `cluster.call_deadline` is too short.";
-    return degraded.recentRate > all / 100 ? [{subject: "Decisions", word: "degraded", tone: "warn", notice}] : [];
+    return degraded.recentRate > all / 100
+        ? [{subject: "Decisions", word: "degraded", tone: "warn", notice, runbook: RUNBOOKS.degraded}] : [];
+}
+
+/**
+ * The problems in the nodes' `status`, each once, but for those that the page already shows in its own words.
+ * @param {Activity} activity
+ * @returns {(Condition & {subject: string})[]}
+ */
+function reportedProblems(activity) {
+    const worded = new Set(WORDED);
+    const members = regionMembers(activity);
+    if (members.some(({state}) => state === "dead")) {
+        worded.add("member_down");
+    }
+    if (regionsOf(activity).some(({notice}) => notice)) {
+        worded.add("region_unreachable");
+    }
+    const all = members.filter(({coverage}) => coverage === "current")
+        .flatMap(({name, status}) => (status?.problems ?? []).map((problem) => ({name, ...problem})))
+        .filter(({kind}) => !worded.has(kind));
+    const distinct = new Map(all.map((problem) => [problem.what, problem]));
+    return [...distinct.values()].map(({kind, what, advice, runbook}) => ({
+        subject: all.filter((problem) => problem.what === what).map(({name}) => name).sort().join(", "),
+        word: kind.replaceAll("_", " "), tone: "warn", notice: `– ${what} ${advice}`, runbook,
+    }));
 }
 
 /**
@@ -97,8 +139,10 @@ function renderHeader(activity, timeline) {
         ...regionsOf(activity).filter(({notice}) => notice)
             .map((region) => ({subject: `Region ${region.name}`, ...region})),
         ...degradation(timeline),
+        ...reportedProblems(activity),
     ].filter(({tone}) => tone === "warn" || tone === "bad");
-    const notices = troubles.flatMap(({subject, notice}) => notice ? [`${subject} ${notice}`] : []);
+    const notices = troubles.flatMap(({subject, notice, runbook}) =>
+        notice ? [{text: `${subject} ${notice}`, runbook}] : []);
     if (troubles.length === 0) {
         renderHealth("Healthy", "good", []);
     } else {

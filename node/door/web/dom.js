@@ -46,16 +46,30 @@ export function inputById(id) {
 }
 
 /**
- * Replaces an element's content, unless the user has selected text within it in order to copy it.
+ * Replaces an element's content, unless the user has selected text within it in order to copy it, or is pressing one
+ * of its buttons.
  * @param {string} id
  * @param {Child[]} children
  */
 export function fill(id, ...children) {
     const parent = byId(id);
     const selection = getSelection();
-    if (selection === null || selection.isCollapsed || !parent.contains(selection.anchorNode)) {
-        parent.replaceChildren(...children);
+    const isSelected = selection !== null && !selection.isCollapsed && parent.contains(selection.anchorNode);
+    if (isSelected || parent.querySelector("button:active") !== null) {
+        return;
     }
+    const focused = parent.querySelector("button:focus")?.textContent;
+    parent.replaceChildren(...children);
+    [...parent.querySelectorAll("button")].find((one) => one.textContent === focused)?.focus({preventScroll: true});
+}
+
+/**
+ * @param {string} className
+ * @param {string} text
+ * @param {() => void} onclick
+ */
+export function button(className, text, onclick) {
+    return Object.assign(element("button", className, text), {type: "button", onclick});
 }
 
 /**

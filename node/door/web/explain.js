@@ -1,6 +1,6 @@
 // The box that explains a request and shows its counters.
 
-import {explain, peek} from "./api.js";
+import {explain, messageOf, peek} from "./api.js";
 import {byId, element, inputById, meter, table} from "./dom.js";
 import {counted, duration, whole} from "./format.js";
 
@@ -14,7 +14,7 @@ const PAIR = /([^\s=]+)\s*=(?:\s*"([^"]*)"|\s*'([^']*)'|(\S*))|(\S+)/g;
  * @param {string} text
  * @returns {Record<string, unknown>}
  */
-function parseAttributes(text) {
+export function parseAttributes(text) {
     if (text.trimStart().startsWith("{")) {
         const object = JSON.parse(text);
         return typeof object.attributes === "object" ? object.attributes : object;
@@ -33,7 +33,7 @@ function parseAttributes(text) {
 }
 
 /** @param {Decision} decision */
-function verdict(decision) {
+export function verdict(decision) {
     const guess = " A counter's owner or another region did not answer, so this is a guess.";
     const degraded = decision.degraded ? guess : "";
     const by = decision.reason === "rule" ? ` by the rule ${decision.decided_by}` : ` by ${decision.decided_by}`;
@@ -112,7 +112,7 @@ function details(explanation) {
 
 /** @param {unknown} error */
 function failure(error) {
-    return element("p", "bad", `Cannot explain this: ${error instanceof Error ? error.message : error}.`);
+    return element("p", "bad", `Cannot explain this: ${messageOf(error)}.`);
 }
 
 /** Either call may fail alone, as when a counter's owner is down: what the other says is still of use. */

@@ -43,6 +43,19 @@ export function counted(count, noun) {
 }
 
 /**
+ * Attributes as the search field takes them.
+ * @param {Record<string, string>} attributes
+ */
+export function pairs(attributes) {
+    const entries = Object.entries(attributes);
+    if (entries.some(([, value]) => /[\n\r]/.test(value) || (value.includes('"') && value.includes("'")))) {
+        return JSON.stringify(attributes);
+    }
+    const quoted = (/** @type {string} */ value) => value.includes('"') ? `'${value}'` : `"${value}"`;
+    return entries.map(([name, value]) => `${name}=${/^$|[\s"']/.test(value) ? quoted(value) : value}`).join(" ");
+}
+
+/**
  * In the largest unit of which it has two.
  * @param {number} ms
  */

@@ -2,7 +2,8 @@
 
 import {fetchActivity, hasToken, HttpError, setToken} from "./api.js";
 import {hideTooltip} from "./charts.js";
-import {renderCluster, renderHealth} from "./cluster.js";
+import {renderCluster, renderHealth, RUNBOOKS} from "./cluster.js";
+import {closeCustomer, startCustomerPage} from "./customer.js";
 import {byId, fill, inputById} from "./dom.js";
 import {startExplainBox} from "./explain.js";
 import {clock} from "./format.js";
@@ -41,6 +42,7 @@ function render(activity) {
     const timeline = new Timeline(history, activity, rangeMs(activity));
     byId("login").hidden = true;
     byId("content").hidden = false;
+    byId("sign-out").hidden = !hasToken();
     byId("content").classList.remove("stale");
     renderCluster(activity, timeline);
     renderTraffic(activity, timeline);
@@ -49,6 +51,7 @@ function render(activity) {
 /** @param {string} problem */
 function askForToken(problem) {
     setToken("");
+    closeCustomer();
     renderHealth("Signed out", "soft", []);
     fill("login-error", problem);
     byId("content").hidden = true;
@@ -71,7 +74,8 @@ function showFailure(error) {
     }
     const since = latest === undefined ? "" : ` The figures are from ${clock(latest.atEpochMs)}.`;
     const cause = error instanceof HttpError ? ` (${error.message})` : "";
-    renderHealth("Not connected", "bad", [`The node that serves this page does not answer${cause}.${since} Retrying.`]);
+    const text = `The node that serves this page does not answer${cause}.${since} Retrying.`;
+    renderHealth("Not connected", "bad", [{text, runbook: RUNBOOKS.down}]);
     byId("content").classList.add("stale");
     return SLOT_MS;
 }
@@ -125,6 +129,10 @@ function signIn(event) {
 }
 
 byId("login").addEventListener("submit", signIn);
+byId("sign-out").addEventListener("click", () => {
+    setToken("");
+    location.reload();
+});
 byId("filter").addEventListener("input", rerender);
 byId("range").addEventListener("change", () => {
     isRangeChosen = true;
@@ -134,6 +142,7 @@ addEventListener("pointermove", hideTooltip);
 addEventListener("scroll", hideTooltip);
 document.addEventListener("visibilitychange", () => wake());
 startExplainBox();
+startCustomerPage(() => latest?.activity);
 
 // A hidden tab asks for nothing, and catches up when it is shown.
 for (;;) {

@@ -1,7 +1,7 @@
 // Adds up the nodes' samples. Nodes end their intervals at different moments, so each sample is spread over the slots
 // that it overlaps. Times are milliseconds of the serving node's uptime.
 
-/** @import {Activity, Member, SampleBody} from "./api.js" */
+/** @import {Activity, Member, Name, SampleBody} from "./api.js" */
 /** @typedef {{node: string, end: number, body: SampleBody}} Sample */
 
 export const SLOT_MS = 2000;
@@ -142,6 +142,9 @@ export class Timeline {
     /** @type {Record<"nodes" | "limits" | "routes" | "keys", Map<string, Traffic>>} */
     by = {nodes: new Map(), limits: new Map(), routes: new Map(), keys: new Map()};
 
+    /** @type {Map<string, Name>} by counter */
+    names = new Map();
+
     /**
      * @param {History} history
      * @param {Activity} activity the latest
@@ -199,8 +202,12 @@ export class Timeline {
         others.forEach((row) => this.#entry("limits", row[0]).add(parts, row[1], row[2]));
         routes.filter((row) => this.shown.routes.has(row[0]))
             .forEach((row) => this.#entry("routes", row[0]).add(parts, row[1], row[2]));
-        keys.filter((row) => this.shown.keys.has(row[0]))
-            .forEach((row) => this.#entry("keys", row[0], row[1]).add(parts, row[2], row[3]));
+        for (const [counter, limit, good, bad, key, attributes] of keys.filter((row) => this.shown.keys.has(row[0]))) {
+            this.#entry("keys", counter, limit).add(parts, good, bad);
+            if (key !== undefined && attributes !== undefined) {
+                this.names.set(counter, {key, attributes});
+            }
+        }
     }
 
     /**

@@ -3,6 +3,7 @@
 import {areaChart, heatmap} from "./charts.js";
 import {element, fill, inputById, meter, prose, table} from "./dom.js";
 import {compact, describeLimit, describeMode, percent, whole} from "./format.js";
+import {hiddenHint, hiddenNames, keyLabel, renderKeyLists} from "./keys.js";
 
 /** @import {Activity, Limit} from "./api.js" */
 /** @import {Series, Timeline, Traffic} from "./timeline.js" */
@@ -106,16 +107,24 @@ function renderRoutes(timeline) {
     fill("routes", heatmap(timeline, rows), prose("hint", hint));
 }
 
-/** @param {Timeline} timeline */
-function renderKeys(timeline) {
+/**
+ * @param {Activity} activity
+ * @param {Timeline} timeline
+ */
+function renderKeys(activity, timeline) {
     const rows = heatmapRows(timeline.by.keys, (counter, traffic) =>
-        [element("code", "soft", counter.slice(0, 8)), ` ${traffic.limit}`]);
+        [keyLabel(counter, timeline.names.get(counter)), element("span", "soft", ` ${traffic.limit}`)]);
     if (rows.length === 0) {
         fill("keys", prose("soft", "No request in this time touched a counter."));
         return;
     }
+    const hidden = [...timeline.by.keys].flatMap(([counter, traffic]) => {
+        const name = timeline.names.get(counter);
+        return name ? hiddenNames(name.key) : activity.limits.find((limit) => limit.name === traffic.limit)?.key ?? [];
+    });
     fill("keys", heatmap(timeline, rows),
-        prose("hint", "A row is one key's counter of one limit, named by the keyed hash that `headroom top` shows."));
+        prose("hint", "A row is one key's counter of one limit. Under load these are estimates from a sample."),
+        ...hiddenHint(hidden));
 }
 
 /**
@@ -145,6 +154,7 @@ export function renderTraffic(activity, timeline) {
     fill("total", figures(timeline.region, [["degraded", timeline.degraded]]), areaChart(timeline, timeline.region, 3));
     renderLimits(activity, timeline);
     renderRoutes(timeline);
-    renderKeys(timeline);
+    renderKeys(activity, timeline);
+    renderKeyLists(activity);
     renderRollout(activity, timeline);
 }

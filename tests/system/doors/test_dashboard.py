@@ -1,6 +1,9 @@
 """What the dashboard fetches from the operator's port. tests/interop/test_dashboard.py has the page itself."""
 import collections
 import json
+import pathlib
+import re
+import subprocess
 
 import door_clients as doors
 import scrape
@@ -96,6 +99,63 @@ class Dashboard(doors.Case):
             self.assertIn("default-src 'none'", client.ask("/").getheader("Content-Security-Policy"))
         api = self.closing(doors.Http(node, "api", TOKENS["admin"]))
         self.assertEqual([api.ask(path).status for path in ("/", "/dashboard/main.js", f"{ACTIVITY}0")], [404] * 3)
+
+    def test_changes_need_the_role_admin_and_the_pages_origin(self):
+        node = self.node(has_auth=True, limits=LIMITS)
+        reset = {**doors.CHECK, "limits": ["day"]}
+        clients = {role: self.closing(doors.Http(node, "http", TOKENS.get(role))) for role in (None, *TOKENS)}
+        node.ask("check", **doors.CHECK)
+        self.assertEqual([json.loads(client.ask("/dashboard/access").text) for client in clients.values()],
+                         ["not_admin"] * 3 + ["admin"])
+        self.assertNotIn("token_refused", node.read_log())
+        for method in "overrides.set", "overrides.delete", "reset", "lists.add", "lists.remove", "audit.search":
+            path = f"/dashboard/{method}"
+            self.assertEqual([clients[role].ask(path, reset).status for role in (None, "check", "read")],
+                             [401, 403, 403])
+            for headers in {"Sec-Fetch-Site": "same-site"}, {"Origin": "http://other.example"}, {"Origin": "null"}:
+                self.assertIn("pages of other sites", clients["admin"].ask(path, reset, **headers).text)
+            self.assertEqual(clients["admin"].ask(path).status, 405)
+        for method in "check", "charge", "limits.put", "members.forget":
+            self.assertEqual(clients["admin"].ask(f"/dashboard/{method}", doors.CHECK).status, 405)
+        self.assertEqual(case.remaining(node, {"user": "ann"}), 3)
+        self.assertEqual(clients["admin"].ask("/dashboard/reset", reset).status, 200)
+        self.assertEqual(case.remaining(node, {"user": "ann"}), 4)
+
+    def test_top_names_hot_denied_and_nearly_spent_keys(self):
+        limits = case.limits_file("name: by-ip, key: [ip, user], algorithm: sliding_log, rate: 10/day",
+                                  "name: year, key: [org], quota: 10/year",
+                                  "name: secret, key: [token], algorithm: sliding_log, rate: 1/day")
+        node = self.node(workers=1, more="safe_attributes: [ip, org, key]",
+                         limits=limits + "rules: [{name: banned, when: {org: bad*}, action: deny}]\n")
+        self.closing(node.client()).ask_all([
+            *[("check", case.check({"ip": "192.0.2.1", "user": "customer"}))] * 200,
+            *[("check", case.check({"org": "bad\x1b[2J"}))] * 7,
+            *[("throttle", {"key": "k", "rate": "1/day"})] * 4,
+            *[("check", case.check({"token": "customer"}))] * 3,
+            *(("check", case.check({"org": f"at-{used}"}, used)) for used in (7, 8, 9))])
+        command = [f"{case.OPTIONS.build}/headroom", "top", "--once", "--node", f"{node.host}:{node.rpc_port}"]
+        top = subprocess.run(command, capture_output=True, text=True, check=True, env={}).stdout
+        self.assertRegex(re.sub(" +", " ", top), r"""(?s)counter \(sampled\) [^\n]*
+ip=192.0.2.1 user=# \d+ \d+ 0 by-ip
+.*lately denied \(sampled\) [^\n]*
+ip=192.0.2.1 user=# 190 limit \d+s by-ip
+org=bad\?\[2J 7 rule \d+s banned
+key=k 3 limit \d+s throttle
+[0-9a-f]{32} 2 limit \d+s secret
+
+near a quota \(sampled\) [^\n]*
+org=at-9 9 10 \d+s year
+org=at-8 8 10 \d+s year
+$""")
+        self.assertNotIn("customer", json.dumps(node.ask("hot_keys")))
+
+    def test_the_runbooks_that_the_page_names_exist(self):
+        root = pathlib.Path(__file__).resolve().parents[3]
+        links = re.findall(r'"(docs/[^"#]+)#?([^"]*)"', (root / "node/door/web/cluster.js").read_text())
+        self.assertGreater(len(links), 5)
+        for page, anchor in links:
+            headings = re.findall("^#+ (.*)", (root / page).read_text(), re.MULTILINE)
+            self.assertIn(anchor, ["", *(heading.lower().replace(" ", "-") for heading in headings)], page)
 
     def test_nothing_is_charged_and_bad_requests_are_told(self):
         node = self.node(limits=LIMITS)
