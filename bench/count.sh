@@ -2,6 +2,7 @@
 # How many instructions a check costs, from bytes in to bytes out, and a counter that is saved anew, one out of many:
 # counted by valgrind, so that it hardly depends on the machine or on what else that does. Fails where one is more than
 # TOLERANCE per cent above what bench/count.txt keeps, which is to be raised with a reason, and lowered with joy.
+# It also fails if the names of keys on the dashboard make a check more than 2 per cent dearer.
 #
 # usage: count.sh BUILD [--keep]      a release build by gcc; --keep: writes bench/count.txt anew
 set -eu
@@ -9,6 +10,7 @@ here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd)
 build=$1
 kept=$here/count.txt
 tolerance=5
+names_tolerance=2
 few=8192
 many=24576
 counters=262144
@@ -21,8 +23,8 @@ count() { # PROGRAM ARGUMENT...
         sed -n 's/^==[0-9]*== Collected : //p'
 }
 
-each() { # TOGETHER
-    echo $((($(count count_uv "$many" "$1") - $(count count_uv "$few" "$1")) / (many - few)))
+each() { # TOGETHER [names|hashes]
+    echo $((($(count count_uv "$many" "$@") - $(count count_uv "$few" "$@")) / (many - few)))
 }
 
 alone=$(each 1)
@@ -44,4 +46,12 @@ compare() { # NAME INSTRUCTIONS WHAT
 compare alone "$alone" "a check"
 compare together "$together" "a check"
 compare saved "$saved" "a counter"
+
+hashes=$(each 64 hashes)
+names=$(each 64 names)
+echo "a check with the dashboard's sampler: $hashes instructions; with names of keys: $names"
+if [ $((names * 100)) -gt $((hashes * (100 + names_tolerance))) ]; then
+    echo "names cost more than $names_tolerance %"
+    status=1
+fi
 exit $status

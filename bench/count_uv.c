@@ -2,7 +2,10 @@
  * worker on real sockets, whose client is a thread that only sends and receives. One token bucket, no detail, a
  * thousand keys.
  *
- * usage: count_uv CHECKS TOGETHER      TOGETHER of them in each write, 1 to 64 */
+ * usage: count_uv CHECKS TOGETHER [names|hashes]
+ *
+ * TOGETHER of them are in each write, 1 to 64. The last word adds the dashboard's sampler, at its rate for 10,000
+ * checks a second, with or without the key among the safe attributes. */
 #include <arpa/inet.h>
 #include <pthread.h>
 #include <signal.h>
@@ -15,11 +18,13 @@
 #include <uv.h>
 
 #include "base/err.h"
+#include "node/admin/dashboard/dashboard.h"
 #include "node/cli/load/loadgen.h"
 #include "node/core/core.h"
 #include "node/worker/worker_uv.h"
 
 #define KEYS 1024U
+#define SAMPLED_CHECKS_PER_S 10000
 #define TOGETHER_MAX 64U
 #define ANSWER_BYTES_MAX 256U
 #define MSGID_FIRST (UINT32_C(1) << 16) /* so that all have as many bytes, and all answers, too */
@@ -77,6 +82,16 @@ static void load_limit(struct bench *bench, struct hr_core *core)
     require(memory != NULL && hr_limit_set_build(&bench->set, &limit, 1, memory, bytes) == HR_OK &&
                 hr_core_load(core, &bench->set, hr_clock_now(&bench->clock)) == HR_OK,
             "the limit is not taken");
+}
+
+static void add_sampler(struct hr_core *core, bool has_names)
+{
+    static struct hr_sampler sampler;
+    static struct hr_safe_attributes safe = {.names = {"api_key"}};
+    safe.count = has_names;
+    hr_sampler_init(&sampler, hr_shard_observers(hr_core_shard(core)), &safe, &(struct hr_hash_key){0});
+    sampler.decisions = SAMPLED_CHECKS_PER_S * (HR_SAMPLE_INTERVAL_NS / HR_NS_PER_S);
+    hr_sampler_begin_interval(&sampler);
 }
 
 static void open_worker(struct bench *bench, struct hr_core *core)
@@ -145,16 +160,19 @@ int main(int argc, char **argv)
 {
     static struct bench bench;
     pthread_t client;
-    bench.checks = argc == 3 ? strtoul(argv[1], NULL, 10) : 0;
-    bench.together = argc == 3 ? strtoul(argv[2], NULL, 10) : 0;
+    bench.checks = argc >= 3 ? strtoul(argv[1], NULL, 10) : 0;
+    bench.together = argc >= 3 ? strtoul(argv[2], NULL, 10) : 0;
     if (bench.checks == 0 || bench.together == 0 || bench.together > TOGETHER_MAX) {
-        (void)fprintf(stderr, "usage: count_uv CHECKS TOGETHER\n");
+        (void)fprintf(stderr, "usage: count_uv CHECKS TOGETHER [names|hashes]\n");
         return 2;
     }
     (void)signal(SIGPIPE, SIG_IGN); /* there is nothing to restore it to */
     hr_clock_start(&bench.clock);
     struct hr_core *core = new_core(&bench);
     load_limit(&bench, core);
+    if (argc > 3) {
+        add_sampler(core, strcmp(argv[3], "names") == 0);
+    }
     open_worker(&bench, core);
     connect_client(&bench);
     write_requests(&bench);
