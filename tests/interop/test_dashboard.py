@@ -227,6 +227,7 @@ class Support(Case):
 
         with self.subTest("the role read sees the customer, and changes nothing"):
             tab = self.sign_in(here[0], "read")
+            tab.wait_for("#regions", "urgent 0.0 s, high 0.0 s, medium 0.0 s, low 0.0 s")
             tab.click("#near button", "org=acme")
             tab.wait_for("#usage", "yearly 20 of 20")
             tab.wait_for("#denials", "over the limit yearly 3")
@@ -365,7 +366,7 @@ class Support(Case):
         text = tab.wait_for("#notices", "expires within 2 days")
         [problem] = node.ask("status")["problems"]
         self.assertIn(f"n1 – {problem['what']} {problem['advice']}", text)
-        self.assertEqual(text.partition(" Runbook: ")[2], problem.get("runbook", ""))
+        self.assertEqual(text.partition(" Runbook: ")[2], problem["runbook"])
         tab.wait_for("#health", "n1: certificate expiring")
 
 

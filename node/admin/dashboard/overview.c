@@ -2,6 +2,7 @@
 #include "node/admin/admin.h"
 #include "node/admin/dashboard/dashboard.h"
 #include "node/admin/status/status.h"
+#include "region/global/loose/exchange.h"
 #include "rpc/msgpack/reader.h"
 
 #define PROBLEMS_BYTES_MAX (48U << 10)
@@ -68,6 +69,20 @@ static void pack_problems(const struct hr_control *control, struct hr_now now, s
     }
 }
 
+/* For each other region, how long the oldest report of each class has waited. */
+static void pack_report_ages(const struct hr_core *first, struct hr_packer *out)
+{
+    const struct hr_loose_status loose = hr_loose_status(hr_core_loose(first));
+    struct hr_array regions = hr_array_begin(out);
+    for (uint32_t region = 0; loose.is_active && region < loose.regions->count; region++) {
+        if (region != loose.regions->self) {
+            struct hr_map map = hr_map_begin(hr_array_add(&regions));
+            hr_map_add_span(&map, "region", loose.regions->names[region]);
+            hr_pack_report_ages(&loose.reports[region], hr_map_add(&map, "age_ms"));
+        }
+    }
+}
+
 void hr_overview_add_node(const struct hr_control *control, struct hr_now now, struct hr_map *map)
 {
     const struct hr_ownership *ownership = hr_core_ownership(control->cores[0]);
@@ -82,6 +97,7 @@ void hr_overview_add_node(const struct hr_control *control, struct hr_now now, s
     hr_map_add_flag(map, "store_failing", hr_store_fault_text(control, now.steady) != NULL);
     hr_map_add_flag(map, "reload_failed", control->has_reload_fault || control->has_door_fault);
     pack_caps(control, now, hr_map_add(map, "caps"));
+    pack_report_ages(control->cores[0], hr_map_add(map, "reports"));
     pack_problems(control, now, hr_map_add(map, "problems"));
 }
 

@@ -40,7 +40,8 @@
  * @property {boolean} store_failing
  * @property {boolean} reload_failed
  * @property {Cap[]} caps
- * @property {{kind: string, what: string, advice: string, runbook?: string}[]} [problems] older nodes lack these three
+ * @property {{kind: string, what: string, advice: string, runbook?: string}[]} [problems] older nodes lack these four
+ * @property {{region: string, age_ms: Record<string, number>}[]} [reports] by class, the most urgent first
  * @property {Sighting[]} [denied]
  * @property {Sighting[]} [near_quota]
  */

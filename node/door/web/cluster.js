@@ -187,6 +187,18 @@ function renderNodes(activity, timeline) {
         members.map((member) => nodeRow(member, timeline))));
 }
 
+/**
+ * How long the oldest usage report of each class has waited for the link to a region, on any node of this one.
+ * @param {Activity} activity
+ * @param {string} name
+ */
+function reportAges(activity, name) {
+    const ages = regionMembers(activity).filter(({coverage}) => coverage === "current")
+        .flatMap(({status}) => status?.reports ?? []).filter(({region}) => region === name).map(({age_ms}) => age_ms);
+    const seconds = (/** @type {string} */ one) => (Math.max(...ages.map((age) => age[one])) / 1000).toFixed(1);
+    return ages.length === 0 ? NONE : Object.keys(ages[0]).map((one) => `${one} ${seconds(one)} s`).join(", ");
+}
+
 /** @param {Activity} activity */
 function renderRegions(activity) {
     const rows = regionsOf(activity).map(({name, word, tone, members, alive}) => [
@@ -194,8 +206,10 @@ function renderRegions(activity) {
         element("span", tone, word),
         `${alive} of ${members.length}`,
         members.map((member) => member.name + (member.state === "alive" ? "" : ` (${member.state})`)).sort().join(", "),
+        reportAges(activity, name),
     ]);
-    fill("regions", table([["Region"], ["State"], ["Alive", "n"], ["Nodes", "wrap"]], rows));
+    fill("regions", table(
+        [["Region"], ["State"], ["Alive", "n"], ["Nodes", "wrap"], ["Reports to it have waited", "wrap"]], rows));
 }
 
 /**
