@@ -11,7 +11,7 @@
 
 /* A peer is stuck if an acknowledgement is this much later than usual. It gets only urgent reports, which keeps the
  * queue short when a link narrows, and it holds up no reports for the other peers. */
-#define STUCK_NS (HR_WINDOW_QUEUE_NS + 500 * HR_NS_PER_MS)
+#define STUCK_NS (650 * HR_NS_PER_MS)
 
 #define SKIPS_MAX 8192 /* in one queue and step */
 

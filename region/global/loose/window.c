@@ -19,7 +19,7 @@ void hr_window_adapt(struct hr_window *window, uint32_t used, hr_ns round_trip_n
     uint32_t size = size_of(window);
     if (window->base_ns == 0 || sample_ns < window->base_ns) {
         window->base_ns = sample_ns;
-    } else if (used <= 2 * HR_WINDOW_MIN) { /* so few make no queue: the path has become longer */
+    } else if (used <= 2 * HR_WINDOW_MIN || size == HR_WINDOW_MIN) { /* so few make no queue: the path is longer */
         window->base_ns += (sample_ns - window->base_ns) / 4;
     }
     /* What the link delivers in the intended round trip, at the rate that this message has seen. */

@@ -9,7 +9,7 @@
 
 #include "base/units.h"
 
-#define HR_WINDOW_QUEUE_NS (150 * HR_NS_PER_MS)
+#define HR_WINDOW_QUEUE_NS (80 * HR_NS_PER_MS)
 #define HR_WINDOW_MIN 32U
 #define HR_WINDOW_INITIAL 256U /* fits TCP's initial window */
 
