@@ -340,6 +340,29 @@ class Support(Case):
         self.assertEqual(tab.evaluate("location.href"), self.url)
         self.assert_well_behaved(tab)
 
+    def test_overrides_are_shown_whether_or_not_their_limit_applies(self):
+        limits = case.limits_file("name: routed, key: [org, user], when: {route: a}, quota: 5/year",
+                                  "name: priced, key: [user], cost: {from: tokens}, quota: 5/year")
+        node = self.node(has_auth=True, limits=limits + "rules: [{name: banned, when: {user: bob}, action: deny}]\n")
+        tab = self.sign_in(node, "admin")
+        for user in "ann", "bob":
+            node.ask("overrides.set", limit="routed", attributes={"org": "acme", "user": user}, amount=50)
+            node.ask("overrides.set", limit="priced", attributes={"user": user}, amount=60)
+            tab.submit("#search", f"org=acme user={user}")
+            self.assertRegex(tab.wait_for("#overrides", "routed 50 never"), "priced 60 never")
+            self.act(tab, "#overrides", "Delete", f"of routed for org=acme user={user},", "Deleted the override")
+            cluster.until("the page has it no more", lambda: "routed" not in tab.text("#overrides"))
+
+    def test_an_action_names_the_tenant_that_selects_the_counter(self):
+        node = self.node(has_auth=True, limits=case.limits_file("name: own, key: [user], shard_by: org, quota: 5/year"))
+        keys = [{"user": "ann", "org": org} for org in ("acme", "other")]
+        for key in keys:
+            self.send([node], 3, **key)
+        tab = self.sign_in(node, "admin")
+        tab.submit("#search", "user=ann org=acme")
+        self.act(tab, "#usage", "Reset", "Reset own for user=ann org=acme,", "Reset own for user=ann org=acme,")
+        self.assertEqual([case.remaining(node, key) for key in keys], [5, 2])
+
     def test_no_page_changes_a_node_without_tokens(self):
         node = self.node(limits=SUPPORT, more=SAFE)
         self.send([node], 21, **ACME)

@@ -5,27 +5,28 @@ bool hr_explain_skips_limits(const struct hr_explain *explain)
     return explain->staged->rule != NULL && explain->staged->rule->action != HR_ACCESS_REQUIRE_LIMIT;
 }
 
-static bool is_touched(const struct hr_explain *explain, const struct hr_limit *limit)
+static bool has_key(const struct hr_explain *explain, const struct hr_limit *limit)
 {
     for (uint32_t i = 0; i < limit->key_count; i++) {
         if (hr_staged_key(explain->staged, limit->key[i]) == NULL) {
             return false;
         }
     }
-    return !hr_explain_skips_limits(explain) &&
-           hr_staged_holds(explain->staged, (struct hr_when){limit->when, limit->when_count});
+    return true;
 }
 
 void hr_explain_limit(const struct hr_explain *explain, const struct hr_limit *limit,
                       struct hr_explained_limit *ret_limit)
 {
+    const bool is_keyed = has_key(explain, limit);
     ret_limit->terms = (struct hr_terms){0};
-    ret_limit->is_touched = is_touched(explain, limit);
+    ret_limit->is_touched = is_keyed && !hr_explain_skips_limits(explain) &&
+                            hr_staged_holds(explain->staged, (struct hr_when){limit->when, limit->when_count});
     ret_limit->is_invalid = ret_limit->is_touched && (hr_terms_of(limit, explain->staged, HR_FOR_CHECK,
                                                                   &ret_limit->terms, &ret_limit->fault) != HR_OK ||
                                                       hr_wait_is_refused(explain->request, limit, &ret_limit->fault));
     ret_limit->run_time =
-        ret_limit->is_touched && explain->limiter != NULL
+        is_keyed && explain->limiter != NULL
             ? hr_override_of_request(explain->limiter, limit, explain->request, explain->staged->now.wall)
             : NULL;
 }

@@ -30,7 +30,7 @@ struct hr_explained_limit {
     bool is_touched;
     bool is_invalid; /* it is touched, and refuses the request: see `fault` */
     struct hr_terms terms;
-    const struct hr_override_entry *run_time; /* the override that goes before `terms`, or NULL */
+    const struct hr_override_entry *run_time; /* the key's override, touched or not, or NULL; it goes before `terms` */
     struct hr_request_fault fault;
 };
 

@@ -93,15 +93,13 @@ static void add_terms(struct hr_map *map, const struct hr_explain *explain, cons
 static void add_outcome(struct hr_map *map, const struct hr_explain *explain, const struct hr_limit *limit,
                         const struct hr_explained_limit *explained)
 {
-    if (explained->is_invalid) {
-        hr_map_add_text(map, "error", explained->fault.text);
-        return;
-    }
     if (explained->run_time != NULL) {
         hr_override_pack(explain->limiter, explained->run_time, explain->staged->now.wall,
                          hr_map_add(map, "run_time_override"));
     }
-    if (explained->is_touched) {
+    if (explained->is_invalid) {
+        hr_map_add_text(map, "error", explained->fault.text);
+    } else if (explained->is_touched) {
         const struct hr_terms terms = hr_explained_terms(explained);
         add_terms(map, explain, limit, &terms);
     }

@@ -260,9 +260,11 @@ async function fetchView(customer, activity) {
         await Promise.all([fetchAccess(), explain(question), peek(question).catch(asError)]);
     const keyed = explanation.limits.filter(({key}) =>
         key.every(({present}) => present) && key.some(({attribute}) => identity.includes(attribute)));
+    const shardBy = new Map(activity.limits.map((limit) => [limit.name, limit.shard_by]));
     const accounts = await Promise.all(keyed.slice(0, LIMITS_MAX).map(async (explained) => ({
         explained,
-        key: pick(explanation.keys ?? attributes, explained.key.map(({attribute}) => attribute)),
+        key: pick(explanation.keys ?? attributes,
+            [...explained.key.map(({attribute}) => attribute), shardBy.get(explained.name) ?? ""]),
         usage: await usage(attributes, explained.name).catch(asError),
     })));
     return {customer, activity, access, explanation, decision, accounts, more: keyed.length - accounts.length};
