@@ -430,7 +430,9 @@ static void import_totals(struct hr_limiter *limiter, struct hr_usage_counter *c
     if (fingerprint(counter) != before) {
         hr_cell_note_imported(limiter, counter->cell, counter->version);
     }
-    if (hr_usage_is_significant(counter) || counter->record->withheld > 0) { /* less remains now */
+    /* Less remains now, so what a region in contact still lacks may have a higher class. */
+    const uint32_t in_contact = counter->pool->side.regions | 1U << origin->region;
+    if (hr_usage_is_significant(counter) || (counter->record->unsent & in_contact) != 0) {
         hr_usage_mark(counter->pool, counter->index, true);
     }
 }

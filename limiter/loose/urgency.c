@@ -41,7 +41,8 @@ enum hr_usage_class hr_usage_class_of(const struct hr_usage_counter *counter)
     }
     const uint64_t remaining = rule->algorithm == HR_STRIKES ? 0 : hr_usage_excess(rule->capacity, counter->level);
     const enum hr_usage_class change = class_of_change(record->withheld, remaining, counter->pool->regions.count);
-    const enum hr_usage_class resync = record->resync != 0 ? class_of_resync(rule->capacity, remaining) : HR_USAGE_LOW;
+    const bool may_lack_all = record->resync != 0 || record->withheld == 0;
+    const enum hr_usage_class resync = may_lack_all ? class_of_resync(rule->capacity, remaining) : HR_USAGE_LOW;
     return change < resync ? change : resync;
 }
 

@@ -28,7 +28,8 @@ static inline bool hr_usage_is_significant(const struct hr_usage_counter *counte
                               unreported == HR_USAGE_UNITS_URGENT || counter->pool->is_weightless);
 }
 
-/* The class of the counter's withheld units, or of its resync if that is higher. */
+/* The class of the counter's withheld units, or of its resync if that is higher. A counter that does not know what its
+ * receivers lack, as after it was dormant, ranks as a resync. */
 enum hr_usage_class hr_usage_class_of(const struct hr_usage_counter *counter);
 
 /* Has a change of so many units reported to these regions on the next tick. */

@@ -207,6 +207,61 @@ static void a_resync_sends_the_fullest_counters_first_and_only_to_its_region(voi
     finish();
 }
 
+/* B has lost what the customer spent in A, and would admit it again. */
+static void a_waiting_resync_moves_up_when_its_receiver_spends_the_rest(void **state)
+{
+    (void)state;
+    open_sender(slow(HR_QUOTA, CAPACITY));
+    assert_true(fixture_take(&world.regions[A], ANN, CAPACITY / 4));
+    tick(WIDE);
+    set_routes(B, false);
+    scan(A, (struct hr_usage_scan){.resync = 1U << B});
+    tick(0);
+    assert_int_equal(waiting(HR_USAGE_LOW), 1);
+    assert_true(fixture_take(&world.regions[B], ANN, CAPACITY - CAPACITY / 4));
+    exchange(B);
+    tick(0);
+    assert_int_equal(waiting(HR_USAGE_HIGH), 1);
+    finish();
+}
+
+/* Otherwise two regions would answer each other's reports at every tick, for as long as the third is away. */
+static void a_report_makes_no_small_change_due_for_the_sake_of_a_region_that_is_away(void **state)
+{
+    (void)state;
+    open_sender(slow(HR_QUOTA, CAPACITY));
+    set_routes(C, false);
+    pool(A)->side.regions = 1U << A | 1U << B;
+    assert_int_equal(take(A, 1), 1);
+    tick(WIDE);
+    assert_int_equal(take(A, 1), 1);
+    assert_true(fixture_take(&world.regions[B], ANN, CAPACITY / 8));
+    exchange(B);
+    assert_int_equal(fixture_remaining(&world.regions[A], ANN, "l"), CAPACITY - CAPACITY / 8 - 2);
+    assert_int_equal(pool(A)->due_count, 0);
+    finish();
+}
+
+static void a_spent_quota_goes_first_after_its_limit_was_removed_and_put_back(void **state)
+{
+    (void)state;
+    struct fixture_limit other;
+    open_sender(slow(HR_QUOTA, CAPACITY));
+    other = world.limit;
+    other.name = "typo";
+    set_routes(B, false);
+    spend(0, 10, 1);
+    spend(10, 5, CAPACITY);
+    tick(0);
+    fixture_load(&world.regions[A], &other, 1);
+    tick(0);
+    reload();
+    tick(0);
+    assert_int_equal(waiting(HR_USAGE_LOW), 10);
+    assert_int_equal(waiting(HR_USAGE_URGENT) + waiting(HR_USAGE_HIGH), 5);
+    finish();
+}
+
 static void a_bucket_that_has_refilled_while_it_waited_is_not_reported(void **state)
 {
     (void)state;
@@ -245,6 +300,9 @@ int main(void)
         cmocka_unit_test(a_refund_is_urgent_if_it_reopens_the_limit_and_a_reset_always),
         cmocka_unit_test(the_lowest_class_gets_a_part_of_a_link_that_urgent_reports_would_fill),
         cmocka_unit_test(a_resync_sends_the_fullest_counters_first_and_only_to_its_region),
+        cmocka_unit_test(a_waiting_resync_moves_up_when_its_receiver_spends_the_rest),
+        cmocka_unit_test(a_report_makes_no_small_change_due_for_the_sake_of_a_region_that_is_away),
+        cmocka_unit_test(a_spent_quota_goes_first_after_its_limit_was_removed_and_put_back),
         cmocka_unit_test(a_bucket_that_has_refilled_while_it_waited_is_not_reported),
         cmocka_unit_test(counters_of_a_partition_that_has_moved_leave_the_queues),
     };
