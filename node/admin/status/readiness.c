@@ -13,12 +13,24 @@ bool hr_is_admitted(const struct hr_core *first)
            HR_NODE_NONE;
 }
 
+/* A node that has lost its store counts too: it takes part again once the dead ones are forgotten. */
+static bool is_majority_live(const struct hr_partition_map *map, const struct hr_members *members)
+{
+    hr_node_set live = 0;
+    for (const struct hr_member *member = members->all; member < members->all + members->count; member++) {
+        const uint8_t node = hr_partition_map_find(map, member->id);
+        live |= node != HR_NODE_NONE && hr_member_is_live(member) ? hr_node_bit(node) : 0;
+    }
+    return hr_partition_map_is_majority(map, live, 0);
+}
+
 bool hr_needs_recovery(const struct hr_core *first, const char *region, hr_ns now)
 {
     const struct hr_members *members = hr_core_members(first);
     const struct hr_ownership *ownership = hr_core_ownership(first);
     if (strcmp(region, members->all[members->self].region) == 0) {
-        return hr_ownership_has_store(ownership) && !hr_ownership_has_majority(ownership, now);
+        return hr_ownership_has_store(ownership) && !hr_ownership_has_majority(ownership, now) &&
+               !is_majority_live(hr_ownership_map(ownership), members);
     }
     const struct hr_member *least = NULL; /* it decides a tie, as in hr_partition_map_is_majority */
     uint32_t known = 0, live = 0;

@@ -114,8 +114,8 @@ bool hr_is_ready(const struct hr_control *control); /* any thread */
 /* True once the region's vote has put this node into the partition map. The node must be of a cluster. */
 bool hr_is_admitted(const struct hr_core *first);
 
-/* True if a region has nodes with stores left, but no majority. Forgetting its dead nodes then repairs nothing, since
- * only a majority can remove them from the partition map. Another region is judged by the member table. */
+/* True if a region has nodes with stores left, but no majority is alive. Forgetting its dead nodes then repairs
+ * nothing, since only a majority can remove them from the partition map. Other regions are judged by gossip alone. */
 bool hr_needs_recovery(const struct hr_core *first, const char *region, hr_ns now);
 
 /* True if a node that is not ready would become so at this time. */

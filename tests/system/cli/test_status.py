@@ -5,6 +5,7 @@ import pathlib
 import re
 import resource
 import runpy
+import shutil
 import signal
 import subprocess
 
@@ -139,6 +140,19 @@ class Cluster(Case):
         assert_refused("eu-1")
         self.until(lambda: self.at("eu-1", "region", "recover", "eu", "--lost"), lambda text: "recovered" in text)
         self.until_ready("eu-1")
+
+    def test_a_survivor_forgets_a_dead_node_for_one_that_has_lost_its_store(self):
+        self.init(f"eu={self.hosts(1, 2, 3)}")
+        self.start("eu-1", "eu-2", "eu-3")
+        self.until_healthy("eu-1", "eu-2", "eu-3")
+        self.kill("eu-1", "eu-3")
+        shutil.rmtree(self.path("eu-1"))
+        self.start("eu-1")
+        self.until_told("eu-1", "not_ready", "It is not ready: it has lost its store, .*", "members forget NAME")
+        self.until_told("eu-2", "no_majority", "It is not part of a majority of its region, .*", "Start the other")
+        self.until(lambda: self.at("eu-2", "members"), re.compile(r"(?s)\neu-1 +eu +alive .*\neu-3 +eu +dead ").search)
+        self.assertEqual(self.at("eu-2", "members", "forget", "eu-3"), "forgotten\n")
+        self.until_healthy("eu-1", "eu-2")
 
     def test_a_node_is_not_ready_while_its_region_cannot_vote_it_in(self):
         self.init(f"eu={self.hosts(1, 2, 3)}")
