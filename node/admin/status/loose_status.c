@@ -19,7 +19,18 @@ static void pack_regions(const struct hr_loose_status *status, struct hr_packer 
             hr_map_add_span(&map, "name", status->regions->names[region]);
             hr_map_add_flag(&map, "up", (status->in_contact >> region & 1) != 0);
             hr_map_add_flag(&map, "stopped", (status->stopped >> region & 1) != 0);
-            const struct hr_loose_reports *reports = &status->reports[region];
+        }
+    }
+}
+
+static void pack_links(const struct hr_loose_status *status, struct hr_packer *out)
+{
+    struct hr_array links = hr_array_begin(out);
+    for (uint32_t region = 0; region < status->regions->count; region++) {
+        const struct hr_loose_reports *reports = &status->reports[region];
+        if (region != status->regions->self) {
+            struct hr_map map = hr_map_begin(hr_array_add(&links));
+            hr_map_add_span(&map, "name", status->regions->names[region]);
             hr_map_add_number(&map, "waiting", reports->waiting);
             hr_pack_report_ages(reports, hr_map_add(&map, "report_age_ms"));
             hr_map_add_number(&map, "incoming_late_ms", (uint64_t)(reports->incoming_late_ns / HR_NS_PER_MS));
@@ -44,6 +55,7 @@ void hr_pack_loose_status(const struct hr_core *core, struct hr_packer *out)
     hr_map_add_number(&map, "bytes_sent", status.sent_bytes);
     hr_map_add_number(&map, "malformed", status.malformed);
     pack_regions(&status, hr_map_add(&map, "regions"));
+    pack_links(&status, hr_map_add(&map, "links"));
 }
 
 struct hr_metrics_loose hr_loose_metrics(const struct hr_core *core)

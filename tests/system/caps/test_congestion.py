@@ -141,7 +141,7 @@ class Trial:
         marked = sum(bool(row["note"]) for row in rows)
         backlog = sum(status["loose"]["backlog"] for status in statuses["eu"])
         measured = f"eu has a backlog of {backlog}; us marks {marked} of {len(rows)} figures"
-        ages = {name: max(status["loose"]["regions"][0]["report_age_ms"][name] for status in statuses["eu"])
+        ages = {name: max(status["loose"]["links"][0]["report_age_ms"][name] for status in statuses["eu"])
                 for name in ("urgent", "high", "medium", "low")}
         late = {name: sum(any(problem["kind"] == "reports_late" for problem in status["problems"]) for status in nodes)
                 for name, nodes in statuses.items()}
