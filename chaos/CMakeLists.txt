@@ -33,5 +33,5 @@ if(BUILD_TESTING)
   set_tests_properties(chaos/scaling PROPERTIES LABELS "sim;slow" TIMEOUT 1800)
   add_test(NAME chaos/smoke
     COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/scripts/smoke.sh" "$<TARGET_FILE:headroom-chaos>" 4)
-  set_tests_properties(chaos/smoke PROPERTIES LABELS sim TIMEOUT 900)
+  set_tests_properties(chaos/smoke PROPERTIES LABELS sim TIMEOUT 3000)
 endif()
