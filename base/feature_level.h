@@ -59,6 +59,7 @@ enum {
     HR_LEVEL_STORE_STATE = 5,  /* heartbeats to and from the node do not say whether the store is behind or failing */
     HR_LEVEL_LATE_REPORTS = 5, /* the node is not told that its reports are late, and so does not mark its usage */
     HR_LEVEL_COMPACT_REPORTS = 5, /* reports to the node have the long form */
+    HR_LEVEL_INCIDENTS = 5,       /* the node reads no incidents, so every mark is written as a loss */
     HR_LEVEL_MORE_AFTER = 5,      /* the rows of holds do not say when a sliding limit has its next unit */
 };
 

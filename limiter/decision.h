@@ -10,15 +10,22 @@ enum hr_action { HR_ALLOW, HR_DELAY, HR_DENY };
 /* The cause of a decision, other than a counter's level. On the wire: never renumbered. */
 enum hr_reason { HR_REASON_NONE, HR_REASON_RULE, HR_REASON_CHALLENGE, HR_REASON_BLOCK };
 
+/* How far a figure of `usage` may be from what callers were told. Of two, the greater applies. On the wire: never
+ * renumbered. */
+enum hr_accuracy { HR_ACCURACY_EXACT, HR_ACCURACY_BRIEF, HR_ACCURACY_PENDING, HR_ACCURACY_LOSS };
+
+static inline const char *hr_accuracy_name(enum hr_accuracy accuracy)
+{
+    static const char *const names[] = {"exact", "brief", "pending", "loss"};
+    return names[accuracy];
+}
+
 /* One limit that the request touched, in a decision or in a reading (adjust/reading.h). */
 struct hr_row {
     const struct hr_limit *limit;
-    bool allowed;   /* this limit alone would admit */
-    bool has_lease; /* a concurrency limit that granted slots */
-    union {
-        bool wants_share; /* a global cap denies only because this region has less than the whole cap */
-        bool is_estimate; /* of a reading: its numbers may differ from what was spent */
-    };
+    bool allowed;     /* this limit alone would admit */
+    bool has_lease;   /* a concurrency limit that granted slots */
+    bool wants_share; /* a global cap denies only because this region has less than the whole cap */
     union {
         bool is_shared;  /* a strict cap over several regions: `elsewhere` is set */
         bool is_unknown; /* the same of a reading, which then has only the capacity */
@@ -49,8 +56,17 @@ struct hr_row {
         struct hr_id128 lease;
         int64_t
             denied_reset_ms; /* of a bucket that a hold has slowed: reset_after_ms if it stays charged but is denied */
+        struct {
+            uint8_t used, previous;
+        } accuracy; /* of a reading: enum hr_accuracy. An unknown `previous` counts as exact */
     };
 };
+
+/* True if a figure of the reading may differ from what was spent. */
+static inline bool hr_row_is_estimate(const struct hr_row *row)
+{
+    return row->accuracy.used != HR_ACCURACY_EXACT || row->accuracy.previous != HR_ACCURACY_EXACT;
+}
 
 struct hr_decision {
     bool allowed;

@@ -6,8 +6,7 @@
 enum hr_backlog {
     HR_BACKLOG_NONE,
     HR_BACKLOG_CHANGES,
-    HR_BACKLOG_CHARGES,
-    HR_BACKLOG_UNSTORED, /* and its entries are only in memory, because the store does not respond */
+    HR_BACKLOG_CHARGES, /* 0.2.0 also sends 3, which means the same */
 };
 
 #endif

@@ -65,7 +65,6 @@ fallback-whole  1 $fallback
 charge-lost     1 $fallback
 charge-twice    1 $fallback
 copy-dropped    1 1 3 400 80s --keys 10 --limits $spared.yaml --schedule chaos/defects/several.txt
-doubt-dropped   1 $usage
 journal-unsaved 1 $usage
 merge-keeps-more 1 $usage
 crash-unmarked  1 1 3 300 60s --keys 30 --faults crash

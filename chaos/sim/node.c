@@ -17,8 +17,7 @@
 
 #define CLAIM_ENTRIES_MAX 8 /* a claim, and the charges of a usual request */
 
-#define DEFAULT_JOURNAL_ENTRIES 62500  /* one for every 16 of memory.counters */
-#define DEFAULT_JOURNAL_RETRIES 256000 /* memory.replies */
+#define DEFAULT_JOURNAL_ENTRIES 62500 /* one for every 16 of memory.counters */
 
 #define WAITING_MAX 64
 #define REPLIES_MAX (1U << 16)
@@ -143,8 +142,6 @@ static struct hr_core_config core_config(const struct hr_sim_node *node, address
         .rng_seed = hr_plain_hash(node->config.name, strlen(node->config.name), node->config.seed + node->boots),
         .calls_max = HR_SIM_CALLS_MAX,
         .journal_max = journal_entries(node),
-        .retries_max = node->config.has_small_journal ? node->config.counters_max / 8
-                                                      : DEFAULT_JOURNAL_RETRIES / node->config.workers,
         .healthy_deadline_ns = HR_HEALTHY_DEADLINE_NS,
         .map_entries_max = MAP_ENTRIES_MAX,
         .map_entry_bytes = MAP_ENTRY_BYTES,
@@ -549,7 +546,7 @@ bool hr_sim_node_is_short_of_claims(const struct hr_sim_node *node)
     bool is_short = false;
     for (uint32_t i = 0; hr_sim_node_is_up(node) && !node->config.is_alone && i < node->config.workers; i++) {
         const struct hr_journal_counts counts = hr_journal_counts(hr_holds_journal(hr_core_holds(node->cores[i])));
-        is_short |= counts.entries - counts.retries + CLAIM_ENTRIES_MAX > journal_entries(node) / 2;
+        is_short |= counts.entries + CLAIM_ENTRIES_MAX > journal_entries(node) / 2;
     }
     return is_short;
 }

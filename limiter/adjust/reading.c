@@ -21,6 +21,11 @@ static bool recalls(struct hr_limiter *limiter, struct hr_id128 id)
     return true;
 }
 
+static void worsen(uint8_t *accuracy, enum hr_accuracy to)
+{
+    *accuracy = to > *accuracy ? (uint8_t)to : *accuracy;
+}
+
 /* Raises the row's `previous` to what this cell holds of the last period, whether it is closed yet or not. */
 static void read_previous(struct hr_limiter *limiter, struct hr_id128 id, struct hr_row *row)
 {
@@ -33,34 +38,7 @@ static void read_previous(struct hr_limiter *limiter, struct hr_id128 id, struct
     const struct hr_usage_pool *pool = &limiter->usage;
     uint64_t presumed = (cell->flags & HR_CELL_USAGE) != 0 ? hr_usage_at(pool, hr_usage_find(pool, id))->presumed : 0;
     row->previous = hr_max(row->previous, hr_usage_excess(cell->state.quota.used, presumed));
-    row->is_estimate |= (cell->flags & HR_CELL_ASSUMED) != 0;
-}
-
-/* The Unix second from which usage counts in the row. The counter is open, and selected in the context. */
-static int64_t counts_from_s(const struct hr_touched *touched, const struct hr_context *context)
-{
-    const struct hr_rule *rule = &touched->version->rule;
-    if (!hr_algorithm_has_calendar(rule->algorithm)) { /* a sliding window also weighs the one before */
-        return context->now.wall.ns / HR_NS_PER_S -
-               2 * (int64_t)(hr_rule_window_ms(rule, context->now.wall) / 1000 + 1);
-    }
-    int64_t period = touched->state->quota.period;
-    if (touched->limit->keep_previous) {
-        period = hr_quota_period_at(rule, hr_quota_anchor_of(period),
-                                    hr_period_numbered(rule->zone, rule->unit, period).begin_s - 1);
-    }
-    return hr_period_numbered(rule->zone, rule->unit, period).begin_s;
-}
-
-/* True if a fault may have changed the row (memory/estimates.h). */
-static bool is_marked(const struct hr_limiter *limiter, const struct hr_touched *touched,
-                      const struct hr_context *context)
-{
-    const struct hr_version *version = touched->version;
-    const int64_t from_s = counts_from_s(touched, context);
-    enum hr_loss least = hr_exposure_least(limiter, hr_limiter_base(limiter, touched->version), touched->mode, from_s);
-    int64_t until_s = hr_estimates_marked_until(&limiter->estimates, touched->id, version->is_loose, least);
-    return until_s > 0 && until_s >= from_s;
+    worsen(&row->accuracy.previous, (cell->flags & HR_CELL_ASSUMED) != 0 ? HR_ACCURACY_BRIEF : HR_ACCURACY_EXACT);
 }
 
 /* True if a hot block of the counter has expired, and its holder has yet to say how much of it was spent. */
@@ -71,12 +49,43 @@ static bool has_overdue_block(const struct hr_limiter *limiter, struct hr_id128 
     return record != NULL && record->overdue > 0;
 }
 
-/* True if the counter may lack usage: another region is not heard, or the limit has lost counters to full memory. */
-static bool may_lack_usage(const struct hr_limiter *limiter, const struct hr_touched *touched)
+/* Of what the counter has spent between two Unix seconds (memory/estimates.h). */
+static enum hr_accuracy accuracy_of(struct hr_limiter *limiter, const struct hr_touched *touched, int64_t from_s,
+                                    int64_t until_s)
 {
-    const struct hr_account *account = &limiter->budget.accounts[touched->version->account];
-    return (touched->version->is_loose && limiter->usage.regions.count > 1 && !limiter->usage.has_all_regions) ||
-           account->evicted > 0 || (touched->mode == HR_SHADOW && account->refused > 0);
+    const struct hr_version *version = touched->version;
+    const struct hr_account *account = &limiter->budget.accounts[version->account];
+    if (account->evicted > 0 || (touched->mode == HR_SHADOW && account->refused > 0)) {
+        return HR_ACCURACY_LOSS;
+    }
+    const enum hr_loss least =
+        hr_exposure_least(limiter, hr_limiter_base(limiter, touched->version), touched->mode, from_s);
+    const struct hr_figure figure = {touched->id, version->is_loose, least, from_s, until_s};
+    const bool is_pending =
+        (version->is_loose && limiter->usage.regions.count > 1 && !limiter->usage.has_all_regions) ||
+        has_overdue_block(limiter, touched->id) || has_overdue_block(limiter, hr_previous_id(touched->id));
+    return hr_max(hr_estimates_accuracy(&limiter->estimates, &figure),
+                  is_pending ? HR_ACCURACY_PENDING : HR_ACCURACY_EXACT);
+}
+
+/* Adds `previous` to a quota's row, and the accuracy of both figures. */
+static void read_periods(struct hr_limiter *limiter, const struct hr_touched *touched, struct hr_row *row)
+{
+    const struct hr_rule *rule = &touched->version->rule;
+    const int64_t period = touched->state->quota.period;
+    const int64_t begin_s = hr_period_numbered(rule->zone, rule->unit, period).begin_s;
+    worsen(&row->accuracy.used, accuracy_of(limiter, touched, begin_s, INT64_MAX));
+    if (touched->limit->keep_previous) {
+        const int64_t last = hr_quota_period_at(rule, hr_quota_anchor_of(period), begin_s - 1);
+        const int64_t last_s = hr_min(hr_period_numbered(rule->zone, rule->unit, last).begin_s, begin_s - 1);
+        worsen(&row->accuracy.previous, accuracy_of(limiter, touched, last_s, begin_s));
+        read_previous(limiter, touched->id, row);
+        read_previous(limiter, hr_previous_id(touched->id), row);
+    }
+    hr_history_qualify(limiter, hr_limiter_base(limiter, touched->version), period, row);
+    if (!touched->limit->keep_previous || row->lacks_previous) {
+        row->accuracy.previous = HR_ACCURACY_EXACT;
+    }
 }
 
 static void read_counter(struct hr_limiter *limiter, struct hr_touched *touched, struct hr_context *context,
@@ -96,16 +105,15 @@ static void read_counter(struct hr_limiter *limiter, struct hr_touched *touched,
     row->reset_after_ms = hr_algorithm_has_calendar(rule->algorithm) /* even at 0, the period's end names the period */
                               ? hr_algorithm(rule->algorithm)->reset_ms(touched->state, rule, context)
                               : hr_counter_reset_ms(limiter, touched, hr_state_reset_ms(touched->state, rule, context));
-    row->is_estimate = may_lack_usage(limiter, touched) || is_marked(limiter, touched, context) ||
-                       has_overdue_block(limiter, touched->id) ||
-                       has_overdue_block(limiter, hr_previous_id(touched->id)) ||
-                       (spent > 0 && touched->cell != NULL && (touched->cell->flags & HR_CELL_ASSUMED) != 0);
-    if (touched->limit->keep_previous) {
-        read_previous(limiter, touched->id, row);
-        read_previous(limiter, hr_previous_id(touched->id), row);
+    if (spent > 0 && touched->cell != NULL && (touched->cell->flags & HR_CELL_ASSUMED) != 0) {
+        row->accuracy.used = HR_ACCURACY_BRIEF;
     }
     if (hr_algorithm_has_calendar(rule->algorithm)) {
-        hr_history_qualify(limiter, hr_limiter_base(limiter, touched->version), touched->state->quota.period, row);
+        read_periods(limiter, touched, row);
+    } else { /* a sliding window also weighs the one before */
+        const int64_t span_s = 2 * (int64_t)(hr_rule_window_ms(rule, context->now.wall) / 1000 + 1);
+        worsen(&row->accuracy.used,
+               accuracy_of(limiter, touched, context->now.wall.ns / HR_NS_PER_S - span_s, INT64_MAX));
     }
 }
 

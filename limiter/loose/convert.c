@@ -130,7 +130,8 @@ static void reweigh_cell(struct hr_limiter *limiter, struct hr_cell *cell, const
         is_affected |= has_changed || part > (version->cap.kind == HR_ALLOCATION_SHARE ? 0 : shares[1].of[region]);
     }
     for (uint32_t region = 0; has_changed && region < limiter->usage.regions.count; region++) {
-        hr_estimates_mark_counter_in(&limiter->estimates, hr_estimates_region_of(how->region_names[region]), cell->id);
+        hr_estimates_mark_counter_in(&limiter->estimates, hr_estimates_region_of(how->region_names[region]), cell->id,
+                                     HR_CAUSE_CHANGED_REGIONS);
     }
     if (is_affected && how->take_part(how->context, cell->id, &version->cap, own_part(&counter, &shares[0]))) {
         hr_state_clear(&cell->state, &version->rule, at);

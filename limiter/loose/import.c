@@ -377,7 +377,7 @@ static void note_return(struct hr_limiter *limiter, struct hr_usage_counter *cou
     if (!is_unaccounted(counter, report, origin, lone_s)) {
         return;
     }
-    hr_estimates_mark_counter(&limiter->estimates, counter->cell->id);
+    hr_estimates_mark_counter(&limiter->estimates, counter->cell->id, HR_CAUSE_CHANGED_REGIONS);
     if (counter->kind == HR_USAGE_PERIODIC) {
         assume_absorbed(counter, report, origin->region, lone_s);
         hr_cell_note_imported(limiter, counter->cell, counter->version);

@@ -31,7 +31,7 @@ void hr_cell_follow_scope(struct hr_limiter *limiter, struct hr_cell *cell, stru
     struct hr_version *version = hr_cell_version(limiter, cell);
     hr_context_select(&context, version);
     if (!hr_usage_follow_scope(cell, version, &context)) {
-        hr_estimates_mark_counter(&limiter->estimates, cell->id);
+        hr_estimates_mark_counter(&limiter->estimates, cell->id, HR_CAUSE_CHANGED_LIMIT);
     }
 }
 

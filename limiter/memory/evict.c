@@ -141,10 +141,13 @@ bool hr_evict_one(struct hr_limiter *limiter, const struct hr_eviction *eviction
     }
     const struct hr_version *version = hr_cell_version(limiter, sample.least);
     struct hr_account *account = &limiter->budget.accounts[hr_cell_account(limiter, sample.least)];
-    account->evicted += sample.spent > 0;
+    if (sample.spent > 0 && account->evicted++ == 0) { /* so that a crash does not hide the loss */
+        limiter->history.due_s = 0;
+    }
     account->short_of = eviction->pool;
+    /* A dormant counter's limit has no account that could tell. */
     if (sample.spent > 0 && version->is_dormant && hr_algorithm_has_calendar(version->rule.algorithm)) {
-        hr_estimates_mark_counter(&limiter->estimates, sample.least->id); /* its limit has no account that could tell */
+        hr_estimates_mark_counter(&limiter->estimates, sample.least->id, HR_CAUSE_FULL_MEMORY);
     }
     drop(limiter, sample.least, &sample.context);
     return true;

@@ -4,7 +4,7 @@
 
 /* The low byte of a mark's key.hi (estimates_table.h). Times are Unix seconds. Stored: never renumbered. */
 enum kind {
-    KIND_UNRESERVED = 0x80, /* the end of the latest period in which the quota had no flag of its own for a crash */
+    KIND_UNRESERVED = 0x80, /* from 0.2.0: the end of the latest period in which has_own_flag was false */
     KIND_MEMORY = 0x82,     /* twice the time when `durability: memory` ended; or when it began, plus 1 */
     KIND_FORGOTTEN = 0x84,  /* the latest HR_LOSS_MEMORY of any partition while it had that durability */
 };
@@ -41,7 +41,7 @@ static uint64_t loaded_s_of(const struct hr_limiter *limiter)
     return hr_min(limiter->history.loaded_at_s, now_s_of(limiter));
 }
 
-/* True if HR_CELL_ASSUMED says what a crash has done to the counter. */
+/* True if HR_CELL_ASSUMED says all that a crash under 0.2.0 has done to the counter. */
 static bool has_own_flag(const struct hr_limiter *limiter, const struct hr_version *version, enum hr_mode mode)
 {
     return hr_limiter_is_reserved(limiter, version) && mode != HR_SHADOW && !version->is_loose &&
@@ -74,10 +74,12 @@ static uint64_t next_memory(const struct hr_limiter *limiter, const struct hr_ve
 void hr_exposure_commit(struct hr_limiter *limiter, const struct hr_version *version)
 {
     struct hr_marks *marks = limiter->estimates.marks;
-    if (!has_own_flag(limiter, version, limiter->set->limits[version->limit].mode)) {
-        hr_marks_raise(marks, key_of(limiter, version, KIND_UNRESERVED), (uint64_t)version->clock.current.end_s);
+    const uint64_t forgotten = hr_min(forgotten_s(limiter, version), (uint64_t)UINT32_MAX);
+    if (forgotten > get(limiter, version, KIND_FORGOTTEN)) {
+        const struct hr_incident incident = {HR_CAUSE_MEMORY_LIMIT, .start_s = (int64_t)forgotten,
+                                             .end_s = (int64_t)forgotten};
+        hr_incidents_add(marks, limiter->estimates.region, incident);
     }
-    const uint64_t forgotten = forgotten_s(limiter, version);
     hr_marks_raise(marks, key_of(limiter, version, KIND_FORGOTTEN), forgotten);
     hr_marks_raise(marks, key_in(ALL_REGIONS, version, KIND_FORGOTTEN), forgotten);
     hr_marks_raise(marks, key_of(limiter, version, KIND_MEMORY), next_memory(limiter, version));

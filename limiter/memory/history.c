@@ -137,6 +137,12 @@ static void commit_version(struct hr_limiter *limiter, struct hr_version *versio
         load(limiter, version, UNKEPT, 0, &history);
         raise_to(&history, UNKEPT, (uint64_t)version->clock.current.end_s);
     }
+    if (history.at[MIXED] > hr_marks_get(limiter->estimates.marks, history.keys[MIXED])) {
+        hr_estimates_add_incident(&limiter->estimates, HR_CAUSE_CHANGED_LIMIT, 0);
+    }
+    if (history.at[LOST] > hr_marks_get(limiter->estimates.marks, history.keys[LOST])) {
+        hr_estimates_add_incident(&limiter->estimates, HR_CAUSE_FULL_MEMORY, limiter->estimates.member);
+    }
     for (enum field field = 0; field < FIELDS; field++) {
         hr_marks_raise(limiter->estimates.marks, history.keys[field], history.at[field]);
     }
@@ -181,12 +187,15 @@ void hr_history_qualify(struct hr_limiter *limiter, struct hr_version *version, 
     const int64_t last = hr_quota_period_at(rule, hr_quota_anchor_of(period), begin_s - 1);
     const int64_t mixed_s = history.at[MIXED] != 0 ? (int64_t)history.at[MIXED] : INT64_MIN;
     bool is_mixed = mixed_s >= begin_s || ((history.at[SETTINGS] & SETTINGS_MASK) ^ settings_of(version)) > KEEPS;
-    bool is_last_doubtful =
-        mixed_s >= hr_period_numbered(rule->zone, rule->unit, last).begin_s || (int64_t)history.at[UNKEPT] >= begin_s;
+    const int64_t last_s = hr_period_numbered(rule->zone, rule->unit, last).begin_s;
+    bool is_last_doubtful = mixed_s >= last_s || (int64_t)history.at[UNKEPT] >= begin_s;
     row->lacks_previous =
         is_mixed || (row->previous == 0 && (is_last_doubtful || (int64_t)~history.at[BORN] >= begin_s));
     row->previous = row->lacks_previous ? 0 : row->previous;
-    const int64_t from_s = keeps(version) ? hr_period_numbered(rule->zone, rule->unit, last).begin_s : begin_s;
-    row->is_estimate |=
-        (int64_t)history.at[LOST] > hr_max(from_s, (int64_t)0) || is_mixed || (row->previous > 0 && is_last_doubtful);
+    if (is_mixed || (int64_t)history.at[LOST] > hr_max(begin_s, (int64_t)0)) {
+        row->accuracy.used = HR_ACCURACY_LOSS;
+    }
+    if (is_last_doubtful || (int64_t)history.at[LOST] > hr_max(last_s, (int64_t)0)) {
+        row->accuracy.previous = HR_ACCURACY_LOSS;
+    }
 }

@@ -19,7 +19,7 @@ struct hr_history {
 /* Writes what is new to the table. Call it on every tick, while the node's other workers are paused. */
 void hr_history_commit(struct hr_limiter *limiter, bool is_stopping, struct hr_now now);
 
-/* Private to the limiter: marks a quota's reading as an estimate, or takes its `previous` away, as the history demands.
+/* Private to the limiter: marks the figures of a quota's reading, or takes its `previous` away, as the history demands.
  * `period` is the counter's current one. */
 struct hr_version;
 void hr_history_qualify(struct hr_limiter *limiter, struct hr_version *version, int64_t period, struct hr_row *row);

@@ -170,13 +170,6 @@ bool hr_previous_rescue(struct hr_limiter *limiter, struct hr_cell *cell)
            close_if_due(limiter, cell, false);
 }
 
-int64_t hr_previous_closed_period(const struct hr_rule *rule, int64_t period)
-{
-    return rule->unit == HR_ANCHORED_MONTH
-               ? HR_OWN_MONTH
-               : hr_period_at(rule->zone, rule->unit, hr_period_numbered(rule->zone, rule->unit, period).end_s).number;
-}
-
 struct hr_id128 hr_previous_id_at(struct hr_limiter *limiter, struct hr_version *version, struct hr_id128 id,
                                   struct hr_terms terms, int64_t at_s)
 {

@@ -54,9 +54,6 @@ void hr_previous_end_closing(struct hr_limiter *limiter);
  * period, and must stay. */
 bool hr_previous_rescue(struct hr_limiter *limiter, struct hr_cell *cell);
 
-/* The period that a count of `period` will have once it is closed; with an anchor day, HR_OWN_MONTH (estimates.h). */
-int64_t hr_previous_closed_period(const struct hr_rule *rule, int64_t period);
-
 /* The id of the counter for what was spent at Unix second at_s: that of the previous period if at_s lies in it, else
  * `id`. The counter has been closed if it was due. */
 struct hr_id128 hr_previous_id_at(struct hr_limiter *limiter, struct hr_version *version, struct hr_id128 id,

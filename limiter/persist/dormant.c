@@ -95,7 +95,7 @@ static void keep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct h
                                                      &limiter->counter_secret, limiter->sweep.pass);
     if (version == NULL) {
         limiter->budget.accounts[HR_ACCOUNT_DORMANT].refused++;
-        hr_estimates_mark_counter(&limiter->estimates, cell->id);
+        hr_estimates_mark_counter(&limiter->estimates, cell->id, HR_CAUSE_FULL_MEMORY);
         return;
     }
     hr_assert(version->account == HR_ACCOUNT_DORMANT); /* it takes no room from limits in force */

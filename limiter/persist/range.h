@@ -41,9 +41,8 @@ struct hr_range_cursor {
 };
 
 /* EXACT: the actual spending, for a new owner. UPPER_BOUND: also the reserved units that may be spent before the next
- * copy. MERGE: the actual spending of the counters that are worth merging (merge.h). CHANGE: the quotas among
- * those, and the emptied ones, with their changes since a failover. */
-enum hr_range_purpose { HR_RANGE_EXACT, HR_RANGE_UPPER_BOUND, HR_RANGE_MERGE, HR_RANGE_CHANGE };
+ * copy. MERGE: the actual spending of the counters that are worth merging (merge.h). */
+enum hr_range_purpose { HR_RANGE_EXACT, HR_RANGE_UPPER_BOUND, HR_RANGE_MERGE };
 
 enum hr_range_kind { HR_RANGE_END, HR_RANGE_COUNTER, HR_RANGE_LEASE, HR_RANGE_PAUSE };
 

@@ -36,8 +36,6 @@ struct hr_arrival {
     const struct hr_counter_snapshot *counter; /* exactly one of these two */
     const struct hr_lease_snapshot *lease;
     enum hr_proof proof; /* of a returning owner */
-    bool is_change;      /* likewise: its quota has been merged, and comes again for hr_merge_change */
-    bool is_early;       /* likewise: its quota is not in turn yet, and is for hr_merge_early */
 };
 
 /* After an error the counter has spent what it had before.

@@ -170,9 +170,9 @@ static void note_shortfall(struct hr_limiter *limiter, const struct hr_cell *cel
     }
     const bool has_period = cell != NULL && cell->state.quota.period == taken->mark;
     if (!has_period && (then->is_retired || !then->in_use)) {
-        hr_estimates_mark_counter(&limiter->estimates, taken->counter);
+        hr_estimates_mark_counter(&limiter->estimates, taken->counter, HR_CAUSE_LATE_CHANGE);
     } else if (cell == NULL || (has_period && cell->state.quota.used < taken->cost)) {
-        hr_estimates_note_reset(&limiter->estimates, taken->counter, HR_ANY_PERIOD, limiter->now.wall);
+        hr_estimates_note_reset(&limiter->estimates, taken->counter);
     }
 }
 
@@ -217,6 +217,7 @@ static bool reset_unmerged(struct hr_limiter *limiter, const struct hr_version *
     }
     hr_state_advance(&cell->state, &hr_cell_version(limiter, cell)->rule, context); /* it resets only this period */
     cell->flags |= HR_CELL_RESET;
+    hr_limiter_note_reset(limiter, id);
     hr_cell_note_imported(limiter, cell, hr_cell_version(limiter, cell));
     return true;
 }

@@ -62,7 +62,6 @@ struct hr_core_config {
     hr_ns healthy_deadline_ns;          /* replaces it, if longer, while all nodes' heartbeats arrive */
     uint32_t calls_max;                 /* requests in flight to and from other nodes; 0: HR_CORE_CALLS_MAX */
     uint32_t journal_max;               /* entries; 0: one for every 16 counters of the table */
-    uint32_t retries_max;               /* see hr_journal_config; 0: one for each answer that is not a copy */
     uint32_t map_entries_max;           /* limits put or deleted at run time; 0: HR_CORE_MAP_ENTRIES_MAX */
     size_t map_entry_bytes;             /* total of their names and texts; 0: HR_CORE_MAP_ENTRY_BYTES */
     uint32_t hot_max;                   /* counters of global limits in use at a time; 0: HR_CORE_HOT_MAX */
@@ -286,7 +285,6 @@ struct hr_hot_counts hr_core_hot_counts(const struct hr_core *core); /* zeros on
 /* The journals of all workers, which must be paused. Zeros on a standalone node. */
 struct hr_core_journals {
     uint64_t entries, entries_max, charged, dropped; /* as in hr_journal_counts */
-    uint64_t retries, retries_max;                   /* likewise */
     hr_ns age_ns;                                    /* of the oldest entry */
     hr_ns stuck_ns;                                  /* the part of that since a node was last away */
     uint32_t away;                                   /* nodes of the region that are away and may hold entries */

@@ -86,7 +86,7 @@ static bool claim(struct hr_core *core, const struct hr_local *local, struct hr_
     }
     id->key = hr_shard_reply_key(core->shard, local->method, core->params.id);
     id->ttl_ms = core->params.id_ttl_ms;
-    if (hr_journal_withholds(hr_holds_journal(core->holds), id->key, hr_hold_verb_adjusts(request->verb), now.steady)) {
+    if (hr_journal_withholds(hr_holds_journal(core->holds), id->key, now.steady)) {
         hr_router_defer(core->router, local->job, HR_HOLDS_UNSTORED_TEXT, now);
         return false;
     }
@@ -156,7 +156,7 @@ static void count_coordinated(struct hr_core *core, const struct hr_coordinator_
 {
     struct hr_shard_counts *counts = core->parts.counts;
     counts->peeks += done->verb == HR_HOLD_PEEK;
-    bool is_decision = done->verb == HR_HOLD_TAKE && !done->is_fault && !done->is_withheld;
+    bool is_decision = done->verb == HR_HOLD_TAKE && !done->is_fault;
     counts->decisions += is_decision;
     counts->denied += is_decision && !done->decision->allowed;
 }
@@ -168,8 +168,7 @@ static void observe_coordinated(struct hr_core *core, const struct hr_coordinato
                                               done->degraded};
     /* The rows lack their values if a sampling rate has risen since the request began. */
     bool lacks_values = !done->has_values && hr_observers_need_values(core->parts.observers, decided.draw);
-    if (done->verb == HR_HOLD_TAKE && !done->is_withheld && !lacks_values &&
-        hr_observers_may_want(core->parts.observers, decided.draw) &&
+    if (done->verb == HR_HOLD_TAKE && !lacks_values && hr_observers_may_want(core->parts.observers, decided.draw) &&
         hr_params_decode(HR_METHOD_CHECK, done->params, &core->params, &fault)) {
         hr_observers_report(core->parts.observers, &decided, now);
     }

@@ -5,6 +5,9 @@
 
 static hr_ns region_deadline(const struct hr_core *core)
 {
+    if (core->is_alone) { /* it has only its marks to commit */
+        return core->estimates->new_causes != 0 ? 0 : core->settling.regions_at;
+    }
     hr_ns first = hr_min(hr_swim_deadline(core->swim), hr_ownership_deadline(core->ownership));
     first = core->caps == NULL ? first : hr_min(first, hr_cap_keeper_deadline(core->caps));
     first = core->loose == NULL ? first : hr_min(first, hr_loose_deadline(core->loose));
@@ -17,6 +20,7 @@ static hr_ns region_deadline(const struct hr_core *core)
 hr_ns hr_core_deadline(const struct hr_core *core)
 {
     hr_ns first = hr_shard_deadline(core->shard);
+    first = core->first == core ? hr_min(first, region_deadline(core)) : first;
     if (core->router == NULL) {
         return first;
     }
@@ -24,13 +28,12 @@ hr_ns hr_core_deadline(const struct hr_core *core)
     first = hr_min(first, hr_signal_exchange_deadline(&core->signals));
     first = hr_min(first, hr_holds_deadline(core->holds));
     first = core->hot == NULL ? first : hr_min(first, hr_hot_deadline(core->hot));
-    first = hr_min(first, hr_journal_deadline(hr_holds_journal(core->holds)));
-    return core->is_alone || core->first != core ? first : hr_min(first, region_deadline(core));
+    return hr_min(first, hr_journal_deadline(hr_holds_journal(core->holds)));
 }
 
 bool hr_core_is_region_due(const struct hr_core *core, struct hr_now now)
 {
-    return !core->is_alone && core->first == core && region_deadline(core) <= now.steady;
+    return core->first == core && region_deadline(core) <= now.steady;
 }
 
 static void tick_routing(struct hr_core *core, struct hr_now now)
@@ -82,6 +85,9 @@ static void note_work(struct hr_core *first, hr_ns now)
 
 void hr_core_tick_region(struct hr_core *core, struct hr_now now)
 {
+    if (core->is_alone && hr_core_is_region_due(core, now)) {
+        hr_core_update_estimates(core, now);
+    }
     if (core->is_alone || core->first != core) {
         return;
     }

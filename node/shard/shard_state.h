@@ -27,7 +27,6 @@ struct hr_shard {
     uint64_t serial;
     struct hr_shard_counts counts;
     struct hr_replies replies;
-    struct hr_executed *executed; /* of ids; NULL: no other node can ask */
     struct hr_topk hot_keys;
     struct hr_decision decision;
     struct hr_limit inline_limit;       /* of the current throttle */

@@ -15,8 +15,8 @@ static bool has_node_wide_work(struct hr_worker *worker, struct hr_now now)
 {
     bool is_woken = worker->is_woken;
     worker->is_woken = false;
-    return worker->inbox != NULL &&
-           ((is_woken && hr_inbox_has_any(worker->inbox)) || hr_core_is_region_due(worker->config.core, now));
+    return (is_woken && worker->inbox != NULL && hr_inbox_has_any(worker->inbox)) ||
+           hr_core_is_region_due(worker->config.core, now);
 }
 
 /* Handles the store's result, the inbox and the core's timers. Returns the latest clock reading. */

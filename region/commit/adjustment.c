@@ -29,8 +29,7 @@ static bool has_doubt(const struct hr_transaction *txn)
 static bool defer(const struct hr_commit_context *context, struct hr_transaction *txn)
 {
     const struct hr_journal_counts journal = hr_journal_counts(context->journal);
-    if (!txn->is_changed && !has_doubt(txn) &&
-        journal.entries - journal.retries + txn->counter_count > journal.entries_max / 2) {
+    if (!txn->is_changed && !has_doubt(txn) && journal.entries + txn->counter_count > journal.entries_max / 2) {
         return false;
     }
     for (uint32_t i = 0; i < txn->counter_count; i++) {
@@ -76,7 +75,8 @@ void hr_adjustment_answer_usage(const struct hr_decision *reading, struct hr_wir
     for (uint32_t i = 0; i < reading->row_count; i++) {
         const struct hr_row *row = &reading->rows[i];
         ret_held->rows[i] = (struct hr_held_row){.allowed = true,
-                                                 .wants_share = row->is_estimate,
+                                                 .wants_share = hr_row_is_estimate(row),
+                                                 .reset_before_ms = row->accuracy.used | row->accuracy.previous << 2,
                                                  .is_shared = row->is_unknown,
                                                  .warning = row->lacks_previous,
                                                  .has_capacity = true,
@@ -92,8 +92,11 @@ void hr_adjustment_collect_usage(const struct hr_transaction *txn, struct hr_dec
     ret_reading->row_count = txn->counter_count;
     for (uint32_t i = 0; i < txn->counter_count; i++) {
         const struct hr_held_row *held = &txn->counters[i].row;
+        /* A node of 0.2.0 only says whether it is an estimate. */
+        const uint8_t classes =
+            held->wants_share && held->reset_before_ms == 0 ? UINT8_MAX : (uint8_t)held->reset_before_ms;
         ret_reading->rows[i] = (struct hr_row){.limit = txn->counters[i].touch.limit,
-                                               .is_estimate = held->wants_share,
+                                               .accuracy = {classes & 3, classes >> 2 & 3},
                                                .lacks_previous = held->warning,
                                                .is_unknown = held->is_shared || !txn->counters[i].has_row,
                                                .has_capacity = true,

@@ -15,11 +15,9 @@ struct hr_holds {
     struct hr_wire_held held;
 };
 
-/* On defaults, a node can tell what it has executed for its last 500,000 ids and forwarded calls, or more. A clean stop
- * stores all of that, so it has a maximum. */
+/* On defaults, a node can tell what it has executed for its last 250,000 forwarded calls. */
 #define EXECUTED_PER_HOLD 64U
 #define EXECUTED_PER_ENTRY 4U
-#define EXECUTED_PER_RETRY 2U
 #define EXECUTED_MAX (UINT64_C(1) << 20)
 
 static bool is_deciding(const void *holds, struct hr_id128 ticket)
@@ -30,12 +28,10 @@ static bool is_deciding(const void *holds, struct hr_id128 ticket)
 static struct hr_journal *init_journal(const struct hr_holds *holds, const struct hr_holds_config *config,
                                        struct hr_bump *bump)
 {
-    const uint64_t wanted =
-        hr_max((uint64_t)EXECUTED_PER_ENTRY * config->journal_max, (uint64_t)EXECUTED_PER_RETRY * config->retries_max);
+    const uint64_t wanted = (uint64_t)EXECUTED_PER_ENTRY * config->journal_max;
     const uint32_t executed_max = hr_max(EXECUTED_PER_HOLD * config->holds_max, (uint32_t)hr_min(wanted, EXECUTED_MAX));
     const struct hr_journal_config journal = {
         .entries_max = hr_max(hr_max(config->journal_max, config->holds_max), 4U),
-        .retries_max = hr_min(config->retries_max, (uint32_t)EXECUTED_MAX),
         .executed_max = config->is_one_process ? 1 : executed_max,
         .self = config->self,
         .first_serial = config->first_serial ^ UINT64_C(1) << 50, /* its tickets must differ from those of holds */

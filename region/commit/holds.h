@@ -60,7 +60,6 @@ struct hr_holds_config {
     uint32_t holds_max;         /* waiting or open holds as a participant; 1 or more */
     uint32_t coordinators_max;  /* requests as a coordinator; 1 or more */
     uint32_t journal_max;       /* entries; raised to holds_max if it is less */
-    uint32_t retries_max;       /* see hr_journal_config */
     hr_ns deadline_ns;          /* for a standby's answer */
     struct hr_limiter *limiter; /* this and all pointers below must outlive the holds */
     const struct hr_members *members;
@@ -112,8 +111,8 @@ struct hr_coordinator_done {
     /* Nothing was done and the request may be retried: a counter is changing owners, its owner waits for the store, or
      * the limits have changed. */
     bool is_moving;
-    /* It has taken effect, but the journal is not stored in time. The caller gets `code` and `error_text`, and the
-     * answer is kept for a retry (hr_journal_withhold). */
+    /* An adjustment has taken effect, but the journal is not stored in time. The caller gets `code` and `error_text`,
+     * and the answer is kept for a retry (hr_journal_withhold). */
     bool is_withheld;
     bool is_fault; /* `code` and `error_text` give the cause; the fields after them are not valid */
     enum hr_code code;

@@ -7,7 +7,6 @@
 #include "limiter/decide/loan.h"
 #include "limiter/fallback/fallback.h"
 #include "limiter/fallback/late_charge.h"
-#include "limiter/memory/estimates.h"
 #include "region/commit/adjustment.h"
 #include "region/commit/conflict.h"
 #include "region/commit/deferred.h"
@@ -133,6 +132,7 @@ static void fill_row(const struct hr_row *before, const struct hr_row *after, bo
         row->remaining_before = before->remaining;
         row->reset_before_ms = before->reset_after_ms;
         row->remaining_after = after->remaining;
+        row->reset_after_ms = after->reset_after_ms;
         row->more_before_ms = before->more_after_ms;
         row->more_after_ms = after->more_after_ms;
         if (!after->has_lease && after->denied_reset_ms != 0) { /* a denial keeps the charge, but not the rate */
@@ -145,19 +145,6 @@ static void fill_row(const struct hr_row *before, const struct hr_row *after, bo
     }
 }
 
-/* The coordinator may have to undo a committed charge. Near a turn, a quota's reset_after_ms tells it the period. */
-static bool tells_period(const struct hr_participant *participant)
-{
-    struct hr_limiter *limiter = participant->context->config.limiter;
-    const struct hr_wire_hold *wire = participant->wire;
-    const bool is_due = wire->verb == HR_HOLD_TAKE && hr_is_near_turn(hr_limiter_estimates(limiter)->wall);
-    bool tells = false;
-    for (uint32_t i = 0; is_due && i < wire->counter_count; i++) {
-        tells |= hr_limiter_is_billed(limiter, wire->counters[i].name);
-    }
-    return tells;
-}
-
 /* Answers with each counter's numbers before and after the charge. */
 static bool answer_rows(struct hr_participant *participant, struct hr_hold *hold, enum hr_held_result result,
                         const struct hr_decision *after)
@@ -166,11 +153,9 @@ static bool answer_rows(struct hr_participant *participant, struct hr_hold *hold
     begin_held(participant, result, 0);
     participant->held.delay_ms = before->delay_ms;
     participant->held.row_count = before->row_count;
-    const bool has_reset = participant->wire->detail || tells_period(participant);
     for (uint32_t i = 0; i < before->row_count; i++) {
         struct hr_held_row *row = &participant->held.rows[i];
         fill_row(&before->rows[i], &after->rows[i], participant->wire->detail, row);
-        row->reset_after_ms = has_reset ? after->rows[i].reset_after_ms : 0;
         if ((participant->wire->counters[i].terms.options & HR_TERM_LENDS) != 0) {
             row->lends = true;
             row->loan_wait_ms = before->rows[i].loan_wait_ms;
@@ -435,7 +420,7 @@ static bool try_hold(struct hr_participant *participant, struct hr_hold *hold, s
     struct hr_request request = {.cost = participant->wire->cost,
                                  .peek = true,
                                  .is_trial = participant->wire->verb != HR_HOLD_PEEK,
-                                 .brief = !participant->wire->detail && !tells_period(participant)};
+                                 .brief = !participant->wire->detail};
     if (hr_hold_verb_adjusts(participant->wire->verb)) {
         return participant->wire->verb == HR_HOLD_USAGE ? read_usage(participant, hold, now)
                                                         : adjust(participant, hold, now);
@@ -628,7 +613,6 @@ static void presume_commit(struct hr_participant *participant, struct hr_hold *h
         const bool is_quota = change_of(participant, hold, taken, now.steady, &change),
                    is_lease = !hr_id128_equal(taken->lease, (struct hr_id128){0, 0});
         change.counter.id = is_lease ? taken->lease : taken->counter;
-        doubt.period = taken->mark;
         doubt.remedy = is_lease ? HR_REMEDY_RELEASE : taken->counts_denied ? HR_REMEDY_MARK : HR_REMEDY_UNDO;
         if (is_quota || is_lease ||
             (is_stopping && taken->cost > 0 && hr_limiter_is_replicated(limiter, taken->name))) {

@@ -73,7 +73,6 @@ struct hr_transaction {
     bool is_denied_by_rule;
     bool is_withheld;           /* as in hr_coordinator_done */
     bool had_anchor;            /* it has an id, and began at the owner of its anchor */
-    bool had_answers;           /* and that owner had all earlier answers to ids then */
     uint8_t options;            /* of all its counters' terms together */
     bool is_queued;             /* an earlier attempt has found that it is delayed (holds.h) */
     struct hr_span required_by; /* as in hr_touches; valid while `limits` is current */

@@ -5,7 +5,7 @@
 #include "region/fallback/journal_state.h"
 #include "region/routing/call_wire.h"
 
-/* A scan visits one message's worth of an area's entries per step, and pauses between passes. This paces
+/* A scan visits one message's worth of the entries per step, and pauses between passes. This paces
  * retransmissions. */
 #define STEP_NS (4 * HR_NS_PER_MS)
 #define PASS_NS (20 * HR_NS_PER_MS)
@@ -15,29 +15,21 @@
 #define RECENT_MAX 8192U
 #define MESSAGE_AGE_NS_MAX (500 * HR_NS_PER_MS)
 
-static void init_area(struct hr_journal_area *area, uint32_t count_max, struct hr_bump *bump)
-{
-    *area = (struct hr_journal_area){.wake_at = INT64_MAX, .oldest_at = INT64_MAX, .scan_oldest_at = INT64_MAX};
-    hr_slots_init(&area->slots, count_max, bump);
-    hr_id_index_init(&area->index, hr_max(count_max, 1U), bump);
-}
-
 struct hr_journal *hr_journal_init(const struct hr_journal_config *config, struct hr_bump *bump)
 {
     struct hr_journal *journal = hr_bump_take(bump, 1, sizeof(*journal), 64), measured;
     struct hr_journal *parts = journal != NULL ? journal : &measured;
-    parts->entries = hr_bump_take(bump, config->entries_max + config->retries_max, sizeof(*parts->entries), 64);
+    parts->entries = hr_bump_take(bump, config->entries_max, sizeof(*parts->entries), 64);
     parts->unsaved = hr_bump_take(bump, hr_journal_unsaved_max(config), sizeof(*parts->unsaved), 64);
-    init_area(&parts->areas[HR_AREA_MAIN], config->entries_max, bump);
-    init_area(&parts->areas[HR_AREA_RETRIES], config->retries_max, bump);
+    hr_slots_init(&parts->slots, config->entries_max, bump);
+    hr_id_index_init(&parts->index, config->entries_max, bump);
     hr_executed_init(&parts->executed, config->executed_max, bump);
     hr_recent_init(&parts->closed, RECENT_MAX, bump);
     hr_recent_init(&parts->released, RECENT_MAX, bump);
     hr_recent_init(&parts->awaited, RECENT_MAX, bump);
     if (journal != NULL) {
         journal->config = *config;
-        journal->areas[HR_AREA_MAIN].entries = journal->entries;
-        journal->areas[HR_AREA_RETRIES].entries = journal->entries + config->entries_max;
+        journal->wake_at = journal->oldest_at = journal->scan_oldest_at = INT64_MAX;
         journal->serial = config->first_serial;
         hr_limiter_estimates(config->limiter)->defer_refund = hr_journal_defer_refund;
         hr_limiter_estimates(config->limiter)->user = journal;
@@ -97,7 +89,7 @@ void hr_journal_receive(struct hr_journal *journal, uint64_t from, struct hr_spa
         item.age_ns = hr_clamp_time(item.age_ns + age_ns);
         if (item.verb == HR_JOURNAL_CHARGE && item.has_stamp &&
             !hr_limiter_is_billed(journal->config.limiter, item.counter.name)) {
-            item.stamp.age_ns = hr_clamp_time(item.stamp.age_ns + age_ns); /* see hr_reset_stamp */
+            item.stamp_ns = hr_clamp_time(item.stamp_ns + age_ns); /* see hr_journal_item */
         }
         receive_item(journal, from, &item, now);
     }
@@ -130,43 +122,41 @@ static void step(struct hr_journal *journal, struct hr_journal_entry *entry, str
     }
 }
 
-static void scan(struct hr_journal *journal, struct hr_journal_area *area, struct hr_now now)
+static void scan(struct hr_journal *journal, struct hr_now now)
 {
     hr_assert(journal->outgoing_count == 0); /* a step may fill the whole queue */
-    hr_assert(area->scan_at <= area->slots.count);
-    area->scan_at = area->scan_at == 0 ? area->slots.count : area->scan_at;
-    for (uint32_t i = 0; i < HR_JOURNAL_ITEMS_MAX && area->scan_at > 0; i++) {
-        const uint32_t slot = area->slots.order[--area->scan_at];
-        struct hr_journal_entry *entry = &area->entries[slot];
+    hr_assert(journal->scan_at <= journal->slots.count);
+    journal->scan_at = journal->scan_at == 0 ? journal->slots.count : journal->scan_at;
+    for (uint32_t i = 0; i < HR_JOURNAL_ITEMS_MAX && journal->scan_at > 0; i++) {
+        const uint32_t slot = journal->slots.order[--journal->scan_at];
+        struct hr_journal_entry *entry = &journal->entries[slot];
         step(journal, entry, now);
         if (entry->kind != HR_ENTRY_ENDED) {
-            area->scan_oldest_at = hr_min(area->scan_oldest_at, entry->made_at);
+            journal->scan_oldest_at = hr_min(journal->scan_oldest_at, entry->made_at);
         } else if (entry->record == 0 || hr_journal_is_stored(journal, entry)) {
-            hr_slots_free(&area->slots, slot);
+            hr_slots_free(&journal->slots, slot);
         }
     }
     hr_journal_flush(journal, now.steady);
-    if (area->scan_at == 0) {
-        area->oldest_at = area->scan_oldest_at;
-        area->scan_oldest_at = INT64_MAX;
+    if (journal->scan_at == 0) {
+        journal->oldest_at = journal->scan_oldest_at;
+        journal->scan_oldest_at = INT64_MAX;
     }
-    area->wake_at = area->slots.count == 0 ? INT64_MAX : now.steady + (area->scan_at > 0 ? STEP_NS : PASS_NS);
+    journal->wake_at = journal->slots.count == 0 ? INT64_MAX : now.steady + (journal->scan_at > 0 ? STEP_NS : PASS_NS);
 }
 
 bool hr_journal_tick(struct hr_journal *journal, struct hr_now now)
 {
     journal->has_served = false;
-    for (struct hr_journal_area *area = journal->areas; area < journal->areas + HR_AREAS; area++) {
-        if (now.steady >= area->wake_at) {
-            scan(journal, area, now);
-        }
+    if (now.steady >= journal->wake_at) {
+        scan(journal, now);
     }
     return journal->has_served;
 }
 
 hr_ns hr_journal_deadline(const struct hr_journal *journal)
 {
-    return hr_min(journal->areas[HR_AREA_MAIN].wake_at, journal->areas[HR_AREA_RETRIES].wake_at);
+    return journal->wake_at;
 }
 
 /* --- accessors --- */
@@ -190,15 +180,9 @@ enum hr_backlog hr_journal_backlog(const struct hr_journal *journal)
 
 struct hr_journal_counts hr_journal_counts(const struct hr_journal *journal)
 {
-    struct hr_journal_counts counts = {.charged = journal->charged,
-                                       .dropped = journal->dropped,
-                                       .entries_max = journal->config.entries_max,
-                                       .retries = journal->areas[HR_AREA_RETRIES].slots.count,
-                                       .retries_max = journal->config.retries_max,
-                                       .oldest_at = INT64_MAX};
-    for (const struct hr_journal_area *area = journal->areas; area < journal->areas + HR_AREAS; area++) {
-        counts.entries += area->slots.count;
-        counts.oldest_at = hr_min(counts.oldest_at, area->slots.count == 0 ? INT64_MAX : area->oldest_at);
-    }
-    return counts;
+    return (struct hr_journal_counts){.charged = journal->charged,
+                                      .dropped = journal->dropped,
+                                      .entries = journal->slots.count,
+                                      .entries_max = journal->config.entries_max,
+                                      .oldest_at = journal->slots.count == 0 ? INT64_MAX : journal->oldest_at};
 }

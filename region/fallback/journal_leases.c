@@ -1,5 +1,4 @@
 #include "base/defect.h"
-#include "base/feature_level.h"
 #include "region/fallback/journal_state.h"
 
 /* A renewal waits at most ADOPTION_TICKS for its lease's adoption. That must be less than HR_CALL_DEFER_NS, after which
@@ -111,9 +110,7 @@ void hr_lease_entry_step(struct hr_journal *journal, struct hr_journal_entry *en
                                    .ticket = entry->key,
                                    .units = entry->charge.units,
                                    .age_ns = hr_clamp_time(now.steady - entry->charge.since)};
-    if (owner.kind == HR_PLACE_AT && hr_journal_level_of(journal, owner.member) < HR_LEVEL_HINTS) {
-        hr_journal_set_kind(journal, entry, HR_ENTRY_ENDED, now.steady);
-    } else if (owner.kind == HR_PLACE_AT) {
+    if (owner.kind == HR_PLACE_AT) {
         hr_journal_send(journal, entry, owner.member, &item, now.steady);
     } else if (owner.kind == HR_PLACE_HERE && serve(journal, &item, now)) {
         acknowledge(journal, entry, now);

@@ -34,8 +34,8 @@ void hr_wire_put_journal_item(struct hr_le_writer *out, const struct hr_journal_
         hr_terms_write(out, &item->counter.terms);
     }
     if (has_stamp) {
-        hr_le_write_u64(out, item->stamp.version);
-        hr_le_write_i64(out, item->stamp.age_ns);
+        hr_le_write_u64(out, 0);
+        hr_le_write_i64(out, item->stamp_ns);
     }
     if (has_id(item->verb)) {
         hr_le_write_id(out, item->id);
@@ -61,8 +61,8 @@ enum hr_err hr_wire_get_journal_item(struct hr_le_reader *in, struct hr_journal_
         item.counter.terms = hr_terms_read(in);
     }
     if (item.has_stamp) {
-        item.stamp.version = hr_le_read_u64(in);
-        item.stamp.age_ns = hr_le_read_i64(in);
+        (void)hr_le_read_u64(in);
+        item.stamp_ns = hr_le_read_i64(in);
     }
     if (has_id(item.verb)) {
         item.id = hr_le_read_id(in);
@@ -77,7 +77,7 @@ enum hr_err hr_wire_get_journal_item(struct hr_le_reader *in, struct hr_journal_
     if (verb > HR_JOURNAL_PASSED_ON || item.ticket.hi == 0 || item.units > HR_COST_MAX || item.age_ns < 0 ||
         item.age_ns > HR_TIME_NS_MAX || item.ttl_ms > HR_ID_TTL_MS_MAX || item.answer.bytes > HR_DECISION_BYTES_MAX ||
         (verb == HR_JOURNAL_CLAIM && item.ttl_ms == 0) || (item.has_stamp && !may_have_stamp(item.verb)) ||
-        item.stamp.age_ns < 0 || item.stamp.age_ns > HR_TIME_NS_MAX) {
+        item.stamp_ns < 0 || item.stamp_ns > HR_TIME_NS_MAX) {
         return HR_E_CORRUPT;
     }
     *ret_item = item;

@@ -3,7 +3,7 @@
  *
  *   verb u8, counter 16 bytes, ticket 16 bytes
  *   for CHARGE, REFUND, ADOPT and ASK also: limit name u64, units u64, age_ns i64, period i64, terms (terms.h)
- *   with bit 7 in the verb (HR_LEVEL_JOURNAL) also: the stamp's version u64 and age_ns i64
+ *   with bit 7 in the verb (HR_LEVEL_JOURNAL) also: unused u64, stamp_ns i64
  *   for CLAIM and ASK also: id 16 bytes
  *   for CLAIM also: ttl_ms u16, length u16, answer
  *
@@ -30,7 +30,7 @@ enum hr_journal_verb {
     HR_JOURNAL_VERIFY = 4, /* as ASK, between nodes of which one is below HR_LEVEL_JOURNAL */
     HR_JOURNAL_EXECUTED = 5,
     HR_JOURNAL_NOT_EXECUTED = 6,
-    HR_JOURNAL_CLAIM = 7, /* from here on, HR_LEVEL_HINTS */
+    HR_JOURNAL_CLAIM = 7,
     HR_JOURNAL_REFUND = 8,
     HR_JOURNAL_ADOPT = 9, /* the ticket is the lease, as for RELEASE */
     HR_JOURNAL_RELEASE = 10,
@@ -39,12 +39,11 @@ enum hr_journal_verb {
     HR_JOURNAL_ADOPTED = 13,
     HR_JOURNAL_RELEASED = 14,
     HR_JOURNAL_DUPLICATE = 15, /* the other verdict on a CLAIM */
-    /* From here on, HR_LEVEL_JOURNAL. Asks whether the ticket was executed in the last age_ns; of an id, within
-     * `period` nanoseconds from then. The verdict repeats `counter`, which is the asker's key. */
+    /* From here on, HR_LEVEL_JOURNAL. Asks whether the ticket was executed in the last age_ns. The verdict repeats
+     * `counter`, which is the asker's key. A node of 0.2.0 also asks about ids, and then sets `period`. */
     HR_JOURNAL_ASK = 16,
     HR_JOURNAL_MAYBE_EXECUTED = 17,
-    /* The call went on to the worker in ticket.hi. The ASK to that one has a hash of this worker in `units`. */
-    HR_JOURNAL_PASSED_ON = 18,
+    HR_JOURNAL_PASSED_ON = 18, /* from 0.2.0; the same */
 };
 
 static inline enum hr_journal_verb hr_journal_acknowledgement(enum hr_journal_verb verb)
@@ -58,9 +57,11 @@ struct hr_journal_item {
     struct hr_id128 ticket; /* a member id (not 0), and that member's serial for the charge or call */
     uint64_t units;
     hr_ns age_ns;
-    int64_t period; /* of a REFUND, 0 unless the sender knows which one has the units */
+    int64_t period; /* of a CHARGE */
     bool has_stamp; /* a CHARGE or REFUND */
-    struct hr_reset_stamp stamp;
+    /* Since the sender accepted the last part of the change, which orders it against resets. A rate has no marks, so a
+     * doubtful order must not deny: its charge has the age of the first part, and includes the time in transit. */
+    hr_ns stamp_ns;
     struct hr_id128 id;    /* of a CLAIM; in an ASK from 0.2.0, of a check that it has denied */
     uint16_t ttl_ms;       /* of a CLAIM, like the answer */
     struct hr_span answer; /* borrowed */

@@ -4,8 +4,7 @@
  * request:
  *
  *   the request          the other nodes                                       asked by
- *   has an id            any, if it was admitted away from its anchor's owner, its id
- *                        or soon after that owner has failed
+ *   has an id            any, if it was admitted away from its anchor's owner  a claim
  *   is any other         those that did not answer its call                    the call
  *   is an adjustment     also an owner that did not answer its HOLD            the hold
  *

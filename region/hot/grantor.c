@@ -105,7 +105,8 @@ static void write_off(struct hr_grantor *grantor, const struct hr_granted_block 
 {
     grantor->counts.lost += unspent_of(block);
     if (unspent_of(block) > 0 && block->record->version != 0) {
-        hr_estimates_mark_counter(hr_limiter_estimates(grantor->config.limiter), block->record->counter.id);
+        hr_estimates_mark_counter(hr_limiter_estimates(grantor->config.limiter), block->record->counter.id,
+                                  HR_CAUSE_LOST_REQUEST);
     }
 }
 

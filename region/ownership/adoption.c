@@ -108,7 +108,7 @@ static void note_losses(const struct hr_ownership *ownership, const struct hr_pa
         is_lost |= hr_limiter_usage(ownership->holdings.limiters[i]).counters > 0;
     }
     if (is_lost) {
-        hr_estimates_mark_partition(estimates, HR_ALL_PARTITIONS, HR_LOSS_ANY);
+        hr_estimates_mark_partition(estimates, HR_ALL_PARTITIONS, HR_CAUSE_LOST_STORE);
     }
     for (uint8_t node = 0; is_same_cluster && map->version == view->map.version + 1 && node < view->map.count; node++) {
         const struct hr_peer *peer = hr_view_peer(view, node);
@@ -239,7 +239,7 @@ void hr_ownership_offer(struct hr_ownership *ownership, const struct hr_partitio
     bool is_lost = has_lost && hr_partition_map_is_majority(map, others, 0);
     if (has_lost && others == 0) { /* there are no copies */
         hr_estimates_mark_partition(hr_limiter_estimates(ownership->holdings.limiters[0]), HR_ALL_PARTITIONS,
-                                    HR_LOSS_ANY);
+                                    HR_CAUSE_LOST_STORE);
     }
     if (is_lost && view->silent_until == 0) {
         view->silent_until = now + STORE_LOST_WAIT_NS;
@@ -292,7 +292,7 @@ enum hr_force_verdict hr_ownership_force(struct hr_ownership *ownership, bool ke
         hr_ownership_announce(ownership, &ownership->scratch, now);
         hr_assert(hr_view_contacts(view, now) == hr_partition_map_all(&view->map));
         hr_estimates_mark_partition(hr_limiter_estimates(ownership->holdings.limiters[0]), HR_ALL_PARTITIONS,
-                                    HR_LOSS_ANY);
+                                    HR_CAUSE_LOST_STORE);
         hr_ownership_set_deadline(ownership);
     }
     return verdict;

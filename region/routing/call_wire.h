@@ -135,8 +135,7 @@ enum hr_held_result {
     HR_HELD_NOTHING = 7  /* an adjustment found nothing to change */
 };
 
-/* One counter's verdict, with its numbers before and after the charge. The numbers are zero without `detail`, but for
- * reset_after_ms near the turn of a quota's period. */
+/* One counter's verdict, with its numbers before and after the charge. The numbers are zero without `detail`. */
 struct hr_held_row {
     struct hr_id128 lease;
     bool allowed, has_lease, wants_share;

@@ -18,9 +18,8 @@
  *     SNAPSHOTS, COPY  segment length 4 (may be 0), a segment (storage/format/segment.h), leases
  *     a lease          kind 1, id 16, and for a put the payload of storage/format/snapshots.h
  *     MERGE            segment length 4, a segment
- *     END              from protocol level 1 on: the last epoch known to have ended in a failover 4. From level 4 on,
- *                      a hand-over adds whether the partition has recent resets 1, and its new marks
- *     MERGED           the number of counters 4, the partition's new marks (limiter/memory/estimates.h)
+ *     END              the last epoch known to have ended in a failover 4
+ *     MERGED           the number of counters 4. 0.2.0 appends more to these two, which is ignored
  *     MARKS            entries of limiter/signal/marks.h
  *     REPLY            opaque bytes (hr_ownership_replies)
  *     CAP              the payload of an HR_RECORD_CAP

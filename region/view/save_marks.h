@@ -16,7 +16,6 @@ struct hr_save_marks {
     uint64_t written, saved;      /* the last one in a batch, and the last one acknowledged */
     hr_ns write_at;               /* no write before this time: the last one failed */
     hr_ns counters_due, counters_saved; /* changes to counters before these times must be stored, and are */
-    hr_ns merged_due;                   /* counters_due as of the last merge */
     hr_ns refused_due;                  /* likewise as of the last batch of counters that failed */
     uint64_t refused_batches;           /* how many have failed */
     bool is_refused;                    /* the last write of the ownership records failed */

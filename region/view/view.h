@@ -43,13 +43,12 @@ struct hr_peer {
     uint64_t boot;
     struct hr_heard clock; /* the best recent sample of that boot's steady clock */
     hr_node_set hears;
-    bool is_leaving, is_stuck, is_mute, has_lease, has_held, is_recovering, is_waiting, is_discovering, offers_relay;
+    bool is_leaving, is_stuck, is_mute, has_lease, has_held, is_recovering, is_discovering, offers_relay;
     enum hr_layout wanted_layout;
     enum hr_store_state store;
     bool has_granted; /* a lease to this boot of this node, so its heartbeats allow for the restart */
     uint8_t backlog;
-    bool is_newly_unstored; /* its backlog has become HR_BACKLOG_UNSTORED, and the node has not taken note yet */
-    bool owes_farewell;     /* it may serve outside the map, and has neither left nor been recorded as absent */
+    bool owes_farewell; /* it may serve outside the map, and has neither left nor been recorded as absent */
     uint8_t held[HR_PARTITION_SET_BYTES];
 };
 
@@ -61,7 +60,6 @@ struct hr_view {
     bool is_leaving;
     enum hr_layout wanted_layout, layout; /* that it agrees to, and in force */
     uint8_t backlog;                      /* for its heartbeats */
-    hr_ns backlog_since;                  /* when that last rose */
     uint64_t first_version;               /* of the first map that it has adopted in this run; 0: none */
     bool has_lost_store; /* the map names it as a holder of counters that it does not have (adoption.c) */
     bool is_behind;      /* see hr_ownership_set_behind */

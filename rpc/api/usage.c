@@ -10,11 +10,18 @@ static void pack_number(struct hr_packer *packer, const char *key, uint64_t numb
     }
 }
 
+static void pack_accuracy(struct hr_packer *packer, const char *key, enum hr_accuracy accuracy)
+{
+    hr_pack_text(packer, hr_span_of(key));
+    hr_pack_text(packer, hr_span_of(hr_accuracy_name(accuracy)));
+}
+
 static void pack_row(struct hr_packer *packer, const struct hr_row *row)
 {
-    bool has_flag = row->is_unknown || row->is_estimate;
-    bool has_previous = row->limit->keep_previous && !row->lacks_previous;
-    hr_pack_map(packer, 4 + (uint32_t)has_previous + (uint32_t)has_flag);
+    const bool is_estimate = !row->is_unknown && hr_row_is_estimate(row), has_flag = row->is_unknown || is_estimate;
+    const bool has_previous = row->limit->keep_previous && !row->lacks_previous;
+    const uint32_t figure_count = 1 + (uint32_t)has_previous;
+    hr_pack_map(packer, 3 + figure_count + (uint32_t)has_flag + (is_estimate ? figure_count : 0));
     hr_pack_text(packer, HR_SPAN("name"));
     hr_pack_text(packer, row->limit->name);
     pack_number(packer, "used", row->used, row->is_unknown);
@@ -26,6 +33,12 @@ static void pack_row(struct hr_packer *packer, const struct hr_row *row)
     if (has_flag) {
         hr_pack_text(packer, row->is_unknown ? HR_SPAN("strict") : HR_SPAN("estimate"));
         hr_pack_bool(packer, true);
+    }
+    if (is_estimate) {
+        pack_accuracy(packer, "accuracy", row->accuracy.used);
+    }
+    if (is_estimate && has_previous) {
+        pack_accuracy(packer, "previous_accuracy", row->accuracy.previous);
     }
 }
 

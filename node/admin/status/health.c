@@ -40,7 +40,6 @@ KIND(store_failing, "nodes.md#a-node-cannot-write-to-its-store");
 KIND(member_down, "nodes.md#a-node-is-away");
 KIND(member_silent, "nodes.md#a-node-is-away");
 KIND(usage_incomplete, "nodes.md#a-node-is-away");
-KIND(merge_waiting, "nodes.md#a-node-is-away");
 KIND(journal_stuck, "nodes.md#a-node-is-away");
 KIND(region_unreachable, "regions.md#a-region-is-unreachable");
 KIND(reports_late, "regions.md#reports-are-late");
@@ -257,21 +256,13 @@ static void check_journal(const struct hr_core *first, hr_ns now, struct problem
 {
     const struct hr_core_journals journals = hr_core_journals(first, now);
     const struct hr_ownership *ownership = hr_core_ownership(first);
-    const uint32_t unmerged = ownership == NULL ? 0 : hr_ownership_counts(ownership, now).unmerged;
     const struct hr_members *members = hr_core_members(first);
     const char *advice = ownership != NULL && hr_needs_recovery(first, members->all[members->self].region, now)
                              ? START_OTHERS
                              : "Start any node that is down. " OR_FORGET;
-    if (unmerged > 0) {
-        add(problems, &merge_waiting, advice,
-            "Its quotas of %" PRIu32
-            " partitions wait for a later owner's, so it owns nothing, and has no copy of those.",
-            unmerged);
-    }
     if (journals.left > 0) {
-        add(problems, &usage_incomplete, advice,
-            "%" PRIu32 " %s left with undelivered usage, so all usage is marked as an estimate.", journals.left,
-            journals.left == 1 ? "node has" : "nodes have");
+        add(problems, &usage_incomplete, advice, "%" PRIu32 " %s left with undelivered usage, so all usage is pending.",
+            journals.left, journals.left == 1 ? "node has" : "nodes have");
     } else if (journals.stuck_ns > JOURNAL_STUCK_NS) {
         add(problems, &journal_stuck, "Check the status of the other nodes of the region.",
             "Its journal has an entry that no owner has taken for %" PRId64 " s.", journals.age_ns / HR_NS_PER_S);

@@ -86,8 +86,8 @@ void hr_pack_region_status(struct hr_core *const *cores, uint32_t core_count, st
     hr_map_add_number(&map, "holds_open", sum_open_holds(cores, core_count));
     hr_map_add_number(&map, "fallback_pending", journals.entries);
     hr_map_add_number(&map, "fallback_pending_max", journals.entries_max);
-    hr_map_add_number(&map, "fallback_retries", journals.retries);
-    hr_map_add_number(&map, "fallback_retries_max", journals.retries_max);
+    hr_map_add_number(&map, "fallback_retries", 0); /* these two keys are released */
+    hr_map_add_number(&map, "fallback_retries_max", 0);
     hr_map_add_number(&map, "fallback_oldest_ms", (uint64_t)(journals.age_ns / HR_NS_PER_MS));
     hr_map_add_number(&map, "fallback_charged", journals.charged);
     hr_map_add_number(&map, "fallback_dropped", journals.dropped);

@@ -171,7 +171,7 @@ void hr_backup_import(struct hr_core *first, const struct hr_backup_record *reco
         .age = hr_age_measured(hr_clamp_time(now.wall.ns) - record->saved_at.ns),
     };
     /* Any counter may have been spent after the backup, or be missing from it. */
-    hr_estimates_mark_partition(importing.core->estimates, HR_ALL_PARTITIONS, HR_LOSS_ANY);
+    hr_estimates_mark_partition(first->estimates, HR_ALL_PARTITIONS, HR_CAUSE_RESTORE);
     if (!import_payload(&importing)) {
         hr_backup_note(notes, HR_BACKUP_INVALID, 0);
     }
