@@ -40,6 +40,7 @@ KIND(store_failing, "nodes.md#a-node-cannot-write-to-its-store");
 KIND(member_down, "nodes.md#a-node-is-away");
 KIND(member_silent, "nodes.md#a-node-is-away");
 KIND(usage_incomplete, "nodes.md#a-node-is-away");
+KIND(merge_waiting, "nodes.md#a-node-is-away");
 KIND(journal_stuck, "nodes.md#a-node-is-away");
 KIND(region_unreachable, "regions.md#a-region-is-unreachable");
 KIND(reports_late, "regions.md#reports-are-late");
@@ -260,6 +261,12 @@ static void check_journal(const struct hr_core *first, hr_ns now, struct problem
     const char *advice = ownership != NULL && hr_needs_recovery(first, members->all[members->self].region, now)
                              ? START_OTHERS
                              : "Start any node that is down. " OR_FORGET;
+    const uint32_t unmerged = ownership == NULL ? 0 : hr_ownership_counts(ownership, now).unmerged;
+    if (unmerged > 0) {
+        add(problems, &merge_waiting, advice,
+            "Its strict caps of %" PRIu32 " partitions wait for a later owner's, so it owns nothing and has no copies.",
+            unmerged);
+    }
     if (journals.left > 0) {
         add(problems, &usage_incomplete, advice, "%" PRIu32 " %s left with undelivered usage, so all usage is pending.",
             journals.left, journals.left == 1 ? "node has" : "nodes have");

@@ -1,0 +1,40 @@
+#include "region/transfer/return_order.h"
+
+/* The version of the map that evicted the member; 0 if it has been merged since. Member 0 stands for the last one. */
+static uint32_t evicted_in(const struct hr_estimates *estimates, uint64_t member)
+{
+    struct hr_absence absence;
+    uint32_t version = 0;
+    for (uint32_t cursor = 0; hr_estimates_next_absence(estimates, &cursor, &absence);) {
+        if (absence.is_of_region && (member == 0 || absence.member == member) && absence.state.version > version) {
+            version = absence.state.version;
+        }
+    }
+    return version;
+}
+
+/* NULL if a peer in contact is free, or was evicted before this node. */
+static const struct hr_peer *find_next(const struct hr_view *view, const struct hr_estimates *estimates, hr_ns now)
+{
+    const uint32_t own = evicted_in(estimates, view->self_id);
+    const struct hr_peer *next = NULL;
+    for (const struct hr_peer *peer = view->peers; peer < view->peers + view->peer_count; peer++) {
+        if (!hr_peer_is_in_contact(peer, now)) {
+            continue;
+        }
+        const uint32_t version = evicted_in(estimates, peer->id);
+        if (!peer->is_recovering || version <= own) {
+            return NULL;
+        }
+        next = next == NULL || version < evicted_in(estimates, next->id) ? peer : next;
+    }
+    return next;
+}
+
+struct hr_return_order hr_return_order_of(const struct hr_view *view, const struct hr_estimates *estimates, hr_ns now)
+{
+    const hr_node_set contacts = hr_view_contacts(view, now);
+    const bool may_wait = !hr_view_is_majority(view, contacts) || (view->owners & ~contacts) == 0;
+    return (struct hr_return_order){evicted_in(estimates, 0) > evicted_in(estimates, view->self_id), may_wait,
+                                    may_wait ? NULL : find_next(view, estimates, now)};
+}
