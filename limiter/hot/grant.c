@@ -74,9 +74,12 @@ bool hr_outstanding_view(struct hr_limiter *limiter, struct hr_outstanding *reco
     const struct hr_rule *rule = &touched->version->rule;
     struct hr_taken marked = {0};
     hr_algorithm(rule->algorithm)->mark(touched->state, rule, &marked);
-    *ret_view = (struct hr_outstanding_view){level_of(touched, unspent, &context), rule, marked.mark,
+    *ret_view = (struct hr_outstanding_view){level_of(touched, unspent, &context),
+                                             rule,
+                                             marked.mark,
                                              window_left_ns(touched, &context),
-                                             hr_model_presumed(limiter, touched, &context) > 0};
+                                             hr_model_presumed(limiter, touched, &context) > 0,
+                                             touched->version->keeps_previous};
     return !hr_wait_is_crowded(limiter, touched);
 }
 

@@ -81,6 +81,7 @@ struct hr_outstanding_view {
     int64_t window;       /* the number of the window or calendar period */
     hr_ns window_left_ns; /* INT64_MAX for a bucket */
     bool has_presumed;    /* the level includes usage that is presumed for silent regions */
+    bool keeps_previous;
 };
 bool hr_outstanding_view(struct hr_limiter *limiter, struct hr_outstanding *record, uint64_t unspent, struct hr_now now,
                          struct hr_outstanding_view *ret_view);

@@ -56,11 +56,12 @@ struct hr_demand_slot *hr_demand_count(struct hr_demand *demand, struct hr_id128
     return slot;
 }
 
-bool hr_demand_is_hot(const struct hr_demand *demand, const struct hr_demand_slot *slot, hr_ns now)
+bool hr_demand_is_hot(const struct hr_demand *demand, const struct hr_demand_slot *slot, bool is_billed, hr_ns now)
 {
+    const bool is_busy = demand->is_busy && !is_billed;
     hr_ns age = now - slot->since;
-    return slot->has_overlap && age >= SUSTAINED_NS && slot->count >= (demand->is_busy ? BUSY_COUNT_MIN : COUNT_MIN) &&
-           age <= slot->count * (demand->is_busy ? BUSY_GAP_NS_MAX : GAP_NS_MAX);
+    return slot->has_overlap && age >= SUSTAINED_NS && slot->count >= (is_busy ? BUSY_COUNT_MIN : COUNT_MIN) &&
+           age <= slot->count * (is_busy ? BUSY_GAP_NS_MAX : GAP_NS_MAX);
 }
 
 void hr_demand_count_routed(struct hr_demand *demand, hr_ns now)

@@ -46,7 +46,8 @@ void hr_demand_init(struct hr_demand *demand, uint32_t slots_min, struct hr_bump
 /* Counts one request. NULL: a more frequent counter has the slot. */
 struct hr_demand_slot *hr_demand_count(struct hr_demand *demand, struct hr_id128 counter, hr_ns now);
 
-bool hr_demand_is_hot(const struct hr_demand *demand, const struct hr_demand_slot *slot, hr_ns now);
+/* is_billed: a lost block would be billed, so the lower rate of a busy worker is not enough. */
+bool hr_demand_is_hot(const struct hr_demand *demand, const struct hr_demand_slot *slot, bool is_billed, hr_ns now);
 
 /* Counts a request that has a remote counter, whether a block decides that or not. */
 void hr_demand_count_routed(struct hr_demand *demand, hr_ns now);

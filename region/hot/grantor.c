@@ -215,6 +215,9 @@ static enum hr_hot_verb renew(struct hr_grantor *grantor, struct hr_granted_bloc
     }
     uint64_t share = share_of(block, view.level.remaining);
     grant->is_exhausted = share == 0 || share < report->least || unspent_of(block) > 2 * share;
+    if (block->is_shared && view.keeps_previous) { /* the holder has an older release or older limits */
+        return HR_HOT_REFUSE;
+    }
     if (grant->is_exhausted ? block->is_shared || !declare_exhausted(grantor, block, now, &view)
                             : !top_up(grantor, block, hr_min(report->wanted, share), now)) {
         return HR_HOT_REFUSE;

@@ -86,9 +86,11 @@ static struct hr_demand_slot *count_demand(struct hr_router *router, const struc
 }
 
 /* has_overlap may be old, so another job must be in flight now. */
-static bool is_hot(const struct hr_router *router, const struct hr_demand_slot *slot, hr_ns now)
+static bool is_hot(const struct hr_router *router, const struct hr_demand_slot *slot, uint32_t limit, hr_ns now)
 {
-    return slot != NULL && router->slots.count > 1 && hr_demand_is_hot(&router->config.hot->holder.demand, slot, now);
+    return slot != NULL && router->slots.count > 1 &&
+           hr_demand_is_hot(&router->config.hot->holder.demand, slot,
+                            hr_limiter_limit(router->config.limiter, limit)->keep_previous, now);
 }
 
 static bool may_use_blocks(const struct hr_router *router, const struct hr_job *job, const struct hr_known *known)
@@ -106,8 +108,9 @@ void hr_router_note_forward(struct hr_router *router, const struct hr_job *job, 
     }
     bool are_hot = true;
     for (uint32_t i = 0; i < counters->count; i++) {
-        are_hot &= (hot >> i & 1) != 0 ||
-                   is_hot(router, count_demand(router, job, counters->ids[i], counters->limits[i], now), now);
+        are_hot &=
+            (hot >> i & 1) != 0 || is_hot(router, count_demand(router, job, counters->ids[i], counters->limits[i], now),
+                                          counters->limits[i], now);
     }
     if (!are_hot || !hr_limiter_touches_prepared(router->config.limiter, counters, &router->touches)) {
         return;
@@ -130,10 +133,12 @@ static bool lacks_block(struct hr_router *router, const struct hr_touch *touch, 
            hr_holder_find(&router->config.hot->holder, touch->counter, now) == NULL;
 }
 
-/* Not a rate, which is seldom far from its limit, nor a loose cap, whose blocks other regions would show as usage. */
+/* Not a rate, which is seldom far from its limit, nor a loose cap, whose blocks other regions would show as usage, nor
+ * a quota that is kept for billing, to which a lost block would be charged. */
 static bool may_be_shared(const struct hr_router *router, const struct hr_limit *limit)
 {
-    return hr_algorithm_has_calendar(limit->rule.algorithm) && !hr_limit_is_loose(limit) && knows_terms(router);
+    return hr_algorithm_has_calendar(limit->rule.algorithm) && !hr_limit_is_loose(limit) && !limit->keep_previous &&
+           knows_terms(router);
 }
 
 void hr_router_note_coordinator(struct hr_router *router, const struct hr_job *job, const struct hr_known *known,
@@ -146,7 +151,7 @@ void hr_router_note_coordinator(struct hr_router *router, const struct hr_job *j
         uint64_t cost = hr_terms_cost(&touch->terms, known->cost);
         struct hr_demand_slot *slot =
             lacks_block(router, touch, now) ? count_demand(router, job, touch->counter, limit, now) : NULL;
-        if (is_hot(router, slot, now)) {
+        if (is_hot(router, slot, limit, now)) {
             hr_holder_open(holder, touch, cost, now);
         } else if (slot != NULL && may_be_shared(router, touch->limit) &&
                    hr_demand_note_key(&holder->demand, slot, anchor, now)) {

@@ -1,10 +1,12 @@
 /* Hot counters in a region of three cores. Requests are concurrent where several are sent before any message moves. */
 #include "limiter/adjust/reading.h"
+#include "node/core/core_state.h"
 #include "tests/unit/node/core/route_cluster.h"
 
 #define MS UINT64_C(1000) /* advance() takes microseconds */
 #define KEYS 3000U
 #define ORGS 200U
+#define HOT_ORGS 10U
 
 #define PER_KEY "  - {name: key, key: [key], rate: 1000/s}\n"
 #define QUOTA(amount) "limits:\n  - {name: all, quota: " amount "/month}\n" PER_KEY
@@ -575,7 +577,8 @@ static void the_block_of_a_shadow_limit_counts_and_denies_nothing(void **state)
 
 #define PLANS(fields) "limits:\n" PER_KEY "  - {name: org, key: [org], " fields "}\n"
 #define TIERS "overrides: [{when: {plan: pro}, quota: 2000000/month}, {when: {plan: big}, quota: 3000000/month}]"
-#define FULL_PLAN PLANS("quota: 10/month, cost: 3, anchor_day: {from: day}, keep_previous: true, " TIERS)
+#define FULL_PLAN PLANS("quota: 10/month, cost: 3, anchor_day: {from: day}, " TIERS)
+#define BILLED_PLAN PLANS("quota: 10/month, cost: 3, anchor_day: {from: day}, keep_previous: true, " TIERS)
 
 static struct hr_params of_org(uint32_t org, const char *plan, const char *day)
 {
@@ -766,20 +769,68 @@ static void unspent_units_follow_a_new_calendar(void **state)
     test_free(memory);
 }
 
+/* Nine concurrent checks each millisecond, all of one organization. The first `orgs` take turns. */
+static void load_in_bursts(uint32_t orgs, uint32_t ms)
+{
+    for (uint32_t i = 0; i < ms; i++) {
+        for (uint32_t k = 0; k < 9; k++) {
+            seen.of_org[i % orgs]++;
+            send(k % 3, HR_METHOD_CHECK, of_org(i % orgs, "pro", "15"));
+        }
+        pass(0);
+        pass(MS);
+    }
+}
+
 static void the_previous_period_has_no_unspent_units(void **state)
 {
     (void)state;
-    open_region(FULL_PLAN);
+    open_region(BILLED_PLAN);
     pass(7000 * MS);
-    load_orgs(2990);
-    assert_true(totals().blocks > ORGS);
-    load_orgs(10);
+    load_in_bursts(HOT_ORGS, 2990);
+    assert_int_equal(totals().blocks, 2 * HOT_ORGS);
+    load_in_bursts(HOT_ORGS, 10);
     memset(seen.of_org, 0, sizeof(seen.of_org));
-    load_orgs(400);
+    load_in_bursts(HOT_ORGS, 400);
     assert_exact_usage(3);
-    for (uint32_t org = 0; org < ORGS; org++) {
-        assert_int_equal(usage_of(org).previous, 3 * 3000 * 5 / ORGS);
+    for (uint32_t org = 0; org < HOT_ORGS; org++) {
+        assert_int_equal(usage_of(org).previous, 3 * 3000 * 9 / HOT_ORGS);
     }
+}
+
+static void a_billed_quota_gets_no_shared_blocks(void **state)
+{
+    (void)state;
+    open_region(BILLED_PLAN);
+    load_orgs(3000);
+    assert_int_equal(totals().issued, 0);
+    load_in_bursts(ORGS, 2000); /* 15 a second at each node, which makes another quota hot on so busy a worker */
+    assert_int_equal(totals().issued, 0);
+    assert_exact_usage(3);
+}
+
+/* The nodes that have not reloaded go on asking, as those of an older release do. */
+static void an_owner_takes_shared_blocks_back_when_a_quota_becomes_billed(void **state)
+{
+    (void)state;
+    open_shared(PLANS("quota: 10/month, " TIERS));
+    struct hr_limit limits[] = {cluster.limits[0], cluster.limits[1]};
+    struct hr_limit_set set;
+    size_t bytes = hr_limit_set_bytes(limits, COUNT(limits));
+    void *memory = test_malloc(bytes);
+    limits[1].keep_previous = true;
+    assert_int_equal(hr_limit_set_build(&set, limits, COUNT(limits), memory, bytes), HR_OK);
+    assert_int_equal(hr_core_load(cluster.cores[0], &set, cluster.now), HR_OK);
+    load_orgs(300);
+    const struct hr_grantor *grantor = &cluster.cores[0]->hot->grantor;
+    const uint64_t issued = grantor->counts.issued;
+    load_orgs(1000);
+    assert_int_equal(grantor->held_count, 0);
+    assert_int_equal(grantor->counts.issued, issued);
+    assert_true(cluster.cores[1]->hot->grantor.held_count > 0);
+    assert_exact_usage(1);
+    assert_int_equal(hr_core_load(cluster.cores[0], &cluster.set, cluster.now), HR_OK);
+    test_free(memory);
 }
 
 static void a_lost_node_costs_at_most_a_hundredth_and_is_marked(void **state)
@@ -834,6 +885,8 @@ int main(void)
         TEST(unspent_units_follow_a_new_anchor_day),
         TEST(unspent_units_follow_a_new_calendar),
         TEST(the_previous_period_has_no_unspent_units),
+        TEST(a_billed_quota_gets_no_shared_blocks),
+        TEST(an_owner_takes_shared_blocks_back_when_a_quota_becomes_billed),
         TEST(a_lost_node_costs_at_most_a_hundredth_and_is_marked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
