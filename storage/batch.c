@@ -59,6 +59,16 @@ enum hr_err hr_batch_delete(struct hr_store_batch *batch, const struct hr_store_
     return begin(batch, key, (struct head){0, key->bytes, 0, 0}) == NULL ? HR_E_FULL : HR_OK;
 }
 
+enum hr_err hr_batch_delete_span(struct hr_store_batch *batch, struct hr_span key)
+{
+    struct hr_store_key copy = {.bytes = (uint8_t)key.bytes};
+    if (key.bytes == 0 || key.bytes > sizeof(copy.at)) {
+        return HR_E_CORRUPT;
+    }
+    memcpy(copy.at, key.at, key.bytes);
+    return hr_batch_delete(batch, &copy);
+}
+
 bool hr_batch_next(const struct hr_store_batch *batch, size_t *offset, struct hr_batch_op *ret_op)
 {
     if (*offset >= batch->bytes) {

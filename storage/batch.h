@@ -32,6 +32,9 @@ void hr_batch_clear(struct hr_store_batch *batch);
 HR_MUST enum hr_err hr_batch_put(struct hr_store_batch *batch, const struct hr_store_key *key, struct hr_span payload);
 HR_MUST enum hr_err hr_batch_delete(struct hr_store_batch *batch, const struct hr_store_key *key);
 
+/* For a key as a store or a batch gives it, which may be in this batch's memory. HR_E_CORRUPT: it is no key. */
+HR_MUST enum hr_err hr_batch_delete_span(struct hr_store_batch *batch, struct hr_span key);
+
 struct hr_batch_op {
     bool is_put;
     struct hr_span key;

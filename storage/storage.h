@@ -64,6 +64,11 @@ HR_MUST enum hr_err hr_store_commit(struct hr_store *store, uint64_t ticket, con
 HR_MUST enum hr_err hr_store_load(struct hr_store *store, enum hr_record_kind kind, hr_store_visit *visit, void *user,
                                   struct hr_store_loaded *ret_loaded);
 
+/* Counts the records of the kind, which may be any byte, whose checksum is wrong, and adds their deletes to a batch
+ * unless that is NULL. A record of a newer version is good. HR_E_FULL: the batch is full. Other errors: as above. */
+HR_MUST enum hr_err hr_store_find_damage(struct hr_store *store, uint8_t kind, struct hr_store_batch *deletes,
+                                         struct hr_store_loaded *ret_loaded);
+
 /* Returns when every ticket given so far has its result. */
 void hr_store_drain(struct hr_store *store);
 

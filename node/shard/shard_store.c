@@ -1,5 +1,3 @@
-#include <string.h>
-
 #include "base/assert.h"
 #include "base/defect.h"
 #include "limiter/persist/receive.h"
@@ -250,9 +248,7 @@ static void keep_deletes(struct hr_store_batch *batch)
     struct hr_batch_op op;
     hr_batch_clear(batch);
     while (hr_batch_next(&all, &offset, &op)) {
-        struct hr_store_key key = {.bytes = (uint8_t)op.key.bytes};
-        memcpy(key.at, op.key.at, op.key.bytes);
-        if (!op.is_put && hr_batch_delete(batch, &key) != HR_OK) {
+        if (!op.is_put && hr_batch_delete_span(batch, op.key) != HR_OK) {
             return; /* cannot happen: it fitted before */
         }
     }

@@ -1,7 +1,4 @@
-#include <string.h>
-
 #include "base/le.h"
-#include "base/minmax.h"
 #include "node/daemon/store/store.h"
 #include "storage/format/segment.h"
 
@@ -129,9 +126,7 @@ enum hr_err hr_relayout_run(struct hr_relayout *relayout, struct hr_now now)
 /* HR_E_FULL ends the load when the batch is full. */
 static enum hr_err visit_to_delete(void *batch, const struct hr_record *record)
 {
-    struct hr_store_key key = {.bytes = (uint8_t)hr_min(record->key.bytes, sizeof(key.at))};
-    memcpy(key.at, record->key.at, key.bytes);
-    return key.bytes == record->key.bytes ? hr_batch_delete(batch, &key) : HR_E_CORRUPT;
+    return hr_batch_delete_span(batch, record->key);
 }
 
 enum hr_err hr_relayout_drop_caps(struct hr_relayout *relayout, struct hr_now now)

@@ -186,12 +186,17 @@ static void log_damage(struct hr_control *control, enum hr_record_kind kind, con
     }
 }
 
+/* Without `visit` it only looks for damage. Without `what` it counts none. */
 static bool load_kind(struct hr_restore *restore, enum hr_record_kind kind, hr_store_visit *visit, const char *what,
                       struct hr_problem *problem)
 {
     struct hr_store_loaded loaded;
-    enum hr_err err = hr_store_load(restore->control->store, kind, visit, restore, &loaded);
-    log_damage(restore->control, kind, what, &loaded);
+    enum hr_err err = visit != NULL ? hr_store_load(restore->control->store, kind, visit, restore, &loaded)
+                                    : hr_store_find_damage(restore->control->store, (uint8_t)kind, NULL, &loaded);
+    if (what != NULL) {
+        restore->is_counted[kind] = true;
+        log_damage(restore->control, kind, what, &loaded);
+    }
     if (err == HR_OK) {
         return true;
     }
@@ -212,13 +217,24 @@ static bool load_leases(struct hr_restore *restore, struct hr_problem *problem)
     return is_loaded;
 }
 
+/* Damage to a key can move its record to any kind. */
+static bool check_other_kinds(struct hr_restore *restore, struct hr_problem *problem)
+{
+    for (unsigned kind = 0; kind <= UINT8_MAX; kind++) {
+        if (!restore->is_counted[kind] && !load_kind(restore, (enum hr_record_kind)kind, NULL, "other", problem)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 bool hr_restore_limits(struct hr_restore *restore, struct hr_problem *ret_problem)
 {
     struct hr_catalog *catalog = restore->control->catalog;
     hr_assert(catalog != NULL);
     hr_assert(restore->control->store != NULL);
     if (!hr_down_time_read(restore->control->store, restore->control->clock, &restore->down, ret_problem) ||
-        !load_kind(restore, HR_RECORD_LIMIT, visit_limit, "limit", ret_problem) ||
+        !load_kind(restore, HR_RECORD_LIMIT, visit_limit, NULL, ret_problem) ||
         hr_catalog_prepare_staged(catalog, ret_problem) == NULL) {
         return false;
     }
@@ -267,23 +283,35 @@ static void commit_tidy(struct hr_restore *restore, uint64_t boot, const struct 
     }
 }
 
-/* After a crash the store already says that the node runs, so it may start although this fails. */
-static bool commit_run(const struct hr_restore *restore, struct hr_problem *problem)
+/* HR_OK: the store says that the node runs, and that damaged records have cost usage. */
+static enum hr_err commit_run(const struct hr_restore *restore)
 {
     const struct hr_control *control = restore->control;
     uint64_t ticket;
+    hr_core_end_restore(control->cores[0], control->damaged_records > 0, restore->now);
     const struct hr_store_batch *batch = hr_core_next_run_batch(control->cores[0], false, restore->now.steady, &ticket);
     if (batch == NULL) {
-        return true;
+        return HR_E_NOT_FOUND;
     }
     enum hr_err err = hr_store_watch_commit(control->watch, control->store, HR_CONTROL_TICKETS, batch);
     hr_core_run_saved(control->cores[0], err == HR_OK, restore->now.steady);
-    if (!hr_core_would_hide_crash(control->cores[0])) {
-        return true;
+    return err;
+}
+
+/* It searches again, because this start may have written good records under the same keys. If the store fails, the
+ * next start finds the rest. */
+static void delete_damaged(struct hr_restore *restore)
+{
+    const struct hr_control *control = restore->control;
+    struct hr_store_loaded loaded;
+    enum hr_err err = HR_OK;
+    for (unsigned kind = 0; kind <= UINT8_MAX && err == HR_OK;) {
+        hr_batch_clear(&restore->tidy);
+        kind += hr_store_find_damage(control->store, (uint8_t)kind, &restore->tidy, &loaded) != HR_E_FULL;
+        if (restore->tidy.count > 0) {
+            err = hr_store_watch_commit(control->watch, control->store, HR_CONTROL_TICKETS, &restore->tidy);
+        }
     }
-    hr_problem_what(problem, "cannot write to the store: %s", hr_err_text(err));
-    hr_problem_where(problem, "%s", restore->data);
-    return false;
 }
 
 bool hr_restore_load(struct hr_restore *restore, struct hr_problem *ret_problem)
@@ -312,20 +340,30 @@ bool hr_restore_load(struct hr_restore *restore, struct hr_problem *ret_problem)
            load_leases(restore, ret_problem) &&
            load_kind(restore, HR_RECORD_REPLY, visit_replies, "reply", ret_problem) &&
            load_kind(restore, HR_RECORD_OWNERSHIP, visit_ownership, "partition", ret_problem) &&
-           load_kind(restore, HR_RECORD_CAP, visit_cap, "cap", ret_problem);
+           load_kind(restore, HR_RECORD_CAP, visit_cap, "cap", ret_problem) && check_other_kinds(restore, ret_problem);
 }
 
 bool hr_restore_finish(struct hr_restore *restore, uint64_t boot, const struct hr_hash_key *secret,
                        struct hr_problem *ret_problem)
 {
-    struct hr_control *control = restore->control;
+    const bool is_damaged = restore->control->damaged_records > 0;
+    enum hr_err err = is_damaged ? commit_run(restore) : HR_OK; /* before any write can remove a damaged record */
     if ((restore->is_moved || restore->has_obsolete_caps) && !run_relayout(restore, ret_problem)) {
         return false;
     }
     if (restore->tidy.count > 0) {
         clear_forgotten(restore);
     }
-    hr_core_end_restore(control->cores[0], control->damaged_records > 0, restore->now);
     commit_tidy(restore, boot, secret);
-    return commit_run(restore, ret_problem);
+    if (!is_damaged) {
+        err = commit_run(restore);
+    } else if (err == HR_OK) {
+        delete_damaged(restore);
+    }
+    if (!hr_core_would_hide_crash(restore->control->cores[0])) { /* after a crash the store already says that it runs */
+        return true;
+    }
+    hr_problem_what(ret_problem, "cannot write to the store: %s", hr_err_text(err));
+    hr_problem_where(ret_problem, "%s", restore->data);
+    return false;
 }

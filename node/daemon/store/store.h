@@ -163,7 +163,7 @@ bool hr_region_mark_save(struct hr_control *control);
  * Restore: loads the store's records into the catalog and the cores at start.
  *
  * It has two steps, and the cores are created between them: a core needs the limits first, and accepts only counters of
- * limits that it has. Damaged records are skipped, counted and logged. Obsolete ones are deleted at the end.
+ * limits that it has. Damaged records are skipped, counted and logged. They and obsolete ones are deleted at the end.
  * Thread: one at a time, before the node serves. Memory: the struct, about 16 KiB. Reads and writes the store. */
 
 struct hr_restore {
@@ -171,8 +171,9 @@ struct hr_restore {
     const char *data;
     struct hr_now now;
     struct hr_down_time down;
-    bool is_moved;          /* the store is laid out for another number of workers */
-    bool has_obsolete_caps; /* the store has records of strict caps, and no other region is left */
+    bool is_moved;                  /* the store is laid out for another number of workers */
+    bool has_obsolete_caps;         /* the store has records of strict caps, and no other region is left */
+    bool is_counted[UINT8_MAX + 1]; /* by kind: its damaged records */
     struct hr_relayout relayout;
     struct hr_lease_order leases;
     struct hr_store_batch tidy; /* writes and deletes to commit after everything is read */

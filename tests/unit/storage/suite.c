@@ -508,6 +508,32 @@ static void a_record_of_a_newer_version_stops_the_load(void **state)
     assert_int_equal(found.loaded.bad, 0);
 }
 
+static void only_records_with_a_wrong_checksum_are_found_as_damage(void **state)
+{
+    struct rig *rig = *state;
+    struct hr_store_key key = key_of(1);
+    put_word(rig, 1, 1);
+    make_last_newer(rig, &key);
+    put_word(rig, 2, 2);
+    for (uint64_t i = 3; i <= 4; i++) {
+        put_word(rig, i, i);
+        rig->batch.memory[rig->batch.bytes - 1] ^= 1;
+    }
+    assert_int_equal(commit_alone(rig), HR_OK);
+    struct hr_store_loaded loaded;
+    struct hr_store_batch small;
+    uint8_t memory[32];
+    hr_batch_init(&small, memory, sizeof(memory));
+    assert_int_equal(hr_store_find_damage(rig->store, HR_RECORD_COUNTER, &small, &loaded), HR_E_FULL);
+    assert_int_equal(small.count, 1);
+    assert_int_equal(hr_store_find_damage(rig->store, HR_RECORD_COUNTER, &rig->batch, &loaded), HR_OK);
+    assert_int_equal(loaded.bad, 2);
+    assert_int_equal(commit_alone(rig), HR_OK);
+    assert_int_equal(hr_store_find_damage(rig->store, HR_RECORD_COUNTER, NULL, &loaded), HR_OK);
+    assert_int_equal(loaded.bad, 0);
+    assert_int_equal(loaded.good, 2);
+}
+
 static void a_visitor_may_end_the_load_or_call_a_record_bad(void **state)
 {
     struct rig *rig = *state;
@@ -573,6 +599,7 @@ int suite_run(struct suite_driver *driver)
         TEST(a_lent_batch_is_the_callers_again_once_it_is_answered),
         TEST(a_damaged_record_is_counted_and_skipped),
         TEST(a_record_of_a_newer_version_stops_the_load),
+        TEST(only_records_with_a_wrong_checksum_are_found_as_damage),
         TEST(a_visitor_may_end_the_load_or_call_a_record_bad),
         TEST(random_batches_give_what_they_give_in_an_array),
     };
