@@ -44,12 +44,12 @@ static bool forget_retired(struct hr_limiter *limiter, struct hr_cell *cell, con
 /* Keeps an untouched counter for its reserved units. Otherwise an occasional client would wait for the store on every
  * request. */
 static bool is_worth_keeping(const struct hr_limiter *limiter, const struct hr_cell *cell,
-                             const struct hr_version *version, hr_ns now)
+                             const struct hr_version *version)
 {
     const struct hr_table *table = &limiter->table;
     return cell->reserve != 0 && hr_limiter_durability(limiter, version) == HR_RESERVED &&
-           hr_reserve_is_worth_keeping(&limiter->reserves.reserves[cell->reserve], now) &&
-           hr_reserve_pool_has_room(&limiter->reserves) && table->count < table->count_max - table->count_max / 4;
+           hr_reserve_has(&limiter->reserves, cell->reserve, 1) && hr_reserve_pool_has_room(&limiter->reserves) &&
+           table->count < table->count_max - table->count_max / 4;
 }
 
 /* True for a quota that has spent something, and whose period is over only by a clock that may be wrong. */
@@ -105,7 +105,7 @@ static bool sweep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct 
     if (hr_state_is_untouched(&cell->state, &version->rule, context) && !may_be_current(limiter, cell, version) &&
         !(version->is_dormant && hr_previous_is_due(cell, version, context)) &&
         !hr_cell_keeps_refund(limiter, cell, version) && !hr_usage_is_needed(cell, version, context) &&
-        !is_worth_keeping(limiter, cell, version, context->now.steady) && !has_outdated_record(cell, version) &&
+        !is_worth_keeping(limiter, cell, version) && !has_outdated_record(cell, version) &&
         forget(limiter, cell, context)) {
         return true;
     }

@@ -149,7 +149,7 @@ struct hr_reserved hr_reserve_own(struct hr_reserve_pool *pool, uint32_t index)
     return reserved;
 }
 
-void hr_reserve_take(struct hr_reserve_pool *pool, uint32_t index, uint64_t cost)
+void hr_reserve_take(struct hr_reserve_pool *pool, uint32_t index, uint64_t cost, hr_ns now)
 {
     hr_assert(index != 0);
     struct hr_reserve *reserve = &pool->reserves[index];
@@ -158,6 +158,7 @@ void hr_reserve_take(struct hr_reserve_pool *pool, uint32_t index, uint64_t cost
         return;
     }
     reserve->left -= cost;
+    reserve->used_s = (uint8_t)(now / HR_NS_PER_S);
     reserve->cost = reserve->is_wanted ? reserve->cost : cost;
     if (runs_low(reserve)) {
         request_raise(pool, index);
@@ -208,8 +209,9 @@ bool hr_reserve_trim(struct hr_reserve_pool *pool, uint32_t index, uint64_t capa
         return false;
     }
     reserve->chunk = idle_chunk(reserve, capacity);
-    bool has_more = reserve->left > reserve->chunk;
-    reserve->left = hr_min(reserve->left, reserve->chunk);
+    const uint64_t kept = (uint8_t)(now / HR_NS_PER_S - reserve->used_s) < HR_RESERVE_KEPT_S ? reserve->chunk : 0;
+    bool has_more = reserve->left > kept;
+    reserve->left = hr_min(reserve->left, kept);
     return end_unused_debt(reserve, now) || has_more;
 }
 
@@ -238,6 +240,7 @@ static void finish_raise(struct hr_reserve_pool *pool, uint32_t index, bool is_s
     struct hr_reserve *reserve = &pool->reserves[index];
     reserve->left += is_stored && !reserve->is_void ? reserve->asked : 0;
     reserve->raised_at = is_stored ? now : reserve->raised_at;
+    reserve->used_s = (uint8_t)(now / HR_NS_PER_S);
     reserve->asked = 0;
     reserve->is_void = false;
     /* a request that arrived during the raise is not covered */

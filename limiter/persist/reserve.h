@@ -6,7 +6,7 @@
  * not wait. At most one chunk is reserved, beside the cost of the requests that wait; this bounds the loss in a crash.
  * A chunk starts at 1 % of the capacity or less, grows to about a second of a busy counter's traffic (several on a slow
  * disk), and shrinks again when the counter is idle. It never exceeds an eighth of the capacity, unless a single
- * request costs more.
+ * request costs more. A counter that spends nothing gives all its units back.
  *
  * A quota's units may be spent only in one period, which the record names. So a crash charges them to no later period.
  *
@@ -34,8 +34,8 @@
 /* The largest chunk is the capacity divided by this. */
 #define HR_RESERVE_CHUNKS_PER_CAPACITY 8
 
-/* An untouched counter keeps its reserved units for this long after its last raise, if the pool has room. */
-#define HR_RESERVE_KEPT_NS (3600 * HR_NS_PER_S)
+/* A counter that has spent nothing for this many seconds keeps no units, and its next request waits for the store. */
+#define HR_RESERVE_KEPT_S 15
 
 /* No period is named. An owner then has to reserve anew; the units of a record or a copy hold for any period. */
 #define HR_RESERVE_NO_PERIOD INT64_MIN
@@ -59,10 +59,11 @@ struct hr_reserve {
     bool is_wanted;   /* a raise is needed */
     bool ran_dry;     /* since the last raise started, a request found no units although a raise was under way */
     bool is_queued;
-    bool is_void;  /* discard the units of the raise in flight */
-    bool is_copy;  /* the owner may spend `left` without replicating it, so it is charged on takeover */
-    bool may_owe;  /* the units may be spent beyond the limit */
-    uint8_t batch; /* the pool's, when `awaited` last grew */
+    bool is_void;   /* discard the units of the raise in flight */
+    bool is_copy;   /* the owner may spend `left` without replicating it, so it is charged on takeover */
+    bool may_owe;   /* the units may be spent beyond the limit */
+    uint8_t batch;  /* the pool's, when `awaited` last grew */
+    uint8_t used_s; /* the steady second in which units were last spent or stored; it wraps */
     uint16_t account;
     uint16_t owed_s; /* the steady second in which a request last needed `may_owe`; it wraps */
     uint32_t next;   /* link in the wanted queue, the in-flight list or the free list */
@@ -95,12 +96,6 @@ static inline bool hr_reserve_pool_has_room(const struct hr_reserve_pool *pool)
     return pool->used < pool->reserve_count - pool->reserve_count / 4;
 }
 
-/* True if an untouched counter should keep its reserve, so that its next request need not wait for the store. */
-static inline bool hr_reserve_is_worth_keeping(const struct hr_reserve *reserve, hr_ns now)
-{
-    return reserve->left > 0 && (reserve->is_copy || now - reserve->raised_at < HR_RESERVE_KEPT_NS);
-}
-
 /* Returns 0 if the pool is full. */
 uint32_t hr_reserve_new(struct hr_reserve_pool *pool, struct hr_id128 counter);
 
@@ -130,7 +125,7 @@ bool hr_reserve_covers(struct hr_reserve_pool *pool, uint32_t index, uint64_t co
 
 /* Spends cost, and requests a raise if few units are left. The cost may be uncovered only if the limit's durability has
  * changed since the units were reserved; the reserve is then voided. */
-void hr_reserve_take(struct hr_reserve_pool *pool, uint32_t index, uint64_t cost);
+void hr_reserve_take(struct hr_reserve_pool *pool, uint32_t index, uint64_t cost, hr_ns now);
 
 /* Discards all units, including those in flight, because the stored record is not an upper bound any more. Requests a
  * raise, which writes a new record. */
@@ -156,8 +151,8 @@ uint32_t hr_reserve_next_wanted(struct hr_reserve_pool *pool);
  * Call it after hr_reserve_next_wanted. */
 uint64_t hr_reserve_raise(struct hr_reserve_pool *pool, uint32_t index, uint64_t capacity, hr_ns now);
 
-/* Gives up what an idle counter has beyond a first chunk, and an unused `may_owe`. True if its record should then be
- * written again. */
+/* Gives up what an idle counter has beyond a first chunk, that too after HR_RESERVE_KEPT_S, and an unused `may_owe`.
+ * True if its record should then be written again. */
 bool hr_reserve_trim(struct hr_reserve_pool *pool, uint32_t index, uint64_t capacity, hr_ns now);
 
 /* Completes all raises in flight. is_stored says whether their records were written. O(raises). */

@@ -84,7 +84,7 @@ static inline void note_charge(struct hr_limiter *limiter, struct hr_cell *cell,
 {
     if (cell->reserve != 0) {
         follow_period(limiter, cell->reserve, &version->rule, &cell->state);
-        hr_reserve_take(&limiter->reserves, cell->reserve, units);
+        hr_reserve_take(&limiter->reserves, cell->reserve, units, limiter->now.steady);
     }
     hr_cell_note_change(limiter, cell, version);
 }

@@ -20,3 +20,9 @@ foreach(part IN ITEMS HandOver NewerCopy)
   set_tests_properties(crash/failing_store_${name} PROPERTIES LABELS crash TIMEOUT 300
                        ENVIRONMENT "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}/../region")
 endforeach()
+foreach(name IN ITEMS damaged_record idle_region)
+  add_test(NAME crash/${name}
+           COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/${name}.py" "$<TARGET_FILE_DIR:headroomd>")
+  set_tests_properties(crash/${name} PROPERTIES LABELS crash TIMEOUT 300
+                       ENVIRONMENT "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}/../region")
+endforeach()

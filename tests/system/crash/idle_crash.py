@@ -1,4 +1,4 @@
-"""What a crash costs the customers of `reserved` quotas who are not busy: at most 1 % of the limit.
+"""What a crash costs the customers of `reserved` quotas who are not busy: at most 1 %, and nothing once idle.
 
     python3 idle_crash.py BUILD"""
 import os
@@ -20,10 +20,10 @@ def spend(node, customer, amounts):
             assert client.ask("check", attributes={f"q{quota}": customer})["allowed"]
 
 
-def verify(node, customer, amounts):
+def verify(node, customer, amounts, per_cent):
     for quota, amount in amounts.items():
         left = node.client().ask("check", attributes={f"q{quota}": customer}, peek=True)["limits"][0]["remaining"]
-        assert amount <= quota - left <= amount + quota // 100, f"{amount} of {quota} spent, {quota - left} charged"
+        assert amount <= quota - left <= amount + quota * per_cent // 100, f"{amount} of {quota} spent, {left} left"
 
 
 def main():
@@ -33,12 +33,12 @@ def main():
         try:
             node.start()
             spend(node, "burst", burst)
-            time.sleep(30)  # a counter is idle after 5 s, and the sweep passes every 10 s
+            time.sleep(30)  # a counter keeps its units for 15 s, and the sweep passes every 10 s
             spend(node, "once", once)
             node.kill()
             node.start()
-            verify(node, "burst", burst)
-            verify(node, "once", once)
+            verify(node, "burst", burst, 0)
+            verify(node, "once", once, 1)
         finally:
             node.kill()
 

@@ -14,6 +14,7 @@
 #include "limiter/fallback/fallback.h"
 #include "limiter/limiter_state.h"
 #include "limiter/persist/range.h"
+#include "limiter/persist/reserve.h"
 #include "limiter/persist/save.h"
 #include "tests/lib/arrivals.h"
 #include "tests/lib/limiter_fixture.h"
@@ -274,7 +275,9 @@ static uint64_t spend_unheard(struct fixture *from, struct fixture *to)
     assert_int_equal(fixture_try(from, "user=a", 1), HR_E_PENDING);
     store_raises(from, to);
     assert_true(fixture_take(from, "user=a", 1));
-    pass_both(from, to, SECONDS(2000));
+    fixture_pass(from, SECONDS(2000)); /* its sweep would give the chunk back */
+    fixture_pass(to, SECONDS(2000));
+    fixture_sweep(to);
     assert_true(fixture_take(from, "user=a", 4));
     pass_both(from, to, SECONDS(1));
     return fixture_remaining(from, "user=a", "l");
@@ -309,6 +312,27 @@ static void who_takes_over_a_copy_has_no_more_left_than_who_spent_of_it(void **s
         fixture_close(&to);
         fixture_close(&heir);
     }
+}
+
+static void an_idle_owner_takes_its_units_back_from_the_copy(void **state)
+{
+    (void)state;
+    struct fixture from, to;
+    struct hr_counter_snapshot snapshot;
+    open_reserved(&from, HR_QUOTA);
+    open_reserved(&to, HR_QUOTA);
+    assert_int_equal(fixture_try(&from, "user=a", 1), HR_E_PENDING);
+    store_raises(&from, &to);
+    assert_true(fixture_take(&from, "user=a", 1));
+    assert_false(hr_limiter_next_changed(from.limiter, from.now, &snapshot));
+    pass_both(&from, &to, SECONDS(HR_RESERVE_KEPT_S));
+    assert_true(hr_limiter_next_changed(from.limiter, from.now, &snapshot));
+    assert_int_equal(receive_counter(to.limiter, HR_FROM_HANDOVER, &snapshot, 0, to.now), HR_OK);
+    assert_int_equal(fixture_try(&from, "user=a", 1), HR_E_PENDING);
+    hr_limiter_range_take_over(to.limiter, all, to.now.steady);
+    assert_int_equal(fixture_remaining(&to, "user=a", "l"), CAPACITY - 1);
+    fixture_close(&from);
+    fixture_close(&to);
 }
 
 static void charge_stored(struct fixture *from, struct fixture *to, uint64_t cost)
@@ -357,7 +381,7 @@ static void a_debt_that_is_long_paid_allows_no_new_one(void **state)
         while (hr_limiter_next_changed(from.limiter, from.now, &snapshot)) {
             assert_true(snapshot.may_owe);
         }
-        fixture_pass(&from, SECONDS(2000));
+        fixture_pass(&from, SECONDS(is_idle ? HR_RESERVE_KEPT_S - 1 : 2000));
         fixture_pass(&to, SECONDS(2000));
         if (is_idle) {
             fixture_sweep(&from);
@@ -782,6 +806,7 @@ int main(void)
         cmocka_unit_test(a_dropped_range_is_gone_and_nothing_else),
         cmocka_unit_test(what_becomes_own_is_saved_and_a_copy_is_not),
         cmocka_unit_test(who_takes_over_a_copy_has_no_more_left_than_who_spent_of_it),
+        cmocka_unit_test(an_idle_owner_takes_its_units_back_from_the_copy),
         cmocka_unit_test(who_takes_over_a_copy_keeps_its_debt),
         cmocka_unit_test(a_debt_that_is_long_paid_allows_no_new_one),
         cmocka_unit_test(a_start_rewrites_the_record_whose_units_it_has_charged),

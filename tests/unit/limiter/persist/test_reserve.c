@@ -102,7 +102,7 @@ static void an_overdrawn_reserve_has_nothing_left(void **state)
         if (in_flight) {
             (void)hr_reserve_raise(&rig.pool, rig.index, CAPACITY, HR_NS_PER_S);
         }
-        hr_reserve_take(&rig.pool, rig.index, 11);
+        hr_reserve_take(&rig.pool, rig.index, 11, HR_NS_PER_S);
         assert_int_equal(reserve->left, 0);
         if (in_flight) {
             hr_reserve_finish_raises(&rig.pool, true, HR_NS_PER_S);
@@ -130,7 +130,7 @@ static void spend_evenly(uint64_t per_ms, hr_ns commit_ns, uint64_t *ret_ahead_m
             stored_at = 0;
         }
         if (hr_reserve_covers(&rig.pool, rig.index, per_ms)) {
-            hr_reserve_take(&rig.pool, rig.index, per_ms);
+            hr_reserve_take(&rig.pool, rig.index, per_ms, now);
         } else {
             ++*ret_waits;
         }
@@ -179,7 +179,7 @@ static void a_chunk_that_runs_dry_behind_other_batches_grows(void **state)
     for (hr_ns ms = 0; ms < 10000; ms++) {
         hr_ns now = 10 * HR_NS_PER_S + ms * HR_NS_PER_MS;
         if (hr_reserve_covers(&rig.pool, rig.index, 1)) {
-            hr_reserve_take(&rig.pool, rig.index, 1);
+            hr_reserve_take(&rig.pool, rig.index, 1, now);
         } else {
             assert_in_range(ms, 0, 5000);
         }
@@ -208,7 +208,7 @@ static void no_schedule_spends_beyond_the_stored_record(void **state)
             uint64_t cost = 1 + hr_rng_below(&rng, 20);
             now += (hr_ns)hr_rng_below(&rng, 200) * HR_NS_PER_MS;
             if (hr_reserve_covers(&rig.pool, rig.index, cost)) {
-                hr_reserve_take(&rig.pool, rig.index, cost);
+                hr_reserve_take(&rig.pool, rig.index, cost, now);
                 spent += cost;
             }
             if (in_flight && hr_rng_chance(&rng, 1, 3)) {
@@ -247,7 +247,7 @@ static void no_schedule_keeps_more_than_a_chunk_ahead(void **state)
             now += (hr_ns)(hr_rng_next(&rng) >> hr_rng_below(&rng, 30)) % (HR_NS_PER_S / 4);
             largest = cost > largest ? cost : largest;
             if (hr_reserve_covers(&rig.pool, rig.index, cost)) {
-                hr_reserve_take(&rig.pool, rig.index, cost);
+                hr_reserve_take(&rig.pool, rig.index, cost, now);
             }
             uint64_t waiting = reserve->awaited > 0 ? reserve->cost : 0;
             if (hr_reserve_next_wanted(&rig.pool) != 0) {
@@ -287,7 +287,7 @@ static void a_rare_request_has_the_store_written_to_once_in_many(void **state)
                     raises++;
                 }
                 if (pass == 0) {
-                    hr_reserve_take(&rig.pool, rig.index, rows[i].cost);
+                    hr_reserve_take(&rig.pool, rig.index, rows[i].cost, k * 10 * HR_NS_PER_S);
                 }
             }
         }

@@ -660,24 +660,52 @@ static void stand_idle(struct rig *rig, int64_t ns)
     answer_all(rig);
 }
 
-static void who_comes_back_within_the_hour_does_not_wait_again(void **state)
+static void idle_for_seconds(struct rig *rig, int seconds)
+{
+    for (int i = 0; i < 100 * seconds; i++) {
+        pass(rig, MS(10));
+        hr_shard_tick(rig->shard, rig->now);
+        (void)commit(rig, false);
+        (void)settle(rig);
+    }
+}
+
+/* The visits span more than the 256 s after which the time of the last use wraps. */
+static void a_caller_waits_again_only_after_a_long_pause(void **state)
 {
     (void)state;
-    struct hr_limit limit = limit_of("b", bucket_rule(1000), HR_RESERVED);
-    struct rig *rig = open_rig(&limit, 1);
-    static const struct {
-        int64_t idle_ns;
-        enum hr_served served;
-    } visits[] = {
-        {0, HR_SERVED_WAITING}, {HR_RESERVE_KEPT_NS / 4, HR_SERVED_ANSWERED}, {HR_RESERVE_KEPT_NS, HR_SERVED_WAITING}};
-    for (size_t i = 0; i < COUNT(visits); i++) {
-        stand_idle(rig, visits[i].idle_ns);
-        enum hr_served served = send(rig, (struct ask){.cost = 2});
-        if (served != visits[i].served) {
-            fail_msg("visit %zu: %d", i, (int)served);
+    struct hr_limit limits[] = {limit_of("b", bucket_rule(100000), HR_RESERVED),
+                                limit_of("q", quota_rule(100000), HR_RESERVED)};
+    for (size_t i = 0; i < COUNT(limits); i++) {
+        struct rig *rig = open_rig(&limits[i], 1);
+        assert_true(take(rig, (struct ask){.cost = 2}));
+        for (int visit = 0; visit < 40; visit++) {
+            idle_for_seconds(rig, visit % 2 == 0 ? 3 : 14);
+            assert_int_equal(send(rig, (struct ask){.cost = 2}), HR_SERVED_ANSWERED);
         }
+        idle_for_seconds(rig, 26);
+        assert_int_equal(send(rig, (struct ask){.cost = 2}), HR_SERVED_WAITING);
         answer_all(rig);
+        close_rig(rig);
     }
+}
+
+static void a_crash_costs_an_idle_counter_nothing(void **state)
+{
+    (void)state;
+    struct hr_limit limit = limit_of("q", quota_rule(1000000), HR_RESERVED);
+    struct rig *rig = open_rig(&limit, 1);
+    for (uint64_t calls = 1; calls <= 3; calls++) {
+        assert_true(take(rig, (struct ask){.cost = 7}));
+        idle_for_seconds(rig, 26);
+        crash(rig);
+        assert_int_equal(remaining(rig, 0), 1000000 - 7 * calls);
+    }
+    assert_true(take(rig, (struct ask){.cost = 7}));
+    idle_for_seconds(rig, 26);
+    assert_true(take(rig, (struct ask){.cost = 7}));
+    crash(rig);
+    assert_in_range(1000000 - remaining(rig, 0), 7 * 5, 7 * (5 + HR_RESERVE_CHUNK_REQUESTS));
     close_rig(rig);
 }
 
@@ -689,13 +717,13 @@ static void crashes_cost_an_idle_counter_one_chunk_and_no_more(void **state)
     struct rig *rig = open_rig(&limit, 1);
     (void)send(rig, (struct ask){.cost = 1});
     answer_all(rig);
-    stand_idle(rig, HR_RESERVE_KEPT_NS / 4);
+    idle_for_seconds(rig, 14);
     assert_int_equal(remaining(rig, 0), 1000);
     for (int i = 0; i < 3; i++) {
         crash(rig);
         assert_int_equal(remaining(rig, 0), 1000 - 1 - 10); /* the request, and 1 % */
     }
-    stand_idle(rig, HR_RESERVE_KEPT_NS / 4);
+    stand_idle(rig, 900 * HR_NS_PER_S);
     assert_int_equal(hr_limiter_usage(hr_shard_limiter(rig->shard)).counters, 0);
     assert_int_equal(remaining(rig, 0), 1000);
     close_rig(rig);
@@ -706,21 +734,17 @@ static void counters_that_nobody_asks_for_leave_room_for_others(void **state)
 {
     (void)state;
     struct hr_limit limit = limit_of("b", bucket_rule(1000), HR_RESERVED);
-    struct rig *rig = open_rig(&limit, 1);
     char user[8];
-    for (int i = 0; i < 400; i++) {
-        (void)snprintf(user, sizeof(user), "u%d", i);
-        assert_true(send(rig, (struct ask){.user = user, .cost = 1}) == HR_SERVED_WAITING || read_decision(rig));
-        answer_all(rig);
-        if (i % 32 == 31) {
-            stand_idle(rig, 100 * HR_NS_PER_S);
-            uint32_t kept = hr_limiter_usage(hr_shard_limiter(rig->shard)).counters;
-            if (kept != (uint32_t)(i < 192 ? i + 1 : 192)) {
-                fail_msg("%d came, %u are kept", i + 1, kept);
-            }
+    for (int count = 32; count <= 256; count += 32) {
+        struct rig *rig = open_rig(&limit, 1);
+        for (int i = 0; i < count; i++) {
+            (void)snprintf(user, sizeof(user), "u%d", i);
+            assert_true(take(rig, (struct ask){.user = user, .cost = 1}));
         }
+        idle_for_seconds(rig, 14);
+        assert_int_equal(hr_limiter_usage(hr_shard_limiter(rig->shard)).counters, count < 192 ? count : 192);
+        close_rig(rig);
     }
-    close_rig(rig);
 }
 
 static bool is_nowhere(void *user, const struct hr_call *call, bool has_begun, struct hr_now now)
@@ -1826,7 +1850,8 @@ int main(void)
         cmocka_unit_test(a_steady_stream_waits_only_while_it_warms_up),
         cmocka_unit_test(a_raise_ahead_of_need_gathers_others_but_none_that_is_waited_for),
         cmocka_unit_test(what_is_forgotten_waits_for_the_flush),
-        cmocka_unit_test(who_comes_back_within_the_hour_does_not_wait_again),
+        cmocka_unit_test(a_caller_waits_again_only_after_a_long_pause),
+        cmocka_unit_test(a_crash_costs_an_idle_counter_nothing),
         cmocka_unit_test(crashes_cost_an_idle_counter_one_chunk_and_no_more),
         cmocka_unit_test(counters_that_nobody_asks_for_leave_room_for_others),
         cmocka_unit_test(a_request_whose_counter_moves_while_it_waits_is_let_go_and_takes_nothing),
