@@ -5,8 +5,8 @@ limits:
     key: [org]
     when: {route: [a, b]}
     quota: 8k/day
-    keep_previous: true
     cost: [{when: {route: a}, cost: 2}]
     overrides: [{when: {org: ["k1*", "k3*"]}, quota: 16k/day}]
   - {name: billed, key: [org], when: {org: "k2*", route: b}, quota: 1M/month, anchor_day: 15}
   - {name: plain, key: [tenant], quota: 10k/day}
+  - {name: kept, key: [org], when: {route: a}, quota: 1M/day, keep_previous: true}
