@@ -2,14 +2,6 @@
 
 #include <string.h>
 
-#include "gossip/message/generation.h"
-
-uint64_t hr_first_incarnation(uint64_t generation, uint32_t level)
-{
-    const uint64_t end = UINT64_C(1) << HR_REFUTATION_BITS;
-    return hr_generation_begin(generation) + end - (end >> level);
-}
-
 uint32_t hr_incarnation_level(uint64_t incarnation)
 {
     uint32_t level = 0;
@@ -25,7 +17,7 @@ static const struct hr_member *find_lowest(const struct hr_members *members, con
     const struct hr_member *lowest = NULL;
     for (uint32_t i = 0; members != NULL && i < members->count; i++) {
         const struct hr_member *member = &members->all[i];
-        if (member->state != HR_MEMBER_LEFT && hr_member_level(member) < level &&
+        if (member->state != HR_MEMBER_LEFT && hr_member_level(member) < level && !hr_member_is_too_old(member) &&
             (region == NULL || strcmp(member->region, region) == 0)) {
             lowest = member;
             level = hr_member_level(member);

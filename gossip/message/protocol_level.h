@@ -10,19 +10,34 @@
 
 #include <stdint.h>
 
+#include "gossip/message/generation.h"
 #include "gossip/message/kinds.h"
 #include "gossip/swim/member.h"
 
-#define HR_PROTOCOL_LEVEL 5 /* of this build */
+#define HR_PROTOCOL_LEVEL 5     /* of this build */
+#define HR_PROTOCOL_LEVEL_MIN 3 /* of release 0.2.0 */
+
+#define HR_TOO_OLD_ADVICE "Upgrade through 0.2.0, or stop the whole region and start it with this release."
 
 /* The first incarnation of a generation at that level. */
-uint64_t hr_first_incarnation(uint64_t generation, uint32_t level);
+static inline uint64_t hr_first_incarnation(uint64_t generation, uint32_t level)
+{
+    const uint64_t end = UINT64_C(1) << HR_REFUTATION_BITS;
+    return hr_generation_begin(generation) + end - (end >> level);
+}
 
 uint32_t hr_incarnation_level(uint64_t incarnation);
 
 static inline uint32_t hr_member_level(const struct hr_member *member)
 {
     return hr_incarnation_level(member->incarnation);
+}
+
+/* Such a member is refused: it is sent only SWIM's messages, and no others are taken from it. SWIM still follows it,
+ * so that it can be named, and is never reported dead while it runs. */
+static inline bool hr_member_is_too_old(const struct hr_member *member)
+{
+    return member->incarnation < hr_first_incarnation(hr_generation_of(member->incarnation), HR_PROTOCOL_LEVEL_MIN);
 }
 
 /* True if the member can read this kind of message. An older node refuses it as malformed. */
@@ -32,8 +47,8 @@ static inline bool hr_member_understands(const struct hr_member *member, enum hr
 }
 
 /* The lowest level among the known members of this node's region, or of all regions. Dead members count, because they
- * may only be cut off; members that left or were forgotten do not. members may be NULL: the node is alone. O(members);
- * the result only changes together with members->view. */
+ * may only be cut off; members that left, were forgotten or are too old do not. members may be NULL: the node is alone.
+ * O(members); the result only changes together with members->view. */
 uint32_t hr_region_level(const struct hr_members *members);
 uint32_t hr_cluster_level(const struct hr_members *members);
 

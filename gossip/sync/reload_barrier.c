@@ -1,9 +1,7 @@
 #include "gossip/sync/reload_barrier.h"
 
 #include "base/assert.h"
-#include "base/feature_level.h"
 #include "base/le.h"
-#include "gossip/message/protocol_level.h"
 
 #define ASK_NS (100 * HR_NS_PER_MS)
 #define MESSAGE_BYTES 9
@@ -18,17 +16,11 @@ static void send_digest(struct hr_outbox *outbox, const struct hr_member *member
                    (struct hr_span){(const char *)body, sizeof(body)}); /* the question is repeated */
 }
 
-static uint64_t digest_for(const struct hr_reload_barrier *barrier, const struct hr_member *member)
+void hr_reload_barrier_set(struct hr_reload_barrier *barrier, uint64_t digest, hr_ns now)
 {
-    return hr_member_level(member) >= HR_LEVEL_RELOAD_PARSED ? barrier->digests.parsed : barrier->digests.written;
-}
-
-void hr_reload_barrier_set(struct hr_reload_barrier *barrier, struct hr_reload_digests digests, hr_ns now)
-{
-    if (!barrier->is_watching || digests.parsed != barrier->digests.parsed ||
-        digests.written != barrier->digests.written) {
+    if (!barrier->is_watching || digest != barrier->digest) {
         *barrier = (struct hr_reload_barrier){
-            .is_watching = true, .digests = digests, .wait_until = now + HR_RELOAD_WAIT_NS_MAX, .ask_at = now};
+            .is_watching = true, .digest = digest, .wait_until = now + HR_RELOAD_WAIT_NS_MAX, .ask_at = now};
     }
 }
 
@@ -36,7 +28,6 @@ static bool takes_part(const struct hr_members *members, uint32_t index)
 {
     const struct hr_member *member = &members->all[index];
     return index != members->self && hr_member_is_live(member) &&
-           hr_member_understands(member, HR_PEER_MESSAGE_RELOAD) &&
            hr_span_equal(hr_span_of(member->region), hr_span_of(members->all[members->self].region));
 }
 
@@ -55,7 +46,7 @@ const struct hr_member *hr_reload_barrier_poll(struct hr_reload_barrier *barrier
         }
         awaited = &members->all[i];
         if (is_due) {
-            send_digest(outbox, awaited, true, digest_for(barrier, awaited));
+            send_digest(outbox, awaited, true, barrier->digest);
         }
     }
     return awaited;
@@ -71,9 +62,8 @@ void hr_reload_barrier_receive(struct hr_reload_barrier *barrier, const struct h
     if (body.bytes != MESSAGE_BYTES) {
         return;
     }
-    uint64_t own = digest_for(barrier, &members->all[from]);
-    barrier->has_it[from] = digest == own;
+    barrier->has_it[from] = digest == barrier->digest;
     if (is_question) {
-        send_digest(outbox, &members->all[from], false, barrier->is_watching ? own : digest);
+        send_digest(outbox, &members->all[from], false, barrier->is_watching ? barrier->digest : digest);
     }
 }

@@ -5,8 +5,7 @@
  * same, for at most HR_RELOAD_WAIT_NS_MAX. The last node's question releases all the others at once.
  *
  * Message (HR_PEER_MESSAGE_RELOAD): 1 for a question or 0 for an answer (1 byte), and the digest of the sender's newest
- * limits (8, little-endian). A node that does not watch its file echoes the digest of the question. Two nodes use the
- * digest that the older of them knows.
+ * limits (8, little-endian). A node that does not watch its file echoes the digest of the question.
  *
  * Thread: the first worker's. Pure. Memory: the struct, zero-filled at first. */
 #ifndef HR_GOSSIP_SYNC_RELOAD_BARRIER_H
@@ -18,20 +17,15 @@
 
 #define HR_RELOAD_WAIT_NS_MAX (120 * HR_NS_PER_S)
 
-struct hr_reload_digests {
-    uint64_t parsed;  /* of the limits' identities (node/admin/limits/identity.c) */
-    uint64_t written; /* of their text, for members below HR_LEVEL_RELOAD_PARSED (node/config/watch/watched_limits.c) */
-};
-
 struct hr_reload_barrier {
     bool is_watching;
-    struct hr_reload_digests digests;
+    uint64_t digest; /* of the limits' identities (node/admin/limits/identity.c) */
     hr_ns wait_until, ask_at;
     bool has_it[HR_MEMBERS_MAX]; /* by member index */
 };
 
-/* This node has read limits with these digests. If one is new, a wait begins. */
-void hr_reload_barrier_set(struct hr_reload_barrier *barrier, struct hr_reload_digests digests, hr_ns now);
+/* This node has read limits with this digest. If it is new, a wait begins. */
+void hr_reload_barrier_set(struct hr_reload_barrier *barrier, uint64_t digest, hr_ns now);
 
 /* Call in each turn while waiting; sends the questions that are due. Returns a member that is still awaited, or NULL if
  * the wait is over. members may be NULL: the node is alone. */

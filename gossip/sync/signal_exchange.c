@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/defect.h"
-#include "gossip/message/protocol_level.h"
 #include "limiter/signal/live_codec.h"
 
 #define NODES_MAX 64 /* of a region */
@@ -153,7 +152,6 @@ static bool is_neighbour(const struct hr_members *members, uint32_t index)
 {
     const struct hr_member *member = &members->all[index];
     return index != members->self && hr_member_is_live(member) &&
-           hr_member_understands(member, HR_PEER_MESSAGE_SIGNALS) &&
            strcmp(member->region, members->all[members->self].region) == 0;
 }
 

@@ -193,7 +193,7 @@ static void send_differences(struct hr_table_exchange *exchange, uint64_t to, co
         }
     }
     flush(&draft);
-    if (sent >= REPAIR_ENTRIES_MAX && hr_peer_message_info(exchange->kind)->level >= HR_LEVEL_TABLE_MORE) {
+    if (sent >= REPAIR_ENTRIES_MAX) {
         send_sum(exchange, MORE, to);
     }
 }

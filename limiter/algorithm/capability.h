@@ -26,18 +26,18 @@ enum hr_capability {
 
 #define HR_TOKEN_BUCKET_CAPABILITIES (HR_HAS_RATE | HR_IS_BUCKET | HR_CAN_BE_HOT | HR_HAS_FAST_PATH)
 
-/* Columns: enum value (stored, so append only), name in files and answers, operations (algorithm.h), first protocol
- * level that has it, capabilities. */
-#define HR_ALGORITHM_LIST(X)                                                                                           \
-    X(HR_TOKEN_BUCKET, "token_bucket", hr_bucket_ops, 0, HR_TOKEN_BUCKET_CAPABILITIES)                                 \
-    X(HR_GCRA, "gcra", hr_bucket_ops, 0, HR_TOKEN_BUCKET_CAPABILITIES)                                                 \
-    X(HR_LEAKY_BUCKET, "leaky_bucket", hr_bucket_ops, 0, HR_HAS_RATE | HR_IS_BUCKET | HR_DELAYS)                       \
-    X(HR_FIXED_WINDOW, "fixed_window", hr_fixed_window_ops, 0, HR_HAS_RATE | HR_RESETS_EACH_PERIOD | HR_CAN_BE_HOT)    \
-    X(HR_SLIDING_WINDOW, "sliding_window", hr_sliding_window_ops, 0, HR_HAS_RATE | HR_WEIGHS_PREVIOUS | HR_CAN_BE_HOT) \
-    X(HR_SLIDING_LOG, "sliding_log", hr_sliding_log_ops, 0, HR_HAS_RATE | HR_HAS_LOG)                                  \
-    X(HR_QUOTA, "quota", hr_quota_ops, 0, HR_HAS_CALENDAR | HR_RESETS_EACH_PERIOD | HR_CAN_BE_HOT | HR_HAS_FAST_PATH)  \
-    X(HR_CONCURRENCY, "concurrency", hr_concurrency_ops, 0, HR_HAS_LEASES)                                             \
-    X(HR_RETRY_BUDGET, "retry_budget", hr_retry_budget_ops, 1, HR_HAS_TWIN)
+/* Columns: enum value (stored, so append only), name in files and answers, operations (algorithm.h),
+ * capabilities. */
+#define HR_ALGORITHM_LIST(X)                                                                                        \
+    X(HR_TOKEN_BUCKET, "token_bucket", hr_bucket_ops, HR_TOKEN_BUCKET_CAPABILITIES)                                 \
+    X(HR_GCRA, "gcra", hr_bucket_ops, HR_TOKEN_BUCKET_CAPABILITIES)                                                 \
+    X(HR_LEAKY_BUCKET, "leaky_bucket", hr_bucket_ops, HR_HAS_RATE | HR_IS_BUCKET | HR_DELAYS)                       \
+    X(HR_FIXED_WINDOW, "fixed_window", hr_fixed_window_ops, HR_HAS_RATE | HR_RESETS_EACH_PERIOD | HR_CAN_BE_HOT)    \
+    X(HR_SLIDING_WINDOW, "sliding_window", hr_sliding_window_ops, HR_HAS_RATE | HR_WEIGHS_PREVIOUS | HR_CAN_BE_HOT) \
+    X(HR_SLIDING_LOG, "sliding_log", hr_sliding_log_ops, HR_HAS_RATE | HR_HAS_LOG)                                  \
+    X(HR_QUOTA, "quota", hr_quota_ops, HR_HAS_CALENDAR | HR_RESETS_EACH_PERIOD | HR_CAN_BE_HOT | HR_HAS_FAST_PATH)  \
+    X(HR_CONCURRENCY, "concurrency", hr_concurrency_ops, HR_HAS_LEASES)                                             \
+    X(HR_RETRY_BUDGET, "retry_budget", hr_retry_budget_ops, HR_HAS_TWIN)
 
 enum hr_algorithm {
 #define X(value, ...) value,
@@ -47,12 +47,12 @@ enum hr_algorithm {
 
 /* A penalty's strikes are a counter too (strikes.h), but no limit can select their algorithm. The value is stored. */
 #define HR_STRIKES ((enum hr_algorithm)15)
-#define HR_COUNTER_ALGORITHM_LIST(X) HR_ALGORITHM_LIST(X) X(HR_STRIKES, "strikes", hr_strikes_ops, 1, HR_HAS_LOG)
+#define HR_COUNTER_ALGORITHM_LIST(X) HR_ALGORITHM_LIST(X) X(HR_STRIKES, "strikes", hr_strikes_ops, HR_HAS_LOG)
 
 /* True if the algorithm has at least one of the capabilities. */
 HR_FOLDED static inline bool hr_algorithm_has(enum hr_algorithm algorithm, unsigned capabilities)
 {
-#define X(value, name, operations, level, own) || ((capabilities & (own)) != 0 && algorithm == (value))
+#define X(value, name, operations, own) || ((capabilities & (own)) != 0 && algorithm == (value))
     return false HR_COUNTER_ALGORITHM_LIST(X);
 #undef X
 }

@@ -54,14 +54,14 @@ bool hr_earlier_order_update(struct hr_earlier_order *order, const struct hr_lim
 }
 
 uint32_t hr_earlier_order_anchor(const struct hr_earlier_order *order, const struct hr_limiter *limiter,
-                                 struct hr_check_limits limits, bool is_keyed)
+                                 struct hr_check_limits limits)
 {
     uint32_t anchor = 0;
     for (uint32_t i = 1; i < limits.count; i++) {
         const struct hr_limit *limit = &limiter->set->limits[limits.at[i]],
                               *best = &limiter->set->limits[limits.at[anchor]];
         uint32_t rank = order->ranks[limits.at[i]], best_rank = order->ranks[limits.at[anchor]];
-        bool by_key = is_keyed && rank != UINT32_MAX && best_rank != UINT32_MAX;
+        bool by_key = rank != UINT32_MAX && best_rank != UINT32_MAX;
         if ((by_key && hr_anchor_prefers(limit, best)) ||
             (rank < best_rank && !(by_key && hr_anchor_prefers(best, limit)))) {
             anchor = i;

@@ -40,8 +40,8 @@ void hr_earlier_order_init(struct hr_earlier_order *order, uint32_t limits_max, 
 /* Call after each load. True: it may have changed an anchor, other than by deleting it. O(limits). */
 bool hr_earlier_order_update(struct hr_earlier_order *order, const struct hr_limiter *limiter);
 
-/* The position of the anchor under the earlier order. is_keyed: the region has HR_LEVEL_KEYED_ANCHOR. */
+/* The position of the anchor under the earlier order. */
 uint32_t hr_earlier_order_anchor(const struct hr_earlier_order *order, const struct hr_limiter *limiter,
-                                 struct hr_check_limits limits, bool is_keyed);
+                                 struct hr_check_limits limits);
 
 #endif

@@ -119,14 +119,12 @@ static void read_estimate(struct hr_usage_pool *pool, uint32_t index, const stru
     }
 }
 
-/* What protocol level 2 lacks. The orphans end the totals of regions, so they precede the rest even if they are empty.
+/* What a short record lacks. The orphans end the totals of regions, so they precede the rest even if they are empty.
  */
-static void write_additions(struct hr_le_writer *out, const struct hr_usage_pool *pool, uint32_t index,
-                            bool has_generations)
+static void write_additions(struct hr_le_writer *out, const struct hr_usage_pool *pool, uint32_t index)
 {
     const struct hr_usage *record = hr_usage_at(pool, index);
     struct hr_usage_totals orphans = hr_usage_totals(record, hr_usage_orphans(pool));
-    orphans.generation = has_generations ? orphans.generation : 0;
     if (!hr_usage_totals_are_empty(orphans) || record->pending > 0 || record->has_estimate) {
         hr_le_write_u32(out, ORPHANS_TAG);
         hr_usage_write_totals(out, orphans);
@@ -145,8 +143,7 @@ static bool write_record(const struct hr_usage_pool *pool, uint32_t index, bool 
                          struct hr_counter_snapshot *snapshot)
 {
     const struct hr_usage *record = hr_usage_at(pool, index);
-    bool has_generations =
-        (!is_short && !pool->is_mixed) || hr_usage_kind_of((enum hr_algorithm)snapshot->algorithm) != HR_USAGE_PERIODIC;
+    bool has_generations = !is_short || hr_usage_kind_of((enum hr_algorithm)snapshot->algorithm) != HR_USAGE_PERIODIC;
     struct hr_le_writer out = hr_le_writer_of(snapshot->usage, sizeof(snapshot->usage));
     hr_le_write_u8(
         &out,
@@ -173,7 +170,7 @@ static bool write_record(const struct hr_usage_pool *pool, uint32_t index, bool 
         }
     }
     if (!is_short) {
-        write_additions(&out, pool, index, has_generations);
+        write_additions(&out, pool, index);
     }
     snapshot->usage_bytes = (uint8_t)out.used;
     return !out.failed;

@@ -6,7 +6,7 @@
  *     totals: generation varint, spent varint, refunded varint
  *     epoch: varint of since x 2 + is_reset
  *
- * Below protocol level 3, the totals of a period have generation 0, and a reader skips the additions.
+ * In a record of release 0.1.0, the totals of a period have generation 0, and there are no additions.
  * What was still to be reported is not saved: a new owner reports everything. Thread: the limiter's. Pure. */
 #ifndef HR_LIMITER_LOOSE_CODEC_H
 #define HR_LIMITER_LOOSE_CODEC_H

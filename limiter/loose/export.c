@@ -186,13 +186,9 @@ const struct hr_usage_report *hr_usage_address(struct hr_usage_export *export, u
     report->is_resync = (export->resync >> region & 1) != 0;
     report->yours = hr_usage_totals(record, region);
     report->is_repeat = (record->confirmed >> region & 1) != 0;
-    if (!pool->is_mixed) {
-        report->wants_answer = (record->awaited >> region & 1) != 0;
-        report->snapshot =
-            needs_snapshot(pool, record, report) ? snapshot_of(export->limiter, export->cell, report->is_resync) : NULL;
-    } else if (hr_usage_kind_of(report->rule.algorithm) == HR_USAGE_PERIODIC) {
-        report->totals.generation = report->yours.generation = 0;
-    }
+    report->wants_answer = (record->awaited >> region & 1) != 0;
+    report->snapshot =
+        needs_snapshot(pool, record, report) ? snapshot_of(export->limiter, export->cell, report->is_resync) : NULL;
     return report;
 }
 

@@ -131,7 +131,7 @@ static void import_periodic(struct hr_usage_counter *counter, const struct hr_us
         hr_usage_find_orphans(counter);
     }
     uint64_t before = hr_usage_net(counter);
-    if (hr_usage_merge_period(counter, theirs, is_whole) && is_whole && !counter->pool->is_mixed) {
+    if (hr_usage_merge_period(counter, theirs, is_whole) && is_whole) {
         hr_usage_want_resync(counter, (uint8_t)(1U << origin->region));
     }
     uint64_t after = hr_usage_net(counter);

@@ -139,11 +139,8 @@ static inline const char *hr_usage_class_name(enum hr_usage_class priority)
 struct hr_usage_pool {
     struct hr_usage_regions regions; /* count 0: there is no room for records */
     struct hr_usage_side side;
-    bool has_old_member;  /* some node of the cluster does not support loose caps */
     bool may_lose_apart;  /* some node of the cluster is below protocol level 4, and saves records without is_apart */
     bool may_absorb;      /* some node of the cluster is below protocol level 4, and drops its records when alone */
-    bool is_mixed;        /* some node of the cluster is below protocol level 3, so only what it can read is written */
-    bool is_suspended;    /* a node of the region cannot read records, so none is created or saved */
     bool is_weightless;   /* this region has weight 0, and may be stopped for good at any time */
     bool has_presumed;    /* some record may hold presumed units */
     bool has_all_regions; /* each region that can spend is heard, has caught up, and its reports are not late */

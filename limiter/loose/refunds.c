@@ -51,7 +51,7 @@ bool hr_refunds_defer(struct hr_limiter *limiter, const struct hr_touched *touch
                       struct hr_context *context)
 {
     struct hr_usage_pool *pool = &limiter->usage;
-    if (!hr_usage_is_on(pool) || pool->is_mixed || hr_usage_other_regions(pool) == 0) {
+    if (!hr_usage_is_on(pool) || hr_usage_other_regions(pool) == 0) {
         return false;
     }
     if (hr_table_find(&limiter->table, touched->id) == NULL) {

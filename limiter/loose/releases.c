@@ -20,7 +20,7 @@ bool hr_releases_add(struct hr_usage_pool *pool, struct hr_id128 lease)
     while (region < pool->regions.count && hr_usage_sign_lease(lease, pool->regions.tags[region]).lo != lease.lo) {
         region++;
     }
-    if (region == pool->regions.count || region == pool->regions.self || pool->is_mixed) {
+    if (region == pool->regions.count || region == pool->regions.self) {
         return false;
     }
     if (releases->end - releases->first == HR_USAGE_RELEASES_MAX) {
@@ -33,7 +33,7 @@ bool hr_releases_add(struct hr_usage_pool *pool, struct hr_id128 lease)
 bool hr_releases_next(struct hr_usage_pool *pool, struct hr_usage_export *ret_export)
 {
     struct hr_usage_releases *releases = &pool->releases;
-    while (releases->next != releases->end && !pool->is_mixed) {
+    while (releases->next != releases->end) {
         const struct hr_usage_release *release = release_at(releases, releases->next++);
         if (release->regions != 0) {
             *ret_export = (struct hr_usage_export){

@@ -35,7 +35,6 @@ struct hr_usage_report {
     bool was_resync; /* the receiver has dropped `yours` and the snapshot; no request has caused it */
     bool is_repeat;  /* the receiver may have booked a part of these totals, and forgotten it */
 
-    /* From protocol level 3. */
     bool wants_answer;                          /* the receiver is to report at once (refunds.h) */
     bool is_release;                            /* `id` is a lease that the receiver has granted (releases.h) */
     const struct hr_counter_snapshot *snapshot; /* NULL, or the sender's record and state, without id and rule */

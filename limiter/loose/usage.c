@@ -298,7 +298,7 @@ void hr_usage_note_refund(struct hr_cell *cell, const struct hr_version *version
 void hr_usage_note_previous_refund(struct hr_cell *cell, const struct hr_version *version, uint64_t units,
                                    const struct hr_context *context)
 {
-    if (units > 0 && has_totals(cell, version, context) && !context->usage->is_mixed) {
+    if (units > 0 && has_totals(cell, version, context)) {
         struct hr_usage_counter counter = hr_usage_open(cell, version, context);
         struct hr_usage_totals totals = own_totals(&counter, units);
         totals.refunded += units;

@@ -49,7 +49,7 @@ static inline uint64_t hr_usage_excess(uint64_t a, uint64_t b)
  * that a region which was removed can return (merge.h). */
 static inline bool hr_usage_is_kept(const struct hr_usage_pool *pool, bool has_record)
 {
-    return pool->regions.count > (has_record ? 0U : 1U) && !pool->is_suspended;
+    return pool->regions.count > (has_record ? 0U : 1U);
 }
 
 static inline bool hr_usage_is_on(const struct hr_usage_pool *pool)
@@ -99,8 +99,7 @@ void hr_usage_note_refund(struct hr_cell *cell, const struct hr_version *version
 void hr_usage_note_undo(struct hr_cell *cell, const struct hr_version *version, uint64_t cost,
                         const struct hr_context *context);
 
-/* Call before a refund to the previous window of a sliding window. Nodes below protocol level 3 would credit their
- * current window, so it is not reported while there are any. */
+/* Call before a refund to the previous window of a sliding window. */
 void hr_usage_note_previous_refund(struct hr_cell *cell, const struct hr_version *version, uint64_t units,
                                    const struct hr_context *context);
 

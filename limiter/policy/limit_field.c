@@ -19,7 +19,7 @@ static_assert(HR_LIMIT_FIELDS <= 64, "a set of fields is a uint64_t");
     .choice_count = sizeof((const char *[]){__VA_ARGS__}) / sizeof(char *)
 
 const struct hr_limit_field_spec hr_limit_fields[HR_LIMIT_FIELDS] = {
-#define X(value, key, first_level, is_set, ...) [value] = {.name = (key), .level = (first_level), __VA_ARGS__},
+#define X(value, key, is_set, ...) [value] = {.name = (key), __VA_ARGS__},
     HR_LIMIT_FIELD_LIST(X)
 #undef X
 };
@@ -27,7 +27,7 @@ const struct hr_limit_field_spec hr_limit_fields[HR_LIMIT_FIELDS] = {
 uint64_t hr_limit_fields_of(const struct hr_limit *limit)
 {
     uint64_t fields = 0;
-#define X(value, key, level, is_set, ...) fields |= (uint64_t)(is_set) << (value);
+#define X(value, key, is_set, ...) fields |= (uint64_t)(is_set) << (value);
     HR_LIMIT_FIELD_LIST(X)
 #undef X
     return fields;
@@ -37,8 +37,7 @@ uint64_t hr_limit_fields_of(const struct hr_limit *limit)
 const char *hr_limit_field_not_fast(const struct hr_limit *limit)
 {
     const char *found = NULL;
-#define X(value, key, level, is_set, ...) \
-    found = found == NULL && !hr_limit_fields[value].is_fast && (is_set) ? (key) : found;
+#define X(value, key, is_set, ...) found = found == NULL && !hr_limit_fields[value].is_fast && (is_set) ? (key) : found;
     HR_LIMIT_FIELD_LIST(X)
 #undef X
     return found;
@@ -47,7 +46,7 @@ const char *hr_limit_field_not_fast(const struct hr_limit *limit)
 const char *hr_limit_field_not_hot(const struct hr_limit *limit)
 {
     const char *found = NULL;
-#define X(value, key, level, is_set, ...)                                                                          \
+#define X(value, key, is_set, ...)                                                                                 \
     found = found == NULL && !hr_limit_fields[value].is_fast && !hr_limit_fields[value].is_hot && (is_set) ? (key) \
                                                                                                            : found;
     HR_LIMIT_FIELD_LIST(X)

@@ -1,5 +1,5 @@
-/* The table of the fields of a limit. The parser, limits.get, the choice of the fast path, the upgrade check and the
- * reload barrier all read it. A unit test holds docs/limits.schema.json against it.
+/* The table of the fields of a limit. The parser, limits.get and the choice of the fast path all read it. A unit test
+ * holds docs/limits.schema.json against it.
  *
  * Thread: any. Pure. */
 #ifndef HR_LIMITER_POLICY_LIMIT_FIELD_H
@@ -14,72 +14,71 @@
 /* Append only: error messages list the keys in this order. Columns:
  *   1. the enum value
  *   2. the key in a limits file
- *   3. the first protocol level that has it (gossip/message/protocol_level.h)
- *   4. an expression that is true if `limit` has the field, with a value other than its default
- *   5. its type: BOOL, PERCENT, DURATION or CHOICE of a member of struct hr_limit, which is then read and written
+ *   3. an expression that is true if `limit` has the field, with a value other than its default
+ *   4. its type: BOOL, PERCENT, DURATION or CHOICE of a member of struct hr_limit, which is then read and written
  *      without further code; or CUSTOM. A choice lists its names in the order of the member's enum.
  * Optional members of struct hr_limit_field_spec follow. */
 /* clang-format off */
 #define HR_LIMIT_FIELD_LIST(X)                                                                                         \
-    X(HR_FIELD_NAME, "name", 0, true, CUSTOM, .is_fast = true, .identity = 1)                                          \
-    X(HR_FIELD_DESCRIPTION, "description", 1, limit->description.bytes > 0, CUSTOM, .is_fast = true)                   \
-    X(HR_FIELD_KEY, "key", 0, limit->key_count > 0, CUSTOM, .is_fast = true, .identity = 3)                            \
-    X(HR_FIELD_WHEN, "when", 0, limit->when_count > 0, CUSTOM, .is_fast = true)                                        \
-    X(HR_FIELD_ALGORITHM, "algorithm", 0, true, CUSTOM, .is_fast = true, .identity = 2)                                \
-    X(HR_FIELD_RATE, "rate", 0, hr_algorithm_has_rate(limit->rule.algorithm), CUSTOM,                                  \
+    X(HR_FIELD_NAME, "name", true, CUSTOM, .is_fast = true)                                                            \
+    X(HR_FIELD_DESCRIPTION, "description", limit->description.bytes > 0, CUSTOM, .is_fast = true)                      \
+    X(HR_FIELD_KEY, "key", limit->key_count > 0, CUSTOM, .is_fast = true)                                              \
+    X(HR_FIELD_WHEN, "when", limit->when_count > 0, CUSTOM, .is_fast = true)                                           \
+    X(HR_FIELD_ALGORITHM, "algorithm", true, CUSTOM, .is_fast = true)                                                  \
+    X(HR_FIELD_RATE, "rate", hr_algorithm_has_rate(limit->rule.algorithm), CUSTOM,                                     \
       .parameter_of = HR_HAS_RATE, .is_fast = true)                                                                    \
-    X(HR_FIELD_BURST, "burst", 0, hr_algorithm_is_bucket(limit->rule.algorithm) && !limit->denies_all, CUSTOM,         \
+    X(HR_FIELD_BURST, "burst", hr_algorithm_is_bucket(limit->rule.algorithm) && !limit->denies_all, CUSTOM,            \
       .parameter_of = HR_IS_BUCKET, .is_fast = true)                                                                   \
-    X(HR_FIELD_QUOTA, "quota", 0, hr_algorithm_has_calendar(limit->rule.algorithm), CUSTOM,                            \
+    X(HR_FIELD_QUOTA, "quota", hr_algorithm_has_calendar(limit->rule.algorithm), CUSTOM,                               \
       .parameter_of = HR_HAS_CALENDAR, .is_fast = true)                                                                \
-    X(HR_FIELD_TIME_ZONE, "time_zone", 0, limit->rule.zone != NULL, CUSTOM,                                            \
+    X(HR_FIELD_TIME_ZONE, "time_zone", limit->rule.zone != NULL, CUSTOM,                                               \
       .parameter_of = HR_HAS_CALENDAR, .is_fast = true)                                                                \
-    X(HR_FIELD_ANCHOR_DAY, "anchor_day", 1, limit->anchor_day > 0 || limit->anchor_from.bytes > 0, CUSTOM,             \
+    X(HR_FIELD_ANCHOR_DAY, "anchor_day", limit->anchor_day > 0 || limit->anchor_from.bytes > 0, CUSTOM,                \
       .parameter_of = HR_HAS_CALENDAR, .is_hot = true,                                                                 \
       .not_strict = "the regions' shares and loans last for a calendar month")                                         \
-    X(HR_FIELD_SLOTS, "slots", 0, hr_algorithm_has_leases(limit->rule.algorithm), CUSTOM,                              \
+    X(HR_FIELD_SLOTS, "slots", hr_algorithm_has_leases(limit->rule.algorithm), CUSTOM,                                 \
       .parameter_of = HR_HAS_LEASES)                                                                                   \
-    X(HR_FIELD_TTL, "ttl", 0, limit->rule.ttl_ns > 0, DURATION(rule.ttl_ns), .parameter_of = HR_HAS_LEASES)            \
-    X(HR_FIELD_MAX_HOLD, "max_hold", 1, limit->rule.max_hold_ns > 0, DURATION(rule.max_hold_ns),                       \
+    X(HR_FIELD_TTL, "ttl", limit->rule.ttl_ns > 0, DURATION(rule.ttl_ns), .parameter_of = HR_HAS_LEASES)               \
+    X(HR_FIELD_MAX_HOLD, "max_hold", limit->rule.max_hold_ns > 0, DURATION(rule.max_hold_ns),                          \
       .parameter_of = HR_HAS_LEASES)                                                                                   \
-    X(HR_FIELD_RETRY_WHEN, "retry_when", 1, limit->retry_when.count > 0, CUSTOM, .parameter_of = HR_HAS_TWIN)          \
-    X(HR_FIELD_RATIO, "ratio", 1, limit->retry_when.count > 0, PERCENT(rule.ratio_ppm), .parameter_of = HR_HAS_TWIN)   \
-    X(HR_FIELD_MIN_RETRIES, "min_retries", 1, limit->retry_when.count > 0, CUSTOM, .parameter_of = HR_HAS_TWIN)        \
-    X(HR_FIELD_WINDOW, "window", 1, limit->retry_when.count > 0, DURATION(rule.period_ns),                             \
+    X(HR_FIELD_RETRY_WHEN, "retry_when", limit->retry_when.count > 0, CUSTOM, .parameter_of = HR_HAS_TWIN)             \
+    X(HR_FIELD_RATIO, "ratio", limit->retry_when.count > 0, PERCENT(rule.ratio_ppm), .parameter_of = HR_HAS_TWIN)      \
+    X(HR_FIELD_MIN_RETRIES, "min_retries", limit->retry_when.count > 0, CUSTOM, .parameter_of = HR_HAS_TWIN)           \
+    X(HR_FIELD_WINDOW, "window", limit->retry_when.count > 0, DURATION(rule.period_ns),                                \
       .parameter_of = HR_HAS_TWIN)                                                                                     \
-    X(HR_FIELD_COST, "cost", 1, limit->cost_count > 0, CUSTOM, .is_hot = true)                                         \
-    X(HR_FIELD_OVERRIDES, "overrides", 1, limit->override_count > 0, CUSTOM, .is_hot = true,                           \
+    X(HR_FIELD_COST, "cost", limit->cost_count > 0, CUSTOM, .is_hot = true)                                            \
+    X(HR_FIELD_OVERRIDES, "overrides", limit->override_count > 0, CUSTOM, .is_hot = true,                              \
       .not_strict = "its amount is divided among the regions in advance, and cannot depend on the request")            \
-    X(HR_FIELD_WARN_AT, "warn_at", 1, limit->warn_ppm > 0, PERCENT(warn_ppm), .is_hot = true)                          \
-    X(HR_FIELD_JITTER, "jitter", 1, limit->jitter_ppm > 0, PERCENT(jitter_ppm), .is_hot = true)                        \
-    X(HR_FIELD_CANARY, "canary", 1, limit->has_canary, PERCENT(canary_ppm))                                            \
-    X(HR_FIELD_PENALTY, "penalty", 1, limit->penalty != NULL, CUSTOM)                                                  \
-    X(HR_FIELD_COUNT_DENIED, "count_denied", 1, limit->count_denied, BOOL(count_denied),                               \
+    X(HR_FIELD_WARN_AT, "warn_at", limit->warn_ppm > 0, PERCENT(warn_ppm), .is_hot = true)                             \
+    X(HR_FIELD_JITTER, "jitter", limit->jitter_ppm > 0, PERCENT(jitter_ppm), .is_hot = true)                           \
+    X(HR_FIELD_CANARY, "canary", limit->has_canary, PERCENT(canary_ppm))                                               \
+    X(HR_FIELD_PENALTY, "penalty", limit->penalty != NULL, CUSTOM)                                                     \
+    X(HR_FIELD_COUNT_DENIED, "count_denied", limit->count_denied, BOOL(count_denied),                                  \
       .not_strict = "a region cannot spend more than its share")                                                       \
-    X(HR_FIELD_SCOPE, "scope", 0, limit->scope != HR_SCOPE_REGION, CHOICE(scope, "region", "global"), .is_fast = true) \
-    X(HR_FIELD_RESERVE, "reserve", 0, hr_limit_is_strict(limit) && limit->reserve_ppm != HR_RESERVE_PPM_DEFAULT,       \
+    X(HR_FIELD_SCOPE, "scope", limit->scope != HR_SCOPE_REGION, CHOICE(scope, "region", "global"), .is_fast = true)    \
+    X(HR_FIELD_RESERVE, "reserve", hr_limit_is_strict(limit) && limit->reserve_ppm != HR_RESERVE_PPM_DEFAULT,          \
       PERCENT(reserve_ppm), .is_fast = true)                                                                           \
-    X(HR_FIELD_SLACK, "slack", 0, limit->slack_ppm > 0, PERCENT(slack_ppm), .is_fast = true)                           \
-    X(HR_FIELD_MODE, "mode", 0, limit->mode != HR_ENFORCE, CHOICE(mode, "enforce", "shadow"), .is_hot = true)          \
-    X(HR_FIELD_DURABILITY, "durability", 0,                                                                            \
+    X(HR_FIELD_SLACK, "slack", limit->slack_ppm > 0, PERCENT(slack_ppm), .is_fast = true)                              \
+    X(HR_FIELD_MODE, "mode", limit->mode != HR_ENFORCE, CHOICE(mode, "enforce", "shadow"), .is_hot = true)             \
+    X(HR_FIELD_DURABILITY, "durability",                                                                               \
       hr_limit_is_strict(limit) ? !limit->implies_durability : limit->durability != HR_PERIODIC,                       \
       CHOICE(durability, "periodic", "memory", "reserved"), .is_fast = true)                                           \
-    X(HR_FIELD_ON_UNAVAILABLE, "on_unavailable", 0,                                                                    \
+    X(HR_FIELD_ON_UNAVAILABLE, "on_unavailable",                                                                       \
       hr_limit_is_strict(limit) ? !limit->implies_on_unavailable : limit->on_unavailable != HR_UNAVAILABLE_LOCAL,      \
       CHOICE(on_unavailable, "local", "allow", "deny"), .is_fast = true)                                               \
-    X(HR_FIELD_SHARD_BY, "shard_by", 2, limit->shard_by.bytes > 0, CUSTOM, .is_fast = true, .identity = 4)             \
-    X(HR_FIELD_AUDIT, "audit", 2, limit->audit, BOOL(audit), .is_hot = true)                                           \
-    X(HR_FIELD_CAP, "cap", 1, limit->cap != HR_CAP_STRICT, CHOICE(cap, "strict", "loose"), .is_fast = true)            \
-    X(HR_FIELD_ON_PARTITION, "on_partition", 1, limit->on_partition != HR_PARTITION_SHARE,                             \
+    X(HR_FIELD_SHARD_BY, "shard_by", limit->shard_by.bytes > 0, CUSTOM, .is_fast = true)                               \
+    X(HR_FIELD_AUDIT, "audit", limit->audit, BOOL(audit), .is_hot = true)                                              \
+    X(HR_FIELD_CAP, "cap", limit->cap != HR_CAP_STRICT, CHOICE(cap, "strict", "loose"), .is_fast = true)               \
+    X(HR_FIELD_ON_PARTITION, "on_partition", limit->on_partition != HR_PARTITION_SHARE,                                \
       CHOICE(on_partition, "share", "whole", "observed"), .is_fast = true)                                             \
-    X(HR_FIELD_ON_FULL, "on_full", 1, limit->on_full != HR_FULL_EVICT, CHOICE(on_full, "evict", "refuse"),             \
+    X(HR_FIELD_ON_FULL, "on_full", limit->on_full != HR_FULL_EVICT, CHOICE(on_full, "evict", "refuse"),                \
       .is_fast = true)                                                                                                 \
-    X(HR_FIELD_HIDDEN, "hidden", 3, limit->hidden, BOOL(hidden), .is_fast = true)                                      \
-    X(HR_FIELD_AMOUNT, "amount", 3, limit->amount_from.bytes > 0, CUSTOM,                                              \
+    X(HR_FIELD_HIDDEN, "hidden", limit->hidden, BOOL(hidden), .is_fast = true)                                         \
+    X(HR_FIELD_AMOUNT, "amount", limit->amount_from.bytes > 0, CUSTOM,                                                 \
       .not_strict = "its amount is divided among the regions in advance, and cannot depend on the request")            \
-    X(HR_FIELD_BORROW_FROM, "borrow_from", 3, limit->borrow_from.bytes > 0, CUSTOM,                                    \
+    X(HR_FIELD_BORROW_FROM, "borrow_from", limit->borrow_from.bytes > 0, CUSTOM,                                       \
       .not_strict = "a key that borrows gets more than the cap")                                                       \
-    X(HR_FIELD_KEEP_PREVIOUS, "keep_previous", 3, limit->keep_previous, BOOL(keep_previous),                           \
+    X(HR_FIELD_KEEP_PREVIOUS, "keep_previous", limit->keep_previous, BOOL(keep_previous),                              \
       .parameter_of = HR_HAS_CALENDAR, .is_fast = true,                                                                \
       .not_strict = "no region knows what all regions together have spent")
 /* clang-format on */
@@ -95,7 +94,6 @@ enum hr_field_type { HR_TYPE_CUSTOM, HR_TYPE_BOOL, HR_TYPE_PERCENT, HR_TYPE_DURA
 
 struct hr_limit_field_spec {
     const char *name;
-    uint32_t level;
     enum hr_field_type type;
     size_t offset; /* of its member in struct hr_limit, unless it is CUSTOM */
     const char *const *choices;
@@ -110,10 +108,6 @@ struct hr_limit_field_spec {
     /* A hot block (limiter/hot/block.h) decides a limit that has the field correctly. is_fast implies it. */
     bool is_hot;
 
-    /* The field's position in the reload digest of protocol level 2 (watched_limits.c), or 0. It never changes; a new
-     * field that affects which counters a limit has belongs in node/admin/limits/identity.c. */
-    uint8_t identity;
-
     /* The reason why a strict cap refuses the field; NULL: it is allowed. */
     const char *not_strict;
 };
@@ -126,7 +120,7 @@ static inline bool hr_field_is_in(enum hr_limit_field field, uint64_t fields)
     return (fields >> field & 1) != 0;
 }
 
-/* The set of the fields that a limit has, by column 4. */
+/* The set of the fields that a limit has, by column 3. */
 uint64_t hr_limit_fields_of(const struct hr_limit *limit);
 
 /* The key of the limit's first field that is not is_fast, or not is_hot either. NULL: it has none. */

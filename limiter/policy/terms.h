@@ -31,9 +31,9 @@ struct hr_terms {
     bool has_cost : 1;
     bool is_retry : 1;     /* for a retry budget */
     bool is_shadow : 1;    /* the key is outside the limit's canary */
-    bool has_max_wait : 1; /* only for a bucket; sent only to nodes of HR_LEVEL_MAX_WAIT */
-    bool has_amount : 1;   /* not for a strict cap or a retry budget; sent only to nodes of HR_LEVEL_AMOUNT */
-    uint8_t options;       /* enum hr_term_option; sent only to nodes of HR_LEVEL_MAX_WAIT */
+    bool has_max_wait : 1; /* only for a bucket */
+    bool has_amount : 1;   /* not for a strict cap or a retry budget */
+    uint8_t options;       /* enum hr_term_option */
     uint32_t max_wait_ms;  /* as in hr_request */
     uint64_t amount;       /* if has_amount: the key's own number (hr_terms_numbers), to HR_COST_MAX; 0 denies all */
 };

@@ -16,7 +16,7 @@
 
 /* Of two aliases for one limit the greater source wins, then the greater number. */
 enum hr_cap_alias_source {
-    HR_CAP_ALIAS_ASSUMED,  /* a member is at level 0, and presumably has this node's zone file */
+    HR_CAP_ALIAS_ASSUMED,  /* only from 0.2.0: a member was at level 0, presumably with the same zone file */
     HR_CAP_ALIAS_INFERRED, /* the only stored rule that can be this limit's */
     HR_CAP_ALIAS_STORED,   /* a stored rule has the number that this node's zone file gives */
 };

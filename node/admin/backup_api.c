@@ -1,6 +1,3 @@
-#include <string.h>
-
-#include "gossip/message/protocol_level.h"
 #include "node/admin/admin.h"
 #include "node/admin/lists/lists.h"
 #include "node/core/backup/backup.h"
@@ -14,18 +11,6 @@ static void pack_data(struct hr_packer *out, uint64_t msgid, struct hr_span data
 
 void hr_backup_api_begin(struct hr_control *control, uint64_t msgid, struct hr_now now, struct hr_packer *out)
 {
-    const struct hr_members *members = hr_core_members(control->cores[0]);
-    for (uint32_t i = 0; members != NULL && i < members->count; i++) {
-        const struct hr_member *member = &members->all[i];
-        if (hr_member_is_live(member) && strcmp(member->region, control->config->region) == 0 &&
-            !hr_member_understands(member, HR_PEER_MESSAGE_BACKUP)) {
-            struct hr_problem problem;
-            hr_problem_what(&problem, "the node %s is too old for backups: upgrade the whole region first",
-                            member->name);
-            hr_pack_failure(out, msgid, HR_CODE_UNAVAILABLE, problem.what);
-            return;
-        }
-    }
     uint8_t bytes[1024];
     struct hr_le_writer writer = hr_le_writer_of(bytes, sizeof(bytes));
     const struct hr_backup_record origin = hr_core_backup_origin(control->cores[0], now);

@@ -1,8 +1,6 @@
-#include "base/feature_level.h"
 #include "base/minmax.h"
 #include "gossip/message/protocol_level.h"
 #include "node/admin/admin.h"
-#include "region/global/loose/exchange.h"
 
 static enum hr_log_level level_of(enum hr_swim_event_kind kind)
 {
@@ -132,20 +130,21 @@ static void say_clock(struct hr_cluster_log *said, const struct hr_ownership *ow
     said->clock_quiet_until = now.steady + HR_CLUSTER_LOG_NS;
 }
 
-/* A limits file is read before any member is known, so a loose cap in it cannot be refused at start. */
-static void say_loose_unsupported(struct hr_cluster_log *said, const struct hr_core *core, const struct hr_log *log,
-                                  struct hr_now now)
+static void say_too_old(struct hr_cluster_log *said, const struct hr_members *members, const struct hr_log *log,
+                        struct hr_now now)
 {
-    const struct hr_member *old = hr_member_below_level(hr_core_members(core), HR_LEVEL_LOOSE_CAPS);
-    if (old == NULL || now.steady < said->loose_quiet_until || !hr_loose_has_limits(hr_core_loose(core))) {
-        return;
+    for (uint32_t i = 0; i < members->count && now.steady >= said->too_old_quiet_until; i++) {
+        const struct hr_member *member = &members->all[i];
+        if (member->state == HR_MEMBER_ALIVE && hr_member_is_too_old(member)) {
+            hr_log_write(log,
+                         &(struct hr_log_event){
+                             now.wall, HR_LOG_ERROR, "member_refused",
+                             HR_LOG_FIELDS(hr_log_text("why", HR_SPAN("it runs release 0.1.0. " HR_TOO_OLD_ADVICE)),
+                                           hr_log_text("name", hr_span_of(member->name)),
+                                           hr_log_text("region", hr_span_of(member->region)))});
+            said->too_old_quiet_until = now.steady + HR_CLUSTER_LOG_NS;
+        }
     }
-    const struct hr_span what =
-        HR_SPAN("this member does not support cap: loose, so its region shares no usage; upgrade it");
-    hr_log_write(log, &(struct hr_log_event){
-                          now.wall, HR_LOG_ERROR, "loose_unsupported",
-                          HR_LOG_FIELDS(hr_log_text("member", hr_span_of(old->name)), hr_log_text("what", what))});
-    said->loose_quiet_until = now.steady + HR_CLUSTER_LOG_NS;
 }
 
 /* A reload of all nodes takes a moment, so a short disagreement is not logged. */
@@ -232,7 +231,7 @@ enum hr_cluster_verdict hr_cluster_log_turn(struct hr_cluster_log *said, struct 
         say_stranger(said, swim, log, now);
         say_unanswered(said, swim, log, now);
         say_clock(said, hr_core_ownership(core), log, now);
-        say_loose_unsupported(said, core, log, now);
+        say_too_old(said, hr_core_members(core), log, now);
         say_dissent(said, core, log, now);
         say_forfeits(said, core, log, now);
         say_outdated_store(said, core, log, now);

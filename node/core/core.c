@@ -127,9 +127,9 @@ void hr_core_send_for_driver(struct hr_core *first, enum hr_peer_message_kind ki
     hr_outbox_send(&first->outbox, kind, to, body);
 }
 
-void hr_core_set_newest_limits(struct hr_core *first, struct hr_reload_digests digests, hr_ns now)
+void hr_core_set_newest_limits(struct hr_core *first, uint64_t digest, hr_ns now)
 {
-    hr_reload_barrier_set(&first->reload_barrier, digests, now);
+    hr_reload_barrier_set(&first->reload_barrier, digest, now);
 }
 
 const struct hr_member *hr_core_await_limits(struct hr_core *first, hr_ns now)

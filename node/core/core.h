@@ -238,7 +238,7 @@ void hr_core_set_handler(struct hr_core *first, enum hr_peer_message_kind kind, 
 void hr_core_send_for_driver(struct hr_core *first, enum hr_peer_message_kind kind, uint64_t to, struct hr_span body);
 
 /* Call hr_reload_barrier_set and hr_reload_barrier_poll (gossip/sync/reload_barrier.h) on the node's barrier. */
-void hr_core_set_newest_limits(struct hr_core *first, struct hr_reload_digests digests, hr_ns now);
+void hr_core_set_newest_limits(struct hr_core *first, uint64_t digest, hr_ns now);
 const struct hr_member *hr_core_await_limits(struct hr_core *first, hr_ns now);
 
 /* Call on the first core of a clustered node while seeds are still being resolved. See

@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "gossip/message/protocol_level.h"
 #include "node/core/backup/backup_state.h"
 #include "node/core/core_state.h"
 
@@ -161,7 +162,7 @@ static void dispatch(struct hr_core *core, const struct hr_opened *message, uint
 static bool may_send(const struct hr_core *core, uint32_t member, enum hr_peer_senders senders)
 {
     const struct hr_members *members = core->members;
-    if (member == HR_MEMBER_NONE) {
+    if (member == HR_MEMBER_NONE || hr_member_is_too_old(&members->all[member])) {
         return senders == HR_SENDERS_ANYONE;
     }
     bool is_of_region = strcmp(members->all[member].region, members->all[members->self].region) == 0;
@@ -217,7 +218,7 @@ void hr_core_receive_message(struct hr_core *core, uint32_t from, enum hr_peer_m
 
 /* --- sending --- */
 
-/* Fills in the packet's destination. False: the receiver is no longer known. */
+/* Fills in the packet's destination. False: the receiver is no longer known, or is too old. */
 static bool address_message(struct hr_core *core, const struct hr_peer_message *message, struct hr_packet *packet)
 {
     packet->channel = message->channel;
@@ -231,7 +232,7 @@ static bool address_message(struct hr_core *core, const struct hr_peer_message *
     }
     const struct hr_member *member = &core->members->all[packet->member];
     packet->address = hr_span_of(message->channel == HR_CHANNEL_PEER ? member->rpc : member->gossip);
-    return true;
+    return message->kind == HR_PEER_MESSAGE_SWIM || !hr_member_is_too_old(member);
 }
 
 static bool next_message(struct hr_core *core, struct hr_now now, struct hr_peer_message *ret_message)

@@ -38,8 +38,7 @@ bool hr_core_is_region_due(const struct hr_core *core, struct hr_now now)
 
 static void tick_routing(struct hr_core *core, struct hr_now now)
 {
-    bool is_starting = hr_core_wait_reason(core) != HR_WAIT_NONE;
-    core->parts.replies->has_first_anchors = !hr_router_note_level(core->router, is_starting, now.steady);
+    hr_router_note_start(core->router, hr_core_wait_reason(core) != HR_WAIT_NONE, now.steady);
     hr_signal_exchange_tick(&core->signals, now.steady);
     if (core->hot != NULL && hr_hot_tick(core->hot, now)) {
         hr_core_resume_recalled(core, now);

@@ -9,7 +9,7 @@
 #include "limiter/policy/limit.h"
 #include "rpc/msgpack/pack_msgpack.h"
 
-/* No limit has this JSON. A node below HR_LEVEL_LIMIT_REVERT refuses it as an invalid limit. */
+/* No limit has this JSON. */
 #define HR_LIMIT_REVERTED HR_SPAN("{\"revert\":true}")
 
 /* Packs the limit as one map with its name, its algorithm, and every field that differs from the default. */

@@ -190,8 +190,7 @@ const struct hr_placement_conflict *hr_placement_check_difference(const struct h
 bool hr_placement_check_admits(struct hr_core *first, uint32_t member)
 {
     const struct hr_member *other = &first->members->all[member];
-    if (!is_open(first) || (first->placement_check.agrees[member] && hr_placement_check_difference(first) == NULL) ||
-        !hr_member_understands(other, HR_PEER_MESSAGE_PLACEMENT)) {
+    if (!is_open(first) || (first->placement_check.agrees[member] && hr_placement_check_difference(first) == NULL)) {
         return true;
     }
     hr_outbox_send(&first->outbox, HR_PEER_MESSAGE_PLACEMENT, other->id, HR_SPAN(""));

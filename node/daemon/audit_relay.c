@@ -41,7 +41,7 @@ static bool can_ask(const struct hr_members *members, uint64_t id, struct hr_fau
         hr_fault_set(ret_fault, HR_CODE_NOT_FOUND, "there is no such node");
     } else if (!hr_member_is_live(&members->all[index])) {
         hr_fault_set(ret_fault, HR_CODE_UNAVAILABLE, "that node is down");
-    } else if (!hr_member_understands(&members->all[index], HR_PEER_MESSAGE_SEARCH)) {
+    } else if (hr_member_is_too_old(&members->all[index])) {
         hr_fault_set(ret_fault, HR_CODE_UNIMPLEMENTED, "that node is too old to be asked through another");
     } else {
         return true;

@@ -5,8 +5,6 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "base/feature_level.h"
-#include "gossip/message/protocol_level.h"
 #include "node/admin/admin.h"
 #include "node/admin/dashboard/dashboard.h"
 #include "node/admin/limits/limits.h"
@@ -127,16 +125,6 @@ static void check_displacement(struct hr_daemon *daemon, struct hr_now now)
     }
 }
 
-/* A node of protocol level 0 cannot forward over TLS. */
-static void review_cleartext(struct hr_daemon *daemon)
-{
-    const struct hr_members *members = hr_core_members(daemon->control.cores[0]);
-    if (daemon->config->tls_mode == HR_CLUSTER_TLS_REQUIRE && daemon->cleartext_view != members->view) {
-        daemon->cleartext_view = members->view;
-        daemon->control.doors.refuses_clear_peers = hr_region_level(members) >= HR_LEVEL_PEER_TLS;
-    }
-}
-
 static void cluster_turn(struct hr_daemon *daemon, struct hr_now now)
 {
     struct hr_swim *swim = hr_core_swim(daemon->control.cores[0]);
@@ -149,7 +137,6 @@ static void cluster_turn(struct hr_daemon *daemon, struct hr_now now)
     } else if (!daemon->has_saved_region) {
         daemon->has_saved_region = hr_region_mark_save(&daemon->control);
     }
-    review_cleartext(daemon);
     hr_refusals_turn(&daemon->control, now.steady);
     if (daemon->draft.seeds.resolved_count < daemon->config->join_count && uptime < HR_SEEDS_LOOKUP_NS_MAX &&
         hr_swim_is_unanswered(swim)) {

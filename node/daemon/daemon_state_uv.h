@@ -20,7 +20,6 @@
 /* The files that node.watch reloads automatically; the same that SIGHUP reloads. Each is NULL without node.watch. */
 struct hr_watches {
     struct hr_file_watch *limits;
-    uint64_t limits_digest;                     /* at start: see hr_watch_limits */
     struct hr_file_watch *doors[HR_DOOR_PARTS]; /* none for the codecs, which follow their own files */
 };
 
@@ -65,7 +64,6 @@ struct hr_daemon {
     struct hr_signals signals;
     struct hr_watches watches;
     struct hr_readiness_log readiness_log;
-    uint64_t cleartext_view; /* the membership view for which doors.refuses_clear_peers was set */
     struct hr_version_gate gate;
     bool has_saved_region;
 };

@@ -142,8 +142,7 @@ static bool serve(struct hr_daemon *daemon, struct hr_problem *problem)
         daemon->view = hr_members_api_view(control);
         control->cluster = &daemon->view;
     }
-    const struct hr_reload_digests digests = {hr_limits_identity_digest(hr_catalog_file(control->catalog)),
-                                              daemon->watches.limits_digest};
+    const uint64_t digest = hr_limits_identity_digest(hr_catalog_file(control->catalog));
     daemon->signals.control = control;
     daemon->signals.reload = (struct hr_reload){.loop = &daemon->threads[0].loop,
                                                 .catalog = control->catalog,
@@ -152,7 +151,7 @@ static bool serve(struct hr_daemon *daemon, struct hr_problem *problem)
                                                 .watch = daemon->watches.limits,
                                                 .path = daemon->config->limits,
                                                 .control = control,
-                                                .digests = digests};
+                                                .digest = digest};
     daemon->signals.calls.limits = &daemon->signals.reload;
     daemon->signals.calls.doors = &daemon->signals.door_reload;
     daemon->signals.calls.data = daemon->data.path;

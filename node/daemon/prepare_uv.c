@@ -174,7 +174,7 @@ static bool open_watches(struct hr_watches *watches, const struct hr_node_config
     if (watches->limits == NULL || tokens == NULL || tls == NULL) {
         return hr_problem_set(ret_problem, "node.watch", "not enough memory");
     }
-    watches->limits_digest = hr_watch_limits(watches->limits, config->limits);
+    hr_watch_limits(watches->limits, config->limits);
     hr_file_watch_add(tokens, config->tokens_file);
     add_tls(tls, &config->tls);
     for (enum hr_door door = 0; door < HR_DOOR_COUNT; door++) {

@@ -85,7 +85,8 @@ static void take_peer(struct hr_connection *connection, struct hr_span params, s
 {
     const struct hr_connections *all = connection->all;
     const struct hr_doors *doors = all->config.doors;
-    if (doors != NULL && doors->refuses_clear_peers && connection->transport != HR_TRANSPORT_NODE_TLS) {
+    if (doors != NULL && doors->node_server != NULL && doors->config->tls_mode == HR_CLUSTER_TLS_REQUIRE &&
+        connection->transport != HR_TRANSPORT_NODE_TLS) {
         return;
     }
     connection->is_node = true;

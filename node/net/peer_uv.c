@@ -27,7 +27,6 @@ struct peer {
     uint32_t member;
     enum state state;
     bool is_due;       /* listed in hr_peers.due */
-    bool wants_tls;    /* as of the last packet that was queued */
     bool was_rejected; /* the last connection failed in TLS: being heard does not shorten the pause */
     bool is_writing;   /* libuv is sending `writing` */
     hr_ns since;       /* CONNECTING: begun; OPEN: the last write began */
@@ -277,12 +276,6 @@ static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
 
 /* --- connecting --- */
 
-static const struct hr_tls_context *tls_for(const struct peer *peer)
-{
-    const struct hr_peers_config *config = &peer->all->config;
-    return config->tls == NULL ? NULL : config->tls(config->user, peer->member);
-}
-
 /* Any certificate from the cluster's CA identifies a node, as in gossip. */
 static bool begin_handshake(struct peer *peer, const struct hr_tls_context *context)
 {
@@ -305,8 +298,8 @@ static void on_connect(uv_connect_t *connect, int status)
         return;
     }
     hr_connection_tune_peer(&peer->tcp);
-    const struct hr_tls_context *context = tls_for(peer);
-    peer->wants_tls = context != NULL;
+    const struct hr_peers_config *config = &peer->all->config;
+    const struct hr_tls_context *context = config->tls == NULL ? NULL : config->tls(config->user);
     if (context == NULL ? !become_open(peer) : !begin_handshake(peer, context)) {
         fail(peer);
     }
@@ -392,7 +385,7 @@ static void leave_to_uv(struct peer *peer, size_t done)
 static bool send_back(struct peer *peer)
 {
     const uv_buf_t messages = {.base = peer->waiting.at, .len = peer->waiting.bytes};
-    if (peer->inbound != 0 && peer->wants_tls &&
+    if (peer->inbound != 0 && peer->all->config.tls != NULL &&
         !hr_connections_has_node_tls(peer->all->config.connections, peer->inbound)) {
         peer->inbound = 0;
     }
@@ -531,16 +524,6 @@ static bool move(struct peer *peer, struct hr_span address)
     return true;
 }
 
-/* Closes the connection if an upgrade or a rollback of the member has changed whether it takes TLS. */
-static void follow_level(struct peer *peer)
-{
-    bool wants_tls = tls_for(peer) != NULL;
-    if (wants_tls != peer->wants_tls && (peer->state == CONNECTING || peer->state == OPEN)) {
-        close_tcp(peer);
-    }
-    peer->wants_tls = wants_tls;
-}
-
 static struct peer *peer_of(struct hr_peers *peers, uint32_t member)
 {
     if (member >= peers->config.peers_max || peers->is_closed) {
@@ -565,7 +548,6 @@ bool hr_peers_put(struct hr_peers *peers, uint32_t member, struct hr_span addres
         peers->stats.dropped++;
         return false;
     }
-    follow_level(peer);
     give_up_old(peer, now.steady);
     tend(peer, now.steady);
     bool was_empty = peer->waiting.bytes == 0;
@@ -584,7 +566,6 @@ void hr_peers_connect(struct hr_peers *peers, uint32_t member, struct hr_span ad
     if (peer == NULL || !move(peer, address)) {
         return;
     }
-    follow_level(peer);
     if (peer->inbound != 0 && !hr_connections_is_open(peers->config.connections, peer->inbound)) {
         peer->inbound = 0;
     }

@@ -41,8 +41,8 @@
 /* Takes the params of a notification `peer` that a member has sent back. */
 typedef void hr_peers_take(void *user, struct hr_span params);
 
-/* The TLS context for that member at present, borrowed for the call. NULL: its packets go in cleartext. */
-typedef const struct hr_tls_context *hr_peers_tls(void *user, uint32_t member);
+/* The TLS context at present, borrowed for the call. */
+typedef const struct hr_tls_context *hr_peers_tls(void *user);
 
 struct hr_peers_config {
     uv_loop_t *loop;

@@ -90,10 +90,9 @@ struct hr_replies {
     uint64_t filed;                     /* source of slot numbers */
     uint32_t free, fresh;               /* head of the free slots; all from `fresh` on were never used */
     uint32_t free_chunk, fresh_chunk;
-    uint32_t unsaved;       /* the oldest answer not yet put into a batch; HR_SLOT_NONE: none */
-    uint32_t unconfirmed;   /* the oldest answer that the store has not confirmed */
-    bool has_first_anchors; /* set by the core: the region is below HR_LEVEL_KEYED_ANCHOR */
-    bool has_met_claim;     /* a retry has found its id pending since hr_shard_finish_and_wake cleared this */
+    uint32_t unsaved;     /* the oldest answer not yet put into a batch; HR_SLOT_NONE: none */
+    uint32_t unconfirmed; /* the oldest answer that the store has not confirmed */
+    bool has_met_claim;   /* a retry has found its id pending since hr_shard_finish_and_wake cleared this */
     uint32_t pending_count, known_count;
     uint64_t known_bytes;
     uint64_t evicted_count; /* answers dropped before their ttl had passed */

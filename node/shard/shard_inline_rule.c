@@ -6,18 +6,8 @@
 /* Returns why the scope is not allowed, or NULL. */
 static const char *scope_fault(const struct hr_shard *shard, const struct hr_params *params)
 {
-    if (params->scope != HR_SCOPE_GLOBAL || !shard->has_regions) {
-        return NULL;
-    }
-    if (params->cap == HR_CAP_STRICT) {
-        return "throttle cannot use a strict global cap; add cap: loose, or define the limit with limits.put";
-    }
-    const struct hr_usage_pool *pool = hr_usage_pool_of(shard->limiter);
-    if (pool->has_old_member) {
-        return "some nodes do not support cap: loose; upgrade every node first";
-    }
-    return pool->is_mixed && params->on_partition == HR_PARTITION_OBSERVED
-               ? "some nodes do not support on_partition: observed; upgrade every node first"
+    return params->scope == HR_SCOPE_GLOBAL && shard->has_regions && params->cap == HR_CAP_STRICT
+               ? "throttle cannot use a strict global cap; add cap: loose, or define the limit with limits.put"
                : NULL;
 }
 

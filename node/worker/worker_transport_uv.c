@@ -1,8 +1,6 @@
 #include <assert.h>
 #include <string.h>
 
-#include "base/feature_level.h"
-#include "gossip/message/protocol_level.h"
 #include "node/core/peer_wire.h"
 #include "node/worker/worker_state.h"
 
@@ -164,13 +162,10 @@ struct hr_now hr_worker_take_messages(struct hr_worker *worker, struct hr_now no
 
 /* --- sending --- */
 
-/* Nodes accept TLS on their RPC port from protocol level 1 on. */
-static const struct hr_tls_context *tls_for(void *user, uint32_t member)
+static const struct hr_tls_context *tls_for(void *user)
 {
     const struct hr_worker *worker = user;
-    const struct hr_members *members = hr_core_members(worker->config.core);
-    bool is_old = member < members->count && hr_member_level(&members->all[member]) < HR_LEVEL_PEER_TLS;
-    return is_old ? NULL : worker->config.doors->node_client;
+    return worker->config.doors->node_client;
 }
 
 /* A node that starts sends marks for all its partitions at once, which takes seconds between regions. */

@@ -1,7 +1,5 @@
 #include "region/commit/deferred.h"
 
-#include "base/feature_level.h"
-
 /* A counter is far from its limit if it has room for more than this many such requests. */
 #define REQUESTS_LEFT_MIN 32U
 
@@ -15,7 +13,7 @@ bool hr_deferred_is_allowed(struct hr_commit_context *context, uint64_t peer, co
 {
     const struct hr_member *self = &context->config.members->all[context->config.members->self];
     bool is_of_this_node = peer - self->id <= self->last_worker;
-    bool is = !is_of_this_node && held->result == HR_HELD_YES && hr_commit_region_level(context) >= HR_LEVEL_DEFERRED;
+    bool is = !is_of_this_node && held->result == HR_HELD_YES;
     for (uint32_t i = 0; is && i < held->row_count; i++) {
         is = is_far_from_limit(&held->rows[i]);
     }

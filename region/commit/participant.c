@@ -68,11 +68,6 @@ static struct hr_span send_held(struct hr_participant *participant, struct hr_ho
     for (uint32_t i = 0; level < HR_LEVEL_MORE_AFTER && i < participant->held.row_count; i++) {
         struct hr_held_row *row = &participant->held.rows[i];
         row->more_before_ms = row->more_after_ms = 0;
-        if (level < HR_LEVEL_TERMS) {
-            row->is_shared = row->warning = row->has_capacity = false;
-            row->reason = HR_REASON_NONE;
-            row->earned = 0;
-        }
     }
     return hr_commit_send_held(participant->context, key.coordinator, HR_PEER_MESSAGE_HELD, &participant->held);
 }
@@ -275,9 +270,7 @@ static bool wait_or_die(struct hr_participant *participant, struct hr_hold *hold
     }
     participant->context->counts.died++;
     enum hr_held_result result = conflict == HR_CONFLICT_DIE ? HR_HELD_RETRY : HR_HELD_BUSY;
-    return hr_commit_region_level(participant->context) >= HR_LEVEL_HELD_UP_ROWS
-               ? answer_rows(participant, hold, result, &participant->before)
-               : answer_plainly(participant, hold, result, 0);
+    return answer_rows(participant, hold, result, &participant->before);
 }
 
 /* Handles a denial that other holds may have caused. */

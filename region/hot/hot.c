@@ -1,7 +1,6 @@
 #include "region/hot/hot.h"
 
 #include "base/defect.h"
-#include "gossip/message/protocol_level.h"
 
 #define TICK_NS (10 * HR_NS_PER_MS)
 #define HANDOVER_PAUSE_NS HR_NS_PER_S
@@ -20,20 +19,15 @@ struct hr_hot *hr_hot_init(const struct hr_hot_config *config, struct hr_bump *b
     if (hot != NULL) {
         hot->grantor = grantor;
         hot->holder = holder;
-        hot->members = config->members;
         hot->batches.outbox = config->outbox;
         hr_limiter_attach_outstanding(granting.limiter, &hot->grantor.outstanding);
     }
     return hot;
 }
 
-bool hr_hot_is_on(struct hr_hot *hot)
+bool hr_hot_is_on(const struct hr_hot *hot)
 {
-    if (hot->view != hot->members->view + 1) {
-        hot->view = hot->members->view + 1;
-        hot->is_supported = hr_region_level(hot->members) >= hr_peer_message_info(HR_PEER_MESSAGE_HOT)->level;
-    }
-    return hot->is_supported && hot->stopped_at == 0;
+    return hot->stopped_at == 0;
 }
 
 static bool take_recalled(struct hr_hot *hot)

@@ -14,16 +14,12 @@
 struct hr_hot_config {
     uint32_t blocks_max;              /* as a holder; the grantor gets twice as many */
     struct hr_grantor_config grantor; /* except blocks_max and batches */
-    const struct hr_members *members;
     struct hr_outbox *outbox;
 };
 
 struct hr_hot {
     struct hr_holder holder;
     struct hr_grantor grantor;
-    const struct hr_members *members;
-    uint64_t view; /* the members' view + 1 when is_supported was computed */
-    bool is_supported;
     hr_ns tick_at;
     hr_ns stopped_at; /* 0: running */
     struct hr_hot_batches batches;
@@ -39,7 +35,7 @@ struct hr_hot_counts {
 struct hr_hot *hr_hot_init(const struct hr_hot_config *config, struct hr_bump *bump);
 
 /* True if blocks may be requested. */
-bool hr_hot_is_on(struct hr_hot *hot);
+bool hr_hot_is_on(const struct hr_hot *hot);
 
 /* Handle a HOT message, and the timers. True: a recall is complete, so retry the requests that got HR_E_PENDING. */
 bool hr_hot_receive(struct hr_hot *hot, uint64_t from, struct hr_span body, struct hr_now now);

@@ -44,8 +44,8 @@ struct hr_heartbeat {
     bool is_stuck;                /* it sees an unfinished ballot */
     bool is_mute;                 /* it abstains from votes, so it is never the leader */
     bool has_lease;               /* under that map, so it can answer for what it receives */
-    bool is_recovering;           /* protocol level 1: it wants no partitions or copies yet (recovery.h) */
-    bool is_discovering;          /* protocol level 1: no region should be founded yet (discovery.h) */
+    bool is_recovering;           /* it wants no partitions or copies yet (recovery.h) */
+    bool is_discovering;          /* no region should be founded yet (discovery.h) */
     uint8_t backlog;              /* protocol level 4: enum hr_backlog */
     enum hr_layout wanted_layout; /* protocol level 4 */
     bool offers_relay;            /* protocol level 4: see hub.h */

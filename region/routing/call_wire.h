@@ -14,10 +14,7 @@
  *            more_before_ms i64 with more_after_ms i64)
  *   OUTCOME  version u8, serial u64, verb u8 (high bits: is_asked_again, has a delay), delay_ms u32 if flagged
  *
- * Terms, ages, policies, the verbs from HR_HOLD_CHARGE on and HR_OUTCOME_DENIED need protocol level 1; takes_compact
- * needs level 2;
- * loans and the delay of an outcome need level 3. The encoding is canonical: every accepted body encodes back to the
- * same bytes. A released version never changes.
+ * The encoding is canonical: every accepted body encodes back to the same bytes. A released version never changes.
  *
  * Thread: any. Pure. Memory: spans are borrowed from the body. */
 #ifndef HR_REGION_ROUTING_CALL_WIRE_H
@@ -96,7 +93,7 @@ enum hr_hold_verb {
     HR_HOLD_CHARGE = 4,
     HR_HOLD_RESET = 5,
     HR_HOLD_REPORT = 6,
-    HR_HOLD_USAGE = 7, /* from HR_LEVEL_USAGE; its rows are those of region/commit/adjustment.h */
+    HR_HOLD_USAGE = 7, /* its rows are those of region/commit/adjustment.h */
 };
 
 /* True if the verb is applied at once, without a hold (region/commit/adjustment.h). */
@@ -139,7 +136,7 @@ enum hr_held_result {
 struct hr_held_row {
     struct hr_id128 lease;
     bool allowed, has_lease, wants_share;
-    bool is_shared;             /* as in hr_row; never sent to a node of protocol level 0 */
+    bool is_shared;             /* as in hr_row */
     bool warning, has_capacity; /* likewise, and so are the next three */
     uint8_t reason;
     bool asks_loan, lends; /* limiter/decide/loan.h; set only in answer to terms that borrow or lend */

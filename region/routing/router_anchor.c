@@ -1,11 +1,10 @@
 /* Anchors (limiter/fallback/anchor.h) in the router: where the id of a check is remembered, and where it may have been
- * remembered before the limits or the region's protocol level changed. */
+ * remembered before the limits changed, or by release 0.1.0. */
 #include "base/defect.h"
-#include "base/feature_level.h"
 #include "region/routing/router_state.h"
 
-/* Nodes learn of the region's protocol level within this time of each other. */
-#define LEVEL_SKEW_NS (5 * HR_NS_PER_S)
+/* The nodes of a region begin to serve within this time of each other. */
+#define START_SKEW_NS (5 * HR_NS_PER_S)
 
 void hr_router_note_limits(struct hr_router *router, hr_ns now)
 {
@@ -14,29 +13,24 @@ void hr_router_note_limits(struct hr_router *router, hr_ns now)
     }
 }
 
-/* A node that starts looks back too, because its start may be what has raised the level. */
-bool hr_router_note_level(struct hr_router *router, bool is_starting, hr_ns now)
+void hr_router_note_start(struct hr_router *router, bool is_starting, hr_ns now)
 {
-    bool is_keyed = hr_holds_region_level(router->config.holds) >= HR_LEVEL_KEYED_ANCHOR;
-    if (is_starting || is_keyed != router->has_keyed_anchors) {
-        router->has_keyed_anchors = is_keyed;
-        router->level_changed_until = now + LEVEL_SKEW_NS;
+    if (is_starting || router->started_by == 0) {
+        router->started_by = now + START_SKEW_NS;
     }
-    return is_keyed;
 }
 
 static struct hr_anchor anchor_of(const struct hr_router *router, struct hr_check_limits limits, uint16_t ttl_ms,
                                   hr_ns now)
 {
-    bool is_keyed = router->has_keyed_anchors;
     uint32_t keyed = hr_anchor_find(router->config.limiter, limits);
-    struct hr_anchor anchor = {is_keyed ? keyed : 0, is_keyed ? keyed : 0};
+    struct hr_anchor anchor = {keyed, keyed};
     if (now < router->reordered_until) {
-        anchor.earlier = hr_earlier_order_anchor(&router->order, router->config.limiter, limits, is_keyed);
+        anchor.earlier = hr_earlier_order_anchor(&router->order, router->config.limiter, limits);
     }
-    if (anchor.earlier == anchor.at && router->level_changed_until != 0 && !hr_defect(UPGRADE_FORGETS) &&
-        now < router->level_changed_until + ttl_ms * HR_NS_PER_MS) {
-        anchor.earlier = is_keyed ? 0 : keyed;
+    if (anchor.earlier == anchor.at && router->started_by != 0 && !hr_defect(UPGRADE_FORGETS) &&
+        now < router->started_by + ttl_ms * HR_NS_PER_MS) {
+        anchor.earlier = 0;
     }
     return anchor;
 }

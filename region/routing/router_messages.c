@@ -1,4 +1,3 @@
-#include "base/feature_level.h"
 #include "region/routing/router_state.h"
 
 /* The size limit of a batch. A single call or answer that is longer gets its own message. */
@@ -185,8 +184,7 @@ static void write_job(struct hr_router *router, const struct hr_job *job, hr_ns 
         .hops = (uint8_t)(job->hops + 1),
         .method = job->method,
         .left_us = left < HR_CALL_LEFT_US_MAX ? (uint32_t)left : HR_CALL_LEFT_US_MAX,
-        .takes_compact =
-            (is_own || job->takes_compact) && hr_holds_region_level(router->config.holds) >= HR_LEVEL_COMPACT,
+        .takes_compact = is_own || job->takes_compact,
     };
     hr_wire_put_call(out, &router->texts, &call, hr_buffer_bytes(&router->buffers, job->params));
 }

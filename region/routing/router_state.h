@@ -102,9 +102,8 @@ struct hr_router {
     hr_ns min_deadline_ns;
     hr_ns crowded_until; /* until then, half of the jobs are reserved for other nodes' calls */
     struct hr_earlier_order order;
-    hr_ns reordered_until;     /* until then, an id may be remembered under the earlier order */
-    hr_ns level_changed_until; /* until then, other nodes may go by the other rule for anchors */
-    bool has_keyed_anchors;
+    hr_ns reordered_until; /* until then, an id may be remembered under the earlier order */
+    hr_ns started_by;      /* until an id's ttl after it, the id may be in a store of 0.1.0 */
     struct hr_router_counts counts;
     struct hr_params params, part; /* scratch */
     struct hr_touches touches;

@@ -121,7 +121,7 @@ static bool apply_lease(struct hr_delivery *delivery, enum hr_source source)
     struct hr_record record = {HR_RECORD_LEASE, hr_store_key_span(&key), {"", 0}};
     switch (body->failed ? 0 : kind) {
     case HR_HAND_LEASE_PUT:
-    case HR_HAND_LEASE_PUT_AGED: /* of a limit with max_hold, which needs protocol level 1 */
+    case HR_HAND_LEASE_PUT_AGED: /* of a limit with max_hold */
         record.payload = hr_le_read_bytes(body, kind == HR_HAND_LEASE_PUT ? HR_LEASE_BYTES : HR_LEASE_BYTES_MAX);
         if (hr_lease_decode(&record, lease) != HR_OK) {
             return false;

@@ -21,8 +21,8 @@ enum hr_hand_kind {
     HR_HAND_COPY = 5,
     HR_HAND_CAP = 6,
     HR_HAND_REPLIES = 7,
-    HR_HAND_MERGE = 8,   /* protocol level 1 */
-    HR_HAND_RESEND = 9,  /* protocol level 3 */
+    HR_HAND_MERGE = 8,
+    HR_HAND_RESEND = 9,
     HR_HAND_MERGED = 10, /* protocol level 4 */
     HR_HAND_RETURN = 11, /* protocol level 4 */
     HR_HAND_MARKS = 12,  /* protocol level 4 */

@@ -1,7 +1,6 @@
 #include "region/transfer/shedding.h"
 
 #include "base/defect.h"
-#include "base/feature_level.h"
 #include "limiter/memory/accounts.h"
 
 static void set_state(struct hr_hand *hand, uint32_t p, enum hr_copy_state state)
@@ -50,8 +49,8 @@ static const struct hr_peer *settled_owner(const struct hr_hand *hand, uint32_t 
 
 static bool request(struct hr_hand *hand, const struct hr_peer *owner, uint32_t p)
 {
-    if (hand->shed.states[p] != HR_COPY_MISSING || hr_view_level(hand->view, owner) < HR_LEVEL_RESEND ||
-        hr_stream_room(&hand->streams[owner->slot]) < HR_HAND_HEAD_BYTES || !hr_hand_is_queue_short(hand, owner)) {
+    if (hand->shed.states[p] != HR_COPY_MISSING || hr_stream_room(&hand->streams[owner->slot]) < HR_HAND_HEAD_BYTES ||
+        !hr_hand_is_queue_short(hand, owner)) {
         return false;
     }
     struct hr_le_writer writer = hr_hand_begin(hand, (struct hr_hand_head){.kind = HR_HAND_RESEND, .partition = p});

@@ -1,4 +1,4 @@
-/* Compact decision: a full answer without its keys, as a node of protocol level 3 sends it to the node that the client
+/* Compact decision: a full answer without its keys, as a node sends it to the node that the client
  * asked, which expands it. Later nodes answer in full (docs/internals/adr/0065). Clients never see it.
  *
  *   0xc1          which begins no MessagePack value

@@ -160,7 +160,7 @@ _Static_assert(HR_PARAM_COUNT <= 64, "a set of parameters needs a wider type");
 
 struct hr_params {
     uint64_t present;  /* the keys that the map had; the other fields have their defaults */
-    bool is_converted; /* a value was null, or of another type than protocol level 0 takes */
+    bool is_converted; /* a value was null, or of another type than the parameter's own */
     uint64_t names;    /* as in a request (limit.h) */
     HR_PARAM_LIST(HR_PARAM_FIELD)
     struct hr_span limit; /* of limits.put: a map of unique text keys, for hr_pairs_begin; else empty */

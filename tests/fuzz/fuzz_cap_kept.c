@@ -23,7 +23,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     static uint8_t again[HR_CAP_RULES_BYTES_MAX];
     static struct hr_cap_limit limit;
     struct hr_caps_write write;
-    struct hr_share_snapshot share;
     struct hr_cap_floor_snapshot floor;
     struct hr_span input = {(const char *)data, bytes};
     if (hr_cap_rules_decode(input, &rules) == HR_OK) {
@@ -37,9 +36,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     if (hr_cap_snapshot_decode(input, &write, &tags) == HR_OK) {
         require(hr_cap_snapshot_encode(&write, tags.count > 0 ? &tags : NULL, again) == bytes &&
                 memcmp(again, data, bytes) == 0);
-    }
-    if (hr_cap_share_decode(input, &share) == HR_OK) {
-        require(hr_cap_share_encode(&share, again) == bytes && memcmp(again, data, bytes) == 0);
     }
     if (hr_cap_receipts_decode(input, &write) == HR_OK) {
         require(hr_cap_receipts_encode(&write, again) == bytes && memcmp(again, data, bytes) == 0);

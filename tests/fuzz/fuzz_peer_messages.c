@@ -136,7 +136,7 @@ static void form_cluster(void)
     }
     require(hr_core_members(cores[TARGET])->count == NODES);
     require(hr_ownership_cluster_id(hr_core_ownership(cores[TARGET])) != 0);
-    hr_core_set_newest_limits(cores[TARGET], (struct hr_reload_digests){7, 7}, now.steady);
+    hr_core_set_newest_limits(cores[TARGET], 7, now.steady);
     formed_at = now;
 }
 

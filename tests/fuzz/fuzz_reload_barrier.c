@@ -44,7 +44,7 @@ static void require_sent(struct world *world, uint32_t to, bool is_question, uin
 
 static void set(struct world *world, uint64_t digest, hr_ns now)
 {
-    hr_reload_barrier_set(&world->barrier, (struct hr_reload_digests){digest, ~digest}, now);
+    hr_reload_barrier_set(&world->barrier, digest, now);
     if (!world->is_watching || digest != world->digest) {
         world->is_watching = true;
         world->agrees[1] = world->agrees[2] = false;

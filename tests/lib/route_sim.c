@@ -206,7 +206,10 @@ struct sim *sim_open(uint64_t seed, uint32_t nodes, const struct hr_limit *limit
         node->index = i;
         for (uint32_t j = 0; j < nodes; j++) {
             struct hr_member *member = &node->members[j];
-            *member = (struct hr_member){.id = 1000 + j, .incarnation = 1, .weight = 1, .region = "eu"};
+            *member = (struct hr_member){.id = 1000 + j,
+                                         .incarnation = hr_first_incarnation(1, HR_PROTOCOL_LEVEL_MIN),
+                                         .weight = 1,
+                                         .region = "eu"};
             (void)snprintf(member->name, sizeof(member->name), "eu-%u", j + 1);
         }
         node->table = (struct hr_members){.all = node->members, .count = nodes, .count_max = nodes, .self = i};

@@ -55,7 +55,7 @@ struct hr_rng *sim_rng(struct sim *sim);
 /* What members say of themselves. This is the first worker of each, and the others are not asked for anything. */
 void sim_set_workers(struct sim *sim, uint32_t count);
 
-/* The protocol level of all members. It is 0 at first. */
+/* The protocol level of all members. It is HR_PROTOCOL_LEVEL_MIN at first. */
 void sim_set_level(struct sim *sim, uint32_t level);
 
 /* Partitions are spread over all nodes at first. */

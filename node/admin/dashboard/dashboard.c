@@ -150,7 +150,7 @@ static const char *coverage_of(const struct hr_dashboard *dashboard, uint32_t in
     if (!hr_member_is_live(member) || strcmp(member->region, members->all[members->self].region) != 0) {
         return "none";
     }
-    if (!hr_member_understands(member, HR_PEER_MESSAGE_ACTIVITY)) {
+    if (hr_member_is_too_old(member)) {
         return "unsupported";
     }
     if (peer != NULL && peer->is_awaited && now - peer->asked_at > 3 * HR_EXCHANGE_INTERVAL_NS) {

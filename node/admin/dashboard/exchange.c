@@ -3,7 +3,6 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "gossip/message/protocol_level.h"
 #include "rpc/msgpack/unpack.h"
 
 enum { REQUEST, RESPONSE };
@@ -60,7 +59,6 @@ static bool can_be_asked(const struct hr_members *members, uint32_t index)
 {
     const struct hr_member *member = &members->all[index];
     return index != members->self && hr_member_is_live(member) &&
-           hr_member_understands(member, HR_PEER_MESSAGE_ACTIVITY) &&
            strcmp(member->region, members->all[members->self].region) == 0;
 }
 

@@ -1,8 +1,6 @@
 #include <string.h>
 
-#include "base/feature_level.h"
 #include "gossip/message/generation.h"
-#include "gossip/message/protocol_level.h"
 #include "node/admin/limits/limits.h"
 #include "region/global/strict/keeper/cap_rules.h"
 
@@ -158,7 +156,7 @@ bool hr_cap_aliases_are_due(const struct hr_control *control)
     return has_regions(control) && control->cluster->members->view != control->aliases_view;
 }
 
-bool hr_cap_aliases_update(struct hr_control *control, const struct hr_limit_set *set)
+bool hr_cap_aliases_update(struct hr_control *control)
 {
     if (!has_regions(control)) {
         return false;
@@ -166,10 +164,6 @@ bool hr_cap_aliases_update(struct hr_control *control, const struct hr_limit_set
     struct hr_span shared = HR_SPAN("");
     bool has_changed =
         hr_core_find_map_entry(control->cores[0], ENTRY_NAME, &shared) && hr_cap_alias_merge(&control->aliases, shared);
-    bool is_mixed = hr_cluster_level(control->cluster->members) < HR_LEVEL_CAP_ZONE_NAMES;
-    for (uint32_t i = 0; is_mixed && i < set->limit_count; i++) {
-        has_changed |= hr_cap_alias_add(&control->aliases, assume(control, &set->limits[i]));
-    }
     if (has_changed) {
         save(control);
     }

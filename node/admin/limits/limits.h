@@ -61,7 +61,7 @@ bool hr_cap_aliases_are_due(const struct hr_control *control);
 
 /* To be called before a set is loaded, when due, and when the replicated map has changed. True: the table changed, so
  * the set must be loaded. */
-bool hr_cap_aliases_update(struct hr_control *control, const struct hr_limit_set *set);
+bool hr_cap_aliases_update(struct hr_control *control);
 
 /* --- envoy_caps.c ---
  * Keeps the strict caps of envoy.config in the catalog (node/door/envoy/config/strict_caps.c). */
@@ -190,13 +190,8 @@ const void *hr_name_index_find(const struct hr_name_index *index, struct hr_span
 bool hr_upgrade_allows_limit(const struct hr_members *members, const struct hr_limit *limit,
                              struct hr_problem *ret_problem);
 
-/* Its limits and its policy. */
 bool hr_upgrade_allows_set(const struct hr_members *members, const struct hr_limit_set *set,
                            struct hr_problem *ret_problem);
-
-/* `level` is the first that has the method. */
-bool hr_upgrade_allows_method(const struct hr_members *members, struct hr_span method, uint32_t level,
-                              struct hr_problem *ret_problem);
 
 /* --- limits_compare.c --- */
 

@@ -1,6 +1,5 @@
 #include <stdlib.h>
 
-#include "base/feature_level.h"
 #include "base/minmax.h"
 #include "gossip/message/protocol_level.h"
 #include "node/admin/admin.h"
@@ -90,8 +89,7 @@ static bool stage_puts(struct hr_control *control, struct hr_values limits, stru
     return true;
 }
 
-/* Older nodes know fewer spellings ("100/minute") and fewer keys ("audit: false"). So they get the limit as limits.get
- * writes it, without defaults. */
+/* Older nodes may know fewer spellings and keys. So they get the limit as limits.get writes it, without defaults. */
 static void respell(const struct hr_limit *limit, struct hr_packer *texts, struct hr_span *json)
 {
     static char bytes[HR_LIMIT_JSON_BYTES_MAX];
@@ -222,13 +220,8 @@ void hr_limits_api_revert(struct hr_control *control, const struct hr_params *pa
         hr_pack_failure(out, msgid, HR_CODE_NOT_FOUND, "no put or delete overrules the limits file for that name");
         return;
     }
-    const struct hr_member *old = hr_member_below_level(hr_core_members(core), HR_LEVEL_LIMIT_REVERT);
-    if (old != NULL) {
-        hr_problem_what(&problem, "node %s in %s does not support limits.revert; upgrade every node first", old->name,
-                        old->region);
-    }
     const struct hr_limit_record change = {hr_core_next_version(core, now), params->name, HR_LIMIT_REVERTED};
-    const struct hr_limit_set *set = old == NULL ? prepare(control->catalog, &change, &problem) : NULL;
+    const struct hr_limit_set *set = prepare(control->catalog, &change, &problem);
     if (!hr_limits_are_acceptable(control, set, &problem)) {
         hr_pack_failure(out, msgid, HR_CODE_INVALID_ARGUMENT, problem.what);
     } else if (publish(control, set, (struct hr_limit_records){&change, 1}, msgid, now, out)) {

@@ -12,7 +12,7 @@ bool hr_limits_are_acceptable(const struct hr_control *control, const struct hr_
 /* All or nothing: if one worker has no room, the workers before it get the old set back. */
 static enum hr_err load(struct hr_control *control, const struct hr_limit_set *set, struct hr_now now)
 {
-    (void)hr_cap_aliases_update(control, set);
+    (void)hr_cap_aliases_update(control);
     for (uint32_t i = 0; i < control->worker_count; i++) {
         enum hr_err err = hr_core_load(control->cores[i], set, now);
         for (uint32_t k = 0; err != HR_OK && k < i; k++) {
@@ -39,8 +39,7 @@ bool hr_limits_install(struct hr_control *control, const struct hr_limit_set *se
 
 void hr_limits_refresh_aliases(struct hr_control *control, struct hr_now now)
 {
-    const struct hr_limit_set *set = hr_catalog_set(control->catalog);
-    if (hr_cap_aliases_update(control, set)) {
-        (void)load(control, set, now); /* on failure the same set stays in force */
+    if (hr_cap_aliases_update(control)) {
+        (void)load(control, hr_catalog_set(control->catalog), now); /* on failure the same set stays in force */
     }
 }

@@ -14,22 +14,22 @@ static void read_file(uv_work_t *work)
         hr_file_watch_accept(reload->watch);
     }
     if (reload->watch != NULL) {
-        reload->file_digests.written = hr_watch_limits(reload->watch, reload->path);
+        hr_watch_limits(reload->watch, reload->path);
     }
     reload->file = hr_catalog_read_file(reload->catalog, &reload->problem);
-    reload->file_digests.parsed = reload->file == NULL ? 0 : hr_limits_identity_digest(reload->file);
+    reload->file_digest = reload->file == NULL ? 0 : hr_limits_identity_digest(reload->file);
     if (!reload->is_asked && hr_file_watch_has_changed(reload->watch)) {
         hr_limits_file_free(reload->file);
         reload->has_result = false;
     }
 }
 
-static void hand_over(struct hr_reload *reload, struct hr_limits_file *file, struct hr_reload_digests digests)
+static void hand_over(struct hr_reload *reload, struct hr_limits_file *file, uint64_t digest)
 {
     static const struct hr_problem none;
     reload->done(reload->user, file, file == NULL ? &reload->problem : &none);
     if (reload->watch != NULL && !reload->control->has_reload_fault) {
-        reload->digests = digests;
+        reload->digest = digest;
     }
 }
 
@@ -38,12 +38,12 @@ static void take_result(struct hr_reload *reload)
 {
     hr_limits_file_free(reload->held);
     reload->held = NULL;
-    if (reload->is_asked || reload->file == NULL || reload->file_digests.parsed == reload->digests.parsed) {
-        hand_over(reload, reload->file, reload->file_digests);
+    if (reload->is_asked || reload->file == NULL || reload->file_digest == reload->digest) {
+        hand_over(reload, reload->file, reload->file_digest);
         return;
     }
     reload->held = reload->file;
-    reload->held_digests = reload->file_digests;
+    reload->held_digest = reload->file_digest;
     reload->is_hold_logged = false;
 }
 
@@ -92,7 +92,7 @@ static void await_region(struct hr_reload *reload, hr_ns now)
     if (awaited == NULL) {
         struct hr_limits_file *file = reload->held;
         reload->held = NULL;
-        hand_over(reload, file, reload->held_digests);
+        hand_over(reload, file, reload->held_digest);
     } else if (!reload->is_hold_logged) {
         reload->is_hold_logged = true;
         hr_control_log(
@@ -111,7 +111,7 @@ void hr_reload_turn(struct hr_reload *reload, hr_ns now)
     if (reload->watch == NULL) {
         return;
     }
-    hr_core_set_newest_limits(reload->control->cores[0], reload->held != NULL ? reload->held_digests : reload->digests,
+    hr_core_set_newest_limits(reload->control->cores[0], reload->held != NULL ? reload->held_digest : reload->digest,
                               now);
     if (reload->held != NULL) {
         await_region(reload, now);

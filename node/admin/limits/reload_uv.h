@@ -26,19 +26,19 @@ struct hr_reload {
     struct hr_file_watch *watch; /* borrowed; NULL: the files are not watched */
     const char *path;            /* of the limits file; this and the next two are needed with a watch */
     const struct hr_control *control;
-    struct hr_reload_digests digests; /* of the limits in force */
+    uint64_t digest; /* of the limits in force */
 
     bool is_reading, is_due_again;
     hr_ns polled_at;
     uv_work_t first, work;
     struct hr_limits_file *held; /* waits for the region; or NULL */
-    struct hr_reload_digests held_digests;
+    uint64_t held_digest;
     bool is_hold_logged;
 
     /* The pool's while it reads. */
     bool is_asked, has_result;
     struct hr_limits_file *file;
-    struct hr_reload_digests file_digests;
+    uint64_t file_digest;
     struct hr_problem problem;
 };
 

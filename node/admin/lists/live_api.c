@@ -1,6 +1,5 @@
 #include <string.h>
 
-#include "base/feature_level.h"
 #include "node/admin/admin.h"
 #include "node/admin/limits/limits.h"
 #include "node/admin/lists/lists.h"
@@ -17,25 +16,11 @@ static void refuse(struct hr_packer *out, uint64_t msgid, enum hr_code code, con
     hr_pack_error(out, msgid, &fault);
 }
 
-static bool is_supported(const struct hr_control *control, enum hr_method method, uint64_t msgid, struct hr_packer *out)
-{
-    struct hr_problem problem;
-    bool is =
-        hr_upgrade_allows_method(hr_core_members(control->cores[0]), hr_method_name(method), HR_LEVEL_POLICY, &problem);
-    if (!is) {
-        hr_pack_failure(out, msgid, HR_CODE_UNAVAILABLE, problem.what);
-    }
-    return is;
-}
-
 void hr_live_api_set_signal(struct hr_control *control, const struct hr_params *params, uint64_t msgid,
                             struct hr_now now, struct hr_packer *out)
 {
     const struct hr_signal_states *signals = &hr_core_live(control->cores[0])->signals;
     uint32_t gauge = hr_signals_find(signals, params->name);
-    if (!is_supported(control, HR_METHOD_SIGNALS_SET, msgid, out)) {
-        return;
-    }
     if (gauge == HR_SIGNAL_NONE) {
         refuse(out, msgid, HR_CODE_NOT_FOUND, "the limits file has no signal ", params->name, "");
     } else if (signals->all[gauge].spec->kind != HR_SIGNAL_GAUGE) {
@@ -88,9 +73,6 @@ void hr_live_api_change_list(struct hr_control *control, const struct hr_call *c
         .is_removal = call->method == HR_METHOD_LISTS_REMOVE,
         .ttl_ns = params->ttl_ns,
     };
-    if (!is_supported(control, call->method, call->msgid, out)) {
-        return;
-    }
     if (change.list == NULL) {
         refuse(out, call->msgid, HR_CODE_NOT_FOUND, "the limits file has no list ", params->name, "");
         return;

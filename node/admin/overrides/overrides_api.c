@@ -62,11 +62,6 @@ static bool commit(const struct answering *a, const char *event, uint32_t count)
 
 static bool set_entries(const struct answering *a, const struct hr_override_entry *entries, uint32_t count)
 {
-    struct hr_problem problem;
-    if (!hr_upgrade_allows_method(hr_core_members(a->control->cores[0]), hr_method_name(HR_METHOD_OVERRIDES_SET),
-                                  hr_peer_message_info(HR_PEER_MESSAGE_OVERRIDES)->level, &problem)) {
-        return refuse(a, HR_CODE_UNAVAILABLE, problem.what);
-    }
     if (hr_override_table_set(a->table, entries, count, a->now) != HR_OK) {
         return refuse(
             a, HR_CODE_RESOURCE_EXHAUSTED,
@@ -141,7 +136,6 @@ static bool identify(const struct answering *a, struct hr_id128 *ret_id)
     return err == HR_OK || refuse(a, code_of(err), hr_limiter_fault(a->limiter));
 }
 
-/* Older members do not prevent a delete: it may be what a rollback needs. */
 static void delete_one(const struct answering *a, struct hr_id128 id)
 {
     bool is_deleted = hr_override_table_delete(a->table, id, a->now);

@@ -196,7 +196,7 @@ static void check_members(const struct hr_control *control, hr_ns now, struct pr
 {
     const struct hr_members *members = control->cluster != NULL ? control->cluster->members : NULL;
     const struct hr_ownership *ownership = control->is_draining ? NULL : hr_core_ownership(control->cores[0]);
-    struct names dead = {0}, silent = {0}, differing = {0};
+    struct names dead = {0}, silent = {0}, differing = {0}, old = {0};
     bool needs_recovery = false;
     for (uint32_t i = 0; members != NULL && i < members->count; i++) {
         const struct hr_member *member = &members->all[i];
@@ -206,6 +206,8 @@ static void check_members(const struct hr_control *control, hr_ns now, struct pr
         if (member->state == HR_MEMBER_DEAD) {
             names_add(&dead, member->name);
             needs_recovery = needs_recovery || hr_needs_recovery(control->cores[0], member->region, now);
+        } else if (member->state == HR_MEMBER_ALIVE && hr_member_is_too_old(member)) {
+            names_add(&old, member->name);
         } else if (member->state == HR_MEMBER_ALIVE && i != members->self && ownership != NULL &&
                    hr_core_wait_reason(control->cores[0]) != HR_WAIT_LIMITS &&
                    !hr_placement_check_differs(control->cores[0], i, now) &&
@@ -222,6 +224,7 @@ static void check_members(const struct hr_control *control, hr_ns now, struct pr
     add_names(problems, &member_silent,
               "Open listen.rpc between the nodes of the region, and check the rpc addresses in: headroom members",
               "alive, but out of reach by RPC", &silent);
+    add_names(problems, &member_silent, HR_TOO_OLD_ADVICE, "refused for running release 0.1.0", &old);
     add_names(problems, &limits_differ, "Give all nodes the same limits file, " RELOAD,
               "running with other limits than this one", &differing);
 }

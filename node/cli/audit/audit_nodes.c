@@ -6,8 +6,6 @@
 #include "rpc/api/reply.h"
 #include "rpc/msgpack/reader.h"
 
-#define NOT_RELAYED (-1)
-
 /* Who has answered. */
 struct identity {
     char node[HR_NODE_NAME_BYTES_MAX + 1], region[HR_NODE_NAME_BYTES_MAX + 1];
@@ -26,14 +24,7 @@ static int take_lines(const struct hr_client *client, struct hr_items lines, str
     return HR_EXIT_DONE;
 }
 
-/* True if the call failed because the node that was asked, or the one that it names, is too old to relay it. */
-static bool cannot_relay(const struct hr_client *client, enum hr_client_end end, const struct hr_audit_source *source)
-{
-    return source->node != NULL && end == HR_CLIENT_REFUSED &&
-           (client->status == HEADROOM_UNIMPLEMENTED || client->status == HEADROOM_INVALID_ARGUMENT);
-}
-
-/* Returns an exit status, or NOT_RELAYED without printing anything. */
+/* Returns an exit status. */
 static int search_node(const struct hr_audit_request *request, struct hr_client *client, struct hr_audit_source source,
                        struct hr_audit_found *found, struct identity *ret_identity)
 {
@@ -45,7 +36,7 @@ static int search_node(const struct hr_audit_request *request, struct hr_client 
         const struct hr_params params = {.limit = hr_audit_request_pack(request, &source)}; /* sent as it is */
         enum hr_client_end end = hr_client_call(client, HR_METHOD_AUDIT_SEARCH, &params, &result);
         if (end != HR_CLIENT_ANSWERED) {
-            return cannot_relay(client, end, &source) ? NOT_RELAYED : hr_ask_fail(client, end);
+            return hr_ask_fail(client, end);
         }
         struct hr_items lines = {0};
         const struct hr_map_field fields[] = {
@@ -63,19 +54,6 @@ static int search_node(const struct hr_audit_request *request, struct hr_client 
     return status;
 }
 
-static int search_at(const struct hr_audit_request *request, const char *address, struct hr_audit_found *found)
-{
-    struct hr_client client;
-    struct hr_ask ask = request->ask;
-    ask.node = address;
-    int status = hr_ask_open(&ask, &client);
-    if (status == HR_EXIT_DONE) {
-        status = search_node(request, &client, (struct hr_audit_source){0}, found, &(struct identity){"", ""});
-        hr_client_close(&client);
-    }
-    return status;
-}
-
 static int report_missing(const char *node, const char *why)
 {
     struct hr_problem problem;
@@ -90,12 +68,11 @@ static int search_member(const struct hr_audit_request *request, struct hr_clien
                          const struct identity *first, struct hr_audit_found *found)
 {
     struct identity identity = {"", ""};
-    char state[16] = "", address[HR_ADDRESS_TEXT_BYTES] = "";
+    char state[16] = "";
     const struct hr_map_field fields[] = {
         {"name", HR_COPY_TO(identity.node)},
         {"region", HR_COPY_TO(identity.region)},
         {"state", HR_COPY_TO(state)},
-        {"rpc", HR_COPY_TO(address)},
         {0},
     };
     hr_map_read_optional(member, fields);
@@ -110,7 +87,6 @@ static int search_member(const struct hr_audit_request *request, struct hr_clien
     }
     const struct hr_audit_source source = {.node = identity.node, .region = identity.region};
     int status = search_node(request, client, source, found, &(struct identity){"", ""});
-    status = status == NOT_RELAYED ? search_at(request, address, found) : status;
     return status == HR_EXIT_DONE ? status : report_missing(identity.node, "its search failed");
 }
 

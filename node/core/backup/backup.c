@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/defect.h"
-#include "gossip/message/protocol_level.h"
 #include "node/core/backup/backup_state.h"
 #include "node/core/core_state.h"
 #include "region/global/strict/keeper/cap_backup.h"
@@ -116,7 +115,7 @@ static void reclaim(struct hr_core *first, struct hr_backup_step request, struct
     const struct hr_span message = hr_backup_step_encode(&request, first->backup->message);
     for (const struct hr_member *member = members->all; member < members->all + members->count; member++) {
         if (member->id != first->node && strcmp(member->region, members->all[members->self].region) == 0 &&
-            hr_member_is_live(member) && hr_member_understands(member, HR_PEER_MESSAGE_BACKUP)) {
+            hr_member_is_live(member)) {
             hr_outbox_send(&first->outbox, HR_PEER_MESSAGE_BACKUP, member->id, message);
         }
     }
@@ -181,7 +180,7 @@ static const struct hr_member *find_owner(const struct hr_core *first, const str
         if (standing == HR_STANDING_MINE) {
             break;
         }
-        if (standing == HR_STANDING_AT && hr_member_understands(&first->members->all[owner], HR_PEER_MESSAGE_BACKUP)) {
+        if (standing == HR_STANDING_AT) {
             return &first->members->all[owner];
         }
     }

@@ -102,13 +102,14 @@ uint32_t hr_cgroup_processors(const char *membership_path, const char *mount_pat
 struct hr_version_gate {
     uint64_t view;  /* the membership view last checked */
     uint32_t level; /* the cluster's protocol level in that view */
-    bool is_closed; /* the node must not run with its limits file; `problem` says why */
+    bool is_closed; /* the node must not run; `problem` says why */
     struct hr_problem problem;
 };
 
 /* Call in each turn of a clustered node, before its readiness is decided. Returns false once if a member rules out
  * the limits file and the node has never been ready; it must then stop. A node that has been ready logs an error and
- * continues. When the last old member is upgraded, a watched file that was refused is reloaded. */
+ * continues. When the last old member is upgraded, a watched file that was refused is reloaded. It also returns false
+ * if members of release 0.1.0 run this region. */
 bool hr_version_gate_turn(struct hr_version_gate *gate, const struct hr_control *control, struct hr_reload *reload);
 
 #endif

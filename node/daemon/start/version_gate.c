@@ -1,3 +1,5 @@
+#include <string.h>
+
 #include "gossip/message/protocol_level.h"
 #include "node/admin/limits/limits.h"
 #include "node/core/placement_check.h"
@@ -7,12 +9,27 @@
 static bool allows_file(const struct hr_members *members, const struct hr_catalog *catalog, struct hr_problem *problem)
 {
     const struct hr_limit_set *set = hr_catalog_set(catalog);
-    bool is_allowed = hr_upgrade_allows_set(members, &(struct hr_limit_set){.policy = set->policy}, problem);
+    bool is_allowed = true;
     for (uint32_t i = 0; i < set->limit_count && is_allowed; i++) {
         is_allowed = hr_upgrade_allows_limit(members, &set->limits[i], problem) ||
                      !hr_catalog_is_in_file(catalog, set->limits[i].name);
     }
     return is_allowed;
+}
+
+/* A running member of this region that is too old, if this node must give way to it. One that serves already gives way
+ * only to a majority of such members, which may serve the same counters. */
+static const struct hr_member *find_too_old(const struct hr_members *members, bool is_serving)
+{
+    const struct hr_member *found = NULL;
+    int32_t surplus = 0;
+    for (const struct hr_member *member = members->all; member < members->all + members->count; member++) {
+        if (member->state == HR_MEMBER_ALIVE && strcmp(member->region, members->all[members->self].region) == 0) {
+            found = hr_member_is_too_old(member) ? member : found;
+            surplus += hr_member_is_too_old(member) ? 1 : -1;
+        }
+    }
+    return is_serving && surplus <= 0 ? NULL : found;
 }
 
 bool hr_version_gate_turn(struct hr_version_gate *gate, const struct hr_control *control, struct hr_reload *reload)
@@ -30,6 +47,13 @@ bool hr_version_gate_turn(struct hr_version_gate *gate, const struct hr_control 
     }
     if (members->view == gate->view || control->is_draining) {
         return true;
+    }
+    const struct hr_member *old = find_too_old(members, control->has_taken_part);
+    if (old != NULL) {
+        hr_problem_what(&gate->problem, "node %s runs release 0.1.0, which is too old. " HR_TOO_OLD_ADVICE, old->name);
+        hr_problem_where(&gate->problem, "region %s", old->region);
+        gate->is_closed = true;
+        return false;
     }
     uint32_t level = hr_cluster_level(members), before = gate->view == 0 ? HR_PROTOCOL_LEVEL : gate->level;
     gate->view = members->view;

@@ -380,7 +380,7 @@ static void answer_configured(struct hr_envoy_exchange *exchange, uint32_t index
 
 /* --- a native domain --- */
 
-/* The params without the id are kept for an older node whose pool of ids is full. */
+/* The params without the id are kept for a node whose pool of ids is full. */
 static void add_id(struct hr_envoy_exchange *exchange, uint32_t index, struct hr_span id, struct hr_packer *params)
 {
     if (id.bytes > 0 && index != REPORT_CALL && keep_spare(exchange, &exchange->items[index], params)) {

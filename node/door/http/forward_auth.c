@@ -150,7 +150,6 @@ static void wake_by(struct hr_channel *channel, hr_ns at)
     }
 }
 
-/* Only an owner of an older release answers with more than the longest delay. */
 static void begin_delay(struct hr_channel *channel, struct hr_http_pending *pending, int64_t delay_ms)
 {
     int64_t max_ms = (int64_t)channel->config->api.max_delay_ns / HR_NS_PER_MS;

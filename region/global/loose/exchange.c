@@ -51,7 +51,7 @@ enum phase { RUNNING, LEAVING, REPORTING, ANNOUNCING, STOPPED };
 struct hr_loose {
     struct hr_loose_config config;
     struct hr_loose_status counts;
-    bool has_limits, is_wanted, is_active, is_suspended;
+    bool is_wanted, is_active;
     bool is_healed, has_scans;
     uint8_t routed; /* a bit for each region that had all its owners when has_scans was last brought up to date */
     hr_ns started_at, tick_at, step_at;
@@ -141,7 +141,7 @@ static struct hr_le_writer begin_message(struct hr_loose *loose, struct hr_loose
     head.is_caught_up =
         ((loose->routed & ~loose->peers.side.silent) >> peer->region & 1) != 0 && has_sent_all(loose, peer->region);
     head.late_ns = level_of(loose, peer) >= HR_LEVEL_LATE_REPORTS ? late_ns_to(loose, peer->region) : 0;
-    head.is_last = loose->phase >= ANNOUNCING && hr_cluster_level(loose->config.members) >= HR_LEVEL_LAST_REPORTS;
+    head.is_last = loose->phase >= ANNOUNCING;
     hr_loose_write_head(&out, &head);
     return out;
 }
@@ -398,7 +398,7 @@ static void start_if_wanted(struct hr_loose *loose, hr_ns now)
     for (uint32_t worker = 0; worker < loose->config.worker_count; worker++) {
         loose->is_wanted |= pool_of(loose, worker)->used > 0;
     }
-    if (loose->is_wanted && !loose->is_active && !loose->is_suspended) {
+    if (loose->is_wanted && !loose->is_active) {
         loose->is_active = true;
         loose->started_at = loose->drained_at = loose->healing_at = loose->tick_at = loose->step_at = now;
         hr_loose_peers_start(&loose->peers, now);
@@ -476,11 +476,11 @@ void hr_loose_tick(struct hr_loose *loose, const struct hr_cap_standing *standin
 
 void hr_loose_load(struct hr_loose *loose, const struct hr_limit_set *set)
 {
-    loose->has_limits = false;
+    bool has_limits = false;
     for (uint32_t i = 0; i < set->limit_count; i++) {
-        loose->has_limits |= hr_limit_is_loose(&set->limits[i]);
+        has_limits |= hr_limit_is_loose(&set->limits[i]);
     }
-    if (loose->has_limits) {
+    if (has_limits) {
         loose->is_wanted = true;
         want_all_scanned(loose); /* for the counters of limits that have just become loose */
     }
@@ -504,15 +504,8 @@ bool hr_loose_has_stopped(const struct hr_loose *loose)
     return loose == NULL || !loose->is_active || loose->phase == STOPPED;
 }
 
-bool hr_loose_has_limits(const struct hr_loose *loose)
-{
-    return loose != NULL && loose->has_limits;
-}
-
 void hr_loose_members_changed(struct hr_loose *loose)
 {
-    loose->is_suspended = hr_region_level(loose->config.members) < HR_LEVEL_LOOSE_CAPS;
-    loose->is_active &= !loose->is_suspended;
     hr_loose_peers_sync(&loose->peers);
 }
 
@@ -574,7 +567,7 @@ bool hr_loose_receive(struct hr_loose *loose, uint32_t member, const struct hr_o
     const struct hr_loose_peer *peer = &loose->peers.all[member];
     struct hr_le_reader in = hr_le_reader_of(message->body);
     struct hr_loose_head head;
-    if (loose->is_suspended || peer->id != message->from || peer->generation != message->from_boot) {
+    if (peer->id != message->from || peer->generation != message->from_boot) {
         return false;
     }
     if (!hr_loose_read_head(&in, &head)) {

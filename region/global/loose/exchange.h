@@ -33,7 +33,6 @@ struct hr_loose;
 struct hr_loose *hr_loose_init(const struct hr_loose_config *config, struct hr_bump *bump);
 
 void hr_loose_load(struct hr_loose *loose, const struct hr_limit_set *set);
-bool hr_loose_has_limits(const struct hr_loose *loose); /* loose may be NULL */
 void hr_loose_members_changed(struct hr_loose *loose);
 
 /* Handles a USAGE message from the member with that index. True: counters may have changed. */

@@ -23,9 +23,6 @@ struct hr_usage_regions hr_loose_regions(const struct hr_cap_regions *regions)
 void hr_loose_note_levels(struct hr_usage_pool *pool, const struct hr_members *members)
 {
     const uint32_t level = hr_cluster_level(members);
-    pool->is_suspended = hr_region_level(members) < HR_LEVEL_LOOSE_CAPS;
-    pool->has_old_member = level < HR_LEVEL_LOOSE_CAPS;
-    pool->is_mixed = level < HR_LEVEL_LOOSE_ADDITIONS;
     pool->may_lose_apart = level < HR_LEVEL_JOURNAL;
     pool->may_absorb = level < HR_LEVEL_LONE_TOTALS;
 }
@@ -46,8 +43,7 @@ void hr_loose_peers_start(struct hr_loose_peers *peers, hr_ns now)
 /* A member that has left stays a peer, since it still sends its last reports. */
 static struct hr_loose_peer peer_of(const struct hr_loose_peers *peers, const struct hr_member *member)
 {
-    bool takes_part = hr_member_understands(member, HR_PEER_MESSAGE_USAGE);
-    for (uint32_t region = 0; takes_part && region < peers->config.count; region++) {
+    for (uint32_t region = 0; region < peers->config.count; region++) {
         if (region != peers->config.self && hr_span_equal(peers->config.names[region], hr_span_of(member->region))) {
             return (struct hr_loose_peer){
                 .id = member->id, .generation = hr_generation_of(member->incarnation), .region = region};

@@ -10,8 +10,8 @@
  *              epoch, if flagged, and totals (limiter/loose/codec.h); the receiver's totals, if flagged;
  *              then as varints: ttl_ns (concurrency), period (windows, quotas), fresh, level, own (decaying usage);
  *              a snapshot (limiter/loose/codec.h), if its rule says so
- *     rule     name u64, algorithm u8, on_partition u8, then as varints: period, capacity, rate. From protocol level 3,
- *              the high bits of on_partition say that its reports want an answer, are releases, or have a snapshot
+ *     rule     name u64, algorithm u8, on_partition u8, then as varints: period, capacity, rate.
+ *              The high bits of on_partition say that its reports want an answer, are releases, or have a snapshot
  *
  * From protocol level 5, a flag of the head selects compact reports. Their epoch, sender's totals and period are:
  *
@@ -47,7 +47,7 @@ struct hr_loose_head {
     uint64_t acked;       /* the ticket of the message that this one acknowledges */
     uint64_t ticket;      /* of this message, if it has reports */
     bool is_caught_up;    /* the receiver is on the sender's side, and its region's owners have been sent all reports */
-    bool is_last;         /* the sender is stopping, and has reported all that it spent; from protocol level 3 */
+    bool is_last;         /* the sender is stopping, and has reported all that it spent */
     bool is_compact;      /* the form of its reports */
     const uint8_t *map;   /* HR_PARTITIONS bytes, or NULL */
 };

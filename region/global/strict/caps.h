@@ -153,9 +153,8 @@ bool hr_caps_is_adopted(const struct hr_caps *caps);
 /* While the host checks its demoted counters against a new epoch, this node does not report that it has lowered. */
 void hr_caps_set_checking(struct hr_caps *caps, bool is_checking);
 
-/* Nodes below protocol level 3 cannot read an hr_cover_usage. They also advance nothing, so their reports do not show
- * that a debt cannot be paid. Those below level 4 cannot read an out_base. */
-void hr_caps_set_older_peers(struct hr_caps *caps, bool has_older_peers, bool omits_bases);
+/* Nodes below protocol level 4 cannot read an out_base. */
+void hr_caps_set_omits_bases(struct hr_caps *caps, bool omits_bases);
 
 /* An operator has declared all nodes of the region stopped. Epochs are adopted without it. */
 void hr_caps_declare_stopped(struct hr_caps *caps, uint32_t region);

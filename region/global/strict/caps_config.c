@@ -87,7 +87,6 @@ void hr_caps_follow_epoch(struct hr_caps *caps, struct hr_caps_counter *counter,
             hr_cover_adopt(&counter->cover, &limit->banks[caps->bank].cover, caps->epoch);
         }
         counter->cover.stopped = caps->stopped;
-        counter->cover.has_older_peers = caps->has_older_peers;
         counter->cover.omits_bases = caps->omits_bases;
         if (caps->is_adopted) {
             hr_cover_note_adoption(&counter->cover);
@@ -164,9 +163,8 @@ void hr_caps_set_checking(struct hr_caps *caps, bool is_checking)
     caps->is_checking = is_checking;
 }
 
-void hr_caps_set_older_peers(struct hr_caps *caps, bool has_older_peers, bool omits_bases)
+void hr_caps_set_omits_bases(struct hr_caps *caps, bool omits_bases)
 {
-    caps->has_older_peers = has_older_peers;
     caps->omits_bases = omits_bases;
 }
 

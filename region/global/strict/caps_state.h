@@ -68,7 +68,7 @@ struct hr_caps {
     uint64_t incarnation;
     hr_ns started_at, tick_at, push_at, sent_at;
     uint32_t epoch, epoch_before, generation, bank;
-    bool is_adopted, has_ownership_lease, is_checking, wants_check, has_older_peers, omits_bases;
+    bool is_adopted, has_ownership_lease, is_checking, wants_check, omits_bases;
     uint32_t grants_before; /* the highest grant number of any demoted counter */
     uint32_t stopped;       /* a bit for each region that an operator has declared stopped */
     struct hr_rng rng;

@@ -465,8 +465,8 @@ int64_t hr_cover_spent(const struct hr_cover *cover, const struct hr_cover_windo
     return units;
 }
 
-/* The usage of region k. A node below protocol level 3 reports only what it can spare, so its usage is inferred. If it
- * can spare nothing, its reserve counts as unspent only if it has sent all its other units to this region. */
+/* The usage of region k. Without a report of it, it is inferred from what the region can spare. If it can spare
+ * nothing, its reserve counts as unspent only if it has sent all its other units to this region. */
 static struct hr_cover_usage usage_of(const struct hr_cover *cover, const struct hr_cover_window *window, uint32_t k)
 {
     const struct hr_cover_row *row = &window->rows[k];

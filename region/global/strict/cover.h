@@ -70,7 +70,7 @@ struct hr_cover_when {
 /* The reserve, at that time, of a region that has spent nothing. */
 int64_t hr_cover_reserve_of(const struct hr_cover_rule *rule, int64_t base_share, const struct hr_cover_when *when);
 
-/* What a region reports about its use of a window, from protocol level 3 on. */
+/* What a region reports about its use of a window. */
 struct hr_cover_usage {
     bool is_known;
     int64_t spent; /* units that no region can spend any more; transfers do not change it */
@@ -128,7 +128,7 @@ struct hr_cover {
     uint32_t epoch, epoch_adopted; /* the newest known; the one in force in new windows */
     uint32_t self;
     bool is_adopted_by_all;
-    bool has_older_peers, omits_bases; /* as in caps.h; set by the caller */
+    bool omits_bases;  /* as in caps.h; set by the caller */
     bool has_all_rows; /* no boot's rows of the current window, or of later ones, are lost; set by the caller */
     uint32_t stopped;  /* a bit for each region that was declared lost; set by the caller */
     uint64_t hash, boot;

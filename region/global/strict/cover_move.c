@@ -84,7 +84,7 @@ static struct hr_cover_usage own_usage(const struct hr_cover *cover, const struc
 {
     int64_t kept = hr_max(0, hr_min(hr_cover_rights(cover, window), hr_cover_keep(cover, window)));
     int64_t need = window->label == cover->when.label ? hr_max(0, cover->request - kept) : 0;
-    return (struct hr_cover_usage){!cover->has_older_peers, hr_cover_spent(cover, window), kept, need};
+    return (struct hr_cover_usage){true, hr_cover_spent(cover, window), kept, need};
 }
 
 /* Each region's surplus or deficit, as this region sees it. */
@@ -254,8 +254,7 @@ static void pay_debts(struct hr_cover *cover, struct hr_cover_window *window, co
 static void watch_debt(const struct hr_cover *cover, struct hr_cover_window *window,
                        const struct hr_cap_context *context)
 {
-    bool is_unpaid =
-        !cover->has_older_peers && hr_cover_rights(cover, window) + hr_cover_gain(cover, window, cover->self) < 0;
+    bool is_unpaid = hr_cover_rights(cover, window) + hr_cover_gain(cover, window, cover->self) < 0;
     for (uint32_t k = 0; k < cover->rule->count; k++) {
         is_unpaid &= !hr_cover_is_member(cover, k) || window->rows[k].spare <= 0;
     }
@@ -396,7 +395,7 @@ static void consider_asking(struct hr_cover *cover, const struct hr_cap_context 
         cover->need = hr_min(hr_max((int64_t)escrow->denied, bulk), cover->rule->total);
         cover->need_ends_at = context->now + horizon_ns(cover);
     }
-    if (escrow->denied > 0 && !cover->has_older_peers) {
+    if (escrow->denied > 0) {
         cover->request = (int64_t)escrow->denied;
         cover->used_before = (int64_t)escrow->used;
     }

@@ -82,9 +82,9 @@ class Zones(case.Case):
         eu, us = self.start_world(editions=(1, 1), build=released)
         eu.stop()
         start(eu, edition=2)  # the program and tzdata at once
-        self.assert_one_quota(eu, "mixed")
         us.stop()
         start(us)
+        self.assert_one_quota(eu, "upgraded")
         newcomer = eu.cluster.add()
         self.world.write(newcomer)
         start(newcomer, edition=3)

@@ -1,14 +1,12 @@
 """The tests of test_level_three.py for release 9243b2af, whose stores also have a journal and marks."""
-import os
-
 import case
 import cluster
 import test_level_three
-from test_rolling import released
+from releases import released
 
 
 class LevelFour(test_level_three.LevelThree):
-    release = staticmethod(lambda: os.path.join(released(), "level-four"))
+    release = staticmethod(lambda: released("level-four"))
     marks_crashes = True
 
     def test_marks_outlast_the_upgrade(self):

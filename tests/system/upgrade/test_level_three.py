@@ -12,19 +12,19 @@ import regions
 import rpc
 import state
 import stores
-from test_level_two import BUSY
-from test_rolling import released, upgrade
+from releases import install, released, upgrade
 
 DAY_S = 86_400
 BILLED = {"billed": "quota: 100/day, keep_previous: true",
           "billed-loose": "quota: 100/day, keep_previous: true, scope: global, cap: loose"}
+BUSY = {"busy-regional": "quota: 1M/year", "busy-loose": "quota: 1M/year, scope: global, cap: loose"}
 LIMITS = level_two.LIMITS + state.limit_lines(BILLED | BUSY)
 WITH_DORMANT = LIMITS + state.limit_lines({"dormant": "quota: 100/year"})
 USERS = range(state.USERS)
 
 
 def old_build():
-    return os.path.join(released(), "level-three")
+    return released("level-three")
 
 
 def usage(node, limit, user):
@@ -71,7 +71,7 @@ class LevelThree(case.Case):
 
     def start_new(self):
         for region in self.world.regions.values():
-            region.program = os.path.join(os.path.abspath(case.OPTIONS.build), "headroomd")
+            install(region)
         return stores.start(self.world)
 
     def await_usage(self, node, limit, expected):

@@ -1,4 +1,4 @@
-"""An upgrade from 71c0c58 that also empties the limits file, as its Helm chart did, is rolled back without loss."""
+"""An upgrade from 0a5154af that also empties the limits file is rolled back without loss."""
 import os
 import pathlib
 import sys
@@ -7,7 +7,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "operations
 import customers
 import deployment
 import runbook
-from test_rolling import released
+from releases import released
 
 [RESTART] = runbook.blocks("nodes", "Restart the nodes")
 ZONED = "  - {name: zoned, key: [zoned], quota: 1000/year, time_zone: Pacific/Auckland, scope: global, cap: loose}\n"
@@ -18,7 +18,7 @@ class Rollback(deployment.Case):
     def test_an_upgrade_without_limits_is_rolled_back(self):
         where = self.deploy(LIMITS, eu=3, us=1)
         for node in where.nodes:
-            node.program = os.path.join(released(), "level-two", "headroomd")
+            node.program = os.path.join(released("level-three"), "headroomd")
         people = customers.Customers(where.start(), count=10, kinds=customers.KINDS + ("zoned",))
         people.spend_half()
         for limits in ("limits: []\n", LIMITS):

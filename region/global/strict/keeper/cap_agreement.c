@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "base/defect.h"
-#include "base/feature_level.h"
 #include "gossip/message/generation.h"
 #include "gossip/message/protocol_level.h"
 #include "limiter/loose/convert.h"
@@ -187,8 +186,8 @@ static void poll_member(const struct hr_cap_keeper *keeper, const struct digest 
     poll->result.has_same_weights &= !is_live || (has_same_regions && other.of[HAS_OWN_WEIGHTS] != 0);
     poll->result.has_lone_member |= !is_known && region == keeper->config.regions.self;
     for (uint32_t topic = 0; topic < HR_CAP_TOPICS && is_live; topic++) {
-        /* A recent node that publishes nothing knows no other region. */
-        bool is_lone = topic == HR_CAP_TOPIC_REGIONS && hr_member_level(member) >= HR_LEVEL_CAP_AGREEMENT;
+        /* A node that publishes nothing knows no other region. */
+        bool is_lone = topic == HR_CAP_TOPIC_REGIONS && !hr_member_is_too_old(member);
         if (is_known ? other.of[topic] != own->of[topic] : is_lone) {
             poll->result.dissent[topic].count++;
             poll->result.dissent[topic].member = index;
@@ -228,7 +227,6 @@ void hr_cap_agreement_tick(struct hr_cap_keeper *keeper)
     bool knows_all = now - keeper->started_at > keeper->lease_void && are_regions_running(keeper, poll.running);
     poll.result.has_same_rules &= knows_all;
     poll.result.has_lone_member |= now - keeper->started_at <= keeper->lease_void;
-    poll.result.has_same_weights |= hr_cluster_level(keeper->config.members) < HR_LEVEL_CAP_AGREEMENT;
     poll.is_steady &= are_regions_running(keeper, poll.running);
     poll.result.steady_since = poll.is_steady ? hr_min(agreement->steady_since, now) : INT64_MAX;
     for (uint32_t topic = 0; topic < HR_CAP_TOPICS; topic++) {
@@ -320,10 +318,6 @@ bool hr_cap_choose_weights(struct hr_cap_keeper *keeper)
     const struct hr_cap_weights published =
         read_weights(keeper, own->number == 0 && !hr_defect(JOINS_ADOPTED) ? MAP_ENTRY_ADOPTED : MAP_ENTRY_WEIGHTS);
     uint32_t weights[HR_REGIONS_MAX] = {0}, self = keeper->config.regions.self;
-    if (hr_cluster_level(keeper->config.members) < HR_LEVEL_CAP_AGREEMENT) { /* older nodes go by their files */
-        hr_cap_rules_set_weights(&keeper->local.rules, keeper->config.regions.weights, false);
-        return true;
-    }
     if (published.are_usable && published.of_unknown == 0 && published.epoch > own->number) {
         hr_cap_rules_set_weights(&keeper->local.rules, published.of, published.skips_weightless);
         return false;

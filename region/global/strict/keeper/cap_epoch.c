@@ -2,9 +2,7 @@
 
 #include "base/assert.h"
 #include "base/defect.h"
-#include "base/feature_level.h"
 #include "base/le.h"
-#include "gossip/message/protocol_level.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
 #define MAP_ENTRY_EPOCH HR_SPAN(".caps")
@@ -67,13 +65,12 @@ static bool knows_all_regions(const struct hr_cap_keeper *keeper)
 }
 
 /* Spreading moves base shares, so all regions must agree on it as on any other rule. A cluster that runs without it
- * switches in an epoch, once no older node is left. */
+ * switches in an epoch. */
 static bool should_spread(const struct hr_cap_keeper *keeper)
 {
     const struct hr_cap_rules *rules = &keeper->epochs.current.rules;
     uint64_t agreed;
-    if (keeper->local.plain_hash == keeper->local.spread_hash ||
-        hr_cluster_level(keeper->config.members) < HR_LEVEL_CAP_SPREAD) {
+    if (keeper->local.plain_hash == keeper->local.spread_hash) {
         return false;
     }
     (void)read_map_entry(keeper, &agreed);
@@ -169,12 +166,10 @@ static bool is_moving_shares(const struct hr_cap_keeper *keeper)
 }
 
 /* True if the current epoch must be adopted before the next begins. Some region may have adopted the base shares that
- * it moves, so it can be abandoned only for an epoch with the same base shares, and only if all nodes can abandon
- * one. */
+ * it moves, so it can be abandoned only for an epoch with the same base shares. */
 static bool must_finish(const struct hr_cap_keeper *keeper)
 {
-    return is_moving_shares(keeper) && (moves_base_shares(&keeper->epochs.current.rules, &keeper->local.rules) ||
-                                        hr_cluster_level(keeper->config.members) < HR_LEVEL_CAP_AGREEMENT);
+    return is_moving_shares(keeper) && moves_base_shares(&keeper->epochs.current.rules, &keeper->local.rules);
 }
 
 bool hr_cap_epoch_is_due(const struct hr_cap_keeper *keeper, uint32_t number)

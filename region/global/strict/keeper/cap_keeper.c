@@ -113,8 +113,7 @@ static void follow_members(struct hr_cap_keeper *keeper)
         return;
     }
     keeper->peers.members_view = keeper->config.members->view;
-    hr_caps_set_older_peers(keeper->caps, hr_cluster_level(keeper->config.members) < HR_LEVEL_CAP_AGREEMENT,
-                            hr_cluster_level(keeper->config.members) < HR_LEVEL_CAP_RETURN);
+    hr_caps_set_omits_bases(keeper->caps, hr_cluster_level(keeper->config.members) < HR_LEVEL_CAP_RETURN);
     for (uint32_t k = 0; k < keeper->config.regions.count; k++) {
         if (k != keeper->config.regions.self) {
             follow_region(keeper, k);

@@ -41,7 +41,7 @@ enum hr_cap_trust {
 struct hr_cap_mark {
     uint8_t trust;             /* enum hr_cap_trust */
     bool is_coming;            /* a complete copy is being received */
-    bool has_floors;           /* the sender of the copy logs buckets; at start: the store has them */
+    bool has_floors;           /* at start: the store has the floors of buckets */
     bool is_storing;           /* taken over, and not completely stored on this node yet */
     bool is_origin_pending;    /* it is not known yet whether the region is new or has lost its stores */
     bool is_founded;           /* this node is its first owner under this cluster id */

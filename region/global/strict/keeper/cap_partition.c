@@ -2,8 +2,6 @@
 #include <assert.h>
 
 #include "base/assert.h"
-#include "base/feature_level.h"
-#include "gossip/message/protocol_level.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
 static_assert(HR_ALLOCATION_GROUP_BITS == HR_PARTITION_BITS, "a group of allocations is a partition");
@@ -144,10 +142,7 @@ void hr_cap_partition_own(struct hr_cap_keeper *keeper, uint32_t partition)
 {
     struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
     uint32_t epoch = hr_ownership_epoch(keeper->config.ownership, partition);
-    if (!is_trusted(keeper, partition) && keeper->past.was_lone &&
-        hr_region_level(keeper->config.members) < HR_LEVEL_CAP_AGREEMENT) {
-        hr_cap_lone_trust(keeper, partition, HR_CAP_TRUST_COPY); /* an older lone node does not say that it is one */
-    } else if (!is_trusted(keeper, partition)) {
+    if (!is_trusted(keeper, partition)) {
         hr_cap_ledger_end_partition(&keeper->ledger, partition);
         *mark = fresh_mark(keeper, partition);
     }

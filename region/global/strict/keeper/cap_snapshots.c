@@ -218,41 +218,6 @@ enum hr_err hr_cap_floor_decode(struct hr_span bytes, struct hr_cap_floor_snapsh
     return HR_OK;
 }
 
-size_t hr_cap_share_encode(const struct hr_share_snapshot *share, uint8_t out[HR_CAP_SHARE_BYTES])
-{
-    struct hr_le_writer writer = hr_le_writer_of(out, HR_CAP_SHARE_BYTES);
-    hr_le_write_u8(&writer, HR_CAP_SHARE_TAG);
-    hr_le_write_id(&writer, share->id);
-    hr_le_write_u32(&writer, share->number);
-    hr_le_write_i64(&writer, share->level);
-    hr_le_write_i64(&writer, share->size.refill);
-    hr_le_write_i64(&writer, share->size.depth);
-    return writer.used;
-}
-
-/* With the largest slack a bucket holds twice its burst. */
-static bool is_bucket(const struct hr_share_snapshot *share)
-{
-    return share->size.refill >= 0 && share->size.refill <= HR_SHARE_UNITS_MAX && share->level >= 0 &&
-           share->level <= share->size.depth && share->size.depth <= 2 * HR_SHARE_UNITS_MAX;
-}
-
-enum hr_err hr_cap_share_decode(struct hr_span bytes, struct hr_share_snapshot *ret_share)
-{
-    struct hr_le_reader reader = hr_le_reader_of(bytes);
-    bool is_share = hr_le_read_u8(&reader) == HR_CAP_SHARE_TAG;
-    struct hr_share_snapshot share = {.id = hr_le_read_id(&reader)};
-    share.number = hr_le_read_u32(&reader);
-    share.level = hr_le_read_i64(&reader);
-    share.size.refill = hr_le_read_i64(&reader);
-    share.size.depth = hr_le_read_i64(&reader);
-    if (!is_share || !hr_le_is_at_end(&reader) || share.number == 0 || !is_bucket(&share)) {
-        return HR_E_CORRUPT;
-    }
-    *ret_share = share;
-    return HR_OK;
-}
-
 struct hr_cap_weights hr_cap_weights_decode(struct hr_span bytes, const struct hr_cap_tags *tags)
 {
     struct hr_le_reader reader = hr_le_reader_of(bytes);

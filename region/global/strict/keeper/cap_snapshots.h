@@ -1,5 +1,5 @@
 /* Cap snapshots: the encoding of ledger entries (cap_ledger.h) for the store, standbys and handovers. Each begins with
- * a tag. Nodes of protocol level 0 know snapshots and shares, and skip other tags.
+ * a tag.
  *
  * Thread: any. Pure. */
 #ifndef HR_REGION_GLOBAL_STRICT_KEEPER_CAP_SNAPSHOTS_H
@@ -56,20 +56,6 @@ struct hr_cap_floor_snapshot {
 #define HR_CAP_FLOOR_BYTES 48U
 size_t hr_cap_floor_encode(const struct hr_cap_floor_snapshot *floor, uint8_t out[HR_CAP_FLOOR_BYTES]);
 HR_MUST enum hr_err hr_cap_floor_decode(struct hr_span bytes, struct hr_cap_floor_snapshot *ret_floor);
-
-/* A bucket as nodes of protocol level 0 hand it over, without what it has borrowed. */
-struct hr_share_snapshot {
-    struct hr_id128 id;
-    uint32_t number;
-    int64_t level; /* at most the depth */
-    struct hr_bucket_size size;
-};
-
-/* A share, little-endian: HR_CAP_SHARE_TAG 1, id 16, number 4, level 8, rate 8, depth 8. Errors as above. */
-#define HR_CAP_SHARE_TAG 'S'
-#define HR_CAP_SHARE_BYTES 45U
-size_t hr_cap_share_encode(const struct hr_share_snapshot *share, uint8_t out[HR_CAP_SHARE_BYTES]);
-HR_MUST enum hr_err hr_cap_share_decode(struct hr_span bytes, struct hr_share_snapshot *ret_share);
 
 /* The weights of an epoch, as nodes publish them: epoch 4, skips_weightless 1; then for each region tag 4, weight 4.
  * They are not usable if they are malformed, or if no region among `tags` has a weight. */

@@ -1,14 +1,12 @@
 /* The messages that carry a partition to its next owner or to its standby:
  *
  *    begin    TAG_BEGIN 1, flags 1, log 8, time since counts were lost 8, and since buckets were 8 (-1: never)
- *    floors   TAG_FLOORS 1, logged_since 8 and buckets_since 8 as offsets; buckets follow as floors. From protocol
- * level 3, after a change of weights, then hr_cap_reweighed: epoch 4, its time as an offset 8, self 1, the weights
+ *    floors   TAG_FLOORS 1, logged_since 8 and buckets_since 8 as offsets; buckets follow as floors. After a change
+ *             of weights, then hr_cap_reweighed: epoch 4, its time as an offset 8, self 1, the weights
  *    entries  see cap_snapshots.h; later also each entry that is saved
  *    end      TAG_END 1: the copy is complete. Then the awaited names 4 and 4, which older nodes neither send nor read
  *
- * A node without a keeper sends only HR_CAP_LONE_TAG 1: its counters have all usage (cap_lone.c).
- *
- * Nodes of protocol level 0 neither send nor read floors; buckets go to and from them as shares. */
+ * A node without a keeper sends only HR_CAP_LONE_TAG 1: its counters have all usage (cap_lone.c). */
 #include <string.h>
 
 #include "base/defect.h"
@@ -20,6 +18,7 @@
 #define TAG_BEGIN 'B'
 #define TAG_FLOORS 'L'
 #define TAG_END 'E'
+#define TAG_SHARE 'S' /* repeats a floor: 0.2.0 sends it while it remembers a dead member of protocol level 0 */
 
 #define BEGIN_ORIGIN_PENDING 1U
 #define BEGIN_BUCKETS 2U  /* all buckets follow, not only the logged ones */
@@ -39,21 +38,13 @@ static void write_of(const struct hr_cap_keeper *keeper, const struct hr_cap_ent
     }
 }
 
-/* NULL while some node of the region cannot read named rows. */
-static const struct hr_cap_tags *tags_for(const struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry)
-{
-    return entry->window.rows != 0 && hr_region_level(keeper->config.members) >= HR_LEVEL_CAP_AGREEMENT
-               ? &keeper->peers.tags
-               : NULL;
-}
-
 size_t hr_cap_entry_encode(const struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry,
                            uint8_t out[HR_CAP_SNAPSHOT_BYTES_MAX])
 {
     if (entry->slot != HR_CAP_SLOT_BUCKET) {
         struct hr_caps_write write;
         write_of(keeper, entry, &write);
-        return hr_cap_snapshot_encode(&write, tags_for(keeper, entry), out);
+        return hr_cap_snapshot_encode(&write, entry->window.rows != 0 ? &keeper->peers.tags : NULL, out);
     }
     const struct hr_cap_floor_snapshot floor = {
         .id = entry->id,
@@ -75,7 +66,7 @@ size_t hr_cap_entry_encode_receipts(const struct hr_cap_keeper *keeper, const st
         return 0;
     }
     write_of(keeper, entry, &write);
-    write.snapshot.count = tags_for(keeper, entry) != NULL ? 0 : write.snapshot.count;
+    write.snapshot.count = 0; /* the snapshot has named the rows */
     write.snapshot.is_sending &= hr_region_level(keeper->config.members) >= HR_LEVEL_CAP_RETURN;
     return hr_cap_receipts_encode(&write, out);
 }
@@ -159,25 +150,11 @@ static bool gives_buckets(const struct hr_cap_keeper *keeper, uint32_t partition
            keeper->partitions.marks[partition].buckets_epoch != 0;
 }
 
-/* The time since which the partition's buckets have not been lent. A share record cannot express a loan, so the latest
- * loan of any bucket counts for all. */
-static hr_ns shares_since(const struct hr_cap_keeper *keeper, uint32_t partition)
-{
-    const struct hr_cap_entry *entry = NULL;
-    hr_ns since = keeper->partitions.marks[partition].buckets_since;
-    while ((entry = hr_cap_ledger_next(&keeper->ledger, partition, entry)) != NULL) {
-        if (entry->slot == HR_CAP_SLOT_BUCKET && entry->is_floor_lent && !entry->is_over) {
-            since = hr_max(since, entry->bucket.floor.at);
-        }
-    }
-    return since;
-}
-
 static size_t write_begin(const struct hr_cap_keeper *keeper, uint32_t partition, uint8_t *out)
 {
     const struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
     bool has_buckets = gives_buckets(keeper, partition);
-    hr_ns since = has_buckets ? shares_since(keeper, partition) : keeper->now.steady;
+    hr_ns since = has_buckets ? mark->buckets_since : keeper->now.steady;
     struct hr_le_writer writer = hr_le_writer_of(out, HR_CAP_MESSAGE_BYTES_MAX);
     hr_le_write_u8(&writer, TAG_BEGIN);
     hr_le_write_u8(&writer,
@@ -195,7 +172,7 @@ static size_t write_floors(const struct hr_cap_keeper *keeper, uint32_t partitio
     hr_le_write_u8(&writer, TAG_FLOORS);
     hr_le_write_i64(&writer, hr_cap_offset_of(keeper->partitions.marks[partition].logged_since, keeper->now.steady));
     hr_le_write_i64(&writer, hr_cap_offset_of(keeper->partitions.marks[partition].buckets_since, keeper->now.steady));
-    if (keeper->epochs.reweighed.epoch != 0 && hr_region_level(keeper->config.members) >= HR_LEVEL_CAP_AGREEMENT) {
+    if (keeper->epochs.reweighed.epoch != 0) {
         hr_le_write_u32(&writer, keeper->epochs.reweighed.epoch);
         hr_le_write_i64(&writer, hr_cap_offset_of(keeper->epochs.reweighed.at, keeper->now.steady));
         hr_le_write_u8(&writer, (uint8_t)keeper->epochs.reweighed.self);
@@ -204,29 +181,15 @@ static size_t write_floors(const struct hr_cap_keeper *keeper, uint32_t partitio
     return writer.used;
 }
 
-static size_t write_share(struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry, uint8_t *out)
-{
-    struct hr_allocation allocation = {.id = entry->id, .number = entry->limit, .kind = HR_ALLOCATION_SHARE};
-    struct hr_cap_limit limit;
-    hr_allocation_reset(&allocation, keeper->now.steady);
-    if (!hr_cap_limit_in_force(keeper, entry->limit, &limit) || limit.is_cover) {
-        return 0;
-    }
-    hr_cap_bucket_refresh(keeper, &allocation, &limit);
-    return hr_cap_share_encode(
-        &(struct hr_share_snapshot){entry->id, entry->limit, allocation.share.level, allocation.share.size}, out);
-}
-
 enum step { STEP_BEGIN, STEP_FLOORS, STEP_ENTRY, STEP_COMPANION, STEP_DONE };
 
 struct cursor {
     uint32_t entry;
     uint16_t removals; /* of the partition when `entry` was read */
     uint8_t step;
-    bool writes_shares;
 };
 
-/* Writes an entry, then its receipts or its share. Returns 0 if this step has no message. */
+/* Writes an entry, then its receipts. Returns 0 if this step has no message. */
 static size_t write_entry(struct hr_cap_keeper *keeper, uint32_t partition, struct cursor *at, uint8_t *out)
 {
     const struct hr_cap_entry *entry = &keeper->ledger.entries[at->entry];
@@ -238,11 +201,7 @@ static size_t write_entry(struct hr_cap_keeper *keeper, uint32_t partition, stru
     }
     at->step = STEP_ENTRY;
     at->entry = entry->sibling;
-    if (!goes) {
-        return 0;
-    }
-    return is_bucket && at->writes_shares ? write_share(keeper, entry, out)
-                                          : hr_cap_entry_encode_receipts(keeper, entry, out);
+    return goes ? hr_cap_entry_encode_receipts(keeper, entry, out) : 0;
 }
 
 static size_t write_step(struct hr_cap_keeper *keeper, uint32_t partition, struct cursor *at, uint8_t *out)
@@ -251,8 +210,6 @@ static size_t write_step(struct hr_cap_keeper *keeper, uint32_t partition, struc
     if (at->step == STEP_BEGIN) {
         hr_cap_partition_sync(keeper, partition); /* a partition that is being handed over stops spending here */
         at->step = STEP_FLOORS;
-        at->writes_shares =
-            gives_buckets(keeper, partition) && hr_region_level(keeper->config.members) < HR_LEVEL_CAP_FLOORS;
         return write_begin(keeper, partition, out);
     }
     const struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
@@ -263,7 +220,7 @@ static size_t write_step(struct hr_cap_keeper *keeper, uint32_t partition, struc
         return 0;
     }
     if (at->step == STEP_FLOORS || at->removals != list->removals) { /* its entry may be gone: start over */
-        *at = (struct cursor){list->first, list->removals, STEP_ENTRY, at->writes_shares};
+        *at = (struct cursor){list->first, list->removals, STEP_ENTRY};
         return write_floors(keeper, partition, out);
     }
     if (at->entry != 0) {
@@ -279,13 +236,13 @@ static size_t write_step(struct hr_cap_keeper *keeper, uint32_t partition, struc
 size_t hr_cap_keeper_next_message(struct hr_cap_keeper *keeper, uint32_t partition, uint64_t *cursor,
                                   uint8_t out[HR_CAP_MESSAGE_BYTES_MAX], struct hr_now now)
 {
-    struct cursor at = {(uint32_t)*cursor, (uint16_t)(*cursor >> 32), (uint8_t)(*cursor >> 48), *cursor >> 56 != 0};
+    struct cursor at = {(uint32_t)*cursor, (uint16_t)(*cursor >> 32), (uint8_t)(*cursor >> 48)};
     size_t bytes = 0;
     keeper->now = now;
     while (bytes == 0 && at.step != STEP_DONE) {
         bytes = write_step(keeper, partition, &at, out);
     }
-    *cursor = at.entry | (uint64_t)at.removals << 32 | (uint64_t)at.step << 48 | (uint64_t)at.writes_shares << 56;
+    *cursor = at.entry | (uint64_t)at.removals << 32 | (uint64_t)at.step << 48;
     return bytes;
 }
 
@@ -293,9 +250,8 @@ size_t hr_cap_keeper_next_message(struct hr_cap_keeper *keeper, uint32_t partiti
 
 bool hr_cap_keeper_is_message(struct hr_span bytes)
 {
-    static const char tags[] = {TAG_BEGIN,           TAG_FLOORS,          TAG_END,
-                                HR_CAP_SNAPSHOT_TAG, HR_CAP_RECEIPTS_TAG, HR_CAP_FLOOR_TAG,
-                                HR_CAP_SHARE_TAG,    HR_CAP_LONE_TAG,     HR_CAP_RETURN_TAG};
+    static const char tags[] = {TAG_BEGIN,        TAG_FLOORS, TAG_END,         HR_CAP_SNAPSHOT_TAG, HR_CAP_RECEIPTS_TAG,
+                                HR_CAP_FLOOR_TAG, TAG_SHARE,  HR_CAP_LONE_TAG, HR_CAP_RETURN_TAG};
     return bytes.bytes > 0 && memchr(tags, bytes.at[0], sizeof(tags)) != NULL;
 }
 
@@ -351,25 +307,9 @@ static bool take_reweighed(struct hr_cap_keeper *keeper, struct hr_le_reader *re
 static bool take_floors(struct hr_cap_keeper *keeper, struct hr_cap_mark *mark, struct hr_le_reader *reader)
 {
     hr_ns now = keeper->now.steady;
-    mark->has_floors = true;
     mark->logged_since = hr_cap_instant_of(hr_le_read_i64(reader), now);
     mark->buckets_since = hr_min(now, hr_cap_instant_of(hr_le_read_i64(reader), now));
     return hr_le_is_at_end(reader) || take_reweighed(keeper, reader);
-}
-
-static bool take_share(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message)
-{
-    struct hr_share_snapshot share;
-    if (hr_cap_share_decode(message, &share) != HR_OK || hr_partition_of(share.id) != partition) {
-        return false;
-    }
-    const struct hr_cap_floor_snapshot floor = {
-        .id = share.id,
-        .limit = share.number,
-        .level = share.level,
-        .is_lent = keeper->now.steady - keeper->partitions.marks[partition].buckets_since < keeper->lease_void,
-    };
-    return put_floor(keeper, &floor, keeper->now.steady) != NULL;
 }
 
 /* False if the copy is now incomplete. */
@@ -387,8 +327,8 @@ static bool take(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_spa
         return true;
     case TAG_FLOORS:
         return take_floors(keeper, mark, &reader);
-    case HR_CAP_SHARE_TAG:
-        return mark->has_floors || take_share(keeper, partition, message);
+    case TAG_SHARE:
+        return true;
     case TAG_END:
         mark->trust = mark->is_coming ? HR_CAP_TRUST_COPY : HR_CAP_TRUST_NONE;
         mark->is_coming = false;

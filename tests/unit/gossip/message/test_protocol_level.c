@@ -12,25 +12,30 @@ static void refutations_keep_level_and_generation(void **state)
 {
     (void)state;
     assert_int_equal(hr_first_incarnation(7, 0), hr_generation_begin(7));
-    for (uint32_t level = 0; level <= 2; level++) {
+    for (uint32_t level = 0; level <= HR_PROTOCOL_LEVEL; level++) {
         uint64_t first = hr_first_incarnation(7, level);
         assert_int_equal(hr_incarnation_level(first), level);
-        assert_int_equal(hr_incarnation_level(first + 100000), level);
-        assert_int_equal(hr_generation_of(first + 100000), 7);
+        assert_int_equal(hr_incarnation_level(first + 10000), level);
+        assert_int_equal(hr_generation_of(first + 10000), 7);
+        assert_int_equal(hr_member_is_too_old(&(struct hr_member){.incarnation = first + 10000}), level < 3);
     }
 }
 
-static void dead_members_count_and_departed_ones_do_not(void **state)
+static void dead_members_count_and_departed_or_refused_ones_do_not(void **state)
 {
     (void)state;
     struct hr_member all[] = {
         {.incarnation = hr_first_incarnation(3, HR_PROTOCOL_LEVEL), .region = "eu"},
-        {.incarnation = hr_first_incarnation(9, 0), .region = "us", .state = HR_MEMBER_DEAD},
+        {.incarnation = hr_first_incarnation(9, 3), .region = "us", .state = HR_MEMBER_DEAD},
     };
     const struct hr_members members = {.all = all, .count = 2};
     assert_int_equal(hr_region_level(&members), HR_PROTOCOL_LEVEL);
-    assert_int_equal(hr_cluster_level(&members), 0);
-    assert_ptr_equal(hr_member_below_level(&members, 1), &all[1]);
+    assert_int_equal(hr_cluster_level(&members), 3);
+    assert_ptr_equal(hr_member_below_level(&members, 4), &all[1]);
+    all[1].incarnation = hr_first_incarnation(9, 2);
+    assert_int_equal(hr_cluster_level(&members), HR_PROTOCOL_LEVEL);
+    assert_null(hr_member_below_level(&members, 4));
+    all[1].incarnation = hr_first_incarnation(9, 3);
     all[1].state = HR_MEMBER_LEFT;
     assert_int_equal(hr_cluster_level(&members), HR_PROTOCOL_LEVEL);
     assert_int_equal(hr_region_level(NULL), HR_PROTOCOL_LEVEL);
@@ -102,7 +107,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(refutations_keep_level_and_generation),
-        cmocka_unit_test(dead_members_count_and_departed_ones_do_not),
+        cmocka_unit_test(dead_members_count_and_departed_or_refused_ones_do_not),
         cmocka_unit_test(released_kinds_keep_number_level_and_channel),
         cmocka_unit_test(every_kind_is_consistent),
     };

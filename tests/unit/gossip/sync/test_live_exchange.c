@@ -84,7 +84,6 @@ static void boot(uint32_t number)
 static void deliver(uint32_t from, const struct hr_peer_message *message)
 {
     uint32_t to = (uint32_t)(2 * (message->to / 100 - 1) + message->to % 100);
-    assert_true(to / 2 == from / 2 || hr_member_level(&all[to / 2]) == 1);
     messages++;
     if (to / 2 != from / 2 && hr_rng_below(&rng, 100) < loss_percent) {
         return;
@@ -120,7 +119,8 @@ static void start(uint64_t loss, uint64_t seed)
     loss_percent = loss;
     rng = (struct hr_rng){seed};
     for (uint32_t i = 0; i < NODES; i++) {
-        all[i] = (struct hr_member){.id = id_of(2 * i), .incarnation = hr_first_incarnation(1, 1), .last_worker = 1};
+        all[i] = (struct hr_member){
+            .id = id_of(2 * i), .incarnation = hr_first_incarnation(1, HR_PROTOCOL_LEVEL_MIN), .last_worker = 1};
         memcpy(all[i].region, i == FOREIGN ? "us" : "eu", 3);
     }
     for (uint32_t i = 0; i < WORKERS; i++) {
@@ -213,7 +213,7 @@ static void a_node_that_starts_learns_the_state_and_its_age(void **state)
     assert_int_equal(reading(BREAKER, "half_open"), IN_REGION);
 }
 
-static void nothing_is_sent_without_need_or_to_an_older_node(void **state)
+static void nothing_is_sent_without_need(void **state)
 {
     (void)state;
     start(0, 1);
@@ -223,11 +223,6 @@ static void nothing_is_sent_without_need_or_to_an_older_node(void **state)
     messages = 0;
     run(3 * S);
     assert_int_equal(messages, 0);
-    all[2].incarnation = hr_first_incarnation(1, 0);
-    workers[0].lists.is_expected = true;
-    report(0, 24, true);
-    run(10 * S);
-    assert_int_equal(reading(BREAKER, "open"), 4);
 }
 
 static void add(uint32_t worker, uint32_t first, uint32_t count)
@@ -296,7 +291,7 @@ int main(void)
         cmocka_unit_test_teardown(reports_add_up_and_the_region_agrees_within_a_second, tear_down),
         cmocka_unit_test_teardown(errors_at_one_node_are_weighed_against_successes_at_another, tear_down),
         cmocka_unit_test_teardown(a_node_that_starts_learns_the_state_and_its_age, tear_down),
-        cmocka_unit_test_teardown(nothing_is_sent_without_need_or_to_an_older_node, tear_down),
+        cmocka_unit_test_teardown(nothing_is_sent_without_need, tear_down),
         cmocka_unit_test_teardown(edits_reach_all_regions_at_once, tear_down),
         cmocka_unit_test_teardown(edits_that_were_lost_are_repaired, tear_down),
         cmocka_unit_test_teardown(a_confirmation_ends_when_the_region_has_the_entries, tear_down),

@@ -6,12 +6,11 @@
 
 #include <cmocka.h>
 
-#include "base/feature_level.h"
 #include "gossip/message/protocol_level.h"
 #include "gossip/sync/reload_barrier.h"
 
 enum { NODES = 3 };
-static const struct hr_reload_digests OLD = {10, 11}, NEW = {20, 22};
+static const uint64_t OLD = 10, NEW = 20;
 
 static struct hr_member all[NODES];
 static struct node {
@@ -25,7 +24,8 @@ static int set_up(void **state)
 {
     (void)state;
     for (uint32_t i = 0; i < NODES; i++) {
-        all[i] = (struct hr_member){.id = i + 1, .incarnation = hr_first_incarnation(1, 2), .region = "eu"};
+        all[i] = (struct hr_member){
+            .id = i + 1, .incarnation = hr_first_incarnation(1, HR_PROTOCOL_LEVEL_MIN), .region = "eu"};
         nodes[i] = (struct node){.members = {.all = all, .count = NODES, .self = i}};
         nodes[i].outbox = (struct hr_outbox){.ring = nodes[i].ring, .bytes_max = sizeof(nodes[i].ring)};
         hr_reload_barrier_set(&nodes[i].barrier, OLD, 0);
@@ -91,12 +91,11 @@ static void the_wait_is_bounded(void **state)
 
 static void who_cannot_follow_is_neither_awaited_nor_sent_to(void **state)
 {
-    for (int kind = 0; kind < 3; kind++) {
+    for (int kind = 0; kind < 2; kind++) {
         (void)set_up(state);
         all[1].state = HR_MEMBER_LEFT;
         all[2].state = kind == 0 ? HR_MEMBER_DEAD : HR_MEMBER_ALIVE;
-        all[2].incarnation = hr_first_incarnation(1, kind == 1 ? 1 : 2);
-        all[2].region[0] = kind == 2 ? 'r' : 'e';
+        all[2].region[0] = kind == 1 ? 'r' : 'e';
         hr_reload_barrier_set(&nodes[0].barrier, NEW, 0);
         assert_false(waits(0, 0));
         assert_int_equal(nodes[0].outbox.count, 0);
@@ -108,28 +107,6 @@ static void a_node_that_does_not_watch_agrees(void **state)
     (void)state;
     nodes[1].barrier = nodes[2].barrier = (struct hr_reload_barrier){0};
     assert_false(waits_after_asking(0, 0));
-}
-
-static void set_levels(uint32_t first, uint32_t others)
-{
-    for (uint32_t i = 0; i < NODES; i++) {
-        all[i].incarnation = hr_first_incarnation(1, i == 0 ? first : others);
-    }
-}
-
-static void members_compare_the_digest_that_both_know(void **state)
-{
-    (void)state;
-    set_levels(HR_LEVEL_RELOAD_PARSED, HR_LEVEL_RELOAD_PARSED);
-    for (uint32_t i = 1; i < NODES; i++) { /* the same text in the fields that level 2 reads, but another scope */
-        hr_reload_barrier_set(&nodes[i].barrier, (struct hr_reload_digests){OLD.parsed, NEW.written}, 0);
-    }
-    assert_true(waits_after_asking(0, 0));
-    set_levels(HR_LEVEL_RELOAD_PARSED, 2);
-    for (uint32_t i = 1; i < NODES; i++) { /* a node of level 2 has one digest for all */
-        hr_reload_barrier_set(&nodes[i].barrier, (struct hr_reload_digests){NEW.written, NEW.written}, 0);
-    }
-    assert_false(waits_after_asking(0, HR_NS_PER_S));
 }
 
 static void only_a_message_of_nine_bytes_is_answered(void **state)
@@ -152,7 +129,6 @@ int main(void)
         cmocka_unit_test_setup(the_wait_is_bounded, set_up),
         cmocka_unit_test_setup(who_cannot_follow_is_neither_awaited_nor_sent_to, set_up),
         cmocka_unit_test_setup(a_node_that_does_not_watch_agrees, set_up),
-        cmocka_unit_test_setup(members_compare_the_digest_that_both_know, set_up),
         cmocka_unit_test_setup(only_a_message_of_nine_bytes_is_answered, set_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

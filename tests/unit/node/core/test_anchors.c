@@ -78,17 +78,30 @@ static void new_ids_cross_between_workers_without_a_call(void **state)
     check_everywhere(IDS);
 }
 
-/* The routers go by the older rule until their next tick, and no time passes before the first ids are answered. */
-static void retries_are_found_after_the_protocol_level_has_risen(void **state)
+/* Leaves the first ids with the first counter, as release 0.1.0 stored them, and has the routers start. */
+static void start_with_first_anchors(enum route route)
+{
+    static struct hr_limit_set only_all;
+    static uint64_t memory[4096];
+    open_cluster(&cluster, route, ALL PER_KEY, 1);
+    pass_seconds(66);
+    assert_int_equal(hr_limit_set_build(&only_all, cluster.limits, 1, memory, sizeof(memory)), HR_OK);
+    for (uint32_t i = 0; i < CORES_MAX; i++) {
+        assert_int_equal(hr_core_load(cluster.cores[i], &only_all, cluster.now), HR_OK);
+    }
+    check_everywhere(0);
+    for (uint32_t i = 0; i < CORES_MAX; i++) {
+        assert_int_equal(hr_core_load(cluster.cores[i], &cluster.set, cluster.now), HR_OK);
+        cluster.cores[i]->router->reordered_until = 0;
+        hr_router_note_start(cluster.cores[i]->router, true, cluster.now.steady);
+    }
+}
+
+static void retries_are_found_where_an_older_release_stored_them(void **state)
 {
     (void)state;
     for (enum route route = WORKERS; route <= NODES; route++) {
-        open_cluster(&cluster, route, ALL PER_KEY, 1);
-        pass_seconds(66);
-        for (uint32_t i = 0; i < CORES_MAX; i++) {
-            cluster.cores[i]->router->has_keyed_anchors = false;
-        }
-        check_everywhere(0);
+        start_with_first_anchors(route);
         pass_seconds(59);
         check_everywhere(0);
         check_everywhere(IDS);
@@ -103,16 +116,11 @@ static struct hr_place is_moving(const void *context, uint32_t partition, hr_ns 
     return (struct hr_place){.kind = HR_PLACE_MOVING};
 }
 
-/* The last start of an upgrade raises the level, and also makes partitions move. */
+/* A start also makes partitions move. */
 static void the_earlier_anchor_answers_while_it_is_handed_over(void **state)
 {
     (void)state;
-    open_cluster(&cluster, NODES, ALL PER_KEY, 1);
-    pass_seconds(66);
-    for (uint32_t i = 0; i < CORES_MAX; i++) {
-        cluster.cores[i]->router->has_keyed_anchors = false;
-    }
-    check_everywhere(0);
+    start_with_first_anchors(NODES);
     pass_seconds(1);
     for (uint32_t i = 0; i < CORES_MAX; i++) {
         if (cluster.cores[i]->parts.replies->known_count == IDS) {
@@ -208,7 +216,7 @@ int main(void)
         cmocka_unit_test_teardown(new_ids_cross_between_workers_without_a_call, close_all),
         cmocka_unit_test_teardown(a_replaced_owner_returns_its_answers, close_all),
         cmocka_unit_test_teardown(a_returned_charge_is_kept_while_its_id_is_pending, close_all),
-        cmocka_unit_test(retries_are_found_after_the_protocol_level_has_risen),
+        cmocka_unit_test(retries_are_found_where_an_older_release_stored_them),
         cmocka_unit_test_teardown(the_earlier_anchor_answers_while_it_is_handed_over, close_all),
         cmocka_unit_test_teardown(retries_are_found_after_a_limit_with_a_key_was_appended, close_all),
     };

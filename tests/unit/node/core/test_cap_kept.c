@@ -167,42 +167,6 @@ static void no_shorter_or_longer_snapshot_is_read(void **state)
                      HR_E_CORRUPT);
 }
 
-static const struct hr_share_snapshot some_share = {.id = {UINT64_C(0x1122334455667788), UINT64_C(0x99aabbccddeeff00)},
-                                                    .number = 0x20,
-                                                    .level = 500,
-                                                    .size = {.refill = 7, .depth = 501}};
-
-static const uint8_t golden_share[] = {
-    'S',  0x88, 0x77, 0x66, 0x55, 0x44, 0x33, 0x22, 0x11, /* tag, id */
-    0x00, 0xff, 0xee, 0xdd, 0xcc, 0xbb, 0xaa, 0x99,       /* */
-    0x20, 0,    0,    0,                                  /* number */
-    0xf4, 1,    0,    0,    0,    0,    0,    0,          /* level */
-    7,    0,    0,    0,    0,    0,    0,    0,          /* mint */
-    0xf5, 1,    0,    0,    0,    0,    0,    0,          /* cap */
-};
-
-static void a_share_is_these_bytes_and_no_others(void **state)
-{
-    (void)state;
-    uint8_t bytes[HR_CAP_SHARE_BYTES + 1] = {0};
-    struct hr_share_snapshot read;
-    assert_int_equal(sizeof(golden_share), HR_CAP_SHARE_BYTES);
-    assert_int_equal(hr_cap_share_encode(&some_share, bytes), HR_CAP_SHARE_BYTES);
-    assert_memory_equal(bytes, golden_share, sizeof(golden_share));
-    assert_int_equal(hr_cap_share_decode(span_of(golden_share, sizeof(golden_share)), &read), HR_OK);
-    assert_true(read.level == 500 && read.size.refill == 7 && read.size.depth == 501 && read.number == 0x20);
-    for (size_t count = 0; count < sizeof(golden_share); count++) {
-        uint8_t *copy = malloc(count + 1);
-        assert_non_null(copy);
-        memcpy(copy, golden_share, count);
-        assert_int_equal(hr_cap_share_decode(span_of(copy, count), &read), HR_E_CORRUPT);
-        free(copy);
-    }
-    assert_int_equal(hr_cap_share_decode(span_of(bytes, sizeof(bytes)), &read), HR_E_CORRUPT);
-    bytes[HR_CAP_SHARE_BYTES - 8] = 0xf3; /* it holds more than it can */
-    assert_int_equal(hr_cap_share_decode(span_of(bytes, HR_CAP_SHARE_BYTES), &read), HR_E_CORRUPT);
-}
-
 static void a_floor_is_these_bytes_and_no_others(void **state)
 {
     (void)state;
@@ -292,7 +256,6 @@ int main(void)
         cmocka_unit_test(rules_out_of_range_are_refused),
         cmocka_unit_test(an_snapshot_is_these_bytes_and_no_others),
         cmocka_unit_test(no_shorter_or_longer_snapshot_is_read),
-        cmocka_unit_test(a_share_is_these_bytes_and_no_others),
         cmocka_unit_test(an_snapshot_takes_the_place_of_the_one_before),
         cmocka_unit_test(a_full_ledger_refuses_new_counters_and_still_takes_copies),
         cmocka_unit_test(a_floor_is_these_bytes_and_no_others),

@@ -202,16 +202,6 @@ static void a_charge_that_has_changed_nothing_follows_its_anchor(void **state)
     assert_true(done.is_moving);
 }
 
-static void no_commit_is_deferred_beside_an_older_node(void **state)
-{
-    (void)state;
-    struct hr_members *members = &hr_core_swim(cluster.cores[0])->members;
-    members->all[(members->self + 1) % CORES_MAX].incarnation = hr_first_incarnation(1, 2);
-    members->view++;
-    assert_true(check(0, 1)->allowed);
-    assert_int_equal(open_holds(), 0);
-}
-
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -224,7 +214,6 @@ int main(void)
         TEST(a_hand_over_asks_for_the_commit),
         TEST(a_hand_over_waits_for_the_answer_to_an_id),
         TEST(a_charge_that_has_changed_nothing_follows_its_anchor),
-        TEST(no_commit_is_deferred_beside_an_older_node),
     };
     choose_defect();
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,126 +1,26 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
-#include <stdio.h>
 
 #include <cmocka.h>
 
 #include "gossip/message/protocol_level.h"
 #include "region/routing/downgrade.h"
-#include "rpc/msgpack/pairs.h"
 
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define BYTES(literal)                 \
     {                                  \
         (literal), sizeof(literal) - 1 \
     }
 
-/* Octal escapes end after three digits, so a text can follow its head directly. */
-#define ATTRIBUTES "\252attributes"
-#define PLAIN ATTRIBUTES "\201\241a\241b"
-#define KEY "\243key\241k"
-#define ID "\242id\304\1i"
-#define GLOBAL "\245scope\246global"
-
-static void a_request_is_rewritten_or_refused(void **state)
-{
-    (void)state;
-    static const struct {
-        enum hr_method method;
-        struct hr_span sent, rewritten; /* empty: refused */
-    } rows[] = {
-        {HR_METHOD_CHECK, BYTES("\201" PLAIN), BYTES("\201" PLAIN)},
-        {HR_METHOD_CHECK,
-         BYTES("\203" ATTRIBUTES "\203\241a\7\241b\300\241C\241c\244cost\312\100\0\0\0\247windows\303"),
-         BYTES("\202" ATTRIBUTES "\201\241a\2417\244cost\2")},
-        {HR_METHOD_CHECK, BYTES("\201" ATTRIBUTES "\201\241a\300"), BYTES("\201" ATTRIBUTES "\201\241-\240")},
-        {HR_METHOD_THROTTLE, BYTES("\204" KEY "\244rate\2452/min\244peek\302\252any_period\303"),
-         BYTES("\202" KEY "\244rate\2552 per 60000ms")},
-        {HR_METHOD_THROTTLE, BYTES("\202" KEY "\244rate\2451.5/s"),
-         BYTES("\203" KEY "\244rate\2543 per 2000ms\245burst\2")},
-        {HR_METHOD_REFUND, BYTES("\203" PLAIN "\244cost\1\246age_ms\0"), BYTES("\202" PLAIN "\244cost\1")},
-        {HR_METHOD_REFUND, BYTES("\203" PLAIN "\244cost\1\246age_ms\1"), BYTES("")},
-        {HR_METHOD_REFUND, BYTES("\203" KEY "\244cost\1\244rate\2431/s"), BYTES("")},
-        {HR_METHOD_CHECK, BYTES("\202" PLAIN "\246limits\221\241x"), BYTES("")},
-        {HR_METHOD_THROTTLE, BYTES("\203" KEY "\244rate\2431/s\254count_denied\303"), BYTES("")},
-        {HR_METHOD_CHECK, BYTES("\203" PLAIN ID "\251id_ttl_ms\5"), BYTES("\202" PLAIN ID)},
-        {HR_METHOD_REFUND, BYTES("\204" PLAIN "\244cost\1" ID "\251id_ttl_ms\5"), BYTES("\203" PLAIN "\244cost\1" ID)},
-        {HR_METHOD_THROTTLE, BYTES("\204" KEY "\244rate\2431/s" GLOBAL "\243cap\246strict"),
-         BYTES("\203" KEY "\244rate\2541 per 1000ms" GLOBAL)},
-        {HR_METHOD_THROTTLE, BYTES("\204" KEY "\244rate\2431/s" GLOBAL "\243cap\245loose"), BYTES("")},
-        {HR_METHOD_THROTTLE, BYTES("\203" KEY "\244rate\2431/s\244peek\303"), BYTES("")},
-        {HR_METHOD_REFUND, BYTES("\203\243key\240\244cost\1\244rate\2431/s"), BYTES("")},
-        {HR_METHOD_CHARGE, BYTES("\201" PLAIN), BYTES("")},
-        {HR_METHOD_RESET, BYTES("\201" KEY), BYTES("")},
-    };
-    for (size_t i = 0; i < COUNT(rows); i++) {
-        static struct hr_params params;
-        char bytes[128];
-        struct hr_fault fault;
-        struct hr_packer out = {.at = bytes, .room = sizeof(bytes)};
-        print_message("row %zu\n", i);
-        assert_true(hr_params_decode(rows[i].method, rows[i].sent, &params, &fault));
-        assert_int_equal(hr_downgrade(rows[i].method, rows[i].sent, 0, &params, &out), rows[i].rewritten.bytes > 0);
-        assert_true(hr_span_equal(hr_packer_bytes(&out), rows[i].rewritten));
-    }
-}
-
-static void only_a_check_does_without_its_key_costs(void **state)
-{
-    (void)state;
-    static const enum hr_method methods[] = {HR_METHOD_CHECK, HR_METHOD_CHARGE, HR_METHOD_REFUND};
-    static const struct hr_span sent[] = {BYTES("\203" PLAIN "\244cost\1\251key_costs\201\241a\7"),
-                                          BYTES("\203" PLAIN "\244cost\1\251key_costs\200")};
-    for (size_t i = 0; i < COUNT(methods) * COUNT(sent); i++) {
-        static struct hr_params params;
-        struct hr_fault fault;
-        enum hr_method method = methods[i / COUNT(sent)];
-        assert_true(hr_params_decode(method, sent[i % COUNT(sent)], &params, &fault));
-        assert_int_equal(hr_downgrade_is_possible(method, &params, 2), method == HR_METHOD_CHECK);
-        assert_true(hr_downgrade_is_possible(method, &params, 3));
-    }
-}
-
-/* --- the whole table against the first release --- */
-
 #define P(name) HR_PARAM_BIT(HR_PARAM_##name)
 
-/* The keys that each method takes at protocol level 0: `shapes` in rpc/params.c of commit 73447fd. It never changes. */
-static const char *const released[HR_METHOD_UNKNOWN] = {
-    [HR_METHOD_CHECK] = " attributes cost id peek detail ",
-    [HR_METHOD_CHECK_MANY] = " requests ",
-    [HR_METHOD_THROTTLE] = " key rate burst cost algorithm scope ",
-    [HR_METHOD_RELEASE] = " lease ",
-    [HR_METHOD_RENEW] = " lease ",
-    [HR_METHOD_REFUND] = " attributes cost id ",
-    [HR_METHOD_LIMITS_GET] = " name ",
-    [HR_METHOD_LIMITS_DELETE] = " name ",
-    [HR_METHOD_MEMBERS] = " partitions ",
-    [HR_METHOD_MEMBERS_FORGET] = " name ",
-    [HR_METHOD_REGIONS_REMOVE] = " name ",
-    [HR_METHOD_CHAOS_CLOCK] = " steady_offset_ms wall_offset_ms ",
-};
+/* The keys that HR_PARAM_LIST of commit 0a5154af lacks. */
+#define NEWER (~UINT64_C(0) << HR_PARAM_FULL_PATH & ~UINT64_C(0) >> (64 - HR_PARAM_COUNT))
 
-static bool was_released(enum hr_method method, struct hr_span key)
-{
-    char padded[64];
-    (void)snprintf(padded, sizeof(padded), " %.*s ", (int)key.bytes, key.at);
-    return released[method] != NULL && strstr(released[method], padded) != NULL;
-}
-
-static void exactly_the_released_keys_are_of_level_zero(void **state)
+static void exactly_the_released_keys_are_of_level_three(void **state)
 {
     (void)state;
-    for (unsigned param = 0; param < HR_PARAM_COUNT; param++) {
-        struct hr_span key = hr_param_key(param);
-        bool is_released = false;
-        for (unsigned method = 0; method < HR_METHOD_UNKNOWN; method++) {
-            is_released |= was_released(method, key);
-        }
-        if (is_released == ((hr_params_above(0) & HR_PARAM_BIT(param)) != 0)) {
-            fail_msg("%s has the wrong level", key.at);
-        }
-    }
+    assert_int_equal(hr_params_above(3), NEWER);
     assert_int_equal(hr_params_above(HR_PROTOCOL_LEVEL), 0);
 }
 
@@ -170,7 +70,7 @@ static struct hr_span pack_samples(uint64_t params, struct hr_packer *out)
     return hr_packer_bytes(out);
 }
 
-/* Returns the keys of the downgraded request, all of which the first release must take; 0 if it is refused. */
+/* Returns the keys of the downgraded request; 0 if it is refused. */
 static uint64_t downgraded_keys(enum hr_method method, uint64_t keys)
 {
     static struct hr_params params;
@@ -179,16 +79,8 @@ static uint64_t downgraded_keys(enum hr_method method, uint64_t keys)
     struct hr_packer out = {.at = rewritten, .room = sizeof(rewritten)};
     struct hr_span map = pack_samples(keys, &(struct hr_packer){.at = sent, .room = sizeof(sent)});
     assert_true(hr_params_decode(method, map, &params, &fault));
-    if (!hr_downgrade(method, map, 0, &params, &out)) {
+    if (!hr_downgrade(method, map, 3, &params, &out)) {
         return 0;
-    }
-    struct hr_pairs pairs;
-    struct hr_pair pair;
-    assert_int_equal(hr_pairs_begin(&pairs, hr_packer_bytes(&out)), HR_OK);
-    while (hr_pairs_next(&pairs, &pair) == HR_OK) {
-        if (!was_released(method, pair.key)) {
-            fail_msg("%s is sent with %.*s", hr_method_name(method).at, (int)pair.key.bytes, pair.key.at);
-        }
     }
     assert_true(hr_params_decode(method, hr_packer_bytes(&out), &params, &fault));
     return params.present;
@@ -212,10 +104,7 @@ static void a_new_key_is_dropped_if_it_is_a_hint_and_else_refused(void **state)
             if (((info->required | info->optional) & bit) == 0) {
                 continue;
             }
-            bool is_dropped = released[method] != NULL && (hr_params_with(HR_HINT) & bit) != 0 &&
-                              (param != HR_PARAM_KEY_COSTS || method == HR_METHOD_CHECK) &&
-                              (param != HR_PARAM_ID_TTL_MS || method != HR_METHOD_THROTTLE); /* its id is new */
-            uint64_t expected = was_released(method, hr_param_key(param)) ? keys : is_dropped ? keys & ~bit : 0;
+            uint64_t expected = (NEWER & bit) == 0 ? keys : (hr_params_with(HR_HINT) & bit) != 0 ? keys & ~bit : 0;
             assert_int_equal(downgraded_keys(method, keys), expected);
         }
     }
@@ -224,9 +113,7 @@ static void a_new_key_is_dropped_if_it_is_a_hint_and_else_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_request_is_rewritten_or_refused),
-        cmocka_unit_test(only_a_check_does_without_its_key_costs),
-        cmocka_unit_test(exactly_the_released_keys_are_of_level_zero),
+        cmocka_unit_test(exactly_the_released_keys_are_of_level_three),
         cmocka_unit_test(a_new_key_is_dropped_if_it_is_a_hint_and_else_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

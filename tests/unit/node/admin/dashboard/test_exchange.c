@@ -56,7 +56,7 @@ static int set_up(void **state)
     (void)state;
     memset(&net, 0, sizeof(net));
     for (uint32_t i = 0; i < NODES; i++) {
-        net.all[i] = (struct hr_member){.id = i + 1, .incarnation = hr_first_incarnation(1, 2)};
+        net.all[i] = (struct hr_member){.id = i + 1, .incarnation = hr_first_incarnation(1, HR_PROTOCOL_LEVEL_MIN)};
         net.members[i] = (struct hr_members){.all = net.all, .count = NODES, .self = i};
         net.exchanges[i].config =
             (struct hr_exchange_config){&net.members[i], &net.histories[i], 7, send_message, pack_status, NULL};
@@ -169,7 +169,7 @@ static void a_sample_keeps_its_age_between_clocks(void **state)
     assert_int_equal(hr_history_next(&net.histories[ASKER], &cursor)->ended_at, -3 * HR_NS_PER_S);
 }
 
-static void nothing_is_sent_unwatched_or_to_older_nodes_or_other_regions(void **state)
+static void nothing_is_sent_unwatched_or_to_other_regions(void **state)
 {
     (void)state;
     hr_exchange_tick(&net.exchanges[ASKER], 0);
@@ -177,9 +177,6 @@ static void nothing_is_sent_unwatched_or_to_older_nodes_or_other_regions(void **
     net.all[ASKED].region[0] = 'x';
     hr_exchange_tick(&net.exchanges[ASKER], HR_EXCHANGE_INTERVAL_NS);
     net.all[ASKED].region[0] = '\0';
-    net.all[ASKED].incarnation = hr_first_incarnation(1, 1);
-    hr_exchange_tick(&net.exchanges[ASKER], 2 * HR_EXCHANGE_INTERVAL_NS);
-    net.all[ASKED].incarnation = hr_first_incarnation(1, 2);
     hr_exchange_tick(&net.exchanges[ASKER], HR_EXCHANGE_WATCH_NS);
     assert_int_equal(net.message_count, 0);
 }
@@ -206,8 +203,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(each_sample_arrives_once_and_in_order, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_restarted_node_is_read_from_its_beginning, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_sample_keeps_its_age_between_clocks, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(nothing_is_sent_unwatched_or_to_older_nodes_or_other_regions, set_up,
-                                        tear_down),
+        cmocka_unit_test_setup_teardown(nothing_is_sent_unwatched_or_to_other_regions, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_history_is_bounded_by_size_count_and_age, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

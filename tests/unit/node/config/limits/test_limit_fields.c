@@ -198,19 +198,6 @@ static void a_strict_cap_is_reserved_and_denies_unless_it_says_otherwise(void **
     }
 }
 
-static void identity_positions_are_consecutive(void **state)
-{
-    (void)state;
-    uint64_t positions = 0, count = 0;
-    for (enum hr_limit_field field = 0; field < HR_LIMIT_FIELDS; field++) {
-        if (hr_limit_fields[field].identity > 0) {
-            positions |= UINT64_C(1) << (hr_limit_fields[field].identity - 1);
-            count++;
-        }
-    }
-    assert_int_equal(positions, (UINT64_C(1) << count) - 1);
-}
-
 /* --- the JSON schema --- */
 
 static struct hr_doc *schema;
@@ -312,7 +299,6 @@ int main(void)
         cmocka_unit_test(delays_and_an_amount_of_zero_take_the_general_path),
         cmocka_unit_test(keys_are_shown_in_the_released_order_and_defaults_not_at_all),
         cmocka_unit_test(a_strict_cap_is_reserved_and_denies_unless_it_says_otherwise),
-        cmocka_unit_test(identity_positions_are_consecutive),
         cmocka_unit_test(the_schema_has_the_same_fields_and_algorithms),
         cmocka_unit_test(the_schema_has_the_same_types),
         cmocka_unit_test(in_the_schema_an_optional_parameter_needs_the_required_one),

@@ -130,31 +130,6 @@ static void the_files_that_a_limits_file_names_are_followed(void **state)
     assert_int_equal(changes(), 0);
 }
 
-static uint64_t digest_of(const char *text)
-{
-    write_file("f", text);
-    return hr_watch_limits(watch, "./f");
-}
-
-static void the_digest_changes_with_where_counters_are(void **state)
-{
-    (void)state;
-    uint64_t plain = digest_of("limits: [{name: a, key: [user], rate: 1/s}]");
-    assert_true(digest_of("limits: [{name: a, key: user, rate: 2/s}]") == plain);
-    assert_true(digest_of("limits: [{name: a, key: [user, org], rate: 1/s}]") != plain);
-    uint64_t sharded = digest_of("limits: [{name: a, key: [user], shard_by: org, rate: 1/s}]");
-    assert_true(sharded != plain);
-    assert_true(digest_of("limits: [{name: a, key: [user], shard_by: {attribute: org, with: b}}]") != sharded);
-}
-
-/* Nodes of different versions compare digests. */
-static void the_digest_is_the_released_one(void **state)
-{
-    (void)state;
-    assert_int_equal(digest_of("limits: [{name: a, key: [user], algorithm: gcra, shard_by: org, rate: 1/s}]"),
-                     UINT64_C(0x4a9049fbe9c40164));
-}
-
 static char folder[256];
 
 static int set_up(void **state)
@@ -191,8 +166,6 @@ int main(void)
         TEST(a_rename_a_removal_and_a_return_count),
         TEST(a_swap_of_the_data_link_counts),
         TEST(the_files_that_a_limits_file_names_are_followed),
-        TEST(the_digest_changes_with_where_counters_are),
-        TEST(the_digest_is_the_released_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

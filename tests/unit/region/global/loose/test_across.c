@@ -23,7 +23,6 @@ static void restart(uint32_t r, struct hr_usage_regions regions, bool has_store)
     struct fixture next;
     open_region(&next, regions);
     next.now = world.regions[r].now;
-    hr_usage_pool_of(next.limiter)->is_mixed = pool(r)->is_mixed;
     if (has_store) {
         copy_through_segment(&world.regions[r], &next, 0);
     }
@@ -428,40 +427,6 @@ static void a_region_of_weight_0_leaves_out_only_what_it_stored_beside_an_old_no
     }
 }
 
-static void a_mixed_cluster_gets_reports_of_level_2_and_nothing_doubles_after_its_upgrade(void **state)
-{
-    (void)state;
-    for (int algorithm = 0; algorithm < HR_CONCURRENCY; algorithm++) {
-        start(slow(algorithm, 100));
-        for (uint32_t r = 0; r < REGIONS; r++) {
-            pool(r)->is_mixed = true;
-        }
-        assert_false(refund(C, 5));
-        take(A, 20);
-        take(B, 30);
-        run_ms(100);
-        assert_true(refund(C, 5));
-        restart(A, three(A), true);
-        resync_with(A);
-        run_ms(200);
-        for (uint32_t i = 0; i < world.sent_count; i++) {
-            const struct hr_usage_report *report = &world.sent[i].report;
-            assert_true(report->snapshot == NULL && !report->wants_answer);
-            assert_in_range(report->totals.generation | report->yours.generation, 0,
-                            hr_algorithm_resets_each_period((enum hr_algorithm)algorithm) ? 0
-                                                                                          : HR_USAGE_GENERATION_MAX);
-        }
-        for (uint32_t r = 0; r < REGIONS; r++) {
-            pool(r)->is_mixed = false;
-            take(r, 10);
-            resync(r, ALL_REGIONS);
-        }
-        run_ms(300);
-        assert_remaining(25);
-        finish();
-    }
-}
-
 /* --- refunds --- */
 
 static void a_refund_of_unreported_usage_takes_effect_once_in_all_regions(void **state)
@@ -727,7 +692,6 @@ int main(void)
         cmocka_unit_test(regions_that_a_lone_one_joins_add_their_usage_without_a_mark),
         cmocka_unit_test(a_return_marks_the_counters_whose_record_the_lone_region_has_dropped),
         cmocka_unit_test(a_region_of_weight_0_leaves_out_only_what_it_stored_beside_an_old_node),
-        cmocka_unit_test(a_mixed_cluster_gets_reports_of_level_2_and_nothing_doubles_after_its_upgrade),
         cmocka_unit_test(a_refund_of_unreported_usage_takes_effect_once_in_all_regions),
         cmocka_unit_test(a_refund_counts_if_its_answer_overtakes_an_acknowledgement),
         cmocka_unit_test(a_stream_of_refunds_in_another_region_loses_none),

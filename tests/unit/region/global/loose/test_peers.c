@@ -59,7 +59,8 @@ static void start(void)
     memset(&peers, 0, sizeof(peers));
     memset(nodes, 0, sizeof(nodes));
     for (uint32_t i = 0; i < MEMBERS; i++) {
-        all[i] = (struct hr_member){.id = 100 * (i + UINT64_C(1)), .incarnation = hr_first_incarnation(1, 1)};
+        all[i] = (struct hr_member){.id = 100 * (i + UINT64_C(1)),
+                                    .incarnation = hr_first_incarnation(1, HR_PROTOCOL_LEVEL_MIN)};
         memcpy(all[i].region, regions[i], sizeof(regions[i]));
     }
     members = (struct hr_members){.all = all, .count = MEMBERS, .view = 1};
@@ -120,7 +121,8 @@ static void a_region_has_stopped_when_all_its_owners_have_said_so(void **state)
         assert_int_equal(peers.side.weight, 5);
         assert_int_equal(peers.side.silent_weight, is_clean ? 0 : 2);
     }
-    all[EU_1].incarnation = hr_first_incarnation(2, 1); /* it starts again, but gets no partitions */
+    all[EU_1].incarnation =
+        hr_first_incarnation(2, HR_PROTOCOL_LEVEL_MIN); /* it starts again, but gets no partitions */
     members.view++;
     hr_loose_peers_sync(&peers);
     memset(&nodes[EU_1], 0, sizeof(nodes[EU_1]));
@@ -174,18 +176,16 @@ static void a_failover_is_no_partition_but_a_missing_owner_becomes_one(void **st
     assert_int_equal(peers.resync[9], 1 << EU);
 }
 
-static void a_restarted_owner_gets_a_resync_and_an_old_node_nothing(void **state)
+static void a_restarted_owner_gets_a_resync(void **state)
 {
     (void)state;
     start();
-    all[US_1].incarnation = hr_first_incarnation(2, 1);
-    all[EU_2].incarnation = hr_first_incarnation(2, 0);
+    all[US_1].incarnation = hr_first_incarnation(2, HR_PROTOCOL_LEVEL_MIN);
     nodes[EU_2].is_mute = true;
     members.view++;
     hr_loose_peers_sync(&peers);
     run_ms(100);
     assert_int_equal(peers.resync[9], 1 << US);
-    assert_int_equal(peers.all[EU_2].id, 0);
 }
 
 static void rejected_and_skipped_reports_are_due_again_and_late_ones_are_not(void **state)
@@ -245,7 +245,7 @@ int main(void)
         cmocka_unit_test(regions_that_disagree_count_alone),
         cmocka_unit_test(a_weight_that_some_nodes_have_switched_to_is_no_partition),
         cmocka_unit_test(a_failover_is_no_partition_but_a_missing_owner_becomes_one),
-        cmocka_unit_test(a_restarted_owner_gets_a_resync_and_an_old_node_nothing),
+        cmocka_unit_test(a_restarted_owner_gets_a_resync),
         cmocka_unit_test(rejected_and_skipped_reports_are_due_again_and_late_ones_are_not),
         cmocka_unit_test(windows_are_aligned_if_every_owner_is_within_a_quarter_of_one),
     };
