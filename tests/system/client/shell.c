@@ -48,6 +48,7 @@ static enum headroom_status print_usage(struct headroom *client, const struct he
     for (size_t i = 0; i < count; i++) {
         printf("%s=%" PRId64 "\t%s_previous=%" PRId64 "\t", limits[i]->name, limits[i]->used, limits[i]->name,
                limits[i]->previous);
+        printf("%s_%s_%s=1\t", limits[i]->name, limits[i]->accuracy, limits[i]->previous_accuracy);
     }
     return status;
 }

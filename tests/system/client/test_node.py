@@ -90,6 +90,13 @@ class Node(app.Case):
             self.assert_has(call("peek", "k1", 0), units=app.BURST - spent)
             self.assert_has(call("usage", "k1"), status=app.OK, units=spent, units_previous=-1)
 
+    def test_usage_has_its_accuracy(self):
+        node = self.start()
+        self.assert_has(self.client(app.address(node))("usage", "k1"), status=app.OK, units_exact_exact=1)
+        node.kill()
+        call = self.client(app.address(node.start()))
+        cluster.until("the crash shows", lambda: hasattr(call("usage", "k1"), "units_brief_loss"))
+
     def test_a_node_that_resumes_does_not_run_abandoned_requests(self):
         node = self.start()
         connected, fresh = (self.client(app.address(node), timeout_ms=200) for _ in range(2))
