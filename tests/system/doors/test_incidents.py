@@ -117,7 +117,9 @@ class Incidents(doors.Case):
         [eu], [us] = world.nodes("eu"), world.nodes("us")
         us.kill()
         us.start()
-        [one] = cluster.until("eu knows of the crash", lambda: incidents(eu, "crash"))
+        cluster.until("eu knows whose crash it was",  # the parts of an incident travel separately
+                      lambda: any(one["node"] for one in incidents(eu, "crash")))
+        [one] = incidents(eu, "crash")
         self.assertEqual((one["region"], one["node"]), ("us", us.name))
 
     def test_a_standalone_node_over_http_and_a_sum_of_older_incidents(self):
