@@ -46,13 +46,14 @@ static void lose_without_eviction(void)
 }
 
 /* Of a counter that the lost node has neither owned nor copied. */
-static int64_t marked_until(uint32_t node)
+static enum hr_accuracy accuracy_from(uint32_t node, int64_t from_s)
 {
     static struct hr_touches touches;
     struct hr_limiter *limiter = hr_shard_limiter(hr_core_shard(region.nodes[node].sim.core));
     const struct hr_request request = hr_params_request(&region.params, 0);
     assert_int_equal(hr_limiter_touches(limiter, &request, &touches), HR_OK);
-    return hr_estimates_marked_until(hr_limiter_estimates(limiter), touches.at[0].counter, false, HR_LOSS_ANY);
+    return hr_estimates_accuracy(hr_limiter_estimates(limiter),
+                                 &(struct hr_figure){touches.at[0].counter, false, HR_LOSS_ANY, from_s, INT64_MAX});
 }
 
 /* The periods that have begun are marked, and later ones are not. */
@@ -61,7 +62,8 @@ static void assert_written_off(int64_t since_s)
     run_ms(5000);
     for (uint32_t i = 0; i < LOST; i++) {
         assert_int_equal(away_at(i), 0);
-        assert_in_range(marked_until(i), since_s, region.now.wall.ns / HR_NS_PER_S);
+        assert_int_equal(accuracy_from(i, since_s), HR_ACCURACY_LOSS);
+        assert_int_equal(accuracy_from(i, region.now.wall.ns / HR_NS_PER_S + 1), HR_ACCURACY_EXACT);
         assert_int_equal(hr_ownership_map(hr_core_ownership(region.nodes[i].sim.core))->count, 2);
     }
 }
@@ -79,7 +81,7 @@ static void a_node_is_forgotten_before_its_eviction(void **state)
     lose_without_eviction();
     const int64_t at_s = forget_lost();
     run_ms(500);
-    assert_true(marked_until(0) >= at_s && marked_until(1) >= at_s);
+    assert_true(accuracy_from(0, at_s) == HR_ACCURACY_LOSS && accuracy_from(1, at_s) == HR_ACCURACY_LOSS);
     drop_between_others(0);
     assert_written_off(at_s);
 }
@@ -122,7 +124,7 @@ static void a_forgotten_node_that_has_returned_is_awaited_again(void **state)
     restart_others();
     run_ms(3000);
     assert_int_equal(away_at(0), 1);
-    assert_int_equal(marked_until(0), INT64_MAX);
+    assert_int_equal(accuracy_from(0, region.now.wall.ns / HR_NS_PER_S), HR_ACCURACY_PENDING);
 }
 
 static void forgetting_a_node_that_has_left_cleanly_marks_nothing(void **state)
@@ -137,7 +139,7 @@ static void forgetting_a_node_that_has_left_cleanly_marks_nothing(void **state)
     run_ms(1000);
     (void)forget_lost();
     run_ms(1000);
-    assert_int_equal(marked_until(0), 0);
+    assert_int_equal(accuracy_from(0, 0), HR_ACCURACY_EXACT);
 }
 
 int main(void)

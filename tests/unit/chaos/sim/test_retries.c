@@ -147,49 +147,38 @@ static void use_first_worker(void)
     region.asked = region.answered = 0;
 }
 
-static void assert_refused(uint32_t node)
-{
-    region.may_be_unavailable = true;
-    region.admitted = 0;
-    send_requests(node, 1, 7);
-    run_ms(1000);
-    assert_int_equal(region.answered, region.asked);
-    assert_int_equal(region.admitted, 0);
-    region.may_be_unavailable = false;
-}
-
-/* Node 2 is cut off and its disk hangs, so it admits a check but cannot say so. */
-static void refuse_for_the_store(void)
+/* Node 2 is cut off and its disk hangs, which does not hold up a check. */
+static void admit_without_the_store(void)
 {
     choose_both();
     set_id(1);
     isolate(2, ALL_KINDS);
     region.nodes[2].disk.state.is_hung = true;
     use_first_worker();
-    assert_refused(2);
+    assert_int_equal(ask(2, 1, 7), 7);
 }
 
-static void a_check_that_was_refused_for_the_store_leaves_no_claim_open(void **state)
+static void a_check_during_a_hang_of_the_store_leaves_no_claim_open(void **state)
 {
     (void)state;
-    refuse_for_the_store();
+    admit_without_the_store();
     region.nodes[2].disk.state.is_hung = false;
     isolate(2, 0);
     run_ms(4000);
     assert_both_spent(7);
 }
 
-static void a_retry_of_a_refused_check_waits_for_the_store_and_is_charged_once(void **state)
+static void a_retry_during_a_hang_of_the_store_is_charged_once(void **state)
 {
     (void)state;
-    refuse_for_the_store();
+    admit_without_the_store();
+    const uint64_t hash = region.last_hash;
     use_first_worker();
-    assert_refused(2);
+    assert_repeated(2, hash);
     region.nodes[2].disk.state.is_hung = false;
     run_ms(200);
     use_first_worker();
-    assert_int_equal(ask(2, 1, 7), 7);
-    const uint64_t hash = region.last_hash;
+    assert_repeated(2, hash);
     isolate(2, 0);
     run_ms(8000);
     assert_repeated(0, hash);
@@ -670,8 +659,8 @@ int main(void)
         TEST(a_second_admission_is_undone_at_every_owner),
         TEST(two_nodes_that_decide_alone_charge_once),
         TEST(a_late_admission_stays_charged_although_the_standby_denies),
-        TEST(a_check_that_was_refused_for_the_store_leaves_no_claim_open),
-        TEST(a_retry_of_a_refused_check_waits_for_the_store_and_is_charged_once),
+        TEST(a_check_during_a_hang_of_the_store_leaves_no_claim_open),
+        TEST(a_retry_during_a_hang_of_the_store_is_charged_once),
         TEST(a_claim_ends_if_its_answer_is_gone),
         TEST(a_node_that_has_left_keeps_no_charge_to_itself),
         TEST(a_standby_that_learns_of_a_claim_while_it_decides_charges_nothing),

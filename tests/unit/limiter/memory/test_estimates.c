@@ -5,7 +5,8 @@
 
 #include <cmocka.h>
 
-#include "limiter/memory/estimates.h"
+#include "limiter/memory/estimates_table.h"
+#include "tests/lib/marks_table.h"
 
 #define NOW_S 1700000000
 
@@ -18,23 +19,33 @@ static struct hr_id128 counter_of(uint32_t partition, uint64_t number)
     return (struct hr_id128){(uint64_t)partition << 52 | number, 1};
 }
 
-static int64_t marked_until(const struct hr_estimates *region, struct hr_id128 counter, bool is_loose)
+#define DAY_S 86400
+
+static const struct hr_id128 ann = {UINT64_C(7) << 52 | 1, 1}, bob = {UINT64_C(7) << 52 | 2, 1};
+
+/* Of the period that began a day before NOW_S, and has not ended. */
+static enum hr_accuracy accuracy(const struct hr_estimates *region, struct hr_id128 counter, bool is_loose)
 {
-    return hr_estimates_marked_until(region, counter, is_loose, HR_LOSS_UNFLUSHED);
+    return hr_estimates_accuracy(region,
+                                 &(struct hr_figure){counter, is_loose, HR_LOSS_UNFLUSHED, NOW_S - DAY_S, INT64_MAX});
 }
 
+static enum hr_accuracy accuracy_between(int64_t from_s, int64_t until_s)
+{
+    return hr_estimates_accuracy(&eu, &(struct hr_figure){ann, false, HR_LOSS_UNFLUSHED, from_s, until_s});
+}
+
+/* The regions are settled meanwhile. */
 static void pass_s(int64_t seconds)
 {
     us.wall.ns = eu.wall.ns += seconds * HR_NS_PER_S;
+    us.since_s = eu.since_s = eu.wall.ns / HR_NS_PER_S - 2;
 }
 
 static int set_up(void **state)
 {
-    struct hr_bump bump = {0};
-    hr_marks_init(&marks, &bump);
-    *state = calloc(1, bump.taken + 64);
-    hr_marks_init(&marks, &(struct hr_bump){.at = (uint8_t *)*state + (64 - (uintptr_t)*state % 64)});
-    eu = (struct hr_estimates){.marks = &marks, .region = UINT64_C(0x1234567800)};
+    *state = open_marks(&marks);
+    eu = (struct hr_estimates){.marks = &marks, .region = UINT64_C(0x1234567800), .member = UINT64_C(5) << 32};
     us = (struct hr_estimates){.marks = &marks, .region = UINT64_C(0x8765432100)};
     pass_s(NOW_S);
     return 0;
@@ -46,65 +57,171 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void a_mark_covers_its_counter_and_that_of_a_loose_cap_in_all_regions(void **state)
+static void mark(enum hr_cause cause)
+{
+    if (cause <= HR_CAUSE_FAILOVER) {
+        hr_estimates_mark_partition(&eu, HR_ALL_PARTITIONS, cause);
+    } else {
+        hr_estimates_mark_counter(&eu, ann, cause);
+    }
+}
+
+static bool find_incident(enum hr_cause cause, struct hr_incident *ret_incident)
+{
+    return hr_incidents_next(&marks, eu.region, cause, &(uint32_t){0}, ret_incident);
+}
+
+static void each_cause_has_its_class_its_counters_and_its_periods(void **state)
+{
+    for (enum hr_cause cause = 0; cause < HR_CAUSES; cause++) {
+        const bool is_brief = cause <= HR_CAUSE_LATE_CHANGE;
+        const enum hr_accuracy want = is_brief ? HR_ACCURACY_BRIEF : HR_ACCURACY_LOSS;
+        struct hr_incident incident;
+        mark(cause);
+        assert_int_equal(accuracy(&eu, ann, false), is_brief ? HR_ACCURACY_PENDING : HR_ACCURACY_LOSS);
+        hr_estimates_commit(&eu);
+        pass_s(100);
+        assert_int_equal(accuracy(&eu, ann, false), want);
+        assert_int_equal(accuracy(&us, ann, true), want);
+        assert_int_equal(accuracy(&us, ann, false), HR_ACCURACY_EXACT);
+        assert_int_equal(accuracy(&eu, bob, false), cause <= HR_CAUSE_FAILOVER ? want : HR_ACCURACY_EXACT);
+
+        assert_int_equal(accuracy_between(NOW_S, INT64_MAX), want);
+        assert_int_equal(accuracy_between(NOW_S + 1, INT64_MAX), HR_ACCURACY_EXACT);
+        assert_int_equal(accuracy_between(NOW_S - DAY_S, NOW_S - 1), want);
+        assert_int_equal(accuracy_between(NOW_S - DAY_S, NOW_S - 2), is_brief ? HR_ACCURACY_EXACT : want);
+
+        assert_true(find_incident(cause, &incident));
+        assert_int_equal(incident.start_s, is_brief ? NOW_S - 2 : NOW_S);
+        assert_int_equal(incident.end_s, NOW_S);
+        assert_int_equal(incident.node, cause == HR_CAUSE_FAILOVER ? 0 : 5);
+        (void)tear_down(state);
+        (void)set_up(state);
+    }
+}
+
+static void the_worst_class_applies(void **state)
 {
     (void)state;
-    hr_estimates_mark_counter(&eu, counter_of(7, 1));
-    assert_int_equal(marked_until(&eu, counter_of(7, 1), false), INT64_MAX);
+    mark(HR_CAUSE_CRASH);
     hr_estimates_commit(&eu);
-    pass_s(100);
-    assert_int_equal(marked_until(&eu, counter_of(7, 1), false), NOW_S);
-    assert_int_equal(marked_until(&us, counter_of(7, 1), true), NOW_S);
-    assert_int_equal(marked_until(&us, counter_of(7, 1), false), 0);
-    assert_int_equal(marked_until(&eu, counter_of(7, 2), false), 0);
+    hr_estimates_set_unsettled(&eu, true, 0);
+    assert_int_equal(accuracy(&eu, ann, false), HR_ACCURACY_PENDING);
+    assert_int_equal(accuracy_between(0, NOW_S - DAY_S), HR_ACCURACY_PENDING);
+    mark(HR_CAUSE_FULL_MEMORY);
+    hr_estimates_commit(&eu);
+    assert_int_equal(accuracy(&eu, ann, false), HR_ACCURACY_LOSS);
+    assert_int_equal(accuracy(&eu, bob, false), HR_ACCURACY_PENDING);
+}
+
+/* The table as 0.2.0 leaves it: a time for a partition, for the region, or for the bucket of a counter. */
+static void marks_of_the_last_release_read_as_loss(void **state)
+{
+    const uint64_t bucket = (ann.hi ^ eu.region) * UINT64_C(0x9e3779b97f4a7c15) >> 48;
+    const struct hr_id128 keys[] = {{eu.region | 12, 7}, {eu.region | 14, 7}, {eu.region | 12, 4096}, {6, bucket}};
+    for (size_t i = 0; i < sizeof(keys) / sizeof(*keys); i++) {
+        hr_marks_raise(&marks, keys[i], NOW_S);
+        assert_int_equal(accuracy(&eu, ann, false), HR_ACCURACY_LOSS);
+        assert_int_equal(accuracy_between(0, NOW_S - DAY_S), HR_ACCURACY_LOSS);
+        assert_int_equal(accuracy_between(NOW_S + 1, INT64_MAX), HR_ACCURACY_EXACT);
+        assert_int_equal(accuracy(&eu, counter_of(8, 1), false), i == 2 ? HR_ACCURACY_LOSS : HR_ACCURACY_EXACT);
+        (void)tear_down(state);
+        (void)set_up(state);
+    }
 }
 
 static void a_loss_spares_the_counters_that_are_more_durable(void **state)
 {
     (void)state;
-    hr_estimates_mark_partition(&eu, 7, HR_LOSS_UNFLUSHED);
+    hr_estimates_mark_memory(&eu, 7);
     hr_estimates_commit(&eu);
-    assert_int_equal(hr_estimates_marked_until(&eu, counter_of(7, 1), false, HR_LOSS_MEMORY), NOW_S);
-    assert_int_equal(hr_estimates_marked_until(&eu, counter_of(7, 1), false, HR_LOSS_UNFLUSHED), NOW_S);
-    assert_int_equal(hr_estimates_marked_until(&eu, counter_of(7, 1), false, HR_LOSS_ANY), 0);
-    assert_int_equal(marked_until(&eu, counter_of(8, 1), false), 0);
+    assert_int_equal(hr_estimates_accuracy(&eu, &(struct hr_figure){ann, false, HR_LOSS_MEMORY, 0, INT64_MAX}),
+                     HR_ACCURACY_LOSS);
+    assert_int_equal(accuracy(&eu, ann, false), HR_ACCURACY_EXACT);
+    hr_estimates_mark_partition(&eu, 7, HR_CAUSE_UNMERGED);
+    hr_estimates_commit(&eu);
+    assert_int_equal(hr_estimates_accuracy(&eu, &(struct hr_figure){ann, false, HR_LOSS_ANY, 0, INT64_MAX}),
+                     HR_ACCURACY_LOSS);
+    assert_int_equal(accuracy(&eu, counter_of(8, 1), false), HR_ACCURACY_EXACT);
 }
 
-static void failovers_mark_until_they_are_merged_from_the_latest_to_the_first(void **state)
+/* A node of 0.2.0 reads only losses. One in another region looks at this one's marks only for loose caps. */
+static void a_brief_fault_is_a_loss_where_a_node_of_the_last_release_looks(void **state)
+{
+    for (int i = 0; i < 2 * (HR_CAUSE_LATE_CHANGE + 1); i++) {
+        const enum hr_cause cause = (enum hr_cause)(i / 2);
+        const bool is_here = i % 2 == 1, is_of_region = cause <= HR_CAUSE_FAILOVER;
+        struct hr_incident incident;
+        eu.has_old_member = true;
+        eu.has_old_member_here = is_here;
+        mark(cause);
+        hr_estimates_commit(&eu);
+        assert_int_equal(accuracy(&eu, ann, false), is_of_region && !is_here ? HR_ACCURACY_BRIEF : HR_ACCURACY_LOSS);
+        assert_int_equal(accuracy(&us, ann, true), HR_ACCURACY_LOSS);
+        assert_int_equal(accuracy(&us, ann, false), HR_ACCURACY_EXACT);
+        assert_true(find_incident(cause, &incident) && find_incident(HR_CAUSE_EARLIER_RELEASE, &incident));
+        (void)tear_down(state);
+        (void)set_up(state);
+    }
+}
+
+static void a_renamed_region_keeps_its_classes(void **state)
+{
+    (void)state;
+    mark(HR_CAUSE_LOST_REQUEST);
+    hr_estimates_commit(&eu);
+    hr_estimates_adopt_marks(&us);
+    assert_int_equal(accuracy(&us, ann, false), HR_ACCURACY_BRIEF);
+    mark(HR_CAUSE_FULL_MEMORY);
+    hr_estimates_commit(&eu);
+    hr_estimates_adopt_marks(&us);
+    assert_int_equal(accuracy(&us, ann, false), HR_ACCURACY_LOSS);
+}
+
+static void an_incident_covers_a_step_back_of_the_clock(void **state)
+{
+    (void)state;
+    eu.wall.ns -= 100 * HR_NS_PER_S;
+    mark(HR_CAUSE_CRASH);
+    hr_estimates_commit(&eu);
+    assert_int_equal(accuracy_between(NOW_S - 100, NOW_S - 99), HR_ACCURACY_BRIEF);
+    assert_int_equal(accuracy_between(NOW_S - 2, INT64_MAX), HR_ACCURACY_BRIEF);
+}
+
+static void a_failover_is_pending_until_it_is_merged_and_then_brief(void **state)
 {
     (void)state;
     hr_estimates_open_failover(&eu, 7, 3);
-    assert_int_equal(marked_until(&eu, counter_of(7, 1), false), INT64_MAX);
-    hr_estimates_close_failover(&eu, 7, HR_LOSS_MEMORY);
-    assert_int_equal(marked_until(&eu, counter_of(7, 1), false), 0);
+    hr_estimates_commit(&eu);
+    assert_false(hr_estimates_failover(&eu, 7).is_mixed);
+    assert_int_equal(accuracy(&eu, ann, false), HR_ACCURACY_PENDING);
+    hr_estimates_close_failover(&eu, 7);
+    assert_int_equal(accuracy(&eu, ann, false), HR_ACCURACY_BRIEF);
+    assert_true(hr_estimates_has_failed_over(&eu, ann, 0));
+    assert_false(hr_estimates_has_failed_over(&us, ann, 0));
     pass_s(10);
-    hr_estimates_open_failover(&eu, 7, 4);
-    pass_s(10);
-    hr_estimates_open_failover(&eu, 7, 5);
-    assert_int_equal(hr_estimates_turn(&eu, 7, 3).step, HR_MERGE_NONE);
-    assert_int_equal(hr_estimates_turn(&eu, 7, 4).ahead, 2);
-    assert_int_equal(hr_estimates_turn(&eu, 7, 5).step, HR_MERGE_COUNT);
-    hr_estimates_note_counted(&eu, 7);
-    assert_int_equal(hr_estimates_turn(&eu, 7, 4).ahead, 1);
-    assert_int_equal(hr_estimates_turn(&eu, 7, 5).step, HR_MERGE_CHANGE);
-    hr_estimates_close_failover(&eu, 7, HR_LOSS_MEMORY);
-    assert_int_equal(marked_until(&eu, counter_of(7, 1), false), INT64_MAX);
-    assert_int_equal(hr_estimates_turn(&eu, 7, 4).ahead, 0);
-    assert_int_equal(hr_estimates_turn(&eu, 7, 4).step, HR_MERGE_ONLY);
-    assert_true(hr_estimates_has_failed_over(&eu, counter_of(7, 1), 0));
-    hr_estimates_close_failover(&eu, 7, HR_LOSS_MEMORY);
-    assert_int_equal(marked_until(&eu, counter_of(7, 1), false), 0);
-    pass_s(10);
+    assert_false(hr_estimates_has_failed_over(&eu, ann, 5 * HR_NS_PER_S));
+}
+
+/* All of it happens within one second. */
+static void a_failover_is_mixed_only_if_it_meets_another(void **state)
+{
+    (void)state;
+    hr_estimates_mix_failover(&eu, 7);
+    hr_estimates_open_failover(&eu, 7, 3);
+    assert_false(hr_estimates_failover(&eu, 7).is_mixed);
+    for (uint32_t epoch = 4; epoch <= 5; epoch++) {
+        hr_estimates_open_failover(&eu, 7, epoch);
+        const struct hr_case failover = hr_estimates_failover(&eu, 7);
+        assert_true(failover.is_open && failover.is_mixed && failover.version == epoch);
+    }
+    hr_estimates_close_failover(&eu, 7);
+    assert_false(hr_estimates_awaits_merge(&eu, ann));
     hr_estimates_open_failover(&eu, 7, 6);
-    pass_s(10);
-    hr_estimates_open_failover(&eu, 7, 7);
-    assert_int_equal(hr_estimates_turn(&eu, 7, 7).step, HR_MERGE_COUNT);
-    hr_estimates_give_up_earlier(&eu, 7);
-    assert_int_equal(hr_estimates_turn(&eu, 7, 7).step, HR_MERGE_ONLY);
-    hr_estimates_close_failover(&eu, 7, HR_LOSS_MEMORY);
-    assert_int_equal(marked_until(&eu, counter_of(7, 1), false), NOW_S + 30);
-    assert_true(hr_estimates_has_failed_over(&eu, counter_of(7, 1), 0));
-    assert_false(hr_estimates_has_failed_over(&us, counter_of(7, 1), 0));
+    assert_false(hr_estimates_failover(&eu, 7).is_mixed);
+    hr_estimates_mix_failover(&eu, 7);
+    assert_true(hr_estimates_failover(&eu, 7).is_mixed);
+    assert_false(hr_estimates_failover(&eu, 8).is_mixed);
 }
 
 static void an_absent_node_marks_loose_caps_everywhere_and_its_region_if_it_is_lost(void **state)
@@ -113,13 +230,13 @@ static void an_absent_node_marks_loose_caps_everywhere_and_its_region_if_it_is_l
     struct hr_absence absence;
     uint32_t cursor = 0;
     hr_estimates_open_absence(&eu, 42, 3);
-    assert_int_equal(marked_until(&us, counter_of(7, 1), true), INT64_MAX);
+    assert_int_equal(accuracy(&us, ann, true), HR_ACCURACY_PENDING);
     assert_true(hr_estimates_next_absence(&us, &cursor, &absence));
     assert_true(absence.member == 42 && !absence.is_of_region);
     hr_estimates_close_absence(&us, cursor, true);
-    assert_int_equal(marked_until(&eu, counter_of(7, 1), false), NOW_S);
-    assert_int_equal(marked_until(&us, counter_of(7, 1), true), NOW_S);
-    assert_int_equal(marked_until(&us, counter_of(7, 1), false), 0);
+    assert_int_equal(accuracy(&eu, ann, false), HR_ACCURACY_LOSS);
+    assert_int_equal(accuracy(&us, ann, true), HR_ACCURACY_LOSS);
+    assert_int_equal(accuracy(&us, ann, false), HR_ACCURACY_EXACT);
 }
 
 /* Takes the unsent entries, as the exchange does, and returns their number. */
@@ -138,290 +255,66 @@ static void the_marks_of_an_absence_are_sent_again_with_its_end(void **state)
     (void)state;
     struct hr_absence absence;
     uint32_t cursor = 0;
-    hr_estimates_mark_counter(&eu, counter_of(7, 1));
+    hr_estimates_mark_counter(&eu, ann, HR_CAUSE_LOST_REQUEST);
     hr_estimates_commit(&eu);
-    const uint32_t of_counter = send_changes();
     pass_s(60);
     hr_estimates_open_absence(&eu, 42, 3);
-    hr_estimates_mark_counter(&eu, counter_of(7, 2));
+    hr_estimates_mark_counter(&eu, bob, HR_CAUSE_LOST_REQUEST);
     hr_estimates_commit(&eu);
     (void)send_changes();
     assert_true(hr_estimates_next_absence(&eu, &cursor, &absence));
     hr_estimates_close_absence(&eu, cursor, false);
-    assert_int_equal(send_changes(), of_counter + 1);
-}
 
-static void only_a_change_from_before_a_reset_marks_the_counter(void **state)
-{
-    (void)state;
-    eu.is_unsettled = true;
-    hr_estimates_note_reset(&eu, counter_of(7, 1), HR_ANY_PERIOD, eu.wall);
-    hr_estimates_commit(&eu);
-    hr_estimates_set_unsettled(&eu, false, 30 * HR_NS_PER_S);
-    hr_estimates_set_unsettled(&eu, false, 60 * HR_NS_PER_S);
-    pass_s(60);
-    hr_estimates_note_late_change(&eu, counter_of(7, 1), HR_ANY_PERIOD, 50 * HR_NS_PER_S);
-    hr_estimates_note_late_change(&eu, counter_of(7, 2), HR_ANY_PERIOD, 70 * HR_NS_PER_S);
-    assert_false(eu.has_new);
-    hr_estimates_note_late_change(&eu, counter_of(7, 1), HR_ANY_PERIOD, 70 * HR_NS_PER_S);
-    assert_int_equal(marked_until(&eu, counter_of(7, 1), false), INT64_MAX);
-}
-
-/* With one bucket for a reset, about 300 of these counters would be marked. */
-static void resets_of_other_counters_mark_hardly_any(void **state)
-{
-    (void)state;
-    struct hr_id128 counter = {1, 1};
-    uint32_t marked = 0;
-    eu.is_unsettled = true;
-    for (uint32_t i = 0; i < 100100; i++) {
-        counter.hi = counter.hi * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
-        eu.has_new_marks = false;
-        if (i < 100) {
-            hr_estimates_note_reset(&eu, counter, HR_ANY_PERIOD, eu.wall);
-        } else {
-            hr_estimates_note_late_change(&eu, counter, HR_ANY_PERIOD, HR_NS_PER_S);
+    /* The node that is back has only what is sent now. */
+    static struct hr_marks returned;
+    void *memory = open_marks(&returned);
+    for (size_t i = 0; i < (size_t)HR_LIVE_SEGMENTS * HR_MARKS_SEGMENT_MAX; i++) {
+        if (i % HR_MARKS_SEGMENT_MAX < marks.table.segments[i / HR_MARKS_SEGMENT_MAX].count && marks.all[i].is_unsent) {
+            hr_marks_raise(&returned, marks.all[i].key, marks.all[i].value);
         }
-        marked += eu.has_new_marks;
     }
-    assert_in_range(marked, 0, 5);
+    eu.marks = &returned;
+    const enum hr_accuracy of_ann = accuracy(&eu, ann, false), of_bob = accuracy(&eu, bob, false);
+    free(memory);
+    assert_int_equal(of_ann, HR_ACCURACY_EXACT);
+    assert_int_equal(of_bob, HR_ACCURACY_BRIEF);
 }
 
-static void a_reset_leaves_the_merge_of_an_earlier_period_exact(void **state)
-{
-    (void)state;
-    eu.is_unsettled = true;
-    hr_estimates_open_failover(&eu, 7, 1);
-    hr_estimates_note_reset(&eu, counter_of(7, 1), 20454, eu.wall);
-    hr_estimates_note_reset(&eu, counter_of(7, 2), 20453, eu.wall);
-    hr_estimates_note_reset(&eu, counter_of(7, 2), 20454, eu.wall);
-    hr_estimates_note_reset(&eu, counter_of(7, 3), HR_ANY_PERIOD, eu.wall);
-    for (uint64_t i = 1; i <= 3; i++) {
-        eu.has_new_marks = false;
-        hr_estimates_note_merge(&eu, counter_of(7, i), 20453);
-        assert_int_equal(eu.has_new_marks, i > 1);
-    }
-}
-
-static void pass_and_jump_s(hr_ns *now, int64_t seconds, int64_t jump_s)
-{
-    *now += seconds * HR_NS_PER_S;
-    pass_s(seconds + jump_s);
-    hr_estimates_watch_time(&eu, *now);
-}
-
-static bool marks_late_change(struct hr_id128 counter, int64_t age_s)
-{
-    static struct hr_estimates started; /* a node that knows only the table */
-    started = (struct hr_estimates){.marks = &marks, .region = eu.region, .wall = eu.wall};
-    hr_estimates_note_late_change(&started, counter, HR_ANY_PERIOD, age_s * HR_NS_PER_S);
-    return started.has_new_marks;
-}
-
-static void jumps_of_the_time_hide_no_reset_and_no_failover(void **state)
-{
-    (void)state;
-    hr_ns now = 0;
-    pass_and_jump_s(&now, 1, 0);
-    eu.is_unsettled = eu.may_have_failed = true;
-    hr_estimates_note_reset(&eu, counter_of(7, 1), HR_ANY_PERIOD, eu.wall);
-    hr_estimates_commit(&eu);
-    const uint64_t changes = marks.changes;
-    pass_and_jump_s(&now, 1000, 0);
-    assert_int_equal(marks.changes, changes);
-
-    hr_estimates_note_reset(&eu, counter_of(7, 2), HR_ANY_PERIOD, eu.wall);
-    hr_estimates_commit(&eu);
-    hr_estimates_open_failover(&eu, 7, 1);
-    pass_and_jump_s(&now, 5, 30);
-    pass_and_jump_s(&now, 5, 30);
-    assert_true(marks_late_change(counter_of(7, 2), 11));
-    assert_true(hr_estimates_has_failed_over(&eu, counter_of(7, 2), 11 * HR_NS_PER_S));
-    assert_true(hr_estimates_has_failed(&eu, counter_of(7, 2), 11000));
-    assert_false(marks_late_change(counter_of(7, 1), 11));
-    assert_false(marks_late_change(counter_of(7, 3), 11));
-
-    pass_and_jump_s(&now, 10, 0);
-    assert_false(marks_late_change(counter_of(7, 2), 5));
-}
-
-static void only_a_complete_merge_ends_the_doubt_about_ids(void **state)
-{
-    (void)state;
-    eu.may_have_failed = true;
-    for (uint32_t p = 7; p <= 9; p++) {
-        hr_estimates_open_failover(&eu, p, 1);
-    }
-    hr_estimates_open_failover(&eu, 9, 2);
-    hr_estimates_close_failover(&eu, 7, HR_LOSS_MEMORY);
-    hr_estimates_close_failover(&eu, 8, HR_LOSS_UNFLUSHED);
-    hr_estimates_close_failover(&eu, 9, HR_LOSS_MEMORY);
-    assert_false(hr_estimates_has_failed(&eu, counter_of(7, 1), 60000));
-    assert_true(hr_estimates_has_failed(&eu, counter_of(8, 1), 60000));
-    assert_true(hr_estimates_has_failed(&eu, counter_of(9, 1), 60000));
-}
-
-static void a_jump_back_hides_no_reset_from_a_merge(void **state)
-{
-    (void)state;
-    hr_ns now = 0;
-    pass_and_jump_s(&now, 1, 0);
-    eu.is_unsettled = true;
-    hr_estimates_open_failover(&eu, 7, 1);
-    pass_and_jump_s(&now, 1, -30);
-    hr_estimates_note_reset(&eu, counter_of(7, 1), HR_ANY_PERIOD, eu.wall);
-    hr_estimates_commit(&eu);
-    hr_estimates_set_unsettled(&eu, false, 30 * HR_NS_PER_S);
-    hr_estimates_set_unsettled(&eu, false, 60 * HR_NS_PER_S);
-    pass_and_jump_s(&now, 60, 0);
-    hr_estimates_note_merge(&eu, counter_of(7, 1), HR_ANY_PERIOD);
-    assert_true(eu.has_new_marks);
-}
-
-static void a_reset_just_before_a_fault_is_noticed_counts_too(void **state)
+static void a_reset_marks_its_counter_only_in_an_unsettled_region_or_just_before(void **state)
 {
     (void)state;
     for (uint32_t i = 1; i <= 2; i++) {
-        hr_estimates_note_reset(&eu, counter_of(7, i), HR_ANY_PERIOD, eu.wall);
+        hr_estimates_note_reset(&eu, counter_of(7, i));
         hr_estimates_set_unsettled(&eu, false, 2 * HR_NS_PER_S * i);
     }
     assert_false(eu.has_new);
     hr_estimates_set_unsettled(&eu, true, 5 * HR_NS_PER_S);
+    hr_estimates_note_reset(&eu, counter_of(7, 3));
     hr_estimates_commit(&eu);
     hr_estimates_set_unsettled(&eu, false, 6 * HR_NS_PER_S);
-    hr_estimates_note_late_change(&eu, counter_of(7, 1), HR_ANY_PERIOD, 5 * HR_NS_PER_S);
-    assert_false(eu.has_new);
-    hr_estimates_note_late_change(&eu, counter_of(7, 2), HR_ANY_PERIOD, 5 * HR_NS_PER_S);
-    assert_int_equal(marked_until(&eu, counter_of(7, 2), false), INT64_MAX);
-}
-
-static void a_reset_keeps_its_time_when_the_region_becomes_unsettled_later(void **state)
-{
-    (void)state;
-    hr_estimates_note_reset(&eu, counter_of(7, 1), HR_ANY_PERIOD, eu.wall);
-    pass_s(2);
-    hr_estimates_note_reset(&eu, counter_of(7, 2), HR_ANY_PERIOD, eu.wall);
-    hr_estimates_set_unsettled(&eu, true, 2 * HR_NS_PER_S);
-    hr_estimates_commit(&eu);
-    hr_estimates_set_unsettled(&eu, true, 4 * HR_NS_PER_S);
-    hr_estimates_set_unsettled(&eu, true, 6 * HR_NS_PER_S);
-    pass_s(11);
-    hr_estimates_note_late_change(&eu, counter_of(7, 1), HR_ANY_PERIOD, 10 * HR_NS_PER_S);
-    assert_false(eu.has_new);
-    hr_estimates_note_late_change(&eu, counter_of(7, 2), HR_ANY_PERIOD, 10 * HR_NS_PER_S);
-    assert_int_equal(marked_until(&eu, counter_of(7, 2), false), INT64_MAX);
-    hr_estimates_note_late_change(&eu, counter_of(7, 1), HR_ANY_PERIOD, 11 * HR_NS_PER_S);
-    assert_int_equal(marked_until(&eu, counter_of(7, 1), false), INT64_MAX);
-}
-
-static uint64_t reset_version(struct hr_id128 counter)
-{
-    eu.is_in_cluster = true;
-    hr_estimates_add_version(&eu, counter, 5, eu.wall);
-    assert_true(hr_estimates_awaits_version(&eu, counter, 5));
-    hr_estimates_commit(&eu);
-    assert_false(hr_estimates_awaits_version(&eu, counter, 5));
-    return hr_estimates_version(&eu, counter, 5);
-}
-
-static void a_version_dates_its_reset_only_if_the_clocks_allow(void **state)
-{
-    (void)state;
-    const uint64_t first = reset_version(counter_of(7, 1));
-    assert_int_equal(hr_estimates_version(&eu, counter_of(7, 1), 6), 0);
-    assert_int_equal(hr_estimates_version(&us, counter_of(7, 1), 5), 0);
-    assert_int_equal(hr_estimates_reset_within(&eu, first, HR_ESTIMATE_PRECEDES_NS), NOW_S);
-    assert_int_equal(hr_estimates_reset_within(&eu, first, HR_ESTIMATE_PRECEDES_NS - HR_NS_PER_MS), 0);
-    hr_estimates_watch_time(&eu, 0);
-    pass_s(-10);
-    hr_estimates_watch_time(&eu, 0);
-    assert_int_equal(hr_estimates_reset_within(&eu, first, 0), 0);
-    const uint64_t second = reset_version(counter_of(7, 1));
-    assert_true(second > first);
-    assert_int_equal(hr_estimates_reset_within(&eu, second, 100 * HR_NS_PER_S), 0);
-}
-
-static void a_reset_without_room_for_its_version_voids_the_last_one(void **state)
-{
-    (void)state;
-    assert_int_not_equal(reset_version(counter_of(7, 1)), 0);
-    pass_s(1);
-    for (uint32_t i = 0; i < HR_ESTIMATE_NEW_VERSIONS; i++) {
-        hr_estimates_add_version(&eu, counter_of(8, i), 5, eu.wall);
+    for (uint32_t i = 1; i <= 4; i++) {
+        assert_int_equal(accuracy(&eu, counter_of(7, i), false),
+                         i == 2 || i == 3 ? HR_ACCURACY_BRIEF : HR_ACCURACY_EXACT);
     }
-    assert_int_equal(reset_version(counter_of(7, 1)), 0);
 }
 
-static void a_node_that_is_cut_off_marks_its_last_resets(void **state)
+/* 100 resets take 200 of the 65,536 buckets, so about 30 of 10,000 other counters share one. */
+static void resets_of_other_counters_mark_few(void **state)
 {
     (void)state;
-    hr_estimates_note_reset(&eu, counter_of(7, 1), HR_ANY_PERIOD, eu.wall);
-    hr_estimates_mark_recent_resets(&eu);
-    hr_estimates_commit(&eu);
-    assert_true(marked_until(&eu, counter_of(7, 1), false) > 0);
-    assert_int_equal(marked_until(&eu, counter_of(7, 2), false), 0);
-}
-
-static void the_next_owner_marks_late_changes_where_there_was_a_reset(void **state)
-{
-    (void)state;
-    static struct hr_estimates next;
-    next = eu;
-    hr_estimates_note_reset(&eu, counter_of(7, 1), HR_ANY_PERIOD, eu.wall);
-    assert_false(hr_estimates_give_resets(&eu, 8));
-    assert_true(hr_estimates_give_resets(&eu, 7));
-    hr_estimates_inherit_resets(&next, 7);
-    hr_estimates_note_late_change(&next, counter_of(8, 1), HR_ANY_PERIOD, HR_NS_PER_S);
-    assert_false(next.has_new);
-    hr_estimates_note_late_change(&next, counter_of(7, 2), HR_ANY_PERIOD, HR_NS_PER_S);
-    assert_int_equal(marked_until(&next, counter_of(7, 2), false), INT64_MAX);
-
-    hr_estimates_commit(&eu); /* from now on the table names the counter */
-    hr_estimates_set_unsettled(&next, false, 2 * HR_NS_PER_S);
-    hr_estimates_set_unsettled(&next, false, 4 * HR_NS_PER_S);
-    hr_estimates_note_late_change(&next, counter_of(7, 1), HR_ANY_PERIOD, 5 * HR_NS_PER_S);
-    hr_estimates_note_late_change(&next, counter_of(7, 3), HR_ANY_PERIOD, 5 * HR_NS_PER_S);
-    assert_int_equal(marked_until(&next, counter_of(7, 1), false), INT64_MAX);
-    assert_int_equal(marked_until(&next, counter_of(7, 3), false), 0);
-}
-
-static void a_merge_marks_only_a_counter_that_was_reset_since_the_failover(void **state)
-{
-    (void)state;
-    eu.is_unsettled = true;
-    hr_estimates_note_reset(&eu, counter_of(7, 1), HR_ANY_PERIOD, eu.wall);
-    hr_estimates_commit(&eu);
-    pass_s(10);
-    hr_estimates_open_failover(&eu, 7, 1);
-    hr_estimates_note_reset(&eu, counter_of(7, 2), HR_ANY_PERIOD, eu.wall);
-    hr_estimates_commit(&eu);
-    hr_estimates_set_unsettled(&eu, false, 30 * HR_NS_PER_S);
-    hr_estimates_set_unsettled(&eu, false, 60 * HR_NS_PER_S);
-    pass_s(60);
-    hr_estimates_note_merge(&eu, counter_of(7, 1), HR_ANY_PERIOD);
-    hr_estimates_note_merge(&eu, counter_of(7, 2), HR_ANY_PERIOD);
-    hr_estimates_close_failover(&eu, 7, HR_LOSS_NONE);
-    assert_int_equal(marked_until(&eu, counter_of(7, 1), false), 0);
-    assert_int_equal(marked_until(&eu, counter_of(7, 2), false), INT64_MAX);
-}
-
-static void a_lost_witness_marks_the_region_only_if_both_nodes_were_down_together(void **state)
-{
-    (void)state;
-    const struct hr_wall earlier = eu.wall;
-    pass_s(10);
-    for (uint64_t member = 1; member <= 3; member++) {
-        hr_estimates_open_lost_witness(&eu, member);
+    struct hr_id128 counter = {1, 1};
+    uint32_t marked = 0;
+    for (uint32_t i = 0; i < 10100; i++) {
+        counter.hi = counter.hi * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
+        eu.is_unsettled = i < 100;
+        if (i < 100) {
+            hr_estimates_note_reset(&eu, counter);
+            hr_estimates_commit(&eu);
+        } else {
+            marked += accuracy(&eu, counter, false) != HR_ACCURACY_EXACT;
+        }
     }
-    hr_estimates_close_lost_witness(&eu, 1, (struct hr_wall){0});
-    hr_estimates_close_lost_witness(&eu, 2, earlier);
-    pass_s(10);
-    hr_estimates_close_lost_witness(&eu, 1, eu.wall); /* it has crashed since it closed its case */
-    assert_int_equal(marked_until(&eu, counter_of(7, 1), false), 0);
-
-    hr_estimates_close_lost_witness(&eu, 3, eu.wall);
-    assert_int_equal(hr_estimates_marked_until(&eu, counter_of(7, 1), false, HR_LOSS_ANY), NOW_S + 20);
-    assert_int_equal(marked_until(&us, counter_of(7, 1), false), 0);
+    assert_in_range(marked, 0, 60);
 }
 
 static struct hr_mark *only_mark(void)
@@ -457,25 +350,19 @@ static void a_run_from_an_outdated_table_learns_of_the_runs_that_it_missed(void 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(a_mark_covers_its_counter_and_that_of_a_loose_cap_in_all_regions),
+        TEST(each_cause_has_its_class_its_counters_and_its_periods),
+        TEST(the_worst_class_applies),
+        TEST(marks_of_the_last_release_read_as_loss),
         TEST(a_loss_spares_the_counters_that_are_more_durable),
-        TEST(failovers_mark_until_they_are_merged_from_the_latest_to_the_first),
+        TEST(a_brief_fault_is_a_loss_where_a_node_of_the_last_release_looks),
+        TEST(a_renamed_region_keeps_its_classes),
+        TEST(an_incident_covers_a_step_back_of_the_clock),
+        TEST(a_failover_is_pending_until_it_is_merged_and_then_brief),
+        TEST(a_failover_is_mixed_only_if_it_meets_another),
         TEST(an_absent_node_marks_loose_caps_everywhere_and_its_region_if_it_is_lost),
-        TEST(a_reset_just_before_a_fault_is_noticed_counts_too),
-        TEST(a_reset_keeps_its_time_when_the_region_becomes_unsettled_later),
-        TEST(a_version_dates_its_reset_only_if_the_clocks_allow),
-        TEST(a_reset_without_room_for_its_version_voids_the_last_one),
-        TEST(a_node_that_is_cut_off_marks_its_last_resets),
-        TEST(the_next_owner_marks_late_changes_where_there_was_a_reset),
         TEST(the_marks_of_an_absence_are_sent_again_with_its_end),
-        TEST(only_a_change_from_before_a_reset_marks_the_counter),
-        TEST(resets_of_other_counters_mark_hardly_any),
-        TEST(a_reset_leaves_the_merge_of_an_earlier_period_exact),
-        TEST(jumps_of_the_time_hide_no_reset_and_no_failover),
-        TEST(only_a_complete_merge_ends_the_doubt_about_ids),
-        TEST(a_jump_back_hides_no_reset_from_a_merge),
-        TEST(a_merge_marks_only_a_counter_that_was_reset_since_the_failover),
-        TEST(a_lost_witness_marks_the_region_only_if_both_nodes_were_down_together),
+        TEST(a_reset_marks_its_counter_only_in_an_unsettled_region_or_just_before),
+        TEST(resets_of_other_counters_mark_few),
         TEST(a_run_from_an_outdated_table_learns_of_the_runs_that_it_missed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

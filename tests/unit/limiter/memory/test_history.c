@@ -6,8 +6,10 @@
 
 #include <cmocka.h>
 
+#include "limiter/fallback/fallback.h"
 #include "limiter/fallback/late_charge.h"
-#include "limiter/memory/estimates.h"
+#include "limiter/limiter_state.h"
+#include "limiter/memory/estimates_table.h"
 #include "limiter/memory/history.h"
 #include "tests/lib/reading.h"
 
@@ -84,7 +86,8 @@ static void pass(int64_t ns)
         assert_int_equal(try_reading(fixture, attributes), HR_OK);                              \
         assert_int_equal(row->used, want_used);                                                 \
         assert_int_equal(row->lacks_previous ? ABSENT : (int64_t)row->previous, want_previous); \
-        assert_int_equal(row->is_estimate, want_estimate);                                      \
+        assert_int_equal(hr_max(row->accuracy.used, row->accuracy.previous),                    \
+                         (want_estimate) ? HR_ACCURACY_LOSS : HR_ACCURACY_EXACT);               \
     } while (0)
 
 /* Ann has spent 700 yesterday. Her counter is not closed yet. */
@@ -153,12 +156,12 @@ static void drop_a_late_change(bool is_refund)
     load(&node, HR_DAY, false);
     load(&other, HR_DAY, false);
     if (is_refund) {
-        hr_limiter_check_refund(other.limiter, counter, other.now.steady - change.since, change.period, other.now);
+        hr_limiter_check_refund(other.limiter, counter, other.now.steady - change.since, other.now);
     } else {
         hr_limiter_age_charge(other.limiter, counter, &change, other.now);
     }
     tick(&other);
-    assert_false(try_reading(&node, ANN) != HR_OK || node.decision.rows[0].is_estimate);
+    assert_false(try_reading(&node, ANN) != HR_OK || hr_row_is_estimate(&node.decision.rows[0]));
     load(&node, HR_DAY, true);
     assert_reading(&node, ANN, 0, 700, true);
     assert_reading(&node, IDLE, 0, ABSENT, false);
@@ -294,20 +297,31 @@ static void begin_with(enum hr_durability durability)
     pass(SECONDS(60));
 }
 
-/* A clean restart is an HR_LOSS_MEMORY, and a crash an HR_LOSS_UNFLUSHED. */
+/* 0.2.0 records until when a crash could take units of the quota without flagging its counter. */
+static void note_unreserved(void)
+{
+    static struct hr_touches touches;
+    struct fixture_request asked;
+    fixture_request(ANN, 1, &asked);
+    assert_int_equal(hr_limiter_touches(node.limiter, &asked.request, &touches), HR_OK);
+    const struct hr_version *version = hr_limiter_fallback_version(node.limiter, touches.at[0].name);
+    hr_marks_raise(&marks, (struct hr_id128){UINT64_C(0xe0080), version->limit_id.lo ^ version->key_shape.lo},
+                   FIXTURE_START_S + TO_MIDNIGHT / HR_NS_PER_S);
+}
+
+/* A clean restart is an HR_LOSS_MEMORY, and a crash under 0.2.0 an HR_LOSS_UNFLUSHED. */
 static void lose(enum hr_loss loss)
 {
     struct hr_estimates *estimates = hr_limiter_estimates(node.limiter);
     estimates->wall = node.now.wall;
-    hr_estimates_mark_partition(estimates, HR_ALL_PARTITIONS, loss);
-    hr_estimates_commit(estimates);
+    hr_mark_loss(&marks, estimates->region, HR_ALL_PARTITIONS, loss, hr_mark_now_s(estimates));
     pass(SECONDS(1));
 }
 
 static bool is_marked(void)
 {
     assert_int_equal(try_reading(&node, ANN), HR_OK);
-    return node.decision.rows[0].is_estimate;
+    return hr_row_is_estimate(&node.decision.rows[0]);
 }
 
 static void a_stronger_durability_keeps_the_marks_of_the_period(void **state)
@@ -316,6 +330,7 @@ static void a_stronger_durability_keeps_the_marks_of_the_period(void **state)
     for (int i = 0; i < 6; i++) {
         const bool is_restart_with_it = i % 2 == 1;
         begin_with(i < 2 ? HR_PERIODIC : HR_MEMORY);
+        note_unreserved();
         lose(is_restart_with_it ? HR_LOSS_NONE : i < 2 ? HR_LOSS_UNFLUSHED : HR_LOSS_MEMORY);
         load_durability(i < 4 ? HR_RESERVED : HR_PERIODIC);
         lose(!is_restart_with_it ? HR_LOSS_NONE : i < 2 ? HR_LOSS_UNFLUSHED : HR_LOSS_MEMORY);

@@ -500,12 +500,13 @@ static void reserved_units_show_only_after_a_crash_and_as_an_estimate(void **sta
         take_reserved(300);
         take_reserved(1);
         assert_usage(&node, ANN, 301, day == 0 ? 0 : 301);
-        assert_false(node.decision.rows[0].is_estimate);
+        assert_false(hr_row_is_estimate(&node.decision.rows[0]));
         replay(records.count, day == 1);
         assert_int_equal(try_reading(&other, ANN), HR_OK);
         assert_in_range(other.decision.rows[0].used, 301, 301 + 300);
         assert_int_equal(other.decision.rows[0].previous, day == 0 ? 0 : 301);
-        assert_true(other.decision.rows[0].is_estimate);
+        assert_int_equal(other.decision.rows[0].accuracy.used, HR_ACCURACY_BRIEF);
+        assert_int_equal(other.decision.rows[0].accuracy.previous, HR_ACCURACY_EXACT);
     }
 }
 
@@ -530,7 +531,9 @@ static void reserved_units_are_charged_to_no_later_period(void **state)
                 assert_int_equal(other.decision.rows[0].used, 0);
                 assert_in_range(other.decision.rows[0].previous, keeps && day == 0 ? 1000 : 0,
                                 keeps && day == 0 ? 1010 : 0);
-                assert_int_equal(other.decision.rows[0].is_estimate, keeps && day == 0);
+                assert_int_equal(other.decision.rows[0].accuracy.used, HR_ACCURACY_EXACT);
+                assert_int_equal(other.decision.rows[0].accuracy.previous,
+                                 keeps && day == 0 ? HR_ACCURACY_BRIEF : HR_ACCURACY_EXACT);
             }
         }
     }
@@ -589,7 +592,7 @@ static void the_mark_of_an_estimate_is_stored_and_ends_with_its_period(void **st
     for (uint64_t day = 0; day < 3; day++, pass(DAYS(1))) {
         assert_true(fixture_take(&other, ANN, 1));
         assert_usage(&other, ANN, day == 0 ? 711 : 1, day == 0 ? 0 : day == 1 ? 711 : 1);
-        assert_int_equal(other.decision.rows[0].is_estimate, day < 2);
+        assert_int_equal(hr_row_is_estimate(&other.decision.rows[0]), day < 2);
     }
 }
 
@@ -659,7 +662,7 @@ static void a_flood_of_another_limit_takes_no_bill_from_a_quota_in_shadow(void *
     assert_true(fixture_take(&node, "user=bob", 7));
     assert_usage(&node, ANN, 1300, 0);
     assert_usage(&node, "user=bob", 7, 0);
-    assert_false(node.decision.rows[0].is_estimate);
+    assert_false(hr_row_is_estimate(&node.decision.rows[0]));
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)

@@ -13,6 +13,7 @@
 #include "limiter/persist/save.h"
 #include "tests/lib/arrivals.h"
 #include "tests/lib/limiter_fixture.h"
+#include "tests/lib/marks_table.h"
 #include "tests/lib/zoneinfo.h"
 
 #define ANN "user=ann"
@@ -195,7 +196,7 @@ static void a_reset_after_the_failover_moves_with_its_counter(void **state)
         hr_limiter_range_accept(next.limiter, everything, next.now.steady);
         assert_int_equal(merge(&former, &next, true), 100 - after);
         assert_int_equal(merge(&former, &next, false), 100 - after);
-        assert_false(hr_limiter_estimates(next.limiter)->has_new_marks);
+        assert_int_equal(new_mark(hr_limiter_estimates(next.limiter)), HR_ACCURACY_EXACT);
         fixture_close(&former);
         fixture_close(&heir);
         fixture_close(&next);
@@ -203,146 +204,103 @@ static void a_reset_after_the_failover_moves_with_its_counter(void **state)
     }
 }
 
-/* Sends the counter twice, if the purpose has it. */
-static void send_complete(struct fixture *from, struct fixture *to, enum hr_range_purpose purpose)
+/* Sends the counter twice, if it is worth merging. */
+static void send_with(struct fixture *from, struct fixture *to, enum hr_proof proof)
 {
     struct hr_counter_snapshot snapshot;
     const struct hr_arrival arrival = {HR_FROM_RETURNING_OWNER, hr_age_measured(0), .counter = &snapshot,
-                                       .proof = HR_PROOF_COMPLETE, .is_change = purpose == HR_RANGE_CHANGE};
-    for (int i = 0; i < 2 && take_out(from, purpose, &snapshot); i++) {
+                                       .proof = proof};
+    for (int i = 0; i < 2 && take_out(from, HR_RANGE_MERGE, &snapshot); i++) {
         assert_int_equal(hr_limiter_receive(to->limiter, &arrival, to->now), HR_OK);
-    }
-    if (purpose == HR_RANGE_CHANGE) {
-        hr_limiter_range_begin(to->limiter, everything);
-    } else {
-        hr_limiter_range_end_merge(to->limiter, everything, to->now);
     }
 }
 
-/* Each of three owners spends 10 that a copy may have, and 1 that it lacks. One of the heirs may reset the counter. */
-static void nested_failovers_add_up_from_the_latest_to_the_first(void **state)
+/* `copies` has a bit for each owner whose first 10 units reach the next. */
+static void fail_over_three_times(struct fixture nodes[4], unsigned copies)
+{
+    for (unsigned n = 0; n < 3; n++) {
+        assert_true(fixture_take(&nodes[n], ANN, 10));
+        if ((copies >> n & 1) != 0) {
+            transfer(&nodes[n], &nodes[n + 1], HR_RANGE_UPPER_BOUND);
+        }
+        assert_true(fixture_take(&nodes[n], ANN, 1));
+        hr_limiter_range_take_over(nodes[n + 1].limiter, everything, nodes[n + 1].now.steady);
+    }
+}
+
+/* Three former owners have spent 11 each, and the holder 5. In a mixed failover only the latest has a proof. */
+static void merge_mixed(struct fixture nodes[4], unsigned first)
+{
+    for (unsigned i = 0; i < 3; i++) {
+        const unsigned n = (first + i) % 3;
+        const uint64_t before = fixture_remaining(&nodes[3], ANN, "l");
+        send_with(&nodes[n], &nodes[3], n == 2 ? HR_PROOF_PREDATES : HR_PROOF_NONE);
+        assert_in_range(fixture_remaining(&nodes[3], ANN, "l"), 100 - 38, before);
+        assert_true(fixture_remaining(&nodes[3], ANN, "l") <= fixture_remaining(&nodes[n], ANN, "l"));
+    }
+}
+
+/* Each of three owners spends 10 that a copy may have, and 1 that it lacks. They return in any order. The count is
+ * never below that of any owner, and never above the sum. */
+static void failovers_in_a_row_keep_the_greatest_count(void **state)
 {
     (void)state;
-    struct hr_marks marks;
-    struct hr_bump bump = {0};
-    hr_marks_init(&marks, &bump);
-    for (unsigned i = 0; i < 32; i++) {
-        const unsigned copies = i % 8, resetter = i / 8;
-        struct fixture nodes[4], *last = &nodes[3];
-        struct fixture_request request;
-        uint8_t *memory = calloc(1, bump.taken + 64);
-        hr_marks_init(&marks, &(struct hr_bump){.at = memory + (64 - (uintptr_t)memory % 64)});
-        fixture_request(ANN, 1, &request);
+    for (unsigned i = 0; i < 24; i++) {
+        struct fixture nodes[4];
         for (unsigned n = 0; n < 4; n++) {
             open_node(&nodes[n], quota(100, HR_DAY, NULL));
-            hr_limiter_estimates(nodes[n].limiter)->marks = &marks;
         }
-        for (unsigned n = 0; n < 3; n++) {
-            struct fixture *heir = &nodes[n + 1];
-            if (resetter == 0 || n < resetter) {
-                assert_true(fixture_take(&nodes[n], ANN, 10));
-                if ((copies >> n & 1) != 0) {
-                    transfer(&nodes[n], heir, HR_RANGE_UPPER_BOUND);
-                }
-                assert_true(fixture_take(&nodes[n], ANN, 1));
-            }
-            hr_limiter_range_take_over(heir->limiter, everything, heir->now.steady);
-            for (uint32_t p = 0; p < HR_ESTIMATE_PARTITIONS; p++) {
-                hr_estimates_open_failover(hr_limiter_estimates(heir->limiter), p, n + 1);
-            }
-            if (n + 1 == resetter) {
-                assert_int_equal(hr_limiter_adjust(heir->limiter, &request.request,
-                                                   (struct hr_adjustment){.kind = HR_ADJUST_RESET}, heir->now),
-                                 HR_OK);
-            }
+        fail_over_three_times(nodes, i % 8);
+        assert_true(fixture_take(&nodes[3], ANN, 5));
+        merge_mixed(nodes, i / 8);
+        if (i % 8 == 7) { /* only the last unit of the first two is missing */
+            assert_int_equal(fixture_remaining(&nodes[3], ANN, "l"), 100 - 36);
         }
-        assert_true(fixture_take(last, ANN, 5));
-        for (unsigned n = 2; n > 0; n--) {
-            send_complete(&nodes[n], last, HR_RANGE_MERGE);
-            send_complete(&nodes[n], last, HR_RANGE_CHANGE);
-        }
-        send_complete(&nodes[0], last, HR_RANGE_MERGE);
-        assert_int_equal(fixture_remaining(last, ANN, "l"), 100 - 5 - (resetter == 0 ? 33 : 0));
-        assert_false(hr_limiter_estimates(last->limiter)->has_new_marks);
         for (unsigned n = 0; n < 4; n++) {
             fixture_close(&nodes[n]);
         }
-        free(memory);
     }
 }
 
-/* The first owner has spent 40, and the second 3 without a copy of those. The third spends 5. */
-static void an_owner_that_is_not_in_turn_raises_the_count_meanwhile(void **state)
+/* The first owner has spent 40, and the second 3 without a copy of those. The third has spent 5. */
+static void an_earlier_owner_raises_the_count_at_once_and_marks_it(void **state)
 {
     (void)state;
     struct fixture nodes[3], *last = &nodes[2];
-    struct hr_counter_snapshot snapshot;
-    const struct hr_arrival early = {HR_FROM_RETURNING_OWNER, hr_age_measured(0), .counter = &snapshot,
-                                     .is_early = true};
     const uint64_t spent[] = {40, 3, 5};
     for (unsigned n = 0; n < 3; n++) {
         open_node(&nodes[n], quota(100, HR_DAY, NULL));
         assert_true(fixture_take(&nodes[n], ANN, spent[n]));
     }
-    for (int i = 0; i < 2; i++) {
-        assert_true(take_out(&nodes[0], HR_RANGE_MERGE, &snapshot));
-        assert_int_equal(hr_limiter_receive(last->limiter, &early, last->now), HR_OK);
-        assert_int_equal(fixture_remaining(last, ANN, "l"), 100 - 45);
-    }
-    send_complete(&nodes[1], last, HR_RANGE_MERGE);
-    assert_true(take_out(&nodes[0], HR_RANGE_MERGE, &snapshot));
-    assert_int_equal(hr_limiter_receive(last->limiter, &early, last->now), HR_OK);
-    send_complete(&nodes[1], last, HR_RANGE_CHANGE);
-    send_complete(&nodes[0], last, HR_RANGE_MERGE);
-    assert_int_equal(fixture_remaining(last, ANN, "l"), 100 - 48);
-    assert_false(hr_limiter_estimates(last->limiter)->has_new_marks);
+    send_with(&nodes[0], last, HR_PROOF_NONE);
+    assert_int_equal(fixture_remaining(last, ANN, "l"), 100 - 40);
+    assert_int_equal(new_mark(hr_limiter_estimates(last->limiter)), HR_ACCURACY_BRIEF);
+    send_with(&nodes[1], last, HR_PROOF_PREDATES);
+    assert_in_range(fixture_remaining(last, ANN, "l"), 100 - 48, 100 - 40);
     for (unsigned n = 0; n < 3; n++) {
         fixture_close(&nodes[n]);
     }
 }
 
-/* After two failovers the first owner returns, the partition moves, and the second owner returns with a complete count
- * that lacks the first one's units. */
-static void a_complete_count_keeps_the_units_of_an_earlier_owner(void **state)
+/* After two failovers the first owner returns, the partition moves, and the second owner returns with a count that
+ * lacks the first one's units. */
+static void a_later_owner_keeps_the_units_of_an_earlier_one_after_a_move(void **state)
 {
     (void)state;
-    struct hr_marks marks;
-    struct hr_bump bump = {0};
-    hr_marks_init(&marks, &bump);
-    for (uint64_t spent = 0; spent <= 10; spent += 10) {
-        struct fixture first, second, heir, next;
-        struct hr_counter_snapshot snapshot;
-        uint8_t *memory = calloc(1, bump.taken + 64);
-        hr_marks_init(&marks, &(struct hr_bump){.at = memory + (64 - (uintptr_t)memory % 64)});
-        open_node(&first, quota(100, HR_DAY, NULL));
-        open_node(&second, quota(100, HR_DAY, NULL));
-        open_node(&heir, quota(100, HR_DAY, NULL));
-        open_node(&next, quota(100, HR_DAY, NULL));
-        struct hr_estimates *estimates = hr_limiter_estimates(heir.limiter);
-        estimates->marks = hr_limiter_estimates(next.limiter)->marks = &marks;
-        estimates->wall = hr_limiter_estimates(next.limiter)->wall = heir.now.wall;
-        assert_true(fixture_take(&first, ANN, 30) && fixture_take(&second, ANN, spent));
-        for (uint32_t p = 0; p < HR_ESTIMATE_PARTITIONS; p++) {
-            hr_estimates_open_failover(estimates, p, 2);
-        }
-        assert_int_equal(merge(&first, &heir, false), 70);
-        hr_estimates_commit(estimates);
-        transfer(&heir, &next, HR_RANGE_EXACT);
-        hr_limiter_range_accept(next.limiter, everything, next.now.steady);
-        if (spent > 0) {
-            assert_true(take_out(&second, HR_RANGE_MERGE, &snapshot));
-            const struct hr_arrival arrival = {HR_FROM_RETURNING_OWNER, hr_age_measured(0), .counter = &snapshot,
-                                               .proof = HR_PROOF_COMPLETE};
-            assert_int_equal(hr_limiter_receive(next.limiter, &arrival, next.now), HR_OK);
-        }
-        hr_limiter_range_end_merge(next.limiter, everything, next.now);
-        assert_int_equal(fixture_remaining(&next, ANN, "l"), 70);
-        fixture_close(&first);
-        fixture_close(&second);
-        fixture_close(&heir);
-        fixture_close(&next);
-        free(memory);
-    }
+    struct fixture first, second, heir, next;
+    open_node(&first, quota(100, HR_DAY, NULL));
+    open_node(&second, quota(100, HR_DAY, NULL));
+    open_node(&heir, quota(100, HR_DAY, NULL));
+    open_node(&next, quota(100, HR_DAY, NULL));
+    assert_true(fixture_take(&first, ANN, 30) && fixture_take(&second, ANN, 10));
+    assert_int_equal(merge(&first, &heir, false), 70);
+    transfer(&heir, &next, HR_RANGE_EXACT);
+    hr_limiter_range_accept(next.limiter, everything, next.now.steady);
+    assert_int_equal(merge(&second, &next, true), 70);
+    fixture_close(&first);
+    fixture_close(&second);
+    fixture_close(&heir);
+    fixture_close(&next);
 }
 
 static void another_period_is_not_charged(void **state)
@@ -538,44 +496,35 @@ static void open_loose(struct fixture *node, enum hr_algorithm algorithm, bool k
     open_in_region(node, algorithm, knows_regions ? 2 : 0, 0);
 }
 
-/* In either region, each of three owners spends 10 that a copy may have, and 1 that it lacks. The holder may reset the
- * counter, and moves it before the last merge. */
-static void nested_failovers_of_a_loose_quota_add_up(void **state)
+/* As failovers_in_a_row_keep_the_greatest_count, in either region. A reset by the holder outlasts all merges. */
+static void failovers_in_a_row_keep_the_greatest_count_of_a_loose_quota(void **state)
 {
     (void)state;
-    for (unsigned i = 0; i < 32; i++) {
+    for (unsigned i = 0; i < 96; i++) {
         const bool resets = (i & 16) != 0;
-        struct fixture nodes[5], *holder = &nodes[3], *next = &nodes[4];
+        struct fixture nodes[4], *holder = &nodes[3];
         struct fixture_request request;
         fixture_request(ANN, 1, &request);
-        for (unsigned n = 0; n < 5; n++) {
+        for (unsigned n = 0; n < 4; n++) {
             open_in_region(&nodes[n], HR_QUOTA, 2, i >> 3 & 1);
             fixture_pass(&nodes[n], MS(2000) * n);
         }
-        for (unsigned n = 0; n < 3; n++) {
-            assert_true(fixture_take(&nodes[n], ANN, 10));
-            if ((i >> n & 1) != 0) {
-                transfer(&nodes[n], &nodes[n + 1], HR_RANGE_UPPER_BOUND);
-            }
-            assert_true(fixture_take(&nodes[n], ANN, 1));
-            hr_limiter_range_take_over(nodes[n + 1].limiter, everything, nodes[n + 1].now.steady);
-        }
+        fail_over_three_times(nodes, i % 8);
         if (resets) {
             assert_int_equal(hr_limiter_adjust(holder->limiter, &request.request,
                                                (struct hr_adjustment){.kind = HR_ADJUST_RESET}, holder->now),
                              HR_OK);
         }
         assert_true(fixture_take(holder, ANN, 5));
-        for (unsigned n = 2; n > 0; n--) {
-            send_complete(&nodes[n], holder, HR_RANGE_MERGE);
-            send_complete(&nodes[n], holder, HR_RANGE_CHANGE);
+        if (resets) {
+            for (unsigned n = 0; n < 3; n++) {
+                send_with(&nodes[n], holder, n == 2 ? HR_PROOF_PREDATES : HR_PROOF_NONE);
+            }
+            assert_int_equal(fixture_remaining(holder, ANN, "l"), 100 - 5);
+        } else {
+            merge_mixed(nodes, i / 32);
         }
-        transfer(holder, next, HR_RANGE_EXACT);
-        hr_limiter_range_accept(next->limiter, everything, next->now.steady);
-        send_complete(&nodes[0], next, HR_RANGE_MERGE);
-        assert_int_equal(fixture_remaining(next, ANN, "l"), 100 - 5 - (resets ? 0 : 33));
-        for (unsigned n = 0; n < 5; n++) {
-            assert_false(hr_limiter_estimates(nodes[n].limiter)->has_new_marks);
+        for (unsigned n = 0; n < 4; n++) {
             fixture_close(&nodes[n]);
         }
     }
@@ -623,9 +572,9 @@ int main(void)
         cmocka_unit_test(a_quota_adds_both_sides_and_keeps_refunds),
         cmocka_unit_test(a_reset_after_the_failover_outlasts_the_merge),
         cmocka_unit_test(a_reset_after_the_failover_moves_with_its_counter),
-        cmocka_unit_test(nested_failovers_add_up_from_the_latest_to_the_first),
-        cmocka_unit_test(an_owner_that_is_not_in_turn_raises_the_count_meanwhile),
-        cmocka_unit_test(a_complete_count_keeps_the_units_of_an_earlier_owner),
+        cmocka_unit_test(failovers_in_a_row_keep_the_greatest_count),
+        cmocka_unit_test(an_earlier_owner_raises_the_count_at_once_and_marks_it),
+        cmocka_unit_test(a_later_owner_keeps_the_units_of_an_earlier_one_after_a_move),
         cmocka_unit_test(another_period_is_not_charged),
         cmocka_unit_test(short_rates_and_slots_are_not_sent),
         cmocka_unit_test(an_invalid_snapshot_changes_nothing),
@@ -635,7 +584,7 @@ int main(void)
         cmocka_unit_test(a_quota_of_another_zone_is_kept_by_a_node_that_lacks_its_limit),
         cmocka_unit_test(a_cell_of_a_removed_limit_does_not_block_a_merge),
         cmocka_unit_test(a_loose_log_keeps_its_ages_in_an_empty_counter),
-        cmocka_unit_test(nested_failovers_of_a_loose_quota_add_up),
+        cmocka_unit_test(failovers_in_a_row_keep_the_greatest_count_of_a_loose_quota),
         cmocka_unit_test(a_loose_cap_is_merged_once_while_a_region_is_added),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -473,24 +473,6 @@ static void an_id_is_remembered_where_its_counters_go(void **state)
     close_cluster(cluster);
 }
 
-static void the_marks_tell_a_node_that_has_left_from_one_that_has_crashed(void **state)
-{
-    (void)state;
-    struct cluster *cluster = open_quotas(11, 4, 1000, 1000);
-    settle(cluster);
-    const uint64_t leaver = cluster->cores[2]->node, crashed = cluster->cores[3]->node;
-    for (uint32_t i = 0; i < 500 && !hr_core_leave(cluster->cores[2], cluster->now); i++) {
-        cluster_run(cluster, MS(10));
-    }
-    cluster_run(cluster, MS(500));
-    cluster_crash(cluster, 2);
-    cluster_crash(cluster, 3);
-    cluster_run(cluster, MS(5000));
-    assert_true(hr_estimates_has_left(cluster->cores[0]->estimates, leaver));
-    assert_false(hr_estimates_has_left(cluster->cores[0]->estimates, crashed));
-    close_cluster(cluster);
-}
-
 static uint32_t ask_for(struct cluster *cluster, enum hr_method method, uint32_t user, uint64_t cost, bool has_id)
 {
     static struct hr_params params;
@@ -1174,7 +1156,6 @@ int main(void)
         cmocka_unit_test(a_stop_while_partitions_come_forgets_none_that_has_come),
         cmocka_unit_test(a_node_that_starts_with_a_wrong_clock_moves_no_quota_to_another_period),
         cmocka_unit_test(a_clock_that_steps_far_moves_no_quota_to_another_period),
-        cmocka_unit_test(the_marks_tell_a_node_that_has_left_from_one_that_has_crashed),
         cmocka_unit_test(a_store_of_an_old_release_is_outdated_once_a_later_run_is_known),
         cmocka_unit_test(a_year_begins_on_time_whatever_one_clock_says),
         cmocka_unit_test(a_starting_node_has_the_overrides_before_it_serves),

@@ -635,7 +635,7 @@ static void assert_exact_usage(uint64_t cost)
     for (uint32_t org = 0; org < ORGS; org++) {
         const struct hr_row row = usage_of(org);
         assert_int_equal(row.used, cost * seen.of_org[org]);
-        assert_false(row.is_estimate);
+        assert_false(hr_row_is_estimate(&row));
     }
     assert_int_equal(seen.failed, 0);
 }
@@ -791,7 +791,7 @@ static void a_lost_node_costs_at_most_a_hundredth_and_is_marked(void **state)
     assert_true(totals().lost > 0);
     for (uint32_t org = 0; org < ORGS; org++) {
         const struct hr_row row = usage_of(org);
-        assert_in_range(row.used, seen.of_org[org], seen.of_org[org] + (row.is_estimate ? 40 : 0));
+        assert_in_range(row.used, seen.of_org[org], seen.of_org[org] + (hr_row_is_estimate(&row) ? 40 : 0));
     }
 }
 

@@ -11,6 +11,8 @@
 #include "region/fallback/journal.h"
 #include "region/fallback/journal_state.h"
 #include "region/fallback/journal_wire.h"
+#include "tests/lib/hex_bytes.h"
+#include "tests/lib/marks_table.h"
 #include "tests/lib/reading.h"
 
 #define SILENT 0x700 /* a member */
@@ -32,17 +34,24 @@ static struct hr_heard heard_of(const void *context, uint64_t member, hr_ns now)
     return member == SILENT ? (struct hr_heard){0, 0} : (struct hr_heard){now, now};
 }
 
+static bool is_in_contact(const void *context, uint64_t member, hr_ns now)
+{
+    (void)context;
+    (void)now;
+    return member != SILENT;
+}
+
 /* No counter has an owner at first. No other member is known, so nothing is sent. */
-static struct hr_journal *new_journal(const struct fixture *fixture, uint32_t retries_max, void **ret_memory)
+static struct hr_journal *new_charges(const struct fixture *fixture, void **ret_memory)
 {
     static struct hr_members members;
-    const struct hr_journal_config config = {.entries_max = 8,
-                                             .retries_max = retries_max,
-                                             .executed_max = 8,
-                                             .self = 1,
-                                             .limiter = fixture->limiter,
-                                             .members = &members,
-                                             .places = {.of = place_of, .heard = heard_of}};
+    const struct hr_journal_config config = {
+        .entries_max = 8,
+        .executed_max = 8,
+        .self = 1,
+        .limiter = fixture->limiter,
+        .members = &members,
+        .places = {.of = place_of, .heard = heard_of, .is_in_contact = is_in_contact}};
     struct hr_bump bump = {0};
     owner = HR_PLACE_NOBODY;
     assert_null(hr_journal_init(&config, &bump));
@@ -50,11 +59,6 @@ static struct hr_journal *new_journal(const struct fixture *fixture, uint32_t re
     assert_non_null(*ret_memory);
     memset(*ret_memory, 0, bump.taken);
     return hr_journal_init(&config, &(struct hr_bump){.at = *ret_memory});
-}
-
-static struct hr_journal *new_charges(const struct fixture *fixture, void **ret_memory)
-{
-    return new_journal(fixture, 0, ret_memory);
 }
 
 static void run(struct hr_journal *journal, struct fixture *fixture)
@@ -166,8 +170,8 @@ static void a_slow_message_does_not_prolong_a_late_charge(void **state)
     assert_transit_counts(rule, HR_JOURNAL_CHARGE);
 }
 
-/* A check with an id is charged only when its claim has been answered, here after 40 s. */
-static void a_charge_that_waited_for_its_claim_keeps_its_age(void **state)
+/* A charge is held back until its verdict, here for 40 s. */
+static void a_charge_that_waited_for_its_verdict_keeps_its_age(void **state)
 {
     (void)state;
     static struct fixture fixture;
@@ -181,9 +185,10 @@ static void a_charge_that_waited_for_its_claim_keeps_its_age(void **state)
     struct hr_journal *charges = new_charges(&fixture, &memory);
     const struct hr_counter counter = hr_touch_counter(&touches.at[0]);
     const struct hr_doubt doubt = {
-        .ticket = {5, 5}, .since = fixture.now.steady, .ttl_ms = 1, .remedy = HR_REMEDY_DROP};
+        .ticket = {5, 5}, .member = SILENT, .since = fixture.now.steady, .remedy = HR_REMEDY_DROP};
     assert_true(hr_journal_add_doubt(charges, &(struct hr_journal_change){counter, 7, 0, false}, &doubt, fixture.now));
     fixture_pass(&fixture, SECONDS(40));
+    hr_doubt_end(charges, &charges->entries[0], HR_NOT_EXECUTED, fixture.now);
     owner = HR_PLACE_HERE;
     run(charges, &fixture);
     fixture_pass(&fixture, SECONDS(19) - 1);
@@ -234,64 +239,61 @@ static struct hr_counter open_quota(struct fixture *fixture)
     return hr_touch_counter(&touches.at[0]);
 }
 
-/* A change of 7 units with an id gets the verdict of its claim, and another worker's admission counts. */
-static void assert_duplicate_is_exact(bool is_refund, enum hr_remedy remedy, enum hr_execution verdict, uint64_t used)
+/* A change of 7 units is doubted. The 50 include what the other worker has done, if anything. */
+static void a_doubted_change_counts_once_or_is_marked(void **state)
 {
+    static const struct {
+        bool is_refund;
+        enum hr_remedy remedy;
+        enum hr_execution verdict;
+        uint64_t used;
+        enum hr_accuracy accuracy;
+    } rows[] = {
+        {false, HR_REMEDY_DROP, HR_EXECUTED, 50, HR_ACCURACY_EXACT},
+        {false, HR_REMEDY_DROP, HR_NOT_EXECUTED, 57, HR_ACCURACY_EXACT},
+        {false, HR_REMEDY_DROP, HR_MAYBE_EXECUTED, 57, HR_ACCURACY_BRIEF},
+        {false, HR_REMEDY_UNDO, HR_EXECUTED, 43, HR_ACCURACY_EXACT},
+        {false, HR_REMEDY_UNDO, HR_NOT_EXECUTED, 50, HR_ACCURACY_EXACT},
+        {false, HR_REMEDY_UNDO, HR_MAYBE_EXECUTED, 50, HR_ACCURACY_BRIEF},
+        {false, HR_REMEDY_MARK, HR_EXECUTED, 50, HR_ACCURACY_BRIEF},
+        {true, HR_REMEDY_DROP, HR_EXECUTED, 50, HR_ACCURACY_EXACT},
+        {true, HR_REMEDY_DROP, HR_NOT_EXECUTED, 43, HR_ACCURACY_EXACT},
+        {true, HR_REMEDY_UNDO_AND_MARK, HR_EXECUTED, 57, HR_ACCURACY_BRIEF},
+    };
+    (void)state;
     static struct fixture fixture;
-    const struct hr_journal_change change = {open_quota(&fixture), 7, 0, is_refund};
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        const struct hr_journal_change change = {open_quota(&fixture), 7, 0, rows[i].is_refund};
+        void *memory;
+        struct hr_journal *journal = new_charges(&fixture, &memory);
+        const struct hr_doubt doubt = {{5, 5}, SILENT, fixture.now.steady, rows[i].remedy};
+        assert_true(hr_journal_add_doubt(journal, &change, &doubt, fixture.now));
+        hr_doubt_end(journal, &journal->entries[0], rows[i].verdict, fixture.now);
+        owner = HR_PLACE_HERE;
+        run(journal, &fixture);
+        assert_usage(&fixture, "user=ann", rows[i].used, 0);
+        assert_int_equal(new_mark(hr_limiter_estimates(fixture.limiter)), rows[i].accuracy);
+        assert_int_equal(hr_journal_counts(journal).entries, 0);
+        free(memory);
+        fixture_close(&fixture);
+    }
+}
+
+/* Such a node asks every worker whether it has admitted an id, and takes a "no" as certain. */
+static void a_node_of_the_last_release_gets_no_verdict_on_an_id(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    (void)open_quota(&fixture);
     void *memory;
     struct hr_journal *journal = new_charges(&fixture, &memory);
-    const struct hr_doubt doubt = {.ticket = {5, 5}, .since = fixture.now.steady, .ttl_ms = 1000, .remedy = remedy};
-    assert_true(hr_journal_add_doubt(journal, &change, &doubt, fixture.now));
-    hr_doubt_end_claim(journal, &journal->entries[0], verdict, fixture.now);
-    hr_executed_note(hr_journal_executed(journal), doubt.ticket, HR_YIELDED, fixture.now.steady);
-    owner = HR_PLACE_HERE;
-    run(journal, &fixture);
-    assert_usage(&fixture, "user=ann", used, 0);
-    assert_false(hr_limiter_estimates(fixture.limiter)->has_new);
+    for (int is_id = 0; is_id < 2; is_id++) {
+        struct hr_journal_item item = {
+            .verb = HR_JOURNAL_ASK, .ticket = {5, 5}, .age_ns = SECONDS(5), .period = is_id ? SECONDS(10) : 0};
+        hr_doubt_receive(journal, 2, &item, fixture.now);
+        assert_int_equal(item.verb, is_id ? HR_JOURNAL_MAYBE_EXECUTED : HR_JOURNAL_NOT_EXECUTED);
+    }
     free(memory);
-    fixture_close(&fixture);
-}
-
-static void a_refund_that_a_former_owner_has_booked_leaves_no_mark(void **state)
-{
-    (void)state;
-    assert_duplicate_is_exact(true, HR_REMEDY_DROP, HR_NOT_EXECUTED, 50);
-}
-
-static void a_duplicate_that_the_owner_remembers_is_undone_without_a_mark(void **state)
-{
-    (void)state;
-    assert_duplicate_is_exact(false, HR_REMEDY_UNDO, HR_EXECUTED, 43);
-}
-
-/* Two workers admit one id for 7 units. The one with the lower id was no member when the other asked. */
-static void an_admission_whose_doubt_has_ended_does_not_yield(void **state)
-{
-    (void)state;
-    static struct fixture fixture;
-    const struct hr_journal_change change = {open_quota(&fixture), 7, 0, false};
-    void *memory[2];
-    struct hr_journal *first = new_charges(&fixture, &memory[0]), *second = new_charges(&fixture, &memory[1]);
-    const struct hr_doubt doubt = {.ticket = {5, 5}, .since = fixture.now.steady, .ttl_ms = 5000};
-    first->config.self = second->config.self + 1;
-    owner = HR_PLACE_HERE;
-    assert_true(hr_journal_add_doubt(first, &change, &doubt, fixture.now));
-    run(first, &fixture);
-    assert_true(hr_journal_add_doubt(second, &change, &doubt, fixture.now));
-    second->entries[0].sent_to = first->config.self;
-    struct hr_journal_item item = {.verb = HR_JOURNAL_ASK,
-                                   .counter.id = second->entries[0].key,
-                                   .ticket = doubt.ticket,
-                                   .age_ns = SECONDS(5),
-                                   .period = SECONDS(10)};
-    hr_doubt_receive(first, second->config.self, &item, fixture.now);
-    hr_doubt_receive(second, first->config.self, &item, fixture.now);
-    run(second, &fixture);
-    assert_false(hr_limiter_estimates(fixture.limiter)->has_new_marks);
-    assert_usage(&fixture, "user=ann", 57, 0);
-    free(memory[0]);
-    free(memory[1]);
     fixture_close(&fixture);
 }
 
@@ -311,70 +313,32 @@ static void a_node_of_the_last_release_is_not_told_to_undo_an_admission(void **s
     fixture_close(&fixture);
 }
 
-enum { ASKER = 1, RELAY, EXECUTOR, OTHER_ORIGIN };
-
-static uint64_t next_of_three(const void *context, uint64_t after, hr_ns now)
-{
-    (void)context;
-    (void)now;
-    return after < EXECUTOR ? after + 1 : 0;
-}
-
-struct passed_call {
-    uint64_t origin, passed_to;
-    bool is_executed; /* by the worker that it was passed to */
-    bool is_retried;  /* at EXECUTOR, which did not answer either */
-};
-
-/* ASKER has charged 7 of the 50 units in place of a call to RELAY. Returns whether the counter is marked. */
-static bool doubt_passed_call(struct passed_call call, uint64_t used)
-{
-    static struct fixture fixture;
-    const struct hr_journal_change change = {open_quota(&fixture), 7, 0, false};
-    const struct hr_id128 ticket = {call.origin, 9};
-    void *memory[EXECUTOR + 1];
-    struct hr_journal *workers[EXECUTOR + 1];
-    for (uint64_t id = ASKER; id <= EXECUTOR; id++) {
-        workers[id] = new_charges(&fixture, &memory[id]);
-        workers[id]->config.self = id;
-        workers[id]->config.places.next_missing = next_of_three;
-    }
-    owner = HR_PLACE_HERE;
-    hr_journal_note_passed_on(workers[RELAY], ticket, call.passed_to, fixture.now.steady);
-    if (call.is_executed) {
-        hr_executed_note(hr_journal_executed(workers[call.passed_to]), ticket, HR_EXECUTED, fixture.now.steady);
-    }
-    struct hr_journal *asker = workers[ASKER];
-    for (uint64_t id = RELAY; id <= (call.is_retried ? EXECUTOR : RELAY); id++) {
-        const struct hr_doubt doubt = {
-            .ticket = ticket, .member = id, .since = fixture.now.steady, .remedy = HR_REMEDY_UNDO};
-        assert_true(hr_journal_add_doubt(asker, &change, &doubt, fixture.now));
-        hr_doubt_step(asker, &asker->entries[id - RELAY], fixture.now);
-    }
-    while (asker->outgoing_count > 0) {
-        struct hr_outgoing_item out = asker->outgoing[--asker->outgoing_count];
-        hr_doubt_receive(workers[out.to], ASKER, &out.item, fixture.now);
-        hr_doubt_receive(asker, out.to, &out.item, fixture.now);
-    }
-    run(asker, &fixture);
-    assert_int_equal(hr_journal_counts(asker).entries, 0);
-    assert_usage(&fixture, "user=ann", used, 0);
-    const bool is_marked = hr_limiter_estimates(fixture.limiter)->has_new_marks;
-    for (uint64_t id = ASKER; id <= EXECUTOR; id++) {
-        free(memory[id]);
-    }
-    fixture_close(&fixture);
-    return is_marked;
-}
-
-static void a_doubt_follows_a_call_that_was_passed_on(void **state)
+/* The worker that is asked has passed the call on. A node of 0.2.0 has a verb of its own for that. */
+static void a_call_that_was_passed_on_is_charged_and_marked(void **state)
 {
     (void)state;
-    assert_false(doubt_passed_call((struct passed_call){ASKER, EXECUTOR, true, false}, 43));
-    assert_false(doubt_passed_call((struct passed_call){ASKER, EXECUTOR, false, false}, 50));
-    assert_false(doubt_passed_call((struct passed_call){ASKER, EXECUTOR, true, true}, 43));
-    assert_false(doubt_passed_call((struct passed_call){OTHER_ORIGIN, ASKER, true, false}, 50));
-    assert_true(doubt_passed_call((struct passed_call){ASKER, ASKER, false, false}, 50));
+    static struct fixture fixture;
+    for (int is_old = 0; is_old < 2; is_old++) {
+        const struct hr_journal_change change = {open_quota(&fixture), 7, 0, false};
+        const struct hr_doubt doubt = {{1, 9}, DEAF, fixture.now.steady, HR_REMEDY_DROP};
+        void *memory[2];
+        struct hr_journal *asker = new_charges(&fixture, &memory[0]), *relay = new_charges(&fixture, &memory[1]);
+        hr_executed_note(hr_journal_executed(relay), doubt.ticket, HR_MAYBE_EXECUTED, fixture.now.steady);
+        assert_true(hr_journal_add_doubt(asker, &change, &doubt, fixture.now));
+        hr_doubt_step(asker, &asker->entries[0], fixture.now);
+        assert_int_equal(asker->outgoing_count, 1);
+        struct hr_journal_item item = asker->outgoing[--asker->outgoing_count].item;
+        hr_doubt_receive(relay, 1, &item, fixture.now);
+        item.verb = is_old ? HR_JOURNAL_PASSED_ON : item.verb;
+        hr_doubt_receive(asker, DEAF, &item, fixture.now);
+        owner = HR_PLACE_HERE;
+        run(asker, &fixture);
+        assert_usage(&fixture, "user=ann", 57, 0);
+        assert_int_equal(new_mark(hr_limiter_estimates(fixture.limiter)), HR_ACCURACY_BRIEF);
+        free(memory[0]);
+        free(memory[1]);
+        fixture_close(&fixture);
+    }
 }
 
 /* Returns the number of records that the batch puts or deletes. */
@@ -424,7 +388,7 @@ static void a_hanging_store_does_not_fill_the_journal(void **state)
     struct hr_journal *journal = new_charges(&fixture, &memory);
     struct hr_store_batch batch;
     hr_batch_init(&batch, bytes, sizeof(bytes));
-    journal->config.saves = journal->progress.is_open = true;
+    journal->config.saves = true;
     owner = HR_PLACE_HERE;
     for (uint64_t i = 0; i < 80; i++) {
         assert_true(hr_journal_add(journal, &change, fixture.now));
@@ -442,12 +406,12 @@ static void a_hanging_store_does_not_fill_the_journal(void **state)
     fixture_close(&fixture);
 }
 
-/* A run whose journal is open, and whose store has confirmed nothing yet. It starts with the batch's records. */
+/* A run whose store has confirmed nothing yet. It starts with the batch's records. */
 static struct hr_journal *start_run(struct fixture *fixture, const struct hr_store_batch *batch, uint64_t first_serial,
                                     void **ret_memory)
 {
     struct hr_journal *journal = new_charges(fixture, ret_memory);
-    journal->config.saves = journal->progress.is_open = true;
+    journal->config.saves = true;
     journal->serial = first_serial;
     owner = HR_PLACE_HERE;
     struct hr_batch_op op;
@@ -460,146 +424,24 @@ static struct hr_journal *start_run(struct fixture *fixture, const struct hr_sto
     return journal;
 }
 
-static void doubts_about_retries_take_no_room_or_time_from_charges(void **state)
+static void doubts_leave_half_of_the_journal_to_charges(void **state)
 {
     (void)state;
-    enum { RETRIES = 100000 };
     static struct fixture fixture;
     const struct hr_journal_change change = {open_quota(&fixture), 7, 0, false};
-    const struct hr_estimates *estimates = hr_limiter_estimates(fixture.limiter);
     void *memory;
-    struct hr_journal *journal = new_journal(&fixture, RETRIES, &memory);
-    struct hr_doubt doubt = {.ticket = {5, 0}, .since = fixture.now.steady, .ttl_ms = 1000, .remedy = HR_REMEDY_UNDO};
-    assert_true(hr_journal_add(journal, &change, fixture.now));
-    for (; doubt.ticket.lo < RETRIES + 1; doubt.ticket.lo++) { /* the last takes a part of the main area */
+    struct hr_journal *journal = new_charges(&fixture, &memory);
+    for (uint64_t i = 0; i < 20; i++) {
+        const struct hr_doubt doubt = {{5, i}, SILENT, fixture.now.steady, HR_REMEDY_UNDO};
         assert_true(hr_journal_add_doubt(journal, &change, &doubt, fixture.now));
+        assert_int_equal(new_mark(hr_limiter_estimates(fixture.limiter)),
+                         i < 4 ? HR_ACCURACY_EXACT : HR_ACCURACY_BRIEF);
     }
-    assert_int_equal(hr_journal_counts(journal).retries, RETRIES);
-    assert_int_equal(hr_journal_counts(journal).entries, RETRIES + 2);
-    assert_false(estimates->has_new_marks);
-    assert_true(hr_journal_add_doubt(journal, &change, &doubt, fixture.now));
-    assert_true(estimates->has_new_marks);
+    assert_true(hr_journal_add(journal, &change, fixture.now));
     owner = HR_PLACE_HERE;
     run(journal, &fixture);
     assert_usage(&fixture, "user=ann", 57, 0);
-    assert_true(hr_journal_counts(journal).retries > RETRIES / 2);
     free(memory);
-    fixture_close(&fixture);
-}
-
-/* Three nodes of one worker each, of which the first and the last are silent until `are_all_back`. */
-enum { FIRST_AWAY = 0x100, BETWEEN = 0x200, LAST_AWAY = 0x300 };
-static bool are_all_back;
-
-static uint64_t next_of_nodes(const void *context, uint64_t after, hr_ns now)
-{
-    (void)context;
-    (void)now;
-    return after < LAST_AWAY ? (after / FIRST_AWAY + 1) * FIRST_AWAY : 0;
-}
-
-static bool is_back(const void *context, uint64_t member, hr_ns now)
-{
-    (void)context;
-    (void)now;
-    return are_all_back || member == BETWEEN;
-}
-
-/* Answers the journal's questions about its only doubt, and returns the sum of the workers that were asked. */
-static uint64_t deny_all(struct hr_journal *journal, struct hr_now now)
-{
-    uint64_t asked = 0;
-    journal->config.places.next_missing = next_of_nodes;
-    journal->config.places.is_in_contact = is_back;
-    hr_doubt_step(journal, &journal->entries[0], now);
-    while (journal->outgoing_count > 0) {
-        struct hr_outgoing_item out = journal->outgoing[--journal->outgoing_count];
-        asked += out.to;
-        out.item.verb = HR_JOURNAL_NOT_EXECUTED;
-        hr_doubt_receive(journal, out.to, &out.item, now);
-    }
-    return asked;
-}
-
-static void a_restored_doubt_asks_only_the_workers_that_were_silent(void **state)
-{
-    (void)state;
-    static struct fixture fixture;
-    static uint8_t bytes[4096];
-    const struct hr_journal_change change = {open_quota(&fixture), 7, 0, false};
-    const struct hr_doubt doubt = {
-        .ticket = {5, 5}, .since = fixture.now.steady, .ttl_ms = 1000, .remedy = HR_REMEDY_UNDO};
-    struct hr_store_batch batch;
-    void *memory[2];
-    hr_batch_init(&batch, bytes, sizeof(bytes));
-    struct hr_journal *journal = start_run(&fixture, &batch, 0, &memory[0]);
-    assert_true(hr_journal_add_doubt(journal, &change, &doubt, fixture.now));
-    assert_int_equal(save(journal, true, fixture.now.steady), 1);
-    are_all_back = false;
-    assert_int_equal(deny_all(journal, fixture.now), BETWEEN);
-    hr_journal_save(journal, 0, &batch, fixture.now.steady);
-
-    journal = start_run(&fixture, &batch, 100, &memory[1]);
-    hr_journal_executed(journal)->unknown_before = fixture.now.steady + 1; /* its ring has filled up since */
-    are_all_back = true;
-    assert_int_equal(deny_all(journal, fixture.now), FIRST_AWAY + LAST_AWAY);
-    assert_int_equal(journal->entries[0].kind, HR_ENTRY_ENDED);
-    assert_false(hr_limiter_estimates(fixture.limiter)->has_new_marks);
-    free(memory[0]);
-    free(memory[1]);
-    fixture_close(&fixture);
-}
-
-/* As after a restart with more workers, whose first gets all entries. */
-static void restored_doubts_about_retries_leave_room_for_charges(void **state)
-{
-    (void)state;
-    static struct fixture fixture;
-    static uint8_t bytes[4096];
-    const struct hr_journal_change change = {open_quota(&fixture), 7, 0, false};
-    struct hr_doubt doubt = {.ticket = {5, 0}, .since = fixture.now.steady, .ttl_ms = 1000, .remedy = HR_REMEDY_UNDO};
-    struct hr_store_batch batch;
-    void *memory[2];
-    hr_batch_init(&batch, bytes, sizeof(bytes));
-    struct hr_journal *journal = new_journal(&fixture, 8, &memory[0]);
-    journal->config.saves = true;
-    for (; doubt.ticket.lo < 8; doubt.ticket.lo++) {
-        assert_true(hr_journal_add_doubt(journal, &change, &doubt, fixture.now));
-    }
-    assert_true(hr_journal_add(journal, &change, fixture.now));
-    hr_journal_save(journal, 0, &batch, fixture.now.steady);
-
-    journal = start_run(&fixture, &batch, 100, &memory[1]);
-    assert_int_equal(journal->entries[hr_journal_counts(journal).entries - 1].kind, HR_ENTRY_ACCOUNT);
-    assert_true(hr_journal_add(journal, &(struct hr_journal_change){change.counter, 1, 0, true}, fixture.now));
-    free(memory[0]);
-    free(memory[1]);
-    fixture_close(&fixture);
-}
-
-/* The records of a larger ring stay in the store, behind those that a later stop has overwritten. */
-static void tickets_of_an_earlier_stop_are_not_restored(void **state)
-{
-    (void)state;
-    static struct fixture fixture;
-    static uint8_t bytes[4096];
-    (void)open_quota(&fixture);
-    struct hr_store_batch batch;
-    void *memory[3];
-    hr_batch_init(&batch, bytes, sizeof(bytes));
-    for (uint32_t run = 0; run < 2; run++) { /* the later one first */
-        struct hr_journal *journal = new_charges(&fixture, &memory[run]);
-        for (uint64_t i = 0; i < 8; i++) {
-            hr_executed_note(&journal->executed, (struct hr_id128){5 + run, i}, HR_EXECUTED, fixture.now.steady);
-        }
-        assert_false(hr_journal_save_executed(journal, 0, &(uint32_t){0}, &batch, fixture.now.steady));
-    }
-    struct hr_executed *executed = hr_journal_executed(start_run(&fixture, &batch, 100, &memory[2]));
-    assert_int_equal(hr_executed_ask(executed, &(struct hr_executed_query){{5, 0}, 0, INT64_MAX, 0}), HR_EXECUTED);
-    assert_int_equal(hr_executed_ask(executed, &(struct hr_executed_query){{7, 0}, 0, INT64_MAX, 0}), HR_NOT_EXECUTED);
-    for (int i = 0; i < 3; i++) {
-        free(memory[i]);
-    }
     fixture_close(&fixture);
 }
 
@@ -653,11 +495,11 @@ static void an_undo_gives_back_no_drained_units(void **state)
     struct hr_journal *journal = new_charges(&fixture, &memory);
     const struct hr_journal_change change = {hr_touch_counter(&touches.at[0]), 9, 0, false};
     const struct hr_doubt doubt = {
-        .ticket = {5, 5}, .since = fixture.now.steady, .ttl_ms = 5000, .remedy = HR_REMEDY_UNDO};
+        .ticket = {5, 5}, .member = SILENT, .since = fixture.now.steady, .remedy = HR_REMEDY_UNDO};
     assert_true(hr_journal_add_doubt(journal, &change, &doubt, fixture.now));
     fixture_pass(&fixture, SECONDS(2));
     assert_int_equal(hr_limiter_check(fixture.limiter, &request, fixture.now, &fixture.decision), HR_OK);
-    hr_doubt_end_claim(journal, &journal->entries[0], HR_EXECUTED, fixture.now);
+    hr_doubt_end(journal, &journal->entries[0], HR_EXECUTED, fixture.now);
     owner = HR_PLACE_HERE;
     run(journal, &fixture);
     assert_int_equal(hr_limiter_check(fixture.limiter, &request, fixture.now, &fixture.decision), HR_OK);
@@ -770,7 +612,7 @@ struct ring {
 static struct hr_executed open_ring(struct ring *ring, uint32_t count)
 {
     *ring = (struct ring){0};
-    return (struct hr_executed){ring->entries, ring->newest, ring->older, count, 0, INT64_MIN, INT64_MIN};
+    return (struct hr_executed){ring->entries, ring->newest, ring->older, count, 0, INT64_MIN};
 }
 
 static void exactly_the_newest_tickets_are_known(void **state)
@@ -781,30 +623,16 @@ static void exactly_the_newest_tickets_are_known(void **state)
     for (hr_ns now = 0; now < 10 * RING_SLOTS; now++) {
         hr_executed_note(&executed, (struct hr_id128){5, (uint64_t)now}, HR_EXECUTED, now);
         for (hr_ns at = 0; at <= now; at++) {
-            const struct hr_executed_query noted = {{5, (uint64_t)at}, at, INT64_MAX, 0};
-            const struct hr_executed_query other = {{6, (uint64_t)at}, at, INT64_MAX, 0};
+            const struct hr_id128 noted = {5, (uint64_t)at};
+            const struct hr_id128 other = {6, (uint64_t)at};
             const bool is_known = now - at < RING_SLOTS;
-            assert_int_equal(hr_executed_ask(&executed, &noted), is_known ? HR_EXECUTED : HR_MAYBE_EXECUTED);
-            assert_int_equal(hr_executed_ask(&executed, &other), is_known ? HR_NOT_EXECUTED : HR_MAYBE_EXECUTED);
+            assert_int_equal(hr_executed_ask(&executed, noted, at, 0), is_known ? HR_EXECUTED : HR_MAYBE_EXECUTED);
+            assert_int_equal(hr_executed_ask(&executed, other, at, 0), is_known ? HR_NOT_EXECUTED : HR_MAYBE_EXECUTED);
         }
     }
 }
 
-static void a_resent_ticket_displaces_no_other(void **state)
-{
-    (void)state;
-    struct ring ring;
-    struct hr_executed executed = open_ring(&ring, 8);
-    for (uint64_t i = 0; i < 40; i++) {
-        hr_executed_note_once(&executed, (struct hr_id128){5, i == 0 ? 2 : i % 2}, HR_EXECUTED, (hr_ns)i);
-    }
-    for (uint64_t serial = 0; serial <= 3; serial++) {
-        const struct hr_executed_query query = {{5, serial}, 0, INT64_MAX, 0};
-        assert_int_equal(hr_executed_ask(&executed, &query), serial < 3 ? HR_EXECUTED : HR_NOT_EXECUTED);
-    }
-}
-
-static void an_abort_after_the_refund_marks_the_late_charge(void **state)
+static void an_abort_after_the_refund_is_marked_if_a_charge_may_be_late(void **state)
 {
     (void)state;
     static struct fixture fixture;
@@ -821,8 +649,8 @@ static void an_abort_after_the_refund_marks_the_late_charge(void **state)
     (void)hr_limiter_give_back(fixture.limiter, &taken, fixture.now);
     struct hr_estimates *estimates = hr_limiter_estimates(fixture.limiter);
     assert_false(estimates->has_new);
-    hr_estimates_note_late_change(estimates, counter.id, HR_ANY_PERIOD, 0);
-    assert_true(estimates->has_new);
+    hr_estimates_set_unsettled(estimates, true, fixture.now.steady);
+    assert_int_equal(new_mark(estimates), HR_ACCURACY_BRIEF);
     fixture_close(&fixture);
 }
 
@@ -842,7 +670,7 @@ static void an_abort_across_a_change_of_the_quota_is_exact_or_marked(void **stat
                          HR_OK);
         fixture_load(&fixture, &changed, 1);
         (void)hr_limiter_give_back(fixture.limiter, &taken, fixture.now);
-        assert_int_equal(hr_limiter_estimates(fixture.limiter)->has_new_marks, has_other_calendar);
+        assert_int_equal(new_mark(hr_limiter_estimates(fixture.limiter)) != HR_ACCURACY_EXACT, has_other_calendar);
         if (!has_other_calendar) {
             assert_usage(&fixture, "user=ann", 50, 0);
         }
@@ -925,7 +753,7 @@ static void receive_change(struct rate *rate, bool is_refund, hr_ns accepted_at,
                                          .units = 3,
                                          .age_ns = age_ns,
                                          .has_stamp = true,
-                                         .stamp.age_ns = age_ns};
+                                         .stamp_ns = age_ns};
     uint8_t message[256];
     struct hr_le_writer out = hr_le_writer_of(message, sizeof(message));
     hr_wire_begin_calls(&out, (struct hr_wire_age){.stamp = rate->fixture.now.steady});
@@ -1039,15 +867,12 @@ struct race {
 static int open_race(void **state)
 {
     static struct race race;
-    struct hr_bump bump = {0};
     race.counter = open_quota(&race.fixture);
     race.journal = new_charges(&race.fixture, &race.memory);
-    hr_marks_init(&race.marks, &bump);
-    uint8_t *memory = race.marks_memory = calloc(1, bump.taken + 64);
-    hr_marks_init(&race.marks, &(struct hr_bump){.at = memory + (64 - (uintptr_t)memory % 64)});
+    race.marks_memory = open_marks(&race.marks);
     race.estimates = hr_limiter_estimates(race.fixture.limiter);
     race.estimates->marks = &race.marks;
-    race.estimates->is_in_cluster = race.estimates->is_unsettled = true;
+    race.estimates->is_unsettled = true;
     *state = &race;
     return 0;
 }
@@ -1061,29 +886,19 @@ static int close_race(void **state)
     return 0;
 }
 
-/* The member table is empty, as after a restart. True if a doubt about the node's second worker ends with a mark. */
-static bool is_doubt_marked(struct race *race)
+/* The member table is empty, as after a restart. */
+static void a_doubt_about_an_unknown_node_ends_with_a_mark(void **state)
 {
+    struct race *race = *state;
     const struct hr_journal_change change = {race->counter, 7, 0, false};
-    const struct hr_doubt doubt = {
-        .ticket = {5, 5}, .member = SILENT + 1, .since = race->fixture.now.steady, .remedy = HR_REMEDY_UNDO};
+    const struct hr_doubt doubt = {{5, 5}, SILENT, race->fixture.now.steady, HR_REMEDY_UNDO};
     owner = HR_PLACE_HERE;
     assert_true(hr_journal_add_doubt(race->journal, &change, &doubt, race->fixture.now));
     fixture_pass(&race->fixture, SECONDS(30));
     run(race->journal, &race->fixture);
     assert_int_equal(hr_journal_counts(race->journal).entries, 0);
     assert_usage(&race->fixture, "user=ann", 50, 0);
-    return race->estimates->has_new_marks;
-}
-
-static void a_doubt_about_an_unknown_node_is_marked_unless_its_last_run_has_left(void **state)
-{
-    struct race *race = *state;
-    hr_estimates_note_boot(race->estimates, SILENT, 3);
-    hr_estimates_note_left(race->estimates, SILENT, 3);
-    assert_false(is_doubt_marked(race));
-    hr_estimates_note_boot(race->estimates, SILENT, 4);
-    assert_true(is_doubt_marked(race));
+    assert_int_equal(new_mark(race->estimates), HR_ACCURACY_BRIEF);
 }
 
 static void commit_after(struct race *race, hr_ns span_ns)
@@ -1106,8 +921,8 @@ static enum hr_err reset_quota(struct race *race)
                                   (struct hr_counters){&race->counter, 1}, race->fixture.now);
 }
 
-/* Returns whether the counter is marked. */
-static bool deliver(struct race *race, uint64_t used)
+/* Each of these counters was reset while a node was away, so it is `brief` afterwards. */
+static void deliver(struct race *race, uint64_t used)
 {
     owner = HR_PLACE_HERE;
     for (int i = 0; i < 20; i++) {
@@ -1117,10 +932,10 @@ static bool deliver(struct race *race, uint64_t used)
     assert_int_equal(hr_journal_counts(race->journal).entries, 0);
     assert_int_equal(fixture_remaining(&race->fixture, "user=ann", "all"), 100 - used);
     race->estimates->is_unsettled = false;
-    return hr_estimates_marked_until(race->estimates, race->counter.id, false, HR_LOSS_ANY) != 0;
+    assert_int_equal(accuracy_since(race->estimates, race->counter.id, 0), HR_ACCURACY_BRIEF);
 }
 
-static void a_reset_erases_earlier_late_charges_and_keeps_later_ones(void **state)
+static void a_reset_keeps_later_charges(void **state)
 {
     struct race *race = *state;
     accept_charge(race, 7);
@@ -1128,7 +943,7 @@ static void a_reset_erases_earlier_late_charges_and_keeps_later_ones(void **stat
     assert_int_equal(reset_quota(race), HR_OK);
     commit_after(race, HR_NS_PER_MS);
     accept_charge(race, 4);
-    assert_false(deliver(race, 4));
+    deliver(race, 11); /* they were added up, and have the time of the last */
 }
 
 static void a_charge_between_two_resets_is_erased_by_the_second(void **state)
@@ -1139,17 +954,7 @@ static void a_charge_between_two_resets_is_erased_by_the_second(void **state)
     accept_charge(race, 7);
     commit_after(race, SECONDS(3));
     assert_int_equal(reset_quota(race), HR_E_NOT_FOUND);
-    assert_false(deliver(race, 0));
-}
-
-static void a_node_that_goes_on_charging_unaware_of_a_reset_marks_the_counter(void **state)
-{
-    struct race *race = *state;
-    accept_charge(race, 7);
-    commit_after(race, SECONDS(10));
-    assert_int_equal(reset_quota(race), HR_OK);
-    accept_charge(race, 4);
-    assert_true(deliver(race, 11));
+    deliver(race, 0);
 }
 
 /* The journal is stored now. Its machine takes 10 s to reboot, and its clock says that it took `down_ns`. */
@@ -1162,7 +967,7 @@ static void reboot(struct race *race, hr_ns down_ns, bool has_reset_meanwhile)
     hr_journal_save(race->journal, 0, &batch, race->fixture.now.steady);
     commit_after(race, SECONDS(4));
     assert_true(!has_reset_meanwhile || reset_quota(race) == HR_OK);
-    for (int i = 0; i < 3; i++) { /* the reset is then known only from the table */
+    for (int i = 0; i < 3; i++) {
         commit_after(race, SECONDS(2));
         hr_estimates_set_unsettled(race->estimates, true, race->fixture.now.steady);
     }
@@ -1188,28 +993,28 @@ static void a_reset_during_a_reboot_erases_the_stored_charge(void **state)
 {
     accept_stored_charge(*state, 7);
     reboot(*state, SECONDS(10), true);
-    assert_false(deliver(*state, 0));
+    deliver(*state, 0);
 }
 
 static void a_slow_clock_after_a_reboot_does_not_hide_a_reset(void **state)
 {
     accept_stored_charge(*state, 7);
     reboot(*state, 0, true);
-    assert_true(deliver(*state, 7));
+    deliver(*state, 7);
 }
 
-static void a_fast_clock_after_a_reboot_erases_no_later_charge(void **state)
+static void a_charge_that_a_fast_clock_dates_before_a_reset_is_marked(void **state)
 {
     struct race *race = *state;
     race->journal->config.saves = true;
     race->estimates->wall = race->fixture.now.wall;
     assert_int_equal(reset_quota(race), HR_OK);
-    accept_charge(race, 7); /* without the version */
+    accept_charge(race, 7);
     reboot(race, SECONDS(60), false);
-    assert_true(deliver(race, 7));
+    deliver(race, 0);
 }
 
-/* No node runs while the time changes, so the table has no jump. This one is longer than the steady clock has run. */
+/* The jump is longer than the steady clock has run. */
 static void a_later_time_after_a_restart_does_not_hide_a_reset(void **state)
 {
     struct race *race = *state;
@@ -1217,7 +1022,7 @@ static void a_later_time_after_a_restart_does_not_hide_a_reset(void **state)
     accept_stored_charge(race, 7);
     reboot(race, SECONDS(10), true);
     race->fixture.now.wall.ns += SECONDS(60);
-    assert_true(deliver(race, 7));
+    deliver(race, 0);
 }
 
 static void an_earlier_time_after_a_restart_erases_no_later_charge(void **state)
@@ -1226,22 +1031,22 @@ static void an_earlier_time_after_a_restart_erases_no_later_charge(void **state)
     race->journal->config.saves = true;
     race->estimates->wall = race->fixture.now.wall;
     assert_int_equal(reset_quota(race), HR_OK);
-    accept_charge(race, 7); /* without the version */
+    accept_charge(race, 7);
     reboot(race, SECONDS(10), false);
     race->fixture.now.wall.ns -= SECONDS(60);
-    assert_true(deliver(race, 7));
+    deliver(race, 7);
 }
 
 static void a_stalled_first_worker_erases_no_later_charge(void **state)
 {
     struct race *race = *state;
     assert_int_equal(reset_quota(race), HR_OK);
-    accept_charge(race, 7); /* without the version */
+    accept_charge(race, 7);
     commit_after(race, HR_NS_PER_MS);
     fixture_pass(&race->fixture, SECONDS(5));
     owner = HR_PLACE_HERE;
     run(race->journal, &race->fixture);
-    assert_true(deliver(race, 7));
+    deliver(race, 7);
 }
 
 static void a_reset_leaves_the_late_charge_of_the_day_before(void **state)
@@ -1251,17 +1056,8 @@ static void a_reset_leaves_the_late_charge_of_the_day_before(void **state)
     accept_charge(race, 7);
     commit_after(race, SECONDS(10));
     assert_int_equal(reset_quota(race), HR_E_NOT_FOUND);
-    assert_false(deliver(race, 0));
+    deliver(race, 0);
     assert_usage(&race->fixture, "user=ann", 0, 57);
-}
-
-static void a_reset_that_has_to_wait_changes_nothing(void **state)
-{
-    struct race *race = *state;
-    race->estimates->delays_resets = true;
-    accept_charge(race, 7);
-    assert_int_equal(reset_quota(race), HR_E_PENDING);
-    assert_false(deliver(race, 57));
 }
 
 static void charges_that_expire_unanswered_do_not_fill_the_journal(void **state)
@@ -1319,47 +1115,24 @@ static void a_charge_that_expires_unacknowledged_leaves_no_receipt(void **state)
 }
 
 /* The units are of the last half second of a day. */
-static void an_undo_at_midnight_is_marked_unless_its_period_is_known(void **state)
+static void an_undo_at_midnight_is_marked(void **state)
 {
     (void)state;
     static struct fixture fixture;
-    for (int is_known = 0; is_known < 3; is_known++) {
-        const struct hr_journal_change change = {open_quota(&fixture), 7, 0, false};
-        void *memory;
-        struct hr_journal *journal = new_charges(&fixture, &memory);
-        fixture_pass(&fixture, SECONDS(6400) - SECONDS(1) / 2);
-        const int64_t period = hr_journal_entry_of(journal, &change, fixture.now).charge.period;
-        const struct hr_doubt doubt = {.ticket = {5, 5},
-                                       .member = 1,
-                                       .since = fixture.now.steady,
-                                       .remedy = HR_REMEDY_UNDO,
-                                       .period = is_known == 1 ? period : 0,
-                                       .is_dated = is_known == 2};
-        hr_executed_note(hr_journal_executed(journal), doubt.ticket, HR_EXECUTED, fixture.now.steady);
-        assert_true(hr_journal_add_doubt(journal, &change, &doubt, fixture.now));
-        fixture_pass(&fixture, SECONDS(2));
-        owner = HR_PLACE_HERE;
-        run(journal, &fixture);
-        assert_usage(&fixture, "user=ann", 0, 43);
-        assert_int_equal(hr_limiter_estimates(fixture.limiter)->has_new_marks, !is_known);
-        free(memory);
-        fixture_close(&fixture);
-    }
-}
-
-static void a_row_tells_on_which_side_of_midnight_its_owner_was(void **state)
-{
-    (void)state;
-    static struct fixture fixture;
-    const struct hr_counter counter = open_quota(&fixture);
-    fixture_pass(&fixture, SECONDS(6400) - SECONDS(1) / 5);
-    for (int is_after = 0; is_after < 2; is_after++) {
-        assert_true(hr_is_near_turn(fixture.now.wall));
-        assert_int_equal(hr_limiter_is_own_period(fixture.limiter, counter, 185, fixture.now), !is_after);
-        assert_int_equal(hr_limiter_is_own_period(fixture.limiter, counter, 86399900, fixture.now), is_after);
-        assert_false(hr_limiter_is_own_period(fixture.limiter, counter, 0, fixture.now));
-        fixture_pass(&fixture, SECONDS(1) / 2);
-    }
+    const struct hr_journal_change change = {open_quota(&fixture), 7, 0, false};
+    void *memory;
+    struct hr_journal *journal = new_charges(&fixture, &memory);
+    fixture_pass(&fixture, SECONDS(6400) - SECONDS(1) / 2);
+    const struct hr_doubt doubt = {{5, 5}, 1, fixture.now.steady, HR_REMEDY_UNDO};
+    hr_executed_note(hr_journal_executed(journal), doubt.ticket, HR_EXECUTED, fixture.now.steady);
+    assert_true(hr_journal_add_doubt(journal, &change, &doubt, fixture.now));
+    fixture_pass(&fixture, SECONDS(2));
+    owner = HR_PLACE_HERE;
+    run(journal, &fixture);
+    assert_usage(&fixture, "user=ann", 0, 43);
+    assert_int_equal(new_mark(hr_limiter_estimates(fixture.limiter)), HR_ACCURACY_BRIEF);
+    assert_true(hr_limiter_estimates(fixture.limiter)->has_closed_change);
+    free(memory);
     fixture_close(&fixture);
 }
 
@@ -1371,7 +1144,7 @@ static void a_record_of_a_failed_batch_is_deleted(void **state)
     const struct hr_journal_change change = {open_quota(&fixture), 7, 0, false};
     void *memory;
     struct hr_journal *journal = new_charges(&fixture, &memory);
-    journal->config.saves = journal->progress.is_open = true;
+    journal->config.saves = true;
     owner = HR_PLACE_HERE;
     assert_true(hr_journal_add(journal, &change, fixture.now));
     assert_int_equal(save(journal, false, fixture.now.steady), 1);
@@ -1388,6 +1161,106 @@ static void a_record_of_a_failed_batch_is_deleted(void **state)
     fixture_close(&fixture);
 }
 
+/* --- records as 0.2.0 writes them --- */
+
+/* After kind and flags: the key, a counter to be filled in, and 7 units that are 3 s old. */
+#define OLD_ENTRY                                                                                      \
+    "090000000000000001000000000000001111111111111111222222222222222233333333333333330007000000000000" \
+    "00005ed0b200000000db4c000000000000005ed0b200000000"
+
+static enum hr_err restore_old(struct hr_journal *journal, struct hr_counter counter, const char *hex, size_t cut,
+                               uint64_t number, struct hr_now now)
+{
+    uint8_t bytes[256];
+    const struct hr_span body = hex_bytes(hex, bytes, sizeof(bytes));
+    struct hr_le_writer out = hr_le_writer_of(bytes + 18, 24);
+    hr_le_write_id(&out, counter.id);
+    hr_le_write_u64(&out, counter.name);
+    const struct hr_journal_head head = {
+        .type = HR_JOURNAL_ENTRY, .number = number, .body = {body.at, body.bytes - cut}};
+    return hr_journal_restore(journal, &head, 0, now);
+}
+
+static const struct {
+    const char *hex;
+    uint64_t used;
+    enum hr_accuracy accuracy;
+} old_entries[] = {
+    /* An account, with the version of a reset and a time */
+    {"0119" OLD_ENTRY "0000000000000000009435770000000044444444444444440068e5cf8b010000", 57, HR_ACCURACY_EXACT},
+    /* A charge that was sent to this worker */
+    {"0209" OLD_ENTRY "010000000000000000943577000000000000000000000000", 57, HR_ACCURACY_EXACT},
+    /* A dated undo */
+    {"035f" OLD_ENTRY "0000000000000000009435770000000000000000000000000068e5cf8b010000", 43, HR_ACCURACY_EXACT},
+    /* A charge that is booked */
+    {"0419" OLD_ENTRY "0100000000000000009435770000000000000000000000000068e5cf8b010000", 50, HR_ACCURACY_EXACT},
+    /* A doubt about a call, which was executed */
+    {"0519" OLD_ENTRY "0100000000000000009435770000000000000000000000000068e5cf8b01000005000000000000000500000000000000"
+     "00286bee00000000000001",
+     43, HR_ACCURACY_EXACT},
+    /* The same with a remedy that only 0.2.0 has */
+    {"0519" OLD_ENTRY "0100000000000000009435770000000000000000000000000068e5cf8b01000005000000000000000500000000000000"
+     "00286bee00000000000004",
+     50, HR_ACCURACY_BRIEF},
+    /* A doubt about an id, which holds back its charge */
+    {"0519" OLD_ENTRY "0000000000000000009435770000000000000000000000000068e5cf8b01000005000000000000000500000000000000"
+     "00286bee00000000e80300",
+     57, HR_ACCURACY_BRIEF},
+    /* A dated doubt about an id, with workers still to ask */
+    {"059d" OLD_ENTRY "0000000000000000009435770000000000000000000000000068e5cf8b01000005000000000000000500000000000000"
+     "00286bee00000000e80301000100000000000000030000000000000600000000000000",
+     50, HR_ACCURACY_BRIEF},
+};
+
+static void every_entry_of_the_last_release_takes_effect_and_is_deleted(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    for (size_t i = 0; i < COUNT(old_entries); i++) {
+        const struct hr_counter counter = open_quota(&fixture);
+        void *memory;
+        struct hr_journal *journal = new_charges(&fixture, &memory);
+        journal->config.saves = true;
+        journal->serial = 100;
+        hr_executed_note(hr_journal_executed(journal), (struct hr_id128){5, 5}, HR_EXECUTED, fixture.now.steady);
+        for (size_t cut = 1; cut <= strlen(old_entries[i].hex) / 2; cut++) {
+            assert_int_equal(restore_old(journal, counter, old_entries[i].hex, cut, 1, fixture.now), HR_E_CORRUPT);
+        }
+        assert_int_equal(restore_old(journal, counter, old_entries[i].hex, 0, 1, fixture.now), HR_OK);
+        owner = HR_PLACE_HERE;
+        for (int round = 0; round < 6; round++) {
+            run(journal, &fixture);
+            (void)save(journal, true, fixture.now.steady);
+        }
+        assert_usage(&fixture, "user=ann", old_entries[i].used, 0);
+        assert_int_equal(new_mark(hr_limiter_estimates(fixture.limiter)), old_entries[i].accuracy);
+        assert_int_equal(hr_journal_counts(journal).entries, 0);
+        free(memory);
+        fixture_close(&fixture);
+    }
+}
+
+/* 0.2.0 had a table of its own for them, which is larger than the journal. */
+static void restored_doubts_about_ids_leave_room_for_charges(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    const struct hr_counter counter = open_quota(&fixture);
+    void *memory;
+    struct hr_journal *journal = new_charges(&fixture, &memory);
+    for (uint64_t number = 1; number <= 20; number++) {
+        const char *hex = old_entries[number < 20 ? COUNT(old_entries) - 1 : 0].hex;
+        assert_int_equal(restore_old(journal, counter, hex, 0, number, fixture.now), HR_OK);
+    }
+    owner = HR_PLACE_HERE;
+    run(journal, &fixture);
+    assert_usage(&fixture, "user=ann", 57, 0);
+    assert_int_equal(new_mark(hr_limiter_estimates(fixture.limiter)), HR_ACCURACY_BRIEF);
+    assert_int_equal(hr_journal_counts(journal).dropped, 0);
+    free(memory);
+    fixture_close(&fixture);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1395,13 +1268,12 @@ int main(void)
         cmocka_unit_test(an_outage_over_midnight_is_charged_to_both_days),
         cmocka_unit_test(a_slow_message_does_not_prolong_an_adopted_lease),
         cmocka_unit_test(a_slow_message_does_not_prolong_a_late_charge),
-        cmocka_unit_test(a_charge_that_waited_for_its_claim_keeps_its_age),
+        cmocka_unit_test(a_charge_that_waited_for_its_verdict_keeps_its_age),
         cmocka_unit_test(a_doubt_about_a_rate_waits_for_a_silent_node),
-        cmocka_unit_test(a_refund_that_a_former_owner_has_booked_leaves_no_mark),
-        cmocka_unit_test(a_duplicate_that_the_owner_remembers_is_undone_without_a_mark),
-        cmocka_unit_test(an_admission_whose_doubt_has_ended_does_not_yield),
+        cmocka_unit_test(a_doubted_change_counts_once_or_is_marked),
+        cmocka_unit_test(a_node_of_the_last_release_gets_no_verdict_on_an_id),
         cmocka_unit_test(a_node_of_the_last_release_is_not_told_to_undo_an_admission),
-        cmocka_unit_test(a_doubt_follows_a_call_that_was_passed_on),
+        cmocka_unit_test(a_call_that_was_passed_on_is_charged_and_marked),
         cmocka_unit_test(a_hanging_store_does_not_fill_the_journal),
         cmocka_unit_test(a_failing_store_keeps_only_those_ended_entries_that_it_has),
         cmocka_unit_test(a_record_of_a_failed_batch_is_deleted),
@@ -1411,38 +1283,31 @@ int main(void)
         cmocka_unit_test(an_undo_drains_while_it_waits),
         cmocka_unit_test(an_undo_drains_until_it_is_booked),
         cmocka_unit_test(an_abort_across_a_change_of_the_quota_is_exact_or_marked),
-        cmocka_unit_test(an_undo_at_midnight_is_marked_unless_its_period_is_known),
-        cmocka_unit_test(a_row_tells_on_which_side_of_midnight_its_owner_was),
+        cmocka_unit_test(an_undo_at_midnight_is_marked),
         cmocka_unit_test(a_late_refund_takes_nothing_from_the_count_after_a_reset),
         cmocka_unit_test(a_reset_of_a_rate_erases_the_undo_of_an_earlier_admission),
         cmocka_unit_test(a_reset_of_a_rate_erases_a_charge_and_its_refund_in_any_order),
         cmocka_unit_test(changes_of_a_rate_count_after_its_reset),
         cmocka_unit_test(charges_of_a_rate_that_were_added_up_are_erased_with_the_first),
         cmocka_unit_test(a_charge_that_has_drained_does_not_date_the_next),
-        cmocka_unit_test_setup_teardown(a_reset_erases_earlier_late_charges_and_keeps_later_ones, open_race,
-                                        close_race),
+        cmocka_unit_test_setup_teardown(a_reset_keeps_later_charges, open_race, close_race),
         cmocka_unit_test_setup_teardown(a_charge_between_two_resets_is_erased_by_the_second, open_race, close_race),
-        cmocka_unit_test_setup_teardown(a_node_that_goes_on_charging_unaware_of_a_reset_marks_the_counter, open_race,
-                                        close_race),
         cmocka_unit_test_setup_teardown(a_reset_during_a_reboot_erases_the_stored_charge, open_race, close_race),
         cmocka_unit_test_setup_teardown(a_slow_clock_after_a_reboot_does_not_hide_a_reset, open_race, close_race),
-        cmocka_unit_test_setup_teardown(a_fast_clock_after_a_reboot_erases_no_later_charge, open_race, close_race),
+        cmocka_unit_test_setup_teardown(a_charge_that_a_fast_clock_dates_before_a_reset_is_marked, open_race,
+                                        close_race),
         cmocka_unit_test_setup_teardown(a_later_time_after_a_restart_does_not_hide_a_reset, open_race, close_race),
         cmocka_unit_test_setup_teardown(an_earlier_time_after_a_restart_erases_no_later_charge, open_race, close_race),
         cmocka_unit_test_setup_teardown(a_stalled_first_worker_erases_no_later_charge, open_race, close_race),
         cmocka_unit_test_setup_teardown(a_reset_leaves_the_late_charge_of_the_day_before, open_race, close_race),
-        cmocka_unit_test_setup_teardown(a_reset_that_has_to_wait_changes_nothing, open_race, close_race),
         cmocka_unit_test(charges_that_expire_unanswered_do_not_fill_the_journal),
         cmocka_unit_test(a_charge_that_expires_unacknowledged_leaves_no_receipt),
-        cmocka_unit_test(doubts_about_retries_take_no_room_or_time_from_charges),
-        cmocka_unit_test(a_restored_doubt_asks_only_the_workers_that_were_silent),
-        cmocka_unit_test(restored_doubts_about_retries_leave_room_for_charges),
-        cmocka_unit_test(tickets_of_an_earlier_stop_are_not_restored),
+        cmocka_unit_test(doubts_leave_half_of_the_journal_to_charges),
         cmocka_unit_test(exactly_the_newest_tickets_are_known),
-        cmocka_unit_test(a_resent_ticket_displaces_no_other),
-        cmocka_unit_test_setup_teardown(a_doubt_about_an_unknown_node_is_marked_unless_its_last_run_has_left, open_race,
-                                        close_race),
-        cmocka_unit_test(an_abort_after_the_refund_marks_the_late_charge),
+        cmocka_unit_test_setup_teardown(a_doubt_about_an_unknown_node_ends_with_a_mark, open_race, close_race),
+        cmocka_unit_test(an_abort_after_the_refund_is_marked_if_a_charge_may_be_late),
+        cmocka_unit_test(every_entry_of_the_last_release_takes_effect_and_is_deleted),
+        cmocka_unit_test(restored_doubts_about_ids_leave_room_for_charges),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "limiter/memory/estimates.h"
+#include "tests/lib/marks_table.h"
 #include "tests/lib/region_sim.h"
 
 #define NODES 3
@@ -24,12 +25,8 @@ static struct hr_estimates *estimates_of(uint32_t node)
 
 static void start_with_empty_table(uint32_t node)
 {
-    struct hr_bump bump = {0};
-    hr_marks_init(&tables[node], &bump);
     free(memory[node]);
-    memory[node] = calloc(1, bump.taken + 64);
-    hr_marks_init(&tables[node],
-                  &(struct hr_bump){.at = (uint8_t *)memory[node] + (64 - (uintptr_t)memory[node] % 64)});
+    memory[node] = open_marks(&tables[node]);
     region_start(sim, node);
     estimates_of(node)->marks = &tables[node];
     estimates_of(node)->wall.ns = SECONDS(FIXTURE_START_S);
@@ -63,7 +60,7 @@ static uint32_t owner_of(uint32_t user)
 
 static bool is_marked(uint32_t node, uint32_t user)
 {
-    return hr_estimates_marked_until(estimates_of(node), sim->counters[user], false, HR_LOSS_UNFLUSHED) != 0;
+    return accuracy_since(estimates_of(node), sim->counters[user], 0) == HR_ACCURACY_LOSS;
 }
 
 /* From the step in which a node answers for the counter, it has the mark. */
@@ -90,7 +87,7 @@ static void a_hand_over_brings_the_table_also_after_a_restart(void **state)
 {
     (void)state;
     const uint32_t owner = owner_of(MARKED);
-    hr_estimates_mark_counter(estimates_of(owner), sim->counters[MARKED]);
+    hr_estimates_mark_counter(estimates_of(owner), sim->counters[MARKED], HR_CAUSE_FULL_MEMORY);
     hr_estimates_commit(estimates_of(owner));
     for (uint64_t i = 0; i < OTHER_MARKS; i++) {
         hr_marks_raise(&tables[owner], (struct hr_id128){0x100, i}, 1);
@@ -104,57 +101,40 @@ static void a_hand_over_brings_the_table_also_after_a_restart(void **state)
     }
 }
 
-static void a_hand_over_brings_a_new_mark_of_a_counter(void **state)
-{
-    (void)state;
-    hr_estimates_mark_counter(estimates_of(owner_of(MARKED)), sim->counters[MARKED]);
-    leave_marked(owner_of(MARKED));
-}
-
-static void a_hand_over_brings_a_new_mark_of_a_partition(void **state)
+static void a_hand_over_brings_the_mark_of_a_partition(void **state)
 {
     (void)state;
     hr_estimates_mark_partition(estimates_of(owner_of(MARKED)), hr_partition_of(sim->counters[MARKED]),
-                                HR_LOSS_UNFLUSHED);
+                                HR_CAUSE_UNMERGED);
+    hr_estimates_commit(estimates_of(owner_of(MARKED)));
     leave_marked(owner_of(MARKED));
-}
-
-static void merge_marked(bool is_committed)
-{
-    const uint32_t owner = owner_of(MARKED);
-    hr_estimates_mark_counter(estimates_of(owner), sim->counters[MARKED]);
-    if (is_committed) {
-        hr_estimates_commit(estimates_of(owner));
-    }
-    region_set_pause(sim, owner, true);
-    region_run(sim, SECONDS(4));
-    const uint32_t heir = owner_of(MARKED);
-    assert_true(hr_estimates_awaits_merge(estimates_of(heir), sim->counters[MARKED]));
-    region_set_pause(sim, owner, false);
-    run_marked(SECONDS(5));
-    assert_false(hr_estimates_awaits_merge(estimates_of(heir), sim->counters[MARKED]));
 }
 
 static void a_merge_brings_the_table(void **state)
 {
     (void)state;
-    merge_marked(true);
-}
-
-static void a_merge_brings_a_new_mark(void **state)
-{
-    (void)state;
-    merge_marked(false);
+    const uint32_t owner = owner_of(MARKED);
+    hr_estimates_mark_counter(estimates_of(owner), sim->counters[MARKED], HR_CAUSE_FULL_MEMORY);
+    hr_estimates_commit(estimates_of(owner));
+    region_set_pause(sim, owner, true);
+    region_run(sim, SECONDS(4));
+    const uint32_t heir = owner_of(MARKED);
+    assert_true(hr_estimates_awaits_merge(estimates_of(heir), sim->counters[MARKED]));
+    region_set_pause(sim, owner, false);
+    for (hr_ns end = sim->now + SECONDS(5); hr_estimates_awaits_merge(estimates_of(heir), sim->counters[MARKED]);) {
+        assert_true(sim->now < end);
+        region_run(sim, SIM_STEP_NS);
+    }
+    assert_true(is_marked(heir, MARKED));
+    run_marked(SECONDS(5));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_hand_over_brings_the_table_also_after_a_restart, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_hand_over_brings_a_new_mark_of_a_counter, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_hand_over_brings_a_new_mark_of_a_partition, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_hand_over_brings_the_mark_of_a_partition, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_merge_brings_the_table, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_merge_brings_a_new_mark, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -125,7 +125,7 @@ static void usage_is_incomplete_until_a_node_that_left_with_entries_returns(void
     cluster_crash(&cluster, 2);
     cluster_run(&cluster, SECONDS(1));
     assert_string_equal(problem(0, "usage_incomplete"),
-                        "1 node has left with undelivered usage, so all usage is marked as an estimate.");
+                        "1 node has left with undelivered usage, so all usage is pending.");
     cluster.is_link_cut[2][1] = false;
     cluster.config.self.incarnation = hr_first_incarnation(2, HR_PROTOCOL_LEVEL);
     cluster_boot(&cluster, 2);
@@ -140,16 +140,7 @@ static void isolate(uint32_t node)
     }
 }
 
-static uint32_t copies_at(uint32_t node)
-{
-    uint32_t count = 0;
-    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        count += hr_ownership_has_copy(cluster.cores[node]->ownership, p);
-    }
-    return count;
-}
-
-static void an_owner_that_waits_for_a_later_one_says_so_and_takes_the_other_copies(void **state)
+static void an_owner_does_not_wait_for_a_later_one(void **state)
 {
     (void)state;
     cluster_run(&cluster, SECONDS(5));
@@ -157,14 +148,10 @@ static void an_owner_that_waits_for_a_later_one_says_so_and_takes_the_other_copi
     cluster_run(&cluster, SECONDS(5));
     isolate(1);
     cluster_run(&cluster, SECONDS(20));
-    const uint32_t unmerged = hr_ownership_counts(cluster.cores[0]->ownership, cluster.now.steady).unmerged;
-    assert_in_range(unmerged, 1, HR_PARTITIONS / 3);
-    assert_string_not_equal(problem(0, "merge_waiting"), "");
+    assert_true(hr_ownership_counts(cluster.cores[0]->ownership, cluster.now.steady).held > 0);
     assert_string_equal(problem(0, "not_ready"), "");
-    assert_int_equal(copies_at(0), HR_PARTITIONS - unmerged);
     isolate(3);
     cluster_run(&cluster, SECONDS(20));
-    assert_string_equal(problem(0, "merge_waiting"), "");
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         const uint8_t standby = hr_ownership_map(cluster.cores[0]->ownership)->assignments[p].standby;
         const uint64_t id = hr_ownership_map(cluster.cores[0]->ownership)->members[standby];
@@ -210,8 +197,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_journal_is_not_stuck_just_after_a_node_has_returned, set_up, tear_down),
         cmocka_unit_test_setup_teardown(usage_is_incomplete_until_a_node_that_left_with_entries_returns, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(an_owner_that_waits_for_a_later_one_says_so_and_takes_the_other_copies, set_up,
-                                        tear_down),
+        cmocka_unit_test_setup_teardown(an_owner_does_not_wait_for_a_later_one, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_write_that_hangs_for_40_s_shows_from_5_s_until_it_ends, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

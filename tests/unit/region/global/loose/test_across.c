@@ -1,6 +1,7 @@
 /* Loose caps forget nothing across regions: lost stores, second groups, removed regions, refunds and releases. */
 #include "tests/lib/arrivals.h"
 #include "tests/lib/chosen_defect.h"
+#include "tests/lib/marks_table.h"
 #include "tests/unit/region/global/loose/world.h"
 
 #define ALL_REGIONS 7U
@@ -295,7 +296,7 @@ static void a_lone_region_keeps_the_count_of_a_quota_that_becomes_regional(void 
     fixture_load(&world.regions[A], &world.limit, 1);
     assert_int_equal(take(A, 5), 5);
     assert_int_equal(fixture_remaining(&world.regions[A], ANN, "l"), 695);
-    assert_false(hr_limiter_estimates(world.regions[A].limiter)->has_new_marks);
+    assert_int_equal(new_mark(hr_limiter_estimates(world.regions[A].limiter)), HR_ACCURACY_EXACT);
     finish();
 }
 
@@ -356,7 +357,7 @@ static void regions_that_a_lone_one_joins_add_their_usage_without_a_mark(void **
         world.is_cut = false;
         resync_with(A);
         run_ms(1000);
-        assert_false(hr_limiter_estimates(world.regions[A].limiter)->has_new_marks);
+        assert_int_equal(new_mark(hr_limiter_estimates(world.regions[A].limiter)), HR_ACCURACY_EXACT);
         if (hr_algorithm_resets_each_period((enum hr_algorithm)algorithm)) {
             assert_remaining(1000 - spent);
         }
@@ -393,7 +394,7 @@ static void a_return_marks_the_counters_whose_record_the_lone_region_has_dropped
             run_ms(100);
         }
         run_ms(1000);
-        assert_int_equal(estimates->has_new_marks, history >= WAS_STRICT);
+        assert_int_equal(new_mark(estimates), history >= WAS_STRICT ? HR_ACCURACY_LOSS : HR_ACCURACY_EXACT);
         if (history < WAS_STRICT || (history == WAS_STRICT && hr_algorithm_resets_each_period(algorithm))) {
             assert_int_equal(fixture_remaining(&world.regions[A], ANN, "l"), 1000 - spent);
             assert_int_equal(fixture_remaining(&world.regions[B], ANN, "l"), 1000 - spent);

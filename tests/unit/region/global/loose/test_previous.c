@@ -1,6 +1,7 @@
 /* The last period of a loose daily quota with keep_previous, in three regions. */
 #include "limiter/memory/estimates.h"
 #include "tests/lib/chosen_defect.h"
+#include "tests/lib/marks_table.h"
 #include "tests/lib/reading.h"
 #include "tests/unit/region/global/loose/world.h"
 
@@ -59,7 +60,7 @@ static void a_partition_over_midnight_is_made_up_and_presumed_units_never_show(v
     cut();
     assert_int_equal(take(A, 100) + take(B, 50), 150);
     assert_usage(&world.regions[A], ANN, 100, 0);
-    assert_true(world.regions[A].decision.rows[0].is_estimate);
+    assert_int_equal(world.regions[A].decision.rows[0].accuracy.used, HR_ACCURACY_PENDING);
     run_ms(6000);
     assert_int_equal(take(A, 4), 4);
     assert_usage(&world.regions[A], ANN, 4, 100);
@@ -167,7 +168,8 @@ static void a_quota_that_becomes_regional_beside_an_old_node_is_marked(void **st
     set_scope(HR_SCOPE_REGION);
     for (uint32_t r = A; r <= B; r++) {
         assert_usage(&world.regions[r], ANN, r == A ? 100 : 20, 0);
-        assert_int_equal(hr_limiter_estimates(world.regions[r].limiter)->has_new_marks, r == B);
+        assert_int_equal(new_mark(hr_limiter_estimates(world.regions[r].limiter)),
+                         r == B ? HR_ACCURACY_LOSS : HR_ACCURACY_EXACT);
     }
     finish();
 }
