@@ -84,10 +84,11 @@ static void add_to_sum(struct hr_marks *marks, struct list list, uint32_t number
 }
 
 /* The number of the incident that this one continues, or else a new one. An incident that is still arriving from
- * another node is most likely the same. */
+ * another node is most likely the same. The older half is not continued, because another node may be adding it to the
+ * sum. */
 static uint32_t number_for(struct list list, const struct hr_incident *incident, uint32_t last)
 {
-    for (uint32_t number = last; number > 0 && last - number < HR_INCIDENTS_KEPT; number--) {
+    for (uint32_t number = last; number > 0 && last - number < HR_INCIDENTS_KEPT / 2; number--) {
         struct hr_incident old;
         const bool is_whole = read_one(list, number, &old);
         const bool is_same_node = old.node == incident->node || old.node == 0 || incident->node == 0;

@@ -3,7 +3,8 @@
  *
  * They are entries of the table of marks (limiter/signal/marks.h), so they are stored and reach all nodes. For each
  * region and cause, the last HR_INCIDENTS_KEPT are kept one by one, and the older ones as their sum. Two nodes that add
- * an incident at the same moment give it the same number. The result then spans both, so no time is ever dropped.
+ * an incident at the same moment give it the same number. The result then spans both. Time is dropped only from a
+ * list that is behind another by more than half of HR_INCIDENTS_KEPT.
  *
  * Thread: that of the table. Pure. */
 #ifndef HR_LIMITER_MEMORY_INCIDENTS_H
