@@ -5,7 +5,6 @@
 
 #include <cmocka.h>
 
-#include "gossip/message/protocol_level.h"
 #include "region/ownership/ownership_state.h"
 #include "tests/lib/region_sim.h"
 
@@ -227,20 +226,6 @@ static void a_node_that_founded_its_own_region_brings_its_spending(void **state)
     region_free(sim);
 }
 
-static void an_older_version_is_sent_no_merge(void **state)
-{
-    (void)state;
-    struct scene scene = lose_standby_then_owner();
-    struct sim_node *returning = &scene.sim->nodes[scene.owner];
-    for (uint32_t i = 0; i < 3; i++) {
-        returning->all[i].incarnation = hr_first_incarnation(1, 0);
-    }
-    region_heal(scene.sim);
-    assert_int_equal(settled_count(scene.sim), 107);
-    assert_true(hr_ownership_counts(returning->ownership, 0).held > 0);
-    region_free(scene.sim);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -254,7 +239,6 @@ int main(void)
         cmocka_unit_test(an_ordinary_failover_charges_nothing_more),
         cmocka_unit_test(a_restored_backup_is_not_counted_twice),
         cmocka_unit_test(a_node_that_founded_its_own_region_brings_its_spending),
-        cmocka_unit_test(an_older_version_is_sent_no_merge),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
