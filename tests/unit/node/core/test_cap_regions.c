@@ -1080,10 +1080,14 @@ static void reweigh_loose_usage(struct world *world, const uint32_t weights[REGI
     await_adoption(world);
 }
 
-/* The parts of the regions are rounded up. */
+/* The parts of the regions are rounded up. Units that are on their way between two regions are held by neither. */
 static void assert_rest_is_held(struct world *world, uint64_t lost)
 {
     for (uint32_t customer = 0; customer < CUSTOMERS; customer++) {
+        for (uint32_t ms = 0; ms < 1000 && held(world, QUOTA, customer) + spent[customer] < TOTAL - 1 - lost;
+             ms += 100) {
+            idle(world, 100);
+        }
         assert_in_range(held(world, QUOTA, customer) + spent[customer], TOTAL - 1 - lost, TOTAL);
     }
 }
