@@ -287,6 +287,13 @@ bool hrc_decode_flag(struct msgpack_zone *arena, struct headroom_bytes result, c
     return reader.is_valid;
 }
 
+/* A node of an earlier release names no class. */
+static const char *read_accuracy(struct reader *reader, const msgpack_object *map, const char *key, bool is_estimate)
+{
+    const char *name = read_text(reader, map, key);
+    return name != NULL ? name : is_estimate ? "loss" : "exact";
+}
+
 static const struct headroom_limit_usage *read_usage(struct reader *reader, const msgpack_object *map)
 {
     struct headroom_limit_usage *usage = allocate(reader, sizeof(*usage));
@@ -299,6 +306,8 @@ static const struct headroom_limit_usage *read_usage(struct reader *reader, cons
     usage->limit = read_integer(reader, map, "limit");
     usage->reset_after_ms = read_integer(reader, map, "reset_after_ms");
     usage->estimate = read_flag(reader, map, "estimate");
+    usage->accuracy = read_accuracy(reader, map, "accuracy", usage->estimate);
+    usage->previous_accuracy = read_accuracy(reader, map, "previous_accuracy", usage->estimate);
     reader->is_valid &= usage->name != NULL;
     return usage;
 }

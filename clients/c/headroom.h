@@ -134,6 +134,8 @@ struct headroom_limit_usage {
     int64_t previous; /* `used` of the last period; -1: not known, or the limit has no keep_previous */
     int64_t limit, reset_after_ms;
     bool estimate; /* it may differ from what was spent, as while a region is cut off */
+    /* How far `used` and `previous` may be off: "exact", "brief", "pending" or "loss". Treat any other as "loss". */
+    const char *accuracy, *previous_accuracy;
 };
 
 /* What the request's key has used of each limit. It charges nothing, and needs the role `read`. The *ret_count results

@@ -93,3 +93,23 @@ func TestHashesAreTheProtocols(t *testing.T) {
 		}
 	}
 }
+
+func TestUsageAccuracy(t *testing.T) {
+	for _, test := range []struct {
+		row            wire.Params
+		used, previous string
+	}{
+		{wire.Params{"used": 1}, "exact", "exact"},
+		{wire.Params{"estimate": true}, "loss", "loss"},
+		{wire.Params{"estimate": true, "accuracy": "brief", "previous_accuracy": "exact"}, "brief", "exact"},
+		{wire.Params{"estimate": true, "accuracy": "pending", "previous_accuracy": "later"}, "pending", "loss"},
+	} {
+		packed, _ := msgp.AppendIntf(nil, test.row)
+		r := newRequest("usage", wire.Params{}, time.Second, true)
+		r.answer(packed, "")
+		u, err := outcomeOf(r, readUsage)
+		if err != nil || u.Accuracy.String() != test.used || u.PreviousAccuracy.String() != test.previous {
+			t.Errorf("%v is read as %+v, %v", test.row, u, err)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package headroom
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"headroom.example/headroom/internal/wire"
@@ -71,6 +72,38 @@ func (c *Client) Call(ctx context.Context, method string, params map[string]any)
 	return call(ctx, c, method, params, (*wire.Value).Any)
 }
 
+// Accuracy says how far a figure of [Usage] may be off. A greater value is worse.
+type Accuracy int
+
+// The classes of accuracy.
+const (
+	AccuracyExact   Accuracy = iota // It is what callers were told.
+	AccuracyBrief                   // Off by at most what the key sent during incidents, plus units preallocated or lent.
+	AccuracyPending                 // A node or region is away or late. Ask again.
+	AccuracyLoss                    // Off by any amount.
+)
+
+var accuracyNames = []string{"exact", "brief", "pending", "loss"}
+
+// String returns the name that the protocol uses.
+func (a Accuracy) String() string {
+	if a < AccuracyExact || a > AccuracyLoss {
+		a = AccuracyLoss
+	}
+	return accuracyNames[a]
+}
+
+// A node of an earlier release names no class, and one of a later release may have others.
+func accuracyOf(name string, isEstimate bool) Accuracy {
+	if !isEstimate {
+		return AccuracyExact
+	}
+	if i := slices.Index(accuracyNames, name); i >= 0 {
+		return Accuracy(i)
+	}
+	return AccuracyLoss
+}
+
 // Usage is what a key has used of one limit.
 type Usage struct {
 	Name       string
@@ -80,6 +113,9 @@ type Usage struct {
 	Previous   *int64 // Used of the last period. Nil without keep_previous.
 	Estimate   bool   // The figures may differ from what was spent, as while a region is cut off.
 	Strict     bool   // It is a strict cap, whose total no region knows. Used and ResetAfter say nothing.
+
+	Accuracy         Accuracy // Of Used.
+	PreviousAccuracy Accuracy // Of Previous.
 }
 
 // Usage reads what a key has used of the named limits, or of all that apply. It charges nothing.
@@ -88,6 +124,7 @@ func (c *Client) Usage(ctx context.Context, attrs Attributes, limits ...string) 
 }
 
 func readUsage(v *wire.Value) (u Usage) {
+	var accuracy, previousAccuracy string
 	for key := range v.Fields() {
 		switch string(key) {
 		case "name":
@@ -107,7 +144,12 @@ func readUsage(v *wire.Value) (u Usage) {
 			u.Estimate = v.Bool()
 		case "strict":
 			u.Strict = v.Bool()
+		case "accuracy":
+			accuracy = v.Text()
+		case "previous_accuracy":
+			previousAccuracy = v.Text()
 		}
 	}
+	u.Accuracy, u.PreviousAccuracy = accuracyOf(accuracy, u.Estimate), accuracyOf(previousAccuracy, u.Estimate)
 	return u
 }

@@ -34,6 +34,7 @@ var methods = map[string]traits{
 	"status":         idempotent,
 	"members":        idempotent,
 	"hot_keys":       idempotent,
+	"incidents":      idempotent,
 	"placement":      idempotent,
 	"limits.list":    idempotent,
 	"limits.get":     idempotent,

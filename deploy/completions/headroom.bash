@@ -11,12 +11,12 @@ _headroom_options() {
     check) echo "--cost --max-wait --id $ask $common" ;;
     charge) echo "--cost --limits --id $ask $common" ;;
     refund) echo "--cost --limits --age --id $ask $common" ;;
-    usage) echo "--limits --keys --attribute --csv $ask $common" ;;
+    usage) echo "--limits --keys --attribute --previous --accept --csv $ask $common" ;;
     report) echo "--status $ask $common" ;;
     lists) echo "--ttl $ask $common" ;;
     override) echo "--ttl --note --id $ask $common" ;;
     peek) echo "--cost $ask $common" ;;
-    release | renew | status | limits | signals) echo "$ask $common" ;;
+    incidents | release | renew | status | limits | signals) echo "$ask $common" ;;
     reload) echo "--config $ask $common" ;;
     explain) echo "--limits --cost --full-path --max-wait $ask $common" ;;
     reset) echo "--limits $ask $common" ;;
@@ -40,8 +40,8 @@ _headroom_options() {
 
 _headroom() {
     local word=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD - 1]} command=${COMP_WORDS[1]}
-    local commands='audit backup bench charge check config explain init limits lists local members override peek'
-    commands+=' refund region release reload renew replay report reset restore signals status test token top usage'
+    local commands='audit backup bench charge check config explain incidents init limits lists local members override'
+    commands+=' peek refund region release reload renew replay report reset restore signals status test token top usage'
     COMPREPLY=()
     if [ "$COMP_CWORD" -eq 1 ]; then
         mapfile -t COMPREPLY < <(compgen -W "$commands help version --help --version" -- "$word")
@@ -51,6 +51,10 @@ _headroom() {
     charge:--limits | refund:--limits | reset:--limits | usage:--limits) return ;; # names, not a file
     esac
     case $previous in
+    --accept)
+        mapfile -t COMPREPLY < <(compgen -W 'exact brief' -- "$word")
+        return
+        ;;
     --layout)
         mapfile -t COMPREPLY < <(compgen -W 'spread single-owner' -- "$word")
         return

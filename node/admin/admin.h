@@ -78,6 +78,11 @@ struct hr_map hr_pack_result_map(struct hr_packer *out, uint64_t msgid);
 /* The response {key: true}. */
 void hr_pack_success(struct hr_packer *out, uint64_t msgid, const char *key);
 
+/* --- incidents_api.c ---
+ * The method incidents: those of all regions that the node file names (limiter/memory/incidents.h). */
+
+void hr_incidents_api_list(struct hr_control *control, uint64_t msgid, struct hr_packer *out);
+
 /* --- members_api.c ---
  * Members API: members, members.forget, regions.remove and regions.recover. */
 

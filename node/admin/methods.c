@@ -77,6 +77,9 @@ static void dispatch(struct hr_control *control, const struct hr_call *call, con
     case HR_METHOD_HOT_KEYS:
         hr_status_pack_hot_keys(control, call->msgid, out);
         return;
+    case HR_METHOD_INCIDENTS:
+        hr_incidents_api_list(control, call->msgid, out);
+        return;
     case HR_METHOD_CHAOS_CLOCK:
         set_clock(control, params, call->msgid, out);
         return;

@@ -77,7 +77,8 @@ enum hr_role { HR_ROLE_CHECK, HR_ROLE_READ, HR_ROLE_ADMIN, HR_ROLE_PEER, HR_ROLE
     X(OVERRIDES_DELETE, "overrides.delete", NONE, ADMIN, 0, P(LIMIT) | P(ATTRIBUTES) | P(ID))                        \
     X(OVERRIDES_LIST, "overrides.list", NONE, READ, 0, P(LIMIT) | P(AFTER) | P(COUNT_MAX))                           \
     X(USAGE, "usage", ATTRIBUTES, READ, P(ATTRIBUTES), P(LIMITS) | P(FULL_PATH))                                     \
-    X(REGIONS_RECOVER, "regions.recover", NONE, ADMIN, P(NAME), P(KEEP_SHARES))
+    X(REGIONS_RECOVER, "regions.recover", NONE, ADMIN, P(NAME), P(KEEP_SHARES))                                      \
+    X(INCIDENTS, "incidents", NONE, READ, 0, 0)
 
 /* Methods that take a throttle's `key` in place of `attributes`: required and optional parameters of that form. */
 #define HR_KEY_FORM_LIST(X)                                           \

@@ -150,7 +150,10 @@ class Dashboard(Case):
         with self.subTest("light, dark and narrow"):
             self.assert_fits(tab)
 
+        tab.wait_for("#incidents", "No crash, failover or loss")
         nodes[2].kill()
+        tab.wait_for("#incidents", "ongoing failover brief eu n3")
+        self.assert_fits(tab)
         self.assertIn("Runbook: docs/operate/troubleshooting.md#a-node-is-down",
                       tab.wait_for("#notices", "n3 is down"))
         self.assertIn("32 admitted 10 denied", tab.text("#total"))

@@ -13,6 +13,10 @@ export interface Usage {
   readonly previous?: number;
   /** The figures may differ from what was spent, as while a region is cut off. */
   readonly estimate: boolean;
+  /** How far `used` may be off: "exact", "brief", "pending" or "loss". Treat any other as "loss". */
+  readonly accuracy: string;
+  /** The same for `previous`. */
+  readonly previousAccuracy: string;
 }
 
 /** One key's own amount of a limit. */
@@ -28,6 +32,7 @@ export interface Override {
 
 export function readUsage(row: unknown): Usage {
   const fields = map(row);
+  const unnamed = fields.estimate === true ? "loss" : "exact"; // a node of an earlier release names no class
   return {
     name: text(fields.name),
     used: optional(integer, fields.used),
@@ -35,6 +40,8 @@ export function readUsage(row: unknown): Usage {
     resetAfterMs: optional(integer, fields.reset_after_ms),
     previous: optional(integer, fields.previous),
     estimate: fields.estimate === true,
+    accuracy: optional(text, fields.accuracy) ?? unnamed,
+    previousAccuracy: optional(text, fields.previous_accuracy) ?? unnamed,
   };
 }
 

@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { promisify } from "node:util";
+import { decodeMultiStream, encode } from "@msgpack/msgpack";
 import { Client, DeniedError, responseHeaders } from "headroom-client";
 import { listen, olderNode, PATIENT, startNode, until, usage } from "./support.mjs";
 
@@ -248,6 +249,22 @@ test("amounts that do not match the estimate are refused, and leave the settle",
   await assert.rejects(reservation.settle({ ouput: 5 }), /no amount of ouput/);
   await assert.rejects(reservation.settle({ input: undefined }), /of input is a whole number/);
   assert.equal(await reservation.settle({ input: 5 }), true);
+});
+
+test("usage has its accuracy, and an estimate without one is a loss", async (t) => {
+  const classes = async (one) => (await one.usage({ own: randomUUID() })).map((u) => [u.accuracy, u.previousAccuracy]);
+  assert.deepEqual(await classes(client), [["exact", "exact"]]);
+
+  const row = { name: "own", used: 1, limit: 5, previous: 2, estimate: true };
+  const limits = [row, { ...row, accuracy: "brief", previous_accuracy: "exact" }];
+  const server = net.createServer((socket) => {
+    const answer = async () => {
+      for await (const [, id] of decodeMultiStream(socket)) socket.write(encode([1, id, null, { limits }]));
+    };
+    answer().catch(() => socket.destroy());
+  });
+  const other = connect({ nodes: `127.0.0.1:${await listen(t, server)}` });
+  assert.deepEqual(await classes(other), [["loss", "loss"], ["brief", "exact"]]);
 });
 
 test("an older node settles one amount, and takes back a cancelled turn", async (t) => {

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "base/minmax.h"
 #include "node/cli/usage/key_file.h"
 #include "node/text/time_text.h"
 #include "node/text/value_text.h"
@@ -12,14 +13,26 @@ enum { USED, LIMIT, PREVIOUS, RESET, NUMBERS };
 
 struct row {
     struct hr_span name;
-    int64_t numbers[NUMBERS]; /* -1: there is none */
-    const char *note;         /* empty: the figures are exact */
+    int64_t numbers[NUMBERS];        /* -1: there is none */
+    enum hr_accuracy used, previous; /* both the same if only one figure is judged */
+    const char *fault;               /* why it lacks the figure that is judged; NULL: it has it */
 };
 
-/* An empty map gives a row without figures. */
-static struct row read_row(struct hr_span map)
+/* A node of an earlier release names no class, and one of a later release may have others. */
+static enum hr_accuracy accuracy_of(bool is_estimate, struct hr_span name)
 {
-    struct row row = {.name = HR_SPAN(""), .numbers = {-1, -1, -1, -1}, .note = ""};
+    enum hr_accuracy accuracy = HR_ACCURACY_EXACT;
+    while (is_estimate && accuracy < HR_ACCURACY_LOSS && !hr_span_equal(name, hr_span_of(hr_accuracy_name(accuracy)))) {
+        accuracy++;
+    }
+    return accuracy;
+}
+
+/* An empty map gives a row without figures. */
+static struct row read_row(const struct hr_usage_report *report, struct hr_span map)
+{
+    struct row row = {.name = HR_SPAN(""), .numbers = {-1, -1, -1, -1}};
+    struct hr_span used = HR_SPAN(""), previous = HR_SPAN("");
     bool is_estimate = false;
     const struct hr_map_field fields[] = {
         {"name", .text = &row.name, .is_required = true},
@@ -28,48 +41,87 @@ static struct row read_row(struct hr_span map)
         {"previous", .number = &row.numbers[PREVIOUS]},
         {"reset_after_ms", .number = &row.numbers[RESET]},
         {"estimate", .flag = &is_estimate},
+        {"accuracy", .text = &used},
+        {"previous_accuracy", .text = &previous},
         {0},
     };
     if (hr_map_read(map, fields) != HR_OK) {
-        row.note = "cannot decode the node's answer";
+        row.fault = "cannot decode the node's answer";
     } else if (row.numbers[USED] < 0) {
-        row.note = "unknown: no region knows the total of a strict cap";
-    } else if (is_estimate) {
-        row.note = "estimate";
+        row.fault = "unknown: no region knows the total of a strict cap";
+    } else if (report->is_previous && row.numbers[PREVIOUS] < 0) {
+        row.fault = "unknown: the limit has no keep_previous or did not keep the last period";
     }
+    row.used = accuracy_of(is_estimate, used);
+    row.previous = row.numbers[PREVIOUS] >= 0 ? accuracy_of(is_estimate, previous) : row.used;
+    row.used = report->is_previous ? row.previous : row.used;
     return row;
 }
 
-static void print_csv(const struct hr_usage_label *label, const struct row *row)
+static enum hr_accuracy row_accuracy(const struct row *row)
+{
+    return hr_max(row->used, row->previous);
+}
+
+static const char *note_of(const struct row *row)
+{
+    static const char *const notes[] = {
+        [HR_ACCURACY_EXACT] = "",
+        [HR_ACCURACY_BRIEF] = "brief: off by at most what was sent during incidents plus units preallocated or lent",
+        [HR_ACCURACY_PENDING] = "pending: a node or region is away or late; ask again",
+        [HR_ACCURACY_LOSS] = "loss: may be off by any amount",
+    };
+    return row->fault != NULL ? row->fault : notes[row_accuracy(row)];
+}
+
+/* Without the column of accuracy, the note is the word that scripts of earlier releases look for. */
+static void print_csv(const struct hr_usage_report *report, const struct hr_usage_label *label, const struct row *row)
 {
     for (uint32_t i = 0; i <= label->count; i++) {
         hr_key_print_csv(stdout, i < label->count ? label->at[i].value : row->name);
         (void)fputc(',', stdout);
     }
-    for (int i = 0; i < NUMBERS; i++) {
+    for (int i = report->is_previous ? LIMIT : USED; i <= (report->is_previous ? PREVIOUS : RESET); i++) {
         (void)(row->numbers[i] < 0 ? fputc(',', stdout) : printf("%" PRId64 ",", row->numbers[i]));
     }
-    hr_key_print_csv(stdout, hr_span_of(row->note));
+    const bool is_estimate = row->fault == NULL && row_accuracy(row) != HR_ACCURACY_EXACT;
+    hr_key_print_csv(stdout, hr_span_of(is_estimate && !report->shows_accuracy ? "estimate" : note_of(row)));
+    if (report->shows_accuracy) {
+        (void)printf(",%s", row->fault == NULL ? hr_accuracy_name(row_accuracy(row)) : "");
+    }
     (void)fputc('\n', stdout);
 }
 
-static void print_text(const struct hr_usage_label *label, const struct row *row)
+static void print_text(const struct hr_usage_report *report, const struct hr_usage_label *label, const struct row *row)
 {
     char wait[HR_WAIT_TEXT_BYTES];
     for (uint32_t i = 0; i <= label->count; i++) {
         hr_text_print(stdout, i < label->count ? label->at[i].value : row->name);
         (void)fputs("  ", stdout);
     }
-    if (row->numbers[USED] >= 0) {
+    if (row->fault != NULL) {
+        (void)puts(row->fault);
+        return;
+    }
+    if (!report->is_previous) {
         hr_wait_text(row->numbers[RESET], wait);
         (void)printf("%" PRId64 " of %" PRId64 ", resets in %s", row->numbers[USED], row->numbers[LIMIT], wait);
     }
     if (row->numbers[PREVIOUS] >= 0) {
-        (void)printf(", previous %" PRId64, row->numbers[PREVIOUS]);
+        (void)printf("%sprevious %" PRId64, report->is_previous ? "" : ", ", row->numbers[PREVIOUS]);
     }
-    (void)printf(row->numbers[USED] >= 0 && row->note[0] != '\0' ? " (%s)\n" : "%s\n", row->note);
+    if (row_accuracy(row) != HR_ACCURACY_EXACT) {
+        (void)printf(" (estimate, %s)", note_of(row));
+    } else if (report->shows_accuracy) {
+        (void)fputs(" (exact)", stdout);
+    }
+    if (row->used != row->previous) {
+        (void)printf("; this period: %s, previous: %s", hr_accuracy_name(row->used), hr_accuracy_name(row->previous));
+    }
+    (void)fputc('\n', stdout);
 }
 
+/* Leaves the object open. */
 static void print_json(const struct hr_usage_label *label, struct hr_span limits, const char *error)
 {
     (void)fputs("{\"attributes\":{", stdout);
@@ -83,18 +135,22 @@ static void print_json(const struct hr_usage_label *label, struct hr_span limits
     } else if (hr_value_print_json(stdout, limits) != HR_OK) {
         (void)fputs("null", stdout);
     }
-    (void)puts("}");
 }
 
-void hr_usage_print_header(enum hr_usage_format format, const struct hr_usage_label *label)
+void hr_usage_print_header(const struct hr_usage_report *report, const struct hr_usage_label *label)
 {
-    for (uint32_t i = 0; format == HR_USAGE_CSV && i < label->count; i++) {
-        hr_key_print_csv(stdout, label->at[i].name);
-        (void)fputs(i + 1 < label->count ? "," : ",name,used,limit,previous,reset_after_ms,note\n", stdout);
+    if (report->format != HR_USAGE_CSV) {
+        return;
     }
+    for (uint32_t i = 0; i < label->count; i++) {
+        hr_key_print_csv(stdout, label->at[i].name);
+        (void)fputc(',', stdout);
+    }
+    (void)printf("name,%s,note%s\n", report->is_previous ? "limit,previous" : "used,limit,previous,reset_after_ms",
+                 report->shows_accuracy ? ",accuracy" : "");
 }
 
-bool hr_usage_print(enum hr_usage_format format, const struct hr_usage_label *label, struct hr_span result,
+bool hr_usage_print(const struct hr_usage_report *report, const struct hr_usage_label *label, struct hr_span result,
                     const char *error)
 {
     const struct hr_span limits = hr_pairs_find(result, HR_SPAN("limits"));
@@ -102,18 +158,27 @@ bool hr_usage_print(enum hr_usage_format format, const struct hr_usage_label *la
     if (error == NULL && (hr_items_begin(limits, &rows) != HR_OK || rows.left == 0)) {
         error = "no limit applies to these attributes; --limits reads a limit whatever its conditions";
     }
-    bool is_exact = error == NULL;
+    struct row worst = {.fault = NULL};
     for (uint32_t count = error != NULL ? 1 : rows.left; count > 0; count--) {
         struct hr_span map;
-        struct row row = read_row(hr_items_next(&rows, &map) ? map : HR_SPAN(""));
-        row.note = error != NULL ? error : row.note;
-        is_exact &= row.note[0] == '\0';
-        if (format != HR_USAGE_JSON) {
-            (format == HR_USAGE_CSV ? print_csv : print_text)(label, &row);
+        struct row row = read_row(report, hr_items_next(&rows, &map) ? map : HR_SPAN(""));
+        row.fault = error != NULL ? error : row.fault;
+        if (worst.fault == NULL && (row.fault != NULL || row_accuracy(&row) > row_accuracy(&worst))) {
+            worst = row;
+        }
+        if (report->format != HR_USAGE_JSON) {
+            (report->format == HR_USAGE_CSV ? print_csv : print_text)(report, label, &row);
         }
     }
-    if (format == HR_USAGE_JSON) {
+    if (report->format == HR_USAGE_JSON) {
         print_json(label, limits, error);
+        if (report->shows_accuracy) {
+            (void)fputs(",\"note\":", stdout);
+            hr_text_print_json(stdout, hr_span_of(note_of(&worst)));
+            (void)(worst.fault != NULL ? printf(",\"accuracy\":null")
+                                       : printf(",\"accuracy\":\"%s\"", hr_accuracy_name(row_accuracy(&worst))));
+        }
+        (void)puts("}");
     }
-    return is_exact;
+    return worst.fault == NULL && row_accuracy(&worst) <= report->accepted;
 }

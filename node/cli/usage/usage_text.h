@@ -3,9 +3,17 @@
 #ifndef HR_NODE_CLI_USAGE_USAGE_TEXT_H
 #define HR_NODE_CLI_USAGE_USAGE_TEXT_H
 
+#include "limiter/decision.h"
 #include "limiter/policy/limit.h"
 
 enum hr_usage_format { HR_USAGE_TEXT, HR_USAGE_CSV, HR_USAGE_JSON };
+
+struct hr_usage_report {
+    enum hr_usage_format format;
+    bool is_previous;          /* only the closed period is printed and judged */
+    bool shows_accuracy;       /* in CSV and JSON */
+    enum hr_accuracy accepted; /* the worst that passes */
+};
 
 /* The attributes that name a key in the output. */
 struct hr_usage_label {
@@ -13,10 +21,10 @@ struct hr_usage_label {
     uint32_t count;
 };
 
-void hr_usage_print_header(enum hr_usage_format format, const struct hr_usage_label *label);
+void hr_usage_print_header(const struct hr_usage_report *report, const struct hr_usage_label *label);
 
-/* Prints the node's result, or `error` if that is not NULL. False: a figure is missing, or is an estimate. */
-bool hr_usage_print(enum hr_usage_format format, const struct hr_usage_label *label, struct hr_span result,
+/* Prints the node's result, or `error` if that is not NULL. False: a figure is missing, or is not accepted. */
+bool hr_usage_print(const struct hr_usage_report *report, const struct hr_usage_label *label, struct hr_span result,
                     const char *error);
 
 #endif

@@ -40,7 +40,8 @@ enum hr_method hr_http_dashboard_method(struct hr_span path)
 {
     static const enum hr_method offered[] = {
         HR_METHOD_EXPLAIN,          HR_METHOD_USAGE, HR_METHOD_AUDIT_SEARCH, HR_METHOD_OVERRIDES_SET,
-        HR_METHOD_OVERRIDES_DELETE, HR_METHOD_RESET, HR_METHOD_LISTS_ADD,    HR_METHOD_LISTS_REMOVE};
+        HR_METHOD_OVERRIDES_DELETE, HR_METHOD_RESET, HR_METHOD_LISTS_ADD,    HR_METHOD_LISTS_REMOVE,
+        HR_METHOD_INCIDENTS};
     for (size_t i = 0; i < sizeof(offered) / sizeof(offered[0]); i++) {
         if (is_named(path, hr_method_name(offered[i]))) {
             return offered[i];

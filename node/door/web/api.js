@@ -101,7 +101,10 @@
  *            degraded?: boolean, limits?: Counter[]}} Decision
  * @typedef {{attributes: Record<string, unknown>, cost: number}} Question
  * @typedef {{amount: number, ttl_ms: number | null, note: string | null}} Override
- * @typedef {{used: number | null, limit: number, reset_after_ms: number | null, estimate?: boolean}} Usage
+ * @typedef {{used: number | null, limit: number, reset_after_ms: number | null, estimate?: boolean,
+ *            accuracy?: string}} Usage
+ * @typedef {{start_ms: number, length_ms: number, region: string, node: string | null, cause: string, class: string,
+ *            count: number, ongoing?: boolean}} Incident
  * @typedef {{ts: string, node: string, reason: string, decided_by?: string}} LoggedDenial
  * @typedef {"admin" | "not_admin" | "no_tokens"} Access
  */
@@ -179,6 +182,9 @@ export const peek = (question) => call("peek", question);
 
 /** @type {(attributes: Record<string, string>, limit: string) => Promise<Usage>} */
 export const usage = async (attributes, limit) => (await call("usage", {attributes, limits: [limit]})).limits[0];
+
+/** @type {() => Promise<Incident[]>} */
+export const fetchIncidents = async () => (await call("incidents", {})).incidents;
 
 /** @type {(query: object) => Promise<{lines: string[], cursor: string | null}>} */
 export const searchLog = (query) => call("audit.search", query);

@@ -25,6 +25,13 @@ import {regionMembers} from "./timeline.js";
 const LIMITS_MAX = 32;
 const DENIALS_MAX = 20;
 
+/** @type {Record<string, string>} */
+const ACCURACIES = {
+    brief: "brief: off by at most what was sent during incidents, plus units preallocated or lent",
+    pending: "pending: a node or region is away or late",
+    loss: "loss: may be off by any amount",
+};
+
 /** Each call of a search reads a few megabytes of one node's log. */
 const SEARCH_CALLS_MAX = 8;
 
@@ -93,7 +100,9 @@ function usageRow(view, {explained: {name, run_time_override: override}, key, us
         return [name, `unknown of ${whole(usage.limit)}: no region has a strict cap's total`, "", actions];
     }
     const part = usage.limit > 0 ? usage.used / usage.limit : 1;
-    const text = `${usage.estimate ? "about " : ""}${whole(usage.used)} of ${whole(usage.limit)}`;
+    const accuracy = usage.estimate ? usage.accuracy ?? "loss" : "exact"; // an older node names no class
+    const figures = `${whole(usage.used)} of ${whole(usage.limit)}`;
+    const text = accuracy === "exact" ? figures : `about ${figures} (${ACCURACIES[accuracy] ?? ACCURACIES.loss})`;
     return [name, meter(part, part >= 1 ? "denied" : part >= 0.8 ? "would-deny" : "admitted", text),
         usage.reset_after_ms ? duration(usage.reset_after_ms) : "–", actions];
 }

@@ -7,6 +7,7 @@ import {closeCustomer, startCustomerPage} from "./customer.js";
 import {byId, fill, inputById} from "./dom.js";
 import {startExplainBox} from "./explain.js";
 import {clock} from "./format.js";
+import {refreshIncidents} from "./incidents.js";
 import {History, SLOT_MS, Timeline} from "./timeline.js";
 import {renderTraffic} from "./traffic.js";
 
@@ -96,6 +97,7 @@ async function poll() {
     }
     latest = {activity, atEpochMs: Date.now()};
     render(activity);
+    refreshIncidents();
     return activity.members.some((member) => member.coverage === "loading") ? LOADING_POLL_MS : SLOT_MS;
 }
 

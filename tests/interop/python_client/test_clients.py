@@ -105,6 +105,14 @@ class Methods(NodeCase):
         self.assertTrue(client.charge(key, cost=13))
         usage = client.usage(key)["ten"]
         self.assertEqual((usage.used, usage.limit, usage.previous, usage.estimate), (13, 10, None, False))
+        self.assertEqual((usage.accuracy, usage.previous_accuracy), ("exact", "exact"))
+
+    def test_an_estimate_without_a_class_is_a_loss(self):
+        row = {"name": "q", "used": 1, "limit": 9, "reset_after_ms": 0, "previous": 2, "estimate": True}
+        for marks, wanted in (({}, ("loss", "loss")),
+                              ({"accuracy": "brief", "previous_accuracy": "exact"}, ("brief", "exact"))):
+            usage = headroom.Usage.from_wire({**row, **marks})
+            self.assertEqual((usage.accuracy, usage.previous_accuracy), wanted)
 
     @with_both_clients
     def test_a_long_pipeline_keeps_its_order(self, connect):

@@ -50,6 +50,60 @@ class Client(cli.Case):
         return node
 
 
+class Accuracy(Client):
+    """Answers of other releases, and mixtures of classes. ../doors/test_incidents.py has real nodes."""
+
+    def answer(self, *rows):
+        common = {"name": "q", "used": 5, "limit": 9, "reset_after_ms": 1000, "previous": 7, "estimate": True}
+        self.node({"usage": {"limits": [{**common, **row} for row in rows]}})
+
+    def test_the_class_of_a_row_and_the_exit_status(self):
+        for marks, both, previous in [
+            ({"estimate": False}, "exact", "exact"),
+            ({}, "loss", "loss"),
+            ({"accuracy": "later", "previous_accuracy": "later"}, "loss", "loss"),
+            ({"accuracy": "loss", "previous_accuracy": "exact"}, "loss", "exact"),
+            ({"accuracy": "exact", "previous_accuracy": "brief"}, "brief", "brief"),
+            ({"accuracy": "pending", "previous_accuracy": "brief"}, "pending", "brief"),
+            ({"accuracy": "pending", "previous_accuracy": "pending"}, "pending", "pending"),
+        ]:
+            self.answer(marks)
+            for flags, accuracy in ([], both), (["--previous"], previous):
+                for accept, passes in ("exact", ["exact"]), ("brief", ["exact", "brief"]):
+                    with self.subTest(marks=marks, flags=flags, accept=accept):
+                        command, status = ["usage", "k=a", *flags, "--accept", accept], int(accuracy not in passes)
+                        self.assertTrue(self.prints(*command, "--csv", status=status).endswith(f",{accuracy}\n"))
+                        self.assertEqual(json.loads(self.prints(*command, "--json", status=status))["accuracy"],
+                                         accuracy)
+
+    def test_csv_and_json_without_the_flags_have_nothing_new(self):
+        self.answer({"accuracy": "brief", "previous_accuracy": "exact"})
+        self.assertEqual(self.prints("usage", "k=a", "--csv", status=1),
+                         "k,name,used,limit,previous,reset_after_ms,note\na,q,5,9,7,1000,estimate\n")
+        self.assertEqual(list(json.loads(self.prints("usage", "k=a", "--json", status=1))), ["attributes", "limits"])
+
+    def test_a_key_is_as_good_as_its_worst_row(self):
+        self.answer({"estimate": False}, {"accuracy": "loss", "previous_accuracy": "exact"}, {"estimate": False})
+        self.assertEqual(self.prints("usage", "k=a", status=1).splitlines()[:2], [
+            "q  5 of 9, resets in 1s, previous 7",
+            "q  5 of 9, resets in 1s, previous 7 (estimate, loss: may be off by any amount); this period: loss, "
+            "previous: exact"])
+        self.assertEqual(json.loads(self.prints("usage", "k=a", "--accept", "brief", "--json", status=1))["accuracy"],
+                         "loss")
+
+    def test_wrong_usage(self):
+        for value in "loss", "pending", "Brief", "":
+            self.fails(2, "--accept must be exact or brief (see headroom usage --help)", "usage", "k=a", "--accept",
+                       value)
+        self.fails(2, "incidents takes no argument, not eu (see headroom incidents --help)", "incidents", "eu")
+
+    def test_incidents_that_cannot_be_read(self):
+        far = {"start_ms": 2**63, "length_ms": 0, "cause": "crash", "class": "brief", "region": "eu"}
+        for answer in {}, {"incidents": [{}]}, {"incidents": [far]}:
+            self.node({"incidents": answer})
+            self.assertEqual(self.run_headroom("incidents").returncode, 3)
+
+
 class Members(Client):
     def test_members_are_sorted_and_those_that_left_are_hidden(self):
         rows = [("a-1", "us", "alive"), ("eu-10", "eu", "dead"), ("eu-3", "eu", "left"), ("eu-2", "eu", "alive")]

@@ -5,8 +5,9 @@ import subprocess
 
 import cli
 
-COMMANDS = ["audit", "bench", "charge", "check", "config", "explain", "limits", "lists", "local", "members", "peek",
-            "refund", "release", "renew", "replay", "report", "reset", "signals", "status", "test", "token", "top"]
+COMMANDS = ["audit", "bench", "charge", "check", "config", "explain", "incidents", "limits", "lists", "local",
+            "members", "peek", "refund", "release", "renew", "replay", "report", "reset", "signals", "status", "test",
+            "token", "top"]
 
 
 class Usage(cli.Case):

@@ -7,7 +7,7 @@ from door_clients import CHECK, TOKENS, case
 
 ROLES = {
     "check": "check check_many throttle release renew refund charge reset report",
-    "read": "limits.list limits.get members status hot_keys usage explain overrides.get overrides.list",
+    "read": "limits.list limits.get members status hot_keys incidents usage explain overrides.get overrides.list",
     "admin": "limits.put limits.delete members.forget regions.remove regions.recover "
              "chaos.clock signals.set lists.add lists.remove "
              "limits.put_many limits.revert limits.diff reload audit.search overrides.set overrides.set_many "

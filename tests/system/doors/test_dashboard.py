@@ -95,6 +95,7 @@ class Dashboard(doors.Case):
             self.assertEqual(client.ask(f"{ACTIVITY}0").status, status)
             self.assertEqual(client.ask("/dashboard/explain", doors.CHECK).status, status)
             self.assertEqual(client.ask("/dashboard/peek", doors.CHECK).status, status)
+            self.assertEqual(client.ask("/dashboard/incidents", {}).status, status)
             self.assertEqual(client.ask("/dashboard/main.js").status, 200)
             self.assertIn("default-src 'none'", client.ask("/").getheader("Content-Security-Policy"))
         api = self.closing(doors.Http(node, "api", TOKENS["admin"]))

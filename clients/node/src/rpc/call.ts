@@ -6,7 +6,7 @@ import { unknownKey } from "./wire.js";
 
 export const DECIDES = new Set(["check", "check_many", "throttle"]);
 const IDEMPOTENT = new Set([
-  "renew", "release", "reset", "explain", "status", "members", "hot_keys", "limits.list", "limits.get",
+  "renew", "release", "reset", "explain", "status", "members", "hot_keys", "incidents", "limits.list", "limits.get",
   "overrides.get", "overrides.list", "placement", "usage",
 ]);
 const TRANSIENT = new Set(["UNAVAILABLE", "DEADLINE_EXCEEDED"]);

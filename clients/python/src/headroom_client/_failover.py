@@ -30,7 +30,7 @@ log = logging.getLogger("headroom")
 DECIDES = frozenset({"check", "check_many", "throttle"})
 TAKES_ID = frozenset({"check", "charge", "refund"})
 IDEMPOTENT = frozenset({"renew", "release", "reset", "explain", "status", "members", "hot_keys", "limits.list",
-                        "limits.get", "overrides.get", "overrides.list", "placement", "usage"})
+                        "limits.get", "overrides.get", "overrides.list", "placement", "usage", "incidents"})
 ROUTED = frozenset({"check", "throttle"})
 # No other method leaves remembered denials in force. A release frees only slots, whose denials are not remembered.
 KEEPS_DENIALS = DECIDES | {"charge", "report", "renew", "release", "usage"}
