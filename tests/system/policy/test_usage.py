@@ -186,7 +186,8 @@ class Regions(Figures):
         set_clocks([us], 0)
         self.charge(us, 5)
         result = headroom(us, "usage", "api_key=k0", "--limits", "calls")
-        self.assertRegex(result.stdout.decode(), r"^calls  5 of 1000, resets in .*, previous 1300 \(estimate\)\n$")
+        self.assertRegex(result.stdout.decode(),
+                         r"^calls  5 of 1000, resets in .*, previous 1300 \(estimate, pending: .*; ask again\)\n$")
         self.assertEqual(result.returncode, 1)
         eu.resume()
         set_clocks([eu], 0)
