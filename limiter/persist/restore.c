@@ -152,15 +152,6 @@ void hr_limiter_charge_reserved(struct hr_cell *cell, struct hr_version *version
     (void)hr_state_book(&cell->state, rule, hr_min(units, left), context);
 }
 
-void hr_limiter_flag_reserved(const struct hr_limiter *limiter, struct hr_cell *cell)
-{
-    const struct hr_version *version = hr_cell_version(limiter, cell);
-    if (hr_algorithm_has_calendar(version->rule.algorithm) &&
-        (version->is_dormant || hr_limiter_is_reserved(limiter, version))) {
-        cell->flags |= HR_CELL_ASSUMED;
-    }
-}
-
 /* The version is made from the snapshot's numbers, so they are validated first. */
 static enum hr_err check_dormant(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
                                  struct hr_version **ret_version)

@@ -42,7 +42,4 @@ struct hr_reserved hr_limiter_reserved_of(const struct hr_counter_snapshot *snap
 void hr_limiter_charge_reserved(struct hr_cell *cell, struct hr_version *version, struct hr_reserved reserved,
                                 struct hr_context *context);
 
-/* After a crash or a failover: a `reserved` quota has all its charges, but may lack a refund. */
-void hr_limiter_flag_reserved(const struct hr_limiter *limiter, struct hr_cell *cell);
-
 #endif
