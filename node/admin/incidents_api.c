@@ -55,10 +55,12 @@ static void pack_entry(const struct hr_control *control, const struct hr_estimat
                        const struct entry *entry, struct hr_packer *out)
 {
     const struct hr_incident *incident = &entry->incident;
+    /* A brief incident includes the whole of its last second. */
+    const uint64_t last_ms = hr_cause_class(incident->cause) == HR_ACCURACY_BRIEF ? 1000 : 0;
     struct hr_map map = hr_map_begin(out);
     hr_map_add_number(&map, "start_ms", (uint64_t)incident->start_s * 1000);
-    hr_map_add_number(&map, "end_ms", (uint64_t)incident->end_s * 1000);
-    hr_map_add_number(&map, "length_ms", (uint64_t)incident->length_s * 1000);
+    hr_map_add_number(&map, "end_ms", (uint64_t)incident->end_s * 1000 + last_ms);
+    hr_map_add_number(&map, "length_ms", (uint64_t)incident->length_s * 1000 + last_ms * incident->count);
     hr_map_add_text(&map, "region", entry->region);
     hr_map_add_text(&map, "node", node_name(control, incident));
     hr_map_add_text(&map, "cause", hr_cause_name(incident->cause));
