@@ -24,7 +24,7 @@ def start_without_writes(node):
 
 def usage(node):
     row = node.client().ask("usage", attributes=ANN)["limits"][0]
-    return row["used"], row.get("estimate", False)
+    return row["used"], row.get("accuracy", "exact")
 
 
 def check(node):
@@ -34,13 +34,13 @@ def check(node):
     line, log = start_without_writes(node)
     assert line == "" and "cannot write to the store" in log, line + log
     node.start()
-    assert usage(node) == (8, False)
+    assert usage(node) == (8, "exact")
 
     node.kill()
     line, log = start_without_writes(node)
     assert line.startswith("headroomd: rpc"), log
     node.start()
-    assert usage(node) == (8, True)
+    assert usage(node) == (8, "brief")
 
 
 def main():

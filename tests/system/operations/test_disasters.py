@@ -17,6 +17,10 @@ COUNT = 30
 QUOTA = customers.QUOTA
 
 
+def accuracy(node, kind="regional", customer="c0"):
+    return node.ask("usage", attributes={kind: customer})["limits"][0].get("accuracy", "exact")
+
+
 def has_all_partitions():
     """Whether the first node has them, as owner or standby."""
     return case.OPTIONS.single_owner in ("owner", "standby")
@@ -99,7 +103,7 @@ class Disasters(deployment.Case):
             "eu", "regional", "journal", peek=True)["limits"][0]["remaining"] == QUOTA - 33)
         self.assertEqual(self.people.ask("eu", "regional", "special", peek=True)["limits"][0]["remaining"], 7)
         for kind, customer in (one for one in self.people.counters if one[0] != "strict"):  # that has no `used`
-            self.assertTrue(survivor.ask("usage", attributes={kind: customer})["limits"][0]["estimate"])
+            self.assertEqual(accuracy(survivor, kind, customer), "loss")
         self.drain_strict()
 
         survivor.kill()  # the forced map is stored
@@ -186,16 +190,12 @@ class Disasters(deployment.Case):
 
     def test_a_restore_without_counters_marks_usage(self):
         [node] = self.deploy(customers.LIMITS, eu=1).start().nodes
-
-        def is_marked():
-            return node.ask("usage", attributes={"regional": "c0"})["limits"][0].get("estimate")
-
         node.stop()
         self.saved(node)
         node.systemctl("start")
-        self.assertFalse(is_marked())
+        self.assertEqual(accuracy(node), "exact")
         node.shell(f"headroom restore {self.folder}/eu-1.backup")
-        self.assertTrue(is_marked())
+        self.assertEqual(accuracy(node), "loss")
 
     def test_two_survivors_of_five_continue_together_and_an_old_disk_does_not_replace_newer_counts(self):
         first, second, *lost = self.spend(eu=5)
@@ -245,7 +245,7 @@ class Disasters(deployment.Case):
         self.assertIn("may have gone on without this node", reclaim("1"))
         self.assert_kept(held["regional"], "regional", 500, QUOTA)
         self.assertEqual(self.remaining("strict"), [0] * COUNT)
-        self.assertTrue(nodes[0].ask("usage", attributes={"regional": "c0"})["limits"][0]["estimate"])
+        self.assertEqual(accuracy(nodes[0]), "loss")
         self.assertEqual("only for the partitions" in reclaim("12"), not all(held["strict"]))
         self.assert_kept(held["strict"], "strict", 250, 0)
         self.assertNotIn("forfeits", reclaim("123"))

@@ -23,6 +23,7 @@ OTHERS = {"slots": {"algorithm": "concurrency", "slots": 900, "ttl": "1h"},
                                                  "steps": [{"after": 5, "do": "block", "for": "1h"}]}}}
 LIMITS = "limits: " + str([{"name": kind.replace("_", "-"), "key": [kind], **rule, "scope": "global", "cap": "loose"}
                            for kind, rule in {**RULES, **OTHERS}.items()])
+EXACT, LOSS = "exact", "loss"
 
 
 def ask(node, method, kind, user, **params):
@@ -168,7 +169,7 @@ class Return(deployment.Case):
             rows = {(node.name, name): ask(node, "usage", name, user)["limits"][0]
                     for node, name in itertools.product(nodes, expected)}
             return [f"{key} has {row}" for key, row in rows.items()
-                    if (row["used"], row.get("estimate", False)) != expected[key[1]]]
+                    if (row["used"], row.get("accuracy", EXACT)) != expected[key[1]]]
 
         customers.Customers.wait_for(f"usage is {expected}", wrong)
 
@@ -200,16 +201,16 @@ class Return(deployment.Case):
 
         self.reload(eu, strict={"scope": "global"}, regional={}, cleared={})
         spend(eu, "ann", 50, self.NAMES)
-        self.await_usage([eu], regional=(450, False))
+        self.await_usage([eu], regional=(450, EXACT))
         self.reload(eu)
         ask(eu, "reset", "cleared", "ann", limits=["cleared"])
-        self.await_usage([eu], plain=(450, False), strict=(450, False), regional=(450, False), cleared=(0, False))
+        self.await_usage([eu], plain=(450, EXACT), strict=(450, EXACT), regional=(450, EXACT), cleared=(0, EXACT))
 
         eu.write(regions=both, **joined)
         eu.systemctl("restart")
         us.systemctl("start")
-        self.await_usage(where.nodes, plain=(450, False), fresh=(50, False), strict=(450, True), regional=(450, True),
-                         cleared=(400, True))
+        self.await_usage(where.nodes, plain=(450, EXACT), fresh=(50, EXACT), strict=(450, LOSS), regional=(450, LOSS),
+                         cleared=(400, LOSS))
 
     def test_a_new_region_is_not_taken_for_one_that_returns(self):
         where = self.deploy(self.limits(regional={}), eu=3, us=1)
@@ -233,7 +234,7 @@ class Return(deployment.Case):
         for node in where.nodes:
             self.reload(node)
         for user in users:
-            self.await_usage([eu[0], us], user, plain=(60, False), regional=(60, False))
+            self.await_usage([eu[0], us], user, plain=(60, EXACT), regional=(60, EXACT))
 
     def test_loose_usage_that_new_weights_divide_for_a_strict_cap_counts_once(self):
         where = self.deploy(self.limits(), eu=1, us=1)
@@ -262,7 +263,7 @@ class Return(deployment.Case):
         weigh(1)
         for node in where.nodes:
             self.reload(node)
-        self.await_usage(where.nodes, plain=(350, False), strict=(350, True))
+        self.await_usage(where.nodes, plain=(350, EXACT), strict=(350, LOSS))
 
 
 if __name__ == "__main__":

@@ -61,7 +61,7 @@ class Quota(case.Case):
         for key in KEYS:
             self.assertEqual(self.nodes[0].ask("charge", attributes={"api_key": key}, cost=cost), {"charged": True})
 
-    def expect(self, used, previous, estimate=False):
+    def expect(self, used, previous, accuracy="exact"):
         """At every node. A key that has spent nothing has 0 for each figure that is known."""
         def figures():
             try:
@@ -69,10 +69,12 @@ class Quota(case.Case):
                         for node in self.nodes for key in KEYS + ["idle"]}
             except rpc.Refused as refused:
                 return str(refused)
-            return {(key == "idle", row["used"], row.get("previous"), row.get("estimate", False))
+            return {(key == "idle", row["used"], row.get("previous"), row.get("accuracy", "exact"),
+                     row.get("estimate", False))
                     for (_, _, key), row in rows.items()}
 
-        wanted = {(False, used, previous, estimate), (True, 0, previous and 0, estimate)}
+        mark = accuracy, accuracy != "exact"
+        wanted = {(False, used, previous, *mark), (True, 0, previous and 0, *mark)}
         end = time.monotonic() + 20
         while (found := figures()) != wanted and time.monotonic() < end:
             time.sleep(0.05)
@@ -88,7 +90,7 @@ class Quota(case.Case):
         for used, wrong in enumerate((quota(zone=OTHER_ZONE, more=more), quota("year", more=more)), 1):
             self.reload(wrong)
             self.charge(1)
-            self.expect(used, None, estimate=True)
+            self.expect(used, None, "loss")
             self.reload(quota(more=more))
             self.expect(used, 1300)
         self.reload(quota(keeps=False, more=more))
@@ -112,7 +114,7 @@ class Region(Quota):
         self.expect(0, 0)
         self.charge(1)
         self.reload(quota())
-        self.expect(1, None, estimate=True)
+        self.expect(1, None, "loss")
 
     def test_keep_previous_that_comes_late_is_absent_at_every_door(self):
         self.start(quota(keeps=False))
@@ -150,13 +152,13 @@ class Region(Quota):
         self.step_clocks(16)
         self.expect(0, 1300)
         self.charge(5)
-        for limit, previous, estimate in (quota(zone=OTHER_ZONE), None, True), (quota(), 1300, False):
+        for limit, previous, accuracy in (quota(zone=OTHER_ZONE), None, "loss"), (quota(), 1300, "exact"):
             region.set_limits(case.limits_file(limit))
             for node in self.nodes:
                 node.stop()
                 node.start()
                 region.settle()
-            self.expect(5, previous, estimate)
+            self.expect(5, previous, accuracy)
         region.add().start()
         region.settle()
         self.expect(5, 1300)

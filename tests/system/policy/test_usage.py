@@ -56,14 +56,14 @@ def go_to_yesterday(nodes):
     cluster.until("it is yesterday", lambda: all(is_evening(node, key) for node in nodes for key in KEYS))
 
 
-def figures(node, key, takes_estimates=False):
-    """(used, previous) of both quotas, or None while there is no exact answer."""
+def figures(node, key, accuracy="exact"):
+    """(used, previous) of both quotas, or None while `used` has another accuracy."""
     try:
         rows = node.ask("usage", attributes={"api_key": key}, limits=["calls", "exports"])["limits"]
     except rpc.Refused:
         return None
-    is_exact = takes_estimates or not any(row.get("estimate") for row in rows)
-    return [(row["used"], row.get("previous")) for row in rows] if is_exact else None
+    marks = {(row.get("accuracy", "exact"), row.get("estimate", False)) for row in rows}
+    return [(row["used"], row.get("previous")) for row in rows] if marks == {(accuracy, accuracy != "exact")} else None
 
 
 def headroom(node, *arguments, stdin=None):
@@ -77,11 +77,11 @@ class Figures(case.Case):
             self.assertEqual(node.ask("charge", attributes={"api_key": key, "route": "export"}, cost=cost),
                              {"charged": True})
 
-    def await_figures(self, nodes, used, previous, takes_estimates=False):
+    def await_figures(self, nodes, used, previous, accuracy="exact"):
         for node in nodes:
             for key in KEYS:
                 cluster.until(f"{key} has {used} and {previous} at {node.region} {node.name}",
-                              lambda node=node, key=key: figures(node, key, takes_estimates) == [(used, previous)] * 2)
+                              lambda node=node, key=key: figures(node, key, accuracy) == [(used, previous)] * 2)
 
 
 class Region(Figures):
@@ -109,19 +109,18 @@ class Region(Figures):
         self.charge(region.nodes[0], 5)
         region.nodes[2].start()
         region.settle()
-        self.await_figures(region.nodes, 5, 1300, takes_estimates=True)  # the crash has marked some
+        self.await_figures(region.nodes, 5, 1300, "brief")
         for node in region.nodes:
             node.stop()
         region.start()
-        self.await_figures(region.nodes, 5, 1300, takes_estimates=True)
+        self.await_figures(region.nodes, 5, 1300, "brief")
 
         for node in region.nodes:
             node.kill()
             subprocess.run(["rm", "-rf", node.data], check=True)
         region.start()
         self.assertEqual(headroom(region.nodes[0], "restore", backup).returncode, 0)
-        self.await_figures(region.nodes, 0, 1300, takes_estimates=True)
-        self.assertEqual([figures(region.nodes[0], key) for key in KEYS], [None] * len(KEYS))
+        self.await_figures(region.nodes, 0, 1300, "loss")
 
     def test_a_quota_in_shadow_counts_its_excess_while_the_owner_is_silent(self):
         region = self.start(3, 1, "1s")

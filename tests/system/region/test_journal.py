@@ -1,6 +1,5 @@
 """What a node has accepted without the owner reaches the right period in the right order, on real processes."""
 import calendar
-import collections
 import os
 import pathlib
 import time
@@ -56,16 +55,11 @@ class Journal(Usage):
         self.links.heal()
         self.await_healing()
 
-    def assert_exact_or_marked(self):
-        """Reads until the marks of the whole region have ended, which idle customers show."""
-        idle = {("tokens", f"idle {name}"): 0 for name in NAMES}
-        self.ledger = collections.Counter({**idle, **self.ledger})
-
-        def has_healed():
-            exact = {key: one for key, one in self.figures(self.cluster.nodes[0]).items() if not one.is_estimate}
-            self.assert_as_told(exact)
-            return len(exact.keys() & idle.keys()) > 0.9 * len(idle)
-        cluster.until("idle customers are exact", has_healed)
+    def assert_brief_within(self, units):
+        """`units` is the change that may be lost for each customer."""
+        figures = self.final_figures(self.cluster.nodes[0])
+        self.assertEqual({key: figure for key, figure in figures.items()
+                          if figure.accuracy != "brief" or abs(figure.used - self.ledger[key]) > units}, {})
 
     def test_metrics_show_its_size_and_age(self):
         node = self.cut_off(DAILY)
@@ -76,7 +70,7 @@ class Journal(Usage):
         self.assertEqual(samples.sum("journal_entries"), len(NAMES))
         self.assertTrue(1 <= samples.sum("journal_age_seconds") <= time.monotonic() - began)
         self.links.heal()
-        self.assert_exact()
+        self.assert_right()
         samples = scrape.Samples([node])
         self.assertEqual((samples.sum("journal_entries"), samples.sum("journal_age_seconds")), (0, 0))
 
@@ -104,7 +98,7 @@ class Journal(Usage):
         node = self.cut_off(DAILY)
         self.spend([node], [call(name, 7) for name in NAMES])
         self.reboot(node, -400 * DAY_S)
-        self.assert_exact()
+        self.assert_right()
 
     def test_refunds_are_booked_or_marked_after_a_reboot_with_a_wrong_clock(self):
         node = self.cut_off(DAILY)
@@ -112,7 +106,7 @@ class Journal(Usage):
         self.refund(node, [call(name, 2) for name in NAMES])
         self.ledger.subtract({("tokens", name): 2 for name in NAMES})
         self.reboot(node, 2 * DAY_S)
-        self.assert_exact_or_marked()
+        self.assert_brief_within(2)
 
     def test_charges_are_booked_or_marked_after_a_wrong_period_was_rolled_back(self):
         node = self.cut_off(DAILY)
@@ -123,8 +117,7 @@ class Journal(Usage):
                 one.ask("reload")
             time.sleep(0.2)  # ten scans of the journal
         self.links.heal()
-        self.await_healing()
-        self.assert_exact_or_marked()
+        self.assert_brief_within(7)
 
     def test_charges_are_booked_or_marked_after_a_wrong_key_was_rolled_back(self):
         def reload(limit):
@@ -138,7 +131,7 @@ class Journal(Usage):
         self.links.heal()
         self.await_healing()
         reload(DAILY)
-        self.assert_exact_or_marked()
+        self.assert_brief_within(7)
 
     def test_a_settle_is_not_confirmed_if_a_full_journal_drops_a_part(self):
         def dropped():
@@ -164,8 +157,7 @@ class Journal(Usage):
         self.ledger.subtract({("tokens", name): 15 for name in owned})
         self.cluster.settle(nodes[:2])
         self.links.heal()
-        self.await_healing()
-        self.assert_exact_or_marked()
+        self.assert_brief_within(15)
 
     def test_a_global_quota_of_the_only_region_keeps_what_its_cut_off_owner_has_booked(self):
         nodes = self.start_in_the_evening(DAILY + ", scope: global, durability: periodic, on_unavailable: local")
@@ -175,7 +167,7 @@ class Journal(Usage):
         self.cluster.settle(nodes[:2])
         self.spend(nodes[:2], [call(name, 3) for name in owned])
         self.links.heal()
-        self.assert_exact()
+        self.assert_right()
 
     def test_the_settle_of_a_rate_follows_its_reservation(self):
         rates = "token_bucket", "fixed_window", "sliding_window", "sliding_log"

@@ -71,19 +71,19 @@ class Layout(case.Case):
         self.check_counts()
 
     def test_usage_is_marked_when_a_node_without_counters_loses_its_journal(self):
-        def is_estimate():
-            return roles[0].ask("usage", attributes={"user": "u0"})["limits"][0].get("estimate", False)
+        def accuracy():
+            return roles[0].ask("usage", attributes={"user": "u0"})["limits"][0].get("accuracy", "exact")
 
         region = self.start("single-owner", 1)
         roles = self.roles()
         [other] = set(region.nodes) - set(roles)
-        cluster.until("usage is exact", lambda: not is_estimate())
+        cluster.until("usage is exact", lambda: accuracy() == "exact")
         other.kill()
         shutil.rmtree(other.data)
         other.start()
         self.assertEqual(self.roles(), roles)
         cluster.until("it is back", lambda: roles[0].ask("status")["cluster"]["nodes_away"] == 0)
-        cluster.until("usage is marked", is_estimate)
+        cluster.until("usage is marked as a loss", lambda: accuracy() == "loss")
 
     def test_the_layout_changes_when_the_last_node_agrees(self):
         region = self.start("spread", 100)

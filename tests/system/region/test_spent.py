@@ -21,7 +21,7 @@ CUSTOMERS_AT_ONCE = 20
 CHECKS_AT_ONCE = 40
 PAUSES = 25
 
-Figure = collections.namedtuple("Figure", "customer admitted used is_estimate")
+Figure = collections.namedtuple("Figure", "customer admitted used accuracy")
 
 
 class Starved(case.Case):
@@ -29,6 +29,7 @@ class Starved(case.Case):
         super().setUp()
         self.cluster = self.region(LIMITS, deadline=None, counters="1M").start()
         self.admitted = collections.Counter()  # by customer, as callers were told
+        self.sent = []  # (customer, Unix milliseconds) of each try
         self.lock = threading.Lock()
 
     def ask(self, pool, dice, requests):
@@ -37,6 +38,7 @@ class Starved(case.Case):
 
         def attempt():
             left = [i for i in range(len(requests)) if i not in answers]
+            self.sent += [(requests[i]["attributes"]["customer"], 1000 * time.time()) for i in left]
             got = pool.ask_all([(dice.randrange(3), "check", requests[i]) for i in left])
             answers.update((i, one) for i, one in zip(left, got) if isinstance(one, dict))
             return len(answers) == len(requests)
@@ -82,7 +84,7 @@ class Starved(case.Case):
             caller.result()
 
     def usage(self):
-        """Each customer's rows, once no node has anything left to tell an owner."""
+        """Each customer's rows, once no node has anything left to tell an owner and no figure is pending."""
         nodes, customers = self.cluster.nodes, list(self.admitted)
 
         def read():
@@ -90,27 +92,38 @@ class Starved(case.Case):
                 return None
             with contextlib.closing(cluster.Pool(nodes)) as pool:
                 answers = pool.ask_all([(0, "usage", {"attributes": {"customer": one}}) for one in customers])
-            return all(isinstance(one, dict) for one in answers) and answers
+            return all(isinstance(one, dict) and all(row.get("accuracy") != "pending" for row in one["limits"])
+                       for one in answers) and answers
         self.cluster.settle()
         return dict(zip(customers, (answer["limits"] for answer in cluster.until("the journals are empty", read))))
+
+    def excess_bounds(self):
+        """By customer: the checks sent during incidents, and what a failover may find preallocated."""
+        incidents = self.cluster.nodes[0].ask("incidents")["incidents"]
+        exposed = collections.Counter(customer for customer, sent_ms in self.sent
+                                      if any(one["start_ms"] <= sent_ms <= one["end_ms"] for one in incidents))
+        return exposed + collections.Counter(dict.fromkeys(self.admitted, QUOTA // 8))
 
     def test_no_charge_is_lost_after_a_crash_and_pauses(self):
         total = 0
         for turn in itertools.count():
             self.admitted.clear()
+            self.sent.clear()
             node = self.dice.choice(self.cluster.nodes)
             node.kill()
             self.cluster.settle()
             node.start()
             self.cluster.settle()
             self.starve_under_load(f"turn {turn}")
-            figures = [Figure(customer, self.admitted[customer], row["used"], row.get("estimate", False))
+            figures = [Figure(customer, self.admitted[customer], row["used"], row.get("accuracy", "exact"))
                        for customer, rows in self.usage().items() for row in rows]
             total += self.admitted.total()
             print(f"{total} admitted; of {len(figures)} counters in this turn, "
                   f"{sum(one.used > one.admitted for one in figures)} count more than callers were told", flush=True)
             self.assertEqual([one for one in figures if one.admitted > min(one.used, QUOTA)], [])
-            self.assertEqual([one for one in figures if one.admitted != one.used and not one.is_estimate], [])
+            bounds = self.excess_bounds()
+            self.assertEqual({one.accuracy for one in figures}, {"brief"})  # the crash is in this period
+            self.assertEqual([one for one in figures if one.used - one.admitted > bounds[one.customer]], [])
             if total >= self.times(1, 300_000):
                 break
 

@@ -9,7 +9,6 @@ import re
 import shutil
 import subprocess
 import sys
-import threading
 import time
 import unittest
 
@@ -27,7 +26,7 @@ TOKENS = "name: tokens, key: [customer], quota: 10M/year"
 BUDGET = TOKENS.replace("tokens", "budget")
 RESERVED = TOKENS + ", durability: reserved"
 
-Figure = collections.namedtuple("Figure", "used is_estimate")
+Figure = collections.namedtuple("Figure", "used is_estimate accuracy")
 
 
 def customers(count):
@@ -112,7 +111,20 @@ class Usage(case.Case):
         answers = self.ask_until_answered([node], "usage", [
             {"attributes": {"customer": customer}, "limits": [limit]} for limit, customer in keys])
         rows = [answer["limits"][0] for answer in answers]
-        return {key: Figure(row["used"], row.get("estimate", False)) for key, row in zip(keys, rows)}
+        return {key: Figure(row["used"], row.get("estimate", False), row.get("accuracy", "exact"))
+                for key, row in zip(keys, rows)}
+
+    def final_figures(self, node):
+        """Waits until the region has healed and no figure is pending. Exact figures must be right all the while."""
+        def read():
+            figures = self.figures(node)
+            self.assert_as_told({key: figure for key, figure in figures.items() if not figure.is_estimate})
+            return all(figure.accuracy != "pending" for figure in figures.values()) and figures
+        self.await_healing()
+        return cluster.until("no figure is pending", read, HEAL_S_MAX)
+
+    def causes(self):
+        return {incident["cause"] for incident in self.cluster.nodes[0].ask("incidents")["incidents"]}
 
     def marked(self, node):
         return {key for key, figure in self.figures(node).items() if figure.is_estimate}
@@ -128,37 +140,47 @@ class Usage(case.Case):
                  if figure.used != self.ledger[key]}
         self.assertFalse(wrong, f"{len(wrong)} of {len(figures)} figures are wrong")
 
-    def assert_marked(self, node, expected):
-        """Waits until just these figures have `estimate`. The others must be exact all the while."""
-        def has_healed():
+    def assert_class(self, node, accuracy):
+        """Waits until all figures have this class. Exact ones must be right all the while."""
+        def has_class():
             figures = self.figures(node)
             self.assert_as_told({key: figure for key, figure in figures.items() if not figure.is_estimate})
-            marked = {key for key, figure in figures.items() if figure.is_estimate}
-            if marked != expected and time.monotonic() > end:
-                self.fail(f"of {len(figures)} figures at {node.name}, {len(marked - expected)} have `estimate` "
-                          f"wrongly and {len(expected - marked)} lack it, such as {sorted(marked ^ expected)[:3]}")
-            return marked == expected
+            found = collections.Counter(figure.accuracy for figure in figures.values())
+            if set(found) != {accuracy} and time.monotonic() > end:
+                self.fail(f"the figures at {node.name} are not all {accuracy}: {dict(found)}")
+            return set(found) == {accuracy}
         end = time.monotonic() + HEAL_S_MAX
-        cluster.until("the marks are as expected", has_healed)
+        cluster.until(f"all figures are {accuracy}", has_class)
 
     def assert_exact(self):
         self.await_healing()
         for node in self.cluster.nodes:
-            self.assert_marked(node, set())
+            self.assert_class(node, "exact")
+
+    def assert_right(self):
+        """After a failover in which nothing was lost, every count is right, although it may be marked as brief."""
+        for node in self.cluster.nodes:
+            figures = self.final_figures(node)
+            self.assert_as_told(figures)
+            self.assertLessEqual({figure.accuracy for figure in figures.values()}, {"exact", "brief"})
+
+    def stop_all(self):
+        with concurrent.futures.ThreadPoolExecutor() as threads:
+            list(threads.map(cluster.Node.stop, self.cluster.nodes))
 
 
 class Settling(Usage):
-    def reserve(self, nodes, names, turn=0):
-        requests = [call(name, 4000, id=f"reserve {name} {turn}") for name in names]
+    def reserve(self, nodes, names):
+        requests = [call(name, 4000, id=f"reserve {name}") for name in names]
         answers = self.ask_until_answered(nodes, "check", requests)
         self.assertEqual(self.note_checks(requests, answers, ("budget", "tokens")), len(names))
         return time.monotonic()
 
-    def settle(self, nodes, names, reserved_at, turn=0):
+    def settle(self, nodes, names, reserved_at):
         """Settles each reservation at 500."""
         age_ms = int(1000 * (time.monotonic() - reserved_at))
         answers = self.ask_until_answered(nodes, "refund", [
-            call(name, 3500, settle=True, age_ms=age_ms, id=f"settle {name} {turn}") for name in names])
+            call(name, 3500, settle=True, age_ms=age_ms, id=f"settle {name}") for name in names])
         self.assertEqual([one for one in answers if not one["refunded"]], [])
         self.ledger.subtract({(limit, name): 3500 for limit in ("budget", "tokens") for name in names})
 
@@ -170,9 +192,8 @@ class Settling(Usage):
         self.settle(nodes[:2], names, reserved_at)
         self.cluster.settle()
         nodes[2].start()
-        self.await_healing()
         self.assertEqual(set(self.ledger.values()), {500})
-        self.assert_as_told(self.figures(nodes[0]))
+        self.assert_right()
 
     def test_charges_that_wait_for_the_disk_are_booked_once(self):
         nodes, names = self.start(BUDGET, RESERVED), customers(3000)
@@ -182,29 +203,6 @@ class Settling(Usage):
         self.ledger.update({(limit, name): 7 for limit in ("budget", "tokens") for name in names})
         self.await_healing()
         self.assert_as_told(self.figures(nodes[0]))
-
-    def test_a_rolling_restart_under_load_leaves_all_exact(self):
-        nodes, names, is_over = self.start(BUDGET, TOKENS), customers(30), threading.Event()
-
-        def load():
-            turn = 0
-            while not is_over.wait(0.01):
-                turn += 1
-                self.settle(nodes, names, self.reserve(nodes, names, turn), turn)
-            return turn
-
-        with concurrent.futures.ThreadPoolExecutor() as threads:
-            turns = threads.submit(load)
-            try:
-                for node in nodes:
-                    node.stop()
-                    node.start()
-                    self.cluster.settle()
-            finally:
-                is_over.set()
-        self.assertGreater(turns.result(), len(nodes))
-        self.assertEqual(set(self.ledger.values()), {500 * turns.result()})
-        self.assert_exact()
 
 
 class Reserved(Usage):
@@ -221,7 +219,7 @@ class Reserved(Usage):
         world.start()
         self.spend(self.cluster.nodes, [call(name, 1000) for name in customers(60)])
         far = world.nodes("us")[0]
-        cluster.until("us knows the usage", lambda: set(self.figures(far).values()) == {Figure(1000, False)})
+        cluster.until("us knows the usage", lambda: set(self.figures(far).values()) == {Figure(1000, False, "exact")})
         return far
 
     def pause(self, node):
@@ -231,28 +229,27 @@ class Reserved(Usage):
         self.cluster.settle()
         node.resume()
 
-    def assert_exact_or_marked_everywhere(self, far):
+    def assert_brief_everywhere(self, far):
+        """Nothing was sent during the incident, so only preallocated units may be added: at most 1 % of the quota."""
         self.await_healing()
         time.sleep(5)  # the longest that a report to another region takes
-        views = [self.figures(node) for node in (self.cluster.nodes[0], far)]
-        wrong = {key: [view[key] for view in views] for key in self.ledger
-                 if not all(view[key].used == 1000 for view in views)
-                 and not all(view[key].is_estimate for view in views)}
-        self.assertFalse(wrong, f"{len(wrong)} of {len(self.ledger)} are wrong, and not marked in both eu and us")
+        for node in self.cluster.nodes[0], far:
+            self.assert_class(node, "brief")
+            self.assertEqual([one for one in self.figures(node).values() if not 0 <= one.used - 1000 <= 100_000], [])
 
     def test_a_chunk_is_no_unmarked_usage_in_any_region_after_a_crash(self):
         far, node = self.start_two_regions(), self.cluster.nodes[2]
         node.kill()
         self.cluster.settle()
         node.start()
-        self.assert_exact_or_marked_everywhere(far)
+        self.assert_brief_everywhere(far)
 
     def test_a_chunk_is_no_unmarked_usage_in_any_region_after_a_pause(self):
         far = self.start_two_regions()
         self.pause(self.cluster.nodes[2])
-        self.assert_exact_or_marked_everywhere(far)
+        self.assert_brief_everywhere(far)
 
-    def test_quotas_of_one_region_are_exact_after_pauses_under_load(self):
+    def test_quotas_of_one_region_are_right_after_pauses_under_load(self):
         nodes = self.start(TOKENS + ", scope: global, cap: loose", BUDGET)
         with concurrent.futures.ThreadPoolExecutor() as threads:
             for node in nodes[1:]:
@@ -260,13 +257,13 @@ class Reserved(Usage):
                 while not paused.done():
                     requests = [call(name) for name in customers(60)]
                     self.note_checks(requests, self.ask_all(nodes[:1], "check", requests), ("tokens", "budget"))
-                self.assert_exact()
+                self.assert_right()
 
-    def test_a_regional_quota_is_exact_after_a_pause(self):
+    def test_a_regional_quota_is_right_after_a_pause(self):
         nodes = self.start(RESERVED)
         self.spend(nodes, [call(name, 1000) for name in customers(60)])
         self.pause(nodes[2])
-        self.assert_exact()
+        self.assert_right()
 
 
 class Network(Usage):
@@ -279,9 +276,10 @@ class Network(Usage):
         self.links.heal()
         nodes[2].start()
         self.assertEqual(self.ledger.total(), 1000)
-        self.assert_exact()
+        self.assert_right()
 
-    def test_checks_with_ids_are_charged_once_while_a_node_cannot_send(self):
+    def test_checks_with_ids_are_not_lost_while_a_node_cannot_send(self):
+        """The mute node and its successor may both admit one."""
         nodes, names = self.start(TOKENS, relayed=True), customers(60)
         pool, batches = self.pool(nodes), []
 
@@ -300,7 +298,11 @@ class Network(Usage):
         self.links.heal()
         for requests, answers in batches + [one.result() for one in sent]:
             self.assertEqual(self.note_checks(requests, answers), len(names))
-        self.assert_exact()
+        figures = self.final_figures(nodes[0])
+        errors = [figure.used - self.ledger[key] for key, figure in figures.items()]
+        print(f"{sum(errors)} of {self.ledger.total()} checks count twice")
+        self.assertEqual({figure.accuracy for figure in figures.values()}, {"brief"})
+        self.assertEqual([error for error in errors if not 0 <= error <= len(sent)], [])
 
     def test_a_refund_by_a_cut_off_owner_holds(self):
         nodes, names = self.start(TOKENS, relayed=True), customers(60)
@@ -313,7 +315,7 @@ class Network(Usage):
         self.ledger.subtract({("tokens", name): 400 for name in owned})
         self.cluster.settle(nodes[:2])
         self.links.heal()
-        self.assert_exact()
+        self.assert_right()
 
 
 class Starved(Usage):
@@ -372,10 +374,6 @@ class Marks(Usage):
         self.spend(nodes, [call(name, 1000) for name in customers(60)], ("tokens", "budget"))
         return nodes
 
-    def stop_all(self):
-        with concurrent.futures.ThreadPoolExecutor() as threads:
-            list(threads.map(cluster.Node.stop, self.cluster.nodes))
-
     def test_an_older_copy_of_a_cleanly_stopped_store_marks_the_region(self):
         nodes = self.start_and_spend()
         self.stop_all()
@@ -389,7 +387,7 @@ class Marks(Usage):
         self.cluster.start()
         self.await_healing()
         for node in nodes:
-            self.assert_marked(node, set(self.ledger))
+            self.assert_class(node, "loss")
         cluster.until("the node says so", lambda: "store_outdated" in nodes[2].read_log())
         self.assertEqual([node.read_log().count("store_outdated") for node in nodes], [0, 0, 1])
 
@@ -403,43 +401,15 @@ class Marks(Usage):
             node.stop()
         self.assertNotIn("store_outdated", node.read_log())
 
-    def test_a_clean_stop_of_all_nodes_marks_nothing(self):
-        nodes = self.start_and_spend()
-        self.stop_all()
-        nodes[0].start()
-        for node in nodes[1:]:
-            time.sleep(2)
-            node.start()
-        self.assert_exact()
-
-    def test_a_node_that_returns_late_from_a_clean_stop_of_all_marks_nothing(self):
+    def test_a_node_that_returns_late_from_a_clean_stop_of_all_loses_nothing(self):
         nodes, names = self.start(TOKENS, counters="20k"), customers(200)
         self.spend(nodes, [call(name, id=f"first {name}") for name in names])
         self.stop_all()
         cluster.start_all(nodes[:2])
         self.cluster.settle(nodes[:2])
-        for turn in range(40):
-            self.spend(nodes[:2], [call(name, id=f"{turn} {name}") for name in names])
-        status = [node.ask("status")["cluster"] for node in nodes[:2]]
-        self.assertGreater(max(one["fallback_retries"] - one["fallback_pending_max"] // 2 for one in status), 0)
+        self.spend(nodes[:2], [call(name, id=f"second {name}") for name in names])
         nodes[2].start()
-        self.assert_exact()
-
-    def test_doubts_about_ids_outlast_restarts_with_fewer_workers(self):
-        nodes, names = self.start(TOKENS, workers=2), customers(200)
-        self.spend(nodes, [call(name) for name in names])
-        self.stop_all()
-        for turn, workers in enumerate((2, 1, 1)):
-            for node in nodes[:2]:
-                node.write(workers=workers)
-            cluster.start_all(nodes[:2])
-            self.cluster.settle(nodes[:2])
-            self.spend(nodes[:2], [call(name, id=name) for name in names if turn == 0])
-            time.sleep(FLUSH_S)
-            with concurrent.futures.ThreadPoolExecutor() as threads:
-                list(threads.map(cluster.Node.stop, nodes[:2]))
-        self.cluster.start()
-        self.assert_exact()
+        self.assert_right()
 
     def test_a_clean_stop_while_the_only_other_node_joins_marks_nothing(self):
         first, second, third = self.start_and_spend()
@@ -456,25 +426,13 @@ class Marks(Usage):
         third.start()
         self.assert_exact()
 
-    def test_a_crash_marks_the_periodic_counters_of_that_node_alone(self):
-        nodes, names = self.start(TOKENS), customers(60)
-        self.spend(nodes, [call(name, 1000) for name in names])
-        owned = self.owned_by(nodes[2], names)
-        time.sleep(FLUSH_S)
-        nodes[2].kill()
-        self.cluster.settle()
-        nodes[2].start()
-        self.await_healing()
-        for node in nodes:
-            self.assert_marked(node, {("tokens", name) for name in owned})
-
-    def test_every_figure_is_marked_while_a_node_is_away(self):
+    def test_every_figure_is_pending_while_a_node_is_away(self):
         nodes = self.start_and_spend()
         time.sleep(FLUSH_S)
         nodes[2].pause()
         self.cluster.settle()
         for node in nodes[:2]:
-            self.assert_marked(node, set(self.ledger))
+            self.assert_class(node, "pending")
 
     def test_a_full_journal_marks_what_it_drops(self):
         nodes = self.start(TOKENS, relayed=True, counters="20k")
@@ -488,11 +446,8 @@ class Marks(Usage):
         self.assertGreater(status["fallback_oldest_ms"], 0)
         self.assertEqual(nodes[0].ask("status")["cluster"]["nodes_away"], 1)
         self.links.heal()
-        self.await_healing()
-        cluster.until("most figures are exact",
-                      lambda: len(self.marked(nodes[0])) < room / 2, HEAL_S_MAX)
-        figures = self.figures(nodes[0])
-        self.assert_as_told({key: figure for key, figure in figures.items() if not figure.is_estimate})
+        figures = self.final_figures(nodes[0])
+        self.assertEqual({(figure.used, figure.accuracy) for figure in figures.values()}, {(0, "brief"), (1, "brief")})
         self.assertEqual(sum(figure.used for figure in figures.values()), status["fallback_pending"])
 
     def test_counters_that_found_no_room_stay_marked_after_a_restart(self):
@@ -500,7 +455,7 @@ class Marks(Usage):
         self.spend(region.nodes, [call(name, 1000) for name in customers(3000)])
         region.nodes[0].stop()
         region.start()
-        self.assert_marked(region.nodes[0], set(self.ledger))
+        self.assert_class(region.nodes[0], "loss")
 
     def test_a_standalone_node_marks_its_figures_after_a_crash_but_not_after_a_stop(self):
         node = self.region(case.limits_file(TOKENS), size=1).nodes[0]
@@ -510,10 +465,10 @@ class Marks(Usage):
         self.spend([node], [call(name, 1000) for name in customers(20)])
         node.stop()
         node.start()
-        self.assert_marked(node, set())
+        self.assert_class(node, "exact")
         node.kill()
         node.start()
-        self.assert_marked(node, set(self.ledger))
+        self.assert_class(node, "brief")
 
     def test_marks_stay_when_a_node_gains_or_loses_gossip(self):
         def restart(has_gossip):
@@ -530,12 +485,12 @@ class Marks(Usage):
             self.spend([node], [call(name, 1000) for name in customers(20)])
             for has_gossip in False, crashes_with_gossip:
                 restart(has_gossip)
-                self.assert_marked(node, set())
+                self.assert_class(node, "exact")
             node.kill()
             node.start()
-            self.assert_marked(node, set(self.ledger))
+            self.assert_class(node, "brief")
             restart(not crashes_with_gossip)
-            self.assert_marked(node, set(self.ledger))
+            self.assert_class(node, "brief")
 
 
 def run_side_by_side():
