@@ -1,7 +1,7 @@
 # A region of real nodes on loopback. Each script is one test: python3 SCRIPT BUILD; some seconds for each of its cases.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
-foreach(subject IN ITEMS alike caps clocks counting changes fallback journal layout memory retries returns spent
-                         start strangers usage_faults workers)
+foreach(subject IN ITEMS accuracy alike caps clocks counting changes fallback journal layout memory retries returns
+                         spent start strangers usage_faults workers)
   add_test(NAME region/${subject}
            COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/test_${subject}.py"
                    "$<TARGET_FILE_DIR:headroomd>")
@@ -11,6 +11,8 @@ endforeach()
 set_tests_properties(region/caps region/clocks region/fallback region/memory region/retries region/returns
                      region/journal region/layout region/start region/strangers
                      PROPERTIES PROCESSORS 1)
+# A node that another test starves may rightly mark figures that this one expects to be exact.
+set_tests_properties(region/accuracy PROPERTIES RUN_SERIAL ON)
 # The slowest start first, so that a parallel run does not end on one of them.
 set_tests_properties(region/caps region/changes region/usage_faults PROPERTIES COST 100)
 headroom_label(slow region/journal region/memory region/strangers)
