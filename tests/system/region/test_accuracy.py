@@ -126,8 +126,8 @@ class Accuracy(Usage):
             abs(row["reset_after_ms"] / 1000 - left_s) < HOUR_S for row in self.rows().values()))
 
     def begin_day(self, day):
-        """A minute into it, so that the period of each request is beyond doubt."""
-        self.shift_clocks(FIRST_MIDNIGHT_S + day * DAY_S + 60 - int(time.time()))
+        """Each day at another hour, since only the time of day shows that an owner has followed."""
+        self.shift_clocks(FIRST_MIDNIGHT_S + day * DAY_S + (1 + 2 * day) * HOUR_S - int(time.time()))
 
     @contextlib.contextmanager
     def load(self, names):
