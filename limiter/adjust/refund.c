@@ -136,7 +136,11 @@ bool hr_refund_counter(struct hr_limiter *limiter, struct hr_touched *touched, h
     if (!refund_cell(touched, units, age_ns, context)) {
         return is_given;
     }
-    hr_cell_note_change(limiter, touched->cell, touched->version);
+    if (hr_algorithm_has_calendar(rule->algorithm)) { /* a reserve covers no refund, and a crash would bill it */
+        hr_cell_note_imported(limiter, touched->cell, touched->version);
+    } else {
+        hr_cell_note_change(limiter, touched->cell, touched->version);
+    }
     return true;
 }
 
