@@ -375,6 +375,10 @@ printf '%s\n' "5000 3000 stop eu" "7000 16000 stop eu-1" "20000 3000 stop eu" "2
     "47000 3000 stop eu" "49000 27000 stop eu-2" >"$folder/schedule"
 clean --seed 32 --regions 2 --nodes 3 --workers 1 --rps 100 --lasts 90s --layout spread --quotas \
     --schedule "$folder/schedule"
+# The first owner returns before the second, and its strict counters wait for that one's.
+printf '%s\n' "5000 3000 stop eu" "7000 16000 stop eu-1" "20000 3000 stop eu" "22000 18000 stop eu-3" >"$folder/schedule"
+clean --seed 32 --regions 2 --nodes 3 --workers 1 --rps 100 --lasts 90s --layout spread --quotas \
+    --schedule "$folder/schedule"
 # A retry reaches an owner that has yielded its id, and lacks the answer.
 clean --seed 23891106180947 --regions 2 --nodes 3 --workers 1 --rps 2000 --lasts 40s --keys 10 \
     --limits chaos/defects/hot-loose.yaml
