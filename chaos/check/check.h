@@ -49,7 +49,7 @@
     X(ADJUSTS, "adjustments-hold", "a charge, refund or reset changes its counters by what it says, once")          \
     X(OVERRIDES, "overrides-hold", "the latest change of an override reaches every node, stays, and is applied")    \
     X(SIGNALS, "signals-agree", "all workers of a region follow its reports and its latest gauge")                  \
-    X(USAGE, "usage-exact", "after the faults, a quota's usage is what clients were told, or is marked")            \
+    X(USAGE, "usage-exact", "after the faults, a quota's usage is as accurate as its class says")                   \
     X(SPENT, "spent-stays-spent", "a reserved quota that denies when unavailable loses no charge, marked or not")   \
     X(CENTRAL, "matches-central", "after the faults, a counter that is known exactly decides as a central limiter")
 

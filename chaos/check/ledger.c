@@ -74,10 +74,12 @@ void hr_ledger_free(struct hr_ledger *ledger)
         for (struct hr_account *account = ledger->domains[i].first; account != NULL; account = account->next) {
             hr_spending_clear(&account->least);
             hr_spending_clear(&account->most);
+            free(account->bill != NULL ? account->bill->sent : NULL);
             free(account->bill);
         }
         free(ledger->domains[i].accounts);
         free(ledger->domains[i].unsafe);
+        free(ledger->domains[i].spans);
     }
     free(ledger->limits);
     free(ledger);
@@ -426,6 +428,19 @@ static void note_sent(const struct hr_ledger_entry *entry)
     }
 }
 
+static void note_billed(const struct hr_ledger_entry *entry, enum hr_loose_event event,
+                        const struct hr_response_decision *told)
+{
+    struct hr_ledger *ledger = entry->ledger;
+    if (may_miss_limit(entry, event == HR_LOOSE_DECIDED && told->degraded)) {
+        ledger->had_fault = true;
+        hr_ledger_note_trouble(ledger, &ledger->domains[entry->query->region], entry->query->at);
+    }
+    if (event != HR_LOOSE_SENT) {
+        hr_bill_note_sent(entry);
+    }
+}
+
 struct hr_ledger_finding hr_ledger_note(struct hr_ledger *ledger, enum hr_loose_event event,
                                         const struct hr_bounds_query *query, const struct hr_response_decision *told)
 {
@@ -438,7 +453,7 @@ struct hr_ledger_finding hr_ledger_note(struct hr_ledger *ledger, enum hr_loose_
         const struct hr_ledger_entry entry = open_entry(ledger, query, &query->shape->touches[i]);
         struct hr_account *account = entry.account;
         if (account->bill != NULL && event != HR_LOOSE_PEEKED) {
-            ledger->had_fault |= may_miss_limit(&entry, event == HR_LOOSE_DECIDED && told->degraded);
+            note_billed(&entry, event, told);
         }
         if (event == HR_LOOSE_PEEKED) {
             hr_ledger_judge_peek(&entry, told);

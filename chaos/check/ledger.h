@@ -14,13 +14,16 @@
  * region only its reserve, so its denials are judged against that. The ledger has one account of a loose cap for all
  * regions; loose.h bounds what they know of each other meanwhile.
  *
- * Each quota also has a bill, which is compared with `usage` after the run (ledger_bill.c).
+ * Each quota also has a bill, which is compared with `usage` after the run (ledger_bill.c). The incidents that
+ * the product lists bound the error of a `brief` figure, and the faults bound those incidents (ledger_incidents.c).
  *
  * Thread: one at a time. Memory: heap. Time: since the run began. */
 #ifndef HR_CHAOS_CHECK_LEDGER_H
 #define HR_CHAOS_CHECK_LEDGER_H
 
 #include "chaos/check/loose.h"
+#include "chaos/check/tally.h"
+#include "limiter/memory/incidents.h"
 
 struct hr_ledger_config {
     const struct hr_key_space *space; /* borrowed, as is the checker */
@@ -33,6 +36,9 @@ struct hr_ledger_config {
     /* True if a node that took part in the call may have lacked this limit, or had another key for it. */
     bool (*may_lack)(void *user, const struct hr_bounds_query *query, const struct hr_limit *limit);
     void *user;
+
+    hr_ns flush_interval_ns;
+    uint32_t workers; /* of all nodes together */
 };
 
 struct hr_ledger;
@@ -97,6 +103,8 @@ struct hr_ledger_condition {
     bool holds_messages; /* a link or a paused node keeps them, and delivers them later */
     bool may_overflow;   /* a table of late charges is so full that it may refuse the claim on an id */
     bool may_be_apart;   /* a region may be silent, so that the others presume usage for it */
+    bool is_stopped;     /* all nodes of a cluster's region are down or leaving, so nobody takes over */
+    bool has_loss_cause; /* memory is short, or the scope of a limit or the set of regions changes */
     struct hr_ledger_marks marks;
     hr_ns safe_until; /* all that was spent before is on disks and at standbys; 0: no news */
     /* All that was spent before is on a good disk, although one node's disk refuses writes; 0: no news */
@@ -144,14 +152,33 @@ bool hr_ledger_is_settled(const struct hr_ledger *ledger);
 /* One row of an answer to `usage`. */
 struct hr_ledger_usage {
     uint64_t used, previous;
-    bool has_previous, is_estimate;
+    bool has_previous;
+    enum hr_accuracy accuracy, previous_accuracy;
+};
+
+/* Incidents of the class `brief`, as a node lists them. */
+struct hr_ledger_incidents {
+    const struct hr_incident *all;
+    uint32_t count;
+};
+
+/* What is known of the cluster when it answers. */
+struct hr_ledger_audit {
+    struct hr_ledger_incidents incidents; /* of the asked region; for a loose cap, of all regions */
+    bool has_absent_node;
 };
 
 /* True if `usage` can be asked for this limit's counters. */
 bool hr_ledger_has_bill(const struct hr_ledger *ledger, const struct hr_limit *limit);
 
-/* When no call is under way and the ledger is settled. */
+/* These two are for when no call is under way and the ledger is settled. */
 void hr_ledger_judge_usage(struct hr_ledger *ledger, const struct hr_bounds_query *query,
-                           const struct hr_sim_touch *touch, const struct hr_ledger_usage *usage);
+                           const struct hr_sim_touch *touch, const struct hr_ledger_usage *usage,
+                           const struct hr_ledger_audit *audit);
+void hr_ledger_judge_incidents(struct hr_ledger *ledger, uint32_t region, struct hr_ledger_incidents incidents,
+                               hr_ns at);
+
+/* Of all figures that were given to hr_ledger_judge_usage. */
+const struct hr_bill_tally *hr_ledger_tally(const struct hr_ledger *ledger);
 
 #endif

@@ -1,5 +1,9 @@
-/* Bills: the rule is that a quota's `used` and `previous` equal what clients were told, or are marked `estimate`.
- * Clean stops mark nothing but what they lose: counters that are only in memory. */
+/* Bills: a quota's `used` and `previous` are each judged by their own class of accuracy.
+ *
+ *   exact     equals what clients were told
+ *   brief     is within its bound (ledger_incidents.c), and needs a fault or a stop of a whole region
+ *   pending   needs a node that is away
+ *   loss      needs a cause of loss, or `durability: memory` */
 #include <inttypes.h>
 
 #include "base/minmax.h"
@@ -99,50 +103,101 @@ bool hr_ledger_has_bill(const struct hr_ledger *ledger, const struct hr_limit *l
 struct figure {
     const struct hr_bounds_query *query;
     const struct hr_sim_touch *touch;
+    const struct hr_account *account;
+    const struct hr_bill *bill;
+    const struct hr_ledger_audit *audit;
     enum hr_bill_period period;
     uint64_t units;
+    enum hr_accuracy accuracy;
 };
 
-#define FIGURE_FORMAT \
-    "%.*s, counter %u: region %s says that %s is %" PRIu64 ", but clients were told %" PRIu64 " to %" PRIu64
-
-static void judge_figure(struct hr_ledger *ledger, const struct hr_bill *bill, const struct figure *figure)
+/* Why the figure must not have its class, or NULL. */
+static const char *objection_to(const struct hr_ledger *ledger, const struct figure *figure)
 {
+    const bool is_in_memory = ledger->limits[figure->touch->limit].limit->durability == HR_MEMORY;
+    switch (figure->accuracy) {
+    case HR_ACCURACY_BRIEF:
+        return !hr_ledger_may_be_brief(ledger)       ? "after nothing but rolling restarts"
+               : figure->audit->incidents.count == 0 ? "but lists no incident"
+                                                     : NULL;
+    case HR_ACCURACY_PENDING:
+        return figure->audit->has_absent_node ? NULL : "although all nodes are up and at rest";
+    case HR_ACCURACY_LOSS:
+        return ledger->had_loss_cause || figure->bill->is_lost || (is_in_memory && ledger->had_trouble)
+                   ? NULL
+                   : "without a cause of loss";
+    case HR_ACCURACY_EXACT:
+        break;
+    }
+    return NULL;
+}
+
+/* False if the clients were promised no figure, or cannot tell which period the answer is for. */
+static bool is_comparable(const struct hr_ledger *ledger, const struct figure *figure)
+{
+    const struct hr_bounds_query *query = figure->query;
     const struct hr_ledger_limit *limit = &ledger->limits[figure->touch->limit];
-    const struct hr_span name = limit->limit->name;
-    const char *region = hr_sim_region_name(figure->query->region);
+    const struct periods now =
+        periods_of(ledger, &(struct hr_account){.limit = figure->touch->limit}, query->sent, query->at);
+    return !figure->bill->is_void && !limit->was_stepped_by_all && now.oldest == HR_BILL_CURRENT &&
+           ledger->config.epoch + query->at + hr_ledger_wall_error(ledger) < limit->period_until;
+}
+
+#define FIGURE_FORMAT "%.*s, counter %u: region %s says that %s is %" PRIu64 " and %s, "
+
+static void judge_figure(struct hr_ledger *ledger, const struct figure *figure)
+{
+    struct hr_checker *checker = ledger->config.checker;
+    struct hr_bill_tally_class *tally = &ledger->tally.classes[figure->accuracy];
+    const struct hr_span name = ledger->limits[figure->touch->limit].limit->name;
+    const char *region = hr_sim_region_name(figure->query->region), *accuracy = hr_accuracy_name(figure->accuracy);
     const char *field = figure->period == HR_BILL_CURRENT ? "used" : "previous";
-    uint64_t least = bill->least[figure->period], most = bill->most[figure->period];
-    hr_checker_note(ledger->config.checker, HR_CHECK_USAGE, figure->units >= least && figure->units <= most,
-                    figure->query->at, FIGURE_FORMAT, (int)name.bytes, name.at, figure->touch->counter, region, field,
-                    figure->units, least, most);
+    const char *objection = objection_to(ledger, figure);
+    const uint64_t least = figure->bill->least[figure->period], most = figure->bill->most[figure->period];
+    const uint64_t below = hr_minus(least, figure->units), above = hr_minus(figure->units, most);
+    const bool can_compare = is_comparable(ledger, figure);
+    tally->figures++;
+    tally->units += can_compare ? figure->units + below - above : 0;
+    tally->units_wrong += can_compare ? below + above : 0;
+    if (objection != NULL) {
+        hr_checker_note(checker, HR_CHECK_USAGE, false, figure->query->at, FIGURE_FORMAT "%s", (int)name.bytes, name.at,
+                        figure->touch->counter, region, field, figure->units, accuracy, objection);
+        return;
+    }
+    if (!can_compare || figure->accuracy > HR_ACCURACY_BRIEF) {
+        hr_checker_skip(checker, HR_CHECK_USAGE);
+        return;
+    }
+    const struct hr_bill_bound bound = figure->accuracy == HR_ACCURACY_BRIEF
+                                           ? hr_bill_bound(ledger, figure->account, figure->audit->incidents)
+                                           : (struct hr_bill_bound){0};
+    hr_checker_note(checker, HR_CHECK_USAGE, below <= bound.below && above <= bound.above, figure->query->at,
+                    FIGURE_FORMAT "but clients were told %" PRIu64 " to %" PRIu64 ", and it may be %" PRIu64
+                                  " less or %" PRIu64 " more",
+                    (int)name.bytes, name.at, figure->touch->counter, region, field, figure->units, accuracy, least,
+                    most, bound.below, bound.above);
 }
 
 void hr_ledger_judge_usage(struct hr_ledger *ledger, const struct hr_bounds_query *query,
-                           const struct hr_sim_touch *touch, const struct hr_ledger_usage *usage)
+                           const struct hr_sim_touch *touch, const struct hr_ledger_usage *usage,
+                           const struct hr_ledger_audit *audit)
 {
     static const struct hr_bill empty;
     const struct hr_ledger_limit *limit = &ledger->limits[touch->limit];
     const struct hr_account *account =
         &ledger->domains[limit->is_loose ? ledger->config.regions : query->region].accounts[touch->counter];
     const struct hr_bill *bill = account->bill != NULL ? account->bill : &empty;
-    const struct periods now = periods_of(ledger, &(struct hr_account){.limit = touch->limit}, query->sent, query->at);
-    bool is_in_period = now.oldest == HR_BILL_CURRENT &&
-                        ledger->config.epoch + query->at + hr_ledger_wall_error(ledger) < limit->period_until;
-    if (usage->is_estimate && !ledger->had_fault && !bill->is_void && limit->limit->durability != HR_MEMORY) {
-        hr_checker_note(ledger->config.checker, HR_CHECK_USAGE, false, query->at,
-                        "%.*s, counter %u: region %s marks %" PRIu64 " as an estimate, after nothing but clean stops",
-                        (int)limit->limit->name.bytes, limit->limit->name.at, touch->counter,
-                        hr_sim_region_name(query->region), usage->used);
-        return;
+    struct figure figure = {query, touch, account, bill, audit, HR_BILL_CURRENT, usage->used, usage->accuracy};
+    judge_figure(ledger, &figure);
+    if (limit->limit->keep_previous) { /* `previous` may be absent only if nothing was spent, or `used` is marked */
+        figure.period = HR_BILL_PREVIOUS;
+        figure.units = usage->has_previous ? usage->previous : 0;
+        figure.accuracy = usage->has_previous ? usage->previous_accuracy : usage->accuracy;
+        judge_figure(ledger, &figure);
     }
-    if (usage->is_estimate || bill->is_void || limit->was_stepped_by_all || !is_in_period) {
-        hr_checker_skip(ledger->config.checker, HR_CHECK_USAGE);
-        return;
-    }
-    judge_figure(ledger, bill, &(struct figure){query, touch, HR_BILL_CURRENT, usage->used});
-    if (limit->limit->keep_previous) { /* `previous` may be absent only if nothing was spent */
-        judge_figure(ledger, bill,
-                     &(struct figure){query, touch, HR_BILL_PREVIOUS, usage->has_previous ? usage->previous : 0});
-    }
+}
+
+const struct hr_bill_tally *hr_ledger_tally(const struct hr_ledger *ledger)
+{
+    return &ledger->tally;
 }

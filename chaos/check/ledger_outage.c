@@ -20,9 +20,6 @@
 
 #define MOVE_NS HR_NS_PER_S         /* no counter is handed over twice in this time */
 #define COPIED_NS (4 * HR_NS_PER_S) /* a move is noticed within this time of the copy that it uses */
-#define REGION_TIME_NS HR_NS_PER_S  /* a node with a stepped clock knows its region's time to within this */
-#define RESERVED_PART 8             /* of the limit, at most */
-#define HOT_PART 4
 
 /* --- clocks --- */
 
@@ -36,7 +33,8 @@ struct hr_ledger_times hr_ledger_times(const struct hr_ledger *ledger, const str
     from += ledger->config.epoch;
     to += ledger->config.epoch;
     if (rule->algorithm == HR_QUOTA || (limit->is_strict && rule->algorithm == HR_FIXED_WINDOW)) {
-        hr_ns error = clocks->wall_error + drifted + (clocks->step_min != clocks->step_max ? REGION_TIME_NS : 0);
+        hr_ns error =
+            clocks->wall_error + drifted + (clocks->step_min != clocks->step_max ? HR_LEDGER_REGION_TIME_NS : 0);
         from += (clocks->has_stepped_majority ? clocks->step_min : 0) - error - clocks->lag_ns;
         to += (clocks->has_stepped_majority ? clocks->step_max : 0) + error;
     } else if (hr_rule_is_window(rule)) {
@@ -51,7 +49,7 @@ struct hr_ledger_times hr_ledger_times(const struct hr_ledger *ledger, const str
 static bool is_in_other_period(const struct hr_ledger *ledger, const struct hr_rule *rule,
                                const struct hr_ledger_clocks *clocks, hr_ns at)
 {
-    hr_ns now = ledger->config.epoch + at, error = hr_ledger_wall_error(ledger) + REGION_TIME_NS;
+    hr_ns now = ledger->config.epoch + at, error = hr_ledger_wall_error(ledger) + HR_LEDGER_REGION_TIME_NS;
     return clocks->step_min != clocks->step_max && hr_spending_end(rule, now + clocks->step_min - error) !=
                                                        hr_spending_end(rule, now + clocks->step_max + error);
 }
@@ -180,7 +178,7 @@ static void forget(struct hr_account *account)
 {
     hr_spending_clear(&account->least);
     if (account->bill != NULL) {
-        account->bill->is_void = true;
+        account->bill->is_void = account->bill->is_lost = true;
     }
 }
 
@@ -248,8 +246,8 @@ static void note_failover(struct hr_ledger *ledger, struct hr_ledger_domain *dom
     for (struct hr_account *account = domain->first; account != NULL; account = account->next) {
         const struct hr_limit *limit = ledger->limits[account->limit].limit;
         uint64_t units = hr_ledger_limit_reserves(&ledger->limits[account->limit])
-                             ? limit->rule.capacity / RESERVED_PART + account->cost_max
-                         : account->was_hot ? limit->rule.capacity / HOT_PART + account->cost_max
+                             ? limit->rule.capacity / HR_LEDGER_RESERVED_PART + account->cost_max
+                         : account->was_hot ? limit->rule.capacity / HR_LEDGER_HOT_PART + account->cost_max
                                             : 0;
         account->unsettled += hr_max(units, strict_preallocated(&ledger->limits[account->limit], account));
         if (account->misplaced > 0) {
@@ -380,6 +378,12 @@ void hr_ledger_update(struct hr_ledger *ledger, uint32_t index, const struct hr_
     outage->has_held_messages |= condition->holds_messages;
     outage->was_restored |= marks->restores != domain->marks.restores;
     ledger->had_fault |= condition->trouble > HR_LEDGER_STOPS || is_wiped || outage->was_restored || marks->crashes > 0;
+    ledger->had_stopped_region |= condition->is_stopped;
+    ledger->had_loss_cause |= condition->has_loss_cause || is_wiped || outage->was_restored;
+    if (condition->trouble != HR_LEDGER_CALM) {
+        ledger->had_trouble = true;
+        hr_ledger_note_trouble(ledger, domain, at);
+    }
     domain->has_forfeited |= outage->was_uncopied && (outage->was_wiped || outage->was_restored);
     domain->marks = *marks;
     domain->troubled_at = trouble != HR_LEDGER_CALM ? at : domain->troubled_at;

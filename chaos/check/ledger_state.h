@@ -1,5 +1,6 @@
 /* What the files of the ledger share: ledger.c books calls, ledger_judge.c judges their answers, ledger_outage.c
- * follows the faults, and ledger_bill.c keeps the bills. Nobody else includes this. */
+ * follows the faults, ledger_bill.c keeps the bills, and ledger_incidents.c bounds their errors. Nobody else includes
+ * this. */
 #ifndef HR_CHAOS_CHECK_LEDGER_STATE_H
 #define HR_CHAOS_CHECK_LEDGER_STATE_H
 
@@ -16,18 +17,31 @@
 /* The most by which a hand-over in a healthy region underestimates the age of a snapshot. */
 #define HR_LEDGER_TRANSIT_NS (2 * HR_NS_PER_MS)
 
+#define HR_LEDGER_REGION_TIME_NS HR_NS_PER_S /* a node with a stepped clock knows its region's time to within this */
+#define HR_LEDGER_RESERVED_PART 8            /* of the limit is preallocated, at most */
+#define HR_LEDGER_HOT_PART 4                 /* of the limit is in hot blocks, at most */
+
 #define HR_LEDGER_OUTAGE_END INT64_MAX     /* in place of a time, until the outage has ended */
 #define HR_LEDGER_UNKNOWN (UINT64_MAX / 4) /* in place of a bound; sums with it do not overflow */
 #define HR_NO_LEASE ((struct hr_id128){0, 0})
 
 enum hr_bill_period { HR_BILL_CURRENT, HR_BILL_PREVIOUS, HR_BILL_PERIODS };
 
+/* The units of calls that were under way between two Unix seconds, by any node's clock. */
+struct hr_bill_sent {
+    int64_t from_s, to_s;
+    uint64_t units;
+};
+
 /* What `usage` must say. `least` and `most` differ only by calls without an answer, and by calls whose period or order
  * the clients cannot tell. */
 struct hr_bill {
     uint64_t least[HR_BILL_PERIODS], most[HR_BILL_PERIODS];
-    uint64_t uncovered; /* of refunds of a loose cap, which may pay for later usage of a silent region */
-    bool is_void;       /* the clients were promised no figure */
+    uint64_t uncovered;        /* of refunds of a loose cap, which may pay for later usage of a silent region */
+    bool is_void;              /* the clients were promised no figure */
+    bool is_lost;              /* its limit was deleted, or all its stores are gone */
+    struct hr_bill_sent *sent; /* all calls, whatever their answers */
+    uint32_t sent_count;
 };
 
 /* One counter in one domain. */
@@ -78,6 +92,11 @@ struct hr_outage {
         has_held_messages, has_lost_memory;
 };
 
+/* A time in which a region may have incidents. */
+struct hr_trouble_span {
+    hr_ns from, until;
+};
+
 /* A region, or all of them for loose caps. */
 struct hr_ledger_domain {
     struct hr_account *accounts, *first; /* of each counter; of those in use */
@@ -90,6 +109,8 @@ struct hr_ledger_domain {
     struct hr_unsafe_change *unsafe; /* oldest first */
     uint32_t unsafe_count, unsafe_room;
     uint32_t copied_count; /* the first of them, which only a standby has yet to store; it has had them since `at` */
+    struct hr_trouble_span *spans; /* oldest first */
+    uint32_t span_count;
 };
 
 struct hr_ledger_limit {
@@ -109,6 +130,8 @@ struct hr_ledger {
     hr_ns clocks_at, drifted_ns;    /* by then, no clock had gained or lost more */
     hr_ns shares_changed_at;
     bool had_fault; /* anything but clean stops */
+    bool had_trouble, had_stopped_region, had_loss_cause;
+    struct hr_bill_tally tally;
     enum hr_err err;
 };
 
@@ -183,6 +206,11 @@ static inline bool hr_domain_is_disturbed(const struct hr_ledger_domain *domain)
     return domain->outage.trouble >= HR_LEDGER_LOSSES || domain->outage.has_failed_over;
 }
 
+static inline bool hr_ledger_may_be_brief(const struct hr_ledger *ledger)
+{
+    return ledger->had_fault || ledger->had_stopped_region;
+}
+
 /* ledger_judge.c. Each is called before the answer is booked. */
 void hr_ledger_judge(const struct hr_ledger_entry *entry, const struct hr_response_decision *told, bool may_other_deny,
                      struct hr_ledger_finding *finding);
@@ -224,5 +252,18 @@ void hr_bill_credit(const struct hr_ledger *ledger, struct hr_account *account, 
  */
 void hr_bill_repeat(const struct hr_ledger *ledger, struct hr_account *account, const struct hr_bounds_query *query,
                     uint64_t units);
+
+/* ledger_incidents.c. To be called at the end of each call for an account with a bill, before it is booked. */
+void hr_bill_note_sent(const struct hr_ledger_entry *entry);
+
+/* How far a `brief` figure may be from what clients were told. */
+struct hr_bill_bound {
+    uint64_t below, above;
+};
+struct hr_bill_bound hr_bill_bound(const struct hr_ledger *ledger, const struct hr_account *account,
+                                   struct hr_ledger_incidents incidents);
+
+/* Something goes on that can cause an incident. */
+void hr_ledger_note_trouble(struct hr_ledger *ledger, struct hr_ledger_domain *domain, hr_ns at);
 
 #endif

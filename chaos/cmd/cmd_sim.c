@@ -73,6 +73,7 @@ struct run {
     struct hr_local_plan names;         /* of the regions */
     struct hr_traffic traffic;
     struct hr_comparisons sum;
+    struct hr_bill_tally usage;
     uint64_t passed, failed, unanswered;
     uint64_t checked[HR_CHECK_COUNT];
     uint64_t strikes[HR_STRIKE_COUNT];
@@ -370,6 +371,7 @@ static bool add_to_sum(struct run *run, const struct hr_sim_told *told)
     for (enum hr_strike strike = 0; strike < HR_STRIKE_COUNT; strike++) {
         run->strikes[strike] += told->outcome->strikes[strike];
     }
+    hr_bill_tally_add(&run->usage, &told->outcome->usage);
     run->unanswered += told->outcome->counts.refused + told->outcome->counts.lost;
     for (enum hr_check check = 0; check < HR_CHECK_COUNT; check++) {
         run->checked[check] += told->outcome->verdicts[check].checked;
@@ -463,6 +465,7 @@ static void print_sum(const struct run *run)
     }
     (void)fputs("\nall seeds together:\n", stdout);
     hr_sim_print_sum(&run->sum, run->unanswered, run->checked, stdout);
+    hr_sim_print_usage(&run->usage, stdout);
     (void)printf("%" PRIu64 " seeds passed, %" PRIu64 " failed; faults never injected:", run->passed, run->failed);
     bool struck_all = true;
     for (enum hr_strike strike = 0; strike < HR_STRIKE_COUNT; strike++) {

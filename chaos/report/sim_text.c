@@ -45,6 +45,23 @@ static void print_counts(const struct hr_sim_outcome *outcome, FILE *out)
     }
 }
 
+void hr_sim_print_usage(const struct hr_bill_tally *usage, FILE *out)
+{
+    uint64_t figures = 0;
+    for (enum hr_accuracy accuracy = 0; accuracy < HR_BILL_CLASSES; accuracy++) {
+        figures += usage->classes[accuracy].figures;
+    }
+    for (enum hr_accuracy accuracy = 0; accuracy < HR_BILL_CLASSES && figures > 0; accuracy++) {
+        const struct hr_bill_tally_class *one = &usage->classes[accuracy];
+        const uint64_t per_mille = (one->figures * 1000 + figures / 2) / figures;
+        (void)fprintf(out,
+                      "usage %-7s %3" PRIu64 ".%" PRIu64 " %% of figures (%" PRIu64 "), wrong by %" PRIu64
+                      " of %" PRIu64 " units\n",
+                      hr_accuracy_name(accuracy), per_mille / 10, per_mille % 10, one->figures, one->units_wrong,
+                      one->units);
+    }
+}
+
 const char *hr_sim_load_name(const struct hr_sim_options *options)
 {
     return options->traffic != NULL ? options->traffic->about
@@ -156,6 +173,7 @@ void hr_sim_print(const struct hr_sim_told *told, FILE *out)
     (void)fputc('\n', out);
     print_strikes(outcome, out);
     print_counts(outcome, out);
+    hr_sim_print_usage(&outcome->usage, out);
     for (enum hr_check check = 0; check < HR_CHECK_COUNT; check++) {
         const struct hr_verdict *verdict = &outcome->verdicts[check];
         const char *word = verdict->violated > 0 ? "VIOLATED" : verdict->checked > 0 ? "held" : "unchecked";
@@ -197,6 +215,17 @@ static void json_verdicts(const struct hr_sim_outcome *outcome, FILE *out)
                   ",\"skipped\":%" PRIu64 "}",
                   counts->admissions.judged, counts->admissions.skipped, counts->denials.judged,
                   counts->denials.skipped);
+}
+
+static void json_usage(const struct hr_bill_tally *usage, FILE *out)
+{
+    (void)fputs(",\"usage\":{", out);
+    for (enum hr_accuracy accuracy = 0; accuracy < HR_BILL_CLASSES; accuracy++) {
+        const struct hr_bill_tally_class *one = &usage->classes[accuracy];
+        (void)fprintf(out, "%s\"%s\":{\"figures\":%" PRIu64 ",\"units\":%" PRIu64 ",\"units_wrong\":%" PRIu64 "}",
+                      accuracy > 0 ? "," : "", hr_accuracy_name(accuracy), one->figures, one->units, one->units_wrong);
+    }
+    (void)fputc('}', out);
 }
 
 static void json_strikes(const struct hr_sim_told *told, FILE *out)
@@ -281,6 +310,7 @@ void hr_sim_print_json(const struct hr_sim_told *told, FILE *out)
     hr_findings_print_json(&findings, out);
     (void)fputc(',', out);
     json_verdicts(told->outcome, out);
+    json_usage(&told->outcome->usage, out);
     json_strikes(told, out);
     json_timelines(told, out);
     json_latency(told->outcome, out);

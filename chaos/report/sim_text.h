@@ -30,6 +30,9 @@ void hr_sim_print(const struct hr_sim_told *told, FILE *out);
 void hr_sim_print_sum(const struct hr_comparisons *sum, uint64_t unanswered, const uint64_t checked[HR_CHECK_COUNT],
                       FILE *out);
 
+/* The share and the error of each class of accuracy. Nothing if there were no figures. */
+void hr_sim_print_usage(const struct hr_bill_tally *usage, FILE *out);
+
 void hr_sim_print_json(const struct hr_sim_told *told, FILE *out);
 
 /* (report_html.c) The same with timelines, as one page that needs nothing else. */

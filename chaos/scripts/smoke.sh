@@ -259,7 +259,7 @@ sim --seed 4 --regions 3 --nodes 2 --rps 200 --faults none --limits "$folder/lim
 printf '%s\n' "23663 42021 cut-one-way us us-3" "56078 23922 cut-one-way eu ap-1" >"$folder/schedule"
 sim --seed 121207316429413 --regions 3 --nodes 3 --lasts 90s --keys 1000 --flush 100ms --workers 1 --route 100 --loose \
     --schedule "$folder/schedule"
-# Usage is exact or marked.
+# Usage is as accurate as its class says.
 echo "limits: [{name: a, key: user, quota: 1M/day}, {name: b, key: tenant, quota: 1M/day},
     {name: r, key: api_key, rate: 2/s, burst: 4}]" >"$folder/limits.yaml"
 billed() {
@@ -570,7 +570,7 @@ sim --seed 27 --regions 2 --nodes 3 --lasts 150s --rps 30 --keys 100 --flush 10m
 # A node resumes from a pause and times out before it reads its answers. An admission then lost its charge.
 sim --seed 12 --regions 1 --nodes 3 --lasts 22s --rps 1000 --keys 1000 --flush 100ms --workers 1 --route 0 --ids \
     --clocks right --limits chaos/defects/reserved.yaml --schedule chaos/defects/starved.txt
-# After a crash, usage is marked, and only spent-stays-spent sees that: a quota of 200 admitted 202.
+# After a crash, a quota of 200 admitted 202. That is within the bound of `brief`, so only spent-stays-spent sees it.
 printf '%s\n' "8s 3s crash eu-2" "14s 25s starve eu" >"$folder/schedule"
 sim --seed 10 --regions 1 --nodes 3 --lasts 50s --rps 1000 --keys 1000 --route 0 --ids --clocks right \
     --limits chaos/defects/reserved.yaml --schedule "$folder/schedule"

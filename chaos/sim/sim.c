@@ -813,6 +813,7 @@ static void finish(struct hr_sim *sim, bool stops_early)
     if (goes_on) {
         audit_ledger(sim, stops_early);
     }
+    outcome->usage = *hr_ledger_tally(sim->ledger.book);
     outcome->first = hr_checker_first(sim->checker);
     memcpy(outcome->verdicts, hr_checker_verdicts(sim->checker), sizeof(outcome->verdicts));
     sim->err = sim->err != HR_OK ? sim->err : hr_ledger_error(sim->ledger.book);

@@ -16,6 +16,7 @@
 #include "base/units.h"
 #include "chaos/check/central.h"
 #include "chaos/check/check.h"
+#include "chaos/check/tally.h"
 #include "chaos/load/traffic.h"
 #include "chaos/sim/schedule.h"
 #include "chaos/world/net.h"
@@ -104,6 +105,7 @@ struct hr_sim_outcome {
     enum hr_check first; /* violated; HR_CHECK_COUNT: none was */
     struct hr_verdict verdicts[HR_CHECK_COUNT];
     struct hr_sim_counts counts;
+    struct hr_bill_tally usage; /* of the audit after the run */
     struct hr_sim_net_counts net;
     struct hr_sim_traffic busiest;     /* the greatest of each number among the nodes */
     uint64_t strikes[HR_STRIKE_COUNT]; /* how often each kind struck */

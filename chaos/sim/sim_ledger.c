@@ -27,9 +27,9 @@ enum hr_err hr_sim_ledger_init(struct hr_sim *sim)
 {
     struct hr_sim_ledger *ledger = &sim->ledger;
     const hr_ns epoch = hr_sim_epoch(sim);
-    ledger->book =
-        hr_ledger_new(&(struct hr_ledger_config){sim->universe, sim->checker, sim->options->shape.regions,
-                                                 sim->bounds == NULL, epoch, sim->options->lasts_ns, may_lack, sim});
+    ledger->book = hr_ledger_new(&(struct hr_ledger_config){
+        sim->universe, sim->checker, sim->options->shape.regions, sim->bounds == NULL, epoch, sim->options->lasts_ns,
+        may_lack, sim, sim->options->flush_interval_ns, sim->node_count * sim->options->workers});
     ledger->maps = calloc(sim->node_count, sizeof(*ledger->maps));
     ledger->transits = calloc(sim->options->shape.regions, sizeof(*ledger->transits));
     ledger->was_asked = calloc(sim->universe->shape_count + 1, sizeof(bool));
@@ -98,6 +98,7 @@ static void note_reboot(struct hr_sim *sim, uint32_t region)
     }
     reboot->down_at = up == 0 ? sim->at : reboot->down_at;
     reboot->is_on = (reboot->is_on || (up == 0 && sim->at > 0)) && up < nodes;
+    sim->ledger.conditions[region].is_stopped = reboot->is_on && nodes > 1;
     reboot->failovers += reboot->is_on && up > 0 && sim->at > reboot->down_at;
 }
 
@@ -252,6 +253,12 @@ static bool holds_messages(enum hr_strike strike)
     return hr_sim_trouble_of(strike) == HR_LEDGER_DELAYS && strike != HR_STRIKE_CUT && strike != HR_STRIKE_CUT_ONE_WAY;
 }
 
+/* The ledger learns of lost and restored stores from its marks. */
+static bool causes_loss(enum hr_strike strike)
+{
+    return strike == HR_STRIKE_SHORT_MEMORY || strike == HR_STRIKE_RETIRE || strike == HR_STRIKE_LOSE_REGION;
+}
+
 static void worsen(struct hr_ledger_condition *condition, enum hr_ledger_trouble trouble)
 {
     condition->trouble = trouble > condition->trouble ? trouble : condition->trouble;
@@ -295,6 +302,7 @@ static void watch_region(struct hr_sim *sim, uint32_t region)
             own->holds_messages |= holds_messages(fault->strike);
         }
         worsen(all, hr_sim_trouble_of(fault->strike));
+        own->has_loss_cause |= causes_loss(fault->strike);
     }
     for (uint32_t i = region * sim->options->shape.nodes; i < (region + 1) * sim->options->shape.nodes; i++) {
         worsen(own, sim->members[i].is_isolated ? HR_LEDGER_DELAYS : HR_LEDGER_CALM);

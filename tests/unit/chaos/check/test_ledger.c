@@ -28,6 +28,8 @@ struct fixture {
     struct hr_sim_touch touch;
     struct hr_shape shape;
     hr_ns at;
+    struct hr_incident incident;
+    struct hr_ledger_audit audit;
 };
 
 /* Time passes. Spending becomes safe only while there is no trouble. */
@@ -63,6 +65,8 @@ static struct fixture *start_regions(void **state, const char *limit, uint32_t r
         100 * S,
         NULL,
         NULL,
+        0,
+        3,
     });
     assert_non_null(fixture->ledger);
     fixture->shape = (struct hr_shape){.touch_count = 1, .touches = &fixture->touch};
@@ -162,7 +166,7 @@ static enum judgement bill_as(struct fixture *fixture, struct hr_ledger_usage us
     const struct hr_bounds_query query = query_of(fixture, 1);
     const struct hr_verdict *verdict = &hr_checker_verdicts(fixture->checker)[HR_CHECK_USAGE], before = *verdict;
     assert_true(hr_ledger_is_settled(fixture->ledger));
-    hr_ledger_judge_usage(fixture->ledger, &query, &fixture->touch, &usage);
+    hr_ledger_judge_usage(fixture->ledger, &query, &fixture->touch, &usage, &fixture->audit);
     return verdict->violated > before.violated ? WRONG : verdict->skipped > before.skipped ? SKIPPED : RIGHT;
 }
 
@@ -170,6 +174,34 @@ static enum judgement bill(struct fixture *fixture, uint64_t used, uint64_t prev
 {
     return bill_as(fixture, (struct hr_ledger_usage){used, previous, .has_previous = true});
 }
+
+static enum judgement bill_marked(struct fixture *fixture, uint64_t used, enum hr_accuracy accuracy)
+{
+    return bill_as(fixture, (struct hr_ledger_usage){used, .has_previous = true, .accuracy = accuracy});
+}
+
+/* The product lists one crash, between these seconds of the run. */
+static enum judgement list_crash(struct fixture *fixture, int64_t from_s, int64_t to_s)
+{
+    const int64_t epoch_s = 20000 * DAY_NS / S - 30;
+    const uint64_t before = violations(fixture);
+    fixture->incident =
+        (struct hr_incident){HR_CAUSE_CRASH, .start_s = epoch_s + from_s, .end_s = epoch_s + to_s, .count = 1};
+    fixture->audit.incidents = (struct hr_ledger_incidents){&fixture->incident, 1};
+    hr_ledger_judge_incidents(fixture->ledger, 0, fixture->audit.incidents, fixture->at);
+    return violations(fixture) > before ? WRONG : RIGHT;
+}
+
+/* A fault of one second, and the calm after it. */
+static void suffer(struct fixture *fixture, struct hr_ledger_condition condition)
+{
+    fixture->at += S;
+    hr_ledger_update(fixture->ledger, 0, &condition, fixture->at);
+    fixture->marks = condition.marks;
+    pass(fixture, 12, HR_LEDGER_CALM);
+}
+
+static const struct hr_ledger_condition crash = {HR_LEDGER_LOSSES, .marks = {.failovers = 1, .crashes = 1}};
 
 /* --- answers --- */
 
@@ -356,7 +388,7 @@ static void a_region_must_get_its_reserve_of_a_strict_cap(void **state)
 
 /* --- bills --- */
 
-static void usage_must_equal_what_clients_were_told_or_be_marked(void **state)
+static void usage_must_equal_what_clients_were_told(void **state)
 {
     struct fixture *fixture = start(state, QUOTA);
     (void)call(fixture, 7, &allowed);
@@ -369,13 +401,130 @@ static void usage_must_equal_what_clients_were_told_or_be_marked(void **state)
     assert_int_equal(bill(fixture, 4, 6), WRONG);
     assert_int_equal(bill(fixture, 4, 8), WRONG);
     assert_int_equal(bill_as(fixture, (struct hr_ledger_usage){.used = 4}), WRONG);
-    assert_int_equal(bill_as(fixture, (struct hr_ledger_usage){.used = 4, .is_estimate = true}), WRONG);
-    pass(fixture, 1, HR_LEDGER_STOPS);
-    pass(fixture, 12, HR_LEDGER_CALM);
-    assert_int_equal(bill_as(fixture, (struct hr_ledger_usage){.used = 4, .is_estimate = true}), WRONG);
-    pass(fixture, 1, HR_LEDGER_LOSSES);
-    pass(fixture, 12, HR_LEDGER_CALM);
-    assert_int_equal(bill_as(fixture, (struct hr_ledger_usage){.used = 9, .is_estimate = true}), SKIPPED);
+}
+
+static void rolling_restarts_excuse_no_mark(void **state)
+{
+    struct fixture *fixture = start_after_midnight(state, QUOTA);
+    (void)call(fixture, 4, &allowed);
+    for (int restarts = 0; restarts < 2; restarts++) {
+        assert_int_equal(list_crash(fixture, 40, 41), WRONG);
+        assert_int_equal(bill_marked(fixture, 4, HR_ACCURACY_BRIEF), WRONG);
+        assert_int_equal(bill_marked(fixture, 4, HR_ACCURACY_PENDING), WRONG);
+        assert_int_equal(bill_marked(fixture, 4, HR_ACCURACY_LOSS), WRONG);
+        suffer(fixture, (struct hr_ledger_condition){.trouble = HR_LEDGER_STOPS});
+    }
+    suffer(fixture, (struct hr_ledger_condition){HR_LEDGER_STOPS, .is_stopped = true});
+    assert_int_equal(list_crash(fixture, 65, 68), RIGHT);
+    assert_int_equal(bill_marked(fixture, 4, HR_ACCURACY_BRIEF), RIGHT);
+    assert_int_equal(bill_marked(fixture, 4, HR_ACCURACY_LOSS), WRONG);
+}
+
+static void a_brief_figure_is_off_by_at_most_what_was_sent_during_the_incidents(void **state)
+{
+    struct fixture *fixture = start_after_midnight(state, QUOTA);
+    (void)call(fixture, 10, &allowed);
+    pass(fixture, 10, HR_LEDGER_CALM);
+    (void)call(fixture, 2, &allowed);
+    (void)call(fixture, 1, &denied);
+    suffer(fixture, crash);
+    (void)call(fixture, 5, &allowed);
+    assert_int_equal(bill_marked(fixture, 17, HR_ACCURACY_BRIEF), WRONG); /* no incident is listed */
+    assert_int_equal(list_crash(fixture, 48, 53), RIGHT);
+    assert_int_equal(bill_marked(fixture, 13, HR_ACCURACY_BRIEF), WRONG);
+    assert_int_equal(bill_marked(fixture, 14, HR_ACCURACY_BRIEF), RIGHT);
+    assert_int_equal(bill_marked(fixture, 20, HR_ACCURACY_BRIEF), RIGHT);
+    assert_int_equal(bill_marked(fixture, 21, HR_ACCURACY_BRIEF), WRONG);
+    assert_int_equal(list_crash(fixture, 51, 53), RIGHT); /* it begins too late to cover the calls */
+    assert_int_equal(bill_marked(fixture, 16, HR_ACCURACY_BRIEF), WRONG);
+}
+
+static void a_reset_during_an_incident_counts_as_what_it_cleared(void **state)
+{
+    struct fixture *fixture = start_after_midnight(state, QUOTA);
+    (void)call(fixture, 10, &allowed);
+    pass(fixture, 10, HR_LEDGER_CALM);
+    adjust(fixture, HR_ADJUST_RESET, 0, &allowed);
+    suffer(fixture, crash);
+    assert_int_equal(list_crash(fixture, 48, 53), RIGHT);
+    assert_int_equal(bill_marked(fixture, 10, HR_ACCURACY_BRIEF), RIGHT);
+    assert_int_equal(bill_marked(fixture, 11, HR_ACCURACY_BRIEF), WRONG);
+}
+
+static void each_period_is_judged_by_its_own_class(void **state)
+{
+    struct fixture *fixture = start(state, QUOTA);
+    (void)call(fixture, 7, &allowed);
+    pass(fixture, 30, HR_LEDGER_CALM);
+    (void)call(fixture, 2, &allowed);
+    suffer(fixture, crash);
+    assert_int_equal(list_crash(fixture, 48, 53), RIGHT);
+    assert_int_equal(bill_as(fixture, (struct hr_ledger_usage){0, 7, true, HR_ACCURACY_BRIEF, HR_ACCURACY_EXACT}),
+                     RIGHT);
+    assert_int_equal(bill_as(fixture, (struct hr_ledger_usage){2, 6, true, HR_ACCURACY_BRIEF, HR_ACCURACY_EXACT}),
+                     WRONG);
+    assert_int_equal(bill_as(fixture, (struct hr_ledger_usage){2, 7, true, HR_ACCURACY_EXACT, HR_ACCURACY_LOSS}),
+                     WRONG);
+
+    const struct hr_bill_tally_class *classes = hr_ledger_tally(fixture->ledger)->classes;
+    const struct hr_bill_tally_class exact = {3, 16, 1}, brief = {2, 4, 2}, loss = {1, 7, 0};
+    assert_memory_equal(&classes[HR_ACCURACY_EXACT], &exact, sizeof(exact));
+    assert_memory_equal(&classes[HR_ACCURACY_BRIEF], &brief, sizeof(brief));
+    assert_memory_equal(&classes[HR_ACCURACY_LOSS], &loss, sizeof(loss));
+}
+
+static void preallocated_units_may_only_raise_a_counter_that_was_in_use(void **state)
+{
+    struct fixture *fixture = start_after_midnight(state, "quota: 1M/day, durability: reserved");
+    (void)call(fixture, 7, &allowed);
+    pass(fixture, 30, HR_LEDGER_CALM);
+    suffer(fixture, crash);
+    assert_int_equal(list_crash(fixture, 69, 73), RIGHT);
+    assert_int_equal(bill_marked(fixture, 455, HR_ACCURACY_BRIEF), RIGHT);
+    assert_int_equal(bill_marked(fixture, 500, HR_ACCURACY_BRIEF), WRONG);
+    assert_int_equal(bill_marked(fixture, 6, HR_ACCURACY_BRIEF), WRONG);
+    assert_int_equal(list_crash(fixture, 71, 73), RIGHT);
+    assert_int_equal(bill_marked(fixture, 8, HR_ACCURACY_BRIEF), WRONG);
+    assert_int_equal(bill_marked(fixture, 7, HR_ACCURACY_BRIEF), RIGHT);
+}
+
+static void lent_units_may_raise_only_a_hot_counter(void **state)
+{
+    struct fixture *fixture = start_after_midnight(state, "quota: 1M/day, durability: periodic");
+    const struct hr_bounds_query query = query_of(fixture, 1);
+    (void)call(fixture, 1, &allowed);
+    suffer(fixture, crash);
+    assert_int_equal(list_crash(fixture, 38, 43), RIGHT);
+    assert_int_equal(bill_marked(fixture, 49, HR_ACCURACY_BRIEF), WRONG);
+    hr_ledger_note_hot(fixture->ledger, &query, &fixture->touch, (struct hr_ledger_hot){0});
+    assert_int_equal(bill_marked(fixture, 49, HR_ACCURACY_BRIEF), RIGHT);
+    assert_int_equal(bill_marked(fixture, 60, HR_ACCURACY_BRIEF), WRONG);
+}
+
+static void pending_needs_an_absent_node_and_loss_a_cause(void **state)
+{
+    struct fixture *fixture = start_after_midnight(state, QUOTA);
+    (void)call(fixture, 4, &allowed);
+    suffer(fixture, crash);
+    assert_int_equal(bill_marked(fixture, 4, HR_ACCURACY_PENDING), WRONG);
+    fixture->audit.has_absent_node = true;
+    assert_int_equal(bill_marked(fixture, 0, HR_ACCURACY_PENDING), SKIPPED);
+    assert_int_equal(bill_marked(fixture, 4, HR_ACCURACY_LOSS), WRONG);
+    suffer(fixture, (struct hr_ledger_condition){HR_LEDGER_LOSSES, .marks = {.wipes = 1}});
+    assert_int_equal(bill_marked(fixture, 0, HR_ACCURACY_LOSS), SKIPPED);
+}
+
+static void an_incident_must_not_be_much_longer_than_its_fault(void **state)
+{
+    struct fixture *fixture = start_after_midnight(state, QUOTA);
+    suffer(fixture, crash);
+    pass(fixture, 40, HR_LEDGER_CALM);
+    suffer(fixture, crash);
+    assert_int_equal(list_crash(fixture, 34, 48), RIGHT);
+    assert_int_equal(list_crash(fixture, 87, 100), RIGHT);
+    assert_int_equal(list_crash(fixture, 25, 42), WRONG);
+    assert_int_equal(list_crash(fixture, 40, 60), WRONG);
+    assert_int_equal(list_crash(fixture, 40, 95), WRONG);
 }
 
 static void a_call_without_an_answer_may_be_billed_or_not(void **state)
@@ -421,7 +570,15 @@ int main(void)
         TEST(a_reset_that_finds_nothing_must_leave_nothing),
         TEST(a_hot_bucket_may_lack_its_unreported_units),
         TEST(a_region_must_get_its_reserve_of_a_strict_cap),
-        TEST(usage_must_equal_what_clients_were_told_or_be_marked),
+        TEST(usage_must_equal_what_clients_were_told),
+        TEST(rolling_restarts_excuse_no_mark),
+        TEST(a_brief_figure_is_off_by_at_most_what_was_sent_during_the_incidents),
+        TEST(a_reset_during_an_incident_counts_as_what_it_cleared),
+        TEST(each_period_is_judged_by_its_own_class),
+        TEST(preallocated_units_may_only_raise_a_counter_that_was_in_use),
+        TEST(lent_units_may_raise_only_a_hot_counter),
+        TEST(pending_needs_an_absent_node_and_loss_a_cause),
+        TEST(an_incident_must_not_be_much_longer_than_its_fault),
         TEST(a_call_without_an_answer_may_be_billed_or_not),
         TEST(a_crash_excuses_no_figure_without_a_mark),
     };
