@@ -68,6 +68,19 @@ static void a_raise_that_fails_adds_nothing_and_is_wanted_again(void **state)
     assert_int_equal(hr_reserve_next_wanted(&rig.pool), rig.index);
 }
 
+static void raises_that_fail_do_not_grow_the_chunk(void **state)
+{
+    (void)state;
+    struct rig rig;
+    open_rig(&rig);
+    assert_false(hr_reserve_covers(&rig.pool, rig.index, 1));
+    for (hr_ns now = HR_NS_PER_S; now < 2 * HR_NS_PER_S; now += 10 * HR_NS_PER_MS) {
+        assert_int_equal(hr_reserve_next_wanted(&rig.pool), rig.index);
+        assert_in_range(hr_reserve_raise(&rig.pool, rig.index, CAPACITY, now), 1, 1 + HR_RESERVE_CHUNK_REQUESTS);
+        hr_reserve_finish_raises(&rig.pool, false, now);
+    }
+}
+
 /* Those that come while the first raise is in flight are covered by it, and are no pace yet. */
 static void who_comes_during_a_raise_asks_for_another_only_if_it_lacks_units(void **state)
 {
@@ -321,6 +334,7 @@ int main(void)
         cmocka_unit_test(reserves_run_out_and_come_back),
         cmocka_unit_test(what_is_wanted_comes_out_once_and_in_order),
         cmocka_unit_test(a_raise_that_fails_adds_nothing_and_is_wanted_again),
+        cmocka_unit_test(raises_that_fail_do_not_grow_the_chunk),
         cmocka_unit_test(who_comes_during_a_raise_asks_for_another_only_if_it_lacks_units),
         cmocka_unit_test(an_overdrawn_reserve_has_nothing_left),
         cmocka_unit_test(an_even_pace_waits_only_at_first_and_keeps_little_ahead),
