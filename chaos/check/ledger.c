@@ -80,6 +80,7 @@ void hr_ledger_free(struct hr_ledger *ledger)
         free(ledger->domains[i].accounts);
         free(ledger->domains[i].unsafe);
         free(ledger->domains[i].spans);
+        free(ledger->domains[i].failovers);
     }
     free(ledger->limits);
     free(ledger);
@@ -241,6 +242,12 @@ static void charge(const struct hr_ledger_entry *entry, const struct hr_response
     }
 }
 
+/* A hold stays charged if its abort is lost. After a stop of the whole region no node knows that there was one. */
+static bool may_miss_abort(const struct hr_ledger_entry *entry)
+{
+    return hr_domain_is_disturbed(entry->domain) || entry->domain->outage.is_stopped;
+}
+
 static void note_denied(const struct hr_ledger_entry *entry, const struct hr_response_decision *told)
 {
     const struct hr_limit *limit = entry->limit->limit;
@@ -250,8 +257,7 @@ static void note_denied(const struct hr_ledger_entry *entry, const struct hr_res
     } else if (limit->count_denied) { /* the answer does not say whether it was counted */
         charge_possibly(entry);
         hr_bill_charge(entry->ledger, entry->account, entry->query, entry->touch->cost, false);
-    } else if ((told->degraded && is_in_outage(entry)) ||
-               (hr_entry_has_others(entry) && hr_domain_is_disturbed(entry->domain))) {
+    } else if ((told->degraded && is_in_outage(entry)) || (hr_entry_has_others(entry) && may_miss_abort(entry))) {
         charge_possibly(entry);
     } else if (!hr_span_equal(told->decided_by, limit->name)) {
         (void)hr_ledger_held(entry);

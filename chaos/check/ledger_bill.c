@@ -103,6 +103,7 @@ bool hr_ledger_has_bill(const struct hr_ledger *ledger, const struct hr_limit *l
 struct figure {
     const struct hr_bounds_query *query;
     const struct hr_sim_touch *touch;
+    const struct hr_ledger_domain *domain;
     const struct hr_account *account;
     const struct hr_bill *bill;
     const struct hr_ledger_audit *audit;
@@ -168,9 +169,10 @@ static void judge_figure(struct hr_ledger *ledger, const struct figure *figure)
         hr_checker_skip(checker, HR_CHECK_USAGE);
         return;
     }
-    const struct hr_bill_bound bound = figure->accuracy == HR_ACCURACY_BRIEF
-                                           ? hr_bill_bound(ledger, figure->account, figure->audit->incidents)
-                                           : (struct hr_bill_bound){0};
+    const struct hr_bill_bound bound =
+        figure->accuracy == HR_ACCURACY_BRIEF
+            ? hr_bill_bound(ledger, figure->domain, figure->account, figure->audit->incidents)
+            : (struct hr_bill_bound){0};
     hr_checker_note(checker, HR_CHECK_USAGE, below <= bound.below && above <= bound.above, figure->query->at,
                     FIGURE_FORMAT "but clients were told %" PRIu64 " to %" PRIu64 ", and it may be %" PRIu64
                                   " less or %" PRIu64 " more",
@@ -184,10 +186,10 @@ void hr_ledger_judge_usage(struct hr_ledger *ledger, const struct hr_bounds_quer
 {
     static const struct hr_bill empty;
     const struct hr_ledger_limit *limit = &ledger->limits[touch->limit];
-    const struct hr_account *account =
-        &ledger->domains[limit->is_loose ? ledger->config.regions : query->region].accounts[touch->counter];
+    const struct hr_ledger_domain *domain = &ledger->domains[limit->is_loose ? ledger->config.regions : query->region];
+    const struct hr_account *account = &domain->accounts[touch->counter];
     const struct hr_bill *bill = account->bill != NULL ? account->bill : &empty;
-    struct figure figure = {query, touch, account, bill, audit, HR_BILL_CURRENT, usage->used, usage->accuracy};
+    struct figure figure = {query, touch, domain, account, bill, audit, HR_BILL_CURRENT, usage->used, usage->accuracy};
     judge_figure(ledger, &figure);
     if (limit->limit->keep_previous) { /* `previous` may be absent only if nothing was spent, or `used` is marked */
         figure.period = HR_BILL_PREVIOUS;

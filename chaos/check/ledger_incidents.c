@@ -71,8 +71,8 @@ static uint64_t sent_during(const struct hr_bill *bill, struct hr_ledger_inciden
     return units;
 }
 
-/* The allowance for units that are preallocated or lent for a counter during one incident. Chunks and blocks have a
- * first size, grow with the counter's traffic up to a part of the limit, and are given back when it is idle
+/* The allowance for units that are preallocated or lent for a counter at any one time of an incident. Chunks and blocks
+ * have a first size, grow with the counter's traffic up to a part of the limit, and are given back when it is idle
  * (limiter/persist/reserve.h, docs/internals/bounds.md#hot-counters). */
 static uint64_t preallocated_or_lent(const struct hr_ledger *ledger, const struct hr_account *account,
                                      const struct hr_incident *incident)
@@ -98,8 +98,33 @@ static uint64_t preallocated_or_lent(const struct hr_ledger *ledger, const struc
     return units;
 }
 
-struct hr_bill_bound hr_bill_bound(const struct hr_ledger *ledger, const struct hr_account *account,
-                                   struct hr_ledger_incidents incidents)
+void hr_ledger_note_failover(struct hr_ledger *ledger, struct hr_ledger_domain *domain, hr_ns at)
+{
+    if (domain->failover_count > 0 && at - domain->failovers[domain->failover_count - 1] < HR_NS_PER_S) {
+        return;
+    }
+    hr_ns *all = grow(ledger, domain->failovers, domain->failover_count, sizeof(*all));
+    if (all != NULL) {
+        domain->failovers = all;
+        all[domain->failover_count++] = at;
+    }
+}
+
+/* One incident may span several crashes and failovers, each of which charges what is preallocated by then. */
+static uint64_t times_charged(const struct hr_ledger *ledger, const struct hr_ledger_domain *domain,
+                              const struct hr_incident *incident)
+{
+    const hr_ns error = hr_ledger_wall_error(ledger);
+    uint64_t times = 0;
+    for (uint32_t i = 0; i < domain->failover_count; i++) {
+        const hr_ns at = ledger->config.epoch + domain->failovers[i];
+        times += (at + error) / HR_NS_PER_S >= incident->start_s && (at - error) / HR_NS_PER_S <= incident->end_s;
+    }
+    return hr_max(times, (uint64_t)incident->count);
+}
+
+struct hr_bill_bound hr_bill_bound(const struct hr_ledger *ledger, const struct hr_ledger_domain *domain,
+                                   const struct hr_account *account, struct hr_ledger_incidents incidents)
 {
     if (account->bill == NULL) {
         return (struct hr_bill_bound){0};
@@ -107,7 +132,8 @@ struct hr_bill_bound hr_bill_bound(const struct hr_ledger *ledger, const struct 
     const uint64_t sent = sent_during(account->bill, incidents);
     struct hr_bill_bound bound = {sent, sent};
     for (uint32_t i = 0; i < incidents.count; i++) {
-        bound.above += incidents.all[i].count * preallocated_or_lent(ledger, account, &incidents.all[i]);
+        bound.above +=
+            times_charged(ledger, domain, &incidents.all[i]) * preallocated_or_lent(ledger, account, &incidents.all[i]);
     }
     return bound;
 }

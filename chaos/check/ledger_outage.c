@@ -373,6 +373,7 @@ void hr_ledger_update(struct hr_ledger *ledger, uint32_t index, const struct hr_
     outage->trouble = trouble > outage->trouble ? trouble : outage->trouble;
     outage->was_uncopied |= is_uncopied;
     outage->was_wiped = is_wiped;
+    outage->is_stopped = condition->is_stopped;
     outage->is_wide |= condition->is_wide;
     outage->may_have_overflowed |= condition->may_overflow && outage->trouble != HR_LEDGER_CALM;
     outage->has_held_messages |= condition->holds_messages;
@@ -399,6 +400,7 @@ void hr_ledger_update(struct hr_ledger *ledger, uint32_t index, const struct hr_
     }
     if (has_failed_over) {
         note_failover(ledger, domain);
+        hr_ledger_note_failover(ledger, domain, at);
     }
     if (outage->trouble == HR_LEDGER_LOSSES && !outage->has_failed_over) {
         outage->copied_until = hr_max(outage->copied_until, condition->copied_until);

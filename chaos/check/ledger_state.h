@@ -90,6 +90,7 @@ struct hr_outage {
     hr_ns copied_until;                      /* no failover may lose what a quota spent before */
     bool has_moved, has_failed_over, was_uncopied, was_wiped, was_restored, is_wide, may_have_overflowed,
         has_held_messages, has_lost_memory;
+    bool is_stopped; /* see hr_ledger_condition */
 };
 
 /* A time in which a region may have incidents. */
@@ -110,7 +111,8 @@ struct hr_ledger_domain {
     uint32_t unsafe_count, unsafe_room;
     uint32_t copied_count; /* the first of them, which only a standby has yet to store; it has had them since `at` */
     struct hr_trouble_span *spans; /* oldest first */
-    uint32_t span_count;
+    hr_ns *failovers;              /* when there were any, at least a second apart */
+    uint32_t span_count, failover_count;
 };
 
 struct hr_ledger_limit {
@@ -260,8 +262,11 @@ void hr_bill_note_sent(const struct hr_ledger_entry *entry);
 struct hr_bill_bound {
     uint64_t below, above;
 };
-struct hr_bill_bound hr_bill_bound(const struct hr_ledger *ledger, const struct hr_account *account,
-                                   struct hr_ledger_incidents incidents);
+struct hr_bill_bound hr_bill_bound(const struct hr_ledger *ledger, const struct hr_ledger_domain *domain,
+                                   const struct hr_account *account, struct hr_ledger_incidents incidents);
+
+/* A node has crashed, or a partition has failed over. */
+void hr_ledger_note_failover(struct hr_ledger *ledger, struct hr_ledger_domain *domain, hr_ns at);
 
 /* Something goes on that can cause an incident. */
 void hr_ledger_note_trouble(struct hr_ledger *ledger, struct hr_ledger_domain *domain, hr_ns at);

@@ -72,6 +72,8 @@ static void add_node_marks(struct hr_sim *sim, uint32_t node, struct hr_ledger_m
         uint64_t id = hr_ownership_cluster_id(ownership), *last = &sim->ledger.maps[node].cluster_id;
         counts = hr_ownership_counts(ownership, 0);
         sim->ledger.foundings[member->region] += id != 0 && *last != 0 && id != *last;
+        /* A disk that has failed from the start leaves the store as empty as a lost one. */
+        sim->ledger.conditions[member->region].has_loss_cause |= id == 0 && *last != 0;
         *last = id != 0 ? id : *last;
         sim->ledger.maps[node].is_wiped &= id == 0;
         if (sim->ledger.has_lost_majority[member->region] && hr_map_timeline(counts.version) > 0) {
