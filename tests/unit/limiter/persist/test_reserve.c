@@ -68,7 +68,7 @@ static void a_raise_that_fails_adds_nothing_and_is_wanted_again(void **state)
     assert_int_equal(hr_reserve_next_wanted(&rig.pool), rig.index);
 }
 
-static void raises_that_fail_do_not_grow_the_chunk(void **state)
+static void raises_that_fail_or_are_voided_do_not_grow_the_chunk(void **state)
 {
     (void)state;
     struct rig rig;
@@ -77,7 +77,11 @@ static void raises_that_fail_do_not_grow_the_chunk(void **state)
     for (hr_ns now = HR_NS_PER_S; now < 2 * HR_NS_PER_S; now += 10 * HR_NS_PER_MS) {
         assert_int_equal(hr_reserve_next_wanted(&rig.pool), rig.index);
         assert_in_range(hr_reserve_raise(&rig.pool, rig.index, CAPACITY, now), 1, 1 + HR_RESERVE_CHUNK_REQUESTS);
-        hr_reserve_finish_raises(&rig.pool, false, now);
+        const bool is_voided = now >= 1500 * HR_NS_PER_MS;
+        if (is_voided) {
+            hr_reserve_void(&rig.pool, rig.index);
+        }
+        hr_reserve_finish_raises(&rig.pool, is_voided, now);
     }
 }
 
@@ -334,7 +338,7 @@ int main(void)
         cmocka_unit_test(reserves_run_out_and_come_back),
         cmocka_unit_test(what_is_wanted_comes_out_once_and_in_order),
         cmocka_unit_test(a_raise_that_fails_adds_nothing_and_is_wanted_again),
-        cmocka_unit_test(raises_that_fail_do_not_grow_the_chunk),
+        cmocka_unit_test(raises_that_fail_or_are_voided_do_not_grow_the_chunk),
         cmocka_unit_test(who_comes_during_a_raise_asks_for_another_only_if_it_lacks_units),
         cmocka_unit_test(an_overdrawn_reserve_has_nothing_left),
         cmocka_unit_test(an_even_pace_waits_only_at_first_and_keeps_little_ahead),
