@@ -58,8 +58,6 @@
     X(UPGRADE_FORGETS, "upgrade-forgets", "a retry does not look where an older release had its id")         \
     X(CROSS_FORGETS, "cross-forgets", "the answer to a cross-shard request with an id is not remembered")    \
     X(REORDER_FORGETS, "reorder-forgets", "a retry does not look where the earlier order of limits led")     \
-    X(JOURNAL_UNSAVED, "journal-unsaved", "entries of the journal are not stored")                           \
-    X(MERGE_KEEPS_MORE, "merge-keeps-more", "the refunds of a replaced owner are lost")                      \
     X(CRASH_UNMARKED, "crash-unmarked", "a crash marks no figure as an estimate")                            \
     X(STOP_MARKS, "stop-marks", "a clean stop counts as a crash")                                            \
     X(LEASE_LOST, "lease-lost", "an owner does not adopt the fallback's leases")                             \

@@ -22,7 +22,6 @@ table() {
     loose='--loose --workload customers --keys 100 --schedule chaos/defects/handover.txt'
     observed="--workload customers --keys 100 --limits $seen.yaml --schedule $seen.txt"
     fallback="1 3 400 80s --keys 10 --limits chaos/defects/fallback.yaml --schedule chaos/defects/fallback.txt"
-    usage='1 3 300 70s --keys 30 --clocks right --schedule chaos/defects/usage.txt'
     hot='1 3 3000 50s --keys 30 --limits chaos/defects/hot.yaml --schedule chaos/defects/hot.txt'
     calm='1 3 3000 30s --keys 30 --limits chaos/defects/hot.yaml --faults none'
     burst='1 3 3000 70s --keys 30 --limits chaos/defects/burst.yaml --faults none'
@@ -65,10 +64,8 @@ fallback-whole  1 $fallback
 charge-lost     1 $fallback
 charge-twice    1 $fallback
 copy-dropped    1 1 3 400 80s --keys 10 --limits $spared.yaml --schedule chaos/defects/several.txt
-journal-unsaved 1 $usage
-merge-keeps-more 1 $usage
-crash-unmarked  1 1 3 300 60s --keys 30 --faults crash
-stop-marks      1 1 3 150 60s --keys 30 --faults stop --clocks right
+crash-unmarked  1 1 3 300 30s --keys 30 --flush 1000ms --clocks right --schedule chaos/defects/killed.txt
+stop-marks      1 1 3 150 30s --keys 30 --clocks right --schedule chaos/defects/rolling.txt
 block-free      8 $burst
 block-outlives  1 $hot
 block-moves     1 $hot

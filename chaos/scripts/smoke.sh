@@ -595,6 +595,10 @@ found --seed 111477844481289 --regions 1 --nodes 3 --workers 2 --keys 1000 --flu
 sim --seed 1 --regions 2 --nodes 3 --lasts 70s --rps 5 --keys 300 --limits chaos/defects/idle.yaml \
     --schedule chaos/defects/idle.txt
 
+# Nodes are replaced while they still carry out requests, and one stops cleanly while it is cut off.
+"$chaos" sim --seed 1 --regions 1 --nodes 3 --rps 300 --lasts 70s --keys 30 --route 0 --clocks right \
+    --schedule chaos/defects/usage.txt
+
 # Each kind of incident, on its own.
 for kind in dead-flow dead-flow-rpc congest disk-hang reboot power-loss lose-majority wipe-majority limits-missing \
     limits-lower; do
