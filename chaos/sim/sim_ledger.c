@@ -72,8 +72,6 @@ static void add_node_marks(struct hr_sim *sim, uint32_t node, struct hr_ledger_m
         uint64_t id = hr_ownership_cluster_id(ownership), *last = &sim->ledger.maps[node].cluster_id;
         counts = hr_ownership_counts(ownership, 0);
         sim->ledger.foundings[member->region] += id != 0 && *last != 0 && id != *last;
-        /* A disk that has failed from the start leaves the store as empty as a lost one. */
-        sim->ledger.conditions[member->region].has_loss_cause |= id == 0 && *last != 0;
         *last = id != 0 ? id : *last;
         sim->ledger.maps[node].is_wiped &= id == 0;
         if (sim->ledger.has_lost_majority[member->region] && hr_map_timeline(counts.version) > 0) {
@@ -162,6 +160,9 @@ void hr_sim_ledger_end_boot(struct hr_sim *sim, uint32_t node)
     const uint8_t self =
         hr_partition_map_find(map, hr_member_id(hr_span_of(own->config.region), hr_span_of(own->config.name)));
     struct hr_sim_transit *transit = &sim->ledger.transits[sim->members[node].region];
+    /* A store that refuses writes may lack whole partitions, and then counts as lost. */
+    sim->ledger.conditions[sim->members[node].region].has_loss_cause |=
+        !hr_sim_disk_is_writable(&sim->members[node].disk.state);
     for (uint32_t p = 0; p < HR_PARTITIONS && self != HR_NODE_NONE; p++) {
         const struct hr_assignment *assignment = &map->assignments[p];
         if (assignment->source == self && hr_assignment_is_moving(assignment) && assignment->mode == HR_SOURCE_HOLDS &&
