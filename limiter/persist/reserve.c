@@ -238,7 +238,9 @@ static void finish_raise(struct hr_reserve_pool *pool, uint32_t index, bool is_s
     struct hr_reserve *reserve = &pool->reserves[index];
     reserve->left += is_stored && !reserve->is_void ? reserve->asked : 0;
     reserve->raised_at = is_stored ? now : reserve->raised_at;
-    reserve->chunk /= is_stored && !reserve->is_void ? 1 : 2; /* the retry follows at once, without any traffic */
+    if (!is_stored || reserve->is_void) { /* the retry follows at once, and would double it without any traffic */
+        reserve->chunk -= reserve->chunk / 2;
+    }
     reserve->asked = 0;
     reserve->is_void = false;
     /* a request that arrived during the raise is not covered */
