@@ -74,10 +74,13 @@ void hr_ledger_free(struct hr_ledger *ledger)
         for (struct hr_account *account = ledger->domains[i].first; account != NULL; account = account->next) {
             hr_spending_clear(&account->least);
             hr_spending_clear(&account->most);
+            free(account->bill != NULL ? account->bill->sent : NULL);
             free(account->bill);
         }
         free(ledger->domains[i].accounts);
         free(ledger->domains[i].unsafe);
+        free(ledger->domains[i].spans);
+        free(ledger->domains[i].failovers);
     }
     free(ledger->limits);
     free(ledger);
@@ -239,6 +242,12 @@ static void charge(const struct hr_ledger_entry *entry, const struct hr_response
     }
 }
 
+/* A hold stays charged if its abort is lost. After a stop of the whole region no node knows that there was one. */
+static bool may_miss_abort(const struct hr_ledger_entry *entry)
+{
+    return hr_domain_is_disturbed(entry->domain) || entry->domain->outage.is_stopped;
+}
+
 static void note_denied(const struct hr_ledger_entry *entry, const struct hr_response_decision *told)
 {
     const struct hr_limit *limit = entry->limit->limit;
@@ -248,8 +257,7 @@ static void note_denied(const struct hr_ledger_entry *entry, const struct hr_res
     } else if (limit->count_denied) { /* the answer does not say whether it was counted */
         charge_possibly(entry);
         hr_bill_charge(entry->ledger, entry->account, entry->query, entry->touch->cost, false);
-    } else if ((told->degraded && is_in_outage(entry)) ||
-               (hr_entry_has_others(entry) && hr_domain_is_disturbed(entry->domain))) {
+    } else if ((told->degraded && is_in_outage(entry)) || (hr_entry_has_others(entry) && may_miss_abort(entry))) {
         charge_possibly(entry);
     } else if (!hr_span_equal(told->decided_by, limit->name)) {
         (void)hr_ledger_held(entry);
@@ -426,6 +434,19 @@ static void note_sent(const struct hr_ledger_entry *entry)
     }
 }
 
+static void note_billed(const struct hr_ledger_entry *entry, enum hr_loose_event event,
+                        const struct hr_response_decision *told)
+{
+    struct hr_ledger *ledger = entry->ledger;
+    if (may_miss_limit(entry, event == HR_LOOSE_DECIDED && told->degraded)) {
+        ledger->had_fault = true;
+        hr_ledger_note_trouble(ledger, &ledger->domains[entry->query->region], entry->query->at);
+    }
+    if (event != HR_LOOSE_SENT) {
+        hr_bill_note_sent(entry);
+    }
+}
+
 struct hr_ledger_finding hr_ledger_note(struct hr_ledger *ledger, enum hr_loose_event event,
                                         const struct hr_bounds_query *query, const struct hr_response_decision *told)
 {
@@ -438,7 +459,7 @@ struct hr_ledger_finding hr_ledger_note(struct hr_ledger *ledger, enum hr_loose_
         const struct hr_ledger_entry entry = open_entry(ledger, query, &query->shape->touches[i]);
         struct hr_account *account = entry.account;
         if (account->bill != NULL && event != HR_LOOSE_PEEKED) {
-            ledger->had_fault |= may_miss_limit(&entry, event == HR_LOOSE_DECIDED && told->degraded);
+            note_billed(&entry, event, told);
         }
         if (event == HR_LOOSE_PEEKED) {
             hr_ledger_judge_peek(&entry, told);

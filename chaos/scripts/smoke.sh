@@ -259,7 +259,7 @@ sim --seed 4 --regions 3 --nodes 2 --rps 200 --faults none --limits "$folder/lim
 printf '%s\n' "23663 42021 cut-one-way us us-3" "56078 23922 cut-one-way eu ap-1" >"$folder/schedule"
 sim --seed 121207316429413 --regions 3 --nodes 3 --lasts 90s --keys 1000 --flush 100ms --workers 1 --route 100 --loose \
     --schedule "$folder/schedule"
-# Usage is exact or marked.
+# Usage is as accurate as its class says.
 echo "limits: [{name: a, key: user, quota: 1M/day}, {name: b, key: tenant, quota: 1M/day},
     {name: r, key: api_key, rate: 2/s, burst: 4}]" >"$folder/limits.yaml"
 billed() {
@@ -574,7 +574,7 @@ sim --seed 27 --regions 2 --nodes 3 --lasts 150s --rps 30 --keys 100 --flush 10m
 # A node resumes from a pause and times out before it reads its answers. An admission then lost its charge.
 sim --seed 12 --regions 1 --nodes 3 --lasts 22s --rps 1000 --keys 1000 --flush 100ms --workers 1 --route 0 --ids \
     --clocks right --limits chaos/defects/reserved.yaml --schedule chaos/defects/starved.txt
-# After a crash, usage is marked, and only spent-stays-spent sees that: a quota of 200 admitted 202.
+# After a crash, a quota of 200 admitted 202. That is within the bound of `brief`, so only spent-stays-spent sees it.
 printf '%s\n' "8s 3s crash eu-2" "14s 25s starve eu" >"$folder/schedule"
 sim --seed 10 --regions 1 --nodes 3 --lasts 50s --rps 1000 --keys 1000 --route 0 --ids --clocks right \
     --limits chaos/defects/reserved.yaml --schedule "$folder/schedule"
@@ -598,6 +598,10 @@ found --seed 111477844481289 --regions 1 --nodes 3 --workers 2 --keys 1000 --flu
 # Denied calls have borrowed, and their region is lost. The loans were missing for the rest of the year.
 sim --seed 1 --regions 2 --nodes 3 --lasts 70s --rps 5 --keys 300 --limits chaos/defects/idle.yaml \
     --schedule chaos/defects/idle.txt
+
+# Nodes are replaced while they still carry out requests, and one stops cleanly while it is cut off.
+"$chaos" sim --seed 1 --regions 1 --nodes 3 --rps 300 --lasts 70s --keys 30 --route 0 --clocks right \
+    --schedule chaos/defects/usage.txt
 
 # Each kind of incident, on its own.
 for kind in dead-flow dead-flow-rpc congest disk-hang reboot power-loss lose-majority wipe-majority limits-missing \
