@@ -25,6 +25,27 @@ static int set_up(void **state)
     return uv_mutex_init(&watch.mutex);
 }
 
+/* The nodes have a strict cap, and start again with a second region in their files. */
+static int set_up_strict(void **state)
+{
+    (void)state;
+    open_cluster(&cluster, NODES, "limits: [{name: a, key: [user], quota: 1000/year, scope: global, cap: strict}]", 1);
+    for (uint32_t i = 0; i < cluster.count; i++) {
+        cluster_crash(&cluster, i);
+    }
+    cluster.config.regions[0].name = hr_span_of("eu");
+    cluster.config.regions[1].name = hr_span_of("us");
+    cluster.config.regions[0].weight = cluster.config.regions[1].weight = 1;
+    cluster.config.region_count = 2;
+    cluster.config.shard.sizes.shares_max = 64;
+    cluster.config.self.incarnation = hr_first_incarnation(2, HR_PROTOCOL_LEVEL);
+    for (uint32_t i = 0; i < cluster.count; i++) {
+        cluster_boot(&cluster, i);
+    }
+    cluster_run(&cluster, SECONDS(15));
+    return uv_mutex_init(&watch.mutex);
+}
+
 static int tear_down(void **state)
 {
     (void)state;
@@ -149,6 +170,7 @@ static void an_owner_does_not_wait_for_a_later_one(void **state)
     isolate(1);
     cluster_run(&cluster, SECONDS(20));
     assert_true(hr_ownership_counts(cluster.cores[0]->ownership, cluster.now.steady).held > 0);
+    assert_string_equal(problem(0, "merge_waiting"), "");
     assert_string_equal(problem(0, "not_ready"), "");
     isolate(3);
     cluster_run(&cluster, SECONDS(20));
@@ -159,6 +181,23 @@ static void an_owner_does_not_wait_for_a_later_one(void **state)
             assert_true(cluster.cores[i]->node != id || hr_ownership_has_copy(cluster.cores[i]->ownership, p));
         }
     }
+}
+
+static void an_owner_of_strict_shares_says_that_it_waits_for_a_later_one(void **state)
+{
+    (void)state;
+    cluster_run(&cluster, SECONDS(5));
+    isolate(0);
+    cluster_run(&cluster, SECONDS(5));
+    isolate(1);
+    cluster_run(&cluster, SECONDS(20));
+    assert_in_range(hr_ownership_counts(cluster.cores[0]->ownership, cluster.now.steady).unmerged, 1,
+                    HR_PARTITIONS / 3);
+    assert_string_not_equal(problem(0, "merge_waiting"), "");
+    assert_string_equal(problem(0, "not_ready"), "");
+    isolate(3);
+    cluster_run(&cluster, SECONDS(20));
+    assert_string_equal(problem(0, "merge_waiting"), "");
 }
 
 static void a_write_that_hangs_for_40_s_shows_from_5_s_until_it_ends(void **state)
@@ -198,6 +237,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(usage_is_incomplete_until_a_node_that_left_with_entries_returns, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(an_owner_does_not_wait_for_a_later_one, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_owner_of_strict_shares_says_that_it_waits_for_a_later_one, set_up_strict,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(a_write_that_hangs_for_40_s_shows_from_5_s_until_it_ends, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
