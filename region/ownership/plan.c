@@ -26,6 +26,11 @@ static bool may_stand_by(const struct hr_plan *plan, uint8_t node)
     return is_alive(plan, node) && !plan->nodes[node].is_gone;
 }
 
+static bool is_spare(const struct hr_plan *plan, uint8_t node)
+{
+    return may_stand_by(plan, node) && plan->nodes[node].is_waiting && !plan->nodes[node].is_eligible;
+}
+
 static bool holds(const struct draft *draft, uint8_t node)
 {
     const uint8_t *held = draft->plan->nodes[node].held;
@@ -130,6 +135,10 @@ static void begin_move(const struct draft *draft)
 static void plan_stationary(const struct draft *draft)
 {
     struct hr_assignment *assignment = draft->assignment;
+    if (is_spare(draft->plan, assignment->standby) &&
+        (assignment->standby != draft->second || assignment->owner != draft->first)) {
+        assignment->standby = HR_NODE_NONE; /* as an heir, it would lose what it has yet to merge */
+    }
     if (!is_alive(draft->plan, assignment->owner)) {
         uint8_t heir = heir_of(draft);
         if (is_named(heir)) {
@@ -279,9 +288,14 @@ static bool place(struct hr_plan *plan)
 static bool plan_assignments(struct hr_plan *plan, struct hr_partition_map *next, bool *ret_is_urgent)
 {
     bool is_changed = false;
+    uint8_t spare = HR_NODE_NONE;
+    for (uint8_t i = 0; i < plan->count && plan->layout == HR_LAYOUT_SPREAD; i++) { /* else it keeps all partitions */
+        spare = is_spare(plan, i) ? i : spare;
+    }
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         struct hr_assignment *assignment = &next->assignments[p];
-        struct draft draft = {plan, p, plan->map.owner[p], plan->map.standby[p], assignment, (uint32_t)next->version};
+        const uint8_t second = is_named(plan->map.standby[p]) ? plan->map.standby[p] : spare;
+        struct draft draft = {plan, p, plan->map.owner[p], second, assignment, (uint32_t)next->version};
         const struct hr_assignment before = *assignment;
         avoid_failing(&draft);
         if (is_named(hr_assignment_next_standby(assignment))) {
@@ -452,7 +466,8 @@ static bool is_same_node(const struct hr_plan_node *a, const struct hr_plan_node
 {
     return a->candidate.id == b->candidate.id && a->candidate.host == b->candidate.host &&
            a->candidate.weight == b->candidate.weight && a->is_eligible == b->is_eligible && a->is_dead == b->is_dead &&
-           a->is_gone == b->is_gone && a->is_silent == b->is_silent && a->store == b->store;
+           a->is_gone == b->is_gone && a->is_silent == b->is_silent && a->is_waiting == b->is_waiting &&
+           a->store == b->store;
 }
 
 /* True if nothing has changed since the last plan that found nothing to do, which is the usual case. */

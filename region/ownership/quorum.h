@@ -45,6 +45,7 @@ struct hr_heartbeat {
     bool is_mute;                 /* it abstains from votes, so it is never the leader */
     bool has_lease;               /* under that map, so it can answer for what it receives */
     bool is_recovering;           /* it wants no partitions or copies yet (recovery.h) */
+    bool is_waiting;              /* protocol level 4: it is recovering, but takes copies of what it does not keep */
     bool is_discovering;          /* no region should be founded yet (discovery.h) */
     uint8_t backlog;              /* protocol level 4: enum hr_backlog */
     enum hr_layout wanted_layout; /* protocol level 4 */

@@ -34,7 +34,8 @@ enum hr_hand_lease { HR_HAND_LEASE_PUT = 1, HR_HAND_LEASE_END = 2, HR_HAND_LEASE
 #define HR_HAND_EMPTY 2U    /* there is nothing to add to what the receiver has */
 #define HR_HAND_FIRST 4U    /* MERGE, MERGED: the first message of its partition */
 #define HR_HAND_COMPLETE 8U /* likewise: the sender has not crashed since it last answered for the partition */
-/* 0.2.0 also has the flags 16 and 32. */
+/* 0.2.0 also has the flag 16. */
+#define HR_HAND_OPTIONAL 32U /* a full copy that the receiver refuses if it keeps the partition for a merge */
 #define HR_HAND_CHUNK_BYTES (16U << 10) /* the approximate size of a snapshot message */
 #define HR_HAND_LEASE_BYTES_MAX (8U << 10)
 

@@ -12,6 +12,7 @@ struct hr_departure {
     bool is_active, is_begun, is_give, is_empty;
     bool has_snapshots; /* all snapshots are queued */
     uint32_t partition, epoch;
+    bool is_optional; /* HR_HAND_OPTIONAL */
     struct hr_range_cursor cursor;
     struct hr_id128 lease_counter; /* the counter whose slot leases were sent last */
     uint64_t reply_cursor;

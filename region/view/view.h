@@ -43,7 +43,7 @@ struct hr_peer {
     uint64_t boot;
     struct hr_heard clock; /* the best recent sample of that boot's steady clock */
     hr_node_set hears;
-    bool is_leaving, is_stuck, is_mute, has_lease, has_held, is_recovering, is_discovering, offers_relay;
+    bool is_leaving, is_stuck, is_mute, has_lease, has_held, is_recovering, is_waiting, is_discovering, offers_relay;
     enum hr_layout wanted_layout;
     enum hr_store_state store;
     bool has_granted; /* a lease to this boot of this node, so its heartbeats allow for the restart */

@@ -267,7 +267,8 @@ static void check_journal(const struct hr_core *first, hr_ns now, struct problem
     const uint32_t unmerged = ownership == NULL ? 0 : hr_ownership_counts(ownership, now).unmerged;
     if (unmerged > 0) {
         add(problems, &merge_waiting, advice,
-            "Its strict caps of %" PRIu32 " partitions wait for a later owner's, so it owns nothing and has no copies.",
+            "Its strict caps of %" PRIu32
+            " partitions wait for a later owner's, so it owns nothing and has no copies of those.",
             unmerged);
     }
     if (journals.left > 0) {

@@ -203,6 +203,21 @@ static void a_failover_is_pending_until_it_is_merged_and_then_brief(void **state
     assert_false(hr_estimates_has_failed_over(&eu, ann, 5 * HR_NS_PER_S));
 }
 
+/* 0.2.0 has opened a second failover of epoch 4. Its senders repeat their merges while that is open, or is the latest.
+ */
+static void mixing_ends_a_nested_failover_of_the_last_release(void **state)
+{
+    (void)state;
+    const struct hr_id128 second = hr_mark_failover_key(eu.region, 7, true);
+    hr_estimates_open_failover(&eu, 7, 3);
+    hr_marks_raise(&marks, second, (uint64_t)(NOW_S + 5) << 32 | 4 << 1);
+    assert_true(hr_estimates_failover(&eu, 7).is_mixed);
+    for (int i = 0; i < 2; i++) {
+        hr_estimates_mix_failover(&eu, 7);
+        assert_int_equal(hr_marks_get(&marks, second), (uint64_t)(NOW_S + 6) << 32 | 3 << 1 | 1);
+    }
+}
+
 /* All of it happens within one second. */
 static void a_failover_is_mixed_only_if_it_meets_another(void **state)
 {
@@ -358,6 +373,7 @@ int main(void)
         TEST(a_renamed_region_keeps_its_classes),
         TEST(an_incident_covers_a_step_back_of_the_clock),
         TEST(a_failover_is_pending_until_it_is_merged_and_then_brief),
+        TEST(mixing_ends_a_nested_failover_of_the_last_release),
         TEST(a_failover_is_mixed_only_if_it_meets_another),
         TEST(an_absent_node_marks_loose_caps_everywhere_and_its_region_if_it_is_lost),
         TEST(the_marks_of_an_absence_are_sent_again_with_its_end),

@@ -183,7 +183,16 @@ static void an_owner_does_not_wait_for_a_later_one(void **state)
     }
 }
 
-static void an_owner_of_strict_shares_says_that_it_waits_for_a_later_one(void **state)
+static uint32_t copies_at(uint32_t node)
+{
+    uint32_t count = 0;
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        count += hr_ownership_has_copy(cluster.cores[node]->ownership, p);
+    }
+    return count;
+}
+
+static void an_owner_of_strict_shares_waits_and_takes_the_other_copies(void **state)
 {
     (void)state;
     cluster_run(&cluster, SECONDS(5));
@@ -191,8 +200,9 @@ static void an_owner_of_strict_shares_says_that_it_waits_for_a_later_one(void **
     cluster_run(&cluster, SECONDS(5));
     isolate(1);
     cluster_run(&cluster, SECONDS(20));
-    assert_in_range(hr_ownership_counts(cluster.cores[0]->ownership, cluster.now.steady).unmerged, 1,
-                    HR_PARTITIONS / 3);
+    const uint32_t unmerged = hr_ownership_counts(cluster.cores[0]->ownership, cluster.now.steady).unmerged;
+    assert_in_range(unmerged, 1, HR_PARTITIONS / 3);
+    assert_int_equal(copies_at(0), HR_PARTITIONS - unmerged);
     assert_string_not_equal(problem(0, "merge_waiting"), "");
     assert_string_equal(problem(0, "not_ready"), "");
     isolate(3);
@@ -237,7 +247,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(usage_is_incomplete_until_a_node_that_left_with_entries_returns, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(an_owner_does_not_wait_for_a_later_one, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(an_owner_of_strict_shares_says_that_it_waits_for_a_later_one, set_up_strict,
+        cmocka_unit_test_setup_teardown(an_owner_of_strict_shares_waits_and_takes_the_other_copies, set_up_strict,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_write_that_hangs_for_40_s_shows_from_5_s_until_it_ends, set_up, tear_down),
     };
