@@ -55,7 +55,7 @@ static enum hr_accuracy accuracy_of(struct hr_limiter *limiter, const struct hr_
 {
     const struct hr_version *version = touched->version;
     const struct hr_account *account = &limiter->budget.accounts[version->account];
-    if (account->evicted > 0 || (touched->mode == HR_SHADOW && account->refused > 0)) {
+    if (hr_account_has_unmarked_loss(account, touched->mode == HR_SHADOW)) {
         return HR_ACCURACY_LOSS;
     }
     const enum hr_loss least =

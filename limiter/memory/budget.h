@@ -38,10 +38,17 @@ struct hr_account {
     bool is_flooded[HR_POOLS];
     bool is_open; /* its limit is in force */
     uint64_t evicted, refused;
-    enum hr_pool short_of; /* at the last eviction or refusal */
-    uint64_t reported;     /* evicted + refused at the last report */
+    uint64_t marked_evicted, marked_refused; /* those that the quota's history has (history.h) */
+    enum hr_pool short_of;                   /* at the last eviction or refusal */
+    uint64_t reported;                       /* evicted + refused at the last report */
     hr_ns quiet_until;
 };
+
+/* A quota in shadow admits a key that finds no room, and so loses its count. */
+static inline bool hr_account_has_unmarked_loss(const struct hr_account *account, bool is_shadow)
+{
+    return account->evicted > account->marked_evicted || (is_shadow && account->refused > account->marked_refused);
+}
 
 /* Sums over the accounts, as of the last survey. */
 struct hr_pressure {

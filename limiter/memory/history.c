@@ -79,10 +79,9 @@ static void note_calendar(struct history *history, const struct hr_version *vers
     history->at[OLD_END] |= 1;
 }
 
-static bool has_lost_counters(const struct hr_limiter *limiter, const struct hr_version *version)
+static bool is_shadow(const struct hr_limiter *limiter, const struct hr_version *version)
 {
-    const struct hr_account *account = &limiter->budget.accounts[version->account];
-    return account->evicted > 0 || (limiter->set->limits[version->limit].mode == HR_SHADOW && account->refused > 0);
+    return limiter->set->limits[version->limit].mode == HR_SHADOW;
 }
 
 /* The history of a limit in force, with what this node has to add. Its settings replace older ones: those from before
@@ -120,7 +119,9 @@ static struct history history_of(const struct hr_limiter *limiter, struct hr_ver
     /* A node may not have the others' marks yet, so the first settings get the time 0, which replaces none. */
     raise_to(&history, SETTINGS,
              (old == own ? 0 : hr_max(hr_max(now_s, loaded_s), since_s + 1)) << SETTINGS_BITS | own);
-    raise_to(&history, LOST, has_lost_counters(limiter, version) ? (uint64_t)version->clock.current.end_s : 0);
+    if (hr_account_has_unmarked_loss(&limiter->budget.accounts[version->account], is_shadow(limiter, version))) {
+        raise_to(&history, LOST, (uint64_t)version->clock.current.end_s);
+    }
     raise_to(&history, END, 2 * (uint64_t)version->clock.current.end_s);
     return history;
 }
@@ -130,7 +131,10 @@ static void commit_version(struct hr_limiter *limiter, struct hr_version *versio
 {
     struct history history = {0};
     if (!version->is_retired) {
+        struct hr_account *account = &limiter->budget.accounts[version->account];
         history = history_of(limiter, version);
+        account->marked_evicted = account->evicted;
+        account->marked_refused = is_shadow(limiter, version) ? account->refused : account->marked_refused;
         hr_exposure_commit(limiter, version);
         limiter->history.due_s = hr_min(limiter->history.due_s, (uint64_t)version->clock.current.end_s);
     } else if (version->is_deleted) {

@@ -375,6 +375,32 @@ static void a_change_of_scope_keeps_the_mark_of_a_restart(void **state)
     }
 }
 
+static void full_memory_marks_only_its_own_period(void **state)
+{
+    (void)state;
+    const struct fixture_limit limit = {
+        .name = "l", .key = "user", .rule = quota(1000, HR_DAY, NULL), .keep_previous = true, .mode = HR_SHADOW};
+    fixture_close(&node);
+    fixture_open(&node, (struct hr_limiter_sizes){.counters_max = 1, .limits_max = 4, .never_evicts = true});
+    hr_limiter_estimates(node.limiter)->marks = &marks;
+    fixture_load(&node, &limit, 1);
+    tick(&node);
+    assert_true(fixture_take(&node, ANN, 700));
+    assert_true(fixture_take(&node, IDLE, 1));
+    assert_reading(&node, IDLE, 0, ABSENT, true);
+    pass(SECONDS(10));
+    pass(TO_MIDNIGHT);
+    assert_reading(&node, IDLE, 0, 0, true);
+    assert_int_equal(node.decision.rows[0].accuracy.used, HR_ACCURACY_EXACT);
+    pass(HOURS(24));
+    assert_reading(&node, IDLE, 0, 0, false);
+
+    struct hr_incident incident;
+    uint32_t cursor = 0;
+    assert_true(hr_incidents_next(&marks, 0, HR_CAUSE_FULL_MEMORY, &cursor, &incident));
+    assert_false(hr_incidents_next(&marks, 0, HR_CAUSE_FULL_MEMORY, &cursor, &incident));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -392,6 +418,7 @@ int main(void)
         TEST(nodes_with_different_calendars_say_estimate_until_they_agree),
         TEST(regions_may_give_a_regional_quota_different_calendars),
         TEST(after_an_upgrade_a_closed_counter_proves_that_the_period_was_kept),
+        TEST(full_memory_marks_only_its_own_period),
         TEST(a_stronger_durability_keeps_the_marks_of_the_period),
         TEST(a_change_of_scope_keeps_the_mark_of_a_restart),
         TEST(a_change_of_durability_between_clean_restarts_sets_no_mark),
