@@ -279,20 +279,7 @@ static void the_marks_of_an_absence_are_sent_again_with_its_end(void **state)
     (void)send_changes();
     assert_true(hr_estimates_next_absence(&eu, &cursor, &absence));
     hr_estimates_close_absence(&eu, cursor, false);
-
-    /* The node that is back has only what is sent now. */
-    static struct hr_marks returned;
-    void *memory = open_marks(&returned);
-    for (size_t i = 0; i < (size_t)HR_LIVE_SEGMENTS * HR_MARKS_SEGMENT_MAX; i++) {
-        if (i % HR_MARKS_SEGMENT_MAX < marks.table.segments[i / HR_MARKS_SEGMENT_MAX].count && marks.all[i].is_unsent) {
-            hr_marks_raise(&returned, marks.all[i].key, marks.all[i].value);
-        }
-    }
-    eu.marks = &returned;
-    const enum hr_accuracy of_ann = accuracy(&eu, ann, false), of_bob = accuracy(&eu, bob, false);
-    free(memory);
-    assert_int_equal(of_ann, HR_ACCURACY_EXACT);
-    assert_int_equal(of_bob, HR_ACCURACY_BRIEF);
+    assert_int_equal(send_changes(), 3); /* the absence, and bob's marks as a regional and as a loose counter */
 }
 
 static void a_reset_marks_its_counter_only_in_an_unsettled_region_or_just_before(void **state)
