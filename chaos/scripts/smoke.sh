@@ -376,7 +376,8 @@ printf '%s\n' "5000 3000 stop eu" "7000 16000 stop eu-1" "20000 3000 stop eu" "2
 clean --seed 32 --regions 2 --nodes 3 --workers 1 --rps 100 --lasts 90s --layout spread --quotas \
     --schedule "$folder/schedule"
 # The first owner returns before the second, and its strict counters wait for that one's.
-printf '%s\n' "5000 3000 stop eu" "7000 16000 stop eu-1" "20000 3000 stop eu" "22000 18000 stop eu-3" >"$folder/schedule"
+printf '%s\n' "5000 3000 stop eu" "7000 16000 stop eu-1" "20000 3000 stop eu" "22000 18000 stop eu-3" \
+    >"$folder/schedule"
 clean --seed 32 --regions 2 --nodes 3 --workers 1 --rps 100 --lasts 90s --layout spread --quotas \
     --schedule "$folder/schedule"
 # A retry reaches an owner that has yielded its id, and lacks the answer.
