@@ -161,10 +161,11 @@ class Run(unittest.TestCase):
         self.assertEqual((hours[0], max(hours), hours[-1]), (0, 5, 0))
 
     def test_a_crash_on_a_slow_disk_forgets_what_is_periodic_and_nothing_that_is_reserved(self):
-        """Of 100 a second a sound disk would forget ten."""
+        """Of 100 a second a sound disk would forget ten. The cap is loose, because a strict one waits for the disk."""
+        alone = re.sub(r"cap: .*\nload: .*", "customers: {count: 50, rate: 100/s, cap: loose}\nload: 100/s", ALONE)
         faults = "faults: [{at: 1s, for: 3s, slow: {node: eu, sync: 1m}}, {at: 3s, for: 1500ms, kill: eu}]\n"
         for ledger, expected in (("periodic", range(100, 400)), ("reserved", [0])):
-            result = self.run_chaos("run", self.write(f"{ALONE}ledger: {ledger}\n{faults}"))
+            result = self.run_chaos("run", self.write(f"{alone}ledger: {ledger}\n{faults}"))
             self.assertEqual((result.returncode, result.stderr), (0, ""), result.stdout)
             self.assertIn(int(re.search(r"(?m)^ledger .* (\d+) of \d+", result.stdout)[1]), expected)
 
