@@ -28,6 +28,13 @@ enum {
     HR_LEVEL_COMPACT_REPORTS = 5, /* reports to the node have the long form */
     HR_LEVEL_INCIDENTS = 5,       /* the node reads no incidents, so every mark is written as a loss */
     HR_LEVEL_MORE_AFTER = 5,      /* the rows of holds do not say when a sliding limit has its next unit */
+
+    HR_LEVEL_LIFETIME = 5,    /* a quota per lifetime is refused */
+    HR_LEVEL_WEEKDAY = 5,     /* anchor_day is refused for a quota per week */
+    HR_LEVEL_WARN_LEVELS = 5, /* warn_at with several levels is refused */
+    HR_LEVEL_PATH_MATCH = 5,  /* an attribute with `match` is refused */
+    HR_LEVEL_FIRST_USE = 5,   /* `starts: first_use` is refused */
+    HR_LEVEL_REFUND_ON = 5,   /* refund_on is refused */
 };
 
 #endif

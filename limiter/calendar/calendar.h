@@ -24,6 +24,7 @@ enum hr_calendar_unit {
     HR_MONTH,
     HR_YEAR,
     HR_ANCHORED_MONTH, /* internal; see HR_ANCHORS */
+    HR_LIFETIME,       /* one period that never ends */
 };
 
 /* An anchored month begins on an anchor day, which may differ between counters. Its number is its last day's number x

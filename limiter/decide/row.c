@@ -212,7 +212,7 @@ bool hr_row_warns(const struct hr_limit *limit, uint64_t capacity, uint64_t rema
 {
     uint64_t used = capacity + cost;
     (void)hr_subtract(&used, remaining);
-    return hr_u128_le(hr_u128_mul(capacity, limit->warn_ppm), hr_u128_mul(used, HR_PPM));
+    return hr_u128_le(hr_u128_mul(capacity, limit->warn_ppm[0]), hr_u128_mul(used, HR_PPM));
 }
 
 HR_APART static bool warns(const struct hr_limiter *limiter, const struct hr_touched *touched,
@@ -257,7 +257,7 @@ static inline int64_t judge(struct hr_limiter *limiter, struct hr_touched *touch
         ret_row->retry_after_ms = hr_row_retry_ms(limiter, touched, context);
         return 0;
     }
-    ret_row->warning = touched->limit->warn_ppm != 0 && warns(limiter, touched, context);
+    ret_row->warning = touched->limit->warn_count > 0 && warns(limiter, touched, context);
     int64_t delay_ms = touched->mode == HR_ENFORCE ? hr_max(delay_ms_of(touched, context), turn.delay_ms) : 0;
     return touched->terms.has_max_wait ? hr_min(delay_ms, (int64_t)touched->terms.max_wait_ms) : delay_ms;
 }

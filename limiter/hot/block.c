@@ -146,7 +146,7 @@ static uint64_t remaining_of(const struct hr_hot_block *block, const struct hr_r
 bool hr_hot_block_warns(const struct hr_hot_block *block, const struct hr_limit *limit, uint64_t cost, hr_ns now)
 {
     const struct hr_rule *rule = hr_hot_rule(block->terms, limit);
-    return limit->warn_ppm != 0 && hr_row_warns(limit, rule->capacity, remaining_of(block, rule, now), cost);
+    return limit->warn_count > 0 && hr_row_warns(limit, rule->capacity, remaining_of(block, rule, now), cost);
 }
 
 void hr_hot_block_report(const struct hr_hot_block *block, const struct hr_rule *rule, hr_ns now, struct hr_row *row)

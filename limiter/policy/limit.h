@@ -37,6 +37,7 @@
 #define HR_COST_FACTORS_MAX 8
 #define HR_OVERRIDES_MAX 250
 #define HR_PENALTY_STEPS_MAX 8
+#define HR_WARN_LEVELS_MAX 7
 #define HR_STRIKES_MAX 65535             /* largest `after` of a penalty step */
 #define HR_SCALE_PPM_MAX (1000 * HR_PPM) /* largest `scale` of an override */
 
@@ -46,21 +47,23 @@ enum hr_cap_mode { HR_CAP_STRICT, HR_CAP_LOOSE };
 enum hr_on_partition { HR_PARTITION_SHARE, HR_PARTITION_WHOLE, HR_PARTITION_OBSERVED };
 enum hr_durability { HR_PERIODIC, HR_MEMORY, HR_RESERVED };
 enum hr_on_full { HR_FULL_EVICT, HR_FULL_REFUSE };
+enum hr_window_start { HR_STARTS_CLOCK, HR_STARTS_FIRST_USE };
 enum hr_on_unavailable { HR_UNAVAILABLE_LOCAL, HR_UNAVAILABLE_ALLOW, HR_UNAVAILABLE_DENY };
 
 /* The algorithm and numbers of a limit. Fields that the algorithm does not use are 0. */
 struct hr_rule {
     enum hr_algorithm algorithm;
-    enum hr_calendar_unit unit; /* quota */
-    uint64_t capacity;          /* burst, N of a window, quota or slots; `limit` in answers. 1 to HR_COST_MAX */
-    uint64_t rate;              /* N of "N per P": buckets. 1 to HR_COST_MAX */
-    uint64_t period_ns;         /* P: buckets and windows. 1 to HR_PERIOD_NS_MAX */
-    uint64_t ttl_ns;            /* concurrency. HR_NS_PER_MS to HR_PERIOD_NS_MAX */
-    const struct hr_zone *zone; /* quota; NULL is UTC */
-    struct hr_span zone_name;   /* quota: as written, for display */
-    uint64_t max_hold_ns;       /* concurrency: a lease is not renewed past this age; 0: unbounded */
-    uint32_t ratio_ppm;         /* retry budget: retries per first try within period_ns, 0 to HR_PPM */
-    uint32_t min_retries;       /* retry budget; `capacity` is the same number, but at least 1 */
+    enum hr_calendar_unit unit;  /* quota */
+    uint64_t capacity;           /* burst, N of a window, quota or slots; `limit` in answers. 1 to HR_COST_MAX */
+    uint64_t rate;               /* N of "N per P": buckets. 1 to HR_COST_MAX */
+    uint64_t period_ns;          /* P: buckets and windows. 1 to HR_PERIOD_NS_MAX */
+    uint64_t ttl_ns;             /* concurrency. HR_NS_PER_MS to HR_PERIOD_NS_MAX */
+    const struct hr_zone *zone;  /* quota; NULL is UTC */
+    struct hr_span zone_name;    /* quota: as written, for display */
+    uint64_t max_hold_ns;        /* concurrency: a lease is not renewed past this age; 0: unbounded */
+    uint32_t ratio_ppm;          /* retry budget: retries per first try within period_ns, 0 to HR_PPM */
+    uint32_t min_retries;        /* retry budget; `capacity` is the same number, but at least 1 */
+    enum hr_window_start starts; /* fixed window */
 };
 
 /* A range of numbers. The bounds are decimal texts; an empty text means unbounded. */
@@ -153,7 +156,7 @@ struct hr_limit {
     enum hr_cap_mode cap;              /* loose only with scope global */
     enum hr_on_partition on_partition; /* loose caps only */
     enum hr_on_full on_full;           /* `evict` applies only if hr_limit_can_evict */
-    uint8_t anchor_day;                /* monthly quota: the first day of its period, 1 to 31; 0 means 1 */
+    uint8_t anchor_day;                /* a quota's first day: 1 to 31, or 1 (Monday) to 7; 0 means 1 */
     bool denies_all;                   /* the amount is 0, as in `0/s`; the rule has 1 instead */
     bool is_stretched;                 /* the rate was written with a fraction; used only for notes on the file */
     bool count_denied;                 /* a denied request is charged too */
@@ -164,16 +167,18 @@ struct hr_limit {
     bool implies_on_unavailable;       /* a strict cap that does not set it, and so has `deny` */
     bool has_canary;
     uint32_t canary_ppm; /* if has_canary: the fraction of keys that is enforced, 0 to HR_PPM */
-    uint32_t warn_ppm;   /* 0: never */
-    uint32_t jitter_ppm; /* 0 to HR_PPM */
+    uint32_t warn_count;
+    uint32_t warn_ppm[HR_WARN_LEVELS_MAX]; /* the levels of warn_at, ascending: 1 to HR_PPM */
+    uint32_t jitter_ppm;                   /* 0 to HR_PPM */
     uint16_t cost_count, override_count;
-    const struct hr_cost *costs;         /* the first match applies; without one, the request's cost */
-    const struct hr_override *overrides; /* the first match applies */
-    const struct hr_penalty *penalty;    /* NULL: none */
-    struct hr_span anchor_from;          /* the attribute with the anchor day; anchor_day applies if it is absent */
-    struct hr_when retry_when;           /* retry budget: which requests are retries */
-    struct hr_span shard_by;             /* the attribute that selects the partition (placement.h), or empty */
-    struct hr_span shard_with;           /* the limit whose counter for that value gives the partition, or empty */
+    const struct hr_cost *costs;           /* the first match applies; without one, the request's cost */
+    const struct hr_override *overrides;   /* the first match applies */
+    const struct hr_penalty *penalty;      /* NULL: none */
+    const struct hr_status_set *refund_on; /* the reported statuses that give the cost back; NULL: none */
+    struct hr_span anchor_from;            /* the attribute with the anchor day; anchor_day applies if it is absent */
+    struct hr_when retry_when;             /* retry budget: which requests are retries */
+    struct hr_span shard_by;               /* the attribute that selects the partition (placement.h), or empty */
+    struct hr_span shard_with;             /* the limit whose counter for that value gives the partition, or empty */
     struct hr_span description;
     struct hr_span borrow_from; /* the name of the bucket that lends to this one (decide/loan.h), or empty */
     struct hr_span amount_from; /* the attribute with the key's own number, or empty */
@@ -205,7 +210,7 @@ struct hr_attribute {
 enum hr_purpose {
     HR_FOR_CHECK,
     HR_FOR_CHARGE, /* or a refund */
-    HR_FOR_REPORT, /* no cost is read */
+    HR_FOR_REPORT, /* the cost is read only for limits that refund it */
     HR_FOR_RESET,  /* no cost is read, and no rule applies */
     HR_FOR_USAGE,  /* likewise, but the other terms are read */
 };

@@ -35,8 +35,9 @@ struct hr_declared_attribute {
     struct hr_span name;
     bool is_ip, fold_case, trim;
     uint8_t v4_prefix, v6_prefix; /* is_ip: prefix length used in keys; 32 and 128 for the whole address */
-    struct hr_span of;            /* derived: the attribute that has the address; else empty */
-    struct hr_geoip geoip;        /* derived */
+    struct hr_span of;            /* derived: the attribute that it is derived from; else empty */
+    struct hr_geoip geoip;        /* derived from an address */
+    struct hr_span match;         /* derived from a path: a pattern in which {} is the value; else empty */
 };
 
 enum hr_signal_kind { HR_SIGNAL_BREAKER, HR_SIGNAL_GAUGE };

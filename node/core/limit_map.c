@@ -94,12 +94,27 @@ static void put_duration(struct map *map, const char *key, uint64_t ns)
     put_text(map, key, &text);
 }
 
-static void put_percent(struct map *map, const char *key, uint32_t ppm)
+static void pack_percent(struct hr_packer *packer, uint32_t ppm)
 {
     struct text text = {.bytes = 0};
     add_decimal(&text, ppm, HR_PPM / 100);
     add(&text, "%");
-    put_text(map, key, &text);
+    hr_pack_text(packer, (struct hr_span){text.at, text.bytes});
+}
+
+static void put_percent(struct map *map, const char *key, uint32_t ppm)
+{
+    pack_percent(put_key(map, key), ppm);
+}
+
+static void pack_warn_levels(struct hr_packer *packer, const struct hr_limit *limit)
+{
+    if (limit->warn_count > 1) {
+        hr_pack_array(packer, limit->warn_count);
+    }
+    for (uint32_t i = 0; i < limit->warn_count; i++) {
+        pack_percent(packer, limit->warn_ppm[i]);
+    }
 }
 
 static void put_names(struct map *map, const char *key, const struct hr_span *names, uint32_t count)
@@ -175,7 +190,7 @@ static void put_rate(struct map *map, uint64_t amount, uint64_t period_ns)
 
 static void put_quota(struct map *map, uint64_t amount, enum hr_calendar_unit unit)
 {
-    static const char *const units[] = {"/hour", "/day", "/week", "/month", "/year"};
+    static const char *const units[] = {"/hour", "/day", "/week", "/month", "/year", [HR_LIFETIME] = "/lifetime"};
     struct text text = {.bytes = 0};
     add_number(&text, amount);
     add(&text, units[unit]);
@@ -299,6 +314,16 @@ static uint32_t pack_statuses(struct hr_packer *packer, const struct hr_status_s
     return count;
 }
 
+static void put_statuses_if_any(struct map *map, const char *key, const struct hr_status_set *set)
+{
+    struct hr_packer measure = {0};
+    uint32_t count = pack_statuses(&measure, set);
+    if (count > 0) {
+        hr_pack_array(put_key(map, key), count);
+        (void)pack_statuses(map->packer, set);
+    }
+}
+
 static void put_step(struct map *map, const void *source)
 {
     static const char *const actions[] = {
@@ -315,13 +340,8 @@ static void put_step(struct map *map, const void *source)
 static void put_penalty(struct map *map, const void *source)
 {
     const struct hr_penalty *penalty = source;
-    struct hr_packer measure = {0};
-    uint32_t status_count = pack_statuses(&measure, &penalty->on_status);
     put_duration(map, "within", penalty->within_ns);
-    if (status_count > 0) {
-        hr_pack_array(put_key(map, "on_status"), status_count);
-        (void)pack_statuses(map->packer, &penalty->on_status);
-    }
+    put_statuses_if_any(map, "on_status", &penalty->on_status);
     hr_pack_array(put_key(map, "steps"), penalty->step_count);
     for (uint32_t i = 0; i < penalty->step_count; i++) {
         pack_map(map->packer, put_step, &penalty->steps[i]);
@@ -420,6 +440,12 @@ static void put_field(struct map *map, const struct hr_limit *limit, enum hr_lim
         break;
     case HR_FIELD_OVERRIDES:
         put_overrides(map, limit);
+        break;
+    case HR_FIELD_WARN_AT:
+        pack_warn_levels(put_key(map, key), limit);
+        break;
+    case HR_FIELD_REFUND_ON:
+        put_statuses_if_any(map, key, limit->refund_on);
         break;
     case HR_FIELD_PENALTY:
         pack_map(put_key(map, key), put_penalty, limit->penalty);

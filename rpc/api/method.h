@@ -30,8 +30,9 @@ enum hr_role { HR_ROLE_CHECK, HR_ROLE_READ, HR_ROLE_ADMIN, HR_ROLE_PEER, HR_ROLE
     (P(ID) | P(ID_TTL_MS) | P(LIMITS) | P(KEY_COSTS) | P(SETTLE) | P(COST_FROM) | P(ACTUAL) | P(FULL_PATH))
 
 /* With `rate`, these describe a throttle's limit. */
-#define HR_RULE_PARAMS \
-    (P(BURST) | P(ALGORITHM) | P(SCOPE) | P(CAP) | P(ON_PARTITION) | P(COUNT_DENIED) | P(DURABILITY) | P(ANY_PERIOD))
+#define HR_RULE_PARAMS                                                                                                 \
+    (P(BURST) | P(ALGORITHM) | P(SCOPE) | P(CAP) | P(ON_PARTITION) | P(COUNT_DENIED) | P(DURABILITY) | P(ANY_PERIOD) | \
+     P(STARTS))
 
 /* Enum value (sent between nodes: append only), name, routing, role, required and optional parameters. limits.put also
  * takes every key of a limit, and audit.search has those of node/audit/query.h. */
@@ -56,7 +57,8 @@ enum hr_role { HR_ROLE_CHECK, HR_ROLE_READ, HR_ROLE_ADMIN, HR_ROLE_PEER, HR_ROLE
     X(PEER, "peer", NONE, PEER, 0, 0)                                                                                \
     X(CHARGE, "charge", ATTRIBUTES, CHECK, P(ATTRIBUTES), HR_ADJUST_PARAMS | P(COST))                                \
     X(RESET, "reset", ATTRIBUTES, CHECK, P(ATTRIBUTES) | P(LIMITS), 0)                                               \
-    X(REPORT, "report", ATTRIBUTES, CHECK, P(ATTRIBUTES) | P(STATUS), P(FULL_PATH))                                  \
+    X(REPORT, "report", ATTRIBUTES, CHECK, P(ATTRIBUTES) | P(STATUS),                                                \
+      P(ID) | P(ID_TTL_MS) | P(COST) | P(KEY_COSTS) | P(AGE_MS) | P(FULL_PATH))                                      \
     X(SIGNALS_SET, "signals.set", NONE, ADMIN, P(NAME) | P(VALUE), 0)                                                \
     X(LISTS_ADD, "lists.add", NONE, ADMIN, P(NAME) | P(VALUES), P(TTL))                                              \
     X(LISTS_REMOVE, "lists.remove", NONE, ADMIN, P(NAME) | P(VALUES), P(TTL))                                        \

@@ -409,6 +409,7 @@ KEYWORD_TYPE(scope, "region or global", [HR_SCOPE_REGION] = "region", [HR_SCOPE_
 KEYWORD_TYPE(cap, "strict or loose", [HR_CAP_STRICT] = "strict", [HR_CAP_LOOSE] = "loose")
 KEYWORD_TYPE(on_partition, "share, whole or observed", [HR_PARTITION_SHARE] = "share", [HR_PARTITION_WHOLE] = "whole",
              [HR_PARTITION_OBSERVED] = "observed")
+KEYWORD_TYPE(starts, "clock or first_use", [HR_STARTS_CLOCK] = "clock", [HR_STARTS_FIRST_USE] = "first_use")
 #define DURABILITIES [HR_PERIODIC] = "periodic", [HR_MEMORY] = "memory", [HR_RESERVED] = "reserved"
 KEYWORD_TYPE(durability, "memory, periodic or reserved", DURABILITIES)
 

@@ -75,6 +75,7 @@ struct hr_values {
 #define HR_PARAM_TYPE_scope enum hr_scope
 #define HR_PARAM_TYPE_cap enum hr_cap_mode
 #define HR_PARAM_TYPE_on_partition enum hr_on_partition
+#define HR_PARAM_TYPE_starts enum hr_window_start
 #define HR_PARAM_TYPE_durability enum hr_durability
 #define HR_PARAM_TYPE_attributes uint32_t         /* the length of hr_params.attributes; min to max were sent */
 #define HR_PARAM_TYPE_limits uint32_t             /* the length of hr_params.limits: min to max */
@@ -147,7 +148,8 @@ enum hr_param_trait {
     X(INVALID, "invalid_attributes", invalid_count, invalid, (0, HR_ATTRIBUTES_MAX), 0, 4, HR_HINT)           \
     X(ACTUAL, "actual", actual_count, actuals, (1, HR_ATTRIBUTES_MAX), 0, 4, 0)                               \
     X(DELAY_LEFT_MS, "delay_left_ms", delay_left_ms, age, (0, UINT32_MAX), 0, 4, HR_HINT)                     \
-    X(KEEP_SHARES, "keep_shares", keep_shares, flag, (), false, 4, 0)
+    X(KEEP_SHARES, "keep_shares", keep_shares, flag, (), false, 4, 0)                                         \
+    X(STARTS, "starts", starts, starts, (), HR_STARTS_CLOCK, 5, 0)
 
 #define HR_PARAM_ENUM(name, ...) HR_PARAM_##name,
 enum hr_param { HR_PARAM_LIST(HR_PARAM_ENUM) HR_PARAM_COUNT };

@@ -190,6 +190,9 @@ const void *hr_name_index_find(const struct hr_name_index *index, struct hr_span
 bool hr_upgrade_allows_limit(const struct hr_members *members, const struct hr_limit *limit,
                              struct hr_problem *ret_problem);
 
+bool hr_upgrade_allows_policy(const struct hr_members *members, const struct hr_policy *policy,
+                              struct hr_problem *ret_problem);
+
 bool hr_upgrade_allows_set(const struct hr_members *members, const struct hr_limit_set *set,
                            struct hr_problem *ret_problem);
 

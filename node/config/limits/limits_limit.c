@@ -68,6 +68,46 @@ static bool read_scalars(struct hr_limits_reader *r, const hr_doc_node *fields, 
     return true;
 }
 
+static bool read_warn_level(struct hr_limits_reader *r, hr_doc_node node, struct hr_limit *limit)
+{
+    uint32_t ppm = 0, at = limit->warn_count;
+    if (!hr_limits_read_percent(r, node, "warn_at", HR_PPM, &ppm)) {
+        return false;
+    }
+    for (; at > 0 && limit->warn_ppm[at - 1] >= ppm; at--) {
+        if (limit->warn_ppm[at - 1] == ppm) {
+            return hr_limits_fault(r, node, "warn_at has this level twice");
+        }
+        limit->warn_ppm[at] = limit->warn_ppm[at - 1];
+    }
+    limit->warn_ppm[at] = ppm;
+    limit->warn_count++;
+    return ppm > 0 || hr_limits_fault(r, node, "warn_at must be above 0%%");
+}
+
+/* One percentage, or a list of them in any order. */
+static bool read_warn_at(struct hr_limits_reader *r, hr_doc_node node, struct hr_limit *limit)
+{
+    if (node == 0 || hr_doc_kind(r->doc, node) != HR_DOC_LIST) {
+        return node == 0 || read_warn_level(r, node, limit);
+    }
+    bool is_read = hr_limits_expect_entries(r, node, HR_DOC_LIST, "warn_at", HR_WARN_LEVELS_MAX);
+    for (hr_doc_node item = hr_doc_first(r->doc, node); is_read && item != 0; item = hr_doc_next(r->doc, item)) {
+        is_read = read_warn_level(r, item, limit);
+    }
+    return is_read;
+}
+
+static bool read_refund_on(struct hr_limits_reader *r, hr_doc_node node, struct hr_limit *limit)
+{
+    if (node == 0) {
+        return true;
+    }
+    struct hr_status_set *statuses = hr_limits_take(r, node, 1, sizeof(*statuses));
+    limit->refund_on = statuses;
+    return statuses != NULL && hr_limits_read_statuses(r, node, "refund_on", statuses);
+}
+
 /* Refuses a field that was given together with others that make it meaningless. */
 static bool check_combinations(struct hr_limits_reader *r, const hr_doc_node *fields, const struct hr_limit *limit)
 {
@@ -85,7 +125,10 @@ static bool check_combinations(struct hr_limits_reader *r, const hr_doc_node *fi
          "borrow_from does not go with count_denied or a penalty: its denials depend on what other keys use"},
         {HR_FIELD_CANARY, limit->mode == HR_SHADOW,
          "canary enforces a part of the keys, and \"mode: shadow\" none; remove one of them"},
-        {HR_FIELD_WARN_AT, limit->warn_ppm == 0, "warn_at must be above 0%"},
+        {HR_FIELD_STARTS, limit->rule.algorithm != HR_FIXED_WINDOW, "starts needs \"algorithm: fixed_window\""},
+        {HR_FIELD_STARTS, is_global && limit->rule.starts == HR_STARTS_FIRST_USE,
+         "a global limit cannot start at first use: each region would open a window of its own, at another time"},
+        {HR_FIELD_REFUND_ON, !hr_algorithm_can_owe(limit->rule.algorithm), "refund_on needs a rate or a quota"},
         {HR_FIELD_CAP, !is_global, "cap needs \"scope: global\""},
         {HR_FIELD_ON_PARTITION, !is_loose, "on_partition needs \"cap: loose\""},
         {HR_FIELD_RESERVE, !is_global, "reserve needs \"scope: global\""},
@@ -199,6 +242,7 @@ bool hr_limits_read_limit(struct hr_limits_reader *r, hr_doc_node node, struct h
     return read_name(r, node, fields[HR_FIELD_NAME], limit) &&
            hr_limits_read_description(r, fields[HR_FIELD_DESCRIPTION], &limit->description) &&
            hr_limits_read_algorithm(r, node, fields, limit) && read_scalars(r, fields, limit) &&
+           read_warn_at(r, fields[HR_FIELD_WARN_AT], limit) && read_refund_on(r, fields[HR_FIELD_REFUND_ON], limit) &&
            read_selection(r, fields, limit) && hr_limits_read_cost(r, fields[HR_FIELD_COST], limit) &&
            hr_limits_read_overrides(r, fields[HR_FIELD_OVERRIDES], limit) &&
            hr_limits_read_own_amount(r, fields[HR_FIELD_AMOUNT], limit) &&

@@ -9,7 +9,7 @@
 static bool allows_file(const struct hr_members *members, const struct hr_catalog *catalog, struct hr_problem *problem)
 {
     const struct hr_limit_set *set = hr_catalog_set(catalog);
-    bool is_allowed = true;
+    bool is_allowed = hr_upgrade_allows_policy(members, set->policy, problem);
     for (uint32_t i = 0; i < set->limit_count && is_allowed; i++) {
         is_allowed = hr_upgrade_allows_limit(members, &set->limits[i], problem) ||
                      !hr_catalog_is_in_file(catalog, set->limits[i].name);

@@ -60,6 +60,8 @@ static const struct {
     [HR_FIELD_HIDDEN] = {RATE "hidden: true", HR_PATH_FAST},
     [HR_FIELD_AMOUNT] = {RATE "amount: {from: rps, max: 10k}", HR_PATH_GENERAL},
     [HR_FIELD_KEEP_PREVIOUS] = {"quota: 1/month, keep_previous: true", HR_PATH_FAST},
+    [HR_FIELD_STARTS] = {RATE "algorithm: fixed_window, starts: first_use", HR_PATH_GENERAL},
+    [HR_FIELD_REFUND_ON] = {RATE "refund_on: [5xx, timeout]", HR_PATH_GENERAL},
 };
 
 static struct hr_limits_file *parse(const char *keys)
