@@ -12,7 +12,7 @@ _headroom_options() {
     charge) echo "--cost --limits --id $ask $common" ;;
     refund) echo "--cost --limits --age --id $ask $common" ;;
     usage) echo "--limits --keys --attribute --previous --accept --csv $ask $common" ;;
-    report) echo "--status $ask $common" ;;
+    report) echo "--status --cost --limits --age --id $ask $common" ;;
     lists) echo "--ttl $ask $common" ;;
     override) echo "--ttl --note --id $ask $common" ;;
     peek) echo "--cost $ask $common" ;;
@@ -48,7 +48,7 @@ _headroom() {
         return
     fi
     case $command:$previous in
-    charge:--limits | refund:--limits | reset:--limits | usage:--limits) return ;; # names, not a file
+    charge:--limits | refund:--limits | report:--limits | reset:--limits | usage:--limits) return ;; # names, not a file
     esac
     case $previous in
     --accept)

@@ -21,7 +21,8 @@ enum hr_adjust_kind {
     HR_ADJUST_CHARGE,
     /* Clears the counters and penalties of the request's `limits` for its key, and ends their leases. */
     HR_ADJUST_RESET,
-    /* Counts a strike for each penalty whose on_status has the status. See also hr_limiter_report_signals. */
+    /* Counts a strike for each penalty whose on_status has the status, and refunds the cost to each limit whose
+     * refund_on has it. The request's `limits` narrows only the refund. See also hr_limiter_report_signals. */
     HR_ADJUST_REPORT,
     /* Changes nothing, but is routed like the others. It is carried out by reading.h. */
     HR_ADJUST_USAGE,
@@ -29,8 +30,16 @@ enum hr_adjust_kind {
 
 struct hr_adjustment {
     enum hr_adjust_kind kind; /* NONE: it is a check */
-    uint16_t status;          /* of a report: an HTTP status, or HR_STATUS_TIMEOUT */
+    /* Of a report: an HTTP status, or HR_STATUS_TIMEOUT. A refund with one other than 0 is only for the limits whose
+     * refund_on has it. */
+    uint16_t status;
 };
+
+/* The status of a request whose client hung up. The work may be done, so it never refunds. */
+#define HR_STATUS_HUNG_UP 499
+
+/* True if a report has something to refund to one of the counters that hr_limiter_touches_for has listed. */
+bool hr_report_refunds(const struct hr_touches *touches, uint64_t cost);
 
 HR_MUST enum hr_err hr_limiter_adjust(struct hr_limiter *limiter, const struct hr_request *request,
                                       struct hr_adjustment adjustment, struct hr_now now);

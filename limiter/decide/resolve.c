@@ -287,7 +287,8 @@ HR_APART static enum hr_err touch_named(struct hr_limiter *limiter, struct hr_re
     return err;
 }
 
-/* Keeps the limits that the request names. One that exists but does not apply to it is no error. */
+/* Keeps the limits that the request names. One that exists but does not apply to it is no error. A report keeps
+ * all, for their penalties. */
 static enum hr_err select_limits(struct hr_limiter *limiter, struct hr_resolved *resolved,
                                  const struct hr_request *request)
 {
@@ -298,7 +299,7 @@ static enum hr_err select_limits(struct hr_limiter *limiter, struct hr_resolved 
     }
     uint32_t count = 0;
     for (uint32_t i = 0; i < resolved->count; i++) {
-        if (hr_request_selects(request, resolved->at[i].limit)) {
+        if (hr_request_selects(request, resolved->at[i].limit) || request->purpose == HR_FOR_REPORT) {
             resolved->at[count++] = resolved->at[i];
         }
     }

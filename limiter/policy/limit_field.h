@@ -82,7 +82,7 @@
       .parameter_of = HR_HAS_CALENDAR, .is_fast = true,                                                                \
       .not_strict = "no region knows what all regions together have spent")                                            \
     X(HR_FIELD_STARTS, "starts", limit->rule.starts != HR_STARTS_CLOCK, CHOICE(rule.starts, "clock", "first_use"))     \
-    X(HR_FIELD_REFUND_ON, "refund_on", limit->refund_on != NULL, CUSTOM, .is_hot = true)
+    X(HR_FIELD_REFUND_ON, "refund_on", limit->refund_on != NULL, CUSTOM)
 /* clang-format on */
 
 enum hr_limit_field {

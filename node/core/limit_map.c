@@ -314,14 +314,10 @@ static uint32_t pack_statuses(struct hr_packer *packer, const struct hr_status_s
     return count;
 }
 
-static void put_statuses_if_any(struct map *map, const char *key, const struct hr_status_set *set)
+void hr_pack_status_set(struct hr_packer *packer, const struct hr_status_set *set)
 {
-    struct hr_packer measure = {0};
-    uint32_t count = pack_statuses(&measure, set);
-    if (count > 0) {
-        hr_pack_array(put_key(map, key), count);
-        (void)pack_statuses(map->packer, set);
-    }
+    hr_pack_array(packer, pack_statuses(&(struct hr_packer){0}, set));
+    (void)pack_statuses(packer, set);
 }
 
 static void put_step(struct map *map, const void *source)
@@ -341,7 +337,9 @@ static void put_penalty(struct map *map, const void *source)
 {
     const struct hr_penalty *penalty = source;
     put_duration(map, "within", penalty->within_ns);
-    put_statuses_if_any(map, "on_status", &penalty->on_status);
+    if (pack_statuses(&(struct hr_packer){0}, &penalty->on_status) > 0) {
+        hr_pack_status_set(put_key(map, "on_status"), &penalty->on_status);
+    }
     hr_pack_array(put_key(map, "steps"), penalty->step_count);
     for (uint32_t i = 0; i < penalty->step_count; i++) {
         pack_map(map->packer, put_step, &penalty->steps[i]);
@@ -445,7 +443,7 @@ static void put_field(struct map *map, const struct hr_limit *limit, enum hr_lim
         pack_warn_levels(put_key(map, key), limit);
         break;
     case HR_FIELD_REFUND_ON:
-        put_statuses_if_any(map, key, limit->refund_on);
+        hr_pack_status_set(put_key(map, key), limit->refund_on);
         break;
     case HR_FIELD_PENALTY:
         pack_map(put_key(map, key), put_penalty, limit->penalty);

@@ -15,4 +15,8 @@
 /* Packs the limit as one map with its name, its algorithm, and every field that differs from the default. */
 void hr_pack_limit(struct hr_packer *packer, const struct hr_limit *limit);
 
+/* Packs an array such as [401, "5xx", "timeout"], of at most HR_STATUS_SET_BYTES_MAX. */
+#define HR_STATUS_SET_BYTES_MAX (3 * HR_STATUS_TIMEOUT + 16)
+void hr_pack_status_set(struct hr_packer *packer, const struct hr_status_set *set);
+
 #endif

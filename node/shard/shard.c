@@ -78,6 +78,7 @@ struct hr_shard *hr_shard_init(const struct hr_shard_config *config, void *memor
         .id_secret = hr_hash_subkey(&config->secret, "idempotency id", 14),
         .refund_secret = hr_hash_subkey(&config->secret, "refund id", 9),
         .charge_secret = hr_hash_subkey(&config->secret, "charge id", 9),
+        .report_secret = hr_hash_subkey(&config->secret, "report id", 9),
         .serial = config->first_serial,
         .remember_ms_max = config->remember_ms_max,
         .saves = config->sizes.saves,

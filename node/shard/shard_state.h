@@ -23,7 +23,7 @@ struct hr_shard {
     /* the packed decision for an admission without detail */
     char admitted[sizeof(struct hr_origin) + HR_ROW_BYTES_MAX];
     size_t admitted_bytes;
-    struct hr_hash_key id_secret, refund_secret, charge_secret; /* hr_shard_reply_key */
+    struct hr_hash_key id_secret, refund_secret, charge_secret, report_secret; /* hr_shard_reply_key */
     uint64_t serial;
     struct hr_shard_counts counts;
     struct hr_replies replies;

@@ -58,7 +58,7 @@ enum hr_txn_outcome hr_adjustment_finish(struct hr_commit_context *context, stru
         txn->is_degraded = false;
         return outcome;
     }
-    bool is_deferred = verb == HR_HOLD_CHARGE || verb == HR_HOLD_REFUND;
+    bool is_deferred = verb == HR_HOLD_CHARGE || txn->request.is_refund;
     bool has_room = !is_deferred || defer(context, txn);
     if (needs_all || (is_deferred && !txn->is_changed)) {
         txn->code = HR_CODE_UNAVAILABLE;

@@ -91,7 +91,8 @@ struct hr_coordinator_request {
     bool detail;             /* copied to hr_coordinator_done */
     bool wants_values;       /* an observer needs the rows' numbers even without `detail` */
     bool windows;            /* fill in the rows' window_ms */
-    uint16_t status;         /* of a report */
+    bool is_refund;          /* a refund, or a report that refunds */
+    uint16_t status;         /* of a report or a refund */
     struct hr_request_id id; /* copied too */
     uint64_t cost, age_ms;
     const struct hr_touches *touches; /* under the current limits; borrowed for the call */

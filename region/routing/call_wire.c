@@ -172,7 +172,8 @@ static uint8_t verb_of(const struct hr_wire_hold *hold)
         has_terms |= !hr_terms_are_plain(&hold->counters[i].terms);
     }
     return (uint8_t)(hold->verb | (hold->detail ? VERB_DETAIL : 0) | (has_terms ? VERB_HAS_TERMS : 0) |
-                     (hold->verb == HR_HOLD_REFUND && hold->age_ms > 0 ? VERB_HAS_AGE : 0));
+                     ((hold->verb == HR_HOLD_REFUND || hold->verb == HR_HOLD_REPORT) && hold->age_ms > 0 ? VERB_HAS_AGE
+                                                                                                         : 0));
 }
 
 void hr_wire_put_hold(struct hr_le_writer *out, const struct hr_wire_hold *hold)

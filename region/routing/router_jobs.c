@@ -219,7 +219,8 @@ void hr_router_done(struct hr_router *router, uint64_t id, struct hr_span bytes,
         return;
     }
     if (job->hops > 0 && !job->is_coordinated && !router->config.is_one_process && !is_fault &&
-        (job->method == HR_METHOD_CHARGE || job->method == HR_METHOD_REFUND || hr_is_admission(bytes))) {
+        (job->method == HR_METHOD_CHARGE || job->method == HR_METHOD_REFUND || job->method == HR_METHOD_REPORT ||
+         hr_is_admission(bytes))) {
         hr_executed_note(hr_journal_executed(hr_holds_journal(router->config.holds)),
                          (struct hr_id128){job->origin, job->origin_id}, HR_EXECUTED, now);
     }

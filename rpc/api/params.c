@@ -966,7 +966,7 @@ struct hr_adjustment hr_method_adjustment(enum hr_method method, uint16_t status
 {
     switch ((int)method) {
     case HR_METHOD_REFUND:
-        return (struct hr_adjustment){.kind = HR_ADJUST_REFUND};
+        return (struct hr_adjustment){HR_ADJUST_REFUND, status};
     case HR_METHOD_CHARGE:
         return (struct hr_adjustment){.kind = HR_ADJUST_CHARGE};
     case HR_METHOD_RESET:

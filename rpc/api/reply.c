@@ -159,12 +159,23 @@ static void pack_verdict(struct hr_packer *packer, const struct hr_decision *dec
     hr_pack_signed(packer, decision->delay_ms);
 }
 
+/* True if a report may give the cost back. */
+static bool is_refundable(const struct hr_decision *decision)
+{
+    bool is = false;
+    for (uint32_t i = 0; decision->allowed && i < decision->row_count; i++) {
+        is |= decision->rows[i].limit->refund_on != NULL;
+    }
+    return is;
+}
+
 void hr_pack_decision_as(struct hr_packer *packer, const struct hr_decision *decision,
                          const struct hr_decision_form *form, uint32_t remember_ms)
 {
     bool has_reason = decision->reason != HR_REASON_NONE;
     bool is_degraded = form->degraded || hr_decision_is_presumed(decision);
-    pack_head(packer, 7 + (uint32_t)form->detail + (uint32_t)is_degraded + (uint32_t)has_reason +
+    bool refundable = is_refundable(decision);
+    pack_head(packer, 7 + (uint32_t)refundable + (uint32_t)form->detail + (uint32_t)is_degraded + (uint32_t)has_reason +
                           (uint32_t)decision->warning + (remember_ms > 0));
     pack_verdict(packer, decision);
     if (form->detail) {
@@ -181,6 +192,10 @@ void hr_pack_decision_as(struct hr_packer *packer, const struct hr_decision *dec
     }
     if (is_degraded) {
         KEY(packer, "degraded");
+        hr_pack_bool(packer, true);
+    }
+    if (refundable) {
+        KEY(packer, "refundable");
         hr_pack_bool(packer, true);
     }
     if (remember_ms > 0) {

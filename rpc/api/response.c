@@ -39,6 +39,7 @@
     X(DEGRADED, "degraded")          \
     X(REASON, "reason")              \
     X(REMEMBER, "remember_ms")       \
+    X(REFUNDABLE, "refundable")      \
     X(WARNING, "warning")
 
 #define X(value, key) value,
@@ -215,6 +216,8 @@ static enum hr_err read_value(struct hr_unpacker *in, unsigned key, struct hr_re
         return hr_unpack_text(in, &decision->reason);
     case REMEMBER:
         return hr_unpack_signed(in, &decision->remember_ms);
+    case REFUNDABLE:
+        return hr_unpack_bool(in, &decision->refundable);
     case WARNING:
         return hr_unpack_bool(in, &decision->warning);
     default:
@@ -291,6 +294,7 @@ enum hr_err hr_unpack_decision(struct hr_unpacker *unpacker, struct hr_response_
     ret_decision->remember_ms = 0;
     ret_decision->degraded = ret_decision->warning = false;
     ret_decision->reason = HR_SPAN("");
+    ret_decision->refundable = false;
     bool is_usual = err == HR_OK && count >= REQUIRED_COUNT && read_usual(unpacker, ret_decision);
     unsigned seen = is_usual ? REQUIRED : 0;
     for (uint32_t i = is_usual ? REQUIRED_COUNT : 0; err == HR_OK && i < count; i++) {

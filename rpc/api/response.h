@@ -37,6 +37,7 @@ struct hr_response_row {
 struct hr_response_decision {
     bool allowed;
     bool degraded;
+    bool refundable;
     bool warning;
     enum hr_action action;
     struct hr_span decided_by; /* empty: nil */

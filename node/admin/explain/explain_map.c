@@ -1,5 +1,6 @@
 #include "node/admin/explain/explain.h"
 #include "node/admin/overrides/overrides.h"
+#include "node/core/limit_map.h"
 #include "rpc/msgpack/writer.h"
 
 static void pack_attributes(struct hr_packer *out, const struct hr_attribute *all, uint32_t count)
@@ -84,6 +85,9 @@ static void add_terms(struct hr_map *map, const struct hr_explain *explain, cons
     }
     if (limit->has_canary) {
         hr_map_add_text(map, "mode", hr_terms_mode(terms, limit) == HR_SHADOW ? "shadow" : "enforce");
+    }
+    if (limit->refund_on != NULL) {
+        hr_pack_status_set(hr_map_add(map, "refund_on"), limit->refund_on);
     }
     if (limit->penalty != NULL) {
         pack_penalty(hr_map_add(map, "penalty"), limit->penalty);

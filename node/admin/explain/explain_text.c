@@ -1,6 +1,7 @@
 #include <inttypes.h>
 
 #include "node/admin/explain/explain.h"
+#include "node/core/limit_map.h"
 #include "node/text/time_text.h"
 #include "node/text/value_text.h"
 
@@ -183,12 +184,26 @@ static void print_penalty(FILE *out, const struct hr_penalty *penalty)
     }
 }
 
+static void print_refund_on(FILE *out, const struct hr_status_set *statuses)
+{
+    char bytes[HR_STATUS_SET_BYTES_MAX];
+    struct hr_packer packer = {.at = bytes, .room = sizeof(bytes)};
+    hr_pack_status_set(&packer, statuses);
+    (void)fputs("  a report gives the cost back on ", out);
+    enum hr_err err = hr_value_print_flow(out, hr_packer_bytes(&packer));
+    hr_assert(err == HR_OK);
+    (void)fputc('\n', out);
+}
+
 static void print_terms(FILE *out, const struct hr_explain *explain, const struct hr_limit *limit,
                         const struct hr_terms *terms)
 {
     if (limit->cost_count > 0) {
         (void)fprintf(out, "  cost %" PRIu64 "%s\n", hr_terms_cost(terms, explain->request->cost),
                       terms->has_cost ? "" : ", the request's own");
+    }
+    if (limit->refund_on != NULL) {
+        print_refund_on(out, limit->refund_on);
     }
     if (limit->override_count > 0) {
         print_override(out, explain, limit, terms->override);

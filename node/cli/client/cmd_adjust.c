@@ -40,10 +40,14 @@ static const struct hr_request_command reset = {
 };
 
 static const struct hr_request_command report = {
-    .help.before =
-        "usage: headroom report ATTRIBUTE... --status STATUS [OPTION...]\n"
-        "\n"
-        "Reports how a request ended, for circuit breakers and for penalties with on_status.\n" HR_ATTRIBUTES_HELP,
+    .help.before = "usage: headroom report ATTRIBUTE... --status STATUS [OPTION...]\n"
+                   "\n"
+                   "Reports how a request ended, for circuit breakers, penalties with on_status and limits with "
+                   "refund_on.\n" HR_ATTRIBUTES_HELP,
+    .cost = "for refund_on: the request's cost (default 1)",
+    .limits = "for refund_on: only these limits, with commas between them",
+    .age = "for refund_on: how long ago it was checked, such as 90s: a later window gets nothing",
+    .id = "the same ID within 60 s refunds only once",
     .status = "a number such as 503, or timeout",
     .required = HR_PARAM_BIT(HR_PARAM_STATUS),
     .help.after = "Exit status: 0 reported, 2 wrong usage, 3 the node did not answer.\n",

@@ -236,6 +236,7 @@ void hr_decision_print_json(FILE *out, const struct hr_response_decision *decisi
         hr_text_print_json(out, decision->reason);
     }
     (void)fputs(decision->warning ? ",\"warning\":true" : "", out);
+    (void)fputs(decision->refundable ? ",\"refundable\":true" : "", out);
     (void)fprintf(out, ",\"retry_after_ms\":%" PRId64 ",\"delay_ms\":%" PRId64 ",\"limits\":[",
                   decision->retry_after_ms, decision->delay_ms);
     for (uint32_t i = 0; i < decision->row_count; i++) {

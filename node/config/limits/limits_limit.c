@@ -1,4 +1,5 @@
 /* One entry of `limits`, and which of its keys go together. */
+#include "limiter/adjust/adjust.h"
 #include "limiter/algorithm/algorithm.h"
 #include "node/config/limits/limits_reader.h"
 
@@ -105,7 +106,13 @@ static bool read_refund_on(struct hr_limits_reader *r, hr_doc_node node, struct 
     }
     struct hr_status_set *statuses = hr_limits_take(r, node, 1, sizeof(*statuses));
     limit->refund_on = statuses;
-    return statuses != NULL && hr_limits_read_statuses(r, node, "refund_on", statuses);
+    if (statuses == NULL || !hr_limits_read_statuses(r, node, "refund_on", statuses)) {
+        return false;
+    }
+    bool names_hang_up =
+        hr_status_set_has(statuses, HR_STATUS_HUNG_UP) && !hr_status_set_has(statuses, HR_STATUS_HUNG_UP - 1);
+    return !names_hang_up ||
+           hr_limits_fault(r, node, "refund_on cannot have 499: a client could hang up to get its requests for free");
 }
 
 /* Refuses a field that was given together with others that make it meaningless. */

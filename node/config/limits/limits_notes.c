@@ -386,6 +386,12 @@ void hr_notes_add_limits(struct hr_notes *notes, const struct hr_limits_file *fi
     }
     for (uint32_t i = 0; i < file->limit_count; i++) { /* suggestions come after warnings */
         const struct hr_limit *limit = &file->limits[i];
+        if (limit->refund_on != NULL) {
+            hr_notes_add(notes,
+                         "%.*s has refund_on, which needs reports of how requests ended: from middleware, from a "
+                         "gateway that reports (see docs/guides/gateways.md), or from the application",
+                         (int)limit->name.bytes, limit->name.at);
+        }
         if (hr_limit_is_strict(limit) && limit->key_count > 0) {
             hr_notes_add(notes,
                          "%.*s is a strict cap, which splits each key's limit among the regions; "
