@@ -1,8 +1,9 @@
 """An everyday policy in a region, beside the same three limits in a Redis script: the servers' CPU time for a check.
 
-    python3 bench/everyday.py BUILD [--rounds N] [--seconds S] [--only NAME]...
+    python3 bench/everyday.py BUILD [--rounds N] [--seconds S] [--only NAME]... [--scaling]
 
-Prints the tables of README.md and docs/reference/benchmarks.md in about seven minutes, and each turn on standard error.
+Prints the tables of docs/reference/benchmarks.md in about twelve minutes, and each turn on standard error. --scaling
+prints another table instead, in two minutes: the cost of the busiest node, in regions of several sizes.
 The exit status is 1 if a turn failed or had errors. docs/internals/measuring.md has the method. BUILD needs the targets
 headroomd, headroom, callers and load."""
 import argparse
@@ -38,14 +39,14 @@ KEYS, ORGS, CONNECTIONS, DEPTH = 100_000, 2_000, 12, 64
 SLOW, FAST, SATURATED, PIPELINED = "2,000 a second", "10,000 a second", "to saturation", "pipelined"
 RATES = {SLOW: 2_000, FAST: 10_000, SATURATED: 0}
 # A subject gets the loads in this order, so each warms up for the next: counters become hot, and the first ids expire.
-WARM_UP_S = {SLOW: 4, FAST: 2, SATURATED: 1, PIPELINED: 3}
-REDIS_WARM_UP_S = 1
+WARM_UP_S = {SLOW: 4, FAST: 4, SATURATED: 3, PIPELINED: 3}
+REDIS_WARM_UP_S = 3
 SETTLE_S = 5  # new nodes even out their partitions
 MARGIN_S = 0.2  # the last sample is taken before the load ends
 LIMITS = """\
 limits:
   - {{name: per-key, key: [api_key], algorithm: token_bucket, rate: 600/m{tenant}{scope}}}
-  - {{name: per-org, key: [org], algorithm: quota, quota: 1G/month{tenant}{scope}}}
+  - {{name: per-org, key: [org], algorithm: quota, quota: 1G/month{tenant}{scope}{billed}}}
   - {{name: for-all, algorithm: token_bucket, rate: {for_all}{scope}}}
 """
 NODE = """\
@@ -71,6 +72,7 @@ class Variant:
     nodes: int
     tenant: str = ""
     scope: str = ""
+    billed: str = ""
     for_all: str = "10M/s"
     is_single_owner: bool = False
     is_forward_auth: bool = False
@@ -83,11 +85,13 @@ SHARDED, LOOSE = ", shard_by: org", ", scope: global, cap: loose"
 VARIANTS = (
     Variant("one node", 1),
     Variant("three nodes", 3),
+    Variant("three nodes, `keep_previous`", 3, billed=", keep_previous: true"),
     Variant("three nodes, `shard_by`", 3, tenant=SHARDED),
     Variant("three nodes, single owner", 3, is_single_owner=True),
     Variant("forward auth, three nodes", 3, is_forward_auth=True),
     Variant("forward auth, single owner", 3, is_single_owner=True, is_forward_auth=True),
 )
+SIZES = tuple(Variant(str(nodes), nodes) for nodes in (1, 3, 6, 9))
 ON_REQUEST = (
     Variant("three nodes, loose global limits", 3, scope=LOOSE),
     Variant("three nodes, shared cap exhausted", 3, for_all="10k/s"),
@@ -98,7 +102,7 @@ ON_REQUEST = (
 class Turn:
     """What one subject did under one load in one round."""
     per_second: float
-    cpu_ns_per_second: float
+    cpu_ns_per_second: list[float]  # of each server process
     denied: int = 0
     degraded: int = 0
     errors: int = 0
@@ -106,7 +110,10 @@ class Turn:
     p99_ns: int = 0
 
     def cost_us(self) -> float:
-        return self.cpu_ns_per_second / self.per_second / 1000
+        return sum(self.cpu_ns_per_second) / self.per_second / 1000
+
+    def busiest_us(self) -> float:
+        return max(self.cpu_ns_per_second) / self.per_second / 1000
 
 
 Results = dict[str, dict[str, list[Turn]]]  # by load and subject
@@ -124,10 +131,10 @@ def cpu_ns(pid: int) -> int:
     return used + time.clock_gettime_ns(~pid << 3 | 2)  # as clock_getcpuclockid() makes it
 
 
-def cpu_meter(pids: list[int]) -> Callable[[], float]:
-    """The result says how many ns of CPU these processes have used in a second, from now until it is called."""
-    before, began = sum(map(cpu_ns, pids)), time.monotonic()
-    return lambda: (sum(map(cpu_ns, pids)) - before) / (time.monotonic() - began)
+def cpu_meter(pids: list[int]) -> Callable[[], list[float]]:
+    """The result says how many ns of CPU each process has used in a second, from now until it is called."""
+    before, began = {pid: cpu_ns(pid) for pid in pids}, time.monotonic()
+    return lambda: [(cpu_ns(pid) - before[pid]) / (time.monotonic() - began) for pid in pids]
 
 
 @functools.cache
@@ -373,6 +380,16 @@ def load_table(load: str, subjects: dict[str, list[Turn]]) -> str:
     return str(lab.table(heads, rows)) + (f"\nAmong the answers were {'; '.join(remarks)}.\n" if remarks else "")
 
 
+def scaling_table(sizes: dict[str, list[Turn]]) -> str:
+    rows = [(nodes, lab.spread([turn.busiest_us() for turn in turns], ".1f"),
+             lab.spread([turn.cost_us() for turn in turns], ".1f"),
+             f"{statistics.median(turn.per_second for turn in turns):,.0f}",
+             f"{sum(turn.degraded for turn in turns):,}")
+            for nodes, turns in sizes.items()]
+    heads = ("nodes", "busiest node, µs (range)", "all nodes, µs (range)", "checks/s", "degraded")
+    return str(lab.table(heads, rows))
+
+
 def take_turns(subjects: list[Redis | Region], seconds: int, results: Results) -> bool:
     """One round. A turn that fails is left out, and the others go on. False: one has failed, or had errors."""
     is_clean = True
@@ -401,8 +418,23 @@ def measure(options: argparse.Namespace, requests: pathlib.Path, stack: contextl
     time.sleep(SETTLE_S)
     results: Results = {load: {} for load in (*RATES, PIPELINED)}
     rounds = [take_turns([*redises, *regions], options.seconds, results) for _ in range(options.rounds)]
-    print(f"{machine}\n", "For README.md:\n", summary_table(results), "For docs/reference/benchmarks.md:\n",
+    print(f"{machine}\n", summary_table(results),
           *(load_table(load, subjects) for load, subjects in results.items()), sep="\n", flush=True)
+    return all(rounds)
+
+
+def measure_scaling(options: argparse.Namespace, requests: pathlib.Path, _: contextlib.ExitStack) -> bool:
+    """One region at a time, since even idle nodes would take a part of the two cores."""
+    machine = lab.machine()
+    results: Results = {FAST: {}}
+    rounds = []
+    for variant in SIZES:
+        with region_of(variant, options.build, requests) as region:
+            region.loads = [FAST]
+            os.sync()
+            time.sleep(SETTLE_S)
+            rounds += [take_turns([region], options.seconds, results) for _round in range(options.rounds)]
+    print(f"{machine}\n", scaling_table(results[FAST]), sep="\n", flush=True)
     return all(rounds)
 
 
@@ -413,12 +445,14 @@ def main() -> None:
     parser.add_argument("--seconds", type=int, default=2)
     parser.add_argument("--only", action="append",
                         choices=[PLAIN, REPLICATED, CLUSTER, *(variant.name for variant in VARIANTS + ON_REQUEST)])
+    parser.add_argument("--scaling", action="store_true")
     options = parser.parse_args()
     for program in ("headroomd", "headroom", "bench/callers", "bench/load"):
         if not (options.build / program).exists():
             parser.error(f"{options.build / program} is not built")
     with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as stack:
-        is_clean = measure(options, pathlib.Path(folder, "requests.jsonl"), stack)
+        run = measure_scaling if options.scaling else measure
+        is_clean = run(options, pathlib.Path(folder, "requests.jsonl"), stack)
     sys.exit(0 if is_clean else "a turn failed, or had errors")
 
 

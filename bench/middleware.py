@@ -102,7 +102,7 @@ def measure(framework: str, apps: list[lab.Server], rounds: int, requests: int) 
     def one_round(count: int) -> dict[str, float]:
         return {app.name: latency_us(app, APPS[framework][app.name], count) for app in apps}
 
-    one_round(requests if framework == "FastAPI" else WARM_UP_REQUESTS)
+    one_round(WARM_UP_REQUESTS)
     results = [one_round(requests) for _ in range(rounds)]
     added = {app.name: [result[app.name] - result["bare"] for result in results] for app in apps}
     return [(framework, name, lab.spread([result[name] for result in results]),
