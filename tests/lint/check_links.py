@@ -3,6 +3,9 @@
 It checks the relative links and anchors of Markdown files. In every text file, also a gzipped one, it checks the pages
 that are named by their path in the source tree, with the anchor or the "quoted heading" that may follow the path.
 PAGES is the folder that has docs/ in it, FOLDER by default. Prints FILE:LINE: WHAT for each fault.
+
+This is for readers of the files themselves, in a repository viewer or an installed package. The site has other
+addresses and its own Markdown parser, so site/build.sh checks the links that it writes.
 """
 
 import functools
