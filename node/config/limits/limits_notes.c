@@ -394,8 +394,9 @@ void hr_notes_add_limits(struct hr_notes *notes, const struct hr_limits_file *fi
         }
         if (hr_limit_is_strict(limit) && limit->key_count > 0) {
             hr_notes_add(notes,
-                         "%.*s is a strict cap, which splits each key's limit among the regions; "
-                         "for a limit per customer, consider cap: loose with on_partition: observed",
+                         "%.*s is a strict cap, the default for a global limit without cap, which divides each key's "
+                         "limit among the regions; for a limit per customer, consider cap: loose with "
+                         "on_partition: observed",
                          (int)limit->name.bytes, limit->name.at);
         } else if (hr_limit_is_loose(limit) && limit->key_count > 0 && limit->on_partition == HR_PARTITION_SHARE) {
             hr_notes_add(notes,

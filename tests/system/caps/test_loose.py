@@ -177,6 +177,9 @@ class Loose(case.Case):
                                   ({"name": "all", **RULES["gcra"], "scope": "global"}, False)):
             file.write_text(f"limits: {[one]}\n", encoding="utf-8")
             self.assertEqual("consider cap: loose" in self.world.headroom("config", "check", str(file)), is_suggested)
+        file.write_text("limits: [{name: a, key: customer, rate: 5/s, scope: global}]\n", encoding="utf-8")
+        self.assertRegex(self.world.headroom("config", "check", str(file)),
+                         "a is a strict cap, the default for a global limit without cap, .* consider cap: loose")
 
 
 if __name__ == "__main__":
