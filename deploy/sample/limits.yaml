@@ -4,3 +4,6 @@ limits:
     key: [api_key]
     algorithm: token_bucket
     rate: 100/m
+    scope: global
+    cap: loose
+    on_partition: observed

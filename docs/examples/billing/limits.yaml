@@ -6,6 +6,8 @@ limits:
     time_zone: Europe/Berlin
     mode: shadow
     keep_previous: true
+    scope: global
+    cap: loose
     overrides:
       - {when: {plan: pro}, quota: 5000/month}
 

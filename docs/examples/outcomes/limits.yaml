@@ -4,6 +4,9 @@ limits:
     description: Customers do not pay for our errors.
     key: org
     quota: 1000/month
+    scope: global
+    cap: loose
+    on_partition: observed
     keep_previous: true
     refund_on: [5xx, timeout]
 

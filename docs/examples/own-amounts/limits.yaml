@@ -9,4 +9,7 @@ limits:
     key: api_key
     when: {route: reports}
     quota: 0/month # only for customers who have bought some
+    scope: global
+    cap: loose
+    on_partition: observed
     amount: {from: reports}

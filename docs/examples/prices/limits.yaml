@@ -5,6 +5,9 @@ limits:
     key: org
     when: {path: /api/chat}
     quota: 1M/day
+    scope: global
+    cap: loose
+    on_partition: observed
     cost: {sum: {input: 3, output: 15}}
 
   - {name: input, key: org, rate: 100k/minute, cost: {from: input}}

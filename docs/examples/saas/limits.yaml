@@ -28,6 +28,9 @@ limits:
     description: Calls per billing month. A change of plan keeps what was spent.
     key: org
     quota: 1000/month
+    scope: global
+    cap: loose
+    on_partition: observed
     anchor_day: {from: billing_day}
     warn_at: 80%
     overrides:
