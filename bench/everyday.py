@@ -2,7 +2,7 @@
 
     python3 bench/everyday.py BUILD [--rounds N] [--seconds S] [--only NAME]...
 
-Prints the tables of README.md and docs/reference/benchmarks.md in about seven minutes, and each turn on standard error.
+Prints the tables of docs/reference/benchmarks.md in about seven minutes, and each turn on standard error.
 The exit status is 1 if a turn failed or had errors. docs/internals/measuring.md has the method. BUILD needs the targets
 headroomd, headroom, callers and load."""
 import argparse
@@ -342,22 +342,6 @@ def cost_us(turns: list[Turn]) -> float:
     return round(statistics.median(turn.cost_us() for turn in turns), 1)
 
 
-def summary_table(results: Results) -> str:
-    def cost(load: str, name: str) -> str:
-        if name not in results[load]:
-            return ""
-        rate = statistics.median(turn.per_second for turn in results[load][name])
-        is_behind = rate < 0.95 * RATES.get(load, 0)
-        return f"{cost_us(results[load][name]):.1f}" + (f" (at only {rate:,.0f})" if is_behind else "")
-
-    def ratio(name: str, other: str) -> str:
-        return f"{cost_us(results[FAST][name]) / cost_us(results[FAST][other]):.2f}" if other in results[FAST] else ""
-
-    heads = ("", f"µs at {FAST}", "÷ plain Redis", "÷ replicated Redis", f"µs at {SLOW}", f"µs {PIPELINED}")
-    return str(lab.table(heads, [(name, cost(FAST, name), ratio(name, PLAIN), ratio(name, REPLICATED), cost(SLOW, name),
-                                  cost(PIPELINED, name)) for name in results[FAST]]))
-
-
 def load_table(load: str, subjects: dict[str, list[Turn]]) -> str:
     quantiles = () if load == PIPELINED else ("p50", "p99")
     rows, remarks = [], []
@@ -401,8 +385,7 @@ def measure(options: argparse.Namespace, requests: pathlib.Path, stack: contextl
     time.sleep(SETTLE_S)
     results: Results = {load: {} for load in (*RATES, PIPELINED)}
     rounds = [take_turns([*redises, *regions], options.seconds, results) for _ in range(options.rounds)]
-    print(f"{machine}\n", "For README.md:\n", summary_table(results), "For docs/reference/benchmarks.md:\n",
-          *(load_table(load, subjects) for load, subjects in results.items()), sep="\n", flush=True)
+    print(f"{machine}\n", *(load_table(load, subjects) for load, subjects in results.items()), sep="\n", flush=True)
     return all(rounds)
 
 
