@@ -46,7 +46,8 @@ class Site(unittest.TestCase):
     def test_each_fault_is_reported_and_fails_the_build(self):
         result = self.build(TREE | {
             HOME: TREE[HOME] + "\n[a](gone.md) [b](../tools/README.md#gone) [c](../gone)\n"
-                               "![d](https://a.example/d.png)\n\n<script src='//a.example/e.js'></script>\n\n![f](f.svg)\n",
+                               "![d](https://a.example/d.png)\n\n<script src='//a.example/e.js'></script>\n"
+                               "\n![f](f.svg)\n",
             "docs/f.svg": "<svg><style>@import 'https://a.example/f.css';</style></svg>",
             "docs" + "/forgotten.md": "# Forgotten\n",
             "site/theme/assets/manual.css": "@font-face { src: url(https://a.example/g.woff2); }"})
