@@ -349,22 +349,6 @@ def cost_us(turns: list[Turn]) -> float:
     return round(statistics.median(turn.cost_us() for turn in turns), 1)
 
 
-def summary_table(results: Results) -> str:
-    def cost(load: str, name: str) -> str:
-        if name not in results[load]:
-            return ""
-        rate = statistics.median(turn.per_second for turn in results[load][name])
-        is_behind = rate < 0.95 * RATES.get(load, 0)
-        return f"{cost_us(results[load][name]):.1f}" + (f" (at only {rate:,.0f})" if is_behind else "")
-
-    def ratio(name: str, other: str) -> str:
-        return f"{cost_us(results[FAST][name]) / cost_us(results[FAST][other]):.2f}" if other in results[FAST] else ""
-
-    heads = ("", f"µs at {FAST}", "÷ plain Redis", "÷ replicated Redis", f"µs at {SLOW}", f"µs {PIPELINED}")
-    return str(lab.table(heads, [(name, cost(FAST, name), ratio(name, PLAIN), ratio(name, REPLICATED), cost(SLOW, name),
-                                  cost(PIPELINED, name)) for name in results[FAST]]))
-
-
 def load_table(load: str, subjects: dict[str, list[Turn]]) -> str:
     quantiles = () if load == PIPELINED else ("p50", "p99")
     rows, remarks = [], []
@@ -418,8 +402,7 @@ def measure(options: argparse.Namespace, requests: pathlib.Path, stack: contextl
     time.sleep(SETTLE_S)
     results: Results = {load: {} for load in (*RATES, PIPELINED)}
     rounds = [take_turns([*redises, *regions], options.seconds, results) for _ in range(options.rounds)]
-    print(f"{machine}\n", summary_table(results),
-          *(load_table(load, subjects) for load, subjects in results.items()), sep="\n", flush=True)
+    print(f"{machine}\n", *(load_table(load, subjects) for load, subjects in results.items()), sep="\n", flush=True)
     return all(rounds)
 
 
