@@ -88,7 +88,7 @@ class Guides(cli.Case):
                 continue
             node = self.serve(limits)
             printed += [self.prints(*shlex.split(line)[1:], "--node", node).strip() for line in text.splitlines()]
-        self.assertEqual(printed, ["added", "removed", "reported", "cleared", "reported", "set"])
+        self.assertEqual(printed, ["added", "removed", "reported", "reported", "cleared", "reported", "set"])
 
 
 if __name__ == "__main__":
