@@ -4,6 +4,7 @@
 #include "base/inline.h"
 #include "limiter/policy/fold.h"
 #include "limiter/policy/match.h"
+#include "limiter/policy/path_key.h"
 #include "limiter/signal/live.h"
 
 static const struct hr_span *value_among(const struct hr_attribute *attributes, uint32_t count, struct hr_span name)
@@ -151,7 +152,7 @@ static void add_sent(struct hr_staged *staged, const struct hr_policy *policy, c
     }
 }
 
-static void add_derived(struct hr_staged *staged, const struct hr_declared_attribute *declared, char *buffer)
+static void add_location(struct hr_staged *staged, const struct hr_declared_attribute *declared, char *buffer)
 {
     const struct hr_span *source = hr_staged_value(staged, declared->of);
     struct hr_cidr address;
@@ -161,6 +162,22 @@ static void add_derived(struct hr_staged *staged, const struct hr_declared_attri
         hr_attribute_value_is_valid(value)) {
         /* a value in the buffer is a number, so folding does not overwrite it */
         add_normalized(staged, declared, value, buffer);
+    }
+}
+
+/* A reset or a reading names a key, so it may give the segment in place of a path. */
+HR_APART static void add_segment(struct hr_staged *staged, const struct hr_declared_attribute *declared,
+                                 const struct hr_request *request, char *buffer)
+{
+    const struct hr_span *given = request->purpose >= HR_FOR_RESET
+                                      ? value_among(request->attributes, request->attribute_count, declared->name)
+                                      : NULL;
+    struct hr_span value;
+    if (hr_path_key_of(declared, request, buffer, &value)) {
+        add(staged, (struct hr_attribute){declared->name, value}, value);
+    } else if (given != NULL) {
+        value = hr_path_key_normal(*given, declared->fold_case, buffer);
+        add(staged, (struct hr_attribute){declared->name, value}, value);
     }
 }
 
@@ -221,8 +238,10 @@ void hr_stage_run(const struct hr_policy *policy, const struct hr_request *reque
         ret_staged->attribute_count = 0;
         add_sent(ret_staged, policy, request);
         for (uint32_t i = 0; i < policy->attribute_count; i++) {
-            if (policy->attributes[i].of.bytes > 0) {
-                add_derived(ret_staged, &policy->attributes[i], ret_staged->texts[i]);
+            if (policy->attributes[i].match.bytes > 0) {
+                add_segment(ret_staged, &policy->attributes[i], request, ret_staged->texts[i]);
+            } else if (policy->attributes[i].of.bytes > 0) {
+                add_location(ret_staged, &policy->attributes[i], ret_staged->texts[i]);
             }
         }
         add_signals(ret_staged, policy);

@@ -51,7 +51,8 @@ static inline bool hr_attribute_is_head(const struct hr_attribute *attribute)
            (hr_span_equal(attribute->value, HR_SPAN("HEAD")) || hr_span_equal(attribute->value, HR_SPAN("head")));
 }
 
-/* policy and live may be NULL. Values that the request sends for derived attributes or declared signals are ignored. */
+/* policy and live may be NULL. Values that the request sends for derived attributes or declared signals are ignored,
+ * except that a reset or a reading may give a segment that no path gives (path_key.h). */
 void hr_stage_run(const struct hr_policy *policy, const struct hr_request *request, const struct hr_live *live,
                   struct hr_now now, struct hr_staged *ret_staged);
 

@@ -1,16 +1,17 @@
 /* The sections `attributes`, `signals` and `rules`. */
 #include <stdio.h>
 
+#include "limiter/policy/path_key.h"
 #include "node/config/limits/limits_reader.h"
 
 #define SIGNAL_NAME_BYTES_MAX (HR_ATTRIBUTE_NAME_BYTES_MAX - sizeof(HR_SIGNAL_PREFIX) + 1)
 
 /* --- attributes --- */
 
-enum { TYPE, V4_PREFIX, V6_PREFIX, FOLD_CASE, TRIM, GEOIP, OF, FIELD, ATTRIBUTE_DESCRIPTION, ATTRIBUTE_KEYS };
+enum { TYPE, V4_PREFIX, V6_PREFIX, FOLD_CASE, TRIM, GEOIP, OF, FIELD, MATCH, ATTRIBUTE_DESCRIPTION, ATTRIBUTE_KEYS };
 
-static const char *const attribute_keys[ATTRIBUTE_KEYS] = {"type",  "v4_prefix", "v6_prefix", "fold_case",  "trim",
-                                                           "geoip", "of",        "field",     "description"};
+static const char *const attribute_keys[ATTRIBUTE_KEYS] = {
+    "type", "v4_prefix", "v6_prefix", "fold_case", "trim", "geoip", "of", "field", "match", "description"};
 
 static bool read_type(struct hr_limits_reader *r, const hr_doc_node *values, struct hr_declared_attribute *attribute)
 {
@@ -37,8 +38,8 @@ static bool read_geoip(struct hr_limits_reader *r, hr_doc_node node, const hr_do
     struct hr_span field;
     const char *path = NULL;
     if (values[GEOIP] == 0) {
-        size_t stray = values[OF] != 0 ? OF : FIELD;
-        return values[stray] == 0 || hr_limits_fault(r, values[stray], "%s needs \"geoip\"", attribute_keys[stray]);
+        return values[OF] != 0 ? hr_limits_fault(r, values[OF], "of needs \"geoip\" or \"match\"")
+                               : values[FIELD] == 0 || hr_limits_fault(r, values[FIELD], "field needs \"geoip\"");
     }
     if (attribute->is_ip) {
         return hr_limits_fault(r, values[TYPE], "\"type: ip\" belongs to the attribute that \"of\" names");
@@ -58,6 +59,24 @@ static bool read_geoip(struct hr_limits_reader *r, hr_doc_node node, const hr_do
     return err == HR_OK;
 }
 
+static bool read_match(struct hr_limits_reader *r, hr_doc_node node, const hr_doc_node *values,
+                       struct hr_declared_attribute *attribute)
+{
+    const size_t stray = attribute->is_ip ? TYPE : values[GEOIP] != 0 ? GEOIP : FIELD;
+    struct hr_span pattern;
+    if (values[stray] != 0) {
+        return hr_limits_fault(r, values[stray], "an attribute with \"match\" takes no %s", attribute_keys[stray]);
+    }
+    if (!hr_limits_expect_given(r, node, "match", values[OF], "of") ||
+        !hr_limits_read_attribute(r, values[OF], &attribute->of) ||
+        !hr_doc_scalar(r->doc, values[MATCH], "match", &pattern, r->problem)) {
+        return false;
+    }
+    const char *fault = hr_path_pattern_fault(pattern);
+    return fault != NULL ? hr_limits_fault(r, values[MATCH], "match %s", fault)
+                         : hr_limits_keep_text(r, values[MATCH], pattern, &attribute->match);
+}
+
 static bool read_attribute(struct hr_limits_reader *r, hr_doc_node key, struct hr_declared_attribute *attribute)
 {
     static const struct hr_doc_keys keys = {"an attribute", ATTRIBUTE_KEYS, attribute_keys};
@@ -73,18 +92,20 @@ static bool read_attribute(struct hr_limits_reader *r, hr_doc_node key, struct h
            hr_limits_read_bool(r, values[FOLD_CASE], "fold_case", &attribute->fold_case) &&
            hr_limits_read_bool(r, values[TRIM], "trim", &attribute->trim) &&
            hr_limits_read_description(r, values[ATTRIBUTE_DESCRIPTION], &description) &&
-           read_geoip(r, node, values, attribute);
+           (values[MATCH] != 0 ? read_match : read_geoip)(r, node, values, attribute);
 }
 
-static bool are_derived_from_sent(struct hr_limits_reader *r, hr_doc_node node, const struct hr_policy *policy)
+/* A source must be an attribute that is sent. If it ignores case, so does a segment of it. */
+static bool link_sources(struct hr_limits_reader *r, hr_doc_node node, const struct hr_policy *policy,
+                         struct hr_declared_attribute *attribute)
 {
-    const struct hr_declared_attribute *attribute = policy->attributes;
     for (hr_doc_node key = hr_doc_first(r->doc, node); key != 0; key = hr_doc_next(r->doc, key), attribute++) {
         const struct hr_declared_attribute *source = hr_policy_attribute(policy, attribute->of);
         if (source != NULL && source->of.bytes > 0) {
             return hr_limits_fault(r, key, "of must name an attribute that requests carry, but \"%.*s\" is derived",
                                    hr_doc_shown(source->name), source->name.at);
         }
+        attribute->fold_case |= attribute->match.bytes > 0 && source != NULL && source->fold_case;
     }
     return true;
 }
@@ -101,7 +122,7 @@ bool hr_limits_read_declared_attributes(struct hr_limits_reader *r, hr_doc_node 
         is_read =
             hr_limits_expect_first(r, node, key) && read_attribute(r, key, &attributes[policy->attribute_count++]);
     }
-    return is_read && are_derived_from_sent(r, node, policy);
+    return is_read && link_sources(r, node, policy, attributes);
 }
 
 /* --- signals --- */

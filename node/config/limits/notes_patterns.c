@@ -3,8 +3,11 @@
 #include <string.h>
 #include <strings.h>
 
+#include "limiter/policy/path_key.h"
 #include "node/config/limits/limits.h"
 #include "node/config/limits/limits_reader.h"
+
+#define LIST_SAMPLE_MAX 1024
 
 static bool has(struct hr_span text, const char *part)
 {
@@ -122,6 +125,22 @@ static void note_list_of_texts(struct hr_notes *notes, const struct hr_limits_fi
     }
 }
 
+/* A list may have millions of entries, so this tries a sample. */
+static void note_list_of_segments(struct hr_notes *notes, const char *subject, const struct hr_list *list)
+{
+    char room[HR_ATTRIBUTE_VALUE_BYTES_MAX];
+    for (uint32_t i = 0; list->entry_count > 0 && i <= list->slot_mask && i < LIST_SAMPLE_MAX; i++) {
+        const struct hr_span entry = hr_list_entry_near(list, i).text;
+        if (entry.bytes > 0 && !hr_span_equal(entry, hr_path_key_normal(entry, false, room))) {
+            hr_notes_add(notes,
+                         "%s looks for a segment of a path in the list %.*s, which has entries that never match: "
+                         "write 007 as 7, and decode escapes",
+                         subject, (int)list->name.bytes, list->name.at);
+            return;
+        }
+    }
+}
+
 void hr_notes_add_patterns(struct hr_notes *notes, const struct hr_limits_file *file, const char *subject,
                            const struct hr_condition *condition)
 {
@@ -138,6 +157,8 @@ void hr_notes_add_patterns(struct hr_notes *notes, const struct hr_limits_file *
                          subject, (int)text.bytes, text.at, (int)text.bytes, text.at);
         } else if (pattern->kind == HR_MATCH_LIST && is_ip && file->list_reports != NULL) {
             note_list_of_texts(notes, file, subject, pattern->list);
+        } else if (pattern->kind == HR_MATCH_LIST && declared != NULL && declared->match.bytes > 0) {
+            note_list_of_segments(notes, subject, pattern->list);
         } else if ((pattern->kind == HR_MATCH_EXACT || pattern->kind == HR_MATCH_GLOB) && text.bytes > 0 &&
                    doubt == NULL) {
             doubt = doubt_of(name, text, declared != NULL && declared->fold_case);
