@@ -12,6 +12,7 @@
 #include "limiter/override/lookup.h"
 #include "limiter/policy/invalid.h"
 #include "limiter/policy/match.h"
+#include "limiter/policy/path_key.h"
 #include "limiter/policy/placement.h"
 #include "limiter/policy/terms_of.h"
 
@@ -509,8 +510,9 @@ HR_APART static enum hr_err resolve_both_paths(struct hr_limiter *limiter, struc
     }
     bool escapes = is_denied_by_rule(&other);
     for (const struct hr_touched *touched = other.at; touched < other.at + other.count; touched++) {
-        escapes |=
-            hr_terms_mode(&touched->terms, touched->limit) == HR_ENFORCE && !pays(resolved, touched, request->cost);
+        escapes |= hr_terms_mode(&touched->terms, touched->limit) == HR_ENFORCE &&
+                   (!pays(resolved, touched, request->cost) ||
+                    hr_path_keys_differ(limiter->set->policy, touched->limit, request, &reading));
     }
     return escapes ? hr_resolve_refuse(limiter, "the path has two readings, and their limits differ", HR_SPAN(""), "")
                    : HR_OK;
