@@ -8,6 +8,7 @@
 #include "limiter/policy/amount_text.h"
 #include "limiter/policy/decimal.h"
 #include "limiter/policy/fold.h"
+#include "limiter/policy/path_key.h"
 #include "node/config/limits/limits_reader.h"
 #include "node/text/attribute_text.h"
 
@@ -127,6 +128,8 @@ static bool normalize(struct hr_limits_reader *r, hr_doc_node node, const struct
     struct hr_span normal = declared->trim || declared->is_ip ? hr_trim(*text) : *text;
     if (declared->is_ip && hr_ip_parse_endpoint(normal, &address)) {
         normal = hr_cidr_text(&address, buffer);
+    } else if (declared->match.bytes > 0) {
+        normal = hr_path_key_normal(normal, declared->fold_case, buffer);
     } else if (declared->fold_case) {
         normal = hr_fold_case(normal, buffer);
     }
