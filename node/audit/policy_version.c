@@ -72,6 +72,9 @@ static void add_policy(uint64_t *sum, const struct hr_policy *policy)
         const struct hr_declared_attribute *attribute = &policy->attributes[i];
         add_text(sum, attribute->name);
         add_text(sum, attribute->of);
+        if (attribute->match.bytes > 0) { /* other files keep the version that earlier releases give them */
+            add_text(sum, attribute->match);
+        }
         add_number(sum, 4U * attribute->is_ip + 2U * attribute->fold_case + attribute->trim);
         add_number(sum, 256U * attribute->v4_prefix + attribute->v6_prefix);
     }

@@ -46,7 +46,8 @@ static bool read_attributes(struct reading *r, struct hr_span value)
     if (!hr_params_decode(HR_METHOD_EXPLAIN, hr_packer_bytes(&map), &r->params, r->fault)) {
         return false;
     }
-    const struct hr_request request = hr_params_request(&r->params, 0);
+    struct hr_request request = hr_params_request(&r->params, 0);
+    request.purpose = HR_FOR_USAGE; /* a search may name a segment of a path */
     hr_stage_run(r->context->policy, &request, NULL, (struct hr_now){.wall = r->context->now}, &r->staged);
     r->query->term_count = request.attribute_count;
     for (uint32_t i = 0; i < request.attribute_count; i++) {

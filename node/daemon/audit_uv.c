@@ -61,7 +61,8 @@ static void read_params(struct hr_audit *audit, struct hr_change *change)
         change->attribute_count = 1;
     }
     if ((params->present & HR_PARAM_BIT(HR_PARAM_ATTRIBUTES)) != 0) {
-        const struct hr_request request = hr_params_request(params, 0);
+        struct hr_request request = hr_params_request(params, 0);
+        request.purpose = HR_FOR_RESET; /* a change may name a segment of a path */
         const struct hr_policy *policy = hr_catalog_set(audit->control->catalog)->policy;
         hr_stage_run(policy, &request, NULL, hr_clock_now(audit->control->clock), staged);
         change->attributes = staged->attributes;

@@ -113,6 +113,13 @@ static void print_attributes(FILE *out, const struct hr_explain *explain)
         }
         (void)fputc('\n', out);
     }
+    for (uint32_t i = 0; explain->policy != NULL && i < explain->policy->attribute_count; i++) {
+        const struct hr_declared_attribute *a = &explain->policy->attributes[i];
+        if (a->match.bytes > 0 && hr_staged_value(explain->staged, a->name) == NULL) {
+            (void)fprintf(out, "  %.*s is absent: a check has it only if %.*s matches %.*s\n", (int)a->name.bytes,
+                          a->name.at, (int)a->of.bytes, a->of.at, (int)a->match.bytes, a->match.at);
+        }
+    }
 }
 
 /* Up to the first that matches. */
