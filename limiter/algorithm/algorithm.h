@@ -27,8 +27,9 @@ struct hr_bucket {
 };
 
 struct hr_fixed_window {
-    int64_t index; /* k of the window that `used` belongs to */
-    uint64_t used; /* at most HR_COST_MAX */
+    int64_t index;   /* k of the window that `used` belongs to; from first use, of the clock window at its start */
+    uint64_t used;   /* at most HR_COST_MAX */
+    hr_ns opened_at; /* from first use; else 0. It may be negative after a restore */
 };
 
 struct hr_sliding_window {
@@ -172,8 +173,8 @@ uint64_t hr_state_book(union hr_state *state, const struct hr_rule *rule, uint64
                        const struct hr_context *context);
 
 /* Makes the cost of the latest take expire as if it had been taken at `at`, which is less than a period ago. Only
- * sliding windows and logs date their units; for other algorithms it does nothing. A log needs the room
- * for one more entry than it had before that take. */
+ * sliding windows and logs date their units, and a first-use window those that open it; otherwise it does nothing.
+ * A log needs the room for one more entry than it had before that take. */
 void hr_state_backdate(union hr_state *state, const struct hr_rule *rule, uint64_t cost, hr_ns at,
                        const struct hr_context *context);
 

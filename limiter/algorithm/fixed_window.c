@@ -1,4 +1,8 @@
-/* Fixed window: N in each window [kP, (k+1)P) of Unix time, on the steady clock. */
+/* Fixed window: N in each window of length P, on the steady clock.
+ *
+ * A clock window is [kP, (k+1)P) of Unix time. A first-use window is open exactly while it has units: the first of
+ * them opens it, and an empty counter has none. Its snapshot has the time that is left, so no clocks need to agree. */
+#include "base/assert.h"
 #include "limiter/algorithm/window.h"
 
 static int64_t index_at(const struct hr_rule *rule, hr_ns now)
@@ -6,10 +10,32 @@ static int64_t index_at(const struct hr_rule *rule, hr_ns now)
     return now / (int64_t)rule->period_ns;
 }
 
+/* The window that has `used` units and includes the time `at`. A first-use window begins then. */
+static struct hr_fixed_window window_at(const struct hr_rule *rule, hr_ns at, uint64_t used)
+{
+    return (struct hr_fixed_window){index_at(rule, hr_max(at, (hr_ns)0)), used, hr_rule_is_first_use(rule) ? at : 0};
+}
+
+static hr_ns start_of(const struct hr_fixed_window *window, const struct hr_rule *rule)
+{
+    return hr_rule_is_first_use(rule) ? window->opened_at : window->index * (int64_t)rule->period_ns;
+}
+
+static hr_ns left_ns(const struct hr_fixed_window *window, const struct hr_rule *rule, hr_ns now)
+{
+    return (int64_t)rule->period_ns - (now - start_of(window, rule));
+}
+
+static bool is_current(const struct hr_fixed_window *window, const struct hr_rule *rule, hr_ns now)
+{
+    return hr_rule_is_first_use(rule) ? window->used > 0 && left_ns(window, rule, now) > 0
+                                      : hr_window_is_current(window->index, rule, now);
+}
+
 static void advance(union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)
 {
-    if (!hr_window_is_current(state->fixed_window.index, rule, context->now.steady)) {
-        state->fixed_window = (struct hr_fixed_window){.index = index_at(rule, context->now.steady)};
+    if (!is_current(&state->fixed_window, rule, context->now.steady)) {
+        state->fixed_window = window_at(rule, context->now.steady, 0);
     }
 }
 
@@ -21,6 +47,9 @@ static uint64_t spent(const union hr_state *state, const struct hr_rule *rule, c
 static void take(union hr_state *state, const struct hr_rule *rule, uint64_t cost, struct hr_grant grant,
                  const struct hr_context *context)
 {
+    if (hr_rule_is_first_use(rule)) {
+        advance(state, rule, context);
+    }
     state->fixed_window.used += cost;
 }
 
@@ -32,52 +61,99 @@ static void give_back(union hr_state *state, const struct hr_rule *rule, uint64_
 
 static int64_t reset_ms(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)
 {
-    return hr_ms_ceil((int64_t)rule->period_ns -
-                      (context->now.steady - state->fixed_window.index * (int64_t)rule->period_ns));
+    return hr_ms_ceil(left_ns(&state->fixed_window, rule, context->now.steady));
+}
+
+/* A window that was open before keeps its end, or a charge that is late enough could end it at once. */
+static void backdate(union hr_state *state, const struct hr_rule *rule, uint64_t cost, hr_ns at,
+                     const struct hr_context *context)
+{
+    if (hr_window_was_opened_by(state, rule, cost)) {
+        state->fixed_window = window_at(rule, at, cost);
+    }
+}
+
+/* The window under `to` for the units of one that has `left` to run. By the clock, that is the present one. From first
+ * use it keeps its start, unless a shorter period would end it before both its old end and a period from now. */
+static struct hr_fixed_window converted(uint64_t used, hr_ns left, const struct hr_rule *from, const struct hr_rule *to,
+                                        hr_ns now)
+{
+    const hr_ns start = now + left - (hr_ns)hr_min(from->period_ns, to->period_ns);
+    return window_at(to, hr_rule_is_first_use(to) ? hr_min(start, now) : now, used);
 }
 
 /* The units of the old window stay charged in the new one. */
 static void adopt(union hr_state *state, const struct hr_rule *from, const struct hr_rule *to, int64_t to_period,
                   const struct hr_context *context)
 {
+    struct hr_fixed_window *window = &state->fixed_window;
     advance(state, from, context);
-    if (from->period_ns != to->period_ns) {
-        state->fixed_window.index = index_at(to, context->now.steady);
+    if (from->period_ns != to->period_ns || from->starts != to->starts) {
+        *window = converted(window->used, left_ns(window, from, context->now.steady), from, to, context->now.steady);
     }
+}
+
+static int64_t mark_of(const struct hr_fixed_window *window, const struct hr_rule *rule)
+{
+    return hr_rule_is_first_use(rule) ? window->opened_at : window->index;
 }
 
 static void mark(const union hr_state *state, const struct hr_rule *rule, struct hr_taken *taken)
 {
-    taken->mark = state->fixed_window.index;
+    taken->mark = mark_of(&state->fixed_window, rule);
 }
 
 static bool undo(union hr_state *state, const struct hr_rule *rule, const struct hr_taken *taken,
                  const struct hr_context *context)
 {
-    return state->fixed_window.index == taken->mark && hr_subtract(&state->fixed_window.used, taken->cost) > 0;
+    return mark_of(&state->fixed_window, rule) == taken->mark &&
+           hr_subtract(&state->fixed_window.used, taken->cost) > 0;
 }
 
+/* Releases without first-use windows ignore words[2], and count the units in the clock window of the save. */
 static void save(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context,
                  struct hr_counter_snapshot *snapshot)
 {
-    snapshot->words[0] = (uint64_t)state->fixed_window.index;
-    snapshot->words[1] = state->fixed_window.used;
+    const struct hr_fixed_window *window = &state->fixed_window;
+    snapshot->words[0] = (uint64_t)window->index;
+    snapshot->words[1] = window->used;
+    if (hr_rule_is_first_use(rule)) {
+        const hr_ns left = left_ns(window, rule, context->now.steady);
+        hr_assert(left > 0 && left <= (hr_ns)rule->period_ns);
+        snapshot->words[0] = (uint64_t)index_at(rule, context->now.steady);
+        snapshot->words[2] = (uint64_t)left;
+    }
 }
 
 static bool is_valid(const struct hr_counter_snapshot *snapshot)
 {
     return hr_period_is_valid(snapshot->period_ns) && snapshot->words[0] <= (uint64_t)HR_TIME_NS_MAX &&
-           snapshot->words[1] <= HR_COST_MAX;
+           snapshot->words[1] <= HR_COST_MAX && snapshot->words[2] <= snapshot->period_ns;
+}
+
+/* The time that a saved window has left now; 0 or less if it is over. */
+static hr_ns saved_left_ns(const struct hr_restoring *saved)
+{
+    const uint64_t *words = saved->snapshot->words;
+    const struct hr_fixed_window window = {.index = (int64_t)words[0]};
+    if (hr_window_saved_starts(saved->snapshot) == HR_STARTS_FIRST_USE) {
+        return (hr_ns)words[2] - (saved->old_now - hr_clamp_time(saved->snapshot->saved_at));
+    }
+    return is_current(&window, &saved->rule, saved->old_now) ? left_ns(&window, &saved->rule, saved->old_now) : 0;
 }
 
 static void restore(union hr_state *state, const struct hr_rule *rule, const struct hr_restoring *saved,
                     const struct hr_context *context)
 {
     const uint64_t *words = saved->snapshot->words;
-    state->fixed_window = (struct hr_fixed_window){.index = index_at(rule, context->now.steady)};
-    if (words[1] > 0 && hr_window_is_current((int64_t)words[0], &saved->rule, saved->old_now)) {
-        state->fixed_window.index = hr_window_restored((int64_t)words[0], rule, saved, context->now.steady);
-        state->fixed_window.used = words[1];
+    const hr_ns now = context->now.steady, left = saved_left_ns(saved);
+    if (words[1] == 0 || left <= 0) {
+        state->fixed_window = window_at(rule, now, 0);
+    } else if (hr_rule_is_first_use(rule) || hr_window_saved_starts(saved->snapshot) == HR_STARTS_FIRST_USE) {
+        state->fixed_window = converted(words[1], left, &saved->rule, rule, now);
+    } else {
+        state->fixed_window = (struct hr_fixed_window){.index = hr_window_restored((int64_t)words[0], rule, saved, now),
+                                                       .used = words[1]};
     }
 }
 
@@ -87,6 +163,7 @@ const struct hr_algorithm_ops hr_fixed_window_ops = {.allocation = HR_ALLOCATION
                                                      .take = take,
                                                      .give_back = give_back,
                                                      .reset_ms = reset_ms,
+                                                     .backdate = backdate,
                                                      .adopt = adopt,
                                                      .mark = mark,
                                                      .undo = undo,

@@ -1,8 +1,8 @@
-/* What fixed and sliding windows share: the number of a window that comes from another clock.
+/* What other files need to know of fixed and sliding windows.
  *
- * A window keeps its number if the two clocks are less than a period apart, so that each window admits its limit once.
- * Here it may then be over already, or be *early*: one ahead of this clock. An early window counts as the current one
- * until its own end.
+ * A clock window that comes from another clock keeps its number if the two clocks are less than a period apart, so
+ * that each window admits its limit once. Here it may then be over already, or be *early*: one ahead of this clock. An
+ * early window counts as the current one until its own end.
  *
  * Thread: any. Pure. */
 #ifndef HR_LIMITER_ALGORITHM_WINDOW_H
@@ -27,6 +27,42 @@ static inline int64_t hr_window_restored(int64_t index, const struct hr_rule *ru
     bool keeps_number = saved->rule.period_ns == rule->period_ns && saved->snapshot->usage_bytes == 0 &&
                         hr_max(now - saved->old_now, saved->old_now - now) < period_ns;
     return keeps_number ? hr_min(index, present + 1) : present;
+}
+
+/* --- fixed windows from first use --- */
+
+static inline bool hr_rule_is_first_use(const struct hr_rule *rule)
+{
+    return rule->starts == HR_STARTS_FIRST_USE;
+}
+
+static inline enum hr_window_start hr_window_saved_starts(const struct hr_counter_snapshot *snapshot)
+{
+    return snapshot->algorithm == HR_FIXED_WINDOW && snapshot->words[2] != 0 ? HR_STARTS_FIRST_USE : HR_STARTS_CLOCK;
+}
+
+/* True if the units that were just taken have opened a first-use window. */
+static inline bool hr_window_was_opened_by(const union hr_state *state, const struct hr_rule *rule, uint64_t units)
+{
+    return hr_rule_is_first_use(rule) && state->fixed_window.used <= units;
+}
+
+/* True if a first-use window was open at the time `at`. Ages come in whole milliseconds, so `at` may be up to one too
+ * early; the request that has opened the window must still lie in it. */
+static inline bool hr_window_includes(const union hr_state *state, hr_ns at)
+{
+    return state->fixed_window.used > 0 && at > state->fixed_window.opened_at - HR_NS_PER_MS;
+}
+
+/* Two owners have each opened a window for one key. The earlier one began with the first use. */
+static inline void hr_window_merge_start(union hr_state *state, const union hr_state *theirs,
+                                         const struct hr_rule *rule)
+{
+    if (hr_rule_is_first_use(rule) && theirs->fixed_window.used > 0 &&
+        theirs->fixed_window.opened_at < state->fixed_window.opened_at) {
+        state->fixed_window.index = theirs->fixed_window.index;
+        state->fixed_window.opened_at = theirs->fixed_window.opened_at;
+    }
 }
 
 #endif

@@ -14,19 +14,23 @@ static bool is_named_by_key(const struct hr_limiter *limiter, struct hr_id128 ke
         return false;
     }
     const struct hr_rule *found = &hr_cell_version(limiter, cell)->rule;
-    return found->period_ns == rule->period_ns && hr_algorithm_is_same(found->algorithm, rule->algorithm);
+    return found->period_ns == rule->period_ns && found->starts == rule->starts &&
+           hr_algorithm_is_same(found->algorithm, rule->algorithm);
 }
 
 struct hr_id128 hr_throttle_id(const struct hr_limiter *limiter, struct hr_id128 key_id, const struct hr_rule *rule)
 {
-    uint8_t text[1 + 16 + 8 + 1];
+    uint8_t text[1 + 16 + 8 + 1 + 1];
     struct hr_le_writer writer = hr_le_writer_of(text, sizeof(text));
     hr_le_write_u8(&writer, 0); /* no key contains NUL */
     hr_le_write_id(&writer, key_id);
     hr_le_write_u64(&writer, rule->period_ns);
     hr_le_write_u8(&writer, (uint8_t)hr_algorithm_canonical(rule->algorithm));
+    if (rule->starts != HR_STARTS_CLOCK) { /* the other ids are stored, so they must not change */
+        hr_le_write_u8(&writer, (uint8_t)rule->starts);
+    }
     /* Placed in the key's partition as a lease is in its counter's. */
-    return hr_lease_id_of(hr_keyed_hash(&limiter->inline_key, text, sizeof(text)), key_id);
+    return hr_lease_id_of(hr_keyed_hash(&limiter->inline_key, text, writer.used), key_id);
 }
 
 struct hr_id128 hr_limiter_inline_counter(const struct hr_limiter *limiter, struct hr_span key)

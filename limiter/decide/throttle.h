@@ -5,7 +5,7 @@
 #include "limiter/decide/throttle_key.h"
 #include "limiter/resolved.h"
 
-/* A key has one counter for each algorithm and period. All are in the partition of key_id, which is
+/* A key has one counter for each algorithm, period and `starts`. All are in the partition of key_id, which is
  * hr_limiter_inline_counter of the key, so a request is routed by its key alone. A counter made by a level 0 node has
  * key_id itself. */
 struct hr_id128 hr_throttle_id(const struct hr_limiter *limiter, struct hr_id128 key_id, const struct hr_rule *rule);

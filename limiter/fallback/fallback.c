@@ -2,6 +2,7 @@
 
 #include "base/defect.h"
 #include "base/minmax.h"
+#include "limiter/algorithm/window.h"
 #include "limiter/decide/check.h"
 #include "limiter/decide/counter.h"
 #include "limiter/decide/loan.h"
@@ -227,13 +228,15 @@ static enum hr_err decide(struct hr_limiter *limiter, struct hr_resolved *resolv
     return HR_OK;
 }
 
-/* Makes the row describe the real counter, as far as that is known. */
-static void show_known(const struct hr_row *known, struct hr_row *row)
+/* Makes the row describe the real counter, as far as that is known. A fallback counter's first-use window has
+ * opened with the outage, and so ends later than the real one. */
+static void show_known(const struct hr_row *known, const struct hr_rule *rule, struct hr_row *row)
 {
+    const bool has_window = hr_rule_is_first_use(rule) && known->reset_after_ms > 0;
     row->has_capacity = known->has_capacity;
     row->capacity = known->capacity;
     row->warning = row->allowed && known->warning;
-    row->reset_after_ms = hr_max(row->reset_after_ms, known->reset_after_ms);
+    row->reset_after_ms = has_window ? known->reset_after_ms : hr_max(row->reset_after_ms, known->reset_after_ms);
 }
 
 enum hr_err hr_limiter_take_fallback(struct hr_limiter *limiter, const struct hr_request *request,
@@ -261,7 +264,7 @@ enum hr_err hr_limiter_take_fallback(struct hr_limiter *limiter, const struct hr
     err = touch(limiter, &resolved, version, counter, &allowance);
     err = err != HR_OK ? err : decide(limiter, &resolved, &with_cost, &allowance, ret_result);
     if (err == HR_OK) {
-        show_known(&known.row, &ret_result->row);
+        show_known(&known.row, &known.rule, &ret_result->row);
         ret_result->delay_ms = hr_max(ret_result->delay_ms, known.delay_ms);
     }
     if (err == HR_OK && ret_result->is_taken) {

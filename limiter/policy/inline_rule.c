@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/minmax.h"
+#include "limiter/algorithm/window.h"
 #include "limiter/memory/budget.h"
 #include "limiter/policy/version.h"
 
@@ -255,7 +256,8 @@ static struct hr_rule dormant_rule(const struct hr_counter_snapshot *snapshot)
                             .unit = is_quota ? (enum hr_calendar_unit)snapshot->rate : HR_HOUR,
                             .capacity = hr_algorithm_has_log(algorithm) ? HR_LOG_LIMIT_MAX : HR_COST_MAX,
                             .rate = is_quota ? 0 : snapshot->rate,
-                            .period_ns = snapshot->period_ns};
+                            .period_ns = snapshot->period_ns,
+                            .starts = hr_window_saved_starts(snapshot)};
 }
 
 struct hr_version *hr_versions_dormant(struct hr_versions *versions, const struct hr_counter_snapshot *snapshot,

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/inline.h"
+#include "limiter/algorithm/window.h"
 #include "limiter/memory/previous.h"
 #include "limiter/memory/room.h"
 
@@ -85,6 +86,9 @@ static inline void note_charge(struct hr_limiter *limiter, struct hr_cell *cell,
     if (cell->reserve != 0) {
         follow_period(limiter, cell->reserve, &version->rule, &cell->state);
         hr_reserve_take(&limiter->reserves, cell->reserve, units, limiter->now.steady);
+        if (hr_window_was_opened_by(&cell->state, &version->rule, units)) { /* a reserve covers units, not a start */
+            hr_cell_note_imported(limiter, cell, version);
+        }
     }
     hr_cell_note_change(limiter, cell, version);
 }
