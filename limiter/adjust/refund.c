@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/minmax.h"
+#include "limiter/algorithm/window.h"
 #include "limiter/decide/counter.h"
 #include "limiter/decide/model.h"
 
@@ -50,6 +51,8 @@ static uint64_t units_left(const struct hr_touched *touched, hr_ns age_ns, const
                  hr_period_numbered(rule->zone, rule->unit, touched->state->quota.period).begin_s;
     } else if (hr_algorithm_has_log(rule->algorithm)) {
         counts = age_ns < (hr_ns)rule->period_ns;
+    } else if (hr_rule_is_first_use(rule)) {
+        counts = hr_window_includes(touched->state, now - age_ns);
     } else {
         counts = window_at(rule, now) - window_at(rule, now - age_ns) <= hr_algorithm_weighs_previous(rule->algorithm);
     }

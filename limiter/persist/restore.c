@@ -2,6 +2,7 @@
 
 #include "base/defect.h"
 #include "base/minmax.h"
+#include "limiter/algorithm/window.h"
 #include "limiter/loose/codec.h"
 #include "limiter/loose/usage.h"
 #include "limiter/memory/previous.h"
@@ -13,7 +14,8 @@ static struct hr_version *inline_version_of(struct hr_limiter *limiter, const st
     struct hr_rule rule = {.algorithm = (enum hr_algorithm)snapshot->algorithm,
                            .capacity = snapshot->limit.hi,
                            .rate = snapshot->rate,
-                           .period_ns = snapshot->period_ns};
+                           .period_ns = snapshot->period_ns,
+                           .starts = hr_window_saved_starts(snapshot)};
     if (!hr_algorithm_has_rate(rule.algorithm) || hr_rule_fault(&rule) != NULL) {
         return NULL;
     }

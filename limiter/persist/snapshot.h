@@ -35,8 +35,8 @@ struct hr_counter_snapshot {
     uint64_t rate, period_ns;
     hr_ns saved_at;          /* steady time of the process that saved it */
     uint64_t reserved_units; /* durability reserved: units that may have been spent since the snapshot */
-    /* buckets: debt in 1/N ns, high and low half. Fixed window: index, used. Sliding window: index, previous, current.
-     * Quota: period, used, the zone's id. */
+    /* buckets: debt in 1/N ns, high and low half. Fixed window: index, used, and from first use the ns that are left.
+     * Sliding window: index, previous, current. Quota: period, used, the zone's id. */
     uint64_t words[3];
     uint32_t entry_count;
     struct hr_entry_snapshot

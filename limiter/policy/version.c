@@ -140,7 +140,8 @@ bool hr_rule_is_same(const struct hr_rule *a, const struct hr_rule *b)
 {
     return a->algorithm == b->algorithm && a->unit == b->unit && a->capacity == b->capacity && a->rate == b->rate &&
            a->period_ns == b->period_ns && a->ttl_ns == b->ttl_ns && a->max_hold_ns == b->max_hold_ns &&
-           a->ratio_ppm == b->ratio_ppm && a->min_retries == b->min_retries && zone_is_same(a->zone, b->zone);
+           a->ratio_ppm == b->ratio_ppm && a->min_retries == b->min_retries && a->starts == b->starts &&
+           zone_is_same(a->zone, b->zone);
 }
 
 /* Two limits get the same cap number only if a share of one remains valid as a share of the other. */
