@@ -27,6 +27,7 @@ static const char *read_rule(const struct hr_params *params, struct hr_limit *li
     limit->rule.capacity = is_bucket ? burst : rate.amount;
     limit->rule.rate = is_bucket ? rate.amount : 0;
     limit->rule.period_ns = rate.period_ns;
+    limit->rule.starts = params->starts;
     return hr_rule_fault(&limit->rule) != NULL || (!is_bucket && params->burst > 0) ? fault : NULL;
 }
 

@@ -728,6 +728,12 @@ static bool check_combination(struct reading *r)
     if ((params->present & P(ON_PARTITION)) != 0 && params->cap != HR_CAP_LOOSE) {
         return refuse(r, "on_partition needs cap: loose");
     }
+    if ((params->present & P(STARTS)) != 0 && params->algorithm != HR_FIXED_WINDOW) {
+        return refuse(r, "starts needs algorithm: fixed_window");
+    }
+    if (params->starts == HR_STARTS_FIRST_USE && params->scope == HR_SCOPE_GLOBAL) {
+        return refuse(r, "starts: first_use needs scope: region, or each region would open a window of its own");
+    }
     if (params->scope == HR_SCOPE_GLOBAL && params->cap == HR_CAP_STRICT &&
         !hr_algorithm_can_be_strict(params->algorithm)) {
         refuse(r, "a global "); /* as in a limits file */

@@ -203,6 +203,11 @@ static void print_terms(FILE *out, const struct hr_explain *explain, const struc
     if (limit->keep_previous) {
         (void)fputs("  the count of the last period is kept\n", out);
     }
+    if (limit->rule.starts == HR_STARTS_FIRST_USE) {
+        (void)fputs("  the window starts at first use, and lasts ", out);
+        print_period(out, limit->rule.period_ns);
+        (void)fputc('\n', out);
+    }
     if (limit->retry_when.count > 0) {
         (void)fputs(terms->is_retry ? "  a retry\n" : "  a first try\n", out);
         print_when(out, explain->staged, limit->retry_when, "    ");
