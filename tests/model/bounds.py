@@ -30,6 +30,19 @@ class FixedBound:
         return self.windows[window] <= self.rule.capacity
 
 
+class FirstUseBound:
+    """At most N within P of the first charge, then within P of the first that comes later, and so on."""
+
+    def __init__(self, rule):
+        self.rule, self.first, self.spent = rule, None, 0
+
+    def holds_after(self, cost, now):
+        if self.first is None or now.steady - self.first >= self.rule.period_ns:
+            self.first, self.spent = now.steady, 0
+        self.spent += cost
+        return self.spent <= self.rule.capacity
+
+
 class QuotaBound:
     """At most N in each period. Answers name a period by its end, reset_after_ms later, and never go back."""
 
@@ -83,7 +96,7 @@ BOUNDS = {
     "token_bucket": BucketBound,
     "gcra": BucketBound,
     "leaky_bucket": BucketBound,
-    "fixed_window": FixedBound,
+    "fixed_window": lambda rule: (FirstUseBound if rule.starts == "first_use" else FixedBound)(rule),
     "sliding_window": SlidingBound,
     "sliding_log": LogBound,
     "quota": QuotaBound,

@@ -94,6 +94,8 @@ def set_numbers(rnd, limit):
         limit["rate"] = rate
         if algorithm.endswith("bucket") or algorithm == "gcra":
             limit["burst"] = any_capacity(rnd, rate[0])
+        if algorithm == "fixed_window":
+            limit["starts"] = rnd.choice(("clock", "first_use"))
 
 
 def any_limit(rnd, name, algorithm, plain):
@@ -159,13 +161,15 @@ def yaml_lines(limit):
         fields["rate"] = rate_text(limit["rate"])
         if limit.get("burst", limit["rate"][0]) != limit["rate"][0]:
             fields["burst"] = limit["burst"]
+    if "starts" in limit:
+        fields["starts"] = limit["starts"]
     if "quota" in limit:
         fields["quota"] = "{}/{}".format(*limit["quota"])
         fields["time_zone"] = limit["time_zone"]
     if "slots" in limit:
         fields["slots"] = limit["slots"]
         fields["ttl"] = "{}{}".format(*limit["ttl"])
-    defaults = {"key": [], "when": {}, "mode": "enforce", "time_zone": "UTC"}
+    defaults = {"key": [], "when": {}, "mode": "enforce", "time_zone": "UTC", "starts": "clock"}
     kept = [f"{name}: {json.dumps(value, ensure_ascii=False)}" for name, value in fields.items()
             if name not in defaults or value != defaults[name]]
     return ["  - " + kept[0]] + ["    " + line for line in kept[1:]]
@@ -183,7 +187,8 @@ def rule_of(limit):
         count, unit = limit["quota"]
         return model.Rule(algorithm, count, calendar=model.Calendar.of(unit, limit["time_zone"]))
     count, periods, unit = limit["rate"]
-    return model.Rule(algorithm, limit.get("burst", count), count, periods * NS[unit])
+    return model.Rule(algorithm, limit.get("burst", count), count, periods * NS[unit],
+                      starts=limit.get("starts", "clock"))
 
 
 def model_of(limit):

@@ -150,7 +150,7 @@ class Calendar:
 Now = namedtuple("Now", "steady wall")
 
 # capacity: b, N or slots, what answers call `limit`. rate and period_ns: N per P. ttl_ns: leases. calendar: quotas.
-Rule = namedtuple("Rule", "algorithm capacity rate period_ns ttl_ns calendar", defaults=(1, 1, 1, None))
+Rule = namedtuple("Rule", "algorithm capacity rate period_ns ttl_ns calendar starts", defaults=(1, 1, 1, None, "clock"))
 
 
 class Counter:
@@ -231,23 +231,32 @@ class Used(Counter):
 
 
 class FixedWindow(Used):
+    """What is spent counts until `end`. Units that find nothing spent set it: by the clock, or a period from then."""
+
     def __init__(self, rule):
-        self.rule, self.window, self.spent = rule, -1, 0
+        self.rule, self.end, self.spent = rule, 0, 0
 
     def used(self, now):
-        return self.spent if now.steady // self.rule.period_ns == self.window else 0
+        return self.spent if now.steady < self.end else 0
+
+    def new_end(self, now):
+        period = self.rule.period_ns
+        return now.steady + period - (0 if self.rule.starts == "first_use" else now.steady % period)
 
     def take(self, cost, now):
-        self.spent, self.window = self.used(now) + cost, now.steady // self.rule.period_ns
+        self.spent, self.end = self.used(now) + cost, self.end if self.used(now) else self.new_end(now)
 
     def wait_ns(self, cost, now):
-        return self.rule.period_ns - now.steady % self.rule.period_ns
+        return self.end - now.steady
 
     def reset_ns(self, now):
         return self.wait_ns(0, now) if self.used(now) else 0
 
     def reshape(self, rule, now):
-        self.spent, self.rule, self.window = self.used(now), rule, now.steady // rule.period_ns
+        """From first use, a longer period counts from the start, and a shorter one from now if that ends sooner."""
+        longer_by = max(0, rule.period_ns - self.rule.period_ns)
+        self.spent, self.rule = self.used(now), rule
+        self.end = min(self.end + longer_by, self.new_end(now)) if rule.starts == "first_use" else self.new_end(now)
 
 
 class Quota(Used):

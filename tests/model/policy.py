@@ -141,7 +141,8 @@ def rule_of(spec, anchor_day):
         periods = MONTHS[anchor_day] if unit == "month" else model.Calendar.of(unit, "UTC")
         return model.Rule(algorithm, int(count), calendar=periods)
     count, period = spec["rate"].split("/")
-    return model.Rule(algorithm, spec.get("burst", int(count)), int(count), duration_ns(period))
+    return model.Rule(algorithm, spec.get("burst", int(count)), int(count), duration_ns(period),
+                      starts=spec.get("starts", "clock"))
 
 
 def scaled(rule, factor):
@@ -174,7 +175,7 @@ def refund(counter, cost, age_ns, now):
         counter.before -= min(cost - here, counter.before) if windows_ago == 1 or age_ns == 0 else 0
         return counter.view(now) != before.view(now)
     is_quota = isinstance(counter, model.Quota)
-    begin = counter.current(now)[0] if is_quota else now.steady - now.steady % rule.period_ns
+    begin = counter.current(now)[0] if is_quota else counter.end - rule.period_ns
     if then >= begin:
         counter.take(-min(cost, counter.used(now)), now)
     return counter.used(now) != before.used(now)

@@ -89,6 +89,8 @@ def any_limit(rnd, name):
     limit.update(rnd.choice(rare))
     if algorithm == "quota" and rnd.random() < 0.7:
         limit["keep_previous"] = True
+    if algorithm == "fixed_window" and rnd.random() < 0.5:
+        limit["starts"] = "first_use"
     if period == "month":
         limit["anchor_day"] = {"from": "billing_day"} if "user" in limit["key"] else rnd.choice((1, 15, 30))
     return {key: value for key, value in limit.items() if value != []}

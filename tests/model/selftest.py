@@ -130,6 +130,11 @@ class BoundTest(unittest.TestCase):
             with self.subTest(algorithm=algorithm):
                 self.assertEqual(held, [True] * (len(charges) - 1) + [False])
 
+    def test_a_window_from_first_use_is_bounded_from_its_first_charge(self):
+        bound = bounds.BOUNDS["fixed_window"](model.Rule("fixed_window", 10, 10, 10 * S, starts="first_use"))
+        charges = (3 * S, 10), (14 * S, 10), (24 * S - 1, 1)
+        self.assertEqual([bound.holds_after(cost, model.Now(at, at)) for at, cost in charges], [True, True, False])
+
 
 class TextTest(unittest.TestCase):
     def test_a_rate_is_written_as_people_do(self):
