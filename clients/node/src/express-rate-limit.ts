@@ -10,8 +10,10 @@ import type { Fields } from "./rpc/shape.js";
 const UNREACHABLE = Number.MAX_SAFE_INTEGER;
 
 export interface StoreOptions extends Omit<SharedClient, "fail"> {
-  /** Limiters with the same prefix and window share their counts. Default: "rl:". */
+  /** Limiters with the same prefix, window and `starts` share their counts. Default: "rl:". */
   prefix?: string;
+  /** "first_use" starts a key's window with its first hit, as MemoryStore does. Default: "clock", Unix time. */
+  starts?: "clock" | "first_use";
   /** "global" counts over all regions. It needs `cap: "loose"`, and a limiter whose `limit` is a number. */
   scope?: "region" | "global";
   cap?: "loose";
@@ -20,7 +22,7 @@ export interface StoreOptions extends Omit<SharedClient, "fail"> {
 }
 
 /**
- * A store for express-rate-limit, which needs no entry in the limits file. Its windows are aligned to Unix time.
+ * A store for express-rate-limit, which needs no entry in the limits file.
  * In an outage it throws, so that `passOnStoreError` decides.
  */
 export class HeadroomStore implements Store {
@@ -29,10 +31,12 @@ export class HeadroomStore implements Store {
   readonly #client: Client;
   /** The parameters of a global counter. */
   readonly #global: Fields | undefined;
+  /** Absent for windows by the clock, since older nodes refuse the parameter. */
+  readonly #starts: Fields | undefined;
   #windowMs = 60_000;
   #limit: unknown;
 
-  constructor({ prefix = "rl:", scope = "region", cap, onPartition, ...options }: StoreOptions = {}) {
+  constructor({ prefix = "rl:", starts, scope = "region", cap, onPartition, ...options }: StoreOptions = {}) {
     if ("fail" in options) throw new TypeError("in place of fail, give passOnStoreError to express-rate-limit");
     if (!["region", "global"].includes(scope)) throw new TypeError(`scope is "region" or "global", not "${scope}"`);
     if (scope === "global" ? cap !== "loose" : (cap ?? onPartition)) {
@@ -41,7 +45,14 @@ export class HeadroomStore implements Store {
     if (onPartition && !["share", "observed", "whole"].includes(onPartition)) {
       throw new TypeError(`onPartition is "share", "observed" or "whole", not "${onPartition}"`);
     }
+    if (starts !== undefined && !["clock", "first_use"].includes(starts)) {
+      throw new TypeError(`starts is "clock" or "first_use", not "${starts}"`);
+    }
+    if (starts === "first_use" && scope === "global") {
+      throw new TypeError("a global store cannot start at first use: each region would open a window of its own");
+    }
     this.prefix = prefix;
+    this.#starts = starts === "first_use" ? { starts } : undefined;
     // express-rate-limit takes back denied hits too, so they must have been counted.
     this.#global = cap && { scope, cap, on_partition: onPartition, count_denied: true };
     this.#client = clientOf(options);
@@ -92,7 +103,8 @@ export class HeadroomStore implements Store {
 
   #counter(key: string): Fields {
     const rate = `${this.#amount()} per ${this.#windowMs}ms`;
-    return { key: toValue(toRaw(this.prefix + key)), rate, algorithm: "fixed_window", ...this.#global };
+    const rule = { rate, algorithm: "fixed_window", ...this.#starts, ...this.#global };
+    return { key: toValue(toRaw(this.prefix + key)), ...rule };
   }
 
   async #count(key: string, params: Fields): Promise<ClientRateLimitInfo> {

@@ -74,6 +74,28 @@ test("in an outage passOnStoreError decides, and decrement does not reject", asy
   assert.match(warnings.join(), /cannot take back a hit/);
 });
 
+test("a window starts with the first hit if the store says so", async (t) => {
+  const { port, limiter } = await serve(t, { skipSuccessfulRequests: true }, { starts: "first_use" });
+  assert.deepEqual(await statuses(port, ["/200"]), [200]);
+  await until(async () => (await limiter.getKey("k")) === undefined);
+  const before = Date.now();
+  assert.deepEqual(await statuses(port, ["/401", "/401", "/200"]), [401, 401, 429]);
+  const { resetTime } = await limiter.getKey("k");
+  assert.ok(Math.abs(resetTime - before - WINDOW_MS) < 60_000, resetTime);
+  await limiter.resetKey("k");
+  assert.equal(await limiter.getKey("k"), undefined);
+});
+
+test("a store by the clock sends no starts, which older nodes refuse", async (t) => {
+  const fake = await startFake();
+  t.after(fake.close);
+  for (const starts of [undefined, "clock"]) {
+    await get((await serve(t, {}, { starts, nodes: fake.address })).port, "/200");
+  }
+  assert.deepEqual(fake.calls.map(({ params }) => "starts" in params), [false, false]);
+  assert.throws(() => new HeadroomStore({ starts: "first" }), /starts is "clock" or "first_use", not "first"/);
+});
+
 const GLOBAL = { scope: "global", cap: "loose" };
 
 test("a global store counts the hits of all regions", async (t) => {
@@ -112,4 +134,5 @@ test("a global store refuses what it cannot hold", () => {
     assert.throws(() => new HeadroomStore(options), /both scope: "global" and cap: "loose"/);
   }
   assert.throws(() => new HeadroomStore(GLOBAL).init({ windowMs: 1000, limit: () => 5 }), /limit that is a number/);
+  assert.throws(() => new HeadroomStore({ ...GLOBAL, starts: "first_use" }), /cannot start at first use/);
 });
