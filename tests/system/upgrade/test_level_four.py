@@ -1,8 +1,9 @@
 """The tests of test_level_three.py for release 9243b2af, whose stores also have a journal and marks."""
 import case
 import cluster
+import rpc
 import test_level_three
-from releases import released
+from releases import install, released, upgrade
 
 
 class LevelFour(test_level_three.LevelThree):
@@ -17,6 +18,27 @@ class LevelFour(test_level_three.LevelThree):
         node.stop()
         self.start_new()
         self.verify(crashed=True, estimate=True)
+
+
+class FirstUse(case.Case):
+    def test_a_rollback_keeps_the_count_and_then_throttle_is_refused(self):
+        limit = "name: a, key: [user], rate: 10 per 366d, algorithm: fixed_window"
+        throttle = {"rate": "10/h", "algorithm": "fixed_window", "starts": "first_use"}
+        region = self.region(case.limits_file(limit + ", starts: first_use"), deadline="2s").start()
+        node = region.nodes[0]
+        node.ask("check", attributes={"user": "ann"}, cost=7)
+        node.ask("throttle", key="ann", **throttle)
+        for each in region.nodes:
+            each.stop()
+        region.set_limits(case.limits_file(limit))
+        install(region, released("level-four"))
+        region.start()
+        self.assertEqual(case.remaining(node, {"user": "ann"}), 3)
+        upgrade(node)
+        region.settle()
+        for key in range(20):  # the new node owns some of them
+            with self.assertRaisesRegex(rpc.Refused, r'"starts: first_use": an older node .*\[OLDER_NODE]'):
+                node.ask("throttle", key=str(key), **throttle)
 
 
 if __name__ == "__main__":
