@@ -217,6 +217,11 @@ func TestOptionsReachTheNode(t *testing.T) {
 	if err != nil || d.Limits[0].Remaining != 3 {
 		t.Errorf("the throttle gives %+v, %v", d, err)
 	}
+	d, err = client.Throttle(ctx, "k", "5/h", headroom.Param("algorithm", "fixed_window"),
+		headroom.Param("starts", "first_use"))
+	if err != nil || d.Limits[0].ResetAfter != time.Hour {
+		t.Errorf("the throttle from first use gives %+v, %v", d, err)
+	}
 	_, err = client.Check(ctx, key, headroom.Burst(1))
 	wantError(t, err, headroom.ErrInvalidArgument)
 

@@ -64,7 +64,7 @@ func TTL(d time.Duration) Option {
 // Note describes an override of [Client.SetOverride]. It is stored in clear.
 func Note(text string) Option { return Option{"note", text} }
 
-// Param sets any other parameter of the protocol, such as the "algorithm" of [Client.Throttle].
+// Param sets any other parameter of the protocol, such as "algorithm" or "starts" of [Client.Throttle].
 func Param[T string | bool | int | int64 | map[string]string](key string, value T) Option {
 	if texts, ok := any(value).(map[string]string); ok {
 		return Option{key, maps.Clone(texts)}

@@ -46,8 +46,9 @@ export class Client {
 
   /** Decides by a rate such as "10/m", which needs no configured limit. */
   async throttle(key: string, rate: string, options: ThrottleOptions = {}): Promise<Decision> {
-    const { cost, burst, algorithm, peek, id, maxWaitMs, signal } = options;
-    const params = { key, rate, cost, burst, algorithm, peek, id, max_wait_ms: wholeMs(maxWaitMs), ...options.params };
+    const { cost, burst, algorithm, starts, peek, id, maxWaitMs, signal } = options;
+    const rule = { rate, burst, algorithm, starts };
+    const params = { key, ...rule, cost, peek, id, max_wait_ms: wholeMs(maxWaitMs), ...options.params };
     return abortable(signal, () => this.session.decide("throttle", params));
   }
 

@@ -78,6 +78,8 @@ export interface CheckOptions extends ChargeOptions {
 export interface ThrottleOptions extends Pick<CheckOptions, "cost" | "id" | "peek" | "maxWaitMs" | "signal"> {
   burst?: number;
   algorithm?: "token_bucket" | "gcra" | "leaky_bucket" | "fixed_window" | "sliding_window" | "sliding_log";
+  /** When a fixed window begins. Default: "clock". */
+  starts?: "clock" | "first_use";
   /** The method's other parameters, as the protocol names them. */
   params?: Fields;
 }

@@ -290,3 +290,8 @@ test("headers label only slots as concurrent requests, whatever their name", asy
   assert.equal(policy(await client.throttle(randomUUID(), "10/m")), '"throttle";q=10');
   assert.equal(policy(await client.check({ named: randomUUID() })), '"throttle";q=1;qu="concurrent-requests"');
 });
+
+test("a throttle's window may start at first use", async () => {
+  const { limits } = await client.throttle(randomUUID(), "5/h", { algorithm: "fixed_window", starts: "first_use" });
+  assert.equal(limits[0].resetAfterMs, 3_600_000);
+});
