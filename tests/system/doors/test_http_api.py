@@ -47,6 +47,10 @@ class Api(NodeCase):
         allowed = [self.result("throttle", key="k", rate="2/h")["allowed"] for _ in range(3)]
         self.assertEqual(allowed, [True, True, False])
 
+    def test_a_throttle_may_start_at_first_use(self):
+        answer = self.result("throttle", key="first", rate="2/h", algorithm="fixed_window", starts="first_use")
+        self.assertEqual(answer["limits"][0]["reset_after_ms"], 3_600_000)
+
     def test_methods_share_counters(self):
         attributes = {"api_key": 7, "plan": None, "paid": True}
         self.result("check", attributes=attributes, cost=10.0)
