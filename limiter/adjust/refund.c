@@ -52,7 +52,7 @@ static uint64_t units_left(const struct hr_touched *touched, hr_ns age_ns, const
     } else if (hr_algorithm_has_log(rule->algorithm)) {
         counts = age_ns < (hr_ns)rule->period_ns;
     } else if (hr_rule_is_first_use(rule)) {
-        counts = hr_window_includes(touched->state, now - age_ns);
+        counts = hr_window_includes(touched->state, rule, now - age_ns);
     } else {
         counts = window_at(rule, now) - window_at(rule, now - age_ns) <= hr_algorithm_weighs_previous(rule->algorithm);
     }

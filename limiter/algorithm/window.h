@@ -47,11 +47,13 @@ static inline bool hr_window_was_opened_by(const union hr_state *state, const st
     return hr_rule_is_first_use(rule) && state->fixed_window.used <= units;
 }
 
-/* True if a first-use window was open at the time `at`. Ages come in whole milliseconds, so `at` may be up to one too
- * early; the request that has opened the window must still lie in it. */
-static inline bool hr_window_includes(const union hr_state *state, hr_ns at)
+/* True if a first-use window was open at the time `at`. A caller counts a request's age from when it sent it, so
+ * the request that opened the window seems to precede it. A margin of 1 % of the period, at most 100 ms, covers that.
+ */
+static inline bool hr_window_includes(const union hr_state *state, const struct hr_rule *rule, hr_ns at)
 {
-    return state->fixed_window.used > 0 && at > state->fixed_window.opened_at - HR_NS_PER_MS;
+    const hr_ns margin = hr_min((hr_ns)rule->period_ns / 100, 100 * HR_NS_PER_MS);
+    return state->fixed_window.used > 0 && at > state->fixed_window.opened_at - hr_max(margin, HR_NS_PER_MS);
 }
 
 /* Two owners have each opened a window for one key. The earlier one began with the first use. */

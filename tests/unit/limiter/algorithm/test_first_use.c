@@ -168,8 +168,8 @@ static void a_refund_stays_in_the_window_of_its_charge(void **state)
     fixture_pass(&node, SECONDS(1));
     assert_true(fixture_take(&node, ANN, 10));
     fixture_pass(&node, SECONDS(2) - 1);
-    assert_int_equal(adjust(HR_ADJUST_REFUND, 6, 2001), HR_E_NOT_FOUND);
-    assert_int_equal(adjust(HR_ADJUST_REFUND, 10, 2000), HR_OK); /* the age is rounded up */
+    assert_int_equal(adjust(HR_ADJUST_REFUND, 6, 2101), HR_E_NOT_FOUND);
+    assert_int_equal(adjust(HR_ADJUST_REFUND, 10, 2099), HR_OK); /* the check took 99 ms to arrive */
     assert_window(&node, 0, 0);
     assert_true(fixture_take(&node, ANN, 1));
     assert_window(&node, 1, HOUR_S);
