@@ -20,6 +20,9 @@ static inline const char *hr_accuracy_name(enum hr_accuracy accuracy)
     return names[accuracy];
 }
 
+#define HR_ROW_LEVEL_MASK 7U
+_Static_assert(HR_WARN_LEVELS_MAX <= HR_ROW_LEVEL_MASK, "a row has three bits for a level of warn_at");
+
 /* One limit that the request touched, in a decision or in a reading (adjust/reading.h). */
 struct hr_row {
     const struct hr_limit *limit;
@@ -33,7 +36,11 @@ struct hr_row {
     bool is_shadow;    /* in shadow for this key, whatever the limit's mode: see hr_row_mode */
     bool has_capacity; /* `capacity` replaces the limit's own: see hr_row_capacity */
     union {
-        bool warning;        /* it admits, and the request takes it to warn_at or beyond */
+        struct {                    /* each level is the number of those in warn_at that are reached */
+            uint8_t warning : 3;    /* with the request's cost; 0 unless it admits */
+            uint8_t reached : 3;    /* without that cost, and without presumed usage */
+            uint8_t is_inexact : 1; /* `warning` rests on presumed usage or on a fallback's view */
+        };
         bool lacks_previous; /* of a reading: the count of the last period is not known */
     };
     uint8_t reason;          /* enum hr_reason: a penalty denies */
@@ -70,7 +77,8 @@ static inline bool hr_row_is_estimate(const struct hr_row *row)
 
 struct hr_decision {
     bool allowed;
-    bool warning; /* it is admitted, and an enforced limit warns */
+    bool warning;            /* it is admitted, and an enforced limit warns */
+    uint8_t warning_percent; /* the highest level that one warns of, rounded down; else 0 */
     enum hr_action action;
     enum hr_reason reason;
     const struct hr_limit *decided_by; /* the enforced limit that denies, or NULL: see hr_decision_decider */
@@ -93,7 +101,7 @@ static inline void hr_row_init(struct hr_row *row, const struct hr_limit *limit,
         .is_shared = false,
         .is_shadow = false,
         .has_capacity = false,
-        .warning = false,
+        .lacks_previous = false, /* and so the levels */
         .reason = HR_REASON_NONE,
         .counter = counter,
         .capacity = 0,
@@ -116,6 +124,13 @@ static inline enum hr_mode hr_row_mode(const struct hr_row *row)
 static inline uint64_t hr_row_capacity(const struct hr_row *row)
 {
     return row->has_capacity ? row->capacity : row->limit->rule.capacity;
+}
+
+/* The level of `warning` in whole percent. 0 if the limit has no such level, as when the owner has other limits. */
+static inline uint8_t hr_row_warning_percent(const struct hr_row *row)
+{
+    bool is_known = row->warning > 0 && row->warning <= row->limit->warn_count;
+    return (uint8_t)(is_known ? row->limit->warn_ppm[row->warning - 1] / (HR_PPM / 100) : 0);
 }
 
 /* True if the row has a window, over which its units return one by one. */
@@ -166,6 +181,7 @@ static inline void hr_decision_reduce(struct hr_decision *decision, int64_t dela
     const struct hr_row *denier = NULL;
     int64_t wait_ms = 0;
     bool warning = false;
+    uint8_t percent = 0;
     for (uint32_t i = 0; i < decision->row_count; i++) {
         const struct hr_row *row = &decision->rows[i];
         if ((row->allowed && !row->warning) || hr_row_mode(row) == HR_SHADOW) {
@@ -173,6 +189,7 @@ static inline void hr_decision_reduce(struct hr_decision *decision, int64_t dela
         }
         if (row->allowed) {
             warning = true;
+            percent = hr_row_warning_percent(row) > percent ? hr_row_warning_percent(row) : percent;
             continue;
         }
         bool precedes =
@@ -184,6 +201,7 @@ static inline void hr_decision_reduce(struct hr_decision *decision, int64_t dela
     }
     decision->allowed = denier == NULL;
     decision->warning = denier == NULL && warning;
+    decision->warning_percent = denier == NULL ? percent : 0;
     decision->reason = denier == NULL ? HR_REASON_NONE : (enum hr_reason)denier->reason;
     decision->decided_by = denier == NULL ? NULL : denier->limit;
     decision->retry_after_ms = wait_ms;

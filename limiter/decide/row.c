@@ -208,24 +208,73 @@ void hr_row_report(const struct hr_limiter *limiter, const struct hr_touched *to
     }
 }
 
-bool hr_row_warns(const struct hr_limit *limit, uint64_t capacity, uint64_t remaining, uint64_t cost)
+/* --- the levels of warn_at --- */
+
+/* A counter that denies for lack of room counts as full once no more than one such part is left. Before that, one
+ * large cost must not announce the end of a quota. */
+#define FULL_PARTS 10
+
+uint8_t hr_row_level(const struct hr_limit *limit, uint64_t capacity, uint64_t remaining, uint64_t cost)
 {
     uint64_t used = capacity + cost;
+    uint8_t level = 0;
     (void)hr_subtract(&used, remaining);
-    return hr_u128_le(hr_u128_mul(capacity, limit->warn_ppm[0]), hr_u128_mul(used, HR_PPM));
+    while (level < limit->warn_count &&
+           hr_u128_le(hr_u128_mul(capacity, limit->warn_ppm[level]), hr_u128_mul(used, HR_PPM))) {
+        level++;
+    }
+    return level;
 }
 
-HR_APART static bool warns(const struct hr_limiter *limiter, const struct hr_touched *touched,
-                           struct hr_context *context)
+uint8_t hr_row_reached(const struct hr_limit *limit, uint64_t capacity, uint64_t remaining, bool lacks_room)
 {
+    return hr_row_level(limit, capacity, lacks_room && remaining <= capacity / FULL_PARTS ? 0 : remaining, 0);
+}
+
+/* Sets the levels of a row that has its verdict. A penalty or a full queue says nothing about them. */
+HR_APART static void judge_levels(struct hr_limiter *limiter, const struct hr_touched *touched,
+                                  struct hr_context *context, struct hr_row *row)
+{
+    if (hr_touched_is_barred(touched) || touched->is_too_late || hr_row_is_presumed(row) ||
+        (has_twin(touched) && !touched->terms.is_retry)) {
+        return;
+    }
     struct hr_row before = {.limit = touched->limit};
     hr_row_report(limiter, touched, context, &before);
-    if (has_twin(touched) && !touched->terms.is_retry) {
-        return false;
+    const uint64_t capacity = before.has_capacity ? before.capacity : touched->version->rule.capacity;
+    const uint64_t presumed = hr_model_presumed(limiter, touched, context);
+    const bool lacks_room = !row->allowed && !row->wants_share;
+    if (touched->fits) {
+        row->warning = hr_row_level(touched->limit, capacity, before.remaining, touched->cost) & HR_ROW_LEVEL_MASK;
     }
-    uint64_t capacity = before.has_capacity ? before.capacity : touched->version->rule.capacity;
-    return hr_row_warns(touched->limit, capacity, before.remaining, touched->cost);
+    row->reached =
+        hr_row_reached(touched->limit, capacity, before.remaining + presumed, lacks_room) & HR_ROW_LEVEL_MASK;
+    row->is_inexact = presumed > 0;
 }
+
+void hr_row_measure_all(struct hr_limiter *limiter, const struct hr_resolved *resolved, struct hr_context *context,
+                        struct hr_decision *ret_levels)
+{
+    bool has_level = false;
+    for (uint32_t i = 0; i < resolved->count; i++) {
+        const struct hr_touched *touched = &resolved->at[i];
+        struct hr_row *row = &ret_levels->rows[i];
+        hr_row_init(row, touched->limit, touched->id, true);
+        if (touched->limit->warn_count > 0) {
+            row->is_shadow = touched->terms.is_shadow;
+            row->has_capacity = true;
+            row->capacity = touched->version->rule.capacity;
+            hr_context_select(context, touched->version);
+            judge_levels(limiter, touched, context, row);
+            hr_row_report(limiter, touched, context, row);
+            has_level |= row->reached > 0;
+        }
+    }
+    ret_levels->row_count = has_level ? resolved->count : 0;
+    hr_decision_reduce(ret_levels, 0);
+}
+
+/* --- the verdict --- */
 
 static inline int64_t judge(struct hr_limiter *limiter, struct hr_touched *touched, const struct hr_request *request,
                             struct hr_context *context, struct hr_row *ret_row)
@@ -255,9 +304,13 @@ static inline int64_t judge(struct hr_limiter *limiter, struct hr_touched *touch
         ret_row->wants_share =
             touched->is_presumed || (!is_barred && !touched->is_too_late && hr_model_wants_share(touched, context));
         ret_row->retry_after_ms = hr_row_retry_ms(limiter, touched, context);
+    }
+    if (touched->limit->warn_count > 0) {
+        judge_levels(limiter, touched, context, ret_row);
+    }
+    if (!touched->fits) {
         return 0;
     }
-    ret_row->warning = touched->limit->warn_count > 0 && warns(limiter, touched, context);
     int64_t delay_ms = touched->mode == HR_ENFORCE ? hr_max(delay_ms_of(touched, context), turn.delay_ms) : 0;
     return touched->terms.has_max_wait ? hr_min(delay_ms, (int64_t)touched->terms.max_wait_ms) : delay_ms;
 }

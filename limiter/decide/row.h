@@ -21,7 +21,14 @@ void hr_row_report(const struct hr_limiter *limiter, const struct hr_touched *to
 int64_t hr_row_add_jitter(const struct hr_limit *limit, struct hr_id128 counter, const struct hr_tally *tally,
                           int64_t wait_ms, hr_ns now);
 
-/* For a limit with warn_at: true if `cost` takes a counter that has `remaining` of `capacity` to it or beyond. */
-bool hr_row_warns(const struct hr_limit *limit, uint64_t capacity, uint64_t remaining, uint64_t cost);
+/* How many levels of warn_at a counter that has `remaining` of `capacity` reaches with `cost`. */
+uint8_t hr_row_level(const struct hr_limit *limit, uint64_t capacity, uint64_t remaining, uint64_t cost);
+
+/* The same without a cost. A nearly full counter that denies a request for lack of room has reached them all. */
+uint8_t hr_row_reached(const struct hr_limit *limit, uint64_t capacity, uint64_t remaining, bool lacks_room);
+
+/* After a `charge`: a row for each counter, with `reached` and its numbers. No rows if none has reached a level. */
+void hr_row_measure_all(struct hr_limiter *limiter, const struct hr_resolved *resolved, struct hr_context *context,
+                        struct hr_decision *ret_levels);
 
 #endif

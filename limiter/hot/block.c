@@ -143,17 +143,27 @@ static uint64_t remaining_of(const struct hr_hot_block *block, const struct hr_r
     return is_bucket(rule) ? hr_gcra_remaining(&block->bucket, rule, now) : block->remaining;
 }
 
-bool hr_hot_block_warns(const struct hr_hot_block *block, const struct hr_limit *limit, uint64_t cost, hr_ns now)
+uint8_t hr_hot_block_warning(const struct hr_hot_block *block, const struct hr_limit *limit, uint64_t cost, hr_ns now)
 {
     const struct hr_rule *rule = hr_hot_rule(block->terms, limit);
-    return limit->warn_count > 0 && hr_row_warns(limit, rule->capacity, remaining_of(block, rule, now), cost);
+    return limit->warn_count > 0 ? hr_row_level(limit, rule->capacity, remaining_of(block, rule, now), cost) : 0;
+}
+
+uint8_t hr_hot_block_reached(const struct hr_hot_block *block, const struct hr_limit *limit, hr_ns now)
+{
+    const struct hr_rule *rule = hr_hot_rule(block->terms, limit);
+    return limit->warn_count > 0
+               ? hr_row_reached(limit, rule->capacity, remaining_of(block, rule, now), block->is_exhausted)
+               : 0;
 }
 
 void hr_hot_block_report(const struct hr_hot_block *block, const struct hr_rule *rule, hr_ns now, struct hr_row *row)
 {
     row->remaining = remaining_of(block, rule, now);
     row->reset_after_ms = is_bucket(rule) ? hr_gcra_reset_ms(&block->bucket, rule, now) : reset_after_ms(block, now);
-    row->reset_after_ms = row->retry_after_ms > row->reset_after_ms ? row->retry_after_ms : row->reset_after_ms;
+    /* Jitter does not move the end of a period. */
+    const int64_t latest_ms = is_bucket(rule) ? row->retry_after_ms : row->reset_after_ms + block->lag_ms + 1;
+    row->reset_after_ms = hr_max(row->reset_after_ms, hr_min(row->retry_after_ms, latest_ms));
 }
 
 /* --- checks with both hot blocks and local counters --- */
@@ -196,7 +206,12 @@ static void decide_by_block(struct hr_limiter *limiter, const struct hr_hot_row 
     *row = (struct hr_row){
         .limit = aside->limit, .counter = aside->block->counter, .allowed = !aside->block->is_exhausted};
     hr_hot_block_note_demand(aside->block, request->cost);
-    row->warning = row->allowed && hr_hot_block_warns(aside->block, aside->limit, request->cost, limiter->now.steady);
+    if (aside->limit->warn_count > 0) {
+        const uint8_t warning =
+            row->allowed ? hr_hot_block_warning(aside->block, aside->limit, request->cost, limiter->now.steady) : 0;
+        row->warning = warning & HR_ROW_LEVEL_MASK;
+        row->reached = hr_hot_block_reached(aside->block, aside->limit, limiter->now.steady) & HR_ROW_LEVEL_MASK;
+    }
     if (is_admitted && row->allowed) {
         hr_assert(aside->block->spent + request->cost <= aside->block->granted);
         hr_limiter_spend_block(limiter, aside->block, limit, request->cost, limiter->now.steady);

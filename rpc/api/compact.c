@@ -36,6 +36,7 @@ static bool read_limit(struct hr_unpacker *in, struct hr_limit *limit, struct hr
     hr_row_init(row, limit, (struct hr_id128){0, 0}, true);
     row->has_capacity = true;
     limit->mode = HR_ENFORCE;
+    limit->warn_count = 0; /* the nodes that write this form do not say which level warns */
     return hr_unpack_text(in, &limit->name) == HR_OK && limit->name.bytes <= HR_LIMIT_NAME_BYTES_MAX &&
            hr_unpack_whole(in, &row->capacity) == HR_OK && hr_unpack_whole(in, &row->window_ms) == HR_OK;
 }
