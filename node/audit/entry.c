@@ -157,17 +157,15 @@ static void put_wait(int64_t wait_ms, struct hr_packer *out)
     }
 }
 
-static void put_row(const struct hr_row *row, struct hr_packer *out)
+static void put_id(struct hr_id128 id, struct hr_packer *out)
 {
-    char counter[HR_LEASE_TEXT_BYTES];
-    hr_hex_write(row->counter, counter);
-    HR_JSON_PUT(out, "{\"name\":");
-    hr_json_name(out, row->limit->name);
-    HR_JSON_PUT(out, ",\"allowed\":");
-    hr_json_bool(out, row->allowed);
-    if (hr_row_mode(row) == HR_SHADOW) {
-        HR_JSON_PUT(out, ",\"mode\":\"shadow\"");
-    }
+    char digits[HR_LEASE_TEXT_BYTES];
+    hr_hex_write(id, digits);
+    hr_json_name(out, (struct hr_span){digits, sizeof(digits)});
+}
+
+static void put_numbers(const struct hr_row *row, struct hr_packer *out)
+{
     HR_JSON_PUT(out, ",\"limit\":");
     hr_json_whole(out, hr_row_capacity(row));
     HR_JSON_PUT(out, ",\"remaining\":");
@@ -175,7 +173,19 @@ static void put_row(const struct hr_row *row, struct hr_packer *out)
     HR_JSON_PUT(out, ",\"reset_after_ms\":");
     put_wait(row->reset_after_ms, out);
     HR_JSON_PUT(out, ",\"counter\":");
-    hr_json_name(out, (struct hr_span){counter, sizeof(counter)});
+    put_id(row->counter, out);
+}
+
+static void put_row(const struct hr_row *row, struct hr_packer *out)
+{
+    HR_JSON_PUT(out, "{\"name\":");
+    hr_json_name(out, row->limit->name);
+    HR_JSON_PUT(out, ",\"allowed\":");
+    hr_json_bool(out, row->allowed);
+    if (hr_row_mode(row) == HR_SHADOW) {
+        HR_JSON_PUT(out, ",\"mode\":\"shadow\"");
+    }
+    put_numbers(row, out);
     hr_pack_byte(out, '}');
 }
 
@@ -252,6 +262,21 @@ void hr_entry_decision(struct hr_entry_author *author, const struct hr_observati
         put_row(&decision->rows[i], out);
     }
     HR_JSON_PUT(out, "]}\n");
+}
+
+void hr_entry_threshold(struct hr_entry_author *author, const struct hr_threshold *threshold, struct hr_wall at,
+                        struct hr_packer *out)
+{
+    hr_entry_begin(author, HR_SPAN("threshold"), at, out);
+    HR_JSON_PUT(out, ",\"id\":");
+    put_id(threshold->id, out);
+    HR_JSON_PUT(out, ",\"percent\":");
+    hr_json_millionths(out, (int64_t)threshold->level_ppm * 100);
+    HR_JSON_PUT(out, ",\"name\":");
+    hr_json_name(out, threshold->row->limit->name);
+    put_numbers(threshold->row, out);
+    hr_entry_attributes(author, threshold->staged->attributes, threshold->staged->attribute_count, out);
+    HR_JSON_PUT(out, "}\n");
 }
 
 /* --- the log's own --- */

@@ -50,6 +50,16 @@ struct hr_change {
 
 void hr_entry_decision(struct hr_entry_author *author, const struct hr_observation *observation, struct hr_packer *out);
 
+/* One level of warn_at that a counter has reached. */
+struct hr_threshold {
+    struct hr_id128 id; /* thresholds.h */
+    uint32_t level_ppm;
+    const struct hr_row *row;
+    const struct hr_staged *staged; /* the attributes of the request that found it so */
+};
+void hr_entry_threshold(struct hr_entry_author *author, const struct hr_threshold *threshold, struct hr_wall at,
+                        struct hr_packer *out);
+
 /* Takes some heap for a limit. */
 void hr_entry_change(struct hr_entry_author *author, const struct hr_change *change, struct hr_wall at,
                      struct hr_packer *out);

@@ -98,16 +98,17 @@ static bool read_kind(struct reading *r, struct hr_span value)
     static const char *const names[] = {[HR_QUERY_ALL] = "all",
                                         [HR_QUERY_DENIED] = "denied",
                                         [HR_QUERY_ADMITTED] = "admitted",
-                                        [HR_QUERY_CHANGES] = "changes"};
+                                        [HR_QUERY_CHANGES] = "changes",
+                                        [HR_QUERY_THRESHOLDS] = "thresholds"};
     struct hr_span text;
     bool is_text = hr_unpack_text(&(struct hr_unpacker){value}, &text) == HR_OK;
-    for (enum hr_query_kind kind = 0; is_text && kind <= HR_QUERY_CHANGES; kind++) {
+    for (enum hr_query_kind kind = 0; is_text && kind <= HR_QUERY_THRESHOLDS; kind++) {
         if (hr_span_equal(text, hr_span_of(names[kind]))) {
             r->query->kind = kind;
             return true;
         }
     }
-    return refuse(r, "kind must be all, denied, admitted or changes");
+    return refuse(r, "kind must be all, denied, admitted, changes or thresholds");
 }
 
 static bool read_count(struct reading *r, struct hr_span value)
@@ -131,6 +132,17 @@ static bool read_cursor(struct reading *r, struct hr_span value)
     return true;
 }
 
+static bool read_after(struct reading *r, struct hr_span value)
+{
+    struct hr_span text;
+    struct hr_id128 words;
+    if (hr_unpack_text(&(struct hr_unpacker){value}, &text) != HR_OK || !hr_hex_read(text, &words)) {
+        return refuse(r, "after must be the position of an earlier answer");
+    }
+    r->query->after = (struct hr_log_position){words.hi, words.lo};
+    return true;
+}
+
 static bool read_node(struct reading *r, struct hr_span value)
 {
     return hr_unpack_text(&(struct hr_unpacker){value}, &r->query->node) == HR_OK || refuse(r, "node must be a name");
@@ -147,8 +159,13 @@ static bool read_pair(struct reading *r, const struct hr_pair *pair)
     static const struct {
         const char *key;
         bool (*read)(struct reading *r, struct hr_span value);
-    } readers[] = {{"attributes", read_attributes}, {"kind", read_kind}, {"count", read_count},
-                   {"cursor", read_cursor},         {"node", read_node}, {"region", read_region}};
+    } readers[] = {{"attributes", read_attributes},
+                   {"kind", read_kind},
+                   {"count", read_count},
+                   {"cursor", read_cursor},
+                   {"node", read_node},
+                   {"region", read_region},
+                   {"after", read_after}};
     bool is_null = hr_unpack_nil(&(struct hr_unpacker){pair->value}) == HR_OK;
     bool is_since = hr_span_equal(pair->key, HR_SPAN("since"));
     if (is_since || hr_span_equal(pair->key, HR_SPAN("until"))) {

@@ -15,7 +15,7 @@
 
 #define HR_QUERY_COUNT_MAX 10000
 
-enum hr_query_kind { HR_QUERY_ALL, HR_QUERY_DENIED, HR_QUERY_ADMITTED, HR_QUERY_CHANGES };
+enum hr_query_kind { HR_QUERY_ALL, HR_QUERY_DENIED, HR_QUERY_ADMITTED, HR_QUERY_CHANGES, HR_QUERY_THRESHOLDS };
 
 /* The two ways in which a value may stand in the log. */
 struct hr_query_value {
@@ -36,13 +36,20 @@ struct hr_query_cursor {
     uint64_t offset; /* 0: the file's end */
 };
 
+/* Names one line of a log. Unlike a cursor, it outlasts a restart of the node. Zero-filled: none. */
+struct hr_log_position {
+    uint64_t hash;
+    uint64_t end; /* the offset behind it in its file */
+};
+
 struct hr_query {
     enum hr_query_kind kind;
     struct hr_wall since, until; /* both included */
     uint32_t count;              /* the most that one answer holds */
     size_t bytes_max;            /* of its lines, unless the first alone has more; 0: no bound */
     struct hr_query_cursor cursor;
-    struct hr_span node, region; /* whose log; empty: this one. They point into the params */
+    struct hr_log_position after; /* the search ends before it reaches this line */
+    struct hr_span node, region;  /* whose log; empty: this one. They point into the params */
     char since_text[HR_INSTANT_TEXT_BYTES], until_text[HR_INSTANT_TEXT_BYTES];
     uint32_t term_count;
     struct hr_query_term terms[HR_ATTRIBUTES_MAX];

@@ -63,6 +63,8 @@ static bool is_of_kind(enum hr_query_kind kind, struct hr_span line)
         return contains(line, "\"allowed\":true,\"reason\"");
     case HR_QUERY_CHANGES:
         return is_event(line, HR_SPAN("\"event\":\"change\""));
+    case HR_QUERY_THRESHOLDS:
+        return is_event(line, HR_SPAN("\"event\":\"threshold\""));
     case HR_QUERY_ALL:
         break;
     }

@@ -17,18 +17,42 @@ static uint32_t rate_denial(void *user, const struct hr_params *params, const st
     return recorder->is_first ? HR_PPM : recorder->denied_ppm;
 }
 
+static struct hr_entry_author *current_author(struct hr_recorder *recorder)
+{
+    struct hr_entry_author *author = &recorder->author;
+    hr_policy_version_update(&author->policy, &author->key, hr_shard_observers(recorder->shard)->set,
+                             hr_limiter_generation(hr_shard_limiter(recorder->shard)));
+    return author;
+}
+
 static void observe(void *user, const struct hr_observation *observation)
 {
     struct hr_recorder *recorder = user;
-    struct hr_entry_author *author = &recorder->author;
     struct hr_packer out = {.at = recorder->entry, .room = sizeof(recorder->entry)};
-    hr_policy_version_update(&author->policy, &author->key, hr_shard_observers(recorder->shard)->set,
-                             hr_limiter_generation(hr_shard_limiter(recorder->shard)));
-    hr_entry_decision(author, observation, &out);
-    hr_writer_put(recorder->writer, recorder->queue, &out);
+    hr_entry_decision(current_author(recorder), observation, &out);
+    (void)hr_writer_put(recorder->writer, recorder->queue, &out);
     bool is_sampled = recorder->is_auto && observation->is_denial && !observation->is_audited && !recorder->is_first;
     if (is_sampled && ++recorder->denials_logged % FLOOD_DENIALS == 0) {
         set_denied_rate(recorder, recorder->denied_ppm / FLOOD_DIVISOR);
+    }
+}
+
+/* An entry counts as logged only once the queue has taken it. Otherwise the key's next request tries again. */
+static void observe_reached(void *user, const struct hr_reached *reached)
+{
+    struct hr_recorder *recorder = user;
+    for (uint32_t level = 0; level < reached->level_count; level++) {
+        struct hr_threshold threshold = {.level_ppm = reached->row->limit->warn_ppm[level], .row = reached->row};
+        threshold.id = hr_threshold_id(reached->row, threshold.level_ppm, reached->now);
+        if (hr_thresholds_has(&recorder->logged, threshold.id)) {
+            continue;
+        }
+        struct hr_packer out = {.at = recorder->entry, .room = sizeof(recorder->entry)};
+        threshold.staged = hr_observers_stage(hr_shard_observers(recorder->shard), reached->params, reached->now);
+        hr_entry_threshold(current_author(recorder), &threshold, reached->now.wall, &out);
+        if (hr_writer_put(recorder->writer, recorder->threshold_queue, &out)) {
+            hr_thresholds_add(&recorder->logged, threshold.id);
+        }
     }
 }
 
@@ -40,18 +64,27 @@ void hr_recorder_start(struct hr_recorder *recorder, const struct hr_audit_confi
                                          .wants_audited = true,
                                          .rate_denial = recorder->is_auto ? rate_denial : NULL,
                                          .observe = observe,
+                                         .observe_reached = observe_reached,
                                          .user = recorder};
     (void)hr_observers_add(hr_shard_observers(recorder->shard), &observer);
 }
 
 void hr_recorder_turn(struct hr_recorder *recorder, hr_ns now)
 {
-    if (!recorder->is_auto || now < recorder->second_ends_at) {
+    if (now < recorder->second_ends_at) {
+        return;
+    }
+    recorder->second_ends_at = now + HR_NS_PER_S;
+    const uint64_t unwritten = hr_writer_counts(recorder->writer).unwritten;
+    if (unwritten != recorder->unwritten) { /* any threshold entry may be among those that the disk refused */
+        recorder->unwritten = unwritten;
+        hr_thresholds_clear(&recorder->logged);
+    }
+    if (!recorder->is_auto) {
         return;
     }
     uint64_t seen = recorder->denials_seen > 0 ? recorder->denials_seen : 1;
     set_denied_rate(recorder, (uint64_t)HR_AUTO_DENIALS_PER_S * HR_PPM / seen);
     recorder->denials_logged = recorder->denials_seen = 0;
     hr_first_denials_tick(&recorder->firsts, now);
-    recorder->second_ends_at = now + HR_NS_PER_S;
 }

@@ -3,11 +3,14 @@
  * With `denied: auto` it logs every denial while they are few, and lowers the rate in a flood, which would otherwise
  * slow the node and rotate the log's history away. Each counter's first denials are logged even then.
  *
- * Thread: the worker's. Memory: the struct, some 320 KiB, of which little is touched. */
+ * `threshold` entries are not sampled, and have a queue of their own, which no flood of decisions can fill.
+ *
+ * Thread: the worker's. Memory: the struct, some 2.3 MiB, of which little is touched. */
 #ifndef HR_NODE_AUDIT_RECORDER_H
 #define HR_NODE_AUDIT_RECORDER_H
 
 #include "node/audit/first_denials.h"
+#include "node/audit/thresholds.h"
 #include "node/audit/writer_uv.h"
 #include "node/shard/shard.h"
 
@@ -18,7 +21,7 @@ struct hr_recorder {
     /* Set by the caller, the rest being zero. */
     struct hr_shard *shard;
     struct hr_writer *writer;
-    uint32_t queue;
+    uint32_t queue, threshold_queue;
     struct hr_entry_author author;
 
     /* For `denied: auto`. The rate and the counts are of the denials that are not a counter's first. */
@@ -27,6 +30,9 @@ struct hr_recorder {
     hr_ns second_ends_at;
     uint64_t denials_logged, denials_seen; /* in this second */
     struct hr_first_denials firsts;
+
+    struct hr_thresholds logged;
+    uint64_t unwritten; /* the writer's count when `logged` was last cleared */
 
     char entry[HR_ENTRY_BYTES_MAX];
 };

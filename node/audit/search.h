@@ -13,9 +13,11 @@ struct hr_search_step {
     char *memory;
     struct hr_span *lines; /* newest first, without newlines, at most query->count */
     uint32_t count;
-    struct hr_span reached; /* the time of the oldest entry that was looked at; empty: there was none */
-    uint64_t offset;        /* where the next step ends; 0: the file is done */
-    bool is_too_old;        /* the file was last written before query->since, and so were those before it */
+    struct hr_span reached;        /* the time of the oldest entry that was looked at; empty: there was none */
+    uint64_t offset;               /* where the next step ends; 0: the file is done */
+    bool is_too_old;               /* the file was last written before query->since, and so were those before it */
+    bool has_met_after;            /* it has come to query->after, so nothing is left */
+    struct hr_log_position newest; /* the last whole line that was looked at */
 };
 
 /* Reads what lies before `offset`; 0 stands for the file's end. Returns 0, or an errno and nothing to free. */

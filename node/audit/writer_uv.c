@@ -32,7 +32,7 @@ struct queue {
 struct hr_writer {
     struct hr_writer_config config;
     struct queue *queues;
-    _Atomic uint64_t written, lost;
+    _Atomic uint64_t written, lost, unwritten;
     uv_thread_t thread;
     uv_cond_t stop;
     uv_mutex_t lock; /* of all that follows, and of taking from the queues */
@@ -158,6 +158,7 @@ static void write_entries(struct hr_writer *writer, struct hr_span lines, uint64
     size_t bytes = report_losses(writer) && count > 0 ? append(writer, lines) : 0;
     uint64_t failed = count_lines(lines.at + bytes, lines.bytes - bytes);
     writer->written += count - failed;
+    writer->unwritten += failed;
     note_loss(writer, CAUSE_DISK, failed);
 }
 
@@ -247,15 +248,16 @@ static void run(void *user)
     uv_mutex_unlock(&writer->lock);
 }
 
-void hr_writer_put(struct hr_writer *writer, uint32_t queue, const struct hr_packer *entry)
+bool hr_writer_put(struct hr_writer *writer, uint32_t queue, const struct hr_packer *entry)
 {
     struct queue *own = &writer->queues[queue];
     if (hr_packer_fits(entry) && entry->wanted <= hr_ring_message_bytes_max((uint32_t)own->ring.bytes_max) &&
         hr_ring_put(&own->ring, 0, hr_packer_bytes(entry))) {
         (void)hr_ring_publish(&own->ring);
-    } else {
-        own->dropped++;
+        return true;
     }
+    own->dropped++;
+    return false;
 }
 
 int hr_writer_open_file(struct hr_writer *writer, uint64_t *generation)
@@ -280,7 +282,7 @@ int hr_writer_open_file(struct hr_writer *writer, uint64_t *generation)
 
 struct hr_writer_counts hr_writer_counts(const struct hr_writer *writer)
 {
-    return (struct hr_writer_counts){writer->written, writer->lost};
+    return (struct hr_writer_counts){writer->written, writer->lost, writer->unwritten};
 }
 
 /* --- from start to end --- */

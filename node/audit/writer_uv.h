@@ -1,9 +1,9 @@
 /* Writer: takes entries from the workers and writes them to the log on a thread of its own, so that no request waits
  * for the disk. It merges the workers' entries by time.
  *
- *   worker --> ring --+
- *   worker --> ring --+--> writer's thread --> log_file.h
- *   changes -> ring --+
+ *   each worker's decisions  --> ring --+
+ *   each worker's thresholds --> ring --+--> writer's thread --> log_file.h
+ *   changes                  --> ring --+
  *
  * An entry that finds its ring full, or that the disk does not take, is dropped and counted. The next thing that is
  * written says how many. Until then the count is kept in a small file whose block exists already, so that it outlives
@@ -40,8 +40,9 @@ struct hr_writer *hr_writer_open(const struct hr_writer_config *config, struct h
 /* Writes what is left. All puts and searches must have ended. NULL is allowed. */
 void hr_writer_close(struct hr_writer *writer);
 
-/* Never blocks. Each queue is for one thread at a time. An entry that does not fit its packer counts as lost. */
-void hr_writer_put(struct hr_writer *writer, uint32_t queue, const struct hr_packer *entry);
+/* Never blocks. Each queue is for one thread at a time. An entry that does not fit its packer counts as lost.
+ * False: it was dropped. */
+bool hr_writer_put(struct hr_writer *writer, uint32_t queue, const struct hr_packer *entry);
 
 /* For a search, on any thread that may block: writes what waits, and opens one file for reading: that of *generation,
  * or if that is 0 the current one, whose generation it becomes. The next older file has the generation before.
@@ -51,6 +52,7 @@ int hr_writer_open_file(struct hr_writer *writer, uint64_t *generation);
 /* Since the start. Any thread. */
 struct hr_writer_counts {
     uint64_t written, lost;
+    uint64_t unwritten; /* the part of `lost` that a queue took, but the disk did not */
 };
 struct hr_writer_counts hr_writer_counts(const struct hr_writer *writer);
 

@@ -21,12 +21,23 @@ bool hr_has_audited_rule(const struct hr_limit_set *set)
     return has;
 }
 
+bool hr_has_warn_at(const struct hr_limit_set *set)
+{
+    bool has = false;
+    for (uint32_t i = 0; i < set->limit_count; i++) {
+        has |= set->limits[i].warn_count > 0;
+    }
+    return has;
+}
+
 static void find_audited(struct hr_observers *observers)
 {
-    bool is_wanted = false;
+    bool is_wanted = false, wants_levels = false;
     for (uint32_t i = 0; observers->set != NULL && i < observers->count; i++) {
         is_wanted |= observers->at[i].wants_audited;
+        wants_levels |= observers->at[i].observe_reached != NULL;
     }
+    observers->watches_levels = wants_levels && hr_has_warn_at(observers->set);
     observers->audits_limits = is_wanted && hr_has_audited_limit(observers->set);
     observers->audits_rules = is_wanted && hr_has_audited_rule(observers->set);
 }
@@ -80,6 +91,15 @@ static bool has_audited_row(const struct hr_decision *decision)
 }
 
 /* No route keeps the staged attributes, so the policy stage runs again for the few requests that are observed. */
+const struct hr_staged *hr_observers_stage(struct hr_observers *observers, const struct hr_params *params,
+                                           struct hr_now now)
+{
+    const struct hr_request request = hr_params_request(params, 0);
+    const struct hr_policy *policy = observers->set != NULL ? observers->set->policy : NULL;
+    hr_stage_run(policy, &request, observers->live, now, &observers->staged);
+    return &observers->staged;
+}
+
 static void stage(struct hr_observers *observers, const struct hr_params *params, struct hr_observation *observation)
 {
     struct hr_staged *staged = &observers->staged;
@@ -89,9 +109,7 @@ static void stage(struct hr_observers *observers, const struct hr_params *params
         observation->attribute_count = 1;
         return;
     }
-    const struct hr_request request = hr_params_request(params, 0);
-    const struct hr_policy *policy = observers->set != NULL ? observers->set->policy : NULL;
-    hr_stage_run(policy, &request, observers->live, observation->now, staged);
+    (void)hr_observers_stage(observers, params, observation->now);
     observation->attributes = staged->attributes;
     observation->attribute_count = staged->attribute_count;
     observation->rule = staged->rule;
@@ -133,6 +151,26 @@ void hr_observers_report(struct hr_observers *observers, const struct hr_final_d
         observation.rate_ppm = observation.is_audited && observer->wants_audited ? HR_PPM : rates_ppm[i];
         if (decided->draw < observation.rate_ppm) {
             observer->observe(observer->user, &observation);
+        }
+    }
+}
+
+/* A request's cost counts only if it was charged. A shadow limit tells no customer anything. */
+static uint32_t level_count_of(const struct hr_row *row, bool is_charged)
+{
+    const uint32_t before = row->reached, after = is_charged && row->allowed && !row->is_inexact ? row->warning : 0;
+    return hr_row_mode(row) == HR_SHADOW ? 0 : hr_min(hr_max(before, after), row->limit->warn_count);
+}
+
+void hr_observers_report_levels(struct hr_observers *observers, const struct hr_params *params,
+                                const struct hr_decision *decision, struct hr_now now)
+{
+    for (const struct hr_row *row = decision->rows; row < decision->rows + decision->row_count; row++) {
+        const struct hr_reached reached = {row, level_count_of(row, decision->allowed && !params->peek), params, now};
+        for (uint32_t i = 0; reached.level_count > 0 && i < observers->count; i++) {
+            if (observers->at[i].observe_reached != NULL) {
+                observers->at[i].observe_reached(observers->at[i].user, &reached);
+            }
         }
     }
 }

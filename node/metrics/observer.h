@@ -45,6 +45,14 @@ struct hr_sample_rates {
     uint32_t admitted_ppm, denied_ppm;
 };
 
+/* A counter that has reached a level of its warn_at. */
+struct hr_reached {
+    const struct hr_row *row; /* with its numbers */
+    uint32_t level_count;     /* it has reached so many, the lowest first */
+    const struct hr_params *params;
+    struct hr_now now;
+};
+
 struct hr_observer {
     struct hr_sample_rates rates;
     bool takes_brief_denials; /* denials need no `remaining` and `reset_after_ms` */
@@ -54,6 +62,9 @@ struct hr_observer {
     uint32_t (*rate_denial)(void *user, const struct hr_params *params, const struct hr_decision *decision);
 
     void (*observe)(void *user, const struct hr_observation *observation); /* must not call the shard */
+
+    /* Optional: is told of every check, peek and charge that finds an enforced limit at a level, whatever the rates. */
+    void (*observe_reached)(void *user, const struct hr_reached *reached);
     void *user;
 };
 
@@ -63,6 +74,7 @@ struct hr_observers {
     struct hr_sample_rates highest;   /* of all observers */
     uint32_t values_ppm;              /* the highest rate at which filled-in rows are wanted */
     bool audits_limits, audits_rules; /* the set has audited ones, and an observer wants them */
+    bool watches_levels;              /* the same for warn_at */
     uint32_t count;
     struct hr_observer at[HR_OBSERVERS_MAX];
     const struct hr_limit_set *set;
@@ -89,6 +101,7 @@ void hr_observers_load(struct hr_observers *observers, const struct hr_limit_set
 
 bool hr_has_audited_limit(const struct hr_limit_set *set);
 bool hr_has_audited_rule(const struct hr_limit_set *set);
+bool hr_has_warn_at(const struct hr_limit_set *set);
 
 /* The next request's draw, below HR_PPM. It stays the same until hr_observers_use_draw. */
 static inline uint32_t hr_observers_draw(const struct hr_observers *observers)
@@ -117,7 +130,8 @@ static inline bool hr_observers_want_admission(const struct hr_observers *observ
 /* True if the rows must be filled in, whatever the client asked for. */
 static inline bool hr_observers_need_values(const struct hr_observers *observers, uint32_t draw)
 {
-    return draw < observers->values_ppm || observers->audits_limits || observers->audits_rules;
+    return draw < observers->values_ppm || observers->audits_limits || observers->audits_rules ||
+           observers->watches_levels;
 }
 
 /* True if the request may be sampled, depending on its verdict. It must then be reported. */
@@ -128,5 +142,13 @@ static inline bool hr_observers_may_want(const struct hr_observers *observers, u
 
 /* Calls the observers that sample this decision. */
 void hr_observers_report(struct hr_observers *observers, const struct hr_final_decision *decided, struct hr_now now);
+
+/* Call if watches_levels: with the decision of a check or a peek, or with the rows of a charge. */
+void hr_observers_report_levels(struct hr_observers *observers, const struct hr_params *params,
+                                const struct hr_decision *decision, struct hr_now now);
+
+/* Returns the request's attributes as in hr_observation, which stay valid until the next report. Not for a throttle. */
+const struct hr_staged *hr_observers_stage(struct hr_observers *observers, const struct hr_params *params,
+                                           struct hr_now now);
 
 #endif

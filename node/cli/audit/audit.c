@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/audit/entry.h"
+
 static bool grow(struct hr_audit_found *found)
 {
     size_t room = 2 * found->room + 64;
@@ -27,12 +29,55 @@ bool hr_audit_found_add(struct hr_audit_found *found, struct hr_span line)
     return true;
 }
 
+void hr_audit_found_cut(struct hr_audit_found *found, size_t count)
+{
+    while (found->count > count) {
+        free(found->lines[--found->count].text);
+    }
+}
+
 void hr_audit_found_note_reach(struct hr_audit_found *found, const char *source, const char *reached)
 {
     int64_t unix_us = 0;
     if (found->notes != NULL && hr_instant_parse(hr_span_of(reached), &unix_us)) {
         (void)fprintf(found->notes, "Searched %s back to %s.\n", source, reached); /* a note may be lost */
     }
+}
+
+/* The line from its node's name on. A line of a damaged file may have none. */
+static const char *node_of(const char *line)
+{
+    const char *node = strstr(line, "\"node\":\"");
+    return node != NULL ? node : "";
+}
+
+/* By time. Within a millisecond by node, so that the order is the same whichever node is asked; then as written. */
+static int compare_lines(const void *a, const void *b)
+{
+    const struct hr_audit_line *first = a, *second = b;
+    const char *node = node_of(first->text);
+    int order = hr_entry_compare_times(first->text, second->text);
+    order = order != 0 ? order : strncmp(node, node_of(second->text), strcspn(node, ",") + 1);
+    return order != 0 ? order : (first->number < second->number) - (first->number > second->number);
+}
+
+void hr_audit_found_print(const struct hr_audit_request *request, struct hr_audit_found *found)
+{
+    size_t first = request->last > 0 && found->count > request->last ? found->count - (size_t)request->last : 0;
+    if (found->count > 0) {
+        qsort(found->lines, found->count, sizeof(*found->lines), compare_lines);
+    }
+    for (size_t i = 0; i < found->count; i++) {
+        if (i >= first && request->ask.json) {
+            (void)puts(found->lines[i].text); /* main asks whether all was written */
+        } else if (i >= first) {
+            hr_audit_print(stdout, hr_span_of(found->lines[i].text), &request->params);
+        }
+        free(found->lines[i].text);
+    }
+    free(found->lines);
+    found->lines = NULL;
+    found->count = found->room = 0;
 }
 
 static void pack_text(struct hr_packer *out, const char *key, struct hr_span text)
@@ -57,7 +102,11 @@ struct hr_span hr_audit_request_pack(const struct hr_audit_request *request, con
     struct hr_packer out = {.at = room, .room = sizeof(room)};
     const struct hr_params *params = &request->params;
     uint64_t left = request->last == 0 ? UINT64_MAX : request->last - source->taken;
-    hr_pack_map(&out, 5U + (params->attribute_count > 0 ? 1 : 0) + (source->node != NULL ? 2 : 0));
+    hr_pack_map(&out, 5U + (params->attribute_count > 0 ? 1 : 0) + (source->node != NULL ? 2 : 0) +
+                          (source->after[0] != '\0' ? 1 : 0));
+    if (source->after[0] != '\0') {
+        pack_text(&out, "after", hr_span_of(source->after));
+    }
     if (source->node != NULL) {
         pack_text(&out, "node", hr_span_of(source->node));
         pack_text(&out, "region", hr_span_of(source->region));

@@ -23,6 +23,7 @@ struct hr_audit_request {
     struct hr_params params; /* its attributes */
     const char *since, *until, *kind;
     uint64_t last;                             /* only so many of the newest entries; 0: all */
+    bool follows;                              /* it goes on printing new entries */
     int reach;                                 /* an enum hr_audit_reach */
     const char *config, *secret_file, *limits; /* these and the paths are for files */
     const char *paths[HR_AUDIT_PATHS_MAX];
@@ -43,6 +44,9 @@ struct hr_audit_found {
 /* False: no memory, and that was said. */
 HR_MUST bool hr_audit_found_add(struct hr_audit_found *found, struct hr_span line);
 
+/* Keeps only the first `count` entries. */
+void hr_audit_found_cut(struct hr_audit_found *found, size_t count);
+
 /* Notes how far back a node's log or a file was searched. `reached` is empty if that is not known. */
 void hr_audit_found_note_reach(struct hr_audit_found *found, const char *source, const char *reached);
 
@@ -51,10 +55,17 @@ struct hr_audit_source {
     const char *node, *region; /* NULL: the log of the node that is asked */
     uint64_t taken;            /* entries */
     char cursor[HR_LEASE_TEXT_BYTES + 1];
+    char after[HR_LEASE_TEXT_BYTES + 1]; /* the position at which an earlier search began; empty: none */
 };
 
 /* The params of the next audit.search. Good until the next call. */
 struct hr_span hr_audit_request_pack(const struct hr_audit_request *request, const struct hr_audit_source *source);
+
+/* Prints the entries in order of time, and leaves none. */
+void hr_audit_found_print(const struct hr_audit_request *request, struct hr_audit_found *found);
+
+/* Prints what the nodes have logged and go on logging. Returns only if the first call fails, or the output does. */
+HR_MUST int hr_audit_follow(const struct hr_audit_request *request);
 
 /* Both keep what they have found if a part fails. */
 HR_MUST int hr_audit_search_nodes(const struct hr_audit_request *request, struct hr_audit_found *found);

@@ -162,6 +162,11 @@ void hr_audit_print(FILE *out, struct hr_span line, const struct hr_params *aske
         print_decision(out, entry, asked);
     } else if (strcmp(event, "change") == 0) {
         print_change(out, entry);
+    } else if (strcmp(event, "threshold") == 0) {
+        print_field(out, "limit ", entry, "name");
+        (void)fprintf(out, " has reached %g%% of %.0f", number_of(entry, "percent"), number_of(entry, "limit"));
+        print_field(out, ", id ", entry, "id");
+        print_attributes(out, entry, asked);
     } else if (strcmp(event, "lost") == 0) {
         (void)fprintf(out, "%.0f entries are missing", number_of(entry, "missing"));
         print_field(out, " since ", entry, "since");

@@ -61,8 +61,45 @@ static void steps_find_every_entry_once_and_newest_first(void **state)
     }
 }
 
+static void append(FILE *file, const char *text)
+{
+    assert_true(fputs(text, file) >= 0);
+    assert_int_equal(fflush(file), 0);
+}
+
+/* Searches, and moves query.after on. */
+static void expect_new(FILE *file, uint32_t count, bool has_met_after)
+{
+    struct hr_search_step step;
+    assert_int_equal(hr_search_step(fileno(file), &query, 0, &step), 0);
+    assert_int_equal(step.count, count);
+    assert_int_equal(step.has_met_after, has_met_after);
+    query.after = step.newest;
+    hr_search_step_free(&step);
+}
+
+static void a_search_ends_at_the_position_of_an_earlier_one(void **state)
+{
+    struct hr_fault fault;
+    FILE *file = tmpfile(), *other = tmpfile();
+    (void)state;
+    assert_true(file != NULL && other != NULL);
+    assert_true(hr_query_read(HR_SPAN("\x80"), &(struct hr_query_context){0}, &query, &fault));
+    append(file, START "1}\n");
+    expect_new(file, 1, false);
+    expect_new(file, 0, true);
+    append(file, START "1}\n" START "2"); /* the same line again, and one that is being written */
+    expect_new(file, 1, true);
+    append(file, "}\n");
+    expect_new(file, 1, true);
+    append(other, START "4}\n" START "5}\n" START "6}\n"); /* another file with the same offsets */
+    expect_new(other, 3, false);
+    assert_int_equal(fclose(file) | fclose(other), 0);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(steps_find_every_entry_once_and_newest_first)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(steps_find_every_entry_once_and_newest_first),
+                                       cmocka_unit_test(a_search_ends_at_the_position_of_an_earlier_one)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,215 @@
+"""Levels of warn_at on real nodes: in decisions, in the decision log, and at the webhook of docs/examples/notices."""
+import http.server
+import json
+import os
+import pathlib
+import sqlite3
+import subprocess
+import sys
+import threading
+
+import case
+import cluster
+
+EXAMPLE = pathlib.Path(__file__).resolve().parents[3] / "docs" / "examples" / "notices"
+
+# A request with `user` has two counters, which mostly have two owners.
+LIMITS = (EXAMPLE / "limits.yaml").read_text().replace("1000/month", "1000/year") + """\
+  - {name: users, key: [user], quota: 1M/year}
+  - {name: trial, key: [org], quota: 10/year, warn_at: 50%, mode: shadow}
+  - {name: bought, key: [buyer], quota: 10/year, amount: {from: amount}, warn_at: 99.5%}
+  - {name: world, key: [team], quota: 1000/year, warn_at: [80%, 100%], scope: global, cap: loose}
+"""
+
+
+class Receiver(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        notice = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        is_refused, self.server.refuses_next = self.server.refuses_next, False
+        if not is_refused:
+            self.server.notices.append(notice)
+        self.send_response(503 if is_refused else 204)
+        self.end_headers()
+
+    def log_message(self, *_):
+        pass
+
+
+def entries(nodes):
+    return [entry for node in nodes
+            for entry in map(json.loads, node.ask("audit.search", kind="thresholds", count=10000)["lines"])]
+
+
+def levels(nodes, attribute="org"):
+    found = {}
+    for entry in entries(nodes):
+        found.setdefault(entry["attributes"].get(attribute), set()).add(entry["percent"])
+    return found
+
+
+def add_settings(nodes, audit="{admitted: 0%, denied: 0%}", more=""):
+    for node in nodes:
+        with open(node.file, "a", encoding="utf-8") as file:
+            file.write(f"safe_attributes: [org, team]\naudit: {audit}\n{more}")
+
+
+class Notices(case.Case):
+    def start(self, size=3, audit="{admitted: 0%, denied: 0%}", **options):
+        region = self.region(LIMITS, size, deadline="1s", **options)
+        add_settings(region.nodes, audit)
+        return region.start()
+
+    def command(self, node, *options):
+        program = os.path.join(case.OPTIONS.build, "headroom")
+        return [program, "audit", "--node", f"{node.host}:{node.rpc_port}", *options]
+
+    def spawn(self, command, **options):
+        process = self.enterContext(subprocess.Popen(command, **options))
+        self.addCleanup(process.kill)
+        return process
+
+    def test_each_route_finds_the_levels(self):
+        nodes = self.start(workers=2).nodes
+        wanted = {}
+        for i in range(12):
+            node, more = nodes[i % 3], {"user": f"u{i}"} if i >= 3 else {}
+
+            def ask(method, org, cost, node=node, more=more, i=i, **params):
+                return node.ask(method, attributes={"org": f"{org}{i}", **more}, cost=cost, **params)
+
+            answers = [ask("check", "steps", cost) for cost in (799, 1, 1, 199, 1)]
+            self.assertEqual([(one["allowed"], one.get("warning"), one.get("warning_percent")) for one in answers],
+                             [(True, None, None), (True, True, 80), (True, True, 80), (True, True, 100),
+                              (False, None, None)])
+            self.assertEqual([ask("check", "jumps", 1000, id=f"id{i}")["warning_percent"] for _ in "12"], [100, 100])
+            self.assertTrue(ask("charge", "charged", 850)["charged"])
+            self.assertTrue(ask("charge", "in debt", 2000)["charged"])
+            self.assertEqual([ask("check", "stuck", cost)["allowed"] for cost in (950, 60)], [True, False])
+            self.assertEqual([ask("check", "large", cost)["allowed"] for cost in (500, 600)], [True, False])
+            self.assertEqual(ask("check", "peeks", 1000, peek=True)["warning_percent"], 100)
+            if more:
+                self.assertTrue(ask("check", "first", 1, limits=["users"])["allowed"])
+                self.assertTrue(ask("charge", "first", 10**6, limits=["users"])["charged"])
+                self.assertEqual(ask("check", "denied by another", 900)["decided_by"], "users")
+            wanted |= {f"{org}{i}": {80, 100} for org in ("steps", "jumps", "in debt", "stuck")} | {f"charged{i}": {80}}
+        self.assertEqual(levels(nodes), wanted)
+        logged = entries(nodes)
+        self.assertEqual({entry["name"] for entry in logged}, {"monthly"})
+        self.assertEqual(len({entry["id"] for entry in logged}), sum(map(len, wanted.values())))
+
+        for _ in range(100):
+            nodes[0].ask("check", attributes={"org": "steps0"})
+        self.assertEqual(len(entries(nodes)), len(logged))
+
+        for amount, cost in (200, 199), (200, 1), (400, 1), (400, 197):
+            self.assertTrue(nodes[0].ask("check", attributes={"buyer": "b", "amount": amount}, cost=cost)["allowed"])
+        bought = [entry for entry in entries(nodes) if entry["name"] == "bought"]
+        self.assertEqual([(entry["percent"], entry["limit"]) for entry in bought], [(99.5, 400), (99.5, 200)])
+        self.assertNotEqual(bought[0]["id"], bought[1]["id"])
+        self.assertRegex(bought[0]["attributes"]["buyer"], "^#[0-9a-f]{32}$")
+
+    def test_two_regions_agree_on_the_id(self):
+        region = self.region(LIMITS, 2)
+        eu, us = region.nodes
+        us.region = "us"
+        us.write(region="us")
+        add_settings(region.nodes, more="regions: {eu: {}, us: {}}\n")
+        cluster.start_all(region.nodes)
+        for node in eu, us:
+            cluster.until("it has its partitions", lambda node=node: region.is_settled([node]))
+            self.assertTrue(node.ask("check", attributes={"team": "t"}, cost=450)["allowed"])
+        for node in eu, us:
+            cluster.until("a peek sees what both have spent", lambda node=node: node.ask(
+                "check", attributes={"team": "t"}, peek=True) and levels([node], "team") == {"t": {80}})
+        self.assertEqual([entry["region"] for entry in entries([eu, us])], ["eu", "us"])
+        self.assertEqual(len({entry["id"] for entry in entries([eu, us])}), 1)
+
+    def test_the_webhook_hears_each_once_through_restarts_and_a_failover(self):
+        region = self.start()
+        nodes = region.nodes
+        receiver = self.enterContext(http.server.HTTPServer(("127.0.0.1", 0), Receiver))
+        receiver.notices, receiver.refuses_next = [], True
+        threading.Thread(target=receiver.serve_forever, daemon=True).start()
+        self.addCleanup(receiver.shutdown)
+        database, wanted = os.path.join(self.folder, "sent.db"), []
+        follow = self.command(nodes[0], "--follow", "--json", "--warnings", "--all-regions")
+
+        def start_example():
+            audit = self.spawn(follow, stdout=subprocess.PIPE)
+            script = [sys.executable, "-B", EXAMPLE / "notify.py", f"http://127.0.0.1:{receiver.server_port}", database]
+            return audit, self.spawn(script, stdin=audit.stdout, env=os.environ | {"no_proxy": "*"})
+
+        def spend(name, cost, percents):
+            for i in range(12):
+                self.assertNotIn("degraded", nodes[2].ask("check", attributes={"org": f"{name}{i}"}, cost=cost))
+                wanted.extend((f"{name}{i}", percent) for percent in percents)
+
+        def expect_all():
+            cluster.until("the receiver has all notices", lambda: len(receiver.notices) >= len(wanted))
+            self.assertCountEqual([(notice["customer"], notice["percent"]) for notice in receiver.notices], wanted)
+
+        def recorded():
+            return sqlite3.connect(database).execute("SELECT count(*) FROM sent").fetchone()[0]
+
+        spend("early", 800, [80])
+        stream = pathlib.Path(self.folder, "stream")
+        with stream.open("wb") as out:
+            self.spawn(follow, stdout=out)
+        example = start_example()
+        expect_all()
+
+        nodes[1].kill()
+        region.settle()
+        spend("early", 1, [])  # the new owners log these again
+        spend("failover", 1000, [80, 100])
+        expect_all()
+        nodes[1].start()
+        region.settle()
+
+        cluster.until("the example has recorded its posts", lambda: recorded() == len(wanted))
+        for process in example:
+            process.kill()
+            process.wait()
+        spend("unheard", 800, [80])
+        nodes[0].stop()  # the node that the command asks, with entries that it may not have read
+        nodes[0].start()
+        region.settle()
+        start_example()
+        spend("late", 800, [80])
+        expect_all()
+
+        logged = entries(nodes)
+        self.assertGreater(len(logged), len(wanted))
+        cluster.until("the stream has all entries", lambda: stream.read_text().count("\n") >= len(logged))
+        self.assertCountEqual(map(json.loads, stream.read_text().splitlines()), logged)
+
+    def test_follow_reads_on_through_rotations(self):
+        node = self.start(1, audit="{admitted: 100%, file_max: 64KiB, files: 50}").nodes[0]
+        stream = pathlib.Path(self.folder, "stream")
+        with stream.open("wb") as out:
+            self.spawn(self.command(node, "--follow", "--json", "--since", "1h", "--warnings"), stdout=out)
+        pool = self.pool([node])
+        for end in 1, 300, 600:
+            done = stream.read_text().count("\n")
+            pool.ask_all([(0, "check", case.check({"org": f"o{i}"}, 800)) for i in range(done, end)])
+            cluster.until("the stream has them", lambda end=end: stream.read_text().count("\n") >= end)
+        self.assertEqual([json.loads(line)["attributes"]["org"] for line in stream.read_text().splitlines()],
+                         [f"o{i}" for i in range(600)])
+        self.assertTrue(os.path.exists(os.path.join(node.data, "audit.jsonl.3")))
+
+        def run(*options):
+            return subprocess.run(self.command(node, *options), capture_output=True, text=True, timeout=20, check=False)
+
+        self.assertRegex(run("org=o7", "--warnings").stdout,
+                         r"limit monthly has reached 80% of 1000, id \w{32}\n    org=o7\n")
+        for wrong in ("--last", "1"), ("--until", "1h"), ("--since", "soon"), ("--warnings", "--denied"):
+            self.assertEqual(run("--follow", *wrong).returncode, 2, wrong)
+
+    def test_a_node_without_a_log_says_so_and_still_warns(self):
+        node = self.start(1, audit="false").nodes[0]
+        self.assertEqual(node.ask("check", attributes={"org": "a"}, cost=800)["warning_percent"], 80)
+        self.assertRegex(node.read_log(), "event=not_audited .*warn_at")
+
+
+if __name__ == "__main__":
+    case.main()
