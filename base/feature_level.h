@@ -31,7 +31,7 @@ enum {
 
     HR_LEVEL_LIFETIME = 5,    /* a quota per lifetime is refused */
     HR_LEVEL_WEEKDAY = 5,     /* anchor_day is refused for a quota per week */
-    HR_LEVEL_WARN_LEVELS = 5, /* warn_at with several levels is refused */
+    HR_LEVEL_WARN_LEVELS = 5, /* warn_at with several levels is refused, and holds say only whether a row warns */
     HR_LEVEL_PATH_MATCH = 5,  /* an attribute with `match` is refused */
     HR_LEVEL_FIRST_USE = 5,   /* `starts: first_use` is refused */
     HR_LEVEL_REFUND_ON = 5,   /* refund_on is refused */

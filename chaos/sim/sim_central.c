@@ -72,7 +72,7 @@ void hr_sim_compare_adjustment(struct hr_sim *sim, const struct hr_sim_query *as
     struct hr_params params;
     hr_sim_adjustment_params(sim, ask, &params);
     hr_central_adjust(sim->central, event_of(sim, ask), hr_params_request(&params, 0),
-                      (struct hr_adjustment){ask->adjusts, ask->status});
+                      (struct hr_adjustment){.kind = ask->adjusts, .status = ask->status});
 }
 
 void hr_sim_compare_release(struct hr_sim *sim, const struct hr_sim_query *ask)

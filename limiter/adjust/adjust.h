@@ -30,6 +30,9 @@ enum hr_adjust_kind {
 struct hr_adjustment {
     enum hr_adjust_kind kind; /* NONE: it is a check */
     uint16_t status;          /* of a report: an HTTP status, or HR_STATUS_TIMEOUT */
+
+    /* Optional. A charge that succeeds writes its counters' rows here, or none if none has reached its warn_at. */
+    struct hr_decision *ret_levels;
 };
 
 HR_MUST enum hr_err hr_limiter_adjust(struct hr_limiter *limiter, const struct hr_request *request,

@@ -106,7 +106,8 @@ static enum hr_err look_up(struct hr_limiter *limiter, struct hr_counter counter
             reserve->period != HR_RESERVE_NO_PERIOD && hr_quota_is_over(&touched->version->clock, reserve->period);
         row->remaining = minus(row->remaining, reserve->is_copy && !is_past ? reserve->left : 0);
         if (row->allowed && touched->cost > row->remaining) {
-            touched->fits = row->allowed = row->warning = false;
+            touched->fits = row->allowed = false;
+            row->warning = 0;
             row->retry_after_ms = HR_FALLBACK_RETRY_MS;
         }
     }
@@ -232,7 +233,9 @@ static void show_known(const struct hr_row *known, struct hr_row *row)
 {
     row->has_capacity = known->has_capacity;
     row->capacity = known->capacity;
-    row->warning = row->allowed && known->warning;
+    row->warning = row->allowed ? known->warning : 0;
+    row->reached = 0; /* the row does not tell the real counter's period */
+    row->is_inexact = row->warning > 0;
     row->reset_after_ms = hr_max(row->reset_after_ms, known->reset_after_ms);
 }
 

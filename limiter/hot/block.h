@@ -117,8 +117,9 @@ void hr_limiter_spend_block(struct hr_limiter *limiter, struct hr_hot_block *blo
 int64_t hr_limiter_deny_by_block(struct hr_limiter *limiter, struct hr_hot_block *block, uint32_t limit, uint64_t cost,
                                  hr_ns now);
 
-/* Call before the cost is spent: true if it takes the block's level to the limit's warn_at or beyond. */
-bool hr_hot_block_warns(const struct hr_hot_block *block, const struct hr_limit *limit, uint64_t cost, hr_ns now);
+/* Call before the cost is spent: these give a row's `warning` and `reached` by the block's level. */
+uint8_t hr_hot_block_warning(const struct hr_hot_block *block, const struct hr_limit *limit, uint64_t cost, hr_ns now);
+uint8_t hr_hot_block_reached(const struct hr_hot_block *block, const struct hr_limit *limit, hr_ns now);
 
 /* Sets the row's remaining and reset_after_ms. */
 void hr_hot_block_report(const struct hr_hot_block *block, const struct hr_rule *rule, hr_ns now, struct hr_row *row);

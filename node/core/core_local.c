@@ -174,6 +174,16 @@ static void observe_coordinated(struct hr_core *core, const struct hr_coordinato
     }
 }
 
+static void report_levels(struct hr_core *core, const struct hr_coordinator_done *done, struct hr_now now)
+{
+    struct hr_fault fault;
+    const bool is_check = done->verb == HR_HOLD_TAKE || done->verb == HR_HOLD_PEEK;
+    if (core->parts.observers->watches_levels && (is_check || done->verb == HR_HOLD_CHARGE) && done->has_values &&
+        hr_params_decode(is_check ? HR_METHOD_CHECK : HR_METHOD_CHARGE, done->params, &core->params, &fault)) {
+        hr_observers_report_levels(core->parts.observers, &core->params, done->decision, now);
+    }
+}
+
 /* Answers a request that this core has finished coordinating. */
 static void answer_coordinated(struct hr_core *core, const struct hr_coordinator_done *done, struct hr_now now)
 {
@@ -198,6 +208,7 @@ static void answer_coordinated(struct hr_core *core, const struct hr_coordinator
         hr_pack_decision(&out, done->decision, &form);
         observe_coordinated(core, done, now);
     }
+    report_levels(core, done, now);
     bool adjusts = hr_hold_verb_adjusts(done->verb);
     const struct hr_span remembered = adjusts ? HR_SPAN("") : hr_packer_bytes(&out);
     finish(core, &done->id, !adjusts || done->refunded ? &remembered : NULL, now.steady);

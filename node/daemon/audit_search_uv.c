@@ -34,7 +34,7 @@ static void run(uv_work_t *work)
     }
     search->error = hr_search_step(fd, &search->query, at.offset, &search->step);
     (void)close(fd); /* it was only read */
-    if (!search->step.is_too_old) {
+    if (!search->step.is_too_old && !search->step.has_met_after) {
         search->cursor = (struct hr_query_cursor){at.generation - (search->step.offset == 0), search->step.offset};
     }
 }
@@ -165,6 +165,13 @@ static void pack_result(const struct hr_search *search, struct hr_packer *out)
         hr_map_add_nil(&result, "reached");
     } else {
         hr_map_add_span(&result, "reached", search->step.reached);
+    }
+    if (search->step.newest.end != 0) {
+        hr_hex_write((struct hr_id128){search->step.newest.hash, search->step.newest.end}, cursor);
+        hr_map_add_span(&result, "position", (struct hr_span){cursor, sizeof(cursor)});
+    }
+    if (search->query.after.end != 0 && search->cursor.generation == 0 && !search->step.has_met_after) {
+        hr_pack_bool(hr_map_add(&result, "gap"), true);
     }
     if (search->cursor.generation == 0) {
         hr_map_add_nil(&result, "cursor");

@@ -26,7 +26,7 @@ static void put_change(struct hr_audit *audit, const struct hr_change *change)
     hr_policy_version_update(&audit->author.policy, &audit->author.key, hr_catalog_set(control->catalog),
                              hr_limiter_generation(hr_shard_limiter(hr_core_shard(control->cores[0]))));
     hr_entry_change(&audit->author, change, hr_clock_now(control->clock).wall, &out);
-    hr_writer_put(control->audit_writer, control->worker_count, &out);
+    (void)hr_writer_put(control->audit_writer, control->worker_count, &out);
 }
 
 /* Records only the code of an error, because its message may quote a value. */
@@ -150,6 +150,7 @@ static void start_recorders(struct hr_audit *audit)
         recorder->shard = hr_core_shard(control->cores[i]);
         recorder->writer = control->audit_writer;
         recorder->queue = i;
+        recorder->threshold_queue = control->worker_count + 1 + i;
         recorder->author = audit->author;
         hr_recorder_start(recorder, &control->config->audit);
     }
@@ -160,6 +161,10 @@ static void warn_of_audited(const struct hr_control *control)
     const struct hr_limit_set *set = hr_catalog_set(control->catalog);
     if (hr_has_audited_limit(set) || hr_has_audited_rule(set)) {
         const char *what = "a limit or rule has audit: true, but the node file says audit: false";
+        hr_control_log(control, HR_LOG_WARN, "not_audited", HR_LOG_FIELDS(hr_log_text("what", hr_span_of(what))));
+    }
+    if (hr_has_warn_at(set)) {
+        const char *what = "a limit has warn_at, but the node file says audit: false, so no threshold is logged";
         hr_control_log(control, HR_LOG_WARN, "not_audited", HR_LOG_FIELDS(hr_log_text("what", hr_span_of(what))));
     }
 }
@@ -187,7 +192,7 @@ bool hr_audit_open(struct hr_control *control, const struct hr_data_folder *data
                                              .safe = &config->safe_attributes,
                                              .key = hr_attribute_hash_key(&data->secret)};
     const struct hr_writer_config writer = {
-        &config->audit, data->path, control->worker_count + 1, audit->author, control->log, wall_of, control};
+        &config->audit, data->path, 2 * control->worker_count + 1, audit->author, control->log, wall_of, control};
     control->audit_writer = hr_writer_open(&writer, ret_problem);
     if (control->audit_writer == NULL) {
         return false;

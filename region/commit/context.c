@@ -1,5 +1,6 @@
 #include "region/commit/context.h"
 
+#include "base/feature_level.h"
 #include "gossip/message/protocol_level.h"
 
 uint32_t hr_commit_region_level(struct hr_commit_context *context)
@@ -35,8 +36,19 @@ void hr_commit_send_hold(struct hr_commit_context *context, uint64_t to, enum hr
 }
 
 struct hr_span hr_commit_send_held(struct hr_commit_context *context, uint64_t to, enum hr_peer_message_kind kind,
-                                   const struct hr_wire_held *held)
+                                   struct hr_wire_held *held)
 {
+    const uint32_t level = hr_commit_region_level(context);
+    for (struct hr_held_row *row = held->rows; row < held->rows + held->row_count; row++) {
+        if (level < HR_LEVEL_MORE_AFTER) {
+            row->more_before_ms = row->more_after_ms = 0;
+        }
+        if (level < HR_LEVEL_WARN_LEVELS) {
+            row->warning = row->warning > 0;
+            row->reached = 0;
+            row->is_inexact = false;
+        }
+    }
     struct hr_le_writer out = hr_le_writer_of(context->message, sizeof(context->message));
     hr_wire_put_held(&out, held);
     hr_outbox_send(context->config.outbox, kind, to, body_of(&out));

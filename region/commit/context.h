@@ -39,7 +39,7 @@ uint32_t hr_commit_region_level(struct hr_commit_context *context);
 void hr_commit_send_hold(struct hr_commit_context *context, uint64_t to, enum hr_peer_message_kind kind,
                          const struct hr_wire_hold *hold);
 struct hr_span hr_commit_send_held(struct hr_commit_context *context, uint64_t to, enum hr_peer_message_kind kind,
-                                   const struct hr_wire_held *held);
+                                   struct hr_wire_held *held); /* removes what an older member cannot read */
 void hr_commit_send_outcome(struct hr_commit_context *context, uint64_t to, const struct hr_wire_outcome *outcome);
 
 /* The body of a HOLD, valid until the next send. */

@@ -121,7 +121,7 @@ struct hr_coordinator_done {
     bool refunded; /* a refund or another adjustment has changed a counter */
     bool detail;
     bool has_values;                    /* the rows have their numbers */
-    const struct hr_decision *decision; /* of a check; valid until the next call */
+    const struct hr_decision *decision; /* of a check, or the levels of a charge; valid until the next call */
 };
 
 struct hr_holds_counts {

@@ -64,11 +64,6 @@ static struct hr_span send_held(struct hr_participant *participant, struct hr_ho
     if (is_local(participant, key.coordinator)) {
         return HR_SPAN("");
     }
-    const uint32_t level = hr_commit_region_level(participant->context);
-    for (uint32_t i = 0; level < HR_LEVEL_MORE_AFTER && i < participant->held.row_count; i++) {
-        struct hr_held_row *row = &participant->held.rows[i];
-        row->more_before_ms = row->more_after_ms = 0;
-    }
     return hr_commit_send_held(participant->context, key.coordinator, HR_PEER_MESSAGE_HELD, &participant->held);
 }
 
@@ -116,6 +111,8 @@ static void fill_row(const struct hr_row *before, const struct hr_row *after, bo
         .has_lease = after->has_lease,
         .wants_share = before->wants_share,
         .warning = before->warning,
+        .reached = before->reached,
+        .is_inexact = before->is_inexact,
         .reason = before->reason,
         .has_capacity = before->has_capacity,
         .capacity = before->has_capacity ? before->capacity : 0,
@@ -360,14 +357,22 @@ static bool adjust(struct hr_participant *participant, struct hr_hold *hold, str
     const struct hr_wire_hold *wire = participant->wire;
     const struct hr_request request = {.cost = wire->cost, .age_ms = wire->age_ms};
     const struct hr_counters part = {wire->counters, wire->counter_count};
-    enum hr_err err =
-        hr_limiter_adjust_part(participant->context->config.limiter, &request,
-                               hr_method_adjustment(hr_hold_verb_method(wire->verb), wire->status), part, now);
+    struct hr_adjustment adjustment = hr_method_adjustment(hr_hold_verb_method(wire->verb), wire->status);
+    struct hr_decision *levels = &participant->before;
+    levels->row_count = 0;
+    if (wire->detail && hr_commit_region_level(participant->context) >= HR_LEVEL_WARN_LEVELS) {
+        adjustment.ret_levels = levels;
+    }
+    enum hr_err err = hr_limiter_adjust_part(participant->context->config.limiter, &request, adjustment, part, now);
     if (err != HR_OK && err != HR_E_NOT_FOUND) {
         return fail(participant, hold, err, now);
     }
     hr_executed_note(hr_journal_executed(participant->context->journal),
                      (struct hr_id128){hold->key.coordinator, wire->serial}, HR_EXECUTED, now.steady);
+    if (err == HR_OK && levels->row_count == part.count) { /* a charge has found a level of warn_at */
+        hr_recent_add(&participant->finished, hold->key.coordinator, hold->key.serial, HR_HELD_CHANGED);
+        return answer_rows(participant, hold, HR_HELD_CHANGED, levels);
+    }
     return answer_plainly(participant, hold, err == HR_OK ? HR_HELD_CHANGED : HR_HELD_NOTHING, 0);
 }
 

@@ -46,8 +46,9 @@ static void use_block(const struct hr_commit_context *context, struct hr_transac
     counter->row = (struct hr_held_row){
         .allowed = verdict == HR_HOT_ADMIT, .has_capacity = block->terms.override != 0, .capacity = rule->capacity};
     counter->is_done = counter->has_row = true;
+    counter->row.reached = hr_hot_block_reached(block, counter->touch.limit, now);
     if (verdict == HR_HOT_ADMIT) {
-        counter->row.warning = hr_hot_block_warns(block, counter->touch.limit, cost, now);
+        counter->row.warning = hr_hot_block_warning(block, counter->touch.limit, cost, now);
         block->promised += cost;
         counter->block_use = HR_BLOCK_PROMISED;
     } else {

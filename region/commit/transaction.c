@@ -27,7 +27,9 @@ static void fill_row(const struct hr_touch *touch, const struct hr_held_row *hel
         .is_shared = held->is_shared,
         .elsewhere = held->elsewhere,
         .is_shadow = touch->terms.is_shadow,
-        .warning = held->warning,
+        .warning = held->warning & HR_ROW_LEVEL_MASK,
+        .reached = held->reached & HR_ROW_LEVEL_MASK,
+        .is_inexact = held->is_inexact,
         .reason = held->reason,
         .has_capacity = held->has_capacity,
         .capacity = most,
@@ -38,6 +40,18 @@ static void fill_row(const struct hr_touch *touch, const struct hr_held_row *hel
         .more_after_ms = is_charged ? held->more_after_ms : held->more_before_ms,
         .lease = held->lease,
     };
+}
+
+void hr_txn_levels(const struct hr_transaction *txn, bool is_current, struct hr_decision *ret_levels)
+{
+    ret_levels->row_count = 0;
+    for (uint32_t i = 0; is_current && i < txn->counter_count; i++) {
+        const struct hr_txn_counter *counter = &txn->counters[i];
+        if (counter->has_row) {
+            fill_row(&counter->touch, &counter->row, false, &ret_levels->rows[ret_levels->row_count++]);
+        }
+    }
+    hr_decision_reduce(ret_levels, 0);
 }
 
 /* True for a limit that was added, or changed from shadow to enforced, after its owner answered. */

@@ -98,4 +98,7 @@ static inline bool hr_txn_is_current(const struct hr_commit_context *context, co
 bool hr_txn_decision(const struct hr_transaction *txn, const struct hr_touches *touches, struct hr_now now,
                      struct hr_decision *decision);
 
+/* The rows with which owners have answered a charge (hr_adjustment.ret_levels). None if the limits have changed. */
+void hr_txn_levels(const struct hr_transaction *txn, bool is_current, struct hr_decision *ret_levels);
+
 #endif

@@ -43,6 +43,8 @@ struct hr_held_row hr_standby_row(const struct hr_fallback_result *result)
         .asks_loan = hr_row_asks_loan(row),
         .has_lease = row->has_lease,
         .warning = row->warning,
+        .reached = row->reached,
+        .is_inexact = row->is_inexact,
         .reason = row->reason,
         .has_capacity = row->has_capacity,
         .capacity = row->has_capacity ? row->capacity : 0,

@@ -267,6 +267,13 @@ enum hr_err hr_wire_get_hold(struct hr_span body, struct hr_wire_hold *ret_hold)
 #define POLICY_HAS_CAPACITY 8U
 #define POLICY_HAS_EARNED 16U
 #define POLICY_HAS_MORE 32U
+#define POLICY_HAS_LEVELS 64U
+
+/* Bits 0 to 2: `warning`; 3 to 5: `reached`; 6: is_inexact. It is 0 or 1 if POLICY_WARNING says all. */
+static uint8_t levels_of(const struct hr_held_row *row)
+{
+    return (uint8_t)(row->warning | row->reached << 3 | row->is_inexact << 6);
+}
 
 static bool has_more(const struct hr_held_row *row)
 {
@@ -276,7 +283,8 @@ static bool has_more(const struct hr_held_row *row)
 static uint8_t policy_of(const struct hr_held_row *row)
 {
     return (uint8_t)(row->reason | (row->warning ? POLICY_WARNING : 0) | (row->has_capacity ? POLICY_HAS_CAPACITY : 0) |
-                     (row->earned != 0 ? POLICY_HAS_EARNED : 0) | (has_more(row) ? POLICY_HAS_MORE : 0));
+                     (row->earned != 0 ? POLICY_HAS_EARNED : 0) | (has_more(row) ? POLICY_HAS_MORE : 0) |
+                     (levels_of(row) > 1 ? POLICY_HAS_LEVELS : 0));
 }
 
 static bool has_numbers(const struct hr_held_row *row)
@@ -326,6 +334,9 @@ static void put_row(struct hr_le_writer *out, const struct hr_held_row *row)
         hr_le_write_i64(out, row->more_before_ms);
         hr_le_write_i64(out, row->more_after_ms);
     }
+    if (levels_of(row) > 1) {
+        hr_le_write_u8(out, levels_of(row));
+    }
 }
 
 static bool is_wait(int64_t ms)
@@ -337,15 +348,18 @@ static bool get_policy(struct hr_le_reader *in, struct hr_held_row *row)
 {
     uint8_t policy = hr_le_read_u8(in);
     row->reason = policy & POLICY_REASON_MASK;
-    row->warning = (policy & POLICY_WARNING) != 0;
     row->has_capacity = (policy & POLICY_HAS_CAPACITY) != 0;
     row->capacity = row->has_capacity ? hr_le_read_u64(in) : 0;
     row->earned = (policy & POLICY_HAS_EARNED) != 0 ? hr_le_read_u64(in) : 0;
     row->more_before_ms = (policy & POLICY_HAS_MORE) != 0 ? hr_le_read_i64(in) : 0;
     row->more_after_ms = (policy & POLICY_HAS_MORE) != 0 ? hr_le_read_i64(in) : 0;
+    const uint8_t levels = (policy & POLICY_HAS_LEVELS) != 0 ? hr_le_read_u8(in) : (policy & POLICY_WARNING) != 0;
+    row->warning = levels & HR_ROW_LEVEL_MASK;
+    row->reached = levels >> 3 & HR_ROW_LEVEL_MASK;
+    row->is_inexact = levels >> 6 != 0;
     return policy == policy_of(row) && row->earned <= HR_COST_MAX - row->capacity && row->reason != HR_REASON_RULE &&
            row->capacity <= HR_COST_MAX && is_wait(row->more_before_ms) && is_wait(row->more_after_ms) &&
-           !(has_more(row) && row->has_lease);
+           !(has_more(row) && row->has_lease) && levels == levels_of(row);
 }
 
 static bool get_row(struct hr_le_reader *in, struct hr_held_row *row)

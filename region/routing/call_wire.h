@@ -136,9 +136,8 @@ enum hr_held_result {
 struct hr_held_row {
     struct hr_id128 lease;
     bool allowed, has_lease, wants_share;
-    bool is_shared;             /* as in hr_row */
-    bool warning, has_capacity; /* likewise, and so are the next three */
-    uint8_t reason;
+    bool is_shared, has_capacity, is_inexact; /* as in hr_row */
+    uint8_t reason, warning, reached;         /* likewise; a node below level 5 gets only whether it warns */
     bool asks_loan, lends; /* limiter/decide/loan.h; set only in answer to terms that borrow or lend */
     int64_t loan_wait_ms;  /* if it lends */
     uint64_t capacity;
@@ -175,7 +174,7 @@ struct hr_wire_outcome {
 
 /* The largest HOLD, HELD and OUTCOME. */
 #define HR_HOLD_BYTES_MAX (48U + (24U + HR_TERMS_BYTES_MAX) * HR_TOUCHED_MAX)
-#define HR_HELD_BYTES_MAX (32U + 90U * HR_TOUCHED_MAX)
+#define HR_HELD_BYTES_MAX (32U + 91U * HR_TOUCHED_MAX)
 
 /* The largest overhead of one call or answer in a message. */
 #define HR_CALL_HEAD_BYTES (30U + HR_TEXT_HEAD_BYTES)

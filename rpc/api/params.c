@@ -972,7 +972,7 @@ struct hr_adjustment hr_method_adjustment(enum hr_method method, uint16_t status
     case HR_METHOD_RESET:
         return (struct hr_adjustment){.kind = HR_ADJUST_RESET};
     case HR_METHOD_REPORT:
-        return (struct hr_adjustment){HR_ADJUST_REPORT, status};
+        return (struct hr_adjustment){.kind = HR_ADJUST_REPORT, .status = status};
     case HR_METHOD_USAGE:
         return (struct hr_adjustment){.kind = HR_ADJUST_USAGE};
     default:

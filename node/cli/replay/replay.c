@@ -243,7 +243,8 @@ static enum hr_err call_limiter(struct hr_replay *replay, const struct hr_op *op
     if (op->kind == HR_OP_USAGE) {
         return hr_limiter_read(replay->limiter, &op->request, now, &replay->decision);
     }
-    return hr_limiter_adjust(replay->limiter, &op->request, (struct hr_adjustment){kinds[op->kind], op->status}, now);
+    const struct hr_adjustment adjustment = {.kind = kinds[op->kind], .status = op->status};
+    return hr_limiter_adjust(replay->limiter, &op->request, adjustment, now);
 }
 
 /* The limiter sweeps no more than a bounded part of the table. Here nobody waits: before a replay is stopped, all that

@@ -2,7 +2,7 @@
 import case
 import cluster
 import test_level_three
-from releases import released
+from releases import install, released
 
 
 class LevelFour(test_level_three.LevelThree):
@@ -17,6 +17,23 @@ class LevelFour(test_level_three.LevelThree):
         node.stop()
         self.start_new()
         self.verify(crashed=True, estimate=True)
+
+    def test_a_single_warn_at_works_beside_an_old_node(self):
+        region = case.Case.region(self, case.limits_file("name: a, key: [org], quota: 100/year, warn_at: 80%",
+                                                         "name: b, key: [user], quota: 1M/year"), deadline="1s")
+        install(region, self.release())
+        region.nodes[0].start()
+        install(region)
+        cluster.start_all(region.nodes[1:])
+        region.settle()
+        for i in range(60):
+            node, attributes = region.nodes[i % 3], {"org": f"o{i}", "user": f"u{i}"}
+            answers = [node.ask("check", attributes=attributes, cost=cost) for cost in (79, 1, 1)]
+            self.assertTrue(node.ask("charge", attributes=attributes, cost=19)["charged"])
+            answers.append(node.ask("check", attributes=attributes))
+            self.assertEqual(case.admitted(answers), 3)
+            self.assertEqual([one.get("warning") for one in answers], [None, True, True, None])
+            self.assertEqual(answers[1].get("warning_percent"), None if answers[1]["node"] == "n1" else 80)
 
 
 if __name__ == "__main__":

@@ -513,14 +513,15 @@ static void reserved_counters_are_never_hot(void **state)
 
 static void a_block_warns_by_its_level(void **state)
 {
-    static const char *const files[] = {BUCKET("quota: 100000/month, warn_at: 10%, audit: true"),
-                                        BUCKET("quota: 100000/month, warn_at: 10%") BY_COST};
+    static const char *const files[] = {BUCKET("quota: 100000/month, warn_at: [10%, 12%], audit: true"),
+                                        BUCKET("quota: 100000/month, warn_at: [10%, 12%]") BY_COST};
     for (uint32_t i = 0; i < COUNT(files); i++) {
         open_hot(files[i]);
         while (seen.admitted < 13000) {
             load(1);
             const struct hr_response_decision *answer = ask(find_holder(), costing(1));
             assert_int_equal(answer->warning, answer->rows[0].remaining <= 90000);
+            assert_int_equal(answer->warning_percent, answer->rows[0].remaining <= 88000 ? 12 : answer->warning * 10);
             assert_true(answer->warning ? seen.admitted > 8000 : seen.admitted < 11000);
         }
         assert_int_equal(totals().blocks, 2);

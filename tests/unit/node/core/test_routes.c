@@ -47,7 +47,7 @@ static const char policy_text[] =
     "- {name: foe, when: {p: pro, h: x}, action: deny}\n"
     "- {name: critical, when: {p: pro, n: '4'}, action: require_limit}\n"
     "limits:\n"
-    "- {name: bucket, key: [a], rate: 7/s, burst: 9, warn_at: 60%,\n"
+    "- {name: bucket, key: [a], rate: 7/s, burst: 9, warn_at: [30%, 60%, 100%],\n"
     "   overrides: [{when: {p: pro}, rate: 20/s, burst: 15}]}\n"
     "- {name: tokens, key: [b], rate: 20/s, cost: {from: n, default: 2}, count_denied: true,\n"
     "   overrides: [{when: {p: free}, rate: 10/s}]}\n"
@@ -133,8 +133,9 @@ static const char *difference(const struct hr_response_decision *got, const stru
     bool is_same = !got->degraded && got->allowed == expected->allowed && got->action == expected->action &&
                    hr_span_equal(got->decided_by, hr_decision_decider(expected)) &&
                    hr_span_equal(got->reason, hr_span_of(reason == NULL ? "" : reason)) &&
-                   got->warning == expected->warning && got->retry_after_ms == expected->retry_after_ms &&
-                   got->delay_ms == expected->delay_ms && (!detail || got->row_count == expected->row_count);
+                   got->warning == expected->warning && got->warning_percent == expected->warning_percent &&
+                   got->retry_after_ms == expected->retry_after_ms && got->delay_ms == expected->delay_ms &&
+                   (!detail || got->row_count == expected->row_count);
     for (uint32_t i = 0; detail && i < got->row_count && i < expected->row_count; i++) {
         if (!is_same_row(&got->rows[i], &expected->rows[i])) {
             return expected->rows[i].limit->name.at;

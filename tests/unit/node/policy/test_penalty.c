@@ -32,8 +32,8 @@ static void report(struct policy_node *at, const char *attributes, int times)
 {
     for (int i = 0; i < times; i++) {
         const struct hr_request request = request_of(attributes, 1);
-        assert_int_equal(hr_limiter_adjust(at->limiter, &request, (struct hr_adjustment){HR_ADJUST_REPORT, 401}, now),
-                         HR_OK);
+        assert_int_equal(
+            hr_limiter_adjust(at->limiter, &request, (struct hr_adjustment){HR_ADJUST_REPORT, 401, NULL}, now), HR_OK);
     }
 }
 
@@ -116,8 +116,9 @@ static void peeks_and_other_denials_and_statuses_are_no_strikes(void **state)
     for (int i = 0; i < 10; i++) {
         assert_false(take(&node, "user=ann x=y", 1));
         const struct hr_request request = request_of("user=ann", 1);
-        assert_int_equal(hr_limiter_adjust(node.limiter, &request, (struct hr_adjustment){HR_ADJUST_REPORT, 500}, now),
-                         HR_E_NOT_FOUND);
+        assert_int_equal(
+            hr_limiter_adjust(node.limiter, &request, (struct hr_adjustment){HR_ADJUST_REPORT, 500, NULL}, now),
+            HR_E_NOT_FOUND);
     }
     assert_true(take(&node, "user=ann", 10));
     for (int i = 0; i < 10; i++) {

@@ -444,6 +444,22 @@ static void a_row_has_the_waits_for_more_or_a_lease(void **state)
     assert_int_not_equal(hr_wire_get_held((struct hr_span){(const char *)bytes, out.used}, &read), HR_OK);
 }
 
+static void all_levels_of_a_row_arrive(void **state)
+{
+    static struct hr_wire_held sent = {.row_count = 1}, got;
+    uint8_t bytes[64];
+    (void)state;
+    for (uint8_t i = 0; i < 128; i++) {
+        const struct hr_held_row row = {.warning = i % 8, .reached = i / 8 % 8, .is_inexact = i >= 64};
+        struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
+        sent.rows[0] = row;
+        hr_wire_put_held(&out, &sent);
+        assert_int_equal(hr_wire_get_held((struct hr_span){(const char *)bytes, out.used}, &got), HR_OK);
+        assert_true(got.rows[0].warning == row.warning && got.rows[0].reached == row.reached &&
+                    got.rows[0].is_inexact == row.is_inexact);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -456,6 +472,7 @@ int main(void)
         cmocka_unit_test(a_counter_that_is_named_twice_is_refused),
         cmocka_unit_test(the_largest_messages_have_room),
         cmocka_unit_test(a_row_has_the_waits_for_more_or_a_lease),
+        cmocka_unit_test(all_levels_of_a_row_arrive),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
