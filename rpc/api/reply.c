@@ -165,7 +165,7 @@ void hr_pack_decision_as(struct hr_packer *packer, const struct hr_decision *dec
     bool has_reason = decision->reason != HR_REASON_NONE;
     bool is_degraded = form->degraded || hr_decision_is_presumed(decision);
     pack_head(packer, 7 + (uint32_t)form->detail + (uint32_t)is_degraded + (uint32_t)has_reason +
-                          (uint32_t)decision->warning + (remember_ms > 0));
+                          (uint32_t)decision->warning + (remember_ms > 0) + (decision->warning_percent > 0));
     pack_verdict(packer, decision);
     if (form->detail) {
         pack_rows(packer, decision);
@@ -178,6 +178,10 @@ void hr_pack_decision_as(struct hr_packer *packer, const struct hr_decision *dec
     if (decision->warning) {
         KEY(packer, "warning");
         hr_pack_bool(packer, true);
+    }
+    if (decision->warning_percent > 0) {
+        KEY(packer, "warning_percent");
+        hr_pack_whole(packer, decision->warning_percent);
     }
     if (is_degraded) {
         KEY(packer, "degraded");

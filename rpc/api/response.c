@@ -39,6 +39,7 @@
     X(DEGRADED, "degraded")          \
     X(REASON, "reason")              \
     X(REMEMBER, "remember_ms")       \
+    X(PERCENT, "warning_percent")    \
     X(WARNING, "warning")
 
 #define X(value, key) value,
@@ -215,6 +216,8 @@ static enum hr_err read_value(struct hr_unpacker *in, unsigned key, struct hr_re
         return hr_unpack_text(in, &decision->reason);
     case REMEMBER:
         return hr_unpack_signed(in, &decision->remember_ms);
+    case PERCENT:
+        return hr_unpack_whole(in, &decision->warning_percent);
     case WARNING:
         return hr_unpack_bool(in, &decision->warning);
     default:
@@ -289,6 +292,7 @@ enum hr_err hr_unpack_decision(struct hr_unpacker *unpacker, struct hr_response_
     enum hr_err err = hr_unpack_map(unpacker, &count);
     ret_decision->row_count = 0;
     ret_decision->remember_ms = 0;
+    ret_decision->warning_percent = 0;
     ret_decision->degraded = ret_decision->warning = false;
     ret_decision->reason = HR_SPAN("");
     bool is_usual = err == HR_OK && count >= REQUIRED_COUNT && read_usual(unpacker, ret_decision);

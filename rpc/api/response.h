@@ -44,6 +44,8 @@ struct hr_response_decision {
     struct hr_span node, region;
     int64_t retry_after_ms, delay_ms;
     int64_t remember_ms; /* 0: absent */
+
+    uint64_t warning_percent; /* likewise */
     uint32_t row_count;
     struct hr_response_row rows[HR_TOUCHED_MAX];
 };

@@ -85,6 +85,13 @@ static void add_terms(struct hr_map *map, const struct hr_explain *explain, cons
     if (limit->has_canary) {
         hr_map_add_text(map, "mode", hr_terms_mode(terms, limit) == HR_SHADOW ? "shadow" : "enforce");
     }
+    if (limit->warn_count > 0) {
+        struct hr_packer *levels = hr_map_add(map, "warn_at_ppm");
+        hr_pack_array(levels, limit->warn_count);
+        for (uint32_t i = 0; i < limit->warn_count; i++) {
+            hr_pack_whole(levels, limit->warn_ppm[i]);
+        }
+    }
     if (limit->penalty != NULL) {
         pack_penalty(hr_map_add(map, "penalty"), limit->penalty);
     }

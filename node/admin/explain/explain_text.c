@@ -223,6 +223,11 @@ static void print_terms(FILE *out, const struct hr_explain *explain, const struc
         (void)fputs(hr_terms_mode(terms, limit) == HR_SHADOW ? ": shadow for this key\n" : ": enforced for this key\n",
                     out);
     }
+    for (uint32_t i = 0; i < limit->warn_count; i++) {
+        (void)fputs(i == 0 ? "  warns at " : ", ", out);
+        print_percent(out, limit->warn_ppm[i]);
+        (void)fputs(i + 1 == limit->warn_count ? "\n" : "", out);
+    }
     if (limit->penalty != NULL) {
         print_penalty(out, limit->penalty);
     }

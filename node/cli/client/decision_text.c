@@ -80,6 +80,9 @@ static void print_verdict(FILE *out, const struct hr_response_decision *decision
     if (decision->warning) {
         print_painted(out, look->colour, YELLOW, ", with a warning: a limit is nearly spent");
     }
+    if (decision->warning_percent > 0) {
+        (void)fprintf(out, " (%" PRIu64 "%%)", decision->warning_percent);
+    }
     (void)fputc('\n', out);
 }
 
@@ -236,6 +239,9 @@ void hr_decision_print_json(FILE *out, const struct hr_response_decision *decisi
         hr_text_print_json(out, decision->reason);
     }
     (void)fputs(decision->warning ? ",\"warning\":true" : "", out);
+    if (decision->warning_percent > 0) {
+        (void)fprintf(out, ",\"warning_percent\":%" PRIu64, decision->warning_percent);
+    }
     (void)fprintf(out, ",\"retry_after_ms\":%" PRId64 ",\"delay_ms\":%" PRId64 ",\"limits\":[",
                   decision->retry_after_ms, decision->delay_ms);
     for (uint32_t i = 0; i < decision->row_count; i++) {

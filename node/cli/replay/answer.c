@@ -61,6 +61,10 @@ static void put_decision(struct hr_packer *out, const struct hr_decision *decisi
     if (decision->warning) {
         HR_JSON_PUT(out, ",\"warning\":true");
     }
+    if (decision->warning_percent > 0) {
+        HR_JSON_PUT(out, ",\"warning_percent\":");
+        hr_json_whole(out, decision->warning_percent);
+    }
     HR_JSON_PUT(out, ",\"retry_after_ms\":");
     put_signed(out, decision->retry_after_ms);
     HR_JSON_PUT(out, ",\"delay_ms\":");

@@ -134,13 +134,14 @@ static bool read_want(struct hr_cases_reader *r, hr_doc_node node, const char *n
 struct want_keys {
     const char *what;
     uint32_t count;
-    enum hr_want_field fields[7];
+    enum hr_want_field fields[8];
 };
 
 static const struct want_keys decision_keys = {
     "what is expected of a request",
-    7,
-    {HR_WANT_ALLOWED, HR_WANT_DOES, HR_WANT_DECIDED_BY, HR_WANT_WHY, HR_WANT_WARNING, HR_WANT_RETRY, HR_WANT_DELAY},
+    8,
+    {HR_WANT_ALLOWED, HR_WANT_DOES, HR_WANT_DECIDED_BY, HR_WANT_WHY, HR_WANT_WARNING, HR_WANT_PERCENT, HR_WANT_RETRY,
+     HR_WANT_DELAY},
 };
 static const struct want_keys counts_keys = {
     "what is expected of many requests",

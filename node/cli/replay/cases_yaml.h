@@ -37,6 +37,7 @@ enum hr_want_kind {
     X(HR_WANT_DECIDED_BY, "decided_by", HR_WANT_NAME)    \
     X(HR_WANT_WHY, "reason", HR_WANT_REASON)             \
     X(HR_WANT_WARNING, "warning", HR_WANT_BOOL)          \
+    X(HR_WANT_PERCENT, "warning_percent", HR_WANT_COUNT) \
     X(HR_WANT_RETRY, "retry_after_ms", HR_WANT_WAIT)     \
     X(HR_WANT_DELAY, "delay_ms", HR_WANT_COUNT)          \
     X(HR_WANT_ALLOWED_COUNT, "allowed", HR_WANT_COUNT)   \

@@ -175,6 +175,8 @@ static int64_t outcome_value(const struct run *run, const struct outcome *outcom
         return decision->reason;
     case HR_WANT_WARNING:
         return decision->warning;
+    case HR_WANT_PERCENT:
+        return decision->warning_percent;
     case HR_WANT_RETRY:
         return decision->retry_after_ms;
     case HR_WANT_DELAY:

@@ -50,7 +50,8 @@ class Replay(cli.Case):
             '{"allowed":true,"action":"allow","decided_by":"partners","reason":"rule","retry_after_ms":0,"delay_ms":0,'
             '"limits":[]}',
             '{"removed":true}', '{"set":true}', '{"charged":true}', '{"refunded":true}',
-            '{"allowed":true,"action":"allow","decided_by":null,"warning":true,"retry_after_ms":0,"delay_ms":0,'
+            '{"allowed":true,"action":"allow","decided_by":null,"warning":true,"warning_percent":80,'
+            '"retry_after_ms":0,"delay_ms":0,'
             '"limits":[{"name":"ladder","allowed":true,"mode":"enforce","limit":10,"remaining":1,"retry_after_ms":0,'
             '"reset_after_ms":86400000}]}',
             '{"reported":true}', '{"reset":true}'])

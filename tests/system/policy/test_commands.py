@@ -57,7 +57,7 @@ class Commands(case.Case):
         self.says(1, "check org=a --cost 0", 1, "denied by tokens, retry after ")
         self.says(2, "refund org=a --cost 5 --age 2d", 1, "there was nothing to give back\n")
         self.says(2, "refund org=a --cost 4 --age 1s --json", 0, '{"refunded":true}\n')
-        self.says(0, "check org=a", 0, "allowed, with a warning: a limit is nearly spent\n")
+        self.says(0, "check org=a", 0, "allowed, with a warning: a limit is nearly spent (80%)\n")
         self.says(0, "charge org=a --limits nothing", 2, "headroom: NOT_FOUND: ")
 
         self.says(0, "report user=u --status 401", 0, "reported\n")
