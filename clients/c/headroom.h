@@ -92,6 +92,8 @@ struct headroom_decision {
     const struct headroom_limit *const *limits;
     size_t limit_count;
     bool remembered; /* the library has repeated a recent denial of the same request, without asking a node */
+
+    int64_t warning_percent; /* with `warning`: the highest level of warn_at that is reached; 0: not known */
 };
 
 struct headroom;

@@ -16,6 +16,8 @@ type Decision struct {
 	Warning    bool          // The request is admitted, and a limit has reached its warn_at.
 	Limits     []Limit       // One for each limit that applies.
 
+	WarningPercent int // With Warning, the highest level of warn_at that is reached. Zero if not known.
+
 	Node, Region string // Where it was decided.
 	Degraded     bool   // The owner of a counter could not be asked.
 	Remembered   bool   // The client has repeated a recent denial of the same request, without asking a node.
@@ -78,6 +80,8 @@ func readAnswer(v *wire.Value) (a answer) {
 			a.Reason = Reason(v.Text())
 		case "warning":
 			a.Warning = v.Bool()
+		case "warning_percent":
+			a.WarningPercent = int(v.Int())
 		case "limits":
 			a.Limits = list(readLimit)(v)
 		case "node":

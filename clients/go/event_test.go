@@ -52,6 +52,20 @@ func TestEvents(t *testing.T) {
 	}
 }
 
+func TestEventHasTheLevelOfAWarning(t *testing.T) {
+	var got []int
+	node := headroomtest.StartNode(t, `limits: [{name: yearly, key: api_key, quota: 10/year, warn_at: [80%, 100%]}]`)
+	client := nodetest.Client(t, headroom.Config{OnEvent: func(_ context.Context, e headroom.Event) {
+		got = append(got, e.Decision.WarningPercent)
+	}}, node.Address)
+	for _, cost := range []int64{7, 1, 2} {
+		client.Check(context.Background(), key, headroom.Cost(cost))
+	}
+	if fmt.Sprint(got) != "[0 80 100]" {
+		t.Errorf("the levels are %v", got)
+	}
+}
+
 func TestFailedReleaseIsAnEvent(t *testing.T) {
 	events := make(chan headroom.Event, 100)
 	node := headroomtest.StartNode(t, limits)

@@ -37,6 +37,8 @@ export interface Decision {
   /** It is "full" if the node has no room for the request, as after a flood of new keys. */
   readonly reason?: "rule" | "challenge" | "block" | "full";
   readonly warning: boolean;
+  /** With `warning`, the highest level of `warn_at` that is reached. */
+  readonly warningPercent?: number;
   readonly limits: readonly Limit[];
   readonly node?: string;
   readonly region?: string;
@@ -67,6 +69,7 @@ export function readDecision(result: unknown, method = "check"): Decision {
     decidedBy: optional(text, fields.decided_by),
     reason: optional(text, fields.reason) as Decision["reason"],
     warning: fields.warning === true,
+    ...(fields.warning_percent !== undefined && { warningPercent: integer(fields.warning_percent) }),
     limits: method === "throttle" ? limits.map((limit) => ({ ...limit, throttle: true })) : limits,
     node: text(fields.node),
     region: text(fields.region),

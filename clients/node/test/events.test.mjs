@@ -15,6 +15,7 @@ const LIMITS = `limits:
   - {name: key, key: api_key, rate: 1/h}
   - {name: camel, key: api_key, when: {path: /getUser}, rate: 1/h}
   - {name: slot, key: job, slots: 1}
+  - {name: yearly, key: org, quota: 10/year, warn_at: [80%, 100%]}
 `;
 const node = await startNode(LIMITS);
 after(node.stop);
@@ -39,6 +40,13 @@ test("each decision is one event, and other calls are one only if they fail", as
   await assert.rejects(client.charge(key, { limits: ["misspelt"] }));
   await assert.rejects(client.check({ api_key: () => {} }));
   assert.deepEqual(take().map(String), ["charge,,NOT_FOUND", "check,,INVALID_ARGUMENT"]);
+});
+
+test("an event has the level of a warning, and the customer", async () => {
+  const { client, events } = observed();
+  for (const cost of [7, 1, 2]) await client.check({ org: "acme" }, { cost });
+  const seen = events.map(({ attributes, decision }) => [attributes.org, decision.warningPercent]);
+  assert.deepEqual(seen, [["acme", undefined], ["acme", 80], ["acme", 100]]);
 });
 
 test("a request is one event, in its own context, however many checks it takes", async (t) => {

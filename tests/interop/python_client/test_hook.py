@@ -16,7 +16,7 @@ from support import PATIENT, ROOT, NodeCase, new_key, with_both_clients
 
 
 class Hook(NodeCase):
-    LIMITS = "limits: [{name: one, key: k, rate: 1/d}]"
+    LIMITS = "limits: [{name: one, key: k, rate: 1/d}, {name: yearly, key: org, quota: 10/year, warn_at: [80%, 100%]}]"
 
     @with_both_clients
     def test_each_decision_is_one_event_and_a_probe_is_none(self, connect):
@@ -31,6 +31,15 @@ class Hook(NodeCase):
                           ("check", False, None)])
         self.assertEqual(events[0].attributes, key)
         self.assertGreater(events[0].duration, 0)
+
+    @with_both_clients
+    def test_an_event_has_the_level_of_a_warning_and_the_customer(self, connect):
+        events, org = [], new_key()
+        client = connect(on_event=events.append)
+        for cost in 7, 1, 2:
+            client.check({"org": org}, cost=cost)
+        self.assertEqual([(event.attributes["org"], event.decision.warning_percent) for event in events],
+                         [(org, 0), (org, 80), (org, 100)])
 
     def test_attributes_are_text_and_the_hook_s_own(self):
         def hook(event):

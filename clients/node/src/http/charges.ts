@@ -120,7 +120,9 @@ export class Charges {
     const own = new Set(decision.limits.map(({ name }) => name));
     const earlier = this.#latest().map(({ limit }) => limit).filter(({ name }) => !own.has(name));
     const warning = decision.warning || (decision.allowed && this.#warning);
-    return { ...decision, warning, limits: [...earlier, ...decision.limits] };
+    const percents = this.#charges.map(({ checked }) => checked.decision.warningPercent ?? 0);
+    const warningPercent = decision.allowed ? Math.max(decision.warningPercent ?? 0, ...percents) : 0;
+    return { ...decision, warning, ...(warningPercent > 0 && { warningPercent }), limits: [...earlier, ...decision.limits] };
   }
 
   #latest(): Charge[] {

@@ -136,4 +136,4 @@ def _peek(core: Failover, params: Params, **more: object) -> Steps[Event]:
 
 def _as_paid(event: Event, peek: Decision) -> Event:
     return replace(event, decision=Decision(allowed=True, warning=peek.warning, node=peek.node, region=peek.region,
-                                            degraded=peek.degraded))
+                                            degraded=peek.degraded, warning_percent=peek.warning_percent))

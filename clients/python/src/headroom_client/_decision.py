@@ -89,6 +89,8 @@ class Decision:
     """Why no node decided. If this is set, `allowed` comes from the client's `fail` option."""
     remembered: bool = field(default=False, compare=False)
     """The client has repeated a recent denial of the same request, without asking a node."""
+    warning_percent: int = 0
+    """With `warning`, the highest level of warn_at that is reached."""
 
     __setstate__ = _unpickle
 
@@ -113,6 +115,7 @@ class Decision:
             decided_by=result.get("decided_by"),
             reason=result.get("reason"),
             warning=result.get("warning", False),
+            warning_percent=result.get("warning_percent", 0),
             limits=tuple(Limit.from_wire(row, windows=windows) for row in result.get("limits", ())),
             node=result["node"],
             region=result["region"],
