@@ -5,7 +5,7 @@ _headroom_options() {
     local common='--help --version' ask='--node --profile --timeout --token --tls --tls-ca --tls-cert --tls-key --json'
     case $1 in
     audit)
-        echo "--since --until --denied --admitted --changes --last --this-node --all-regions" \
+        echo "--since --until --denied --admitted --changes --warnings --follow --last --this-node --all-regions" \
             "--config --file --secret-file --limits $ask $common"
         ;;
     check) echo "--cost --max-wait --id $ask $common" ;;
