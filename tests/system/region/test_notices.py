@@ -1,4 +1,5 @@
 """Levels of warn_at on real nodes: in decisions, in the decision log, and at the webhook of docs/examples/notices."""
+import collections
 import http.server
 import json
 import os
@@ -99,7 +100,8 @@ class Notices(case.Case):
 
         for _ in range(100):
             nodes[0].ask("check", attributes={"org": "steps0"})
-        self.assertEqual(len(entries(nodes)), len(logged))
+        repeats = collections.Counter((entry["node"], entry["id"]) for entry in entries(nodes))
+        self.assertLessEqual(max(repeats.values()), 2, "each of a node's two workers logs an id once")
 
         for amount, cost in (200, 199), (200, 1), (400, 1), (400, 197):
             self.assertTrue(nodes[0].ask("check", attributes={"buyer": "b", "amount": amount}, cost=cost)["allowed"])
@@ -205,10 +207,36 @@ class Notices(case.Case):
         for wrong in ("--last", "1"), ("--until", "1h"), ("--since", "soon"), ("--warnings", "--denied"):
             self.assertEqual(run("--follow", *wrong).returncode, 2, wrong)
 
+    def test_what_the_disk_or_the_queue_refuses_comes_with_the_next_request(self):
+        node = self.start(1, audit="{buffer: 64KiB}").nodes[0]
+        pool, log = self.pool([node]), pathlib.Path(node.data, "audit.jsonl")
+        orgs = [f"{i:01000}" for i in range(400)]  # their entries fill the queue many times over
+
+        def logged(org):
+            node.ask("check", attributes={"org": org}, cost=0)
+            return any(entry.get("percent") == 80 for entry in map(json.loads, node.ask(
+                "audit.search", kind="thresholds", attributes={"org": org})["lines"]))
+
+        log.unlink()
+        log.mkdir()
+        node.ask("check", attributes={"org": "disk"}, cost=800)
+        cluster.until("the write fails", lambda: "event=audit_failing" in node.read_log())
+        log.rmdir()
+        cluster.until("it is logged again", lambda: logged("disk"))
+
+        def have_entries(cost):
+            pool.ask_all([(0, "check", case.check({"org": org}, cost)) for org in orgs])
+            return {entry["attributes"]["org"] for entry in entries([node]) if "id" in entry} >= set(orgs)
+
+        self.assertFalse(have_entries(1000), "the queue has not overflowed")
+        cluster.until("all have an entry", lambda: have_entries(0))
+
     def test_a_node_without_a_log_says_so_and_still_warns(self):
         node = self.start(1, audit="false").nodes[0]
         self.assertEqual(node.ask("check", attributes={"org": "a"}, cost=800)["warning_percent"], 80)
         self.assertRegex(node.read_log(), "event=not_audited .*warn_at")
+        check = [os.path.join(case.OPTIONS.build, "headroom"), "config", "check", node.file]
+        self.assertIn("no threshold is logged", subprocess.check_output(check, text=True, timeout=20))
 
 
 if __name__ == "__main__":

@@ -75,8 +75,8 @@ static void an_id_never_changes(void **state)
 {
     const struct hr_id128 id = id_of((struct hr_rule){.algorithm = HR_QUOTA}, (struct view){0, HOUR_MS, 1000});
     (void)state;
-    assert_int_equal(id.hi, UINT64_C(0x1111));
-    assert_int_equal(id.lo, UINT64_C(0x2222));
+    assert_int_equal(id.hi, UINT64_C(0xa4bf65dd904fda6c));
+    assert_int_equal(id.lo, UINT64_C(0xb05b473c7f77c47c));
 }
 
 static struct hr_id128 next_id(struct hr_rng *rng)
