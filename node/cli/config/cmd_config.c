@@ -59,6 +59,12 @@ static struct hr_limits_file *read_limits(const char *path, const struct hr_node
         return NULL;
     }
     hr_notes_add_limits(notes, file, region_count);
+    for (uint32_t i = 0; node != NULL && !node->audit.is_on && i < file->limit_count; i++) {
+        if (file->limits[i].warn_count > 0) {
+            hr_notes_add(notes, "a limit has warn_at, but with audit: false no threshold is logged");
+            break;
+        }
+    }
     if (node != NULL) {
         hr_notes_add_gateways(notes, file,
                               (struct hr_gateway_doors){.has_forward_auth = node->listen.api.host[0] != '\0',

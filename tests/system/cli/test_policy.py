@@ -192,6 +192,7 @@ monthly: touched
   key org: it is "acme"
   override 2: limit 100000
     when plan is "pro": holds, it is "pro"
+  warns at 80%
 touched: 2 of 2 limits
 """)
 
