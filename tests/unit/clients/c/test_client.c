@@ -85,12 +85,11 @@ static void a_header_that_claims_too_much_is_refused_at_once(void **state)
 /* In octal, because a hexadecimal escape would swallow the letters after it. */
 static void every_member_of_a_decision_is_read(void **state)
 {
-    static const char encoded[] =
-        "\212\257warning_percent\120"
-        "\247allowed\302\250degraded\303\247warning\303\256retry_after_ms\377\250delay_ms\007"
-        "\252decided_by\241a\246reason\245block\245added\220\246limits\221"
-        "\210\244name\241b\247allowed\303\244mode\246shadow\245limit\012\251remaining\011"
-        "\256retry_after_ms\002\256reset_after_ms\003\245lease\241c";
+    static const char encoded[] = "\212\257warning_percent\120"
+                                  "\247allowed\302\250degraded\303\247warning\303\256retry_after_ms\377\250delay_ms\007"
+                                  "\252decided_by\241a\246reason\245block\245added\220\246limits\221"
+                                  "\210\244name\241b\247allowed\303\244mode\246shadow\245limit\012\251remaining\011"
+                                  "\256retry_after_ms\002\256reset_after_ms\003\245lease\241c";
     struct msgpack_zone *arena = hrc_arena_new();
     struct headroom_decision decision;
     (void)state;
