@@ -33,6 +33,9 @@ struct hr_adjustment {
     /* Of a report: an HTTP status, or HR_STATUS_TIMEOUT. A refund with one other than 0 is only for the limits whose
      * refund_on has it. */
     uint16_t status;
+
+    /* Optional. A charge that succeeds writes its counters' rows here, or none if none has reached its warn_at. */
+    struct hr_decision *ret_levels;
 };
 
 /* The status of a request whose client hung up. The work may be done, so it never refunds. */

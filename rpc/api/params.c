@@ -972,13 +972,13 @@ struct hr_adjustment hr_method_adjustment(enum hr_method method, uint16_t status
 {
     switch ((int)method) {
     case HR_METHOD_REFUND:
-        return (struct hr_adjustment){HR_ADJUST_REFUND, status};
+        return (struct hr_adjustment){.kind = HR_ADJUST_REFUND, .status = status};
     case HR_METHOD_CHARGE:
         return (struct hr_adjustment){.kind = HR_ADJUST_CHARGE};
     case HR_METHOD_RESET:
         return (struct hr_adjustment){.kind = HR_ADJUST_RESET};
     case HR_METHOD_REPORT:
-        return (struct hr_adjustment){HR_ADJUST_REPORT, status};
+        return (struct hr_adjustment){.kind = HR_ADJUST_REPORT, .status = status};
     case HR_METHOD_USAGE:
         return (struct hr_adjustment){.kind = HR_ADJUST_USAGE};
     default:

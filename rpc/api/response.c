@@ -40,6 +40,7 @@
     X(REASON, "reason")              \
     X(REMEMBER, "remember_ms")       \
     X(REFUNDABLE, "refundable")      \
+    X(PERCENT, "warning_percent")    \
     X(WARNING, "warning")
 
 #define X(value, key) value,
@@ -218,6 +219,8 @@ static enum hr_err read_value(struct hr_unpacker *in, unsigned key, struct hr_re
         return hr_unpack_signed(in, &decision->remember_ms);
     case REFUNDABLE:
         return hr_unpack_bool(in, &decision->refundable);
+    case PERCENT:
+        return hr_unpack_whole(in, &decision->warning_percent);
     case WARNING:
         return hr_unpack_bool(in, &decision->warning);
     default:
@@ -292,6 +295,7 @@ enum hr_err hr_unpack_decision(struct hr_unpacker *unpacker, struct hr_response_
     enum hr_err err = hr_unpack_map(unpacker, &count);
     ret_decision->row_count = 0;
     ret_decision->remember_ms = 0;
+    ret_decision->warning_percent = 0;
     ret_decision->degraded = ret_decision->warning = false;
     ret_decision->reason = HR_SPAN("");
     ret_decision->refundable = false;

@@ -89,6 +89,13 @@ static void add_terms(struct hr_map *map, const struct hr_explain *explain, cons
     if (limit->refund_on != NULL) {
         hr_pack_status_set(hr_map_add(map, "refund_on"), limit->refund_on);
     }
+    if (limit->warn_count > 0) {
+        struct hr_packer *levels = hr_map_add(map, "warn_at_ppm");
+        hr_pack_array(levels, limit->warn_count);
+        for (uint32_t i = 0; i < limit->warn_count; i++) {
+            hr_pack_whole(levels, limit->warn_ppm[i]);
+        }
+    }
     if (limit->penalty != NULL) {
         pack_penalty(hr_map_add(map, "penalty"), limit->penalty);
     }

@@ -45,6 +45,7 @@ static void exactly_the_released_keys_are_of_level_three(void **state)
 #define SAMPLE_cap "\245loose"
 #define SAMPLE_on_partition "\245whole"
 #define SAMPLE_durability "\246memory"
+#define SAMPLE_starts "\251first_use"
 #define SAMPLE_attributes "\201\241a\241b"
 #define SAMPLE_key_costs "\201\241a\002"
 #define SAMPLE_actuals SAMPLE_key_costs
