@@ -19,6 +19,11 @@ static int64_t wall_s(struct hr_wall wall)
     return wall.ns / HR_NS_PER_S;
 }
 
+static int64_t anchored_period(bool is_weekly, int64_t day, uint8_t anchor)
+{
+    return is_weekly ? hr_anchored_week(day, anchor) : hr_anchored_month(day, anchor);
+}
+
 void hr_quota_clock_set(struct hr_quota_clock *clock, const struct hr_rule *rule, struct hr_wall wall)
 {
     int64_t at_s = wall_s(wall);
@@ -27,13 +32,14 @@ void hr_quota_clock_set(struct hr_quota_clock *clock, const struct hr_rule *rule
     }
     if (at_s < clock->current.begin_s || at_s >= clock->current.end_s) {
         clock->current = hr_period_at(rule->zone, rule->unit, at_s);
+        clock->is_weekly = rule->unit == HR_ANCHORED_WEEK;
     }
 }
 
 /* If the counter has spent anything, the floor becomes the period after its own, so that no unit is granted twice. */
 void hr_quota_clock_forget(struct hr_quota_clock *clock, const struct hr_rule *rule, const struct hr_quota *quota)
 {
-    if (rule->unit == HR_ANCHORED_MONTH && quota->used == 0) {
+    if (hr_unit_is_anchored(rule->unit) && quota->used == 0) {
         return; /* its period number refers to a future day */
     }
     int64_t first = quota->period;
@@ -61,7 +67,9 @@ bool hr_quota_is_over(const struct hr_quota_clock *clock, int64_t period)
 int64_t hr_quota_period_at(const struct hr_rule *rule, uint8_t anchor_day, int64_t at_s)
 {
     int64_t number = hr_period_at(rule->zone, rule->unit, hr_max(at_s, (int64_t)0)).number;
-    return rule->unit == HR_ANCHORED_MONTH ? hr_anchored_month(hr_floor_div(number, HR_ANCHORS), anchor_day) : number;
+    return hr_unit_is_anchored(rule->unit)
+               ? anchored_period(rule->unit == HR_ANCHORED_WEEK, hr_floor_div(number, HR_ANCHORS), anchor_day)
+               : number;
 }
 
 int64_t hr_quota_next_period(const struct hr_quota_clock *clock, const struct hr_rule *rule, int64_t period)
@@ -73,7 +81,7 @@ int64_t hr_quota_next_period(const struct hr_quota_clock *clock, const struct hr
 
 bool hr_quota_is_current(const struct hr_quota *quota, const struct hr_rule *rule, const struct hr_quota_clock *clock)
 {
-    return rule->unit != HR_ANCHORED_MONTH && quota->period == clock->current.number &&
+    return !hr_unit_is_anchored(rule->unit) && quota->period == clock->current.number &&
            quota->period == entry_period(clock);
 }
 
@@ -98,17 +106,17 @@ HR_APART void hr_quota_set_anchor(struct hr_quota *quota, const struct hr_quota_
     if (quota->period >= entry && own != day) {
         int64_t spent_on =
             own == 0 && quota->used > 0 ? hr_floor_div(quota->period, HR_ANCHORS) - UNANCHORED_DAYS : today;
-        quota->period = hr_anchored_month(spent_on, day);
+        quota->period = anchored_period(clock->is_weekly, spent_on, day);
     }
     if (quota->period < entry) {
-        *quota = (struct hr_quota){.period = hr_anchored_month(today, day)};
+        *quota = (struct hr_quota){.period = anchored_period(clock->is_weekly, today, day)};
     }
 }
 
 /* The period for a count that is converted from another calendar, given the current period. */
 static int64_t period_for_count(const struct hr_rule *rule, int64_t current)
 {
-    return rule->unit == HR_ANCHORED_MONTH ? current + (int64_t)UNANCHORED_DAYS * HR_ANCHORS : current;
+    return hr_unit_is_anchored(rule->unit) ? current + (int64_t)UNANCHORED_DAYS * HR_ANCHORS : current;
 }
 
 /* Snapshots of protocol level 0 have only the zone file's digest, which a tzdata update changes. In a hand-over from
@@ -130,7 +138,7 @@ static void advance(union hr_state *state, const struct hr_rule *rule, const str
         entry = context->clock->current.number;
         is_new = state->quota.period != entry;
     }
-    if ((state->quota.period < entry || is_new) && rule->unit == HR_ANCHORED_MONTH) {
+    if ((state->quota.period < entry || is_new) && hr_unit_is_anchored(rule->unit)) {
         hr_quota_set_anchor(&state->quota, context->clock, 0);
     } else if (state->quota.period < entry || is_new) {
         state->quota = (struct hr_quota){.period = entry};
@@ -157,6 +165,9 @@ static void give_back(union hr_state *state, const struct hr_rule *rule, uint64_
 
 static int64_t reset_ms(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)
 {
+    if (rule->unit == HR_LIFETIME) {
+        return HR_NEVER_MS;
+    }
     struct hr_period period = context->clock->current;
     if (state->quota.period != period.number) {
         period = hr_period_numbered(rule->zone, rule->unit, state->quota.period);
@@ -202,6 +213,9 @@ static bool is_valid(const struct hr_counter_snapshot *snapshot)
 {
     int64_t period = (int64_t)snapshot->words[0];
     if ((snapshot->rate == HR_MONTH || snapshot->rate == HR_YEAR) && snapshot->words[0] > MONTH_NUMBER_MAX) {
+        return false;
+    }
+    if (snapshot->rate == HR_LIFETIME && period != 0 && period != hr_period_at(NULL, HR_LIFETIME, 0).number) {
         return false;
     }
     return snapshot->words[1] <= HR_COST_MAX && period > -2 * HR_S_PER_DAY && period <= HR_TIME_NS_MAX / HR_NS_PER_S;

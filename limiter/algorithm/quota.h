@@ -2,7 +2,7 @@
  *
  * A counter stores the number of its period (calendar/calendar.h) and only moves forward, so a wall clock that steps
  * back does not reopen a spent period. A limit's current period changes at most once an hour, and is cached in struct
- * hr_quota_clock.
+ * hr_quota_clock. A lifetime is a period like the others, except that the time until its end is HR_NEVER_MS.
  *
  * Thread: the caller's. Pure. Preconditions as in algorithm.h; the wall time lies in [0, HR_TIME_NS_MAX]. */
 #ifndef HR_LIMITER_ALGORITHM_QUOTA_H
@@ -27,8 +27,9 @@ struct hr_quota_clock {
     struct hr_period current; /* the period of the last wall time seen */
     int64_t floor;            /* counters of earlier periods were dropped, so new counters start here or later */
     bool has_floor;
-    uint8_t anchor_day;   /* HR_ANCHORED_MONTH: the default anchor day, 1 to 31 */
+    uint8_t anchor_day;   /* of an anchored unit: the default anchor day */
     bool is_anchor_fixed; /* anchor_day applies to all counters */
+    bool is_weekly;       /* anchor days are weekdays */
 
     /* Of a dormant counter's zone only the id is known, and the digest in its rule's period_ns. The clock then runs as
      * in the last zone of the world, so that no period ends early. */
@@ -44,11 +45,11 @@ void hr_quota_clock_set(struct hr_quota_clock *clock, const struct hr_rule *rule
  * periods. */
 void hr_quota_clock_forget(struct hr_quota_clock *clock, const struct hr_rule *rule, const struct hr_quota *quota);
 
-/* For HR_ANCHORED_MONTH, before advance: sets the counter's anchor day, and keeps what it has spent. Day 0 keeps the
+/* For an anchored unit, before advance: sets the counter's anchor day, and keeps what it has spent. Day 0 keeps the
  * counter's anchor day. */
 void hr_quota_set_anchor(struct hr_quota *quota, const struct hr_quota_clock *clock, uint8_t day);
 
-/* Extracts the anchor day from the number of an anchored month. */
+/* Extracts the anchor day from the number of an anchored month or week. */
 uint8_t hr_quota_anchor_of(int64_t period);
 
 /* True if a counter of this period counts as untouched. */

@@ -7,6 +7,8 @@
 
 #define S_PER_HOUR INT64_C(3600)
 
+static const struct hr_period lifetime = {.number = 1, .begin_s = 0, .end_s = HR_TIME_NS_MAX / HR_NS_PER_S + 1};
+
 /* --- days, weeks, months and years --- */
 
 /* Day 0, 1970-01-01, was a Thursday, so week 0 began three days earlier. */
@@ -73,7 +75,7 @@ static struct hr_period dates_numbered(const struct hr_zone *zone, enum hr_calen
     };
 }
 
-/* --- anchored months --- */
+/* --- anchored months and weeks --- */
 
 static int64_t anchor_date(int64_t month, uint8_t anchor)
 {
@@ -88,11 +90,20 @@ int64_t hr_anchored_month(int64_t day, uint8_t anchor)
     return (next - 1) * HR_ANCHORS + anchor;
 }
 
-static struct hr_period anchored_numbered(const struct hr_zone *zone, int64_t number)
+int64_t hr_anchored_week(int64_t day, uint8_t anchor)
+{
+    int64_t first = first_day(HR_WEEK, number_of_day(HR_WEEK, day - anchor + 1)) + anchor - 1;
+    return (first + 6) * HR_ANCHORS + anchor;
+}
+
+static struct hr_period anchored_numbered(const struct hr_zone *zone, enum hr_calendar_unit unit, int64_t number)
 {
     int64_t last = hr_floor_div(number, HR_ANCHORS);
     uint8_t anchor = (uint8_t)hr_floor_mod(number, HR_ANCHORS);
-    int64_t first = anchor == 0 ? last : anchor_date(number_of_day(HR_MONTH, last + 1) - 1, anchor);
+    int64_t first = last;
+    if (anchor != 0) {
+        first = unit == HR_ANCHORED_WEEK ? last - 6 : anchor_date(number_of_day(HR_MONTH, last + 1) - 1, anchor);
+    }
     return (struct hr_period){
         .number = number,
         .begin_s = first_instant(zone, first * HR_S_PER_DAY),
@@ -153,18 +164,20 @@ static struct hr_period hour_at(const struct hr_zone *zone, int64_t at_s)
 
 HR_APART struct hr_period hr_period_at(const struct hr_zone *zone, enum hr_calendar_unit unit, int64_t at_s)
 {
-    if (unit == HR_HOUR) {
-        return hour_at(zone, at_s);
+    if (unit == HR_HOUR || unit == HR_LIFETIME) {
+        return hr_period_numbered(zone, unit, at_s);
     }
     int64_t day = hr_floor_div(latest_local(zone, at_s), HR_S_PER_DAY);
-    return unit == HR_ANCHORED_MONTH ? anchored_numbered(zone, day * HR_ANCHORS)
-                                     : dates_numbered(zone, unit, number_of_day(unit, day));
+    return hr_period_numbered(zone, unit, hr_unit_is_anchored(unit) ? day * HR_ANCHORS : number_of_day(unit, day));
 }
 
 struct hr_period hr_period_numbered(const struct hr_zone *zone, enum hr_calendar_unit unit, int64_t number)
 {
-    if (unit == HR_ANCHORED_MONTH) {
-        return anchored_numbered(zone, number);
+    if (unit == HR_LIFETIME) {
+        return lifetime;
+    }
+    if (hr_unit_is_anchored(unit)) {
+        return anchored_numbered(zone, unit, number);
     }
     return unit == HR_HOUR ? hour_at(zone, number) : dates_numbered(zone, unit, number);
 }

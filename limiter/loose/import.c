@@ -391,7 +391,7 @@ static union hr_state current_state(struct hr_limiter *limiter, struct hr_cell *
                                     const struct hr_usage_report *report, const struct hr_context *context)
 {
     const struct hr_rule *rule = &hr_cell_version(limiter, cell)->rule;
-    bool follows = rule->unit == HR_ANCHORED_MONTH && report->period >= context->clock->current.number &&
+    bool follows = hr_unit_is_anchored(rule->unit) && report->period >= context->clock->current.number &&
                    (!report->is_resync || hr_state_is_untouched(&cell->state, rule, context));
     if (follows) {
         hr_cell_move_anchor(limiter, cell, hr_quota_anchor_of(report->period), context);

@@ -62,7 +62,7 @@ bool hr_refunds_defer(struct hr_limiter *limiter, const struct hr_touched *touch
         return false;
     }
     const struct hr_version *version = hr_cell_version(limiter, cell);
-    if (version->rule.unit == HR_ANCHORED_MONTH && hr_state_is_untouched(&cell->state, &version->rule, context)) {
+    if (hr_unit_is_anchored(version->rule.unit) && hr_state_is_untouched(&cell->state, &version->rule, context)) {
         hr_quota_set_anchor(&cell->state.quota, context->clock, touched->terms.anchor_day);
     }
     hr_state_advance(&cell->state, &version->rule, context);

@@ -82,7 +82,7 @@ static void enter_period(const struct hr_usage_counter *counter)
         record->period = period;
         record->unreported = 0;
         /* A reset ends with its period. But an empty anchored month also changes its number to take an anchor day. */
-        if (counter->version->rule.unit != HR_ANCHORED_MONTH || !has_recent_reset(record, counter->context)) {
+        if (!hr_unit_is_anchored(counter->version->rule.unit) || !has_recent_reset(record, counter->context)) {
             record->epoch = (struct hr_usage_epoch){0};
             record->pending = record->withheld = record->unsent = record->awaited = 0;
         }
@@ -474,6 +474,14 @@ bool hr_usage_has_expired(const struct hr_usage_pool *pool, const struct hr_cell
 
 /* --- keeping and dropping --- */
 
+/* A reset ends with its period. That of a lifetime ends after a while, once every region has it. */
+static bool keeps_reset(const struct hr_usage *record, const struct hr_rule *rule, const struct hr_context *context)
+{
+    return record->epoch.is_reset &&
+           (rule->unit != HR_LIFETIME || record->unsent != 0 || context->usage->side.silent != 0 ||
+            wall_seconds(context) < (uint64_t)record->epoch.since + HR_USAGE_RESET_KEPT_S);
+}
+
 bool hr_usage_is_needed(const struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context)
 {
     const struct hr_usage_pool *pool = context->usage;
@@ -495,7 +503,7 @@ bool hr_usage_is_needed(const struct hr_cell *cell, const struct hr_version *ver
         union hr_state state = cell->state;
         hr_state_advance(&state, rule, context);
         return record->period == hr_usage_period_of(&state, rule) &&
-               (record->epoch.is_reset || record->is_apart || hr_usage_has_refunds(pool, record));
+               (keeps_reset(record, rule, context) || record->is_apart || hr_usage_has_refunds(pool, record));
     }
     if (has_recent_reset(record, context) || (record->epoch.is_reset && record->unsent != 0)) {
         return true;

@@ -12,6 +12,9 @@
  * time. */
 #define HR_USAGE_SKEW_S 10
 
+/* The reset of a lifetime quota is remembered for at least this long, against older reports and copies. */
+#define HR_USAGE_RESET_KEPT_S 3600U
+
 /* How an algorithm's usage is shared. */
 enum hr_usage_kind {
     HR_USAGE_PERIODIC, /* fixed window, quota: the counter is the sum of all regions' totals for the period */

@@ -106,7 +106,7 @@ HR_APART void hr_cell_move_anchor(struct hr_limiter *limiter, struct hr_cell *ce
                                   const struct hr_context *context)
 {
     const struct hr_version *version = hr_cell_version(limiter, cell);
-    if (version->rule.unit != HR_ANCHORED_MONTH) {
+    if (!hr_unit_is_anchored(version->rule.unit)) {
         return;
     }
     struct hr_quota moved = cell->state.quota;

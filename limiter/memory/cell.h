@@ -114,16 +114,20 @@ void hr_cell_note_lowered(struct hr_cell *cell, const struct hr_version *old, st
 /* --- removing --- */
 
 /* True if an untouched counter must be kept, because a merge (persist/merge.h) would otherwise undo the refund or
- * reset that emptied it. */
+ * reset that emptied it. A lifetime has no end to wait for, so it is kept only while a node may have such a merge. */
 static inline bool hr_cell_keeps_refund(const struct hr_limiter *limiter, const struct hr_cell *cell,
                                         const struct hr_version *version)
 {
     if ((cell->flags & HR_CELL_RESET) != 0 && hr_estimates_awaits_merge(&limiter->estimates, cell->id)) {
         return true;
     }
+    if (version->rule.unit == HR_LIFETIME && !limiter->estimates.is_unsettled &&
+        !hr_estimates_awaits_merge(&limiter->estimates, cell->id)) {
+        return false;
+    }
     return hr_algorithm_has_calendar(version->rule.algorithm) && cell->state.quota.recent < 0 &&
            (cell->state.quota.period == version->clock.current.number ||
-            (version->rule.unit == HR_ANCHORED_MONTH && cell->state.quota.period > version->clock.current.number));
+            (hr_unit_is_anchored(version->rule.unit) && cell->state.quota.period > version->clock.current.number));
 }
 
 /* Adds the counter to the limiter's recent resets. hr_cell_clear does that itself. */

@@ -24,9 +24,6 @@ enum field {
 /* The low byte of key.hi is a mark's kind (estimates_table.h). */
 #define FIRST_KIND 0x40U
 
-/* Any day may end a period with an anchor day, and such a period has at most this length. */
-#define ANCHORED_PERIOD_S (32 * (uint64_t)HR_S_PER_DAY)
-
 /* Between loads and the ends of periods, only the sweep and other nodes bring news. */
 #define REVIEW_S 10
 
@@ -38,6 +35,12 @@ struct history {
 static bool keeps(const struct hr_version *version)
 {
     return version->keeps_previous && !version->is_closing;
+}
+
+/* Any day may end a period with an anchor day, and such a period has at most this length. 0 for other periods. */
+static uint64_t anchored_period_s(enum hr_calendar_unit unit)
+{
+    return hr_unit_is_anchored(unit) ? (unit == HR_ANCHORED_WEEK ? 8 : 32) * (uint64_t)HR_S_PER_DAY : 0;
 }
 
 /* A hash of the calendar, and KEEPS. Never 0. */
@@ -69,12 +72,12 @@ static void note_period_end(struct history *history, uint64_t at_s, bool is_kept
 }
 
 /* Counters keep their counts under a new calendar. Those are exact only if it is the one that they left in this period,
- * and no period has ended since. An anchored month never is: its counters have lost their anchor days. */
+ * and no period has ended since. An anchored one never is: its counters have lost their anchor days. */
 static void note_calendar(struct history *history, const struct hr_version *version, uint64_t now_s)
 {
     const struct hr_period period = version->clock.current;
     bool is_rollback = history->at[END] == 2 * (uint64_t)period.end_s + 1 &&
-                       (int64_t)history->at[ROLLED] <= period.begin_s && version->rule.unit != HR_ANCHORED_MONTH;
+                       (int64_t)history->at[ROLLED] <= period.begin_s && !hr_unit_is_anchored(version->rule.unit);
     raise_to(history, MIXED, is_rollback ? 0 : now_s);
     history->at[OLD_END] |= 1;
 }
@@ -109,7 +112,7 @@ static struct history history_of(const struct hr_limiter *limiter, struct hr_ver
     const uint64_t old_end_s = history.at[OLD_END] / 2;
     const bool is_same_calendar = (old ^ own) <= KEEPS;
     if (old_end_s != 0 && old_end_s <= now_s) {
-        uint64_t slack_s = version->rule.unit == HR_ANCHORED_MONTH ? ANCHORED_PERIOD_S : 0;
+        uint64_t slack_s = anchored_period_s(version->rule.unit);
         bool was_absent = old_end_s + slack_s < begin_s && old_end_s <= loaded_s; /* for a whole period */
         note_period_end(&history, is_same_calendar ? begin_s : now_s, (old & own & KEEPS) != 0 && !was_absent);
     }
@@ -139,7 +142,9 @@ static void commit_version(struct hr_limiter *limiter, struct hr_version *versio
         limiter->history.due_s = hr_min(limiter->history.due_s, (uint64_t)version->clock.current.end_s);
     } else if (version->is_deleted) {
         load(limiter, version, UNKEPT, 0, &history);
-        raise_to(&history, UNKEPT, (uint64_t)version->clock.current.end_s);
+        const bool ends = version->rule.unit != HR_LIFETIME;
+        raise_to(&history, UNKEPT,
+                 (uint64_t)(ends ? version->clock.current.end_s : limiter->now.wall.ns / HR_NS_PER_S));
     }
     if (history.at[MIXED] > hr_marks_get(limiter->estimates.marks, history.keys[MIXED])) {
         hr_estimates_add_incident(&limiter->estimates, HR_CAUSE_CHANGED_LIMIT, 0);

@@ -179,7 +179,7 @@ struct hr_id128 hr_previous_id_at(struct hr_limiter *limiter, struct hr_version 
     cell = cell != NULL ? cell : hr_cell_find(limiter, hr_previous_id(id), &context);
     union hr_state state = cell != NULL ? cell->state : (union hr_state){.quota = {0}};
     hr_context_select(&context, version);
-    if (rule->unit == HR_ANCHORED_MONTH) {
+    if (hr_unit_is_anchored(rule->unit)) {
         hr_quota_set_anchor(&state.quota, context.clock, terms.anchor_day);
     }
     hr_state_advance(&state, rule, &context);

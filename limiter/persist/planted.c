@@ -41,6 +41,9 @@ static int64_t period_before(enum hr_calendar_unit unit, int64_t period)
     if (unit == HR_ANCHORED_MONTH) {
         return hr_anchored_month(period / HR_ANCHORS - 31, (uint8_t)hr_max((int)hr_quota_anchor_of(period), 1));
     }
+    if (unit == HR_ANCHORED_WEEK) {
+        return period - INT64_C(7) * HR_ANCHORS;
+    }
     return period - (unit == HR_HOUR ? 3600 : 1);
 }
 

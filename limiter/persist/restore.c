@@ -118,7 +118,7 @@ static bool enter_past_period(struct hr_cell *cell, const struct hr_version *ver
                               const struct hr_context *context)
 {
     struct hr_quota *quota = &cell->state.quota;
-    const bool has_moved = version->rule.unit == HR_ANCHORED_MONTH && quota->used > 0 &&
+    const bool has_moved = hr_unit_is_anchored(version->rule.unit) && quota->used > 0 &&
                            hr_quota_anchor_of(quota->period) != hr_quota_anchor_of(period);
     if (period == HR_RESERVE_NO_PERIOD || !hr_quota_is_over(context->clock, hr_max(period, quota->period))) {
         return (period == HR_RESERVE_NO_PERIOD || has_moved) && hr_previous_is_due(cell, version, context);
@@ -157,7 +157,7 @@ static enum hr_err check_dormant(struct hr_limiter *limiter, const struct hr_cou
                                  struct hr_version **ret_version)
 {
     const enum hr_algorithm algorithm = (enum hr_algorithm)snapshot->algorithm;
-    bool has_valid_period = hr_algorithm_has_calendar(algorithm) ? snapshot->rate <= HR_ANCHORED_MONTH
+    bool has_valid_period = hr_algorithm_has_calendar(algorithm) ? snapshot->rate < HR_CALENDAR_UNITS
                                                                  : hr_period_is_valid(snapshot->period_ns);
     if (!hr_snapshot_is_long_lived(snapshot) || !has_valid_period || !hr_algorithm(algorithm)->is_valid(snapshot) ||
         !hr_usage_is_valid(snapshot)) {

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/u128.h"
 #include "base/units.h"
 
@@ -30,7 +31,13 @@ static const struct unit period_units[] = {
 };
 
 static const struct unit calendar_units[] = {
-    {"h hr hour", HR_HOUR}, {"d day", HR_DAY}, {"w week", HR_WEEK}, {"mo month", HR_MONTH}, {"y yr year", HR_YEAR},
+    {"h hr hour", HR_HOUR}, {"d day", HR_DAY},      {"w week", HR_WEEK},
+    {"mo month", HR_MONTH}, {"y yr year", HR_YEAR}, {"lifetime", HR_LIFETIME},
+};
+
+static const struct unit weekdays[] = {
+    {"1 mon monday", 1}, {"2 tue tuesday", 2},  {"3 wed wednesday", 3}, {"4 thu thursday", 4},
+    {"5 fri friday", 5}, {"6 sat saturday", 6}, {"7 sun sunday", 7},
 };
 
 /* An exact number. The denominator divides 10^9. */
@@ -286,6 +293,22 @@ enum hr_err hr_quota_parse(struct hr_span text, struct hr_quota_text *ret_quota)
         *ret_quota = (struct hr_quota_text){number, (enum hr_calendar_unit)unit->times};
     }
     return err;
+}
+
+enum hr_err hr_weekday_parse(struct hr_span text, uint8_t *ret_day)
+{
+    const struct unit *day = find_unit(weekdays, COUNT_OF(weekdays), text);
+    if (day == NULL) {
+        return HR_E_INVALID;
+    }
+    *ret_day = (uint8_t)day->times;
+    return HR_OK;
+}
+
+const char *hr_weekday_name(uint8_t day)
+{
+    hr_assert(day >= 1 && day <= COUNT_OF(weekdays));
+    return strrchr(weekdays[day - 1].names, ' ') + 1;
 }
 
 static const char *ambiguity_of_number(struct hr_span text)

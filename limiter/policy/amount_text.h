@@ -39,8 +39,12 @@ struct hr_quota_text {
     enum hr_calendar_unit unit;
 };
 
-/* An amount, which may be 0, per calendar period: "1M/hour", "/day", "/week", "/month", "/year". */
+/* An amount, which may be 0, per calendar period: "1M/hour", "/day", "/week", "/month", "/year", "/lifetime". */
 HR_MUST enum hr_err hr_quota_parse(struct hr_span text, struct hr_quota_text *ret_quota);
+
+/* "Monday" or "mon" in any case, or 1 (Monday) to 7; and the whole name of such a day, in lower case. */
+HR_MUST enum hr_err hr_weekday_parse(struct hr_span text, uint8_t *ret_day);
+const char *hr_weekday_name(uint8_t day);
 
 /* Explains why a text that a parser refused is ambiguous, and what to write instead. NULL if it is not ambiguous. */
 const char *hr_amount_ambiguity(struct hr_span text);

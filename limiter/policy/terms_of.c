@@ -147,6 +147,13 @@ static enum hr_err read_anchor_day(const struct hr_limit *limit, const struct hr
                                    struct hr_request_fault *ret_fault)
 {
     const struct hr_span *value = limit->anchor_from.bytes == 0 ? NULL : hr_staged_value(staged, limit->anchor_from);
+    if (value != NULL && limit->rule.unit == HR_WEEK) {
+        return hr_weekday_parse(*value, &terms->anchor_day) == HR_OK
+                   ? HR_OK
+                   : attribute_error(limit, limit->anchor_from,
+                                     HR_SPAN(" gives the anchor day, but is not a weekday or 1 (Monday) to 7"),
+                                     ret_fault);
+    }
     uint64_t day = 0;
     if (value != NULL && (!read_whole(*value, &day) || day < 1 || day > 31)) {
         return attribute_error(limit, limit->anchor_from, HR_SPAN(" gives the anchor day, but is not from 1 to 31"),

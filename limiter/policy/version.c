@@ -193,7 +193,7 @@ static struct hr_version new_version(const struct hr_limit *limit, const struct 
         version.cap = cap_of(limit, version.limit_id, version.key_shape, false);
     }
     if (limit->anchor_day > 1 || limit->anchor_from.bytes > 0) {
-        version.rule.unit = HR_ANCHORED_MONTH;
+        version.rule.unit = limit->rule.unit == HR_WEEK ? HR_ANCHORED_WEEK : HR_ANCHORED_MONTH;
         version.clock.anchor_day = limit->anchor_day > 1 ? limit->anchor_day : 1;
         version.clock.is_anchor_fixed = limit->anchor_from.bytes == 0;
     }

@@ -50,8 +50,9 @@ static bool read_rate(struct hr_limits_reader *r, hr_doc_node node, struct numbe
     }
     enum hr_err err = hr_rate_parse_or_zero(text, &rate);
     if (err == HR_E_INVALID && hr_quota_parse(text, &quota) == HR_OK) {
-        return hr_limits_fault(r, node, "months and years differ in length, so they make no rate; write quota: %.*s",
-                               hr_doc_shown(text), text.at);
+        const char *reason = quota.unit == HR_LIFETIME ? "a lifetime never ends, so it makes"
+                                                       : "months and years differ in length, so they make";
+        return hr_limits_fault(r, node, "%s no rate; write quota: %.*s", reason, hr_doc_shown(text), text.at);
     }
     if (err != HR_OK) {
         return hr_limits_fault_of_amount(r, node, err, &words);
@@ -76,7 +77,7 @@ static bool read_burst(struct hr_limits_reader *r, hr_doc_node node, struct numb
 
 static bool read_quota(struct hr_limits_reader *r, hr_doc_node node, struct numbers *numbers)
 {
-    static const struct hr_amount_words words = {"quota", "N/hour, N/day, N/week, N/month or N/year",
+    static const struct hr_amount_words words = {"quota", "N/hour, N/day, N/week, N/month, N/year or N/lifetime",
                                                  "from 0 to 2^53 - 1 per period"};
     struct hr_span text;
     struct hr_quota_text quota;
@@ -125,6 +126,18 @@ static bool read_time_zone(struct hr_limits_reader *r, hr_doc_node node, struct 
                                            name.at, hr_err_text(err));
 }
 
+static bool read_weekday(struct hr_limits_reader *r, hr_doc_node node, uint8_t *ret_day)
+{
+    struct hr_span text;
+    if (node == 0 || !hr_doc_scalar(r->doc, node, "anchor_day", &text, r->problem)) {
+        return node == 0;
+    }
+    return hr_weekday_parse(text, ret_day) == HR_OK ||
+           hr_limits_fault(r, node,
+                           "anchor_day of a quota per week must be a weekday, such as friday, fri or 5, not \"%.*s\"",
+                           hr_doc_shown(text), text.at);
+}
+
 static bool read_anchor_day(struct hr_limits_reader *r, hr_doc_node node, struct hr_limit *limit)
 {
     enum { FROM, DEFAULT, KEYS };
@@ -135,14 +148,17 @@ static bool read_anchor_day(struct hr_limits_reader *r, hr_doc_node node, struct
     if (node == 0) {
         return true;
     }
-    if (limit->rule.unit != HR_MONTH) {
-        return hr_limits_fault(r, node, "anchor_day needs a quota per month");
+    if (limit->rule.unit != HR_MONTH && limit->rule.unit != HR_WEEK) {
+        return hr_limits_fault(r, node, "anchor_day needs a quota per month or per week");
     }
     if (hr_doc_kind(r->doc, node) == HR_DOC_MAP &&
         !(hr_doc_fields(r->doc, node, &keys, values, r->problem) &&
           hr_limits_expect_given(r, node, "anchor_day", values[FROM], "from") &&
           hr_limits_read_attribute(r, values[FROM], &limit->anchor_from))) {
         return false;
+    }
+    if (limit->rule.unit == HR_WEEK) {
+        return read_weekday(r, values[DEFAULT], &limit->anchor_day);
     }
     if (!hr_limits_read_amount(r, values[DEFAULT], "anchor_day", (struct hr_limits_range){1, 31}, &day)) {
         return false;
@@ -250,6 +266,27 @@ bool hr_limits_read_algorithm(struct hr_limits_reader *r, hr_doc_node node, cons
     limit->denies_all = numbers.denies_all;
     limit->is_stretched = numbers.is_stretched;
     return read_other_parameters(r, fields, limit) && is_valid(r, fields[needed], &limit->rule);
+}
+
+bool hr_limits_check_lifetime(struct hr_limits_reader *r, const hr_doc_node *fields, const struct hr_limit *limit)
+{
+    if (limit->rule.unit != HR_LIFETIME) {
+        return true;
+    }
+    if (fields[HR_FIELD_TIME_ZONE] != 0 || limit->keep_previous) {
+        const enum hr_limit_field field = limit->keep_previous ? HR_FIELD_KEEP_PREVIOUS : HR_FIELD_TIME_ZONE;
+        return hr_limits_fault(r, fields[field], "a quota per lifetime takes no %s: its one period never ends",
+                               hr_limit_fields[field].name);
+    }
+    if (hr_limit_is_strict(limit)) {
+        return hr_limits_fault(r, fields[HR_FIELD_SCOPE],
+                               "a global quota per lifetime needs \"cap: loose\": a strict cap's shares and loans "
+                               "last until a period ends");
+    }
+    return limit->durability != HR_MEMORY ||
+           hr_limits_fault(r, fields[HR_FIELD_DURABILITY],
+                           "a quota per lifetime cannot have durability: memory, since a restart would give back all "
+                           "that was spent");
 }
 
 bool hr_limits_read_own_amount(struct hr_limits_reader *r, hr_doc_node node, struct hr_limit *limit)
