@@ -81,7 +81,7 @@ static void open_copy(struct hr_touched *touched, const struct hr_version *writt
     if (written_under != touched->version) {
         hr_state_adopt(&touched->fresh, &written_under->rule, rule, HR_PERIOD_SAME, context);
     }
-    if (rule->unit == HR_ANCHORED_MONTH) {
+    if (hr_unit_is_anchored(rule->unit)) {
         hr_quota_set_anchor(&touched->fresh.quota, context->clock, touched->terms.anchor_day);
     }
     hr_state_advance(&touched->fresh, rule, context);
@@ -150,7 +150,7 @@ static void open_state(struct hr_limiter *limiter, struct hr_touched *touched, c
         }
         version = hr_cell_version(limiter, cell);
     }
-    if (cell != NULL && !only_looks && version->rule.unit == HR_ANCHORED_MONTH) {
+    if (cell != NULL && !only_looks && hr_unit_is_anchored(version->rule.unit)) {
         hr_cell_move_anchor(limiter, cell, touched->terms.anchor_day, context);
     }
     if (cell == NULL || hr_version_moves_when_charged(version) ||

@@ -181,7 +181,9 @@ HR_APART int64_t hr_row_retry_ms(struct hr_limiter *limiter, const struct hr_tou
     int64_t wait_ms = touched->is_too_late ? 0 : level_retry_ms(touched, context);
     wait_ms = wait_ms == HR_NEVER_MS ? wait_ms : hr_max(wait_ms, queue_retry_ms(limiter, touched, context));
     wait_ms = hr_counter_wait_ms(limiter, touched, wait_ms);
-    wait_ms = touched->is_presumed ? hr_min(wait_ms, (int64_t)HR_LOOSE_RETRY_MS) : wait_ms;
+    if (touched->is_presumed && (wait_ms == HR_NEVER_MS || wait_ms > HR_LOOSE_RETRY_MS)) {
+        wait_ms = HR_LOOSE_RETRY_MS;
+    }
     bool has_jitter = touched->limit->jitter_ppm != 0 && wait_ms != HR_NEVER_MS;
     const struct hr_tally *tally = &hr_limiter_base(limiter, touched->version)->tally;
     return has_jitter ? hr_row_add_jitter(touched->limit, touched->id, tally, wait_ms, context->now.steady) : wait_ms;
@@ -205,6 +207,9 @@ void hr_row_report(const struct hr_limiter *limiter, const struct hr_touched *to
     }
     if (hr_row_is_presumed(row)) { /* some doors announce this as the wait */
         row->reset_after_ms = row->retry_after_ms;
+    }
+    if (touched->version->rule.unit == HR_LIFETIME) { /* also with nothing spent: doors tell a lifetime by this */
+        row->reset_after_ms = HR_NEVER_MS;
     }
 }
 

@@ -26,8 +26,10 @@ static uint64_t divided(uint64_t number, uint64_t parts)
 
 static uint64_t period_ns_of(const struct hr_rule *rule)
 {
-    static const uint32_t hours[] = {[HR_HOUR] = 1,        [HR_DAY] = 24,        [HR_WEEK] = 7 * 24,
-                                     [HR_MONTH] = 31 * 24, [HR_YEAR] = 366 * 24, [HR_ANCHORED_MONTH] = 31 * 24};
+    static const uint32_t hours[] = {[HR_HOUR] = 1,           [HR_DAY] = 24,
+                                     [HR_WEEK] = 7 * 24,      [HR_MONTH] = 31 * 24,
+                                     [HR_YEAR] = 366 * 24,    [HR_ANCHORED_MONTH] = 31 * 24,
+                                     [HR_LIFETIME] = 31 * 24, [HR_ANCHORED_WEEK] = 7 * 24};
     return hr_algorithm_has_calendar(rule->algorithm) ? hours[rule->unit] * HOUR_NS : rule->period_ns;
 }
 
@@ -132,9 +134,11 @@ struct allowance {
     bool is_long_without_copy;
 };
 
-/* Stretching the period divides a rate exactly. The rule outlives the limit set and its zones, so quotas use UTC. */
+/* Stretching the period divides a rate exactly. The rule outlives the limit set and its zones, so quotas use UTC.
+ * A lifetime's allowance lasts for a month, or else each outage would leave less for all later ones. */
 static struct hr_rule slowed(struct hr_rule rule, uint32_t parts)
 {
+    rule.unit = rule.unit == HR_LIFETIME ? HR_MONTH : rule.unit;
     rule.zone = NULL;
     rule.zone_name = HR_SPAN("");
     if (rule.rate > 0 && rule.period_ns <= (uint64_t)HR_PERIOD_NS_MAX / parts) {
@@ -233,7 +237,8 @@ static void show_known(const struct hr_row *known, struct hr_row *row)
     row->has_capacity = known->has_capacity;
     row->capacity = known->capacity;
     row->warning = row->allowed && known->warning;
-    row->reset_after_ms = hr_max(row->reset_after_ms, known->reset_after_ms);
+    row->reset_after_ms =
+        known->reset_after_ms == HR_NEVER_MS ? HR_NEVER_MS : hr_max(row->reset_after_ms, known->reset_after_ms);
 }
 
 enum hr_err hr_limiter_take_fallback(struct hr_limiter *limiter, const struct hr_request *request,

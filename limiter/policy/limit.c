@@ -46,7 +46,8 @@ static const char *ttl_fault(const struct hr_rule *rule)
 
 static const char *unit_fault(const struct hr_rule *rule)
 {
-    return (unsigned)rule->unit <= HR_YEAR ? NULL : "a quota's period must be hour, day, week, month or year";
+    const bool is_valid = (unsigned)rule->unit <= HR_YEAR || rule->unit == HR_LIFETIME;
+    return is_valid ? NULL : "a quota's period must be hour, day, week, month, year or lifetime";
 }
 
 const char *hr_rule_fault(const struct hr_rule *rule)
@@ -103,9 +104,19 @@ struct hr_rule hr_rule_scale(const struct hr_rule *rule, uint32_t ppm)
     return result;
 }
 
+/* What makes a limit deny with HR_NEVER_MS, which only the general path does; or NULL. */
+static const char *why_never(const struct hr_limit *limit)
+{
+    if (limit->rule.unit == HR_LIFETIME) {
+        return "a quota per lifetime";
+    }
+    return limit->denies_all ? "an amount of 0" : NULL;
+}
+
 enum hr_path hr_limit_path(const struct hr_limit *limit)
 {
-    if (limit->denies_all || hr_algorithm_delays(limit->rule.algorithm) || hr_limit_field_not_fast(limit) != NULL) {
+    if (why_never(limit) != NULL || hr_algorithm_delays(limit->rule.algorithm) ||
+        hr_limit_field_not_fast(limit) != NULL) {
         return HR_PATH_GENERAL;
     }
     return hr_algorithm_has_fast_path(limit->rule.algorithm) ? HR_PATH_FAST : HR_PATH_CROSS_SHARD;
@@ -116,7 +127,7 @@ const char *hr_limit_why_not_fast(const struct hr_limit *limit)
     if (hr_limit_path(limit) == HR_PATH_FAST) {
         return NULL;
     }
-    const char *field = limit->denies_all ? "an amount of 0" : hr_limit_field_not_fast(limit);
+    const char *field = why_never(limit) != NULL ? why_never(limit) : hr_limit_field_not_fast(limit);
     bool is_algorithm = field == NULL || !hr_algorithm_has_fast_path(limit->rule.algorithm);
     return is_algorithm ? hr_algorithm_name(limit->rule.algorithm) : field;
 }
@@ -133,10 +144,10 @@ const char *hr_limit_why_not_hot(const struct hr_limit *limit, bool is_strict)
         return "overrides"; /* a bucket refills at the rate of its last admission, which the owner would not see */
     }
     if (hr_limit_is_loose(limit) &&
-        (limit->override_count + limit->cost_count > 0 || limit->rule.unit == HR_ANCHORED_MONTH)) {
+        (limit->override_count + limit->cost_count > 0 || hr_unit_is_anchored(limit->rule.unit))) {
         return "cap: loose"; /* other regions would show the blocks of a customer's plan as usage */
     }
-    return limit->denies_all ? "an amount of 0" : hr_limit_field_not_hot(limit);
+    return why_never(limit) != NULL ? why_never(limit) : hr_limit_field_not_hot(limit);
 }
 
 bool hr_limit_has_in_key(const struct hr_limit *limit, struct hr_span attribute)

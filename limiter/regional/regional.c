@@ -22,7 +22,7 @@ static void follow_period(struct hr_limiter *limiter, uint32_t index, const stru
         return;
     }
     const int64_t period = state->quota.period;
-    if (rule->unit != HR_ANCHORED_MONTH || reserved < period || reserved - period > MONTH_DAYS_MAX * HR_ANCHORS) {
+    if (!hr_unit_is_anchored(rule->unit) || reserved < period || reserved - period > MONTH_DAYS_MAX * HR_ANCHORS) {
         hr_reserve_set_period(&limiter->reserves, index, period);
     }
 }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "limiter/policy/amount_text.h"
 #include "limiter/policy/decimal.h"
 #include "limiter/policy/limit_field.h"
 
@@ -213,12 +214,21 @@ static void put_amounts(struct map *map, const struct hr_rule *rule, bool denies
     }
 }
 
+static void pack_day(struct hr_packer *packer, const struct hr_limit *limit)
+{
+    if (limit->rule.unit == HR_WEEK) {
+        hr_pack_text(packer, hr_span_of(hr_weekday_name(limit->anchor_day)));
+    } else {
+        hr_pack_whole(packer, limit->anchor_day);
+    }
+}
+
 static void put_anchor(struct map *map, const void *source)
 {
     const struct hr_limit *limit = source;
     hr_pack_text(put_key(map, "from"), limit->anchor_from);
     if (limit->anchor_day > 0) {
-        hr_pack_whole(put_key(map, "default"), limit->anchor_day);
+        pack_day(put_key(map, "default"), limit);
     }
 }
 
@@ -227,7 +237,7 @@ static void put_anchor_day(struct map *map, const struct hr_limit *limit)
     if (limit->anchor_from.bytes > 0) {
         pack_map(put_key(map, "anchor_day"), put_anchor, limit);
     } else {
-        hr_pack_whole(put_key(map, "anchor_day"), limit->anchor_day);
+        pack_day(put_key(map, "anchor_day"), limit);
     }
 }
 

@@ -74,10 +74,11 @@ static bool denies(const struct hr_row *row)
 }
 
 /* True if the row denies whatever is undone. A strict cap also says "never" while its share has no income, which may
- * change. */
+ * change, and a lifetime quota while holds have its last units. */
 static bool never_fits(const struct hr_row *row)
 {
-    return row->reason != HR_REASON_NONE || (row->retry_after_ms == HR_NEVER_MS && !hr_limit_is_strict(row->limit));
+    return row->reason != HR_REASON_NONE || (row->retry_after_ms == HR_NEVER_MS && !hr_limit_is_strict(row->limit) &&
+                                             row->limit->rule.unit != HR_LIFETIME);
 }
 
 bool hr_holds_never_fits(const struct hr_decision *denied)

@@ -1,12 +1,12 @@
 #include "rpc/api/usage.h"
 
-static void pack_number(struct hr_packer *packer, const char *key, uint64_t number, bool is_unknown)
+static void pack_number(struct hr_packer *packer, const char *key, int64_t number, bool is_unknown)
 {
     hr_pack_text(packer, hr_span_of(key));
     if (is_unknown) {
         hr_pack_nil(packer);
     } else {
-        hr_pack_whole(packer, number);
+        hr_pack_signed(packer, number);
     }
 }
 
@@ -24,11 +24,11 @@ static void pack_row(struct hr_packer *packer, const struct hr_row *row)
     hr_pack_map(packer, 3 + figure_count + (uint32_t)has_flag + (is_estimate ? figure_count : 0));
     hr_pack_text(packer, HR_SPAN("name"));
     hr_pack_text(packer, row->limit->name);
-    pack_number(packer, "used", row->used, row->is_unknown);
-    pack_number(packer, "limit", hr_row_capacity(row), false);
-    pack_number(packer, "reset_after_ms", (uint64_t)row->reset_after_ms, row->is_unknown);
+    pack_number(packer, "used", (int64_t)row->used, row->is_unknown);
+    pack_number(packer, "limit", (int64_t)hr_row_capacity(row), false);
+    pack_number(packer, "reset_after_ms", row->reset_after_ms, row->is_unknown);
     if (has_previous) {
-        pack_number(packer, "previous", row->previous, false);
+        pack_number(packer, "previous", (int64_t)row->previous, false);
     }
     if (has_flag) {
         hr_pack_text(packer, row->is_unknown ? HR_SPAN("strict") : HR_SPAN("estimate"));

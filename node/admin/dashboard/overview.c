@@ -135,7 +135,7 @@ static bool is_notable(const struct hr_limit *limit)
 
 static void pack_limit(const struct hr_limit *limit, struct hr_packer *out)
 {
-    static const char *const units[HR_ANCHORED_MONTH + 1] = {"hour", "day", "week", "month", "year", "month"};
+    static const char *const units[] = {"hour", "day", "week", "month", "year", [HR_LIFETIME] = "lifetime"};
     const struct hr_rule *rule = &limit->rule;
     struct hr_map map = hr_map_begin(out);
     hr_map_add_span(&map, "name", limit->name);

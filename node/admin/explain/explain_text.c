@@ -1,5 +1,6 @@
 #include <inttypes.h>
 
+#include "limiter/policy/amount_text.h"
 #include "node/admin/explain/explain.h"
 #include "node/text/time_text.h"
 #include "node/text/value_text.h"
@@ -196,9 +197,13 @@ static void print_terms(FILE *out, const struct hr_explain *explain, const struc
     if (limit->amount_from.bytes > 0) {
         print_amount(out, limit, terms);
     }
-    if (terms->anchor_day != 0 || limit->anchor_day != 0) {
-        (void)fprintf(out, "  the month begins on day %d\n",
-                      terms->anchor_day != 0 ? terms->anchor_day : limit->anchor_day);
+    const uint8_t day = terms->anchor_day != 0 ? terms->anchor_day : limit->anchor_day;
+    if (day != 0 && limit->rule.unit == HR_WEEK) {
+        (void)fprintf(out, "  the week begins on %s\n", hr_weekday_name(day));
+    } else if (day != 0) {
+        (void)fprintf(out, "  the month begins on day %d\n", day);
+    } else if (limit->rule.unit == HR_LIFETIME) {
+        (void)fputs("  the count never restarts\n", out);
     }
     if (limit->keep_previous) {
         (void)fputs("  the count of the last period is kept\n", out);

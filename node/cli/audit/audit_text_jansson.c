@@ -75,7 +75,8 @@ static void print_row(FILE *out, const json_t *row)
     bool is_shadow = strcmp(text_of(row, "mode"), "shadow") == 0;
     print_field(out, "\n    ", row, "name");
     (void)fprintf(out, ": %.0f of %.0f left", number_of(row, "remaining"), number_of(row, "limit"));
-    print_wait(out, ", resets in ", json_object_get(row, "reset_after_ms"));
+    const json_t *reset_ms = json_object_get(row, "reset_after_ms");
+    print_wait(out, json_is_null(reset_ms) ? ", resets " : ", resets in ", reset_ms);
     if (!is_true(row, "allowed")) {
         (void)fputs(is_shadow ? " (shadow: would deny)" : " (denies)", out);
     }

@@ -50,7 +50,7 @@ enum hr_want_kind {
     X(HR_WANT_ROW_USED, "used", HR_WANT_COUNT)           \
     X(HR_WANT_ROW_PREVIOUS, "previous", HR_WANT_COUNT)   \
     X(HR_WANT_ROW_RETRY, "retry_after_ms", HR_WANT_WAIT) \
-    X(HR_WANT_ROW_RESET, "reset_after_ms", HR_WANT_COUNT)
+    X(HR_WANT_ROW_RESET, "reset_after_ms", HR_WANT_WAIT)
 
 enum hr_want_field {
 #define X(value, name, kind) value,

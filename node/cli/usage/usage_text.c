@@ -105,7 +105,8 @@ static void print_text(const struct hr_usage_report *report, const struct hr_usa
     }
     if (!report->is_previous) {
         hr_wait_text(row->numbers[RESET], wait);
-        (void)printf("%" PRId64 " of %" PRId64 ", resets in %s", row->numbers[USED], row->numbers[LIMIT], wait);
+        (void)printf("%" PRId64 " of %" PRId64 ", ", row->numbers[USED], row->numbers[LIMIT]);
+        (void)(row->numbers[RESET] == HR_NEVER_MS ? printf("never resets") : printf("resets in %s", wait));
     }
     if (row->numbers[PREVIOUS] >= 0) {
         (void)printf("%sprevious %" PRId64, report->is_previous ? "" : ", ", row->numbers[PREVIOUS]);

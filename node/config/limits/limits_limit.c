@@ -242,8 +242,9 @@ bool hr_limits_read_limit(struct hr_limits_reader *r, hr_doc_node node, struct h
     return read_name(r, node, fields[HR_FIELD_NAME], limit) &&
            hr_limits_read_description(r, fields[HR_FIELD_DESCRIPTION], &limit->description) &&
            hr_limits_read_algorithm(r, node, fields, limit) && read_scalars(r, fields, limit) &&
-           read_warn_at(r, fields[HR_FIELD_WARN_AT], limit) && read_refund_on(r, fields[HR_FIELD_REFUND_ON], limit) &&
-           read_selection(r, fields, limit) && hr_limits_read_cost(r, fields[HR_FIELD_COST], limit) &&
+           hr_limits_check_lifetime(r, fields, limit) && read_warn_at(r, fields[HR_FIELD_WARN_AT], limit) &&
+           read_refund_on(r, fields[HR_FIELD_REFUND_ON], limit) && read_selection(r, fields, limit) &&
+           hr_limits_read_cost(r, fields[HR_FIELD_COST], limit) &&
            hr_limits_read_overrides(r, fields[HR_FIELD_OVERRIDES], limit) &&
            hr_limits_read_own_amount(r, fields[HR_FIELD_AMOUNT], limit) &&
            (lender == 0 || hr_limits_read_name(r, lender, "borrow_from", &limit->borrow_from)) &&

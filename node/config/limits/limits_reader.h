@@ -103,6 +103,7 @@ void hr_limits_describe_host_bits(struct hr_span text, struct hr_problem *ret_pr
 /* limits_algorithm.c: the algorithm with its CUSTOM parameters and the defaults of the others; the overrides. */
 bool hr_limits_read_algorithm(struct hr_limits_reader *r, hr_doc_node node, const hr_doc_node *fields,
                               struct hr_limit *limit);
+bool hr_limits_check_lifetime(struct hr_limits_reader *r, const hr_doc_node *fields, const struct hr_limit *limit);
 bool hr_limits_read_own_amount(struct hr_limits_reader *r, hr_doc_node node, struct hr_limit *limit);
 bool hr_limits_read_overrides(struct hr_limits_reader *r, hr_doc_node node, struct hr_limit *limit);
 

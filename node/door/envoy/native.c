@@ -361,7 +361,7 @@ static uint32_t seconds_of(int64_t ms)
 static struct hr_envoy_rate rate_of(const struct hr_response_row *row)
 {
     struct hr_envoy_rate rate = {.requests = clamp32(row->limit)};
-    uint32_t window_s = seconds_of((int64_t)row->window_ms);
+    uint32_t window_s = row->reset_after_ms == HR_NEVER_MS ? 0 : seconds_of((int64_t)row->window_ms);
     for (rate.unit = HR_ENVOY_NO_UNIT; rate.unit <= HR_ENVOY_WEEK; rate.unit++) {
         if (hr_envoy_window_s(rate) == window_s) {
             return rate;

@@ -27,6 +27,12 @@ static uint64_t reset_s(const struct hr_response_row *row)
     return ms > 0 ? (uint64_t)hr_seconds_up(ms) : 0;
 }
 
+/* False for a lifetime quota, unless it denies for a while only. Its headers then name no time. */
+static bool has_reset(const struct hr_response_row *row)
+{
+    return row->reset_after_ms != HR_NEVER_MS || reset_s(row) > 0;
+}
+
 /* The draft's `t`: until then the client has no more than `remaining`. A bucket or a sliding limit gains its next unit
  * long before it is whole, and a client that waited for that would use a fraction of its rate. */
 static uint64_t more_in_s(const struct hr_response_row *row)
@@ -47,7 +53,10 @@ static bool is_tighter(const struct hr_response_row *a, const struct hr_response
     if (a->allowed != b->allowed) {
         return !a->allowed;
     }
-    return a->allowed ? a->remaining < b->remaining : reset_s(a) > reset_s(b);
+    if (a->allowed) {
+        return a->remaining < b->remaining;
+    }
+    return has_reset(a) == has_reset(b) ? reset_s(a) > reset_s(b) : has_reset(b);
 }
 
 static void add_policy(struct policies *policies, const struct hr_response_row *row)
@@ -94,17 +103,19 @@ static void put_ratelimit(struct hr_packer *text, const struct policies *policie
         const struct hr_response_row *row = policies->rows[i];
         put_item(text, i, row->name);
         put_parameter(text, 'q', row->limit);
-        if (row->window_ms > 0) {
-            put_parameter(text, 'w', (uint64_t)hr_seconds_up((int64_t)row->window_ms));
-        } else {
+        if (row->window_ms == 0) {
             HR_HTTP_PUT(text, ";qu=\"concurrent-requests\"");
+        } else if (row->reset_after_ms != HR_NEVER_MS) {
+            put_parameter(text, 'w', (uint64_t)hr_seconds_up((int64_t)row->window_ms));
         }
     }
     HR_HTTP_PUT(text, "\r\nRateLimit: ");
     for (uint32_t i = 0; i < policies->count; i++) {
         put_item(text, i, policies->rows[i]->name);
         put_parameter(text, 'r', policies->rows[i]->remaining);
-        put_parameter(text, 't', more_in_s(policies->rows[i]));
+        if (has_reset(policies->rows[i])) {
+            put_parameter(text, 't', more_in_s(policies->rows[i]));
+        }
     }
     HR_HTTP_PUT(text, "\r\n");
 }
@@ -115,8 +126,10 @@ static void put_x_ratelimit(struct hr_packer *text, const struct hr_response_row
     hr_http_put_number(text, row->limit);
     HR_HTTP_PUT(text, "\r\nX-RateLimit-Remaining: ");
     hr_http_put_number(text, row->remaining);
-    HR_HTTP_PUT(text, "\r\nX-RateLimit-Reset: ");
-    hr_http_put_number(text, reset_s(row));
+    if (has_reset(row)) {
+        HR_HTTP_PUT(text, "\r\nX-RateLimit-Reset: ");
+        hr_http_put_number(text, reset_s(row));
+    }
     HR_HTTP_PUT(text, "\r\n");
 }
 

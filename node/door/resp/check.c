@@ -51,12 +51,13 @@ static struct hr_resp_verdict verdict_of(const struct hr_response_decision *deci
 {
     const struct hr_response_row *row = tightest_row(decision);
     bool can_retry = !decision->allowed && decision->retry_after_ms != HR_NEVER_MS;
+    const int64_t reset_ms = row != NULL ? row->reset_after_ms : 0;
     return (struct hr_resp_verdict){
         .denied = !decision->allowed,
         .limit = row != NULL ? (int64_t)row->limit : -1,
         .remaining = row != NULL ? (int64_t)row->remaining : -1,
         .retry_s = can_retry ? hr_seconds_up(decision->retry_after_ms) : -1,
-        .reset_s = row != NULL && row->reset_after_ms > 0 ? hr_seconds_up(row->reset_after_ms) : 0,
+        .reset_s = reset_ms == HR_NEVER_MS ? -1 : hr_seconds_up(reset_ms),
     };
 }
 

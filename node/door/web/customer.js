@@ -104,7 +104,7 @@ function usageRow(view, {explained: {name, run_time_override: override}, key, us
     const figures = `${whole(usage.used)} of ${whole(usage.limit)}`;
     const text = accuracy === "exact" ? figures : `about ${figures} (${ACCURACIES[accuracy] ?? ACCURACIES.loss})`;
     return [name, meter(part, part >= 1 ? "denied" : part >= 0.8 ? "would-deny" : "admitted", text),
-        usage.reset_after_ms ? duration(usage.reset_after_ms) : "–", actions];
+        usage.reset_after_ms && usage.reset_after_ms > 0 ? duration(usage.reset_after_ms) : "–", actions];
 }
 
 /** @param {View} view */

@@ -56,7 +56,7 @@ static void each_number_out_of_its_range_is_named(void **state)
         {{HR_SLIDING_LOG, .capacity = 1, .period_ns = 0}, PERIOD},
         {{HR_QUOTA, .unit = HR_YEAR, .capacity = 1}, NULL},
         {{HR_QUOTA, .unit = (enum hr_calendar_unit)(HR_YEAR + 1), .capacity = 1},
-         "a quota's period must be hour, day, week, month or year"},
+         "a quota's period must be hour, day, week, month, year or lifetime"},
         {{HR_QUOTA, .unit = HR_DAY, .capacity = 0}, CAPACITY},
         {{HR_CONCURRENCY, .capacity = 1, .ttl_ns = SECOND_NS / 1000}, NULL},
         {{HR_CONCURRENCY, .capacity = 1, .ttl_ns = PERIOD_MAX}, NULL},

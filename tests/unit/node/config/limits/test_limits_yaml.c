@@ -33,7 +33,7 @@
 #define CIDR_FORM "cidr must be a network, as 10.0.0.0/8 or 2001:db8::/32, not "
 #define BURST_FORM "burst must be a whole number, as 100, 10k or 2MiB, not "
 #define NO_ZONE "this machine's zoneinfo has no time zone "
-#define QUOTA_FORM "quota must be N/hour, N/day, N/week, N/month or N/year, not "
+#define QUOTA_FORM "quota must be N/hour, N/day, N/week, N/month, N/year or N/lifetime, not "
 
 #define SECTIONS "attributes, lists, signals, rules, limits"
 #define PERCENT_FORM " must be a percentage with at most four decimals, as 20% or 2.5%, not "

@@ -138,7 +138,7 @@ static const char *const mistakes[][2] = {
     {LIMIT("rate: 0/s, burst: ^5"), "a rate of 0 denies every request"},
     {LIMIT("rate: 1/s, quota: ^1/d"), "token_bucket takes no quota"},
     {LIMIT("rate: 1/s, max_hold: ^1h"), "token_bucket takes no max_hold"},
-    {LIMIT("quota: 1/d, anchor_day: ^3"), "anchor_day needs a quota per month"},
+    {LIMIT("quota: 1/d, anchor_day: ^3"), "anchor_day needs a quota per month or per week"},
     {LIMIT("quota: 1/month, anchor_day: ^32"), "anchor_day must be from 1 to 31"},
     {LIMIT("rate: 1/s, cost: ^items"), "cost must be a whole number"},
     {LIMIT("rate: 1/s, cost: ^{max: 3}"), "a cost needs \"from\""},
