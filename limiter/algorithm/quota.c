@@ -215,9 +215,6 @@ static bool is_valid(const struct hr_counter_snapshot *snapshot)
     if ((snapshot->rate == HR_MONTH || snapshot->rate == HR_YEAR) && snapshot->words[0] > MONTH_NUMBER_MAX) {
         return false;
     }
-    if (snapshot->rate == HR_LIFETIME && period != 0 && period != hr_period_at(NULL, HR_LIFETIME, 0).number) {
-        return false;
-    }
     return snapshot->words[1] <= HR_COST_MAX && period > -2 * HR_S_PER_DAY && period <= HR_TIME_NS_MAX / HR_NS_PER_S;
 }
 
