@@ -46,6 +46,17 @@ static void print_decider(FILE *out, const struct hr_response_decision *decision
     }
 }
 
+static const char *why_never(const struct hr_response_decision *decision)
+{
+    for (uint32_t i = 0; i < decision->row_count; i++) {
+        const struct hr_response_row *row = &decision->rows[i];
+        if (row->mode == HR_ENFORCE && row->retry_after_ms == HR_NEVER_MS && row->reset_after_ms == HR_NEVER_MS) {
+            return ", do not retry: too little is left of a quota per lifetime";
+        }
+    }
+    return ", do not retry: the cost exceeds the whole limit";
+}
+
 static void print_denial(FILE *out, const struct hr_response_decision *decision)
 {
     char retry[HR_WAIT_TEXT_BYTES];
@@ -55,7 +66,7 @@ static void print_denial(FILE *out, const struct hr_response_decision *decision)
         (void)fputs(", which asks for a challenge", out);
     }
     if (decision->retry_after_ms == HR_NEVER_MS) {
-        (void)fputs(decision->reason.bytes > 0 ? "" : ", do not retry: the cost exceeds the whole limit", out);
+        (void)fputs(decision->reason.bytes > 0 ? "" : why_never(decision), out);
     } else {
         hr_wait_text(decision->retry_after_ms, retry);
         (void)fprintf(out, ", retry after %s", retry);
