@@ -12,6 +12,7 @@ limits:
   - {name: backend, key: api_key, when: {host: hidden}, rate: 1/d, burst: 3, hidden: true}
   - {name: tenant, key: api_key, when: {host: shared}, rate: 1/d, borrow_from: pool}
   - {name: pool, key: api_key, when: {host: shared}, rate: 24/d, burst: 4, hidden: true}
+  - {name: credits, key: api_key, when: {host: credits}, quota: 1/lifetime}
   - {name: never, key: api_key, when: {host: never}, rate: 0/s}
   - {name: priced, key: api_key, when: {host: priced}, rate: 9/d, cost: {from: api_key}}
   - {name: files, key: api_key, when: {host: paths, path: "/files/*"}, rate: 0/s}

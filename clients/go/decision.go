@@ -42,7 +42,7 @@ type Limit struct {
 	Limit      int64
 	Remaining  int64
 	RetryAfter time.Duration // Negative if waiting does not help.
-	ResetAfter time.Duration
+	ResetAfter time.Duration // Negative for a quota per lifetime.
 	Window     time.Duration // The time that Limit is for. Zero for slots.
 	Refills    bool          // Its units return one by one over Window.
 	MoreAfter  time.Duration // For a sliding limit that admits, the time until Remaining grows. Zero if not known.

@@ -8,6 +8,7 @@ export interface Limit {
   readonly limit: number;
   readonly remaining: number;
   readonly retryAfterMs: number | null;
+  /** -1 for a quota per lifetime. */
   readonly resetAfterMs: number;
   /** The time that `limit` is for. Slots have none. */
   readonly windowMs?: number;

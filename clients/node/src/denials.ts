@@ -20,7 +20,7 @@ export class Denials {
     const limits = decision.limits.map((limit) => ({
       ...limit,
       retryAfterMs: limit.retryAfterMs && left(limit.retryAfterMs),
-      resetAfterMs: left(limit.resetAfterMs),
+      resetAfterMs: Math.min(limit.resetAfterMs, left(limit.resetAfterMs)), // -1 stays
     }));
     const retryAfterMs = decision.retryAfterMs && left(decision.retryAfterMs);
     return { ...decision, retryAfterMs, limits, remembered: true };

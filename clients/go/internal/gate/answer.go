@@ -116,20 +116,27 @@ func Headers(d headroom.Decision, xRateLimit bool) http.Header {
 	var policy, state, comma string
 	for _, l := range limits[:min(len(limits), maxPolicies)] {
 		window := `;qu="concurrent-requests"`
-		if l.Window > 0 {
+		if l.ResetAfter < 0 {
+			window = ""
+		} else if l.Window > 0 {
 			window = ";w=" + itoa(seconds(l.Window))
 		} else if l.Name == "throttle" && l.Lease == "" {
 			window = "" // A node does not tell the window of a throttle.
 		}
 		policy += comma + `"` + l.Name + `";q=` + itoa(min(l.Limit, maxFieldInteger)) + window // No name needs an escape.
-		state += comma + `"` + l.Name + `";r=` + itoa(min(l.Remaining, maxFieldInteger)) + ";t=" + itoa(moreIn(l))
+		state += comma + `"` + l.Name + `";r=` + itoa(min(l.Remaining, maxFieldInteger))
+		if hasReset(l) {
+			state += ";t=" + itoa(moreIn(l))
+		}
 		comma = ", "
 	}
 	h["Ratelimit-Policy"], h["Ratelimit"] = []string{policy}, []string{state}
 	if xRateLimit {
 		h["X-Ratelimit-Limit"] = []string{itoa(limits[0].Limit)}
 		h["X-Ratelimit-Remaining"] = []string{itoa(limits[0].Remaining)}
-		h["X-Ratelimit-Reset"] = []string{itoa(resetIn(limits[0]))}
+		if hasReset(limits[0]) {
+			h["X-Ratelimit-Reset"] = []string{itoa(resetIn(limits[0]))}
+		}
 	}
 	return h
 }
@@ -139,8 +146,14 @@ func slack(l headroom.Limit) int64 {
 	if l.Allowed {
 		return l.Remaining
 	}
+	if !hasReset(l) {
+		return math.MinInt64
+	}
 	return math.MinInt64/2 - resetIn(l)
 }
+
+// hasReset is false for a quota per lifetime, unless it denies for a while only. Its headers then name no time.
+func hasReset(l headroom.Limit) bool { return l.ResetAfter >= 0 || resetIn(l) > 0 }
 
 // resetIn tells, for a limit that denies, when a retry fits, so that it agrees with Retry-After.
 func resetIn(l headroom.Limit) int64 {

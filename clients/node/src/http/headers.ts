@@ -16,7 +16,7 @@ export function responseHeaders(decision: Decision, { xRateLimitHeaders = false 
   if (limits.length > 0 && xRateLimitHeaders) {
     headers["X-RateLimit-Limit"] = String(limits[0].limit);
     headers["X-RateLimit-Remaining"] = String(limits[0].remaining);
-    headers["X-RateLimit-Reset"] = String(reset(limits[0]));
+    if (hasReset(limits[0])) headers["X-RateLimit-Reset"] = String(reset(limits[0]));
   }
   if (!decision.allowed && decision.retryAfterMs) headers["Retry-After"] = String(seconds(decision.retryAfterMs));
   return headers;
@@ -31,6 +31,11 @@ function reset(limit: Limit): number {
   return Math.max(0, seconds(!limit.allowed && limit.retryAfterMs ? limit.retryAfterMs : limit.resetAfterMs));
 }
 
+/** False for a quota per lifetime, unless it denies for a while only. Its headers then name no time. */
+function hasReset(limit: Limit): boolean {
+  return limit.resetAfterMs >= 0 || reset(limit) > 0;
+}
+
 /** The `t` of draft-ietf-httpapi-ratelimit-headers. Buckets and sliding limits gain a unit before they are whole. */
 function moreIn(row: Limit): number {
   const { allowed, refills, windowMs, remaining, limit, resetAfterMs, moreAfterMs } = row;
@@ -42,15 +47,18 @@ function moreIn(row: Limit): number {
 
 function tightestFirst(a: Limit, b: Limit): number {
   if (a.allowed !== b.allowed) return a.allowed ? 1 : -1;
-  return a.allowed ? a.remaining - b.remaining : reset(b) - reset(a);
+  if (a.allowed) return a.remaining - b.remaining;
+  return Number(hasReset(a)) - Number(hasReset(b)) || reset(b) - reset(a);
 }
 
-function policy({ name, limit, windowMs, throttle }: Limit): string {
+function policy({ name, limit, windowMs, throttle, resetAfterMs }: Limit): string {
   const quota = `"${name}";q=${Math.min(limit, FIELD_INTEGER_MAX)}`; // No name needs an escape.
+  if (resetAfterMs < 0) return quota;
   if (windowMs) return `${quota};w=${seconds(windowMs)}`;
   return throttle ? quota : `${quota};qu="concurrent-requests"`;
 }
 
 function state(limit: Limit): string {
-  return `"${limit.name}";r=${Math.min(limit.remaining, FIELD_INTEGER_MAX)};t=${moreIn(limit)}`;
+  const left = `"${limit.name}";r=${Math.min(limit.remaining, FIELD_INTEGER_MAX)}`;
+  return hasReset(limit) ? `${left};t=${moreIn(limit)}` : left;
 }

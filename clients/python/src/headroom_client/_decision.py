@@ -1,5 +1,6 @@
 """The answer to a check. Times are in seconds, as everywhere in Python."""
 
+import math
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Literal, Self
@@ -27,6 +28,7 @@ class Limit:
     remaining: int
     retry_after: float | None
     reset_after: float
+    """`math.inf` for a quota per lifetime."""
     window: float | None = None
     """The time that `limit` is for. None for slots, or with `window_unknown`."""
     lease: str | None = None
@@ -55,7 +57,7 @@ class Limit:
             limit=row["limit"],
             remaining=row["remaining"],
             retry_after=_wait(row["retry_after_ms"]),
-            reset_after=row["reset_after_ms"] / 1000,
+            reset_after=row["reset_after_ms"] / 1000 if row["reset_after_ms"] >= 0 else math.inf,
             window=row["window_ms"] / 1000 if row.get("window_ms") else None,
             lease=row.get("lease"),
             region_remaining=row.get("region_remaining"),

@@ -34,7 +34,7 @@ class Denials:
         age_ms = math.floor((now - denial.heard_at) * 1000)
 
         def left(wait: float) -> float:
-            return max(0, round(wait * 1000) - age_ms) / 1000
+            return wait if wait == float("inf") else max(0, round(wait * 1000) - age_ms) / 1000
 
         decision = denial.decision
         limits = tuple(replace(limit, retry_after=limit.retry_after and left(limit.retry_after),

@@ -19,10 +19,16 @@ def response_headers(decision: Decision, *, x_ratelimit: bool = False) -> dict[s
     if limits and x_ratelimit:
         headers["X-RateLimit-Limit"] = str(limits[0].limit)
         headers["X-RateLimit-Remaining"] = str(limits[0].remaining)
-        headers["X-RateLimit-Reset"] = str(_reset(limits[0]))
+        if _has_reset(limits[0]):
+            headers["X-RateLimit-Reset"] = str(_reset(limits[0]))
     if not decision.allowed and decision.retry_after:
         headers["Retry-After"] = str(math.ceil(decision.retry_after))
     return headers
+
+
+def _has_reset(limit: Limit) -> bool:
+    """False for a quota per lifetime, unless it denies for a while only. Its headers then name no time."""
+    return limit.reset_after != math.inf or bool(limit.retry_after)
 
 
 def _reset(limit: Limit) -> int:
@@ -40,15 +46,19 @@ def _more_in(limit: Limit) -> int:
     return math.ceil(max(1, round(limit.reset_after * 1000) - later_ms) / 1000)
 
 
-def _tightness(limit: Limit) -> tuple[bool, int]:
-    return limit.allowed, limit.remaining if limit.allowed else -_reset(limit)
+def _tightness(limit: Limit) -> tuple[bool, float]:
+    if limit.allowed:
+        return True, limit.remaining
+    return False, -_reset(limit) if _has_reset(limit) else -math.inf
 
 
 def _policy(limit: Limit) -> str:
     unit = "" if limit.window_unknown else ';qu="concurrent-requests"'
     window = f";w={math.ceil(limit.window)}" if limit.window else unit
+    window = "" if limit.reset_after == math.inf else window
     return f'"{limit.name}";q={min(limit.limit, FIELD_INTEGER_MAX)}{window}'  # No name needs an escape.
 
 
 def _state(limit: Limit) -> str:
-    return f'"{limit.name}";r={min(limit.remaining, FIELD_INTEGER_MAX)};t={_more_in(limit)}'
+    more_in = f";t={_more_in(limit)}" if _has_reset(limit) else ""
+    return f'"{limit.name}";r={min(limit.remaining, FIELD_INTEGER_MAX)}{more_in}'
