@@ -1,7 +1,7 @@
 # A region of real nodes on loopback. Each script is one test: python3 SCRIPT BUILD; some seconds for each of its cases.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 foreach(subject IN ITEMS accuracy alike caps clocks counting changes fallback journal layout memory retries returns
-                         spent start strangers usage_faults workers)
+                         credits spent start strangers usage_faults workers)
   add_test(NAME region/${subject}
            COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/test_${subject}.py"
                    "$<TARGET_FILE_DIR:headroomd>")
