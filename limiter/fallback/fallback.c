@@ -27,8 +27,10 @@ static uint64_t divided(uint64_t number, uint64_t parts)
 
 static uint64_t period_ns_of(const struct hr_rule *rule)
 {
-    static const uint32_t hours[] = {[HR_HOUR] = 1,        [HR_DAY] = 24,        [HR_WEEK] = 7 * 24,
-                                     [HR_MONTH] = 31 * 24, [HR_YEAR] = 366 * 24, [HR_ANCHORED_MONTH] = 31 * 24};
+    static const uint32_t hours[] = {[HR_HOUR] = 1,           [HR_DAY] = 24,
+                                     [HR_WEEK] = 7 * 24,      [HR_MONTH] = 31 * 24,
+                                     [HR_YEAR] = 366 * 24,    [HR_ANCHORED_MONTH] = 31 * 24,
+                                     [HR_LIFETIME] = 31 * 24, [HR_ANCHORED_WEEK] = 7 * 24};
     return hr_algorithm_has_calendar(rule->algorithm) ? hours[rule->unit] * HOUR_NS : rule->period_ns;
 }
 
@@ -134,9 +136,11 @@ struct allowance {
     bool is_long_without_copy;
 };
 
-/* Stretching the period divides a rate exactly. The rule outlives the limit set and its zones, so quotas use UTC. */
+/* Stretching the period divides a rate exactly. The rule outlives the limit set and its zones, so quotas use UTC.
+ * A lifetime's allowance lasts for a month, or else each outage would leave less for all later ones. */
 static struct hr_rule slowed(struct hr_rule rule, uint32_t parts)
 {
+    rule.unit = rule.unit == HR_LIFETIME ? HR_MONTH : rule.unit;
     rule.zone = NULL;
     rule.zone_name = HR_SPAN("");
     if (rule.rate > 0 && rule.period_ns <= (uint64_t)HR_PERIOD_NS_MAX / parts) {
@@ -230,16 +234,16 @@ static enum hr_err decide(struct hr_limiter *limiter, struct hr_resolved *resolv
 }
 
 /* Makes the row describe the real counter, as far as that is known. A fallback counter's first-use window has
- * opened with the outage, and so ends later than the real one. */
+ * opened with the outage, and so ends later than the real one; that of a lifetime has a month. */
 static void show_known(const struct hr_row *known, const struct hr_rule *rule, struct hr_row *row)
 {
-    const bool has_window = hr_rule_is_first_use(rule) && known->reset_after_ms > 0;
+    const bool is_end_known = rule->unit == HR_LIFETIME || (hr_rule_is_first_use(rule) && known->reset_after_ms > 0);
     row->has_capacity = known->has_capacity;
     row->capacity = known->capacity;
     row->warning = row->allowed ? known->warning : 0;
     row->reached = 0; /* the row does not tell the real counter's period */
     row->is_inexact = row->warning > 0;
-    row->reset_after_ms = has_window ? known->reset_after_ms : hr_max(row->reset_after_ms, known->reset_after_ms);
+    row->reset_after_ms = is_end_known ? known->reset_after_ms : hr_max(row->reset_after_ms, known->reset_after_ms);
 }
 
 enum hr_err hr_limiter_take_fallback(struct hr_limiter *limiter, const struct hr_request *request,

@@ -33,7 +33,7 @@
 #define CIDR_FORM "cidr must be a network, as 10.0.0.0/8 or 2001:db8::/32, not "
 #define BURST_FORM "burst must be a whole number, as 100, 10k or 2MiB, not "
 #define NO_ZONE "this machine's zoneinfo has no time zone "
-#define QUOTA_FORM "quota must be N/hour, N/day, N/week, N/month or N/year, not "
+#define QUOTA_FORM "quota must be N/hour, N/day, N/week, N/month, N/year or N/lifetime, not "
 
 #define SECTIONS "attributes, lists, signals, rules, limits"
 #define PERCENT_FORM " must be a percentage with at most four decimals, as 20% or 2.5%, not "
@@ -128,7 +128,7 @@ static const struct {
      "unknown key \"colour\" in a limit; expected: name, description, key, when, algorithm, rate, burst, quota, "
      "time_zone, anchor_day, slots, ttl, max_hold, retry_when, ratio, min_retries, window, cost, overrides, warn_at, "
      "jitter, canary, penalty, count_denied, scope, reserve, slack, mode, durability, on_unavailable, "
-     "shard_by, audit, cap, on_partition, on_full, hidden, amount, borrow_from, keep_previous",
+     "shard_by, audit, cap, on_partition, on_full, hidden, amount, borrow_from, keep_previous, starts, refund_on",
      "f:5:5"},
     {BUCKET_RATED "    rate: 2/s\n", "\"rate\" is given twice; first on line 4", "f:5:5"},
     {BUCKET_RATED "  - name: b\n    algorithm: gcra\n    rate: 1/s\n  - name: a\n    algorithm: gcra\n    rate: 1/s\n",
