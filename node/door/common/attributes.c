@@ -1,9 +1,11 @@
 #include "base/inline.h"
 #include "node/door/common/common.h"
+#include "rpc/msgpack/scalar.h"
 
 #define BIT(place) (UINT32_C(1) << (place))
 #define REQUEST_LINE_BITS (BIT(HR_MAPPING_METHOD) | BIT(HR_MAPPING_PATH) | BIT(HR_MAPPING_HOST))
 #define ALWAYS_BITS (BIT(HR_MAPPING_IP) | REQUEST_LINE_BITS)
+#define REPORT_OPTIONS_MAX 8 /* more than the method takes, so that it refuses a longer list */
 
 /* The value, with the letters from `first` on in the other case. */
 static struct hr_span fold(struct hr_span text, char first, char room[HR_ATTRIBUTE_VALUE_BYTES_MAX])
@@ -156,15 +158,49 @@ static void pack_attributes(struct hr_packer *params, const struct hr_gateway_re
     }
 }
 
+/* The text up to the separator. *rest is then what follows that. */
+static struct hr_span take_until(struct hr_span *rest, char separator)
+{
+    const char *end = rest->bytes == 0 ? NULL : memchr(rest->at, separator, rest->bytes);
+    const struct hr_span part = {rest->at, end == NULL ? rest->bytes : (size_t)(end - rest->at)};
+    *rest = end == NULL ? HR_SPAN("") : (struct hr_span){end + 1, rest->bytes - part.bytes - 1};
+    return hr_http_trim(part);
+}
+
+/* NAME=NUMBER or id=TEXT. The method refuses what it does not take. */
+static void pack_report_option(struct hr_packer *params, struct hr_span option)
+{
+    char room[HR_ATTRIBUTE_VALUE_BYTES_MAX];
+    const struct hr_span name = take_until(&option, '=');
+    int64_t millionths = 0;
+    hr_pack_text(params, hr_attribute_text(name, room));
+    if (!hr_span_equal(name, HR_SPAN("id")) && hr_millionths_parse(option, &millionths) == HR_OK && millionths >= 0 &&
+        millionths % HR_MILLIONTHS == 0) {
+        hr_pack_whole(params, (uint64_t)(millionths / HR_MILLIONTHS));
+    } else {
+        hr_pack_text(params, hr_attribute_text(option, room));
+    }
+}
+
+/* The options follow the status and have no header of their own, which an older gateway would take from its client. */
 void hr_http_pack_report(struct hr_packer *params, const struct hr_gateway_request *from)
 {
     char room[HR_ATTRIBUTE_VALUE_BYTES_MAX];
     struct sources sources;
+    struct hr_span rest = from->head->headroom_status, options[REPORT_OPTIONS_MAX];
+    const struct hr_span status = take_until(&rest, ';');
+    uint32_t count = 0;
+    for (; rest.bytes > 0 && count < REPORT_OPTIONS_MAX; count++) {
+        options[count] = take_until(&rest, ';');
+    }
     choose_sources(from, &sources);
-    hr_pack_map(params, 2);
+    hr_pack_map(params, 2 + count);
     pack_attributes(params, from, &sources, hr_http_path(target_of(from), room));
     hr_pack_text(params, HR_SPAN("status"));
-    hr_pack_text(params, hr_attribute_text(from->head->headroom_status, room));
+    hr_pack_text(params, hr_attribute_text(status, room));
+    for (uint32_t i = 0; i < count; i++) {
+        pack_report_option(params, options[i]);
+    }
 }
 
 static void pack_check(struct hr_packer *params, const struct hr_gateway_request *from, struct hr_span path)

@@ -63,7 +63,7 @@ void hr_http_pack_check(struct hr_packer *params, const struct hr_gateway_reques
 /* The same check with the literal path (path.c). False, with nothing packed: that is the same path. */
 bool hr_http_pack_literal_check(struct hr_packer *params, const struct hr_gateway_request *from);
 
-/* The params of a `report`, whose status is that of X-Headroom-Status. */
+/* The params of a `report`, whose status and options are in X-Headroom-Status: `500;id=a1;age_ms=12`. */
 void hr_http_pack_report(struct hr_packer *params, const struct hr_gateway_request *from);
 
 /* The `host` attribute, in `room`: in lower case, without port and final dot. */
