@@ -248,6 +248,7 @@ static bool decode_decision(msgpack_zone *arena, struct headroom_bytes result, i
     decision.allowed = read_required_flag(&reader, &map, "allowed");
     decision.degraded = read_flag(&reader, &map, "degraded");
     decision.warning = read_flag(&reader, &map, "warning");
+    decision.refundable = read_flag(&reader, &map, "refundable");
     decision.retry_after_ms = read_wait(&reader, &map, "retry_after_ms");
     decision.delay_ms = read_integer(&reader, &map, "delay_ms");
     decision.decided_by = read_text(&reader, &map, "decided_by");

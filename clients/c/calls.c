@@ -280,16 +280,37 @@ enum headroom_status headroom_release(struct headroom *client, const char *lease
     return client->error.status;
 }
 
+static void run_report(struct headroom *client, bool has_id)
+{
+    struct hrc_call call = hrc_call_begin(client, "report", OTHER_TIMEOUT_MS);
+    call.delivery = has_id ? HRC_REPEATABLE : HRC_BEST_EFFORT;
+    if (!run_encoded(client, &call) && call.is_in_doubt && !has_id) {
+        hrc_error_clear(&client->error);
+    }
+}
+
 enum headroom_status headroom_report(struct headroom *client, const struct headroom_request *request, int status)
 {
     struct headroom_request copy;
-    struct hrc_call call = hrc_call_begin(client, "report", OTHER_TIMEOUT_MS);
-    call.delivery = HRC_BEST_EFFORT;
     if (begin_request(client, request, &copy)) {
         hrc_encode_report(&client->params, &copy, status);
-        if (!run_encoded(client, &call) && call.is_in_doubt) {
-            hrc_error_clear(&client->error);
-        }
+        run_report(client, false);
+    }
+    return client->error.status;
+}
+
+enum headroom_status headroom_report_cost(struct headroom *client, const struct headroom_request *request, int status,
+                                          uint64_t cost)
+{
+    struct headroom_request copy;
+    if (begin_request(client, request, &copy)) {
+        const struct hrc_params params = {.request = &copy,
+                                          .cost = cost,
+                                          .age_ms = copy.age_ms,
+                                          .id = {copy.id, copy.id != NULL ? strlen(copy.id) : 0},
+                                          .status = &status};
+        hrc_encode_params(&client->params, &params);
+        run_report(client, params.id.size > 0);
     }
     return client->error.status;
 }

@@ -92,6 +92,7 @@ struct headroom_decision {
     const struct headroom_limit *const *limits;
     size_t limit_count;
     bool remembered; /* the library has repeated a recent denial of the same request, without asking a node */
+    bool refundable; /* a limit has refund_on: end the request with headroom_report_cost */
 };
 
 struct headroom;
@@ -127,6 +128,12 @@ enum headroom_status headroom_release(struct headroom *client, const char *lease
  * twice, so one that was sent is not sent again, and is HEADROOM_OK even if its answer is lost. */
 #define HEADROOM_REPORT_TIMEOUT (-1)
 enum headroom_status headroom_report(struct headroom *client, const struct headroom_request *request, int status);
+
+/* The same for a refundable decision. Limits whose refund_on has the status give `cost` back, as headroom_refund does
+ * with the request's limits, id and age_ms. Only with an id is it repeated. Report 499 if the client has hung up.
+ * Older nodes refuse this call. */
+enum headroom_status headroom_report_cost(struct headroom *client, const struct headroom_request *request, int status,
+                                          uint64_t cost);
 
 struct headroom_limit_usage {
     const char *name;

@@ -59,11 +59,21 @@ static void pack_limits(msgpack_packer *packer, const struct headroom_request *r
     }
 }
 
+static void pack_status(msgpack_packer *packer, int status)
+{
+    pack_text(packer, "status");
+    if (status == HEADROOM_REPORT_TIMEOUT) {
+        pack_text(packer, "timeout");
+    } else {
+        msgpack_pack_int(packer, status);
+    }
+}
+
 void hrc_encode_params(struct hrc_buffer *out, const struct hrc_params *params)
 {
     msgpack_packer packer = begin(out);
     int optional = (params->request->limit_count > 0) + (params->age_ms > 0) + (params->id.size > 0) +
-                   (params->id_ttl_ms > 0) + params->peek + (params->max_wait_ms > 0);
+                   (params->id_ttl_ms > 0) + params->peek + (params->max_wait_ms > 0) + (params->status != NULL);
     msgpack_pack_map(&packer, 2 + (size_t)optional);
     pack_attributes(&packer, params->request);
     pack_number_pair(&packer, "cost", params->cost);
@@ -87,6 +97,9 @@ void hrc_encode_params(struct hrc_buffer *out, const struct hrc_params *params)
         pack_text(&packer, "peek");
         msgpack_pack_true(&packer);
     }
+    if (params->status != NULL) {
+        pack_status(&packer, *params->status);
+    }
 }
 
 void hrc_encode_report(struct hrc_buffer *out, const struct headroom_request *request, int status)
@@ -94,12 +107,7 @@ void hrc_encode_report(struct hrc_buffer *out, const struct headroom_request *re
     msgpack_packer packer = begin(out);
     msgpack_pack_map(&packer, 2);
     pack_attributes(&packer, request);
-    pack_text(&packer, "status");
-    if (status == HEADROOM_REPORT_TIMEOUT) {
-        pack_text(&packer, "timeout");
-    } else {
-        msgpack_pack_int(&packer, status);
-    }
+    pack_status(&packer, status);
 }
 
 void hrc_encode_usage(struct hrc_buffer *out, const struct headroom_request *request)

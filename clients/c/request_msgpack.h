@@ -9,13 +9,14 @@
 #include "clients/c/buffer.h"
 #include "clients/c/headroom.h"
 
-/* The params of a check, a charge or a refund. What is zero is left out, except the cost. */
+/* The params of a check, a charge, a refund or a report with a cost. What is zero is left out, except the cost. */
 struct hrc_params {
     const struct headroom_request *request; /* for its attributes and limits */
     uint64_t cost, age_ms, max_wait_ms;
     struct headroom_bytes id;
     uint32_t id_ttl_ms;
     bool peek;
+    const int *status; /* of a report */
 };
 
 void hrc_encode_params(struct hrc_buffer *out, const struct hrc_params *params);

@@ -59,4 +59,11 @@ limits:
   - {name: narrow, key: api_key, when: {host: exports}, slots: 5, ttl: 1h}
   - {name: yearly, key: api_key, when: {host: denied}, quota: 100/year}
   - {name: scarce, key: account, when: {host: denied}, rate: 1/d, burst: 2}
+  - {name: unless-failed, key: api_key, when: {host: outcomes}, quota: 100/year, refund_on: [5xx, timeout]}
+  - {name: unless-good, key: api_key, when: {host: outcomes}, quota: 100/year, refund_on: [2xx]}
+  - {name: unless-refused, key: account, when: {host: outcomes}, quota: 100/year, refund_on: [4xx]}
+  - {name: unless-good-priced, key: api_key, when: {host: outcomes}, quota: 100/year, cost: 3, refund_on: [2xx]}
+  - {name: running, key: api_key, when: {host: outcomes}, slots: 100, ttl: 1h}
+  - {name: strikes, key: api_key, when: {host: struck}, quota: 100/year, refund_on: [101, 2xx, 401],
+     penalty: {within: 1h, on_status: [401], steps: [{after: 2, do: block, for: 1h}]}}
   - {name: queue, key: api_key, when: {host: queue}, algorithm: leaky_bucket, rate: 1/s, burst: 200}

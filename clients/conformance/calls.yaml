@@ -3,6 +3,7 @@ limits:
   - {name: many, key: many, rate: 1/d, burst: 10000}
   - {name: ten, key: ten, rate: 1/d, burst: 10}
   - {name: large, key: large, algorithm: sliding_window, rate: 10000000001/d}
+  - {name: outcome, key: outcome, algorithm: sliding_log, rate: 20/h, refund_on: [5xx]}
   - {name: quick, key: quick, rate: 5/s, burst: 1}
   - {name: job, key: job, slots: 1, ttl: 1h}
   - {name: short, key: short, slots: 1, ttl: 5s}

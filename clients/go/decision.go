@@ -20,6 +20,8 @@ type Decision struct {
 	Degraded     bool   // The owner of a counter could not be asked.
 	Remembered   bool   // The client has repeated a recent denial of the same request, without asking a node.
 	Failure      error  // Why no node decided. If it is set, Allowed comes from Config.Fail.
+
+	Refundable bool // A limit has refund_on, so [Client.Report] may give the cost back.
 }
 
 // A Reason says what decided in place of the counters.
@@ -86,6 +88,8 @@ func readAnswer(v *wire.Value) (a answer) {
 			a.Region = v.Text()
 		case "degraded":
 			a.Degraded = v.Bool()
+		case "refundable":
+			a.Refundable = v.Bool()
 		}
 	}
 	v.Require(isDecision, "it is no decision")

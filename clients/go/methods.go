@@ -29,12 +29,19 @@ func (c *Client) Reset(ctx context.Context, attrs Attributes, limits ...string) 
 const StatusTimeout = -1
 
 // Report tells breakers and penalties the HTTP status with which a request ended. It is never sent twice.
+// Limits whose refund_on has the status give a cost of 1 back.
 func (c *Client) Report(ctx context.Context, attrs Attributes, status int) error {
+	return c.ReportWith(ctx, attrs, status)
+}
+
+// ReportWith is [Client.Report] with the options of [Client.Refund], for a decision that is Refundable. Older nodes refuse
+// them. With an [ID], the report is sent again if its answer is lost.
+func (c *Client) ReportWith(ctx context.Context, attrs Attributes, status int, opts ...Option) error {
 	outcome := Param("status", status)
 	if status == StatusTimeout {
 		outcome = Param("status", "timeout")
 	}
-	_, err := call(ctx, c, "report", paramsOf(attrs, outcome), flag("reported"))
+	_, err := call(ctx, c, "report", with(paramsOf(attrs, opts...), outcome), flag("reported"))
 	return err
 }
 

@@ -110,7 +110,9 @@ func (r *request) answer(result []byte, errorText string) {
 	case err.Code == CodeUnauthenticated && !r.resendsToken:
 		r.resendsToken = true // The node may have learnt the token since the connection was opened.
 	default:
-		r.done = !slices.Contains(hints, err.unknownKey) || !r.drop(err.unknownKey)
+		// A node that refuses a report's cost of 0 refunds nothing anyway.
+		isHint := slices.Contains(hints, err.unknownKey) || r.method == "report" && err.unknownKey == "cost" && r.params["cost"] == int64(0)
+		r.done = !isHint || !r.drop(err.unknownKey)
 	}
 }
 

@@ -112,6 +112,6 @@ func (c *call) serve(w http.ResponseWriter, r *http.Request) {
 	// Outer middleware and the server's error handler have yet to choose the status.
 	if pass := gate.PassOf(r.Context()); pass != nil && pass.TakeReport() {
 		ended := r.Context().Err()
-		response.Before(func() { pass.Report(gate.Outcome(ended, response.Status)) })
+		response.Before(func() { pass.Report(gate.Outcome(ended, response.Status), gate.HasHungUp(ended)) })
 	}
 }

@@ -131,7 +131,7 @@ func (l *Limiter) checkAnswer(c echo.Context, answer *echo.Response, kept []stri
 
 func report(c echo.Context, status int) {
 	if pass := gate.PassOf(c.Request().Context()); pass != nil && pass.TakeReport() {
-		pass.Report(status)
+		pass.Report(status, gate.HasHungUp(c.Request().Context().Err()))
 	}
 }
 

@@ -51,7 +51,7 @@ type Config struct {
 	XRateLimitHeaders bool
 
 	// Report tells breakers and penalties how each admitted call ended, as the HTTP status of its code. A panic counts as
-	// 500. A caller that cancels, or whose own deadline passes, causes no failure.
+	// 500. A caller that cancels, or whose own deadline passes, causes no failure. Limits with refund_on work without it.
 	Report bool
 
 	// Logger gets the causes that callers are not told. The default is slog.Default.
@@ -140,7 +140,7 @@ func (l *Limiter) serve(ctx context.Context, fullMethod string, next func(contex
 		inner.setHeader()
 		pass.Release()
 		if pass.TakeReport() {
-			pass.Report(outcome)
+			pass.Report(outcome, callerIsGone(ctx))
 		}
 	}()
 	err := next(inner)
@@ -175,12 +175,15 @@ func outcomeOf(ctx context.Context, err error) int {
 		s = status.FromContextError(err)
 	}
 	outcome := cmp.Or(httpStatuses[s.Code()], http.StatusInternalServerError)
-	deadline, hasDeadline := ctx.Deadline()
-	callerIsGone := ctx.Err() != nil || hasDeadline && !time.Now().Before(deadline)
-	if callerIsGone && (outcome == headroom.StatusTimeout || outcome >= statusCanceled) {
+	if callerIsGone(ctx) && (outcome == headroom.StatusTimeout || outcome >= statusCanceled) {
 		return 0
 	}
 	return outcome
+}
+
+func callerIsGone(ctx context.Context) bool {
+	deadline, hasDeadline := ctx.Deadline()
+	return ctx.Err() != nil || hasDeadline && !time.Now().Before(deadline)
 }
 
 const statusCanceled = 499

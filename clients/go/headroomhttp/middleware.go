@@ -49,6 +49,7 @@ type Config struct {
 
 	// Report tells breakers and penalties the status of each admitted request. A panic counts as 500, and a handler that
 	// has not answered by the deadline of its context as a timeout. An end user who hangs up causes no failure.
+	// Limits with refund_on work without it.
 	Report bool
 
 	// Logger gets the causes that end users are not told. The default is slog.Default.
@@ -150,7 +151,7 @@ func (l *Limiter) serve(w http.ResponseWriter, r *http.Request, route *Route, ne
 	removeHeaders(w.Header(), pass.Outer)
 	addAll(w.Header(), pass.Header)
 	r = r.WithContext(pass.NewContext(r.Context()))
-	if pass.HoldsSlots() || l.cfg.Report {
+	if pass.HoldsSlots() || l.cfg.Report || pass.Decision.Refundable {
 		watch(next, w, r, pass)
 	} else {
 		next.ServeHTTP(w, r)

@@ -29,6 +29,7 @@ type response struct {
 	bytesLeft int64 // Negative if the length is unknown.
 	hijacked  bool
 	abandoned bool // The end user had hung up when the head was written.
+	delivered bool // The end user was there for the last byte, so leaving after that is no hang-up.
 }
 
 // watch serves the request, releases its slots and reports its outcome.
@@ -40,7 +41,7 @@ func watch(next http.Handler, w http.ResponseWriter, r *http.Request, pass *gate
 			pass.Release()
 		}
 		if pass.TakeReport() {
-			pass.Report(s.outcome(panicked))
+			pass.Report(s.outcome(panicked), !s.delivered && gate.HasHungUp(r.Context().Err()))
 		}
 	}()
 	next.ServeHTTP(s.wrap(w), r)
@@ -67,7 +68,10 @@ func (s *response) outcome(panicked bool) int {
 // wrap returns a writer that has exactly the optional interfaces of w.
 func (s *response) wrap(w http.ResponseWriter) http.ResponseWriter {
 	write := writerFunc(func(p []byte) (int, error) {
-		return s.write(w, p)
+		isThere := s.request.Context().Err() == nil
+		n, err := s.write(w, p)
+		s.delivered = s.delivered || isThere && err == nil && s.bytesLeft == 0
+		return n, err
 	})
 	return httpsnoop.Wrap(w, httpsnoop.Hooks{
 		Write: func(httpsnoop.WriteFunc) httpsnoop.WriteFunc { return httpsnoop.WriteFunc(write) },
@@ -93,6 +97,7 @@ func (s *response) wrap(w http.ResponseWriter) http.ResponseWriter {
 				n, err := next(source) // It may use sendfile.
 				if n > 0 {
 					s.noteHead(http.StatusOK)
+					s.delivered = err == nil && n == s.bytesLeft && !s.abandoned
 				}
 				return n, err
 			}
@@ -145,6 +150,7 @@ func (s *response) write(w io.Writer, p []byte) (int, error) {
 // complete frees the slots, unless the end user has hung up. Then they last as long as the handler.
 func (s *response) complete() {
 	if s.request.Context().Err() == nil {
+		s.delivered = true
 		s.pass.Release()
 	}
 }

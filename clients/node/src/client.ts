@@ -106,9 +106,14 @@ export class Client {
     return this.#adjust("reset", "reset", selectionParams(attributes, options), options);
   }
 
-  /** Tells breakers and penalties how a request ended. */
-  async report(attributes: Attributes, status: number | "timeout", options: Abortable = {}): Promise<boolean> {
-    return this.#adjust("report", "reported", { ...selectionParams(attributes, {}), status }, options);
+  /**
+   * Tells breakers and penalties how a request ended. Limits whose `refund_on` has the status give its cost back. The
+   * options of `refund` are for a decision that is `refundable`: older nodes refuse them.
+   */
+  async report(attributes: Attributes, status: number | "timeout", options: RefundOptions = {}): Promise<boolean> {
+    const { cost, ageMs, id } = options;
+    const params = { ...selectionParams(attributes, options), status, cost, age_ms: wholeMs(ageMs), id };
+    return this.#adjust("report", "reported", params, options);
   }
 
   /** Extends a lease that `check` has returned. */

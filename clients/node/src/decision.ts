@@ -46,6 +46,8 @@ export interface Decision {
   readonly failure?: string;
   /** The client has repeated a recent denial of the same request, without asking a node. */
   readonly remembered: boolean;
+  /** A limit has `refund_on`, so `report` may give the cost back. */
+  readonly refundable?: true;
 }
 
 const BLANK = { delayMs: 0, warning: false, limits: [], degraded: false, remembered: false };
@@ -72,6 +74,7 @@ export function readDecision(result: unknown, method = "check"): Decision {
     region: text(fields.region),
     degraded: fields.degraded === true,
     remembered: false,
+    ...(fields.refundable === true && { refundable: true }),
   };
 }
 

@@ -34,7 +34,7 @@ export function limitUpgrades(
         if (verdict.action === "drop") socket.destroy();
         if (verdict.action === "refuse") refuse(response, verdict);
         if (verdict.action !== "pass") return;
-        if (options.report) copyStatus(socket, response);
+        if (options.report || verdict.decision?.refundable) copyStatus(socket, response);
         accept(Object.assign(request, { headroom: verdict.decision }), socket, head);
       },
       (error: unknown) => {

@@ -67,6 +67,8 @@ class Player:
             call["name"] = self.key
         elif "attributes" in step:
             call["attributes"] = {name: suite.expand(text).decode() for name, text in step["attributes"].items()}
+        if "id" in step:
+            call["id"] += self.key
         if step["call"] == "check":
             call.setdefault("cost", 1)
         expected, began_at = step.get("expect", {}), time.monotonic()

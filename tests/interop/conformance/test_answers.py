@@ -41,6 +41,10 @@ class Answers(unittest.TestCase):
                         attributes = {"api_key": key, "account": key, "host": scenario["host"]}
                         self.assertEqual({limit: suite.used(site.node, limit, attributes) for limit in step["used"]},
                                          step["used"])
+                    elif "spend" in step:
+                        for limit, cost in step["spend"].items():
+                            site.node.ask("check", attributes={"api_key": key, "host": scenario["host"]},
+                                          limits=[limit], cost=cost)
                     elif "sent" in step:
                         self.assertEqual(site.relays.sent, step["sent"])
                     elif "fill" in step:

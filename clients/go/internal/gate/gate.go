@@ -118,9 +118,13 @@ func (g *Gate) Admit(ctx context.Context, r *Request) (*Pass, *Refusal) {
 	}
 	p.Outer.supersede()
 	p.Header = Headers(p.Decision, p.xRateLimit)
-	p.owesReport.Store(g.cfg.Report)
-	for outer := p.Outer; outer != nil && g.cfg.Report; outer = outer.Outer {
-		outer.TakeReport()
+	p.tellsOutcome.Store(g.cfg.Report)
+	p.owesReport.Store(g.cfg.Report || p.Decision.Refundable)
+	for outer := p.Outer; outer != nil; outer = outer.Outer {
+		outer.hasInner.Store(true)
+		if g.cfg.Report {
+			outer.tellsOutcome.Store(false)
+		}
 	}
 	return p, nil
 }
@@ -134,6 +138,7 @@ func (g *Gate) check(ctx context.Context, r *Request, p *Pass) *Refusal {
 	if p.question, err = g.question(r); err != nil {
 		return g.refusal(err)
 	}
+	p.asked = time.Now()
 	lease, err := g.ask(ctx, p)
 	if d, ok := denialOf(err); ok {
 		refusal := denial(including(p.paid(), d), p.xRateLimit)

@@ -6,11 +6,11 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"headroom.example/headroom"
-	"headroom.example/headroom/internal/bridge"
 )
 
 // maxReportWait is how long a response waits for its report, so that a penalty holds for the end user's next request.
@@ -22,15 +22,18 @@ type Pass struct {
 	Header   http.Header       // For the response.
 	Outer    *Pass             // That of the last gate with the same nodes that has admitted this request, if any.
 
-	gate       *Gate
-	ctx        context.Context // The request's.
-	target     string
-	question   question
-	leases     []*headroom.Lease
-	payments   []*payment // One for each limit of those.
-	xRateLimit bool
-	owesReport atomic.Bool
-	superseded atomic.Bool
+	gate         *Gate
+	ctx          context.Context // The request's.
+	target       string
+	question     question
+	leases       []*headroom.Lease
+	payments     []*payment // One for each limit of those.
+	xRateLimit   bool
+	asked        time.Time // When its check began.
+	owesReport   atomic.Bool
+	tellsOutcome atomic.Bool // To breakers and penalties. Of a request's passes, only one does.
+	hasInner     atomic.Bool
+	superseded   atomic.Bool
 }
 
 // HoldsSlots reports whether the pass has anything to release.
@@ -58,34 +61,63 @@ func (p *Pass) supersede() *Pass {
 // TakeReport reports whether the outcome is still to be reported. If so, that is now up to the caller.
 func (p *Pass) TakeReport() bool { return p.owesReport.Swap(false) }
 
-// Report reports the request's outcome, with the attributes of all gates that it has passed. Zero is no outcome.
-func (p *Pass) Report(status int) {
+// Report tells the request's outcome to breakers and penalties, and has what the pass has paid refunded by refund_on,
+// unless the end user has hung up. Zero is no outcome.
+func (p *Pass) Report(status int, hasHungUp bool) {
 	if status == 0 {
 		return
 	}
-	attributes := p.allAttributes()
-	if len(attributes) == 0 {
-		attributes[bridge.NoAttributes] = "true"
+	ctx, client := context.WithoutCancel(p.ctx), p.gate.client
+	var reports sync.WaitGroup
+	send := func(call func() error) {
+		reports.Add(1)
+		go func() {
+			defer reports.Done()
+			if err := call(); err != nil {
+				p.gate.log.Warn("cannot report an outcome", err)
+			}
+		}()
 	}
-	params := map[string]any{"attributes": attributes, "status": status}
+	if p.tellsOutcome.Load() {
+		send(func() error { return client.ReportWith(ctx, p.allAttributes(), status, p.outcomeOptions()...) })
+	}
+	outcome := headroom.Param("status", status)
 	if status == headroom.StatusTimeout {
-		params["status"] = "timeout"
+		outcome = headroom.Param("status", "timeout")
 	}
-	if p.question.paths.full != "" {
-		params["full_path"] = p.question.paths.full
+	for q, spent := range byQuestion(p.payments, func(m *payment) bool {
+		return !hasHungUp && m.lease.Decision.Refundable && m.limit.Lease == "" && !m.returned.Swap(true)
+	}) {
+		send(func() error {
+			_, err := client.Refund(ctx, q.attributes, append(q.adjustment(), outcome, headroom.Limits(namesOf(spent)...),
+				headroom.Age(time.Since(p.asked)+time.Millisecond))...)
+			return err
+		})
 	}
 	done := make(chan struct{})
 	go func() {
-		defer close(done)
-		if _, err := p.gate.client.Call(context.WithoutCancel(p.ctx), "report", params); err != nil {
-			p.gate.log.Warn("cannot report an outcome", err)
-		}
+		reports.Wait()
+		close(done)
 	}()
 	select {
 	case <-done:
 	case <-time.After(maxReportWait):
 	}
 }
+
+func (p *Pass) outcomeOptions() (opts []headroom.Option) {
+	if p.question.paths.full != "" {
+		opts = append(opts, headroom.Param("full_path", p.question.paths.full))
+	}
+	// A plain report could refund a limit that was not charged, or that gets a refund of its own.
+	if p.Outer != nil || p.hasInner.Load() || p.question.limits != nil || p.Decision.Degraded || p.Decision.Refundable {
+		opts = append(opts, headroom.Cost(0))
+	}
+	return opts
+}
+
+// HasHungUp reports whether the error of an HTTP request's context says that the end user has left.
+func HasHungUp(err error) bool { return errors.Is(err, context.Canceled) }
 
 func (p *Pass) allAttributes() map[string]string {
 	if p == nil {
@@ -103,7 +135,7 @@ func Outcome(err error, status int) int {
 	switch {
 	case err == nil || status < http.StatusInternalServerError:
 		return status
-	case errors.Is(err, context.Canceled):
+	case HasHungUp(err):
 		return 0
 	default:
 		return headroom.StatusTimeout

@@ -15,6 +15,7 @@ const CHARGES = Symbol.for("headroom.charges");
 /** A check and its answer. */
 export interface Checked extends Answer {
   params: Fields;
+  askedAt: number;
   answeredAt: number;
 }
 
@@ -33,8 +34,9 @@ function byCheck(charges: Charge[]): [Checked, Charge[]][] {
 }
 
 async function ask(session: Session, params: Fields, answer = session.ask("check", params)): Promise<Checked> {
+  const askedAt = performance.now();
   const { decision, error } = await answer;
-  return { decision, error, params, answeredAt: performance.now() };
+  return { decision, error, params, askedAt, answeredAt: performance.now() };
 }
 
 function costOf({ cost = 1 }: Fields): number {
@@ -85,6 +87,10 @@ export class Charges {
   /** Those that stand, the oldest first. A limit has several if instances have found different keys. */
   #charges: Charge[] = [];
   #warning = false;
+  /** A plain report could refund a limit that was not charged, or that gets a refund of its own. */
+  mayRefundByMistake = false;
+  /** An instance waits for the response, to call `refund`. */
+  isRefundDue = false;
 
   static of(message: IncomingMessage & { [CHARGES]?: Map<string, Charges> }, { nodes }: Session): Charges {
     const all = (message[CHARGES] ??= new Map<string, Charges>());
@@ -109,9 +115,23 @@ export class Charges {
 
   /** Notes a check that has admitted the request. */
   add(checked: Checked): void {
+    const { params, decision } = checked;
+    const isFirst = Object.keys(this.attributes).length === 0;
+    this.mayRefundByMistake = !isFirst || params.limits !== undefined || decision.degraded || decision.refundable === true;
     Object.assign(this.attributes, checked.params.attributes);
     this.#warning ||= checked.decision.warning;
     for (const limit of checked.decision.limits) this.#charges.push({ limit, checked });
+  }
+
+  /** Has what `refund_on` allows given back, for a request whose client has not hung up. Further calls do nothing. */
+  refund(session: Session, status: number): void {
+    const due = this.#charges.filter(({ limit, checked }) => checked.decision.refundable && !limit.lease);
+    this.#charges = this.#charges.filter((charge) => !due.includes(charge));
+    for (const [{ params, askedAt }, spent] of byCheck(due)) {
+      const { attributes, full_path } = params;
+      const paid = { cost: costOf(params), limits: namesOf(spent), age_ms: Math.ceil(performance.now() - askedAt) };
+      void session.quietly("report an outcome", session.adjust("refund", { attributes, full_path, status, ...paid }));
+    }
   }
 
   /** The decision, with the limits of the earlier instances. */

@@ -101,6 +101,15 @@ function watchersOf(socket: Socket): Set<() => void> {
   return open;
 }
 
+/** Calls `listener` with the status of a response that is complete, and never if the client has hung up before that. */
+export function onDelivery(request: Message, response: ServerResponse, listener: (status: number) => void): void {
+  const tell = (status: unknown) => {
+    if (!request.socket.destroyed && !response.destroyed) listener(status as number);
+  };
+  if (request.upgrade) before(response, "writeHead", tell);
+  else onEnd(request, response, () => { tell(response.statusCode); });
+}
+
 /**
  * Calls `listener` with the status of a request that has ended. If the client hung up before there was one, it comes
  * when the handler answers, so that a wrong password still counts. A 5xx is left out then: hanging up can cause it,

@@ -11,7 +11,7 @@ import { unknownKey } from "../rpc/wire.js";
 import { sleep } from "../time.js";
 import { type Reading, RequestReader, type Target } from "./attributes.js";
 import { Charges, type Checked } from "./charges.js";
-import { hasEnded, onEnd, onStatus, onWorkEnd } from "./ending.js";
+import { hasEnded, onDelivery, onEnd, onStatus, onWorkEnd } from "./ending.js";
 import { responseHeaders } from "./headers.js";
 import { isWellFormed } from "./path.js";
 import { badRequest, denial, MALFORMED, type Refusal } from "./refusal.js";
@@ -35,7 +35,7 @@ export interface MiddlewareOptions<Request> extends SharedClient, Route<Request>
   maxDelayMs?: number;
   /** Also send X-RateLimit-Limit, -Remaining and -Reset. */
   xRateLimitHeaders?: boolean;
-  /** Tell breakers and penalties the status of each admitted request. */
+  /** Tell breakers and penalties the status of each admitted request. `refund_on` works without it. */
   report?: boolean;
 }
 
@@ -117,6 +117,12 @@ export class Middleware<Request> {
     if (decision.delayMs > 0) await sleep(Math.min(decision.delayMs, this.#maxDelayMs));
     if (held.length > 0 && hasEnded(message, response)) return drop(response); // Nobody waits for its work.
     if (this.#options.report) this.#reportOutcome(checked, charges, message, response);
+    if (decision.refundable && !charges.isRefundDue) {
+      charges.isRefundDue = true;
+      onDelivery(message, response, (status) => {
+        charges.refund(this.client.session, status);
+      });
+    }
     return { action: "pass", decision, headers: responseHeaders(decision, charges) };
   }
 
@@ -186,7 +192,8 @@ export class Middleware<Request> {
     const request = { attributes: { ...charges.attributes }, full_path: params.full_path };
     const isWatched = charges.report !== undefined;
     charges.report = (status) => {
-      void session.quietly("report an outcome", session.adjust("report", { ...request, status }));
+      const cost = charges.mayRefundByMistake ? 0 : undefined;
+      void session.quietly("report an outcome", session.adjust("report", { ...request, status, cost }));
     };
     if (isWatched) return;
     onEnd(message, response, () => {

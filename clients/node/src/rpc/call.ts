@@ -75,7 +75,9 @@ export class Call {
     }
     // The node may have learnt the token since the connection was opened.
     if (error.code === "UNAUTHENTICATED" && !this.wasUnauthenticated) return (this.wasUnauthenticated = true);
-    return key !== undefined && HINTS.has(key) && this.#dropHint(key);
+    // A node that refuses a report's cost of 0 refunds nothing anyway.
+    const isNoRefund = this.method === "report" && key === "cost" && this.params.cost === 0;
+    return key !== undefined && (HINTS.has(key) || isNoRefund) && this.#dropHint(key);
   }
 
   #mayRetry(isInDoubt: boolean): boolean {

@@ -89,6 +89,8 @@ class Decision:
     """Why no node decided. If this is set, `allowed` comes from the client's `fail` option."""
     remembered: bool = field(default=False, compare=False)
     """The client has repeated a recent denial of the same request, without asking a node."""
+    refundable: bool = field(default=False, compare=False)
+    """A limit has `refund_on`, so a `report` may give the cost back."""
 
     __setstate__ = _unpickle
 
@@ -117,4 +119,5 @@ class Decision:
             node=result["node"],
             region=result["region"],
             degraded=result.get("degraded", False),
+            refundable=result.get("refundable", False),
         )

@@ -138,7 +138,7 @@ class Request:
         elif outcome.code == "UNAUTHENTICATED" and not self.was_unauthenticated:
             # The node may have learnt the token since the connection was opened.
             self.outcome, self.was_unauthenticated = outcome, True
-        elif (key := unknown_key(outcome)) in HINTS and self._drop(key):
+        elif (key := unknown_key(outcome)) and self._can_do_without(key) and self._drop(key):
             self.outcome = outcome
         else:
             self.outcome, self.is_done = outcome, True
@@ -147,6 +147,10 @@ class Request:
         # An older node, or a newer one in its region, cannot remember the id of a throttle.
         is_too_old = self.method == "throttle" and (error.detail == "OLDER_NODE" or unknown_key(error) == "id")
         return self.has_generated_id and (error.detail == "IDS_FULL" or is_too_old)
+
+    def _can_do_without(self, key: str) -> bool:
+        """A node that refuses a report's cost of 0 refunds nothing anyway."""
+        return key in HINTS or (self.method, key, self.params.get(key)) == ("report", "cost", 0)
 
     def _drop(self, key: str) -> bool:
         """Removes a key from the request, or from each of a check_many's. False: it was not there."""

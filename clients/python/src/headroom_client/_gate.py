@@ -45,6 +45,8 @@ class Record(Charges):
     attributes: dict[str, Any] = field(default_factory=dict)
     reporter: "Gate | None" = None
     report: Params = field(default_factory=dict)
+    may_refund_by_mistake: bool = False
+    """A plain report could refund a limit that was not charged, or that gets a refund of its own."""
 
     def headers(self) -> list[tuple[str, str]]:
         if self.decision is None:
@@ -91,6 +93,7 @@ class Gate:
         except InvalidArgument as error:
             return _problem(400, detail=error.message, code=error.code)
         params |= {"cost": cost, "limits": limits, "windows": True, "max_delay_ms": round(self._max_delay * 1000)}
+        asked_at = self._core.clock()
         event = yield from record.check(self._core, params)
         if targets and event.decision and event.decision.reason == "rule":
             # An allow rule must hold for the literal path too. It has charged nothing, so that check takes its place.
@@ -109,17 +112,26 @@ class Gate:
             self._core.warn(f"failing closed: {error}")
             decision = (Decision.full() if error.code == "RESOURCE_EXHAUSTED" else
                         Decision.without_node(allowed=False, failure=str(error)))
-        self._note(record, decision, params)
+        self._note(record, decision, params, asked_at)
         return decision or _denial(decision)
 
     def report(self, record: Record, status: Status) -> Steps[None]:
         if record.reporter is self:
             record.reporter = None
-            try:
-                outcome = yield from self._core.call("report", record.report | {"status": status})
+            cost = 0 if record.may_refund_by_mistake else None
+            yield from self._tell("report", [record.report | {"cost": cost}], status)
+
+    def refund(self, record: Record, status: Status) -> Steps[None]:
+        """For a request whose caller has not hung up. Further calls do nothing."""
+        if refunds := record.take_refunds(self._core):
+            yield from self._tell("refund", refunds, status)
+
+    def _tell(self, method: str, calls: list[Params], status: Status) -> Steps[None]:
+        try:
+            for outcome in (yield from self._core.pipeline((method, one | {"status": status}) for one in calls)):
                 _methods.is_outage(self._core, outcome)
-            except Error as error:
-                self._core.warn(f"cannot report an outcome: {error}")
+        except Error as error:
+            self._core.warn(f"cannot report an outcome: {error}")
 
     def describe(self, request: Request, identity: Identity) -> tuple[Params, tuple[bytes, ...]]:
         """The params that say what the request is, and its routed and full targets unless `identify` gives the path."""
@@ -168,13 +180,15 @@ class Gate:
             return target, quote(root.rstrip("/"), errors="replace").encode() + _normalize.target_path(target)
         return routed, target
 
-    def _note(self, record: Record, decision: Decision, params: Params) -> None:
+    def _note(self, record: Record, decision: Decision, params: Params, asked_at: float) -> None:
         rows = {charge.row.name: charge.row for charge in record.charges}
         merged = rows | {row.name: row for row in decision.limits}
         record.decision = replace(decision, limits=tuple(merged.values())) if rows else decision
         record.x_ratelimit |= self._x_ratelimit
         if decision:
-            record.add(self._core, decision, params)
+            record.add(self._core, decision, params, asked_at)
+            record.may_refund_by_mistake = bool(
+                record.attributes or params["limits"] or decision.degraded or decision.refundable)
             record.attributes |= params["attributes"]
             if self._reports:
                 record.reporter, record.report = self, subject(params) | {"attributes": record.attributes.copy()}

@@ -82,9 +82,14 @@ def reset(core: Failover, /, attributes: Attributes, *, limits: Sequence[str]) -
     return _confirmed(core, "reset", (yield from core.call("reset", select(attributes, limits))))
 
 
-def report(core: Failover, /, attributes: Attributes, status: int | Literal["timeout"]) -> Steps[bool]:
-    """Tells breakers and penalties how a request ended."""
-    return _confirmed(core, "reported", (yield from core.call("report", select(attributes, None, status=status))))
+def report(core: Failover, /, attributes: Attributes, status: int | Literal["timeout"], *, cost: int | None = None,
+           limits: Sequence[str] | None = None, age: float | None = None, id: str | bytes | None = None
+           ) -> Steps[bool]:
+    """Tells breakers and penalties how a request ended. Limits whose `refund_on` has the status give its cost back.
+
+    The options are those of `refund`, for a decision that is `refundable`. Older nodes refuse them."""
+    params = select(attributes, limits, status=status, cost=cost, age_ms=_ms(age), id=id)
+    return _confirmed(core, "reported", (yield from core.call("report", params)))
 
 
 def usage(core: Failover, /, attributes: Attributes, *, limits: Sequence[str] | None = None) -> Steps[dict[str, Usage]]:

@@ -4,6 +4,7 @@
 """
 
 import asyncio
+import contextlib
 from collections.abc import Awaitable, Callable, Iterable, Mapping, MutableMapping, Sequence
 from typing import Any, TypeAlias, Unpack
 
@@ -41,7 +42,7 @@ class RateLimitMiddleware:
     trusted_proxies: addresses, networks, "loopback" and "private", whose X-Forwarded-For is believed.
     max_delay: the longest wait for a leaky bucket, in seconds. A request with a longer delay is denied.
     x_ratelimit_headers: also send X-RateLimit-Limit, -Remaining and -Reset.
-    report: tell breakers and penalties the status of each admitted request.
+    report: tell breakers and penalties the status of each admitted request. `refund_on` works without it.
     """
 
     def __init__(self, app: App, nodes: str | Iterable[str] | AsyncClient = "127.0.0.1:7400", *,
@@ -108,6 +109,8 @@ class _Response:
         self._status: int | None = None
         self._bytes, self._bytes_expected = 0, float("inf")
         self._is_disconnected = False
+        self._receivers = 0
+        self._unread: list[Message] = []
 
     async def check(self, scope: Scope, route: Route) -> Refusal | None:
         if route.identify is None:
@@ -129,22 +132,39 @@ class _Response:
         try:
             await app(self._scope, self._watch_receive, self._watch_send)
         except Exception as error:
-            await self._end("timeout" if isinstance(error, TimeoutError) else 500)
+            await self._end("timeout" if isinstance(error, TimeoutError) else 500, await self._may_refund())
             raise
         else:
-            await self._end(self._status or 500)
+            await self._end(self._status or 500, self._status in (None, 101) and await self._may_refund())
         finally:
             if self._is_outermost:
                 self._scope.pop(self._gate.record_key, None)
             await self._release()
 
     async def _watch_receive(self) -> Message:
-        message = await self._receive()
+        if self._unread:
+            return self._unread.pop(0)
+        self._receivers += 1
+        try:
+            message = await self._receive()
+        finally:
+            self._receivers -= 1
         self._is_disconnected |= message["type"] in ("http.disconnect", "websocket.disconnect")
         return message
 
+    async def _may_refund(self) -> bool:
+        """Not after a hang-up, of which a server tells only those who receive. Ask before the response is complete."""
+        if not (self._is_outermost and self._record.is_refundable):
+            return False
+        if not (self._is_disconnected or self._receivers or self._unread):
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(0):
+                    self._unread.append(await self._watch_receive())
+        return not self._is_disconnected
+
     async def _watch_send(self, message: Message) -> None:
         is_last = self._note(message)
+        may_refund = is_last and await self._may_refund()
         if self._is_outermost and message["type"] in STARTS:
             message = {**message, "headers": [*message.get("headers", ()), *_encoded(self._record.headers())]}
         try:
@@ -157,7 +177,7 @@ class _Response:
             self._is_disconnected = True
             raise
         if is_last and self._status:
-            await self._end(self._status)
+            await self._end(self._status, may_refund)
 
     async def _send_all_but_the_end(self, message: Message) -> Message:
         """A server may buffer a body of any size, and wait for its reader only at the next message."""
@@ -185,12 +205,14 @@ class _Response:
                 return True
         return False
 
-    async def _end(self, status: Status) -> None:
+    async def _end(self, status: Status, may_refund: bool) -> None:
         """A client that hangs up is not the application's failure, and must not be able to open a breaker."""
         outcome = self._status if self._is_disconnected else status
         await self._release()
         if outcome and self._record.reporter is self._gate:
             await self._client._run(self._gate.report(self._record, outcome))
+        if may_refund:
+            await self._client._run(self._gate.refund(self._record, status))
 
     async def _release(self) -> None:
         while self._slots:

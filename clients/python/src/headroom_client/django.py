@@ -136,9 +136,11 @@ def _finish(request: Any, checks: _Checks, response: Any) -> Any:
         response = refusal
     for name, value in checks.headers():
         response[name] = value
-    if response.streaming and hasattr(request, "scope"):
+    if not response.streaming:
+        checks.refund(response.status_code)
+    elif hasattr(request, "scope") or checks.owes_refund:
         response.streaming_content = (_watched_async if response.is_async else _watched)(
-            response.streaming_content, checks)
+            response.streaming_content, checks, response.status_code)
     if response.streaming or len(response.content) > LARGE_BYTES:
         # Other middleware may drop the response without closing it.
         response._resource_closers.append(weakref.finalize(response, checks.end, response.status_code))
@@ -147,19 +149,24 @@ def _finish(request: Any, checks: _Checks, response: Any) -> Any:
     return response
 
 
-def _watched(chunks: Iterator[bytes], checks: _Checks) -> Iterator[bytes]:
+def _watched(chunks: Iterator[bytes], checks: _Checks, status: int) -> Iterator[bytes]:
     """Under ASGI, Django does not close a response whose stream has raised."""
     try:
         yield from chunks
     except Exception:
+        checks.refund(500)
         checks.end(500)
         raise
+    checks.refund(status)
 
 
-async def _watched_async(chunks: AsyncIterator[bytes], checks: _Checks) -> AsyncIterator[bytes]:
+async def _watched_async(chunks: AsyncIterator[bytes], checks: _Checks, status: int) -> AsyncIterator[bytes]:
     try:
         async for chunk in chunks:
             yield chunk
     except Exception:
+        await sync_to_async(checks.refund)(500)
         await sync_to_async(checks.end)(500)
         raise
+    if checks.owes_refund:
+        await sync_to_async(checks.refund)(status)

@@ -3,6 +3,7 @@
     app.wsgi_app = RateLimitMiddleware(app.wsgi_app, nodes=["10.0.0.1:7400", "10.0.0.2:7400", "10.0.0.3:7400"])
 """
 
+import select
 import time
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping, MutableMapping, Sequence
@@ -93,6 +94,18 @@ def _header_bytes(value: object) -> bytes:
         return str(value).encode(errors="surrogatepass")
 
 
+def _has_hung_up(environ: Mapping[str, Any]) -> bool:
+    """WSGI tells this only by a write that fails, but some servers show their socket."""
+    connection = environ.get("gunicorn.socket") or environ.get("werkzeug.socket")
+    if connection is None or not hasattr(select, "POLLRDHUP"):
+        return False
+    if connection.fileno() < 0:
+        return True
+    poll = select.poll()
+    poll.register(connection, select.POLLRDHUP)
+    return bool(poll.poll(0))
+
+
 class _Checks:
     """Checks a request. At its end it frees the slots and reports the outcome. `store` is its environ or scope."""
 
@@ -119,6 +132,15 @@ class _Checks:
 
     def headers(self) -> list[tuple[str, str]]:
         return self._record.headers() if self._is_outermost else []
+
+    @property
+    def owes_refund(self) -> bool:
+        return self._is_outermost and self._record.is_refundable
+
+    def refund(self, status: Status | None) -> None:
+        """For a response that is complete but for its last bytes, or has failed."""
+        if status and self.owes_refund and not _has_hung_up(self._store):
+            self._client._run(self.gate.refund(self._record, status))
 
     def end(self, status: Status | None) -> None:
         if self._is_outermost:
@@ -147,7 +169,7 @@ class _Response(_Checks):
             self.fail(error)
             self.close()
             raise
-        if self._slots or self._record.reporter is self.gate or self._status is None:
+        if self._slots or self._record.reporter is self.gate or self.owes_refund or self._status is None:
             return self
         self.end(self._status)
         return self._body  # As it is, so that the server can tell a file.
@@ -162,16 +184,19 @@ class _Response(_Checks):
                     if self._slots and len(chunk) > LARGE_BYTES:
                         yield chunk[:-1]
                         chunk = chunk[-1:]
+                    self.refund(self._status)
                     self.end(self._status)
                 yield chunk
         except Exception as error:
             self.fail(error)
             raise
+        self.refund(self._status)
         self.end(self._status)
 
     def fail(self, error: BaseException) -> None:
         if isinstance(error, Exception):
             self._status = "timeout" if isinstance(error, TimeoutError) else 500
+            self.refund(self._status)
 
     def close(self) -> None:
         """The server calls this also if the caller has hung up, which is not the application's failure."""

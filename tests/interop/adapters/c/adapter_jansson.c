@@ -46,9 +46,10 @@ static json_t *decision_json(const struct headroom_decision *decision)
     for (size_t i = 0; i < decision->limit_count; i++) {
         json_object_set_new(remaining, decision->limits[i]->name, json_integer(decision->limits[i]->remaining));
     }
-    return json_pack("{sb sb sb sb ss? so}", "allowed", decision->allowed, "failed", decision->failure != HEADROOM_OK,
-                     "degraded", decision->degraded, "remembered", decision->remembered, "decided_by",
-                     decision->decided_by, "remaining", remaining);
+    return json_pack("{sb sb sb sb sb ss? so}", "allowed", decision->allowed, "failed",
+                     decision->failure != HEADROOM_OK, "degraded", decision->degraded, "remembered",
+                     decision->remembered, "refundable", decision->refundable, "decided_by", decision->decided_by,
+                     "remaining", remaining);
 }
 
 static json_t *run(struct headroom *client, const json_t *call)
@@ -71,9 +72,12 @@ static json_t *run(struct headroom *client, const json_t *call)
     uint64_t cost = (uint64_t)json_integer_value(json_object_get(call, "cost"));
     int outcome = (int)json_integer_value(json_object_get(call, "status"));
     bool done = false;
+    request.id = json_string_value(json_object_get(call, "id"));
+    request.age_ms = (uint64_t)json_integer_value(json_object_get(call, "age_ms"));
     enum headroom_status status = is_text(name, "check")    ? headroom_check(client, &request, cost, &decision)
                                   : is_text(name, "charge") ? headroom_charge(client, &request, cost, &done)
                                   : is_text(name, "refund") ? headroom_refund(client, &request, cost, &done)
+                                  : request.id != NULL      ? headroom_report_cost(client, &request, outcome, cost)
                                   : is_text(name, "report") ? headroom_report(client, &request, outcome)
                                                             : HEADROOM_UNIMPLEMENTED;
     if (status != HEADROOM_OK && status <= HEADROOM_UNIMPLEMENTED) {

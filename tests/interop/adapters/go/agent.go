@@ -22,6 +22,8 @@ type command struct {
 	Attributes       headroom.Attributes
 	Cost             int64
 	Status           int
+	ID               string
+	AgeMS            int64  `json:"age_ms"`
 	TimeoutMS        int64  `json:"timeout_ms"`
 	CancelAfterMS    *int64 `json:"cancel_after_ms"`
 	Estimate, Actual amounts
@@ -100,6 +102,9 @@ func (a *agent) do(ctx context.Context, c command) (output, error) {
 		done, err := a.client.Refund(ctx, c.Attributes, headroom.Cost(c.Cost))
 		return output{"done": done}, err
 	case "report":
+		if c.ID != "" {
+			return output{}, a.client.ReportWith(ctx, c.Attributes, c.Status, headroom.Cost(c.Cost), headroom.ID(c.ID), headroom.Age(millis(c.AgeMS)))
+		}
 		return output{}, a.client.Report(ctx, c.Attributes, c.Status)
 	case "lease":
 		lease, err := a.client.Acquire(ctx, c.Attributes)
@@ -240,7 +245,7 @@ func describe(d headroom.Decision) output {
 		remaining[l.Name] = l.Remaining
 	}
 	return output{
-		"allowed": d.Allowed, "failed": d.Failure != nil, "degraded": d.Degraded, "remembered": d.Remembered,
+		"allowed": d.Allowed, "failed": d.Failure != nil, "degraded": d.Degraded, "remembered": d.Remembered, "refundable": d.Refundable,
 		"node": d.Node, "decided_by": d.DecidedBy, "remaining": remaining,
 	}
 }

@@ -46,11 +46,13 @@ async function agent() {
     async check({ attributes, cost }) {
       const decision = await client.check(attributes, { cost });
       const remaining = Object.fromEntries(decision.limits.map((limit) => [limit.name, limit.remaining]));
-      return { ...decision, failed: Boolean(decision.failure), decided_by: decision.decidedBy ?? "", remaining };
+      const { refundable = false } = decision;
+      return { ...decision, refundable, failed: Boolean(decision.failure), decided_by: decision.decidedBy ?? "", remaining };
     },
     charge: async ({ attributes, cost }) => ({ done: await client.charge(attributes, { cost }) }),
     refund: async ({ attributes, cost }) => ({ done: await client.refund(attributes, { cost }) }),
-    report: async ({ attributes, status }) => void (await client.report(attributes, status)),
+    report: async ({ attributes, status, cost, id, age_ms }) =>
+      void (await client.report(attributes, status, { cost, id, ageMs: age_ms })),
     async lease({ attributes }) {
       lease = await client.lease(attributes);
       return { allowed: true };

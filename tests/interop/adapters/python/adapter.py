@@ -66,7 +66,8 @@ class Agent:
     async def check(self, **arguments):
         decision = await result(self.client.check(**arguments))
         return {"allowed": decision.allowed, "failed": decision.failure is not None, "degraded": decision.degraded,
-                "remembered": decision.remembered, "decided_by": decision.decided_by,
+                "remembered": decision.remembered, "refundable": decision.refundable,
+                "decided_by": decision.decided_by,
                 "remaining": {limit.name: limit.remaining for limit in decision.limits}}
 
     async def throttle(self, name, rate):
@@ -100,8 +101,8 @@ class Agent:
     async def refund(self, **arguments):
         return {"done": await result(self.client.refund(**arguments))}
 
-    async def report(self, attributes, status):
-        await result(self.client.report(attributes, status))
+    async def report(self, attributes, status, age_ms=None, **more):
+        await result(self.client.report(attributes, status, age=age_ms and age_ms / 1000, **more))
 
     async def lease(self, attributes):
         enter = self.leases.enter_async_context if self.is_async else self.leases.enter_context
