@@ -71,6 +71,22 @@ static_resources:
                             - request_headers: {descriptor_key: ":path", header_name: ":path"}
                             - request_headers: {descriptor_key: ":method", header_name: ":method"}
                             - request_headers: {descriptor_key: api_key, header_name: x-api-key, skip_if_absent: true}
+                        - apply_on_stream_done: true # for refund_on: it repeats the attributes and the hits that the check has paid
+                          actions:
+                            - metadata:
+                                descriptor_key: headroom_refundable
+                                metadata_key: {key: envoy.filters.http.ratelimit, path: [{key: headroom_refundable}]}
+                            - extension: # the key is missing if the client has hung up (flags DC and DR), which drops the descriptor
+                                name: envoy.rate_limit_descriptors.expr
+                                typed_config:
+                                  "@type": type.googleapis.com/envoy.extensions.rate_limit_descriptors.expr.v3.Descriptor
+                                  descriptor_key: delivered
+                                  text: "{0: 'true'}[response.flags / 16384 % 2 + response.flags / 268435456 % 2]"
+                            - remote_address: {}
+                            - request_headers: {descriptor_key: ":authority", header_name: ":authority"}
+                            - request_headers: {descriptor_key: ":path", header_name: ":path"}
+                            - request_headers: {descriptor_key: ":method", header_name: ":method"}
+                            - request_headers: {descriptor_key: api_key, header_name: x-api-key, skip_if_absent: true}
                         - apply_on_stream_done: true # frees the request's slots, if it took any
                           actions:
                             - metadata:

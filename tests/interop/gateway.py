@@ -31,6 +31,11 @@ LIMITS = f"""limits:
   - {{name: login, key: [ip], algorithm: sliding_log, rate: {LIMIT}/h, when: {{path: /login}}}}
   - {{name: plenty, key: [api_key], algorithm: token_bucket, rate: 1M/h, when: {{path: /plenty}}}}
 """
+OUTCOME_LIMITS = """\
+  - {name: unless-failed, key: [api_key], quota: 100/year, refund_on: [5xx], when: {path: "/status/*/paid"}}
+  - {name: unless-good, key: [api_key], quota: 100/year, refund_on: [2xx], when: {path: "/status/*/paid"}}
+  - {name: recent, key: [api_key], algorithm: sliding_log, rate: 100/4s, refund_on: [2xx], when: {path: /slow}}
+"""
 SPELLINGS = ["//login", "/./login", "/x/../login", "/%6cogin", "/x/%2e%2e/login", "/login?a=b", "/login;a=b",
              "/" + "x" * 3000 + "/../login", "/login?" + "x" * 3000]
 FORGERIES = [[("X-Forwarded-For", "198.51.100.7")], [("X-Forwarded-For", "10.1.2.3")],
@@ -69,6 +74,16 @@ class Upstream(http.server.ThreadingHTTPServer):
             body = b"upstream" + self.read_body()
             if self.path == "/crash":
                 self.close_connection = True
+                return
+            if self.path.endswith("?half"):
+                self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: 90000\r\n\r\n" + bytes(80000))
+                self.wfile.flush()
+            if self.path.endswith(("?half", "?silent")):  # until the gateway has seen its client leave
+                self.server.entered.release()
+                self.close_connection = True
+                with contextlib.suppress(ConnectionError):
+                    self.rfile.read()
+                self.server.entered.release()
                 return
             if self.path == "/slow":
                 self.server.entered.release()
@@ -388,6 +403,61 @@ def check_failing_application(gateway):
         response = gateway.ask("/crash")
         assert response.status in (500, 502, 503), f"{gateway.name}: {response}"
         expect(gateway, 429, "/keyed", other)
+
+
+def check_refunds(gateway, upstream, node):
+    """For a gateway that reports, with OUTCOME_LIMITS. Each step ends with a refund, which shows that all before it
+    was reported."""
+    key = new_key()
+
+    def request(status, unless_failed, unless_good):
+        def used():
+            rows = node.ask("usage", attributes={"api_key": key[0][1], "path": "/status/200/paid"})["limits"]
+            return {row["name"]: row["used"] for row in rows if row["name"].startswith("unless-")}
+        assert gateway.ask(f"/status/{status}/paid", key).status == status, gateway.name
+        expected = {"unless-failed": unless_failed, "unless-good": unless_good}
+        cluster.until(f"{gateway.name}: {expected} after {status}", lambda: used() == expected)
+
+    request(404, 1, 1)
+    request(503, 1, 2)
+    request(200, 2, 2)
+    while upstream.entered.acquire(blocking=False):
+        pass
+    for query in (b"silent", b"half"):
+        with connect(gateway, "127.0.0.1") as connection:
+            connection.sendall(raw_request(b"/status/200/paid?" + query, b"X-Api-Key: %s\r\n\r\n" % key[0][1].encode()))
+            assert upstream.entered.acquire(timeout=cluster.SETTLE_S_MAX)
+            assert query == b"silent" or connection.recv(12) == b"HTTP/1.1 200"
+        assert upstream.entered.acquire(timeout=cluster.SETTLE_S_MAX)
+    request(503, 4, 5)
+    request(200, 5, 5)
+
+
+def check_late_refund(gateway, upstream, node):
+    """The refund of a charge that has left the window takes nothing from a later charge."""
+    key = new_key()
+    attributes = {"api_key": key[0][1], "path": "/slow"}
+
+    def used():
+        return node.ask("usage", attributes=attributes, limits=["recent"])["limits"][0]["used"]
+
+    def slot_is_free():
+        return node.ask("check", attributes=attributes, peek=True)["allowed"]
+
+    upstream.leave.clear()
+    while upstream.entered.acquire(blocking=False):
+        pass
+    slow = threading.Thread(target=expect, args=(gateway, 200, "/slow", key))
+    slow.start()
+    assert upstream.entered.acquire(timeout=cluster.SETTLE_S_MAX) and not slot_is_free()
+    cluster.until("the charge has left the window", lambda: used() == 0)
+    node.ask("check", attributes=attributes, limits=["recent"], cost=5)
+    upstream.leave.set()
+    slow.join()
+    cluster.until("the end of the request has reached the node", slot_is_free)
+    seen = set()
+    cluster.until("the later charge has left the window", lambda: seen.add(used()) or 0 in seen)
+    assert seen <= {5, 0}, f"{gateway.name}: {seen}"
 
 
 def check_no_node_is_trusted(gateway):

@@ -26,7 +26,7 @@ rules:
   - {name: open, when: {path: /health}, action: allow}
   - {name: closed, when: {path: /closed}, action: deny}
   - {name: broken, when: {signal.backend: open, path: "/backend*"}, action: deny}
-""" + gateway.LIMITS + """\
+""" + gateway.LIMITS + gateway.OUTCOME_LIMITS + """\
   - {name: items, key: [api_key], algorithm: sliding_log, rate: 5/h, cost: {from: items}, when: {path: /items}}
   - {name: smooth, key: [api_key], algorithm: leaky_bucket, rate: 10/h, burst: 200, when: {path: /smooth}}
   - {name: cap, algorithm: sliding_log, rate: 3/h, hidden: true, when: {path: /keyed/capped}}
@@ -170,6 +170,30 @@ class EachRecipe(Case):
             cluster.until("it is denied", lambda path=path: not look(self.node, ip=source, path=path)["allowed"])
             expect(self.metered, 429, path, PASSWORD, source=source)
         expect(self.metered, 200, "/guess", PASSWORD, source=new_source())
+
+
+class Refunds(Case):
+    TOKENS = "  - {name: spent, key: [token_key], quota: 1000/year, refund_on: [2xx], when: {path: /status/201}}\n" \
+             "  - {name: calls, key: [api_key], quota: 1000/year, refund_on: [2xx], when: {path: /status/201}}\n"
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        region = cls.region("nodes", LIMITS + cls.TOKENS)
+        cls.node, cls.envoy = region.nodes[0], cls.sites.start_each(region, region.nodes, names=["metered"])[0]
+
+    def test_by_status_and_not_after_a_hang_up(self):
+        gateway.check_refunds(self.envoy, self.upstream, self.node)
+
+    def test_not_into_a_later_window(self):
+        gateway.check_late_refund(self.envoy, self.upstream, self.node)
+
+    def test_used_tokens_stay_charged(self):
+        key = new_key()
+        attributes = {"path": "/status/201", "api_key": key[0][1], "token_key": key[0][1]}
+        for _ in range(2):
+            self.assertEqual(self.envoy.ask("/status/201", [*key, ("X-Echo-Used-Tokens", "300")]).status, 201)
+        cluster.until("calls are free", lambda: remaining(self.node, **attributes) == {"spent": 400, "calls": 1000})
 
 
 class Denials(Case):

@@ -20,7 +20,7 @@ BUILD = sys.argv.pop(1)
 PACKAGES = ["nginx", "libnginx-mod-http-lua", "libnginx-mod-http-ndk", "caddy", "haproxy"]
 CADDY = "2.11.2"
 TRAEFIK = "3.7.1"
-LIMITS = gateway.LIMITS + """\
+LIMITS = gateway.LIMITS + gateway.OUTCOME_LIMITS + """\
   - {name: one-at-a-time, key: [api_key], algorithm: concurrency, slots: 1, ttl: 1h, when: {path: /slow}}
   - {name: guess, key: [ip, api_key], rate: 1000/s, when: {path: "/status/4*", method: GET},
      penalty: {within: 1h, on_status: [401], steps: [{after: 3, do: block, for: 1h}]}}
@@ -394,6 +394,12 @@ class LuaModule:
             self.assertEqual(proxy.ask(f"/status/{status}", guesser, source=source).status, status)
         cluster.until("the block", lambda: proxy.ask("/status/404", guesser, source=source).status == 429)
         self.assertEqual(proxy.ask("/status/404", guesser, source=gateway.new_source()).status, 404)
+
+    def test_outcomes_refund(self):
+        region = self.enterContext(self.new_region()).start()  # Its breaker gets the failures.
+        proxy = self.limiting(region=region)
+        gateway.check_refunds(proxy, self.upstream, region.nodes[0])
+        gateway.check_late_refund(proxy, self.upstream, region.nodes[0])
 
     def test_outcomes_open_a_breaker(self):
         proxy = self.limiting()

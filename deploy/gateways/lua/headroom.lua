@@ -6,7 +6,8 @@
 --   tls_name   turns TLS on, for nodes with tls.api: the DNS name that their certificates must have. They are verified
 --              against nginx's `lua_ssl_trusted_certificate`
 --   timeout    milliseconds to wait for an answer, longer than the nodes' api.max_delay; default 6000
---   report     whether the status of each admitted request is reported, for penalties and breakers; default true
+--   report     whether the status of each admitted request is reported, for penalties, breakers and refund_on;
+--              default true
 local Headroom = {}
 Headroom.__index = Headroom
 
@@ -14,6 +15,7 @@ local CONNECT_MS = 250
 local AVOID_S = 2 -- how long a node that has failed is tried last, before it is probed
 local SENDERS_MAX = 32 -- timers of one worker that send reports and releases; nginx runs 256 at most
 local BACKLOG_MAX = 4096 -- finished requests that wait for a sender
+local ID_TTL_MS_MAX = 60000
 local CLIENT_CLOSED = 499 -- nginx's status for a request without an outcome
 
 -- The client's headers that are not passed on: they describe its connection or body, or are ours to set.
@@ -176,7 +178,7 @@ end
 
 -- Asks about the current request. Returns the status (200: it may pass), headers for the client, and a denial's body.
 function Headroom:check()
-    local check = {headers = describe_request()}
+    local check = {headers = describe_request(), asked_at = ngx.now()}
     ngx.ctx.headroom, checks[request_id()] = check, check
     local response = call(self, format_request(self, "GET", "/v1/auth", check.headers, ""))
     if not response then
@@ -187,6 +189,7 @@ function Headroom:check()
         headers[name] = response.headers[name]
     end
     check.leases = response.headers["X-Headroom-Lease"]
+    check.is_refundable = response.headers["X-Headroom-Refundable"] ~= nil
     check.is_admitted = response.status == 200
     return response.status, headers, response.body
 end
@@ -211,10 +214,20 @@ function Headroom:access()
     end
 end
 
+-- What follows the status, for limits with refund_on.
+local function refund_options(self, check)
+    if not check.refund_id then
+        return check.is_refundable and ";cost=0" or ""
+    end
+    local ttl_ms = math.min(#self.nodes * self.timeout + 1000, ID_TTL_MS_MAX)
+    local age_ms = math.max(math.ceil((ngx.now() - check.asked_at) * 1000), 0) + 1
+    return (";id=%s;id_ttl_ms=%d;age_ms=%d"):format(check.refund_id, ttl_ms, age_ms)
+end
+
 local function finish(self, check)
     if check.status then
-        local headers = {check.headers, "X-Headroom-Status: ", check.status, "\r\n"}
-        call(self, format_request(self, "POST", "/v1/outcome", headers, ""), true)
+        local headers = {check.headers, "X-Headroom-Status: ", check.status, refund_options(self, check), "\r\n"}
+        call(self, format_request(self, "POST", "/v1/outcome", headers, ""), not check.refund_id)
     end
     for lease in (check.leases or ""):gmatch("%x+") do
         call(self, format_request(self, "POST", "/v1/release", "", '{"lease":"' .. lease .. '"}'))
@@ -239,6 +252,8 @@ function Headroom:log()
         return
     end
     check.status = self.report and ngx.status ~= CLIENT_CLOSED and ngx.status > 0 and ngx.status
+    -- A client that hangs up within the response has a status, but gets no refund.
+    check.refund_id = check.is_refundable and ngx.var.request_completion == "OK" and ngx.var.request_id
     if #self.backlog >= BACKLOG_MAX then
         ngx.log(ngx.ERR, "headroom: the nodes do not keep up; a report is dropped, and its slots are left to expire")
     elseif check.status or check.leases then

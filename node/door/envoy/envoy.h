@@ -139,6 +139,9 @@ char *hr_envoy_metrics(const struct hr_envoy_tree *tree);
 /* In dynamic metadata and in a descriptor's entry: the slot leases of a request, one after another. */
 #define HR_ENVOY_LEASES_KEY "headroom_leases"
 
+/* Likewise: the time of a check that a report may refund, in milliseconds since 1970. */
+#define HR_ENVOY_REFUND_KEY "headroom_refundable"
+
 /* True if the request asks for this call: check, charge, refund or report. One that asks for any of the last three, or
  * has leases, comes after the work and is no check. */
 bool hr_envoy_native_wants(const struct hr_envoy_request *request, enum hr_method method);
@@ -150,6 +153,9 @@ struct hr_span hr_envoy_native_leases(const struct hr_envoy_request *request);
  * The params are a map of fewer than 8 keys. False: the entries have too many names, or the path is unclear. */
 bool hr_envoy_native_pack(const struct hr_envoy_request *request, enum hr_method method, struct hr_packer *params,
                           struct hr_fault *ret_fault);
+
+/* The refund, with the reported status, of the descriptor that has HR_ENVOY_REFUND_KEY. False: there is none. */
+bool hr_envoy_native_pack_refund(const struct hr_envoy_request *request, struct hr_wall now, struct hr_packer *params);
 
 /* The check with the literal path (common/path.c). False: that is the same path. */
 bool hr_envoy_native_pack_literal(const struct hr_envoy_request *request, struct hr_packer *params);

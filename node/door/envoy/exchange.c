@@ -8,14 +8,15 @@
 #include "node/door/envoy/envoy.h"
 #include "node/door/envoy/usage.h"
 #include "rpc/api/hex.h"
+#include "rpc/msgpack/scalar.h"
 
 #define NO_DECISION "the answer of the counter's owner is no decision"
 #define ID_TTL_MS 5000 /* above the recipes' timeout, which covers all tries */
 
 /* The first tags of a native domain are for these calls, and the rest for releases. */
-enum { CHECK_CALL, CHARGE_CALL, REFUND_CALL, REPORT_CALL, LITERAL_CALL, NATIVE_CALLS };
-static const enum hr_method native_methods[NATIVE_CALLS] = {HR_METHOD_CHECK, HR_METHOD_CHARGE, HR_METHOD_REFUND,
-                                                            HR_METHOD_REPORT, HR_METHOD_CHECK};
+enum { CHECK_CALL, CHARGE_CALL, REFUND_CALL, REPORT_CALL, LITERAL_CALL, REFUND_ON_CALL, NATIVE_CALLS };
+static const enum hr_method native_methods[NATIVE_CALLS] = {HR_METHOD_CHECK,  HR_METHOD_CHARGE, HR_METHOD_REFUND,
+                                                            HR_METHOD_REPORT, HR_METHOD_CHECK,  HR_METHOD_REFUND};
 
 /* A descriptor's call, or one of native_methods. Zero-filled if there is none. */
 struct item {
@@ -33,6 +34,7 @@ struct hr_envoy_exchange {
     size_t bytes;
     uint64_t first_tag, tree_serial;
     uint32_t count, item_count, unanswered;
+    struct hr_wall began_at; /* of a native domain's */
     bool is_native;
     bool has_fault, is_refused; /* is_refused: the fault is no outage */
     struct hr_fault fault;
@@ -440,10 +442,16 @@ static struct hr_envoy_exchange *begin_native(struct hr_channel *channel, const 
         return NULL;
     }
     exchange->is_native = true;
+    exchange->began_at = channel->now.wall;
     for (uint32_t i = 0; i < LITERAL_CALL; i++) {
         if (hr_envoy_native_wants(request, native_methods[i])) {
             begin_call(exchange, request, i);
         }
+    }
+    struct hr_packer params = hr_channel_begin_call(channel);
+    if (hr_envoy_native_pack_refund(request, channel->now.wall, &params)) {
+        add_id(exchange, REFUND_ON_CALL, request->id, &params);
+        call(exchange, REFUND_ON_CALL, HR_METHOD_REFUND, &params);
     }
     repeat_status(exchange);
     release_all(exchange, hr_envoy_native_leases(request));
@@ -477,6 +485,11 @@ static void read_decision(struct hr_envoy_exchange *exchange, struct hr_span res
         exchange->metadata =
             hr_envoy_metadata_with(exchange->metadata, HR_ENVOY_LEASES_KEY, (struct hr_span){leases, bytes});
     }
+    if (decision.refundable) {
+        struct hr_digits digits;
+        const struct hr_span at = hr_digits_of((uint64_t)(exchange->began_at.ns / HR_NS_PER_MS), &digits);
+        exchange->metadata = hr_envoy_metadata_with(exchange->metadata, HR_ENVOY_REFUND_KEY, at);
+    }
 }
 
 static void answer_native(struct hr_envoy_exchange *exchange, uint32_t index, const struct hr_call_answer *answer)
@@ -488,8 +501,8 @@ static void answer_native(struct hr_envoy_exchange *exchange, uint32_t index, co
     } else if (fault != NULL && fault->code == HR_CODE_RESOURCE_EXHAUSTED && index < NATIVE_CALLS &&
                exchange->items[index].spare != NULL) {
         call_spare(exchange, index, method);
-    } else if (fault != NULL && method != HR_METHOD_REPORT) { /* Envoy's retry would count a report twice */
-        fail(exchange, 0, fault);
+    } else if (fault != NULL && index != REPORT_CALL && index != REFUND_ON_CALL) {
+        fail(exchange, 0, fault); /* not for those two, since Envoy's retry would count the report twice */
     }
     repeat_status(exchange);
 }

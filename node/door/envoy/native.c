@@ -4,6 +4,7 @@
 #include "base/minmax.h"
 #include "node/door/common/common.h"
 #include "node/door/envoy/envoy.h"
+#include "rpc/msgpack/scalar.h"
 
 #define LIMIT_TEXT_BYTES 40
 
@@ -37,6 +38,9 @@ static enum hr_method method_of(const struct hr_envoy_descriptor *descriptor)
     }
     if (named == HR_METHOD_CHARGE || named == HR_METHOD_REPORT) {
         return named;
+    }
+    if (entry_of(descriptor, HR_SPAN(HR_ENVOY_REFUND_KEY)) != NULL) {
+        return HR_METHOD_UNKNOWN; /* it goes with the report, and is no call by itself */
     }
     return entry_of(descriptor, HR_SPAN(HR_ENVOY_LEASES_KEY)) != NULL ? HR_METHOD_RELEASE : HR_METHOD_CHECK;
 }
@@ -283,6 +287,17 @@ static void pack_costs(const struct hr_envoy_request *request, enum hr_method me
     }
 }
 
+static void pack_attributes(const struct attributes *attributes, bool is_literal, struct hr_packer *params)
+{
+    hr_pack_text(params, HR_SPAN("attributes"));
+    hr_pack_map(params, attributes->count);
+    for (uint32_t i = 0; i < attributes->count; i++) {
+        char room[HR_ATTRIBUTE_VALUE_BYTES_MAX];
+        hr_pack_text(params, attributes->names[i]);
+        hr_pack_text(params, value_of(attributes->entries[i], is_literal, room));
+    }
+}
+
 static bool pack(const struct hr_envoy_request *request, enum hr_method method, bool is_literal,
                  struct hr_packer *params)
 {
@@ -297,18 +312,13 @@ static bool pack(const struct hr_envoy_request *request, enum hr_method method, 
     }
     const struct hr_envoy_descriptor *report = method == HR_METHOD_REPORT ? first_for(request, method) : NULL;
     if (report != NULL) {
-        hr_pack_map(params, 2);
+        hr_pack_map(params, 3);
         pack_whole_pair(params, HR_SPAN("status"), report->hits);
+        pack_whole_pair(params, HR_SPAN("cost"), 0); /* no refund: the request may have failed open */
     } else {
         pack_costs(request, method, &attributes, params);
     }
-    hr_pack_text(params, HR_SPAN("attributes"));
-    hr_pack_map(params, attributes.count);
-    for (uint32_t i = 0; i < attributes.count; i++) {
-        char room[HR_ATTRIBUTE_VALUE_BYTES_MAX];
-        hr_pack_text(params, attributes.names[i]);
-        hr_pack_text(params, value_of(attributes.entries[i], is_literal, room));
-    }
+    pack_attributes(&attributes, is_literal, params);
     return true;
 }
 
@@ -320,6 +330,30 @@ bool hr_envoy_native_pack(const struct hr_envoy_request *request, enum hr_method
         return false;
     }
     return method != HR_METHOD_CHECK || hr_http_path_is_clear(target_of(request), ret_fault);
+}
+
+bool hr_envoy_native_pack_refund(const struct hr_envoy_request *request, struct hr_wall now, struct hr_packer *params)
+{
+    const struct hr_envoy_descriptor *paid = first_for(request, HR_METHOD_UNKNOWN);
+    const struct hr_envoy_descriptor *report = paid == NULL ? NULL : first_for(request, HR_METHOD_REPORT);
+    if (report == NULL || !hr_envoy_native_wants(request, HR_METHOD_REPORT)) {
+        return false;
+    }
+    const struct hr_envoy_request own = {.domain = request->domain, .descriptors = paid, .descriptor_count = 1};
+    const struct hr_envoy_entry *checked_at = entry_of(paid, HR_SPAN(HR_ENVOY_REFUND_KEY));
+    struct attributes attributes;
+    int64_t millionths = 0;
+    if (checked_at == NULL || hr_millionths_parse(checked_at->value, &millionths) != HR_OK ||
+        !collect(&own, HR_METHOD_REFUND, &attributes)) {
+        return false;
+    }
+    const int64_t age_ms = now.ns / HR_NS_PER_MS + 1 - millionths / HR_MILLIONTHS;
+    hr_pack_map(params, 4);
+    pack_whole_pair(params, HR_SPAN("status"), report->hits);
+    pack_whole_pair(params, HR_SPAN("cost"), hr_envoy_cost(request, paid));
+    pack_whole_pair(params, HR_SPAN("age_ms"), (uint64_t)hr_max(age_ms, INT64_C(1)));
+    pack_attributes(&attributes, false, params);
+    return true;
 }
 
 bool hr_envoy_native_pack_literal(const struct hr_envoy_request *request, struct hr_packer *params)

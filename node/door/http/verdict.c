@@ -159,6 +159,9 @@ void hr_http_write_verdict_headers(struct hr_packer *text, const struct hr_respo
         hr_http_put_number(text, (uint64_t)hr_seconds_up(decision->retry_after_ms));
         HR_HTTP_PUT(text, "\r\n");
     }
+    if (decision->refundable) {
+        HR_HTTP_PUT(text, "X-Headroom-Refundable: true\r\n");
+    }
     if (config->hold_slots) {
         put_leases(text, decision);
     }
