@@ -38,6 +38,32 @@ limits:
 	})
 }
 
+func TestOnlyACallerThatStaysIsRefunded(t *testing.T) {
+	client := nodetest.Client(t, headroom.Config{}, nodetest.Start(t, `
+limits: [{name: paid, key: api_key, quota: 100/year, refund_on: [2xx, 4xx, 5xx, timeout]}]
+`))
+	limiter, err := New(client, Config{Identify: func(context.Context, string) (headroom.Attributes, bool) {
+		return headroom.Attributes{"api_key": "k"}, true
+	}})
+	nodetest.Check(t, err)
+	endings := []error{nil, errors.New("broken"), context.DeadlineExceeded, status.Error(codes.Unauthenticated, "")}
+	for _, hangsUp := range []bool{true, false} {
+		for _, ending := range endings {
+			ctx, cancel := context.WithCancel(t.Context())
+			limiter.Unary(ctx, nil, &grpc.UnaryServerInfo{FullMethod: "/a.B/C"}, func(context.Context, any) (any, error) {
+				if hangsUp {
+					cancel()
+				}
+				return nil, ending
+			})
+			cancel()
+		}
+		nodetest.Eventually(t, "only the hang-ups are charged", func() bool {
+			return nodetest.Used(t, client, "paid") == int64(len(endings))
+		})
+	}
+}
+
 func TestOutcomeOf(t *testing.T) {
 	gone, cancel := context.WithTimeout(t.Context(), 0)
 	defer cancel()

@@ -79,6 +79,7 @@ limits:
   - {name: user, key: user, rate: 1/d}
   - {name: smooth, key: path, when: {path: "/smooth*"}, algorithm: leaky_bucket, rate: 1/h, burst: 5}
   - {name: quick, when: {path: /quick}, algorithm: leaky_bucket, rate: 5/s, burst: 5}
+  - {name: paid, key: api_key, when: {path: /paid}, quota: 100/year, refund_on: [5xx, timeout]}
 """
 
     def setUp(self):
@@ -142,6 +143,16 @@ limits:
         self.assertRaises(KeyError, self.call, self.wrap(broken, report=True), scope)
         self.call(self.wrap(report=True), scope)
         until("both reports are counted", lambda: counts() == (2, 1))
+
+    def test_a_failure_is_refunded_but_not_after_a_hang_up_or_a_cancellation(self):
+        for error, received, left in ((KeyError, "http.request", 100), (TimeoutError, "http.request", 100),
+                                      (KeyError, "http.disconnect", 99), (TimeoutError, "http.disconnect", 98),
+                                      (asyncio.CancelledError, "http.request", 97)):
+            async def broken(scope, receive, send, error=error):
+                raise error
+            scope = scope_of([("X-Api-Key", self.key.encode())], path=b"/paid")
+            self.assertRaises(error, self.call, self.wrap(broken, report=True), scope, received=received)
+            self.assertEqual(self.remaining("paid", api_key=self.key, path="/paid"), left)
 
     def test_a_delay_is_waited_out_and_one_beyond_max_delay_is_denied(self):
         middleware, began_at = self.wrap(), time.monotonic()

@@ -135,7 +135,7 @@ class _Response:
             await self._end("timeout" if isinstance(error, TimeoutError) else 500, await self._may_refund())
             raise
         else:
-            await self._end(self._status or 500, self._status in (None, 101) and await self._may_refund())
+            await self._end(self._status or 500, self._status is None and await self._may_refund())
         finally:
             if self._is_outermost:
                 self._scope.pop(self._gate.record_key, None)
@@ -164,7 +164,7 @@ class _Response:
 
     async def _watch_send(self, message: Message) -> None:
         is_last = self._note(message)
-        may_refund = is_last and await self._may_refund()
+        may_refund = (is_last or message["type"] == "websocket.accept") and await self._may_refund()
         if self._is_outermost and message["type"] in STARTS:
             message = {**message, "headers": [*message.get("headers", ()), *_encoded(self._record.headers())]}
         try:
@@ -178,6 +178,8 @@ class _Response:
             raise
         if is_last and self._status:
             await self._end(self._status, may_refund)
+        elif may_refund:
+            await self._client._run(self._gate.refund(self._record, 101))
 
     async def _send_all_but_the_end(self, message: Message) -> Message:
         """A server may buffer a body of any size, and wait for its reader only at the next message."""
