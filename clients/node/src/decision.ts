@@ -49,6 +49,8 @@ export interface Decision {
   readonly failure?: string;
   /** The client has repeated a recent denial of the same request, without asking a node. */
   readonly remembered: boolean;
+  /** A limit has `refund_on`, so `report` may give the cost back. */
+  readonly refundable?: true;
 }
 
 const BLANK = { delayMs: 0, warning: false, limits: [], degraded: false, remembered: false };
@@ -76,6 +78,7 @@ export function readDecision(result: unknown, method = "check"): Decision {
     region: text(fields.region),
     degraded: fields.degraded === true,
     remembered: false,
+    ...(fields.refundable === true && { refundable: true }),
   };
 }
 

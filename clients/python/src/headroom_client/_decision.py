@@ -93,6 +93,8 @@ class Decision:
     """The client has repeated a recent denial of the same request, without asking a node."""
     warning_percent: int = 0
     """With `warning`, the highest level of warn_at that is reached."""
+    refundable: bool = field(default=False, compare=False)
+    """A limit has `refund_on`, so a `report` may give the cost back."""
 
     __setstate__ = _unpickle
 
@@ -122,4 +124,5 @@ class Decision:
             node=result["node"],
             region=result["region"],
             degraded=result.get("degraded", False),
+            refundable=result.get("refundable", False),
         )
