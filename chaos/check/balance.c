@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/minmax.h"
+#include "chaos/check/periods.h"
 #include "chaos/world/place.h"
 #include "region/routing/router.h"
 
@@ -55,7 +56,7 @@ static bool is_checked(const struct hr_balance_config *config, const struct hr_l
 {
     const struct hr_rule *rule = &limit->rule;
     return rule->algorithm == HR_QUOTA && limit->durability != HR_MEMORY && !hr_limit_denies_early(limit) &&
-           hr_limit_is_modelled(limit) && hr_period_at(rule->zone, rule->unit, config->first_s).end_s > config->last_s;
+           hr_limit_is_modelled(limit) && hr_model_period_at(rule, config->first_s).end_s > config->last_s;
 }
 
 struct hr_balance *hr_balance_new(const struct hr_balance_config *config)

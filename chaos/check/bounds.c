@@ -7,7 +7,7 @@
 #include "base/minmax.h"
 #include "chaos/check/fallback_bound.h"
 #include "chaos/check/model.h"
-#include "limiter/calendar/calendar.h"
+#include "chaos/check/periods.h"
 
 /* How long after the last fault a region is taken as not well yet: members are found again, voted in, and get theirs.
  */
@@ -441,11 +441,11 @@ static bool has_shifted(struct hr_bounds *bounds, uint32_t index, hr_ns at)
 /* How often a quota may have been spent: once in each period that a clock of the region has been in. */
 static uint64_t count_periods(const struct region *region, const struct hr_rule *rule)
 {
-    int64_t first = hr_period_at(rule->zone, rule->unit, region->wall_min.ns / HR_NS_PER_S - 1).number;
-    int64_t last = hr_period_at(rule->zone, rule->unit, region->wall_max.ns / HR_NS_PER_S + 1).number;
+    struct hr_period period = hr_model_period_at(rule, region->wall_min.ns / HR_NS_PER_S - 1);
+    int64_t last = hr_model_period_at(rule, region->wall_max.ns / HR_NS_PER_S + 1).number;
     uint64_t count = 1;
-    while (first < last && count < 1000) {
-        first = hr_period_at(rule->zone, rule->unit, hr_period_numbered(rule->zone, rule->unit, first).end_s).number;
+    while (period.number < last && count < 1000) {
+        period = hr_model_period_at(rule, period.end_s);
         count++;
     }
     return count;

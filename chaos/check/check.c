@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "chaos/check/model.h"
+#include "chaos/check/periods.h"
 
 const struct hr_check_form hr_check_forms[HR_CHECK_COUNT] = {
 #define X(check, name, text) {name, text},
@@ -253,10 +254,10 @@ static bool is_since(hr_ns event, hr_ns lasts, hr_ns now)
  * the clock comes to it: what was spent stays spent. Only the one after that is certain to have begun afresh. */
 static bool is_fresh_period(const struct domain *domain, const struct hr_model *model, const struct hr_rule *rule)
 {
-    if (domain->latest_wall_ns == NEVER) {
+    if (domain->latest_wall_ns == NEVER || hr_model_is_lifetime(rule)) {
         return true;
     }
-    struct hr_period latest = hr_period_at(rule->zone, rule->unit, domain->latest_wall_ns / HR_NS_PER_S);
+    struct hr_period latest = hr_model_period_at(rule, domain->latest_wall_ns / HR_NS_PER_S);
     return model->quota.first > latest.number;
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/minmax.h"
 #include "base/u128.h"
+#include "chaos/check/periods.h"
 
 #define HOUR_NS ((uint64_t)(3600 * HR_NS_PER_S))
 
@@ -14,6 +15,9 @@ static uint64_t period_ns_of(const struct hr_rule *rule)
 {
     static const uint32_t hours[] = {
         [HR_HOUR] = 1, [HR_DAY] = 24, [HR_WEEK] = 7 * 24, [HR_MONTH] = 28 * 24, [HR_YEAR] = 365 * 24};
+    if (hr_model_is_lifetime(rule)) {
+        return HR_TIME_NS_MAX;
+    }
     return rule->algorithm == HR_QUOTA ? hours[rule->unit] * HOUR_NS : rule->period_ns;
 }
 

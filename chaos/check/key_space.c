@@ -14,12 +14,15 @@
 #define VALUE_BYTES_MAX 80 /* of each */
 #define ATTRIBUTES_MAX 24  /* of a request */
 #define NUMBER_MAX 8       /* of an attribute that is a number */
+#define WEEK_DAYS 7
+#define BOUGHT 100 /* stands for a limit's own amount of 0 */
 #define SHAPE_TEXT_BYTES (ATTRIBUTES_MAX * VALUE_BYTES_MAX)
 #define SHAPE_PACKED_BYTES (SHAPE_TEXT_BYTES + ATTRIBUTES_MAX * 72 + 64)
 
 struct attribute {
     struct hr_span name;
-    bool is_number;       /* a cost or an anchor day is read from it */
+    bool is_number; /* a cost or an anchor day is read from it */
+    bool is_weekday;
     uint32_t value_count; /* 0: the attribute only tells counters apart */
     char values[VALUES_MAX][VALUE_BYTES_MAX];
 };
@@ -97,11 +100,12 @@ static void note_when(struct maker *maker, struct hr_when when)
     }
 }
 
-static void note_number(struct maker *maker, struct hr_span name)
+static void note_number(struct maker *maker, struct hr_span name, bool is_weekday)
 {
     struct attribute *attribute = name.bytes > 0 ? attribute_of(maker, name) : NULL;
     if (attribute != NULL) {
         attribute->is_number = true;
+        attribute->is_weekday |= is_weekday;
     }
 }
 
@@ -110,14 +114,14 @@ static void note_terms(struct maker *maker, const struct hr_limit *limit)
     for (uint32_t i = 0; i < limit->cost_count; i++) {
         note_when(maker, limit->costs[i].when);
         for (uint32_t k = 0; k < limit->costs[i].from_count; k++) {
-            note_number(maker, limit->costs[i].from[k]);
+            note_number(maker, limit->costs[i].from[k], false);
         }
     }
     for (uint32_t i = 0; i < limit->override_count; i++) {
         note_when(maker, limit->overrides[i].when);
     }
     note_when(maker, limit->retry_when);
-    note_number(maker, limit->anchor_from);
+    note_number(maker, limit->anchor_from, limit->rule.unit == HR_WEEK);
 }
 
 static void note_limits(struct maker *maker)
@@ -169,7 +173,8 @@ static struct hr_span draw_value(struct maker *maker, const struct attribute *at
     char *at = maker->universe->text + maker->text_used;
     int bytes;
     if (attribute->is_number) {
-        bytes = snprintf(at, VALUE_BYTES_MAX, "%u", 1 + (unsigned)hr_rng_below(&maker->rng, NUMBER_MAX));
+        uint64_t number = 1 + hr_rng_below(&maker->rng, attribute->is_weekday ? WEEK_DAYS : NUMBER_MAX);
+        bytes = snprintf(at, VALUE_BYTES_MAX, "%" PRIu64, number);
     } else if (attribute->value_count > 0 && hr_rng_chance(&maker->rng, 3, 4)) {
         bytes =
             snprintf(at, VALUE_BYTES_MAX, "%s", attribute->values[hr_rng_below(&maker->rng, attribute->value_count)]);
@@ -200,6 +205,7 @@ static void add_amount(struct maker *maker, const struct hr_limit *limit, struct
 {
     static const uint64_t halves[4] = {0, 1, 4, 6};
     uint64_t hash = 0, own = limit->rule.rate > 0 ? limit->rule.rate : limit->rule.capacity;
+    own = limit->denies_all ? BOUGHT : own;
     for (uint32_t i = 0; i < limit->key_count; i++) {
         const struct hr_span *value = value_in(params, limit->key[i]);
         hash = value != NULL ? hr_plain_hash(value->at, value->bytes, hash) : hash;

@@ -4,7 +4,6 @@
 #include "base/assert.h"
 #include "base/minmax.h"
 #include "chaos/check/ledger_state.h"
-#include "limiter/calendar/calendar.h"
 #include "region/routing/router.h"
 
 /* --- setup --- */
@@ -29,12 +28,10 @@ static struct hr_ledger_limit describe(const struct hr_ledger_config *config, co
                                     is_shared && hr_limit_is_strict(limit), .period_until = 0};
     if (limit->rule.algorithm == HR_QUOTA && hr_limit_is_modelled(limit)) {
         const struct hr_rule *rule = &limit->rule;
-        const struct hr_period last =
-            hr_period_at(rule->zone, rule->unit, (config->epoch + config->ends_at) / HR_NS_PER_S);
+        const struct hr_period last = hr_model_period_at(rule, (config->epoch + config->ends_at) / HR_NS_PER_S);
         entry.period_until = last.end_s * HR_NS_PER_S;
         entry.period_from[HR_BILL_CURRENT] = last.begin_s * HR_NS_PER_S;
-        entry.period_from[HR_BILL_PREVIOUS] =
-            hr_period_at(rule->zone, rule->unit, last.begin_s - 1).begin_s * HR_NS_PER_S;
+        entry.period_from[HR_BILL_PREVIOUS] = hr_model_period_at(rule, last.begin_s - 1).begin_s * HR_NS_PER_S;
     }
     entry.rule = entry.is_strict ? reserve_rule(limit, config->regions) : entry.rule;
     return entry;
@@ -108,6 +105,9 @@ static struct hr_ledger_entry open_entry(struct hr_ledger *ledger, const struct 
         }
     }
     hr_assert(account->limit == touch->limit);
+    if (hr_model_is_first_use(&limit->rule)) {
+        hr_first_use_follow(ledger, &domain->outage, account, query->at);
+    }
     return (struct hr_ledger_entry){
         ledger,       query,  touch,   limit,
         &limit->rule, domain, account, hr_ledger_times(ledger, limit, query->sent, query->at)};
@@ -181,13 +181,21 @@ static void charge_again(const struct hr_ledger_entry *entry, bool is_undone)
     }
 }
 
-static void charge_least(const struct hr_ledger_entry *entry, struct hr_id128 lease)
+/* window_end is the earliest end of a first-use window. */
+static bool add_least(const struct hr_ledger_entry *entry, struct hr_id128 lease, hr_ns window_end)
+{
+    struct hr_spending *least = &entry->account->least;
+    return hr_model_is_first_use(entry->rule)
+               ? hr_spending_add_until(least, window_end, entry->touch->cost)
+               : hr_spending_add(least, entry->rule, entry->times.least_early, entry->touch->cost, lease);
+}
+
+static void charge_least(const struct hr_ledger_entry *entry, struct hr_id128 lease, hr_ns window_end)
 {
     struct hr_account *account = entry->account;
     hr_ns ordered_from = entry->rule->algorithm == HR_QUOTA ? account->emptied_until : account->credited_until;
     account->booked_at = entry->query->at;
-    if (entry->query->sent >= ordered_from &&
-        !hr_spending_add(&account->least, entry->rule, entry->times.least_early, entry->touch->cost, lease)) {
+    if (entry->query->sent >= ordered_from && !add_least(entry, lease, window_end)) {
         entry->ledger->err = HR_E_MEMORY;
     }
     if (hr_entry_is_bucket(entry)) {
@@ -217,6 +225,8 @@ static void charge(const struct hr_ledger_entry *entry, const struct hr_response
     struct hr_account *account = entry->account;
     const struct hr_id128 lease = hr_decision_lease(told, entry->limit->limit);
     bool is_debit = query->adjusts == HR_ADJUST_CHARGE || query->max_wait_ms > 0 || !told->allowed || told->degraded;
+    bool meets_window = hr_model_is_first_use(entry->rule) && !told->degraded && entry->touch->cost > 0;
+    hr_ns window_end = meets_window ? hr_first_use_note_answer(entry, told, true) : 0;
     if (told->degraded && entry->rule->algorithm != HR_CONCURRENCY) {
         raise_most_late(entry);
     } else {
@@ -231,7 +241,7 @@ static void charge(const struct hr_ledger_entry *entry, const struct hr_response
     hr_bill_charge(entry->ledger, account, query, entry->touch->cost, true);
     account->debited_at = is_debit ? query->at : account->debited_at;
     if (!told->degraded) {
-        charge_least(entry, lease);
+        charge_least(entry, lease, window_end);
     }
     if (may_have_given_up(entry, told)) {
         charge_again(entry, query->has_id || !hr_entry_has_others(entry));
@@ -262,6 +272,8 @@ static void note_denied(const struct hr_ledger_entry *entry, const struct hr_res
     } else if (!hr_span_equal(told->decided_by, limit->name)) {
         (void)hr_ledger_held(entry);
         entry->account->held[0] += entry->touch->cost;
+    } else if (hr_model_is_first_use(entry->rule)) {
+        (void)hr_first_use_note_answer(entry, told, false);
     }
 }
 
@@ -400,6 +412,9 @@ static void note_credit(const struct hr_ledger_entry *entry, enum hr_loose_event
 {
     struct hr_account *account = entry->account;
     if (event == HR_LOOSE_SENT) {
+        if (hr_model_is_first_use(entry->rule)) {
+            hr_first_use_note_credit(entry);
+        }
         account->overlap = account->credits++ == 0 ? 0 : account->overlap;
         return;
     }
@@ -424,6 +439,9 @@ static void note_sent(const struct hr_ledger_entry *entry)
     struct hr_account *account = entry->account;
     hr_ns since = hr_entry_has_others(entry) ? entry->query->sent : INT64_MAX;
     account->holding_since = account->pending == 0 ? since : hr_min(account->holding_since, since);
+    if (hr_model_is_first_use(entry->rule)) {
+        hr_first_use_note_sent(entry);
+    }
     account->pending += entry->touch->cost;
     hr_spending_trim(&account->least, entry->rule, entry->times.least_early - HR_LEDGER_SETTLES_NS);
     hr_spending_trim(&account->most, entry->rule,
@@ -431,6 +449,29 @@ static void note_sent(const struct hr_ledger_entry *entry)
     if (hr_entry_is_bucket(entry) &&
         hr_spending_spent(&account->least, entry->rule, entry->times.least_late + HR_CALL_DEADLINE_NS) == 0) {
         account->low_at = entry->query->sent;
+    }
+}
+
+static void note_peek(const struct hr_ledger_entry *entry, const struct hr_response_decision *told)
+{
+    hr_ledger_judge_peek(entry, told);
+    if (hr_model_is_first_use(entry->rule)) {
+        (void)hr_first_use_note_answer(entry, told, false);
+    }
+}
+
+static uint64_t possible_units(const struct hr_account *account)
+{
+    return account->most.units + account->unsettled + account->duplicates;
+}
+
+static void end_call(const struct hr_ledger_entry *entry, enum hr_loose_event event,
+                     const struct hr_response_decision *told)
+{
+    uint64_t before = possible_units(entry->account);
+    end_charge(entry, event, told);
+    if (hr_model_is_first_use(entry->rule)) {
+        hr_first_use_note_end(entry, possible_units(entry->account) > before);
     }
 }
 
@@ -462,7 +503,7 @@ struct hr_ledger_finding hr_ledger_note(struct hr_ledger *ledger, enum hr_loose_
             note_billed(&entry, event, told);
         }
         if (event == HR_LOOSE_PEEKED) {
-            hr_ledger_judge_peek(&entry, told);
+            note_peek(&entry, told);
         } else if (hr_query_is_credit(query)) {
             note_credit(&entry, event, told);
         } else if (event == HR_LOOSE_SENT) {
@@ -476,7 +517,7 @@ struct hr_ledger_finding hr_ledger_note(struct hr_ledger *ledger, enum hr_loose_
                        query->max_wait_ms == 0 && told->allowed && !told->degraded && !query->was_admitted) {
                 hr_ledger_judge_misconfigured(&entry);
             }
-            end_charge(&entry, event, told);
+            end_call(&entry, event, told);
         }
     }
     return finding;

@@ -3,13 +3,9 @@
 
 #include "base/minmax.h"
 #include "chaos/check/ledger_state.h"
-#include "limiter/calendar/calendar.h"
 #include "limiter/persist/snapshot.h"
 #include "region/global/strict/waterfill.h"
 #include "region/hot/hot_wire.h"
-
-/* The hold of a request that another limit has denied is given back within this time. */
-#define GIVEN_BACK_NS (5 * HR_NS_PER_MS)
 
 /* A region that has started, or whose shares or owners have changed, has its reserve again after this time. */
 #define RESERVE_RETURNS_NS (12 * HR_NS_PER_S)
@@ -25,7 +21,7 @@ uint64_t hr_ledger_held(const struct hr_ledger_entry *entry)
     struct hr_account *account = entry->account;
     hr_ns lasts_ns = entry->limit->is_loose ? HR_LEDGER_REPORTED_NS
                      : account->was_hot     ? HR_HOT_LIFETIME_NS
-                                            : GIVEN_BACK_NS;
+                                            : HR_LEDGER_GIVEN_BACK_NS;
     hr_ns age_ns = entry->query->at - account->held_since;
     if (age_ns > lasts_ns) {
         account->held[1] = age_ns > 2 * lasts_ns ? 0 : account->held[0];
@@ -39,7 +35,7 @@ static bool has_least(const struct hr_ledger_entry *entry)
 {
     const struct hr_account *account = entry->account;
     return hr_entry_is_regional(entry) && !hr_outage_may_lose(entry->ledger, &entry->domain->outage, entry->limit) &&
-           account->credits == 0 && account->credited_until <= entry->query->sent;
+           !account->window.is_shifted && account->credits == 0 && account->credited_until <= entry->query->sent;
 }
 
 /* An undo gives back whole units, so also the part of one that had drained before the bucket's next charge. */
@@ -57,7 +53,7 @@ static uint64_t capacity_of(const struct hr_ledger_entry *entry)
     if (!entry->limit->is_strict || rule->algorithm != HR_QUOTA) {
         return rule->capacity;
     }
-    const struct hr_period period = hr_period_at(rule->zone, rule->unit, entry->times.most_early / HR_NS_PER_S);
+    const struct hr_period period = hr_model_period_at(rule, entry->times.most_early / HR_NS_PER_S);
     hr_ns left_ns = hr_max(period.end_s * HR_NS_PER_S - entry->times.most_late, (hr_ns)0);
     int64_t reserve = hr_mul_div((int64_t)rule->capacity + 1, left_ns, (period.end_s - period.begin_s) * HR_NS_PER_S);
     return hr_min(rule->capacity, (uint64_t)reserve);
@@ -118,7 +114,7 @@ static uint64_t most_spent(const struct hr_ledger_entry *entry, bool counts_hold
     }
     bool may_be_joined = outage->has_moved && entry->rule->algorithm == HR_SLIDING_LOG &&
                          account->outage_units > HR_SNAPSHOT_ENTRIES_MAX;
-    if (may_be_joined || hr_outage_may_renew(entry->ledger, outage, entry->limit)) {
+    if (may_be_joined || account->window.is_renewed || hr_outage_may_renew(entry->ledger, outage, entry->limit)) {
         units = hr_max(units, account->outage_units);
     }
     units += entry->limit->is_loose ? hr_query_in_blocks(entry->query, entry->touch->counter) : 0;
@@ -142,19 +138,14 @@ static bool is_exact(const struct hr_ledger_entry *entry)
 
 /* --- judging --- */
 
-#define ENTRY_FORMAT "%.*s, counter %u of region %s: "
-#define ENTRY_VALUES(entry)                                                                          \
-    (int)(entry)->limit->limit->name.bytes, (entry)->limit->limit->name.at, (entry)->touch->counter, \
-        hr_sim_region_name((entry)->query->region)
-
 void hr_ledger_judge_misconfigured(const struct hr_ledger_entry *entry)
 {
     uint64_t least = least_spent(entry);
     if (has_least(entry) && entry->account->debited_at < entry->query->sent && entry->touch->cost > 0 &&
         least + entry->touch->cost > entry->rule->capacity) {
         hr_checker_note(entry->ledger->config.checker, HR_CHECK_ADMITS, false, entry->query->at,
-                        ENTRY_FORMAT "a request was admitted with at least %" PRIu64 " of %" PRIu64 " spent",
-                        ENTRY_VALUES(entry), least, entry->rule->capacity);
+                        HR_ENTRY_FORMAT "a request was admitted with at least %" PRIu64 " of %" PRIu64 " spent",
+                        HR_ENTRY_VALUES(entry), least, entry->rule->capacity);
     }
 }
 
@@ -186,8 +177,8 @@ static bool judge_denial(const struct hr_ledger_entry *entry, const struct hr_re
     }
     hr_checker_note(entry->ledger->config.checker, entry->limit->is_strict ? HR_CHECK_RESERVE : HR_CHECK_DENIES,
                     most + cost > room, entry->query->at,
-                    ENTRY_FORMAT "a cost of %" PRIu64 " was denied with at most %" PRIu64 " of %" PRIu64 " spent",
-                    ENTRY_VALUES(entry), cost, most, room);
+                    HR_ENTRY_FORMAT "a cost of %" PRIu64 " was denied with at most %" PRIu64 " of %" PRIu64 " spent",
+                    HR_ENTRY_VALUES(entry), cost, most, room);
     return true;
 }
 
@@ -204,16 +195,31 @@ static bool judge_admission(const struct hr_ledger_entry *entry, const struct hr
     uint64_t least = least_spent(entry);
     uint64_t room = capacity + (waits ? hr_rule_refill(entry->rule, told->delay_ms) + 1 : 0);
     hr_checker_note(checker, check, cost == 0 || least + cost <= room, entry->query->at,
-                    ENTRY_FORMAT "a cost of %" PRIu64 " was admitted with at least %" PRIu64 " of %" PRIu64 " spent",
-                    ENTRY_VALUES(entry), cost, least, room);
+                    HR_ENTRY_FORMAT "a cost of %" PRIu64 " was admitted with at least %" PRIu64 " of %" PRIu64 " spent",
+                    HR_ENTRY_VALUES(entry), cost, least, room);
     if (waits) {
         bool is_needed = most_spent(entry, true) + cost > capacity + hr_rule_refill(entry->rule, told->delay_ms - 1);
         hr_checker_note(checker, HR_CHECK_DENIES, is_needed && told->delay_ms <= entry->query->max_wait_ms,
                         entry->query->at,
-                        ENTRY_FORMAT "a cost of %" PRIu64 " must wait for %" PRId64 " ms, which is too long",
-                        ENTRY_VALUES(entry), cost, told->delay_ms);
+                        HR_ENTRY_FORMAT "a cost of %" PRIu64 " must wait for %" PRId64 " ms, which is too long",
+                        HR_ENTRY_VALUES(entry), cost, told->delay_ms);
     }
     return true;
+}
+
+/* No wait helps against a spent lifetime quota. A loose cap that presumes usage has a short one (loose.h). */
+static void judge_endless_wait(const struct hr_ledger_entry *entry, const struct hr_response_decision *told)
+{
+    const struct hr_limit *limit = entry->limit->limit;
+    const struct hr_response_row *row = hr_decision_row(told, limit->name);
+    if (told->degraded || limit->penalty != NULL) {
+        hr_checker_skip(entry->ledger->config.checker, HR_CHECK_DENIES);
+        return;
+    }
+    int64_t wait_ms = row != NULL && told->retry_after_ms == -1 ? row->retry_after_ms : told->retry_after_ms;
+    hr_checker_note(entry->ledger->config.checker, HR_CHECK_DENIES, wait_ms == -1, entry->query->at,
+                    HR_ENTRY_FORMAT "a spent lifetime quota is said to admit in %" PRId64 " ms", HR_ENTRY_VALUES(entry),
+                    wait_ms);
 }
 
 void hr_ledger_judge_peek(const struct hr_ledger_entry *entry, const struct hr_response_decision *told)
@@ -237,9 +243,9 @@ void hr_ledger_judge_peek(const struct hr_ledger_entry *entry, const struct hr_r
                               ? HR_CHECK_ONCE
                               : entry->query->check;
     hr_checker_note(checker, check, holds, entry->query->at,
-                    ENTRY_FORMAT "%" PRIu64 " of %" PRIu64 " are said to be left, after %" PRIu64 " to %" PRIu64
-                                 " were spent",
-                    ENTRY_VALUES(entry), left, capacity, least, hr_min(most, hr_max(capacity, least)));
+                    HR_ENTRY_FORMAT "%" PRIu64 " of %" PRIu64 " are said to be left, after %" PRIu64 " to %" PRIu64
+                                    " were spent",
+                    HR_ENTRY_VALUES(entry), left, capacity, least, hr_min(most, hr_max(capacity, least)));
 }
 
 void hr_ledger_judge(const struct hr_ledger_entry *entry, const struct hr_response_decision *told, bool may_other_deny,
@@ -250,5 +256,8 @@ void hr_ledger_judge(const struct hr_ledger_entry *entry, const struct hr_respon
         finding->is_judged &= judge_admission(entry, told);
     } else if (!told->allowed && hr_span_equal(told->decided_by, entry->limit->limit->name)) {
         finding->is_judged = judge_denial(entry, told, may_other_deny);
+        if (hr_model_is_lifetime(entry->rule)) {
+            judge_endless_wait(entry, told);
+        }
     }
 }

@@ -78,8 +78,8 @@ void hr_ledger_set_clocks(struct hr_ledger *ledger, const struct hr_ledger_clock
 
 /* True if a rate's units can drain sooner or later than they should. A backup ages by the wall clock. A window
  * shifts only if it moves when one node is past its end and another is not. */
-static bool may_shift(const struct hr_ledger *ledger, const struct hr_outage *outage,
-                      const struct hr_ledger_limit *limit)
+bool hr_outage_may_shift(const struct hr_ledger *ledger, const struct hr_outage *outage,
+                         const struct hr_ledger_limit *limit)
 {
     const struct hr_rule *rule = &limit->rule;
     const struct hr_ledger_clocks *clocks = &ledger->clocks;
@@ -96,7 +96,7 @@ static bool may_shift(const struct hr_ledger *ledger, const struct hr_outage *ou
     return hr_spending_end(rule, times.most_early) != hr_spending_end(rule, times.most_late);
 }
 
-static bool is_forgotten(const struct hr_outage *outage, const struct hr_ledger_limit *limit)
+bool hr_outage_forgets(const struct hr_outage *outage, const struct hr_ledger_limit *limit)
 {
     return (outage->has_failed_over || outage->has_lost_memory) && limit->limit->durability == HR_MEMORY;
 }
@@ -104,7 +104,7 @@ static bool is_forgotten(const struct hr_outage *outage, const struct hr_ledger_
 bool hr_outage_may_lose(const struct hr_ledger *ledger, const struct hr_outage *outage,
                         const struct hr_ledger_limit *limit)
 {
-    return outage->has_failed_over || is_forgotten(outage, limit) || may_shift(ledger, outage, limit);
+    return outage->has_failed_over || hr_outage_forgets(outage, limit) || hr_outage_may_shift(ledger, outage, limit);
 }
 
 bool hr_outage_may_renew(const struct hr_ledger *ledger, const struct hr_outage *outage,
@@ -114,15 +114,18 @@ bool hr_outage_may_renew(const struct hr_ledger *ledger, const struct hr_outage 
     bool is_merged_as_new = rule->algorithm == HR_SLIDING_LOG || rule->algorithm == HR_SLIDING_WINDOW;
     return rule->algorithm != HR_QUOTA &&
            ((outage->has_moved && outage->trouble == HR_LEDGER_DELAYS) ||
-            (outage->has_failed_over && is_merged_as_new) || may_shift(ledger, outage, limit));
+            (outage->has_failed_over && is_merged_as_new) || hr_outage_may_shift(ledger, outage, limit));
 }
 
 void hr_ledger_raise(struct hr_ledger *ledger, struct hr_account *account, hr_ns at, uint64_t units,
                      struct hr_id128 lease)
 {
     const struct hr_rule *rule = &ledger->limits[account->limit].rule;
-    if (!hr_spending_add(&account->most, rule,
-                         hr_ledger_times(ledger, &ledger->limits[account->limit], at, at).most_late, units, lease)) {
+    const struct hr_ledger_times times = hr_ledger_times(ledger, &ledger->limits[account->limit], at, at);
+    bool is_added = hr_model_is_first_use(rule)
+                        ? hr_spending_add_until(&account->most, hr_first_use_latest_end(account, rule, times), units)
+                        : hr_spending_add(&account->most, rule, times.most_late, units, lease);
+    if (!is_added) {
         ledger->err = HR_E_MEMORY;
     }
     account->outage_units += units;
@@ -226,6 +229,7 @@ static void delay_most(struct hr_ledger *ledger, struct hr_ledger_domain *domain
         hr_ns since =
             hr_ledger_times(ledger, &ledger->limits[account->limit], at, at).most_early - HR_LEDGER_TRANSIT_NS;
         hr_spending_delay(&account->most, rule, since, HR_LEDGER_TRANSIT_NS);
+        account->window.late += account->window.late > since ? HR_LEDGER_TRANSIT_NS : 0;
     }
     domain->moving_since = 0;
 }
@@ -307,7 +311,8 @@ static void settle_least(struct hr_ledger *ledger, const struct hr_outage *outag
                                                                          limit->rule.algorithm != HR_CONCURRENCY);
     /* An undo may give back a part of a unit too much (least_spent in ledger_judge.c). */
     bool may_be_undone = hr_algorithm_is_bucket(limit->rule.algorithm) && account->unsettled + account->duplicates > 0;
-    if (is_forgotten(outage, limit) || (outage->was_uncopied && !is_returned) || may_shift(ledger, outage, limit)) {
+    if (hr_outage_forgets(outage, limit) || (outage->was_uncopied && !is_returned) || account->window.is_shifted ||
+        hr_outage_may_shift(ledger, outage, limit)) {
         hr_spending_clear(&account->least);
     } else if (may_be_undone || (outage->was_uncopied && is_fractional(&limit->rule))) {
         hr_spending_take(&account->least, &limit->rule, hr_ledger_times(ledger, limit, at, at).least_late, 1);
@@ -319,7 +324,8 @@ static void settle_least(struct hr_ledger *ledger, const struct hr_outage *outag
 static void settle_most(struct hr_ledger *ledger, const struct hr_outage *outage, struct hr_account *account, hr_ns at)
 {
     const struct hr_rule *rule = &ledger->limits[account->limit].rule;
-    bool is_renewed = hr_outage_may_renew(ledger, outage, &ledger->limits[account->limit]);
+    bool is_renewed =
+        account->window.is_renewed || hr_outage_may_renew(ledger, outage, &ledger->limits[account->limit]);
     uint64_t duplicates = outage->has_moved || outage->may_have_overflowed ? account->duplicates : 0;
     uint64_t units = account->unsettled + duplicates + (is_renewed ? account->outage_units : 0);
     if (hr_algorithm_is_bucket(rule->algorithm)) {
@@ -346,8 +352,15 @@ static void end_outage(struct hr_ledger *ledger, struct hr_ledger_domain *domain
         }
         account->credited_until = account->credited_until == HR_LEDGER_OUTAGE_END ? at : account->credited_until;
         account->emptied_until = account->emptied_until == HR_LEDGER_OUTAGE_END ? at : account->emptied_until;
+        bool is_first_use = hr_model_is_first_use(&ledger->limits[account->limit].rule);
+        if (is_first_use) {
+            hr_first_use_follow(ledger, &domain->outage, account, at);
+        }
         settle_least(ledger, &domain->outage, account, at);
         settle_most(ledger, &domain->outage, account, at);
+        if (is_first_use) {
+            hr_first_use_settle(ledger, domain, account, at);
+        }
     }
     domain->outage = (struct hr_outage){0};
 }

@@ -1,11 +1,12 @@
 /* What the files of the ledger share: ledger.c books calls, ledger_judge.c judges their answers, ledger_outage.c
- * follows the faults, ledger_bill.c keeps the bills, and ledger_incidents.c bounds their errors. Nobody else includes
- * this. */
+ * follows the faults, ledger_first_use.c the windows from first use, ledger_bill.c keeps the bills, and
+ * ledger_incidents.c bounds their errors. Nobody else includes this. */
 #ifndef HR_CHAOS_CHECK_LEDGER_STATE_H
 #define HR_CHAOS_CHECK_LEDGER_STATE_H
 
 #include "base/minmax.h"
 #include "chaos/check/ledger.h"
+#include "chaos/check/periods.h"
 #include "chaos/check/spending.h"
 
 /* After the last fault or move, all messages that it held up have arrived and all owners have returned by then. */
@@ -16,6 +17,9 @@
 
 /* The most by which a hand-over in a healthy region underestimates the age of a snapshot. */
 #define HR_LEDGER_TRANSIT_NS (2 * HR_NS_PER_MS)
+
+/* The hold of a request that another limit has denied is given back within this time. */
+#define HR_LEDGER_GIVEN_BACK_NS (5 * HR_NS_PER_MS)
 
 #define HR_LEDGER_REGION_TIME_NS HR_NS_PER_S /* a node with a stepped clock knows its region's time to within this */
 #define HR_LEDGER_RESERVED_PART 8            /* of the limit is preallocated, at most */
@@ -44,6 +48,19 @@ struct hr_bill {
     uint32_t sent_count;
 };
 
+/* The last known window of a counter whose windows start at first use. Earliest times are on the clock of `least`, and
+ * latest ones on that of `most`. */
+struct hr_first_use {
+    hr_ns early, late;            /* it ends between these; no later window ends before `early` */
+    hr_ns open_until;             /* it is certainly open until then */
+    hr_ns known_from;             /* no call from then on is in an earlier window */
+    hr_ns next_from;              /* if has_next: when a call can first have opened another */
+    hr_ns busy_since;             /* calls have followed each other without a gap since then */
+    hr_ns opened_by, answered_at; /* true times; the latter of the last call */
+    bool has_next;
+    bool is_renewed, is_shifted; /* by the present outage: it may end later; or at any time */
+};
+
 /* One counter in one domain. */
 struct hr_account {
     struct hr_account *next; /* of the domain's accounts in use */
@@ -52,6 +69,7 @@ struct hr_account {
     struct hr_spending least, most;
     struct hr_spending shown; /* of a bucket: `least`, but no less than what its denials have shown */
     struct hr_bill *bill;     /* NULL: it is no quota */
+    struct hr_first_use window;
     uint64_t cost_max;
     uint64_t pending;      /* of calls in flight */
     uint64_t unsettled;    /* may be charged at any time until the outage ends */
@@ -184,9 +202,10 @@ static inline uint64_t hr_minus(uint64_t a, uint64_t b)
     return a > b ? a - b : 0;
 }
 
+/* True if it has windows whose edges the clock gives. */
 static inline bool hr_rule_is_window(const struct hr_rule *rule)
 {
-    return rule->algorithm == HR_FIXED_WINDOW || rule->algorithm == HR_SLIDING_WINDOW;
+    return (rule->algorithm == HR_FIXED_WINDOW && !hr_model_is_first_use(rule)) || rule->algorithm == HR_SLIDING_WINDOW;
 }
 
 /* How far a wall clock that was not stepped can be from the true time. */
@@ -212,6 +231,11 @@ static inline bool hr_ledger_may_be_brief(const struct hr_ledger *ledger)
 {
     return ledger->had_fault || ledger->had_stopped_region;
 }
+
+#define HR_ENTRY_FORMAT "%.*s, counter %u of region %s: "
+#define HR_ENTRY_VALUES(entry)                                                                       \
+    (int)(entry)->limit->limit->name.bytes, (entry)->limit->limit->name.at, (entry)->touch->counter, \
+        hr_sim_region_name((entry)->query->region)
 
 /* ledger_judge.c. Each is called before the answer is booked. */
 void hr_ledger_judge(const struct hr_ledger_entry *entry, const struct hr_response_decision *told, bool may_other_deny,
@@ -241,8 +265,31 @@ bool hr_outage_may_lose(const struct hr_ledger *ledger, const struct hr_outage *
 bool hr_outage_may_renew(const struct hr_ledger *ledger, const struct hr_outage *outage,
                          const struct hr_ledger_limit *limit);
 
+/* True if the limit's counters may be gone; if their units may drain sooner or later than they should. */
+bool hr_outage_forgets(const struct hr_outage *outage, const struct hr_ledger_limit *limit);
+bool hr_outage_may_shift(const struct hr_ledger *ledger, const struct hr_outage *outage,
+                         const struct hr_ledger_limit *limit);
+
 void hr_ledger_note_unsafe(struct hr_ledger *ledger, struct hr_ledger_domain *domain,
                            const struct hr_unsafe_change *change);
+
+/* ledger_first_use.c, for first-use windows only. A call that may charge is sent, before it is pending; it has ended; a
+ * refund or reset is sent. */
+void hr_first_use_note_sent(const struct hr_ledger_entry *entry);
+void hr_first_use_note_end(const struct hr_ledger_entry *entry, bool may_be_charged);
+void hr_first_use_note_credit(const struct hr_ledger_entry *entry);
+
+/* Judges and notes what an answer tells of its window, before it is booked. Returns the window's earliest end. */
+hr_ns hr_first_use_note_answer(const struct hr_ledger_entry *entry, const struct hr_response_decision *told,
+                               bool is_charged);
+hr_ns hr_first_use_latest_end(const struct hr_account *account, const struct hr_rule *rule,
+                              struct hr_ledger_times times);
+
+/* To be called before the account is used in an outage; and after the rest of it is settled at the outage's end. */
+void hr_first_use_follow(const struct hr_ledger *ledger, const struct hr_outage *outage, struct hr_account *account,
+                         hr_ns at);
+void hr_first_use_settle(const struct hr_ledger *ledger, const struct hr_ledger_domain *domain,
+                         struct hr_account *account, hr_ns at);
 
 /* ledger_bill.c. These do nothing for an account without a bill. */
 void hr_bill_charge(const struct hr_ledger *ledger, struct hr_account *account, const struct hr_bounds_query *query,

@@ -6,6 +6,7 @@
 
 #include "base/minmax.h"
 #include "chaos/check/model.h"
+#include "chaos/check/periods.h"
 #include "limiter/loose/loose.h"
 #include "region/routing/router.h"
 
@@ -125,8 +126,7 @@ static struct hr_now slow_clock(hr_ns at)
 static int64_t period_at(const struct counter *counter, hr_ns clock)
 {
     const struct hr_rule *rule = &counter->limit->rule;
-    return is_quota(counter) ? hr_period_at(rule->zone, rule->unit, clock / HR_NS_PER_S).number
-                             : clock / (hr_ns)rule->period_ns;
+    return is_quota(counter) ? hr_model_period_at(rule, clock / HR_NS_PER_S).number : clock / (hr_ns)rule->period_ns;
 }
 
 /* False: the nodes may disagree on the period of a request sent at that time, or on its order with a refund or reset.

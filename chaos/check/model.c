@@ -4,15 +4,15 @@
 #include <string.h>
 
 #include "base/minmax.h"
-#include "limiter/calendar/calendar.h"
+#include "chaos/check/periods.h"
 
-enum form { BUCKET, FIXED, SLIDING, LOG, QUOTA, LEASES };
+enum form { BUCKET, FIXED, FIRST_USE, SLIDING, LOG, QUOTA, LEASES };
 
 static enum form form_of(const struct hr_rule *rule)
 {
     switch ((int)rule->algorithm) {
     case HR_FIXED_WINDOW:
-        return FIXED;
+        return hr_model_is_first_use(rule) ? FIRST_USE : FIXED;
     case HR_SLIDING_WINDOW:
         return SLIDING;
     case HR_SLIDING_LOG:
@@ -105,12 +105,40 @@ static void enter_window(struct hr_model *model, int64_t index)
     }
 }
 
+/* A vague window ends no earlier than `end`, and later ones are unknown until the counter has been idle for a period.
+ */
+static void leave_window(struct hr_model *model, hr_ns now)
+{
+    model->first_use.used = now < model->first_use.end ? model->first_use.used : 0;
+    model->first_use.is_vague &= now < model->settled_from;
+}
+
+static void make_vague(struct hr_model *model, const struct hr_rule *rule, hr_ns now)
+{
+    model->settled_from = now + (hr_ns)rule->period_ns;
+    if (!model->first_use.is_vague && now >= model->first_use.end) {
+        model->first_use.end = model->settled_from;
+    }
+    model->first_use.is_vague = true;
+}
+
+static void use_window(struct hr_model *model, const struct hr_rule *rule, uint64_t cost, hr_ns now)
+{
+    if (model->first_use.is_vague) {
+        make_vague(model, rule, now);
+    } else if (model->first_use.used == 0) {
+        model->first_use.end = now + (hr_ns)rule->period_ns;
+    }
+    model->first_use.used += now < model->first_use.end ? cost : 0;
+}
+
 /* A step back never leaves a period in which something was spent. */
 static void enter_period(struct hr_model *model, const struct hr_rule *rule, struct hr_wall wall)
 {
-    int64_t number = hr_period_at(rule->zone, rule->unit, wall.ns / HR_NS_PER_S).number;
-    if (number > model->quota.last || model->quota.used == 0) {
-        model->quota.first = model->quota.last = number;
+    const struct hr_period period = hr_model_period_at(rule, wall.ns / HR_NS_PER_S);
+    if (period.number > model->quota.last || model->quota.used == 0) {
+        model->quota.first = model->quota.last = period.number;
+        model->quota.first_end_s = period.end_s;
         model->quota.used = 0;
     }
 }
@@ -120,7 +148,7 @@ void hr_model_loosen(struct hr_model *model, const struct hr_rule *rule, struct 
     if (form_of(rule) != QUOTA) {
         return;
     }
-    int64_t number = hr_period_at(rule->zone, rule->unit, latest.ns / HR_NS_PER_S).number;
+    int64_t number = hr_model_period_at(rule, latest.ns / HR_NS_PER_S).number;
     model->quota.last = number > model->quota.last ? number : model->quota.last;
 }
 
@@ -131,9 +159,9 @@ static uint64_t capacity_of(const struct hr_model *model, const struct hr_rule *
     if (form_of(rule) != QUOTA) {
         return capacity;
     }
-    for (int64_t number = model->quota.first; number < model->quota.last;) {
-        int64_t end_s = hr_period_numbered(rule->zone, rule->unit, number).end_s;
-        number = hr_period_at(rule->zone, rule->unit, end_s).number;
+    struct hr_period period = {.number = model->quota.first, .end_s = model->quota.first_end_s};
+    while (period.number < model->quota.last) {
+        period = hr_model_period_at(rule, period.end_s);
         capacity += rule->capacity;
     }
     return capacity;
@@ -157,6 +185,13 @@ void hr_model_doubt(struct hr_model *model, const struct hr_rule *rule, struct h
         break;
     case FIXED:
         model->settled_from = model->window.index + 1;
+        break;
+    case FIRST_USE:
+        if (model->first_use.used == 0 || model->first_use.is_vague) {
+            make_vague(model, rule, now.steady);
+        } else {
+            model->settled_from = model->first_use.end;
+        }
         break;
     case SLIDING:
         model->settled_from = model->window.index + 2;
@@ -187,6 +222,7 @@ bool hr_model_is_settled(const struct hr_model *model, const struct hr_rule *rul
     case FIXED:
     case SLIDING:
         return model->window.index >= model->settled_from;
+    case FIRST_USE:
     case LOG:
         return now.steady >= model->settled_from;
     case QUOTA:
@@ -206,6 +242,9 @@ void hr_model_advance(struct hr_model *model, const struct hr_rule *rule, struct
     case FIXED:
     case SLIDING:
         enter_window(model, now.steady / (int64_t)rule->period_ns);
+        break;
+    case FIRST_USE:
+        leave_window(model, now.steady);
         break;
     case LOG:
         drop_before(model, now.steady - (int64_t)rule->period_ns);
@@ -233,6 +272,8 @@ static struct hr_u128 spent(const struct hr_model *model, const struct hr_rule *
     }
     case FIXED:
         return (struct hr_u128){0, model->window.current};
+    case FIRST_USE:
+        return (struct hr_u128){0, model->first_use.used};
     case QUOTA:
         return (struct hr_u128){0, model->quota.used};
     case LOG:
@@ -288,6 +329,9 @@ enum hr_err hr_model_charge(struct hr_model *model, const struct hr_rule *rule, 
     case SLIDING:
         model->window.current += cost;
         return HR_OK;
+    case FIRST_USE:
+        use_window(model, rule, cost, now.steady);
+        return HR_OK;
     case QUOTA:
         model->quota.used += cost;
         return HR_OK;
@@ -322,6 +366,9 @@ void hr_model_forgive(struct hr_model *model, const struct hr_rule *rule, uint64
         break;
     case FIXED:
         (void)take_away(&model->window.current, cost);
+        break;
+    case FIRST_USE:
+        (void)take_away(&model->first_use.used, cost);
         break;
     case QUOTA:
         (void)take_away(&model->quota.used, cost);
@@ -362,6 +409,9 @@ enum hr_err hr_model_adjust(struct hr_model *model, const struct hr_rule *rule, 
         }
     } else if (kind == HR_ADJUST_REFUND) {
         hr_model_forgive(model, rule, cost, (struct hr_id128){0, 0});
+        if (form_of(rule) == FIRST_USE && model->first_use.used == 0 && now.steady < model->first_use.end) {
+            make_vague(model, rule, now.steady); /* an emptied window may stay or go */
+        }
     } else {
         return hr_model_charge(model, rule, cost, now, (struct hr_id128){0, 0});
     }
@@ -393,6 +443,7 @@ hr_ns hr_model_drain_ns(const struct hr_rule *rule)
     case FIXED:
     case SLIDING:
         return 2 * (hr_ns)rule->period_ns;
+    case FIRST_USE:
     case LOG:
         return (hr_ns)rule->period_ns;
     case QUOTA:

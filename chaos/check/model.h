@@ -37,8 +37,14 @@ struct hr_model {
             uint64_t previous, current;
         } window;
         struct {
+            hr_ns end;
+            uint64_t used;
+            bool is_vague; /* the node may have opened its window at another time */
+        } first_use;
+        struct {
             int64_t first, last; /* numbers of the periods that it may stand in; but after a step of the clock, one */
             uint64_t used;       /* in all of them */
+            int64_t first_end_s;
         } quota;
         struct {
             struct hr_model_entry *list;
@@ -46,7 +52,7 @@ struct hr_model {
             uint32_t first, count, room; /* list[first, first + count) */
         } list;
     };
-    int64_t settled_from; /* the first window, period or, for a log, instant in which no doubted charge counts */
+    int64_t settled_from; /* the first window, period or instant in which no doubted charge counts */
 };
 
 /* Zero-filled it is untouched. */

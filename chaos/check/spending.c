@@ -5,7 +5,7 @@
 
 #include "base/assert.h"
 #include "base/minmax.h"
-#include "limiter/calendar/calendar.h"
+#include "chaos/check/periods.h"
 
 void hr_spending_clear(struct hr_spending *spending)
 {
@@ -76,13 +76,13 @@ hr_ns hr_spending_end(const struct hr_rule *rule, hr_ns at)
     hr_assert(!hr_algorithm_is_bucket(rule->algorithm));
     switch ((int)rule->algorithm) {
     case HR_QUOTA:
-        return hr_period_at(rule->zone, rule->unit, at / HR_NS_PER_S).end_s * HR_NS_PER_S;
+        return hr_model_period_at(rule, at / HR_NS_PER_S).end_s * HR_NS_PER_S;
     case HR_CONCURRENCY:
         return at + (hr_ns)rule->ttl_ns;
     case HR_SLIDING_LOG:
         return at + period_ns;
     default:
-        return (at / period_ns + 1) * period_ns;
+        return hr_model_is_first_use(rule) ? at + period_ns : (at / period_ns + 1) * period_ns;
     }
 }
 
@@ -164,6 +164,18 @@ void hr_spending_join(struct hr_spending *spending, hr_ns at, uint32_t count_max
     }
 }
 
+bool hr_spending_add_until(struct hr_spending *spending, hr_ns end, uint64_t units)
+{
+    return units == 0 || insert(spending, (struct hr_spending_entry){.end = end, .units = units});
+}
+
+void hr_spending_end_by(struct hr_spending *spending, hr_ns end)
+{
+    for (uint32_t i = first_after(spending, end); i < spending->count; i++) {
+        spending->entries[i].end = end;
+    }
+}
+
 /* --- both --- */
 
 bool hr_spending_add(struct hr_spending *spending, const struct hr_rule *rule, hr_ns at, uint64_t units,
@@ -203,7 +215,8 @@ void hr_spending_take(struct hr_spending *spending, const struct hr_rule *rule, 
         spending->debt = hr_u128_sub_floor(spending->debt, hr_u128_mul(units, rule->period_ns));
         return;
     }
-    uint32_t first = first_after(spending, at - fade_ns(rule)), to = first_after(spending, hr_spending_end(rule, at)),
+    uint32_t first = first_after(spending, at - fade_ns(rule)),
+             to = hr_model_is_first_use(rule) ? spending->count : first_after(spending, hr_spending_end(rule, at)),
              from = to;
     for (; from > first && spending->entries[from - 1].units <= units; from--) {
         units -= spending->entries[from - 1].units;
@@ -219,7 +232,7 @@ void hr_spending_delay(struct hr_spending *spending, const struct hr_rule *rule,
 {
     if (hr_algorithm_is_bucket(rule->algorithm) && hr_spending_spent(spending, rule, at) > 0) {
         spending->debt = hr_u128_add(spending->debt, drained(rule, by_ns));
-    } else if (rule->algorithm == HR_SLIDING_LOG || rule->algorithm == HR_CONCURRENCY) {
+    } else if (rule->algorithm == HR_SLIDING_LOG || rule->algorithm == HR_CONCURRENCY || hr_model_is_first_use(rule)) {
         for (uint32_t i = first_after(spending, at); i < spending->count; i++) {
             spending->entries[i].end += by_ns;
         }

@@ -37,12 +37,19 @@ void hr_spending_clear(struct hr_spending *spending);
 /* What a bucket refills in so many milliseconds, rounded down. 0 for other algorithms. */
 uint64_t hr_rule_refill(const struct hr_rule *rule, int64_t ms);
 
-/* When units that are charged at that time stop counting, or begin to fade. Not for buckets. */
+/* When units that are charged at that time stop counting, or begin to fade; in a first-use window, at the latest. Not
+ * for buckets. */
 hr_ns hr_spending_end(const struct hr_rule *rule, hr_ns at);
 
 /* False: no memory. A bucket's charge that is out of order may count for less. */
 bool hr_spending_add(struct hr_spending *spending, const struct hr_rule *rule, hr_ns at, uint64_t units,
                      struct hr_id128 lease);
+
+/* For a first-use window, whose end the caller knows. False: no memory. */
+bool hr_spending_add_until(struct hr_spending *spending, hr_ns end, uint64_t units);
+
+/* No entry counts beyond that time. */
+void hr_spending_end_by(struct hr_spending *spending, hr_ns end);
 
 /* Rounded up. A time before the last charge includes that charge. */
 uint64_t hr_spending_spent(const struct hr_spending *spending, const struct hr_rule *rule, hr_ns at);
@@ -56,7 +63,7 @@ uint64_t hr_spending_release(struct hr_spending *spending, struct hr_id128 lease
 /* Drops the entries that no longer count at that time. */
 void hr_spending_trim(struct hr_spending *spending, const struct hr_rule *rule, hr_ns at);
 
-/* Makes what counts at that time count for so much longer. Windows and periods keep their ends. */
+/* Makes what counts at that time count for so much longer. The clock's windows and periods keep their ends. */
 void hr_spending_delay(struct hr_spending *spending, const struct hr_rule *rule, hr_ns at, hr_ns by_ns);
 
 /* Gives a log's entries that count at that time the end of the newest, if there are more than count_max. */

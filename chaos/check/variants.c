@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "chaos/check/periods.h"
 #include "limiter/policy/version.h"
 
 bool hr_variants_init(struct hr_variants *variants, const struct hr_limits_file *file)
@@ -22,10 +23,11 @@ bool hr_variants_init(struct hr_variants *variants, const struct hr_limits_file 
     for (uint32_t i = 0; i < file->limit_count; i++) {
         const struct hr_limit *limit = &file->limits[i];
         variants->all[i] = *limit;
+        variants->all[i].rule = hr_model_rule(limit, limit->rule);
         variants->first[i] = next;
         for (uint32_t k = 0; k < limit->override_count; k++, next++) {
             variants->all[next] = *limit;
-            variants->all[next].rule = limit->overrides[k].rule;
+            variants->all[next].rule = hr_model_rule(limit, limit->overrides[k].rule);
             variants->all[next].denies_all = limit->overrides[k].denies_all;
         }
     }
@@ -38,7 +40,7 @@ uint32_t hr_variants_add(struct hr_variants *variants, uint32_t limit, const str
         return hr_variants_place(variants, limit, terms->override);
     }
     struct hr_limit variant = variants->all[limit];
-    variant.rule = hr_terms_numbers(terms, &variants->all[limit]);
+    variant.rule = hr_model_rule(&variant, hr_terms_numbers(terms, &variants->all[limit]));
     variant.denies_all = terms->amount == 0;
     for (uint32_t place = variants->first_amount; place < variants->file.limit_count; place++) {
         const struct hr_limit *known = &variants->all[place];

@@ -37,8 +37,8 @@ uint32_t hr_variants_add(struct hr_variants *variants, uint32_t limit, const str
 /* True if the checkers have a model of this limit's counters. */
 static inline bool hr_limit_is_modelled(const struct hr_limit *limit)
 {
-    return limit->retry_when.count == 0 && limit->borrow_from.bytes == 0 && limit->anchor_day == 0 &&
-           limit->anchor_from.bytes == 0;
+    return limit->retry_when.count == 0 && limit->borrow_from.bytes == 0 &&
+           (limit->anchor_day == 0 || limit->rule.unit == HR_WEEK) && limit->anchor_from.bytes == 0;
 }
 
 /* True if it may deny a request that its model has room for. What it admits is bounded all the same. */

@@ -141,7 +141,7 @@ static void add_numbers(struct hr_sample *sample, const struct hr_limit *limit, 
             add(sample, limit->costs[i].from[k], k == 0 && limit->costs[i].when.count == 0 ? first_factor : 1);
         }
     }
-    add(sample, limit->anchor_from, 15);
+    add(sample, limit->anchor_from, limit->rule.unit == HR_WEEK ? 4 : 15);
 }
 
 /* True if the sample has the limit's key, without which the limit cannot apply. */

@@ -19,6 +19,7 @@
 #include "base/u128.h"
 #include "chaos/check/key_space.h"
 #include "chaos/check/model.h"
+#include "chaos/check/periods.h"
 #include "chaos/load/sample.h"
 #include "chaos/load/traffic.h"
 #include "chaos/world/random.h"
@@ -131,7 +132,7 @@ static hr_ns refill_time(const struct hr_rule *rule)
 {
     static const hr_ns hours[] = {[HR_HOUR] = 1, [HR_DAY] = 24, [HR_WEEK] = 168, [HR_MONTH] = 720, [HR_YEAR] = 8760};
     if (rule->algorithm == HR_QUOTA) {
-        return hours[rule->unit] * 3600 * HR_NS_PER_S;
+        return hr_model_is_lifetime(rule) ? HR_TIME_NS_MAX : hours[rule->unit] * 3600 * HR_NS_PER_S;
     }
     bool is_window = !hr_algorithm_is_bucket(rule->algorithm) && rule->algorithm != HR_CONCURRENCY;
     return is_window ? (hr_ns)rule->period_ns : hr_model_drain_ns(rule);

@@ -90,7 +90,8 @@ static bool is_global(const struct hr_limit_comparison *comparison, const struct
 static bool has_edges(const struct hr_limit_comparison *comparison, const struct hr_limit *limit)
 {
     (void)comparison;
-    return limit->rule.algorithm == HR_FIXED_WINDOW || limit->rule.algorithm == HR_SLIDING_WINDOW;
+    return limit->rule.starts == HR_STARTS_CLOCK &&
+           (limit->rule.algorithm == HR_FIXED_WINDOW || limit->rule.algorithm == HR_SLIDING_WINDOW);
 }
 
 static void add_unchecked(struct hr_findings *findings, const uint64_t checked[HR_CHECK_COUNT])
