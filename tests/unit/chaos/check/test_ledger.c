@@ -552,6 +552,107 @@ static void a_crash_excuses_no_figure_without_a_mark(void **state)
     assert_int_equal(bill(fixture, 7, 0), WRONG);
 }
 
+/* --- lifetimes, anchored weeks and first use --- */
+
+#define FIRST_USE "algorithm: fixed_window, starts: first_use, rate: 20 per 60s"
+
+static enum judgement deny_for(struct fixture *fixture, uint64_t cost, int64_t wait_ms)
+{
+    return call(fixture, cost,
+                &(struct hr_response_decision){.decided_by = HR_SPAN("jobs"), .retry_after_ms = wait_ms});
+}
+
+static void a_lifetime_quota_stays_spent_and_names_no_wait(void **state)
+{
+    struct fixture *fixture = start(state, "quota: 20/lifetime");
+    (void)call(fixture, 15, &allowed);
+    pass(fixture, 20, HR_LEDGER_CALM);
+    assert_int_equal(bill(fixture, 15, 0), RIGHT);
+    assert_int_equal(bill(fixture, 0, 0), WRONG);
+    fixture->at += 800 * DAY_NS;
+    assert_left(fixture, 5, 5);
+    assert_int_equal(deny_for(fixture, 6, -1), RIGHT);
+    assert_int_equal(deny_for(fixture, 6, 1000), WRONG);
+    assert_int_equal(deny_for(fixture, 5, -1), WRONG);
+}
+
+/* Day 20,000 was a Friday. */
+static void a_week_begins_on_its_anchor_day(void **state)
+{
+    struct fixture *fixture = start(state, "quota: 20/week, anchor_day: friday");
+    (void)call(fixture, 15, &allowed);
+    assert_left(fixture, 5, 5);
+    pass(fixture, 20, HR_LEDGER_CALM);
+    assert_left(fixture, 20, 20);
+    (void)call(fixture, 3, &allowed);
+    fixture->at += 7 * DAY_NS - 11 * S;
+    assert_left(fixture, 17, 17);
+    fixture->at += 2 * S;
+    assert_left(fixture, 20, 20);
+}
+
+static void a_window_lasts_one_period_from_its_first_admission(void **state)
+{
+    struct fixture *fixture = start(state, FIRST_USE);
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(call(fixture, 5, &allowed), RIGHT);
+        pass(fixture, 59, HR_LEDGER_CALM);
+        assert_int_equal(call(fixture, 10, &allowed), RIGHT);
+        assert_left(fixture, 5, 5);
+        pass(fixture, 2, HR_LEDGER_CALM);
+        assert_left(fixture, 20, 20);
+        (void)call(fixture, 21, &denied);
+        pass(fixture, 7, HR_LEDGER_CALM);
+    }
+}
+
+static void a_wait_must_end_with_the_window(void **state)
+{
+    struct fixture *fixture = start(state, FIRST_USE);
+    (void)call(fixture, 20, &allowed);
+    pass(fixture, 15, HR_LEDGER_CALM);
+    assert_int_equal(deny_for(fixture, 1, 44999), WRONG);
+    assert_int_equal(deny_for(fixture, 1, 45001), WRONG);
+    assert_int_equal(deny_for(fixture, 1, 45000), RIGHT);
+}
+
+static void a_wait_shows_whether_a_lost_call_has_opened_the_window(void **state)
+{
+    struct fixture *fixture = start(state, FIRST_USE);
+    (void)call(fixture, 1, NULL);
+    pass(fixture, 10, HR_LEDGER_CALM);
+    (void)call(fixture, 19, &allowed);
+    assert_int_equal(deny_for(fixture, 2, 49000), WRONG);
+    assert_int_equal(deny_for(fixture, 2, 50000), RIGHT);
+    assert_int_equal(deny_for(fixture, 2, 60000), WRONG);
+    pass(fixture, 51, HR_LEDGER_CALM);
+    assert_left(fixture, 20, 20);
+}
+
+static void a_failover_keeps_the_end_of_a_safe_window(void **state)
+{
+    struct fixture *fixture = start(state, FIRST_USE ", durability: periodic");
+    (void)call(fixture, 20, &allowed);
+    pass(fixture, 10, HR_LEDGER_CALM);
+    suffer(fixture, crash);
+    assert_left(fixture, 0, 0);
+    assert_int_equal(deny_for(fixture, 1, 38000), WRONG);
+    assert_int_equal(deny_for(fixture, 1, 37000), RIGHT);
+    pass(fixture, 38, HR_LEDGER_CALM);
+    assert_left(fixture, 20, 20);
+}
+
+static void a_failover_may_open_a_new_window_again(void **state)
+{
+    struct fixture *fixture = start(state, FIRST_USE ", durability: periodic");
+    (void)call(fixture, 20, &allowed);
+    suffer(fixture, crash);
+    assert_left(fixture, 0, 20);
+    assert_int_not_equal(deny_for(fixture, 1, 50000), WRONG);
+    pass(fixture, 51, HR_LEDGER_CALM);
+    assert_left(fixture, 20, 20);
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, tear_down)
 
 int main(void)
@@ -581,6 +682,13 @@ int main(void)
         TEST(an_incident_must_not_be_much_longer_than_its_fault),
         TEST(a_call_without_an_answer_may_be_billed_or_not),
         TEST(a_crash_excuses_no_figure_without_a_mark),
+        TEST(a_lifetime_quota_stays_spent_and_names_no_wait),
+        TEST(a_week_begins_on_its_anchor_day),
+        TEST(a_window_lasts_one_period_from_its_first_admission),
+        TEST(a_wait_must_end_with_the_window),
+        TEST(a_wait_shows_whether_a_lost_call_has_opened_the_window),
+        TEST(a_failover_keeps_the_end_of_a_safe_window),
+        TEST(a_failover_may_open_a_new_window_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
