@@ -3,6 +3,7 @@
  * A clock window is [kP, (k+1)P) of Unix time. A first-use window is open exactly while it has units: the first of
  * them opens it, and an empty counter has none. Its snapshot has the time that is left, so no clocks need to agree. */
 #include "base/assert.h"
+#include "base/defect.h"
 #include "limiter/algorithm/window.h"
 
 static int64_t index_at(const struct hr_rule *rule, hr_ns now)
@@ -136,6 +137,9 @@ static hr_ns saved_left_ns(const struct hr_restoring *saved)
 {
     const uint64_t *words = saved->snapshot->words;
     const struct hr_fixed_window window = {.index = (int64_t)words[0]};
+    if (hr_defect(FIRST_USE_ALIGNED) && hr_window_saved_starts(saved->snapshot) == HR_STARTS_FIRST_USE) {
+        return ((int64_t)words[0] + 1) * (hr_ns)saved->rule.period_ns - saved->old_now;
+    }
     if (hr_window_saved_starts(saved->snapshot) == HR_STARTS_FIRST_USE) {
         return (hr_ns)words[2] - (saved->old_now - hr_clamp_time(saved->snapshot->saved_at));
     }

@@ -229,7 +229,7 @@ static void restore(union hr_state *state, const struct hr_rule *rule, const str
     is_same |= hr_limit_id_is_cap_number(snapshot->limit.lo);
     state->quota.period =
         is_same ? (int64_t)snapshot->words[0] : period_for_count(rule, context->clock->current.number);
-    state->quota.used = snapshot->words[1];
+    state->quota.used = hr_defect(LIFETIME_RESTARTS) && rule->unit == HR_LIFETIME ? 0 : snapshot->words[1];
 }
 
 const struct hr_algorithm_ops hr_quota_ops = {.allocation = HR_ALLOCATION_ESCROW,
