@@ -15,10 +15,8 @@ static uint64_t period_ns_of(const struct hr_rule *rule)
 {
     static const uint32_t hours[] = {
         [HR_HOUR] = 1, [HR_DAY] = 24, [HR_WEEK] = 7 * 24, [HR_MONTH] = 28 * 24, [HR_YEAR] = 365 * 24};
-    if (hr_model_is_lifetime(rule)) {
-        return HR_TIME_NS_MAX;
-    }
-    return rule->algorithm == HR_QUOTA ? hours[rule->unit] * HOUR_NS : rule->period_ns;
+    enum hr_calendar_unit unit = hr_model_is_lifetime(rule) ? HR_MONTH : rule->unit; /* the fallback's pace for it */
+    return rule->algorithm == HR_QUOTA ? hours[unit] * HOUR_NS : rule->period_ns;
 }
 
 static uint64_t at_average_rate(const struct hr_rule *rule, hr_ns ns)

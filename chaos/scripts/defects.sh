@@ -26,6 +26,8 @@ table() {
     calm='1 3 3000 30s --keys 30 --limits chaos/defects/hot.yaml --faults none'
     burst='1 3 3000 70s --keys 30 --limits chaos/defects/burst.yaml --faults none'
     memory='1 3 600 70s --keys 1000 --limits chaos/actions/memory.yaml --schedule chaos/actions/memory.txt'
+    credits='--keys 30 --workload mixed --limits chaos/defects/credits.yaml --schedule chaos/defects'
+    windows='--keys 30 --workload mixed --limits chaos/defects/first-use.yaml --schedule chaos/defects'
     acts='--quotas --keys 30 --schedule chaos/actions'
     cat <<TABLE
 free-tokens     1 2 1 300 200s
@@ -85,6 +87,10 @@ refund-first    1 2 1 300 60s
 reset-keeps     1 2 1 300 60s
 reset-keeps     1 1 3 300 60s --faults none
 reset-blocks    1 1 3 300 60s --faults none --policy
+lifetime-restarts 1 1 3 100 45s $credits/rolling.txt
+lifetime-restarts 1 1 3 100 45s $credits/killed.txt
+first-use-aligned 1 1 3 100 45s $windows/rolling.txt
+first-use-aligned 1 1 3 100 45s $windows/killed.txt
 amount-lost     1 1 3 300 30s --faults none --keys 30 --limits chaos/defects/amounts.yaml
 report-lost     1 1 3 300 60s --faults none --policy
 breaker-alone   1 1 3 30 90s --faults none

@@ -72,6 +72,8 @@ MODES = (
     Mode("fitted", examples("global", "payments", "plans", "saas"), regions=(2, 3), nodes=(2, 3), rps=(100, 300),
          seconds=(60,), workload="fitted"),
     Mode("amounts", samples("amounts", "overrides", "loans"), regions=(1, 1, 2), nodes=(2, 3), rps=(30, 100, 300)),
+    Mode("credits", samples("credits"), regions=(1, 2, 2), nodes=(1, 2, 3, 3), rps=(30, 100, 300)),
+    Mode("first-use", samples("first-use"), nodes=(1, 2, 3, 3), rps=(30, 100, 300)),
     Mode("operator", ("", "--caps", "--loose", "--quotas", *samples("loose-small")), regions=(1, 2, 3), nodes=(2, 3),
          rps=(30, 100), more="--operator"),
     Mode("quotas", ("--quotas",), regions=(1, 2, 2, 3), nodes=(2, 3), rps=(30, 50), seconds=(90, 120),

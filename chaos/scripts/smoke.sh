@@ -604,6 +604,12 @@ sim --seed 1 --regions 2 --nodes 3 --lasts 70s --rps 5 --keys 300 --limits chaos
 "$chaos" sim --seed 1 --regions 1 --nodes 3 --rps 300 --lasts 70s --keys 30 --route 0 --clocks right \
     --schedule chaos/defects/usage.txt
 
+# Lifetime quotas, weeks from an anchor day and windows from first use.
+for nodes in 1 3; do
+    sim --seed 1 --regions 2 --nodes "$nodes" --rps 50 --keys 30 --limits chaos/defects/credits.yaml
+    sim --seed 1 --regions 1 --nodes "$nodes" --keys 30 --limits chaos/defects/first-use.yaml
+done
+
 # Each kind of incident, on its own.
 for kind in dead-flow dead-flow-rpc congest disk-hang reboot power-loss lose-majority wipe-majority limits-missing \
     limits-lower; do
