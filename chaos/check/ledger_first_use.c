@@ -128,6 +128,7 @@ static void adopt(const struct hr_ledger_entry *entry, struct ends ends)
     struct hr_account *account = entry->account;
     struct hr_first_use *window = &account->window;
     if (entry->times.least_late >= window->open_until) {
+        window->is_first = window->late == 0;
         window->known_from = is_after_window(entry) ? window->late + lag_of(entry) : ends.late - period_of(entry);
         window->opened_by = entry->query->at + (ends.late - entry->times.most_late) - period_of(entry);
     }

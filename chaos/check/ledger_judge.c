@@ -127,12 +127,15 @@ bool hr_ledger_may_deny(const struct hr_ledger_entry *entry)
     return entry->account->was_hot || most_spent(entry, true) + entry->touch->cost > capacity_of(entry);
 }
 
-/* The central limiter follows only admissions, so it may have counted other denials. */
+/* The central limiter follows only admissions, so it may have counted other denials. It sees each call later than the
+ * cluster, so their first-use windows agree only until the first one ends. */
 static bool is_exact(const struct hr_ledger_entry *entry)
 {
     const struct hr_account *account = entry->account;
-    return has_least(entry) && account->booked_at < entry->query->sent && !entry->limit->limit->denies_all &&
-           !entry->limit->limit->count_denied &&
+    bool has_same_window = !hr_model_is_first_use(entry->rule) ||
+                           (account->window.is_first && entry->times.least_late < account->window.open_until);
+    return has_same_window && has_least(entry) && account->booked_at < entry->query->sent &&
+           !entry->limit->limit->denies_all && !entry->limit->limit->count_denied &&
            hr_spending_spent(&account->least, entry->rule, entry->times.least_late) == most_spent(entry, true);
 }
 

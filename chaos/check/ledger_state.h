@@ -58,6 +58,7 @@ struct hr_first_use {
     hr_ns busy_since;             /* calls have followed each other without a gap since then */
     hr_ns opened_by, answered_at; /* true times; the latter of the last call */
     bool has_next;
+    bool is_first;               /* of the counter */
     bool is_renewed, is_shifted; /* by the present outage: it may end later; or at any time */
 };
 

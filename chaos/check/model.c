@@ -397,7 +397,12 @@ enum hr_err hr_model_adjust(struct hr_model *model, const struct hr_rule *rule, 
 {
     const struct hr_u128 units = hr_u128_mul(cost, rule->period_ns);
     hr_model_advance(model, rule, now);
-    if (kind == HR_ADJUST_RESET) {
+    if (form_of(rule) == FIRST_USE && kind != HR_ADJUST_CHARGE) {
+        (void)take_away(&model->first_use.used, kind == HR_ADJUST_RESET ? UINT64_MAX : cost);
+        if (model->first_use.used == 0 && now.steady < model->first_use.end) {
+            make_vague(model, rule, now.steady); /* an emptied window may go, or return after a crash */
+        }
+    } else if (kind == HR_ADJUST_RESET) {
         hr_model_deinit(model, rule);
     } else if (form_of(rule) == BUCKET) { /* unlike a check, a charge can make it owe more than a full one */
         struct hr_u128 *debt = &model->bucket.debt, *worst = &model->bucket.worst;
@@ -409,9 +414,6 @@ enum hr_err hr_model_adjust(struct hr_model *model, const struct hr_rule *rule, 
         }
     } else if (kind == HR_ADJUST_REFUND) {
         hr_model_forgive(model, rule, cost, (struct hr_id128){0, 0});
-        if (form_of(rule) == FIRST_USE && model->first_use.used == 0 && now.steady < model->first_use.end) {
-            make_vague(model, rule, now.steady); /* an emptied window may stay or go */
-        }
     } else {
         return hr_model_charge(model, rule, cost, now, (struct hr_id128){0, 0});
     }

@@ -17,7 +17,7 @@ struct hr_rule hr_model_rule(const struct hr_limit *limit, struct hr_rule rule)
 struct hr_period hr_model_period_at(const struct hr_rule *rule, int64_t at_s)
 {
     if (hr_model_is_lifetime(rule)) {
-        return (struct hr_period){.number = 0, .begin_s = 0, .end_s = HR_TIME_NS_MAX / HR_NS_PER_S};
+        return (struct hr_period){.number = 1, .begin_s = 0, .end_s = HR_TIME_NS_MAX / HR_NS_PER_S};
     }
     int64_t anchor_day = is_weekly(rule) ? rule->min_retries : 0;
     if (anchor_day == 0) {
