@@ -78,7 +78,9 @@ static bool has_no_model(const struct hr_limit_comparison *comparison, const str
 static bool denies_early(const struct hr_limit_comparison *comparison, const struct hr_limit *limit)
 {
     (void)comparison;
-    return hr_limit_denies_early(limit);
+    struct hr_limit topped_up = *limit; /* keys with an amount or an override have their own number */
+    topped_up.denies_all &= limit->amount_from.bytes == 0 && limit->override_count == 0;
+    return hr_limit_denies_early(&topped_up);
 }
 
 static bool is_global(const struct hr_limit_comparison *comparison, const struct hr_limit *limit)
