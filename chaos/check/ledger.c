@@ -471,7 +471,8 @@ static void end_call(const struct hr_ledger_entry *entry, enum hr_loose_event ev
     uint64_t before = possible_units(entry->account);
     end_charge(entry, event, told);
     if (hr_model_is_first_use(entry->rule)) {
-        hr_first_use_note_end(entry, possible_units(entry->account) > before);
+        hr_first_use_note_end(entry, possible_units(entry->account) > before,
+                              event != HR_LOOSE_DECIDED || told->degraded);
     }
 }
 

@@ -7,12 +7,12 @@
  * and then narrows them.
  *
  * A failover must keep the end of a window that was safe before the outage and outlasts it. Any other window may be
- * opened again, so its units count as new. */
+ * opened again, so its units count as new. What the fallback admitted may open a window as of that time, also if it
+ * arrives after its own window has ended (docs/internals/bounds.md). */
 #include <inttypes.h>
 
 #include "base/minmax.h"
 #include "chaos/check/ledger_state.h"
-#include "region/hot/hot_wire.h"
 
 /* A window is on both disks within this time and two flush intervals. */
 #define SAFE_NS HR_NS_PER_S
@@ -34,20 +34,25 @@ static hr_ns lag_of(const struct hr_ledger_entry *entry)
 
 /* --- calls that may open a window --- */
 
-/* A hold or a hot block opens the window for an admission that comes while it lasts. */
+/* A hold opens the window for an admission that comes while it lasts. */
 void hr_first_use_note_sent(const struct hr_ledger_entry *entry)
 {
     struct hr_first_use *window = &entry->account->window;
-    hr_ns lasts_ns = entry->account->was_hot ? HR_HOT_LIFETIME_NS : HR_LEDGER_GIVEN_BACK_NS;
-    if (entry->account->pending == 0 && entry->query->sent > window->answered_at + lasts_ns) {
+    if (entry->account->pending == 0 && entry->query->sent > window->answered_at + HR_LEDGER_GIVEN_BACK_NS) {
         window->busy_since = entry->times.least_early;
     }
 }
 
-void hr_first_use_note_end(const struct hr_ledger_entry *entry, bool may_be_charged)
+void hr_first_use_note_end(const struct hr_ledger_entry *entry, bool may_be_charged, bool may_be_degraded)
 {
     struct hr_first_use *window = &entry->account->window;
     window->answered_at = entry->query->at;
+    if (may_be_charged && may_be_degraded) {
+        hr_ns end = entry->times.least_early + period_of(entry);
+        window->journal_early =
+            window->journal_late > entry->times.least_early ? hr_min(window->journal_early, end) : end;
+        window->journal_late = entry->times.least_late + period_of(entry);
+    }
     if (may_be_charged && entry->times.least_late >= window->open_until) {
         window->next_from = window->has_next ? hr_min(window->next_from, window->busy_since) : window->busy_since;
         window->has_next = true;
@@ -85,6 +90,9 @@ static struct ends ends_of(const struct hr_ledger_entry *entry)
         ends.early = hr_max(ends.early, hr_max(window->open_until, asked_from) + period_of(entry));
     } else if (entry->times.most_early >= window->known_from) {
         ends.early = hr_max(ends.early, window->early);
+    }
+    if (entry->times.least_late >= window->open_until && entry->times.least_early < window->journal_late) {
+        ends.early = hr_min(ends.early, hr_max(window->journal_early, entry->times.least_early));
     }
     return ends;
 }

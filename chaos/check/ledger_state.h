@@ -57,6 +57,8 @@ struct hr_first_use {
     hr_ns next_from;              /* if has_next: when a call can first have opened another */
     hr_ns busy_since;             /* calls have followed each other without a gap since then */
     hr_ns opened_by, answered_at; /* true times; the latter of the last call */
+    hr_ns journal_early,
+        journal_late; /* the ends of windows that late charges can open; both on the clock of `least` */
     bool has_next;
     bool is_first;               /* of the counter */
     bool is_renewed, is_shifted; /* by the present outage: it may end later; or at any time */
@@ -277,7 +279,7 @@ void hr_ledger_note_unsafe(struct hr_ledger *ledger, struct hr_ledger_domain *do
 /* ledger_first_use.c, for first-use windows only. A call that may charge is sent, before it is pending; it has ended; a
  * refund or reset is sent. */
 void hr_first_use_note_sent(const struct hr_ledger_entry *entry);
-void hr_first_use_note_end(const struct hr_ledger_entry *entry, bool may_be_charged);
+void hr_first_use_note_end(const struct hr_ledger_entry *entry, bool may_be_charged, bool may_be_degraded);
 void hr_first_use_note_credit(const struct hr_ledger_entry *entry);
 
 /* Judges and notes what an answer tells of its window, before it is booked. Returns the window's earliest end. */

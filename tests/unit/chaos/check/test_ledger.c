@@ -653,6 +653,19 @@ static void a_failover_may_open_a_new_window_again(void **state)
     assert_left(fixture, 20, 20);
 }
 
+static void a_late_charge_may_open_a_window_as_of_its_admission(void **state)
+{
+    struct fixture *fixture = start(state, FIRST_USE);
+    (void)call(fixture, 1, &allowed);
+    pass(fixture, 50, HR_LEDGER_CALM);
+    pass(fixture, 1, HR_LEDGER_LOSSES);
+    (void)call(fixture, 1, &degraded);
+    pass(fixture, 14, HR_LEDGER_LOSSES);
+    (void)call(fixture, 19, &allowed);
+    assert_int_equal(deny_for(fixture, 2, 45000), WRONG);
+    assert_int_equal(deny_for(fixture, 2, 46000), RIGHT);
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, tear_down)
 
 int main(void)
@@ -689,6 +702,7 @@ int main(void)
         TEST(a_wait_shows_whether_a_lost_call_has_opened_the_window),
         TEST(a_failover_keeps_the_end_of_a_safe_window),
         TEST(a_failover_may_open_a_new_window_again),
+        TEST(a_late_charge_may_open_a_window_as_of_its_admission),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
