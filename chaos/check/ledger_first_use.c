@@ -17,6 +17,9 @@
 /* A window is on both disks within this time and two flush intervals. */
 #define SAFE_NS HR_NS_PER_S
 
+/* The most by which an owner overestimates the age of a late charge that was held up (region/fallback/journal.c). */
+#define OVERAGED_NS (500 * HR_NS_PER_MS)
+
 /* The earliest on the clock of `least`, the latest on that of `most`. */
 struct ends {
     hr_ns early, late;
@@ -92,7 +95,8 @@ static struct ends ends_of(const struct hr_ledger_entry *entry)
         ends.early = hr_max(ends.early, window->early);
     }
     if (entry->times.least_late >= window->open_until && entry->times.least_early < window->journal_late) {
-        ends.early = hr_min(ends.early, hr_max(window->journal_early, entry->times.least_early));
+        hr_ns early = window->journal_early - (window->is_journal_delayed ? OVERAGED_NS : HR_LEDGER_TRANSIT_NS);
+        ends.early = hr_min(ends.early, hr_max(early, entry->times.least_early));
     }
     return ends;
 }
@@ -175,6 +179,8 @@ void hr_first_use_follow(const struct hr_ledger *ledger, const struct hr_outage 
     bool may_be_delayed = outage->was_restored || (outage->has_moved && outage->trouble == HR_LEDGER_DELAYS);
     bool may_be_lost = outage->was_uncopied || hr_outage_forgets(outage, limit) ||
                        (outage->has_failed_over && !(is_safe && times.least_late < window->open_until));
+    window->is_journal_delayed =
+        outage->trouble == HR_LEDGER_DELAYS || (window->is_journal_delayed && times.least_early < window->journal_late);
     if (may_be_delayed || may_be_lost) {
         window->is_renewed = true;
         window->open_until = 0;

@@ -58,7 +58,8 @@ struct hr_first_use {
     hr_ns busy_since;             /* calls have followed each other without a gap since then */
     hr_ns opened_by, answered_at; /* true times; the latter of the last call */
     hr_ns journal_early,
-        journal_late; /* the ends of windows that late charges can open; both on the clock of `least` */
+        journal_late;        /* the ends of windows that late charges can open; both on the clock of `least` */
+    bool is_journal_delayed; /* one of those charges may have been held up */
     bool has_next;
     bool is_first;               /* of the counter */
     bool is_renewed, is_shifted; /* by the present outage: it may end later; or at any time */
