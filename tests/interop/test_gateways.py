@@ -401,6 +401,13 @@ class LuaModule:
         gateway.check_refunds(proxy, self.upstream, region.nodes[0])
         gateway.check_late_refund(proxy, self.upstream, region.nodes[0])
 
+    def test_wrong_options_of_an_outcome_are_named(self):
+        for options, cause in ((";age=1", b"age"), (";age_ms=-1", b"age_ms"), (";cost=1.5", b"cost"),
+                               (";cost", b"cost"), (";cost=1" * 20, b"cost"), (";;=;", b"unknown key")):
+            answer = gateway.ask(self.region.nodes[0].api, "/v1/outcome", [("X-Headroom-Status", "200" + options)],
+                                 method="POST")
+            self.assertEqual((answer.status, cause in answer.body), (400, True), answer)
+
     def test_outcomes_open_a_breaker(self):
         proxy = self.limiting()
         for _ in range(3):

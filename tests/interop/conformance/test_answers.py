@@ -41,6 +41,8 @@ class Answers(unittest.TestCase):
                         attributes = {"api_key": key, "account": key, "host": scenario["host"]}
                         self.assertEqual({limit: suite.used(site.node, limit, attributes) for limit in step["used"]},
                                          step["used"])
+                    elif "refuse" in step:
+                        site.relays.refusal = step["refuse"]
                     elif "spend" in step:
                         for limit, cost in step["spend"].items():
                             site.node.ask("check", attributes={"api_key": key, "host": scenario["host"]},
