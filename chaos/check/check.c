@@ -377,7 +377,11 @@ enum hr_err hr_checker_decide(struct hr_checker *checker, const struct hr_decide
     struct domain *domain = &checker->domains[decided->domain];
     for (uint32_t i = 0; i < decided->shape->touch_count; i++) {
         const struct hr_sim_touch *touch = &decided->shape->touches[i];
-        advance(domain, &domain->models[touch->counter], &limit_of(checker, touch->counter)->rule, decided->now);
+        const struct hr_limit *limit = limit_of(checker, touch->counter);
+        advance(domain, &domain->models[touch->counter], &limit->rule, decided->now);
+        if (!told->allowed && limit->count_denied && hr_model_is_first_use(&limit->rule)) { /* it may open a window */
+            hr_model_doubt(&domain->models[touch->counter], &limit->rule, decided->now);
+        }
     }
     *ret_is_judged = told->allowed ? !decided->shape->is_partial : check_denied(checker, decided);
     return told->allowed ? check_admitted(checker, decided, told) : HR_OK;

@@ -193,6 +193,7 @@ void hr_ledger_forget_memory(struct hr_ledger *ledger, uint32_t region, bool is_
         for (struct hr_account *account = ledger->domains[domains[i]].first; account != NULL; account = account->next) {
             if (ledger->limits[account->limit].limit->durability == HR_MEMORY) {
                 hr_spending_clear(&account->least);
+                account->window.open_until = 0;
             }
         }
     }
