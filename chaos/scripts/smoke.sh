@@ -609,6 +609,14 @@ for nodes in 1 3; do
     sim --seed 1 --regions 2 --nodes "$nodes" --rps 50 --keys 30 --limits chaos/defects/credits.yaml
     sim --seed 1 --regions 1 --nodes "$nodes" --keys 30 --limits chaos/defects/first-use.yaml
 done
+# A stop closes a first-use window that is not stored, and a counted denial opens one.
+for seed in 4 12; do
+    "$chaos" sim --seed "$seed" --regions 1 --nodes 1 --workload mixed --rps 60 --lasts 60s --keys 30 \
+        --limits chaos/defects/options.yaml
+done
+# Late charges open windows from behind a congested link.
+"$chaos" sim --seed 1021 --regions 1 --nodes 3 --workers 3 --workload mixed --rps 300 --lasts 120s --layout spread \
+    --limits chaos/defects/first-use.yaml
 
 # Each kind of incident, on its own.
 for kind in dead-flow dead-flow-rpc congest disk-hang reboot power-loss lose-majority wipe-majority limits-missing \
