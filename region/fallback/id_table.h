@@ -19,7 +19,7 @@ struct hr_request_id {
 struct hr_id_table {
     /* The answer is valid until the next call. HR_E_PENDING: the request is being decided. HR_E_NOT_FOUND. */
     enum hr_err (*find)(void *user, struct hr_id128 key, hr_ns now, struct hr_span *ret_answer);
-    /* Stores an answer. False: the id is in the table, or that is full. */
+    /* Stores an answer. False: the table has the id already, or is full. */
     bool (*add)(void *user, const struct hr_request_id *id, struct hr_span answer, hr_ns now);
     void *user;
 };

@@ -5,8 +5,7 @@
 #include "region/fallback/journal_state.h"
 #include "region/routing/call_wire.h"
 
-/* A scan visits one message's worth of the entries per step, and pauses between passes. This paces
- * retransmissions. */
+/* A scan visits as many entries per step as fit into one message, and pauses between passes. This paces resends. */
 #define STEP_NS (4 * HR_NS_PER_MS)
 #define PASS_NS (20 * HR_NS_PER_MS)
 

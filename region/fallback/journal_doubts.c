@@ -1,13 +1,13 @@
-/* A worker that gets no answer cannot tell whether its message was carried out. It goes on as if it was not, records a
- * doubt for each counter, and asks that one worker when it can be reached. A doubt about an id takes the verdict of its
- * claim instead (journal_claims.c). The first verdict is final:
+/* A worker that gets no answer cannot tell whether its message was carried out. It assumes not, records a doubt for
+ * each counter, and asks the silent worker once that is reachable. A doubt about a request with an id takes the verdict
+ * of its claim instead (journal_claims.c). The first verdict is final:
  *
  *   not executed    a change that was held back is added
- *   executed        the doubt's remedy
- *   maybe executed  as if not, and the counter is marked
+ *   executed        the doubt's remedy is applied
+ *   maybe executed  as for "not executed", and the counter is marked
  *
  * A change is held back only while its owner can be expected to answer. After a failover it is added, so that the limit
- * holds, and its remedy becomes an undo. A rate is merged only by maximum, so its doubt ends there. */
+ * holds, and its remedy becomes an undo. A rate's doubt ends then: a merge by maximum cannot count the change twice. */
 #include "base/assert.h"
 #include "base/defect.h"
 #include "base/feature_level.h"
@@ -93,8 +93,8 @@ static void ask(struct hr_journal *journal, struct hr_journal_entry *entry, hr_n
     hr_journal_send(journal, entry, doubt->member, &item, now);
 }
 
-/* True if what the silent worker has done reaches the owner in addition to this change. For a rate it does not after a
- * failover. A lease can be released at any owner. */
+/* True if a change by the silent worker would count in addition to this one, and so may need an undo. False for a rate
+ * after a failover, because rates are merged by maximum. A lease can be released at any owner. */
 static bool is_undoable(const struct hr_journal *journal, const struct hr_journal_entry *entry, hr_ns now)
 {
     const struct hr_estimates *estimates = hr_limiter_estimates(journal->config.limiter);
@@ -102,7 +102,7 @@ static bool is_undoable(const struct hr_journal *journal, const struct hr_journa
            !hr_estimates_has_failed_over(estimates, entry->counter.id, now - entry->doubt.since);
 }
 
-/* A node leaves cleanly only after it has answered the doubts about it. Otherwise its absence is an incident. */
+/* The worker to ask is out of contact. A LEFT node has answered all doubts, or else its absence is an incident. */
 static void await_silent(struct hr_journal *journal, struct hr_journal_entry *entry, struct hr_now now)
 {
     const struct hr_place owner = hr_journal_owner(journal, entry, now.steady);
@@ -124,7 +124,7 @@ static void await_silent(struct hr_journal *journal, struct hr_journal_entry *en
     }
 }
 
-/* True if the units no longer count. Nobody renews a lease whose hold was aborted. */
+/* True if the units no longer count. The lease of an aborted hold is never renewed, so it ends after one ttl. */
 static bool has_expired(struct hr_journal *journal, struct hr_journal_entry *entry, struct hr_now now)
 {
     if (entry->doubt.remedy == HR_REMEDY_RELEASE) {
@@ -142,7 +142,7 @@ void hr_doubt_step(struct hr_journal *journal, struct hr_journal_entry *entry, s
         }
     } else if (has_expired(journal, entry, now)) {
         hr_journal_set_kind(journal, entry, HR_ENTRY_ENDED, now.steady);
-    } else if (doubt->member == journal->config.self) { /* it was the owner for a while */
+    } else if (doubt->member == journal->config.self) { /* this worker may have executed it, as a temporary owner */
         hr_doubt_end(journal, entry, hr_executed_ask(&journal->executed, doubt->ticket, doubt->since, 0), now);
     } else if (hr_places_in_contact(&journal->config.places, doubt->member, now.steady)) {
         ask(journal, entry, now.steady);
@@ -153,8 +153,9 @@ void hr_doubt_step(struct hr_journal *journal, struct hr_journal_entry *entry, s
 
 /* --- messages --- */
 
-/* A node of 0.2.0 may ask about an id, of which there is no note. It may also have denied the check, and would then
- * undo this admission. One below HR_LEVEL_JOURNAL does not say when its call was, and knows only two answers. */
+/* Answers an ASK or VERIFY. Old nodes add three cases. 0.2.0 may ask about an id (`period` is set), for which no note
+ * is kept. If it has denied the check (`id` is set), it must not hear EXECUTED, or it would undo this admission. A
+ * VERIFY has no age, and its sender does not know MAYBE_EXECUTED. */
 static void answer(struct hr_journal *journal, uint64_t from, struct hr_journal_item *item, hr_ns now)
 {
     const struct hr_journal_config *config = &journal->config;

@@ -68,7 +68,7 @@ static bool add(struct hr_journal *journal, enum hr_journal_kind kind, struct hr
 void hr_journal_adopt(struct hr_journal *journal, struct hr_counter counter, struct hr_id128 lease, uint64_t slots,
                       struct hr_now now)
 {
-    counter.terms.has_max_wait = false; /* it may reach an older node */
+    counter.terms.has_max_wait = false; /* the owner may be too old to know these terms */
     counter.terms.options = 0;
     journal->dropped += add(journal, HR_ENTRY_ADOPT, counter, lease, slots, now.steady) ? 0 : slots;
 }
@@ -94,14 +94,14 @@ bool hr_journal_release(struct hr_journal *journal, struct hr_id128 lease, struc
 
 static void acknowledge(struct hr_journal *journal, struct hr_journal_entry *entry, struct hr_now now)
 {
-    /* The lease's release will go to the owner, so it must not keep a slot of this worker's allowance. */
+    /* The owner has the lease now and will get its release, so free its slot in this worker's allowance. */
     if (entry->kind == HR_ENTRY_ADOPT && hr_limiter_is_unadopted(journal->config.limiter, entry->key)) {
         (void)hr_limiter_release(journal->config.limiter, entry->key, now);
     }
     hr_journal_set_kind(journal, entry, HR_ENTRY_ENDED, now.steady);
 }
 
-/* Both verbs can be repeated, so they need not wait for the store. */
+/* ADOPT and RELEASE are idempotent, so they need not wait for the store. */
 void hr_lease_entry_step(struct hr_journal *journal, struct hr_journal_entry *entry, struct hr_now now)
 {
     const struct hr_place owner = hr_journal_owner(journal, entry, now.steady);

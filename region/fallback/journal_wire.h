@@ -17,7 +17,7 @@
 
 #define HR_JOURNAL_ITEMS_MAX 256U
 
-/* No item is added to a message that is longer than a batch. */
+/* Items are added to a message only until it exceeds this size. */
 #define HR_JOURNAL_BATCH_BYTES (17U + (81U + HR_TERMS_BYTES_MAX) * HR_JOURNAL_ITEMS_MAX)
 #define HR_JOURNAL_MESSAGE_BYTES_MAX (HR_JOURNAL_BATCH_BYTES + 53U + HR_DECISION_BYTES_MAX)
 
@@ -27,23 +27,23 @@ enum hr_journal_verb {
     HR_JOURNAL_CHARGED = 1,
     HR_JOURNAL_CLOSE = 2, /* the ticket will not be sent again: drop its receipt */
     HR_JOURNAL_CLOSED = 3,
-    HR_JOURNAL_VERIFY = 4, /* as ASK, between nodes of which one is below HR_LEVEL_JOURNAL */
+    HR_JOURNAL_VERIFY = 4, /* replaces ASK if either node is below HR_LEVEL_JOURNAL */
     HR_JOURNAL_EXECUTED = 5,
     HR_JOURNAL_NOT_EXECUTED = 6,
     HR_JOURNAL_CLAIM = 7,
     HR_JOURNAL_REFUND = 8,
     HR_JOURNAL_ADOPT = 9, /* the ticket is the lease, as for RELEASE */
     HR_JOURNAL_RELEASE = 10,
-    HR_JOURNAL_FIRST = 11, /* the acknowledgements of those four, in their order */
+    HR_JOURNAL_FIRST = 11, /* 11 to 14 acknowledge 7 to 10, in that order */
     HR_JOURNAL_REFUNDED = 12,
     HR_JOURNAL_ADOPTED = 13,
     HR_JOURNAL_RELEASED = 14,
     HR_JOURNAL_DUPLICATE = 15, /* the other verdict on a CLAIM */
-    /* From here on, HR_LEVEL_JOURNAL. Asks whether the ticket was executed in the last age_ns. The verdict repeats
-     * `counter`, which is the asker's key. A node of 0.2.0 also asks about ids, and then sets `period`. */
+    /* The verbs from here on need HR_LEVEL_JOURNAL. ASK: was the ticket executed in the last age_ns? The verdict echoes
+     * `counter`, the key of the asker's doubt. A node of 0.2.0 also asks about ids, and then sets `period`. */
     HR_JOURNAL_ASK = 16,
     HR_JOURNAL_MAYBE_EXECUTED = 17,
-    HR_JOURNAL_PASSED_ON = 18, /* from 0.2.0; the same */
+    HR_JOURNAL_PASSED_ON = 18, /* sent only by 0.2.0; treated as MAYBE_EXECUTED */
 };
 
 static inline enum hr_journal_verb hr_journal_acknowledgement(enum hr_journal_verb verb)
@@ -59,11 +59,11 @@ struct hr_journal_item {
     hr_ns age_ns;
     int64_t period; /* of a CHARGE */
     bool has_stamp; /* a CHARGE or REFUND */
-    /* Since the sender accepted the last part of the change, which orders it against resets. A rate has no marks, so a
-     * doubtful order must not deny: its charge has the age of the first part, and includes the time in transit. */
+    /* How long ago the sender accepted the change; a later reset erases it. A quota's is the age of its newest units. A
+     * rate has no marks and must not deny wrongly, so its charge has the age of the oldest, plus the transit time. */
     hr_ns stamp_ns;
-    struct hr_id128 id;    /* of a CLAIM; in an ASK from 0.2.0, of a check that it has denied */
-    uint16_t ttl_ms;       /* of a CLAIM, like the answer */
+    struct hr_id128 id;    /* of a CLAIM; in an ASK from 0.2.0, the id of a check that the asker denied */
+    uint16_t ttl_ms;       /* only in a CLAIM, as is `answer` */
     struct hr_span answer; /* borrowed */
 };
 

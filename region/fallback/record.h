@@ -1,15 +1,15 @@
 /* Record: what a finished transaction leaves in the journal (journal.h).
  *
- * That is each change whose owner was not reached, and a doubt for each other node that may have carried out the same
+ * It leaves each change whose owner was not reached, and a doubt for each other node that may have carried out the same
  * request:
  *
- *   the request          the other nodes                                       asked by
+ *   the request          who else may have carried it out                      ticket of
  *   has an id            any, if it was admitted away from its anchor's owner  a claim
- *   is any other         those that did not answer its call                    the call
+ *   has no id            nodes that did not answer its call                    the call
  *   is an adjustment     also an owner that did not answer its HOLD            the hold
  *
- * A worker takes back a charge only if it has carried the request out itself, and another worker says that it has too.
- * A denial takes nothing back, because it does not prove that the caller was denied
+ * A worker undoes a charge only if it has carried the request out itself and another worker reports having done so too.
+ * A worker that denied the request undoes nothing, because the caller may have got the other node's admission
  * (docs/internals/adr/0066-a-denial-undoes-nothing.md).
  *
  * Thread: the worker's. Pure. */
@@ -26,7 +26,7 @@ bool hr_record_is_too_late(const struct hr_commit_context *context, const struct
 void hr_record_transaction(const struct hr_commit_context *context, const struct hr_transaction *txn,
                            struct hr_now now);
 
-/* Call when a check gets a remembered denial instead of a transaction. A node that did not answer may not know that. */
+/* Call when a check is answered with a remembered denial. A node that did not answer may still have admitted it. */
 void hr_record_repeated_denial(const struct hr_commit_context *context, const struct hr_coordinator_request *request,
                                struct hr_now now);
 

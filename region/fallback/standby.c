@@ -91,7 +91,7 @@ static void answer(struct hr_standby *standby, uint64_t to, uint64_t serial, con
     (void)hr_commit_send_held(standby->context, to, HR_PEER_MESSAGE_STANDBY_HELD, &held);
 }
 
-/* An incomplete copy is good enough to deny. */
+/* Decides only with a complete copy, or with an incomplete one that already shows the counter as spent. */
 static void grant_new(struct hr_standby *standby, uint64_t from, const struct hr_wire_hold *hold, struct hr_id128 key,
                       struct hr_now now)
 {

@@ -2,8 +2,8 @@
 
 #include "region/fallback/standby.h"
 
-/* A standby is asked four times per call deadline: for one deadline, or for four if a limit has a long period, because
- * deciding without the copy reopens part of it. Counting tries keeps a stall of this node from using up the time. */
+/* A standby is asked four times per call deadline, for one deadline. A limit with a long period gets four, since a
+ * decision without the copy reopens part of it. Tries are counted instead of time, in case this node stalls. */
 #define TRIES 4
 #define TRIES_LONG 16
 
