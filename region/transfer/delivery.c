@@ -5,7 +5,6 @@
 #include "region/transfer/shedding.h"
 #include "storage/format/snapshots.h"
 
-/* Counters that are prefetched together. */
 #define FETCHED_TOGETHER 16U
 
 static bool is_wanted(const struct hr_delivery *delivery, uint32_t partition, bool is_give)
@@ -60,7 +59,7 @@ static void receive(const struct hr_delivery *delivery, struct hr_id128 id, cons
         return;
     }
     enum hr_err err = hr_limiter_receive(limiter_of(delivery->hand, id), arrival, delivery->now);
-    if (err == HR_OK || err == HR_E_NOT_FOUND) { /* a counter without a limit is irrelevant */
+    if (err == HR_OK || err == HR_E_NOT_FOUND) { /* NOT_FOUND: nothing here needs it, so it is no loss */
         return;
     }
     delivery->hand->left_out++;

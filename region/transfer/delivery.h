@@ -7,7 +7,6 @@
 
 #include "region/transfer/recovery.h"
 
-/* One message that is being applied. */
 struct hr_delivery {
     struct hr_hand *hand;
     const struct hr_recovery *recovery;
@@ -17,7 +16,7 @@ struct hr_delivery {
     struct hr_now now;
 };
 
-/* True if the map lets the sender hand over or copy the header's partition, as its flags say, to this node. */
+/* True if the map lets the sender send the header's partition here: as a hand-over or a copy, by the flags. */
 bool hr_delivery_is_wanted(const struct hr_delivery *delivery);
 
 /* True if the sender may replicate changes of this partition to this node. */
@@ -28,7 +27,6 @@ void hr_delivery_apply_snapshots(struct hr_delivery *delivery, enum hr_source so
 
 void hr_delivery_apply_reply(const struct hr_delivery *delivery, uint32_t partition, struct hr_span reply);
 
-/* Reads the rest of the message. */
 static inline struct hr_span hr_delivery_rest(struct hr_delivery *delivery)
 {
     return hr_le_read_bytes(&delivery->body, delivery->body.bytes - delivery->body.used);

@@ -3,8 +3,8 @@
 #include "base/minmax.h"
 #include "region/transfer/shedding.h"
 
-/* Requests wait during background work, so these bound the cells walked, and the partitions and counters dropped, in
- * one tick. */
+/* Requests wait while background work runs. So one tick walks at most this many cells, and drops at most this many
+ * partitions and counters. */
 #define CELLS_PER_TICK (16U << 10)
 #define DROPS_MAX 64
 #define DROPPED_COUNTERS_MAX 2048U

@@ -5,13 +5,13 @@
  *   partition is some hundred kilobytes at ten million counters and takes a few ms, so there is no pre-copy phase.
  * - replication.h sends the standby its part of each store batch: COPY, CAP, REPLIES. The standby stores that with its
  *   own next batch, so its crash loses only the last flush interval.
- * - recovery.h sends what a replaced owner still has to the current one: MERGE.
- * - shedding.h asks the owner for a full copy that had found no room: RESEND, which is only a header.
- * - Gossip may bring a mark later than the counters that it covers. So MARKS precedes a merge and the END of a
- *   hand-over, with what the sender's table of marks has gained since the last one.
+ * - recovery.h sends a replaced owner's counters to the current owner: MERGE.., RETURN.., MERGED.
+ * - shedding.h asks the owner to repeat a full copy for which there was no room: RESEND, which is only a header.
+ * - By gossip alone, a mark could arrive after the counters that it covers. So a merge and the END of a hand-over
+ *   are preceded by MARKS, with the entries that are new in the sender's table of marks since its last MARKS.
  *
- * Each message names the partition map it was sent under, and waits until the receiver knows that map. Except for
- * MERGE and MARKS it is accepted only from the node that the map names.
+ * Each message names the partition map it was sent under, and waits until the receiver knows that map. Except for MARKS
+ * and the messages of recovery.h, it takes effect only if the map gives its sender that role.
  *
  * Format, little-endian: kind 1, cluster id 8, map version 8, partition 2, epoch 4, flags 1, then
  *
@@ -19,13 +19,13 @@
  *     a lease          kind 1, id 16, and for a put the payload of storage/format/snapshots.h
  *     MERGE            segment length 4, a segment
  *     END              the last epoch known to have ended in a failover 4
- *     MERGED           the number of counters 4. 0.2.0 appends more to these two, which is ignored
+ *     MERGED           the number of counters and items 4. 0.2.0 appends more to END and MERGED; that is ignored
  *     MARKS            entries of limiter/signal/marks.h
- *     REPLY            opaque bytes (hr_ownership_replies)
+ *     REPLY, RETURN    opaque bytes (hr_ownership_replies)
  *     CAP              the payload of an HR_RECORD_CAP
  *     REPLIES          the payload of an HR_RECORD_REPLY, cut down to the receiver's partitions, and uncompressed
  *
- * Times are durations from the moment of sending. Transit counts as no time, so no debt shrinks in transit.
+ * Times are relative to the moment of saving. Ages on arrival are lower bounds, so no debt shrinks too early.
  *
  * Thread: the owner's. Pure. */
 #ifndef HR_REGION_TRANSFER_HANDOVER_H
@@ -41,7 +41,7 @@ struct hr_handover {
     uint32_t drop_at; /* where the search for partitions to drop continues */
 };
 
-/* `handover` is zero-filled, but for what its `hand` borrows. */
+/* `handover` must be zero-filled, except for the pointers and callbacks in its `hand`, which the caller sets. */
 void hr_handover_init(struct hr_handover *handover);
 
 /* A new peer has taken the slot. */

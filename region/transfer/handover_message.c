@@ -8,7 +8,7 @@
 
 #define QUEUE_BYTES_MAX (64U << 10)
 
-/* A sample of a peer's clock is used for this long. That bounds the error if its machine was frozen, clock and all. */
+/* A sample of a peer's clock expires after this long, which bounds the error if the peer's clock was frozen. */
 #define REPLY_STAMP_NS_MAX (60 * HR_NS_PER_S)
 
 #define LEASE_PUT_BYTES (1 + 16 + HR_LEASE_BYTES_MAX)
@@ -51,7 +51,7 @@ uint64_t hr_hand_put(struct hr_hand *hand, const struct hr_peer *peer, const str
     return hr_stream_put(&hand->streams[peer->slot], (struct hr_span){(char *)hand->message, writer->used});
 }
 
-/* The least that a peer's clock shows, since_ns after its `stamp` arrived here. */
+/* A lower bound on a peer's clock, since_ns after its `stamp` arrived here. It allows for clock drift. */
 static hr_ns peer_time(hr_ns stamp, hr_ns since_ns)
 {
     since_ns = hr_clamp_time(since_ns);
@@ -92,7 +92,7 @@ static struct hr_marks *marks_of(const struct hr_hand *hand)
     return hr_limiter_estimates(hr_holdings_limiter(hand->holdings, 0))->marks;
 }
 
-/* Entries of segment 0 rely on the others, so it ends a pass during which the table has not changed. */
+/* Entries of segment 0 rely on the other segments, so it is sent last, after a pass in which nothing changed. */
 bool hr_hand_send_marks(struct hr_hand *hand, const struct hr_peer *peer)
 {
     const struct hr_marks *marks = marks_of(hand);

@@ -31,10 +31,10 @@ enum hr_hand_lease { HR_HAND_LEASE_PUT = 1, HR_HAND_LEASE_END = 2, HR_HAND_LEASE
 
 #define HR_HAND_HEAD_BYTES 24
 #define HR_HAND_GIVES 1U    /* the partition is handed over; otherwise it is copied */
-#define HR_HAND_EMPTY 2U    /* there is nothing to add to what the receiver has */
+#define HR_HAND_EMPTY 2U    /* no counters follow: the receiver keeps its own copy */
 #define HR_HAND_FIRST 4U    /* MERGE, MERGED: the first message of its partition */
-#define HR_HAND_COMPLETE 8U /* likewise: the sender has not crashed since it last answered for the partition */
-/* 0.2.0 also has the flag 16. */
+#define HR_HAND_COMPLETE 8U /* MERGE, MERGED: the sender has not crashed since it last held the partition */
+/* The flag 16 is taken: 0.2.0 sends it. */
 #define HR_HAND_OPTIONAL 32U /* a full copy that the receiver refuses if it keeps the partition for a merge */
 #define HR_HAND_CHUNK_BYTES (16U << 10) /* the approximate size of a snapshot message */
 #define HR_HAND_LEASE_BYTES_MAX (8U << 10)
@@ -72,8 +72,7 @@ struct hr_hand {
     uint8_t message[HR_STREAM_PACKET_BYTES_MAX];
 };
 
-/* Starts a message under the current map. hr_hand_put queues it, for which there must be room, and returns its number.
- */
+/* Starts a message under the current map. hr_hand_put queues it and returns its number; the stream must have room. */
 struct hr_le_writer hr_hand_begin(struct hr_hand *hand, struct hr_hand_head head);
 uint64_t hr_hand_put(struct hr_hand *hand, const struct hr_peer *peer, const struct hr_le_writer *writer);
 
@@ -81,19 +80,19 @@ uint64_t hr_hand_put(struct hr_hand *hand, const struct hr_peer *peer, const str
 bool hr_hand_read_head(struct hr_le_reader *reader, struct hr_hand_head *ret_head, uint64_t *ret_cluster_id,
                        uint64_t *ret_version);
 
-/* A lower bound on the age of what the peer has saved at that time on its own clock. Its stream may have held the
- * message up for as long as a link was cut. */
+/* A lower bound on the age of a record that the peer saved at `saved_at`, by the peer's clock. The age may be large: a
+ * message stays in the stream for as long as the link is cut. */
 struct hr_age hr_hand_age(const struct hr_hand *hand, const struct hr_peer *peer, hr_ns saved_at, hr_ns now);
 
-/* The same for an item of hr_ownership_replies. Its clock is known only from the peer's earlier items, so the result is
- * how much longer it took than the fastest of those in the last minute, and 0 if there was none. */
+/* The same for an item of hr_ownership_replies, whose clock is known only from the peer's earlier items. The result is
+ * how much longer this item took to arrive than the fastest of the last minute; 0 if there was none. */
 struct hr_age hr_hand_reply_age(struct hr_hand *hand, const struct hr_peer *peer, struct hr_span reply, hr_ns now);
 
 /* True if so little is queued that another partition would not wait for room. */
 bool hr_hand_is_queue_short(const struct hr_hand *hand, const struct hr_peer *peer);
 
-/* Queues the entries of the table of marks that this boot of the peer has not been sent, so that counters cannot
- * overtake a mark. False: the rest waits for room. */
+/* Queues the marks that this boot of the peer has not been sent yet, so that counters cannot overtake a mark. False:
+ * the stream is busy and some are left; call again. */
 bool hr_hand_send_marks(struct hr_hand *hand, const struct hr_peer *peer);
 void hr_hand_receive_marks(struct hr_hand *hand, struct hr_span entries, struct hr_wall now);
 

@@ -37,9 +37,9 @@ struct hr_migration {
         struct hr_incoming in;
         bool has_given, has_copied; /* no partition is left to hand over, or to copy */
         hr_ns give_at, copy_at;     /* when the pauses earned by hand-overs and by full copies end */
-        uint64_t unpinned;          /* the change that hand-overs wait for (hr_save_marks); 0: none */
+        uint64_t unpinned;          /* the unpinning that must be stored first (hr_save_marks); 0: none */
         hr_ns unpinned_at;
-        bool is_store_slow; /* as the last such change showed */
+        bool is_store_slow; /* storing the last unpinning took longer than SLOW_STORE_NS */
     } peers[HR_REGION_NODES_MAX];
     hr_ns resume_at; /* when a paused transfer can continue; set by the pump, INT64_MAX: none is paused */
 };
@@ -47,7 +47,7 @@ struct hr_migration {
 /* Makes the next pump look again for partitions to send to the peer. */
 void hr_migration_wake(struct hr_migration *migration, const struct hr_peer *peer);
 
-/* The store has more changes: continues the hand-overs that waited for them. */
+/* Call when the store has confirmed more changes. Resumes the hand-overs that waited for them. */
 void hr_migration_note_saved(struct hr_migration *migration, hr_ns now);
 
 /* After a new map: aborts the outgoing transfer unless the map still calls for it. */

@@ -18,8 +18,8 @@ struct copy {
     struct hr_copying *progress;
 };
 
-/* Changes do not wait for the full copy, which is paced: the standby may have a copy from the previous holder that they
- * keep current. Snapshots of a partition that is being handed over are newer than any batch built before. */
+/* Changes are sent even before the paced full copy, to keep current a copy from the previous holder. They are not sent
+ * once the partition's hand-over to the peer has begun: its snapshots are newer than any batch built before. */
 static bool goes_to(const struct copy *copy, uint32_t p)
 {
     const struct hr_holdings *holdings = copy->hand->holdings;
@@ -47,8 +47,7 @@ static void copy_segment(const struct copy *copy, const struct hr_record *record
     }
 }
 
-/* A cap record's key is two bytes and the counter's id. Records of that kind with shorter keys are local to the node.
- */
+/* A cap record's key is two bytes and the counter's id. One with a shorter key is local to the node, and not sent. */
 static void copy_cap(const struct copy *copy, const struct hr_record *record)
 {
     struct hr_le_reader reader = hr_le_reader_of(record->key);

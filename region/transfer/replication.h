@@ -27,13 +27,13 @@ struct hr_replication {
 void hr_replication_begin(struct hr_replication *replication, uint32_t worker, const struct hr_store_batch *batch,
                           uint64_t ticket);
 
-/* Queues as much of the worker's batch as the peer's stream has room for. True: it has paused before that. */
+/* Queues as much of the worker's batch as fits into the peer's stream. True: it stopped after one step; call again. */
 bool hr_replication_pump(struct hr_replication *replication, const struct hr_peer *peer, uint32_t worker);
 
 /* Returns to their workers the batches that every live standby has acknowledged. */
 void hr_replication_release_batches(struct hr_replication *replication);
 
-/* Stops sending the batches in progress to this peer, and awaiting them from it. */
+/* The batches in progress are no longer sent to this peer, and its acknowledgement of them is not awaited. */
 void hr_replication_skip_batches(struct hr_replication *replication, const struct hr_peer *peer);
 
 /* A COPY, CAP or REPLIES message. */

@@ -1,6 +1,6 @@
 #include "region/transfer/return_order.h"
 
-/* The version of the map that evicted the member; 0 if it has been merged since. Member 0 stands for the last one. */
+/* The version of the map that evicted the member; 0 if it was merged since. For member 0, the latest eviction's. */
 static uint32_t evicted_in(const struct hr_estimates *estimates, uint64_t member)
 {
     struct hr_absence absence;
@@ -13,7 +13,7 @@ static uint32_t evicted_in(const struct hr_estimates *estimates, uint64_t member
     return version;
 }
 
-/* NULL if a peer in contact is free, or was evicted before this node. */
+/* The peer evicted next after this node. NULL if a peer in contact has nothing to merge, or was not evicted later. */
 static const struct hr_peer *find_next(const struct hr_view *view, const struct hr_estimates *estimates, hr_ns now)
 {
     const uint32_t own = evicted_in(estimates, view->self_id);

@@ -1,7 +1,7 @@
 /* Return order: when a former owner can give back the entries of its strict caps.
  *
- * After several failovers, a forfeited share comes back only from the latest former owner to the first, because each
- * names the one before it (docs/internals/adr/0060). The absences in the table of marks give that order: each has the
+ * After several failovers, former owners must return a forfeited share in reverse order, latest first, because each
+ * names its predecessor (docs/internals/adr/0060). The absences in the table of marks give that order: each has the
  * version of the map that evicted its node, and stays open until that node has been merged.
  *
  * Thread: the owner's. Pure. */
@@ -13,9 +13,9 @@
 
 struct hr_return_order {
     bool has_later; /* a node that was evicted after this one is not merged yet */
-    bool may_wait;  /* waiting keeps no partition from getting an owner */
-    /* An owner is silent, and all nodes that could replace it have counters to merge. If this node was evicted first,
-     * it gives its entries to the next one, and is then free. Otherwise NULL. */
+    bool may_wait;  /* all owners are in contact, or there is no majority to replace one anyway */
+    /* Set if an owner is silent, all nodes that could replace it have counters to merge, and this node was evicted
+     * first: the peer evicted next. This node gives it the strict entries, and can then take over. Otherwise NULL. */
     const struct hr_peer *next;
 };
 

@@ -17,7 +17,7 @@ void hr_shedding_note_missing(struct hr_hand *hand, uint32_t partition)
     hand->holdings->parts[partition] &= (uint8_t)~HR_PART_WHOLE;
 }
 
-/* A copy that replaces a complete one needs little room. */
+/* When memory is nearly full, a full copy is taken only if it replaces a complete one, which needs little room. */
 void hr_shedding_begin_arrival(struct hr_hand *hand, uint32_t partition, bool is_give)
 {
     set_state(hand, partition, HR_COPY_KEPT);
@@ -34,8 +34,8 @@ static bool is_standby(const struct hr_hand *hand, uint32_t p)
            (assignment->standby == hand->view->self || hr_assignment_next_standby(assignment) == hand->view->self);
 }
 
-/* The partition's owner, if this node only keeps a copy for it. The copy is about to be used if the partition is moving
- * or its owner is silent, and the result is then NULL. */
+/* The partition's owner, if this node is only its standby. NULL also if the partition is moving or its owner is silent:
+ * the copy may then be needed soon. */
 static const struct hr_peer *settled_owner(const struct hr_hand *hand, uint32_t p, hr_ns now)
 {
     const struct hr_view *view = hand->view;
@@ -59,7 +59,7 @@ static bool request(struct hr_hand *hand, const struct hr_peer *owner, uint32_t 
     return true;
 }
 
-/* True if there was work to do for the partition. `level` is that of its worker, and is kept up to date. */
+/* Drops or requests the partition's copy, by its worker's memory `level`, which it updates. False: it did neither. */
 static bool review(struct hr_hand *hand, uint32_t p, enum hr_memory_level *level, struct hr_now now)
 {
     struct hr_holdings *holdings = hand->holdings;

@@ -9,10 +9,10 @@
 
 #include "region/transfer/recovery.h"
 
-/* Records that this node's copy of the partition lacks counters. Until the next full copy begins, it gets none. */
+/* Records that this node's copy of the partition is incomplete. It takes no counters until the next full copy. */
 void hr_shedding_note_missing(struct hr_hand *hand, uint32_t partition);
 
-/* The state is outdated if the node has held the partition since, and kept it as a copy. */
+/* has_copy overrides the state, which is stale if the node has held the partition since and kept it as a copy. */
 static inline bool hr_shedding_is_missing(const struct hr_hand *hand, uint32_t partition)
 {
     return hand->shed.states[partition] != HR_COPY_KEPT && !hand->holdings->has_copy[partition];

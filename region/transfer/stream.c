@@ -140,8 +140,7 @@ static void acknowledge(struct hr_stream *stream, uint64_t awaited, hr_ns now)
 {
     if (awaited == stream->first && stream->first < stream->unsent) {
         stream->repeats++;
-        if (stream->repeats ==
-            HR_STREAM_REPEATS) { /* fast retransmit: a message was lost, and the receiver dropped those after it */
+        if (stream->repeats == HR_STREAM_REPEATS) { /* fast retransmit: the receiver drops all after a lost message */
             stream->unsent = stream->first;
             stream->resend_at = INT64_MAX;
         }

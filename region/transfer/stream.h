@@ -25,7 +25,7 @@
 #define HR_STREAM_HEAD_BYTES 32
 #define HR_STREAM_PACKET_BYTES_MAX (HR_STREAM_HEAD_BYTES + 4 + HR_STREAM_MESSAGE_BYTES_MAX)
 
-/* No message is added to a packet of this size. */
+/* Messages are added to a packet only until it reaches this size. */
 #define HR_STREAM_SHARE_BYTES (16U << 10)
 
 /* Messages in flight at once, besides the bound in bytes. */
@@ -48,8 +48,8 @@ struct hr_stream {
     hr_ns resend_at, resend_after;
     hr_ns reply_stamp, reply_at; /* hr_hand_reply_age: a time on the peer's clock, and when it arrived; 0: none yet */
     struct hr_stream_marks {
-        uint64_t sent, pass; /* the table's changes when the last complete pass began, and the present one */
-        uint32_t left;       /* segments of that pass */
+        uint64_t sent, pass; /* hr_marks.changes at the start of the last complete pass, and of the current one */
+        uint32_t left;       /* segments left in the current pass */
     } marks;                 /* hr_hand_send_marks */
     uint32_t repeats;
     bool owes_ack;
@@ -58,8 +58,8 @@ struct hr_stream {
 /* bytes_max: at least HR_STREAM_MESSAGE_BYTES_MAX. */
 void hr_stream_init(struct hr_stream *stream, uint64_t own_boot, size_t bytes_max, struct hr_bump *bump);
 
-/* Opens the stream for that boot of the peer. True if it is later than the known one: everything queued is dropped.
- * Otherwise nothing changes. */
+/* Opens the stream for that boot of the peer. If the boot is later than the known one, drops everything queued and
+ * returns true. Otherwise nothing changes. */
 bool hr_stream_open(struct hr_stream *stream, uint64_t peer_boot);
 
 /* The size of the largest message that fits; 0 if none does, or the stream is not open. */
@@ -68,7 +68,7 @@ size_t hr_stream_room(const struct hr_stream *stream);
 /* Queues one message, for which there must be room, and returns its number. */
 uint64_t hr_stream_put(struct hr_stream *stream, struct hr_span message);
 
-/* True if the peer has acknowledged that message of this opening. */
+/* True if the peer has acknowledged the message. Numbers start again each time the stream is opened. */
 static inline bool hr_stream_is_taken(const struct hr_stream *stream, uint64_t number)
 {
     return number < stream->first;
