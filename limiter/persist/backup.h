@@ -9,14 +9,14 @@
 /* Equal in two limiters exactly if they give a counter the same id. It reveals nothing about the secret. */
 struct hr_id128 hr_limiter_fingerprint(const struct hr_limiter *limiter);
 
-/* What snapshots and strict entries call a limit. */
+/* The identifiers by which snapshots and strict entries refer to a limit. */
 struct hr_limit_keys {
     struct hr_span name;
     uint64_t id;         /* hr_counter_snapshot.limit.lo */
     uint32_t cap_number; /* 0: it has no strict entries */
 };
 
-/* False: the loaded set has fewer limits. */
+/* False: `index` is past the last limit of the loaded set. */
 bool hr_limiter_limit_keys(const struct hr_limiter *limiter, uint64_t index, struct hr_limit_keys *ret_keys);
 
 /* NULL: the loaded set has no limit with this id. */

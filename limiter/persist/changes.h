@@ -12,7 +12,7 @@ struct hr_forgotten {
     uint32_t first, count;
 };
 
-/* A refresh (save.h): during sweep pass `pass`, stored counters without the mark are saved again. */
+/* A refresh (save.h): during sweep pass `pass`, stored counters whose HR_CELL_MARK is not `mark` are saved again. */
 struct hr_refresh {
     uint16_t mark; /* HR_CELL_MARK or 0 */
     uint32_t pass;

@@ -26,7 +26,7 @@ static void relabel(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_
     }
 }
 
-/* Frees a cell's reserve, unless a raise is pending. Returns the units that the owner of a copy may have spent. */
+/* Frees a cell's reserve, unless a raise is pending. For a copy, returns the units that its owner may have spent. */
 static struct hr_reserved release_reserve(struct hr_limiter *limiter, struct hr_cell *cell)
 {
     const struct hr_reserve *reserve = &limiter->reserves.reserves[cell->reserve];
@@ -39,8 +39,8 @@ static struct hr_reserved release_reserve(struct hr_limiter *limiter, struct hr_
     return reserved;
 }
 
-/* Rewrites a cell in place from its flipped snapshot. A cell that has the new id already belongs to the limit that is
- * being replaced. It gets the old id, and the sweep drops it. */
+/* Rewrites a cell in place from its flipped snapshot. If another cell has the new id already, that cell belongs to the
+ * limit that is being replaced: it is emptied and gets the old id, and the sweep drops it. */
 static void flip_cell(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_counter_snapshot *flipped,
                       struct hr_version *version, struct hr_context *context)
 {
@@ -107,7 +107,7 @@ static void keep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct h
     flip_cell(limiter, cell, &snapshot, version, context);
 }
 
-/* The version under which a load has taken the cell's limit away; NULL: none has. */
+/* The retired version that the cell's limit had when a load removed or reshaped the limit; NULL if no load has. */
 static struct hr_version *left_under(const struct hr_limiter *limiter, const struct hr_cell *cell)
 {
     struct hr_version *version = hr_cell_version(limiter, cell);
@@ -117,8 +117,8 @@ static struct hr_version *left_under(const struct hr_limiter *limiter, const str
     return version->is_retired ? version : NULL;
 }
 
-/* The retired version is in force again for this one cell. Its zone has been freed, so it names the zone as a dormant
- * version does. */
+/* Makes the cell dormant, with the retired version `left` put back in force for just that step. The version's time zone
+ * has been freed, so the zone is named by its digest, as in a dormant version. */
 static void keep_under(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_version *left,
                        struct hr_context *context)
 {
@@ -132,7 +132,8 @@ static void keep_under(struct hr_limiter *limiter, struct hr_cell *cell, struct 
     *left = retired;
 }
 
-/* A counter can have a cell with a shape and one without (receive.c), and the first of them may be live already. */
+/* True if the counter is live already, and has spent more than this dormant cell. That can happen because a counter may
+ * have two dormant cells, with and without a shape (receive.c). */
 static bool is_outdated(struct hr_limiter *limiter, const struct hr_cell *cell, struct hr_id128 live_id,
                         struct hr_context context)
 {
@@ -142,7 +143,7 @@ static bool is_outdated(struct hr_limiter *limiter, const struct hr_cell *cell, 
     return version != NULL && hr_state_spent(&live->state, &version->rule, &context) > spent;
 }
 
-/* True for the count of a past period that the limit's new calendar would take for one of the current period. */
+/* True if the cell counts a past period, but the returning limit's calendar would read it as the current one. */
 static bool would_reopen(struct hr_limiter *limiter, const struct hr_cell *cell,
                          const struct hr_counter_snapshot *flipped, struct hr_version *version,
                          struct hr_context context)
@@ -179,7 +180,7 @@ static void wake_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct h
     }
 }
 
-/* The table's settler. The cells with one id.hi may exchange ids, so those that leave go before those that wake. */
+/* The table's settler. Cells with one id.hi may swap ids, so those that become dormant are handled first. */
 static void settle(void *user, struct hr_cell *first)
 {
     struct hr_limiter *limiter = user;
@@ -206,7 +207,7 @@ static void settle(void *user, struct hr_cell *first)
 
 /* --- loads --- */
 
-/* A variant leaves with its limit, and the counters of a deleted name are not kept, even if they left earlier. */
+/* A variant (such as a tier) leaves with its limit. Counters of a deleted name are not kept, even if it left before. */
 static void prepare_version(struct hr_limiter *limiter, struct hr_version *version, const struct hr_limit_set *set)
 {
     const struct hr_zone *zone = version->rule.zone;
@@ -250,7 +251,7 @@ void hr_dormant_finish_load(struct hr_limiter *limiter, bool has_leaving)
     }
     limiter->changes.has_flipped = true;
     hr_sweep_settle_all(limiter, settle);
-    /* The records of hot counters must follow their cells before they learn of the load. They are few. */
+    /* Flips the few hot counters now, since their records must have the cells' new ids before they see the load. */
     for (uint32_t i = 0; hr_limiter_has_outstanding(limiter) && i < limiter->outstanding->fresh; i++) {
         (void)hr_table_first_with_hi(&limiter->table, limiter->outstanding->all[i].counter.id.hi);
     }

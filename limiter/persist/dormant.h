@@ -6,8 +6,8 @@
  * (hr_snapshot_flip), so no request finds it, and another limit of the same name can use the live id.
  *
  * On each node, a counter is dormant exactly if no limit in force there has its name, algorithm and shape
- * (hr_versions_matching). A load visits no counter: a cell is flipped when a search, a walk or the sweep next comes to
- * it (hr_table_settler), so only the number of dormant counters lags.
+ * (hr_versions_matching). Loading limits visits no counter: a cell is flipped between live and dormant when a search, a
+ * walk or the sweep next reaches it (hr_table_settler). So only the reported number of dormant counters lags.
  *
  * Thread: the limiter's. Pure. */
 #ifndef HR_LIMITER_PERSIST_DORMANT_H
@@ -15,7 +15,7 @@
 
 #include "limiter/limiter.h"
 
-/* Empties the dormant counters of a limit's name, and schedules them for saving. For a start: it visits every cell. */
+/* Empties the dormant counters of a deleted name and marks them for saving. It visits every cell: call it at start. */
 void hr_limiter_clear_dormant(struct hr_limiter *limiter, struct hr_span name, struct hr_now now);
 
 /* The rest is internal to the limiter. */
@@ -23,7 +23,7 @@ void hr_limiter_clear_dormant(struct hr_limiter *limiter, struct hr_span name, s
 /* Before a load: marks the versions whose limit `set` removes, or gives another key or algorithm. False: none. */
 bool hr_dormant_prepare_load(struct hr_limiter *limiter, const struct hr_limit_set *set, struct hr_now now);
 
-/* After it has succeeded: from here on, counters are made dormant or live as they are looked at. */
+/* After a successful load: from now on, each counter becomes dormant or live when it is next looked up. */
 void hr_dormant_finish_load(struct hr_limiter *limiter, bool has_leaving);
 
 #endif

@@ -7,14 +7,13 @@
 #define SOME_ZONE 1U /* in place of a zone's digest: the count is kept until its period is over in every zone */
 #define HOUR_S 3600
 
-/* A level cannot be turned into tokens without the limit's numbers. So the stand-in bucket has the debt
- * STAND_IN_RATE x (ns until it expires) + level. It drains in multiples of the rate, which leaves the level as the
- * remainder. The rate is stored, so it must never change, and has few digits, so that it is never rounded (version.h).
- */
+/* A level cannot be turned into tokens without the limit's numbers. So the stand-in bucket has the debt STAND_IN_RATE x
+ * (ns until it expires) + level. It drains in multiples of the rate, which leaves the level as the remainder. The rate
+ * is stored and must never change. It has few significant digits, so it is never rounded (version.h). */
 #define STAND_IN_RATE UINT64_C(9000000000000000)
 #define LEVEL_SHIFT 7 /* brings any level below that rate */
 
-/* The longest unit of a quota that is in the period with this label, in some time zone. False: none is. */
+/* Finds the longest calendar unit whose current period, in some time zone, has this label. False: there is none. */
 static bool find_unit(int64_t label, struct hr_wall now, enum hr_calendar_unit *ret_unit)
 {
     int64_t now_s = now.ns / HR_NS_PER_S;

@@ -1,5 +1,5 @@
-/* Counters from the ledger of strict caps whose limit is missing. The ledger has only a limit's number, and the label
- * of a window or the level of a bucket, so they are kept under rules that stand in for the limit's.
+/* Counters from the ledger of strict caps whose limit is missing. The ledger has only a limit's number, and a window's
+ * label or a bucket's level. So these counters are kept under stand-in rules until the limit returns.
  *
  * Thread: any. Pure. */
 #ifndef HR_LIMITER_PERSIST_MISSING_CAP_H
@@ -11,14 +11,14 @@
 /* How long the level of such a bucket is kept. */
 #define HR_MISSING_CAP_BUCKET_NS (31 * HR_S_PER_DAY * HR_NS_PER_S)
 
-/* A label may be that of a quota's period and of a fixed window at once. */
+/* A label may fit both a quota's period (form 0) and a fixed window (form 1). */
 #define HR_MISSING_CAP_FORMS 2U
 
 /* True if the label is that of a current period of some quota, or of a current fixed window of whole hours or days. */
 bool hr_missing_cap_may_be_current(int64_t label, struct hr_wall now);
 
-/* The usage of an unknown limit as a snapshot, which is dormant until that limit returns. False: it cannot have this
- * form, which is below HR_MISSING_CAP_FORMS. */
+/* Makes a snapshot of an unknown limit's usage, which is dormant until that limit returns. `form` is below
+ * HR_MISSING_CAP_FORMS. False: the usage does not fit that form. */
 bool hr_missing_cap_snapshot(const struct hr_lone_usage *usage, uint32_t form, struct hr_now now,
                              struct hr_counter_snapshot *ret_snapshot);
 

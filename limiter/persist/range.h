@@ -23,8 +23,7 @@ struct hr_range {
     uint64_t first, last;
 };
 
-/* Under `shard_by` one partition may have most of the counters. An export pauses, and a drop returns, after this many.
- */
+/* An export pauses, and a drop returns, after this many cells: under `shard_by` one partition may have most of them. */
 #define HR_RANGE_STEP_CELLS 8192U
 
 /* The position of an export. It consists of ids, so the table may change between steps. Everything that exists during
@@ -73,8 +72,8 @@ void hr_limiter_range_take_over(struct hr_limiter *limiter, struct hr_range rang
 /* The same after a handover, in which no spending can have been lost. */
 void hr_limiter_range_accept(struct hr_limiter *limiter, struct hr_range range, hr_ns now);
 
-/* Call when a former owner has sent all its counters of the range with HR_PROOF_COMPLETE, since this node got the
- * range. Quotas that it has not sent keep only what was spent after the failover. */
+/* Call when a former owner with HR_PROOF_COMPLETE has sent all its counters of the range, and this node has held the
+ * range throughout. Quotas that were not sent keep only what was spent after the failover. */
 void hr_limiter_range_end_merge(struct hr_limiter *limiter, struct hr_range range, struct hr_now now);
 
 /* Drops the range's counters and deletes their records. Returns false if some remain; call it again later. */

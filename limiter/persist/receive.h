@@ -26,8 +26,8 @@ enum hr_source {
 /* What is known of a returning owner's counters (merge.h). Each includes the one before it. */
 enum hr_proof {
     HR_PROOF_NONE,
-    HR_PROOF_PREDATES, /* they have none of what was spent here since the failover */
-    HR_PROOF_COMPLETE, /* and all that was spent and refunded before it */
+    HR_PROOF_PREDATES, /* they include nothing that was spent here since the failover */
+    HR_PROOF_COMPLETE, /* they also include all spending and refunds from before the failover */
 };
 
 struct hr_arrival {
@@ -38,7 +38,7 @@ struct hr_arrival {
     enum hr_proof proof; /* of a returning owner */
 };
 
-/* After an error the counter has spent what it had before.
+/* An error leaves the counter's spending unchanged.
  *   HR_E_NOT_FOUND  nothing here needs it: its limit is gone, or the lease has ended or is here already. For a backup
  *                   also if the counter is kept, but has become dormant.
  *   HR_E_FULL       no room

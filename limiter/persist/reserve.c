@@ -82,7 +82,7 @@ void hr_reserve_allow_debt(struct hr_reserve_pool *pool, uint32_t index, hr_ns n
     reserve->owed_s = (uint16_t)(now / HR_NS_PER_S);
 }
 
-/* True if `may_owe` has ended now. It outlasts any wait for the store, so no request waits for it twice. */
+/* Clears an unused `may_owe`; true if it did. The flag outlasts any wait for the store, so no request waits twice. */
 static bool end_unused_debt(struct hr_reserve *reserve, hr_ns now)
 {
     const uint16_t unused_s = (uint16_t)(now / HR_NS_PER_S - reserve->owed_s);
@@ -241,7 +241,7 @@ static void finish_raise(struct hr_reserve_pool *pool, uint32_t index, bool is_s
     reserve->left += is_stored && !reserve->is_void ? reserve->asked : 0;
     reserve->raised_at = is_stored ? now : reserve->raised_at;
     reserve->used_s = (uint8_t)(now / HR_NS_PER_S);
-    if (!is_stored || reserve->is_void) { /* the retry follows at once, and would double it without any traffic */
+    if (!is_stored || reserve->is_void) { /* the retry follows at once, and would double the chunk */
         reserve->chunk -= reserve->chunk / 2;
     }
     reserve->asked = 0;

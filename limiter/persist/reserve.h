@@ -3,15 +3,15 @@
  * an upper bound of its spending, so a crash admits nothing twice.
  *
  * A raise writes a new record that reserves another chunk. It starts before the units run out, so steady traffic does
- * not wait. At most one chunk is reserved, beside the cost of the requests that wait; this bounds the loss in a crash.
- * A chunk starts at 1 % of the capacity or less, grows to about a second of a busy counter's traffic (several on a slow
+ * not wait. At most one chunk is reserved, plus the cost of the requests that wait; this bounds the loss in a crash. A
+ * chunk starts at 1 % of the capacity or less, grows to about a second of a busy counter's traffic (several on a slow
  * disk), and shrinks again when the counter is idle. It never exceeds an eighth of the capacity, unless a single
  * request costs more. A counter that spends nothing gives all its units back.
  *
  * A quota's units may be spent only in one period, which the record names. So a crash charges them to no later period.
  *
- * A crash charges the units only as far as they fit, unless the record says that they may be spent as debt. Records
- * say so only until no request has needed that for HR_RESERVE_IDLE_NS.
+ * After a crash the units are charged only as far as they fit, unless the record allows debt (`may_owe`). That flag is
+ * cleared once no request has needed it for HR_RESERVE_IDLE_NS.
  *
  * Index 0 means no reserve. Thread: the limiter's. Memory: the caller's, zero-filled. */
 #ifndef HR_LIMITER_PERSIST_RESERVE_H
@@ -23,8 +23,8 @@
 #include "base/hash.h"
 #include "base/units.h"
 
-/* A counter that is not busy has a chunk of so many requests, but no more than the capacity divided by the second
- * number. Below a capacity of 100 that is 0, and an occasional request waits for the store. */
+/* The chunk of a counter that is not busy covers 64 requests, but is at most 1 % of the capacity. Below a capacity of
+ * 100 that is 0, so an occasional request waits for the store. */
 #define HR_RESERVE_CHUNK_REQUESTS 64
 #define HR_RESERVE_IDLE_CHUNKS_PER_CAPACITY 100
 
@@ -37,7 +37,7 @@
 /* A counter that has spent nothing for this many seconds keeps no units, and its next request waits for the store. */
 #define HR_RESERVE_KEPT_S 15
 
-/* No period is named. An owner then has to reserve anew; the units of a record or a copy hold for any period. */
+/* A quota's owner with no period must reserve again. In a record or a copy, the units then apply to any period. */
 #define HR_RESERVE_NO_PERIOD INT64_MIN
 
 /* What an owner may have spent since a record. */
@@ -62,7 +62,7 @@ struct hr_reserve {
     bool is_void;   /* discard the units of the raise in flight */
     bool is_copy;   /* the owner may spend `left` without replicating it, so it is charged on takeover */
     bool may_owe;   /* the units may be spent beyond the limit */
-    uint8_t batch;  /* the pool's, when `awaited` last grew */
+    uint8_t batch;  /* the pool's `batch` when `awaited` last grew */
     uint8_t used_s; /* the steady second in which units were last spent or stored; it wraps */
     uint16_t account;
     uint16_t owed_s; /* the steady second in which a request last needed `may_owe`; it wraps */
@@ -113,11 +113,11 @@ static inline bool hr_reserve_is_raising(const struct hr_reserve_pool *pool, uin
     return pool->reserves[index].is_queued || pool->reserves[index].asked > 0;
 }
 
-/* Makes an owner's reserve one for another period. Discards all units, including those in flight. */
+/* Moves an owner's reserve to another period. Discards all units, including those in flight. */
 void hr_reserve_set_period(struct hr_reserve_pool *pool, uint32_t index, int64_t period);
 
-/* Lets an owner spend beyond the limit. Call it for each such request. If that was not allowed, it discards all units,
- * including those in flight, because their record does not say so. */
+/* Lets an owner spend beyond the limit. Call it for each such request. If `may_owe` was not set yet, it discards all
+ * units, including those in flight, because their record does not allow debt. */
 void hr_reserve_allow_debt(struct hr_reserve_pool *pool, uint32_t index, hr_ns now);
 
 /* True if cost is reserved. Otherwise requests a raise that covers it. */
@@ -151,8 +151,8 @@ uint32_t hr_reserve_next_wanted(struct hr_reserve_pool *pool);
  * Call it after hr_reserve_next_wanted. */
 uint64_t hr_reserve_raise(struct hr_reserve_pool *pool, uint32_t index, uint64_t capacity, hr_ns now);
 
-/* Gives up what an idle counter has beyond a first chunk, that too after HR_RESERVE_KEPT_S, and an unused `may_owe`.
- * True if its record should then be written again. */
+/* Shrinks an idle counter's reserve to its initial chunk, or to 0 after HR_RESERVE_KEPT_S without spending, and clears
+ * an unused `may_owe`. True if the counter's record should then be written again. */
 bool hr_reserve_trim(struct hr_reserve_pool *pool, uint32_t index, uint64_t capacity, hr_ns now);
 
 /* Completes all raises in flight. is_stored says whether their records were written. O(raises). */

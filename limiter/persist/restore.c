@@ -112,8 +112,8 @@ struct hr_reserved hr_limiter_reserved_of(const struct hr_counter_snapshot *snap
                                 snapshot->may_owe};
 }
 
-/* True if a quota's reserved units can only have been spent in a period that is over. The cell is then in that period.
- * Closing ends a reserve, so a cell that is due tells that too, where the reserve's period does not. */
+/* True if a quota's reserved units can only have been spent in a past period; the cell is then in that period. If the
+ * reserve's period does not tell, a cell that is due to be closed does, because closing ends a reserve. */
 static bool enter_past_period(struct hr_cell *cell, const struct hr_version *version, int64_t period,
                               const struct hr_context *context)
 {
@@ -192,7 +192,7 @@ enum hr_err hr_limiter_check_snapshot(struct hr_limiter *limiter, const struct h
     return HR_OK;
 }
 
-/* In a log they share their entries with real units. */
+/* In a sliding log, presumed units share their entries with real ones, so the entries are thinned. */
 void hr_limiter_remove_presumed(union hr_state *state, const struct hr_rule *rule, uint64_t units,
                                 const struct hr_context *context)
 {
@@ -234,7 +234,7 @@ void hr_limiter_decode_snapshot(const struct hr_counter_snapshot *snapshot, stru
         hr_state_advance(state, &version->rule, context);
     }
     if (hr_algorithm_is_bucket(version->rule.algorithm) && version->base == 0 &&
-        hr_state_spent(state, &version->rule, context) > version->rule.capacity) { /* it may be a queue */
+        hr_state_spent(state, &version->rule, context) > version->rule.capacity) { /* calls may be queued */
         hr_version_note_queue(version, context->now.steady, hr_state_reset_ms(state, &version->rule, context));
     }
 }

@@ -12,7 +12,7 @@ const struct hr_counter_snapshot *hr_limiter_localize(const struct hr_limiter *l
                                                       const struct hr_counter_snapshot *snapshot,
                                                       struct hr_counter_snapshot *buffer);
 
-/* The cell that a tombstone ends: the one whose last snapshot had this id. NULL: none. */
+/* The cell that a tombstone deletes: the one whose last snapshot had this id. NULL: none. */
 struct hr_cell *hr_limiter_find_forgotten(struct hr_limiter *limiter, struct hr_id128 counter);
 
 /* Finds the limit in force and validates the snapshot. Errors as for hr_limiter_receive. */
@@ -28,7 +28,7 @@ void hr_limiter_decode_snapshot(const struct hr_counter_snapshot *snapshot, stru
 void hr_limiter_remove_presumed(union hr_state *state, const struct hr_rule *rule, uint64_t units,
                                 const struct hr_context *context);
 
-/* For a quota that was decoded from the snapshot: false if the snapshot's period numbers mean nothing to the cell. */
+/* For a quota that was decoded from the snapshot: false if the cell numbers its periods differently. */
 static inline bool hr_limiter_keeps_calendar(const struct hr_counter_snapshot *snapshot, const struct hr_cell *cell)
 {
     return cell->state.quota.period == (int64_t)snapshot->words[0];

@@ -22,8 +22,8 @@ bool hr_limiter_has_raises(const struct hr_limiter *limiter)
     return hr_reserve_first_wanted(&limiter->reserves) != 0;
 }
 
-/* A counter that is back, as with its partition, gets no tombstone. The standby or the store might get that without the
- * snapshot that follows, and lose the whole count. */
+/* A dropped counter that exists again (say, its partition has returned) and is dirty gets no tombstone. The standby or
+ * the store might get the tombstone without the snapshot that follows, and lose the whole count. */
 bool hr_limiter_next_forgotten(struct hr_limiter *limiter, struct hr_id128 *ret_counter)
 {
     struct hr_forgotten *forgotten = &limiter->changes.forgotten;
@@ -77,7 +77,7 @@ bool hr_limiter_snapshot_of(struct hr_limiter *limiter, struct hr_cell *cell, st
     return true;
 }
 
-/* A quota that has not been charged since its reserve got a new period is still in the old one. */
+/* Writes the reserve's period. A quota not charged in that period yet is in an older one; if empty, it is moved up. */
 static void save_reserved_period(const struct hr_cell *cell, int64_t period, struct hr_counter_snapshot *snapshot)
 {
     const struct hr_quota *quota = &cell->state.quota;

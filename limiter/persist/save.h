@@ -86,7 +86,7 @@ bool hr_limiter_snapshot_of(struct hr_limiter *limiter, struct hr_cell *cell, st
 /* Empties the debt log, and marks its cells dirty in the table instead. */
 void hr_limiter_spill_notes(struct hr_limiter *limiter);
 
-/* Private to the limiter: adds an up-to-date cell's reserve to its snapshot, which is otherwise complete. */
+/* Adds an up-to-date cell's reserve to its snapshot, which is otherwise complete. */
 void hr_limiter_save_reserve(struct hr_limiter *limiter, const struct hr_cell *cell,
                              struct hr_counter_snapshot *snapshot);
 

@@ -6,7 +6,7 @@ bool hr_algorithm_is_long_lived(enum hr_algorithm algorithm, uint64_t period_ns)
            (hr_algorithm_has_rate(algorithm) && period_ns >= HR_LONG_LIVED_NS_MIN);
 }
 
-/* The result is stored and sent, so it must never change. The multiplier is odd, which keeps all inputs apart. */
+/* The result is stored and sent, so it must never change. The multiplier is odd, so different inputs never collide. */
 uint64_t hr_dormant_id_mask(enum hr_algorithm algorithm, uint32_t shape)
 {
     uint64_t kind = algorithm == HR_STRIKES ? HR_STRIKES : hr_algorithm_canonical(algorithm);
