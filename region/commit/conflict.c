@@ -39,7 +39,7 @@ enum hr_conflict hr_conflict_in_queue(const struct hr_participant *participant, 
     return conflict;
 }
 
-/* Other nodes deny such a bucket's requests without waiting for its holds, and it always has an open hold. */
+/* An exhausted hot bucket always has an open hold, and other nodes deny its requests without waiting for holds. */
 static bool is_exhausted_bucket(const struct hr_participant *participant, struct hr_id128 counter)
 {
     return participant->context->config.hot != NULL &&
@@ -73,8 +73,8 @@ static bool denies(const struct hr_row *row)
     return !row->allowed && hr_row_mode(row) == HR_ENFORCE;
 }
 
-/* True if the row denies whatever is undone. A strict cap also says "never" while its share has no income, which may
- * change. */
+/* True if the row would deny even with all holds aborted. A strict cap's "never" does not count: it also says that
+ * while its share has no income, which may change. */
 static bool never_fits(const struct hr_row *row)
 {
     return row->reason != HR_REASON_NONE || (row->retry_after_ms == HR_NEVER_MS && !hr_limit_is_strict(row->limit));
@@ -116,9 +116,9 @@ static bool is_final(const struct hr_participant *participant, const struct hr_d
     return is;
 }
 
-/* Records when the denial began. It was right at that time if the holds of that time commit. The record restarts if a
- * counter has had a charge undone since (the cost may have fitted briefly), or if a further counter denies (perhaps
- * because of a hold that will abort). */
+/* Records when the denial began: it stands if the holds that were open then commit. The record restarts if a counter
+ * has had a charge undone since (the cost may have fitted briefly), or if a further counter denies (perhaps because of
+ * a hold that will abort). */
 static void note_denial(const struct hr_participant *participant, const struct hr_decision *denied,
                         struct hr_denial *denial)
 {

@@ -28,7 +28,7 @@ struct hr_coordinator {
     struct hr_decision decision;
 };
 
-/* hash_size is a power of two. The caller sets both contexts and `participant`. */
+/* The caller sets `context`, `fallback.context` and `participant`. */
 void hr_coordinator_init(struct hr_coordinator *coordinator, uint32_t count_max, struct hr_bump *bump);
 
 /* As hr_holds_coordinate and hr_holds_next_done. */
@@ -44,12 +44,12 @@ void hr_coordinator_standby_held(struct hr_coordinator *coordinator, uint64_t fr
                                  struct hr_now now);
 void hr_coordinator_query(struct hr_coordinator *coordinator, uint64_t from, uint64_t serial, hr_ns now);
 
-/* True if a request's answer has yet to be stored here for an id that is anchored in the partition. */
+/* True if a request whose id is anchored in the partition has yet to store its answer here. */
 bool hr_coordinator_owes_answer(const struct hr_coordinator *coordinator, uint32_t partition);
 
 void hr_coordinator_tick(struct hr_coordinator *coordinator, struct hr_now now);
 
-/* True while the outcome of the hold or of the forwarded call with this ticket is open. */
+/* True while the hold or the forwarded call with this ticket is still undecided. */
 bool hr_coordinator_is_deciding(const struct hr_coordinator *coordinator, struct hr_id128 ticket);
 
 /* Finishes the requests that have waited for the journal's store. */

@@ -77,11 +77,11 @@ struct hr_holds_config {
 struct hr_holds;
 struct hr_participant;
 
-/* The calls for a request that got no answer. */
+/* The forwarded calls of a request that went unanswered. */
 struct hr_unanswered {
     uint64_t members[2];    /* 0: none. The first is not asked again */
     struct hr_id128 ticket; /* the origin, and its id for the call */
-    hr_ns since;            /* they were not sent earlier */
+    hr_ns since;            /* no call was sent before this time */
 };
 
 /* A request to coordinate. Its params are borrowed until it is done. */
@@ -138,7 +138,7 @@ struct hr_holds *hr_holds_init(const struct hr_holds_config *config, struct hr_b
 HR_MUST enum hr_err hr_holds_coordinate(struct hr_holds *holds, const struct hr_coordinator_request *request,
                                         struct hr_now now);
 
-/* Call instead for a check whose id has a remembered denial. */
+/* Call instead of hr_holds_coordinate for a check whose id has a remembered denial. */
 void hr_holds_repeat_denial(struct hr_holds *holds, const struct hr_coordinator_request *request, struct hr_now now);
 
 bool hr_holds_has_done(const struct hr_holds *holds);

@@ -14,7 +14,7 @@
 /* Finds each borrower's lender, under the current limits. */
 void hr_loans_pair(struct hr_transaction *txn);
 
-/* True if that member owns a lender, and another one its borrower. */
+/* True if the member owns a lender whose borrower it does not own, and so is to be asked last. */
 bool hr_loans_ask_last(const struct hr_transaction *txn, uint64_t member);
 
 /* True if an enforced borrower has asked the counter with this index for a loan. */

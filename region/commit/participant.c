@@ -425,7 +425,7 @@ static bool try_hold(struct hr_participant *participant, struct hr_hold *hold, s
     if (!participant->before.allowed) {
         return deny_or_wait(participant, hold, &request, now);
     }
-    if (hold->is_counted && participant->wire->verb == HR_HOLD_TAKE) { /* it fits now, but this attempt may be over */
+    if (hold->is_counted && participant->wire->verb == HR_HOLD_TAKE) { /* already denied once: must not charge now */
         return answer_plainly(participant, hold, HR_HELD_RETRY, 0);
     }
     return participant->wire->verb == HR_HOLD_TAKE ? take_in_turn(participant, hold, &request, now)
@@ -545,7 +545,7 @@ static bool change_of(const struct hr_participant *participant, const struct hr_
     return taken->cost > 0 && hr_limiter_is_billed(limiter, ret_change->counter.name);
 }
 
-/* A node that has lost a counter may have sent its count to the next owner, so a quota is refunded there. */
+/* If this node no longer owns a quota, the next owner may have the charge, so it is refunded through the journal. */
 static void give_back(struct hr_participant *participant, const struct hr_hold *hold, bool is_denied, struct hr_now now)
 {
     const struct hr_commit_context *context = participant->context;
@@ -591,8 +591,8 @@ void hr_participant_finish(struct hr_participant *participant, uint64_t coordina
     }
 }
 
-/* The coordinator notes each hold that it aborts. It may have sent the abort before the hold arrived. Rates are doubted
- * only in a clean stop, if they are stored: after a silence, a failover may have dropped their charges. */
+/* Keeps the charges, with doubts that ask the coordinator if it aborted the hold, perhaps before the HOLD arrived. A
+ * stored rate gets a doubt only in a clean stop: after a silence, a failover may have dropped its charge already. */
 static void presume_commit(struct hr_participant *participant, struct hr_hold *hold, bool is_stopping,
                            struct hr_now now)
 {
@@ -645,7 +645,7 @@ static void tick_open(struct hr_participant *participant, struct hr_hold *hold, 
 
 /* --- holds without a coordinator --- */
 
-/* Its request never waits, so it gets the youngest priority, for which all others may wait. */
+/* Such a request never waits, so it gets the youngest priority: under wait-die, all others may then wait for it. */
 static uint32_t hold_without_coordinator(struct hr_participant *participant, uint32_t taken_count, hr_ns now)
 {
     struct hr_hold *hold =

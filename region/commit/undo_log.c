@@ -133,8 +133,8 @@ static struct hr_u128 wrapping_sub(struct hr_u128 a, struct hr_u128 b)
     return (struct hr_u128){.hi = a.hi - b.hi - (a.lo < b.lo), .lo = a.lo - b.lo};
 }
 
-/* The oldest entry is usually undone first. So one addition to the sum adjusts all entries, and the few older ones are
- * then exempted. */
+/* Undoing an entry affects only newer ones, and the oldest is usually undone first. So one addition to `given` adjusts
+ * all entries, and `given_aside` then exempts the few older ones. */
 void hr_undo_log_give_back(struct hr_undo_log *undo_log, uint32_t number, struct hr_limiter *limiter, struct hr_now now)
 {
     struct hr_undo_entry *one = &undo_log->all[number],

@@ -55,8 +55,8 @@ uint64_t hr_undo_log_units(const struct hr_undo_log *undo_log, struct hr_id128 c
 void hr_undo_log_give_back(struct hr_undo_log *undo_log, uint32_t number, struct hr_limiter *limiter,
                            struct hr_now now);
 
-/* Postpones the entries of an indexed chain (hr_limiter_postpone). Other requests' entries on those counters will give
- * nothing back, because the next delayed request would then be given the same time as this one. */
+/* Postpones the entries of an indexed chain (hr_limiter_postpone). Other requests' entries on those counters then give
+ * nothing back if undone. Otherwise the next delayed request could be given the same time as this one. */
 void hr_undo_log_postpone(struct hr_undo_log *undo_log, uint32_t chain, uint32_t delay_ms, struct hr_limiter *limiter,
                           struct hr_now now);
 
