@@ -8,9 +8,9 @@
 
 /* How long a node that lost its store waits for the others to reassign its partitions. They need about 1.5 s. */
 #define STORE_LOST_WAIT_NS (5 * HR_NS_PER_S)
-/* How long it then tries to evict itself. It may have to abstain from votes for the first 5 s (voter.c). */
+/* How long that node then tries to evict itself. It may have to abstain from votes for the first 5 s (voter.c). */
 #define EVICTION_WAIT_NS (10 * HR_NS_PER_S)
-/* How long it waits for silent members that could confirm the map. The region has no majority meanwhile. */
+/* How long a node waits for silent members that could confirm its map. The region has no majority meanwhile. */
 #define CONFIRMATION_WAIT_NS (60 * HR_NS_PER_S)
 
 void hr_ownership_locate(struct hr_ownership *ownership)
@@ -47,9 +47,9 @@ static bool is_foreign(const struct hr_view *view, const struct hr_partition_map
            (hr_map_era(map->version) != hr_map_era(view->map.version) && map->version % HR_MAP_FORCED_STEP != 0);
 }
 
-/* True if a map that names it as a holder is foreign, or names partitions that its store has missed, or follows such a
- * map. The node then came back without those counters before it was evicted, and must not overwrite their copies. A
- * map's only member has nobody to be evicted by (hr_ownership_offer). */
+/* True if the map names this node as a holder of counters that it lacks: the map is foreign, or has partitions that the
+ * store missed, or an earlier map did. The node came back before it was evicted, and must not overwrite the copies.
+ * False for a map's only member, which nobody could evict (hr_ownership_offer). */
 static bool has_lost_store(const struct hr_holdings *holdings, const struct hr_partition_map *map)
 {
     const struct hr_view *view = holdings->view;
@@ -71,7 +71,7 @@ static bool is_among_members(const struct hr_view *view, const struct hr_partiti
     return map->count > 1 && hr_partition_map_find(map, view->self_id) != HR_NODE_NONE;
 }
 
-/* A new timeline or era ends the doubt, because it outranks any map that this node may have forgotten. */
+/* A new timeline or era counts as confirmed, because it outranks any map that this node may have forgotten. */
 static bool is_unconfirmed(const struct hr_view *view, const struct hr_partition_map *map)
 {
     const bool stays =
@@ -96,8 +96,8 @@ static void adopt_parts(struct hr_ownership *ownership, const struct hr_partitio
     }
 }
 
-/* An evicted node may have journal entries, and one that has lost its store has lost those too. Two regions that were
- * founded apart are merged only by maximum. */
+/* Marks all usage if this node lost its store, and so its journal, or joins a separately founded region, whose counts
+ * merge only by maximum. Opens an absence for each evicted node, which may have journal entries. */
 static void note_losses(const struct hr_ownership *ownership, const struct hr_partition_map *map)
 {
     const struct hr_view *view = &ownership->view;
@@ -160,9 +160,9 @@ void hr_ownership_announce(struct hr_ownership *ownership, const struct hr_parti
     }
 }
 
-/* The map is the region's last if a node has a lease under it, or if every majority has a voter that knows no later
- * one. Otherwise a majority continues with the same map in the next timeline. That changes no role, and so needs no
- * vote. */
+/* The map is confirmed as the latest if a node has a lease under it, or if every majority includes a voter that knows
+ * no later one. Failing that, a majority continues with the same map in the next timeline. That changes no role, and so
+ * needs no vote. */
 void hr_ownership_confirm_map(struct hr_ownership *ownership, hr_ns now)
 {
     struct hr_view *view = &ownership->view;
@@ -191,8 +191,8 @@ void hr_ownership_confirm_map(struct hr_ownership *ownership, hr_ns now)
 }
 
 /* A node that lost its store waits for silent members, which have the copies. It continues with empty partitions if
- * they have all left, or if a majority has long been present and has found no heir, as when all have lost their stores.
- */
+ * they have all left, or if a majority has long been present without evicting it, as when all have lost their
+ * stores. */
 void hr_ownership_await_eviction(struct hr_ownership *ownership, hr_ns now)
 {
     struct hr_view *view = &ownership->view;
@@ -280,7 +280,7 @@ static enum hr_force_verdict judge_force(const struct hr_ownership *ownership, h
     return is_early ? HR_FORCE_TOO_EARLY : HR_FORCE_OK;
 }
 
-/* Any counter may lack what the removed nodes had in their journals. The peers get the map as after a vote. */
+/* Marks all usage, since the removed nodes' journals are lost. The peers get the map as they would after a vote. */
 enum hr_force_verdict hr_ownership_force(struct hr_ownership *ownership, bool keeps_timeline, hr_ns now,
                                          uint32_t *ret_member)
 {

@@ -95,8 +95,8 @@ static int64_t list_clocks(const struct hr_clocks *clocks, struct hr_now now, st
     return common_ns;
 }
 
-/* The distance from this node's clock to the time that it follows or, unless a majority is near that time, to any clock
- * that is not. */
+/* How far this node's clock is from the region's time, if it is far off. Otherwise, unless a majority is near that
+ * time, how far it is from some clock that is not near. */
 static struct hr_clock_doubt doubt_of(const struct hr_clock_readings *readings, int64_t ahead_ns, hr_ns now)
 {
     int64_t own = shown_by(readings->least_ns[0], now), common = shown_by(ahead_ns, now), other = own;
@@ -113,7 +113,7 @@ static struct hr_clock_doubt doubt_of(const struct hr_clock_readings *readings, 
     return (struct hr_clock_doubt){2 * near > readings->all ? 0 : own - other, false};
 }
 
-/* A node that is a majority by itself waits for the other as long as it does before taking over. */
+/* True if no peer's time is needed. In a region of two, the node waits for the other as long as before a takeover. */
 static bool may_go_alone(const struct hr_clocks *clocks, hr_ns now)
 {
     const struct hr_view *view = clocks->view;
@@ -180,8 +180,8 @@ void hr_clocks_send(struct hr_clocks *clocks, struct hr_now now)
     }
 }
 
-/* The message was sent after the peer had seen the last stamp that it granted. A message that was held up thus does not
- * make its clock seem to be behind. */
+/* The message was sent after the last stamp that the peer has granted, which bounds its transit and gives `most_ns`. So
+ * a delayed message does not make the peer's clock seem to be behind. */
 void hr_clocks_receive(struct hr_clocks *clocks, const struct hr_peer *peer, struct hr_span body, hr_ns arrived_at,
                        struct hr_now now)
 {

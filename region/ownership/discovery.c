@@ -6,9 +6,8 @@
 #include "base/minmax.h"
 #include "region/ownership/ownership.h"
 
-/* Requests wait this long after the start or a new peer. The router fails a request that has waited for 500 ms
- * (HR_CALL_DEFER_NS), so a wait is extended to less than that, and the next one leaves time to answer those requests.
- */
+/* Requests wait this long after the start or a new peer. The router fails a request after 500 ms (HR_CALL_DEFER_NS), so
+ * a wait is extended to WAIT_NS_MAX at most, and a gap before the next wait lets the waiting requests be answered. */
 #define WAIT_NS (400 * HR_NS_PER_MS)
 #define WAIT_NS_MAX (450 * HR_NS_PER_MS)
 #define WAIT_GAP_NS (40 * HR_NS_PER_MS)
@@ -121,7 +120,7 @@ static enum hr_wait_reason judge_evidence(const struct hr_discovery *discovery, 
     if (discovery->bootstrap_expect == 0 && !has_met_seeds) {
         return HR_WAIT_SEEDS;
     }
-    bool may_know_too_few = nodes->elsewhere > 0 && seeds->is_unanswered; /* their member table has not come */
+    bool may_know_too_few = nodes->elsewhere > 0 && seeds->is_unanswered; /* a seed has yet to send its members */
     if (nodes->met <= nodes->known / 2 || may_know_too_few) {
         return HR_WAIT_MEMBERS;
     }
@@ -151,7 +150,7 @@ bool hr_discovery_tick(struct hr_discovery *discovery, hr_ns now)
     }
     hr_ns quiet_ns = now - hr_max(hr_max(discovery->found_peer_at, discovery->extended_at), discovery->reason_at);
     bool is_complete = nodes.met > 1 && !nodes.has_discovering_peer && !is_incomplete;
-    /* A node with a lower id may lack the evidence, if it does not recognize the first seed. */
+    /* The first seed yields to a lower id only for a while: that node may not recognize it, and so never found. */
     bool yields = nodes.has_lower_id && !(discovery->seeds.is_first_self && quiet_ns >= 2 * HR_OWNERSHIP_ALONE_NS);
     return discovery->reason == HR_WAIT_DISCOVERY && !nodes.has_map && !yields &&
            (is_complete || quiet_ns >= HR_OWNERSHIP_ALONE_NS);

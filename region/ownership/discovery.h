@@ -5,7 +5,7 @@
  * once if every node is in contact with all its seeds and known members, and otherwise after HR_OWNERSHIP_ALONE_NS
  * without a new peer. A node without seeds founds a region as it starts.
  *
- * A node with a map answers once it has been part of a majority, and from then on also without one.
+ * A node with a map starts to answer once it has been part of a majority, and goes on if it loses the majority.
  *
  * Thread: the owner's. Pure. */
 #ifndef HR_REGION_OWNERSHIP_DISCOVERY_H

@@ -73,8 +73,8 @@ hr_node_set hr_grants_lapsed(const struct hr_grants *grants, hr_ns now)
     return set;
 }
 
-/* Silence does not show which side is cut off. If it is this node, the standby will take over from its copy. So the
- * wait ends only when a majority has answered since, or when the lease has expired and spending has stopped. */
+/* Silence does not show which side is cut off. If it is this node, the standby will take over from its copy. So batches
+ * wait for a silent standby until a majority has renewed this node's lease, or until that lease has expired. */
 bool hr_grants_may_skip(const struct hr_grants *grants, const struct hr_peer *standby, hr_ns now)
 {
     bool is_renewed = grants->lease_until > standby->heard_at + HR_HEARD_NS / 2 + HR_LEASE_NS;

@@ -24,7 +24,7 @@ static bool is_punctual(const struct hr_view *view, const struct hr_peer *peer, 
            hr_view_is_shared(view, peer) && hr_member_understands(hr_view_member(view, peer), HR_PEER_MESSAGE_RELAY);
 }
 
-/* The first node of the map that is fit for it. Nodes need not agree, because any node passes heartbeats on. */
+/* The first node of the map that offers to relay and is punctual. Nodes need not agree, because any node relays. */
 static uint8_t choose_hub(const struct hr_view *view, hr_ns now)
 {
     for (uint8_t node = 0; node < view->self; node++) {
@@ -36,7 +36,7 @@ static uint8_t choose_hub(const struct hr_view *view, hr_ns now)
     return HR_PEER_NONE;
 }
 
-/* The hub's clock, a little ahead, so that a better sample of it does not repeat a round. */
+/* The hub's clock, set a little ahead so that a corrected estimate of it cannot make a round repeat. */
 static hr_ns hub_time(const struct hr_hub *hub, hr_ns now)
 {
     const struct hr_heard clock = hub->slot == HR_PEER_NONE ? (struct hr_heard){0} : hub->view->peers[hub->slot].clock;
@@ -89,7 +89,7 @@ static bool copy_body(struct hr_relayed_body *to, struct hr_span body)
     return to->bytes == body.bytes;
 }
 
-/* An entry that has waited for so long, as in a pause, says nothing about its sender any more. */
+/* Drops an entry that has waited for HR_HEARD_NS, as in a pause: it no longer shows that its sender is alive. */
 static void flush_queue(struct hr_hub *hub, uint8_t slot, hr_ns now)
 {
     uint8_t body[HR_REGION_NODES_MAX * ENTRY_BYTES_MAX];

@@ -34,18 +34,18 @@ struct hr_hub {
     uint8_t slot;         /* of the hub; HR_PEER_NONE: this node */
     struct hr_hub_peer {
         hr_ns direct_until;
-        bool offers, is_in_step, is_relayed; /* for the heartbeat that is due */
-        struct hr_relayed_body clock;        /* goes with it */
+        bool offers, is_in_step, is_relayed; /* for the due heartbeat: offers the hub; timed by it; sent by it */
+        struct hr_relayed_body clock;        /* the clock message to send with that heartbeat */
         uint32_t count;                      /* of its queue */
         hr_ns flush_at;
     } peers[HR_REGION_NODES_MAX];
     struct hr_relayed queues[HR_REGION_NODES_MAX][HR_REGION_NODES_MAX]; /* by the slot of the next hop */
 };
 
-/* This node depends on its direct links, so its heartbeats take them for a while. */
+/* This node is using its direct links, so its heartbeats go over them for a while. */
 void hr_hub_note_busy(struct hr_hub *hub, hr_ns now);
 
-/* Each tick chooses the paths of the heartbeats that are due, sends their clock messages and then them, and flushes. */
+/* In each tick: choose the paths of the due heartbeats, send each one's clock message and then itself, and flush. */
 void hr_hub_choose(struct hr_hub *hub, hr_ns now);
 void hr_hub_send(struct hr_hub *hub, const struct hr_peer *peer, enum hr_peer_message_kind kind, struct hr_span body,
                  hr_ns now);

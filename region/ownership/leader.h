@@ -17,7 +17,7 @@ struct hr_leader {
     hr_ns plan_at;
     hr_ns supported_at[HR_REGION_NODES_MAX]; /* by node: when a majority was last known to hear it */
     hr_ns supported_since[HR_REGION_NODES_MAX];
-    hr_node_set evicted; /* since a majority last heard them, and since the members changed */
+    hr_node_set evicted; /* nodes evicted since a majority last heard them; cleared when the members change */
     struct hr_plan plan;
 };
 

@@ -47,8 +47,9 @@ static bool is_incoming(const struct hr_view *view, const struct hr_partition_ma
     return map->members[assignment->owner] == view->self_id && hr_assignment_is_moving(assignment);
 }
 
-/* Only the new owner of a moving partition can record that it does not hold it. Its source then sends it again. A vote
- * that ends the move waits too, because it may be carried after a restart. */
+/* True if the records must wait for counters that have arrived but are not stored. While the partition is moving, the
+ * map record can say "not held" instead, and the source resends it. That does not work once the move has ended, or once
+ * this node has voted to end it, because the vote may still win after a restart. */
 static bool must_await_counters(const struct hr_ownership *ownership)
 {
     const struct hr_view *view = &ownership->view;
@@ -177,13 +178,13 @@ static enum hr_err restore_map(struct hr_ownership *ownership, struct hr_span pa
         hr_recovery_restore(&ownership->handover.recovery, p, was_kept);
         ownership->view.has_lost_store |= hr_holdings_has(&ownership->holdings, p) && !was_kept;
     }
-    if (ownership->view.has_lost_store) { /* it stopped before it was evicted */
+    if (ownership->view.has_lost_store) { /* it had lost its store, and stopped before it was evicted */
         hr_holdings_forget(&ownership->holdings);
     }
     return HR_OK;
 }
 
-/* It is read after the map, and is obsolete under any other. */
+/* The record is read after the map, and is obsolete if it was written under another map. */
 static enum hr_err restore_successions(struct hr_ownership *ownership, uint32_t half, struct hr_span payload)
 {
     const struct hr_view *view = &ownership->view;

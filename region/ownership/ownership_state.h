@@ -1,6 +1,6 @@
 /* The jobs of ownership, put together. Each has its own struct, points only to those listed before it, and does not
- * know this one. Three files coordinate them: ownership.c passes on events, adoption.c changes the map, and
- * ownership_record.c saves and restores. Only those and tests include this. */
+ * know struct hr_ownership. Three files coordinate them: ownership.c passes on events, adoption.c changes the map, and
+ * ownership_record.c saves and restores. Only those, unsettled.c and tests include this header. */
 #ifndef HR_REGION_OWNERSHIP_OWNERSHIP_STATE_H
 #define HR_REGION_OWNERSHIP_OWNERSHIP_STATE_H
 
@@ -64,7 +64,7 @@ void hr_ownership_locate(struct hr_ownership *ownership);
 
 void hr_ownership_set_deadline(struct hr_ownership *ownership);
 
-/* Lets the voter reply to what the store has, which may finish this node's ballot. */
+/* Lets the voter send the reply whose vote is now stored, which may finish this node's ballot. */
 void hr_ownership_poll_ballot(struct hr_ownership *ownership, hr_ns now);
 
 #endif

@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-/* The assignment being planned for one partition. */
 struct draft {
     struct hr_plan *plan;
     uint32_t partition;
@@ -47,7 +46,7 @@ static bool is_failing(const struct hr_plan *plan, uint8_t node)
     return is_named(node) && plan->nodes[node].store == HR_STORE_FAILING;
 }
 
-/* A partition stays where it is rather than go to a failing store. If it must move, the second choice gets it. */
+/* No partition moves to a failing store. If it must leave its owner, the placement's second choice gets it. */
 static void avoid_failing(struct draft *draft)
 {
     const struct hr_plan *plan = draft->plan;
@@ -117,7 +116,7 @@ static void keep_copy(const struct draft *draft)
 {
     struct hr_assignment *assignment = draft->assignment;
     if (assignment->standby == assignment->owner || !is_alive(draft->plan, assignment->standby)) {
-        assignment->standby = assignment->source; /* it has everything */
+        assignment->standby = assignment->source; /* the source has all counters */
     }
 }
 
@@ -137,7 +136,7 @@ static void plan_stationary(const struct draft *draft)
     struct hr_assignment *assignment = draft->assignment;
     if (is_spare(draft->plan, assignment->standby) &&
         (assignment->standby != draft->second || assignment->owner != draft->first)) {
-        assignment->standby = HR_NODE_NONE; /* as an heir, it would lose what it has yet to merge */
+        assignment->standby = HR_NODE_NONE; /* by taking over, it would lose what it has yet to merge */
     }
     if (!is_alive(draft->plan, assignment->owner)) {
         uint8_t heir = heir_of(draft);
@@ -251,8 +250,8 @@ static uint32_t place_eligible(struct hr_plan *plan)
     return count;
 }
 
-/* The eligible node that is best as the standby of `owner`, or without one as the owner. What counts is, in this order:
- * another host, the weight, the partitions that it owns, and those of which it is the standby. */
+/* The eligible node that is best as the standby of `owner`; for HR_NODE_NONE, the best owner. The criteria, in order:
+ * being on another host, weight, the number of partitions that it owns, and the number of which it is the standby. */
 static uint8_t best_beside(const struct hr_plan *plan, uint8_t owner)
 {
     uint8_t best = HR_NODE_NONE;
@@ -313,7 +312,7 @@ static bool plan_assignments(struct hr_plan *plan, struct hr_partition_map *next
     return is_changed;
 }
 
-/* All that changes while every node is leaving. */
+/* Ends the moves that are complete. While every node is leaving, the plan changes nothing else. */
 static bool end_finished_moves(struct hr_plan *plan, struct hr_partition_map *next)
 {
     bool is_changed = false;
@@ -401,8 +400,8 @@ static hr_node_set named_by(const struct hr_partition_map *map, bool with_standb
     return named;
 }
 
-/* An eviction also records that the node's journal is missing (adoption.c). Beside a single owner, nodes have journals
- * without owning anything. */
+/* Dead owners and sources are evicted. An eviction also records that the node's journal is missing (adoption.c), so in
+ * the single-owner layout, where most nodes own nothing, every dead node is evicted once. */
 static hr_node_set list_evicted(const struct hr_plan *plan)
 {
     hr_node_set holders = named_by(plan->current, false), evicted = 0;
@@ -419,9 +418,9 @@ static uint8_t moved(const uint8_t *places, uint8_t node)
     return is_named(node) ? places[node] : HR_NODE_NONE;
 }
 
-/* The departing nodes that have no role left. A live one stays a member while the rest have no majority that can vote:
- * they could then agree on nothing, not even on readmitting it. A vote must be stored, so beside a failing store a dead
- * one stays too: a majority may be impossible until it returns. */
+/* The departing nodes that have no role left. If the rest would have no majority that can vote, a live one stays: they
+ * could agree on nothing, not even on readmitting it. If one of the rest has a failing store, and so cannot vote, a
+ * dead one stays too: a majority may be impossible until it returns. */
 static hr_node_set list_removable(const struct hr_plan *plan, const struct hr_partition_map *next)
 {
     hr_node_set gone = 0, dead = 0, silent = 0, failing = 0;

@@ -26,9 +26,9 @@
 struct hr_plan_node {
     struct hr_candidate candidate; /* its id, host and weight */
     bool is_eligible;              /* may be given partitions */
-    bool is_waiting;               /* for a merge: if not eligible, it is a standby only where there is no other */
+    bool is_waiting;               /* waits to merge (recovery.h): if not eligible, the standby of last resort */
     bool is_dead;                  /* unheard by a majority for longer than an ownership lease: it loses its roles */
-    bool is_evicted;               /* since a majority last heard it */
+    bool is_evicted;               /* it was evicted, and no majority has heard it since */
     bool is_silent;                /* the leader has no contact with it, whether or not it counts as dead yet */
     bool is_gone;                  /* leaving or left: it is removed once it has no role */
     enum hr_store_state store;

@@ -2,8 +2,8 @@
 
 #include "base/assert.h"
 
-/* The proposer abandons its own plan when it cannot win, or when it refuses the plan itself. It pursues a map that it
- * is bound to until the ballot times out. */
+/* The proposer abandons its own plan if it cannot win, or if its own voter refuses it. A map that an earlier vote binds
+ * it to is pursued until the ballot times out. */
 static void take_refusal(struct hr_voter *voter, uint8_t from, uint64_t promised)
 {
     const struct hr_view *view = voter->view;

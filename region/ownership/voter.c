@@ -33,9 +33,9 @@ void hr_voter_push_map(struct hr_voter *voter, struct hr_peer *peer, hr_ns now)
     }
 }
 
-/* True if no ballot can have been won, or can still be won, with a vote that this node cast before its start: every
- * other node has been heard for longer than a ballot lasts, has the current map and no open vote that the others can
- * end. A node that is a majority by itself need not wait for that, because it is the only voter that counts. */
+/* True if no vote that this node cast before its start can decide a ballot: every other node has the current map, and
+ * has been heard for longer than a ballot lasts, or for STUCK_NS if it has an open vote. A node that lost its store and
+ * is a majority by itself need not wait for that, because it is the only voter that counts. */
 static bool are_old_votes_void(const struct hr_view *view)
 {
     hr_node_set open = hr_partition_map_all(&view->map) & ~view->gone & ~hr_node_bit(view->self);

@@ -33,7 +33,7 @@ bool hr_voter_is_stuck(const struct hr_voter *voter, hr_ns now);
 /* True unless a ballot may still be decided. A promise outlasts its ballot if the proposer dropped its plan. */
 bool hr_voter_is_idle(const struct hr_voter *voter, hr_ns now);
 
-/* Handle a request of the node `to`, which may be this one. False: it is refused, and a peer has been sent that. */
+/* Handle a request of the node `to`, which may be this one. False: it is refused; a peer is sent the refusal. */
 bool hr_voter_promise(struct hr_voter *voter, uint8_t to, uint64_t number, hr_ns now);
 bool hr_voter_accept(struct hr_voter *voter, uint8_t to, uint64_t number, const struct hr_partition_map *map,
                      bool is_adopted, hr_ns now);
