@@ -73,8 +73,8 @@ static bool denies(const struct hr_row *row)
     return !row->allowed && hr_row_mode(row) == HR_ENFORCE;
 }
 
-/* True if the row would deny even with all holds aborted. A strict cap's "never" does not count: it also says that
- * while its share has no income, which may change. */
+/* True if the row denies whatever is undone. A strict cap also says "never" while its share has no income, which may
+ * change. */
 static bool never_fits(const struct hr_row *row)
 {
     return row->reason != HR_REASON_NONE || (row->retry_after_ms == HR_NEVER_MS && !hr_limit_is_strict(row->limit));
