@@ -11,7 +11,8 @@ import customers
 import runbook
 
 SIPHASH = runpy.run_path(runbook.SOURCE / "clients/python/src/headroom_client/_siphash.py")["siphash_first_half"]
-RECOVER, RESTORE, RECLAIM, KEEP_SHARES = runbook.blocks("disasters", "Continue from a survivor")
+RECOVER, RESTORE, RECLAIM = runbook.blocks("disasters", "Continue from a survivor")
+[KEEP_SHARES] = runbook.blocks("disasters", "Keep strict shares without a backup")
 [SAVE] = runbook.blocks("disasters", "Save a stopped node's store")
 COUNT = 30
 QUOTA = customers.QUOTA
