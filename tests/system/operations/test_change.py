@@ -81,7 +81,7 @@ class Cluster(deployment.Case):
         where, people = self.start()
         first, second, third = where.of("eu")
         with people.load():
-            first.put("override.yaml", LIMITS.replace("1000/month", "2000/month").replace("100/", "500/"))
+            first.put("monthly.yaml", LIMITS.replace("1000/month", "2000/month").replace("100/", "500/"))
             first.follow(put)
             self.all_have(where, "monthly", "500/month")
             second.follow(delete)
